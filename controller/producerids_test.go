@@ -12,7 +12,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/record"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )

@@ -16,7 +16,7 @@ import (
 	"ottla/group/internal/budget"
 	"ottla/group/kind"
 	"ottla/group/runtime"
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/log"
 	"ottla/log/timeline"
 	"ottla/protocol"

@@ -10,7 +10,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
 

@@ -14,7 +14,7 @@ import (
 	"ottla/group/runtime"
 	"ottla/group/share"
 	"ottla/group/streams"
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )

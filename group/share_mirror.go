@@ -12,7 +12,7 @@ import (
 	"ottla/group/runtime"
 	"ottla/group/share"
 	"ottla/group/share/state"
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ottla/controller/image"
-	mirror "ottla/internal/mirror/state"
+	mirror "ottla/internal/meta/mirror/state"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"

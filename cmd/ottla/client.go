@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/login"
+	"ottla/internal/base/login"
 	"ottla/protocol/listener/certs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
-	"ottla/internal/login"
+	"ottla/internal/base/login"
 )
 
 // clusterOperations are the operations on the cluster that commands need, where one request does not

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
-	"ottla/internal/limits"
+	"ottla/internal/base/limits"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"ottla/internal/login"
+	"ottla/internal/base/login"
 	"ottla/protocol/config"
 	"ottla/protocol/sasl"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 func newMirror() *cobra.Command {

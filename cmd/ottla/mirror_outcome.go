@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 // formatPlan words the answer to "create" or "alter". Only a dry run lists the topics.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 // shownMirrorRows is the length to which a table or list is cut.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 func expectMirrorText(t *testing.T, m *api.Mirror, patterns ...string) string {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/login"
+	"ottla/internal/base/login"
 )
 
 // commandWatch holds the admin.Watch of a running command, from its first client on.

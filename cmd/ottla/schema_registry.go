@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"ottla/internal/login"
+	"ottla/internal/base/login"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/protocol/config"

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
-	"ottla/internal/setup"
+	"ottla/internal/admin/setup"
 )
 
 func newSecurity() *cobra.Command {

@@ -14,7 +14,7 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
-	"ottla/internal/limits"
+	"ottla/internal/base/limits"
 	"ottla/log/batch"
 	"ottla/protocol/config"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/accesskey"
 	"ottla/internal/admin"
+	"ottla/internal/meta/accesskey"
 )
 
 func newUserKey(to *connection) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	nodereport "ottla/internal/report"
+	nodereport "ottla/internal/meta/report"
 )
 
 // baseVersion is the version of this source tree. A build appends the commit's date and hash.

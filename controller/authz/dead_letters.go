@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )

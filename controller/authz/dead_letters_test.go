@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/record"
-	"ottla/internal/accesskey"
+	"ottla/internal/meta/accesskey"
 	"ottla/protocol"
 	"ottla/protocol/sasl"
 )

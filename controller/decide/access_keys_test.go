@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/record"
-	"ottla/internal/accesskey"
+	"ottla/internal/meta/accesskey"
 )
 
 func TestChangesOfAccessKeys(t *testing.T) {

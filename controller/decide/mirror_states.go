@@ -7,7 +7,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 	"ottla/protocol/config"

@@ -9,7 +9,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ottla/controller/record"
-	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/meta/iceberg/state"
 )
 
 func TestOnlyTheCurrentClosingLetsATopicGo(t *testing.T) {

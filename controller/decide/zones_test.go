@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ottla/controller/record"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ottla/controller/record"
-	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/quota"

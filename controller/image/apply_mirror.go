@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"ottla/controller/record"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )

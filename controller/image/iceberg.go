@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ottla/controller/record"
-	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
 )
 

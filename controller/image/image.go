@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"ottla/controller/record"
-	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/quota"

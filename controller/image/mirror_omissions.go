@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"ottla/controller/record"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 )
 
 const maxOmissionBytes = 4096

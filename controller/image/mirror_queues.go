@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"ottla/controller/record"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 )
 
 // A queue whose configs a mirror has copied has an internal config with the names of the mirror and of the queue's

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 	"ottla/protocol/config"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ottla/controller/record"
-	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
 )
 

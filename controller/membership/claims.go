@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/bootstrap"
+	"ottla/internal/base/bootstrap"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/peer"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/bootstrap"
+	"ottla/internal/base/bootstrap"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/client"

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/quorum"
-	"ottla/internal/bootstrap"
+	"ottla/internal/base/bootstrap"
 	"ottla/protocol"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/internal/bootstrap"
+	"ottla/internal/base/bootstrap"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ottla/group/runtime"
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
 

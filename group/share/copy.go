@@ -9,7 +9,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/group/share/state"
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"ottla"
 	tools "ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )

@@ -32,7 +32,7 @@ func TestReleasedAPIStillCompiles(t *testing.T) {
 	after := load(t, root, compiled)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
-			before := load(t, checkout(t, release), fromSource)
+			before := load(t, withMovedPackages(t, checkout(t, release)), fromSource)
 			for _, change := range breaks(before, after) {
 				t.Errorf("incompatible with %s: %s", release, change)
 			}

@@ -13,8 +13,8 @@ import (
 
 	"ottla/integration/kafka"
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 var mirrorWorkloads = []workload{

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 const (

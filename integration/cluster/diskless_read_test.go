@@ -22,7 +22,7 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/internal/storage/status"
 	"ottla/log/vfs"
 	"ottla/protocol/config"

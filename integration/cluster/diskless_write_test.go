@@ -20,7 +20,7 @@ import (
 
 	"ottla"
 	"ottla/integration/txnclient"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/log/batch"
 	"ottla/log/vfs"
 	"ottla/protocol"

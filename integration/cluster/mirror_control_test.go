@@ -13,8 +13,8 @@ import (
 
 	"ottla/integration/txnclient"
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 // askNode sends a request about rigMirror to one node of the target, once.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 var forwardSeeds = flag.Uint64("forward-seeds", 2, "how many seeds TestForwardingUnderRandomFaults plays")

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"ottla/integration/txnclient"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/log/batch"
 	"ottla/log/vfs"
 	"ottla/protocol/config"

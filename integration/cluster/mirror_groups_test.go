@@ -16,8 +16,8 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 // newGroupsRig has 20 records in the source's topic t. The target has further properties KEY, VALUE, ...

@@ -19,7 +19,7 @@ import (
 	"ottla"
 	"ottla/integration/txnclient"
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
 	"ottla/protocol"

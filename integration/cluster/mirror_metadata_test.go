@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 // The first producer of each cluster has the id 0, so the leader would take this one's batch for a duplicate.

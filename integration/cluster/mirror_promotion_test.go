@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 // expectCommandRefused checks that a request fails or is refused, with all the words in its message.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/recovery"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 // Node 1 misses the promotion, and node 2 brings back what was produced after it.

@@ -16,8 +16,8 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 // explicitConfigs returns the configs that a topic or group sets itself.

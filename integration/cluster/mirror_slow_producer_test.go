@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 // writeRounds has a new producer write to the source's topic t, each time to the next of its partitions.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ottla"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol/listener/certs"
 )
 

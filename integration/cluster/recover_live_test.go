@@ -22,7 +22,7 @@ import (
 	"ottla"
 	"ottla/controller/recovery"
 	"ottla/internal/admin"
-	"ottla/internal/setup"
+	"ottla/internal/admin/setup"
 	"ottla/log/vfs"
 	"ottla/protocol/config"
 )

@@ -12,8 +12,8 @@ import (
 
 	"ottla/integration/txnclient"
 	"ottla/internal/admin"
+	"ottla/internal/iceberg/table"
 	"ottla/internal/storage/bucket"
-	"ottla/internal/storage/iceberg/table"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
 	"ottla/protocol/config"

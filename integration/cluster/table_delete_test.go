@@ -18,7 +18,7 @@ import (
 	"ottla"
 	"ottla/controller/record"
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/config"

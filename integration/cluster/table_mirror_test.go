@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ottla"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/log/vfs"
 	"ottla/protocol/config"
 )

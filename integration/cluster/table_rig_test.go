@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
+	"ottla/internal/iceberg/table"
+	"ottla/internal/iceberg/tabletest"
 	"ottla/internal/storage/bucket"
-	"ottla/internal/storage/iceberg/table"
-	"ottla/internal/storage/iceberg/tabletest"
 	"ottla/internal/storage/status"
 	"ottla/log/vfs"
 	"ottla/protocol"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/meta/iceberg/state"
 )
 
 // spans returns the inline code of a page, and each line of its shell blocks.

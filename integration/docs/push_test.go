@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/push/endpoint"
+	"ottla/internal/meta/endpoint"
 	"ottla/protocol/config"
 )
 

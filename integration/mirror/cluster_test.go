@@ -15,8 +15,8 @@ import (
 
 	"ottla/integration/process"
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 const (

@@ -5,7 +5,7 @@ package mirror
 import (
 	"testing"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 func aRecreatedTopicStops(t *testing.T, s *source) {

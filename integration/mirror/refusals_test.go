@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 func refusalsNameTheCause(t *testing.T, s *source) {

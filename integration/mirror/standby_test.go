@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 )
 
 func TestAStandbyTakesOver(t *testing.T) {

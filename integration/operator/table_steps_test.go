@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/iceberg/table"
+	"ottla/internal/iceberg/tabletest"
 	"ottla/internal/storage/bucket"
-	"ottla/internal/storage/iceberg/table"
-	"ottla/internal/storage/iceberg/tabletest"
 	"ottla/protocol/config"
 )
 

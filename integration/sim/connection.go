@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
-	forwarding "ottla/internal/mirror/produce"
-	"ottla/internal/storage/diskless/intake"
+	"ottla/internal/ingest/intake"
+	forwarding "ottla/internal/ingest/produce"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ottla/internal/bootstrap"
+	"ottla/internal/base/bootstrap"
 	"ottla/protocol"
 )
 

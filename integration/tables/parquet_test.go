@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"ottla/integration/lake"
+	"ottla/internal/iceberg/parquet"
+	"ottla/internal/iceberg/parquet/parquettest"
 	"ottla/internal/registry/typed"
-	"ottla/internal/storage/iceberg/parquet"
-	"ottla/internal/storage/iceberg/parquet/parquettest"
 )
 
 //go:embed testdata/parquet_check.py

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"ottla/integration/lake"
+	"ottla/internal/iceberg/datafile"
+	"ottla/internal/iceberg/parquet"
+	"ottla/internal/iceberg/table"
 	"ottla/internal/registry/typed"
 	"ottla/internal/storage/bucket"
-	"ottla/internal/storage/iceberg/datafile"
-	"ottla/internal/storage/iceberg/parquet"
-	"ottla/internal/storage/iceberg/table"
 )
 
 //go:embed testdata/metadata_tables.py

@@ -117,6 +117,17 @@ func TestImportsFollowTheOneDirection(t *testing.T) {
 	}
 }
 
+func TestTheCoreImportsNoFeature(t *testing.T) {
+	inCore := func(p string) bool { return slices.ContainsFunc(Core, func(m string) bool { return matches(m, p) }) }
+	for _, s := range sources(t) {
+		for _, i := range s.imports {
+			if p, isOurs := ours(i); isOurs && !s.test && inCore(s.folder) && !inCore(p) {
+				t.Errorf("%s/%s imports %s: move what the core needs of it to internal/meta", s.folder, s.name, i)
+			}
+		}
+	}
+}
+
 func TestThirdPartyPackagesStayWhereTheyBelong(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.test {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/accesskey"
+	"ottla/internal/meta/accesskey"
 )
 
 // keyChangeTimeout is how long a change of access keys waits for the slowest broker.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/accesskey"
+	"ottla/internal/meta/accesskey"
 )
 
 // lateKeyBroker applies a change at a given time.

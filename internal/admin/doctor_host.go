@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/limits"
-	"ottla/internal/report"
+	"ottla/internal/base/limits"
+	"ottla/internal/meta/report"
 	"ottla/log"
 	"ottla/log/vfs"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 // The thresholds of `ottla doctor`. docs/reference/health.md lists them.

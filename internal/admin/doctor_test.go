@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/log/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 // Kinds of Finding about work that a broker does not do.

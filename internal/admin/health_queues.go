@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
 

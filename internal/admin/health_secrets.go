@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 // KindSecretsUnreadable is the Finding that a broker cannot decrypt secrets in the metadata.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 	"ottla/protocol/config"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/protocol"
 )
 

@@ -3,8 +3,8 @@ package admin
 import (
 	"testing"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 func TestHealthReportsRecordsThatAMirrorHasMissed(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 // MirroredAmong returns those of topics that a mirror still copies. That is a remark beside a command's result,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 // A fresh status makes every broker ask the source, so AwaitMirror asks for one less and less often.

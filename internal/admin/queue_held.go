@@ -3,7 +3,7 @@ package admin
 import (
 	"fmt"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
 

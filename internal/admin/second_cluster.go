@@ -1,7 +1,7 @@
 package admin
 
 import (
-	"ottla/internal/bootstrap"
+	"ottla/internal/base/bootstrap"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/accesskey"
+	"ottla/internal/meta/accesskey"
 )
 
 // scramIterations is what Kafka's own tools choose.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 // activity is the argument of the template "activity": the charts of one topic, group or queue.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 func TestChartsSayWhatTheyLack(t *testing.T) {

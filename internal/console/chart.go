@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 // The size of a chart's SVG view box, which the style sheet stretches.

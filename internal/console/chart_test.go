@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 func TestChartsScaleToRoundUnitsAndLeaveGaps(t *testing.T) {

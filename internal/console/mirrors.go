@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ottla/internal/admin"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 const mirrorsPath = Prefix + "mirrors"

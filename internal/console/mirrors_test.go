@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 )
 
 func TestAMirrorsPagePutsFaultsFirstAndShowsNoUnknownLagAsZero(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 func nodeRoutes() []route {

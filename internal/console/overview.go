@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"ottla/internal/admin"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 // topicList is the data of the list of topics.

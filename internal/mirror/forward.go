@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/record"
+	"ottla/internal/ingest/produce"
 	"ottla/internal/mirror/forward"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/produce"
 	"ottla/protocol"
 )
 

@@ -3,9 +3,9 @@ package mirror
 import (
 	"testing"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
 

@@ -7,9 +7,9 @@ import (
 	"iter"
 	"time"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/replica"
 )

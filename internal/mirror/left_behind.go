@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
 

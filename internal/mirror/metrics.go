@@ -3,7 +3,7 @@ package mirror
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 )
 
 func describeGauge(name, help string, labels ...string) *prometheus.Desc {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/internal/mirror/forward"
 	"ottla/internal/mirror/link"
 	"ottla/internal/mirror/promotion"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
-	"ottla/internal/mirror/state"
 	"ottla/internal/mirror/survey"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/internal/mirror/promotion"
 	"ottla/protocol"
 )

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/copier"
 	"ottla/internal/mirror/groups"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/internal/mirror/survey"
 	"ottla/protocol"
 	"ottla/replica"

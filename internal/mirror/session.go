@@ -14,13 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/compaction"
 	"ottla/internal/mirror/copier"
 	"ottla/internal/mirror/groups"
 	"ottla/internal/mirror/link"
 	"ottla/internal/mirror/promotion"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/internal/mirror/survey"
 	"ottla/protocol"
 )

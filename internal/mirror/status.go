@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/limits"
+	"ottla/internal/base/limits"
 	"ottla/protocol/config"
 	"ottla/protocol/server"
 )

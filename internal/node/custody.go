@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/relay"
+	"ottla/internal/base/relay"
 	"ottla/internal/storage"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/custody"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/sqs/api"
+	"ottla/internal/queue/sqs/api"
 	"ottla/protocol/config"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
-	"ottla/internal/relay"
+	"ottla/internal/base/relay"
 	"ottla/internal/storage/diskless/sweep"
 	"ottla/internal/storage/journal"
 	"ottla/protocol"

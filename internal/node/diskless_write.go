@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/relay"
+	"ottla/internal/base/relay"
 	"ottla/internal/storage/diskless/write"
 	"ottla/protocol"
 	"ottla/protocol/handlers"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ottla/internal/relay"
+	"ottla/internal/base/relay"
 	"ottla/internal/storage/remote"
 	"ottla/internal/storage/tier"
 	"ottla/log"

@@ -9,8 +9,8 @@ import (
 
 	"ottla/internal/console"
 	"ottla/internal/httpserver"
-	"ottla/internal/sqs"
-	"ottla/internal/storage/iceberg/rest"
+	"ottla/internal/iceberg/rest"
+	"ottla/internal/queue/sqs"
 )
 
 const consoleKey = "ottla.console"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/httpserver"
-	"ottla/internal/storage/iceberg/rest"
+	"ottla/internal/iceberg/rest"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 )

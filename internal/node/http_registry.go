@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"ottla/internal/base/limits"
 	"ottla/internal/httpserver"
-	"ottla/internal/limits"
 	"ottla/internal/registry"
 	"ottla/internal/registry/api"
 	"ottla/protocol"

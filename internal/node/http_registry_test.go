@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"ottla/internal/limits"
+	"ottla/internal/base/limits"
 )
 
 func TestTheRegistrysConnectionsFollowTheHostsLimits(t *testing.T) {

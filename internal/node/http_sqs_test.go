@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/sqs"
+	"ottla/internal/queue/sqs"
 )
 
 // boundTo is a listener that only has an address.

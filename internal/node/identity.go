@@ -11,7 +11,7 @@ import (
 
 	"ottla/controller"
 	"ottla/controller/membership"
-	"ottla/internal/bootstrap"
+	"ottla/internal/base/bootstrap"
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/jvm"
+	"ottla/internal/base/jvm"
 	"ottla/protocol/config"
 	"ottla/protocol/listener"
 	"ottla/protocol/sasl"

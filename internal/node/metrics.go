@@ -16,7 +16,7 @@ import (
 	"ottla/group"
 	"ottla/group/runtime"
 	"ottla/group/txn"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"

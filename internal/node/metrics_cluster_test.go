@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/protocol/memnet"
 )

@@ -9,10 +9,10 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/record"
+	"ottla/internal/base/relay"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror"
-	"ottla/internal/mirror/state"
 	"ottla/internal/mirror/survey"
-	"ottla/internal/relay"
 	"ottla/protocol"
 	"ottla/protocol/peer"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 )
 
 func TestPushLeasesNothingWhileTheGateRefusesWrites(t *testing.T) {

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"ottla/internal/relay"
+	"ottla/internal/base/relay"
 	"ottla/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/protocol/server"
 )
 

@@ -4,8 +4,8 @@ import (
 	"ottla/controller/image"
 	"ottla/group/share/delivery"
 	"ottla/group/share/state"
-	"ottla/internal/push"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
+	"ottla/internal/queue/push"
 	"ottla/protocol"
 )
 

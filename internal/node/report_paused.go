@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/internal/storage/tier"
 	"ottla/protocol"
 	"ottla/protocol/config"

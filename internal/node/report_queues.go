@@ -7,9 +7,9 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group/share/state"
-	"ottla/internal/push"
-	"ottla/internal/report"
-	"ottla/internal/retention"
+	"ottla/internal/meta/report"
+	"ottla/internal/queue/push"
+	"ottla/internal/queue/retention"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

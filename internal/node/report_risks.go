@@ -2,8 +2,8 @@ package node
 
 import (
 	"ottla/controller/image"
-	"ottla/internal/push"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
+	"ottla/internal/queue/push"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ottla/internal/admin"
-	"ottla/internal/push"
+	"ottla/internal/queue/push"
 	"ottla/protocol/config"
 )
 

@@ -10,7 +10,7 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/group/share/delivery"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/replica"
 )

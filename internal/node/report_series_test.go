@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 func mergedSeries(t *testing.T, cl *kgo.Client, q report.SeriesQuery) []report.SeriesPoint {

@@ -14,7 +14,7 @@ import (
 
 	"ottla/group"
 	"ottla/internal/admin"
-	"ottla/internal/report"
+	"ottla/internal/meta/report"
 )
 
 func (c *lagCluster) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {

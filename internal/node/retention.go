@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/internal/retention"
+	"ottla/internal/queue/retention"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"

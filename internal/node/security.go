@@ -10,7 +10,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/membership"
-	"ottla/internal/keystores"
+	"ottla/internal/node/keystores"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 	"ottla/protocol/config"

@@ -12,7 +12,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/admin"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
 

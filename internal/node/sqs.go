@@ -1,8 +1,8 @@
 package node
 
 import (
-	"ottla/internal/sqs/api"
-	"ottla/internal/sqs/receive"
+	"ottla/internal/queue/sqs/api"
+	"ottla/internal/queue/sqs/receive"
 	"ottla/protocol/quota"
 )
 

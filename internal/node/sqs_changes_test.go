@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/lease"
-	"ottla/internal/sqs/api"
+	"ottla/internal/meta/lease"
+	"ottla/internal/queue/sqs/api"
 	"ottla/protocol/config"
 )
 

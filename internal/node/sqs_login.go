@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/accesskey"
 	"ottla/internal/httpserver"
-	"ottla/internal/sqs/api"
-	"ottla/internal/sqs/sigv4"
+	"ottla/internal/meta/accesskey"
+	"ottla/internal/queue/sqs/api"
+	"ottla/internal/queue/sqs/sigv4"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 )

@@ -10,8 +10,8 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/accesskey"
-	"ottla/internal/sqs/sigv4"
+	"ottla/internal/meta/accesskey"
+	"ottla/internal/queue/sqs/sigv4"
 	"ottla/protocol/audit"
 )
 

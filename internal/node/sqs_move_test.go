@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/protocol/config"
 	"ottla/protocol/queueheader"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
-	"ottla/internal/lease"
-	"ottla/internal/sqs/api"
+	"ottla/internal/meta/lease"
+	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 )
 

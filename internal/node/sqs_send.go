@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
-	"ottla/internal/relay"
-	"ottla/internal/sqs/send"
+	"ottla/internal/base/relay"
+	"ottla/internal/queue/sqs/send"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/sqs/api"
+	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"sync"
 
-	"ottla/internal/lru"
+	"ottla/internal/base/lru"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
 	"ottla/internal/registry/store"

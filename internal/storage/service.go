@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/iceberg"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/custody"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/diskless/sweep"
 	"ottla/internal/storage/diskless/write"
-	"ottla/internal/storage/iceberg"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/status"
 	"ottla/internal/storage/tier"

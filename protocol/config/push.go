@@ -1,6 +1,6 @@
 package config
 
-import "ottla/internal/push/endpoint"
+import "ottla/internal/meta/endpoint"
 
 // The group configs of push delivery whose values are hidden.
 const (

@@ -44,7 +44,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/produce"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/purgatory"

@@ -5,7 +5,7 @@ package handlers
 // table or a lost object.
 //
 // Only nodes of the cluster may use them, because the caller has checked the ACLs. None has a
-// response: a reply travels as a request in the other direction. internal/relay defines the body.
+// response: a reply travels as a request in the other direction. internal/base/relay defines the body.
 
 import (
 	"errors"

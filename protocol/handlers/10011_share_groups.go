@@ -1,7 +1,7 @@
 package handlers
 
 // ShareGroups (key 10011), version 0: a partition's leader asks a group coordinator which share groups
-// consume some topics. Only nodes of the cluster may call it. internal/retention defines both bodies; an
+// consume some topics. Only nodes of the cluster may call it. internal/queue/retention defines both bodies; an
 // empty response means that the coordinator did not answer in time.
 
 import "ottla/protocol/server"

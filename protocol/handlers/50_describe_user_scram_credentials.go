@@ -6,13 +6,13 @@ package handlers
 // Without names it describes every user. A named user without a credential gets RESOURCE_NOT_FOUND,
 // and one that is named twice DUPLICATE_RESOURCE.
 //
-// With ottla's tagged field it lists access keys instead, without their secrets (internal/accesskey).
+// With ottla's tagged field it lists access keys instead, without their secrets (internal/meta/accesskey).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/accesskey"
+	"ottla/internal/meta/accesskey"
 	"ottla/protocol"
 	"ottla/protocol/sasl"
 )

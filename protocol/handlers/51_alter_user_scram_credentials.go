@@ -4,7 +4,7 @@ package handlers
 // It needs Alter on the cluster, and the active controller decides. The response has no error of its
 // own, so an error about the whole request is repeated for each user.
 //
-// With ottla's tagged field it creates or deletes access keys instead (internal/accesskey).
+// With ottla's tagged field it creates or deletes access keys instead (internal/meta/accesskey).
 // Deleting a user's last SCRAM credential deletes its access keys too.
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/accesskey"
+	"ottla/internal/meta/accesskey"
 	"ottla/protocol"
 )
 

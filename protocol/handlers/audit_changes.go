@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/accesskey"
+	"ottla/internal/meta/accesskey"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 	"ottla/protocol/config"

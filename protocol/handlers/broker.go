@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/produce"
-	"ottla/internal/storage/diskless/intake"
+	"ottla/internal/ingest/intake"
+	"ottla/internal/ingest/produce"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/producer"

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	mirrorapi "ottla/internal/mirror/api"
+	mirrorapi "ottla/internal/meta/mirror/api"
 	"ottla/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	mirror "ottla/internal/mirror/api"
+	mirror "ottla/internal/meta/mirror/api"
 	"ottla/protocol"
 )
 

@@ -3,7 +3,7 @@ package handlers
 import (
 	"slices"
 
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/produce"
 	"ottla/log/purgatory"
 	"ottla/protocol"
 	"ottla/protocol/wire"

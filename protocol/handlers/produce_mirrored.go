@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/produce"
 	"ottla/log/batch"
 	"ottla/protocol"
 )

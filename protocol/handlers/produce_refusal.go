@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/produce"
 	"ottla/protocol"
 )
 

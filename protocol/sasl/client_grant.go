@@ -15,7 +15,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"ottla/internal/jvm"
+	"ottla/internal/base/jvm"
 	"ottla/protocol/listener/certs"
 )
 

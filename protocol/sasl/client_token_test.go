@@ -21,7 +21,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"ottla/internal/jvm"
+	"ottla/internal/base/jvm"
 )
 
 // scriptedCache returns a cache whose provider gives the answers of a function, and a function that

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/jvm"
+	"ottla/internal/base/jvm"
 	"ottla/protocol/listener/certs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"ottla/internal/jvm"
+	"ottla/internal/base/jvm"
 )
 
 // This file finds the JAAS entries of a mechanism, in a setting or in a JAAS file.

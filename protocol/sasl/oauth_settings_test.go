@@ -21,7 +21,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"ottla/internal/jvm"
+	"ottla/internal/base/jvm"
 )
 
 var settingPrefixes = []string{"", "listener.name.out.", "listener.name.out.oauthbearer."}

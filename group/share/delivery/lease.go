@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
 

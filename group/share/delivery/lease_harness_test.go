@@ -17,7 +17,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/share/state"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/segment"

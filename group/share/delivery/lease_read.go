@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/log/batch"
 	"ottla/protocol"
 )

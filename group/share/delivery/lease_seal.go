@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 )
 
 // seal returns the lease.Receipt.Seal of a loaded partition. The key is the state's incarnation, which every

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/log/batch"
 	"ottla/protocol"
 )

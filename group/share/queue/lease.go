@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ottla/group/share/state"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
 

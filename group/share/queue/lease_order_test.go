@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ottla/group/share/state"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 )
 
 func newUnlimitedPartition(t *testing.T, change func(*Settings)) *partition {

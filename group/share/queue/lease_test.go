@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ottla/group/share/state"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 )
 
 func longHolds(s *Settings) { s.LongHolds = true }

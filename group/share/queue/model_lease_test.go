@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ottla/group/share/state"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 )
 
 const leaseHolder = "lease"

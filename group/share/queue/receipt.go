@@ -4,7 +4,7 @@ package queue
 
 import (
 	"ottla/group/share/state"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 )
 
 // ChangeLease applies a change whose action and seal the caller has checked. The result is that of

@@ -6,7 +6,7 @@ package queue
 
 import (
 	"ottla/group/share/state"
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
 

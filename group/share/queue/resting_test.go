@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/lease"
+	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
 

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/state"
 	"ottla/log"
 	"ottla/protocol"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/state"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/producer"

@@ -10,8 +10,8 @@ import (
 	"bytes"
 	"errors"
 
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/log/batch"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/log/batch"
 	"ottla/protocol"
 )

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/log"
 	"ottla/protocol"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
 

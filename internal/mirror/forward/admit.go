@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/produce"
-	"ottla/internal/mirror/state"
+	"ottla/internal/ingest/produce"
+	"ottla/internal/meta/mirror/state"
 	"ottla/log/batch"
 	"ottla/protocol"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/state"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"

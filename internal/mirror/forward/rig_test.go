@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/ingest/produce"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/produce"
-	"ottla/internal/mirror/state"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/producer"

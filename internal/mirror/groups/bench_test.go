@@ -12,10 +12,10 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/position"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/position"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
 

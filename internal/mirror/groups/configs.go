@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/record"
+	"ottla/internal/meta/mirror/position"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/position"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/mirror/position"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/position"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
 

@@ -18,9 +18,9 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/position"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/position"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/position"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/position"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
 

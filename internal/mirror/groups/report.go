@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/position"
 	"ottla/internal/mirror/source"
 	"ottla/protocol"
 	"ottla/protocol/config"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
 

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/meta/mirror/position"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
-	"ottla/internal/mirror/position"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
 

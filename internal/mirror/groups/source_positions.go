@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/mirror/position"
+	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
 

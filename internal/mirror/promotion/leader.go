@@ -3,8 +3,8 @@ package promotion
 import (
 	"fmt"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
 

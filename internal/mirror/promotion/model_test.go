@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 	"ottla/protocol"
 )
 

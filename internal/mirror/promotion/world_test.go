@@ -11,8 +11,8 @@ import (
 	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
 

@@ -18,9 +18,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/jvm"
-	"ottla/internal/login"
-	"ottla/internal/mirror/state"
+	"ottla/internal/base/jvm"
+	"ottla/internal/base/login"
+	"ottla/internal/meta/mirror/state"
 )
 
 // DialFunc has the shape of net.Dialer.DialContext.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/login"
+	"ottla/internal/base/login"
 )
 
 // dialError says which address has failed, which a client of several brokers does not.

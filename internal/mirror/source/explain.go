@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/login"
+	"ottla/internal/base/login"
 	"ottla/protocol/listener/certs"
 )
 

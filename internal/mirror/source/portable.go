@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/login"
+	"ottla/internal/base/login"
 	"ottla/protocol/config"
 	"ottla/protocol/sasl"
 )

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"ottla/internal/login"
-	"ottla/internal/mirror/state"
+	"ottla/internal/base/login"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol/config"
 	"ottla/protocol/memnet"
 )

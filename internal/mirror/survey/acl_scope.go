@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/protocol/config"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/protocol/config"
 )
 

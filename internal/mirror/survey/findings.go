@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
 )
 
 // findings collects sentences.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 )
 
 // partitionsPerChange bounds the logs that one change has the brokers create, unless one topic has more.

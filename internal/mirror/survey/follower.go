@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/protocol/acl"
 )
 

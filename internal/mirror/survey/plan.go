@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/api"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 	"ottla/protocol/config"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
 

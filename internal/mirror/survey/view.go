@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
-	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )

@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"ottla/internal/lru"
+	"ottla/internal/base/lru"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/format"
 	"ottla/internal/registry/schema"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/lru"
+	"ottla/internal/base/lru"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/format"

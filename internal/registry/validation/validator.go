@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/lru"
+	"ottla/internal/base/lru"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/format"

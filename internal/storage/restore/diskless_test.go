@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/prefix"
 	"ottla/log"

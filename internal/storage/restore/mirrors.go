@@ -5,7 +5,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 )
 
 // unforwardRecords sets mirrors back to mirroring, because a rehearsal must not write to a source that is in

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"ottla/controller/image"
-	"ottla/internal/mirror/state"
+	"ottla/internal/meta/mirror/state"
 	"ottla/internal/storage/journal"
 	"ottla/log/vfs"
 )

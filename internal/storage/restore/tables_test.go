@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"ottla/controller/image"
-	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/meta/iceberg/state"
 	"ottla/internal/storage/journal"
 	"ottla/log/vfs"
 	"ottla/protocol"

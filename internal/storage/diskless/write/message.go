@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/produce"
 	"ottla/protocol"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/produce"
 	"ottla/log/batch"
 	"ottla/protocol"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/storage/diskless/intake"
+	"ottla/internal/ingest/intake"
 	"ottla/protocol"
 )
 

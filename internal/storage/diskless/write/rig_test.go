@@ -13,9 +13,9 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/intake"
+	"ottla/internal/ingest/produce"
 	"ottla/internal/storage/bucket/buckettest"
-	"ottla/internal/storage/diskless/intake"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/prefix"
 	"ottla/log"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/produce"
-	"ottla/internal/storage/diskless/intake"
+	"ottla/internal/ingest/intake"
+	"ottla/internal/ingest/produce"
 	"ottla/log/batch"
 	"ottla/protocol"
 )

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/produce"
-	"ottla/internal/storage/diskless/intake"
+	"ottla/internal/ingest/intake"
+	"ottla/internal/ingest/produce"
 	"ottla/internal/storage/diskless/pool"
 	"ottla/internal/storage/sabotage"
 	"ottla/log/batch"

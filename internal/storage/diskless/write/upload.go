@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/produce"
 	"ottla/log/batch"
 )
 

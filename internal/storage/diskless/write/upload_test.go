@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/mirror/produce"
+	"ottla/internal/ingest/produce"
 	"ottla/internal/storage/bucket"
 	"ottla/log/batch"
 )

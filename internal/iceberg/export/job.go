@@ -1,0 +1,121 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/iceberg/columns"
+	"ottla/log/batch"
+)
+
+const (
+	// jobTime is how long a backlog keeps other tables waiting, and how much work a failed commit wastes.
+	jobTime = 10 * time.Second
+	// shortestTurn is still long enough to fill a file.
+	shortestTurn = 500 * time.Millisecond
+	// readGrace is how much longer a job waits for a tiered record or a schema.
+	readGrace = 20 * time.Second
+	// maxDecompressed is the most that the log lets a stored batch inflate to.
+	maxDecompressed = 256 << 20
+)
+
+var errEnough = errors.New("the job has done enough")
+
+// job turns the records of one request into rows.
+type job struct {
+	files        *files
+	converter    *columns.Converter
+	turn         func() time.Duration
+	firstBatch   time.Time   // begins the turn, so that a slow start does not use it up
+	late         atomic.Bool // jobTime is over, which also stops the job in the middle of a batch
+	needsColumns bool
+
+	reader batch.Reader
+	record columns.Record
+}
+
+func (j *job) run(ctx context.Context, cursors []cursor) {
+	reading, cancel := context.WithTimeout(ctx, jobTime+readGrace)
+	defer cancel()
+	defer time.AfterFunc(jobTime, func() { j.late.Store(true) }).Stop()
+	for i := range cursors {
+		c := &cursors[i]
+		if !c.Unfinished() {
+			continue
+		}
+		switch err := j.readPartition(reading, ctx, c); {
+		case errors.Is(err, columns.ErrNeedsColumns):
+			j.needsColumns = true
+		case !errors.Is(err, errEnough):
+			c.fail(err)
+		}
+		if j.enough() {
+			return
+		}
+	}
+}
+
+func (j *job) enough() bool {
+	return j.files.full || j.late.Load() || !j.firstBatch.IsZero() && time.Since(j.firstBatch) > j.turn()
+}
+
+// readPartition moves c.Next along with the rows that it adds.
+func (j *job) readPartition(reading, storing context.Context, c *cursor) (stop error) {
+	err := c.log.Scan(reading, c.Next.Offset, c.End, func(h batch.Header, whole []byte, visible bool) bool {
+		if visible {
+			if stop = j.readBatch(reading, storing, c, &h, whole); stop != nil {
+				return false
+			}
+		}
+		c.pass(&h, h.NextOffset())
+		if j.firstBatch.IsZero() {
+			j.firstBatch = time.Now()
+		}
+		if j.enough() {
+			stop = errEnough
+		}
+		return stop == nil
+	})
+	if err != nil {
+		return fmt.Errorf("cannot read offset %d: %w", c.Next.Offset, err)
+	}
+	if stop == nil && c.Next.Offset < c.End {
+		c.skipTo(c.End)
+	}
+	return stop
+}
+
+func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.Header, whole []byte) error {
+	defer j.reader.Close()
+	var r batch.Record
+	malformed := j.reader.Reset(whole, maxDecompressed)
+	for more := malformed == nil; more; {
+		if more, malformed = j.reader.Next(&r); !more || r.Offset < c.Next.Offset {
+			continue
+		}
+		j.record = columns.Record{
+			Partition: c.Partition, Offset: r.Offset, TimestampMs: r.Timestamp,
+			Key: r.Key, Value: r.Value, Headers: r.Headers,
+		}
+		row, err := j.converter.Convert(reading, &j.record)
+		if err != nil {
+			return err
+		}
+		j.files.add(storing, row)
+		c.pass(h, r.Offset+1)
+		if j.files.full || j.late.Load() || storing.Err() != nil {
+			return errEnough
+		}
+	}
+	if first := max(c.Next.Offset, h.BaseOffset); malformed != nil && first <= h.LastOffset() {
+		// The checksum is right, so the producer has sent it like this.
+		j.record = columns.Record{Partition: c.Partition, Offset: first, TimestampMs: h.MaxTimestamp, Value: whole}
+		reason := fmt.Errorf("the records up to offset %d cannot be read, and the value is their whole batch: %w",
+			h.LastOffset(), malformed)
+		j.files.add(storing, j.converter.Reject(&j.record, reason))
+	}
+	return nil
+}

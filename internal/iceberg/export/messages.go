@@ -1,0 +1,95 @@
+package export
+
+// This file has version 0 of peer.KeyTables, in JSON.
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"io"
+
+	"ottla/internal/iceberg/datafile"
+	"ottla/internal/meta/iceberg/state"
+	"ottla/internal/registry/typed"
+	"ottla/protocol"
+)
+
+// Request asks a leader for the files of one commit.
+type Request struct {
+	TopicID    protocol.TopicID `json:"topic_id"`
+	Topic      string           `json:"topic"`
+	Mode       string           `json:"mode"`
+	Schema     typed.Type       `json:"schema"` // of the main table
+	Main       datafile.Target  `json:"main"`
+	Side       datafile.Target  `json:"side"`
+	Partitions []Partition      `json:"partitions"` // in the order in which they are read
+
+	// Save, with TopicID alone, asks the table's committer to catch up. An earlier release does nothing.
+	Save bool `json:"save,omitempty"`
+}
+
+// A request above maxPlainRequest is sent with gzip. The JSON of the largest schema alone can fill the relay's 4 MiB.
+const maxPlainRequest, maxInflatedRequest = 1 << 20, 64 << 20
+
+// Encode returns what DecodeRequest reads.
+func (r Request) Encode() ([]byte, error) {
+	plain, err := json.Marshal(r)
+	if err != nil || len(plain) <= maxPlainRequest {
+		return plain, err
+	}
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, err = w.Write(plain)
+	err = errors.Join(err, w.Close())
+	return packed.Bytes(), err
+}
+
+// DecodeRequest reads the request of another broker.
+func DecodeRequest(body []byte) (r Request, err error) {
+	var from io.Reader = bytes.NewReader(body)
+	if !bytes.HasPrefix(body, []byte("{")) {
+		if from, err = gzip.NewReader(from); err != nil {
+			return r, err
+		}
+	}
+	err = json.NewDecoder(io.LimitReader(from, maxInflatedRequest)).Decode(&r)
+	return r, err
+}
+
+// Partition says where to begin.
+type Partition struct {
+	Partition int32            `json:"partition"`
+	From      state.Position   `json:"from"`
+	Epochs    []state.Position `json:"epochs,omitempty"` // where the latest ones below From begin
+}
+
+// Response lists files that hold exactly the committed records from each partition's From up to its Next. So a
+// commit takes all of a response, or nothing.
+type Response struct {
+	Main       []datafile.File `json:"main"`
+	Side       []datafile.File `json:"side"`
+	Partitions []Progress      `json:"partitions"`
+	// Proposal is a schema with the columns for which a partition waits.
+	Proposal *typed.Type `json:"proposal,omitempty"`
+
+	// Saved answers Request.Save. Held says that an open transaction has kept records from the table.
+	Saved bool `json:"saved,omitempty"`
+	Held  bool `json:"held,omitempty"`
+}
+
+// Progress says how far a partition was read. Next is valid even beside an error.
+type Progress struct {
+	Partition int32            `json:"partition"`
+	Next      state.Position   `json:"next"`
+	Epochs    []state.Position `json:"epochs,omitempty"`  // where the latest ones below Next begin
+	End       protocol.Offset  `json:"end"`               // the last stable offset when the request came
+	Skipped   int64            `json:"skipped,omitempty"` // offsets that were deleted before the table had them
+	Lost      int64            `json:"lost,omitempty"`    // offsets that the table has, and the log has truncated
+	Held      bool             `json:"held,omitempty"`    // an open transaction begins at End
+	Final     bool             `json:"final,omitempty"`   // End was the log end too, or a mirror's source has the rest
+	Error     string           `json:"error,omitempty"`
+}
+
+// Unfinished reports whether another request would get further at once.
+func (p Progress) Unfinished() bool { return p.Error == "" && p.Next.Offset < p.End }

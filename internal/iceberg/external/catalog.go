@@ -1,0 +1,133 @@
+// Package external keeps a copy of a table's metadata in an external Iceberg REST catalog.
+//
+// The copy is a table of the catalog whose snapshots point to our manifest lists. Publish remembers nothing: it
+// loads the copy and commits the difference, on the condition that the copy is unchanged. So an unknown outcome,
+// missed versions and a second committer need no special care.
+//
+// The catalog chooses the copy's UUID, its schema ids and its location. The last keeps the catalog's metadata
+// files out of our directory, and our files out of one that the catalog may clean. Two properties mark a copy:
+//
+//   - ottla.table-uuid names our table. A table with another value, or none, is never changed or removed.
+//   - ottla.published says how our last commit left the copy. A difference is another writer's commit, which is
+//     reported and not overwritten. Others may expire snapshots and add properties.
+package external
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"ottla/internal/iceberg/table"
+)
+
+// publishAttempts bounds how often Publish starts after it has lost a race.
+const publishAttempts = 3
+
+// object is a JSON object in a request.
+type object = map[string]any
+
+func tablesPath(namespace string) string {
+	return "/namespaces/" + url.PathEscape(namespace) + "/tables"
+}
+
+func tablePath(namespace, name string) string {
+	return tablesPath(namespace) + "/" + url.PathEscape(name)
+}
+
+// Publish makes the catalog's table a copy of m, unless it is a copy of a later version. It creates the namespace
+// and the table if necessary. It fails while another table has the name, also one of ours: see Remove.
+func (c *Catalog) Publish(ctx context.Context, namespace, name string, m *table.Metadata) (err error) {
+	name = c.NameOf(name)
+	for range publishAttempts {
+		if err = c.publish(ctx, namespace, name, m); statusOf(err) != http.StatusConflict {
+			break
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("publish %s.%s in the external catalog: %w", namespace, name, err)
+	}
+	return nil
+}
+
+func (c *Catalog) publish(ctx context.Context, namespace, name string, m *table.Metadata) error {
+	path := tablePath(namespace, name)
+	theirs, err := c.callTable(ctx, http.MethodGet, path, nil)
+	if statusOf(err) == http.StatusNotFound {
+		theirs, err = c.create(ctx, namespace, name, m)
+	}
+	if err != nil {
+		return err
+	}
+	// The schemas have a commit of their own, because the snapshots need the ids that the catalog gives them.
+	for _, plan := range []func(*tableCopy, *table.Metadata) ([]object, error){schemaUpdates, versionUpdates} {
+		if ahead, err := theirs.compare(m); ahead || err != nil {
+			return err
+		}
+		updates, err := plan(theirs, m)
+		if err != nil {
+			return err
+		}
+		if len(updates) == 0 {
+			continue
+		}
+		commit := object{"requirements": theirs.requirements(), "updates": updates}
+		if theirs, err = c.callTable(ctx, http.MethodPost, path, commit); err != nil {
+			return fmt.Errorf("commit: %w", err)
+		}
+	}
+	_, err = theirs.compare(m) // a catalog may accept updates and ignore some
+	return err
+}
+
+func (c *Catalog) create(ctx context.Context, namespace, name string, m *table.Metadata) (*tableCopy, error) {
+	schema, err := initialSchema(m)
+	if err != nil {
+		return nil, err
+	}
+	// A user may have the right to create tables in a namespace, and none to create the namespace.
+	namespaceErr := c.call(ctx, http.MethodPost, "/namespaces",
+		object{"namespace": []string{namespace}, "properties": object{}}, nil)
+	properties := propertiesOf(m)
+	properties["format-version"] = fmt.Sprint(m.FormatVersion)
+	properties["write.metadata.delete-after-commit.enabled"] = "true" // of the catalog's own metadata files
+	created, err := c.callTable(ctx, http.MethodPost, tablesPath(namespace), object{
+		"name": name, "schema": schema, "partition-spec": m.PartitionSpecs[0], "properties": properties,
+		"stage-create": false,
+	})
+	switch {
+	case err == nil:
+		return created, nil
+	case namespaceErr != nil && statusOf(namespaceErr) != http.StatusConflict:
+		return nil, fmt.Errorf("create the table: %w; create the namespace: %w", err, namespaceErr)
+	}
+	return nil, fmt.Errorf("create the table: %w", err)
+}
+
+// Remove takes the copy of the table with the given UUID out of the catalog, without deleting any file of ours.
+// It does nothing if the name is free or another table's.
+func (c *Catalog) Remove(ctx context.Context, namespace, name, tableUUID string) error {
+	name = c.NameOf(name)
+	path := tablePath(namespace, name)
+	theirs, err := c.callTable(ctx, http.MethodGet, path, nil)
+	if err == nil && theirs.isCopyOf(tableUUID) {
+		err = c.call(ctx, http.MethodDelete, path+"?purgeRequested=false", nil, nil)
+	}
+	if err != nil && statusOf(err) != http.StatusNotFound {
+		return fmt.Errorf("remove %s.%s from the external catalog: %w", namespace, name, err)
+	}
+	return nil
+}
+
+// callTable sends a request whose response has a table's metadata.
+func (c *Catalog) callTable(ctx context.Context, method, path string, in any) (*tableCopy, error) {
+	var out struct{ Metadata tableCopy }
+	if err := c.call(ctx, method, path, in, &out); err != nil {
+		return nil, err
+	}
+	if out.Metadata.UUID == "" {
+		return nil, errors.New("the response has no table metadata")
+	}
+	return &out.Metadata, nil
+}

@@ -1,0 +1,156 @@
+package external
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"testing"
+
+	"ottla/internal/iceberg/table"
+)
+
+// fake is a catalog with room for the table ottla.t. It numbers schemas in tens and respells them.
+type fake struct {
+	*testing.T
+	client *Catalog
+
+	mu        sync.Mutex
+	token     string
+	namespace bool
+	table     *table.Metadata
+	writes    int
+	lostWrite int    // this write is carried out, and answered with an error
+	onCommit  func() // runs before the requirements are checked
+}
+
+func connect(t *testing.T, c Config, handler http.HandlerFunc) *Catalog {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	c.URL = server.URL
+	client, err := New(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return client
+}
+
+func newFake(t *testing.T) *fake {
+	f := &fake{T: t, token: "first", onCommit: func() {}}
+	c := Config{Warehouse: "a&b", Credential: "id:se:cret"}
+	f.client = connect(t, c, func(w http.ResponseWriter, r *http.Request) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		status, body := f.serve(r)
+		if r.Method != http.MethodGet {
+			if f.writes++; f.writes == f.lostWrite {
+				status = http.StatusGatewayTimeout
+			}
+		}
+		w.WriteHeader(status)
+		f.check(json.NewEncoder(w).Encode(body))
+	})
+	return f
+}
+
+func (f *fake) check(err error) {
+	f.Helper()
+	if err != nil {
+		f.Error(err)
+	}
+}
+
+func (f *fake) serve(r *http.Request) (status int, body object) {
+	const tables = "/v1/p%2Fq/namespaces/ottla/tables"
+	status = http.StatusOK
+	switch route := r.Method + " " + r.RequestURI; {
+	case route == "POST /v1/oauth/tokens" && r.FormValue("client_secret") == "se:cret":
+		return status, object{"access_token": f.token}
+	case r.Header.Get("Authorization") != "Bearer "+f.token:
+		status = http.StatusUnauthorized
+	case route == "GET /v1/config?warehouse=a%26b":
+		return status, object{"defaults": object{"prefix": "other"}, "overrides": object{"prefix": "p%2Fq"}}
+	case route == "POST /v1/p%2Fq/namespaces":
+		if f.namespace {
+			status = http.StatusConflict
+		}
+		f.namespace = true
+	case route == "POST "+tables && f.namespace && f.table == nil:
+		f.create(r)
+	case f.table == nil:
+		status = http.StatusNotFound
+	case route == "POST "+tables+"/t":
+		status = f.commit(r)
+	case route == "DELETE "+tables+"/t?purgeRequested=false":
+		f.table = nil
+	case route != "GET "+tables+"/t":
+		f.Errorf("unexpected request %s", route)
+	}
+	return status, object{"metadata": f.table}
+}
+
+func (f *fake) create(r *http.Request) {
+	var req struct {
+		Schema     table.Schema
+		Spec       table.PartitionSpec `json:"partition-spec"`
+		Properties map[string]string
+	}
+	f.check(json.NewDecoder(r.Body).Decode(&req))
+	f.table = &table.Metadata{
+		FormatVersion: 2, TableUUID: fmt.Sprint("theirs-", f.writes), LastUpdatedMs: 1000, Properties: req.Properties,
+		Schemas: []table.Schema{req.Schema}, PartitionSpecs: []table.PartitionSpec{req.Spec},
+		Refs: map[string]table.Ref{},
+	}
+}
+
+func (f *fake) commit(r *http.Request) (status int) {
+	var req struct {
+		Requirements, Updates []struct {
+			Type, Action, UUID string
+			Schema             table.Schema
+			Snapshot           table.Snapshot
+			Updates            map[string]string
+			SchemaID           int32   `json:"schema-id"`
+			SnapshotID         int64   `json:"snapshot-id"`
+			SnapshotIDs        []int64 `json:"snapshot-ids"`
+		}
+	}
+	f.check(json.NewDecoder(r.Body).Decode(&req))
+	f.onCommit()
+	t := f.table
+	for _, q := range req.Requirements {
+		if q.Type == "assert-table-uuid" && q.UUID != t.TableUUID ||
+			q.Type == "assert-ref-snapshot-id" && q.SnapshotID != t.Refs["main"].SnapshotID {
+			return http.StatusConflict
+		}
+	}
+	for _, u := range req.Updates {
+		switch u.Action {
+		case "add-schema":
+			u.Schema.SchemaID = int32(10 * len(t.Schemas))
+			u.Schema.Fields = bytes.ReplaceAll(u.Schema.Fields, []byte(`, 2)"`), []byte(`,2)","doc":null`))
+			t.Schemas = append(t.Schemas, u.Schema)
+		case "set-current-schema":
+			t.CurrentSchemaID = u.SchemaID
+		case "add-snapshot":
+			if u.Snapshot.SequenceNumber <= t.LastSequenceNumber || u.Snapshot.TimestampMs < t.LastUpdatedMs {
+				return http.StatusBadRequest
+			}
+			t.Snapshots, t.LastSequenceNumber = append(t.Snapshots, u.Snapshot), u.Snapshot.SequenceNumber
+		case "set-snapshot-ref":
+			t.Refs["main"] = table.Ref{SnapshotID: u.SnapshotID}
+		case "remove-snapshots":
+			t.Snapshots = slices.DeleteFunc(t.Snapshots, func(s table.Snapshot) bool {
+				return s.SnapshotID == u.SnapshotIDs[0]
+			})
+		case "set-properties":
+			maps.Copy(t.Properties, u.Updates)
+		}
+	}
+	return http.StatusOK
+}

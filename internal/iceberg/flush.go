@@ -1,0 +1,89 @@
+package iceberg
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/internal/iceberg/export"
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// flushPatience is how long a flush goes on while rounds fail. It covers a leader change.
+const flushPatience = 15 * time.Second
+
+// Flush commits all records that were committed before the call, to the tables that this broker is in charge of.
+// An empty topic stands for all.
+func (s *Service) Flush(ctx context.Context, topic string) ([]status.FlushedTable, error) {
+	if err := s.refresh(ctx); err != nil {
+		return nil, err
+	}
+	committers := slices.DeleteFunc(s.committersOf(topic), func(c *committer) bool {
+		return c.task().mode == config.TableDisabled
+	})
+	results := make([]status.FlushedTable, len(committers))
+	var flushing sync.WaitGroup
+	for i, c := range committers {
+		flushing.Go(func() { results[i] = c.flush(ctx) })
+	}
+	flushing.Wait()
+	return results, nil
+}
+
+func (c *committer) flush(ctx context.Context) status.FlushedTable {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	defer c.wake() // it may have to retry
+	_, err := c.catchUp(ctx)
+	now := c.describe()
+	result := status.FlushedTable{Topic: c.topic, Rows: now.Rows, Rejected: now.Rejected}
+	switch {
+	case err == nil && now.Catalog.Error != "":
+		result.Error = "the records are committed, but the external catalog lacks them: " + now.Catalog.Error
+	case err == nil:
+	case c.ctx.Err() != nil:
+		result.Error, result.Retry = "another broker has taken the table over", true
+	case ctx.Err() != nil:
+		result.Error, result.Retry = "the table has not caught up yet", true
+	default:
+		result.Error = err.Error()
+	}
+	return result
+}
+
+// catchUp runs rounds until each partition has reached the first end that its leader has named. held says
+// that an open transaction has kept later records from the table.
+func (c *committer) catchUp(ctx context.Context) (held bool, _ error) {
+	goals := map[int32]protocol.Offset{}
+	for progressed := time.Now(); ; {
+		result := c.attempt(ctx)
+		done := result.err == nil && len(result.partitions) > 0
+		for _, p := range result.partitions {
+			if goal, known := goals[p.Partition]; p.Error == "" && (!known || p.End < goal && p.Lost > 0) {
+				goals[p.Partition] = p.End
+			}
+			done = done && p.Next.Offset >= goals[p.Partition]
+		}
+		if done {
+			result.err = c.probe(ctx, c.loaded.Load())
+		}
+		switch {
+		case done && result.err == nil:
+			return slices.ContainsFunc(result.partitions, func(p export.Progress) bool { return p.Held }), nil
+		case c.task().mode == config.TableDisabled:
+			return false, errors.New("the topic was deleted, or its table was switched off")
+		case result.again:
+			progressed = time.Now()
+		case result.err != nil && time.Since(progressed) > flushPatience:
+			return false, result.err
+		case sleep(ctx, shortestBackoff) != nil:
+			return false, cmp.Or(result.err, ctx.Err())
+		}
+	}
+}

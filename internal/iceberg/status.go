@@ -1,0 +1,59 @@
+package iceberg
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"ottla/internal/iceberg/columns"
+	"ottla/internal/storage/status"
+)
+
+// Status describes the tables that this broker commits, and the partitions that it leads. An empty topic stands
+// for all. It does not use the store.
+func (s *Service) Status(topic string) (tables []status.Table, partitions []status.TablePartition) {
+	for _, c := range s.committersOf(topic) {
+		tables = append(tables, c.describe())
+	}
+	other := func(p status.TablePartition) bool { return topic != "" && p.Topic != topic }
+	return tables, slices.DeleteFunc(s.measureLag(), other)
+}
+
+func (s *Service) committersOf(topic string) (found []*committer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.committers {
+		if topic == "" || c.topic == topic || c.name() == topic {
+			found = append(found, c)
+		}
+	}
+	slices.SortFunc(found, func(a, b *committer) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), slices.Compare(a.id[:], b.id[:]))
+	})
+	return found
+}
+
+func (c *committer) describe() status.Table {
+	img := c.s.image.Load()
+	d := status.Table{
+		Name: c.name(), Topic: c.topic, TopicDeleted: img.TopicByID(c.id) == nil, Mode: modeOf(img, c.id),
+		Commit: c.faults.commit.status(), Catalog: c.faults.catalog.status(),
+		Maintenance: cmp.Or(c.faults.check.status(), c.faults.merge.status(), c.faults.sweep.status()),
+	}
+	if c.s.o.External != nil {
+		d.ExternalName = c.s.o.External.NameOf(d.Name)
+	}
+	if t := img.Table(c.id); t != nil {
+		d.Dropping, d.Skipped = t.Dropped, t.Skipped
+	}
+	if v := c.loaded.Load(); v != nil {
+		main, side := v.main.Summary(), v.side.Summary()
+		schema, _ := v.main.Schema()
+		d.Loaded, d.Location, d.Conflicts = true, v.main.Metadata().Location, columns.Conflicts(schema)
+		d.Renames = columns.Renames(schema)
+		d.Rows, d.Rejected, d.Bytes, d.Files = main.Rows, side.Rows, main.Bytes+side.Bytes, main.Files+side.Files
+		d.Manifests, d.Snapshots, d.Rewound = main.Manifests, main.Snapshots, v.history.Rewound
+		d.CommitAgeMs = max(time.Since(main.Committed).Milliseconds(), 0)
+	}
+	return d
+}

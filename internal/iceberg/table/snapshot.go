@@ -1,0 +1,148 @@
+package table
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ottla/internal/iceberg/datafile"
+)
+
+// draft is a snapshot whose manifests are in the store, but which has no sequence number and no list yet.
+type draft struct {
+	version    int64
+	snapshotID int64
+	summary    SnapshotSummary // without totals
+	added      []manifest
+	removed    []manifest
+}
+
+func (t *Table) newDraft(operation string, version int64, now time.Time) draft {
+	return draft{version: version, snapshotID: newSnapshotID(t.nextMs(now)),
+		summary: SnapshotSummary{Operation: operation}}
+}
+
+func (d *draft) countAdded(f datafile.File) {
+	d.summary.AddedFiles++
+	d.summary.AddedRows += f.Rows
+	d.summary.AddedBytes += f.Size
+}
+
+// addSnapshot makes a draft the current snapshot. Like the other methods that change t, it serves only Next.
+func (t *Table) addSnapshot(ctx context.Context, d draft, now time.Time) (err error) {
+	m, parent := &t.metadata, t.metadata.current()
+	m.LastSequenceNumber++
+	m.LastUpdatedMs = max(t.nextMs(now), createdMs(d.snapshotID))
+	if err := t.replaceManifests(d, m.LastSequenceNumber); err != nil {
+		return err
+	}
+	sum := d.summary
+	sum.TotalFiles = parent.Summary.TotalFiles + sum.AddedFiles - sum.DeletedFiles
+	sum.TotalRows = parent.Summary.TotalRows + sum.AddedRows - sum.DeletedRows
+	sum.TotalBytes = parent.Summary.TotalBytes + sum.AddedBytes - sum.DeletedBytes
+	s := Snapshot{SnapshotID: d.snapshotID, ParentSnapshotID: parent.SnapshotID, SequenceNumber: m.LastSequenceNumber,
+		TimestampMs: m.LastUpdatedMs, Summary: sum, SchemaID: m.CurrentSchemaID}
+	if s.ManifestList, err = t.writeList(ctx, s); err != nil {
+		return err
+	}
+	m.CurrentSnapshotID = s.SnapshotID
+	m.Refs = map[string]Ref{"main": {SnapshotID: s.SnapshotID, Type: "branch"}}
+	m.Snapshots = append(m.Snapshots, s)
+	m.SnapshotLog = append(m.SnapshotLog, SnapshotLogEntry{SnapshotID: s.SnapshotID, TimestampMs: s.TimestampMs})
+	return nil
+}
+
+func (t *Table) replaceManifests(d draft, sequence int64) error {
+	removed := map[string]bool{}
+	for _, m := range d.removed {
+		removed[m.Path] = true
+	}
+	var next []manifest
+	for _, m := range t.manifests {
+		if !removed[m.Path] && m.files() > 0 {
+			next = append(next, m)
+		}
+		delete(removed, m.Path)
+	}
+	if len(removed) > 0 {
+		return errors.New("the merge replaces manifests that the table no longer has")
+	}
+	for _, m := range d.added {
+		m.Sequence, m.MinSequence = sequence, min(m.MinSequence, sequence)
+		next = append(next, m)
+	}
+	t.manifests = next
+	return nil
+}
+
+// appendFiles adds an append snapshot.
+func (t *Table) appendFiles(ctx context.Context, files []datafile.File, now time.Time) error {
+	if err := t.checkFiles(files); err != nil {
+		return err
+	}
+	d := t.newDraft("append", t.version, now)
+	files = slices.Clone(files)
+	slices.SortStableFunc(files, func(a, b datafile.File) int { return cmp.Compare(a.Day, b.Day) })
+	for chunk := range slices.Chunk(files, maxLeafFiles) {
+		w := t.newManifest(label{kind: kindFresh})
+		for _, f := range chunk {
+			e := t.entryOf(f, d.snapshotID)
+			w.add(e)
+			w.manifest.label.plan(createdMs(d.snapshotID)+quietMs, e.schemaID())
+			d.countAdded(f)
+		}
+		if err := w.upload(ctx, &d); err != nil {
+			return err
+		}
+	}
+	return t.addSnapshot(ctx, d, now)
+}
+
+// checkFiles refuses files that a sweep may have deleted, or whose rows would be there twice.
+func (t *Table) checkFiles(files []datafile.File) error {
+	seen := map[string]bool{}
+	for _, f := range files {
+		if n := t.nameOf(f.Key); n.pattern != dataPattern || n.version != t.version {
+			return fmt.Errorf("%s is not a data file of this table and version", f.Key)
+		}
+		if seen[f.Key] {
+			return fmt.Errorf("%s is listed twice", f.Key)
+		}
+		seen[f.Key] = true
+	}
+	return nil
+}
+
+// relocate rewrites the current snapshot for the store's URL. The history goes, since its paths lead elsewhere.
+func (t *Table) relocate(ctx context.Context, now time.Time) error {
+	t.metadata.Location, t.metadata.MetadataLog = t.store.Location(t.directory), []MetadataLogEntry{}
+	if len(t.metadata.Snapshots) == 0 {
+		return nil
+	}
+	d := t.newDraft("replace", t.version, now)
+	d.removed = t.manifests
+	for _, m := range t.manifests {
+		if m.files() == 0 {
+			continue
+		}
+		w := t.newManifest(m.label)
+		err := t.scan(ctx, m, func(e entry) {
+			e.File.Path = t.store.Location(t.keyOf(e.File.Path))
+			w.add(e)
+		})
+		if err != nil {
+			return err
+		}
+		if err := w.upload(ctx, &d); err != nil {
+			return err
+		}
+	}
+	if err := t.addSnapshot(ctx, d, now); err != nil {
+		return err
+	}
+	t.dropSnapshots(len(t.metadata.Snapshots) - 1)
+	return nil
+}

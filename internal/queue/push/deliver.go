@@ -1,0 +1,128 @@
+package push
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"ottla/internal/meta/lease"
+)
+
+// A response's body is read only so that its connection can be used again.
+const (
+	maxBodyBytes = 64 << 10
+	maxBodyWait  = time.Second
+)
+
+// delivery is one attempt to push a record.
+type delivery struct {
+	lease.Record
+	*settings
+	group, topic string
+	startBy      time.Time // a request that started later could outlast its lease
+}
+
+// deliver sends a record and stores the outcome.
+func (q *queue) deliver(d *delivery) {
+	now := time.Now()
+	if now.After(d.startBy) {
+		q.change(d, lease.Return)
+		return
+	}
+	switch p := q.p.post(d, now); {
+	case q.p.sending.Err() != nil: // the endpoint may still be at work, so the lease has to run out
+	case p.cause == "":
+		q.p.totals.accepted.Add(1)
+		q.health.reset()
+		q.change(d, lease.Accept)
+	case p.cause == causeRefused:
+		q.allowed.Store(false)
+		q.health.failed(d, p)
+		q.change(d, lease.Return)
+	default:
+		q.p.totals.failed.Add(1)
+		q.health.failed(d, p)
+		q.change(d, lease.Release)
+	}
+}
+
+// change ends a lease. If that fails, the lease expires and the record is pushed again.
+func (q *queue) change(d *delivery, action lease.Action) {
+	ctx, cancel := context.WithDeadline(q.p.sending, d.startBy.Add(d.timeout+changeWait))
+	defer cancel()
+	err := q.p.o.Leases.ChangeLeases(ctx, q.group, []lease.Change{{Receipt: d.Receipt, Action: action}})[0]
+	if err != nil && !errors.Is(err, lease.ErrFinished) && !errors.Is(err, lease.ErrStale) { // purged or reset
+		q.health.setLeaseError(err)
+	}
+}
+
+// post makes one request. A transport, unlike an http.Client, follows no redirect.
+func (p *Pusher) post(d *delivery, now time.Time) problem {
+	ctx, cancel := context.WithDeadline(p.sending, now.Add(d.timeout))
+	defer cancel()
+	req, err := d.request(now)
+	if err != nil {
+		return problem{causeRecord, err.Error(), blameOnlyRecord}
+	}
+	resp, err := p.transports.get(d.source.allow, p.guard(d.settings)).RoundTrip(req.WithContext(ctx))
+	switch {
+	case errors.Is(err, errRefused):
+		return problem{causeRefused, err.Error(), blameEndpoint}
+	case err != nil && ctx.Err() != nil:
+		return problem{causeTimeout, fmt.Sprintf("the endpoint did not answer within %v", d.timeout), blameEither}
+	case err != nil:
+		text, blame := connectionFailure(err)
+		return problem{causeConnection, text, blame}
+	}
+	defer resp.Body.Close()
+	defer time.AfterFunc(maxBodyWait, cancel).Stop()
+	if resp.StatusCode != http.StatusSwitchingProtocols { // whose body is the connection, which ignores ctx
+		_, _ = io.CopyN(io.Discard, resp.Body, maxBodyBytes) // the status alone decides
+	}
+	return statusProblem(resp.StatusCode)
+}
+
+func statusProblem(code int) problem {
+	if code/100 == 2 {
+		return problem{}
+	}
+	text := strings.TrimSpace(fmt.Sprintf("the endpoint answered %d %s", code, http.StatusText(code)))
+	if code/100 == 3 {
+		text += ", and redirects are not followed"
+	}
+	switch code {
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		return problem{causeStatus, text, blameEndpoint}
+	case http.StatusBadGateway, http.StatusGatewayTimeout:
+		return problem{causeStatus, text, blameEither}
+	case http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+		return problem{causeStatus, text, blameOnlyRecord}
+	}
+	return problem{causeStatus, text, blameRecord}
+}
+
+// connectionFailure passes on only errors of known types. Others quote the response, which may echo the request.
+func connectionFailure(err error) (string, blame) {
+	if e, ok := errors.AsType[*net.DNSError](err); ok {
+		return fmt.Sprintf("cannot resolve %s: %s", e.Name, e.Err), blameEndpoint
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		if e.Op == "dial" {
+			return e.Error(), blameEndpoint
+		}
+		return e.Error(), blameEither
+	}
+	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Sprintf("%.300s", e.Error()), blameEndpoint
+	}
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return "the endpoint does not speak TLS", blameEndpoint
+	}
+	return "the connection ended without a valid HTTP response", blameRecord // as when a handler crashes
+}

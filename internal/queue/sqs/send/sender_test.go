@@ -1,0 +1,104 @@
+package send
+
+import (
+	"context"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/controller/image"
+	"ottla/internal/base/relay"
+	"ottla/internal/queue/sqs/api"
+	"ottla/protocol"
+)
+
+func TestKeysGoWhereKafkaProducersSendThem(t *testing.T) {
+	kafka, random := kgo.StickyKeyPartitioner(nil).ForTopic("t"), rand.New(rand.NewPCG(1, 1))
+	for key := []byte{}; len(key) < 130; key = append(key, byte(random.Int())) {
+		if got, want := partitionOf(key, 997), kafka.Partition(&kgo.Record{Key: key}, 997); int(got) != want {
+			t.Fatalf("key %x goes to partition %d, want %d", key, got, want)
+		}
+	}
+}
+
+func TestUnkeyedMessagesSpreadOverPartitionsWithALeader(t *testing.T) {
+	topic := &image.Topic{Partitions: []image.Partition{{Leader: 1}, {Leader: 2}, {Leader: protocol.NoBroker}}}
+	var chosen [3]bool
+	for range 1000 {
+		chosen[anyPartition(topic)] = true
+	}
+	if chosen != [3]bool{true, true, false} {
+		t.Errorf("chosen partitions: %v", chosen)
+	}
+}
+
+func TestSendIsRepeatedOnlyIfThatCannotDuplicateIt(t *testing.T) {
+	for _, test := range []struct {
+		fifo bool
+		err  error
+		want string
+	}{{false, relay.ErrNotSent, "0"}, {false, relay.ErrNoReply, "REQUEST_TIMED_OUT"}, {true, relay.ErrNoReply, "=0"}} {
+		inCluster(t, func(c *cluster) {
+			c.queue.FIFO = test.fifo
+			call := c.gateway.o.Call
+			c.gateway.o.Call = func(ctx context.Context, to protocol.BrokerID, b []byte) ([]byte, error) {
+				if c.gateway.o.Call = call; test.err == relay.ErrNoReply {
+					if _, err := call(ctx, to, b); err != nil {
+						c.Error(err)
+					}
+				}
+				return nil, test.err
+			}
+			c.expect(test.want, job("a"))
+			c.expect("1", job("b"))
+		})
+	}
+}
+
+func TestLeaderChangesBeforeTheAcknowledgement(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.log.stalled = true
+		time.AfterFunc(time.Second, func() {
+			c.log.elect(2)
+			c.log.change(func() { c.log.stalled = false })
+		})
+		c.expect("REQUEST_TIMED_OUT =1 2", api.Outgoing{Key: []byte("g")}, job("kept"), job("lost"))
+	})
+}
+
+func TestRepeatedMessageIsNotOvertaken(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.log.appendErrs = []error{kerr.MessageTooLarge, nil, kerr.NotLeaderForPartition}
+		c.expect("0 1 2", job("a"), job("b"), job("c"))
+	})
+}
+
+func TestBytesInFlightAreBounded(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		large := api.Outgoing{Value: make([]byte, 60)}
+		c.leader.bytes.limit, c.log.stalled = 100, true
+		time.AfterFunc(time.Second, func() {
+			c.expect("THROTTLING_QUOTA_EXCEEDED", large)
+			c.log.change(func() { c.log.stalled = false })
+		})
+		c.expect("0", large)
+		c.expect("1", large)
+	})
+}
+
+func FuzzRequest(f *testing.F) {
+	f.Add((&request{messages: []*message{newMessage(job("")), newMessage(api.Outgoing{})}}).encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		r, err := decodeRequest(b)
+		if err != nil {
+			return
+		}
+		if again, err := decodeRequest(r.encode()); err != nil || !reflect.DeepEqual(r, again) {
+			t.Errorf("%+v came back as %+v, %v", r, again, err)
+		}
+	})
+}

@@ -1,0 +1,104 @@
+package sqs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"ottla/internal/queue/sqs/api"
+	"ottla/protocol"
+	"ottla/protocol/quota"
+)
+
+type sendRequest struct {
+	QueueURL string `json:"QueueUrl"`
+	outgoing
+}
+
+type sendResult struct {
+	entryID
+	MessageID                    string `json:"MessageId"`
+	MD5OfMessageBody             string
+	MD5OfMessageAttributes       string `json:",omitempty"`
+	MD5OfMessageSystemAttributes string `json:",omitempty"`
+	SequenceNumber               string `json:",omitempty"`
+}
+
+func (s *Server) sendMessage(ctx context.Context, c *api.Call, r *sendRequest) (any, error) {
+	q, err := s.findQueue(ctx, c, r.QueueURL, protocol.OpWrite)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.checkRequiredIDs(q); err != nil {
+		return nil, err
+	}
+	results, errs := s.send(ctx, c, q, []outgoing{r.outgoing})
+	return results[0], errs[0]
+}
+
+func (s *Server) sendMessageBatch(ctx context.Context, c *api.Call, r *batchRequest[outgoing]) (any, error) {
+	q, err := s.findQueue(ctx, c, r.QueueURL, protocol.OpWrite)
+	if err = cmp.Or(err, r.check(c.Action)); err != nil {
+		return nil, err
+	}
+	size := 0
+	for _, m := range r.Entries {
+		if err := m.checkRequiredIDs(q); err != nil { // as in SQS, this fails the whole batch
+			return nil, api.InvalidParameterValue.Errorf("%v", err)
+		}
+		size += m.size()
+	}
+	if size > api.MaxMessageBytes {
+		return nil, api.BatchRequestTooLong.Errorf("Batch requests cannot be longer than %d bytes. You have sent %d bytes.",
+			api.MaxMessageBytes, size)
+	}
+	results, errs := s.send(ctx, c, q, r.Entries)
+	return answerBatch(s, c, results, errs)
+}
+
+// send writes the valid messages. It returns a result and an error for each message.
+func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages []outgoing) ([]sendResult, []error) {
+	results, errs := make([]sendResult, len(messages)), make([]error, len(messages))
+	throttled := s.awaitQuota(ctx, c, quota.ProducerBytes)
+	for i := range messages {
+		results[i].entryID, errs[i] = messages[i].entryID, cmp.Or(messages[i].check(q), throttled)
+	}
+	s.enableDelays(ctx, c, q, messages, errs)
+	valid := withoutError(errs)
+	if len(valid) == 0 {
+		return results, errs
+	}
+	records, size := make([]api.Outgoing, len(valid)), 0
+	for n, i := range valid {
+		results[i].MessageID = newID()
+		records[n] = messages[i].record(c, q, results[i].MessageID)
+		size += messages[i].size()
+	}
+	s.o.UseQuota(c.User, quota.ProducerBytes, size)
+	for n, sent := range s.o.Sender.Send(ctx, q, records) {
+		m, result := &messages[valid[n]], &results[valid[n]]
+		errs[valid[n]] = sent.Err
+		result.MessageID = cmp.Or(sent.OriginalID, result.MessageID)
+		result.MD5OfMessageBody = digest(m.MessageBody)
+		result.MD5OfMessageAttributes = m.MessageAttributes.digest()
+		result.MD5OfMessageSystemAttributes = m.MessageSystemAttributes.digest()
+		if q.FIFO {
+			result.SequenceNumber = sequenceNumber(sent.Partition, sent.Offset)
+		}
+	}
+	return results, errs
+}
+
+// enableDelays fails the delayed messages if the queue would deliver them at once, and cannot be changed.
+func (s *Server) enableDelays(ctx context.Context, c *api.Call, q *api.Queue, messages []outgoing, errs []error) {
+	if q.DelayHeaders {
+		return
+	}
+	delayed := slices.DeleteFunc(withoutError(errs), func(i int) bool { return !messages[i].delayed() })
+	if len(delayed) > 0 {
+		err := s.o.Directory.EnableDelays(ctx, c, q)
+		for _, i := range delayed {
+			errs[i] = err
+		}
+	}
+}

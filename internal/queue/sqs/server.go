@@ -1,0 +1,166 @@
+// Package sqs serves queues through the JSON protocol of Amazon SQS. This package has the HTTP side and the actions
+// on messages; DESIGN.md describes the others.
+package sqs
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"net/http"
+	"strings"
+	"time"
+
+	"ottla/internal/httpserver"
+	"ottla/internal/queue/sqs/api"
+	"ottla/internal/queue/sqs/sigv4"
+	"ottla/protocol"
+	"ottla/protocol/audit"
+	"ottla/protocol/quota"
+)
+
+const (
+	targetHeader = "X-Amz-Target"
+	targetPrefix = "AmazonSQS."
+	// clientID stands for every SQS client in quotas and in the audit log.
+	clientID = "sqs"
+	// actionTimeout is longer than a long poll, and shorter than the 30 s after which the Java SDK gives up.
+	actionTimeout = 25 * time.Second
+)
+
+// Options connect a Server to its broker.
+type Options struct {
+	Directory api.Directory
+	Sender    api.Sender
+	Receiver  api.Receiver
+
+	// LogIn finds the user of a request. It calls readBody if it needs the body for that.
+	LogIn func(r *http.Request, readBody func() ([]byte, error)) (audit.Client, error)
+	// Ready returns why the cluster cannot serve an action, or nil. A receive is a write, as a share fetch is.
+	Ready   func(write bool) error
+	Allowed func(audit.Client, protocol.Operation, protocol.Resource) bool
+	// UseQuota counts bytes against a user's quota, and returns how long the user has to wait.
+	UseQuota func(user audit.Client, kind quota.Kind, bytes int) time.Duration
+
+	MaxBytes int64 // of all large requests and responses together
+	Audit    *audit.Log
+	Logger   *slog.Logger
+	Metrics  *Metrics
+}
+
+// Server answers the requests for which IsRequest is true. It has no goroutine.
+type Server struct {
+	o        Options
+	actions  map[string]api.Action
+	attempts *attempts
+	// A response cannot wait for memory, so with one budget, waiting senders would starve the receivers.
+	requests, responses *memory
+}
+
+// New returns a Server.
+func New(o Options) *Server {
+	s := &Server{
+		o: o, attempts: newAttempts(int(o.MaxBytes / 8)),
+		requests: newMemory(o.MaxBytes / 2), responses: newMemory(o.MaxBytes / 2),
+	}
+	s.actions = map[string]api.Action{
+		"SendMessage":                  api.NewAction(s.sendMessage),
+		"SendMessageBatch":             api.NewAction(s.sendMessageBatch),
+		"ReceiveMessage":               api.NewAction(s.receiveMessage),
+		"DeleteMessage":                api.NewAction(s.changeOne(deletion)),
+		"DeleteMessageBatch":           api.NewAction(s.changeBatch(deletion)),
+		"ChangeMessageVisibility":      api.NewAction(s.changeOne(visibilityChange)),
+		"ChangeMessageVisibilityBatch": api.NewAction(s.changeBatch(visibilityChange)),
+		"PurgeQueue":                   api.NewAction(s.purgeQueue),
+	}
+	maps.Copy(s.actions, o.Directory.Actions())
+	return s
+}
+
+// IsRequest reports whether r comes from an AWS SDK. The path does not matter: some clients post to the queue's URL.
+func IsRequest(r *http.Request) bool {
+	return r.Header.Get(targetHeader) != "" || isQueryProtocol(r)
+}
+
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name, isSQS := strings.CutPrefix(r.Header.Get(targetHeader), targetPrefix)
+	if !isSQS || s.actions[name] == nil || r.Method != http.MethodPost {
+		s.o.Metrics.count("unknown", http.StatusBadRequest)
+		Refuse(w, r, unknownAction(r))
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+	defer cancel()
+	response, err := s.answer(ctx, name, w, r)
+	if large, ok := response.(*receiveResponse); ok && err == nil && large.held > freeBytes {
+		defer large.release()
+		defer s.responses.watchTransfer(downloadTime, http.NewResponseController(w).SetWriteDeadline)()
+	}
+	switch {
+	case err == nil:
+		s.o.Metrics.count(name, http.StatusOK)
+		respond(w, http.StatusOK, response)
+	case err == errSlowUpload: // it holds no memory any more, so it may finish
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(actionTimeout)) // fails if the client has gone
+		// The timeout has cancelled the context of all requests on this connection.
+		w.Header().Set("Connection", "close")
+		s.o.Metrics.count(name, errSlowUpload.Status)
+		Refuse(w, r, errSlowUpload)
+	case r.Context().Err() != nil: // the client has gone, or has closed only its side and must not read a success
+		panic(http.ErrAbortHandler)
+	default:
+		failure := s.explain(name, err)
+		s.o.Metrics.count(name, failure.Status)
+		Refuse(w, r, failure)
+	}
+}
+
+func (s *Server) answer(ctx context.Context, action string, w http.ResponseWriter, r *http.Request) (any, error) {
+	body := requestBody{memory: s.requests, request: r, writer: w, poll: action == "ReceiveMessage"}
+	defer body.release()
+	admit := func() (audit.Client, error) {
+		user, err := s.o.LogIn(r, func() ([]byte, error) { return body.read(ctx) })
+		if err != nil {
+			return user, err
+		}
+		return user, s.o.Ready(!strings.HasPrefix(action, "Get") && !strings.HasPrefix(action, "List"))
+	}
+	user, err := admit()
+	if err != nil {
+		return nil, err
+	}
+	if !httpserver.Reserve(r) {
+		return nil, api.RequestThrottled.Errorf("This node has no connection left for SQS clients. Use another node, " +
+			"or raise its limits of open files and memory.")
+	}
+	data, err := body.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	user.ClientID = clientID
+	call := &api.Call{
+		Action: action, User: user, Endpoint: endpoint(r), Region: sigv4.Region(r), Trace: r.Header.Get("X-Amzn-Trace-Id"),
+		KeyID: sigv4.KeyID(r), Recheck: func() error { _, err := admit(); return err },
+	}
+	return s.actions[action](ctx, call, data)
+}
+
+// endpoint trusts the headers, because only the client that sent them gets the result.
+func endpoint(r *http.Request) string {
+	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
+		return "https://" + r.Host
+	}
+	return "http://" + r.Host
+}
+
+func respond(w http.ResponseWriter, status int, body any) {
+	w.Header().Set("Content-Type", "application/x-amz-json-1.0")
+	w.Header().Set("X-Amzn-Requestid", newID())
+	if status == http.StatusServiceUnavailable {
+		w.Header().Set("Connection", "close") // so that a load balancer can bring the retry to another node
+	}
+	w.WriteHeader(status)
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(body) // fails only if the client has gone
+}
