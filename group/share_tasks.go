@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/base/retry"
 )
 
 // shareTasks runs what share groups have to wait for outside a shard's turn. It has no goroutine while
@@ -99,7 +101,8 @@ func (t *shareTasks) repeat(group string, attempt func(context.Context) (finishe
 	s = &shareSync{attempted: make(chan struct{})}
 	t.syncs[group] = s
 	t.running.Go(func() {
-		for pause := minSharePause; ; {
+		backoff := retry.Backoff{First: minSharePause, Max: maxSharePause}
+		for {
 			t.mu.Lock()
 			s.again = false
 			t.mu.Unlock()
@@ -108,11 +111,7 @@ func (t *shareTasks) repeat(group string, attempt func(context.Context) (finishe
 				return
 			}
 			if !finished {
-				select {
-				case <-time.After(pause):
-				case <-t.ctx.Done():
-				}
-				pause = min(2*pause, maxSharePause)
+				backoff.Wait(t.ctx)
 			}
 		}
 	})

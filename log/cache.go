@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/log/segment"
 	"ottla/log/vfs"
 )
@@ -129,7 +130,7 @@ func (s *Store) releaseTails(ctx context.Context) {
 		case <-s.direct.used:
 		}
 		for more := true; more; more = s.files.ReleaseIdle() {
-			if wait(ctx, releaseInterval) != nil {
+			if !retry.Sleep(ctx, releaseInterval) {
 				return
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // CleanerOptions is what of compaction may change while it runs.
@@ -66,16 +68,8 @@ func newCleaner(s *Store) *cleaner {
 
 // run cleans until ctx ends.
 func (c *cleaner) run(ctx context.Context) {
-	timer := time.NewTimer(c.backoff())
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for retry.Sleep(ctx, c.backoff()) {
 		c.cleanAll(ctx)
-		timer.Reset(c.backoff())
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/log/segment"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -109,7 +110,7 @@ func (s *Store) flushPinned(ctx context.Context) {
 				l.dir().flusher.touch(l, urgent)
 			}
 		}
-		if wait(ctx, pause) != nil {
+		if !retry.Sleep(ctx, pause) {
 			return
 		}
 	}

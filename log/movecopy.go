@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/log/checkpoint"
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -105,8 +106,8 @@ func (m *move) pace(ctx context.Context, n int, paced bool) error {
 			break
 		}
 		seconds := min(left/rate, 1)
-		if err := wait(ctx, time.Duration(seconds*float64(time.Second))); err != nil {
-			return err
+		if !retry.Sleep(ctx, time.Duration(seconds*float64(time.Second))) {
+			return ctx.Err()
 		}
 		left -= rate * seconds
 	}

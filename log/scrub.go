@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/log/batch"
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -198,7 +199,8 @@ func (c logScrub) findCorrupt(
 		if c.rate == unpaced {
 			return nil
 		}
-		return wait(ctx, time.Duration(int64(bytes)*int64(time.Second)/c.rate))
+		retry.Sleep(ctx, time.Duration(int64(bytes)*int64(time.Second)/c.rate))
+		return ctx.Err()
 	}
 	l.mu.Lock()
 	epochs := slices.Clone(l.epochs.entries)
@@ -236,15 +238,4 @@ func (c logScrub) findCorrupt(
 		l.corruption.unreadable(err)
 	}
 	return nil, err
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
 }

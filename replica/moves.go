@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -222,9 +223,7 @@ func (m *Manager) agree(ctx context.Context, k *moving) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		select {
-		case <-time.After(placesPause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, placesPause) {
 			return ctx.Err()
 		}
 	}

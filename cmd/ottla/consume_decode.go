@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/search"
@@ -127,10 +128,8 @@ func (d *decoding) read(ctx context.Context, r *kgo.Record, name string, decode 
 func (d *decoding) awaitRegistry(ctx context.Context, r *kgo.Record, decode decodeFunc) (serde.Decoded, error) {
 	warnf(d.command, "the schema registry is unavailable; waiting for up to %v", registryPatience)
 	for deadline := time.Now().Add(registryPatience); ; {
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, time.Second) {
 			return serde.Decoded{}, ctx.Err()
-		case <-time.After(time.Second):
 		}
 		if decoded, err := decode(ctx, r); !registryMayRecover(err) || time.Now().After(deadline) {
 			return decoded, err

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 )
 
 const (
@@ -147,10 +148,7 @@ func (r *jobRunner) next(w *admin.QueueWorker) (*admin.Job, error) {
 			}
 		}
 		if err != nil {
-			select {
-			case <-time.After(shareIdle):
-			case <-r.taking.Done():
-			}
+			retry.Sleep(r.taking, shareIdle)
 		}
 	}
 	return nil, nil

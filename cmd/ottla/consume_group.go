@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 )
 
 // audience is this process as a member of a group: which partitions it has been given.
@@ -132,10 +133,8 @@ func awaitCoordinator[T any](ctx context.Context, request func() (T, error)) (T,
 		if !kerr.IsRetriable(err) {
 			return result, err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 250*time.Millisecond) {
 			return result, err
-		case <-time.After(250 * time.Millisecond):
 		}
 	}
 }

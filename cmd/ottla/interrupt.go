@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // stopGrace is how long a command that has to stop still waits for work in flight: records that
@@ -15,10 +17,8 @@ const stopGrace = 2 * time.Second
 func withGrace(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
-		select {
-		case <-time.After(grace):
+		if retry.Sleep(later, grace) {
 			cancel()
-		case <-later.Done():
 		}
 	})
 	return later, func() {

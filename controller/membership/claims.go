@@ -14,6 +14,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/bootstrap"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/peer"
@@ -154,7 +155,7 @@ func (m *Member) watchAddress(ctx context.Context, id protocol.BrokerID) {
 				seedsAsked = time.Now()
 			}
 		}
-		if !sleep(ctx, max(pause-time.Since(began), bootstrap.ClaimInterval)) {
+		if !retry.Sleep(ctx, max(pause-time.Since(began), bootstrap.ClaimInterval)) {
 			return
 		}
 	}

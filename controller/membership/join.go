@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/bootstrap"
+	"ottla/internal/base/retry"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -133,7 +134,7 @@ func (d *Discovery) join(ctx context.Context) error {
 			reminder = time.Now()
 			d.logWaiting()
 		}
-		if !sleep(ctx, joinDelay) {
+		if !retry.Sleep(ctx, joinDelay) {
 			if d.existing != "" {
 				return fmt.Errorf("cluster %s has not admitted this node: %w", d.existing, ctx.Err())
 			}
@@ -300,7 +301,7 @@ func (d *Discovery) bootstrap(ctx context.Context, answers []bootstrap.Answer) (
 // mayBootstrap reports whether no existing cluster claims this founder's address. It first gives running
 // nodes that the list does not name the time to call.
 func (d *Discovery) mayBootstrap(ctx context.Context) bool {
-	return sleep(ctx, bootstrap.FounderListenTime-time.Since(d.began)) && d.self.currentClaim() == nil
+	return retry.Sleep(ctx, bootstrap.FounderListenTime-time.Since(d.began)) && d.self.currentClaim() == nil
 }
 
 // identify returns the identity of the node at address.

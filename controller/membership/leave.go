@@ -7,6 +7,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/quorum"
+	"ottla/internal/base/retry"
 )
 
 // leaveTimeout bounds a controlled shutdown.
@@ -26,7 +27,7 @@ func (m *Member) Leave(ctx context.Context) {
 	}
 	for m.Peers.leads() && m.hasSuccessor(ctx) {
 		m.Peers.quorum.Resign()
-		if !sleep(ctx, retryDelay/2) {
+		if !retry.Sleep(ctx, retryDelay/2) {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/controller/placement"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -22,7 +23,7 @@ type partitionSizes = iter.Seq2[protocol.TopicIDPartition, int64]
 // SampleLoads measures size and write rate of the partitions that the broker leads, until ctx ends.
 // Heartbeats report the changes to the active controller, which balances by them.
 func (m *Member) SampleLoads(ctx context.Context, sizes func() iter.Seq2[protocol.TopicIDPartition, int64]) error {
-	for sleep(ctx, sampleInterval) {
+	for retry.Sleep(ctx, sampleInterval) {
 		if len(m.image().Brokers()) > 1 && m.loads.sample(time.Now(), sizes()) && m.Peers.leads() {
 			m.self.Wake() // the active controller's own broker sends no periodic heartbeats
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/log/checkpoint"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -144,7 +145,7 @@ func (m *Member) LookForRecovery(ctx context.Context, serve func()) {
 // record the old nodes that they meet in the cluster's configs, where `ottla cluster health` finds them.
 func (m *Member) WatchOldNodes(ctx context.Context) error {
 	var unreported []protocol.NodeAddress
-	for sleep(ctx, oldNodeInterval) {
+	for retry.Sleep(ctx, oldNodeInterval) {
 		defaults := m.image().Config(config.Broker, "")
 		running := protocol.ParseNodeAddresses(defaults[config.RunningOldNodes])
 		leads := m.Peers.leads()

@@ -13,6 +13,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -50,7 +51,7 @@ func (m *Member) RegisterBroker(ctx context.Context) error {
 		default:
 			return fmt.Errorf("register: %w", err)
 		}
-		if !sleep(ctx, retryDelay) {
+		if !retry.Sleep(ctx, retryDelay) {
 			return fmt.Errorf("register: %w", errors.Join(ctx.Err(), err))
 		}
 	}
@@ -165,7 +166,7 @@ func (m *Member) Run(ctx context.Context) error {
 		m.heartbeatLocally()
 		if !m.updateRegistrations(ctx) {
 			m.self.Wake()
-			if !sleep(ctx, 10*retryDelay) {
+			if !retry.Sleep(ctx, 10*retryDelay) {
 				return nil
 			}
 		}

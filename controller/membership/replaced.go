@@ -13,6 +13,7 @@ import (
 
 	"ottla/controller/quorum"
 	"ottla/internal/base/bootstrap"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -131,7 +132,7 @@ func (s *Self) currentClaim() *earlyClaim {
 // disk. The node must be answering Hello.
 func (d *Discovery) checkUnexpected(ctx context.Context) error {
 	d.announce("") // with the node id, without which a quorum member hangs up before it proves the secret
-	if !sleep(ctx, bootstrap.Precautions(true, true).Listen) {
+	if !retry.Sleep(ctx, bootstrap.Precautions(true, true).Listen) {
 		return ctx.Err()
 	}
 	if n := d.self.caller.Load(); n != nil {

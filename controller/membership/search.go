@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/peer"
@@ -94,7 +95,7 @@ func (m *Member) searchForever(ctx context.Context) error {
 			return nil
 		case <-timer.C:
 		case <-m.Peers.hinted:
-			sleep(ctx, searchPause)
+			retry.Sleep(ctx, searchPause)
 		}
 		s := m.planSearch(ctx)
 		if inARow++; s.empty() {

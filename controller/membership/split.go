@@ -17,6 +17,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/bootstrap"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -243,7 +244,7 @@ func (m *Member) WatchSplits(ctx context.Context) error {
 		m.reviewClaim(ctx, w)
 		m.reviewConflicts(ctx, w)
 		if m.Split() {
-			if !sleep(ctx, splitInterval) {
+			if !retry.Sleep(ctx, splitInterval) {
 				return nil
 			}
 			continue

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/log/checkpoint"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -88,7 +89,7 @@ func (m *meetings) forgetSuccessor(clusterID string) {
 func (m *Member) AwaitSuccessors(ctx context.Context) error {
 	unlisted := func(s successor) bool { return !m.listsSuccessor(s) }
 	for slices.ContainsFunc(m.self.meetings.listSuccessors(), unlisted) && m.o.Failure.Err() == nil {
-		if !sleep(ctx, successorInterval) {
+		if !retry.Sleep(ctx, successorInterval) {
 			return ctx.Err()
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/peer"
@@ -151,12 +152,7 @@ func (b *Observer) rest(ctx context.Context) {
 		return
 	}
 	d := min(50*time.Millisecond<<min(b.failures, 10), maxRest)
-	t := time.NewTimer(d/2 + rand.N(d/2))
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
+	retry.Sleep(ctx, d/2+rand.N(d/2))
 }
 
 // followed says that c is of use.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -42,17 +43,10 @@ type OpenTransactions map[OpenTransaction]int32
 // the transaction, so an id that has none to end does not count for a producer from before.
 func (r *Router) AbortHanging(ctx context.Context, open func() OpenTransactions) error {
 	s := hangingScanner{router: r, logger: r.Local.Logger}
-	timer := time.NewTimer(scanInterval)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-timer.C:
-			s.scan(ctx, open())
-			timer.Reset(scanInterval)
-		}
+	for retry.Sleep(ctx, scanInterval) {
+		s.scan(ctx, open())
 	}
+	return nil
 }
 
 type hangingScanner struct {

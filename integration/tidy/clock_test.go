@@ -42,7 +42,7 @@ func TestTestsDoNotDependOnTheWallClock(t *testing.T) {
 				switch callee(n) {
 				case "t.Logf":
 					return false // a duration may be reported
-				case "time.Sleep", "time.Since", "time.Until":
+				case "time.Sleep", "time.Since", "time.Until", "retry.Sleep", "retry.SleepOrWake":
 					t.Errorf("%s: %s outside a synctest bubble", files.Position(n.Pos()), callee(n))
 				}
 				return true

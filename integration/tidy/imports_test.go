@@ -110,6 +110,12 @@ func TestImportsFollowTheOneDirection(t *testing.T) {
 		}
 		for _, i := range s.imports {
 			p, isOurs := ours(i)
+			if isOurs && p == Retry {
+				if slices.ContainsFunc(Pure, func(m string) bool { return matches(m, s.folder) }) {
+					t.Errorf("%s/%s imports %s: a pure package returns a deadline, and never sleeps", s.folder, s.name, i)
+				}
+				continue
+			}
 			if isOurs && p != s.folder && !slices.ContainsFunc(rule.May, func(m string) bool { return matches(m, p) }) {
 				t.Errorf("%s/%s imports %s: forbidden, because %s", s.folder, s.name, i, rule.Why)
 			}

@@ -180,6 +180,7 @@ var Rules = []Rule{
 		"pure: checks a request against a secret that it is given"},
 	{"internal/base/jvm", []string{"protocol/listener/certs"}, "reads JVM options for the listeners and for OAUTHBEARER"},
 	{"internal/base/lru", nil, "a data structure"},
+	{Retry, nil, "pauses, and knows nothing of what is tried"},
 	{"internal/queue/sqs", []string{"protocol", "protocol/audit", "protocol/queueheader", "protocol/quota",
 		"internal/base/lru", "internal/httpserver", "internal/meta/lease", "internal/queue/sqs/api",
 		"internal/queue/sqs/sigv4"},
@@ -269,6 +270,22 @@ var Rules = []Rule{
 	{"integration/...", []string{"", "protocol", "protocol/...", "log", "log/...", "controller", "controller/...",
 		"replica", "replica/...", "group", "group/...", "cmd/...", "internal/...", "integration/..."},
 		"suites see everything"},
+}
+
+// Retry is the package that sleeps. Every package but the Pure ones may import it, whatever Rules says.
+const Retry = "internal/base/retry"
+
+// Pure are the state machines, and the values and functions that they are built from. Their callers tell them the time.
+var Pure = []string{
+	"protocol", "protocol/acl", "protocol/config", "protocol/filter", "protocol/peer", "protocol/queueheader",
+	"protocol/quota", "protocol/session", "protocol/sharefetch", "protocol/sharestatus", "protocol/wire/...",
+	"log/batch", "log/producer", "log/timeline",
+	"controller/authz", "controller/decide", "controller/image", "controller/liveness", "controller/placement",
+	"controller/quorum", "controller/raftlog", "controller/record",
+	"group/assign", "group/classic", "group/consumer", "group/internal/budget", "group/kind", "group/offsets",
+	"group/share", "group/share/queue", "group/share/scan", "group/share/state", "group/streams",
+	"internal/base/bootstrap", "internal/base/lru", "internal/meta/...", "internal/queue/sqs/sigv4",
+	"internal/storage/safeguard",
 }
 
 // ThirdParty says which of our packages may import a module that is not ours and not the standard library. A file pattern after "#" narrows it to files of that name.

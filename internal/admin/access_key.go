@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/accesskey"
 )
 
@@ -111,7 +112,7 @@ func awaitKeyChangeAt(ctx context.Context, broker kmsg.Requestor, change accessk
 		if gone := len(keys) == 0; err != nil || gone == change.Delete {
 			return err
 		}
-		if sleepFor(ctx, pollInterval) != nil {
+		if !retry.Sleep(ctx, pollInterval) {
 			return errors.New("its metadata is behind")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -179,8 +180,8 @@ func retireBroker(ctx context.Context, cl *kgo.Client, id int32, progress func(D
 		if err := releaseVote(ctx, cl, id, progress); err != nil {
 			return err
 		}
-		if err := sleepFor(ctx, pollInterval); err != nil {
-			return err
+		if !retry.Sleep(ctx, pollInterval) {
+			return ctx.Err()
 		}
 	}
 	if err != nil {
@@ -214,8 +215,8 @@ func releaseVote(ctx context.Context, cl *kgo.Client, id int32, progress func(De
 			return err
 		}
 		if refusal = RemoveVoter(ctx, cl, id); refusal != nil {
-			if err := sleepFor(ctx, pollInterval); err != nil {
-				return err
+			if !retry.Sleep(ctx, pollInterval) {
+				return ctx.Err()
 			}
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/retry"
 )
 
 // Kinds of Finding. They are part of the JSON output of `ottla cluster health`.
@@ -141,8 +143,8 @@ func AwaitHealthy(ctx context.Context, seeds Seeds, timeout time.Duration, ignor
 		if err == nil && Problems(findings) == 0 || left <= 0 {
 			return findings, err
 		}
-		if err := sleepFor(ctx, min(pollInterval, left)); err != nil {
-			return nil, err
+		if !retry.Sleep(ctx, min(pollInterval, left)) {
+			return nil, ctx.Err()
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -48,8 +49,8 @@ func (l *layout) outOfSyncReplicas(
 		return nil, nil
 	}
 	began := time.Now()
-	if err := sleepFor(ctx, copySampleInterval); err != nil {
-		return nil, err
+	if !retry.Sleep(ctx, copySampleInterval) {
+		return nil, ctx.Err()
 	}
 	later := layout{brokers: slices.Clone(l.brokers)}
 	later.readLogDirs(ctx, cl)

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/retry"
 )
 
 // A node's own metadata cannot show that the quorum is lost, since recording a failure takes a
@@ -237,8 +239,8 @@ func (l *layout) silentVoters(ctx context.Context, r kmsg.Requestor, q *Quorum) 
 	if q == nil || len(l.silentVotersIn(q)) == 0 {
 		return nil, nil
 	}
-	if err := sleepFor(ctx, pollInterval); err != nil {
-		return nil, err
+	if !retry.Sleep(ctx, pollInterval) {
+		return nil, ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstRoundTimeout+secondRoundTimeout)
 	defer cancel()

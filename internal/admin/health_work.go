@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -150,7 +151,7 @@ const watchInterval = 2 * time.Second
 // waiting for, until ctx ends. It explains each reason once, when it has lasted for two questions.
 func WatchWork(ctx context.Context, r kmsg.Requestor, explain func(string), kinds ...string) {
 	seen := map[string]int{} // in how many answers in a row
-	for sleepFor(ctx, watchInterval) == nil {
+	for retry.Sleep(ctx, watchInterval) {
 		sentences := currentReasons(ctx, r, kinds)
 		before := seen
 		seen = map[string]int{}

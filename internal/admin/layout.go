@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/placement"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
@@ -94,8 +95,8 @@ func readLayout(ctx context.Context, r kmsg.Requestor) (*layout, error) {
 
 // nextLayout reads the layout after one poll interval.
 func nextLayout(ctx context.Context, r kmsg.Requestor) (*layout, error) {
-	if err := sleepFor(ctx, pollInterval); err != nil {
-		return nil, err
+	if !retry.Sleep(ctx, pollInterval) {
+		return nil, ctx.Err()
 	}
 	return readLayout(ctx, r)
 }
@@ -305,12 +306,3 @@ func (l *layout) countOn(id int32) (replicas, leaderships int) {
 
 // pollInterval is the pause between two checks on work that the cluster is doing.
 const pollInterval = 500 * time.Millisecond
-
-func sleepFor(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}

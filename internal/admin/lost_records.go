@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/report"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
@@ -80,10 +81,7 @@ func AwaitOnline(ctx context.Context, cl *kgo.Client, losses []Loss) {
 			}
 		}
 		if slices.ContainsFunc(losses, offline) {
-			select {
-			case <-ctx.Done():
-			case <-time.After(250 * time.Millisecond):
-			}
+			retry.Sleep(ctx, 250*time.Millisecond)
 		}
 	}
 	correctByLeaders(context.WithoutCancel(ctx), cl, losses)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 )
 
@@ -20,7 +21,8 @@ const mirrorPollInterval, maxFreshInterval = time.Second, 10 * time.Second
 func AwaitMirror(
 	ctx context.Context, cl kmsg.Requestor, r api.Request, timeout time.Duration, progress func(string),
 ) (*api.Mirror, error) {
-	deadline, freshInterval := time.Now().Add(timeout), mirrorPollInterval
+	deadline := time.Now().Add(timeout)
+	freshInterval := retry.Backoff{First: mirrorPollInterval, Max: maxFreshInterval}
 	var nextFresh time.Time
 	for fresh := true; ; {
 		m, err := DescribeMirror(ctx, cl,
@@ -40,7 +42,7 @@ func AwaitMirror(
 		case fresh && !time.Now().Before(deadline):
 			return m, fmt.Errorf("gave up waiting after %s: %w", timeout, err)
 		case fresh:
-			nextFresh, freshInterval = time.Now().Add(freshInterval), min(2*freshInterval, maxFreshInterval)
+			nextFresh = time.Now().Add(freshInterval.Next())
 		}
 		if err != nil {
 			progress(err.Error())
@@ -48,8 +50,8 @@ func AwaitMirror(
 		if fresh = m != nil && m.CaughtUp && !time.Now().Before(nextFresh); fresh {
 			continue
 		}
-		if err := sleepFor(ctx, min(mirrorPollInterval, time.Until(deadline))); err != nil {
-			return nil, err
+		if !retry.Sleep(ctx, min(mirrorPollInterval, time.Until(deadline))) {
+			return nil, ctx.Err()
 		}
 		fresh = !time.Now().Before(deadline)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/sharestatus"
 )
@@ -195,7 +196,7 @@ func askLeaders(ctx context.Context, cl *kgo.Client, group string, topics []stri
 			}
 			partitions = append(partitions, p)
 		}
-		if !again || try == 3 || !pauseBeforeRetry(ctx) {
+		if !again || try == 3 || !retry.Sleep(ctx, retryPause) {
 			break
 		}
 	}

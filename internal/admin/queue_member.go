@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -46,10 +47,7 @@ func (m *shareMember) run(ctx context.Context) {
 				assigned()
 			}
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, interval)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
 )
@@ -216,7 +217,7 @@ func (s *letterSpan) finish(ctx context.Context, cl *kgo.Client, r sharestatus.R
 		}
 		leader := leaders[s.partition]
 		got := askEachLeader(ctx, cl, redrivePrefix+s.queue.Name, []partitionLeader{leader}, query)[leader.partitionID]
-		if !kerr.IsRetriable(got.Err) && !Unavailable(got.Err) || !pauseBeforeRetry(patience) {
+		if !kerr.IsRetriable(got.Err) && !Unavailable(got.Err) || !retry.Sleep(patience, retryPause) {
 			return got.Status, got.Err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
 )
@@ -67,7 +68,7 @@ func PushRefusal(ctx context.Context, cl *kgo.Client, q *CreatedQueue, destinati
 				return s.Refused, nil
 			}
 		}
-		if !behind || try == 3 || !pauseBeforeRetry(ctx) {
+		if !behind || try == 3 || !retry.Sleep(ctx, retryPause) {
 			return "", err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -24,21 +25,12 @@ const (
 	retryPause   = 100 * time.Millisecond
 )
 
-func pauseBeforeRetry(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(retryPause):
-		return true
-	}
-}
-
 func retrying[T any](ctx context.Context, request func() (T, error)) (T, error) {
 	patience, cancel := context.WithTimeout(ctx, leaderWait(ctx, retryTimeout))
 	defer cancel()
 	for {
 		result, err := request()
-		if !kerr.IsRetriable(err) || !pauseBeforeRetry(patience) {
+		if !kerr.IsRetriable(err) || !retry.Sleep(patience, retryPause) {
 			return result, err
 		}
 	}

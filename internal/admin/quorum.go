@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -191,8 +192,8 @@ func awaitNonVoter(ctx context.Context, r kmsg.Requestor, id int32) error {
 		if q, err := describeQuorum(ctx, r); err != nil || q.voter(id) == nil {
 			return err
 		}
-		if err := sleepFor(ctx, pollInterval); err != nil {
-			return err
+		if !retry.Sleep(ctx, pollInterval) {
+			return ctx.Err()
 		}
 	}
 	return errors.New("the change has begun but not finished; keep the node running and see `ottla cluster health`")

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -192,10 +193,8 @@ func (w *replicationWait) run(ctx context.Context, progress func(total, left int
 			reported = len(w.pending)
 			progress(total, reported)
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, replicationPoll) {
 			return ctx.Err()
-		case <-time.After(replicationPoll):
 		}
 		m, err := read(ctx)
 		if err == nil {

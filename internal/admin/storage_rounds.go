@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -26,7 +27,7 @@ func (p *patience) wait(ctx context.Context) bool {
 	if p.since.IsZero() {
 		p.since = time.Now()
 	}
-	return time.Since(p.since) < leaderWait(ctx, storagePatience) && sleepFor(ctx, pollInterval) == nil
+	return time.Since(p.since) < leaderWait(ctx, storagePatience) && retry.Sleep(ctx, pollInterval)
 }
 
 // unfinished is the problem of a partition that only needs more time.

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/retry"
 )
 
 // abortTimeout bounds the wait for the abort markers to reach the partitions.
@@ -34,7 +36,7 @@ func AbortTxn(ctx context.Context, cl *kgo.Client, id string) error {
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) || sleepFor(ctx, 100*time.Millisecond) != nil {
+		if !errors.Is(err, kerr.ConcurrentTransactions) || !retry.Sleep(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}

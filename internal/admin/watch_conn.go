@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/registry/client"
 )
 
@@ -199,7 +200,7 @@ func (w *Watch) awaitQuorum() error {
 		if !o.Stale() || w.persists() {
 			return nil
 		}
-		if o.OutOfContact >= electionGrace || sleepFor(w.ctx, surveyInterval/5) != nil {
+		if o.OutOfContact >= electionGrace || !retry.Sleep(w.ctx, surveyInterval/5) {
 			return o.Err()
 		}
 	}
@@ -224,7 +225,7 @@ func (s *standIn) Write(request []byte) (int, error) {
 	}
 	// An error makes franz-go close the connection, which would fail the requests in flight.
 	for deadline := time.Now().Add(surveyInterval); s.unanswered.Load() > 0 && time.Now().Before(deadline); {
-		if sleepFor(s.watch.ctx, time.Millisecond) != nil {
+		if !retry.Sleep(s.watch.ctx, time.Millisecond) {
 			break
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/retry"
 )
 
 // coordinatorPatience is how long an operation runs before the brokers are asked about their coordinators.
@@ -18,9 +20,7 @@ func WatchCoordinators(ctx context.Context, seeds Seeds, warn func(message strin
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		select {
-		case <-ctx.Done():
-		case <-time.After(coordinatorPatience):
+		if retry.Sleep(ctx, coordinatorPatience) {
 			const shown = 3
 			findings := seeds.failedCoordinators(ctx)
 			for _, f := range findings[:min(len(findings), shown)] {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 	"ottla/log/batch"
 )
 
@@ -58,10 +59,7 @@ func (r *request) fetchNext(p *partitionScan) (f fetched, err error) {
 		if r.ctx.Err() != nil || (err != errThrottled && err != errLoading) {
 			return f, cmp.Or(r.ctx.Err(), err)
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-r.ctx.Done():
-		}
+		retry.Sleep(r.ctx, time.Second)
 	}
 }
 

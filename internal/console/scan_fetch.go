@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -107,10 +108,7 @@ func fetchLoaded(ctx, page context.Context, leader kmsg.Requestor, wanted []want
 		if wanted = fetchOnce(ctx, page, leader, wanted, isolation); len(wanted) == 0 || time.Now().After(giveUp) {
 			break
 		}
-		select {
-		case <-time.After(loadPause):
-		case <-ctx.Done(): // the next request fails
-		}
+		retry.Sleep(ctx, loadPause) // if ctx ends, the next request fails
 	}
 	for _, w := range wanted {
 		w.answer(fetched{}, errLoading)

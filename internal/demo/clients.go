@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/retry"
 )
 
 // billingRate is in orders a second. It is a little less than takeOrders produces on average.
@@ -103,7 +105,7 @@ func (s *shop) repeat(ctx context.Context, name string, interval time.Duration, 
 	failing := false
 	for {
 		err := step()
-		if !pause(ctx, interval) {
+		if !retry.Sleep(ctx, interval) {
 			return
 		}
 		if err != nil && !failing {

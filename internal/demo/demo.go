@@ -87,12 +87,3 @@ func runIn(ctx context.Context, dir string, o Options) error {
 	<-ctx.Done()
 	return context.Cause(ctx)
 }
-
-// pause reports whether ctx has outlasted d.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}

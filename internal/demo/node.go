@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // The ports of the first node. Each further node adds 100, as in the manual.
@@ -144,7 +146,7 @@ func (n *node) supervise(ctx context.Context, o Options) error {
 			return fmt.Errorf("node %d has failed (%w). Its log ends with:\n%s", n.id, err, n.logTail())
 		}
 		o.Out.Printf("Node %d has stopped. The demo starts it again in %s.", n.id, o.Downtime)
-		if !pause(ctx, o.Downtime) {
+		if !retry.Sleep(ctx, o.Downtime) {
 			return nil
 		}
 	}

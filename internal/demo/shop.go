@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/serde"
@@ -129,7 +130,7 @@ func (s *shop) awaitHealth(ctx context.Context) error {
 // await repeats check until it passes or ctx ends, and returns its last error.
 func await(ctx context.Context, check func(context.Context) error) error {
 	for {
-		if err := check(ctx); err == nil || !pause(ctx, 200*time.Millisecond) {
+		if err := check(ctx); err == nil || !retry.Sleep(ctx, 200*time.Millisecond) {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/iceberg/export"
 	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
@@ -35,7 +36,7 @@ func (s *Service) Save(ctx context.Context, id protocol.TopicID) (held bool, err
 		if err == nil {
 			err = fmt.Errorf("broker %d commits the table, and has not been upgraded", to)
 		}
-		if sleep(ctx, shortestBackoff) != nil {
+		if !retry.Sleep(ctx, shortestBackoff) {
 			return false, err
 		}
 	}
@@ -85,7 +86,7 @@ func (c *committer) drain(ctx context.Context) (drained bool) {
 			c.probe(ctx, c.loaded.Load()) == nil {
 			return true
 		}
-		if !result.again && sleep(ctx, shortestBackoff) != nil {
+		if !result.again && !retry.Sleep(ctx, shortestBackoff) {
 			return false
 		}
 	}
@@ -100,7 +101,7 @@ func (c *committer) reportClosing(ctx context.Context, outcome state.Closing) {
 		attempt, cancel := context.WithTimeout(ctx, controllerTimeout)
 		err := c.s.o.Submit(attempt, state.Change{ID: c.id, Closing: &outcome})
 		cancel()
-		if err == nil || sleep(ctx, shortestBackoff) != nil {
+		if err == nil || !retry.Sleep(ctx, shortestBackoff) {
 			return
 		}
 	}

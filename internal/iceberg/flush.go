@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/iceberg/export"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
@@ -82,7 +83,7 @@ func (c *committer) catchUp(ctx context.Context) (held bool, _ error) {
 			progressed = time.Now()
 		case result.err != nil && time.Since(progressed) > flushPatience:
 			return false, result.err
-		case sleep(ctx, shortestBackoff) != nil:
+		case !retry.Sleep(ctx, shortestBackoff):
 			return false, cmp.Or(result.err, ctx.Err())
 		}
 	}

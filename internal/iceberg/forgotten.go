@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/iceberg/table"
 	"ottla/protocol"
 )
@@ -54,7 +55,7 @@ func (s *Service) watchForgotten() {
 			s.forgotten, pause = found, forgottenRecheck
 			s.mu.Unlock()
 		}
-		if err == nil && len(found) == 0 || sleep(s.ctx, pause) != nil {
+		if err == nil && len(found) == 0 || !retry.Sleep(s.ctx, pause) {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/iceberg/export"
 	"ottla/protocol"
@@ -83,7 +84,7 @@ func (s *Service) call(ctx context.Context, to protocol.BrokerID, r export.Reque
 		return resp, err
 	}
 	go func() { // a frozen broker closes no connection
-		for sleep(ctx, time.Second) == nil {
+		for retry.Sleep(ctx, time.Second) {
 			if b := s.image.Load().Broker(to); b == nil || b.Fenced {
 				cancel()
 			}

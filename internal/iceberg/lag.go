@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/iceberg/export"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
@@ -55,7 +56,7 @@ type sample struct {
 }
 
 func (s *Service) monitorLag() {
-	for sleep(s.ctx, lagPeriod) == nil {
+	for retry.Sleep(s.ctx, lagPeriod) {
 		s.measureLag()
 	}
 }

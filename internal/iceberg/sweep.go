@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/iceberg/table"
 )
 
@@ -76,7 +77,7 @@ func (c *committer) checkFiles(ctx context.Context, v *version) {
 		c.s.sweeps.release()
 		c.faults.check.record(ctx, err)
 		pause := min(max(recheckFactor*time.Since(began), shortestRecheck), longestRecheck)
-		if err == nil || sleep(ctx, pause) != nil {
+		if err == nil || !retry.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -94,8 +95,8 @@ func (c *committer) sweep(ctx context.Context, v *version, first bool) error {
 		if left <= 0 {
 			break
 		}
-		if err := sleep(ctx, min(left, 10*time.Second)); err != nil {
-			return err
+		if !retry.Sleep(ctx, min(left, 10*time.Second)) {
+			return ctx.Err()
 		}
 	}
 	if err := c.s.refresh(ctx); err != nil {

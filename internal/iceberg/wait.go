@@ -2,7 +2,6 @@ package iceberg
 
 import (
 	"context"
-	"time"
 )
 
 // semaphore admits as many holders as its capacity, in the order of their arrival.
@@ -24,13 +23,4 @@ func (s semaphore) without(f func()) {
 	s.release()
 	f()
 	s <- struct{}{}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
@@ -155,14 +156,5 @@ func (m *session) awaitQuiet(
 
 // pauseUntil waits for the next poll. It reports false if there is to be none.
 func pauseUntil(ctx context.Context, deadline time.Time) bool {
-	return time.Now().Before(deadline) && sleep(ctx, pollInterval)
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return time.Now().Before(deadline) && retry.Sleep(ctx, pollInterval)
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
@@ -30,7 +31,7 @@ const (
 var errUnchecked = errors.New("it is unknown whether the source has records that promoted topics lack")
 
 func (m *session) watchLeftBehind(ctx context.Context) {
-	for sleep(ctx, leftBehindInterval) {
+	for retry.Sleep(ctx, leftBehindInterval) {
 		if !m.coordinates() {
 			continue
 		}
@@ -38,7 +39,7 @@ func (m *session) watchLeftBehind(ctx context.Context) {
 		case err != nil && !errors.Is(err, errUnchecked) && ctx.Err() == nil:
 			m.link.Logger.Warn("cannot store which records are left on the source", "error", err)
 		case found:
-			sleep(ctx, leftBehindPause)
+			retry.Sleep(ctx, leftBehindPause)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
 	"ottla/internal/mirror/survey"
@@ -149,7 +150,7 @@ func (m *session) createAtSource(ctx context.Context, cluster *source.Cluster, n
 	if err != nil {
 		return err
 	}
-	if !sleep(ctx, creationWait) {
+	if !retry.Sleep(ctx, creationWait) {
 		return source.Explain(ctx.Err())
 	}
 	later, err := source.Describe(ctx, m.link.Client, cluster.ID, source.Query{Topics: names})

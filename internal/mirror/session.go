@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/compaction"
 	"ottla/internal/mirror/copier"
@@ -121,7 +122,7 @@ func (m *session) close() {
 }
 
 func (m *session) watchForeignWrites(ctx context.Context) {
-	for sleep(ctx, watchInterval) {
+	for retry.Sleep(ctx, watchInterval) {
 		for t, id := range m.led(m.mirrored(nil)) {
 			m.progressOf(t, id)
 		}
@@ -134,7 +135,7 @@ func (m *session) watchForeignWrites(ctx context.Context) {
 // may have died.
 func (m *session) resumePromotions(ctx context.Context) {
 	seen := protocol.NoOffset
-	for sleep(ctx, resumeInterval) {
+	for retry.Sleep(ctx, resumeInterval) {
 		if !m.coordinates() {
 			continue
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
@@ -146,7 +147,7 @@ func issuedHere(img *image.Image, id protocol.ProducerID) bool {
 // shareForeignWrites learns what the other brokers have seen, so that a rolling restart loses none of it. That
 // matters only while forwarded records bury the others in the log.
 func (m *session) shareForeignWrites(ctx context.Context) {
-	for sleep(ctx, shareWritesInterval) {
+	for retry.Sleep(ctx, shareWritesInterval) {
 		topics := m.mirrored(nil)
 		if !slices.ContainsFunc(topics, func(t *state.Topic) bool { return t.Phase == state.Forwarding }) {
 			continue

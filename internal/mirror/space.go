@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/mirror/copier"
 	"ottla/log"
 	"ottla/protocol"
@@ -20,7 +21,7 @@ const spaceInterval = 2 * time.Second
 
 // watchSpace asks the brokers for their free space, while this one leads a mirrored partition.
 func (m *session) watchSpace(ctx context.Context) {
-	for sleep(ctx, spaceInterval) {
+	for retry.Sleep(ctx, spaceInterval) {
 		var short []protocol.BrokerID
 		for range m.led(m.mirrored(nil)) {
 			short = m.callAll(ctx, call{Space: true}).ShortOfSpace

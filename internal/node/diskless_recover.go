@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -48,7 +49,8 @@ func (n *Node) noteSearched() {
 // ends.
 func (n *Node) recoverDiskless(ctx context.Context) error {
 	topics := slices.Collect(n.metadata.Image().Topics())
-	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
+	backoff := retry.Backoff{First: time.Second, Max: time.Minute}
+	for {
 		topics = slices.DeleteFunc(topics, func(t *image.Topic) bool {
 			err := n.repeatSwitch(ctx, t.ID)
 			if err != nil && ctx.Err() == nil {
@@ -57,15 +59,11 @@ func (n *Node) recoverDiskless(ctx context.Context) error {
 			}
 			return err == nil
 		})
-		var retry <-chan time.Time
-		if len(topics) > 0 {
-			retry = time.After(pause)
-		} else {
+		if len(topics) == 0 {
 			n.noteSearched()
+			<-ctx.Done()
 		}
-		select {
-		case <-retry:
-		case <-ctx.Done():
+		if !backoff.Wait(ctx) {
 			return nil
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/record"
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
@@ -130,9 +131,7 @@ func awaitJournaledBrokers(ctx context.Context, b bucket.Bucket) (*journal.Metad
 		if err != nil || len(brokers) > 0 || !m.Image.Restored() || m.Image.MetadataLevel() < record.LevelOfCustody {
 			return m, brokers, err
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 200*time.Millisecond) {
 			return nil, nil, ctx.Err()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
 	"ottla/protocol"
@@ -100,7 +101,7 @@ func (r *Registry) forward(ctx context.Context, to protocol.BrokerID, req reques
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer time.AfterFunc(leaderPoll, func() {
-		for pause(ctx, leaderPoll) {
+		for retry.Sleep(ctx, leaderPoll) {
 			if leader, _ := r.o.Cluster.Coordinator(); leader != to {
 				cancel()
 			}

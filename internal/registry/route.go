@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
 	"ottla/protocol"
@@ -87,7 +88,8 @@ func (r *Registry) route(ctx context.Context, req request, limit time.Duration) 
 	defer cancel()
 	var cause error
 	uncertain := false
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
+	for {
 		resp := r.attempt(ctx, req)
 		if uncertain && api.CodeOf(resp.Err()) == api.InvalidSchema && req.call.NamesVersion() {
 			break // the earlier attempt may have taken the version number that the request insists on
@@ -100,7 +102,7 @@ func (r *Registry) route(ctx context.Context, req request, limit time.Duration) 
 			cause = resp.Err()
 		}
 		uncertain = uncertain || req.call.Writes() && api.CodeOf(resp.Err()) != api.NoCoordinator
-		if uncertain && req.Method == http.MethodDelete || !pause(ctx, backoff) {
+		if uncertain && req.Method == http.MethodDelete || !backoff.Wait(ctx) {
 			break
 		}
 	}
@@ -110,16 +112,6 @@ func (r *Registry) route(ctx context.Context, req request, limit time.Duration) 
 	}
 	return rest.ErrorResponse(api.Errorf(code, "The schema registry is not available: %v.%s The cluster's health "+
 		"report has details.", cause, outcome))
-}
-
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func (r *Registry) attempt(ctx context.Context, req request) api.Response {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
@@ -67,7 +68,7 @@ func (s *Store) awaitAdmission(ctx context.Context, g prefix.Generation, root bu
 			return q.refusal
 		}
 		s.waiting.Store(q.pulses != nil)
-		if !sleep(ctx, askPause) {
+		if !retry.Sleep(ctx, askPause) {
 			return fmt.Errorf("wait for earlier writers of the store to answer or end: %w", ctx.Err())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
@@ -184,7 +185,8 @@ const (
 // set, because topics that the cluster creates by itself do not pass Adopt.
 func (s *Service) AdoptConfigured(ctx context.Context) error {
 	return s.o.Store.forEachID(ctx, func(ctx context.Context, current string) error {
-		for pause := adoptionPause; ; pause = min(2*pause, maxAdoptionPause) {
+		backoff := retry.Backoff{First: adoptionPause, Max: maxAdoptionPause}
+		for {
 			attempt, cancel := context.WithTimeout(ctx, adoptionTimeout)
 			err := s.adoptConfigured(attempt, current)
 			cancel()
@@ -194,9 +196,7 @@ func (s *Service) AdoptConfigured(ctx context.Context) error {
 			if !errors.Is(err, errNotYet) && s.o.Store.refuse(err) {
 				s.o.Logger.Warn("the object store is not in use; retrying", "cause", err)
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !backoff.Wait(ctx) {
 				return nil
 			}
 		}

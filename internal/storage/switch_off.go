@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/sabotage"
 	"ottla/internal/storage/status"
 	"ottla/log"
@@ -127,10 +128,7 @@ func (s *Service) PrepareSwitchOff(ctx context.Context, topic string, set map[st
 		}
 		q.Starts = found.highest()
 		if q.Pin {
-			select {
-			case <-time.After(pinPause):
-			case <-ctx.Done(): // the next round fails
-			}
+			retry.Sleep(ctx, pinPause) // if ctx ends, the next round fails
 		}
 	}
 	return protocol.Errorf(kerr.InvalidConfig, "Tiered storage cannot be switched off now: not all replicas of %s "+

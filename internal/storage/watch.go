@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
 	"ottla/protocol"
@@ -38,17 +39,9 @@ func (s *Store) RunJournal(ctx context.Context, j *journal.Journal) error {
 	})
 }
 
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // watchOwner finds another cluster's claim within prefix.FenceTime, whatever the writers are doing.
 func (s *Store) watchOwner(ctx context.Context) {
-	for began := time.Now(); sleep(ctx, ownerInterval-time.Since(began)); {
+	for began := time.Now(); retry.Sleep(ctx, ownerInterval-time.Since(began)); {
 		began = time.Now()
 		s.mu.Lock()
 		confirmed := s.confirmedID != ""
@@ -66,7 +59,7 @@ func (s *Store) watchOwner(ctx context.Context) {
 // that are not the majority then have to be admitted again.
 func (s *Store) watchPeers(ctx context.Context) {
 	var before map[protocol.ID]journal.Pulse
-	for sleep(ctx, peerInterval) {
+	for retry.Sleep(ctx, peerInterval) {
 		g, brokers := prefix.Generation(s.entered.Load()), s.o.Image().Brokers()
 		if g == 0 || len(brokers) < 2 {
 			continue

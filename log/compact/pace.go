@@ -5,6 +5,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // Pace bounds the bytes that a cleaner reads and writes per second (log.cleaner.io.max.bytes.per.second). Take belongs to one goroutine; the limit may change at any time, and counts at once. A nil Pace bounds nothing.
@@ -47,12 +49,8 @@ func (p *Pace) Take(ctx context.Context, n int) error {
 		if wait <= paceSlack.Seconds() {
 			return ctx.Err()
 		}
-		timer := time.NewTimer(time.Duration(min(wait, paceNap.Seconds()) * float64(time.Second)))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !retry.Sleep(ctx, time.Duration(min(wait, paceNap.Seconds())*float64(time.Second))) {
 			return ctx.Err()
-		case <-timer.C:
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // PeerOptions are what a Peer needs besides those of its connections. Target is needed; callbacks may be nil. They run on Run's goroutine, one after the other.
@@ -56,19 +58,17 @@ func (p *Peer) Wake() {
 
 // Run connects, and connects again, until ctx ends. It returns nil.
 func (p *Peer) Run(ctx context.Context) error {
-	backoff := p.o.Backoff
+	backoff := retry.Backoff{First: p.o.Backoff, Max: p.o.MaxBackoff}
 	for ctx.Err() == nil {
 		conn, err := p.dial(ctx)
 		if err == nil {
-			backoff = p.o.Backoff
+			backoff.Reset()
 			p.hold(ctx, conn)
 		} else if p.o.Failed != nil {
 			p.o.Failed(err)
 		}
-		if !p.pause(ctx, backoff/2+rand.N(backoff)) {
-			return nil
-		}
-		backoff = min(2*backoff, p.o.MaxBackoff)
+		pause := backoff.Next()
+		retry.SleepOrWake(ctx, pause/2+rand.N(pause), p.wake)
 	}
 	return nil
 }
@@ -129,16 +129,4 @@ func (p *Peer) hold(ctx context.Context, conn *Conn) {
 		return
 	}
 	p.o.Logger.Info("connection to node closed", "node", conn.Node().ID, "address", conn.Address(), "error", cause)
-}
-
-func (p *Peer) pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-p.wake:
-	case <-ctx.Done():
-		return false
-	}
-	return true
 }

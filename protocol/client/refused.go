@@ -5,6 +5,8 @@ import (
 	"errors"
 	"syscall"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // How a process is found to be gone.
@@ -34,11 +36,7 @@ func Refused(ctx context.Context, dial DialFunc, address string, times int) bool
 		if refused == times {
 			return true
 		}
-		t := time.NewTimer(redialPause)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if !retry.Sleep(ctx, redialPause) {
 			return false
 		}
 	}

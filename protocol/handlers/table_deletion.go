@@ -14,6 +14,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -55,22 +56,13 @@ func (r *request) contextFor(wait time.Duration) (context.Context, context.Cance
 	return ctx, cancel
 }
 
-func pauseForTable(ctx context.Context) (goOn bool) {
-	select {
-	case <-time.After(tablePause):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // deleteWhenSaved repeats the deletions that one topic's table has refused, until it has their records or ctx ends.
 // It calls settle once for each.
 func (h *Handlers) deleteWhenSaved(
 	ctx context.Context, topic protocol.TopicID, waits []*pendingDeletion, settle func(*pendingDeletion, error),
 ) {
 	saver, canSave := h.Storage.(tableSaver)
-	for last := !canSave; len(waits) > 0; last = last || len(waits) > 0 && !pauseForTable(ctx) {
+	for last := !canSave; len(waits) > 0; last = last || len(waits) > 0 && !retry.Sleep(ctx, tablePause) {
 		var cause error
 		if !last {
 			_, cause = saver.SaveTable(ctx, topic)
@@ -164,7 +156,7 @@ func (d *tableDeletion) saveTable(ctx context.Context, id protocol.TopicID) erro
 		if err != nil || !held || closes {
 			return err
 		}
-		if !pauseForTable(ctx) {
+		if !retry.Sleep(ctx, tablePause) {
 			return errors.New("a transaction is open")
 		}
 	}
@@ -184,7 +176,7 @@ func (d *tableDeletion) decide(ctx context.Context) {
 				d.resp.Topics = append(d.resp.Topics, a)
 			}
 		}
-		if len(open) > 0 && !pauseForTable(ctx) {
+		if len(open) > 0 && !retry.Sleep(ctx, tablePause) {
 			for _, t := range open {
 				d.refuse(t.TopicID, errors.New("the table has not reached the end of every partition"))
 			}

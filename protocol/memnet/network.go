@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // Network is a set of hosts, named by their IP addresses, that reach each other. All methods may be called from any goroutine.
@@ -122,14 +124,8 @@ func (n *Network) awaitPath(ctx context.Context, a, b netip.Addr) error {
 	n.mu.Lock()
 	latency := n.latency
 	n.mu.Unlock()
-	if latency > 0 {
-		timer := time.NewTimer(2 * latency)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	if latency > 0 && !retry.Sleep(ctx, 2*latency) {
+		return ctx.Err()
 	}
 	for {
 		n.mu.Lock()

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // renewalPause is the time between the attempts to replace a token that is still valid.
@@ -124,7 +126,8 @@ func (c *tokenCache) renewAfter(delay time.Duration) {
 // requestWithRetries doubles the pause between attempts, and gives up after maxBackoff in all.
 func (c *tokenCache) requestWithRetries() (token string, lifetime time.Duration, _ error) {
 	deadline := time.Now().Add(c.maxBackoff)
-	for pause := c.backoff; ; pause *= 2 {
+	backoff := retry.Backoff{First: c.backoff}
+	for {
 		answer, err := c.request(c.ctx)
 		if err == nil {
 			return parseTokenAnswer(answer)
@@ -133,7 +136,7 @@ func (c *tokenCache) requestWithRetries() (token string, lifetime time.Duration,
 		c.err = err // for a login that cannot wait until the end
 		c.mu.Unlock()
 		left := time.Until(deadline)
-		if left <= 0 || isRefusal(err) || waitOn(c.ctx).sleep(min(pause, left)) != nil {
+		if left <= 0 || isRefusal(err) || !retry.Sleep(c.ctx, min(backoff.Next(), left)) {
 			return "", 0, err
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 const (
@@ -58,12 +60,14 @@ func newKeySet(set *settings, module map[string]string) *keySet {
 // start fetches the keys, retrying for maxBackoff in all, and then refreshes them until stop.
 func (k *keySet) start(ctx context.Context) error {
 	deadline := time.Now().Add(k.maxBackoff)
-	for pause := k.backoff; ; pause *= 2 {
+	backoff := retry.Backoff{First: k.backoff}
+	for {
 		err := k.fetch(ctx)
 		if err == nil {
 			break
 		}
-		if k.endpoint.isFile() || time.Until(deadline) < pause || waitOn(ctx).sleep(pause) != nil {
+		pause := backoff.Next()
+		if k.endpoint.isFile() || time.Until(deadline) < pause || !retry.Sleep(ctx, pause) {
 			return fmt.Errorf("cannot load the signing keys from %s: %w", jwksSetting, err)
 		}
 	}
@@ -84,7 +88,7 @@ func (k *keySet) run(ctx context.Context) {
 	if k.endpoint.isFile() {
 		poll = time.Tick(filePollInterval)
 	}
-	failing, pause := false, k.backoff
+	failing, backoff := false, retry.Backoff{First: k.backoff, Max: k.maxBackoff}
 	for {
 		asked := false
 		select {
@@ -110,11 +114,10 @@ func (k *keySet) run(ctx context.Context) {
 			k.logger.Info("refreshed the OAUTHBEARER signing keys again", "listener", k.listener)
 		}
 		if failing = err != nil; failing {
-			timer.Reset(pause)
-			pause = min(2*pause, k.maxBackoff)
+			timer.Reset(backoff.Next())
 		} else {
 			timer.Reset(k.refresh)
-			pause = k.backoff
+			backoff.Reset()
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -193,7 +194,7 @@ func (c *Conn) run(listener *ListenerOptions) {
 	}
 	c.in.drop(c)
 	if c.OnProbation() {
-		c.server.pause(context.Background(), c.early-time.Since(accepted))
+		retry.SleepOrWake(context.Background(), c.early-time.Since(accepted), c.server.stop)
 	}
 	if errors.As(err, new(*closeError)) || errors.Is(err, ErrShutdown) {
 		c.drain()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -55,7 +56,7 @@ func (s *Server) ServeListener(ctx context.Context, l net.Listener, o ListenerOp
 			return fmt.Errorf("accept on listener %s: %w", o.Name, err)
 		default:
 			s.refused.warn(s.log, "cannot accept connection: retrying", "listener", o.Name, "err", err)
-			s.pause(ctx, acceptRetry)
+			retry.SleepOrWake(ctx, acceptRetry, s.stop)
 		}
 	}
 }

@@ -156,16 +156,6 @@ func transient(err error) bool {
 	return errors.As(err, &ne) && !errors.Is(err, net.ErrClosed)
 }
 
-func (s *Server) pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	case <-s.stop:
-	}
-}
-
 // accept starts the connection, or closes it if there are too many.
 func (s *Server) accept(nc net.Conn, listener *ListenerOptions) {
 	c := newConn(s, nc, listener.Name)

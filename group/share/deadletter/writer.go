@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ottla/group/share/state"
+	"ottla/internal/base/retry"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -177,14 +178,16 @@ func (w *Writer) writeAll(ctx context.Context, q *queue, j *job) error {
 	logger := w.o.Logger.With(slog.String("group", protocol.Printable(j.key.Group)),
 		slog.String("topic", w.sourceName(j.key)), slog.Int("partition", int(j.key.Partition)))
 	var logged time.Time
-	for failures, backoff := 0, minBackoff; len(j.rest) > 0; {
+	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
+	for failures := 0; len(j.rest) > 0; {
 		err := w.attempt(ctx, j, logger)
 		if err == nil {
 			if failures >= alarmAfter {
 				w.setStalled(q, "")
 				logger.Info("dead letters are no longer stalled")
 			}
-			failures, backoff, logged = 0, minBackoff, time.Time{}
+			failures, logged = 0, time.Time{}
+			backoff.Reset()
 			continue
 		}
 		if ctx.Err() != nil {
@@ -206,10 +209,7 @@ func (w *Writer) writeAll(ctx context.Context, q *queue, j *job) error {
 					slog.Int64("offset", int64(j.rest[0].First)), slog.Any("error", err))
 			}
 		}
-		select {
-		case <-time.After(backoff):
-			backoff = min(2*backoff, maxBackoff)
-		case <-ctx.Done():
+		if !backoff.Wait(ctx) {
 			return ctx.Err()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/lease"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -64,7 +65,7 @@ func (p *partition) leaseReadFailed(offset protocol.Offset, err error) error {
 		p.reportScanFailure(err)
 	})
 	p.m.running.start(func() {
-		pause(p.ctx, failurePause)
+		retry.Sleep(p.ctx, failurePause)
 		p.update(func(int64) { p.leases.readErr = nil })
 	})
 	return err

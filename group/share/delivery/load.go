@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -10,6 +9,7 @@ import (
 
 	"ottla/group/share/queue"
 	"ottla/group/share/state"
+	"ottla/internal/base/retry"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -37,7 +37,7 @@ func (p *partition) load() {
 	}
 	if errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.OffsetNotAvailable) {
 		// The Java consumer fails on the first of these errors, so fetches keep waiting instead.
-		pause(p.ctx, reloadPause)
+		retry.Sleep(p.ctx, reloadPause)
 		err = errUnloaded
 	}
 
@@ -78,7 +78,7 @@ func (p *partition) resetOffset(strategy string) (protocol.Offset, error) {
 		return err
 	})
 	if errors.Is(err, kerr.KafkaStorageError) {
-		pause(p.ctx, failurePause) // the next fetch loads the partition again
+		retry.Sleep(p.ctx, failurePause) // the next fetch loads the partition again
 	}
 	if err != nil || found.Offset == protocol.NoOffset {
 		return end, err
@@ -95,17 +95,7 @@ func (p *partition) awaitHighWatermark() (protocol.Offset, error) {
 		if o := p.log.Offsets(); o.HighWatermark >= max(promised, o.EpochStart) {
 			return o.HighWatermark, nil
 		}
-		pause(p.ctx, step)
+		retry.Sleep(p.ctx, step)
 	}
 	return protocol.NoOffset, kerr.OffsetNotAvailable
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/share/state"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -91,7 +92,7 @@ func (r *resumer) run() {
 		select {
 		case <-time.After(resumeInterval):
 		case <-r.m.resumeDue:
-			pause(r.m.ctx, resumeDelay)
+			retry.Sleep(r.m.ctx, resumeDelay)
 		case <-r.m.ctx.Done():
 			return
 		}
@@ -100,7 +101,7 @@ func (r *resumer) run() {
 			r.summarize(part)
 		}
 		r.load()
-		pause(r.m.ctx, time.Duration(keys)*resumePausePerKey)
+		retry.Sleep(r.m.ctx, time.Duration(keys)*resumePausePerKey)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/retry"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -146,7 +147,7 @@ func (p *partition) readFailed(offset protocol.Offset, err error) error {
 // resumeReads ends a pause when ready is closed, or after failurePause if it is nil.
 func (p *partition) resumeReads(ready <-chan struct{}) {
 	if ready == nil {
-		pause(p.ctx, failurePause)
+		retry.Sleep(p.ctx, failurePause)
 	} else {
 		select {
 		case <-ready:

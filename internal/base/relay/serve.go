@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -49,13 +50,9 @@ func (r *Relay) start(id callID, call message) error {
 
 // awaitMetadata polls, because the metadata's subscribers are not told of every offset.
 func (r *Relay) awaitMetadata(ctx context.Context, offset protocol.Offset) (reached bool) {
-	for pause := time.Millisecond; r.o.MetadataOffset() < offset; pause *= 2 {
-		if pause > maxMetadataPause {
-			return false
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+	backoff := retry.Backoff{First: time.Millisecond}
+	for r.o.MetadataOffset() < offset {
+		if pause := backoff.Next(); pause > maxMetadataPause || !retry.Sleep(ctx, pause) {
 			return false
 		}
 	}

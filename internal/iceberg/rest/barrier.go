@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 )
 
 const (
@@ -47,9 +48,7 @@ func (b *barrier) wait(ctx context.Context) error {
 			b.succeeded = n
 			break
 		}
-		select {
-		case <-time.After(catchUpPause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, catchUpPause) {
 			return ctx.Err()
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
 	"ottla/log"
@@ -63,7 +64,7 @@ func New(l *link.Link, leader func(protocol.TopicIDPartition) (Log, error)) *Pro
 
 // Run searches until ctx ends.
 func (p *Prober) Run(ctx context.Context) {
-	for sleep(ctx, minInterval) == nil {
+	for retry.Sleep(ctx, minInterval) {
 		if err := p.round(ctx); err != nil && ctx.Err() == nil {
 			p.link.Logger.Warn("cannot find out how far the source has compacted; compaction of the copy waits",
 				slog.Any("error", err))
@@ -159,12 +160,4 @@ func readLocal(ctx context.Context, l Log, from protocol.Offset) ([]byte, error)
 		}
 	}
 	return nil, ctx.Err()
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
 }

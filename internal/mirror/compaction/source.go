@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
 	"ottla/protocol"
@@ -60,8 +61,8 @@ func (s *sourceTopic) fetch(ctx context.Context, partition int32, from protocol.
 	if leader == nil {
 		return nil, kerr.LeaderNotAvailable
 	}
-	if err := sleep(ctx, samplePause); err != nil {
-		return nil, err
+	if !retry.Sleep(ctx, samplePause) {
+		return nil, ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

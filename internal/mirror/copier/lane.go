@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/mirror/source"
 	"ottla/protocol"
 )
@@ -64,7 +65,7 @@ func (l *lane) run(ctx context.Context) {
 	defer l.uploading.Wait()
 	for ctx.Err() == nil {
 		if idle := l.gather(time.Now()); len(l.asks) == 0 {
-			sleep(ctx, idle, l.woken)
+			retry.SleepOrWake(ctx, idle, l.woken)
 		} else if err := l.fetch(ctx); err != nil && ctx.Err() == nil {
 			l.session.reset()
 			failed := reply{err: fmt.Errorf("cannot fetch from %s: %w", l.broker.address, source.Explain(err))}
@@ -156,7 +157,7 @@ func (l *lane) fetch(ctx context.Context) error {
 		l.pace(ctx, written, l.copier.pacer.charge(bytes, began))
 	}
 	if bytes == 0 && (req.MaxWaitMillis > 0 || resp.ThrottleMillis > 0) {
-		sleep(ctx, minBackoff-time.Since(began), nil) // a source under pressure does not let a fetch wait
+		retry.Sleep(ctx, minBackoff-time.Since(began)) // a source under pressure does not let a fetch wait
 	}
 	return nil
 }
@@ -205,7 +206,7 @@ func (l *lane) pace(ctx context.Context, written []appended, notBefore time.Time
 	for _, w := range written {
 		pause = max(pause, w.log.Pause())
 	}
-	sleep(ctx, pause, nil)
+	retry.Sleep(ctx, pause)
 }
 
 // listStarts adds the log start to the replies that are out of range, since Kafka sends no offsets with an error.

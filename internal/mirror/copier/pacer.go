@@ -1,7 +1,6 @@
 package copier
 
 import (
-	"context"
 	"sync"
 	"time"
 )
@@ -51,17 +50,5 @@ func (s signal) raise() {
 	select {
 	case s <- struct{}{}:
 	default:
-	}
-}
-
-// sleep waits for d, or until woken, which may be nil, is raised.
-func sleep(ctx context.Context, d time.Duration, woken signal) {
-	if d <= 0 {
-		return
-	}
-	select {
-	case <-ctx.Done():
-	case <-woken:
-	case <-time.After(d):
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
 	"ottla/protocol"
@@ -62,9 +63,9 @@ func (r *router) run(ctx context.Context) {
 		}
 		r.assign(ctx)
 		if len(due) > 0 {
-			sleep(ctx, metadataGap, nil)
+			retry.Sleep(ctx, metadataGap)
 		} else {
-			sleep(ctx, idle, r.reroute)
+			retry.SleepOrWake(ctx, idle, r.reroute)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
@@ -40,7 +41,7 @@ func (p *partition) warnOfLoss(s step, end protocol.Offset, now time.Time) {
 
 // recordWarnings stores the warnings of losses in the metadata, so that they outlast the leadership.
 func (c *Copier) recordWarnings(ctx context.Context) {
-	for ; ctx.Err() == nil; sleep(ctx, inspectEvery, nil) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, inspectEvery) {
 		for some := range slices.Chunk(c.unrecordedWarnings(), partitionsPerChange) {
 			limited, cancel := context.WithTimeout(ctx, metadataTimeout)
 			err := c.link.Submit(limited, state.Change{Warnings: some})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/ingest/produce"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -110,10 +111,11 @@ func (d *delivery) sendInOrder(ctx context.Context) produce.Result {
 func (d *delivery) send(ctx context.Context) produce.Result {
 	floor, uncertain := d.beginInLedger(), false
 	var o outcome
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
+	for {
 		o = d.attempt(ctx)
 		uncertain = uncertain || o.uncertain
-		if !o.temporary || uncertain && !d.header.HasProducer() || !sleep(ctx, backoff) {
+		if !o.temporary || uncertain && !d.header.HasProducer() || !backoff.Wait(ctx) {
 			break
 		}
 		if !uncertain { // the old floor would hide other producers meanwhile

@@ -4,8 +4,8 @@ import (
 	"context"
 	"maps"
 	"sync"
-	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
 	"ottla/log"
@@ -77,7 +77,7 @@ func New(
 
 // Run frees what is no longer used. When ctx ends, it fails the unfinished batches with errors that clients retry.
 func (f *Forwarder) Run(ctx context.Context) {
-	for sleep(ctx, idleTimeout) {
+	for retry.Sleep(ctx, idleTimeout) {
 		f.source.dropIdle()
 		f.dropUnused()
 		f.gaps.forget()
@@ -146,14 +146,4 @@ func (f *Forwarder) partition(id protocol.TopicIDPartition) *partition {
 		f.partitions[id] = p
 	}
 	return p
-}
-
-// sleep reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

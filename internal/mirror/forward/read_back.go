@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/retry"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -50,7 +51,7 @@ func (d *delivery) readBack(ctx context.Context, at span) (Copy, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, handoverWait)
 	defer cancel()
-	for sleep(ctx, minBackoff) {
+	for retry.Sleep(ctx, minBackoff) {
 		if t, _ := d.f.topic(d.id.ID); !t.Mirrored() || t.Forced {
 			break
 		}

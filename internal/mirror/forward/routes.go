@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
 	"ottla/protocol"
@@ -95,7 +96,7 @@ func (r *router) route(t *state.Topic) *route {
 		fresh.err = r.load(fresh, t)
 		fresh.loaded = time.Now()
 		close(fresh.ready)
-		if fresh.err != nil && sleep(r.ctx, minRouteAge) {
+		if fresh.err != nil && retry.Sleep(r.ctx, minRouteAge) {
 			r.forget(t.ID, fresh)
 		}
 	})

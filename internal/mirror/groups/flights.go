@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
@@ -143,7 +144,7 @@ func (rs *refreshes) fly(id position.ID, run func(context.Context, position.Requ
 		partitions := slices.Collect(maps.Keys(f.named))
 		f.outcome = run(rs.ctx, position.Request{ID: id, Asker: f.asker, Partitions: partitions})
 		close(f.done)
-		pause(rs.ctx, flightPause)
+		retry.Sleep(rs.ctx, flightPause)
 		<-rs.slots
 	}
 }

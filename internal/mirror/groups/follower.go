@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/position"
 	"ottla/internal/mirror/link"
@@ -67,7 +68,7 @@ func (f *Follower) Run(ctx context.Context) {
 		if err := f.sync(ctx, false); err != nil {
 			f.link.Logger.Debug("cannot copy group offsets", "error", err) // Report has it if it lasts
 		}
-		pause(ctx, roundInterval)
+		retry.Sleep(ctx, roundInterval)
 	}
 }
 
@@ -130,11 +131,4 @@ func (o *outage) lasted(d time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return !o.first.IsZero() && o.last.Sub(o.first) >= d
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/position"
 	"ottla/internal/meta/mirror/state"
@@ -111,7 +112,8 @@ func (f *Follower) awaitCopied(ctx context.Context, wanted offsets, r *reading) 
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	topics := r.topics()
-	for began, step := time.Now(), 20*time.Millisecond; ; step *= 2 {
+	backoff := retry.Backoff{First: 20 * time.Millisecond}
+	for began := time.Now(); ; {
 		s := f.scope()
 		if slices.ContainsFunc(topics, func(name string) bool { return s.topic(name).Mirrored() }) {
 			copied = f.link.Progress(ctx, topics...)
@@ -125,7 +127,7 @@ func (f *Follower) awaitCopied(ctx context.Context, wanted offsets, r *reading) 
 		if reached || !near || time.Since(began) >= copyWait || ctx.Err() != nil {
 			return copied, reached
 		}
-		pause(ctx, step)
+		backoff.Wait(ctx)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
@@ -68,7 +69,8 @@ func Finish(ctx context.Context, c Cluster, topics []*state.Topic) ([]api.Findin
 	limited, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	var last Obstacles
-	for pause := firstPause; a.current() && !a.hopeless && limited.Err() == nil; pause = min(2*pause, longestPause) {
+	backoff := retry.Backoff{First: firstPause, Max: longestPause}
+	for a.current() && !a.hopeless && limited.Err() == nil {
 		obstacles := a.try(limited)
 		if len(obstacles) == 0 {
 			return nil, nil
@@ -76,10 +78,7 @@ func Finish(ctx context.Context, c Cluster, topics []*state.Topic) ([]api.Findin
 		if limited.Err() == nil || last == nil { // a try that was cut short has learned nothing
 			last = obstacles
 		}
-		select {
-		case <-time.After(pause):
-		case <-limited.Done():
-		}
+		backoff.Wait(limited)
 	}
 	// A submission whose answer was lost may yet be decided, so only the image after this one tells the outcome.
 	err := a.revert(ctx)

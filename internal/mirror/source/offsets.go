@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
@@ -35,10 +35,8 @@ func EndOffsets(ctx context.Context, cl *kgo.Client, m *state.Mirror, topics []*
 		if !leaderChanges || attempt == retries {
 			return ends, err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, retryBackoff) {
 			return ends, err
-		case <-time.After(retryBackoff):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
@@ -73,10 +74,8 @@ func New(l *link.Link, local Local) *Follower {
 func (f *Follower) Run(ctx context.Context) {
 	for {
 		_ = f.round(ctx, false) // it reports and logs an error that lasts
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, hurriedInterval) {
 			return
-		case <-time.After(hurriedInterval):
 		}
 		select {
 		case <-ctx.Done():

@@ -14,6 +14,7 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/group/share/state"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -57,9 +58,7 @@ func (t *Trimmer) GroupsIn(ctx context.Context, shard int32, topics []string) (m
 		if err == nil {
 			return groups, nil
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, pause) {
 			return nil, err
 		}
 	}

@@ -31,6 +31,7 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/group/share/state"
+	"ottla/internal/base/retry"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -110,14 +111,10 @@ func Applies(img *image.Image, topic string) bool {
 
 // Run makes rounds until ctx ends.
 func (t *Trimmer) Run(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(roundInterval):
-			t.round(ctx)
-		}
+	for retry.Sleep(ctx, roundInterval) {
+		t.round(ctx)
 	}
+	return nil
 }
 
 func (t *Trimmer) round(ctx context.Context) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/quota"
@@ -61,9 +62,7 @@ func (s *Server) awaitQuota(ctx context.Context, c *api.Call, kind quota.Kind) e
 			return api.RequestThrottled.Errorf("%s is beyond its quota of bytes per second. Try again in %v.",
 				c.User.Principal, wait.Round(time.Millisecond))
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, wait) {
 			return ctx.Err()
 		}
 	}

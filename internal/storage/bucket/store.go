@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"ottla/internal/base/retry"
 )
 
 const (
@@ -130,7 +132,7 @@ func (s *store) call(ctx context.Context, op Op, subject string, size int64, req
 			timeouts++
 		}
 		transient := errors.As(err, new(transientError))
-		if transient && attempts < maxAttempts && timeouts < 2 && pause(ctx, backOff/2+rand.N(backOff)) {
+		if transient && attempts < maxAttempts && timeouts < 2 && retry.Sleep(ctx, backOff/2+rand.N(backOff)) {
 			continue
 		}
 		if err != nil {
@@ -153,14 +155,4 @@ func outcomeOf(ctx context.Context, err error) Outcome {
 		return TimedOut
 	}
 	return Failed
-}
-
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

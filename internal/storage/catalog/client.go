@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -103,7 +104,8 @@ func (c *Client) readRest(
 
 func (c *Client) retry(ctx context.Context, k call) page {
 	deadline := time.Now().Add(retryFor)
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
+	for {
 		p := c.attempt(ctx, k)
 		if !retriable(p.err) {
 			return p
@@ -111,9 +113,7 @@ func (c *Client) retry(ctx context.Context, k call) page {
 		if time.Now().After(deadline) {
 			return page{err: fmt.Errorf("the catalog is not available: %w", p.err)}
 		}
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if !backoff.Wait(ctx) {
 			return page{err: fmt.Errorf("the catalog is not available: %w: %w", p.err, ctx.Err())}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/sabotage"
 	"ottla/protocol"
@@ -81,7 +82,7 @@ func (j *Journal) checkPause() time.Duration { return min(checkRounds*j.o.Interv
 // checkInBackground lists the session's objects after each pause, and reads a few of them in turn.
 func (j *Journal) checkInBackground(ctx context.Context) {
 	var reads readPass
-	for wait(ctx, j.checkPause()) {
+	for retry.Sleep(ctx, j.checkPause()) {
 		reads.credit = min(reads.credit, 0) + checkBytes
 		damaged, err := j.look(ctx, &reads)
 		if err != nil && ctx.Err() == nil { // a round or a heartbeat reports a store that fails

@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
 	"ottla/protocol"
@@ -34,7 +35,7 @@ func (j *Journal) handOver(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			j.o.Logger.Warn("cannot journal the last records for the cluster that has taken the store over", "error", err)
 		}
-		if last && err == nil || !wait(ctx, handoverPause) {
+		if last && err == nil || !retry.Sleep(ctx, handoverPause) {
 			return
 		}
 		last = allStopped
@@ -99,10 +100,10 @@ func AwaitHandover(ctx context.Context, b bucket.Bucket, g prefix.Generation, wa
 			waiting(HandoverTime)
 		}
 		if stopped || !time.Now().Before(deadline) {
-			wait(ctx, handoverSettle)
+			retry.Sleep(ctx, handoverSettle)
 			return unconfirmed, ctx.Err()
 		}
-		if !wait(ctx, handoverPause) {
+		if !retry.Sleep(ctx, handoverPause) {
 			return nil, ctx.Err()
 		}
 	}

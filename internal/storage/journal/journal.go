@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
 	"ottla/log"
@@ -164,7 +165,7 @@ func (j *Journal) Run(ctx context.Context) error {
 	background.Go(func() { j.keepBeating(ctx) }) // apart from the rounds, which may take long
 	background.Go(func() { j.checkInBackground(ctx) })
 	background.Go(func() {
-		for pause := pruneInterval; wait(ctx, pause); {
+		for pause := pruneInterval; retry.Sleep(ctx, pause); {
 			pause = pruneInterval
 			if errors.Is(j.prune(ctx), errDamaged) { // to see soon that it is repaired
 				pause = j.checkPause()
@@ -187,16 +188,6 @@ func (j *Journal) Run(ctx context.Context) error {
 	j.current, j.unready, j.err, j.pruneErr, j.behind = time.Time{}, time.Time{}, nil, nil, backlogs{}
 	j.checks = checkResults{}
 	return nil
-}
-
-func wait(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
-	return ctx.Err() == nil
 }
 
 // Flush returns once the store has this broker's metadata, and all that was committed in the internal and
@@ -374,7 +365,7 @@ func (j *Journal) heartbeatPeriod() time.Duration { return min(j.o.Interval(), m
 // keepBeating sends heartbeats until ctx ends, and hands the journal over if another cluster claims the store.
 func (j *Journal) keepBeating(ctx context.Context) {
 	var last time.Time // of the last heartbeat that was stored
-	for period := time.Duration(0); wait(ctx, period); {
+	for period := time.Duration(0); retry.Sleep(ctx, period); {
 		period = j.heartbeatPeriod()
 		switch err := j.sendHeartbeat(ctx, period); {
 		case err == nil:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -53,6 +54,6 @@ func (j *Journal) awaitRound(ctx context.Context, began time.Time, err error) {
 	select {
 	case <-due.Done():
 	case <-j.early:
-		wait(due, readyPause-time.Since(began)) // bounds the uploads during a series of elections
+		retry.Sleep(due, readyPause-time.Since(began)) // bounds the uploads during a series of elections
 	}
 }

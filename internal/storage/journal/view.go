@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
 	"ottla/log/batch"
@@ -417,7 +418,7 @@ func Watch(ctx context.Context, b bucket.Bucket, g prefix.Generation, waiting fu
 	limit := 2*period + time.Second
 	waiting(limit)
 	for deadline := time.Now().Add(limit); time.Now().Before(deadline); {
-		if !wait(ctx, min(max(period/4, 50*time.Millisecond), time.Until(deadline))) {
+		if !retry.Sleep(ctx, min(max(period/4, 50*time.Millisecond), time.Until(deadline))) {
 			return protocol.NoBroker, false, ctx.Err()
 		}
 		now, _, err := pulses(ctx, b, g)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
@@ -38,9 +39,7 @@ func Inspect(ctx context.Context, b bucket.Bucket, url string, g prefix.Generati
 		if err != nil || len(damage) == 0 || attempt == inspectionAttempts {
 			return damage, err
 		}
-		select {
-		case <-time.After(inspectionPause):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, inspectionPause) {
 			return damage, nil
 		}
 	}

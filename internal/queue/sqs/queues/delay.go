@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol/config"
 )
@@ -28,7 +29,8 @@ func (e *edit) setDelay(ctx context.Context, delay time.Duration) error {
 			config.MaxEarlierDelays)
 	}
 	e.set(config.SQSEarlierDelays, config.FormatEarlierDelays(earlier))
-	return pause(ctx, time.Millisecond) // so that a message sent after the response has a later timestamp
+	retry.Sleep(ctx, time.Millisecond) // so that a message sent after the response has a later timestamp
+	return context.Cause(ctx)
 }
 
 // withoutElapsed drops the oldest entries if their messages are due under every delay that could apply instead.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/sharestatus"
@@ -81,18 +82,10 @@ func patiently[T any](ctx context.Context, operation string, ask func() (T, erro
 		if !isOutage(err) {
 			return answer, err
 		}
-		if pause(patience, retryPause) != nil {
+		if !retry.Sleep(patience, retryPause) {
 			return answer, api.ServiceUnavailable.Errorf("Cannot %s: %v", operation, admin.Plain(err))
 		}
 	}
 }
 
 func isOutage(err error) bool { return kerr.IsRetriable(err) || admin.Unavailable(err) }
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return context.Cause(ctx)
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/audit"
@@ -80,7 +81,7 @@ func (d *Directory) watchTask(name string) {
 	}
 	ms.watched[name] = true
 	ms.all.Go(func() {
-		for pause(ms.ctx, resumeInterval) == nil && d.keepWatching(name) {
+		for retry.Sleep(ms.ctx, resumeInterval) && d.keepWatching(name) {
 			err := d.resume(ms.ctx, name)
 			if err != nil && !errors.Is(err, api.ErrNoQueue) && !outlasts(err) && ms.ctx.Err() == nil {
 				d.o.Logger.Warn("cannot resume a move task; trying again", "queue", name, "error", err)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
@@ -137,8 +138,8 @@ func (m *mover) moveAll(ctx context.Context) error {
 		default:
 			wait = retryPause
 		}
-		if err := pause(ctx, wait-time.Since(began)); err != nil {
-			return err
+		if !retry.Sleep(ctx, wait-time.Since(began)) {
+			return context.Cause(ctx)
 		}
 	}
 }
@@ -148,7 +149,7 @@ func (m *mover) round(stopping context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(stopping), roundTimeout)
 	defer cancel()
 	defer context.AfterFunc(stopping, func() {
-		_ = pause(ctx, stopGrace) // it ends early with the round
+		retry.Sleep(ctx, stopGrace) // it ends early with the round
 		cancel()
 	})()
 	if err := m.synchronize(ctx, false); err != nil || m.task.Status != running {

@@ -32,10 +32,10 @@ func (q *queue) change(ctx context.Context, changes []lease.Change) []error {
 	for i := range open {
 		open[i] = i
 	}
-	for pause := (backoff{}); ; {
+	for pause := newBackoff(); ; {
 		q.tryChanges(ctx, changes, open, errs)
 		open = slices.DeleteFunc(open, func(i int) bool { return !mayRepeat(changes[i].Action, errs[i]) })
-		if len(open) == 0 || !pause.wait(ctx, maxRetryPause) {
+		if len(open) == 0 || !pause.Wait(ctx) {
 			return errs
 		}
 	}
@@ -132,7 +132,7 @@ func (r *Receiver) Purge(ctx context.Context, of *api.Queue) error {
 		calls.Go(func() {
 			defer func() { <-slots }()
 			errs[i] = q.tryPurge(ctx, q.partition(i))
-			for pause := (backoff{}); retriable(errs[i]) && pause.wait(ctx, maxRetryPause); {
+			for pause := newBackoff(); retriable(errs[i]) && pause.Wait(ctx); {
 				errs[i] = q.tryPurge(ctx, q.partition(i))
 			}
 		})

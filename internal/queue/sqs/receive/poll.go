@@ -15,7 +15,7 @@ func (q *queue) shortPoll(ctx context.Context, d lease.Demand) ([]lease.Record, 
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	failure := errNoLeaders
-	for pause := (backoff{}); ; {
+	for pause := newBackoff(); ; {
 		o := q.sweep(ctx, d, q.nextSources())
 		failure = clearer(failure, o.err)
 		switch {
@@ -25,7 +25,7 @@ func (q *queue) shortPoll(ctx context.Context, d lease.Demand) ([]lease.Record, 
 			return nil, context.Cause(q.ctx)
 		case o.full:
 			return nil, lease.ErrTooMany
-		case !retriable(o.err) || !pause.wait(ctx, maxRetryPause):
+		case !retriable(o.err) || !pause.Wait(ctx):
 			return nil, failure
 		}
 	}

@@ -43,7 +43,7 @@ func (q *queue) startWatchers() {
 }
 
 func (q *queue) watch(s *source) {
-	for pause := (backoff{}); ; {
+	for pause := newBackoff(); ; {
 		served := false
 		err := q.awaitSource(s)
 		if err == nil {
@@ -54,11 +54,13 @@ func (q *queue) watch(s *source) {
 		case !q.keepWatching(s, err != nil && !idle && !errors.Is(err, lease.ErrTooMany)):
 			return
 		case served || idle:
-			pause = backoff{}
+			pause.Reset()
 		case err == nil:
-			pause.wait(s.ctx, maxEmptyPause)
+			pause.Max = maxEmptyPause
+			pause.Wait(s.ctx)
 		default:
-			pause.wait(s.ctx, maxRetryPause)
+			pause.Max = maxRetryPause
+			pause.Wait(s.ctx)
 		}
 	}
 }
