@@ -24,10 +24,8 @@ func (i *Image) CutOffFor(t *Topic, id protocol.BrokerID) bool {
 // FirstWithStore returns the broker that does the cluster's share of the work in the object store: the one with
 // the lowest id that is neither fenced nor cut off, or else FirstUnfenced.
 func (i *Image) FirstWithStore() protocol.BrokerID {
-	for _, b := range i.brokers {
-		if !b.Fenced && !b.CutOff {
-			return b.ID
-		}
+	if id := i.FirstBroker(func(b *Broker) bool { return !b.Fenced && !b.CutOff }); id != protocol.NoBroker {
+		return id
 	}
 	return i.FirstUnfenced()
 }

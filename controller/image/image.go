@@ -162,14 +162,19 @@ func (i *Image) PartitionCount() int { return i.partitions }
 // Brokers is every registered broker, fenced ones too, by id. Not to be modified.
 func (i *Image) Brokers() []*Broker { return i.brokers }
 
-// FirstUnfenced returns the lowest id of a broker that is not fenced, or NoBroker.
-func (i *Image) FirstUnfenced() protocol.BrokerID {
-	for _, b := range i.brokers {
-		if !b.Fenced {
-			return b.ID
-		}
+// FirstBroker elects the broker for a cluster-wide job: the eligible one with the lowest id, or
+// NoBroker. Nodes with different images may disagree, so a job must tolerate two brokers for a
+// moment. Changing what is eligible for a job makes them disagree throughout a rolling upgrade.
+func (i *Image) FirstBroker(eligible func(*Broker) bool) protocol.BrokerID {
+	if n := slices.IndexFunc(i.brokers, eligible); n >= 0 {
+		return i.brokers[n].ID
 	}
 	return protocol.NoBroker
+}
+
+// FirstUnfenced returns the lowest id of a broker that is not fenced, or NoBroker.
+func (i *Image) FirstUnfenced() protocol.BrokerID {
+	return i.FirstBroker(func(b *Broker) bool { return !b.Fenced })
 }
 
 // Broker finds a broker by id; nil if it is not registered.

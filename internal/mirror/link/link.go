@@ -39,11 +39,4 @@ type Link struct {
 
 // Coordinator returns the broker that copies topics and ACLs and finishes promotions, or NoBroker. Brokers with
 // different images may disagree, so safety never rests on it.
-func Coordinator(img *image.Image) protocol.BrokerID {
-	for _, b := range img.Brokers() {
-		if b.Active() {
-			return b.ID
-		}
-	}
-	return protocol.NoBroker
-}
+func Coordinator(img *image.Image) protocol.BrokerID { return img.FirstBroker((*image.Broker).Active) }
