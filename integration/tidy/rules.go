@@ -249,7 +249,7 @@ var Rules = []Rule{
 		"internal/iceberg/...", "internal/meta/iceberg/state", "internal/storage/prefix", "internal/storage/status"},
 		"tables meet the replicas, the controller and other nodes through interfaces"},
 	{"internal/registry/...", []string{"internal/registry/...", "protocol", "protocol/config", "protocol/filter",
-		"protocol/audit", "log/batch", "log/timeline", "group/runtime", "internal/base/lru"},
+		"protocol/audit", "log/batch", "log/timeline", "group/runtime", "internal/base/lru", "internal/httpserver"},
 		"the schema registry meets the metadata, the ACLs and other nodes through interfaces"},
 	{"internal/node", []string{"protocol/...", "log/...", "controller/...", "replica", "group/...",
 		"internal/base/...", "internal/meta/...", "internal/ingest/...", "internal/httpserver", "internal/storage/...",

@@ -97,9 +97,8 @@ func Allowed(ctx context.Context, op protocol.Operation, on protocol.Resource) b
 // headers it has set. trusted says that the request may carry credentials without TLS.
 func (g *Guard) LogIn(w http.ResponseWriter, r *http.Request, trusted bool) (_ audit.Client, status int, cause string) {
 	users, client := g.Users.Load(), Client(r.RemoteAddr)
-	if _, encrypted := tlsStateOf(r); !encrypted && !g.PlaintextLogin && !trusted {
-		// Not 401, which would make the client send its password.
-		return client, http.StatusForbidden, "this route needs HTTPS and a login"
+	if status, cause := g.requireTLS(r, trusted); status != 0 {
+		return client, status, cause
 	}
 	if users == nil {
 		return client, http.StatusServiceUnavailable, "the node is still starting"
@@ -116,6 +115,14 @@ func (g *Guard) LogIn(w http.ResponseWriter, r *http.Request, trusted bool) (_ a
 		return client, http.StatusUnauthorized, "authentication failed"
 	}
 	return client, 0, ""
+}
+
+func (g *Guard) requireTLS(r *http.Request, trusted bool) (status int, cause string) {
+	if trusted || g.PlaintextLogin || r.TLS != nil || WithTLSState(r).TLS != nil {
+		return 0, ""
+	}
+	// Not 401, which would make the client send its password.
+	return http.StatusForbidden, "this route needs HTTPS and a login"
 }
 
 // admit reports whether a request may proceed, and otherwise answers it. It completes c.

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/console"
 	"ottla/internal/httpserver"
+	"ottla/internal/queue/sqs"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -29,12 +30,11 @@ type httpServer struct {
 	routes   http.Handler      // mux, or guard if the routes need a login
 	server   *httpserver.Server
 	registry *registryHTTP
-	sqs      *sqsHTTP
+	sqs      *sqs.Gateway
 	iceberg  icebergHTTP
 
-	console      atomic.Pointer[console.Console] // nil until the node admits clients
-	consoleOff   string                          // why there is no console, or ""
-	startingText func() string                   // the page in place of the console until then
+	console      httpserver.Admission[console.Console] // the console checks hosts and sessions itself
+	startingText func() string                         // the page in its place while the node starts
 }
 
 func listenHTTP(

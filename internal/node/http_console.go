@@ -30,7 +30,7 @@ func (n *Node) consoleOff() string {
 
 // ConsoleURL is where a browser on this machine finds the console, or "" if it is off.
 func (n *Node) ConsoleURL() string {
-	if n.http == nil || n.http.consoleOff != "" {
+	if n.http == nil || n.http.console.Off != "" {
 		return ""
 	}
 	scheme := "http"
@@ -46,7 +46,7 @@ func (n *Node) ConsoleURL() string {
 
 // openConsole serves the console. It runs when the node admits clients.
 func (n *Node) openConsole(context.Context) error {
-	if n.http == nil || n.http.consoleOff != "" {
+	if n.http == nil || n.http.console.Off != "" {
 		return nil
 	}
 	v := n.static()
@@ -57,7 +57,7 @@ func (n *Node) openConsole(context.Context) error {
 	cluster := &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners}
 	o := console.Options{
 		Cluster: cluster, Endpoints: cluster.endpoints, Logins: n.listenerLogins(), Registry: external,
-		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: append(n.ownHosts(), v.List("ottla.console.hosts")...),
+		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: n.httpHosts(),
 		SessionLifetime: v.Millis("ottla.console.session.ms"), Node: n.id, Logger: n.Logger,
 	}
 	if g := n.http.guard; g != nil {
@@ -68,7 +68,7 @@ func (n *Node) openConsole(context.Context) error {
 	}
 	c := console.New(o)
 	n.onClose(func(context.Context) error { c.Close(); return nil })
-	n.http.console.Store(c)
+	n.http.console.Open(c, o.Hosts)
 	return nil
 }
 
@@ -87,8 +87,8 @@ func (n *Node) listenerLogins() map[string]console.ListenerLogin {
 	return logins
 }
 
-// ownHosts returns the names under which the node knows itself.
-func (n *Node) ownHosts() (hosts []string) {
+// httpHosts returns the names under which the node knows itself, and those that the operator has added.
+func (n *Node) httpHosts() (hosts []string) {
 	if name, err := os.Hostname(); err == nil { // without it, ottla.console.hosts has to list the name
 		hosts = append(hosts, name)
 	}
@@ -101,7 +101,7 @@ func (n *Node) ownHosts() (hosts []string) {
 			hosts = append(hosts, host)
 		}
 	}
-	return hosts
+	return append(hosts, n.static().List("ottla.console.hosts")...)
 }
 
 // ServeHTTP gives the console and the gateways their requests, which they guard themselves, and the rest to routes.
@@ -115,20 +115,20 @@ func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if strings.HasPrefix(r.URL.Path+"/", registryPath+"/") {
-		h.registry.serve(w, r, registryPath)
+		h.registry.Serve(w, r, registryPath)
 		return
 	}
 	if r.URL.Path != "/" && !strings.HasPrefix(r.URL.Path+"/", console.Prefix) {
 		h.routes.ServeHTTP(w, r)
 		return
 	}
-	switch c := h.console.Load(); {
-	case h.consoleOff != "":
-		httpserver.Refuse(w, http.StatusNotFound, h.consoleOff)
-	case c == nil:
-		w.Header().Set("Refresh", "2")
-		httpserver.Refuse(w, http.StatusServiceUnavailable, h.startingText())
-	default:
+	switch c, status, cause := h.console.Service(); status {
+	case 0:
 		c.ServeHTTP(w, httpserver.WithTLSState(r))
+	case http.StatusServiceUnavailable:
+		w.Header().Set("Refresh", "2")
+		httpserver.Refuse(w, status, h.startingText())
+	default:
+		httpserver.Refuse(w, status, cause)
 	}
 }

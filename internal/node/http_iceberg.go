@@ -3,29 +3,32 @@ package node
 import (
 	"context"
 	"net/http"
-	"sync/atomic"
 
 	"ottla/internal/httpserver"
 	"ottla/internal/iceberg/rest"
-	"ottla/protocol"
-	"ottla/protocol/audit"
 )
 
 // icebergHTTP admits HTTP clients to the Iceberg catalog.
 type icebergHTTP struct {
-	broker  bool
-	catalog atomic.Pointer[rest.Catalog] // nil until the broker admits clients
+	httpserver.Admission[rest.Catalog]
+	broker bool
 }
 
 func (h *icebergHTTP) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch catalog := h.catalog.Load(); {
-	case !h.broker:
-		rest.Refuse(w, http.StatusNotFound, "This node is only a controller. The brokers serve the Iceberg catalog.")
-	case catalog == nil:
-		rest.Refuse(w, http.StatusServiceUnavailable, "The node is still starting. Its log says what it waits for.")
-	default:
+	if catalog, status, cause := h.Service(); status != 0 {
+		rest.Refuse(w, status, cause)
+	} else {
 		catalog.ServeHTTP(w, r)
 	}
+}
+
+// icebergPolicy decides who may use the catalog. The catalog changes nothing and is off until a
+// topic has a table, so a node without security serves it on any address.
+func (n *Node) icebergPolicy() httpserver.Policy {
+	if !n.http.iceberg.broker {
+		return httpserver.Policy{Off: "This node is only a controller. The brokers serve the Iceberg catalog."}
+	}
+	return n.gatewayPolicy(!n.http.onLoopback(), "")
 }
 
 // admitIcebergClients runs when the node admits Kafka clients.
@@ -34,32 +37,14 @@ func (n *Node) admitIcebergClients(context.Context) error {
 		return nil
 	}
 	metadata, store := n.metadata, n.storage.store
-	n.http.iceberg.catalog.Store(rest.New(rest.Options{
+	n.http.iceberg.Open(rest.New(rest.Options{
 		Image: metadata.Image, CatchUp: func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
 		Bucket: store.Bucket, Store: n.storage.bucket,
 		CheckOwner: func(ctx context.Context) error {
 			_, err := store.Generation(ctx)
 			return err
 		},
-		LogIn: n.icebergLogin(), Authorizer: n.authorizer, Audit: n.audit, Secret: n.Secret,
-	}))
+		LogIn: n.http.iceberg.LogIn, Authorizer: n.authorizer, Audit: n.audit, Secret: n.Secret,
+	}), n.httpHosts())
 	return nil
-}
-
-// icebergLogin returns rest.Options.LogIn. The catalog changes nothing and is off until a topic has a table, so a
-// node without security serves it on any address.
-func (n *Node) icebergLogin() func(http.ResponseWriter, *http.Request) (audit.Client, int, string) {
-	login, guard, exposed := n.gatewaysNeedLogin(), n.http.guard, !n.http.onLoopback()
-	hosts := append(n.ownHosts(), n.static().List("ottla.console.hosts")...)
-	return func(w http.ResponseWriter, r *http.Request) (audit.Client, int, string) {
-		user := httpserver.Client(r.RemoteAddr)
-		switch {
-		case login:
-			return guard.LogIn(w, r, user.Address.Addr().IsLoopback())
-		case misdirected(r, hosts, exposed):
-			return user, http.StatusMisdirectedRequest, "this host name is not in ottla.console.hosts"
-		}
-		user.Principal = protocol.Anonymous
-		return user, 0, ""
-	}
 }

@@ -5,14 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"sync/atomic"
 
 	"ottla/internal/base/limits"
 	"ottla/internal/httpserver"
 	"ottla/internal/registry"
-	"ottla/internal/registry/api"
-	"ottla/protocol"
-	"ottla/protocol/audit"
 )
 
 const (
@@ -23,18 +19,12 @@ const (
 
 // registryHTTP admits HTTP clients to the schema registry, under registryPath and on a port of its own.
 type registryHTTP struct {
-	off      error             // why the registry is not served, or nil
-	chosen   bool              // the operator has turned it on
-	guard    *httpserver.Guard // nil: there is no login
-	listener net.Listener      // nil without registryAddressKey
-	origins  http.CrossOriginProtection
+	registry.Gateway
+	listener net.Listener // nil without registryAddressKey
 
-	// These are set before service.
-	hosts       []string
+	// These are set before Open.
 	images      imageSource
 	connections int
-
-	service atomic.Pointer[registry.Registry] // nil until the node admits clients
 }
 
 func (n *Node) checkRegistrySettings() error {
@@ -51,17 +41,14 @@ func (n *Node) checkRegistrySettings() error {
 func (n *Node) newRegistryHTTP() *registryHTTP {
 	v := n.static()
 	mode, address := v.String(registryKey), v.String(registryAddressKey)
-	h := &registryHTTP{chosen: mode == "on" || address != ""}
-	switch {
-	case mode == "off" || address == "" && n.http == nil:
-		h.off = registry.ErrOff
-	case n.gatewaysNeedLogin():
-		h.guard = n.sharedGuard()
-	case h.chosen:
-	case !n.consoleGivesControl():
-		h.off = api.Errorf(api.NoRoute, "The schema registry is off, because this node has no security and others may "+
-			"reach its HTTP address. To let all of them read and change schemas, set %s=on or pass --registry.", registryKey)
+	h := &registryHTTP{}
+	if mode == "off" || address == "" && n.http == nil {
+		h.Off = registry.ErrOff.Error()
+		return h
 	}
+	h.Policy = n.gatewayPolicy(mode == "on" || address != "", "The schema registry is off, because this node has no "+
+		"security and others may reach its HTTP address. To let all of them read and change schemas, set "+
+		registryKey+"=on or pass --registry.")
 	return h
 }
 
@@ -74,10 +61,10 @@ func (n *Node) listenRegistry(ctx context.Context) (err error) {
 	if h.listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", address); err != nil {
 		return fmt.Errorf("cannot serve the schema registry: %w; choose another HOST:PORT with --registry", err)
 	}
-	if h.guard != nil {
-		h.listener = h.guard.Listen(h.listener)
+	if h.Guard != nil {
+		h.listener = h.Guard.Listen(h.listener)
 	}
-	atRoot := func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, "") }
+	atRoot := func(w http.ResponseWriter, r *http.Request) { h.Serve(w, r, "") }
 	server := httpserver.New(http.HandlerFunc(atRoot), h.maxConnections)
 	n.run("registry", func(ctx context.Context) error { return httpserver.Run(ctx, server, h.listener) })
 	return nil
@@ -87,14 +74,13 @@ func (n *Node) listenRegistry(ctx context.Context) (err error) {
 func (n *Node) admitRegistryClients(context.Context) error {
 	h := n.registry.http
 	for _, address := range []net.Addr{n.HTTPAddr(), n.RegistryAddr()} {
-		if address != nil && h.off == nil && h.guard == nil && !isLoopback(address) {
+		if address != nil && h.Anonymous && !isLoopback(address) {
 			n.Logger.Warn("everyone who can reach the schema registry can change it, because the node has no security",
 				"address", address.String())
 		}
 	}
-	h.hosts = append(n.ownHosts(), n.static().List("ottla.console.hosts")...)
 	h.images, h.connections = n.metadata, registryConnections(n.budgets)
-	h.service.Store(n.registry.service)
+	h.Open(n.registry.service, n.httpHosts())
 	return nil
 }
 
@@ -109,7 +95,7 @@ func registryConnections(b limits.Budgets) int {
 
 // maxConnections bounds each HTTP port. Once the registry is in use, every producer and consumer connects to one.
 func (h *registryHTTP) maxConnections() int {
-	if h.off == nil && h.service.Load() != nil && (h.chosen || h.images.Image().Registry() != nil) {
+	if service, _, _ := h.Service(); service != nil && (h.Chosen || h.images.Image().Registry() != nil) {
 		return h.connections
 	}
 	return httpserver.DefaultConnections
@@ -121,35 +107,4 @@ func (n *Node) RegistryAddr() net.Addr {
 		return l.Addr()
 	}
 	return nil
-}
-
-func (h *registryHTTP) serve(w http.ResponseWriter, r *http.Request, root string) {
-	if user, err := h.admit(w, r); err != nil {
-		registry.Refuse(w, r, err)
-	} else {
-		h.service.Load().ServeUser(w, r, root, user)
-	}
-}
-
-func (h *registryHTTP) admit(w http.ResponseWriter, r *http.Request) (audit.Client, error) {
-	user := httpserver.Client(r.RemoteAddr)
-	switch {
-	case h.off != nil:
-		return user, h.off
-	case h.service.Load() == nil:
-		return user, api.Errorf(http.StatusServiceUnavailable, "The node is still starting. Its log says what it waits for.")
-	case h.origins.Check(r) != nil:
-		return user, api.Errorf(api.Forbidden, "The schema registry refuses changes that come from another site.")
-	case h.guard != nil:
-		user, status, cause := h.guard.LogIn(w, r, user.Address.Addr().IsLoopback())
-		if status != 0 {
-			return user, api.Errorf(api.Code(status), "Cannot log in to the schema registry: %s.", cause)
-		}
-		return user, nil
-	case misdirected(r, h.hosts, h.chosen):
-		return user, api.Errorf(http.StatusMisdirectedRequest, "The schema registry does not answer under this host "+
-			"name. Add the name to ottla.console.hosts.")
-	}
-	user.Principal = protocol.Anonymous
-	return user, nil
 }

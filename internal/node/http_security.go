@@ -22,14 +22,16 @@ const (
 // a node with security always need one. guardHTTP runs before the HTTP server does; admitHTTPUsers adds the users.
 func (n *Node) guardHTTP() {
 	h, v := n.http, n.static()
-	h.consoleOff = n.consoleOff()
+	h.console.Off, h.iceberg.Policy = n.consoleOff(), n.icebergPolicy()
 	mode, exposed := v.String(httpSecurityKey), n.secured() && !h.onLoopback()
 	if mode == "off" && exposed {
 		n.Logger.Warn("the HTTP address serves everyone without a login, because "+httpSecurityKey+" is off",
 			"address", h.listener.Addr().String())
 	}
 	guarded := mode == "on" || mode != "off" && exposed
-	if !guarded && (!n.secured() || h.consoleOff != "" && !h.iceberg.broker) && h.registry.guard == nil && !h.sqs.login {
+	consoleLogin := n.secured() && h.console.Off == ""
+	gatewayLogin := h.registry.Guard != nil || h.sqs.Guard != nil || h.iceberg.Guard != nil
+	if !guarded && !consoleLogin && !gatewayLogin {
 		return
 	}
 	h.guard = n.sharedGuard()
@@ -90,7 +92,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		n.Logger.Warn("the HTTP address serves only /healthz, /readyz and SQS clients with an access key, because "+
 			"nobody else can log in: fix the cause, use a loopback address, or set "+httpSecurityKey+"=off", "cause", err)
 	}
-	if err != nil && n.registry.http.chosen {
+	if err != nil && n.registry.http.Chosen {
 		n.Logger.Warn("clients on other hosts cannot log in to the schema registry", "cause", err)
 	}
 	n.httpGuard.Users.Store(users)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"ottla/controller/decide"
@@ -20,17 +19,6 @@ import (
 
 const sqsKey = "ottla.sqs"
 
-// sqsHTTP admits HTTP clients to the SQS API.
-type sqsHTTP struct {
-	off       string // why the API is not served, or ""
-	chosen    bool   // the operator has turned it on
-	login     bool
-	plaintext bool     // a client on another host may log in without TLS
-	hosts     []string // set before server
-
-	server atomic.Pointer[sqs.Server] // nil until the node admits clients
-}
-
 func (n *Node) checkSQSSettings() error {
 	if n.static().String(sqsKey) == "on" && n.HTTP == "" {
 		return fmt.Errorf("%s is on, but the node has no HTTP address: set --http", sqsKey)
@@ -38,26 +26,23 @@ func (n *Node) checkSQSSettings() error {
 	return nil
 }
 
-func (n *Node) newSQSHTTP() *sqsHTTP {
-	mode := n.static().String(sqsKey)
-	h := &sqsHTTP{chosen: mode == "on", plaintext: n.static().Bool(httpPlaintextLoginKey)}
-	switch {
+func (n *Node) newSQSHTTP() *sqs.Gateway {
+	h := &sqs.Gateway{}
+	switch mode := n.static().String(sqsKey); {
 	case mode == "off":
-		h.off = "The SQS API is off on this node. To turn it on, set " + sqsKey + "=on."
+		h.Off = "The SQS API is off on this node. To turn it on, set " + sqsKey + "=on."
 	case !n.has(protocol.RoleBroker):
-		h.off = "This node is only a controller. Send SQS requests to the HTTP address of a broker."
-	case n.gatewaysNeedLogin():
-		h.login = true
-	case !h.chosen && !n.consoleGivesControl():
-		h.off = "The SQS API is off, because this node has no security and others may reach its HTTP address. To let " +
-			"all of them use and delete queues, set " + sqsKey + "=on."
+		h.Off = "This node is only a controller. Send SQS requests to the HTTP address of a broker."
+	default:
+		h.Policy = n.gatewayPolicy(mode == "on", "The SQS API is off, because this node has no security and others "+
+			"may reach its HTTP address. To let all of them use and delete queues, set "+sqsKey+"=on.")
 	}
 	return h
 }
 
 // admitSQSClients runs when the node admits Kafka clients.
 func (n *Node) admitSQSClients(context.Context) error {
-	if n.http == nil || n.http.sqs.off != "" {
+	if n.http == nil || n.http.sqs.Off != "" {
 		return nil
 	}
 	h, gate, images, quotas, authorizer := n.http.sqs, n.gate, n.metadata, n.sqs.quotas, n.authorizer
@@ -80,15 +65,14 @@ func (n *Node) admitSQSClients(context.Context) error {
 		MaxBytes: n.budgets.Memory.Requests / 2,
 		Audit:    n.audit, Logger: n.Logger, Metrics: sqs.NewMetrics(n.metrics.registry),
 	}
-	if h.login {
+	if !h.Anonymous {
 		o.LogIn = n.sqsLogIn()
 	} else if !n.http.onLoopback() {
 		n.Logger.Warn("everyone who can reach the SQS API can use and delete queues, because the node has no security",
 			"address", n.HTTPAddr().String())
 	}
-	h.hosts = append(n.ownHosts(), n.static().List("ottla.console.hosts")...)
 	n.admitSQSPolls()
-	h.server.Store(sqs.New(o))
+	h.Open(sqs.New(o), n.httpHosts())
 	return nil
 }
 
@@ -102,34 +86,5 @@ func sqsGateError(refusal error, write bool) error {
 }
 
 func anonymousSQSUser(r *http.Request, _ func() ([]byte, error)) (audit.Client, error) {
-	user := httpserver.Client(r.RemoteAddr)
-	user.Principal = protocol.Anonymous
-	return user, nil
-}
-
-func (h *sqsHTTP) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	r = httpserver.WithTLSState(r)
-	if refusal := h.refusal(r); refusal != nil {
-		sqs.Refuse(w, r, refusal)
-	} else {
-		h.server.Load().ServeHTTP(w, r)
-	}
-}
-
-// refusal need not look for requests from other sites: a browser sends X-Amz-Target only after a preflight request,
-// which fails.
-func (h *sqsHTTP) refusal(r *http.Request) *api.Error {
-	switch {
-	case h.off != "":
-		return api.AccessDenied.Errorf("%s", h.off)
-	case h.server.Load() == nil:
-		return api.ServiceUnavailable.Errorf("The node is still starting. Its log says what it waits for.")
-	case h.login && r.TLS == nil && !h.plaintext && !httpserver.Client(r.RemoteAddr).Address.Addr().IsLoopback():
-		return api.InvalidSecurity.Errorf("This node needs HTTPS, because a signed request can be read and replayed. "+
-			"Use an https:// endpoint, or set %s=true.", httpPlaintextLoginKey)
-	case !h.login && misdirected(r, h.hosts, h.chosen):
-		return api.AccessDenied.Errorf("The SQS API does not answer under this host name. Add the name to " +
-			"ottla.console.hosts.")
-	}
-	return nil
+	return httpserver.AnonymousUser(r), nil
 }

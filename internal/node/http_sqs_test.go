@@ -72,12 +72,13 @@ func TestWhoReachesTheSQSAPI(t *testing.T) {
 		n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}}
 		n.http = &httpServer{listener: boundTo{ip: net.ParseIP(c.address)}}
 		h, r := n.newSQSHTTP(), httptest.NewRequest(http.MethodPost, "http://localhost/", nil)
-		h.server.Store(new(sqs.Server))
+		h.Open(new(sqs.Server), nil)
 		c.change(r)
-		got := h.refusal(r)
+		_, got := h.Admit(r)
+		login := h.Guard != nil
 		if (got == nil) != (c.refusal == "") || got != nil && !strings.Contains(got.Message, c.refusal) ||
-			h.login != strings.Contains(c.settings, "security") {
-			t.Errorf("%s with %q: login %v, refusal %v, want %q", c.address, c.settings, h.login, got, c.refusal)
+			login != strings.Contains(c.settings, "security") {
+			t.Errorf("%s with %q: login %v, refusal %v, want %q", c.address, c.settings, login, got, c.refusal)
 		}
 	}
 }

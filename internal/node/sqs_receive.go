@@ -45,7 +45,7 @@ func (n *Node) admitSQSPolls() {
 	images := n.metadata
 	n.http.server.OpenGateway(httpserver.Gateway{
 		Connections: n.budgets.SQSConnections(), Descriptors: n.server,
-		Serves: sqs.IsRequest, Open: !n.http.sqs.login,
+		Serves: sqs.IsRequest, Open: n.http.sqs.Anonymous,
 		HasKeys: func() bool { return images.Image().AccessKeyCount() > 0 },
 	})
 	n.onClose(func(context.Context) error {

@@ -1,0 +1,41 @@
+package sqs
+
+import (
+	"net/http"
+
+	"ottla/internal/httpserver"
+	"ottla/internal/queue/sqs/api"
+)
+
+// Gateway admits HTTP clients to a Server. A signature covers the body, so the Server does the login.
+type Gateway struct{ httpserver.Admission[Server] }
+
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	r = httpserver.WithTLSState(r)
+	if server, refusal := g.Admit(r); refusal != nil {
+		Refuse(w, r, refusal)
+	} else {
+		server.ServeHTTP(w, r)
+	}
+}
+
+// Admit returns the server for a request, or the refusal. It need not look for requests from other
+// sites: a browser sends X-Amz-Target only after a preflight request, which fails.
+func (g *Gateway) Admit(r *http.Request) (*Server, *api.Error) {
+	server, status, cause := g.Service()
+	if status == 0 {
+		status, cause = g.Screen(r)
+	}
+	switch status {
+	case 0:
+		return server, nil
+	case http.StatusServiceUnavailable:
+		return nil, api.ServiceUnavailable.Errorf("%s", cause)
+	case http.StatusForbidden:
+		return nil, api.InvalidSecurity.Errorf("This node needs HTTPS, because a signed request can be read and " +
+			"replayed. Use an https:// endpoint, or set ottla.http.plaintext.login=true.")
+	case http.StatusMisdirectedRequest:
+		cause = "The SQS API does not answer under this host name. Add the name to ottla.console.hosts."
+	}
+	return nil, api.AccessDenied.Errorf("%s", cause)
+}

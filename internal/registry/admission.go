@@ -1,0 +1,36 @@
+package registry
+
+import (
+	"net/http"
+
+	"ottla/internal/httpserver"
+	"ottla/internal/registry/api"
+)
+
+// Gateway admits HTTP clients to the registry.
+type Gateway struct {
+	httpserver.Admission[Registry]
+	origins http.CrossOriginProtection
+}
+
+// Serve answers a request whose path begins with root.
+func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, root string) {
+	service, status, cause := g.Service()
+	if status != 0 {
+		Refuse(w, r, api.Errorf(api.Code(status), "%s", cause))
+		return
+	}
+	if g.origins.Check(r) != nil {
+		Refuse(w, r, api.Errorf(api.Forbidden, "The schema registry refuses changes that come from another site."))
+		return
+	}
+	switch user, status, cause := g.LogIn(w, r); status {
+	case 0:
+		service.ServeUser(w, r, root, user)
+	case http.StatusMisdirectedRequest:
+		Refuse(w, r, api.Errorf(api.Code(status), "The schema registry does not answer under this host name. "+
+			"Add the name to ottla.console.hosts."))
+	default:
+		Refuse(w, r, api.Errorf(api.Code(status), "Cannot log in to the schema registry: %s.", cause))
+	}
+}
