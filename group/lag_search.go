@@ -50,21 +50,13 @@ func (s *timestampSearch) consume(batches []byte, found func(recordKey, int64)) 
 }
 
 func (s *timestampSearch) consumeBatch(b []byte, last protocol.Offset, found func(recordKey, int64)) error {
-	var r batch.Reader
-	if err := r.Reset(b, maxInflated); err != nil {
-		return err
-	}
-	defer r.Close()
-	var record batch.Record
-	for len(s.offsets) > 0 && s.offsets[0] <= last {
-		if more, err := r.Next(&record); err != nil || !more {
-			return err
-		}
+	_, _, err := batch.Find(b, func(record *batch.Record) bool {
 		for ; len(s.offsets) > 0 && s.offsets[0] <= record.Offset; s.offsets = s.offsets[1:] {
 			found(s.partition.record(s.offsets[0]), record.Timestamp)
 		}
-	}
-	return nil
+		return len(s.offsets) == 0 || s.offsets[0] > last
+	}, maxInflated)
+	return err
 }
 
 // FirstTimestamp returns the timestamp of the first record at or after an offset in a sequence of

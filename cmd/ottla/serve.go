@@ -176,8 +176,9 @@ func (f *serveFlags) run(c *cobra.Command) error {
 		logger.Warn("cannot lower the priority of decompression threads; large compressed batches may delay "+
 			"other requests by milliseconds", "error", err)
 	}
-	if limit, err := limits.CgroupMemory(os.DirFS("/")); err == nil { // the node logs an error
+	if limit, err := limits.CgroupMemory(os.DirFS("/")); err == nil && limit > 0 { // the node logs an error
 		limits.LimitRuntime(limit)
+		batch.LimitStreams(limit / 8)
 	}
 	limits.TuneGC()
 	n, err := ottla.Start(c.Context(), f.node)

@@ -61,6 +61,9 @@ func (w *walker) gather(size int, h *Header, rec *Record) error {
 	b := (*w.gathered)[:0]
 	for len(b) < size && len(w.rest) > 0 {
 		n := min(size-len(b), len(w.rest))
+		if len(b)+n > cap(b) {
+			b = grow(b, 0, len(b)+n, size)
+		}
 		b, w.rest = append(b, w.rest[:n]...), w.rest[n:]
 		if err := w.fill(1); err != nil {
 			return err
@@ -74,7 +77,6 @@ func (w *walker) gather(size int, h *Header, rec *Record) error {
 // show shows a Checker the record that next has read.
 func (w *walker) show(c Checker, rec *Record) error {
 	if w.skipped {
-		w.skipped = false
 		return errTooLongToCheck
 	}
 	return c.Check(rec.Key, rec.Value, rec.Headers)

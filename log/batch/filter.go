@@ -33,12 +33,21 @@ type Filtered struct {
 // Filter appends to dst the batch at the start of b without the records that judge drops, as Kafka's MemoryRecords.filterTo does. Base offset, last offset, leader epoch, producer
 // fields and codec stay; every record keeps its offset and its time; count, max timestamp and CRC are new. A batch that loses nothing is appended byte for byte. Nothing is appended
 // for a batch that keeps no record, unless KeepEmpty. The CRC of b is not checked.
+// Large batches take turns as in Visit, so judge must not block.
 //
 // Errors: those of Reader; dst is then as it was.
 func Filter(dst, b []byte, o FilterOptions, judge func(*Record) Verdict) ([]byte, Filtered, error) {
-	var f filter
-	defer f.r.Close()
-	if err := f.judge(b, o, judge); err != nil {
+	var did Filtered
+	err := withReader(b, o.MaxDecompressed, func(r *Reader) (err error) {
+		dst, did, err = r.filter(dst, b, o, judge)
+		return err
+	})
+	return dst, did, err
+}
+
+func (r *Reader) filter(dst, b []byte, o FilterOptions, judge func(*Record) Verdict) ([]byte, Filtered, error) {
+	f := filter{r: r}
+	if err := f.judge(judge); err != nil {
 		return dst, Filtered{}, err
 	}
 	h := f.r.h
@@ -84,7 +93,7 @@ func AppendEmpty(dst []byte, of *Header) []byte {
 
 // filter is the records of one batch, judged.
 type filter struct {
-	r      Reader
+	r      *Reader
 	all    []byte // the records' bytes, inflated
 	spans  []span // of those that stay
 	kept   int32
@@ -95,10 +104,7 @@ type filter struct {
 // span is the bytes of one record in filter.all.
 type span struct{ from, to int }
 
-func (f *filter) judge(b []byte, o FilterOptions, judge func(*Record) Verdict) error {
-	if err := f.r.Reset(b, o.MaxDecompressed); err != nil {
-		return err
-	}
+func (f *filter) judge(judge func(*Record) Verdict) error {
 	f.all, f.newest = f.r.rest, protocol.NoTimestamp
 	var rec Record
 	for {
@@ -120,7 +126,10 @@ func (f *filter) judge(b []byte, o FilterOptions, judge func(*Record) Verdict) e
 
 // records are the bytes of the records that stay, with shift added to their timestamp deltas.
 func (f *filter) records(shift int64) []byte {
-	out := make([]byte, 0, len(f.all))
+	out := f.all[:0]
+	if f.r.buf == nil || shift != 0 { // the bytes are the caller's, or the records may grow
+		out = make([]byte, 0, len(f.all))
+	}
 	for _, s := range f.spans {
 		raw := f.all[s.from:s.to]
 		if shift == 0 {

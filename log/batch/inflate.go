@@ -2,6 +2,8 @@ package batch
 
 import (
 	"errors"
+	"io"
+	"math"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -31,9 +33,47 @@ const (
 	stored origin = false
 )
 
-// inflate appends the decompressed src to dst, at most limit bytes. A length that src claims is compared with the limit before it is paid for; where src claims none,
-// memory grows with what has really come out. So it never allocates more than a small multiple of what it returns, or of the limit.
+// measureAbove is the decompressed size from which a second pass costs less than the copies of a growing buffer.
+const measureAbove = 8 << 20
+
+// inflate appends the decompressed src to dst, at most limit bytes. Large data is first measured as a stream. So it
+// gets one buffer of the right size, and none if it exceeds the limit.
 func inflate(dst, src []byte, c Codec, limit int) ([]byte, error) {
+	out, err := inflateGrowing(dst, src, c, min(limit, measureAbove))
+	if limit <= measureAbove || !isLarge(err, limit) {
+		return out, err
+	}
+	size := 0
+	if !inOnePiece(c, src) {
+		if size, err = measure(src, c, limit); err != nil {
+			return nil, err
+		}
+		limit = size
+	}
+	buf := *takeWhole()
+	if need := len(dst) + size + zstdBlock; cap(buf) < need {
+		buf = make([]byte, 0, need)
+	}
+	return inflateGrowing(append(buf, dst...), src, c, limit)
+}
+
+// measure returns the decompressed size of src.
+func measure(src []byte, c Codec, limit int) (int, error) {
+	s, err := openSource(c, src, stored, limit)
+	if err != nil {
+		return 0, err
+	}
+	defer s.release()
+	size, err := io.Copy(io.Discard, io.LimitReader(s, min(int64(limit), math.MaxInt64-1)+1))
+	if size > int64(limit) {
+		return 0, errTooLarge(limit)
+	}
+	return int(size), err
+}
+
+// inflateGrowing is inflate in one pass. A length that src claims is compared with the limit before it is allocated.
+// Where src claims none, the buffer grows with what has really come out.
+func inflateGrowing(dst, src []byte, c Codec, limit int) ([]byte, error) {
 	switch c {
 	case Gzip:
 		return inflateGzip(dst, src, limit)
@@ -121,7 +161,7 @@ const usualRatio = 32 // of records that are no bomb, at most
 
 const zstdBlock = 128 << 10 // bytes that a block inflates to at most
 
-// buffers hold what inflate appends to, between two readers. Large ones are left to the garbage collector.
+// buffers hold what inflate appends to, between two readers. Of the large ones, only lastWhole is kept.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 const keptBuffer = 4 << 20
@@ -130,5 +170,7 @@ func putBuffer(b *[]byte) {
 	if cap(*b) <= keptBuffer {
 		*b = (*b)[:0]
 		buffers.Put(b)
+	} else if len(*b) > measureAbove {
+		putWhole(b)
 	}
 }

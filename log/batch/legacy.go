@@ -213,11 +213,17 @@ func withLZ4HeaderChecksum(frame []byte) []byte {
 //
 // Errors: those of Reader; INVALID_RECORD for a batch of another kind.
 func TrimBelow(dst, b []byte, offset protocol.Offset, maxDecompressed int) ([]byte, error) {
-	r, err := NewReader(b, maxDecompressed)
+	err := withReader(b, maxDecompressed, func(r *Reader) (err error) {
+		dst, err = r.trimBelow(dst, offset)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer r.Close()
+	return dst, nil
+}
+
+func (r *Reader) trimBelow(dst []byte, offset protocol.Offset) ([]byte, error) {
 	var records sparseBuilder
 	var rec Record
 	for {

@@ -25,26 +25,12 @@ func Recompress(b []byte, to Codec, level int, maxDecompressed int) ([]byte, err
 	if from == to || h.Count == 0 || from == None && h.Attributes.Control() {
 		return b, nil
 	}
-	out, err := recompress(b, h, to, level, min(smallWhole, maxDecompressed))
-	if isLarge(err, maxDecompressed) {
-		slowly(turns, func() { out, err = recompress(b, h, to, level, maxDecompressed) })
-	}
+	var out []byte
+	err := withReader(b, maxDecompressed, func(r *Reader) error {
+		out = deflate(make([]byte, HeaderSize, max(len(b), HeaderSize+min(len(r.rest), smallWhole))), r.rest, to, level)
+		r.h.Attributes = r.h.Attributes&^codecBits | Attributes(to)
+		seal(out, &r.h)
+		return nil
+	})
 	return out, err
-}
-
-func recompress(b []byte, h Header, to Codec, level, limit int) ([]byte, error) {
-	records := b[HeaderSize:]
-	if from := h.Attributes.Codec(); from != None {
-		buf := buffers.Get().(*[]byte)
-		defer putBuffer(buf)
-		plain, err := inflate((*buf)[:0], records, from, limit)
-		if err != nil {
-			return nil, err
-		}
-		*buf, records = plain, plain
-	}
-	out := deflate(make([]byte, HeaderSize, HeaderSize+len(records)), records, to, level)
-	h.Attributes = h.Attributes&^codecBits | Attributes(to)
-	seal(out, &h)
-	return out, nil
 }

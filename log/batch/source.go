@@ -180,22 +180,24 @@ func openZstd(src []byte, from origin, limit int) (source, error) {
 		}
 	}
 	s := zstdSources.Get().(*zstdSource)
-	if err := s.open(src, limit); err != nil {
+	if err := s.open(src, from, limit); err != nil {
 		s.release()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *zstdSource) open(src []byte, limit int) error {
+func (s *zstdSource) open(src []byte, from origin, limit int) error {
 	switch {
 	case limit <= smallWhole:
 		return s.inflate(src, limit)
 	case !inOnePiece(Zstd, src):
 		return s.begin(src)
+	case from == produced:
+		limit = min(limit, maxZstdWindow)
 	}
 	s.turn = true
-	return s.inflate(src, min(limit, maxZstdWindow))
+	return s.inflate(src, limit)
 }
 
 func (s *zstdSource) inflate(src []byte, limit int) error {

@@ -6,14 +6,16 @@ package batch
 //
 // Errors: those of Reader.
 func Visit(b []byte, maxDecompressed int, visit func(*Record) bool) error {
-	return withReader(b, maxDecompressed, func(r *Reader) error {
-		var rec Record
-		for {
-			if ok, err := r.Next(&rec); !ok || err != nil || !visit(&rec) {
-				return err
-			}
+	return withReader(b, maxDecompressed, func(r *Reader) error { return r.each(visit) })
+}
+
+func (r *Reader) each(visit func(*Record) bool) error {
+	var rec Record
+	for {
+		if ok, err := r.Next(&rec); !ok || err != nil || !visit(&rec) {
+			return err
 		}
-	})
+	}
 }
 
 // withReader calls use once, unless the batch cannot be opened.
@@ -55,6 +57,10 @@ func (r *Reader) thin(dst []byte, keep func(*Record) (this, later bool)) ([]byte
 	h, start := r.h, len(dst)
 	h.Count = 0
 	out := append(dst, make([]byte, HeaderSize)...)
+	packed, kept := r.rest[:0], &out
+	if r.buf != nil {
+		kept = &packed // decompressed records move to the front of their own buffer
+	}
 	var rec Record
 	for later := true; later; {
 		before := r.rest
@@ -70,19 +76,16 @@ func (r *Reader) thin(dst []byte, keep func(*Record) (this, later bool)) ([]byte
 			if h.Count++; h.Count == 1 || rec.Timestamp > h.MaxTimestamp {
 				h.MaxTimestamp = rec.Timestamp
 			}
-			out = append(out, before[:len(before)-len(r.rest)]...)
+			*kept = append(*kept, before[:len(before)-len(r.rest)]...)
 		}
 	}
 	if h.Count == 0 {
 		return dst, nil
 	}
-	if len(out)-start <= r.h.Size() {
+	if HeaderSize+len(packed) <= r.h.Size() {
 		h.Attributes &^= codecBits
-	} else {
-		// A new array, so that the caller does not keep the large one.
-		head := out[: start+HeaderSize : start+HeaderSize]
-		out = deflate(head, out[len(head):], h.Attributes.Codec(), DefaultLevel)
 	}
+	out = deflate(out, packed, h.Attributes.Codec(), DefaultLevel)
 	seal(out[start:], &h)
 	return out, nil
 }

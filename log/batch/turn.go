@@ -27,6 +27,21 @@ var (
 	streams = make(chan struct{}, runtime.GOMAXPROCS(0))
 )
 
+// streamBytes is about the most that a place in streams holds: a codec's window, and a record for a Checker.
+const streamBytes = 2*zstdNarrow + maxChecked
+
+var limitOnce sync.Once
+
+// LimitStreams lowers the number of large batches that Validate and Find read at once, so that they hold about so many
+// bytes together. One batch is always allowed. It affects the whole process, and only the first call counts.
+func LimitStreams(bytes int64) { limitOnce.Do(func() { closePlaces(streams, bytes) }) }
+
+func closePlaces(gate chan struct{}, bytes int64) {
+	for range int64(cap(gate)) - max(1, bytes/streamBytes) {
+		gate <- struct{}{}
+	}
+}
+
 // gateOf is what compressed records beyond smallWhole wait for.
 func gateOf(c Codec, records []byte) chan struct{} {
 	if inOnePiece(c, records) {
@@ -100,7 +115,7 @@ const keepFor = time.Minute
 // lastWhole has the buffer of the last turn, for keepFor: bombs in a row, or every few seconds, would else have the garbage collector run again and again.
 var lastWhole atomic.Pointer[*[]byte]
 
-// takeWhole is an empty buffer. Only for whoever has the turn.
+// takeWhole returns an empty buffer for a large batch.
 func takeWhole() *[]byte {
 	if last := lastWhole.Swap(nil); last != nil {
 		return *last

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"io"
 	"math"
 	"sync"
@@ -22,10 +23,11 @@ type walker struct {
 	largest  int    // of one compressed record; 0: no limit
 	err      error  // the first of a long record; here and not there, so that the walker stays on the stack
 
-	// For a Checker:
-	whole    bool    // next gives the key, the value and the headers
-	skipped  bool    // but not those of the last record, which exceeds maxChecked
-	gathered *[]byte // pooled; see gather
+	// For a Checker, and for Stream:
+	whole        bool    // next gives the key, the value and the headers
+	skipped      bool    // but not all of the last record, which exceeds shortenAbove
+	shortenAbove int     // 0: maxChecked, and only if the record is not in memory anyway
+	gathered     *[]byte // pooled; see gather
 }
 
 // windowSize is the inflated bytes in memory at a time, apart from what the codec needs.
@@ -145,7 +147,8 @@ func (w *walker) end(h *Header) error {
 
 // next checks the next record. Of rec's fields, times, offset and whether the key is null can be relied on.
 func (w *walker) next(h *Header, rec *Record) error {
-	if w.src != nil || w.largest > 0 {
+	w.skipped = false
+	if w.src != nil || w.largest > 0 || w.shortenAbove > 0 {
 		if err := w.fill(maxVarint); err != nil {
 			return err
 		}
@@ -156,7 +159,7 @@ func (w *walker) next(h *Header, rec *Record) error {
 			}
 			size := int64(n) + int64(length)
 			if size > int64(len(w.window)) {
-				if w.whole && size <= maxChecked {
+				if w.whole && size <= int64(cmp.Or(w.shortenAbove, maxChecked)) {
 					return w.gather(int(size), h, rec)
 				}
 				w.skipped = true
@@ -225,18 +228,17 @@ func (w *walker) long(h *Header, rec *Record) error {
 	l.skip(1, "attributes")
 	delta := l.varlong("timestamp delta")
 	rec.offsetDelta = l.varint("offset delta")
-	rec.Key, rec.Value, rec.Headers = nil, nil, Headers{}
-	if l.sized("key length", nullable) {
-		rec.Key = w.window[:0]
-	}
-	l.sized("value length", nullable)
+	keep := min(w.shortenAbove, shortenedBytes)
+	rec.Key = l.sized("key length", nullable, keep)
+	rec.Value = l.sized("value length", nullable, keep)
+	rec.Headers = Headers{}
 	count := l.varint("number of headers")
 	if count < 0 || int64(count)*2 > l.left {
 		l.fail("number of headers")
 	}
 	for i := int32(0); i < count && l.err == nil; i++ {
-		l.sized("header key length", !nullable)
-		l.sized("header value length", nullable)
+		l.sized("header key length", !nullable, 0)
+		l.sized("header value length", nullable, 0)
 	}
 	if l.err == nil && l.left > 0 {
 		l.err = protocol.Errorf(kerr.InvalidRecord, "invalid record: %d bytes remain after its headers", l.left)
@@ -290,17 +292,18 @@ func (l *longRecord) varlong(field string) int64 {
 	return v
 }
 
-// sized skips bytes with their length before them, and tells whether they are not null.
-func (l *longRecord) sized(field string, null bool) bool {
-	size := int64(l.varint(field))
+// sized skips bytes with their length before them. It returns a copy of the first keep of them, or nil for null.
+func (l *longRecord) sized(field string, null bool, keep int) (start []byte) {
+	size := int(l.varint(field))
 	switch {
-	case size >= 0:
-		l.skip(size, field)
-		return true
+	case size >= 0 && l.err == nil:
+		l.err = l.fill(keep)
+		start = append([]byte{}, l.rest[:min(keep, size, len(l.rest))]...)
+		l.skip(int64(size), field)
 	case size < -1 || !null:
 		l.fail(field)
 	}
-	return false
+	return start
 }
 
 func (l *longRecord) skip(n int64, field string) {

@@ -42,7 +42,6 @@ type scanner struct {
 	cursor segment.Cursor
 	s      *segment.Segment
 	buf    []byte
-	reader batch.Reader
 }
 
 // batches calls visit for each batch of s, which ends before offset end, from the one that holds offset from on, until it returns false. b is valid until visit returns.
@@ -116,7 +115,6 @@ func endOf(segs []*segment.Segment, i int, end protocol.Offset) protocol.Offset 
 // before it, from from on, are in m; and whether it was for m that this is not the end. Errors: *segment.DamageError for bytes that are no sound batch, segment.ErrGone if a segment is dropped meanwhile, those of the file and of ctx.
 func Build(ctx context.Context, m *OffsetMap, segs []*segment.Segment, from, end protocol.Offset, o Options) (covered protocol.Offset, full bool, err error) {
 	c := scanner{o: o, txns: newOutcomes(o.Aborted)}
-	defer c.reader.Close()
 	covered = from
 	for i, s := range segs {
 		err := c.batches(ctx, s, from, endOf(segs, i, end), func(h *batch.Header, b []byte) (bool, error) {
@@ -137,33 +135,24 @@ func (c *scanner) put(m *OffsetMap, h *batch.Header, b []byte, from protocol.Off
 		return false, c.damage(err)
 	}
 	if counts {
-		switch err := c.reader.Reset(b, c.o.inflatable(h)); {
-		case tooLarge(err):
-			*covered = h.NextOffset()
-			return false, nil
-		case err != nil:
-			return false, c.damage(err)
-		}
-		var rec batch.Record
-		for {
-			ok, err := c.reader.Next(&rec)
-			if err != nil {
-				return false, c.damage(err)
+		err = batch.Visit(b, c.o.inflatable(h), func(r *batch.Record) bool {
+			if r.Offset < from || r.Key == nil {
+				return true
 			}
-			if !ok {
-				break
+			full = !m.Put(r.Key, r.Offset)
+			if !full {
+				*covered = r.Offset + 1
 			}
-			if rec.Offset < from || rec.Key == nil {
-				continue
-			}
-			if !m.Put(rec.Key, rec.Offset) {
-				return true, nil
-			}
-			*covered = rec.Offset + 1
-		}
+			return !full
+		})
 	}
-	*covered = h.NextOffset()
-	return false, nil
+	if err != nil && !tooLarge(err) {
+		return false, c.damage(err)
+	}
+	if !full {
+		*covered = h.NextOffset()
+	}
+	return full, nil
 }
 
 // largeBatch is the bytes that the records of any batch may inflate to, and inflation how many times its size those of a larger one may, for it to be compacted: they lie in memory as a whole.

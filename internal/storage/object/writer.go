@@ -121,22 +121,12 @@ func hasTombstone(h *batch.Header, b []byte) bool {
 	if h.Attributes.Control() {
 		return h.Count > 0
 	}
-	var (
-		r      batch.Reader
-		record batch.Record
-	)
-	defer r.Close()
-	if r.Reset(b, MaxDecompressed) != nil {
-		return false
-	}
-	for {
-		if ok, err := r.Next(&record); !ok || err != nil {
-			return false
-		}
-		if record.Value == nil {
-			return true
-		}
-	}
+	found := false
+	err := batch.Visit(b, MaxDecompressed, func(r *batch.Record) bool {
+		found = r.Value == nil
+		return !found
+	})
+	return err == nil && found
 }
 
 // Meta is what the footer of a new object needs besides its batches.
