@@ -96,7 +96,8 @@ func (s storageSurvey) addTableNotices(node int32, t *status.Table) {
 	}
 	if t.Rejected > 0 {
 		s.addTable(storageCause{KindTableRejected, true, "records were rejected",
-			"The table of the same name in the namespace ottla_errors has their bytes and the reasons"},
+			"The table of the same name in the namespace ottla_errors has their bytes and the reasons. " +
+				"A record that was too large is shortened there, and whole only in the topic"},
 			node, "", counted(t.Rejected, "record"))
 	}
 	if len(t.Conflicts) > 0 {

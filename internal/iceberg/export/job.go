@@ -20,6 +20,8 @@ const (
 	readGrace = 20 * time.Second
 	// maxDecompressed is the most that the log lets a stored batch inflate to.
 	maxDecompressed = 256 << 20
+	// usualRatio is how well ordinary data compresses. A record up to so many times its batch is never shortened.
+	usualRatio = 16
 )
 
 var errEnough = errors.New("the job has done enough")
@@ -32,9 +34,7 @@ type job struct {
 	firstBatch   time.Time   // begins the turn, so that a slow start does not use it up
 	late         atomic.Bool // jobTime is over, which also stops the job in the middle of a batch
 	needsColumns bool
-
-	reader batch.Reader
-	record columns.Record
+	record       columns.Record
 }
 
 func (j *job) run(ctx context.Context, cursors []cursor) {
@@ -89,27 +89,31 @@ func (j *job) readPartition(reading, storing context.Context, c *cursor) (stop e
 }
 
 func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.Header, whole []byte) error {
-	defer j.reader.Close()
-	var r batch.Record
-	malformed := j.reader.Reset(whole, maxDecompressed)
-	for more := malformed == nil; more; {
-		if more, malformed = j.reader.Next(&r); !more || r.Offset < c.Next.Offset {
-			continue
+	// A record is in memory about four times on its way into a file.
+	limit := max(int(j.files.budget/4), usualRatio*len(whole))
+	var stop error
+	malformed := batch.Stream(whole, maxDecompressed, limit, func(r *batch.Record, shortened bool) bool {
+		if r.Offset < c.Next.Offset {
+			return true
 		}
 		j.record = columns.Record{
 			Partition: c.Partition, Offset: r.Offset, TimestampMs: r.Timestamp,
 			Key: r.Key, Value: r.Value, Headers: r.Headers,
 		}
-		row, err := j.converter.Convert(reading, &j.record)
-		if err != nil {
-			return err
+		var row columns.Row
+		if shortened {
+			row = j.converter.Reject(&j.record, fmt.Errorf("the record decompresses to more than %d bytes, "+
+				"so it was shortened: this row has the start of its key and value, and no headers", limit))
+		} else if row, stop = j.converter.Convert(reading, &j.record); stop != nil {
+			return false
 		}
 		j.files.add(storing, row)
 		c.pass(h, r.Offset+1)
 		if j.files.full || j.late.Load() || storing.Err() != nil {
-			return errEnough
+			stop = errEnough
 		}
-	}
+		return stop == nil
+	})
 	if first := max(c.Next.Offset, h.BaseOffset); malformed != nil && first <= h.LastOffset() {
 		// The checksum is right, so the producer has sent it like this.
 		j.record = columns.Record{Partition: c.Partition, Offset: first, TimestampMs: h.MaxTimestamp, Value: whole}
@@ -117,5 +121,5 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 			h.LastOffset(), malformed)
 		j.files.add(storing, j.converter.Reject(&j.record, reason))
 	}
-	return nil
+	return stop
 }
