@@ -42,7 +42,7 @@ var Rules = []Rule{
 	{"protocol/memnet", nil, "a network for tests, nothing else"},
 	{"protocol/peer", []string{"protocol"}, "the calls of nodes as bytes: pure, as both sides and their fuzzers need them"},
 	{"protocol/client", []string{"protocol", "protocol/wire", "protocol/peer"}, "a connection to a node knows who is there and frames; what is asked is its user's business"},
-	{"protocol/handlers", []string{"internal/meta/accesskey", "internal/ingest/intake",
+	{"protocol/handlers", []string{"internal/meta/accesskey", "internal/ingest", "internal/ingest/intake",
 		"internal/ingest/produce", "internal/meta/mirror/api", "internal/meta/mirror/state",
 		"protocol", "protocol/...", "log", "log/...", "controller/image", "controller/record"},
 		"handlers meet the controller, the replicas and the groups through interfaces that they own; only internal/node knows the concrete types"},

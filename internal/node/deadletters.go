@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/share/deadletter"
-	"ottla/log"
+	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/config"
@@ -20,11 +20,7 @@ import (
 func (n *Node) openDeadLetters() *deadletter.Writer {
 	o := deadletter.Options{
 		Cluster: deadLetterCluster{metadata: n.metadata, configs: n.configs, gate: n.gate},
-		Logs: deadLetterLogs{
-			broker: n.id, images: n.metadata, replicas: n.replicas, storage: n.storage,
-			pool: n.openPool("dead-letters", n.self.BrokerConnection()),
-		},
-		Logger: n.Logger, Metrics: deadletter.NewMetrics(n.metrics.registry),
+		Logs:    n.newDeadLetterLogs(), Logger: n.Logger, Metrics: deadletter.NewMetrics(n.metrics.registry),
 	}
 	if n.authorizer != nil {
 		o.Authorizer = n.authorizer
@@ -89,26 +85,26 @@ func awaitError(ctx context.Context, start func(done func(error))) error {
 // deadLetterLogs implements deadletter.Logs.
 type deadLetterLogs struct {
 	broker   protocol.BrokerID
-	images   imageSource
 	replicas *replica.Manager
-	storage  *tieredStorage // opened later, but before the first dead letter
+	ingest   *ingest.Local // opened later, but before the first dead letter
 	pool     *client.Pool
 }
 
-// led returns a partition that this broker leads, and its present leadership.
-func (l deadLetterLogs) led(id protocol.TopicID, partition int32) (*replica.Partition, *replica.Leadership, error) {
-	p, err := l.replicas.Leader(id, partition)
-	if err != nil {
-		return nil, nil, err
+func (n *Node) newDeadLetterLogs() deadLetterLogs {
+	return deadLetterLogs{
+		broker: n.id, replicas: n.replicas, ingest: &n.ingest,
+		pool: n.openPool("dead-letters", n.self.BrokerConnection()),
 	}
-	leadership, err := l.replicas.Leadership(id, partition, p.Offsets().Since)
-	return p, leadership, err
 }
 
 // ReadBatch reads above the high watermark too, which on a new leader can be behind what consumers
 // have received.
 func (l deadLetterLogs) ReadBatch(source protocol.TopicIDPartition, at protocol.Offset) ([]byte, error) {
-	_, leadership, err := l.led(source.ID, source.Partition)
+	p, err := l.replicas.Leader(source.ID, source.Partition)
+	if err != nil {
+		return nil, err
+	}
+	leadership, err := l.replicas.Leadership(source.ID, source.Partition, p.Offsets().Since)
 	if err != nil {
 		return nil, err
 	}
@@ -120,54 +116,29 @@ func (l deadLetterLogs) ReadBatch(source protocol.TopicIDPartition, at protocol.
 }
 
 const (
-	acksAll = -1
 	// deadLetterProduceVersion is the newest version of Produce that names topics.
 	deadLetterProduceVersion = 12
 	deadLetterProduceTimeout = 25 * time.Second
 )
 
 func (l deadLetterLogs) Produce(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
-	img := l.images.Image()
-	t := img.Topic(to.Topic)
+	t := l.ingest.Image().Topic(to.Topic)
 	if t == nil || int(to.Partition) >= len(t.Partitions) {
 		return kerr.UnknownTopicOrPartition
-	}
-	if err := handlers.CheckSuperseded(l.storage.service, img, to.Topic); err != nil {
-		return err
 	}
 	switch leader := t.Partitions[to.Partition].Leader; leader {
 	case protocol.NoBroker:
 		return kerr.LeaderNotAvailable
 	case l.broker:
-		return l.append(ctx, t.ID, to.Partition, batch)
+		return l.ingest.Write(ctx, protocol.TopicIDPartition{ID: t.ID, Partition: to.Partition}, batch)
 	default:
 		return awaitError(ctx, func(done func(error)) { l.send(leader, to, batch, done) })
 	}
 }
 
-func (l deadLetterLogs) append(ctx context.Context, id protocol.TopicID, partition int32, batch []byte) error {
-	p, leadership, err := l.led(id, partition)
-	if err != nil {
-		return err
-	}
-	var info log.AppendInfo
-	if err := p.Append(batch, acksAll, log.AppendOptions{Origin: log.Client}, &info); err != nil {
-		return err
-	}
-	err = awaitError(ctx, func(done func(error)) { leadership.Await(info.NextOffset, func() { done(nil) }) })
-	if err != nil {
-		return err
-	}
-	offsets, err := leadership.Offsets()
-	if err == nil && offsets.HighWatermark < info.NextOffset {
-		return kerr.NotLeaderForPartition
-	}
-	return err
-}
-
 func (l deadLetterLogs) send(leader protocol.BrokerID, to protocol.TopicPartition, batch []byte, done func(error)) {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks = deadLetterProduceVersion, acksAll
+	req.Version, req.Acks = deadLetterProduceVersion, ingest.AcksAll
 	req.TimeoutMillis = int32(deadLetterProduceTimeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: to.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition, Records: batch}},

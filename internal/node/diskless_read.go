@@ -1,12 +1,9 @@
 package node
 
 import (
-	"context"
-
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/remote"
 	"ottla/log"
-	"ottla/protocol"
 )
 
 // openSharedCache opens the cache of shared objects. It borrows what it needs of the memory of the cache of range
@@ -25,8 +22,3 @@ func (t *tieredStorage) Resolve(stored []byte, cachedOnly bool) (log.Range, erro
 
 // Preload implements log.Preloader likewise.
 func (t *tieredStorage) Preload(stored []byte) { t.shared.Preload(stored) }
-
-// storeBatches is write.Writer.Store for what is opened before the writer.
-func (t *tieredStorage) storeBatches(ctx context.Context, p protocol.TopicIDPartition, b []byte) ([]byte, error) {
-	return t.writer.Store(ctx, p, b)
-}

@@ -27,7 +27,7 @@ func (n *Node) openMirrors() {
 		Broker: n.id, Logger: n.Logger, Dial: n.DialFunc, Leader: n.replicas.Mirrored, Groups: n.mirrorGroups,
 		Local:        survey.Local{Image: metadata.Image, Configs: n.configs.valuesIn, FreeBytes: n.freeBytes},
 		ForwardBytes: n.budgets.Memory.Requests / 4,
-		Store:        n.storage.storeBatches,
+		Store:        n.storage.writer.Store,
 		MemoryLimit:  n.budgets.Memory.Limit,
 		ShortOfSpace: n.store.PausesMirrors,
 		AdmitCommand: n.admitMirrorCommand,

@@ -16,6 +16,7 @@ import (
 	"ottla/group/share/delivery"
 	"ottla/group/txn"
 	"ottla/internal/base/limits"
+	"ottla/internal/ingest"
 	"ottla/internal/mirror"
 	"ottla/internal/mirror/groups"
 	"ottla/internal/queue/push"
@@ -71,6 +72,7 @@ type brokerRole struct {
 	trimmer      *retention.Trimmer
 	storage      *tieredStorage
 	mirrors      *mirror.Service
+	ingest       ingest.Local
 	relays       relayTable
 }
 

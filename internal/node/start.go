@@ -209,6 +209,9 @@ func (n *Node) openComponents(context.Context) error {
 		n.openMirrors()
 	}
 	n.openRegistry()
+	if n.has(protocol.RoleBroker) {
+		n.openIngest()
+	}
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))
 	n.followKeyStores()
 	n.metadata.Subscribe(n.member.Peers.Apply)
@@ -253,7 +256,7 @@ func (n *Node) openHandlers(context.Context) error {
 	o.OutOfContact = n.metrics.controller.OutOfContact
 	// Set by role, because an interface that holds a nil pointer is not nil.
 	if n.has(protocol.RoleBroker) {
-		partitions := leaders{n.replicas}
+		partitions, routes := leaders{n.replicas}, n.ingest.Router
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
 		o.Shares = sharesWithRetention{sharesWithPush{n.shares, n.pusher}, n.trimmer}
 		o.Nodes.ShareCoordinator, o.Nodes.ShareGroups = n.shareState.coordinator, n.trimmer.Serve
@@ -263,8 +266,8 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Registry, o.Nodes.Relays = n.registry.service, n.relays
 		o.AskLeader = n.storage.zones.leaders.Call
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
-		o.Mirrors, o.ProduceMirrored = n.mirrors, n.mirrors.Produce
-		o.NewRecordCheck, o.Diskless = n.openRecordChecks(), n.storage.writer
+		o.Mirrors, o.ProduceMirrored = n.mirrors, routes.Mirror
+		o.NewRecordCheck, o.Diskless = func() handlers.RecordCheck { return routes.NewCheck() }, routes.Diskless
 	}
 	if n.has(protocol.RoleController) {
 		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft

@@ -22,14 +22,8 @@ package handlers
 // next requests with it (enlist.go): INVALID_TXN_STATE or TRANSACTION_ABORTABLE if the partition does not belong to the transaction, NOT_ENOUGH_REPLICAS if the coordinator does not answer. Two producers in one request
 // are INVALID_PRODUCER_ID_MAPPING. A transactional id beside plain batches means nothing, as in Kafka.
 //
-// A topic may check its records against the schema registry (produce_checks.go): INVALID_RECORD with the refused
-// records, or NOT_ENOUGH_REPLICAS if the registry does not answer about a new schema id.
-//
-// A mirrored topic refuses a batch with POLICY_VIOLATION, forwards it to the source, or holds it and the connection's
-// next requests during a promotion (produce_mirrored.go).
-//
-// A diskless topic's batch is answered when its object is in the store and its pointer is committed, with acks 1 as
-// with -1. While the store fails, the answer is KAFKA_STORAGE_ERROR (produce_diskless.go).
+// Package ingest has the rules of each kind of topic. It may refuse a batch, hold the connection's next requests, or
+// give its result later, with acks 1 as with -1 (produce_ingest.go).
 //
 // A client beyond its quota (producer_byte_rate) is told how long to wait, and its connection is not read until then. What it has sent is appended.
 //
@@ -37,6 +31,7 @@ package handlers
 // last one and drops the other without a word. Null records are INVALID_RECORD, where Kafka closes the connection. More than 100,000 partitions in one request close the connection.
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -44,7 +39,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
-	"ottla/internal/ingest/produce"
+	"ottla/internal/ingest"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/purgatory"
@@ -64,8 +59,8 @@ const (
 	// A reason can be a hundred times as long as a compressed record.
 	maxListingBytes = 1 << 20
 
-	acksAll  = -1
-	acksNone = 0
+	acksAll  = ingest.AcksAll
+	acksNone = ingest.AcksNone
 )
 
 // produceCall is one Produce request: scanned and answered in one pass, and, with acks -1, parked with its answer already laid out.
@@ -76,20 +71,15 @@ type produceCall struct {
 	img *image.Image
 
 	scanner wire.ProduceScanner
-	header  batch.Header
-	info    log.AppendInfo
+	request ingest.Request
+	batch   ingest.Batch // the one whose turn it is
 	refused []wire.RecordError
 	leaders []wire.NodeEndpoint
 	failed  error // the first error of any partition
 
-	transactional bool       // there are batches of a transaction
-	unverified    bool       // transaction.partition.verification.enable is off
-	enlisted      []enlisted // those about which the coordinator was asked, in the request's order
-	at, asked     int        // the partition whose turn it is, and the next of enlisted
-
-	path        writePath   // of the topic whose turn it is
-	checked     bool        // the topic whose turn it is checks its records
-	recordCheck RecordCheck // nil until one does
+	unverified bool       // transaction.partition.verification.enable is off
+	enlisted   []enlisted // those about which the coordinator was asked, in the request's order
+	at, asked  int        // the partition whose turn it is, and the next of enlisted
 
 	waits  []produceWait // one per Offset condition of waiter, in its order
 	waiter purgatory.Waiter
@@ -102,7 +92,8 @@ type produceWait struct {
 	base, logStart          protocol.Offset
 	logAppendTime           int64
 	leadershipLostMeanwhile bool
-	forwarded               *forwardedBatch // if the batch was not appended here
+	pending                 *ingest.Pending // if the batch was not appended here
+	end                     int             // of its provisional answer
 }
 
 func (h *Handlers) produce(row *row, c *server.Call) {
@@ -120,8 +111,13 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 	}
 	p.img, p.failed = h.Controller.Image(), nil
 	p.leaders, p.waits = p.leaders[:0], p.waits[:0]
+	p.request = ingest.Request{
+		Router: h.router(), Writer: p, Conn: c.Conn, Acks: p.scanner.Acks, FrameBytes: len(c.Body),
+		TransactionalID: p.scanner.TransactionalID, AddsPartitions: c.Version >= addsSince,
+		Deadline: c.Received.Add(min(p.timeout(), defaultTimeout) * 9 / 10), // so that the producer is told the reason
+	}
 	whole := p.checkTransactional()
-	if whole == nil && p.transactional {
+	if whole == nil && p.request.Transactional {
 		var ended error
 		p.unverified = !h.limitsOf(p.img).verifyTransactions
 		if whole, ended = p.enlist(); ended != nil {
@@ -131,7 +127,9 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 		}
 	}
 	p.run(whole)
-	p.img, p.recordCheck = nil, nil // an idle slot keeps neither an old image nor schemas alive
+	// librdkafka sends a request for each partition, so many small requests must be able to wait at once.
+	light := p.batch.Topic.Deferred() && p.scanner.AllPartitions == 1
+	p.release()
 	if p.scanner.Acks == acksNone {
 		p.awaitUnacknowledged()
 	}
@@ -143,11 +141,21 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 	case len(p.waits) == 0:
 		c.Done()
 	default:
-		p.park()
+		if light {
+			c.ParkLight(p)
+		} else {
+			c.Park(p)
+		}
 		p.waiter.Ready(0)
 		return // Finish ends it
 	}
 	p.end()
+}
+
+// release drops what a waiting or idle call must not keep in memory.
+func (p *produceCall) release() {
+	p.img, p.batch.Topic, p.batch.Records, p.batch.Replica = nil, ingest.Topic{}, nil, nil
+	p.request.Written()
 }
 
 // end lets go of the frame and gives p back.
@@ -157,8 +165,9 @@ func (p *produceCall) end() {
 	if cap(p.waits) > keepPartitions {
 		p.waits, p.waiter = nil, purgatory.Waiter{}
 	}
-	p.scanner, p.c, p.img = wire.ProduceScanner{}, nil, nil
-	p.transactional, p.unverified, p.enlisted, p.at, p.asked = false, false, p.enlisted[:0], 0, 0
+	p.release()
+	p.scanner, p.c, p.request = wire.ProduceScanner{}, nil, ingest.Request{}
+	p.unverified, p.enlisted, p.at, p.asked = false, p.enlisted[:0], 0, 0
 	if cap(p.enlisted) > keepPartitions {
 		p.enlisted = nil
 	}
@@ -170,14 +179,14 @@ func (p *produceCall) end() {
 func (p *produceCall) checkTransactional() error {
 	for _, _, ok := p.scanner.NextTopic(); ok; _, _, ok = p.scanner.NextTopic() {
 		for _, records, ok := p.scanner.NextPartition(); ok; _, records, ok = p.scanner.NextPartition() {
-			if batch.ParseHeader(records, &p.header) != nil || !p.header.Attributes.Transactional() {
+			if batch.ParseHeader(records, &p.batch.Header) != nil || !p.batch.Header.Attributes.Transactional() {
 				continue
 			}
 			id := p.scanner.TransactionalID
 			if id == nil || !p.allowed(protocol.ResourceTransactionalID, string(id)) {
 				return kerr.TransactionalIDAuthorizationFailed
 			}
-			p.transactional = true
+			p.request.Transactional = true
 		}
 	}
 	return nil
@@ -197,37 +206,34 @@ func (p *produceCall) run(whole error) {
 		if p.scanner.Partitions() == 0 {
 			continue // not in the answer, as in Apache Kafka's
 		}
-		var topic *image.Topic
 		err := whole
+		p.batch.Topic = ingest.Topic{}
 		if err == nil {
-			topic, err = p.topic(name, id)
+			p.batch.Topic, err = p.topic(name, id)
 		}
-		p.path, p.checked = p.pathOf(topic), err == nil && p.checksRecords(topic.Name)
 		b = w.Topic(b, name, id, p.scanner.Partitions())
 		for index, records, ok := p.scanner.NextPartition(); ok; index, records, ok = p.scanner.NextPartition() {
-			b = p.partition(w, b, topic, index, records, err)
+			p.batch.Reset(index, records)
+			b = p.partition(w, b, err)
 		}
 		b = w.EndTopic(b)
 	}
 	p.c.Reply.SetBuf(w.End(b, p.h.throttle(p.c, p.img, quota.ProducerBytes, float64(len(p.c.Body))), p.leaders))
 }
 
-// topic resolves and authorises one topic. Who may not write is not told whether it exists; ids are no secret.
-func (p *produceCall) topic(name []byte, id protocol.TopicID) (*image.Topic, error) {
+// topic resolves, authorises and admits one topic. A client that may not write is not told whether the topic exists,
+// unless it asks by id.
+func (p *produceCall) topic(name []byte, id protocol.TopicID) (ingest.Topic, error) {
 	t, err := findTopic(p.img, p.c.Version >= 13, name, id)
 	switch {
-	case t != nil && !p.allowed(protocol.ResourceTopic, t.Name), t == nil && err == nil && !p.allowed(protocol.ResourceTopic, string(name)):
-		return nil, kerr.TopicAuthorizationFailed
-	case t == nil && err == nil:
-		return nil, kerr.UnknownTopicOrPartition
-	case t != nil && p.img.IsInternal(t.Name) && (p.c.ClientID != adminClient || p.img.Protected(t.Name) != nil):
-		return nil, kerr.InvalidTopicException
-	case t != nil:
-		if err := CheckSuperseded(p.h.Storage, p.img, t.Name); err != nil {
-			return nil, err
-		}
+	case err != nil:
+		return ingest.Topic{}, err
+	case t == nil && p.allowed(protocol.ResourceTopic, string(name)):
+		return ingest.Topic{}, kerr.UnknownTopicOrPartition
+	case t == nil || !p.allowed(protocol.ResourceTopic, t.Name):
+		return ingest.Topic{}, kerr.TopicAuthorizationFailed
 	}
-	return t, err
+	return p.request.Router.Admit(p.img, t, p.c.ClientID == adminClient)
 }
 
 // adminClient is the client id that lets through what repairs internal topics by hand, as in Kafka.
@@ -244,81 +250,64 @@ func findTopic(img *image.Image, byID bool, name []byte, id protocol.TopicID) (*
 	return nil, kerr.UnknownTopicID
 }
 
-// partition appends one batch, unless err says that nothing of this topic may be, and writes its answer.
-func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Topic, index int32, records []byte, err error) []byte {
-	r := wire.ProduceResult{Index: index, BaseOffset: protocol.NoOffset, LogAppendTime: protocol.NoTimestamp, LogStart: protocol.NoOffset}
-	var part Partition
-	var since protocol.LeaderEpoch
-	p.info.RecordErrors = p.info.RecordErrors[:0]
-	if err == nil {
-		part, err = p.receiver(topic, index)
-	}
-	if err == nil {
-		err = p.check(records)
-	}
-	o := log.AppendOptions{Origin: log.Client, Settles: true}
-	if p.transactional {
-		asked := p.nextEnlisted()
-		o.Guard, o.Unverified, o.Bumps = asked.guard, p.unverified, p.c.Version >= addsSince
-		if err == nil {
-			err = asked.err
-		}
-	}
-	var forwarded *forwardedBatch
-	if err == nil && topic.FromMirror {
-		forwarded, err = p.offerToMirror(topic, index, records)
-	}
-	if err == nil && forwarded == nil && p.path == toLogAfterStore {
-		err = p.awaitStored(topic, index, part, records)
-	}
-	if err == nil && forwarded == nil {
-		now := part.Offsets()
-		since, p.info.LogStartOffset = now.Since, now.LogStart
-		switch {
-		case p.path == toStore:
-			forwarded, err = p.store(topic, index, part, records)
-		case p.checked:
-			err = p.appendChecked(topic.Name, part, records, o)
-		default:
-			err = part.Append(records, p.scanner.Acks, o, &p.info)
-		}
-		if err != nil && p.checked && p.path != toLog {
-			err = p.confirmRefusal(topic, index, part, err)
-		}
-		if err != nil && topic.FromMirror && p.mayFollowFailedForward(topic, err) {
-			err = produce.ErrEarlierBatch
-		}
-		if err != nil && tellsLogStart(err) {
-			r.LogStart = p.info.LogStartOffset
-		}
-	}
-	if forwarded != nil {
-		return p.awaitForwarded(w, b, protocol.TopicIDPartition{ID: topic.ID, Partition: index}, forwarded)
-	}
+// partition writes p.batch and its answer. err, if not nil, is the refusal of its topic.
+func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byte {
+	verification := p.nextEnlisted()
 	if err != nil {
-		if p.path != toLog {
-			p.noteRefused(topic, index, records, err)
-		}
-		p.fail(&r, topic, err)
-		if len(b) > maxListingBytes && len(r.RecordErrors) > 1 {
-			r.RecordErrors = r.RecordErrors[:1]
-		}
-		b, _ = w.Partition(b, &r)
-		return b
+		return p.refuse(w, b, err)
 	}
-	r.BaseOffset, r.LogAppendTime, r.LogStart = p.info.BaseOffset, p.info.LogAppendTime, p.info.LogStartOffset
+	part, err := p.receiver(&p.batch)
+	if err := cmp.Or(err, p.check(), verification.err); err != nil {
+		return p.refuse(w, b, err)
+	}
+	p.batch.Replica = part
+	p.batch.Options = log.AppendOptions{
+		Origin: log.Client, Settles: true, Guard: verification.guard, Unverified: p.unverified,
+		Bumps: p.request.Transactional && p.request.AddsPartitions,
+	}
+	switch pending, err := p.request.Write(&p.batch); {
+	case err != nil:
+		return p.refuse(w, b, err)
+	case pending != nil:
+		return p.awaitPending(w, b, pending)
+	}
+	info, r := &p.batch.Info, wire.ProduceResult{Index: p.batch.Partition}
+	r.BaseOffset, r.LogAppendTime, r.LogStart = info.BaseOffset, info.LogAppendTime, info.LogStartOffset
 	b, at := w.Partition(b, &r)
 	if p.scanner.Acks == acksAll {
-		p.await(part, since, produceWait{at: at, partition: protocol.TopicIDPartition{ID: topic.ID, Partition: index}, base: r.BaseOffset, logStart: r.LogStart, logAppendTime: r.LogAppendTime})
+		p.await(part, p.batch.Since, produceWait{
+			at: at, partition: p.batch.ID(), base: r.BaseOffset, logStart: r.LogStart, logAppendTime: r.LogAppendTime,
+		})
 	}
 	return b
 }
 
-// check is what is asked of a batch here. A header that does not parse is left to the log, which looks at the CRC first and so tells damage from nonsense.
-func (p *produceCall) check(records []byte) error {
-	parsed := batch.ParseHeader(records, &p.header) == nil
+// refuse answers p.batch with an error, and lists the records that caused it.
+func (p *produceCall) refuse(w wire.ProduceWriter, b []byte, err error) []byte {
+	p.request.Refused(&p.batch, err)
+	info, r := &p.batch.Info, wire.ProduceResult{Index: p.batch.Partition}
+	r.BaseOffset, r.LogAppendTime, r.LogStart = protocol.NoOffset, protocol.NoTimestamp, protocol.NoOffset
+	if tellsLogStart(err) {
+		r.LogStart = info.LogStartOffset
+	}
+	p.fail(&r, p.batch.Topic.Topic, err)
+	p.refused = p.refused[:0]
+	for i := range info.RecordErrors {
+		e := &info.RecordErrors[i]
+		p.refused = append(p.refused, wire.RecordError{BatchIndex: e.Index, Message: &e.Message})
+		if len(b) > maxListingBytes {
+			break
+		}
+	}
+	r.RecordErrors = p.refused
+	b, _ = w.Partition(b, &r)
+	return b
+}
+
+// check applies the rules of the request's version to p.batch.
+func (p *produceCall) check() error {
 	switch acks := p.scanner.Acks; {
-	case parsed && p.header.Attributes.Codec() == batch.Zstd && p.c.Version < zstdSince:
+	case p.batch.Parsed && p.batch.Header.Attributes.Codec() == batch.Zstd && p.c.Version < zstdSince:
 		return errZstd
 	case acks < acksAll || acks > 1:
 		return kerr.InvalidRequiredAcks
@@ -348,14 +337,6 @@ func (p *produceCall) fail(r *wire.ProduceResult, topic *image.Topic, err error)
 	if _, bare := err.(*kerr.Error); !bare {
 		r.ErrorMessage = protocol.ErrorMessage(err)
 	}
-	if len(p.info.RecordErrors) > 0 {
-		p.refused = p.refused[:0]
-		for i := range p.info.RecordErrors {
-			e := &p.info.RecordErrors[i]
-			p.refused = append(p.refused, wire.RecordError{BatchIndex: e.Index, Message: &e.Message})
-		}
-		r.RecordErrors = p.refused
-	}
 	if topic != nil && errors.Is(err, kerr.NotLeaderForPartition) {
 		r.CurrentLeader, p.leaders = p.h.currentLeader(p.leaders, topic.ID, r.Index, p.c)
 	}
@@ -364,7 +345,7 @@ func (p *produceCall) fail(r *wire.ProduceResult, topic *image.Topic, err error)
 // await registers one batch to wait for. since is that of the leadership before the append: had another one begun until the registration, the offset waited for might be another record's.
 func (p *produceCall) await(part Partition, since protocol.LeaderEpoch, w produceWait) {
 	p.startWaiting()
-	p.waiter.Offset(part.Waiters(), p.info.NextOffset)
+	p.waiter.Offset(part.Waiters(), p.batch.Info.NextOffset)
 	w.leadershipLostMeanwhile = part.Offsets().Since != since
 	p.waits = append(p.waits, w)
 }
@@ -392,15 +373,15 @@ func (p *produceCall) Finish(c *server.Call) {
 		wait := &p.waits[i]
 		var err error
 		switch outcome := p.waiter.Outcome(i); {
-		case wait.forwarded != nil:
-			p.answerForwarded(w, wait, outcome)
+		case wait.pending != nil:
+			p.answerPending(w, wait, outcome)
 			continue
 		case outcome == purgatory.Failed || wait.leadershipLostMeanwhile:
 			err = kerr.NotLeaderForPartition
 		case outcome != purgatory.Reached:
 			err = kerr.RequestTimedOut
 		default:
-			err = p.supersededMeanwhile(wait)
+			err = p.request.Router.Confirm(wait.partition.ID)
 		}
 		if err == nil {
 			continue

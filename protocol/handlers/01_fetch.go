@@ -59,6 +59,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/ingest"
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/log/segment"
@@ -354,7 +355,7 @@ func (f *fetchCall) find(topic *image.Topic, partition int32) (Partition, error)
 		return f.h.leader(topic, true, partition)
 	}
 	p, err := f.h.Partitions.Readable(topic.ID, partition)
-	return p, deletedMeanwhile(err)
+	return p, ingest.DeletedMeanwhile(err)
 }
 
 // racksSince is the first Fetch version whose consumers can be sent to a follower.

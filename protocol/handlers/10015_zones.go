@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/ingest"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -57,7 +58,7 @@ func (h *Handlers) AnswerZoneReplica(ctx context.Context, request []byte) ([]byt
 		slots <- struct{}{}
 		running.Go(func() {
 			found, err := h.answerQuery(ctx, &queries[i])
-			answers[i] = leaderAnswer{protocol.ErrorCode(deletedMeanwhile(err)), found}
+			answers[i] = leaderAnswer{protocol.ErrorCode(ingest.DeletedMeanwhile(err)), found}
 			<-slots
 		})
 	}
@@ -76,7 +77,7 @@ func (h *Handlers) answerQuery(ctx context.Context, q *leaderQuery) (found log.T
 	}
 	switch q.API {
 	case kmsg.Produce:
-		err = h.checkNoAttempt(part, q)
+		err = h.router().CheckNoAttempt(part, q.Partition, q.CurrentEpoch, q.Batch)
 	case kmsg.Fetch:
 		return checkPosition(part, q)
 	case kmsg.ListOffsets:

@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/ingest"
 	"ottla/protocol"
 )
 
@@ -51,7 +52,7 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		part, err := r.deletable(t.ID, p.Partition)
 		switch {
 		case err != nil:
-			return o, deletedMeanwhile(err)
+			return o, ingest.DeletedMeanwhile(err)
 		case img.IsInternal(t.Name):
 			return o, kerr.InvalidTopicException
 		case p.Offset < -1:

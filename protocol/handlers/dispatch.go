@@ -2,10 +2,12 @@ package handlers
 
 import (
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/peer"
 	"ottla/protocol/quota"
@@ -17,7 +19,8 @@ import (
 type Handlers struct {
 	Options
 	index  index
-	nodes  []row // of the keys from peer.FirstKey on
+	router func() *ingest.Router // made at the first Produce
+	nodes  []row                 // of the keys from peer.FirstKey on
 	limits atomic.Pointer[limits]
 	// Unsent Fetch responses hold tieredCopies bytes of records from tiered storage, and borrow tieredLoans
 	// bytes of its cache.
@@ -37,7 +40,11 @@ func New(o Options) *Handlers {
 	if o.Quotas == nil {
 		o.Quotas = quota.NewKeeper(quota.KafkasWindows)
 	}
-	return &Handlers{Options: o, index: newIndex(served(append(table(), kafkasNodeTable()...), &o)), nodes: served(nodeTable(), &o)}
+	h := &Handlers{
+		Options: o, index: newIndex(served(append(table(), kafkasNodeTable()...), &o)), nodes: served(nodeTable(), &o),
+	}
+	h.router = sync.OnceValue(h.newRouter)
+	return h
 }
 
 // Dispatch answers c or parks it. A key or version that is not served closes the connection, as in Apache Kafka: the client did not ask ApiVersions first, or

@@ -3,9 +3,8 @@ package handlers
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/controller/image"
+	"ottla/internal/ingest"
 	"ottla/log"
-	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -59,21 +58,22 @@ func (p *produceCall) enlistment() (e Enlistment, whole error) {
 	p.scanner.Rewind()
 	for name, id, ok := p.scanner.NextTopic(); ok; name, id, ok = p.scanner.NextTopic() {
 		topic, err := p.topic(name, id)
-		diskless := p.pathOf(topic) == toStore // its leader asks when it gets the pointer
+		p.batch.Topic = topic
 		for index, records, ok := p.scanner.NextPartition(); ok; index, records, ok = p.scanner.NextPartition() {
 			at++
-			h := &p.header
-			if batch.ParseHeader(records, h) != nil || !h.Attributes.Transactional() || !h.HasProducer() {
+			p.batch.Reset(index, records)
+			h := &p.batch.Header
+			if !p.batch.Parsed || !h.Attributes.Transactional() || !h.HasProducer() {
 				continue
 			}
 			if e.ProducerID != protocol.NoProducerID && (e.ProducerID != h.ProducerID || e.ProducerEpoch != h.ProducerEpoch) {
 				return e, protocol.Errorf(kerr.InvalidProducerIDMapping, "transactional records contained more than one producer id")
 			}
 			e.ProducerID, e.ProducerEpoch = h.ProducerID, h.ProducerEpoch
-			if err != nil || diskless || p.unverified && !e.Add {
+			if err != nil || topic.Deferred() || p.unverified && !e.Add {
 				continue
 			}
-			guard, err := p.begin(topic, index, records, h)
+			guard, err := p.begin(&p.batch)
 			if err != nil || guard != 0 {
 				p.enlisted = append(p.enlisted, enlisted{at, guard, err})
 			}
@@ -86,15 +86,15 @@ func (p *produceCall) enlistment() (e Enlistment, whole error) {
 }
 
 // begin begins the check of a batch; see Partition.Enlisted.
-func (p *produceCall) begin(topic *image.Topic, index int32, records []byte, h *batch.Header) (log.Guard, error) {
-	part, err := p.h.leader(topic, true, index)
-	if err == nil && topic.FromMirror { // a mirror refuses or holds a transactional batch, and never takes it
-		_, err = p.offerToMirror(topic, index, records)
+func (p *produceCall) begin(b *ingest.Batch) (log.Guard, error) {
+	part, err := p.h.leader(b.Topic.Topic, true, b.Partition)
+	if err == nil {
+		err = p.request.AdmitTransactional(b)
 	}
 	if err != nil {
 		return 0, err
 	}
-	return part.Enlisted(h)
+	return part.Enlisted(&b.Header)
 }
 
 // nextEnlisted is what is known of the partition whose turn it is.

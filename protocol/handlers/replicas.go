@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"ottla/controller/image"
+	"ottla/internal/ingest"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -25,7 +26,7 @@ func walkReplicas[In, Out any](topic *image.Topic, allowed bool, in []In, index 
 			answer, err = call(&in[i])
 		}
 		if err != nil {
-			answer = fail(&in[i], deletedMeanwhile(err))
+			answer = fail(&in[i], ingest.DeletedMeanwhile(err))
 		}
 		out = append(out, answer)
 	}

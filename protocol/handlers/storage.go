@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -25,18 +26,11 @@ type Storage interface {
 	Superseded() bool
 }
 
-var errSuperseded = protocol.Errorf(kerr.PolicyViolation, "tiered topics refuse writes, because a restored or "+
-	"recovered cluster, or another copy of this one, has the object store; use that cluster, or see "+
-	"`ottla cluster health`")
-
 // CheckSuperseded returns POLICY_VIOLATION if a topic is tiered to a store that its records can no longer
 // reach. Each append of records to a user's topic calls it first. Transaction markers are exempt: they only
 // decide records that the log already has. s may be nil.
 func CheckSuperseded(s Storage, img *image.Image, topic string) error {
-	if s != nil && s.Superseded() && config.Tiered(img.Config(config.Topic, topic)) {
-		return errSuperseded
-	}
-	return nil
+	return ingest.CheckSuperseded(s, img, topic)
 }
 
 // submitWithStore has the controller decide req. Before the cluster's first tiered topic or table, the brokers

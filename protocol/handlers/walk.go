@@ -1,11 +1,10 @@
 package handlers
 
 import (
-	"errors"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/server"
 )
@@ -19,7 +18,7 @@ func (h *Handlers) leader(topic *image.Topic, allowed bool, partition int32) (Pa
 		return nil, err
 	}
 	p, err := h.Partitions.Leader(topic.ID, partition)
-	return p, deletedMeanwhile(err)
+	return p, ingest.DeletedMeanwhile(err)
 }
 
 // checkVisible fails unless the caller may know about the topic and the partition exists.
@@ -31,14 +30,6 @@ func checkVisible(topic *image.Topic, allowed bool, partition int32) error {
 		return kerr.UnknownTopicOrPartition
 	}
 	return nil
-}
-
-// deletedMeanwhile is the error for a partition of a topic that the metadata had. Replicas that do not know its id any more hear of a deletion first; who asked by name must not be told of an id.
-func deletedMeanwhile(err error) error {
-	if errors.Is(err, kerr.UnknownTopicID) {
-		return kerr.UnknownTopicOrPartition
-	}
-	return err
 }
 
 // split takes out what check refuses, answered by fail, and leaves the rest for somebody else to answer. rest is in itself if nothing is refused, else a copy.

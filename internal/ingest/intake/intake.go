@@ -1,4 +1,4 @@
-// Package intake defines what the Produce handler asks of the writer of diskless topics.
+// Package intake defines what package ingest asks of the writer of diskless topics.
 package intake
 
 import (

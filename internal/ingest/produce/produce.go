@@ -1,4 +1,4 @@
-// Package produce defines what the Produce handler and a mirror's forwarder exchange.
+// Package produce defines what package ingest and a mirror's forwarder exchange.
 package produce
 
 import (

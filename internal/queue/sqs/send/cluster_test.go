@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/ingest"
 	"ottla/internal/queue/sqs/api"
 	"ottla/log"
 	"ottla/log/batch"
@@ -57,7 +58,13 @@ func (l *fakeLog) add(timestampMs int64, o api.Outgoing) {
 	l.batches, l.timestamps = append(l.batches, b), append(l.timestamps, timestampMs)
 }
 
-func (l *fakeLog) Append(_ context.Context, build func() []byte) (base protocol.Offset, err error) {
+func (*fakeLog) Upload(context.Context, func() []byte) ([]byte, error) { return nil, nil }
+
+func (l *fakeLog) Await(ctx context.Context, since protocol.LeaderEpoch, offset protocol.Offset) error {
+	return ingest.AwaitCommit(ctx, purgatory.New(), l, since, offset)
+}
+
+func (l *fakeLog) Append(_ context.Context, _ []byte, build func() []byte) (base protocol.Offset, err error) {
 	l.change(func() {
 		if base = l.offsets.LogEnd; len(l.appendErrs) > 0 {
 			if err, l.appendErrs = l.appendErrs[0], l.appendErrs[1:]; err != nil {

@@ -4,7 +4,7 @@
 // its leader (sender.go, wire.go). The leader stamps them with its own clock, which also ends their delays,
 // appends them as one batch under the rules of Produce, and waits for the high watermark (leader.go). All
 // this runs on the caller's goroutine; concurrent calls share the log's syncs. For a diskless topic the
-// leader uploads the batch first, and appends its pointer (diskless.go).
+// leader uploads the batch first, and appends its pointer.
 //
 // A message is sent again only if that cannot duplicate it: no leader has appended it, or it has a
 // deduplication id. Otherwise it fails with REQUEST_TIMED_OUT, which means that its outcome is unknown.

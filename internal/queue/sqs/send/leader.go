@@ -10,35 +10,54 @@ import (
 
 	"ottla/internal/queue/sqs/api"
 	"ottla/log"
-	"ottla/log/purgatory"
 	"ottla/protocol"
 )
 
-// Log is a partition that this broker leads. Its methods are those of replica.Partition, unless noted.
+// Log is a partition that this broker leads.
 type Log interface {
-	// Append appends a batch as Produce does with acks=all, but does not wait for the high watermark. It
-	// calls build just before each attempt.
-	Append(ctx context.Context, build func() []byte) (base protocol.Offset, err error)
+	Writer
+	Reader
+}
+
+// Writer is an ingest.Partition.
+type Writer interface {
+	Upload(ctx context.Context, build func() []byte) (pointer []byte, err error)
+	Append(ctx context.Context, pointer []byte, build func() []byte) (base protocol.Offset, err error)
+	Await(ctx context.Context, since protocol.LeaderEpoch, offset protocol.Offset) error
+}
+
+// Reader has the methods of replica.Partition, unless noted.
+type Reader interface {
 	// Read is replica.Leadership.Read.
 	Read(from protocol.Offset, buf []byte) ([]byte, error)
 	Offsets() log.Offsets
 	OffsetForTimestamp(ms int64, isolation int8) (log.TimestampOffset, error)
-	Waiters() *purgatory.List
 }
 
-var (
-	errLeaderChanged = protocol.Errorf(kerr.RequestTimedOut,
-		"the partition's leader changed before the message was acknowledged; it may still be delivered")
-	errUnacknowledged = protocol.Errorf(kerr.RequestTimedOut,
-		"the in-sync replicas have not acknowledged the message in time; it may still be delivered")
-)
+// uploadedLog is a partition with the pointer to all messages of a request, if its topic is diskless.
+type uploadedLog struct {
+	Log
+	pointer  []byte
+	messages int
+}
+
+// open uploads before the window is locked, so that concurrent sends share an object. If some of the messages then
+// prove to be duplicates or invalid, the others are appended as an ordinary batch.
+func (s *Sender) open(ctx context.Context, r *request) (uploadedLog, error) {
+	l, err := s.o.Leader(r.to)
+	if err != nil {
+		return uploadedLog{}, err
+	}
+	pointer, err := l.Upload(ctx, func() []byte { return batchOf(r.messages, time.Now().UnixMilli()) })
+	if blamesContent(err) {
+		return uploadedLog{Log: l}, nil
+	}
+	return uploadedLog{l, pointer, len(r.messages)}, err
+}
 
 // write is the leader's side of a request. It sets the outcome of each message.
 func (s *Sender) write(ctx context.Context, r *request) {
-	l, err := s.o.Leader(r.to)
-	if diskless, ok := l.(DisklessLog); ok && err == nil {
-		l, err = upload(ctx, diskless, r.messages)
-	}
+	l, err := s.open(ctx, r)
 	if err != nil {
 		fail(r.messages, err)
 		return
@@ -62,7 +81,7 @@ func (s *Sender) write(ctx context.Context, r *request) {
 		fail(r.messages, err)
 		return
 	}
-	s.confirm(ctx, l, since, r.messages)
+	confirm(ctx, l, since, r.messages)
 }
 
 // appendValid appends the messages together or, if the log refuses their content, one by one. After any other
@@ -92,11 +111,14 @@ func blamesContent(err error) bool {
 }
 
 // appendAll appends the messages as one batch, and sets their offsets.
-func appendAll(ctx context.Context, l Log, messages []*message) error {
+func appendAll(ctx context.Context, l uploadedLog, messages []*message) error {
 	if len(messages) == 0 {
 		return nil
 	}
-	base, err := appendBatch(ctx, l, messages)
+	if len(messages) != l.messages {
+		l.pointer = nil
+	}
+	base, err := l.Append(ctx, l.pointer, func() []byte { return batchOf(messages, time.Now().UnixMilli()) })
 	if err != nil {
 		return err
 	}
@@ -108,7 +130,7 @@ func appendAll(ctx context.Context, l Log, messages []*message) error {
 
 // appendNew is appendAll for the messages that are no duplicates. The others get their original's offset and
 // id. After an error the window is unchanged.
-func (w *window) appendNew(ctx context.Context, l Log, messages []*message) error {
+func (w *window) appendNew(ctx context.Context, l uploadedLog, messages []*message) error {
 	var fresh []*message
 	originals, duplicates := map[fingerprint]*message{}, map[*message]fingerprint{}
 	nowMs := time.Now().UnixMilli()
@@ -141,7 +163,7 @@ func (w *window) appendNew(ctx context.Context, l Log, messages []*message) erro
 }
 
 // confirm waits until the messages that have an offset are committed, and fails them otherwise.
-func (s *Sender) confirm(ctx context.Context, l Log, since protocol.LeaderEpoch, messages []*message) {
+func confirm(ctx context.Context, l Log, since protocol.LeaderEpoch, messages []*message) {
 	last := protocol.NoOffset
 	for _, m := range messages {
 		last = max(last, m.Offset)
@@ -149,36 +171,7 @@ func (s *Sender) confirm(ctx context.Context, l Log, since protocol.LeaderEpoch,
 	if last == protocol.NoOffset {
 		return
 	}
-	if err := s.awaitCommit(ctx, l, since, last); err != nil {
+	if err := l.Await(ctx, since, last); err != nil {
 		fail(slices.DeleteFunc(slices.Clone(messages), func(m *message) bool { return m.Err != nil }), err)
 	}
-}
-
-type signal chan struct{}
-
-func (s signal) Wake() { close(s) }
-
-func (s *Sender) awaitCommit(ctx context.Context, l Log, since protocol.LeaderEpoch, offset protocol.Offset) error {
-	var waiter purgatory.Waiter
-	woken := make(signal)
-	s.waits.Start(&waiter, woken, time.Time{})
-	waiter.Offset(l.Waiters(), offset+1)
-	// In another leadership the offset may be another record's. A change from here on fails the waiter.
-	if l.Offsets().Since != since {
-		waiter.Finish()
-		return errLeaderChanged
-	}
-	waiter.Ready(0)
-	select {
-	case <-woken:
-	case <-ctx.Done():
-	}
-	waiter.Finish()
-	switch waiter.Outcome(0) {
-	case purgatory.Reached:
-		return nil
-	case purgatory.Failed:
-		return errLeaderChanged
-	}
-	return errUnacknowledged
 }

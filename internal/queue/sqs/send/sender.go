@@ -12,7 +12,6 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/base/relay"
 	"ottla/internal/queue/sqs/api"
-	"ottla/log/purgatory"
 	"ottla/protocol"
 )
 
@@ -43,13 +42,12 @@ type Sender struct {
 	o       Options
 	bytes   budget
 	windows windows
-	waits   *purgatory.Purgatory
 }
 
 // New returns a Sender. Close must follow.
 func New(o Options) *Sender {
 	return &Sender{
-		o: o, bytes: budget{limit: max(o.MaxBytes, maxBatchBytes)}, waits: purgatory.New(),
+		o: o, bytes: budget{limit: max(o.MaxBytes, maxBatchBytes)},
 		windows: windows{ids: budget{limit: o.MaxDeduplicationIDs}, all: map[protocol.TopicIDPartition]*window{}},
 	}
 }
