@@ -28,15 +28,7 @@ package handlers
 // partition does not end the wait for the others: clients keep asking for a deleted topic.
 // With read_committed it ends at the last stable offset, and lists the aborted transactions that have records in what is read: the client drops those.
 //
-// Records that are only in tiered storage load in the background, for all partitions at once. A fetch
-// that has nothing else to send waits for the first of them, up to remote.fetch.max.wait.ms whatever
-// max_wait_ms is, and local records end that wait as usual. A partition that is still loading is answered
-// empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag. A failure of the store is
-// KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send. The same holds
-// for diskless topics, where that wait begins when new pointers wake the fetch. All sizes are the originals'.
-// A slow consumer's fetch waits longer for a load, and even if it has other records (01_fetch_overdue.go).
-//
-// A client that names its zone reads diskless topics from the replica there, in every version (01_fetch_zones.go).
+// Records from other sources than the leader's log can make a fetch wait longer (01_fetch_sources.go).
 //
 // A node of the cluster also gets the log of the metadata (see metadata_log.go); to everybody else there is no such topic, as on Apache Kafka's brokers.
 //
@@ -53,7 +45,6 @@ package handlers
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -87,7 +78,6 @@ type fetchCall struct {
 	resolver  imageResolver
 	minBytes  int
 	rack      string // of the consumer; "" if it does not tell
-	zone      zoneFetch
 	short     bool   // the call waits for more
 	postponed []byte // the body of a request whose session was in use; empty if not
 	maxBytes  int
@@ -102,31 +92,25 @@ type fetchCall struct {
 	waiter    purgatory.Waiter
 	// prefetches are closed when the records that the page cache lacks have been read from the disk.
 	prefetches []<-chan struct{}
-	tiered     *tieredFetch // nil unless a read of tiered storage was pending or has failed
-	inMemory   bool         // some read is from the object store
-	// resolvedBytes of bytes come from shared objects. full says that there is no memory for more.
-	resolvedBytes int
-	full          bool
+
+	fetchSources
 }
 
 // fetchRead is what was found for one partition.
 type fetchRead struct {
-	asked    *session.Partition
-	part     Partition       // nil with an error of before the read
-	waiters  *purgatory.List // of part, for the isolation level
-	seen     purgatory.Mark  // of waiters, before the read
-	counted  int64           // bytes that count towards minBytes
-	result   wire.FetchResult
-	from     log.Range
-	omitted  []segment.Span  // of from
-	inline   []byte          // the records, if from has no source any more; see unpinCache
-	load     <-chan struct{} // that the read waits for, unless it has failed before
-	included bool
-	inZone   bool // part is the leader, and must not send the client out of its zone
-	standsIn bool // part is the client's zone replica
-	stalled  bool // the read is pending, or tiered storage has failed
-	inMemory bool // from comes from the object store
-	resolved bool // and there from shared objects
+	asked     *session.Partition
+	part      Partition       // nil with an error of before the read
+	waiters   *purgatory.List // of part, for the isolation level
+	seen      purgatory.Mark  // of waiters, before the read
+	counted   int64           // bytes that count towards minBytes
+	result    wire.FetchResult
+	from      log.Range
+	omitted   []segment.Span // of from
+	inline    []byte         // the records, if from has no source any more
+	included  bool
+	staysHere bool // the client must not be sent to a closer replica
+	stalled   bool // the read is pending, or its source has failed
+	readSource
 }
 
 func (h *Handlers) fetch(row *row, c *server.Call) {
@@ -198,7 +182,6 @@ func (f *fetchCall) begin() error {
 		return nil
 	}
 	f.rack = string(f.scanner.RackID) // the frame does not last as long as the wait
-	f.zone.tagged = strings.Contains(f.c.ClientID, zoneTag)
 	f.resolver.img = f.img
 	err := f.h.Sessions.BeginAs(f.c.Conn.Principal(), &f.session, &f.scanner, &f.resolver, f.c.Received)
 	f.resolver.img = nil
@@ -208,13 +191,7 @@ func (f *fetchCall) begin() error {
 	f.maxBytes = max(0, min(int(f.scanner.MaxBytes), f.h.limitsOf(f.img).fetchMaxBytes))
 	f.maxBytes = f.h.mostBytes(f.c, f.img, f.maxBytes)
 	f.minBytes = min(int(f.scanner.MinBytes), f.maxBytes)
-	f.read(len(f.postponed) == 0)
-	if f.zone.forwarding != nil {
-		f.checkPositions()
-	}
-	if f.tiered != nil {
-		f.chooseOverdue()
-	}
+	f.firstPass()
 	f.short = f.wantsMore() && f.holdReads()
 	if !f.short && (len(f.prefetches) == 0 || !f.holdReads()) {
 		f.prefetches = nil
@@ -225,8 +202,8 @@ func (f *fetchCall) begin() error {
 
 // wantsMore reports whether the latest pass over the partitions has found a reason to wait, and none not to.
 func (f *fetchCall) wantsMore() bool {
-	return f.awaitsOverdue() ||
-		!f.urgent && f.found && (f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 || f.awaitsLoads())
+	tooLittle := f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0
+	return (tooLittle && f.found && !f.urgent) || f.awaitsSources()
 }
 
 // fetchCost is about what one partition of a fetch takes in memory, in bytes: its read, its place in the session's request and in the purgatory.
@@ -306,11 +283,8 @@ func (r *imageResolver) Topic(name []byte) (string, protocol.TopicID) {
 // With prefetch the caller can wait for the disk.
 func (f *fetchCall) read(prefetch bool) {
 	f.reads, f.leaders = f.reads[:0], f.leaders[:0]
-	f.bytes, f.available, f.found, f.urgent, f.inMemory = 0, 0, false, false, false
-	f.resolvedBytes, f.full = 0, false
-	if f.tiered != nil {
-		f.tiered.pending = nil
-	}
+	f.bytes, f.available, f.found, f.urgent = 0, 0, false, false
+	f.beginPass()
 	name, allowed := "", false
 	f.session.Each(func(p *session.Partition) {
 		if p.Topic != name {
@@ -319,10 +293,8 @@ func (f *fetchCall) read(prefetch bool) {
 		f.reads = append(f.reads, fetchRead{asked: p})
 		r := &f.reads[len(f.reads)-1]
 		topic, err := f.resolve(p, allowed)
-		if err == nil && f.zone.tagged {
-			r.part, err = f.findInZone(r, topic)
-		} else if err == nil {
-			r.part, err = f.find(topic, p.Index)
+		if err == nil {
+			r.part, err = f.findSource(r, topic)
 		}
 		if err == nil {
 			f.found = true
@@ -369,7 +341,7 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	}
 	r.seen = r.waiters.Mark()
 	p := r.asked
-	if f.rack != "" && !r.inZone {
+	if f.rack != "" && !r.staysHere {
 		if closest := r.part.Closest(f.rack, p.FetchOffset); closest != protocol.NoBroker &&
 			!f.h.lacksListener(f.img, closest, f.c) {
 			f.urgent = true
@@ -383,39 +355,16 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 		Isolation: f.scanner.Isolation, CurrentEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
 		OmitEmpty: true, Prefetch: prefetch, Checked: f.scanner.Checked,
 	}
-	if f.full && f.img.HasPointers(p.Topic) {
-		o.MaxBytes = 0
-	}
-	var err error
-	if r.standsIn {
-		err = f.readAsZoneReplica(r, &o, prefetch)
-	} else {
-		err = r.part.Read(o, &f.out)
-	}
-	if err != nil && f.stall(r, o, err) {
-		return nil
-	}
-	if err == nil && f.scanner.Checked {
-		err = keepIntact(&f.out)
-	}
-	if err != nil {
+	if answered, err := f.readFromSource(r, o); answered || err != nil {
 		return err
 	}
 	out := &f.out
-	if out.Resolved {
-		f.noteResolved(r, o)
-	}
 	size := out.Size()
 	r.from, r.omitted = out.Range, out.Omitted
-	r.from.Source = r.from.Source.ForReply()
 	r.counted = max(int64(size), min(out.Available, int64(p.MaxBytes)))
 	f.bytes += size
 	f.available += r.counted
-	if r.from.Source != nil {
-		_, r.inMemory = r.from.Source.Memory()
-	}
-	f.inMemory = f.inMemory || r.inMemory
-	f.urgent = f.urgent || out.Partial || r.inMemory && !r.resolved
+	f.urgent = f.urgent || out.Partial
 	if out.Prefetched != nil {
 		f.prefetches = append(f.prefetches, out.Prefetched)
 	}
@@ -468,10 +417,7 @@ func (f *fetchCall) fail(r *fetchRead, topic *image.Topic, err error) {
 // waitLimits returns until when the fetch may wait, and for how many more bytes.
 func (f *fetchCall) waitLimits() (deadline time.Time, need int64) {
 	deadline = f.c.Received.Add(min(time.Duration(f.scanner.MaxWaitMs)*time.Millisecond, maxWait))
-	if need = int64(f.minBytes) - f.available; f.tiered != nil {
-		return f.tieredWait(deadline, need)
-	}
-	return deadline, need
+	return f.adjustWait(deadline, int64(f.minBytes)-f.available)
 }
 
 // wait wakes the parked call once enough bytes became visible, counted from before each read, so that none in between is missed.
@@ -488,9 +434,7 @@ func (f *fetchCall) wait() {
 			f.waiter.BytesSince(r.waiters, r.seen, max(1, int64(r.asked.MaxBytes))-r.counted)
 		}
 	}
-	if f.tiered != nil {
-		f.followLoads(deadline)
-	}
+	f.followSources(deadline)
 	f.waiter.Ready(need)
 }
 
@@ -520,7 +464,7 @@ func (f *fetchCall) release() {
 }
 
 // Finish reads again and answers, whatever woke it: records, a failure that the read will find, or the deadline. A postponed request is read now.
-// Only the object store can make it wait again.
+// Only a source can make it wait again.
 func (f *fetchCall) Finish(c *server.Call) {
 	reason, bytesBefore := f.waiter.Finish(), f.bytes
 	switch {
@@ -530,7 +474,7 @@ func (f *fetchCall) Finish(c *server.Call) {
 	case c.Alive():
 		f.img = f.h.Controller.Image()
 		f.read(false)
-		if f.tiered != nil && reason != purgatory.Failed && f.waitsAgain(bytesBefore) {
+		if reason != purgatory.Failed && f.awaitsSourcesAgain(bytesBefore) {
 			c.Reply.Reset()
 			c.Reply.SetFlexible(wire.FlexibleResponse(c.Key, c.Version))
 			c.ParkAgain()
@@ -547,11 +491,9 @@ func (f *fetchCall) Finish(c *server.Call) {
 // end lets go of what a pooled call should not keep alive, and gives f back.
 func (f *fetchCall) end() {
 	c := f.c
-	if f.tiered != nil {
-		f.tiered.watch.stop()
-	}
+	f.endSources()
 	clear(f.reads)
-	f.prefetches, f.tiered, f.zone = nil, nil, zoneFetch{}
+	f.prefetches = nil
 	if cap(f.reads) > keepPartitions {
 		f.reads, f.waiter = nil, purgatory.Waiter{}
 	}
@@ -564,12 +506,7 @@ func (f *fetchCall) end() {
 
 // answer writes the reply. Records are not copied: the reply takes over the pinned ranges.
 func (f *fetchCall) answer() {
-	if f.inMemory || f.tiered != nil {
-		f.h.skipped.note(f.reads)
-	}
-	if f.inMemory {
-		f.unpinCache()
-	}
+	f.detachFromSources()
 	throttleMs, denied := f.throttle()
 	if denied {
 		f.withhold(throttleMs)

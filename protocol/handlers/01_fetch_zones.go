@@ -28,7 +28,8 @@ func (f *fetchCall) findInZone(r *fetchRead, topic *image.Topic) (part Partition
 	if part, r.standsIn = f.h.zoneReplica(f.c, f.img, topic, index); r.standsIn {
 		return part, nil
 	}
-	if r.inZone = zoneOf(f.c, f.img, topic) != ""; r.inZone || f.rack == "" {
+	r.staysHere = zoneOf(f.c, f.img, topic) != ""
+	if r.staysHere || f.rack == "" {
 		return f.h.leader(topic, true, index)
 	}
 	return f.find(topic, index)

@@ -1,0 +1,140 @@
+package handlers
+
+// This file is the seam between Fetch and the sources of records other than the leader's own log: the bucket
+// (01_fetch_tiered.go), the pointers of diskless topics (01_fetch_diskless.go) and a zone's replica
+// (01_fetch_zones.go). 01_fetch.go calls only the methods here, which do next to nothing for a plain read.
+//
+// Records that are only in tiered storage load in the background, for all partitions at once. A fetch
+// that has nothing else to send waits for the first of them, up to remote.fetch.max.wait.ms whatever
+// max_wait_ms is, and local records end that wait as usual. A partition that is still loading is answered
+// empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag. A failure of the store is
+// KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send. The same holds
+// for diskless topics, where that wait begins when new pointers wake the fetch. All sizes are the originals'.
+// A slow consumer's fetch waits longer for a load, and even if it has other records (01_fetch_overdue.go).
+
+import (
+	"strings"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/log"
+)
+
+// fetchSources is what the sources keep about a fetch.
+type fetchSources struct {
+	zone     zoneFetch
+	tiered   *tieredFetch // nil unless a read of tiered storage was pending or has failed
+	inMemory bool         // some read is from the object store
+	// resolvedBytes of the response come from shared objects. full says that there is no memory for more.
+	resolvedBytes int
+	full          bool
+}
+
+// readSource is what the sources keep about the read of one partition.
+type readSource struct {
+	load     <-chan struct{} // that the read waits for, unless it has failed before
+	standsIn bool            // the partition is the client's zone replica
+	inMemory bool            // the range comes from the object store
+	resolved bool            // and there from shared objects
+}
+
+// beginPass comes before each pass over the partitions.
+func (f *fetchCall) beginPass() {
+	f.inMemory, f.resolvedBytes, f.full = false, 0, false
+	if f.tiered != nil {
+		f.tiered.pending = nil
+	}
+}
+
+// firstPass reads for the first time, and starts what the sources need for a second pass.
+func (f *fetchCall) firstPass() {
+	f.zone.tagged = strings.Contains(f.c.ClientID, zoneTag)
+	f.read(len(f.postponed) == 0)
+	if f.zone.forwarding != nil {
+		f.checkPositions()
+	}
+	if f.tiered != nil {
+		f.chooseOverdue()
+	}
+}
+
+// findSource returns the local replica that serves a read.
+func (f *fetchCall) findSource(r *fetchRead, topic *image.Topic) (Partition, error) {
+	if f.zone.tagged {
+		return f.findInZone(r, topic)
+	}
+	return f.find(topic, r.asked.Index)
+}
+
+// readFromSource reads into f.out. If the source has no records yet, it sets r.result itself and returns true.
+func (f *fetchCall) readFromSource(r *fetchRead, o log.ReadOptions) (answered bool, err error) {
+	if f.full && f.img.HasPointers(r.asked.Topic) {
+		o.MaxBytes = 0
+	}
+	if r.standsIn {
+		err = f.readAsZoneReplica(r, &o, o.Prefetch)
+	} else {
+		err = r.part.Read(o, &f.out)
+	}
+	if err != nil && f.stall(r, o, err) {
+		return true, nil
+	}
+	if err == nil && f.scanner.Checked {
+		err = keepIntact(&f.out)
+	}
+	if err != nil {
+		return false, err
+	}
+	if f.out.Resolved {
+		f.noteResolved(r, o)
+	}
+	f.out.Range.Source = f.out.Range.Source.ForReply()
+	if source := f.out.Range.Source; source != nil {
+		_, r.inMemory = source.Memory()
+	}
+	f.inMemory = f.inMemory || r.inMemory
+	f.urgent = f.urgent || (r.inMemory && !r.resolved)
+	return false, nil
+}
+
+// awaitsSources reports whether a source is worth waiting for, whatever min_bytes and max_wait_ms say.
+func (f *fetchCall) awaitsSources() bool {
+	return f.awaitsOverdue() || (!f.urgent && f.found && f.awaitsLoads())
+}
+
+// adjustWait returns until when the fetch waits and for how many more bytes, given those of a plain fetch.
+func (f *fetchCall) adjustWait(deadline time.Time, need int64) (time.Time, int64) {
+	if f.tiered != nil {
+		return f.tieredWait(deadline, need)
+	}
+	return deadline, need
+}
+
+// followSources lets the sources fire the started waiter.
+func (f *fetchCall) followSources(deadline time.Time) {
+	if f.tiered != nil {
+		f.followLoads(deadline)
+	}
+}
+
+// awaitsSourcesAgain follows a later pass. The pass before it had found bytesBefore.
+func (f *fetchCall) awaitsSourcesAgain(bytesBefore int) bool {
+	return f.tiered != nil && f.waitsAgain(bytesBefore)
+}
+
+// detachFromSources comes before the response is written, which a slow client may keep for long.
+func (f *fetchCall) detachFromSources() {
+	if f.inMemory || f.tiered != nil {
+		f.h.skipped.note(f.reads)
+	}
+	if f.inMemory {
+		f.unpinCache()
+	}
+}
+
+func (f *fetchCall) endSources() {
+	if f.tiered != nil {
+		f.tiered.watch.stop()
+	}
+	f.fetchSources = fetchSources{}
+}
