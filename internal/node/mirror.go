@@ -8,12 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/decide"
+	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/base/relay"
+	"ottla/internal/feature"
 	"ottla/internal/meta/mirror/state"
+	"ottla/internal/meta/report"
 	"ottla/internal/mirror"
 	"ottla/internal/mirror/survey"
 	"ottla/protocol"
+	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
 )
 
@@ -43,11 +47,15 @@ func (n *Node) openMirrors() {
 		},
 	})
 	calls, n.mirrors = n.openRelay("mirror", relay.Options{Key: peer.KeyMirror, Handle: service.Serve}), service
-	metadata.Subscribe(service.Apply)
 	n.metrics.registry.MustRegister(service)
-	n.addCoordinator(func(context.Context) error {
-		service.Close()
-		return nil
+	n.addFeature(feature.Feature{
+		Follow: service.Apply, Drain: service.Drain,
+		Serve:  func(o *handlers.Options) { o.Mirrors = service },
+		Report: func(to *report.Node, img *image.Image, _ describeCheck) { to.HasMirrors = len(img.Mirrors()) > 0 },
+		Stop: func(context.Context) error {
+			service.Close()
+			return nil
+		},
 	})
 }
 
@@ -79,12 +87,7 @@ func (n *Node) freeBytes() (free int64) {
 
 // awaitDecision submits a request of the node itself, and returns once this node has applied the result.
 func awaitDecision(ctx context.Context, metadata metadataSource, req kmsg.Request) error {
-	decided := make(chan error, 1)
-	metadata.Submit(protocol.Itself, req, func(_ kmsg.Response, err error) { decided <- err })
-	select {
-	case err := <-decided:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return awaitError(ctx, func(done func(error)) {
+		metadata.Submit(protocol.Itself, req, func(_ kmsg.Response, err error) { done(err) })
+	})
 }

@@ -16,10 +16,11 @@ import (
 	"ottla/group/share/delivery"
 	"ottla/group/txn"
 	"ottla/internal/base/limits"
+	"ottla/internal/feature"
 	"ottla/internal/ingest"
 	"ottla/internal/mirror"
 	"ottla/internal/mirror/groups"
-	"ottla/internal/queue/push"
+	"ottla/internal/queue"
 	"ottla/internal/queue/retention"
 	"ottla/log"
 	"ottla/protocol"
@@ -66,9 +67,8 @@ type brokerRole struct {
 	producerIDs  *controller.ProducerIDs
 	shareState   shareState
 	shares       *delivery.Manager
-	pusher       *push.Pusher
-	pushOrigin   *push.Origin // nil unless the log directories are on disk
-	narrowed     narrowedQueues
+	features     []feature.Feature
+	queues       queue.Queues
 	trimmer      *retention.Trimmer
 	storage      *tieredStorage
 	mirrors      *mirror.Service
@@ -103,7 +103,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	for _, step := range []func(context.Context) error{
 		n.checkStorage, n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity,
 		n.admitHTTPUsers, n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers,
-		n.lookForRecovery, n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startJournal,
+		n.lookForRecovery, n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startFeatures,
 		n.admitRegistryClients, n.admitSQSClients, n.admitIcebergClients, n.openConsole,
 	} {
 		err := ctx.Err()

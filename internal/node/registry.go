@@ -11,6 +11,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/group/runtime"
+	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/internal/registry"
 	"ottla/internal/registry/api"
@@ -59,6 +60,7 @@ func (n *Node) openRegistry() {
 	if !n.has(protocol.RoleBroker) {
 		return
 	}
+	n.addFeature(feature.Feature{Serve: func(o *handlers.Options) { o.Registry = service }})
 	shards := &shardFollower{
 		topic: protocol.RegistryTopic, broker: n.id, replicas: n.replicas, logger: n.Logger,
 		lead:   func(_ int32, _ protocol.LeaderEpoch, l *replica.Leadership) { coordinator.Lead(l.Since(), l) },

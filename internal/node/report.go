@@ -1,8 +1,6 @@
 package node
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -14,11 +12,9 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group"
-	"ottla/group/share/state"
 	"ottla/internal/base/limits"
+	"ottla/internal/feature"
 	"ottla/internal/meta/report"
-	"ottla/internal/queue/push"
-	"ottla/internal/queue/retention"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -36,16 +32,11 @@ type reporter struct {
 	replicas *replica.Manager // nil on a controller-only node, and so are series and lag
 	series   *seriesKeeper
 	lag      *lagSampler
-	// These four are nil on a controller-only node too.
-	deadLetters  func() []report.DeadLetterFailure
-	heldQueues   func() []report.HeldQueue
+	// These three are nil on a controller-only node too.
+	features     []feature.Feature
 	image        func() *image.Image
 	memoryLimits func() ([]report.MemoryLimit, error)
-	namesStore   bool // ottla.storage.url is set
 	pauses       pauseFinder
-	trimmer      *retention.Trimmer
-	pushOrigin   *push.Origin
-	narrowed     *narrowedQueues
 	risks        riskFinder
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
@@ -57,8 +48,7 @@ type reporter struct {
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
-		replicas: n.replicas, trimmer: n.trimmer, pushOrigin: n.pushOrigin, narrowed: &n.narrowed,
-		risks: n.newRiskFinder(),
+		replicas: n.replicas, features: n.features, risks: n.newRiskFinder(),
 	}
 	if n.has(protocol.RoleBroker) {
 		configs, images, logs := n.configs, n.metadata, n.metrics
@@ -66,14 +56,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 			return int(configs.values().Int("ottla.metrics.topic.max.series"))
 		})
 		n.metrics.showCopyLag(n.id, images.Image, n.replicas)
-		writer := n.shareState.deadLetters
-		r.deadLetters = func() []report.DeadLetterFailure {
-			return deadLetterFailures(writer.AllStalled(), images.Image())
-		}
-		shares, pusher := n.shares, n.pusher
-		r.heldQueues = func() []report.HeldQueue { return heldQueues(shares, pusher, images.Image()) }
 		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
-		r.namesStore = n.static().String(storageURLKey) != ""
 		r.pauses = pauseFinder{n.id, r.started, configs, n.replicas, n.storage.tier}
 		r.image, r.lastLag = images.Image, report.UnknownLag
 		r.series = &seriesKeeper{
@@ -154,14 +137,12 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 		Disks:  r.disks(), Certificates: r.certificates(), LoadFailures: r.loadFailures(), Risks: r.risks.find(),
 	}
 	if r.replicas != nil {
-		n.DeadLetterFailures = r.deadLetters()
-		n.PushHeld = pushHeld(r.image(), r.pushOrigin)
-		n.QueueProblems = queueProblems(r.image(), r.trimmer.Blockages(), mayDescribe)
-		n.HeldQueues = hideHeldQueues(r.heldQueues(), mayDescribe)
-		n.NarrowedQueues = r.narrowed.report(mayDescribe)
+		for _, f := range r.features {
+			if f.Report != nil {
+				f.Report(&n, r.image(), mayDescribe)
+			}
+		}
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
-		n.HasStore = r.namesStore || r.image().StorageID() != ""
-		n.HasMirrors = len(r.image().Mirrors()) > 0
 		for _, notice := range r.image().RecoveryNotices() {
 			n.RecoveryNotices = append(n.RecoveryNotices,
 				report.RecoveryNotice{Message: notice.Message(mayDescribe), Access: notice.Access})
@@ -171,7 +152,7 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 		})
 		n.UnreadableSecrets = unreadable[:min(len(unreadable), report.MaxUnreadableSecrets)]
 		n.UnreadableSecretCount = len(unreadable)
-		n.CutOff, n.Paused = r.image().CutOff(r.id), r.pauses.find(r.image())
+		n.Paused = r.pauses.find(r.image())
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {
 			return nil, err
@@ -197,25 +178,6 @@ func (r *reporter) loadFailures() (all []report.LoadFailure) {
 		m.catalog.LoadFailures(), m.schemas.LoadFailures())
 	for _, f := range failures {
 		all = append(all, report.LoadFailure{Topic: f.Topic, Partition: f.Partition, Cause: f.Err.Error()})
-	}
-	return all
-}
-
-// deadLetterFailures groups the stalled share partitions by group and topic.
-func deadLetterFailures(stalled map[state.Key]string, img *image.Image) (all []report.DeadLetterFailure) {
-	for _, key := range slices.SortedFunc(maps.Keys(stalled), func(a, b state.Key) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), bytes.Compare(a.TopicID[:], b.TopicID[:]),
-			cmp.Compare(a.Partition, b.Partition))
-	}) {
-		t := img.TopicByID(key.TopicID)
-		if t == nil {
-			continue
-		}
-		if last := len(all) - 1; last < 0 || all[last].Group != key.Group || all[last].Topic != t.Name {
-			all = append(all, report.DeadLetterFailure{Group: key.Group, Topic: t.Name, Cause: stalled[key]})
-		}
-		f := &all[len(all)-1]
-		f.Partitions = append(f.Partitions, key.Partition)
 	}
 	return all
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"ottla/controller/image"
 	"ottla/internal/meta/report"
+	"ottla/internal/queue"
 	"ottla/internal/queue/push"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -19,7 +20,7 @@ type riskFinder struct {
 func (n *Node) newRiskFinder() riskFinder {
 	f := riskFinder{image: n.metadata.Image, sealsSecrets: n.sealer.Seals}
 	if n.has(protocol.RoleBroker) {
-		f.pushOrigin = n.pushOrigin
+		f.pushOrigin = n.queues.Origin
 	}
 	for _, dir := range n.store.Usage() {
 		if (vfs.OS{}).OnNetwork(dir.Path) {
@@ -35,7 +36,7 @@ func (f riskFinder) find() (risks []report.Risk) {
 			"power cut may lose acknowledged records. Use a block device with ext4 or XFS"})
 	}
 	img := f.image()
-	if hasPushQueue(img) && f.pushOrigin.Check() == nil && f.pushOrigin.MissesCopies() {
+	if queue.HasPush(img) && f.pushOrigin.Check() == nil && f.pushOrigin.MissesCopies() {
 		risks = append(risks, report.Risk{Kind: "push_unguarded", Message: "cannot tell its disk from a copy, so a " +
 			"restored snapshot would push records again. Let the endpoints skip repeats by Ottla-Record-Id, and " +
 			"rehearse restores where they cannot be reached"})

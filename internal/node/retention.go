@@ -9,9 +9,7 @@ import (
 	"ottla/internal/queue/retention"
 	"ottla/protocol"
 	"ottla/protocol/config"
-	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
-	"ottla/protocol/sharestatus"
 )
 
 // openRetention opens the deletion of finished records. It must run after openGroups, and before the
@@ -50,21 +48,4 @@ func (n *Node) openRetention() {
 // once this node has the metadata on which it was decided.
 func catchUpWithController(ctx context.Context, metadata metadataSource) error {
 	return awaitDecision(ctx, metadata, kmsg.NewPtrIncrementalAlterConfigsRequest())
-}
-
-// sharesWithRetention adds to the status of a share partition why its topic keeps records.
-type sharesWithRetention struct {
-	handlers.Shares
-	trimmer *retention.Trimmer
-}
-
-func (s sharesWithRetention) Status(
-	group string, partitions []protocol.TopicIDPartition, q sharestatus.Query, done func([]sharestatus.Result),
-) {
-	s.Shares.Status(group, partitions, q, func(results []sharestatus.Result) {
-		for i, id := range partitions {
-			results[i].Status.Retention = s.trimmer.Explain(id)
-		}
-		done(results)
-	})
 }

@@ -48,7 +48,7 @@ func (n *Node) openShares() {
 		Cluster: cluster.snapshot, States: n.shareState.client, DeadLetters: n.shareState.deadLetters,
 		AuthorizeFilter:      authorizeFilter,
 		CheckLeases:          func() error { return checkLeaseLevel(cluster.snapshot().Feature(record.Feature)) },
-		Led:                  n.followLedQueues,
+		Led:                  n.queues.Lead,
 		MaxSessions:          int(configs.values().Int("group.share.max.share.sessions")),
 		MaxSessionPartitions: sessionPartitions,
 		MaxPartitions:        max(sessionPartitions/sessionPartitionsPerSharePartition, minSharePartitions),

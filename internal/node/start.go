@@ -163,7 +163,7 @@ func (n *Node) openStore(context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.pushOrigin = newPushOrigin(n.FS, n.dirs[0], n.Logger)
+	n.queues.Origin = newPushOrigin(n.FS, n.dirs[0], n.Logger)
 	n.store, n.FS = store, store.FS()
 	n.onClose(func(context.Context) error { return store.Close() })
 	if err := n.openSealer(); err != nil {
@@ -205,7 +205,7 @@ func (n *Node) openComponents(context.Context) error {
 			return err
 		}
 		n.openSQS()
-		n.openPush()
+		n.openQueues()
 		n.openMirrors()
 	}
 	n.openRegistry()
@@ -258,16 +258,16 @@ func (n *Node) openHandlers(context.Context) error {
 	if n.has(protocol.RoleBroker) {
 		partitions, routes := leaders{n.replicas}, n.ingest.Router
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
-		o.Shares = sharesWithRetention{sharesWithPush{n.shares, n.pusher}, n.trimmer}
-		o.Nodes.ShareCoordinator, o.Nodes.ShareGroups = n.shareState.coordinator, n.trimmer.Serve
-		o.ShareGroupsIn = n.trimmer.GroupsIn
+		o.Nodes.ShareCoordinator, o.Nodes.Relays = n.shareState.coordinator, n.relays
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
-		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
-		o.Registry, o.Nodes.Relays = n.registry.service, n.relays
-		o.AskLeader = n.storage.zones.leaders.Call
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
-		o.Mirrors, o.ProduceMirrored = n.mirrors, routes.Mirror
-		o.NewRecordCheck, o.Diskless = func() handlers.RecordCheck { return routes.NewCheck() }, routes.Diskless
+		o.ProduceMirrored, o.Diskless = routes.Mirror, routes.Diskless
+		o.NewRecordCheck = func() handlers.RecordCheck { return routes.NewCheck() }
+	}
+	for _, f := range n.features {
+		if f.Serve != nil {
+			f.Serve(&o)
+		}
 	}
 	if n.has(protocol.RoleController) {
 		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft
@@ -324,12 +324,6 @@ func (n *Node) admitClients(context.Context) error {
 		n.member.Leave(ctx)
 		return nil
 	})
-	if n.mirrors != nil {
-		n.onClose(n.mirrors.Drain)
-	}
-	if n.pusher != nil {
-		n.onClose(n.pusher.Close) // again, so that its requests end while the node can store their outcomes
-	}
 	if n.http != nil {
 		member, store, restored := n.member, n.store, n.restoredObstacle()
 		n.http.obstacle.Store(new(func() string { return cmp.Or(member.WriteRefusal(), store.Stalled(), restored()) }))

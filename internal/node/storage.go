@@ -15,6 +15,8 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/feature"
+	"ottla/internal/meta/report"
 	"ottla/internal/storage"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
@@ -27,6 +29,7 @@ import (
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/config"
+	"ottla/protocol/handlers"
 	"ottla/replica"
 )
 
@@ -163,7 +166,7 @@ func (n *Node) openStorage() (err error) {
 		t.uploads.want()
 	}
 	t.adoption = newOptionalTask("store adoption", n.failure, t.service.AdoptConfigured)
-	n.metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
+	follow := func(img *image.Image, _ *image.Delta) {
 		t.store.Follow(img.StorageID())
 		if img.StorageID() != "" {
 			cache.SetLimits(cacheBytes, configs.valuesIn(img).Int("remote.log.manager.fetch.max.bytes.per.second"))
@@ -172,6 +175,16 @@ func (n *Node) openStorage() (err error) {
 		} else if configs.valuesIn(img).Bool(config.NewTopicsDiskless) {
 			t.adoption.want()
 		}
+	}
+	broker, namesStore := n.id, n.static().String(storageURLKey) != ""
+	n.addFeature(feature.Feature{
+		Follow: follow, Start: n.startJournal,
+		Serve: func(o *handlers.Options) {
+			o.Storage, o.Nodes.Catalog, o.AskLeader = t.service, t.catalog.coordinator, t.zones.leaders.Call
+		},
+		Report: func(to *report.Node, img *image.Image, _ describeCheck) {
+			to.HasStore, to.CutOff = namesStore || img.StorageID() != "", img.CutOff(broker)
+		},
 	})
 	return nil
 }
@@ -204,9 +217,6 @@ func (t *tieredStorage) checkStore(enabled bool) func(context.Context, string) e
 // has the cluster adopt a store that the operator has named.
 func (n *Node) startJournal(context.Context) error {
 	t := n.storage
-	if t == nil {
-		return nil
-	}
 	t.journal.allow()
 	n.onClose(func(context.Context) error { return t.journal.stop() })
 	n.onClose(n.drainWriter)

@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/relay"
+	"ottla/internal/base/retry"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 )
@@ -126,7 +127,8 @@ func (s *Sender) sendAll(ctx context.Context, requests []*request) {
 // send repeats a request until each message has a final outcome, or ctx ends.
 func (s *Sender) send(ctx context.Context, r *request) {
 	movable := r.to.Partition == unassigned
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	backoff := retry.Backoff{First: minPause, Max: maxPause}
+	for {
 		t := s.o.Topic(r.to.ID)
 		if t == nil {
 			fail(r.messages, kerr.UnknownTopicID)
@@ -136,12 +138,8 @@ func (s *Sender) send(ctx context.Context, r *request) {
 			r.to.Partition = anyPartition(t)
 		}
 		s.attempt(ctx, t, r)
-		if r.messages = slices.DeleteFunc(r.messages, (*message).isFinal); len(r.messages) == 0 {
-			return
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		r.messages = slices.DeleteFunc(r.messages, (*message).isFinal)
+		if len(r.messages) == 0 || !backoff.Wait(ctx) {
 			return
 		}
 	}

@@ -1,0 +1,98 @@
+// Package queue is what a broker adds to share groups to make them queues: push, retention until records are finished,
+// and the findings about them. The SQS API is in package sqs.
+package queue
+
+import (
+	"iter"
+	"log/slog"
+	"slices"
+
+	"ottla/controller/image"
+	"ottla/group/share/deadletter"
+	"ottla/group/share/delivery"
+	"ottla/group/share/state"
+	"ottla/internal/feature"
+	"ottla/internal/queue/push"
+	"ottla/internal/queue/retention"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/handlers"
+	"ottla/protocol/sharestatus"
+)
+
+// Queues holds a broker's components of queues.
+type Queues struct {
+	Image       func() *image.Image
+	Shares      *delivery.Manager
+	DeadLetters *deadletter.Writer
+	Trimmer     *retention.Trimmer
+	Pusher      *push.Pusher
+	Origin      *push.Origin // nil unless the log directories are on disk
+	Logger      *slog.Logger
+
+	narrowed narrowedQueues
+}
+
+// Feature returns the calls that the broker makes.
+func (q *Queues) Feature() feature.Feature {
+	return feature.Feature{Follow: q.follow, Serve: q.serve, Report: q.report, Drain: q.Pusher.Close, Stop: q.Pusher.Close}
+}
+
+// follow records the origin of every broker, because a copy may lead other partitions than the original.
+func (q *Queues) follow(img *image.Image, d *image.Delta) {
+	for _, c := range d.Configs {
+		if c.Scope == config.Group && pushes(img, c.Name) {
+			if err := q.Origin.Check(); err != nil {
+				q.Logger.Warn("this broker pushes no records", "err", err)
+			}
+			return
+		}
+	}
+}
+
+func (q *Queues) serve(o *handlers.Options) {
+	o.Shares, o.ShareGroupsIn, o.Nodes.ShareGroups = shares{q.Shares, q}, q.Trimmer.GroupsIn, q.Trimmer.Serve
+}
+
+// Lead takes the share partitions that this broker leads, every few seconds.
+func (q *Queues) Lead(led iter.Seq[state.Key]) {
+	img, pushed := q.Image(), map[string][]protocol.TopicIDPartition{}
+	for key := range led {
+		if pushes(img, key.Group) {
+			id := protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}
+			pushed[key.Group] = append(pushed[key.Group], id)
+		}
+	}
+	q.Pusher.Assign(pushed)
+	q.narrowed.find(img, led)
+}
+
+func pushes(img *image.Image, group string) bool {
+	return img.Config(config.Group, group)[config.PushURL] != ""
+}
+
+// HasPush reports whether any queue of the cluster has a push URL.
+func HasPush(img *image.Image) bool {
+	return slices.ContainsFunc(img.ConfigResources(config.Group), func(group string) bool { return pushes(img, group) })
+}
+
+// shares implements handlers.Shares. It adds push and retention to the status of a queue's partitions.
+type shares struct {
+	*delivery.Manager
+	q *Queues
+}
+
+func (s shares) Status(
+	group string, partitions []protocol.TopicIDPartition, query sharestatus.Query, done func([]sharestatus.Result),
+) {
+	s.Manager.Status(group, partitions, query, func(results []sharestatus.Result) {
+		byTopic := map[protocol.TopicID]*sharestatus.Push{}
+		for i, r := range results {
+			if _, asked := byTopic[r.Topic]; !asked && r.Err == nil {
+				byTopic[r.Topic] = s.q.Pusher.Status(group, r.Topic)
+			}
+			results[i].Status.Push, results[i].Status.Retention = byTopic[r.Topic], s.q.Trimmer.Explain(partitions[i])
+		}
+		done(results)
+	})
+}
