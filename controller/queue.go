@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/quorum"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -91,12 +92,7 @@ func (q *queue) receive(m *quorum.Message) {
 	}
 }
 
-func (q *queue) wake() {
-	select {
-	case q.filled <- struct{}{}:
-	default:
-	}
-}
+func (q *queue) wake() { async.Signal(q.filled) }
 
 // take empties the queue into spare's memory.
 func (q *queue) take(spare work) work {

@@ -8,6 +8,7 @@ import (
 
 	"ottla/group/classic"
 	"ottla/group/runtime"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -15,7 +16,7 @@ import (
 func (c *Coordinator) describe(req *kmsg.DescribeGroupsRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
-	whole := gather(len(req.Groups), func() { done(resp) })
+	whole := async.Gather(len(req.Groups), func() { done(resp) })
 	for n, id := range req.Groups {
 		c.read(id, func(s *Shard, committed protocol.Offset, _ time.Time) {
 			g := s.groups.Describe(committed, id, req.Version)
@@ -77,7 +78,7 @@ func (c *Coordinator) list(req *kmsg.ListGroupsRequest, done func(kmsg.Response)
 func (c *Coordinator) deleteGroups(req *kmsg.DeleteGroupsRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
-	whole := gather(len(req.Groups), func() { done(resp) })
+	whole := async.Gather(len(req.Groups), func() { done(resp) })
 	for n, id := range req.Groups {
 		answer := func(err error) {
 			resp.Groups[n] = kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: protocol.ErrorCode(err)}

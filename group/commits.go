@@ -9,6 +9,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -78,7 +79,7 @@ func (c *Coordinator) fetch(req *kmsg.OffsetFetchRequest, done func(kmsg.Respons
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
-	whole := gather(len(req.Groups), func() { done(resp) })
+	whole := async.Gather(len(req.Groups), func() { done(resp) })
 	fetch := c.fetchRefreshed
 	if len(req.Groups) > 1 && !req.RequireStable { // a tool that watches many groups
 		fetch = c.fetchGroup

@@ -10,6 +10,7 @@ import (
 
 	"ottla/group/consumer"
 	"ottla/group/runtime"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -102,7 +103,7 @@ func (c *Coordinator) resolve(r *consumer.Resolution, mayDescribe func(string) b
 func (c *Coordinator) describeConsumerGroups(req *kmsg.ConsumerGroupDescribeRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
-	whole := gather(len(req.Groups), func() { done(resp) })
+	whole := async.Gather(len(req.Groups), func() { done(resp) })
 	disabled := c.checkConsumerProtocol()
 	for n, id := range req.Groups {
 		refuse := func(code int16, message *string) {

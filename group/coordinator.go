@@ -254,20 +254,6 @@ func (c *Coordinator) forgetTopic(shard int32, name string, id protocol.TopicID)
 	}, failed)
 }
 
-// gather calls done when it was called n times itself; at once if n is 0. Calls may come from any goroutine.
-func gather(n int, done func()) func() {
-	if n == 0 {
-		done()
-	}
-	rest := atomic.Int64{}
-	rest.Store(int64(n))
-	return func() {
-		if rest.Add(-1) == 0 {
-			done()
-		}
-	}
-}
-
 // uuid is a random id as Java writes them.
 func uuid() string {
 	id := protocol.NewID()

@@ -10,6 +10,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
@@ -47,25 +48,19 @@ func (p positionStore) Copy(ctx context.Context, id position.ID, positions posit
 // await makes a decision, and returns its result once its records and all earlier ones are committed.
 func await[T any](
 	ctx context.Context, c *Coordinator, group string, decide func(*Shard, time.Time) (T, []runtime.Record, error),
-) (none T, _ error) {
-	results, failures := make(chan T, 1), make(chan error, 1)
-	fail := func(err error) { failures <- err }
-	c.write(group, func(s *Shard, now time.Time) runtime.Effects {
-		result, records, err := decide(s, now)
-		if err != nil {
-			fail(err)
-			return runtime.Effects{}
-		}
-		return runtime.Effects{Records: records, Ordered: true, Committed: func() { results <- result }, Failed: fail}
-	}, fail)
-	select {
-	case result := <-results:
-		return result, nil
-	case err := <-failures:
-		return none, err
-	case <-ctx.Done():
-		return none, ctx.Err()
-	}
+) (T, error) {
+	return async.AwaitResult(ctx, func(done func(T, error)) {
+		fail := func(err error) { done(*new(T), err) }
+		c.write(group, func(s *Shard, now time.Time) runtime.Effects {
+			result, records, err := decide(s, now)
+			if err != nil {
+				fail(err)
+				return runtime.Effects{}
+			}
+			committed := func() { done(result, nil) }
+			return runtime.Effects{Records: records, Ordered: true, Committed: committed, Failed: fail}
+		}, fail)
+	})
 }
 
 func (s *Shard) hasMembers(group string) bool {

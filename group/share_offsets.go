@@ -13,6 +13,7 @@ import (
 	"ottla/group/runtime"
 	"ottla/group/share"
 	"ottla/group/share/state"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -39,7 +40,7 @@ func (c *Coordinator) describeShareOffsets(req *kmsg.DescribeShareGroupOffsetsRe
 			GroupID: req.Groups[n].GroupID, ErrorCode: protocol.ErrorCode(err), ErrorMessage: protocol.ErrorMessage(err),
 		}
 	}
-	whole := gather(len(req.Groups), func() {
+	whole := async.Gather(len(req.Groups), func() {
 		c.shareTasks.start(shareSummaryTimeout+lagStepTimeout, func(ctx context.Context) {
 			var stored []storedOffset
 			for n, asked := range req.Groups {

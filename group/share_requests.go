@@ -10,6 +10,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/group/share"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -80,7 +81,7 @@ func (c *Coordinator) shareHeartbeat(
 func (c *Coordinator) describeShareGroups(req *kmsg.ShareGroupDescribeRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
 	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
-	whole := gather(len(req.GroupIDs), func() { done(resp) })
+	whole := async.Gather(len(req.GroupIDs), func() { done(resp) })
 	for n, id := range req.GroupIDs {
 		c.describeOne(id, share.GroupType, func(s *Shard, committed protocol.Offset) (ok bool) {
 			resp.Groups[n], ok = s.shares.Describe(committed, id)

@@ -8,6 +8,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/group/streams"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -70,7 +71,7 @@ const topologyNotStored = 1
 func (c *Coordinator) describeStreams(req *kmsg.StreamsGroupDescribeRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
 	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
-	whole := gather(len(req.Groups), func() { done(resp) })
+	whole := async.Gather(len(req.Groups), func() { done(resp) })
 	for n, id := range req.Groups {
 		c.describeOne(id, streams.GroupType, func(s *Shard, committed protocol.Offset) (ok bool) {
 			if resp.Groups[n], ok = s.streams.Describe(committed, id); req.IncludeTopologyDescription {

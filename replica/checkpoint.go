@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -23,10 +24,7 @@ func (c *checkpointer) moved() {
 	if c.dirty.Load() || !c.dirty.CompareAndSwap(false, true) {
 		return
 	}
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(c.wake)
 }
 
 // writeCheckpoints has the store write them. An error costs only the bound: it is logged, and the next move tries again.

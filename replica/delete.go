@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/log"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -41,10 +42,7 @@ func (d *deletions) add(l *log.Log) {
 func (d *deletions) enqueue(l *log.Log) {
 	d.waiting[l.TopicPartition()] = l
 	d.order = append(d.order, l.TopicPartition())
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(d.wake)
 }
 
 // hold keeps a former replica until release or takeHeld is called, or until another topic needs its name.

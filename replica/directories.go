@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -39,12 +40,7 @@ func (q *places) check(p *Partition, state *image.Partition) {
 	}
 }
 
-func (q *places) stir() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
+func (q *places) stir() { async.Signal(q.wake) }
 
 // tellPlaces tells what is to be told, unless an answer is awaited; next is when it has to be called again, zero for never.
 func (m *Manager) tellPlaces(now time.Time) (next time.Time) {

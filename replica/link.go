@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -182,12 +183,7 @@ func (l *link) resume(f *follow, from followState) {
 	l.stir()
 }
 
-func (l *link) stir() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
-}
+func (l *link) stir() { async.Signal(l.wake) }
 
 // restart has everything told again: on another connection the leader knows nothing.
 func (l *link) restart() {

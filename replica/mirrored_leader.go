@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/async"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/producer"
@@ -306,12 +307,7 @@ func (m *MirroredLeader) AwaitCopied(ctx context.Context, end protocol.Offset) e
 // channelWaker has a capacity of one.
 type channelWaker chan struct{}
 
-func (c channelWaker) Wake() {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (c channelWaker) Wake() { async.Signal(c) }
 
 // Pause is how long a copier that is catching up should wait before its next fetch. It is zero unless
 // producers' flushes on the partition's disk have become slower than usual.

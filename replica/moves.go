@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/log"
 	"ottla/protocol"
@@ -68,12 +69,7 @@ func (m *Manager) MoveTo(tp protocol.TopicPartition, to protocol.DirectoryID) er
 	return nil
 }
 
-func (q *moves) stir() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
+func (q *moves) stir() { async.Signal(q.wake) }
 
 // named is the replica here of a partition, nil if there is none.
 func (m *Manager) named(tp protocol.TopicPartition) *Partition {

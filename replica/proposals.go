@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -74,12 +75,7 @@ func (q *proposals) add(c change) {
 	}
 }
 
-func (q *proposals) stir() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
-	}
-}
+func (q *proposals) stir() { async.Signal(q.wake) }
 
 // brokerReturned has all partitions looked at where a broker may join.
 func (q *proposals) brokerReturned() {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 )
 
@@ -36,25 +37,11 @@ func (e *interruptedError) Unwrap() error { return context.Canceled }
 // interruptibly returns the result of a call that may block for good, such as a read from a
 // terminal, or ctx's error if ctx ends first. The call then goes on until the process exits.
 func interruptibly[T any](ctx context.Context, call func() (T, error)) (T, error) {
-	type result struct {
-		value T
-		err   error
-	}
 	var zero T
 	if err := ctx.Err(); err != nil {
 		return zero, err
 	}
-	results := make(chan result, 1)
-	go func() {
-		value, err := call()
-		results <- result{value, err}
-	}()
-	select {
-	case r := <-results:
-		return r.value, r.err
-	case <-ctx.Done():
-		return zero, ctx.Err()
-	}
+	return async.Run(ctx, call)
 }
 
 // interruptibleReader fails every Read once ctx has ended, including one that is blocked.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/peer"
@@ -134,9 +135,4 @@ type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
 
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) raise() { async.Signal(s) }

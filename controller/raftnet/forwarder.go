@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/peer"
@@ -149,12 +150,7 @@ func (f *Forwarder) begin(s *forwarded, deadline time.Time) error {
 	return nil
 }
 
-func (f *Forwarder) wake() {
-	select {
-	case f.filled <- struct{}{}:
-	default:
-	}
-}
+func (f *Forwarder) wake() { async.Signal(f.filled) }
 
 // finish ends s, unless that was done before.
 func (f *Forwarder) finish(s *forwarded, resp kmsg.Response, err error) {

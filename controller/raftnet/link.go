@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"ottla/internal/base/async"
 	"ottla/protocol/client"
 	"ottla/protocol/peer"
 )
@@ -118,10 +119,7 @@ func (l *link) put(m *pb.Message) bool {
 	if superseded > 0 {
 		l.t.o.Logger.Debug("snapshot superseded by a newer one", "raft_id", l.id)
 	}
-	select {
-	case l.filled <- struct{}{}:
-	default:
-	}
+	async.Signal(l.filled)
 	return kept
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -21,7 +22,7 @@ func (c *Coordinator) read(id string, look func(*Shard, protocol.Offset, time.Ti
 func (c *Coordinator) describe(req *kmsg.DescribeTransactionsRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
-	whole := gather(len(req.TransactionalIDs), func() { done(resp) })
+	whole := async.Gather(len(req.TransactionalIDs), func() { done(resp) })
 	for n, id := range req.TransactionalIDs {
 		out := &resp.TransactionStates[n]
 		out.TransactionalID = id

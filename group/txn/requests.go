@@ -2,12 +2,12 @@ package txn
 
 import (
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -125,7 +125,7 @@ func (c *Coordinator) addPartitions(req *kmsg.AddPartitionsToTxnRequest, done fu
 		return
 	}
 	resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
-	whole := gather(len(req.Transactions), func() { done(resp) })
+	whole := async.Gather(len(req.Transactions), func() { done(resp) })
 	for n := range req.Transactions {
 		t := &req.Transactions[n]
 		a := addition{of: instance{protocol.ProducerID(t.ProducerID), protocol.ProducerEpoch(t.ProducerEpoch)}, version: epochPerTransaction}
@@ -192,18 +192,4 @@ func batched(in []kmsg.AddPartitionsToTxnResponseTopicPartition) []kmsg.AddParti
 		out[i] = kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: p.Partition, ErrorCode: p.ErrorCode}
 	}
 	return out
-}
-
-// gather calls done when it was called n times itself; at once if n is 0. Calls may come from any goroutine.
-func gather(n int, done func()) func() {
-	if n == 0 {
-		done()
-	}
-	rest := atomic.Int64{}
-	rest.Store(int64(n))
-	return func() {
-		if rest.Add(-1) == 0 {
-			done()
-		}
-	}
 }

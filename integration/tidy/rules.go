@@ -180,7 +180,8 @@ var Rules = []Rule{
 		"pure: checks a request against a secret that it is given"},
 	{"internal/base/jvm", []string{"protocol/listener/certs"}, "reads JVM options for the listeners and for OAUTHBEARER"},
 	{"internal/base/lru", nil, "a data structure"},
-	{Retry, nil, "pauses, and knows nothing of what is tried"},
+	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
+	{"internal/base/retry", nil, "pauses, and knows nothing of what is tried"},
 	{"internal/queue/sqs", []string{"protocol", "protocol/audit", "protocol/queueheader", "protocol/quota",
 		"internal/base/lru", "internal/httpserver", "internal/meta/lease", "internal/queue/sqs/api",
 		"internal/queue/sqs/sigv4"},
@@ -276,8 +277,8 @@ var Rules = []Rule{
 		"suites see everything"},
 }
 
-// Retry is the package that sleeps. Every package but the Pure ones may import it, whatever Rules says.
-const Retry = "internal/base/retry"
+// Waiting are the packages that sleep or block. Every package but the Pure ones may import them, whatever Rules says.
+var Waiting = []string{"internal/base/async", "internal/base/retry"}
 
 // Pure are the state machines, and the values and functions that they are built from. Their callers tell them the time.
 var Pure = []string{

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/placement"
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -193,17 +194,8 @@ func (l *layout) readReassignments(ctx context.Context, r kmsg.Requestor) error 
 func checkAnswers(ctx context.Context, broker kmsg.Requestor) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	answered := make(chan error, 1)
-	go func() {
-		_, err := apiVersions(ctx, broker)
-		answered <- err
-	}()
-	select {
-	case err := <-answered:
-		return Plain(err)
-	case <-ctx.Done():
-		return Plain(ctx.Err())
-	}
+	_, err := async.Run(ctx, func() (any, error) { return apiVersions(ctx, broker) })
+	return Plain(err)
 }
 
 // logDirsTimeout bounds the wait for a broker to list its logs.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/async"
 )
 
 // taggedCall is a question or a command that travels as JSON in a tagged field of DescribeCluster, and is
@@ -36,18 +38,8 @@ func (c taggedCall[T]) send(ctx context.Context, broker kmsg.Requestor, request 
 	req.UnknownTags.Set(c.tag, body)
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	var resp *kmsg.DescribeClusterResponse
-	answered := make(chan error, 1)
-	go func() { // a request's context does not interrupt the handshake with a frozen broker
-		var err error
-		resp, err = req.RequestWith(ctx, broker)
-		answered <- err
-	}()
-	select {
-	case err = <-answered:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
+	// A request's context does not interrupt the handshake with a frozen broker.
+	resp, err := async.Run(ctx, func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, broker) })
 	if err != nil {
 		return answer, Plain(err)
 	}

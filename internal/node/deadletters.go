@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/share/deadletter"
+	"ottla/internal/base/async"
 	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -59,7 +60,7 @@ func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsR
 	if h == nil {
 		return errors.New("the broker is still starting")
 	}
-	return awaitError(ctx, func(done func(error)) {
+	return async.AwaitError(ctx, func(done func(error)) {
 		h.Mirrors.(handlers.MirrorSources).CheckNewTopics([]string{t.Topic}, false, func(refused map[string]error) {
 			if err := refused[t.Topic]; err != nil {
 				done(err)
@@ -68,18 +69,6 @@ func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsR
 			}
 		})
 	})
-}
-
-// awaitError waits until start's callback is called or ctx ends.
-func awaitError(ctx context.Context, start func(done func(error))) error {
-	result := make(chan error, 1)
-	start(func(err error) { result <- err })
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // deadLetterLogs implements deadletter.Logs.
@@ -132,7 +121,7 @@ func (l deadLetterLogs) Produce(ctx context.Context, to protocol.TopicPartition,
 	case l.broker:
 		return l.ingest.Write(ctx, protocol.TopicIDPartition{ID: t.ID, Partition: to.Partition}, batch)
 	default:
-		return awaitError(ctx, func(done func(error)) { l.send(leader, to, batch, done) })
+		return async.AwaitError(ctx, func(done func(error)) { l.send(leader, to, batch, done) })
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -78,7 +79,7 @@ func (n *Node) repeatSwitch(ctx context.Context, id protocol.TopicID) error {
 	if holds, err := n.holdsPointers(ctx, t); !holds {
 		return err
 	}
-	refusal, err := awaitResult(ctx, func(done func(error)) { // it may be the first topic that needs the store
+	refusal, err := async.Await(ctx, func(done func(error)) { // it may be the first topic that needs the store
 		n.storage.service.Adopt(false, func(_ string, err error) { done(err) })
 	})
 	if err := cmp.Or(err, refusal); err != nil {

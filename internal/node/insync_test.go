@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/memnet"
 )
@@ -38,7 +39,7 @@ func TestANewNodeIsNotInSyncBeforeItHasItsReplicas(t *testing.T) {
 		first := startMemoryNode(t, network, 0, nil)
 		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: 2, ReplicationFactor: -1}
 		create := func(done func(error)) { createOwnTopic(first.metadata, topic, done) }
-		if err := awaitError(t.Context(), create); err != nil {
+		if err := async.AwaitError(t.Context(), create); err != nil {
 			t.Fatal(err)
 		}
 		second := startMemoryNode(t, network, 1, []string{lagHost(0) + ":9092"})

@@ -10,6 +10,7 @@ import (
 	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/async"
 	"ottla/internal/base/relay"
 	"ottla/internal/feature"
 	"ottla/internal/meta/mirror/state"
@@ -87,7 +88,7 @@ func (n *Node) freeBytes() (free int64) {
 
 // awaitDecision submits a request of the node itself, and returns once this node has applied the result.
 func awaitDecision(ctx context.Context, metadata metadataSource, req kmsg.Request) error {
-	return awaitError(ctx, func(done func(error)) {
+	return async.AwaitError(ctx, func(done func(error)) {
 		metadata.Submit(protocol.Itself, req, func(_ kmsg.Response, err error) { done(err) })
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group"
+	"ottla/internal/base/async"
 	"ottla/internal/mirror/groups"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -16,12 +17,12 @@ func newMirrorGroups(metadata metadataSource, configs *liveConfigs) *groups.Coor
 	return &groups.Coordinator{
 		Image: metadata.Image,
 		CreateTopic: func(ctx context.Context) error {
-			return awaitCallback(ctx, func(done func(error)) {
+			return async.AwaitError(ctx, func(done func(error)) {
 				createOwnTopic(metadata, handlers.AutomaticTopic(group.Topic, configs.values()), done)
 			})
 		},
 		AlterConfigs: func(ctx context.Context, by protocol.Principal, name string, values map[string]*string) error {
-			return awaitCallback(ctx, func(done func(error)) { alterGroupConfigs(metadata, by, name, values, done) })
+			return async.AwaitError(ctx, func(done func(error)) { alterGroupConfigs(metadata, by, name, values, done) })
 		},
 	}
 }
@@ -47,15 +48,4 @@ func alterGroupConfigs(
 		}
 		done(err)
 	})
-}
-
-func awaitCallback(ctx context.Context, start func(done func(error))) error {
-	result := make(chan error, 1)
-	start(func(err error) { result <- err })
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

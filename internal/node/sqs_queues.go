@@ -11,6 +11,7 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/group/share/delivery"
+	"ottla/internal/base/async"
 	"ottla/internal/console"
 	"ottla/internal/queue/retention"
 	"ottla/internal/queue/sqs/api"
@@ -124,7 +125,7 @@ func (b *queueBrokers) Status(
 		for i, index := range indexes {
 			partitions[i] = protocol.TopicIDPartition{ID: q.TopicID, Partition: index}
 		}
-		return awaitResult(ctx, func(done func([]sharestatus.Result)) {
+		return async.Await(ctx, func(done func([]sharestatus.Result)) {
 			b.shares.Status(q.Name, partitions, sharestatus.Query{}, done)
 		})
 	}
@@ -144,7 +145,7 @@ func (b *queueBrokers) askCoordinator(
 	case protocol.NoBroker:
 		return nil, kerr.CoordinatorNotAvailable
 	case b.id:
-		return awaitResult(ctx, func(done func(kmsg.Response)) { b.groups.Submit(protocol.Client{}, req, done) })
+		return async.Await(ctx, func(done func(kmsg.Response)) { b.groups.Submit(protocol.Client{}, req, done) })
 	}
 	return b.call(ctx, coordinator, req)
 }
@@ -155,16 +156,4 @@ func (b *queueBrokers) call(ctx context.Context, to protocol.BrokerID, req kmsg.
 		return nil, protocol.Errorf(kerr.NetworkException, "broker %d does not answer: %v", to, err)
 	}
 	return resp, nil
-}
-
-// awaitResult waits until start's callback is called or ctx ends.
-func awaitResult[T any](ctx context.Context, start func(done func(T))) (result T, err error) {
-	results := make(chan T, 1)
-	start(func(r T) { results <- r })
-	select {
-	case result = <-results:
-		return result, nil
-	case <-ctx.Done():
-		return result, ctx.Err()
-	}
 }

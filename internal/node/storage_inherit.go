@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/decide"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -43,7 +44,7 @@ func (c storageCluster) Relist(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	refusal, err := awaitResult(ctx, func(done func(error)) {
+	refusal, err := async.Await(ctx, func(done func(error)) {
 		c.metadata.Submit(protocol.Itself, req, func(_ kmsg.Response, err error) { done(err) })
 	})
 	return cmp.Or(err, refusal)

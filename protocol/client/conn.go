@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/protocol/peer"
 	"ottla/protocol/wire"
 )
@@ -155,10 +156,7 @@ func (c *Conn) enqueue(key, version int16, body []byte) int32 {
 	}
 	c.queue = append(c.queue, frame)
 	c.queued += int64(len(frame))
-	select {
-	case c.filled <- struct{}{}:
-	default:
-	}
+	async.Signal(c.filled)
 	return c.nextID
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 )
 
@@ -49,12 +50,7 @@ func NewPeer(o PeerOptions) *Peer {
 func (p *Peer) Conn() *Conn { return p.conn.Load() }
 
 // Wake has the next attempt made now: there is news of the address.
-func (p *Peer) Wake() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
+func (p *Peer) Wake() { async.Signal(p.wake) }
 
 // Run connects, and connects again, until ctx ends. It returns nil.
 func (p *Peer) Run(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -101,18 +102,7 @@ func (p *Pool) Send(to protocol.BrokerID, req kmsg.Request, timeout time.Duratio
 
 // Call is Send that waits for the response, for five seconds at most or until ctx ends.
 func (p *Pool) Call(ctx context.Context, to protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {
-	type result struct {
-		resp kmsg.Response
-		err  error
-	}
-	results := make(chan result, 1)
-	p.Send(to, req, callTimeout, func(resp kmsg.Response, err error) { results <- result{resp, err} })
-	select {
-	case r := <-results:
-		return r.resp, r.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return async.AwaitResult(ctx, func(done func(kmsg.Response, error)) { p.Send(to, req, callTimeout, done) })
 }
 
 // Close closes the connections and waits for their goroutines. Pending requests fail.

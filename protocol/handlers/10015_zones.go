@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/internal/ingest"
 	"ottla/log"
 	"ottla/log/batch"
@@ -141,12 +142,9 @@ func (h *Handlers) writeForwardedMarker(q *leaderQuery, done func(error)) {
 }
 
 func awaitCallback(ctx context.Context, start func(done func(error))) error {
-	result := make(chan error, 1)
-	start(func(err error) { result <- err })
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
+	result, err := async.Await(ctx, start)
+	if err != nil {
 		return kerr.RequestTimedOut
 	}
+	return result
 }

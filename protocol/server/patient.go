@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ottla/internal/base/async"
 )
 
 // socket is what a connection needs of its socket besides reading and writing.
@@ -51,12 +53,7 @@ func newPatientSocket(l *lobby, fd int) *patientSocket {
 	return s
 }
 
-func (d *direction) wake() {
-	select {
-	case d.ready <- struct{}{}:
-	default:
-	}
-}
+func (d *direction) wake() { async.Signal(d.ready) }
 
 // until sets the deadline; the zero time is none. The caller holds the socket's mu.
 func (d *direction) until(t time.Time) {

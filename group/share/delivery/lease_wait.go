@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -63,12 +64,7 @@ type wakeUp chan struct{}
 
 func newWakeUp() wakeUp { return make(wakeUp, 1) }
 
-func (w wakeUp) Wake() {
-	select {
-	case w <- struct{}{}:
-	default:
-	}
-}
+func (w wakeUp) Wake() { async.Signal(w) }
 
 // leasePartition is Manager.partition for a caller that wants records, and gives it the scheduler.
 func (m *Manager) leasePartition(group string, id protocol.TopicIDPartition) (*partition, error) {

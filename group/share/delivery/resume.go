@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/share/state"
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -74,10 +75,7 @@ type candidate struct {
 
 // resumeSoon brings the next round forward. The rounds start once the cluster has share state.
 func (m *Manager) resumeSoon() {
-	select {
-	case m.resumeDue <- struct{}{}:
-	default:
-	}
+	async.Signal(m.resumeDue)
 	l, ok := m.o.States.(lister)
 	if !ok || m.resuming.Load() {
 		return

@@ -3,6 +3,8 @@ package copier
 import (
 	"sync"
 	"time"
+
+	"ottla/internal/base/async"
 )
 
 // pacer spaces the fetches of all bulk lanes.
@@ -46,9 +48,4 @@ func (p *pacer) limit(bytes int32) int32 {
 // signal wakes one goroutine. It has a capacity of one.
 type signal chan struct{}
 
-func (s signal) raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s signal) raise() { async.Signal(s) }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
@@ -87,12 +88,7 @@ func (f *Follower) Run(ctx context.Context) {
 }
 
 // Hurry has Run begin its next round early, because a client waits for a new topic of the source.
-func (f *Follower) Hurry() {
-	select {
-	case f.hurry <- struct{}{}:
-	default:
-	}
-}
+func (f *Follower) Hurry() { async.Signal(f.hurry) }
 
 // Sync copies everything now, on any broker. It fails if the source or the controller does, or if the ACLs cannot
 // be copied. The problems of single topics are in the Report when it returns.

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol/config"
@@ -202,12 +203,7 @@ func (s *Set) Update(dynamic map[string]string) {
 	}
 }
 
-func (s *Set) wake() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
-}
+func (s *Set) wake() { async.Signal(s.changed) }
 
 // saveRetry is the time between attempts to write the copy, for example on a full disk.
 const saveRetry = 10 * time.Second

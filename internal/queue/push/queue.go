@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
@@ -139,9 +140,6 @@ func (q *queue) start(d delivery) {
 		q.deliver(&d)
 		q.p.budget.add(&q.held, -cost)
 		q.requests.Add(-1)
-		select {
-		case q.finished <- struct{}{}:
-		default:
-		}
+		async.Signal(q.finished)
 	})
 }

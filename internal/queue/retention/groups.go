@@ -14,6 +14,7 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/group/share/state"
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -111,14 +112,7 @@ func (t *Trimmer) ask(ctx context.Context, broker protocol.BrokerID, req request
 	case protocol.NoBroker:
 		return resp, fmt.Errorf("%s-%d has no leader", group.Topic, req.Shards[0])
 	case t.o.Broker:
-		answered := make(chan response, 1)
-		t.answer(req, func(resp response) { answered <- resp })
-		select {
-		case resp = <-answered:
-			return resp, nil
-		case <-ctx.Done():
-			return resp, ctx.Err()
-		}
+		return async.Await(ctx, func(done func(response)) { t.answer(req, done) })
 	}
 	body, err := t.o.Remote(ctx, broker, encode(req))
 	if err == nil {

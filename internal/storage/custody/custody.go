@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
@@ -103,12 +104,7 @@ func (c *Custodian) Run(ctx context.Context) {
 	}
 }
 
-func (c *Custodian) wake() {
-	select {
-	case c.woken <- struct{}{}:
-	default:
-	}
-}
+func (c *Custodian) wake() { async.Signal(c.woken) }
 
 // next takes the replica whose check may begin, or returns nil.
 func (c *Custodian) next() *replica {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
@@ -30,12 +31,7 @@ func (j *Journal) Follow(img *image.Image, d *image.Delta) {
 }
 
 // hurry brings the next round forward.
-func (j *Journal) hurry() {
-	select {
-	case j.early <- struct{}{}:
-	default:
-	}
-}
+func (j *Journal) hurry() { async.Signal(j.early) }
 
 func hasTails(img *image.Image) bool { return img != nil && img.StorageEpoch() > 0 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/storage/bucket"
 )
 
@@ -271,10 +272,7 @@ func (c *Cache) add(s source) *entry {
 	if s.parent != nil {
 		s.parent.pins++
 	}
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(c.wake)
 	return e
 }
 

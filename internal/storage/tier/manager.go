@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/storage/diskless/spool"
 	"ottla/internal/storage/rewrite"
 	"ottla/protocol"
@@ -159,12 +160,7 @@ func (m *Manager) step(now time.Time) bool {
 	return busy
 }
 
-func (m *Manager) wake() {
-	select {
-	case m.woken <- struct{}{}:
-	default:
-	}
-}
+func (m *Manager) wake() { async.Signal(m.woken) }
 
 // pollInterval is how often each partition's log is checked for changes: at most a thousand logs a
 // second. The caller holds mu.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/storage/bucket"
 	"ottla/log/batch"
 )
@@ -203,8 +204,5 @@ func (c *Cache) claim() {
 	if c.memory.claimed = need; c.o.Claim != nil {
 		c.o.Claim(need)
 	}
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(c.wake)
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
 	"ottla/log/batch"
@@ -112,12 +113,7 @@ func (w *Writer) Run(ctx context.Context) error {
 // Due yields a value when Step has work before the time that it returned.
 func (w *Writer) Due() <-chan struct{} { return w.due }
 
-func (w *Writer) signal() {
-	select {
-	case w.due <- struct{}{}:
-	default:
-	}
-}
+func (w *Writer) signal() { async.Signal(w.due) }
 
 // record changes the state from outside Step, and makes Step due.
 func (w *Writer) record(change func()) {
