@@ -11,6 +11,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/internal/base/async"
+	"ottla/internal/base/tagged"
 	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
@@ -107,8 +108,7 @@ func (s *Shard) copyOffsets(
 func (c *Coordinator) fetchRefreshed(
 	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
 ) {
-	stored := false
-	g.UnknownTags.Each(func(tag uint32, _ []byte) { stored = stored || tag == position.StoredTag })
+	stored := tagged.Has(&g.UnknownTags, position.StoredTag)
 	if stored || c.Mirrors == nil || !c.Mirrors.Follows(g.Group, "") {
 		c.fetchGroup(version, stable, g, done)
 		return

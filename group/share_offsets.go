@@ -14,6 +14,7 @@ import (
 	"ottla/group/share"
 	"ottla/group/share/state"
 	"ottla/internal/base/async"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -170,8 +171,7 @@ func (c *Coordinator) alterShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest,
 		resp.Topics = append(resp.Topics,
 			kmsg.AlterShareGroupOffsetsResponseTopic{Topic: asked.Topic, TopicID: t.ID, Partitions: out})
 	}
-	keep := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { keep = keep || tag == protocol.KeepShareOffsetsTag })
+	keep := tagged.Has(&req.UnknownTags, protocol.KeepShareOffsetsTag)
 	c.administer(req.GroupID, func(o *shareOperation) error {
 		err := o.decide(func(gs *share.Groups, now time.Time) (runtime.Effects, error) {
 			if keep {

@@ -10,6 +10,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -42,7 +43,7 @@ func (d *decision) alterAssignments(req *kmsg.AlterPartitionAssignmentsRequest) 
 		resp.Topics = append(resp.Topics, reply)
 	}
 	d.records = slices.DeleteFunc(d.records, func(r *record.Record) bool { return r == nil })
-	if len(d.records) > 0 && !hasTag(&req.UnknownTags, protocol.KeepBalancingTag) {
+	if len(d.records) > 0 && !tagged.Has(&req.UnknownTags, protocol.KeepBalancingTag) {
 		d.postponeBalancing()
 	}
 	return d.divisible(resp)

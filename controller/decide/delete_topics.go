@@ -6,6 +6,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/quota"
 )
@@ -19,8 +20,7 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 		}
 		return Outcome{}, kerr.TopicDeletionDisabled
 	}
-	d.strict = req.Version >= 5
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { d.strict = d.strict && tag != quota.PermissiveTag })
+	d.strict = req.Version >= 5 && !tagged.Has(&req.UnknownTags, quota.PermissiveTag)
 	skipTables := protocol.SkipsTable(&req.UnknownTags)
 	list := req.Topics
 	for n := range req.TopicNames {

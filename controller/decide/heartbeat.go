@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -46,7 +47,7 @@ func (d *decision) heartbeat(req *kmsg.BrokerHeartbeatRequest) (Outcome, error) 
 		d.loseDirectories(b, req.OfflineLogDirs)
 	}
 	if len(d.records) == 0 {
-		d.noteCutOff(b, hasTag(&req.UnknownTags, cutOffTag))
+		d.noteCutOff(b, tagged.Has(&req.UnknownTags, cutOffTag))
 	}
 	return d.divisible(resp)
 }

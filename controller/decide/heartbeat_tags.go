@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/tagged"
 )
 
 // Brokers and controllers have their own properties files. These tagged fields
@@ -30,7 +32,7 @@ func SetStaticUnclean(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(un
 
 // StaticUnclean tells whether SetStaticUnclean marked the heartbeat.
 func StaticUnclean(req *kmsg.BrokerHeartbeatRequest) bool {
-	return hasTag(&req.UnknownTags, uncleanTag)
+	return tagged.Has(&req.UnknownTags, uncleanTag)
 }
 
 // SetStaticCompact marks a heartbeat of a broker whose properties make compaction the default.
@@ -38,19 +40,14 @@ func SetStaticCompact(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(co
 
 // StaticCompact tells whether SetStaticCompact marked the heartbeat.
 func StaticCompact(req *kmsg.BrokerHeartbeatRequest) bool {
-	return hasTag(&req.UnknownTags, compactTag)
+	return tagged.Has(&req.UnknownTags, compactTag)
 }
 
 // SetCutOff marks a heartbeat of a broker that is cut off from the object store.
 func SetCutOff(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(cutOffTag, []byte{}) }
 
 // HasLoads tells whether TellLoads wrote to the heartbeat.
-func HasLoads(req *kmsg.BrokerHeartbeatRequest) bool { return hasTag(&req.UnknownTags, loadsTag) }
-
-func hasTag(tags *kmsg.Tags, wanted uint32) (found bool) {
-	tags.Each(func(tag uint32, _ []byte) { found = found || tag == wanted })
-	return found
-}
+func HasLoads(req *kmsg.BrokerHeartbeatRequest) bool { return tagged.Has(&req.UnknownTags, loadsTag) }
 
 // SetSessionTimeout tells a broker after how long a silence the controller fences it, if resp answers a
 // registration or a heartbeat.

@@ -13,6 +13,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -265,5 +266,5 @@ func (d *decision) inheritTopic(topic string, old inheritedTopic, in *inheritanc
 
 // StoreToInherit returns the id of the object store if a registration was refused until an InheritRequest, or "".
 func StoreToInherit(resp *kmsg.BrokerRegistrationResponse) string {
-	return tagValue(&resp.UnknownTags, inheritTag)
+	return string(tagged.Value(&resp.UnknownTags, inheritTag))
 }

@@ -10,6 +10,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -29,11 +30,9 @@ func SetMember(req *kmsg.ControllerRegistrationRequest, raftID uint64, directory
 
 // member reads what SetMember wrote; false if there is nothing of it.
 func member(req *kmsg.ControllerRegistrationRequest) (raftID uint64, directory protocol.DirectoryID, ok bool) {
-	req.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == memberTag && len(b) == memberSize {
-			raftID, directory, ok = binary.BigEndian.Uint64(b), protocol.DirectoryID(b[8:]), true
-		}
-	})
+	if b := tagged.Value(&req.UnknownTags, memberTag); len(b) == memberSize {
+		raftID, directory, ok = binary.BigEndian.Uint64(b), protocol.DirectoryID(b[8:]), true
+	}
 	return raftID, directory, ok && raftID != 0 && !directory.IsZero()
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -72,7 +73,7 @@ func (d *decision) checkBrokerStore(req *kmsg.BrokerRegistrationRequest, resp *k
 		resp.UnknownTags.Set(inheritTag, []byte(id))
 		return protocol.Errorf(kerr.InvalidRegistration, "The broker must read the journal in the object store %s.", id)
 	}
-	if tagValue(&req.UnknownTags, storeTag) == id || !d.view.NeedsStore() {
+	if string(tagged.Value(&req.UnknownTags, storeTag)) == id || !d.view.NeedsStore() {
 		return nil
 	}
 	resp.UnknownTags.Set(storeTag, []byte(id))
@@ -84,7 +85,7 @@ func (d *decision) checkBrokerStore(req *kmsg.BrokerRegistrationRequest, resp *k
 func (d *decision) checkControllerStore(
 	req *kmsg.ControllerRegistrationRequest, resp *kmsg.ControllerRegistrationResponse, raftID uint64,
 ) error {
-	id, seen := d.view.StorageID(), tagValue(&req.UnknownTags, storeTag)
+	id, seen := d.view.StorageID(), string(tagged.Value(&req.UnknownTags, storeTag))
 	was := d.view.Controller(protocol.BrokerID(req.ControllerID))
 	if seen == "" || seen == id || was != nil && was.RaftID == raftID || !d.view.NeedsStore() {
 		return nil
@@ -95,7 +96,7 @@ func (d *decision) checkControllerStore(
 
 // StoreRequiredOfController is RequiredStore for the controller of a node that is also a broker.
 func StoreRequiredOfController(resp *kmsg.ControllerRegistrationResponse) string {
-	return tagValue(&resp.UnknownTags, storeTag)
+	return string(tagged.Value(&resp.UnknownTags, storeTag))
 }
 
 // SetStoreSeenByController has a registration say that the node is also a broker, which sees the object
@@ -106,19 +107,10 @@ func SetStoreSeenByController(req *kmsg.ControllerRegistrationRequest, id string
 
 // RequiredStore returns the id of the object store for whose sake a registration was refused, or "".
 func RequiredStore(resp *kmsg.BrokerRegistrationResponse) string {
-	return tagValue(&resp.UnknownTags, storeTag)
+	return string(tagged.Value(&resp.UnknownTags, storeTag))
 }
 
 // SetSeenStore has a registration say that the broker sees the object store with this id.
 func SetSeenStore(req *kmsg.BrokerRegistrationRequest, id string) {
 	req.UnknownTags.Set(storeTag, []byte(id))
-}
-
-func tagValue(tags *kmsg.Tags, wanted uint32) (value string) {
-	tags.Each(func(tag uint32, b []byte) {
-		if tag == wanted {
-			value = string(b)
-		}
-	})
-	return value
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/async"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -108,11 +109,9 @@ func (c *Coordinator) list(req *kmsg.ListTransactionsRequest, done func(kmsg.Res
 		if err != nil {
 			resp.ErrorCode, resp.TransactionStates = protocol.ErrorCode(err), nil
 		}
-		req.UnknownTags.Each(func(tag uint32, _ []byte) {
-			if tag == coveredTag {
-				resp.UnknownTags.Set(coveredTag, covered)
-			}
-		})
+		if tagged.Has(&req.UnknownTags, coveredTag) {
+			resp.UnknownTags.Set(coveredTag, covered)
+		}
 		done(resp)
 	})
 }

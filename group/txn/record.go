@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/runtime"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -97,10 +98,8 @@ func fromValue(v *kmsg.TxnMetadataValue) *transaction {
 		}
 	}
 	t.partitions = ascending(t.partitions)
-	v.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == lastEpochTag && len(b) == 2 {
-			t.lastEpoch = protocol.ProducerEpoch(binary.BigEndian.Uint16(b))
-		}
-	})
+	if b := tagged.Value(&v.UnknownTags, lastEpochTag); len(b) == 2 {
+		t.lastEpoch = protocol.ProducerEpoch(binary.BigEndian.Uint16(b))
+	}
 	return t
 }

@@ -110,6 +110,9 @@ func TestImportsFollowTheOneDirection(t *testing.T) {
 		}
 		for _, i := range s.imports {
 			p, isOurs := ours(i)
+			if isOurs && slices.Contains(Fields, p) {
+				continue
+			}
 			if isOurs && slices.Contains(Waiting, p) {
 				if slices.ContainsFunc(Pure, func(m string) bool { return matches(m, s.folder) }) {
 					t.Errorf("%s/%s imports %s: a pure package returns a deadline, and never sleeps", s.folder, s.name, i)

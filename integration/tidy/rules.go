@@ -180,6 +180,7 @@ var Rules = []Rule{
 		"pure: checks a request against a secret that it is given"},
 	{"internal/base/jvm", []string{"protocol/listener/certs"}, "reads JVM options for the listeners and for OAUTHBEARER"},
 	{"internal/base/lru", nil, "a data structure"},
+	{"internal/base/tagged", nil, "knows no tag by name"},
 	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
 	{"internal/base/retry", nil, "pauses, and knows nothing of what is tried"},
 	{"internal/queue/sqs", []string{"protocol", "protocol/audit", "protocol/queueheader", "protocol/quota",
@@ -280,6 +281,9 @@ var Rules = []Rule{
 // Waiting are the packages that sleep or block. Every package but the Pure ones may import them, whatever Rules says.
 var Waiting = []string{"internal/base/async", "internal/base/retry"}
 
+// Fields are the pure packages that read fields of messages. Every package may import them, whatever Rules says.
+var Fields = []string{"internal/base/tagged"}
+
 // Pure are the state machines, and the values and functions that they are built from. Their callers tell them the time.
 var Pure = []string{
 	"protocol", "protocol/acl", "protocol/config", "protocol/filter", "protocol/peer", "protocol/queueheader",
@@ -290,14 +294,14 @@ var Pure = []string{
 	"group/assign", "group/classic", "group/consumer", "group/internal/budget", "group/kind", "group/offsets",
 	"group/share", "group/share/queue", "group/share/scan", "group/share/state", "group/streams",
 	"internal/base/bootstrap", "internal/base/lru", "internal/meta/...", "internal/queue/sqs/sigv4",
-	"internal/storage/safeguard",
+	"internal/storage/safeguard", "internal/base/tagged",
 }
 
 // ThirdParty says which of our packages may import a module that is not ours and not the standard library. A file pattern after "#" narrows it to files of that name.
 var ThirdParty = []Rule{
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"..."}, "wire errors are part of the vocabulary"},
 	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/queue/sqs/...", "internal/meta/lease", "internal/mirror/...",
-		"internal/meta/accesskey",
+		"internal/meta/accesskey", "internal/base/tagged",
 		"protocol/wire", "protocol/wire/...", "protocol/handlers",
 		"protocol/server#metrics.go", "internal/admin", "controller/...", "group/...", "protocol/client",
 		"internal/node", "cmd/...", "integration/...", "protocol/acl", "protocol/sasl", "protocol/sharestatus",

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
@@ -67,12 +68,7 @@ func (a *BrokerAnswer[T]) read(ctx context.Context, broker kmsg.Requestor, tag u
 	if err := errorWithMessage(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return err
 	}
-	var encoded []byte
-	resp.UnknownTags.Each(func(answered uint32, value []byte) {
-		if answered == tag {
-			encoded = value
-		}
-	})
+	encoded := tagged.Value(&resp.UnknownTags, tag)
 	if encoded == nil {
 		return ErrNoReport
 	}

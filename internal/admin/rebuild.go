@@ -5,15 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
 func rebuildsIn(resp *kmsg.DescribeQuorumResponse) (rebuilds []protocol.Rebuild) {
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == protocol.RebuildsTag {
-			rebuilds = protocol.ParseRebuilds(value)
-		}
-	})
+	if value, found := tagged.Find(&resp.UnknownTags, protocol.RebuildsTag); found {
+		rebuilds = protocol.ParseRebuilds(value)
+	}
 	return rebuilds
 }
 

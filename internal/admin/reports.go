@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
@@ -111,12 +112,7 @@ func (n *NodeReport) read(ctx context.Context, node kmsg.Requestor, history bool
 }
 
 func reportIn(resp *kmsg.DescribeClusterResponse) (*report.Node, error) {
-	var encoded []byte
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == protocol.ReportTag {
-			encoded = value
-		}
-	})
+	encoded := tagged.Value(&resp.UnknownTags, protocol.ReportTag)
 	switch err := kerr.ErrorForCode(resp.ErrorCode); {
 	case err != nil && !errors.Is(err, kerr.MismatchedEndpointType): // a controller that ignores the tag
 		return nil, err

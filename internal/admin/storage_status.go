@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -216,36 +215,16 @@ const tieredTopicsTimeout = time.Second
 // storedAmong returns the topics that are tiered or have a table, and none for a caller who may not ask for their sizes.
 // Without an answer it returns all.
 func storedAmong(ctx context.Context, r kmsg.Requestor, topics []string) []string {
-	list, err := json.Marshal(topics)
-	if err != nil || len(topics) == 0 {
+	if len(topics) == 0 {
 		return topics
 	}
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(protocol.TieredTopicsTag, list)
-	ctx, cancel := context.WithTimeout(ctx, tieredTopicsTimeout)
-	defer cancel()
-	answered := make(chan []string, 1)
-	go func() { // as in askStorage
-		var tiered []string // stays empty if the broker's version has no tiered storage
-		resp, err := req.RequestWith(ctx, r)
-		if err == nil {
-			resp.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag == protocol.TieredTopicsTag {
-					err = json.Unmarshal(value, &tiered)
-				}
-			})
-		}
-		if err != nil || resp.ErrorCode != 0 {
-			tiered = topics
-		}
-		answered <- tiered
-	}()
-	select {
-	case tiered := <-answered:
-		return tiered
-	case <-ctx.Done():
+	// A broker that ignores the tag has no tiered storage, so the answer is empty.
+	call := taggedCall[[]string]{tag: protocol.TieredTopicsTag, timeout: tieredTopicsTimeout}
+	tiered, err := call.send(ctx, r, topics)
+	if err != nil {
 		return topics
 	}
+	return tiered
 }
 
 // tieredPartitions merges the partitions of answers, and asks for their local sizes. If two brokers report

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/async"
+	"ottla/internal/base/tagged"
 )
 
 // taggedCall is a question or a command that travels as JSON in a tagged field of DescribeCluster, and is
@@ -54,10 +55,8 @@ func (c taggedCall[T]) decode(resp *kmsg.DescribeClusterResponse) (answer T, err
 		return answer, &taggedRefusal{code, *resp.ErrorMessage}
 	}
 	err = c.ignored
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == c.tag {
-			err = json.Unmarshal(value, &answer)
-		}
-	})
+	if value, found := tagged.Find(&resp.UnknownTags, c.tag); found {
+		err = json.Unmarshal(value, &answer)
+	}
 	return answer, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -154,11 +155,9 @@ func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTri
 		for _, t := range shard.Resp.(*kmsg.DeleteRecordsResponse).Topics {
 			for _, p := range t.Partitions {
 				results[p.Partition] = kerr.ErrorForCode(p.ErrorCode)
-				p.UnknownTags.Each(func(tag uint32, text []byte) {
-					if tag == protocol.DeleteRefusalTag {
-						refusals[p.Partition] = protocol.Printable(string(text))
-					}
-				})
+				if text, found := tagged.Find(&p.UnknownTags, protocol.DeleteRefusalTag); found {
+					refusals[p.Partition] = protocol.Printable(string(text))
+				}
 			}
 		}
 	}

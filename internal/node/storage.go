@@ -15,6 +15,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/internal/storage"
@@ -259,11 +260,9 @@ func (c storageCluster) Ask(ctx context.Context, to protocol.BrokerID, r status.
 		return answer, err
 	}
 	err = errors.New("its version has no tiered storage")
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == protocol.StorageCommandTag {
-			err = json.Unmarshal(value, &answer)
-		}
-	})
+	if value, found := tagged.Find(&resp.UnknownTags, protocol.StorageCommandTag); found {
+		err = json.Unmarshal(value, &answer)
+	}
 	return answer, err
 }
 

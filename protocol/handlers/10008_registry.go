@@ -9,6 +9,7 @@ package handlers
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 	"ottla/protocol/server"
@@ -39,13 +40,8 @@ func (h *Handlers) registry(row *row, c *server.Call) {
 
 // askRegistry parks a DescribeCluster request that has protocol.RegistryTag, and reports whether req is one.
 func (r *request) askRegistry(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (asked bool) {
-	var body []byte
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == protocol.RegistryTag {
-			body, asked = value, r.Registry != nil
-		}
-	})
-	if !asked {
+	body, asked := tagged.Find(&req.UnknownTags, protocol.RegistryTag)
+	if !asked || r.Registry == nil {
 		return false
 	}
 	var release func()

@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/tagged"
 	"ottla/internal/ingest"
 	"ottla/protocol"
 )
@@ -58,7 +59,8 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		case p.Offset < -1:
 			return o, kerr.OffsetOutOfRange
 		}
-		overrides := protocol.DeleteOverrides{AcceptLoss: acceptsLoss(p), SkipTable: protocol.SkipsTable(&p.UnknownTags)}
+		acceptLoss := tagged.Has(&p.UnknownTags, protocol.DeleteCompactedTag)
+		overrides := protocol.DeleteOverrides{AcceptLoss: acceptLoss, SkipTable: protocol.SkipsTable(&p.UnknownTags)}
 		if overrides.AcceptLoss && !r.mayTopic(protocol.OpAlterConfigs, t.Name) {
 			return o, kerr.TopicAuthorizationFailed
 		}
@@ -110,11 +112,6 @@ func (r *request) failDeletion(answer *kmsg.DeleteRecordsResponseTopicPartition,
 	if errors.Is(err, kerr.PolicyViolation) && (img.StorageID() != "" || len(img.Mirrors()) > 0) {
 		answer.UnknownTags.Set(protocol.DeleteRefusalTag, []byte(*protocol.ErrorMessage(err)))
 	}
-}
-
-func acceptsLoss(p *kmsg.DeleteRecordsRequestTopicPartition) (found bool) {
-	p.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == protocol.DeleteCompactedTag })
-	return found
 }
 
 // overridingPartition is an optional part of Partition.

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -39,8 +40,7 @@ func describeLogDirs(r *request, req *kmsg.DescribeLogDirsRequest) kmsg.Response
 		}
 		wanted = func(tp protocol.TopicPartition) bool { return asked[tp] }
 	}
-	loads := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { loads = loads || tag == LoadTag })
+	loads := tagged.Has(&req.UnknownTags, LoadTag)
 	for _, d := range r.LogDirs.LogDirs() {
 		o := kmsg.NewDescribeLogDirsResponseDir()
 		o.Dir, o.TotalBytes, o.UsableBytes, o.IsCordoned = d.Path, d.Total, d.Free, d.Cordoned

@@ -6,13 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
 // tellContact answers protocol.ContactTag. Every client may learn that its metadata is out of date.
 func (r *request) tellContact(img *image.Image, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
-	asked := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == protocol.ContactTag })
+	asked := tagged.Has(&req.UnknownTags, protocol.ContactTag)
 	if !asked || r.OutOfContact == nil {
 		return
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
 // describer returns the coordinator that answers req, whose groups are already authorised.
 func (r *request) describer(req *kmsg.DescribeGroupsRequest) coordinator {
-	asked := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { asked = asked || tag == explainTag })
+	asked := tagged.Has(&req.UnknownTags, explainTag)
 	if !asked || len(req.Groups) != 1 || r.Explainer == nil {
 		return r.Groups
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/tagged"
 )
 
 // explainTag is ottla's tagged field in DescribeGroups v5 and later. In a request for exactly one
@@ -17,11 +19,9 @@ func AskExplanation(req *kmsg.DescribeGroupsRequest) { req.UnknownTags.Set(expla
 
 // ReadExplanation returns the explanation in resp, or nil if the broker sent none.
 func ReadExplanation(resp *kmsg.DescribeGroupsResponse) (e *GroupExplanation, err error) {
-	resp.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == explainTag {
-			err = json.Unmarshal(b, &e)
-		}
-	})
+	if b, found := tagged.Find(&resp.UnknownTags, explainTag); found {
+		err = json.Unmarshal(b, &e)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("decoding the group's explanation: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	mirrorapi "ottla/internal/meta/mirror/api"
 	"ottla/protocol"
 )
@@ -16,19 +17,16 @@ const maxTopicListBytes = 256 << 10
 
 // tellMirroredTopics answers a request that has MirroredTopicsTag, and reports whether req is one.
 func (r *request) tellMirroredTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) bool {
-	asked := false
-	req.UnknownTags.Each(func(tag uint32, list []byte) {
-		if tag != mirrorapi.MirroredTopicsTag {
-			return
-		}
-		asked = true
-		if answer, err := r.mirroredAmong(list); err != nil {
-			resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
-		} else {
-			resp.UnknownTags.Set(tag, answer)
-		}
-	})
-	return asked
+	list, asked := tagged.Find(&req.UnknownTags, mirrorapi.MirroredTopicsTag)
+	if !asked {
+		return false
+	}
+	if answer, err := r.mirroredAmong(list); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
+	} else {
+		resp.UnknownTags.Set(mirrorapi.MirroredTopicsTag, answer)
+	}
+	return true
 }
 
 func (r *request) mirroredAmong(list []byte) ([]byte, error) {

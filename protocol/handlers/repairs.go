@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/tagged"
 )
 
 // Repair is a replica with records that are damaged, or cannot be read, on its way to being whole again.
@@ -25,11 +27,9 @@ func AskRepairs(req *kmsg.DescribeLogDirsRequest) { req.UnknownTags.Set(repairsT
 
 // Repairs reads what the answer to such a request says.
 func Repairs(resp *kmsg.DescribeLogDirsResponse) (all []Repair) {
-	resp.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == repairsTag {
-			_ = json.Unmarshal(b, &all) // another version may say it otherwise: nothing is better than half of it
-		}
-	})
+	if b, found := tagged.Find(&resp.UnknownTags, repairsTag); found {
+		_ = json.Unmarshal(b, &all) // another version may say it otherwise: nothing is better than half of it
+	}
 	return all
 }
 

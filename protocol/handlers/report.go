@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -25,12 +26,7 @@ func (f *fetchCall) countFetched(r *fetchRead) {
 // tellReport answers a DescribeCluster request that has protocol.ReportTag, and reports whether req
 // is one. Brokers and controllers alike require Describe on the cluster.
 func (r *request) tellReport(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) bool {
-	asked, history := false, false
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == protocol.ReportTag {
-			asked, history = true, len(value) > 0 && value[0] == 1
-		}
-	})
+	query, asked := tagged.Find(&req.UnknownTags, protocol.ReportTag)
 	if !asked || (r.Report == nil && r.ReportFor == nil) {
 		return false
 	}
@@ -39,6 +35,7 @@ func (r *request) tellReport(req *kmsg.DescribeClusterRequest, resp *kmsg.Descri
 		resp.ErrorCode = r.code(kerr.ClusterAuthorizationFailed)
 		return true
 	}
+	history := len(query) > 0 && query[0] == 1
 	encoded, err := r.encodeReport(history)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/tagged"
 	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -176,17 +177,14 @@ func splitTiering[In any, Resp kmsg.Response](
 
 // tellTieredTopics answers a request that has protocol.TieredTopicsTag, and reports whether req is one.
 func (r *request) tellTieredTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (asked bool) {
-	var topics []string
-	var err error
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == protocol.TieredTopicsTag {
-			if asked = true; r.mayCluster(protocol.OpDescribe) {
-				err = json.Unmarshal(value, &topics)
-			}
-		}
-	})
+	list, asked := tagged.Find(&req.UnknownTags, protocol.TieredTopicsTag)
 	if !asked {
 		return false
+	}
+	var topics []string
+	var err error
+	if r.mayCluster(protocol.OpDescribe) {
+		err = json.Unmarshal(list, &topics)
 	}
 	img := r.Controller.Image()
 	topics = slices.DeleteFunc(topics, func(name string) bool {

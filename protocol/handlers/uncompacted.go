@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/log"
 )
 
@@ -25,10 +26,12 @@ func tellUncompacted(to *kmsg.DescribeLogDirsResponseDirTopicPartition, u *log.U
 
 // Uncompacted is why a partition of an answer to DescribeLogDirs is not compacted; nil if nothing is wrong with it.
 func Uncompacted(p *kmsg.DescribeLogDirsResponseDirTopicPartition) (u *log.Uncompacted) {
-	p.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == uncompactedTag && len(b) >= 16 {
-			u = &log.Uncompacted{Since: time.UnixMilli(int64(binary.BigEndian.Uint64(b))), Next: time.UnixMilli(int64(binary.BigEndian.Uint64(b[8:]))), Err: errors.New(string(b[16:]))}
+	if b := tagged.Value(&p.UnknownTags, uncompactedTag); len(b) >= 16 {
+		u = &log.Uncompacted{
+			Since: time.UnixMilli(int64(binary.BigEndian.Uint64(b))),
+			Next:  time.UnixMilli(int64(binary.BigEndian.Uint64(b[8:]))),
+			Err:   errors.New(string(b[16:])),
 		}
-	})
+	}
 	return u
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -231,12 +232,7 @@ func ParseResponse(resp *kmsg.ShareAcknowledgeResponse) ([]Result, error) {
 
 // Field returns the contents of Tag.
 func Field(tags *kmsg.Tags) (body []byte, found bool) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == Tag {
-			body, found = value, true
-		}
-	})
-	return body, found
+	return tagged.Find(tags, Tag)
 }
 
 func errorOf(code int16, message *string) error {

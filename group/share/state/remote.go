@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
 
@@ -115,21 +116,12 @@ func resultAt(resp kmsg.Response, err error, i int) result {
 		err = errMalformed
 		if topics := resp.(*kmsg.WriteShareGroupStateResponse).Topics; i < len(topics) {
 			var res result
-			if res, err = decodeResult(taggedOperation(&topics[i].UnknownTags)); err == nil {
+			if res, err = decodeResult(tagged.Value(&topics[i].UnknownTags, operationTag)); err == nil {
 				return res
 			}
 		}
 	}
 	return result{err: fmt.Errorf("%w: %w", kerr.CoordinatorNotAvailable, err)}
-}
-
-func taggedOperation(tags *kmsg.Tags) (field []byte) {
-	tags.Each(func(tag uint32, b []byte) {
-		if tag == operationTag {
-			field = b
-		}
-	})
-	return field
 }
 
 // Serve answers the Client of another broker. It keeps nothing of req. done is called once, from
@@ -149,7 +141,7 @@ func (c *Coordinator) Serve(req *kmsg.WriteShareGroupStateRequest, done func(*km
 			resp.Topics[i].UnknownTags.Set(operationTag, res.encode())
 			finish()
 		}
-		op, err := decodeOperation(taggedOperation(&req.Topics[i].UnknownTags))
+		op, err := decodeOperation(tagged.Value(&req.Topics[i].UnknownTags, operationTag))
 		if err != nil {
 			answer(result{err: err})
 		} else if id, _, exists := op.locate(c.o.Cluster); !exists {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/internal/registry/api"
 	"ottla/protocol"
 )
@@ -33,7 +34,7 @@ func OverKafka(cl kmsg.Requestor) Client {
 		if err != nil {
 			return api.Response{}, err
 		}
-		answer := registryTag(&resp.UnknownTags)
+		answer := tagged.Value(&resp.UnknownTags, protocol.RegistryTag)
 		if answer == nil {
 			return api.Response{}, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), ErrNoRegistry)
 		}
@@ -43,15 +44,6 @@ func OverKafka(cl kmsg.Requestor) Client {
 
 // RequestIn returns the request that OverKafka has put into req, if there is one.
 func RequestIn(req *kmsg.DescribeClusterRequest) (api.Request, bool) {
-	r, err := api.ParseRequest(registryTag(&req.UnknownTags))
+	r, err := api.ParseRequest(tagged.Value(&req.UnknownTags, protocol.RegistryTag))
 	return r, err == nil
-}
-
-func registryTag(tags *kmsg.Tags) (found []byte) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == protocol.RegistryTag {
-			found = value
-		}
-	})
-	return found
 }
