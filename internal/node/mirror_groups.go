@@ -38,14 +38,5 @@ func alterGroupConfigs(
 		}
 		r.Configs = append(r.Configs, c)
 	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Version, req.Resources = req.MaxVersion(), append(req.Resources, r)
-	metadata.Submit(protocol.Caller{Principal: by}, req, func(resp kmsg.Response, err error) {
-		if err == nil {
-			for _, altered := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
-				err = responseError(altered.ErrorCode, altered.ErrorMessage)
-			}
-		}
-		done(err)
-	})
+	submitConfigs(metadata, protocol.Caller{Principal: by}, done, r)
 }

@@ -11,6 +11,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/group/runtime"
+	"ottla/internal/base/async"
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/internal/registry"
@@ -117,15 +118,8 @@ func (c *registryCluster) CreateTopic(ctx context.Context) error {
 		return api.Errorf(api.NotPermitted, "The schema registry needs the name %s for an internal topic, but an "+
 			"ordinary topic has it. Copy that topic's records to another topic, and delete it.", protocol.RegistryTopic)
 	}
-	result := make(chan error, 1)
 	topic := handlers.AutomaticTopic(protocol.RegistryTopic, c.configs.values())
-	createOwnTopic(c.metadata, topic, func(err error) { result <- err })
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return async.AwaitError(ctx, func(done func(error)) { createOwnTopic(c.metadata, topic, done) })
 }
 
 func (c *registryCluster) CatchUp(ctx context.Context) error {

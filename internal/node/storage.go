@@ -15,6 +15,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/async"
 	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
@@ -286,21 +287,21 @@ func (c storageCluster) alterConfigs(ctx context.Context, list ...kmsg.Increment
 func (c storageCluster) alterConfigsAs(
 	ctx context.Context, by protocol.Caller, list ...kmsg.IncrementalAlterConfigsRequestResource,
 ) error {
+	return async.AwaitError(ctx, func(done func(error)) { submitConfigs(c.metadata, by, done, list...) })
+}
+
+// submitConfigs asks the controller to alter configs, and calls done with the outcome for the last resource.
+func submitConfigs(
+	metadata metadataSource, by protocol.Caller, done func(error), list ...kmsg.IncrementalAlterConfigsRequestResource,
+) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.Resources = req.MaxVersion(), list
-	result := make(chan error, 1)
-	c.metadata.Submit(by, req, func(resp kmsg.Response, err error) {
+	metadata.Submit(by, req, func(resp kmsg.Response, err error) {
 		if err == nil {
 			for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 				err = responseError(r.ErrorCode, r.ErrorMessage)
 			}
 		}
-		result <- err
+		done(err)
 	})
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -1,15 +1,12 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/decide"
-	"ottla/internal/base/async"
-	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -44,10 +41,7 @@ func (c storageCluster) Relist(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	refusal, err := async.Await(ctx, func(done func(error)) {
-		c.metadata.Submit(protocol.Itself, req, func(_ kmsg.Response, err error) { done(err) })
-	})
-	return cmp.Or(err, refusal)
+	return awaitDecision(ctx, c.metadata, req)
 }
 
 // StopKeepingUnlisted implements storage.Cluster.
