@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -171,7 +172,7 @@ func (s *Groups) joined(g *group, m *member) *kmsg.JoinGroupResponse {
 func (s *Groups) follower(g *group, m *member) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.Generation, resp.MemberID = g.generation, m.id
-	resp.ProtocolType, resp.Protocol = orNil(g.protocolType), orNil(g.protocol)
+	resp.ProtocolType, resp.Protocol = nullable.String(g.protocolType), nullable.String(g.protocol)
 	if g.leader != nil {
 		resp.LeaderID = g.leader.id
 	}
@@ -204,11 +205,4 @@ func orNull(s *string) string {
 		return "null"
 	}
 	return *s
-}
-
-func orNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -99,7 +100,8 @@ func (s *Groups) assignFailed(g *group, err error) {
 
 func assigned(g *group, m *member) *kmsg.SyncGroupResponse {
 	resp := kmsg.NewPtrSyncGroupResponse()
-	resp.ProtocolType, resp.Protocol, resp.MemberAssignment = orNil(g.protocolType), orNil(g.protocol), m.assignment
+	resp.ProtocolType, resp.Protocol = nullable.String(g.protocolType), nullable.String(g.protocol)
+	resp.MemberAssignment = m.assignment
 	return resp
 }
 

@@ -14,6 +14,7 @@ import (
 	"ottla/group/classic"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -40,7 +41,7 @@ func (s *Groups) ClassicJoin(
 		return runtime.Effects{}, nil, err
 	}
 	resp := kmsg.NewPtrJoinGroupResponse()
-	id, instance := req.MemberID, orEmpty(req.InstanceID)
+	id, instance := req.MemberID, nullable.OrEmpty(req.InstanceID)
 	holder := c.g.static(instance)
 	var old *member
 	switch {
@@ -58,7 +59,7 @@ func (s *Groups) ClassicJoin(
 	}
 	c.accept()
 	sub := old.subscription
-	sub.instance, sub.rack = cmp.Or(instance, sub.instance), cmp.Or(orEmpty(metadata.Rack), sub.rack)
+	sub.instance, sub.rack = cmp.Or(instance, sub.instance), cmp.Or(nullable.OrEmpty(metadata.Rack), sub.rack)
 	sub.client, sub.topics, sub.regex = client, sortedSet(metadata.Topics), ""
 	sub.classic = &classicMetadata{sessionTimeoutMs: req.SessionTimeoutMillis, protocols: req.Protocols}
 	if sub.rebalanceTimeoutMs = req.RebalanceTimeoutMillis; req.Version == 0 {
@@ -88,7 +89,7 @@ func (c *change) checkClassicJoin(req *kmsg.JoinGroupRequest) (*kmsg.ConsumerMem
 	if !c.s.Upgrade && !c.s.Downgrade {
 		return nil, kerr.InconsistentGroupProtocol
 	}
-	if err := c.checkRoom(req.MemberID, orEmpty(req.InstanceID)); err != nil {
+	if err := c.checkRoom(req.MemberID, nullable.OrEmpty(req.InstanceID)); err != nil {
 		return nil, err
 	}
 	size, shared := 0, false
@@ -100,7 +101,7 @@ func (c *change) checkClassicJoin(req *kmsg.JoinGroupRequest) (*kmsg.ConsumerMem
 	switch {
 	case req.ProtocolType != classic.ConsumerType || !shared:
 		return nil, kerr.InconsistentGroupProtocol
-	case size > maxSubscription || max(len(req.MemberID), len(orEmpty(req.InstanceID))) > maxID:
+	case size > maxSubscription || max(len(req.MemberID), len(nullable.OrEmpty(req.InstanceID))) > maxID:
 		return nil, kerr.InvalidRequest
 	}
 	var metadata kmsg.ConsumerMemberMetadata
@@ -135,7 +136,7 @@ func classicAssignment(topics kind.Topics, m *member, list []assign.Partition) [
 
 // classicMember finds the sender of a classic Heartbeat or SyncGroup, and extends its session.
 func (c *change) classicMember(id string, instance *string, generation int32) (*member, *session, error) {
-	m, err := c.findMember(id, orEmpty(instance))
+	m, err := c.findMember(id, nullable.OrEmpty(instance))
 	switch {
 	case err != nil:
 		return nil, nil, err
@@ -222,7 +223,7 @@ func (s *Groups) ClassicLeave(now time.Time, req *kmsg.LeaveGroupRequest) (runti
 	}
 	var gone []*member
 	for _, l := range leaving {
-		id, instance := l.MemberID, orEmpty(l.InstanceID)
+		id, instance := l.MemberID, nullable.OrEmpty(l.InstanceID)
 		if holder := c.g.static(instance); id == "" && holder != nil {
 			id = holder.id
 		}

@@ -10,6 +10,7 @@ import (
 	"ottla/group/assign"
 	"ottla/group/classic"
 	"ottla/group/kind"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -80,7 +81,7 @@ func (s *Groups) Describe(committed protocol.Offset, id string) (kmsg.ConsumerGr
 	for _, m := range g.membersAt(at) {
 		target, _ := g.targets.GetAt(at, m.id)
 		d := kmsg.ConsumerGroupDescribeResponseGroupMember{
-			MemberID: m.id, InstanceID: orNil(m.instance), RackID: orNil(m.rack), MemberEpoch: m.epoch,
+			MemberID: m.id, InstanceID: nullable.String(m.instance), RackID: nullable.String(m.rack), MemberEpoch: m.epoch,
 			ClientID: m.client.ID, ClientHost: m.client.Host, SubscribedTopics: m.topics, SubscribedTopicRegex: &m.regex,
 			Assignment: described(cluster, m.owned()), TargetAssignment: described(cluster, target),
 			MemberType: consumerMemberType,

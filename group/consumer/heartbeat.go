@@ -11,6 +11,7 @@ import (
 	"ottla/group/assign"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -120,7 +121,7 @@ func (c *change) heartbeatInterval(m *member, joining bool) time.Duration {
 
 // identify finds the sender of a heartbeat and checks its epoch. A member that joins may be new.
 func (c *change) identify(req *kmsg.ConsumerGroupHeartbeatRequest) (*member, error) {
-	id, instance := req.MemberID, orEmpty(req.InstanceID)
+	id, instance := req.MemberID, nullable.OrEmpty(req.InstanceID)
 	if err := c.checkRoom(id, instance); err != nil {
 		return nil, err
 	}
@@ -259,7 +260,7 @@ func (c *change) assignorChanged() bool {
 
 // leave decides a heartbeat with a negative epoch.
 func (c *change) leave(req *kmsg.ConsumerGroupHeartbeatRequest) (Outcome, error) {
-	m, err := c.findMember(req.MemberID, orEmpty(req.InstanceID))
+	m, err := c.findMember(req.MemberID, nullable.OrEmpty(req.InstanceID))
 	if err != nil {
 		return Outcome{}, err
 	}

@@ -12,6 +12,7 @@ import (
 	"ottla/group/classic"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -119,7 +120,7 @@ func (c *change) convertMembers(from classic.Snapshot) (members []*member, obsta
 		}
 		m := &member{id: old.ID, progress: progress{epoch: from.Generation, previousEpoch: from.Generation}}
 		m.subscription = subscription{
-			instance: orEmpty(old.Instance), rack: orEmpty(metadata[n].Rack), client: old.Client,
+			instance: nullable.OrEmpty(old.Instance), rack: nullable.OrEmpty(metadata[n].Rack), client: old.Client,
 			topics: sortedSet(metadata[n].Topics), rebalanceTimeoutMs: int32(old.RebalanceTimeout.Milliseconds()),
 			classic: &classicMetadata{int32(old.SessionTimeout.Milliseconds()), old.Protocols},
 		}
@@ -169,7 +170,7 @@ func (c *change) downgrade(departed, reason string) (e runtime.Effects, ok bool)
 	size := sizeOf(tombstones)
 	for _, m := range c.allMembers() {
 		classicMember := classic.MemberSnapshot{
-			ID: m.id, Instance: orNil(m.instance), Client: m.client, Protocols: m.classic.protocols,
+			ID: m.id, Instance: nullable.String(m.instance), Client: m.client, Protocols: m.classic.protocols,
 			SessionTimeout: millis(m.classic.sessionTimeoutMs), RebalanceTimeout: millis(m.rebalanceTimeoutMs),
 			Assignment: classicAssignment(c.cluster, m, m.owned()),
 		}

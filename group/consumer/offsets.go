@@ -7,6 +7,7 @@ import (
 
 	"ottla/group/assign"
 	"ottla/group/kind"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -58,7 +59,7 @@ func (s *Groups) CheckFetch(committed protocol.Offset, group string, member *str
 	if !ok || member == nil && epoch < 0 {
 		return nil
 	}
-	m, ok := g.members.GetAt(int64(committed), orEmpty(member))
+	m, ok := g.members.GetAt(int64(committed), nullable.OrEmpty(member))
 	switch {
 	case !ok:
 		return kerr.UnknownMemberID

@@ -6,6 +6,7 @@ import (
 	"ottla/group/assign"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 )
 
 // The record types of consumer groups, in Kafka's formats. A key is the type, the group id and for
@@ -49,7 +50,7 @@ func appendTag(b, field []byte) []byte {
 }
 
 func appendOptional(b []byte, s string) []byte {
-	return kbin.AppendCompactNullableString(b, orNil(s))
+	return kbin.AppendCompactNullableString(b, nullable.String(s))
 }
 
 func appendStrings(b []byte, list []string) []byte {
@@ -126,18 +127,4 @@ func encodeProgress(p *progress) []byte {
 // encodeMatches leaves the metadata version at 0: a coordinator resolves every regex after a load.
 func encodeMatches(topics []string, nowMs int64) []byte {
 	return appendTag(kbin.AppendInt64(kbin.AppendInt64(appendStrings(newValue(), topics), 0), nowMs), nil)
-}
-
-func orNil(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

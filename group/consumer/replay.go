@@ -10,6 +10,7 @@ import (
 
 	"ottla/group/assign"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 )
 
 // Replays implements kind.Machine.
@@ -141,10 +142,10 @@ func (r *reader) strings() (list []string) {
 }
 
 func (r *reader) subscription() (s subscription) {
-	s.instance, s.rack = orEmpty(r.CompactNullableString()), orEmpty(r.CompactNullableString())
+	s.instance, s.rack = nullable.OrEmpty(r.CompactNullableString()), nullable.OrEmpty(r.CompactNullableString())
 	s.client.ID, s.client.Host = r.CompactString(), r.CompactString()
-	s.topics, s.regex = r.strings(), orEmpty(r.CompactNullableString())
-	s.rebalanceTimeoutMs, s.assignor = r.Int32(), orEmpty(r.CompactNullableString())
+	s.topics, s.regex = r.strings(), nullable.OrEmpty(r.CompactNullableString())
+	s.rebalanceTimeoutMs, s.assignor = r.Int32(), nullable.OrEmpty(r.CompactNullableString())
 	r.tags(func(f *reader) {
 		if f.Uvarint() == 0 { // null
 			return

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/kind"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -49,7 +50,7 @@ func (s Settings) Validate(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 		return err
 	}
 	req.SubscribedTopicNames = sortedSet(req.SubscribedTopicNames)
-	if regex := orEmpty(req.SubscribedTopicRegex); regex != "" {
+	if regex := nullable.OrEmpty(req.SubscribedTopicRegex); regex != "" {
 		_, err := parseRegex(regex)
 		return err
 	}
@@ -64,7 +65,7 @@ func validateIDs(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	if err := kind.CheckIDs(member, &req.Group, req.InstanceID, req.RackID); err != nil {
 		return err
 	}
-	if max(len(req.MemberID), len(orEmpty(req.InstanceID)), len(orEmpty(req.RackID))) > maxID {
+	if max(len(req.MemberID), len(nullable.OrEmpty(req.InstanceID)), len(nullable.OrEmpty(req.RackID))) > maxID {
 		return kind.InvalidRequest("MemberId, InstanceId and RackId can't be longer than %d bytes.", maxID)
 	}
 	return nil

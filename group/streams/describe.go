@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/kind"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -93,7 +94,7 @@ func describeMember(m *member, s *session) kmsg.StreamsGroupDescribeResponseGrou
 		}
 	}
 	out := kmsg.StreamsGroupDescribeResponseGroupMember{
-		MemberID: m.id, MemberEpoch: m.epoch, InstanceID: nullIfEmpty(m.instance), RackID: nullIfEmpty(m.rack),
+		MemberID: m.id, MemberEpoch: m.epoch, InstanceID: nullable.String(m.instance), RackID: nullable.String(m.rack),
 		ClientID: m.clientID, ClientHost: m.clientHost, TopologyEpoch: m.topologyEpoch, ProcessID: m.process,
 		TaskOffsets: s.offsets, TaskEndOffsets: s.endOffsets,
 		Assignment: tasks(m.assigned), TargetAssignment: tasks(m.target),

@@ -13,6 +13,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -128,9 +129,9 @@ func (gs *Groups) CheckFetch(committed protocol.Offset, group string, member *st
 	if !ok || member == nil && epoch < 0 {
 		return nil
 	}
-	switch m, ok := g.members.GetAt(int64(committed), emptyIfNull(member)); {
+	switch m, ok := g.members.GetAt(int64(committed), nullable.OrEmpty(member)); {
 	case !ok:
-		return kind.UnknownMember(group, emptyIfNull(member))
+		return kind.UnknownMember(group, nullable.OrEmpty(member))
 	case m.epoch != epoch:
 		return kerr.StaleMemberEpoch
 	}

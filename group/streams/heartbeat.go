@@ -12,6 +12,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -148,7 +149,7 @@ func (h *heartbeat) identify() error {
 func (h *heartbeat) admit() error {
 	req := h.req
 	known, rejoins := h.group.members.Get(req.MemberID)
-	former := h.group.static(emptyIfNull(req.InstanceID))
+	former := h.group.static(nullable.OrEmpty(req.InstanceID))
 	switch {
 	case rejoins && known == former && known.epoch != staticLeaveEpoch:
 		h.before = *known // the holder itself was fenced, or the response to its join was lost

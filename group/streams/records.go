@@ -9,6 +9,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 )
 
 // Kafka's record types for streams groups. 18 was used only by its early access releases.
@@ -162,24 +163,10 @@ func (m *memberInfo) equal(o *memberInfo) bool {
 		m.clientHost == o.clientHost && m.rebalanceTimeoutMs == o.rebalanceTimeoutMs && m.endpoint == o.endpoint
 }
 
-func nullIfEmpty(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
-}
-
-func emptyIfNull(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}
-
 func (m *memberInfo) encode() []byte {
 	w := kind.NewValue()
-	w.NullableString(nullIfEmpty(m.instance))
-	w.NullableString(nullIfEmpty(m.rack))
+	w.NullableString(nullable.String(m.instance))
+	w.NullableString(nullable.String(m.rack))
 	w.String(m.clientID)
 	w.String(m.clientHost)
 	w.Int32(m.rebalanceTimeoutMs)
@@ -200,7 +187,7 @@ func (m *memberInfo) encode() []byte {
 
 func readMemberInfo(r *kind.Reader) memberInfo {
 	m := memberInfo{
-		instance: emptyIfNull(r.CompactNullableString()), rack: emptyIfNull(r.CompactNullableString()),
+		instance: nullable.OrEmpty(r.CompactNullableString()), rack: nullable.OrEmpty(r.CompactNullableString()),
 		clientID: r.CompactString(), clientHost: r.CompactString(),
 		rebalanceTimeoutMs: r.Int32(), topologyEpoch: r.Int32(), process: r.CompactString(),
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/kind"
+	"ottla/internal/base/nullable"
 )
 
 // The limits on what a group can make the coordinator keep.
@@ -73,8 +74,8 @@ func validateJoin(req *kmsg.StreamsGroupHeartbeatRequest) error {
 }
 
 func checkMemberLimits(req *kmsg.StreamsGroupHeartbeatRequest) error {
-	longest := max(len(req.MemberID), len(emptyIfNull(req.InstanceID)), len(emptyIfNull(req.RackID)),
-		len(emptyIfNull(req.ProcessID)))
+	longest := max(len(req.MemberID), len(nullable.OrEmpty(req.InstanceID)), len(nullable.OrEmpty(req.RackID)),
+		len(nullable.OrEmpty(req.ProcessID)))
 	if req.UserEndpoint != nil {
 		longest = max(longest, len(req.UserEndpoint.Host))
 	}

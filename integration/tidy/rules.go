@@ -180,6 +180,7 @@ var Rules = []Rule{
 		"pure: checks a request against a secret that it is given"},
 	{"internal/base/jvm", []string{"protocol/listener/certs"}, "reads JVM options for the listeners and for OAUTHBEARER"},
 	{"internal/base/lru", nil, "a data structure"},
+	{"internal/base/nullable", nil, "two conversions"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
 	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
 	{"internal/base/retry", nil, "pauses, and knows nothing of what is tried"},
@@ -282,7 +283,7 @@ var Rules = []Rule{
 var Waiting = []string{"internal/base/async", "internal/base/retry"}
 
 // Fields are the pure packages that read fields of messages. Every package may import them, whatever Rules says.
-var Fields = []string{"internal/base/tagged"}
+var Fields = []string{"internal/base/nullable", "internal/base/tagged"}
 
 // Pure are the state machines, and the values and functions that they are built from. Their callers tell them the time.
 var Pure = []string{
@@ -294,7 +295,7 @@ var Pure = []string{
 	"group/assign", "group/classic", "group/consumer", "group/internal/budget", "group/kind", "group/offsets",
 	"group/share", "group/share/queue", "group/share/scan", "group/share/state", "group/streams",
 	"internal/base/bootstrap", "internal/base/lru", "internal/meta/...", "internal/queue/sqs/sigv4",
-	"internal/storage/safeguard", "internal/base/tagged",
+	"internal/storage/safeguard", "internal/base/nullable", "internal/base/tagged",
 }
 
 // ThirdParty says which of our packages may import a module that is not ours and not the standard library. A file pattern after "#" narrows it to files of that name.

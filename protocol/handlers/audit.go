@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 	"ottla/protocol/server"
@@ -85,7 +86,7 @@ func (h *Handlers) warnOfRefusedTopics(resp *kmsg.CreateTopicsResponse) {
 		now, last := time.Now().Unix(), h.autoCreateWarnedAt.Load()
 		if t.ErrorCode == kerr.PolicyViolation.Code && now-last >= 60 && h.autoCreateWarnedAt.CompareAndSwap(last, now) {
 			h.Logger.Warn("cannot create a topic automatically", slog.String("topic", t.Topic),
-				slog.String("cause", orEmpty(t.ErrorMessage)))
+				slog.String("cause", nullable.OrEmpty(t.ErrorMessage)))
 		}
 	}
 }

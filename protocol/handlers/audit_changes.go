@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/internal/meta/accesskey"
 	"ottla/protocol"
 	"ottla/protocol/acl"
@@ -30,7 +31,8 @@ func describeChanges(req kmsg.Request, resp kmsg.Response, add changeFunc) {
 		describeTopicCreations(req, resp.(*kmsg.CreateTopicsResponse), add)
 	case *kmsg.DeleteTopicsRequest:
 		for _, t := range resp.(*kmsg.DeleteTopicsResponse).Topics {
-			add("delete topic "+cmp.Or(orEmpty(t.Topic), "with id "+protocol.TopicID(t.TopicID).String()), t.ErrorCode)
+			name := cmp.Or(nullable.OrEmpty(t.Topic), "with id "+protocol.TopicID(t.TopicID).String())
+			add("delete topic "+name, t.ErrorCode)
 		}
 	case *kmsg.CreatePartitionsRequest:
 		describePartitionCreations(req, resp.(*kmsg.CreatePartitionsResponse), add)
@@ -180,7 +182,7 @@ func describeQuotaChanges(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterCl
 		var parts []string
 		for _, kind := range quotaTypes {
 			if name, given := names[kind]; given {
-				parts = append(parts, kind+" "+cmp.Or(orEmpty(name), "(default)"))
+				parts = append(parts, kind+" "+cmp.Or(nullable.OrEmpty(name), "(default)"))
 			}
 		}
 		return strings.Join(parts, ", ")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -100,17 +101,10 @@ func (r *request) createTopic(name string, timeout time.Duration, answer func() 
 			for _, t := range created.Topics {
 				if t.ErrorCode != 0 && r.Controller.Image().Topic(name) == nil {
 					r.Logger.Warn("cannot create internal topic", "topic", name, "code", t.ErrorCode,
-						"reason", orEmpty(t.ErrorMessage))
+						"reason", nullable.OrEmpty(t.ErrorMessage))
 				}
 			}
 		}
 		return answer()
 	})
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

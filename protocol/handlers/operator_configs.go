@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -47,7 +48,7 @@ func (r *request) checkUnsetOnly(of configResource, name string, value *string) 
 	if of.of != kmsg.ConfigResourceTypeBroker || !listed {
 		return nil
 	}
-	switch v := orEmpty(value); {
+	switch v := nullable.OrEmpty(value); {
 	case v != "" && v == r.Controller.Image().Config(config.Broker, of.name)[name]:
 		return nil
 	case v != "":
@@ -69,7 +70,7 @@ func (r *request) checkOperatorReplacement(of configResource, values map[string]
 	}
 	current := r.Controller.Image().Config(config.Broker, of.name)
 	for _, name := range operatorConfigs {
-		if orEmpty(values[name]) == current[name] {
+		if nullable.OrEmpty(values[name]) == current[name] {
 			continue
 		}
 		if err := r.checkOperatorConfig(of, name); err != nil {

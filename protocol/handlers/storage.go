@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/nullable"
 	"ottla/internal/base/tagged"
 	"ottla/internal/ingest"
 	"ottla/protocol"
@@ -151,7 +152,7 @@ func findTiering(req kmsg.Request, disklessByDefault bool, enables func(name str
 func takesDisklessDefault(t kmsg.CreateTopicsRequestTopic) bool {
 	return !protocol.IsInternal(t.Topic) && !slices.ContainsFunc(t.Configs,
 		func(c kmsg.CreateTopicsRequestTopicConfig) bool {
-			return !config.DisklessByDefault(c.Name, orEmpty(c.Value))
+			return !config.DisklessByDefault(c.Name, nullable.OrEmpty(c.Value))
 		})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -129,7 +130,7 @@ func (s *streamsTopics) end(retry time.Time, topics []kmsg.CreateTopicsRequestTo
 	for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
 		switch {
 		case t.ErrorCode == 0, t.ErrorCode == kerr.TopicAlreadyExists.Code:
-		case orEmpty(t.ErrorMessage) != "":
+		case nullable.OrEmpty(t.ErrorMessage) != "":
 			failed(t.Topic, *t.ErrorMessage)
 		default:
 			failed(t.Topic, kerr.TypedErrorForCode(t.ErrorCode).Description)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -55,7 +56,7 @@ func findSwitchOff(req kmsg.Request, img *image.Image) *switchOff {
 		for _, r := range req.Resources {
 			set := map[string]string{}
 			for _, c := range r.Configs {
-				set[c.Name] = orEmpty(c.Value)
+				set[c.Name] = nullable.OrEmpty(c.Value)
 			}
 			note(r.ResourceType, r.ResourceName, set)
 		}
@@ -66,7 +67,7 @@ func findSwitchOff(req kmsg.Request, img *image.Image) *switchOff {
 			for _, c := range r.Configs {
 				changed = changed || c.Name == enable
 				if c.Op == kmsg.IncrementalAlterConfigOpSet {
-					set[c.Name] = orEmpty(c.Value)
+					set[c.Name] = nullable.OrEmpty(c.Value)
 				}
 			}
 			if changed {
@@ -148,7 +149,7 @@ func (s *switchOff) check(ctx context.Context, topic string, refusals map[string
 	} else {
 		count = fmt.Sprintf("Switching off now would delete %d records.", n)
 	}
-	return protocol.Errorf(kerr.InvalidConfig, "%s %s", orEmpty(refusal.message), count)
+	return protocol.Errorf(kerr.InvalidConfig, "%s %s", nullable.OrEmpty(refusal.message), count)
 }
 
 func (s *switchOff) decide(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -14,7 +15,7 @@ func (r *request) checkTableMode(of configResource, mode *string) error {
 	if of.of != kmsg.ConfigResourceTypeTopic {
 		return nil
 	}
-	next := config.TableMode(map[string]string{config.IcebergMode: orEmpty(mode)})
+	next := config.TableMode(map[string]string{config.IcebergMode: nullable.OrEmpty(mode)})
 	if next == config.TableDisabled || next == config.TableMode(r.Controller.Image().Config(config.Topic, of.name)) ||
 		r.mayTopic(protocol.OpRead, of.name) {
 		return nil

@@ -52,6 +52,7 @@ func Run[T any](ctx context.Context, call func() (T, error)) (T, error) {
 }
 
 // Gather returns a function whose nth call runs done. If n is 0, Gather runs done itself.
+// The calls may come from any goroutine.
 func Gather(n int, done func()) func() {
 	if n == 0 {
 		done()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/internal/meta/mirror/position"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
@@ -68,7 +69,7 @@ func (k *kafkaSource) metadata(ctx context.Context, topics ...string) ([]kmsg.Me
 	if err != nil {
 		return nil, source.Explain(err)
 	}
-	if id, want := orEmpty(resp.ClusterID), k.link.Mirror.SourceClusterID; id != want {
+	if id, want := nullable.OrEmpty(resp.ClusterID), k.link.Mirror.SourceClusterID; id != want {
 		return nil, fmt.Errorf("the source has the cluster id %q instead of %q", id, want)
 	}
 	return resp.Topics, nil
@@ -131,7 +132,7 @@ func (k *kafkaSource) ends(ctx context.Context, topics []*state.Topic) (offsets,
 	found, err := k.metadata(ctx, names...)
 	gone := map[string]bool{}
 	for _, t := range found {
-		name, id := orEmpty(t.Topic), protocol.TopicID(t.TopicID)
+		name, id := nullable.OrEmpty(t.Topic), protocol.TopicID(t.TopicID)
 		replaced := !ids[name].IsZero() && !id.IsZero() && id != ids[name]
 		gone[name] = replaced || t.ErrorCode == kerr.UnknownTopicOrPartition.Code
 	}
@@ -156,17 +157,10 @@ func (k *kafkaSource) configs(ctx context.Context, groups []string) map[string]d
 		d := described{configs: map[string]string{}, err: kerr.ErrorForCode(r.ErrorCode)}
 		for _, c := range r.Configs {
 			if c.Source == kmsg.ConfigSourceGroupConfig {
-				d.configs[c.Name] = orEmpty(c.Value)
+				d.configs[c.Name] = nullable.OrEmpty(c.Value)
 			}
 		}
 		all[r.ResourceName] = d
 	}
 	return all
-}
-
-func orEmpty(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

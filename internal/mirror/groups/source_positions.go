@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
@@ -100,7 +101,7 @@ func commitsOf(g kmsg.OffsetFetchResponseGroup) fetched {
 		for _, p := range t.Partitions {
 			if p.Offset >= 0 || p.ErrorCode != 0 {
 				f.add(protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition},
-					position.Position{Offset: protocol.Offset(p.Offset), Metadata: orEmpty(p.Metadata)}, p.ErrorCode)
+					position.Position{Offset: protocol.Offset(p.Offset), Metadata: nullable.OrEmpty(p.Metadata)}, p.ErrorCode)
 			}
 		}
 	}
