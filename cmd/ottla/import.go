@@ -5,14 +5,12 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"ottla"
 	"ottla/internal/admin"
-	"ottla/protocol/config"
 )
 
 const importHelp = `Create a data directory for "ottla serve" from the directories of one stopped Apache Kafka node
@@ -41,7 +39,7 @@ func newImport() *cobra.Command {
 			o.From = args
 			o.Logger = slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 			if c.Flags().Changed("config") {
-				if o.Properties, err = readKafkaProperties(file); err != nil {
+				if o.Properties, err = readPropertiesFile(file); err != nil {
 					return fmt.Errorf("--config %s: %w", file, err)
 				}
 			}
@@ -62,15 +60,6 @@ func newImport() *cobra.Command {
 	c.Flags().BoolVar(&o.Force, "force", false,
 		"import even if data would be lost or Kafka crashed, and list what is missing")
 	return c
-}
-
-func readKafkaProperties(name string) (map[string]string, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() // read only
-	return config.ParseProperties(f)
 }
 
 // printImportNotes prints what was not imported, the gravest last.
