@@ -128,7 +128,7 @@ func (f *filter) judge(judge func(*Record) Verdict) error {
 func (f *filter) records(shift int64) []byte {
 	out := f.all[:0]
 	if f.r.buf == nil || shift != 0 { // the bytes are the caller's, or the records may grow
-		out = make([]byte, 0, len(f.all))
+		out = make([]byte, 0, len(f.all)+len(f.spans)*binary.MaxVarintLen64)
 	}
 	for _, s := range f.spans {
 		raw := f.all[s.from:s.to]

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -127,5 +128,6 @@ func takeWhole() *[]byte {
 func putWhole(b *[]byte) {
 	*b = (*b)[:0]
 	lastWhole.Store(&b)
-	time.AfterFunc(keepFor, func() { lastWhole.CompareAndSwap(&b, nil) }) // if nobody has had it since
+	kept := weak.Make(&b) // the timer must not hold a buffer that another one has replaced
+	time.AfterFunc(keepFor, func() { lastWhole.CompareAndSwap(kept.Value(), nil) })
 }

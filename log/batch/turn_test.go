@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 )
 
 // The buffer of one bomb is there for the next, but not for ever.
@@ -24,6 +25,17 @@ func TestTheBufferOfATurnIsKeptForAWhile(t *testing.T) {
 			t.Error("the buffer is kept for ever")
 		}
 	})
+}
+
+func TestAReplacedBufferIsFreedAtOnce(t *testing.T) {
+	b := new(make([]byte, smallWhole))
+	replaced := weak.Make(&(*b)[0])
+	putWhole(b)
+	putWhole(new([]byte))
+	runtime.GC()
+	if replaced.Value() != nil {
+		t.Error("the replaced buffer is still in memory")
+	}
 }
 
 // Threads that inflate what is large take no room from others, and none is kept for them for ever.
