@@ -15,6 +15,7 @@ import (
 	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/base/limits"
+	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol/config"
 )
@@ -179,6 +180,7 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	if limit, err := limits.CgroupMemory(os.DirFS("/")); err == nil && limit > 0 { // the node logs an error
 		limits.LimitRuntime(limit)
 		batch.LimitStreams(limit / 8)
+		log.LimitDecompressed(limit / 16)
 	}
 	limits.TuneGC()
 	n, err := ottla.Start(c.Context(), f.node)
