@@ -8,7 +8,7 @@ import (
 )
 
 // Await calls start, and returns the value that start passes to done. If ctx ends first, Await
-// returns ctx.Err() and the work goes on. Call done once, from any goroutine. It does not block.
+// returns ctx.Err() and the work goes on. Call done once, from any goroutine. done does not block.
 func Await[T any](ctx context.Context, start func(done func(T))) (none T, _ error) {
 	results := make(chan T, 1)
 	start(func(result T) { results <- result })
