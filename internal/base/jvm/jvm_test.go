@@ -83,7 +83,7 @@ func TestTheTrustStoreReturnsWhenAListenersOwnIsDeleted(t *testing.T) {
 }
 
 func TestTheTrustStoreIsOpenedWithItsPassword(t *testing.T) {
-	const options = "-Djavax.net.ssl.trustStore=../../protocol/listener/certs/testdata/trust-pkcs12.jks " +
+	const options = "-Djavax.net.ssl.trustStore=../../../protocol/listener/certs/testdata/trust-pkcs12.jks " +
 		"-Djavax.net.ssl.trustStoreType=jks -Djavax.net.ssl.trustStorePassword="
 	own := lookupIn(map[string]string{"ssl.truststore.password": "of another store", "ssl.client.auth": "required"})
 	lookup, err := Parse(options+"store-secret").WithTrustStore(own, discard)
