@@ -27,8 +27,9 @@ type Origin struct {
 	traits []Trait
 	logger *slog.Logger
 
-	mu       sync.Mutex
-	original bool
+	mu         sync.Mutex
+	original   bool
+	lacksTrait bool
 }
 
 // NewOrigin takes a directory of the operating system's, and writes nothing there before the first Check.
@@ -61,12 +62,19 @@ func (o *Origin) Check() error {
 		o.logger.Warn("a copy of this broker's files would push records too", "err", err)
 	}
 	o.original = true
+	o.lacksTrait = slices.ContainsFunc(o.traits, func(trait Trait) bool { return trait(filepath.Dir(o.path)) == "" })
 	return nil
 }
 
-// MissesCopies reports whether the system withholds a trait, so that some copies would pass Check.
+// MissesCopies reports whether Check has passed although the system withholds a trait, so that some copies would pass
+// too. It does no I/O, because the node's report must arrive while a disk hangs.
 func (o *Origin) MissesCopies() bool {
-	return o != nil && slices.ContainsFunc(o.traits, func(trait Trait) bool { return trait(filepath.Dir(o.path)) == "" })
+	if o == nil {
+		return false
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.lacksTrait
 }
 
 // complete records the traits that the file lacks. The content only grows, so it is written in place.

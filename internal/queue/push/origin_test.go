@@ -73,3 +73,15 @@ func TestASnapshotOnAnotherVolumeDoesNotPush(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOriginReadsTheDiskOnlyUntilItHasPassed(t *testing.T) {
+	reads := 0
+	o := NewOrigin(t.TempDir(), slog.New(slog.DiscardHandler), func(string) string { reads++; return "" })
+	if err := o.Check(); err != nil {
+		t.Fatal(err)
+	}
+	reads = 0
+	if err, misses := o.Check(), o.MissesCopies(); err != nil || !misses || reads > 0 {
+		t.Errorf("error %v, misses copies: %t, after %d more reads", err, misses, reads)
+	}
+}
