@@ -84,6 +84,9 @@ func matches(pattern, p string) bool {
 func ruleFor(p string) (Rule, bool) {
 	best, found := Rule{}, false
 	for _, r := range Rules {
+		if r.Package == p {
+			return r, true
+		}
 		if matches(r.Package, p) && (!found || len(r.Package) > len(best.Package)) {
 			best, found = r, true
 		}

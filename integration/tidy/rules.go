@@ -11,7 +11,7 @@ type Rule struct {
 	Why     string
 }
 
-// Rules are looked up by the longest matching Package. What is not listed may not be imported.
+// Rules are looked up by the exact Package, or else the longest match. What is not listed may not be imported.
 var Rules = []Rule{
 	{"protocol", nil, "the vocabulary stands below everything"},
 	{"protocol/wire", []string{"protocol", "protocol/sharefetch"},
@@ -183,6 +183,7 @@ var Rules = []Rule{
 	{"internal/base/nullable", nil, "two conversions"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
 	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
+	{"internal/base/task", nil, "runs functions, and knows no component"},
 	{"internal/base/retry", nil, "pauses, and knows nothing of what is tried"},
 	{"internal/queue/sqs", []string{"protocol", "protocol/audit", "protocol/queueheader", "protocol/quota",
 		"internal/base/lru", "internal/httpserver", "internal/meta/lease", "internal/queue/sqs/api",
@@ -203,9 +204,12 @@ var Rules = []Rule{
 	{"internal/node/keystores", []string{"controller/image", "protocol/config", "protocol/listener",
 		"protocol/listener/certs", "log/checkpoint", "log/vfs"},
 		"follows the configs that the wiring gives it, and knows no running node"},
-	{"internal/storage", []string{"internal/iceberg", "protocol", "protocol/...", "log", "log/...", "controller/image",
-		"controller/record", "group/runtime", "internal/storage/..."},
-		"puts the parts of tiered storage together, and meets replicas and other nodes through interfaces"},
+	{"internal/storage", featureRoot("internal/storage/...", "internal/iceberg"), opensFeature},
+	{"internal/iceberg", featureRoot("internal/iceberg/...", "internal/registry/...", "internal/storage/bucket",
+		"internal/storage/prefix", "internal/storage/status"), opensFeature},
+	{"internal/registry", featureRoot("internal/registry/..."), opensFeature},
+	{"internal/mirror", featureRoot("internal/mirror/..."), opensFeature},
+	{"internal/queue", featureRoot("internal/queue/..."), opensFeature},
 	{"internal/storage/bucket", []string{"log/vfs"}, "stores bytes under keys, and interprets neither"},
 	{"internal/storage/bucket/buckettest", []string{"internal/storage/bucket"}, "stores for tests"},
 	{"internal/storage/prefix", []string{"protocol", "internal/storage/bucket"}, "decides who may write a store"},
@@ -254,10 +258,8 @@ var Rules = []Rule{
 	{"internal/registry/...", []string{"internal/registry/...", "protocol", "protocol/config", "protocol/filter",
 		"protocol/audit", "log/batch", "log/timeline", "group/runtime", "internal/base/lru", "internal/httpserver"},
 		"the schema registry meets the metadata, the ACLs and other nodes through interfaces"},
-	{"internal/feature", []string{"protocol", "protocol/handlers", "controller/image", "internal/meta/report"},
+	{"internal/feature", featureRoot("controller/authz", "controller/membership"),
 		"the contract between the wiring and the features knows neither"},
-	{"internal/queue", []string{"protocol/...", "controller/image", "group/share/...", "internal/feature",
-		"internal/meta/report", "internal/queue/..."}, "puts the parts of queues together, and knows no running node"},
 	{"internal/node", []string{"internal/feature", "protocol/...", "log/...", "controller/...", "replica", "group/...",
 		"internal/base/...", "internal/meta/...", "internal/ingest/...", "internal/httpserver", "internal/storage/...",
 		"internal/iceberg/...", "internal/registry/...", "internal/mirror/...", "internal/queue/...", "internal/console",
@@ -277,6 +279,15 @@ var Rules = []Rule{
 	{"integration/...", []string{"", "protocol", "protocol/...", "log", "log/...", "controller", "controller/...",
 		"replica", "replica/...", "group", "group/...", "cmd/...", "internal/...", "integration/..."},
 		"suites see everything"},
+}
+
+const opensFeature = "puts a feature's parts together on a feature.Host, and does not know the node"
+
+// featureRoot returns what the top package of every feature may import, and more.
+func featureRoot(more ...string) []string {
+	return append(more, "protocol/...", "log/...", "controller/decide", "controller/image", "controller/record",
+		"replica", "group/...", "internal/base/...", "internal/meta/...", "internal/ingest/...", "internal/feature",
+		"internal/httpserver")
 }
 
 // Waiting are the packages that sleep or block. Every package but the Pure ones may import them, whatever Rules says.
@@ -306,7 +317,8 @@ var ThirdParty = []Rule{
 		"protocol/wire", "protocol/wire/...", "protocol/handlers",
 		"protocol/server#metrics.go", "internal/admin", "controller/...", "group/...", "protocol/client",
 		"internal/node", "cmd/...", "integration/...", "protocol/acl", "protocol/sasl", "protocol/sharestatus",
-		"internal/console", "internal/storage/restore", "internal/registry/client"},
+		"internal/console", "internal/storage/restore", "internal/registry/client",
+		"internal/feature", "internal/queue", "internal/storage"},
 		"kmsg's types are how administrative requests travel; the server and the logs' hot paths do without"},
 	{"github.com/twmb/franz-go/pkg/kbin", []string{"internal/base/relay", "internal/queue/sqs/...",
 		"internal/storage/diskless/write",
@@ -329,7 +341,8 @@ var ThirdParty = []Rule{
 	{"github.com/klauspost/compress", []string{"log/batch", "internal/iceberg/parquet/..."},
 		"codecs only for batches and Parquet pages"},
 	{"github.com/pierrec/lz4/v4", []string{"log/batch"}, "codecs only where batches are read"},
-	{"github.com/prometheus/client_golang", []string{"...#metrics.go"}, "measuring may not leak into logic: metrics.go files only"},
+	{"github.com/prometheus/client_golang", []string{"...#metrics.go", "internal/feature#host.go"},
+		"measuring may not leak into logic: metrics.go files only, and the registry that features get"},
 	{"github.com/prometheus/client_model", []string{"internal/node#metrics.go", "integration/..."},
 		"the node's report reads its own histograms"},
 	{"google.golang.org/protobuf", []string{"controller/record", "controller/raftlog", "controller/quorum",

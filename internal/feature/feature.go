@@ -1,10 +1,13 @@
-// Package feature defines what a broker knows of a feature, such as mirrors or tiered storage.
+// Package feature defines what a broker knows of a feature, such as mirrors or tiered storage, and what it offers one.
 package feature
 
 import (
 	"context"
+	"net/http"
+	"strings"
 
 	"ottla/controller/image"
+	"ottla/group/runtime"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -19,12 +22,34 @@ type Feature struct {
 	Serve func(*handlers.Options)
 	// Start follows the admission of clients.
 	Start func(context.Context) error
+	// Obstacle says why the started broker is not ready yet, or returns "".
+	Obstacle func() string
 	// Report adds the feature's findings to the node's report. It names only what the caller may describe.
 	Report func(to *report.Node, img *image.Image, mayDescribe DescribeCheck)
 	// Drain finishes the work in flight, while the broker still leads its partitions.
 	Drain func(context.Context) error
 	// Stop runs once, while the server drains or after a failed start.
 	Stop func(context.Context) error
+}
+
+// Route is a feature's part of the HTTP address. The node asks for it before it opens the feature, so the handler
+// answers that the node is starting until Feature.Start.
+type Route struct {
+	Serves  func(*http.Request) bool
+	Handler http.HandlerFunc // checks logins itself
+}
+
+// Under returns the Route.Serves for a path and all below it.
+func Under(path string) func(*http.Request) bool {
+	return func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path+"/", path+"/") }
+}
+
+// ReportLoadFailures adds the shards that a coordinator cannot load.
+func ReportLoadFailures(to *report.Node, failures []runtime.LoadFailure) {
+	for _, f := range failures {
+		failure := report.LoadFailure{Topic: f.Topic, Partition: f.Partition, Cause: f.Err.Error()}
+		to.LoadFailures = append(to.LoadFailures, failure)
+	}
 }
 
 // DescribeCheck reports whether the caller may describe a resource.

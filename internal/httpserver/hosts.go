@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"net"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -18,4 +19,10 @@ func KnowsHost(hosts []string, header string) bool {
 		known = strings.ToLower(known)
 		return host == known || strings.HasPrefix(known, "*.") && strings.HasSuffix(host, known[1:])
 	})
+}
+
+// IsLoopback reports whether only this host can reach a bound address.
+func IsLoopback(a net.Addr) bool {
+	address, ok := a.(*net.TCPAddr)
+	return ok && address.IP.IsLoopback()
 }

@@ -56,7 +56,7 @@ func (n *Node) admitFunc() func(*server.Conn, peer.Identity) error {
 func (n *Node) newAdmission() *admission {
 	gate, seeded := n.gate, len(n.seeds.Addresses) > 0
 	a := &admission{
-		security: n.security, listeners: n.listeners, interBroker: n.addresses.InterBroker, authorizer: n.authorizer,
+		security: n.security, listeners: n.listeners, interBroker: n.addresses.InterBroker, authorizer: n.host.Authorizer,
 		secured: n.secured(), anonymous: n.anonymousNodes, plaintext: n.plaintextBetweenNodes(),
 		quorumAuthenticates: n.addresses.Quorum.Protocol.SASL() ||
 			namesUsersByCertificate(n.addresses.Quorum, n.Properties),

@@ -7,6 +7,7 @@ import (
 
 	"ottla/controller/authz"
 	"ottla/controller/image"
+	"ottla/internal/feature"
 	"ottla/internal/httpserver"
 	"ottla/protocol/audit"
 	"ottla/protocol/config"
@@ -15,20 +16,15 @@ import (
 
 // accessControl holds what decides and records who may do what.
 type accessControl struct {
-	audit      *audit.Log
-	authorizer *authz.Authorizer           // nil if authorizer.class.name is not set
-	aclSource  atomic.Pointer[imageSource] // nil until the metadata is open
-	httpGuard  *httpserver.Guard           // nil if nothing on HTTP needs a login
+	aclSource atomic.Pointer[feature.Images] // nil until the metadata is open
+	httpGuard *httpserver.Guard              // nil if nothing on HTTP needs a login
 }
 
 // openAuthorizer creates the audit log and, if the settings ask for one, the authorizer. Until
 // attachAuthorizer has run and the metadata is loaded, the authorizer allows only super users.
 func (n *Node) openAuthorizer(context.Context) error {
-	n.audit = audit.New(n.Logger)
-	n.onClose(func(context.Context) error {
-		n.audit.Close()
-		return nil
-	})
+	n.host.Audit = audit.New(n.Logger)
+	n.host.OnClose(feature.Closing(n.host.Audit.Close))
 	settings, err := authz.ParseSettings(n.Properties)
 	if err != nil || !settings.Enabled {
 		return err
@@ -37,7 +33,7 @@ func (n *Node) openAuthorizer(context.Context) error {
 		!strings.EqualFold(value, "false") {
 		n.Logger.Warn(config.AllowIfNoACL+" is neither true nor false, and counts as false", "value", config.Mask(value))
 	}
-	n.authorizer = authz.New(settings, func() *image.Image {
+	n.host.Authorizer = authz.New(settings, func() *image.Image {
 		if source := n.aclSource.Load(); source != nil {
 			return (*source).Image()
 		}
@@ -49,11 +45,11 @@ func (n *Node) openAuthorizer(context.Context) error {
 // attachAuthorizer gives the authorizer the metadata, and returns it in the form that the handlers
 // take.
 func (n *Node) attachAuthorizer() handlers.Authorizer {
-	if n.authorizer == nil {
+	if n.host.Authorizer == nil {
 		return handlers.AllowAll{}
 	}
-	n.aclSource.Store(new(imageSource(n.metadata)))
-	return n.authorizer
+	n.aclSource.Store(new(feature.Images(n.metadata)))
+	return n.host.Authorizer
 }
 
 // warnAboutACLs reports settings with which the ACLs do not do what an operator would expect. It

@@ -30,7 +30,7 @@ func TestEveryBrokerReachesTheCatalogAcrossAFailover(t *testing.T) {
 		partition := protocol.TopicIDPartition{ID: protocol.TopicID{7}}
 		addOne := func(n *Node, end protocol.Offset) {
 			t.Helper()
-			client := n.storage.catalog.client
+			client := n.storage.Catalog
 			e, err := client.Do(t.Context(), catalog.Request{
 				Op: catalog.Claim, Partition: partition, MetadataOffset: math.MaxInt64, // no image drops the entry
 			})
@@ -50,7 +50,8 @@ func TestEveryBrokerReachesTheCatalogAcrossAFailover(t *testing.T) {
 		}
 		checkClientsCannotWriteTheCatalog(t, network, seed)
 
-		_, leader, _ := catalogCluster{nodes[0].metadata}.Locate(partition.ID)
+		shards := nodes[0].metadata.Image().Catalog().Partitions
+		leader := shards[catalog.ShardOf(partition.ID, len(shards))].Leader
 		if err := nodes[leader-1].Close(context.Background()); err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"ottla/controller/image"
+	"ottla/internal/base/task"
+	"ottla/internal/feature"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -22,16 +24,16 @@ func (n *Node) warnAboutClusterID() {
 // all their disks bootstrap an empty cluster with that same id. The broker would join it and delete its
 // partitions as strays, so the guard fails the node before any subscriber sees such metadata.
 type sameIDGuard struct {
-	metadataSource
+	feature.Metadata
 	folders []log.Folder // the partitions at the start
-	failure *failure
+	failure *task.Failure
 
 	// Only the goroutine that calls the subscribers uses these.
 	checked, tripped bool
 }
 
 func (g *sameIDGuard) Subscribe(subscriber func(*image.Image, *image.Delta)) {
-	g.metadataSource.Subscribe(func(img *image.Image, d *image.Delta) {
+	g.Metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		if !g.checked {
 			g.checked = true
 			if g.tripped = !knowsAny(img, g.folders); g.tripped {

@@ -15,6 +15,8 @@ import (
 	"unicode"
 
 	"ottla/controller/membership"
+	"ottla/internal/registry"
+	"ottla/internal/storage"
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -98,8 +100,8 @@ func (c Config) resolve() (*settings, error) {
 }
 
 func (s *settings) resolveProperties() error {
-	s.setFromField(storageURLKey, s.Storage)
-	s.setFromField(registryAddressKey, s.Registry)
+	s.setFromField(storage.URLKey, s.Storage)
+	s.setFromField(registry.AddressKey, s.Registry)
 	if err := s.resolveReferences(); err != nil {
 		return err
 	}
@@ -338,4 +340,20 @@ func (s *settings) setFromField(name, value string) {
 	maps.Copy(properties, s.Properties)
 	properties[name] = value
 	s.Properties = properties
+}
+
+// isStoragePluginSetting reports whether a property is for the plugins of Kafka's tiered storage.
+func isStoragePluginSetting(name string) bool {
+	prefixes := []string{"remote.log.storage.manager.", "remote.log.metadata.manager.", "rsm.config.", "rlmm.config."}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// storagePluginCause says where records go instead of a plugin's store.
+func (s *settings) storagePluginCause() string {
+	const cause = "ottla loads no storage plugin, and keeps tiered topics in "
+	if s.static().String(storage.URLKey) != "" {
+		return cause + "the store that ottla.storage.url names"
+	}
+	return cause + "the directory " + storage.DefaultDirectory + " of the first log directory, on the local disk; " +
+		"for a bucket, set ottla.storage.url=s3://BUCKET/PREFIX"
 }

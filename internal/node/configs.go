@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/feature"
 	"ottla/log"
 	"ottla/protocol/config"
 	"ottla/protocol/server"
@@ -18,9 +19,9 @@ const minFreeKey = "ottla.disk.free.min.bytes"
 // fields before any component reads them.
 type liveConfigs struct {
 	static  map[string]string
-	broker  string       // the node id, as a resource name
-	images  imageSource  // nil until the metadata is open
-	minFree atomic.Int64 // the value of minFreeKey in force
+	broker  string         // the node id, as a resource name
+	images  feature.Images // nil until the metadata is open
+	minFree atomic.Int64   // the value of minFreeKey in force
 }
 
 // values are the broker configs in force, without any topic's overrides.

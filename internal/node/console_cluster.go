@@ -9,7 +9,9 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/membership"
 	"ottla/internal/console"
+	"ottla/internal/feature"
 	"ottla/protocol"
+	"ottla/protocol/audit"
 	"ottla/protocol/client"
 	"ottla/protocol/listener"
 	"ottla/protocol/peer"
@@ -21,9 +23,18 @@ import (
 type consoleCluster struct {
 	id        protocol.BrokerID
 	self      *membership.Self
-	images    imageSource
+	images    feature.Images
 	server    *server.Server
 	listeners []boundListener
+}
+
+func (n *Node) newConsoleCluster() *consoleCluster {
+	return &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners}
+}
+
+// dialAfterChange is queue.Queues.Dial.
+func (c *consoleCluster) dialAfterChange(ctx context.Context, address string, user audit.Client) (net.Conn, error) {
+	return c.Dial(ctx, address, console.Caller{Principal: user.Principal, Address: user.Address, AfterChange: true})
 }
 
 // Seeds returns this node if it is a broker, and otherwise all brokers that are not known to be down.

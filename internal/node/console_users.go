@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"ottla/internal/console"
+	"ottla/internal/feature"
 	"ottla/internal/httpserver"
 	"ottla/protocol"
 	"ottla/protocol/sasl"
@@ -16,7 +17,7 @@ import (
 // consoleUsers is console.Users: the users of this node's Kafka listeners.
 type consoleUsers struct {
 	*httpserver.Users
-	images imageSource
+	images feature.Images
 }
 
 func (u consoleUsers) Methods() console.LoginMethods {

@@ -10,53 +10,45 @@ import (
 
 	"ottla/group/share/deadletter"
 	"ottla/internal/base/async"
+	"ottla/internal/feature"
 	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
-	"ottla/replica"
 )
 
 func (n *Node) openDeadLetters() *deadletter.Writer {
 	o := deadletter.Options{
-		Cluster: deadLetterCluster{metadata: n.metadata, configs: n.configs, gate: n.gate},
+		Cluster: deadLetterCluster{n.host},
 		Logs:    n.newDeadLetterLogs(), Logger: n.Logger, Metrics: deadletter.NewMetrics(n.metrics.registry),
 	}
-	if n.authorizer != nil {
-		o.Authorizer = n.authorizer
+	if n.host.Authorizer != nil {
+		o.Authorizer = n.host.Authorizer
 	}
 	return deadletter.NewWriter(o)
 }
 
 // deadLetterCluster implements deadletter.Cluster.
-type deadLetterCluster struct {
-	metadata metadataSource
-	configs  *liveConfigs
-	gate     *gate
-}
-
-func (c deadLetterCluster) GroupConfig(group string) config.Values {
-	return (&groupCluster{img: c.metadata.Image(), configs: c.configs}).Config(group)
-}
+type deadLetterCluster struct{ *feature.Host }
 
 func (c deadLetterCluster) Topic(name string) (deadletter.Topic, bool) {
-	img := c.metadata.Image()
+	img := c.Image()
 	t := img.Topic(name)
 	if t == nil {
 		return deadletter.Topic{}, false
 	}
-	v := c.configs.valuesIn(img)
+	v := c.SettingsIn(img)
 	v.Override = img.Config(config.Topic, name)
 	return deadletter.Topic{Partitions: int32(len(t.Partitions)), Config: v}, true
 }
 
 func (c deadLetterCluster) TopicName(id protocol.TopicID) (string, bool) {
-	return groupTopics{images: c.metadata}.Name(id)
+	return groupTopics{images: c.Host}.Name(id)
 }
 
 func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic) error {
-	h := c.gate.handlers.Load()
+	h := c.Handlers()
 	if h == nil {
 		return errors.New("the broker is still starting")
 	}
@@ -65,7 +57,7 @@ func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsR
 			if err := refused[t.Topic]; err != nil {
 				done(err)
 			} else {
-				createOwnTopic(c.metadata, t, done)
+				c.Host.CreateTopic(t, done)
 			}
 		})
 	})
@@ -73,27 +65,22 @@ func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsR
 
 // deadLetterLogs implements deadletter.Logs.
 type deadLetterLogs struct {
-	broker   protocol.BrokerID
-	replicas *replica.Manager
-	ingest   *ingest.Local // opened later, but before the first dead letter
-	pool     *client.Pool
+	*feature.Host
+	pool *client.Pool
 }
 
 func (n *Node) newDeadLetterLogs() deadLetterLogs {
-	return deadLetterLogs{
-		broker: n.id, replicas: n.replicas, ingest: &n.ingest,
-		pool: n.openPool("dead-letters", n.self.BrokerConnection()),
-	}
+	return deadLetterLogs{n.host, n.host.OpenPool("dead-letters")}
 }
 
 // ReadBatch reads above the high watermark too, which on a new leader can be behind what consumers
 // have received.
 func (l deadLetterLogs) ReadBatch(source protocol.TopicIDPartition, at protocol.Offset) ([]byte, error) {
-	p, err := l.replicas.Leader(source.ID, source.Partition)
+	p, err := l.Replicas.Leader(source.ID, source.Partition)
 	if err != nil {
 		return nil, err
 	}
-	leadership, err := l.replicas.Leadership(source.ID, source.Partition, p.Offsets().Since)
+	leadership, err := l.Replicas.Leadership(source.ID, source.Partition, p.Offsets().Since)
 	if err != nil {
 		return nil, err
 	}
@@ -111,15 +98,15 @@ const (
 )
 
 func (l deadLetterLogs) Produce(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
-	t := l.ingest.Image().Topic(to.Topic)
+	t := l.Image().Topic(to.Topic)
 	if t == nil || int(to.Partition) >= len(t.Partitions) {
 		return kerr.UnknownTopicOrPartition
 	}
 	switch leader := t.Partitions[to.Partition].Leader; leader {
 	case protocol.NoBroker:
 		return kerr.LeaderNotAvailable
-	case l.broker:
-		return l.ingest.Write(ctx, protocol.TopicIDPartition{ID: t.ID, Partition: to.Partition}, batch)
+	case l.ID:
+		return l.Ingest.Write(ctx, protocol.TopicIDPartition{ID: t.ID, Partition: to.Partition}, batch)
 	default:
 		return async.AwaitError(ctx, func(done func(error)) { l.send(leader, to, batch, done) })
 	}
@@ -142,6 +129,6 @@ func (l deadLetterLogs) send(leader protocol.BrokerID, to protocol.TopicPartitio
 			done(errors.New("the Produce response does not name the partition"))
 			return
 		}
-		done(responseError(topics[0].Partitions[0].ErrorCode, topics[0].Partitions[0].ErrorMessage))
+		done(feature.ResponseError(topics[0].Partitions[0].ErrorCode, topics[0].Partitions[0].ErrorMessage))
 	})
 }

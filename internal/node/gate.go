@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/membership"
 	"ottla/group"
+	"ottla/internal/feature"
 	"ottla/log"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
@@ -38,7 +39,7 @@ type gate struct {
 // backend is what the server's callbacks need besides the handlers.
 type backend struct {
 	store    *log.Store
-	metadata imageSource
+	metadata feature.Images
 	// asController answers the clients of controllerListeners.
 	asController *handlers.Handlers
 	peers        *membership.Peers

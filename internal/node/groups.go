@@ -9,6 +9,8 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group"
+	"ottla/internal/feature"
+	"ottla/internal/mirror"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -23,29 +25,30 @@ func (n *Node) openGroups() {
 	configs, topics := n.configs, groupTopics{images: n.metadata, replicas: n.replicas}
 	connection := n.self.BrokerConnection()
 	connection.MaxReply = maxLagResponse
+	pool := n.host.OpenPoolWith("lag", connection)
 	cluster := newGroupMetadata(configs, n.metadata)
-	n.mirrorGroups = newMirrorGroups(n.metadata, configs)
+	n.mirrors.Groups = mirror.NewGroups(n.host)
 	groups := group.New(group.Options{
 		Settings: group.SettingsOf(configs.values()), Topics: topics, Logger: n.Logger, Metrics: n.metrics.groups,
 		Settle: n.store.Settle, Enlist: transactions{n.transactions}.verifyOffsets,
-		Leaders:      lagLeaders{groupTopics: topics, configs: configs, broker: n.id, pool: n.openPool("lag", connection)},
+		Leaders:      lagLeaders{groupTopics: topics, configs: configs, broker: n.id, pool: pool},
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Cluster:      cluster.snapshot,
 		ShareState:   n.shareState.client,
 		OutOfContact: n.metrics.controller.OutOfContact,
-		Mirrors:      n.mirrorGroups,
+		Mirrors:      n.mirrors.Groups,
 	})
-	n.mirrorGroups.Store = groups.Positions()
+	n.mirrors.Groups.Store = groups.Positions()
 	codec := configs.values().Int("offsets.topic.compression.codec")
-	shards := &shardFollower{
-		topic: group.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: groups.Resign,
-		lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
+	shards := &feature.ShardFollower{
+		Host: n.host, Topic: group.Topic, Resign: groups.Resign,
+		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
 			groups.Lead(shard, l.Since(), compressedWith(codec, l)) // a new epoch of the same leadership changes nothing
 		},
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		cluster.apply(img, d)
-		shards.apply(img, d)
+		shards.Apply(img, d)
 		for _, c := range d.Topics {
 			if c.New == nil && c.Old.Name != group.Topic {
 				if c.Old.FromMirror && d.Mirrors {
@@ -61,7 +64,7 @@ func (n *Node) openGroups() {
 		}
 	})
 	n.groups = groups
-	n.addCoordinator(groups.Close)
+	n.host.OnStop(groups.Close)
 	n.metrics.showLag(groups)
 	groups.RegisterMemoryMetrics(n.metrics.registry)
 	if n.http != nil {
@@ -71,7 +74,7 @@ func (n *Node) openGroups() {
 
 // groupTopics implements group.Topics.
 type groupTopics struct {
-	images   imageSource
+	images   feature.Images
 	replicas *replica.Manager
 }
 

@@ -8,18 +8,19 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group/kind"
+	"ottla/internal/feature"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
 // groupMetadata keeps the snapshot of the metadata that groups read.
 type groupMetadata struct {
-	images  imageSource
+	images  feature.Images
 	mu      sync.Mutex // held to replace current
 	current atomic.Pointer[groupCluster]
 }
 
-func newGroupMetadata(configs *liveConfigs, images imageSource) *groupMetadata {
+func newGroupMetadata(configs *liveConfigs, images feature.Images) *groupMetadata {
 	m, img := &groupMetadata{images: images}, images.Image()
 	m.current.Store(&groupCluster{
 		img: img, acls: img.ACLs(), configs: configs, versions: kind.Versions{Topics: 1, Configs: 1},

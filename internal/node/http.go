@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/console"
+	"ottla/internal/feature"
 	"ottla/internal/httpserver"
-	"ottla/internal/queue/sqs"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -28,10 +28,7 @@ type httpServer struct {
 	mux      *http.ServeMux
 	guard    *httpserver.Guard // nil if nothing needs a login
 	routes   http.Handler      // mux, or guard if the routes need a login
-	server   *httpserver.Server
-	registry *registryHTTP
-	sqs      *sqs.Gateway
-	iceberg  icebergHTTP
+	gateways []feature.Route
 
 	console      httpserver.Admission[console.Console] // the console checks hosts and sessions itself
 	startingText func() string                         // the page in its place while the node starts
@@ -56,23 +53,16 @@ func listenHTTP(
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	serveFailpoints(mux, disk)
-	h.server = httpserver.New(h, func() int { return h.registry.maxConnections() })
 	return h, nil
 }
 
-func (h *httpServer) onLoopback() bool { return isLoopback(h.listener.Addr()) }
-
-func isLoopback(a net.Addr) bool {
-	address, ok := a.(*net.TCPAddr)
-	return ok && address.IP.IsLoopback()
-}
+func (h *httpServer) onLoopback() bool { return httpserver.IsLoopback(h.listener.Addr()) }
 
 // Why a node serves no clients. A probe has no login, so these name no address and no cluster.
 const (
 	startingReason = "the node is starting"
 	joiningReason  = "the node is looking for its cluster: check that the nodes of --join are running and have " +
 		"a metadata quorum; the node's log has details"
-	noQuorumReason = "the node waits for the metadata quorum: a majority of the voters is down or unreachable"
 	stoppingReason = "the node is stopping"
 )
 
@@ -86,7 +76,7 @@ func (n *Node) explainUnready(why func() string) {
 // startObstacle says why a node that knows its cluster has not started yet.
 func (n *Node) startObstacle() string {
 	if n.metrics.controller.OutOfContact() > 0 {
-		return noQuorumReason
+		return feature.NoQuorumReason
 	}
 	return startingReason
 }
@@ -120,7 +110,7 @@ func (h *httpServer) answerReady(w http.ResponseWriter, r *http.Request) {
 
 // metadataHandler reports which metadata the node shows to clients. Nodes at the same offset must
 // report the same hash.
-func metadataHandler(id protocol.BrokerID, images imageSource) http.HandlerFunc {
+func metadataHandler(id protocol.BrokerID, images feature.Images) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		img := images.Image()
 		w.Header().Set("Content-Type", "application/json")

@@ -8,9 +8,8 @@ import (
 	"strings"
 
 	"ottla/internal/console"
+	"ottla/internal/feature"
 	"ottla/internal/httpserver"
-	"ottla/internal/iceberg/rest"
-	"ottla/internal/queue/sqs"
 )
 
 const consoleKey = "ottla.console"
@@ -54,7 +53,7 @@ func (n *Node) openConsole(context.Context) error {
 	if err != nil {
 		return err
 	}
-	cluster := &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners}
+	cluster := n.newConsoleCluster()
 	o := console.Options{
 		Cluster: cluster, Endpoints: cluster.endpoints, Logins: n.listenerLogins(), Registry: external,
 		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: n.httpHosts(),
@@ -67,7 +66,7 @@ func (n *Node) openConsole(context.Context) error {
 			" is on and the node has no security", "address", n.HTTPAddr().String())
 	}
 	c := console.New(o)
-	n.onClose(func(context.Context) error { c.Close(); return nil })
+	n.host.OnClose(feature.Closing(c.Close))
 	n.http.console.Open(c, o.Hosts)
 	return nil
 }
@@ -106,17 +105,11 @@ func (n *Node) httpHosts() (hosts []string) {
 
 // ServeHTTP gives the console and the gateways their requests, which they guard themselves, and the rest to routes.
 func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if strings.HasPrefix(r.URL.Path+"/", rest.Path+"/") {
-		h.iceberg.ServeHTTP(w, r)
-		return
-	}
-	if sqs.IsRequest(r) {
-		h.sqs.ServeHTTP(w, r)
-		return
-	}
-	if strings.HasPrefix(r.URL.Path+"/", registryPath+"/") {
-		h.registry.Serve(w, r, registryPath)
-		return
+	for _, g := range h.gateways {
+		if g.Serves(r) {
+			g.Handler(w, r)
+			return
+		}
 	}
 	if r.URL.Path != "/" && !strings.HasPrefix(r.URL.Path+"/", console.Prefix) {
 		h.routes.ServeHTTP(w, r)

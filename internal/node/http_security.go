@@ -22,7 +22,7 @@ const (
 // a node with security always need one. guardHTTP runs before the HTTP server does; admitHTTPUsers adds the users.
 func (n *Node) guardHTTP() {
 	h, v := n.http, n.static()
-	h.console.Off, h.iceberg.Policy = n.consoleOff(), n.icebergPolicy()
+	h.console.Off = n.consoleOff()
 	mode, exposed := v.String(httpSecurityKey), n.secured() && !h.onLoopback()
 	if mode == "off" && exposed {
 		n.Logger.Warn("the HTTP address serves everyone without a login, because "+httpSecurityKey+" is off",
@@ -30,7 +30,7 @@ func (n *Node) guardHTTP() {
 	}
 	guarded := mode == "on" || mode != "off" && exposed
 	consoleLogin := n.secured() && h.console.Off == ""
-	gatewayLogin := h.registry.Guard != nil || h.sqs.Guard != nil || h.iceberg.Guard != nil
+	gatewayLogin := n.httpGuard != nil // from gatewayPolicy
 	if !guarded && !consoleLogin && !gatewayLogin {
 		return
 	}
@@ -56,7 +56,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 	if n.httpGuard == nil {
 		return nil
 	}
-	users := &httpserver.Users{Logins: n.security.logins, Authorizer: n.authorizer, Audit: n.audit}
+	users := &httpserver.Users{Logins: n.security.logins, Authorizer: n.host.Authorizer, Audit: n.host.Audit}
 	guarded := n.http != nil && n.http.routes == n.httpGuard
 	route, err := n.httpRoute()
 	if err != nil && guarded {
@@ -92,7 +92,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		n.Logger.Warn("the HTTP address serves only /healthz, /readyz and SQS clients with an access key, because "+
 			"nobody else can log in: fix the cause, use a loopback address, or set "+httpSecurityKey+"=off", "cause", err)
 	}
-	if err != nil && n.registry.http.Chosen {
+	if err != nil && n.registry.Gateway.Chosen {
 		n.Logger.Warn("clients on other hosts cannot log in to the schema registry", "cause", err)
 	}
 	n.httpGuard.Users.Store(users)
@@ -122,4 +122,21 @@ func (n *Node) httpRoute() (listener.Route, error) {
 		return listener.Route{}, fmt.Errorf("%s=%s: this node has no TLS listener of that name", httpListenerKey, name)
 	}
 	return listener.Route{}, nil
+}
+
+// gatewayPolicy is feature.HTTP.Policy.
+func (n *Node) gatewayPolicy(chosen bool, notChosen string) httpserver.Policy {
+	switch {
+	case n.secured() || n.static().String(httpSecurityKey) == "on":
+		return httpserver.Policy{Chosen: chosen, Guard: n.sharedGuard()}
+	case chosen || notChosen == "" || n.consoleGivesControl():
+		return httpserver.Policy{Chosen: chosen, Anonymous: true}
+	}
+	return httpserver.Policy{Off: notChosen}
+}
+
+// consoleGivesControl reports whether a gateway of a node without security is on by itself. An upgrade must open
+// nothing, so it is only where the console gives the same clients full control already.
+func (n *Node) consoleGivesControl() bool {
+	return n.http.onLoopback() && n.consoleOff() == "" && !n.static().Bool("ottla.console.read.only")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/feature"
 	"ottla/internal/queue/sqs"
 )
 
@@ -26,13 +27,10 @@ func TestAReplacedClusterServesNoSQSRequest(t *testing.T) {
 	for _, action := range []string{"ReceiveMessage", "DeleteMessage", "ListQueues"} {
 		r, w := httptest.NewRequest(http.MethodPost, "http://localhost/", nil), httptest.NewRecorder()
 		r.Header.Set("X-Amz-Target", "AmazonSQS."+action)
-		n.http.sqs.ServeHTTP(w, r)
-		if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), errReplaced.Error()) {
+		n.http.ServeHTTP(w, r)
+		if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), feature.ErrReplaced.Error()) {
 			t.Errorf("%s: status %d: %s", action, w.Code, w.Body)
 		}
-	}
-	if sqsGateError(errSecondCluster, true) == nil || sqsGateError(errSecondCluster, false) != nil {
-		t.Error("a second cluster must refuse writes, and only those")
 	}
 }
 
@@ -69,9 +67,10 @@ func TestWhoReachesTheSQSAPI(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}}
+		n := newNode(s)
 		n.http = &httpServer{listener: boundTo{ip: net.ParseIP(c.address)}}
-		h, r := n.newSQSHTTP(), httptest.NewRequest(http.MethodPost, "http://localhost/", nil)
+		n.queues.Route()
+		h, r := &n.queues.Gateway, httptest.NewRequest(http.MethodPost, "http://localhost/", nil)
 		h.Open(new(sqs.Server), nil)
 		c.change(r)
 		_, got := h.Admit(r)
@@ -80,5 +79,16 @@ func TestWhoReachesTheSQSAPI(t *testing.T) {
 			login != strings.Contains(c.settings, "security") {
 			t.Errorf("%s with %q: login %v, refusal %v, want %q", c.address, c.settings, login, got, c.refusal)
 		}
+	}
+}
+
+func TestTheGateHoldsWritesAtTheStartAndRefusesThemOnceReplaced(t *testing.T) {
+	var g gate
+	if err := g.checkWrite(); err != feature.ErrWritesHeld {
+		t.Errorf("a starting node: %v", err)
+	}
+	g.superseded.Store(true)
+	if err := g.checkWrite(); err != feature.ErrReplaced {
+		t.Errorf("a replaced cluster: %v", err)
 	}
 }

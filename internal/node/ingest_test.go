@@ -148,7 +148,7 @@ func (w *writeRig) mirror(op api.Op) func(string) {
 }
 
 func (w *writeRig) supersede(string) {
-	_, err := prefix.Claim(w.Context(), w.nodes[0].storage.store.Bucket, 1, "another")
+	_, err := prefix.Claim(w.Context(), w.nodes[0].storage.Store.Bucket, 1, "another")
 	w.check(err)
 }
 

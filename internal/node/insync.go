@@ -7,6 +7,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/internal/feature"
 	"ottla/protocol"
 )
 
@@ -14,7 +15,7 @@ import (
 // Once it has passed, it keeps passing: a follower that lags for a moment still serves the partitions that it leads.
 type catchUp struct {
 	broker protocol.BrokerID
-	images imageSource
+	images feature.Images
 	done   atomic.Bool
 }
 

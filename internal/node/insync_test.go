@@ -38,7 +38,7 @@ func TestANewNodeIsNotInSyncBeforeItHasItsReplicas(t *testing.T) {
 		network := memnet.New()
 		first := startMemoryNode(t, network, 0, nil)
 		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: 2, ReplicationFactor: -1}
-		create := func(done func(error)) { createOwnTopic(first.metadata, topic, done) }
+		create := func(done func(error)) { first.host.CreateTopic(topic, done) }
 		if err := async.AwaitError(t.Context(), create); err != nil {
 			t.Fatal(err)
 		}

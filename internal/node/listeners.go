@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/task"
 	"ottla/protocol/handlers"
 	"ottla/protocol/listener"
 )
@@ -69,7 +70,7 @@ func (n *Node) startServing() {
 	}
 	for _, l := range n.listeners {
 		options := n.security.listenerOptions(l.Route)
-		n.serving = append(n.serving, startTask("listener "+l.Name, n.failure, func(ctx context.Context) error {
+		n.serving = append(n.serving, task.Start("listener "+l.Name, n.host.Failure, func(ctx context.Context) error {
 			return n.server.ServeListener(ctx, l.socket, options)
 		}))
 	}
@@ -79,12 +80,12 @@ func (n *Node) startServing() {
 func (n *Node) drain(ctx context.Context) error {
 	var errs []error
 	for _, t := range n.serving {
-		errs = append(errs, t.stop())
+		errs = append(errs, t.Stop())
 	}
 	for _, l := range n.listeners {
 		_ = l.socket.Close() // a server that has run has closed it already
 	}
-	for _, c := range n.coordinators {
+	for _, c := range n.host.Stoppers {
 		errs = append(errs, c(ctx))
 	}
 	return errors.Join(append(errs, n.server.Shutdown(ctx))...)

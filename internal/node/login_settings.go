@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/jvm"
+	"ottla/internal/feature"
 	"ottla/protocol/config"
 	"ottla/protocol/listener"
 	"ottla/protocol/sasl"
@@ -38,10 +38,7 @@ func (n *Node) newNodeLogin(r listener.Route, mechanism string) (*sasl.Client, e
 	if err != nil {
 		return nil, err
 	}
-	n.onClose(func(context.Context) error {
-		client.Close()
-		return nil
-	})
+	n.host.OnClose(feature.Closing(client.Close))
 	list, _ := r.Lookup(n.Properties)("sasl.enabled.mechanisms")
 	enabled := slices.Contains(strings.Fields(strings.ReplaceAll(list, ",", " ")), mechanism)
 	if own := n.security.logins.For(r.Name); own != nil && enabled && !slices.Contains(own.Mechanisms(), mechanism) {

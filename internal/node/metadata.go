@@ -2,35 +2,21 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"path"
 
 	"ottla/controller"
 	"ottla/controller/decide"
-	"ottla/controller/image"
 	"ottla/controller/liveness"
-	"ottla/controller/membership"
 	"ottla/controller/observer"
 	"ottla/controller/record"
+	"ottla/internal/base/task"
 	"ottla/log"
 	"ottla/protocol"
-	"ottla/protocol/client"
 )
 
 // QuorumDir is the subdirectory of the first log directory that holds raft's vote and snapshots.
 const QuorumDir = "quorum"
-
-// imageSource returns the newest published metadata, which is empty until the node has caught up.
-type imageSource interface{ Image() *image.Image }
-
-// metadataSource is a controller.Controller or, on a broker-only node, an observer.Observer.
-type metadataSource interface {
-	membership.Metadata
-	// Subscribe adds a function that sees every change in order and must not block. Call it before Run.
-	Subscribe(func(*image.Image, *image.Delta))
-	Run(context.Context) error
-}
 
 func (n *Node) openMetadata() error {
 	if n.has(protocol.RoleController) {
@@ -42,7 +28,7 @@ func (n *Node) openMetadata() error {
 	})
 	n.metadata = o
 	if n.Properties[clusterIDKey] == n.clusterID {
-		n.metadata = &sameIDGuard{metadataSource: o, folders: n.store.Folders(), failure: n.failure}
+		n.metadata = &sameIDGuard{Metadata: o, folders: n.store.Folders(), failure: n.host.Failure}
 	}
 	n.member.AttachObserver(o)
 	return nil
@@ -54,7 +40,7 @@ func (n *Node) openController() error {
 		logConfig.SegmentBytes = v.Int("metadata.log.segment.bytes")
 	}
 	metadataLog, err := n.store.Open(protocol.TopicPartition{Topic: protocol.MetadataTopic}, protocol.MetadataTopicID,
-		logConfig, metadataLogObserver{failure: n.failure})
+		logConfig, metadataLogObserver{failure: n.host.Failure})
 	if err != nil {
 		return err
 	}
@@ -94,32 +80,9 @@ func initialDefaults(properties map[string]string) map[string]string {
 // neither decide nor learn anything.
 type metadataLogObserver struct {
 	log.NopObserver
-	failure *failure
+	failure *task.Failure
 }
 
 func (o metadataLogObserver) Offline(_ *log.Log, err error) {
 	o.failure.Report(fmt.Errorf("metadata log: %w", err))
-}
-
-// brokerLocator returns a function that finds the registered address of a broker.
-func brokerLocator(images imageSource, self *membership.Self) func(protocol.BrokerID) (client.Target, bool) {
-	return func(id protocol.BrokerID) (client.Target, bool) {
-		b := images.Image().Broker(id)
-		if b == nil || len(b.Endpoints) == 0 {
-			return client.Target{}, false
-		}
-		return client.Target{Node: id, Address: self.BrokerAddress(b)}, true
-	}
-}
-
-// openPool opens a pool of connections to other brokers, which Close closes in its turn.
-func (n *Node) openPool(purpose string, connection client.Options) *client.Pool {
-	pool := client.NewPool(client.PoolOptions{
-		Connection: connection, Purpose: purpose, Locate: brokerLocator(n.metadata, n.self), Logger: n.clusterLogger(),
-	})
-	n.onClose(func(context.Context) error {
-		pool.Close()
-		return nil
-	})
-	return pool
 }

@@ -36,9 +36,7 @@ type metrics struct {
 	groups       *runtime.Metrics
 	transactions *txn.Metrics
 	shareState   *runtime.Metrics // nil on a controller-only node
-	catalog      *runtime.Metrics // likewise
-	schemas      *runtime.Metrics
-	certs        *certs.Metrics // nil until a key store is loaded
+	certs        *certs.Metrics   // nil until a key store is loaded
 }
 
 func newMetrics() *metrics {

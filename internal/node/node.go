@@ -16,12 +16,8 @@ import (
 	"ottla/group/share/delivery"
 	"ottla/group/txn"
 	"ottla/internal/base/limits"
+	"ottla/internal/base/task"
 	"ottla/internal/feature"
-	"ottla/internal/ingest"
-	"ottla/internal/mirror"
-	"ottla/internal/mirror/groups"
-	"ottla/internal/queue"
-	"ottla/internal/queue/retention"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/server"
@@ -34,6 +30,7 @@ type Node struct {
 	settings
 	identity
 	lifecycle
+	host    *feature.Host
 	configs *liveConfigs
 	budgets limits.Budgets
 	metrics *metrics
@@ -50,10 +47,9 @@ type Node struct {
 
 	store      *log.Store
 	sealer     *image.Sealer
-	metadata   metadataSource
+	metadata   feature.Metadata
 	controller *controller.Controller // the same as metadata; nil on a broker-only node
-	registry   schemaRegistry
-	sqs        sqsGateway
+	featureSet
 	brokerRole
 	accessControl
 }
@@ -62,29 +58,16 @@ type Node struct {
 type brokerRole struct {
 	replicas     *replica.Manager
 	groups       *group.Coordinator
-	mirrorGroups *groups.Coordinator
 	transactions *txn.Router
 	producerIDs  *controller.ProducerIDs
 	shareState   shareState
 	shares       *delivery.Manager
-	features     []feature.Feature
-	queues       queue.Queues
-	trimmer      *retention.Trimmer
-	storage      *tieredStorage
-	mirrors      *mirror.Service
-	ingest       ingest.Local
-	relays       relayTable
 }
 
-// lifecycle records what has been started, so that it can be stopped.
+// lifecycle is the node's own state of starting and stopping. The host has the list of what to stop.
 type lifecycle struct {
-	failure *failure
-	closers []closer // run in reverse order
-	// coordinators are closed before the server drains, so that parked requests get their responses.
-	coordinators []closer
-
-	serving     []*task // the accept loops; nil until they run
-	stopServing closer
+	serving     []*task.Task // the accept loops; nil until they run
+	stopServing feature.Closer
 
 	stopping  atomic.Bool
 	closeOnce sync.Once
@@ -98,13 +81,12 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 		return nil, err
 	}
 	began := time.Now()
-	n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}, metrics: newMetrics(), gate: &gate{}}
-	n.failure = newFailure()
+	n := newNode(s)
 	for _, step := range []func(context.Context) error{
 		n.checkStorage, n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity,
 		n.admitHTTPUsers, n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers,
 		n.lookForRecovery, n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startFeatures,
-		n.admitRegistryClients, n.admitSQSClients, n.admitIcebergClients, n.openConsole,
+		n.openConsole,
 	} {
 		err := ctx.Err()
 		if err == nil {
@@ -119,13 +101,27 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	return n, nil
 }
 
-// HTTPAddr is the address of the HTTP server, or nil if there is none.
-func (n *Node) HTTPAddr() net.Addr {
-	if n.http == nil {
-		return nil
+func newNode(s *settings) *Node {
+	n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}, metrics: newMetrics(), gate: &gate{}}
+	n.host = &feature.Host{
+		Lifecycle: feature.Lifecycle{Failure: task.NewFailure()},
+		Setup: feature.Setup{
+			IsBroker: n.has(protocol.RoleBroker), IsController: n.has(protocol.RoleController),
+			Dirs: n.dirs, FS: n.FS, Addresses: n.addresses, Logger: n.Logger, Metrics: n.metrics.registry,
+			Static: n.static, Settings: n.configs.values, SettingsIn: n.configs.valuesIn,
+			OutOfContact: n.metrics.controller.OutOfContact, CheckWrite: n.gate.checkWrite,
+		},
+		HTTP: feature.HTTP{Hosts: n.httpHosts, Policy: n.gatewayPolicy},
 	}
-	return n.http.listener.Addr()
+	n.registry.Host, n.tables.Host, n.queues.Host, n.mirrors.Host = n.host, n.host, n.host, n.host
+	return n
 }
+
+// HTTPAddr is the address of the HTTP server, or nil if there is none.
+func (n *Node) HTTPAddr() net.Addr { return n.host.HTTP.Addr }
+
+// RegistryAddr is the address of the schema registry's own port, or nil if it has none.
+func (n *Node) RegistryAddr() net.Addr { return n.registry.Addr }
 
 // ClusterID is the id of the node's cluster.
 func (n *Node) ClusterID() string { return n.clusterID }
@@ -134,7 +130,7 @@ func (n *Node) ClusterID() string { return n.clusterID }
 func (n *Node) ID() protocol.BrokerID { return n.id }
 
 // Done is closed when a component has failed permanently.
-func (n *Node) Done() <-chan struct{} { return n.failure.Done() }
+func (n *Node) Done() <-chan struct{} { return n.host.Failure.Done() }
 
 // Close stops the node; see ottla.Node.Close.
 func (n *Node) Close(ctx context.Context) error {
@@ -154,35 +150,8 @@ func (n *Node) close(ctx context.Context) error {
 		n.http.ready.Store(false)
 	}
 	var errs []error
-	for _, c := range slices.Backward(n.closers) {
+	for _, c := range slices.Backward(n.host.Closers) {
 		errs = append(errs, c(ctx))
 	}
-	return errors.Join(append(errs, n.failure.Err())...)
-}
-
-// closer stops one component. ctx bounds how long it may wait for pending work.
-type closer func(context.Context) error
-
-// once returns a closer that calls c the first time and does nothing after that.
-func once(c closer) closer {
-	var o sync.Once
-	return func(ctx context.Context) (err error) {
-		o.Do(func() { err = c(ctx) })
-		return err
-	}
-}
-
-func (l *lifecycle) onClose(c closer) { l.closers = append(l.closers, c) }
-
-// run starts a component's goroutine, which Close stops in its turn.
-func (l *lifecycle) run(name string, f func(context.Context) error) {
-	t := startTask(name, l.failure, f)
-	l.onClose(func(context.Context) error { return t.stop() })
-}
-
-// addCoordinator registers the Close of a group or transaction coordinator.
-func (l *lifecycle) addCoordinator(c closer) {
-	c = once(c)
-	l.coordinators = append(l.coordinators, c)
-	l.onClose(c)
+	return errors.Join(append(errs, n.host.Failure.Err())...)
 }

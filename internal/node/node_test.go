@@ -416,7 +416,7 @@ func TestReadiness(t *testing.T) {
 	}
 	n := mustStart(t, Config{Data: t.TempDir(), HTTP: address, ListenFunc: listen})
 	probe(address)
-	n.onClose(func(context.Context) error { probe(address); return nil })
+	n.host.OnClose(func(context.Context) error { probe(address); return nil })
 	mustClose(t, n)
 	if want := []int{503, 200, 503}; !slices.Equal(during, want) {
 		t.Errorf("/readyz gave %v, want %v", during, want)

@@ -7,6 +7,7 @@ import (
 
 	"ottla/controller/membership"
 	"ottla/controller/recovery"
+	"ottla/internal/storage"
 	"ottla/log/checkpoint"
 	"ottla/protocol"
 	"ottla/protocol/server"
@@ -15,10 +16,10 @@ import (
 // guardRecovery refuses directories that a recovery has left behind or has not finished, and has the
 // node stop for good if a recovered cluster has replaced its own.
 func (n *Node) guardRecovery(context.Context) error {
-	if err := errors.Join(recovery.CheckStart(n.FS, n.dirs, n.clusterID), n.checkRestored()); err != nil {
+	if err := errors.Join(recovery.CheckStart(n.FS, n.dirs, n.clusterID), storage.CheckRestored(n.host)); err != nil {
 		return err
 	}
-	disk, dirs, gate, failure, logger := n.FS, n.dirs, n.gate, n.failure, n.Logger
+	disk, dirs, gate, failure, logger := n.FS, n.dirs, n.gate, n.host.Failure, n.Logger
 	var once sync.Once
 	stop := func(by checkpoint.Successor) {
 		once.Do(func() {
@@ -38,11 +39,11 @@ func (n *Node) guardRecovery(context.Context) error {
 // beside it. In a recovered cluster it also starts the watch for old nodes.
 func (n *Node) lookForRecovery(ctx context.Context) error {
 	n.member.LookForRecovery(ctx, n.startServing)
-	n.run("recovered clusters", n.member.WatchSuccessors)
-	n.run("second clusters", n.member.WatchSplits)
+	n.host.Run("recovered clusters", n.member.WatchSuccessors)
+	n.host.Run("second clusters", n.member.WatchSplits)
 	n.metrics.showSecondCluster(n.metadata.Image, n.member.Split)
 	if _, recovered := protocol.ParseLineage(n.clusterID); recovered {
-		n.run("old nodes", n.member.WatchOldNodes)
+		n.host.Run("old nodes", n.member.WatchOldNodes)
 	}
 	return nil
 }
@@ -50,7 +51,7 @@ func (n *Node) lookForRecovery(ctx context.Context) error {
 // awaitSuccessors keeps a node from serving while a recovered cluster may have replaced its own.
 func (n *Node) awaitSuccessors(ctx context.Context) error {
 	err := n.member.AwaitSuccessors(ctx)
-	if n.failure.Err() != nil {
+	if n.host.Failure.Err() != nil {
 		return errors.New("the node cannot start") // Start adds the failure
 	}
 	return err

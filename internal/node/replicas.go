@@ -14,16 +14,17 @@ import (
 
 // openReplicas opens the replica manager, which follows the metadata image.
 func (n *Node) openReplicas() {
-	n.replicas = replica.New(replica.Options{
+	o := replica.Options{
 		Store: n.store, Broker: n.id, Incarnation: n.self.Incarnation(), Settings: n.configs.values,
 		Controller: replicaController{broker: n.id, epoch: n.member.Epoch, metadata: n.metadata},
-		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica, Tier: n.storage.lead,
-		Resolver: n.storage, Custodian: &n.storage.custody,
+		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica,
 		Leaders: replica.Leaders{
-			Connection: n.self.BrokerConnection(), Locate: brokerLocator(n.metadata, n.self), Epoch: n.member.Epoch,
+			Connection: n.self.BrokerConnection(), Locate: n.host.Locate, Epoch: n.member.Epoch,
 		},
-		ReadTiered: n.storage.zones.read,
-	})
+	}
+	n.storage.Attach(&o)
+	n.replicas = replica.New(o)
+	n.host.Replicas = n.replicas
 	n.metadata.Subscribe(n.replicas.Apply)
 }
 

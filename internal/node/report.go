@@ -57,7 +57,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 		})
 		n.metrics.showCopyLag(n.id, images.Image, n.replicas)
 		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
-		r.pauses = pauseFinder{n.id, r.started, configs, n.replicas, n.storage.tier}
+		r.pauses = pauseFinder{n.id, r.started, configs, n.replicas, n.storage.Tier}
 		r.image, r.lastLag = images.Image, report.UnknownLag
 		r.series = &seriesKeeper{
 			started: r.started, image: images.Image, replicas: n.replicas, coordinator: n.groups, shares: n.shares,
@@ -70,16 +70,13 @@ func (n *Node) openReporter(o *handlers.Options) {
 			return logs.appends() + int64(images.Image().Offset())
 		}}
 	}
-	n.run("history", r.run)
+	n.host.Run("history", r.run)
 	o.ReportFor = r.encode
 }
 
-// describeCheck reports whether the caller may describe a resource.
-type describeCheck = func(protocol.Resource) bool
-
 // inquiryOf reads the query of answer from JSON, and writes its result as JSON.
-func inquiryOf[Q, A any](answer func(Q, describeCheck) (A, error)) handlers.Inquiry {
-	return func(encoded []byte, mayDescribe describeCheck) ([]byte, error) {
+func inquiryOf[Q, A any](answer func(Q, feature.DescribeCheck) (A, error)) handlers.Inquiry {
+	return func(encoded []byte, mayDescribe feature.DescribeCheck) ([]byte, error) {
 		var query Q
 		if err := json.Unmarshal(encoded, &query); err != nil {
 			return nil, protocol.Errorf(kerr.InvalidRequest, "The query cannot be read: %v.", err)
@@ -126,7 +123,7 @@ func (r *reporter) totals() report.Totals {
 	return t
 }
 
-func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, error) {
+func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]byte, error) {
 	n := report.Node{
 		ID: int32(r.id), Roles: r.roles.String(), Version: report.Version,
 		Descriptors: report.Descriptors{
@@ -134,9 +131,12 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 			Connections: r.metrics.connections(), MaxConnections: r.budgets.Descriptors.Connections,
 		},
 		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.budgets.Memory.Limit},
-		Disks:  r.disks(), Certificates: r.certificates(), LoadFailures: r.loadFailures(), Risks: r.risks.find(),
+		Disks:  r.disks(), Certificates: r.certificates(), Risks: r.risks.find(),
 	}
 	if r.replicas != nil {
+		feature.ReportLoadFailures(&n, r.metrics.groups.LoadFailures())
+		feature.ReportLoadFailures(&n, r.metrics.transactions.LoadFailures())
+		feature.ReportLoadFailures(&n, r.metrics.shareState.LoadFailures())
 		for _, f := range r.features {
 			if f.Report != nil {
 				f.Report(&n, r.image(), mayDescribe)
@@ -167,19 +167,6 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 		n.Samples = samples
 	}
 	return json.Marshal(n)
-}
-
-func (r *reporter) loadFailures() (all []report.LoadFailure) {
-	if r.replicas == nil {
-		return nil
-	}
-	m := r.metrics
-	failures := slices.Concat(m.groups.LoadFailures(), m.transactions.LoadFailures(), m.shareState.LoadFailures(),
-		m.catalog.LoadFailures(), m.schemas.LoadFailures())
-	for _, f := range failures {
-		all = append(all, report.LoadFailure{Topic: f.Topic, Partition: f.Partition, Cause: f.Err.Error()})
-	}
-	return all
 }
 
 func (r *reporter) disks() (disks []report.Disk) {

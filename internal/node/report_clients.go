@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/protocol/server"
 )
@@ -16,7 +17,7 @@ const maxListedName = 200
 // clientLister serves protocol.ClientsTag.
 type clientLister struct{ server *server.Server }
 
-func (l clientLister) answer(q report.ClientsQuery, _ describeCheck) (report.Clients, error) {
+func (l clientLister) answer(q report.ClientsQuery, _ feature.DescribeCheck) (report.Clients, error) {
 	search := strings.ToLower(q.Search)
 	matches := func(field string) bool { return strings.Contains(strings.ToLower(field), search) }
 	var found []report.Connection

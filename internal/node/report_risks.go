@@ -3,25 +3,18 @@ package node
 import (
 	"ottla/controller/image"
 	"ottla/internal/meta/report"
-	"ottla/internal/queue"
-	"ottla/internal/queue/push"
 	"ottla/log/vfs"
-	"ottla/protocol"
 )
 
 // riskFinder finds what in a node's set-up weakens a guarantee.
 type riskFinder struct {
 	image        func() *image.Image
-	networkDirs  []string     // the log directories on NFS or SMB
-	pushOrigin   *push.Origin // nil on a node that cannot push
+	networkDirs  []string // the log directories on NFS or SMB
 	sealsSecrets bool
 }
 
 func (n *Node) newRiskFinder() riskFinder {
 	f := riskFinder{image: n.metadata.Image, sealsSecrets: n.sealer.Seals}
-	if n.has(protocol.RoleBroker) {
-		f.pushOrigin = n.queues.Origin
-	}
 	for _, dir := range n.store.Usage() {
 		if (vfs.OS{}).OnNetwork(dir.Path) {
 			f.networkDirs = append(f.networkDirs, absolute(dir.Path))
@@ -35,13 +28,7 @@ func (f riskFinder) find() (risks []report.Risk) {
 		risks = append(risks, report.Risk{Kind: "disk_remote", Message: "keeps " + dir + " on NFS or SMB, where a " +
 			"power cut may lose acknowledged records. Use a block device with ext4 or XFS"})
 	}
-	img := f.image()
-	if queue.HasPush(img) && f.pushOrigin.Check() == nil && f.pushOrigin.MissesCopies() {
-		risks = append(risks, report.Risk{Kind: "push_unguarded", Message: "cannot tell its disk from a copy, so a " +
-			"restored snapshot would push records again. Let the endpoints skip repeats by Ottla-Record-Id, and " +
-			"rehearse restores where they cannot be reached"})
-	}
-	if !f.sealsSecrets && img.HasSecrets() {
+	if !f.sealsSecrets && f.image().HasSecrets() {
 		risks = append(risks, report.Risk{Kind: "secrets_unencrypted", Message: "stores access keys, mirror logins " +
 			"and secret configs unencrypted, because nodes may join without the cluster secret. Restrict access " +
 			"to its disks and backups"})

@@ -10,6 +10,7 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/group/share/delivery"
+	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/replica"
@@ -110,7 +111,7 @@ func (k *seriesKeeper) measureLag(ctx context.Context) group.LagTotal {
 }
 
 // answer serves protocol.SeriesTag.
-func (k *seriesKeeper) answer(q report.SeriesQuery, mayDescribe describeCheck) (a report.SeriesAnswer, _ error) {
+func (k *seriesKeeper) answer(q report.SeriesQuery, mayDescribe feature.DescribeCheck) (a report.SeriesAnswer, _ error) {
 	if len(q.Group) > 0 && !mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: string(q.Group)}) {
 		return a, kerr.GroupAuthorizationFailed
 	}
@@ -140,7 +141,7 @@ func (k *seriesKeeper) answer(q report.SeriesQuery, mayDescribe describeCheck) (
 }
 
 // wantedTopics passes the existing topics that the caller may describe and, if there are names, has named.
-func wantedTopics(img *image.Image, names []string, mayDescribe describeCheck) func(id [16]byte) bool {
+func wantedTopics(img *image.Image, names []string, mayDescribe feature.DescribeCheck) func(id [16]byte) bool {
 	named := map[string]bool{}
 	for _, name := range names {
 		named[name] = true

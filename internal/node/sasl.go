@@ -143,7 +143,7 @@ func (n *Node) runTokenSweep() {
 		return
 	}
 	interval := n.static().Millis("delegation.token.expiry.check.interval.ms")
-	n.run("delegation token sweep", func(ctx context.Context) error {
+	n.host.Run("delegation token sweep", func(ctx context.Context) error {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		for {

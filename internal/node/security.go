@@ -10,6 +10,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/membership"
+	"ottla/internal/feature"
 	"ottla/internal/node/keystores"
 	"ottla/protocol"
 	"ottla/protocol/audit"
@@ -34,7 +35,7 @@ type security struct {
 // openSecurity loads what the secured listeners and the routes to other nodes need. A setting that
 // cannot be enforced stops the start, before any Kafka port is open.
 func (n *Node) openSecurity(ctx context.Context) (err error) {
-	n.security = &security{stores: map[string]*certs.Store{}, audit: n.audit, read: map[string]bool{}}
+	n.security = &security{stores: map[string]*certs.Store{}, audit: n.host.Audit, read: map[string]bool{}}
 	n.security.keys, err = keystores.Open(keystores.Options{
 		FS: n.FS, Dir: n.dirs[0], Static: n.Properties, Plan: n.addresses, Logger: n.Logger,
 		Metrics: n.metrics.certificates, Complete: n.withJVMTrustStore,
@@ -54,16 +55,13 @@ func (n *Node) openSecurity(ctx context.Context) (err error) {
 	if len(withLogin) > 0 {
 		n.security.logins, err = newLogins(ctx, loginOptions{
 			Listeners: withLogin, Image: n.gate.image, Secret: n.self.Secret(), SecretOptional: n.secretOptional,
-			Audit: n.audit, Metrics: sasl.NewMetrics(n.metrics.registry), Logger: n.Logger,
+			Audit: n.host.Audit, Metrics: sasl.NewMetrics(n.metrics.registry), Logger: n.Logger,
 		})
 		if err != nil {
 			return err
 		}
 		logins := n.security.logins
-		n.onClose(func(context.Context) error {
-			logins.Close()
-			return nil
-		})
+		n.host.OnClose(feature.Closing(logins.Close))
 	}
 	if err := n.openRoutes(); err != nil {
 		return err
@@ -85,7 +83,7 @@ func (n *Node) openKeyStore(r listener.Route, load keystores.LoadFunc) (err erro
 
 // watchKeyStores reloads the stores when they change. It follows the last step that loads one.
 func (n *Node) watchKeyStores(context.Context) error {
-	n.run("key stores", n.security.keys.Run)
+	n.host.Run("key stores", n.security.keys.Run)
 	return nil
 }
 

@@ -34,8 +34,8 @@ func (n *Node) openShares() {
 	configs, replicas := n.configs, n.replicas
 	cluster, sessionPartitions := newGroupMetadata(configs, n.metadata), n.budgets.Memory.SessionPartitions
 	var authorizeFilter func(group, topic, filter string) error
-	if n.authorizer != nil {
-		authorizeFilter = n.authorizer.CheckFilter
+	if n.host.Authorizer != nil {
+		authorizeFilter = n.host.Authorizer.CheckFilter
 	}
 	shares := delivery.New(delivery.Options{
 		Leader: func(id protocol.TopicIDPartition) (delivery.Log, error) {
@@ -56,7 +56,7 @@ func (n *Node) openShares() {
 		MaxSeries:            func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Logger:               n.Logger,
 		Claim: func(ctx context.Context, group string, topic protocol.TopicID) error {
-			return n.mirrors.ClaimQueue(ctx, group, topic)
+			return n.mirrors.Service.ClaimQueue(ctx, group, topic)
 		},
 	})
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
@@ -66,6 +66,6 @@ func (n *Node) openShares() {
 		}
 	})
 	n.shares = shares
-	n.addCoordinator(shares.Close)
+	n.host.OnStop(shares.Close)
 	n.metrics.registry.MustRegister(shares)
 }

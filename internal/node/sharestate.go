@@ -2,17 +2,13 @@ package node
 
 import (
 	"context"
-	"errors"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
 	"ottla/group/runtime"
 	"ottla/group/share/deadletter"
 	"ottla/group/share/state"
+	"ottla/internal/feature"
 	"ottla/protocol"
-	"ottla/protocol/handlers"
 	"ottla/replica"
 )
 
@@ -42,20 +38,18 @@ func (n *Node) openShareState() {
 	})
 	client := state.NewClient(state.ClientOptions{
 		Broker: n.id, Cluster: cluster, Local: coordinator, Logger: n.Logger,
-		Remote: n.openPool("share-state", n.self.BrokerConnection()),
-		CreateTopic: func(done func(error)) {
-			createOwnTopic(metadata, handlers.AutomaticTopic(state.Topic, configs.values()), done)
-		},
+		Remote:      n.host.OpenPool("share-state"),
+		CreateTopic: n.host.TopicCreator(state.Topic),
 	})
 	codec := configs.values().Int("share.coordinator.state.topic.compression.codec")
-	shards := &shardFollower{
-		topic: state.Topic, broker: n.id, replicas: replicas, logger: n.Logger, resign: coordinator.Resign,
-		lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
+	shards := &feature.ShardFollower{
+		Host: n.host, Topic: state.Topic, Resign: coordinator.Resign,
+		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
 			coordinator.Lead(shard, l.Since(), compressedWith(codec, l))
 		},
 	}
 	metadata.Subscribe(func(img *image.Image, d *image.Delta) {
-		shards.apply(img, d)
+		shards.Apply(img, d)
 		var deleted []protocol.TopicID
 		for _, c := range d.Topics {
 			if c.New == nil {
@@ -65,7 +59,7 @@ func (n *Node) openShareState() {
 		coordinator.TopicsDeleted(deleted)
 	})
 	deadLetters := n.openDeadLetters()
-	n.addCoordinator(func(ctx context.Context) error {
+	n.host.OnStop(func(ctx context.Context) error {
 		deadLetters.Close()
 		client.Close()
 		return coordinator.Close(ctx)
@@ -74,7 +68,7 @@ func (n *Node) openShareState() {
 }
 
 // shareStateCluster implements state.Cluster.
-type shareStateCluster struct{ images imageSource }
+type shareStateCluster struct{ images feature.Images }
 
 func (c shareStateCluster) Enabled() bool {
 	return c.images.Image().Feature(protocol.ShareFeature) >= protocol.ShareGroupsLevel
@@ -107,30 +101,4 @@ func (c shareStateCluster) LeaderEpoch(id protocol.TopicID, partition int32) pro
 		return p.LeaderEpoch
 	}
 	return protocol.NoLeaderEpoch
-}
-
-// createOwnTopic has the controller create a topic for the node itself. It is no error if the topic
-// exists.
-func createOwnTopic(metadata metadataSource, t kmsg.CreateTopicsRequestTopic, done func(error)) {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.Topics = req.MaxVersion(), []kmsg.CreateTopicsRequestTopic{t}
-	metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) {
-		if err == nil {
-			for _, created := range resp.(*kmsg.CreateTopicsResponse).Topics {
-				err = responseError(created.ErrorCode, created.ErrorMessage)
-			}
-		}
-		if errors.Is(err, kerr.TopicAlreadyExists) {
-			err = nil
-		}
-		done(err)
-	})
-}
-
-// responseError returns the error that a response reports, or nil.
-func responseError(code int16, message *string) error {
-	if code == 0 || message == nil || *message == "" {
-		return kerr.ErrorForCode(code)
-	}
-	return protocol.Errorf(kerr.TypedErrorForCode(code), "%s", *message)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/feature"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
 	"ottla/protocol/server"
@@ -20,12 +21,7 @@ import (
 // maxRefusedRequest bounds the requests that refuseWrite decodes, outside the budget for requests.
 const maxRefusedRequest = 64 << 10
 
-var (
-	errSecondCluster = errors.New("this is a second cluster, which refuses writes; see `ottla cluster health`")
-	errSameClusterID = errors.New("the caller is a node of another cluster with the same configured cluster id")
-	errReplaced      = errors.New("a recovered cluster has replaced this one")
-	errWritesHeld    = errors.New("the node takes no writes yet")
-)
+var errSameClusterID = errors.New("the caller is a node of another cluster with the same configured cluster id")
 
 // holdFirstWrites makes the clients' writes wait for d, in which an existing cluster can claim the node.
 func (g *gate) holdFirstWrites(d time.Duration) {
@@ -34,16 +30,15 @@ func (g *gate) holdFirstWrites(d time.Duration) {
 	}
 }
 
-// checkWrite applies the gate's rules to a client's write that does not come as a Kafka request. It returns
-// errReplaced, errWritesHeld, errSecondCluster or nil.
+// checkWrite is feature.Setup.CheckWrite.
 func (g *gate) checkWrite() error {
 	switch open, from := g.open.Load(), g.writesFrom.Load(); {
 	case g.superseded.Load():
-		return errReplaced
+		return feature.ErrReplaced
 	case !open || from != nil && time.Now().Before(*from):
-		return errWritesHeld
+		return feature.ErrWritesHeld
 	case g.backend.Load().member.WriteRefusal() != "":
-		return errSecondCluster
+		return feature.ErrSecondCluster
 	}
 	return nil
 }
@@ -63,7 +58,7 @@ func (g *gate) admitWrite(c *server.Call) bool {
 		return true
 	}
 	if !refuseWrite(c) {
-		c.Close(fmt.Errorf("%s: %w", kmsg.NameForKey(c.Key), errSecondCluster))
+		c.Close(fmt.Errorf("%s: %w", kmsg.NameForKey(c.Key), feature.ErrSecondCluster))
 	}
 	return false
 }
@@ -80,7 +75,7 @@ func refuseWrite(c *server.Call) bool {
 	if c.Version < 0 || c.Version > req.MaxVersion() || len(c.Body) > maxRefusedRequest || req.ReadFrom(c.Body) != nil {
 		return false
 	}
-	resp, code, cause := req.ResponseKind(), kerr.PolicyViolation.Code, new(errSecondCluster.Error())
+	resp, code, cause := req.ResponseKind(), kerr.PolicyViolation.Code, new(feature.ErrSecondCluster.Error())
 	switch req := req.(type) {
 	case *kmsg.ProduceRequest:
 		if req.Acks == 0 {

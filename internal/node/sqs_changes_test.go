@@ -137,18 +137,18 @@ func TestSQSFailingMessagesHoldUpNewOnesOnlyWithAFindingOfHealth(t *testing.T) {
 		q := d.queue("q")
 		send := func(body string, n int) {
 			message := api.Outgoing{Key: []byte("one partition"), Value: []byte(body)}
-			d.check(d.node.sqs.sender.Send(d.deadline(), q, slices.Repeat([]api.Outgoing{message}, n))[0].Err)
+			d.check(d.node.queues.Sender.Send(d.deadline(), q, slices.Repeat([]api.Outgoing{message}, n))[0].Err)
 		}
 		// arrives receives messages with a visibility timeout of 0 until the good one comes.
 		arrives := func(most int) bool {
 			for most > 0 {
 				demand := lease.Demand{MaxRecords: 1000, MaxBytes: 1 << 20}
-				got, err := d.node.sqs.receiver.Receive(d.deadline(), q, demand, 15*time.Second)
+				got, err := d.node.queues.Receiver.Receive(d.deadline(), q, demand, 15*time.Second)
 				d.check(err)
 				for _, r := range got {
 					if string(r.Value) == "good" {
 						accept := []lease.Change{{Receipt: r.Receipt, Action: lease.Accept}}
-						d.check(d.node.sqs.receiver.Change(d.deadline(), q, accept)[0])
+						d.check(d.node.queues.Receiver.Change(d.deadline(), q, accept)[0])
 						return true
 					}
 				}

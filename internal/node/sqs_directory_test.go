@@ -76,7 +76,7 @@ func (d directoryTest) caller(action string) *api.Call {
 func (d directoryTest) call(action, parameters string) string {
 	c := d.caller(action)
 	body := "{" + strings.NewReplacer("@", c.QueueARN(""), "'", `\"`).Replace(parameters) + "}"
-	response, err := d.node.sqs.directory.Actions()[action](d.deadline(), c, []byte(body))
+	response, err := d.node.queues.Directory.Actions()[action](d.deadline(), c, []byte(body))
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		return e.Code + ": " + e.Message
 	} else if err != nil {
@@ -126,7 +126,7 @@ func (d directoryTest) createWithCLI(spec admin.QueueSpec) {
 
 func (d directoryTest) queue(name string) *api.Queue {
 	d.Helper()
-	q, err := d.node.sqs.directory.Find(d.deadline(), name)
+	q, err := d.node.queues.Directory.Find(d.deadline(), name)
 	d.check(err)
 	return q
 }
@@ -141,7 +141,7 @@ func (d directoryTest) send(queue, bodies string, headers ...kmsg.Header) {
 		if q.FIFO {
 			m.Key, m.Headers = []byte("g"), append(m.Headers, kmsg.Header{Key: api.DeduplicationHeader, Value: m.Value})
 		}
-		d.check(d.node.sqs.sender.Send(d.deadline(), q, []api.Outgoing{m})[0].Err)
+		d.check(d.node.queues.Sender.Send(d.deadline(), q, []api.Outgoing{m})[0].Err)
 	}
 }
 
@@ -150,13 +150,13 @@ func (d directoryTest) take(queue, bodies string, action lease.Action) {
 	d.Helper()
 	q, demand := d.queue(queue), lease.Demand{Duration: time.Minute, MaxRecords: 1, MaxBytes: 1}
 	for body := range strings.FieldsSeq(bodies) {
-		got, err := d.node.sqs.receiver.Receive(d.deadline(), q, demand, 15*time.Second)
+		got, err := d.node.queues.Receiver.Receive(d.deadline(), q, demand, 15*time.Second)
 		if err != nil || len(got) != 1 || string(got[0].Value) != body ||
 			!slices.ContainsFunc(got[0].Headers, func(h kmsg.Header) bool { return h.Key == api.IDHeader }) {
 			d.Fatalf("%s: got %.300s and %v, want %.20s with an id", queue, fmt.Sprint(got), err, body)
 		}
 		changes := []lease.Change{{Receipt: got[0].Receipt, Action: action}}
-		d.check(d.node.sqs.receiver.Change(d.deadline(), q, changes)[0])
+		d.check(d.node.queues.Receiver.Change(d.deadline(), q, changes)[0])
 	}
 }
 

@@ -76,11 +76,11 @@ func TestSQSMessagesDoNotRestBelowTheirLevel(t *testing.T) {
 		d.create("q", "", "ok ")
 		q, message := d.queue("q"), api.Outgoing{Key: []byte("one partition"), Value: []byte("bad")}
 		for range thousands {
-			d.check(d.node.sqs.sender.Send(d.deadline(), q, slices.Repeat([]api.Outgoing{message}, 1000))[0].Err)
+			d.check(d.node.queues.Sender.Send(d.deadline(), q, slices.Repeat([]api.Outgoing{message}, 1000))[0].Err)
 		}
 		for left := 3 * thousands * 1000; left > 0; {
 			demand := lease.Demand{MaxRecords: 1000, MaxBytes: 1 << 20}
-			got, err := d.node.sqs.receiver.Receive(d.deadline(), q, demand, 15*time.Second)
+			got, err := d.node.queues.Receiver.Receive(d.deadline(), q, demand, 15*time.Second)
 			d.check(err)
 			left -= max(len(got), 100)
 		}

@@ -74,7 +74,7 @@ func TestSQSCreatesAndDeletesOnlyWhatIsItsOwn(t *testing.T) {
 		_, err := adm.DeleteGroup(ctx, "half")
 		d.check(err)
 		d.create("half", "", "ok ")
-		d.check(d.node.sqs.receiver.Purge(d.deadline(), d.queue("half")))
+		d.check(d.node.queues.Receiver.Purge(d.deadline(), d.queue("half")))
 		d.send("half", "a")
 		late := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "half", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
 			{Topic: "half", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)},
@@ -138,7 +138,7 @@ func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
 		d.expect("ListQueues", `"QueueNamePrefix":"x"`, "ok {}")
 
 		enable := func() error {
-			return d.node.sqs.directory.EnableDelays(d.deadline(), d.caller(""), d.queue("cli.fifo"))
+			return d.node.queues.Directory.EnableDelays(d.deadline(), d.caller(""), d.queue("cli.fifo"))
 		}
 		if err := enable(); err != nil || !d.queue("cli.fifo").DelayHeaders {
 			d.Errorf("delays are still off: %v", err)

@@ -28,7 +28,7 @@ func sendFIFO(n *Node, topic string, bodies ...string) []api.Sent {
 		}})
 	}
 	q := &api.Queue{TopicID: n.metadata.Image().Topic(topic).ID, FIFO: true}
-	return n.sqs.sender.Send(ctx, q, messages)
+	return n.queues.Sender.Send(ctx, q, messages)
 }
 
 const sentID = "0123abcd-4567-489a-bcde-f0123456789a"
@@ -63,12 +63,12 @@ func TestSQSPurgeEndsDeduplicationIDsAtEveryNode(t *testing.T) {
 		same := []api.Outgoing{{Key: []byte("g"), Headers: []kmsg.Header{{Key: api.DeduplicationHeader, Value: []byte("a")}}}}
 		for purges := range protocol.Offset(3) {
 			for i, n := range d.nodes {
-				got := n.sqs.sender.Send(d.deadline(), d.at(i).queue("q.fifo"), same)[0]
+				got := n.queues.Sender.Send(d.deadline(), d.at(i).queue("q.fifo"), same)[0]
 				if got != (api.Sent{Offset: purges}) {
 					d.Errorf("node %d after %d purges: %+v", i, purges, got)
 				}
 			}
-			d.check(d.node.sqs.directory.Forget(d.deadline(), d.caller(""), d.queue("q.fifo")))
+			d.check(d.node.queues.Directory.Forget(d.deadline(), d.caller(""), d.queue("q.fifo")))
 		}
 	})
 }

@@ -14,8 +14,8 @@ import (
 
 	"ottla/controller/membership"
 	"ottla/controller/recovery"
-	"ottla/group/txn"
 	"ottla/internal/base/limits"
+	"ottla/internal/feature"
 	"ottla/internal/httpserver"
 	"ottla/log"
 	"ottla/log/purgatory"
@@ -29,10 +29,10 @@ import (
 )
 
 // This file has the steps of Start, in order; identify is in identity.go. Each step registers what
-// undoes it with onClose.
+// undoes it with OnClose.
 
 func (n *Node) openHTTP(ctx context.Context) (err error) {
-	if err := cmp.Or(n.checkRegistrySettings(), n.checkSQSSettings()); err != nil {
+	if err := cmp.Or(n.registry.CheckSettings(n.HTTP != ""), n.queues.CheckSettings(n.HTTP != "")); err != nil {
 		return err
 	}
 	if n.HTTP != "" {
@@ -40,15 +40,17 @@ func (n *Node) openHTTP(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		n.host.HTTP.Addr = n.http.listener.Addr()
 	}
-	n.registry.http = n.newRegistryHTTP()
+	schemas := n.registry.Route() // also decides about the registry's own port
 	if h := n.http; h != nil {
-		h.startingText, h.registry, h.sqs = n.startingText, n.registry.http, n.newSQSHTTP()
-		h.iceberg.broker = n.has(protocol.RoleBroker)
+		h.startingText, h.gateways = n.startingText, []feature.Route{n.tables.Route(), n.queues.Route(), schemas}
+		server := httpserver.New(h, n.registry.MaxConnections)
+		n.host.HTTP.Server = server
 		n.guardHTTP()
-		n.run("http", func(ctx context.Context) error { return httpserver.Run(ctx, h.server, h.listener) })
+		n.host.Run("http", func(ctx context.Context) error { return httpserver.Run(ctx, server, h.listener) })
 	}
-	return n.listenRegistry(ctx)
+	return n.registry.Listen(ctx)
 }
 
 // deriveSettings checks the properties against each other and against the host's limits, and adds
@@ -88,8 +90,8 @@ func (n *Node) listen(ctx context.Context) error {
 		MemoryBudget: v.Int("ottla.memory.budget.bytes"), MaxPeers: n.budgets.Descriptors.Peers,
 		IdleTimeout: idleTimeout(v), Logger: n.Logger, Metrics: n.metrics.server,
 	})
-	n.stopServing = once(n.drain)
-	n.onClose(n.stopServing)
+	n.stopServing = feature.Once(n.drain)
+	n.host.OnClose(n.stopServing)
 	if err := n.bindListeners(ctx); err != nil {
 		return err
 	}
@@ -106,8 +108,10 @@ func (n *Node) listen(ctx context.Context) error {
 func (n *Node) discover(ctx context.Context) (err error) {
 	n.explainUnready(func() string { return joiningReason })
 	defer n.explainUnready(n.startObstacle)
-	if err := n.checkSafeguardsBeforeJoining(ctx); err != nil {
-		return err
+	if joins := !n.formatted && len(n.seeds.Addresses) > 0; joins && n.storage != nil {
+		if err := n.storage.CheckSafeguardsBeforeJoining(ctx); err != nil {
+			return err
+		}
 	}
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
@@ -163,9 +167,8 @@ func (n *Node) openStore(context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.queues.Origin = newPushOrigin(n.FS, n.dirs[0], n.Logger)
 	n.store, n.FS = store, store.FS()
-	n.onClose(func(context.Context) error { return store.Close() })
+	n.host.OnClose(func(context.Context) error { return store.Close() })
 	if err := n.openSealer(); err != nil {
 		return err
 	}
@@ -174,56 +177,46 @@ func (n *Node) openStore(context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.run("log store", store.Run)
+	n.host.Run("log store", store.Run)
 	return nil
 }
 
 // openComponents opens the metadata and everything that follows it, and runs them.
 func (n *Node) openComponents(context.Context) error {
 	n.member = membership.NewMember(n.discovery, membership.Options{
-		Disks: n.store, Epochs: n.store, Failure: n.failure, Settings: n.configs.values, Given: n.given,
-		CheckStore: n.storage.checkStore(n.static().Bool("remote.log.storage.system.enable")),
-		Inherit:    n.inheritAfterRecovery,
+		Disks: n.store, Epochs: n.store, Failure: n.host.Failure, Settings: n.configs.values, Given: n.given,
+		CheckStore: n.storage.CheckStore, Inherit: n.storage.InheritAfterRecovery,
 	})
 	if err := n.openMetadata(); err != nil {
 		return err
 	}
 	n.configs.images = n.metadata
+	n.host.Core = feature.Core{
+		ID: n.id, ClusterID: n.clusterID, Secret: n.Secret, Budgets: n.budgets, Self: n.self, Member: n.member,
+		Metadata: n.metadata, Logs: n.store, MinFree: &n.configs.minFree, Server: n.server,
+		Handlers: n.gate.handlers.Load, PeerLogger: n.clusterLogger(),
+	}
 	n.metrics.showPartitions(n.metadata.Image)
 	if n.http != nil {
 		n.http.mux.Handle("GET /metadata", metadataHandler(n.id, n.metadata))
 	}
-	if n.has(protocol.RoleBroker) {
-		n.openReplicas()
-		n.transactions = new(txn.Router) // the group coordinator calls it only once the metadata runs
-		n.openShareState()
-		n.openShares()
-		n.openGroups()
-		n.openRetention()
-		n.openTransactions(n.transactions)
-		if err := n.openStorage(); err != nil {
-			return err
-		}
-		n.openSQS()
-		n.openQueues()
-		n.openMirrors()
-	}
-	n.openRegistry()
-	if n.has(protocol.RoleBroker) {
-		n.openIngest()
+	if !n.has(protocol.RoleBroker) {
+		n.addFeature(n.registry.Open())
+	} else if err := n.openBroker(); err != nil {
+		return err
 	}
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))
 	n.followKeyStores()
 	n.metadata.Subscribe(n.member.Peers.Apply)
 	n.metadata.Subscribe(logBrokerChanges(n.Logger))
 	n.metadata.Subscribe(logLostPartitions(n.Logger))
-	n.run("peers", n.member.RunConnections)
+	n.host.Run("peers", n.member.RunConnections)
 	if n.has(protocol.RoleBroker) {
-		n.run("replicas", n.replicas.Run)
-		n.onClose(n.storage.close)
-		n.run("loads", func(ctx context.Context) error { return n.member.SampleLoads(ctx, n.replicas.Sizes) })
+		n.host.Run("replicas", n.replicas.Run)
+		n.host.OnClose(n.storage.Close)
+		n.host.Run("loads", func(ctx context.Context) error { return n.member.SampleLoads(ctx, n.replicas.Sizes) })
 	}
-	n.run("metadata", n.metadata.Run)
+	n.host.Run("metadata", n.metadata.Run)
 	n.runTokenSweep()
 	return nil
 }
@@ -232,7 +225,7 @@ func (n *Node) openComponents(context.Context) error {
 func (n *Node) openHandlers(context.Context) error {
 	v, peers := n.configs.values(), n.member.Peers
 	o := handlers.Options{
-		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: n.attachAuthorizer(), Audit: n.audit,
+		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: n.attachAuthorizer(), Audit: n.host.Audit,
 		Settings: n.configs.values, Purgatory: purgatory.New(), Logger: n.Logger,
 		Listeners: n.handlerListeners(), ControllerListeners: n.addresses.Controllers, Logins: n.security.logins,
 		Concealed: n.references.Written, CheckStores: n.checkKeyStores, AcceptStores: n.security.keys.Accept,
@@ -251,14 +244,13 @@ func (n *Node) openHandlers(context.Context) error {
 		}),
 	}
 	o.Nodes.Forwarder, o.Nodes.Joiner = peers, peers
-	n.sqs.quotas = o.Quotas
 	n.openReporter(&o)
 	o.OutOfContact = n.metrics.controller.OutOfContact
 	// Set by role, because an interface that holds a nil pointer is not nil.
 	if n.has(protocol.RoleBroker) {
-		partitions, routes := leaders{n.replicas}, n.ingest.Router
+		partitions, routes := leaders{n.replicas}, n.host.Ingest.Router
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
-		o.Nodes.ShareCoordinator, o.Nodes.Relays = n.shareState.coordinator, n.relays
+		o.Nodes.ShareCoordinator, o.Nodes.Relays = n.shareState.coordinator, n.host.Relays
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 		o.ProduceMirrored, o.Diskless = routes.Mirror, routes.Diskless
@@ -273,7 +265,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft
 	}
 	n.gate.admitNodes(o, &backend{store: n.store, metadata: n.metadata, peers: peers, member: n.member, groups: n.groups})
-	n.onClose(n.stopServing) // again, so that the server stops before what its handlers use
+	n.host.OnClose(n.stopServing) // again, so that the server stops before what its handlers use
 	return nil
 }
 
@@ -282,7 +274,7 @@ func (n *Node) register(ctx context.Context) (err error) {
 	mustJoin, broker, alone := n.discovery.MustJoin(), n.has(protocol.RoleBroker), false
 	if n.controller != nil {
 		if alone, err = n.controller.Alone(ctx); err != nil {
-			return fmt.Errorf("register: %w", n.failure.explain(ctx, err))
+			return fmt.Errorf("register: %w", n.host.Failure.Explain(ctx, err))
 		}
 	}
 	if mustJoin || !alone {
@@ -295,7 +287,7 @@ func (n *Node) register(ctx context.Context) (err error) {
 	n.member.FindPeers(ctx)
 	if mustJoin || !broker {
 		// A new node sees its broker registration only after the quorum has made it a member.
-		n.run("membership", n.member.Run)
+		n.host.Run("membership", n.member.Run)
 	}
 	if broker {
 		err = n.member.RegisterBroker(ctx)
@@ -309,9 +301,12 @@ func (n *Node) register(ctx context.Context) (err error) {
 		if err := n.discovery.Joined(); err != nil {
 			return err
 		}
-		n.adoptRetentionAfterJoining(ctx)
+		// A node that is only a broker joins at a restart too.
+		if first := !n.formatted || n.has(protocol.RoleController); first && broker {
+			n.storage.AdoptRetentionAfterJoining(ctx)
+		}
 	case broker:
-		n.run("membership", n.member.Run)
+		n.host.Run("membership", n.member.Run)
 	}
 	return nil
 }
@@ -320,13 +315,21 @@ func (n *Node) admitClients(context.Context) error {
 	n.gate.holdFirstWrites(n.precaution.HoldWrites)
 	n.gate.open.Store(true)
 	n.startServing()
-	n.onClose(func(ctx context.Context) error {
+	n.host.OnClose(func(ctx context.Context) error {
 		n.member.Leave(ctx)
 		return nil
 	})
 	if n.http != nil {
-		member, store, restored := n.member, n.store, n.restoredObstacle()
-		n.http.obstacle.Store(new(func() string { return cmp.Or(member.WriteRefusal(), store.Stalled(), restored()) }))
+		member, store, features := n.member, n.store, n.features
+		n.http.obstacle.Store(new(func() string {
+			why := cmp.Or(member.WriteRefusal(), store.Stalled())
+			for _, f := range features {
+				if f.Obstacle != nil {
+					why = cmp.Or(why, f.Obstacle())
+				}
+			}
+			return why
+		}))
 		n.http.catchUp = &catchUp{broker: n.id, images: n.metadata}
 		n.http.ready.Store(true)
 	}

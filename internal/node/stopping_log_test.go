@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"ottla/controller/quorum"
+	"ottla/internal/base/task"
+	"ottla/internal/feature"
 )
 
 func TestAStoppingNodeRaisesNoAlarmAboutOtherNodes(t *testing.T) {
 	var logged strings.Builder
-	n := &Node{}
-	n.Logger, n.failure = slog.New(slog.NewTextHandler(&logged, nil)), newFailure()
+	n := &Node{host: &feature.Host{}}
+	n.Logger, n.host.Failure = slog.New(slog.NewTextHandler(&logged, nil)), task.NewFailure()
 	contact := quorum.ContactReporter{Logger: n.clusterLogger().With("node", 1), Metrics: quorum.NewMetrics(nil)}
 	contact.Present()
 	contact.Absent()

@@ -228,7 +228,7 @@ func TestARehearsedRecoveryLeavesTheStoreToItsRunningParent(t *testing.T) {
 		recovered := twin.start(0, liveStore)
 		wantOwner := func(want *Node) {
 			c.Helper()
-			if _, owner, err := prefix.Latest(c.Context(), recovered.storage.store.Bucket); owner != want.clusterID {
+			if _, owner, err := prefix.Latest(c.Context(), recovered.storage.Store.Bucket); owner != want.clusterID {
 				c.Errorf("the store belongs to %s, not to %s: %v", owner, want.clusterID, err)
 			}
 		}

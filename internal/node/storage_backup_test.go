@@ -68,7 +68,7 @@ func (c storageTestCluster) ask(n *Node, op status.Op) (resp status.Response) {
 	request, err := json.Marshal(status.Request{Op: op})
 	c.check(err)
 	done := make(chan error, 1)
-	n.storage.service.Ask(nil, request, true, func(answer []byte, err error) {
+	n.storage.Service.Ask(nil, request, true, func(answer []byte, err error) {
 		if err == nil {
 			err = json.Unmarshal(answer, &resp)
 		}
@@ -193,7 +193,7 @@ func TestRestartsAndEmptiedBrokersAreNotTakenForBackups(t *testing.T) {
 		nodes[2] = c.start(2, liveStore)
 		time.Sleep(5 * time.Second)
 		for _, n := range nodes {
-			_, err := n.storage.store.Confirm(c.Context())
+			_, err := n.storage.Store.Confirm(c.Context())
 			c.check(err)
 		}
 		if markers := c.files("/live/writers"); len(markers) > 4 {

@@ -115,7 +115,7 @@ func TestABrokerThatAMoveHasLeftBehindWaitsWhileTheNewStoreIsDown(t *testing.T) 
 		c.replaceFiles("/moved", moved)
 		time.Sleep(2 * time.Minute)
 		c.wantCause(c.storeError(left), "write another copy")
-		if n := left.storage.store.Written(); n > 0 {
+		if n := left.storage.Store.Written(); n > 0 {
 			c.Errorf("the refused broker has uploaded %d bytes, so it may keep its leaderships", n)
 		}
 	})
@@ -266,7 +266,7 @@ func TestABrokerNoticesAClaimWithinTheFenceTime(t *testing.T) {
 		n := c.startTiered()
 		for g := prefix.Generation(1); g < 8; g += 2 {
 			time.Sleep(time.Duration(g) * time.Second)
-			_, err := prefix.Claim(c.Context(), n.storage.store.Bucket, g, "restored")
+			_, err := prefix.Claim(c.Context(), n.storage.Store.Bucket, g, "restored")
 			c.check(err)
 			time.Sleep(prefix.FenceTime)
 			c.wantProduce("t", kerr.PolicyViolation)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/storage"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/status"
 	"ottla/protocol/memnet"
@@ -25,7 +26,7 @@ func (c storageTestCluster) startWithRole(i int, dial func(context.Context, stri
 		"node.id": fmt.Sprint(i + 1), "log.dirs": fmt.Sprintf("%s/data%d", c.root, i),
 		"process.roles": "broker", "listeners": "PLAINTEXT://" + lagHost(i) + ":9092",
 		"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "3@" + lagHost(2) + ":9093",
-		storageURLKey: liveStore,
+		storage.URLKey: liveStore,
 	}
 	if i == 2 {
 		properties["process.roles"], properties["listeners"] = "controller", "CONTROLLER://"+lagHost(i)+":9093"
@@ -95,7 +96,7 @@ func (c storageTestCluster) wantUnanswered(n *Node) {
 func (c storageTestCluster) wantWriters(nodes ...*Node) {
 	c.Helper()
 	for _, n := range nodes {
-		_, err := n.storage.store.Confirm(c.Context())
+		_, err := n.storage.Store.Confirm(c.Context())
 		c.check(err)
 	}
 }
@@ -237,7 +238,7 @@ func TestASnapshotFromBeforeAReclaimDoesNotTakeTheStore(t *testing.T) {
 		twin := c
 		twin.root, twin.network = "/twin", memnet.New()
 		c.replaceFiles("/twin/data0", c.files("/data0"))
-		_, err := prefix.Claim(c.Context(), original.storage.store.Bucket, 1, "restored-by-mistake")
+		_, err := prefix.Claim(c.Context(), original.storage.Store.Bucket, 1, "restored-by-mistake")
 		c.check(err)
 		c.ask(original, status.Reclaim)
 		c.wantUpload(original)

@@ -100,7 +100,7 @@ func TestANodeWithoutTieredTopicsLeavesNoTraceOfAStore(t *testing.T) {
 				c.Errorf("%s: %v", name, err)
 			}
 		}
-		if n.storage.uploads.running != nil || n.storage.journal.running != nil {
+		if n.storage.Uploads.Started() || n.storage.Journal.Started() {
 			c.Error("tiered storage has goroutines")
 		}
 	})
@@ -172,7 +172,7 @@ func TestABrokerRestartsWithoutItsStoreButDoesNotWriteAnother(t *testing.T) {
 		c.wantCause(err, "every broker must see its object store")
 
 		n = c.start(0, "file:///shared")
-		var owner prefix.Owner = n.storage.store
+		var owner prefix.Owner = n.storage.Store
 		if _, err := owner.Generation(c.Context()); err == nil {
 			c.Error("the broker may write a store that has vanished")
 		}

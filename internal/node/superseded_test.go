@@ -98,7 +98,7 @@ func TestASupersededClusterKeepsItsDeadLettersAndEndsItsTransactions(t *testing.
 		c.check(cl.BeginTransaction())
 		c.check(cl.ProduceSync(c.Context(), queueJob("rejected")).FirstErr())
 
-		_, err = prefix.Claim(c.Context(), q.nodes[0].storage.store.Bucket, 1, "restored-by-mistake")
+		_, err = prefix.Claim(c.Context(), q.nodes[0].storage.Store.Bucket, 1, "restored-by-mistake")
 		c.check(err)
 		time.Sleep(30 * time.Second)
 		c.wantProduce("t", kerr.PolicyViolation)

@@ -12,6 +12,7 @@ import (
 	"ottla/controller/recovery"
 	"ottla/group"
 	"ottla/group/txn"
+	"ottla/internal/feature"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/handlers"
@@ -23,7 +24,7 @@ import (
 // __transaction_state, and completes router. It must run before the metadata does.
 func (n *Node) openTransactions(router *txn.Router) {
 	n.producerIDs = controller.NewProducerIDs(n.metadata, n.id)
-	pool := n.openPool("transactions", n.self.BrokerConnection())
+	pool := n.host.OpenPool("transactions")
 	cluster := &txnCluster{broker: n.id, images: n.metadata, pool: pool, gate: n.gate, producerIDs: n.producerIDs}
 	configs := n.configs
 	coordinator := txn.New(txn.Options{
@@ -39,16 +40,16 @@ func (n *Node) openTransactions(router *txn.Router) {
 		Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values,
 		PredatesRecovery: cluster.PredatesRecovery,
 	}
-	shards := &shardFollower{
-		topic: txn.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: coordinator.Resign,
-		lead: func(shard int32, now protocol.LeaderEpoch, l *replica.Leadership) {
+	shards := &feature.ShardFollower{
+		Host: n.host, Topic: txn.Topic, Resign: coordinator.Resign,
+		Lead: func(shard int32, now protocol.LeaderEpoch, l *replica.Leadership) {
 			coordinator.Lead(shard, l.Since(), now, l)
 		},
 	}
-	n.metadata.Subscribe(shards.apply)
-	n.addCoordinator(coordinator.Close)
+	n.metadata.Subscribe(shards.Apply)
+	n.host.OnStop(coordinator.Close)
 	led := ledPartitions{broker: n.id, images: n.metadata, replicas: n.replicas}
-	n.run("hanging transactions", func(ctx context.Context) error {
+	n.host.Run("hanging transactions", func(ctx context.Context) error {
 		return router.AbortHanging(ctx, led.openTransactions)
 	})
 }
@@ -56,7 +57,7 @@ func (n *Node) openTransactions(router *txn.Router) {
 // txnCluster implements txn.Cluster and txn.Locator.
 type txnCluster struct {
 	broker      protocol.BrokerID
-	images      imageSource
+	images      feature.Images
 	pool        *client.Pool
 	gate        *gate
 	producerIDs *controller.ProducerIDs
@@ -157,7 +158,7 @@ func (t transactions) verifyOffsets(e group.Enlistment, done func(error)) {
 // ledPartitions are the partitions that a broker leads.
 type ledPartitions struct {
 	broker   protocol.BrokerID
-	images   imageSource
+	images   feature.Images
 	replicas *replica.Manager
 }
 

@@ -3,39 +3,63 @@
 package queue
 
 import (
+	"context"
 	"iter"
-	"log/slog"
+	"net"
 	"slices"
 
 	"ottla/controller/image"
+	"ottla/group"
 	"ottla/group/share/deadletter"
 	"ottla/group/share/delivery"
 	"ottla/group/share/state"
 	"ottla/internal/feature"
 	"ottla/internal/queue/push"
 	"ottla/internal/queue/retention"
+	"ottla/internal/queue/sqs"
+	"ottla/internal/queue/sqs/api"
+	"ottla/internal/queue/sqs/receive"
 	"ottla/protocol"
+	"ottla/protocol/audit"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
+	"ottla/protocol/quota"
 	"ottla/protocol/sharestatus"
 )
 
 // Queues holds a broker's components of queues.
 type Queues struct {
-	Image       func() *image.Image
+	*feature.Host
+
+	// The node sets these before OpenRetention.
+	Groups      *group.Coordinator
+	States      *state.Client
 	Shares      *delivery.Manager
 	DeadLetters *deadletter.Writer
-	Trimmer     *retention.Trimmer
-	Pusher      *push.Pusher
-	Origin      *push.Origin // nil unless the log directories are on disk
-	Logger      *slog.Logger
+	Dial        func(ctx context.Context, address string, user audit.Client) (net.Conn, error) // see queues.Brokers
 
+	Trimmer   *retention.Trimmer
+	Pusher    *push.Pusher
+	Origin    *push.Origin // nil unless the log directories are on disk
+	Gateway   sqs.Gateway
+	Sender    api.Sender
+	Receiver  *receive.Receiver
+	Directory api.Directory
+
+	quotas   *quota.Keeper // shared with the Kafka listeners
 	narrowed narrowedQueues
 }
 
-// Feature returns the calls that the broker makes.
-func (q *Queues) Feature() feature.Feature {
-	return feature.Feature{Follow: q.follow, Serve: q.serve, Report: q.report, Drain: q.Pusher.Close, Stop: q.Pusher.Close}
+// Open opens the SQS API and push. It must follow OpenRetention. No goroutine starts until they are used.
+func (q *Queues) Open() feature.Feature {
+	q.openSQSReceiver()
+	q.openSQSSender()
+	q.openSQSQueues()
+	q.openPush()
+	return feature.Feature{
+		Follow: q.follow, Serve: q.serve, Start: q.admitSQSClients, Report: q.report,
+		Drain: q.Pusher.Close, Stop: q.Pusher.Close,
+	}
 }
 
 // follow records the origin of every broker, because a copy may lead other partitions than the original.
@@ -51,6 +75,7 @@ func (q *Queues) follow(img *image.Image, d *image.Delta) {
 }
 
 func (q *Queues) serve(o *handlers.Options) {
+	q.quotas = o.Quotas
 	o.Shares, o.ShareGroupsIn, o.Nodes.ShareGroups = shares{q.Shares, q}, q.Trimmer.GroupsIn, q.Trimmer.Serve
 }
 
@@ -71,8 +96,8 @@ func pushes(img *image.Image, group string) bool {
 	return img.Config(config.Group, group)[config.PushURL] != ""
 }
 
-// HasPush reports whether any queue of the cluster has a push URL.
-func HasPush(img *image.Image) bool {
+// hasPush reports whether any queue of the cluster has a push URL.
+func hasPush(img *image.Image) bool {
 	return slices.ContainsFunc(img.ConfigResources(config.Group), func(group string) bool { return pushes(img, group) })
 }
 

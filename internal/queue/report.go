@@ -33,11 +33,15 @@ func (q *Queues) report(to *report.Node, img *image.Image, mayDescribe feature.D
 	to.DeadLetterFailures = byGroupAndTopic(q.DeadLetters.AllStalled(), img)
 	to.QueueProblems, to.NarrowedQueues = problems(img, q.Trimmer.Blockages(), v), q.narrowed.report(v)
 	to.HeldQueues = q.held(img, v)
-	if !HasPush(img) {
+	if !hasPush(img) {
 		return
 	}
 	if err := q.Origin.Check(); err != nil {
 		to.PushHeld = err.Error()
+	} else if q.Origin.MissesCopies() {
+		to.Risks = append(to.Risks, report.Risk{Kind: "push_unguarded", Message: "cannot tell its disk from a copy, so a " +
+			"restored snapshot would push records again. Let the endpoints skip repeats by Ottla-Record-Id, and " +
+			"rehearse restores where they cannot be reached"})
 	}
 }
 

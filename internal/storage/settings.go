@@ -1,5 +1,5 @@
 // Package storage is a broker's side of tiered storage as a whole: its access to the cluster's store,
-// and the answers to the tools. The subpackages do the work, and internal/node connects them. DESIGN.md
+// and the answers to the tools. The subpackages do the work, and Parts.Open connects them. DESIGN.md
 // has the overview.
 package storage
 

@@ -1,0 +1,60 @@
+package iceberg
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"net/url"
+	"strings"
+	"sync/atomic"
+
+	"ottla/internal/storage/bucket"
+	"ottla/log"
+	"ottla/log/vfs"
+)
+
+// sparingBucket keeps the data files of tables from filling the disk of a directory store, which the logs may share.
+// They may use half of what producers must leave free, so that a table catches up and retention goes on. The other
+// half is for commits, and for the metadata log, without which no table can be disabled or dropped.
+type sparingBucket struct {
+	bucket.Bucket
+	fs      vfs.FS
+	dir     string
+	minFree *atomic.Int64
+	writing atomic.Int64 // bytes
+}
+
+// tableBucket returns the store as tables use it, and for a directory export.Options.Room.
+func (p *Parts) tableBucket() (bucket.Bucket, func() int64) {
+	b, c := p.objects.Guarded, p.objects.Config
+	if u, err := url.Parse(c.URL); err == nil && u.Scheme == "file" {
+		sparing := &sparingBucket{Bucket: b, fs: c.FS, dir: u.Path, minFree: p.MinFree}
+		return sparing, sparing.room
+	}
+	return b, nil
+}
+
+func (b *sparingBucket) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
+	if strings.HasSuffix(key, ".parquet") {
+		defer b.writing.Add(-size)
+		if b.writing.Add(size) > b.room() {
+			return fmt.Errorf("the disk of %s is too full for the table's files. "+
+				"Grow the volume, or set the topic's ottla.iceberg.mode to disabled, which lets retention delete "+
+				"records that the table lacks. `ottla storage drop-table` then frees the table's own space", b.dir)
+		}
+	}
+	return b.Bucket.Put(ctx, key, body, size)
+}
+
+func (b *sparingBucket) room() int64 {
+	space, err := b.fs.Space(b.dir)
+	if err != nil || space.Total == 0 { // some mounts report no size, and the write explains a missing store
+		return math.MaxInt64
+	}
+	minFree := b.minFree.Load()
+	if minFree < 0 {
+		minFree = log.DefaultFreeMin(space.Total)
+	}
+	return space.Free - minFree/2
+}

@@ -1,0 +1,129 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/controller/decide"
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/group"
+	"ottla/internal/base/async"
+	"ottla/internal/base/relay"
+	"ottla/internal/feature"
+	"ottla/internal/meta/mirror/state"
+	"ottla/internal/meta/report"
+	"ottla/internal/mirror/groups"
+	"ottla/internal/mirror/survey"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/handlers"
+	"ottla/protocol/peer"
+)
+
+const heldCommandPause = 20 * time.Millisecond
+
+// Parts holds a broker's components of mirroring. The caller of Open sets all but Service.
+type Parts struct {
+	*feature.Host
+	Groups    *groups.Coordinator // from NewGroups
+	Dial      func(ctx context.Context, network, address string) (net.Conn, error)
+	Upload    func(context.Context, protocol.TopicIDPartition, []byte) ([]byte, error) // see Options.Store
+	SaveTable func(context.Context, protocol.TopicID) error
+	Service   *Service
+}
+
+// Open opens mirroring.
+func (p *Parts) Open() feature.Feature {
+	var calls *relay.Relay
+	service := New(Options{
+		Broker: p.ID, Logger: p.Logger, Dial: p.Dial, Leader: p.Replicas.Mirrored, Groups: p.Groups,
+		Local:        survey.Local{Image: p.Image, Configs: p.SettingsIn, FreeBytes: p.freeBytes},
+		ForwardBytes: p.Budgets.Memory.Requests / 4,
+		Store:        p.Upload,
+		MemoryLimit:  p.Budgets.Memory.Limit,
+		ShortOfSpace: p.Logs.PausesMirrors,
+		AdmitCommand: p.admitCommand,
+		Refresh:      p.CatchUp,
+		Submit: func(ctx context.Context, c state.Change) error {
+			if err := p.saveMirroredTables(ctx, p.Image(), c); err != nil {
+				return err
+			}
+			return p.Decide(ctx, decide.MirrorRequest(c))
+		},
+		Call: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
+			return calls.Call(ctx, to, request)
+		},
+	})
+	calls, p.Service = p.OpenRelay("mirror", relay.Options{Key: peer.KeyMirror, Handle: service.Serve}), service
+	p.Metrics.MustRegister(service)
+	return feature.Feature{
+		Follow: service.Apply, Drain: service.Drain,
+		Serve: func(o *handlers.Options) { o.Mirrors = service },
+		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
+			to.HasMirrors = len(img.Mirrors()) > 0
+		},
+		Stop: feature.Closing(service.Close),
+	}
+}
+
+// admitCommand waits while a new node holds its first writes.
+func (p *Parts) admitCommand(ctx context.Context) error {
+	err := p.CheckWrite()
+	for ; errors.Is(err, feature.ErrWritesHeld) && ctx.Err() == nil; err = p.CheckWrite() {
+		time.Sleep(heldCommandPause)
+	}
+	if err != nil {
+		return err
+	}
+	return decide.RequireLevel(p.Image(), record.LevelOfMirrors, "A mirror")
+}
+
+// freeBytes returns the space that the log directories have left for records, or -1 if it is not known.
+func (p *Parts) freeBytes() (free int64) {
+	for _, disk := range p.Logs.Usage() {
+		switch {
+		case disk.Err != nil:
+		case disk.Total == 0:
+			return -1
+		default:
+			free += max(0, disk.Free-disk.FreeMin)
+		}
+	}
+	return free
+}
+
+// NewGroups returns the mirrors' side of the group coordinator. The caller sets its Store.
+func NewGroups(h *feature.Host) *groups.Coordinator {
+	return &groups.Coordinator{
+		Image: h.Image, AlterConfigs: h.AlterGroupConfigs,
+		CreateTopic: func(ctx context.Context) error { return async.AwaitError(ctx, h.TopicCreator(group.Topic)) },
+	}
+}
+
+// mirroredTablesWait ends before the command that deletes a mirror does.
+const mirroredTablesWait = 15 * time.Second
+
+// saveMirroredTables commits the tables of the topics that a change deletes with their mirror. The copiers need
+// not stop, because the source has every record that arrives later.
+func (p *Parts) saveMirroredTables(ctx context.Context, img *image.Image, c state.Change) error {
+	if c.Delete == nil || !c.Delete.Topics {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, mirroredTablesWait)
+	defer cancel()
+	for _, t := range img.MirrorTopics(c.Mirror) {
+		if !t.Mirrored() {
+			continue
+		}
+		if err := p.SaveTable(ctx, t.ID); err != nil {
+			return protocol.Errorf(kerr.PolicyViolation, "Nothing was deleted, because the Iceberg table of topic %s "+
+				"lacks records: %v. To give them up, set the topic's %s to disabled.", t.Name, err, config.IcebergMode)
+		}
+	}
+	return nil
+}

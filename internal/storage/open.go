@@ -1,0 +1,213 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"path"
+	"sync"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/group/txn"
+	"ottla/internal/base/task"
+	"ottla/internal/feature"
+	"ottla/internal/iceberg"
+	"ottla/internal/meta/report"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/diskless/shared"
+	"ottla/internal/storage/diskless/write"
+	"ottla/internal/storage/journal"
+	"ottla/internal/storage/remote"
+	"ottla/internal/storage/tier"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/handlers"
+	"ottla/replica"
+)
+
+const (
+	// URLKey is the setting that names the store.
+	URLKey = "ottla.storage.url"
+	// scratchDirectory, in the first log directory, holds the objects that compaction works on.
+	scratchDirectory = "ottla.scratch"
+)
+
+// Parts holds a broker's components of tiered storage. None has a goroutine until the cluster
+// uses a store.
+type Parts struct {
+	*feature.Host
+	Store   *Store
+	Catalog *catalog.Client
+	Writer  *write.Writer
+	Tier    *tier.Manager
+	Service *Service
+
+	bucket  bucket.Config
+	objects bucket.Bucket // the store for all that deletes there: it asks the custodian
+	custody custodyParts
+	shared  *shared.Cache
+	zones   zoneParts
+
+	Uploads  *task.Optional // the uploader and the cache
+	Journal  *task.Optional
+	adoption *task.Optional
+}
+
+// Prepare refuses settings of the store that cannot work. It does no I/O. dial is nil for the system's network.
+func Prepare(h *feature.Host, dial func(context.Context, string, string) (net.Conn, error)) (s *Parts, err error) {
+	s = &Parts{Host: h}
+	c := BucketConfig(s.Static())
+	if c.URL == "" {
+		if c.URL, err = DefaultURL(s.Dirs[0]); err != nil {
+			return nil, err
+		}
+	}
+	c.FS, c.Metrics = s.FS, bucket.NewMetrics(s.Metrics)
+	c.Dial = dial
+	s.bucket = c
+	_, err = bucket.Open(c)
+	return s, err
+}
+
+// Open opens tiered storage, diskless topics and the tables.
+func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature.Feature, err error) {
+	journalOptions := s.journalOptions()
+	newestImage := journalOptions.Broker.Image
+	cluster := hostCluster{s.Host, s.OpenPool("storage")}
+	s.Store, err = OpenStore(StoreOptions{
+		Config: s.bucket, Default: s.Static().String(URLKey) == "", LogDir: s.Dirs[0], ClusterID: s.ClusterID,
+		Incarnation: s.Self.Incarnation(), Controller: s.IsController,
+		Image: newestImage, CatchUp: s.CatchUp, Ask: cluster.Ask, Logger: s.Logger,
+	})
+	if err != nil {
+		return feature.Feature{}, err
+	}
+	s.openCustody()
+	journalOptions.Bucket, journalOptions.Owner = s.objects, s.Store
+	journalOptions.BeforeUpload = s.Store.RecordProgress
+	journalOptions.Metrics = journal.NewMetrics(s.Metrics)
+	journalOptions.Interval = func() time.Duration { return s.Settings().Millis("ottla.storage.journal.interval.ms") }
+	j := journal.New(journalOptions)
+	s.Metadata.Subscribe(j.Follow)
+	objects := s.openCatalog(catalog.CollectorOptions{
+		Bucket: s.objects, Owner: s.Store,
+		Journaled: func(shard int32) protocol.Offset { return j.Journaled(catalog.Topic, shard) },
+	})
+	cacheBytes := s.Static().Int("ottla.storage.cache.bytes")
+	cache := remote.NewCache(remote.Options{
+		Bucket: s.Store.Bucket, Bytes: cacheBytes, Metrics: remote.NewMetrics(s.Metrics),
+	})
+	s.shared = s.openSharedCache(cache, cacheBytes)
+	s.Writer = s.openWriter(transactions)
+	s.Tier = tier.New(tier.Options{
+		Bucket: s.Store.Bucket, Owner: s.Store, Catalog: s.Catalog, Cache: cache, Shared: s.shared.Copy,
+		Journal:    func(ctx context.Context) (*journal.View, error) { return journal.Open(ctx, s.Store.Bucket) },
+		Losses:     NewLosses(s.Store),
+		Settings:   func() tier.Settings { return TierSettings(s.Settings()) },
+		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return Activation(newestImage(), id) },
+		FS:         s.bucket.FS, ScratchDir: path.Join(s.Dirs[0], scratchDirectory),
+		Logger: s.Logger, Metrics: tier.NewMetrics(s.Metrics), FirstSequence: rand.Int64N(1e9) * 1e6,
+		OtherBrokers: s.custody.repairs.OtherBrokers, MayRestart: s.custody.MayRestartLeader,
+		Distrust:      s.custody.Distrust,
+		MayNoteDamage: func() bool { return newestImage().MetadataLevel() >= record.LevelOfCustody },
+	})
+	s.custody.repairs.Tier = s.Tier
+	s.openZones(cache)
+	tableService, err := tables.Open(iceberg.Store{
+		Config: s.bucket, Bucket: s.Store.Bucket, Guarded: s.objects, Owner: s.Store,
+	})
+	if err != nil {
+		return feature.Feature{}, err
+	}
+	s.Service = NewService(Options{
+		Broker: s.ID, Cluster: cluster, Tables: tableService, Shared: s.shared, Writer: s.Writer,
+		Sweeper: s.openSweeper(j), Appended: s.Replicas.Appended, Custodian: s.custody.Custodian,
+		Store: s.Store, Tier: s.Tier, Journal: j, Collector: objects.collector, Settings: s.Settings,
+		Logger: s.Logger, ReplicaLog: s.Replicas.ReplicaLog,
+	})
+	s.Journal = task.NewOptional("journal", s.Failure, s.journalAndWatch(j, cluster))
+	s.Uploads = task.NewOptional("tiered storage", s.Failure, func(ctx context.Context) error {
+		var background sync.WaitGroup
+		defer background.Wait()
+		background.Go(func() { cache.Run(ctx) })
+		background.Go(func() { s.shared.Run(ctx) })
+		background.Go(func() { s.custody.Run(ctx) })
+		background.Go(func() { s.Tier.RunScrubber(ctx) })
+		return s.Tier.Run(ctx)
+	})
+	s.Uploads.Allow()
+	if len(s.Logs.Asides()) > 0 { // the custodian deletes them, even if the cluster has given its store up
+		s.Uploads.Want()
+	}
+	s.adoption = task.NewOptional("store adoption", s.Failure, s.Service.AdoptConfigured)
+	follow := func(img *image.Image, _ *image.Delta) {
+		s.Store.Follow(img.StorageID())
+		if img.StorageID() != "" {
+			cache.SetLimits(cacheBytes, s.SettingsIn(img).Int("remote.log.manager.fetch.max.bytes.per.second"))
+			s.Uploads.Want()
+			s.Journal.Want()
+		} else if s.SettingsIn(img).Bool(config.NewTopicsDiskless) {
+			s.adoption.Want()
+		}
+	}
+	broker, namesStore := s.ID, s.Static().String(URLKey) != ""
+	restored := &restoredPartitions{broker: broker, images: s.Host, status: s.Tier.Status}
+	return feature.Feature{
+		Follow: follow, Start: s.startJournal, Obstacle: restored.obstacle,
+		Serve: func(o *handlers.Options) {
+			o.Storage, o.Nodes.Catalog, o.AskLeader = s.Service, objects.coordinator, s.zones.leaders.Call
+		},
+		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
+			to.HasStore, to.CutOff = namesStore || img.StorageID() != "", img.CutOff(broker)
+			feature.ReportLoadFailures(to, objects.metrics.LoadFailures())
+		},
+	}, nil
+}
+
+// Close stops what uses the replicas.
+func (s *Parts) Close(context.Context) error {
+	s.Service.Close()
+	return s.Uploads.Stop()
+}
+
+// Attach gives the replicas, which are opened first, their calls to the store.
+func (s *Parts) Attach(o *replica.Options) {
+	o.Tier, o.Resolver, o.Custodian, o.ReadTiered = s.lead, s, &s.custody, s.zones.read
+}
+
+// lead implements replica.Options.Tier.
+func (s *Parts) lead(l *replica.TieredLeader) replica.Remote {
+	return s.Tier.Lead(tier.Leadership{
+		Leader: l, Partition: l.Partition(), Epoch: l.Epoch(), MetadataOffset: l.MetadataOffset(), Held: l.Held(),
+		LossEpoch: l.LossEpoch(),
+	})
+}
+
+// CheckStore implements membership.Options.CheckStore.
+func (s *Parts) CheckStore(ctx context.Context, id string) error {
+	if !s.Static().Bool("remote.log.storage.system.enable") {
+		return errors.New("remote.log.storage.system.enable is false, but the cluster has tiered topics or tables")
+	}
+	return s.Store.CheckBeforeRegistering(ctx, id)
+}
+
+// startJournal lets the journal run from now until just before the broker gives up its leaderships, and
+// has the cluster adopt a store that the operator has named.
+func (s *Parts) startJournal(context.Context) error {
+	s.Journal.Allow()
+	s.OnClose(func(context.Context) error { return s.Journal.Stop() })
+	s.OnClose(s.drainWriter)
+	if s.Static().String(URLKey) != "" {
+		s.adoption.Want()
+		if _, recovered := protocol.ParseLineage(s.ClusterID); recovered && !s.searchedForPointers() {
+			s.Run("search for diskless topics", s.recoverDiskless)
+		}
+	}
+	s.adoption.Allow()
+	s.OnClose(func(context.Context) error { return s.adoption.Stop() })
+	return nil
+}

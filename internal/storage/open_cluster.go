@@ -1,0 +1,77 @@
+package storage
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/decide"
+	"ottla/internal/base/tagged"
+	"ottla/internal/feature"
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+	"ottla/protocol/client"
+	"ottla/protocol/config"
+)
+
+// hostCluster implements Cluster.
+type hostCluster struct {
+	*feature.Host
+	brokers *client.Pool
+}
+
+func (c hostCluster) Ask(ctx context.Context, to protocol.BrokerID, r status.Request) (status.Response, error) {
+	var answer status.Response
+	body, err := json.Marshal(r)
+	if err != nil {
+		return answer, err
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(protocol.StorageCommandTag, body)
+	raw, err := c.brokers.Call(ctx, to, req)
+	if err != nil {
+		return answer, err
+	}
+	resp := raw.(*kmsg.DescribeClusterResponse)
+	if resp.ErrorCode != 0 && resp.ErrorMessage != nil {
+		return answer, errors.New(*resp.ErrorMessage)
+	}
+	if err := feature.ResponseError(resp.ErrorCode, nil); err != nil {
+		return answer, err
+	}
+	err = errors.New("its version has no tiered storage")
+	if value, found := tagged.Find(&resp.UnknownTags, protocol.StorageCommandTag); found {
+		err = json.Unmarshal(value, &answer)
+	}
+	return answer, err
+}
+
+func (c hostCluster) SetStoreID(ctx context.Context, id string) error {
+	change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+	change.Name, change.Value, change.Op = config.StorageID, &id, kmsg.IncrementalAlterConfigOpSet
+	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
+	resource.ResourceType = kmsg.ConfigResourceTypeBroker
+	resource.Configs = append(resource.Configs, change)
+	return c.AlterConfigs(ctx, protocol.Itself, resource)
+}
+
+// Relist implements Cluster.
+func (c hostCluster) Relist(ctx context.Context) error {
+	req, err := decide.RelistRequest()
+	if err != nil {
+		return err
+	}
+	return c.Decide(ctx, req)
+}
+
+// StopKeepingUnlisted implements Cluster.
+func (c hostCluster) StopKeepingUnlisted(ctx context.Context) error {
+	return c.AlterConfigs(ctx, protocol.Itself, kmsg.IncrementalAlterConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: config.KeepUnlisted, Op: kmsg.IncrementalAlterConfigOpDelete},
+		},
+	})
+}
