@@ -3,11 +3,11 @@ package log
 import (
 	"errors"
 	"math"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/log/batch"
 	"ottla/log/producer"
 	"ottla/log/sabotage"
@@ -17,13 +17,6 @@ import (
 
 // maxDecompressed bounds what the records of one batch may inflate to.
 const maxDecompressed = 256 << 20
-
-var producedLimit atomic.Int64 // bytes; 0: none
-
-// LimitDecompressed makes every log of the process refuse a client's batch whose records decompress to more than so
-// many bytes, and to more than the topic's max.message.bytes. 0 removes the limit. Batches that are replicated,
-// mirrored or already stored are not affected.
-func LimitDecompressed(bytes int64) { producedLimit.Store(bytes) }
 
 // Append adds records to the end of the log and tells in info what it did. It returns once they are readable, and in the page cache unless they are Awaited; DurableEndOffset follows later. The bytes of
 // records are patched in place (offsets, epoch, append time) and not kept. It allocates nothing in steady state.
@@ -138,10 +131,8 @@ func (l *Log) checkSize(h *batch.Header, c *Config) error {
 func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c *Config, now int64,
 	info *AppendInfo,
 ) error {
-	limit := maxDecompressed
-	if lower := producedLimit.Load(); lower > 0 {
-		limit = min(limit, max(int(lower), c.MaxMessageBytes))
-	}
+	// Half of what the node can decompress in one piece, unless the topic takes larger batches anyway.
+	limit := int(max(mem.Share(16, maxDecompressed), mem.Share(8, min(int64(c.MaxMessageBytes), maxDecompressed))))
 	err := batch.Validate(records, h, batch.ValidateOptions{
 		Partition: l.tp, KeysRequired: c.Compact, Now: now, Timestamps: c.Timestamps, MaxDecompressed: limit,
 		MaxRecordBytes: c.MaxRecordBytes, TrustHeader: c.TrustHeader && !c.Recompress, Checker: checker,

@@ -7,13 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/log/batch"
 	"ottla/log/vfs"
 )
 
-func TestLimitDecompressedRefusesOnlyClients(t *testing.T) {
-	LimitDecompressed(2 << 20)
-	defer LimitDecompressed(0)
+func TestAMemoryLimitRefusesOnlyClients(t *testing.T) {
+	mem.SetLimit(32 << 20)
+	defer mem.SetLimit(0)
 	for name, c := range map[string]struct {
 		origin                      Origin
 		valueBytes, maxMessageBytes int

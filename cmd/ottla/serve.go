@@ -15,7 +15,6 @@ import (
 	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/base/limits"
-	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol/config"
 )
@@ -179,8 +178,6 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	}
 	if limit, err := limits.CgroupMemory(os.DirFS("/")); err == nil && limit > 0 { // the node logs an error
 		limits.LimitRuntime(limit)
-		batch.LimitStreams(limit / 8)
-		log.LimitDecompressed(limit / 16)
 	}
 	limits.TuneGC()
 	n, err := ottla.Start(c.Context(), f.node)

@@ -113,7 +113,7 @@ func TestImportsFollowTheOneDirection(t *testing.T) {
 		}
 		for _, i := range s.imports {
 			p, isOurs := ours(i)
-			if isOurs && slices.Contains(Fields, p) {
+			if isOurs && (slices.Contains(Fields, p) || p == Budget) {
 				continue
 			}
 			if isOurs && slices.Contains(Waiting, p) {

@@ -179,6 +179,7 @@ var Rules = []Rule{
 	{"internal/queue/sqs/sigv4", []string{"internal/queue/sqs/api"},
 		"pure: checks a request against a secret that it is given"},
 	{"internal/base/jvm", []string{"protocol/listener/certs"}, "reads JVM options for the listeners and for OAUTHBEARER"},
+	{Budget, nil, "everything that holds memory draws from it"},
 	{"internal/base/lru", nil, "a data structure"},
 	{"internal/base/nullable", nil, "two conversions"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
@@ -295,6 +296,10 @@ var Waiting = []string{"internal/base/async", "internal/base/retry"}
 
 // Fields are the pure packages that read fields of messages. Every package may import them, whatever Rules says.
 var Fields = []string{"internal/base/nullable", "internal/base/tagged"}
+
+// Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the
+// simulator sets none.
+const Budget = "internal/base/mem"
 
 // Pure are the state machines, and the values and functions that they are built from. Their callers tell them the time.
 var Pure = []string{

@@ -16,6 +16,7 @@ import (
 	"ottla/group"
 	"ottla/group/runtime"
 	"ottla/group/txn"
+	"ottla/internal/base/mem"
 	"ottla/internal/meta/report"
 	"ottla/log"
 	"ottla/protocol"
@@ -42,6 +43,7 @@ type metrics struct {
 func newMetrics() *metrics {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	showMemoryBudget(r)
 	return &metrics{
 		registry: r, log: log.NewMetrics(r), controller: quorum.NewMetrics(r), replica: replica.NewMetrics(r),
 		server: server.NewMetrics(r), groups: runtime.NewMetrics(r, group.Topic), transactions: txn.NewMetrics(r),
@@ -227,4 +229,18 @@ func latencies(histogram prometheus.Metric) (h report.Histogram) {
 		counted = b.GetCumulativeCount()
 	}
 	return h.Add(math.Inf(1), int64(value.GetSampleCount()-counted))
+}
+
+// showMemoryBudget adds the parts of the process's memory budget.
+func showMemoryBudget(r prometheus.Registerer) {
+	for part, bytes := range map[string]func() int64{
+		"total":    func() int64 { return mem.Use().Total },
+		"reserved": func() int64 { return mem.Use().Reserved },
+		"measured": func() int64 { return mem.Use().Unreserved },
+	} {
+		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "ottla_memory_budget_bytes", ConstLabels: prometheus.Labels{"part": part},
+			Help: "The memory budget: its total (0 without a limit), what is reserved, and what else is measured.",
+		}, func() float64 { return float64(bytes()) }))
+	}
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"ottla/controller/image"
+	"ottla/internal/base/mem"
 	"ottla/internal/meta/report"
 	"ottla/log/vfs"
 )
@@ -24,6 +25,9 @@ func (n *Node) newRiskFinder() riskFinder {
 }
 
 func (f riskFinder) find() (risks []report.Risk) {
+	if shortage := mem.Shortage(); shortage != "" {
+		risks = append(risks, report.Risk{Kind: "memory_low", Message: shortage})
+	}
 	for _, dir := range f.networkDirs {
 		risks = append(risks, report.Risk{Kind: "disk_remote", Message: "keeps " + dir + " on NFS or SMB, where a " +
 			"power cut may lose acknowledged records. Use a block device with ext4 or XFS"})

@@ -81,11 +81,11 @@ func (r *Registry) spawn(f func()) error {
 	if r.lifetime.Err() != nil {
 		return api.Errorf(api.NoCoordinator, "node %d is stopping", r.o.Node)
 	}
-	if !r.started.take(1) {
+	if !r.started.TryAcquire(1) {
 		return errOverloaded
 	}
 	r.running.Go(func() {
-		defer r.started.give(1)
+		defer r.started.Release(1)
 		f()
 	})
 	return nil

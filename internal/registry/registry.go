@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"ottla/internal/base/lru"
+	"ottla/internal/base/mem"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
 	"ottla/internal/registry/store"
@@ -59,8 +60,8 @@ type Registry struct {
 	o       Options
 	parser  *rest.Parser
 	fetched *lru.Cache[string, []byte] // responses for ids, by target, for when the coordinator is away
-	bodies  budget                     // bytes of the large requests and responses in flight
-	started budget                     // requests that have a goroutine of the registry
+	bodies  mem.Semaphore              // bytes of the large requests and responses in flight
+	started mem.Semaphore              // requests that have a goroutine of the registry
 
 	mu       sync.Mutex // orders running.Go and stop
 	lifetime context.Context
@@ -73,7 +74,8 @@ const maxStarted = 4096
 // New returns a registry. Close must follow.
 func New(o Options) *Registry {
 	r := &Registry{o: o, parser: rest.NewParser(o.CacheBytes / 4 * 3), fetched: lru.New[string, []byte](o.CacheBytes / 4)}
-	r.bodies.limit, r.started.limit = int64(max(2*o.CacheBytes, api.MaxResponseBytes)), maxStarted
+	r.bodies.Max = int64(max(2*o.CacheBytes, api.MaxResponseBytes))
+	r.started.Max, r.started.Fixed = maxStarted, true
 	r.lifetime, r.stop = context.WithCancel(context.Background())
 	return r
 }

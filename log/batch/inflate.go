@@ -9,12 +9,17 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/protocol"
 )
 
 // errTooLarge says that the records inflate past the caller's limit: MESSAGE_TOO_LARGE.
 func errTooLarge(limit int) error {
-	return protocol.Errorf(kerr.MessageTooLarge, "records decompress to more than %d bytes", limit)
+	err := protocol.Errorf(kerr.MessageTooLarge, "records decompress to more than %d bytes", limit)
+	if limit == largestWhole() {
+		return mem.TooLarge(err)
+	}
+	return err
 }
 
 // errInflate says that the records are not what their codec writes: INVALID_RECORD.
@@ -43,7 +48,7 @@ func inflate(dst, src []byte, c Codec, limit int) ([]byte, error) {
 	if limit <= measureAbove || !isLarge(err, limit) {
 		return out, err
 	}
-	size := 0
+	size, limit := 0, min(limit, largestWhole())
 	if !inOnePiece(c, src) {
 		if size, err = measure(src, c, limit); err != nil {
 			return nil, err
@@ -116,7 +121,7 @@ const (
 func inflateZstd(dst, src []byte, limit int) ([]byte, error) {
 	d := zstdDecoders.Get().(*zstd.Decoder)
 	defer putZstd(&zstdDecoders, d)
-	start := len(dst)
+	start, limit := len(dst), min(limit, largestWhole())
 	var first zstd.Header
 	least := max(leastInflate, 4*len(src))
 	if err := first.Decode(src); err != nil {

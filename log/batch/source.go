@@ -118,7 +118,7 @@ func (s *blockSource) next() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	size, err := snappySize(block, 0, s.limit)
+	size, err := snappySize(block, 0, min(s.limit, largestWhole()))
 	if err != nil {
 		return nil, err
 	}

@@ -1,5 +1,11 @@
 package batch
 
+import (
+	"errors"
+
+	"ottla/internal/base/mem"
+)
+
 // shortenedBytes is what Stream keeps of the key, and of the value, of a record that is too long.
 const shortenedBytes = 1 << 10
 
@@ -24,13 +30,38 @@ func Stream(b []byte, maxDecompressed, maxRecordBytes int, visit func(r *Record,
 	if inOnePiece(r.h.Attributes.Codec(), records) {
 		blockingTurns <- struct{}{}
 		defer func() { <-blockingTurns }()
+		var held mem.Account
+		held.Set(bytesBehind(blockingTurns))
+		defer held.Set(0)
 	}
-	w, err := openWalker(records, &r.h, stored, maxDecompressed)
+	return streamLarge(b, maxDecompressed, max(maxRecordBytes, smallWhole), visit)
+}
+
+// streamLarge reads a batch whose header and size the caller has checked.
+func streamLarge(b []byte, maxDecompressed, maxRecordBytes int, visit func(r *Record, shortened bool) bool) error {
+	var h Header
+	h.decode(b)
+	w, err := openWalker(b[HeaderSize:h.Size()], &h, stored, maxDecompressed)
 	if err != nil {
 		return err
 	}
 	defer w.release()
-	w.whole, w.shortenAbove = true, max(maxRecordBytes, smallWhole)
-	_, _, err = w.find(&r.h, func(rec *Record) bool { return !visit(rec, w.skipped) })
+	w.whole, w.shortenAbove = true, maxRecordBytes
+	_, _, err = w.find(&h, func(rec *Record) bool { return !visit(rec, w.skipped) })
 	return err
+}
+
+// visitOversized is Visit for a batch above largestWhole. It fails at a record above half of that, because a record's
+// buffer grows by doubling.
+func visitOversized(b []byte, maxDecompressed int, visit func(*Record) bool) error {
+	var err, tooLong error
+	slowly(turns, func() {
+		err = streamLarge(b, maxDecompressed, largestWhole()/2, func(r *Record, shortened bool) bool {
+			if shortened {
+				tooLong = errTooLarge(largestWhole())
+			}
+			return !shortened && visit(r)
+		})
+	})
+	return errors.Join(err, tooLong)
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/base/mem"
 )
 
 const hugeValue = 64 << 20
@@ -118,12 +120,47 @@ func TestAHugeBatchIsInMemoryOnce(t *testing.T) {
 	})
 }
 
-func TestStreamsFollowTheMemoryLimit(t *testing.T) {
-	for limit, want := range map[int64]int{1: 1, 64 << 20: 2, 1 << 40: 8} {
-		gate := make(chan struct{}, 8)
-		closePlaces(gate, limit)
-		if got := cap(gate) - len(gate); got != want {
-			t.Errorf("%d bytes leave %d places, want %d", limit, got, want)
+func TestAMemoryLimitBoundsEveryWayToReadAStoredBatch(t *testing.T) {
+	_, streamed, onePiece := hugeBatches(t)
+	mem.SetLimit(8 * measureAbove)
+	defer mem.SetLimit(0)
+	refuses := func(name string, read func() error) {
+		lastWhole.Store(nil)
+		allocatesAtMost(t, name, hugeValue*3/4, func() error {
+			if err := read(); !errors.Is(err, mem.ErrTooLarge) || !errors.Is(err, kerr.MessageTooLarge) {
+				t.Errorf("%s: got %v", name, err)
+			}
+			return nil
+		})
+	}
+	for name, b := range onePiece {
+		streamed[name+" in one piece"] = b
+		refuses("Stream of "+name, func() error { return Stream(b, 256<<20, 0, func(*Record, bool) bool { return true }) })
+	}
+	for name, b := range streamed {
+		refuses("Visit of "+name, func() error { return Visit(b, 256<<20, func(*Record) bool { return true }) })
+		refuses("Reader of "+name, func() error { return new(Reader).Reset(b, 256<<20) })
+	}
+	if held := mem.Use().Reserved; held != 0 {
+		t.Errorf("%d bytes stay reserved", held)
+	}
+}
+
+func TestVisitStreamsABatchThatExceedsTheMemoryLimit(t *testing.T) {
+	mem.SetLimit(8 * measureAbove)
+	defer mem.SetLimit(0)
+	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
+		builder, value, seen := NewBuilder(), make([]byte, 1<<20), 0
+		builder.Codec = codec
+		for range 12 {
+			builder.Add(1, nil, value)
+		}
+		err := Visit(builder.Build(nil), 256<<20, func(r *Record) bool {
+			seen++
+			return bytes.Equal(r.Value, value)
+		})
+		if err != nil || seen != 12 {
+			t.Errorf("%s: visited %d records: %v", codec, seen, err)
 		}
 	}
 }

@@ -1,12 +1,22 @@
 package batch
 
+import (
+	"errors"
+
+	"ottla/internal/base/mem"
+)
+
 // Visit calls visit for each record of the batch at the start of b, until it returns false. The record
 // is valid during the call only. Records that decompress to more than 1 MiB wait for the same lock as
 // in Recompress, so concurrent callers hold one large buffer between them; visit must not block.
 //
 // Errors: those of Reader.
 func Visit(b []byte, maxDecompressed int, visit func(*Record) bool) error {
-	return withReader(b, maxDecompressed, func(r *Reader) error { return r.each(visit) })
+	err := withReader(b, maxDecompressed, func(r *Reader) error { return r.each(visit) })
+	if errors.Is(err, mem.ErrTooLarge) && maxDecompressed > largestWhole() {
+		return visitOversized(b, maxDecompressed, visit)
+	}
+	return err
 }
 
 func (r *Reader) each(visit func(*Record) bool) error {

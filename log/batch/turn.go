@@ -2,6 +2,7 @@ package batch
 
 import (
 	"errors"
+	"math"
 	"os"
 	"runtime"
 	"sync"
@@ -10,6 +11,8 @@ import (
 	"weak"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/base/mem"
 )
 
 // smallWhole is the inflated bytes that anybody may have at any time. Batches are tried with that, which takes a millisecond at most; those that are larger (isLarge) once more, slowly.
@@ -31,16 +34,16 @@ var (
 // streamBytes is about the most that a place in streams holds: a codec's window, and a record for a Checker.
 const streamBytes = 2*zstdNarrow + maxChecked
 
-var limitOnce sync.Once
+// largestWhole returns the most bytes that this process decompresses in one piece, whatever a caller allows. The odd
+// byte lets errTooLarge tell it from the callers' own limits, which more memory would not raise.
+func largestWhole() int { return int(max(mem.Share(8, math.MaxInt), measureAbove)) | 1 }
 
-// LimitStreams lowers the number of large batches that Validate and Find read at once, so that they hold about so many
-// bytes together. One batch is always allowed. It affects the whole process, and only the first call counts.
-func LimitStreams(bytes int64) { limitOnce.Do(func() { closePlaces(streams, bytes) }) }
-
-func closePlaces(gate chan struct{}, bytes int64) {
-	for range int64(cap(gate)) - max(1, bytes/streamBytes) {
-		gate <- struct{}{}
+// bytesBehind returns about the most memory that one caller holds behind a gate.
+func bytesBehind(gate chan struct{}) int64 {
+	if gate == streams {
+		return streamBytes
 	}
+	return mem.Share(8, maxZstdWindow)
 }
 
 // gateOf is what compressed records beyond smallWhole wait for.
@@ -55,6 +58,9 @@ func gateOf(c Codec, records []byte) chan struct{} {
 func slowly(gate chan struct{}, do func()) {
 	gate <- struct{}{}
 	defer func() { <-gate }()
+	memory, bytes := mem.Decompression(), bytesBehind(gate)
+	memory.AcquireUnless(bytes, nil, nil)
+	defer memory.Release(bytes)
 	if patient == nil {
 		do()
 		return

@@ -2,6 +2,8 @@ package server
 
 import (
 	"time"
+
+	"ottla/internal/base/mem"
 )
 
 // Dispatcher takes one call. It runs on the connection's reader goroutine, in request order: the ordered first stage of a call (an append) happens here.
@@ -39,12 +41,12 @@ type Call struct {
 	closeErr error
 	finisher Finisher
 
-	held     int64         // bytes taken from the budget of replies: by Hold, and for the reply itself
-	from     *budget       // that budget, while any are held
-	charged  int64         // of those, for the reply
-	maker    chan struct{} // between AwaitRoom and the end of Dispatch: where its token is
-	size     int           // of a reply that was done at once
-	finished bool          // Finish has run, or runs; the writer's, and at last bury's
+	held     int64          // bytes taken from the budget of replies: by Hold, and for the reply itself
+	from     *mem.Semaphore // that budget, while any are held
+	charged  int64          // of those, for the reply
+	maker    chan struct{}  // between AwaitRoom and the end of Dispatch: where its token is
+	size     int            // of a reply that was done at once
+	finished bool           // Finish has run, or runs; the writer's, and at last bury's
 
 	// Guarded by the connection's lock.
 	returned bool // Dispatch is over: the call may be finished and sent
@@ -138,7 +140,7 @@ func (c *Call) AwaitRoom() error {
 		return nil // a Conn{} that no server made, or a call with a small reply
 	}
 	own := conn.share()
-	if own.replies.overdrawn.Load() || len(own.makers) == cap(own.makers) {
+	if own.replies.Overdrawn() || len(own.makers) == cap(own.makers) {
 		conn.endPass() // our own may be among them, and nothing that others need is held while the peer takes them
 		conn.watchPeer(true)
 		defer conn.beginPass()
@@ -152,7 +154,7 @@ func (c *Call) AwaitRoom() error {
 	case <-s.stop:
 		return errStopped
 	}
-	if own.replies.overdrawn.Load() && !own.replies.acquire(0, conn.done, s.stop) {
+	if own.replies.Overdrawn() && !own.replies.AcquireUnless(0, conn.done, s.stop) {
 		return conn.endedWhileWaiting()
 	}
 	return nil
@@ -202,7 +204,7 @@ func (c *Call) holdOfPart(n int, parts int64) bool {
 		return true // a Conn{} that no server made has memory enough
 	}
 	from := c.budget()
-	if !from.tryPart(int64(n), parts) {
+	if !from.TryAdd(int64(n), from.Max-from.Max/parts) {
 		return false
 	}
 	c.take(int64(n), from)
@@ -215,19 +217,19 @@ func (c *Call) charge() {
 		c.charged += more
 		from := c.budget()
 		c.take(more, from)
-		from.overdraw(more)
+		from.Add(more)
 	}
 }
 
 // budget is where what the call holds comes from: all of it from one, though its connection may become a node's meanwhile.
-func (c *Call) budget() *budget {
+func (c *Call) budget() *mem.Semaphore {
 	if c.held > 0 {
 		return c.from
 	}
 	return c.Conn.share().replies
 }
 
-func (c *Call) take(n int64, from *budget) {
+func (c *Call) take(n int64, from *mem.Semaphore) {
 	c.held += n
 	c.from = from
 	c.Conn.out.hold.bytes.Add(n)
@@ -238,7 +240,7 @@ func (c *Call) letGo() {
 	c.Reply.Reset()
 	if c.held > 0 {
 		c.Conn.out.hold.bytes.Add(-c.held)
-		c.from.repay(c.held)
+		c.from.Add(-c.held)
 		c.held, c.charged, c.from = 0, 0, nil
 	}
 }

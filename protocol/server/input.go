@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ottla/internal/base/mem"
 )
 
 // input is what the reader holds. Between passes that is nothing but a few bytes, unless the beginning of a frame has come: those with less than eight bytes
@@ -127,7 +129,7 @@ const waitingRoom = 32 << 10
 // pace tells others from when on the peer is late with its frame. One that has waited for memory had time to fill its socket: until that much was read it is late almost at once.
 func (in *input) pace(now time.Time, within time.Duration) {
 	if in.granted > 0 && in.have < in.granted+waitingRoom {
-		in.hold.until(now.Add(impatience / 2))
+		in.hold.until(now.Add(mem.RecheckInterval / 2))
 		return
 	}
 	in.granted = 0

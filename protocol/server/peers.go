@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 
+	"ottla/internal/base/mem"
 	"ottla/protocol"
 	"ottla/protocol/wire"
 )
@@ -79,21 +80,24 @@ func (cs *connections) vacate(c *Conn) {
 
 // share is the memory of one kind of connection, and the turns of those that make large replies.
 type share struct {
-	frames, large, replies *budget
-	strangers              *budget // nil: nodes are none
-	makers                 chan struct{}
+	frames    *mem.Semaphore
+	large     *mem.Semaphore // the queue before frames, for those above largeFrame
+	strangers *mem.Semaphore // the queue before both (see frameClaim); nil for nodes
+	replies   *mem.Semaphore // also what calls keep while they are parked
+	makers    chan struct{}
 }
 
-// newShare is one with as many bytes for frames, and half as much again for replies.
-func newShare(s *Server, memory int64) share {
-	own := share{
-		frames: &budget{total: memory}, large: &budget{total: memory / 4 * 3}, replies: &budget{total: memory / 2},
-		makers: make(chan struct{}, runtime.GOMAXPROCS(0)),
+// newShare returns the value for *at, with so many bytes for frames and half as much again for replies. Parked calls
+// hold the latter for long, so the process's budget never lowers it.
+func newShare(s *Server, at *share, bytes int64) share {
+	reclaimFrames := func(need int64) { s.reclaim(at, frameHold, anyHold, need) }
+	reclaimReplies := func(int64) { s.reclaim(at, replyHold, anyHold, math.MaxInt64) } // their waiters ask for 0 bytes
+	return share{
+		frames:  &mem.Semaphore{Max: bytes, Fixed: at == &s.peers, Reclaim: reclaimFrames},
+		large:   &mem.Semaphore{Max: bytes / 4 * 3, Fixed: true, Reclaim: reclaimFrames},
+		replies: &mem.Semaphore{Max: bytes / 2, Fixed: true, Reclaim: reclaimReplies},
+		makers:  make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
-	own.frames.reclaim = func(need int64) { s.reclaim(&s.peers, frameHold, anyHold, need) }
-	own.large.reclaim = own.frames.reclaim
-	own.replies.reclaim = func(int64) { s.reclaim(&s.peers, replyHold, anyHold, math.MaxInt64) }
-	return own
 }
 
 // share is what c lives on now.

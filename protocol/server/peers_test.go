@@ -142,7 +142,7 @@ func TestNodesHaveMemoryOfTheirOwn(t *testing.T) {
 		if d := time.Since(began); d != 0 {
 			t.Errorf("a node's frame waited %v for clients", d)
 		}
-		if used := f.peers.frames.used; used != 0 {
+		if used := f.peers.frames.Used(); used != 0 {
 			t.Errorf("%d bytes are held after the frame", used)
 		}
 		node.Close()
@@ -170,7 +170,7 @@ func TestAReplyIsGivenBackToWhereItCameFrom(t *testing.T) {
 		send(t, c, request(keyEcho, 2, "node"))
 		send(t, c, request(keyEcho, 3, "wait"))
 		synctest.Wait()
-		if clients, peers := f.replies.used, f.peers.replies.used; clients != 100_000 || peers != 100_000 {
+		if clients, peers := f.clients.replies.Used(), f.peers.replies.Used(); clients != 100_000 || peers != 100_000 {
 			t.Errorf("%d and %d bytes held", clients, peers)
 		}
 		(<-park.calls).Wake()
@@ -179,7 +179,7 @@ func TestAReplyIsGivenBackToWhereItCameFrom(t *testing.T) {
 		wantReply(t, c, 2, "node")
 		wantReply(t, c, 3, "late 3")
 		synctest.Wait()
-		if clients, peers := f.replies.used, f.peers.replies.used; clients != 0 || peers != 0 {
+		if clients, peers := f.clients.replies.Used(), f.peers.replies.Used(); clients != 0 || peers != 0 {
 			t.Errorf("%d and %d bytes left", clients, peers)
 		}
 		f.shutdown()

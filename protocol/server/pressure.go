@@ -6,18 +6,16 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"ottla/internal/base/mem"
 )
 
 // What happens when the memory for requests or replies is used up. Whoever needs some waits its turn; after patience it has the connections closed that hold memory
 // and wait for nothing but their own peer: one that began a frame and does not send it, or asked for replies and does not read them. Without that a few bytes would be
 // enough to keep everybody out for as long as a large frame may take.
 
-const (
-	// patience is how long somebody waits for memory before others lose theirs, and what a peer may always be late.
-	patience = time.Second
-	// impatience is how often others lose theirs from then on, as long as anybody waits.
-	impatience = patience / 10
-)
+// patience is how long a connection waits for memory before others lose theirs, and how late a peer may always be.
+const patience = mem.Patience
 
 // largeFrame is where frames begin that queue by themselves, for three quarters of the memory: behind those of a client that does not send them smaller ones would wait long.
 const largeFrame = 1 << 20
@@ -40,8 +38,8 @@ func (f frameClaim) room(come int) int {
 }
 
 // queues is where a claim queues, one after the other in this order, so that whoever waits in one of them waits for those in later ones and for nobody in earlier ones. Unused places are nil.
-func (f frameClaim) queues() [3]*budget {
-	q := [3]*budget{2: f.from.frames}
+func (f frameClaim) queues() [3]*mem.Semaphore {
+	q := [3]*mem.Semaphore{2: f.from.frames}
 	if f.stranger {
 		q[0] = f.from.strangers
 	}
@@ -53,16 +51,16 @@ func (f frameClaim) queues() [3]*budget {
 
 // acquireFrame waits for memory to hold a frame; false if the connection or the server ended first. Nothing of either budget may be held meanwhile.
 func (s *Server) acquireFrame(f frameClaim, gone <-chan struct{}) bool {
-	return f.take(func(b *budget) bool { return b.acquire(f.size, gone, s.stop) })
+	return f.take(func(b *mem.Semaphore) bool { return b.AcquireUnless(int64(f.size), gone, s.stop) })
 }
 
 // tryAcquire is acquireFrame without waiting.
 func (f frameClaim) tryAcquire() bool {
-	return f.take(func(b *budget) bool { return b.tryAcquire(f.size) })
+	return f.take(func(b *mem.Semaphore) bool { return b.TryAcquire(int64(f.size)) })
 }
 
 // take takes of all queues, or of none.
-func (f frameClaim) take(take func(*budget) bool) bool {
+func (f frameClaim) take(take func(*mem.Semaphore) bool) bool {
 	q := f.queues()
 	for i, b := range q {
 		if b == nil || take(b) {
@@ -79,10 +77,10 @@ func (f frameClaim) release() {
 	giveBack(q[:], f.size)
 }
 
-func giveBack(queues []*budget, n int) {
+func giveBack(queues []*mem.Semaphore, n int) {
 	for _, b := range queues {
 		if b != nil {
-			b.release(n)
+			b.Release(int64(n))
 		}
 	}
 }

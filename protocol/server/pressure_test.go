@@ -162,7 +162,7 @@ func TestStrangersBufferGrowsWithItsFrame(t *testing.T) {
 		}
 		synctest.Wait()
 		runtime.ReadMemStats(&after)
-		if used := f.strangers.used; used < strangers*size {
+		if used := f.clients.strangers.Used(); used < strangers*size {
 			t.Errorf("%d bytes are taken for %d frames of %d", used, strangers, size)
 		}
 		if n := after.TotalAlloc - before.TotalAlloc; n > size/4 {
@@ -175,8 +175,8 @@ func TestStrangersBufferGrowsWithItsFrame(t *testing.T) {
 			c.Close()
 		}
 		synctest.Wait()
-		if f.strangers.used != 0 || f.budget.used != 0 {
-			t.Errorf("%d and %d bytes stay taken", f.strangers.used, f.budget.used)
+		if f.clients.strangers.Used() != 0 || f.clients.frames.Used() != 0 {
+			t.Errorf("%d and %d bytes stay taken", f.clients.strangers.Used(), f.clients.frames.Used())
 		}
 		f.shutdown()
 	})
@@ -202,7 +202,7 @@ func TestFrameBehindAFullRingHoldsNoMemory(t *testing.T) {
 			go func() { _, _ = c.Write(request(keyBig, 5, strings.Repeat("b", 7<<20))) }()
 		}
 		synctest.Wait()
-		if used := f.budget.used; used > 1<<20 {
+		if used := f.clients.frames.Used(); used > 1<<20 {
 			t.Errorf("%d bytes are held by frames that wait for a slot", used)
 		}
 		askGood(t, f, good)
@@ -320,7 +320,7 @@ func TestHoldIsBoundedAndComesBack(t *testing.T) {
 				}
 				c.Close()
 				synctest.Wait()
-				if used := f.replies.used; used != 0 {
+				if used := f.clients.replies.Used(); used != 0 {
 					t.Errorf("%d bytes stay held", used)
 				}
 				f.shutdown()

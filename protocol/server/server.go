@@ -17,14 +17,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math"
 	"net"
 	"net/netip"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/mem"
 	"ottla/protocol/wire"
 )
 
@@ -99,18 +98,12 @@ type Server struct {
 	log     *slog.Logger
 	refused limitedLog // listeners in trouble and connections refused
 	ended   limitedLog // connections that ended badly
-	budget  budget     // of frames
-	large   budget     // of those above largeFrame: the queue before budget
-	// strangers is of frames that are larger than what their connection has sent so far: the queue before large and budget.
-	strangers budget
-	replies   budget        // of replies, and of what calls keep while they are parked
-	makers    chan struct{} // a token for each call between AwaitRoom and the end of its Dispatch
-	clients   share         // of all of these
-	peers     share         // and of others of their kind
-	nextID    atomic.Uint64
-	stop      chan struct{} // closed when Shutdown begins
-	running   sync.WaitGroup
-	lobby     lobby
+	clients share      // the memory of clients' connections
+	peers   share      // and that of other nodes
+	nextID  atomic.Uint64
+	stop    chan struct{} // closed when Shutdown begins
+	running sync.WaitGroup
+	lobby   lobby
 
 	mu        sync.Mutex
 	stopped   bool
@@ -125,19 +118,16 @@ func New(o Options) *Server {
 		o:         o,
 		log:       o.Logger,
 		stop:      make(chan struct{}),
-		makers:    make(chan struct{}, runtime.GOMAXPROCS(0)),
 		listeners: map[net.Listener]struct{}{},
 		conns:     connections{max: o.MaxConnections, maxPerIP: o.MaxConnectionsPerIP, maxPeers: o.MaxPeers},
 	}
 	s.lobby.patience = o.Patience
-	s.budget.total, s.budget.gauge = o.MemoryBudget, o.Metrics.setRequestMemory
-	s.clients = share{frames: &s.budget, large: &s.large, strangers: &s.strangers, replies: &s.replies, makers: s.makers}
-	s.peers = newShare(s, o.PeerMemory)
-	s.budget.reclaim = func(need int64) { s.reclaim(&s.clients, frameHold, anyHold, need) }
-	s.large.total, s.large.reclaim = o.MemoryBudget/4*3, s.budget.reclaim
-	s.strangers.total, s.strangers.reclaim = o.MemoryBudget/2, func(need int64) { s.reclaim(&s.clients, frameHold, strangersHold, need) }
-	s.replies.total, s.replies.gauge = o.MemoryBudget/2, o.Metrics.setReplyMemory
-	s.replies.reclaim = func(int64) { s.reclaim(&s.clients, replyHold, anyHold, math.MaxInt64) } // what is missing says nothing of how many wait
+	s.clients, s.peers = newShare(s, &s.clients, o.MemoryBudget), newShare(s, &s.peers, o.PeerMemory)
+	s.clients.frames.Gauge, s.clients.replies.Gauge = o.Metrics.setRequestMemory, o.Metrics.setReplyMemory
+	s.clients.strangers = &mem.Semaphore{
+		Max: o.MemoryBudget / 2, Fixed: true,
+		Reclaim: func(need int64) { s.reclaim(&s.clients, frameHold, strangersHold, need) },
+	}
 	return s
 }
 

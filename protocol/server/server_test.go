@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/base/mem"
 	"ottla/protocol/memnet"
 )
 
@@ -159,13 +160,11 @@ func (f *fixture) end() {
 
 func (f *fixture) nothingIsHeld() {
 	f.t.Helper()
-	for name, b := range map[string]*budget{"frames": &f.budget, "large frames": &f.large, "strangers": &f.strangers, "replies": &f.replies,
+	for name, b := range map[string]*mem.Semaphore{"frames": f.clients.frames, "large frames": f.clients.large, "strangers": f.clients.strangers, "replies": f.clients.replies,
 		"nodes' frames": f.peers.frames, "nodes' large frames": f.peers.large, "nodes' replies": f.peers.replies} {
-		b.mu.Lock()
-		if b.used != 0 || len(b.waiters) != 0 {
-			f.t.Errorf("budget of %s: %d bytes are held, %d wait", name, b.used, len(b.waiters))
+		if b.Used() != 0 || b.Waiting() != 0 {
+			f.t.Errorf("budget of %s: %d bytes are held, %d wait", name, b.Used(), b.Waiting())
 		}
-		b.mu.Unlock()
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

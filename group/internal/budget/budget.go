@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/protocol"
 )
 
@@ -82,12 +83,16 @@ func (a *Account) Admit(now time.Time, r Request) error {
 	if r.NewGroup {
 		available, note = limit/4*3, ", of which a quarter is reserved for existing groups"
 	}
-	if used+r.Bytes <= available {
+	fits := used+r.Bytes <= available
+	if fits && !mem.Exhausted() {
 		return nil
 	}
 	b.refusals.Add(1)
 	err := protocol.Errorf(r.Refusal, "The coordinator's %s take %d bytes and the request needs %d more, but %s is %d%s. "+
 		"%s, or raise the setting.", b.o.Contents, used, r.Bytes, b.o.Setting, limit, note, b.o.Remedy)
+	if fits {
+		err = protocol.Errorf(r.Refusal, "The broker is nearly out of memory. %s, or raise its memory limit.", b.o.Remedy)
+	}
 	if last := b.warnedAt.Load(); now.Unix()-last >= warningInterval && b.warnedAt.CompareAndSwap(last, now.Unix()) {
 		const maxID = 256
 		b.o.Logger.Warn("coordinator refuses requests at a memory limit", slog.String("setting", b.o.Setting),

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/share/state"
+	"ottla/internal/base/mem"
 	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/protocol/queueheader"
@@ -175,6 +176,9 @@ func (c *composer) copyFrom(b []byte) error {
 		}
 		return c.wants(h.LastOffset())
 	})
+	if errors.Is(err, mem.ErrTooLarge) { // the letters wait for a broker with more memory
+		return err
+	}
 	if err != nil { // the CRC is right, so another attempt would fail too
 		c.omitUpTo(h.LastOffset(), omittedUndecodable)
 	}

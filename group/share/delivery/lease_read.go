@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/lease"
 	"ottla/log/batch"
@@ -141,9 +142,12 @@ func encodedBytes(r *batch.Record) int {
 
 // fill deals with the records up to last, which are in the batch unless they are gone.
 func (f *filler) fill(b []byte, last protocol.Offset) error {
+	var refused error
 	err := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
 		if f.passTo(r.Offset); len(f.left) > 0 && f.left[0].Offset == r.Offset {
-			copyContent(f.left[0], r)
+			if refused = copyContent(f.left[0], r); refused != nil {
+				return false
+			}
 			f.left = f.left[1:]
 		}
 		return len(f.left) > 0 && f.left[0].Offset <= last
@@ -151,8 +155,10 @@ func (f *filler) fill(b []byte, last protocol.Offset) error {
 	if err != nil {
 		return protocol.Errorf(kerr.KafkaStorageError, "Cannot decode the batch with offset %d: %v", last, err)
 	}
-	f.passTo(last + 1)
-	return nil
+	if refused == nil {
+		f.passTo(last + 1)
+	}
+	return refused
 }
 
 // passTo notes that the log has none of the remaining records below an offset.
@@ -162,12 +168,21 @@ func (f *filler) passTo(offset protocol.Offset) {
 	}
 }
 
-func copyContent(to *lease.Record, from *batch.Record) {
+func copyContent(to *lease.Record, from *batch.Record) error {
+	const (
+		freeBytes = 16 << 10 // count as part of the receiver's connection
+		perHeader = 40       // a kmsg.Header
+	)
+	if n := encodedBytes(from) + perHeader*from.Headers.Len(); n > freeBytes && !mem.Spend(int64(n)) {
+		return protocol.Errorf(kerr.KafkaStorageError, "The record at offset %d waits for %d bytes of memory. "+
+			"If this lasts, raise the broker's memory limit.", from.Offset, n)
+	}
 	to.TimestampMs, to.Key, to.Value = from.Timestamp, bytes.Clone(from.Key), bytes.Clone(from.Value)
 	to.Headers = slices.Grow(to.Headers, from.Headers.Len())
 	for key, value := range from.Headers.All() {
 		to.Headers = append(to.Headers, kmsg.Header{Key: string(key), Value: bytes.Clone(value)})
 	}
+	return nil
 }
 
 func contentBytes(records []lease.Record) (n int) {

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+
+	"ottla/internal/base/mem"
 )
 
 // Go lets the heap grow to twice its live size. A node's live heap is mostly state that stays, such as
@@ -16,23 +18,20 @@ const (
 	leastGCPercent = 33
 )
 
-// TuneGC sets GOGC after every collection, unless the environment sets it. It affects the whole process,
-// so only the binary calls it.
-func TuneGC() {
-	if os.Getenv("GOGC") == "" {
-		startTuning()
-	}
-}
+// TuneGC tells the memory budget the result of every collection, and then sets GOGC unless the environment sets it.
+// It affects the whole process, so only the binary calls it.
+func TuneGC() { startTuning() }
 
 var startTuning = sync.OnceFunc(func() { tuneAfterNextGC(100) })
 
 func tuneAfterNextGC(percent int) {
 	type sentinel struct{ _ *byte } // with a pointer, so that it shares no allocation with live objects
 	runtime.AddCleanup(new(sentinel), func(struct{}) {
-		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 		metrics.Read(live)
+		mem.Measured(int64(live[0].Value.Uint64() + live[1].Value.Uint64()))
 		next := gcPercent(live[0].Value.Uint64())
-		if next != percent { // the call stops the world
+		if next != percent && os.Getenv("GOGC") == "" { // the call stops the world
 			debug.SetGCPercent(next)
 		}
 		tuneAfterNextGC(next)

@@ -86,6 +86,7 @@ func TestMemoryLimitLowersDefaultsAndKeepsSettings(t *testing.T) {
 			"ottla.share.groups.max.bytes": "16777216", "ottla.transactional.ids.max.bytes": "33554432",
 			"ottla.storage.cache.bytes": "33554432", "ottla.storage.object.bytes": "8388608",
 			"ottla.registry.max.bytes": "33554432", "ottla.registry.cache.bytes": "8388608",
+			"socket.request.max.bytes": "67108864",
 		}
 	}
 	for _, c := range []struct {

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"strconv"
 
+	"ottla/internal/base/mem"
 	"ottla/protocol/config"
 	"ottla/protocol/session"
 )
@@ -34,9 +35,8 @@ const (
 	producerCost         = 150 // bytes, roughly
 )
 
-// SplitMemory divides a limit, or gives the values without one if it is 0. The shares add up to
-// less than half of the limit, because the garbage collector needs room and the page cache counts
-// against the cgroup too.
+// SplitMemory divides a limit, or gives the values without one if it is 0. The shares are each user's maximum.
+// Package mem bounds their sum.
 func SplitMemory(limit int64, v config.Values) Memory {
 	share := func(most, divisor int64) int64 {
 		if limit == 0 {
@@ -78,7 +78,7 @@ func (m Memory) Apply(static map[string]string) map[string]string {
 		"ottla.groups.max.bytes": 4, "ottla.group.members.max.bytes": 8,
 		"ottla.share.groups.max.bytes": 16, "ottla.transactional.ids.max.bytes": 8,
 		"ottla.storage.cache.bytes": 8, "ottla.storage.object.bytes": 32,
-		"ottla.registry.max.bytes": 8, "ottla.registry.cache.bytes": 32,
+		"ottla.registry.max.bytes": 8, "ottla.registry.cache.bytes": 32, "socket.request.max.bytes": 4,
 	} {
 		if part := max(minShare, m.Limit/divisor); m.Limit > 0 && !v.IsSet(name) && part < v.Int(name) {
 			applied[name] = strconv.FormatInt(part, 10)
@@ -87,9 +87,10 @@ func (m Memory) Apply(static map[string]string) map[string]string {
 	return applied
 }
 
-// LimitRuntime sets the Go runtime's soft memory limit to 3/4 of limit, unless that is 0 or
-// GOMEMLIMIT is set. It affects the whole process, so only the binary calls it.
+// LimitRuntime gives the memory budget its limit. It sets the Go runtime's soft limit to 3/4 of that, unless it is 0
+// or GOMEMLIMIT is set. It affects the whole process, so only the binary calls it.
 func LimitRuntime(limit int64) {
+	mem.SetLimit(limit)
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(limit / 4 * 3)
 	}

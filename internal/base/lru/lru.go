@@ -4,6 +4,8 @@ package lru
 import (
 	"container/list"
 	"sync"
+
+	"ottla/internal/base/mem"
 )
 
 // Cache drops the least recently used values first. It is safe for concurrent use.
@@ -22,9 +24,16 @@ type entry[K comparable, V any] struct {
 	size  int
 }
 
-// New returns a cache whose sizes add up to at most limit, unless it holds a single value.
+// New returns a cache whose sizes add up to at most limit, unless it holds a single value. It keeps less while
+// the process is short of memory.
 func New[K comparable, V any](limit int) *Cache[K, V] {
-	return &Cache[K, V]{limit: limit, entries: map[K]*list.Element{}}
+	c := &Cache[K, V]{limit: limit, entries: map[K]*list.Element{}}
+	mem.AfterMeasuring(c, func(c *Cache[K, V]) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.shrink()
+	})
+	return c
 }
 
 // Get returns the value of a key, and marks it as used.
@@ -44,11 +53,16 @@ func (c *Cache[K, V]) Put(key K, value V, size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.remove(c.entries[key])
-	for c.size+size > c.limit && c.order.Len() > 0 {
-		c.remove(c.order.Front())
-	}
 	c.entries[key] = c.order.PushBack(entry[K, V]{key, value, size})
 	c.size += size
+	c.shrink()
+}
+
+func (c *Cache[K, V]) shrink() {
+	limit := int(mem.ForCache(int64(c.size), int64(c.limit)))
+	for c.size > limit && c.order.Len() > 1 {
+		c.remove(c.order.Front())
+	}
 }
 
 // Delete removes a key, if it is there.

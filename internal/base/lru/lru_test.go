@@ -1,6 +1,10 @@
 package lru
 
-import "testing"
+import (
+	"testing"
+
+	"ottla/internal/base/mem"
+)
 
 func TestTheLeastRecentlyUsedValuesMakeWay(t *testing.T) {
 	c := New[rune, int](10)
@@ -26,4 +30,17 @@ func TestTheLeastRecentlyUsedValuesMakeWay(t *testing.T) {
 	expect("d")
 	c.Delete('d')
 	expect("")
+}
+
+func TestAnIdleCacheGivesWayWhenMemoryIsShort(t *testing.T) {
+	mem.SetLimit(1 << 20)
+	defer mem.SetLimit(0)
+	c := New[int, int](100)
+	for i := range 100 {
+		c.Put(i, i, 1)
+	}
+	mem.Measured(1 << 20)
+	if _, hasNewest := c.Get(99); c.size != 25 || !hasNewest {
+		t.Errorf("%d values are left; the newest: %v", c.size, hasNewest)
+	}
 }

@@ -9,9 +9,9 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/iceberg/columns"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
@@ -49,13 +49,17 @@ type Options struct {
 
 // Exporter answers the requests of all tables' committers.
 type Exporter struct {
-	o       Options
-	slots   chan struct{}
-	waiting atomic.Int64 // for a slot
+	o      Options
+	memory mem.Semaphore
 }
 
 // New returns an Exporter, which has no goroutine of its own.
-func New(o Options) *Exporter { return &Exporter{o: o, slots: make(chan struct{}, o.Jobs)} }
+func New(o Options) *Exporter {
+	return &Exporter{o: o, memory: mem.Semaphore{Max: int64(o.Jobs) * o.jobBytes()}}
+}
+
+// jobBytes is the memory of a job: its files, and as much again for the copies of its largest record.
+func (o Options) jobBytes() int64 { return 2 * o.FileBytes }
 
 // Export does a bounded amount of work. A partition that fails does not hold up the others.
 func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
@@ -73,10 +77,10 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 	if _, err := e.o.Owner.Generation(ctx); err != nil {
 		return Response{}, err
 	}
-	if err := e.awaitSlot(ctx); err != nil {
-		return Response{}, err
+	if !e.memory.Acquire(ctx, e.o.jobBytes()) {
+		return Response{}, errors.New("the broker is busy with other tables")
 	}
-	release := sync.OnceFunc(func() { <-e.slots })
+	release := sync.OnceFunc(func() { e.memory.Release(e.o.jobBytes()) })
 	defer release()
 
 	j := &job{
@@ -102,18 +106,7 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 	return resp, nil
 }
 
-func (e *Exporter) awaitSlot(ctx context.Context) error {
-	e.waiting.Add(1)
-	defer e.waiting.Add(-1)
-	select {
-	case e.slots <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return errors.New("the broker is busy with other tables")
-	}
-}
-
 // turn shares jobTime among the requests, so that many backlogs do not starve a table that keeps up.
 func (e *Exporter) turn() time.Duration {
-	return max(jobTime/time.Duration(1+e.waiting.Load()/int64(e.o.Jobs)), shortestTurn)
+	return max(jobTime/time.Duration(1+e.memory.Waiting()/e.o.Jobs), shortestTurn)
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/iceberg/columns"
 	"ottla/log/batch"
 )
@@ -90,7 +91,7 @@ func (j *job) readPartition(reading, storing context.Context, c *cursor) (stop e
 
 func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.Header, whole []byte) error {
 	// A record is in memory about four times on its way into a file.
-	limit := max(int(j.files.budget/4), usualRatio*len(whole))
+	limit := int(mem.Share(16, max(j.files.budget/4, usualRatio*int64(len(whole)))))
 	var stop error
 	malformed := batch.Stream(whole, maxDecompressed, limit, func(r *batch.Record, shortened bool) bool {
 		if r.Offset < c.Next.Offset {

@@ -21,6 +21,7 @@ import (
 
 	"ottla/controller/authz"
 	"ottla/controller/image"
+	"ottla/internal/base/mem"
 	"ottla/internal/storage/bucket"
 	"ottla/protocol/audit"
 	"ottla/protocol/config"
@@ -52,12 +53,12 @@ type Catalog struct {
 	routes   func() *http.ServeMux
 	tokenKey func() (cipher.AEAD, error)
 	barrier  barrier
-	memory   *semaphore.Weighted // the bytes of metadata files that responses hold
+	memory   *mem.Semaphore // the bytes of metadata files that responses hold
 }
 
 // New returns a catalog. Its routes and its key are made when a request first needs them.
 func New(o Options) *Catalog {
-	c := &Catalog{o: o, memory: semaphore.NewWeighted(memoryBytes)}
+	c := &Catalog{o: o, memory: &mem.Semaphore{Max: memoryBytes}}
 	c.barrier.catchUp, c.barrier.lock = o.CatchUp, semaphore.NewWeighted(1)
 	c.routes, c.tokenKey = sync.OnceValue(c.newRoutes), sync.OnceValues(c.deriveTokenKey)
 	return c

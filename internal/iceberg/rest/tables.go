@@ -131,11 +131,10 @@ func (c *call) send(file state.Object) error {
 	if err != nil {
 		return err
 	}
-	weight := min(file.Size, memoryBytes)
-	if c.memory.Acquire(c.r.Context(), weight) != nil {
+	if !c.memory.Acquire(c.r.Context(), file.Size) {
 		return errorf(http.StatusServiceUnavailable, "This broker is loading too many tables. Try again.")
 	}
-	defer c.memory.Release(weight)
+	defer c.memory.Release(file.Size)
 	metadata, err := c.read(file)
 	if err != nil {
 		return err

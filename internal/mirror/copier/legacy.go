@@ -9,6 +9,7 @@ package copier
 import (
 	"bytes"
 	"errors"
+	"sync"
 
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
@@ -50,8 +51,13 @@ func convert(q query, r reply) reply {
 	return r
 }
 
+// compareMu lets one lane at a time hold two decompressed batches.
+var compareMu sync.Mutex
+
 // compareRecords counts the offsets at which both batches have a record, unless they differ at one.
 func compareRecords(ours, theirs []byte) (common int, differ bool, err error) {
+	compareMu.Lock()
+	defer compareMu.Unlock()
 	var readers [2]batch.Reader
 	for i, data := range [][]byte{ours, theirs} {
 		defer readers[i].Close()

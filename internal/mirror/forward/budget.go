@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
+	"ottla/internal/base/mem"
 )
 
 const (
@@ -19,39 +19,28 @@ const (
 // than the source. If the source stalls it refuses them instead, because a waiting connection keeps request memory
 // that other topics need.
 type budget struct {
-	limit        int64
-	bytes        *semaphore.Weighted
-	reservations atomic.Int64
-	progressMs   atomic.Int64 // the last delivery, or the end of the last idle time
+	bytes      mem.Semaphore
+	progressMs atomic.Int64 // the last delivery, or the end of the last idle time
 }
 
-func newBudget(limit int64) *budget {
-	return &budget{limit: limit, bytes: semaphore.NewWeighted(limit)}
-}
-
-func (b *budget) cost(size int) int64 { return min(int64(size)+overheadBytes, b.limit) }
+func newBudget(limit int64) *budget { return &budget{bytes: mem.Semaphore{Max: limit}} }
 
 // reserve reports whether it has taken size bytes, which release gives back.
 func (b *budget) reserve(size int, await func(<-chan struct{}) error) bool {
-	if b.reservations.Load() == 0 {
+	if b.bytes.Used() == 0 {
 		b.noteProgress()
 	}
-	ok := b.bytes.TryAcquire(b.cost(size))
-	if !ok && time.Since(time.UnixMilli(b.progressMs.Load())) < stallTime {
-		ok = block(await, time.Now().Add(stallTime), func(ctx context.Context) bool {
-			return b.bytes.Acquire(ctx, b.cost(size)) == nil
-		})
+	cost := int64(size) + overheadBytes
+	if b.bytes.TryAcquire(cost) {
+		return true
 	}
-	if ok {
-		b.reservations.Add(1)
+	if time.Since(time.UnixMilli(b.progressMs.Load())) >= stallTime {
+		return false
 	}
-	return ok
+	return block(await, time.Now().Add(stallTime), func(ctx context.Context) bool { return b.bytes.Acquire(ctx, cost) })
 }
 
-func (b *budget) release(size int) {
-	b.reservations.Add(-1)
-	b.bytes.Release(b.cost(size))
-}
+func (b *budget) release(size int) { b.bytes.Release(int64(size) + overheadBytes) }
 
 func (b *budget) noteProgress() { b.progressMs.Store(time.Now().UnixMilli()) }
 

@@ -177,7 +177,7 @@ func TestStoppedPartitionForwardsNothing(t *testing.T) {
 func TestFullBudgetWaitsOnlyWhileTheSourceDelivers(t *testing.T) {
 	const size = 100_000
 	withRig(t, func(r *rig) {
-		r.f.budget.bytes.TryAcquire(budgetBytes - 2*size)
+		r.f.budget.bytes.Max = 2 * size
 		r.produce(0, size)
 		burst := r.produce(1, size)
 		if len(burst) > 0 {

@@ -3,6 +3,7 @@ package push
 import (
 	"sync"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/meta/lease"
 )
 
@@ -21,15 +22,16 @@ const (
 type budget struct {
 	total int
 	mu    sync.Mutex
-	used  int
+	used  mem.Account
 }
 
 // reserve takes the bytes for a lease of at most n records, and adds them to a queue's count.
 func (b *budget) reserve(held *int, n int) (records, bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	free := b.total - b.used - leaseBytes
-	records = min(n, (free-b.total/4-*held)/2/requestBytes)
+	total := int(b.used.Limit(int64(b.total)))
+	free := total - int(b.used.Held()) - leaseBytes
+	records = min(n, (free-total/4-*held)/2/requestBytes)
 	if *held == 0 && free >= requestBytes {
 		records = max(records, 1)
 	}
@@ -37,14 +39,16 @@ func (b *budget) reserve(held *int, n int) (records, bytes int) {
 		return 0, 0
 	}
 	bytes = records*requestBytes + leaseBytes
-	b.used, *held = b.used+bytes, *held+bytes
+	b.used.Add(int64(bytes))
+	*held += bytes
 	return records, bytes
 }
 
 func (b *budget) add(held *int, bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used, *held = b.used+bytes, *held+bytes
+	b.used.Add(int64(bytes))
+	*held += bytes
 }
 
 func costOf(r *lease.Record) int {

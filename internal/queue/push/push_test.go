@@ -162,8 +162,8 @@ func TestSlowQueuesLeaveMemoryForAnother(t *testing.T) {
 			w.t.Errorf("%d requests at a time", hanging.Load())
 		}
 		w.run(time.Minute, func() { clear(w.backlog) })
-		if len(w.pusher.queues) > 0 || w.pusher.budget.used != 0 {
-			w.t.Errorf("%d queues and %d bytes are left", len(w.pusher.queues), w.pusher.budget.used)
+		if len(w.pusher.queues) > 0 || w.pusher.budget.used.Held() != 0 {
+			w.t.Errorf("%d queues and %d bytes are left", len(w.pusher.queues), w.pusher.budget.used.Held())
 		}
 	})
 }

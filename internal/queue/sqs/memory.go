@@ -10,8 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
+	"ottla/internal/base/mem"
 	"ottla/internal/queue/sqs/api"
 )
 
@@ -42,30 +41,18 @@ var (
 
 // memory bounds the bytes of all large requests, or responses.
 type memory struct {
-	limit int64
-	used  *semaphore.Weighted
-
-	waiting, refused atomic.Int64 // calls of acquire now, and of tryAcquire so far
+	used    mem.Semaphore
+	refused atomic.Int64 // calls of tryAcquire so far
 }
 
-func newMemory(limit int64) *memory {
-	return &memory{limit: limit, used: semaphore.NewWeighted(limit)}
-}
-
-// cost never exceeds the limit, so that a message of any size can pass alone.
-func (m *memory) cost(size int) int64 { return min(int64(size)*copies, m.limit) }
+func newMemory(limit int64) *memory { return &memory{used: mem.Semaphore{Max: limit}} }
 
 func (m *memory) acquire(ctx context.Context, size int) bool {
-	if m.tryAcquire(size) {
-		return true
-	}
-	m.waiting.Add(1)
-	defer m.waiting.Add(-1)
-	return m.used.Acquire(ctx, m.cost(size)) == nil
+	return m.tryAcquire(size) || m.used.Acquire(ctx, int64(size)*copies)
 }
 
 func (m *memory) tryAcquire(size int) bool {
-	if size <= freeBytes || m.used.TryAcquire(m.cost(size)) {
+	if size <= freeBytes || m.used.TryAcquire(int64(size)*copies) {
 		return true
 	}
 	m.refused.Add(1)
@@ -83,7 +70,7 @@ func (m *memory) watchTransfer(period time.Duration, setDeadline func(time.Time)
 				return
 			case <-time.After(period):
 			}
-			if m.waiting.Load() > 0 || m.refused.Load() > refused {
+			if m.used.Waiting() > 0 || m.refused.Load() > refused {
 				_ = setDeadline(time.Now()) // fails only if the client has gone
 			}
 		}
@@ -93,7 +80,7 @@ func (m *memory) watchTransfer(period time.Duration, setDeadline func(time.Time)
 
 func (m *memory) release(size int) {
 	if size > freeBytes {
-		m.used.Release(m.cost(size))
+		m.used.Release(int64(size) * copies)
 	}
 }
 

@@ -73,7 +73,7 @@ func TestBadRequestsGetTheErrorsOfSQSAndChangeNothing(t *testing.T) {
 		f.fails(api.ReceiptHandleIsInvalid, "", "DeleteMessage", `'ReceiptHandle':'`+handle+`'`)
 	}
 	f.fails(api.InvalidAction, "Publish", "Publish", ``)
-	if len(f.ready)+len(f.changes) > 0 || !f.requests.used.TryAcquire(f.requests.limit) {
+	if len(f.ready)+len(f.changes) > 0 || f.requests.used.Used() != 0 {
 		t.Errorf("%d records and %d changes reached the cluster, or memory is held", len(f.ready), len(f.changes))
 	}
 }

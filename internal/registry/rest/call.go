@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/store"
@@ -140,6 +141,9 @@ func (c *Call) checkSpace() error {
 	if used := c.state.Size().Bytes; used >= c.env.MaxBytes {
 		return api.Errorf(api.NotPermitted, "The schema registry is full, with %d bytes. Delete subjects "+
 			"permanently, or raise ottla.registry.max.bytes.", used)
+	}
+	if mem.Exhausted() {
+		return api.Errorf(api.Overloaded, "The broker is nearly out of memory. Raise its memory limit.")
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func (c *Cache) mayReadAhead(n int64, now time.Time) bool {
 	if c.queue.Len() > 0 || c.loads >= maxLoadsAhead || !c.rate.allows(now) || c.ctx.Err() != nil {
 		return false
 	}
-	fits := func() bool { return c.memory.ahead+n <= c.memory.limit/2 }
+	fits := func() bool { return c.memory.ahead+n <= c.memory.allowed()/2 }
 	for e := range entriesOf(&c.ahead) {
 		if fits() || !e.abandoned(now) {
 			break

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ottla/internal/base/async"
+	"ottla/internal/base/mem"
 	"ottla/internal/storage/bucket"
 )
 
@@ -87,7 +88,12 @@ type memory struct {
 	total  int64
 	blocks int64 // of total: entries with records
 	ahead  int64 // of total: entries that no read has asked for
+
+	account mem.Account // total, as of the last unlock
 }
+
+// allowed is limit, or less while the process is short of memory.
+func (m *memory) allowed() int64 { return mem.ForCache(m.account.Held(), m.limit) }
 
 // NewCache returns an empty cache. Its owner calls Run, or else Step and Close.
 func NewCache(o Options) *Cache {
@@ -191,6 +197,7 @@ func (c *Cache) Close() {
 func (c *Cache) unlock() {
 	start := c.start
 	c.start = nil
+	c.memory.account.Set(c.memory.total)
 	c.options.Metrics.set(c.memory.total, c.queue.Len())
 	c.mu.Unlock()
 	for _, e := range start {
@@ -318,19 +325,20 @@ func (c *Cache) setDemanded(e *entry) {
 // makeSpace evicts entries until n more bytes fit, and tells whether they do. Only a demanded load may
 // evict what a reader is likely to ask for soon.
 func (c *Cache) makeSpace(n int64, now time.Time, demanded bool) bool {
+	limit := c.memory.allowed()
 	evict := func(l *list.List, may func(*entry) bool) bool {
 		for e := range entriesOf(l) {
-			if c.memory.total+n <= c.memory.limit {
+			if c.memory.total+n <= limit {
 				break
 			}
 			if e.pins == 0 && !now.Before(e.reserved) && may(e) {
 				c.remove(e)
 			}
 		}
-		return c.memory.total+n <= c.memory.limit
+		return c.memory.total+n <= limit
 	}
 	all := func(*entry) bool { return true }
-	footersCrowd := func(*entry) bool { return c.memory.total-c.memory.blocks > c.memory.limit/footerShare }
+	footersCrowd := func(*entry) bool { return c.memory.total-c.memory.blocks > limit/footerShare }
 	if footersCrowd(nil) && evict(&c.footers, footersCrowd) ||
 		evict(&c.used, func(e *entry) bool { return !e.unfinished || e.abandoned(now) }) {
 		return true

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/spool"
 	"ottla/internal/storage/object"
@@ -27,7 +28,7 @@ const (
 
 // uploadLimits is what all uploads share. Manager.mu guards it.
 type uploadLimits struct {
-	reserved int64     // bytes of memory
+	reserved mem.Account
 	paidAt   time.Time // when the rate limit has paid for the uploads that have begun
 	paidRate int64     // the limit by which paidAt was calculated
 
@@ -39,7 +40,7 @@ type uploadLimits struct {
 }
 
 func (u *uploadLimits) admits(bytes int64, s Settings, now time.Time) bool {
-	fits := u.reserved == 0 || u.reserved+bytes <= s.UploadMemoryBytes
+	fits := u.reserved.Held() == 0 || u.reserved.Held()+bytes <= u.reserved.Limit(s.UploadMemoryBytes)
 	return fits && !now.Before(u.retryAt) && !u.rateLimited(s, now)
 }
 
@@ -48,7 +49,7 @@ func (u *uploadLimits) rateLimited(s Settings, now time.Time) bool {
 }
 
 func (u *uploadLimits) begin(bytes int64, s Settings, now time.Time) {
-	u.reserved += bytes
+	u.reserved.Add(bytes)
 	if s.CopyBytesPerSecond <= 0 {
 		return
 	}
@@ -69,7 +70,7 @@ func (u *uploadLimits) setRate(rate int64, now time.Time) {
 }
 
 func (u *uploadLimits) end(bytes int64, err error, now time.Time) {
-	u.reserved -= bytes
+	u.reserved.Add(-bytes)
 	if f, ok := errors.AsType[*failure](err); ok && f.cause == WaitStore {
 		next := &failure{cause: WaitStore, err: f.err, since: now, last: now}
 		if u.failure != nil {

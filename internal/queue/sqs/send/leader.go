@@ -148,7 +148,7 @@ func (w *window) appendNew(ctx context.Context, l uploadedLog, messages []*messa
 		return errTooManyIDs
 	}
 	if err := appendAll(ctx, l, fresh); err != nil {
-		w.ids.release(len(originals))
+		w.ids.Add(-int64(len(originals)))
 		return err
 	}
 	sentMs := max(nowMs, time.Now().UnixMilli())

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/base/mem"
 	"ottla/internal/base/relay"
 	"ottla/internal/base/retry"
 	"ottla/internal/queue/sqs/api"
@@ -41,15 +42,17 @@ type Options struct {
 // Sender implements api.Sender.
 type Sender struct {
 	o       Options
-	bytes   budget
+	bytes   mem.Semaphore
 	windows windows
 }
 
 // New returns a Sender. Close must follow.
 func New(o Options) *Sender {
 	return &Sender{
-		o: o, bytes: budget{limit: max(o.MaxBytes, maxBatchBytes)},
-		windows: windows{ids: budget{limit: o.MaxDeduplicationIDs}, all: map[protocol.TopicIDPartition]*window{}},
+		o: o, bytes: mem.Semaphore{Max: max(o.MaxBytes, maxBatchBytes)},
+		windows: windows{
+			ids: mem.Semaphore{Max: o.MaxDeduplicationIDs, Fixed: true}, all: map[protocol.TopicIDPartition]*window{},
+		},
 	}
 }
 
@@ -88,11 +91,11 @@ func (s *Sender) Serve(ctx context.Context, encoded []byte) ([]byte, error) {
 // withinBudget throttles rather than waits, because a waiting message takes as much memory.
 func (s *Sender) withinBudget(messages []*message, send func()) {
 	size := sizeOf(messages)
-	if !s.bytes.take(size) {
+	if !s.bytes.TryAdd(int64(size), 0) {
 		fail(messages, errBusy)
 		return
 	}
-	defer s.bytes.release(size)
+	defer s.bytes.Add(-int64(size))
 	send()
 }
 

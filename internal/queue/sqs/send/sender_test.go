@@ -80,7 +80,7 @@ func TestRepeatedMessageIsNotOvertaken(t *testing.T) {
 func TestBytesInFlightAreBounded(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		large := api.Outgoing{Value: make([]byte, 60)}
-		c.leader.bytes.limit, c.log.stalled = 100, true
+		c.leader.bytes.Max, c.log.stalled = 100, true
 		time.AfterFunc(time.Second, func() {
 			c.expect("THROTTLING_QUOTA_EXCEEDED", large)
 			c.log.change(func() { c.log.stalled = false })

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 )
@@ -33,7 +34,7 @@ type window struct {
 	users int // guarded by windows.mu
 
 	lock        chan struct{} // guards the rest; a channel, so that a caller can give up
-	ids         *budget
+	ids         *mem.Semaphore
 	since       protocol.LeaderEpoch // the first epoch of the leadership in which it is valid
 	generations []generation
 	rebuilding  *rebuild // nil once the window is complete
@@ -54,7 +55,7 @@ func (w *window) reserve(n int) bool {
 	for _, g := range w.generations {
 		held += len(g.originals)
 	}
-	return n == 0 || w.ids.takeLeaving(n, held/heldPerFreeID)
+	return n == 0 || w.ids.TryAdd(int64(n), int64(held/heldPerFreeID))
 }
 
 // add keeps an original, for which the caller has taken one id from the budget.
@@ -64,7 +65,7 @@ func (w *window) add(f fingerprint, o original) {
 	}
 	g := &w.generations[len(w.generations)-1]
 	if _, replaced := g.originals[f]; replaced {
-		w.ids.release(1)
+		w.ids.Add(-1)
 	}
 	g.originals[f], g.lastMs = o, max(g.lastMs, o.sentMs)
 }
@@ -73,7 +74,7 @@ func (w *window) add(f fingerprint, o original) {
 func (w *window) dropBefore(ms int64) {
 	w.generations = slices.DeleteFunc(w.generations, func(g generation) bool {
 		if g.lastMs < ms {
-			w.ids.release(len(g.originals))
+			w.ids.Add(-int64(len(g.originals)))
 		}
 		return g.lastMs < ms
 	})

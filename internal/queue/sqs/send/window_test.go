@@ -60,7 +60,7 @@ func TestDuplicateWaitsForItsOriginal(t *testing.T) {
 
 func TestFailedAppendLeavesNoID(t *testing.T) {
 	inCluster(t, func(c *cluster) {
-		c.leader.windows.ids.limit = 1
+		c.leader.windows.ids.Max = 1
 		c.log.appendErrs = []error{kerr.NotEnoughReplicas, kerr.InvalidRecord, kerr.InvalidRecord}
 		c.expect("NOT_ENOUGH_REPLICAS NOT_ENOUGH_REPLICAS", job("a"), job("a"))
 		c.expect("INVALID_RECORD 0 =0", job("a"), job("a"), job("a"))
@@ -111,22 +111,22 @@ func TestCorruptionStopsSendsUntilItsIDsHaveExpired(t *testing.T) {
 func TestIDsAreBoundedAndFreedWhenIdle(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		ws := &c.leader.windows
-		ws.ids.limit = 2
+		ws.ids.Max = 2
 		c.expect("0 1", job("a"), job("b"))
 		c.expect("THROTTLING_QUOTA_EXCEEDED", job("c"))
 		c.expect("=0", job("a"))
 
-		ws.ids.limit = 1
+		ws.ids.Max = 1
 		c.log.elect(2)
 		c.expect("THROTTLING_QUOTA_EXCEEDED", job("b"))
-		ws.ids.limit = 2
+		ws.ids.Max = 2
 		c.expect("=1", job("b"))
 
 		time.Sleep(api.DeduplicationWindow + 2*generationSpan)
 		ws.mu.Lock()
 		defer ws.mu.Unlock()
-		if len(ws.all) > 0 || ws.ids.used.Load() != 0 || ws.sweeper != nil {
-			c.Errorf("left: %d windows, %d ids, the timer %v", len(ws.all), ws.ids.used.Load(), ws.sweeper)
+		if len(ws.all) > 0 || ws.ids.Used() != 0 || ws.sweeper != nil {
+			c.Errorf("left: %d windows, %d ids, the timer %v", len(ws.all), ws.ids.Used(), ws.sweeper)
 		}
 	})
 }

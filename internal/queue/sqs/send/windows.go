@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/protocol"
 )
 
@@ -15,7 +16,7 @@ var errTooManyIDs = protocol.Errorf(kerr.ThrottlingQuotaExceeded,
 
 // windows holds the windows of a node's partitions.
 type windows struct {
-	ids budget
+	ids mem.Semaphore
 
 	mu      sync.Mutex
 	all     map[protocol.TopicIDPartition]*window

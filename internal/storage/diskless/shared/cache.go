@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/base/async"
+	"ottla/internal/base/mem"
 	"ottla/internal/storage/bucket"
 	"ottla/log/batch"
 )
@@ -61,7 +62,12 @@ type memory struct {
 	ahead             int64 // of spans: those that no read has asked for
 	copies, maxCopies int64
 	claimed           int64
+
+	account mem.Account // spans and copies, as of the last unlock
 }
+
+// allowedSpans is maxSpans, or less while the process is short of memory.
+func (m *memory) allowedSpans() int64 { return mem.ForCache(m.account.Held()-m.copies, m.maxSpans) }
 
 // NewCache returns an empty cache. Its owner calls Run, or else Step and Close.
 func NewCache(o Options) *Cache {
@@ -158,6 +164,7 @@ func (c *Cache) Step(now time.Time) {
 	if len(c.objects) == 0 {
 		c.objects = nil // a map never shrinks
 	}
+	c.evict(&c.used, 0, now)
 	c.admit(now)
 	c.claim()
 }
@@ -185,6 +192,7 @@ func (c *Cache) unlock() {
 	if total > c.memory.claimed {
 		c.claim()
 	}
+	c.memory.account.Set(total)
 	c.o.Metrics.set(total, c.queue.Len())
 	deferred := c.deferred
 	c.deferred = nil

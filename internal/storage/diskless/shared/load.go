@@ -126,7 +126,7 @@ func (c *Cache) readAhead(pieces []piece, now time.Time) {
 
 func (c *Cache) beginAhead(e extent, now time.Time) *span {
 	outage := c.failure.err != nil && !c.failure.damaged
-	if outage || c.queue.Len() > 0 || c.loads >= maxLoadsAhead || c.memory.ahead+e.cost() > c.memory.maxSpans/2 ||
+	if outage || c.queue.Len() > 0 || c.loads >= maxLoadsAhead || c.memory.ahead+e.cost() > c.memory.allowedSpans()/2 ||
 		!c.evict(&c.used, e.cost(), now) {
 		return nil
 	}

@@ -159,7 +159,8 @@ func (c *Cache) setDemanded(s *span) {
 
 // evict removes spans of l until n more bytes fit, and reports whether they do.
 func (c *Cache) evict(l *list.List, n int64, now time.Time) bool {
-	fits := func() bool { return c.memory.spans+n <= c.memory.maxSpans }
+	limit := c.memory.allowedSpans()
+	fits := func() bool { return c.memory.spans+n <= limit }
 	for s := range spansOf(l) {
 		if fits() {
 			break

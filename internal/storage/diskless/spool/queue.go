@@ -149,6 +149,7 @@ func (q *Queue) account(change usage) {
 	s.small, s.filled = s.small-q.smallBytes(), s.filled-min(q.held.runs, 1)
 	q.held.add(change)
 	s.total.add(change)
+	s.memory.Add(change.memory)
 	s.small, s.filled = s.small+q.smallBytes(), s.filled+min(q.held.runs, 1)
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/storage/bucket"
 	"ottla/log/batch"
 	"ottla/log/vfs"
@@ -48,6 +49,7 @@ type Spool struct {
 	filled  int   // queues that have a run
 	loads   loads
 	scratch scratch
+	memory  mem.Account // total.memory
 }
 
 // usage is what one queue holds, or all.
@@ -74,6 +76,7 @@ func New(o Options) *Spool {
 func (s *Spool) Step(ctx context.Context, limits Limits, now time.Time) (jobs []func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	limits.MemoryBytes = s.memory.Limit(limits.MemoryBytes)
 	if s.limits != limits {
 		s.limits, s.small = limits, 0
 		for _, q := range s.queues {

@@ -23,7 +23,7 @@ func (w *Writer) RegisterMetrics(r prometheus.Registerer) {
 	gauge("ottla_diskless_write_failing_seconds", "How long shared objects could not be uploaded.",
 		func() float64 { return float64(w.Status().FailingMs) / 1000 })
 	gauge("ottla_diskless_write_memory_bytes", "Memory reserved for diskless batches that are not committed yet.",
-		locked(func() float64 { return float64(w.admission.overhead + w.admission.recordBytes) }))
+		locked(func() float64 { return float64(w.admission.memory.Held()) }))
 	counter("ottla_diskless_write_memory_waits_total", "Times that a diskless batch had to wait for memory.",
 		&w.counts.memoryWaits)
 	counter("ottla_diskless_uploads_total", "Shared objects uploaded.", &w.counts.objects)

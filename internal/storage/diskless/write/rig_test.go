@@ -94,7 +94,7 @@ func withRig(t *testing.T, test func(*rig)) {
 			a := w.admission
 			kept := a.batches + len(a.pending) + len(a.attempts) + len(w.routes.lanes) + len(w.routes.sent)
 			kept += len(w.retries.last)
-			if kept+len(a.held) > 0 || a.overhead != 0 || a.recordBytes != 0 || !w.Step(t.Context(), time.Now()).IsZero() {
+			if kept+len(a.held) > 0 || a.overhead != 0 || a.memory.Held() != 0 || !w.Step(t.Context(), time.Now()).IsZero() {
 				t.Errorf("broker %d is not idle: %+v, %+v", id, a, w.routes)
 			}
 		}

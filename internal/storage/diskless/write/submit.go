@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/internal/ingest/intake"
 	"ottla/internal/ingest/produce"
 	"ottla/internal/storage/diskless/pool"
@@ -61,14 +62,15 @@ type attempt struct {
 
 // admission accounts for the unanswered batches.
 type admission struct {
-	batches               int
-	overhead, recordBytes int64
-	pending               map[stream]int64
-	attempts              map[attempt]int64
-	held                  map[uint64]int64 // by connection: what its unanswered batches have reserved
-	arrivals              uint64
-	stopping              bool
-	changed               chan struct{} // nil unless a caller waits
+	batches  int
+	overhead int64
+	memory   mem.Account // overhead and recordBytes
+	pending  map[stream]int64
+	attempts map[attempt]int64
+	held     map[uint64]int64 // by connection: what its unanswered batches have reserved
+	arrivals uint64
+	stopping bool
+	changed  chan struct{} // nil unless a caller waits
 }
 
 func (a *admission) watch() <-chan struct{} {
@@ -86,7 +88,7 @@ func (a *admission) wake() {
 }
 
 func (a *admission) reserve(e *entry) {
-	a.recordBytes += e.recordBytes()
+	a.memory.Add(e.recordBytes())
 	a.count(e, 1)
 }
 
@@ -99,6 +101,7 @@ func (a *admission) release(e *entry) {
 func (a *admission) count(e *entry, sign int64) {
 	a.batches += int(sign)
 	a.overhead += sign * e.overhead()
+	a.memory.Add(sign * e.overhead())
 	addTo(a.pending, streamOf(&e.Batch), sign)
 	addTo(a.attempts, attempt{e.Partition, e.Header.Identity()}, sign)
 	addTo(a.held, e.Connection, sign*(e.overhead()+e.recordBytes()))
@@ -138,7 +141,7 @@ func (w *Writer) submit(e *entry, client bool) (wait <-chan struct{}, err error)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err := w.refusal(&e.Batch, client); err != nil { // an earlier batch has failed during the copy
-		w.admission.recordBytes -= e.recordBytes()
+		w.admission.memory.Add(-e.recordBytes())
 		w.admission.release(e)
 		pool.Free(e.records)
 		return nil, err
@@ -161,13 +164,13 @@ func (w *Writer) reserve(e *entry, client bool) (wait <-chan struct{}, err error
 		return nil, err
 	}
 	a := &w.admission
+	limit := a.memory.Limit(w.o.MemoryBytes)
 	// Slow partitions leave most of the memory to the others.
-	slow := a.overhead > w.o.MemoryBytes/4 && w.routes.waiting(e) >= longLane
-	limit := w.o.MemoryBytes
+	slow := a.overhead > limit/4 && w.routes.waiting(e) >= longLane
 	if a.held[e.Connection] > limit/32 { // the last eighth is for connections that send little
 		limit -= limit / 8
 	}
-	if slow || a.overhead+a.recordBytes >= limit {
+	if slow || a.memory.Held() >= limit {
 		w.counts.memoryWaits++
 		return a.watch(), nil
 	}

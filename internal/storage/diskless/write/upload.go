@@ -50,7 +50,8 @@ func (w *Writer) addToObject(e *entry) {
 	o := u.open
 	o.entries, o.size, o.reserved = append(o.entries, e), o.size+size, o.reserved+e.recordBytes()
 	// The next object must have memory to fill while this one is uploaded.
-	if o.size >= o.limit || o.reserved+4*entryBytes*int64(len(o.entries)) >= w.o.MemoryBytes/2 {
+	memoryBytes := w.admission.memory.Limit(w.o.MemoryBytes)
+	if o.size >= o.limit || o.reserved+4*entryBytes*int64(len(o.entries)) >= memoryBytes/2 {
 		u.seal()
 		w.signal()
 	}
@@ -183,6 +184,6 @@ func (w *Writer) freeIfUnused(o *object) {
 	if o.body.buffer != nil {
 		o.body.release()
 	}
-	w.admission.recordBytes -= o.reserved
+	w.admission.memory.Add(-o.reserved)
 	w.admission.wake()
 }

@@ -1,0 +1,61 @@
+package mem
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+)
+
+// refusalShown is how long Shortage reports a record that did not fit.
+const refusalShown = 10 * time.Minute
+
+var refusedAt atomic.Int64 // Unix seconds
+
+// ErrTooLarge marks data that is valid, but too large for this process.
+var ErrTooLarge = errors.New("the broker's memory limit is too low for that")
+
+// TooLarge adds ErrTooLarge to an error, and has Shortage report it.
+func TooLarge(err error) error {
+	refusedAt.Store(time.Now().Unix())
+	return fmt.Errorf("%w; %w", err, ErrTooLarge)
+}
+
+// Spend asks for n bytes that no owner will return, such as a record on its way to a client. They count until a
+// garbage collection finds them gone. They may overdraw the budget by a quarter, if a copy of them would fit too.
+// After a refusal the caller tries again later.
+func Spend(n int64) bool {
+	u := Use()
+	if u.Total == 0 || u.Reserved+unreserved.Add(n)+n <= u.Total+u.Total/4 {
+		return true
+	}
+	unreserved.Add(-n)
+	refusedAt.Store(time.Now().Unix())
+	collectSoon()
+	return false
+}
+
+// Exhausted reports whether unreserved memory alone takes three quarters of the limit. Waiting does not help then,
+// so clients must not add lasting state.
+func Exhausted() bool {
+	exhausted := unreserved.Load()/3 > Share(4, math.MaxInt64)
+	if exhausted {
+		collectSoon()
+	}
+	return exhausted
+}
+
+// Shortage says why the operator should raise the limit, as a sentence without its subject, or returns "".
+func Shortage() string {
+	switch u := Use(); {
+	case u.Total > 0 && u.Unreserved > u.Total:
+		collectSoon()
+		return "uses over half of its memory limit for metadata, groups, connections and the like, so its caches " +
+			"are small and requests may wait. Raise the limit"
+	case time.Since(time.Unix(refusedAt.Load(), 0)) < refusalShown:
+		return "has lately lacked the memory for some stored records. Queues may wait at such records, compaction " +
+			"keeps them, and tables put them into the side table. Raise its memory limit"
+	}
+	return ""
+}
