@@ -3,6 +3,7 @@
 package skew
 
 import (
+	"crypto/rand"
 	"errors"
 	"strings"
 	"testing"
@@ -85,4 +86,38 @@ func registerAfterAnUpgrade(t *testing.T, old, now build) {
 	if err := produce("orders", append(schema.AppendID(nil, *id), "\x04ok"...)); err != nil {
 		t.Errorf("produce a valid record: %v", err)
 	}
+}
+
+// Each node takes requests at every step, so each build forwards to a coordinator of the other.
+func TestTheRegistryAnswersOnEveryNodeThroughAnUpgradeAndARollback(t *testing.T) {
+	fromEachRelease(t, func(t *testing.T, old, now build) {
+		if old.level < record.LevelOfRegistry {
+			t.Skipf("%s has no schema registry", old.name)
+		}
+		a := newNode(t)
+		nodes := []*node{a, newNode(t, a.joining()...), newNode(t, a.joining()...)}
+		for _, n := range nodes {
+			n.start(old)
+		}
+		registerEverywhere := func() {
+			a.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
+			for i, n := range nodes {
+				cl := n.client()
+				s, err := client.OverKafka(cl.SeedBrokers()[0]).Register(t.Context(),
+					api.Schema{Subject: rand.Text(), Content: api.Content{Text: `"string"`}}, false)
+				cl.Close()
+				if err != nil || *s.ID != 1 {
+					t.Fatalf("a registration through node %d: %+v, %v", i+1, s, err)
+				}
+			}
+		}
+		registerEverywhere()
+		for _, b := range []build{now, old} {
+			for _, n := range nodes {
+				n.stop()
+				n.start(b)
+				registerEverywhere()
+			}
+		}
+	})
 }

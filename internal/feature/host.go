@@ -13,6 +13,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/membership"
 	"ottla/internal/base/limits"
+	"ottla/internal/base/relay"
 	"ottla/internal/httpserver"
 	"ottla/internal/ingest"
 	"ottla/log"
@@ -80,8 +81,9 @@ type Core struct {
 	Ingest     ingest.Local     // set after the features are opened, because they provide its routes
 	Server     *server.Server
 	Handlers   func() *handlers.Handlers
-	Relays     map[int16]func(protocol.BrokerID, []byte) error // handlers.Nodes.Relays
-	PeerLogger *slog.Logger                                    // for the absence of other nodes
+	PeerLogger *slog.Logger // for the absence of other nodes
+
+	relays map[int16]*relay.Relay // by peer key
 }
 
 // HTTP is the node's HTTP server.

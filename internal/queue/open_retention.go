@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ottla/controller/image"
+	"ottla/internal/base/relay"
 	"ottla/internal/queue/retention"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -14,10 +15,11 @@ import (
 // OpenRetention opens the deletion of finished records.
 // No goroutine starts until a topic has ottla.retention=until-finished.
 func (q *Queues) OpenRetention() {
-	pool := q.OpenPool("retention")
+	serve := func(ctx context.Context, request []byte) ([]byte, error) { return q.Trimmer.Serve(ctx, request) }
+	calls := q.OpenRelay("retention", relay.Options{Key: peer.KeyShareGroups, Handle: serve})
 	authorizer := q.Authorizer
 	q.Trimmer = retention.New(retention.Options{
-		Broker: q.ID, Image: q.Image, Logger: q.Logger,
+		Broker: q.ID, Image: q.Image, Remote: calls.Call, Logger: q.Logger,
 		Groups: q.Groups.ShareGroupsOf, Positions: q.States.Positions, List: q.States.List,
 		MayFinish: func(img *image.Image, group, topic string) bool {
 			return authorizer == nil || authorizer.MayFinish(img, group, topic)
@@ -26,9 +28,6 @@ func (q *Queues) OpenRetention() {
 		Refresh:     q.CatchUp,
 		Leader: func(id protocol.TopicIDPartition) (retention.Log, error) {
 			return q.Replicas.Leader(id.ID, id.Partition)
-		},
-		Remote: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
-			return pool.CallOwn(ctx, to, peer.KeyShareGroups, 0, request)
 		},
 	})
 	q.RunOnceUsed("retention of queues", q.Trimmer.Run, func(img *image.Image, d *image.Delta) bool {

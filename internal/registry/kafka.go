@@ -1,7 +1,7 @@
 package registry
 
 // This file carries requests over the Kafka protocol: a client's under protocol.RegistryTag, and another
-// node's under peer.KeyRegistry. Version 0 of that key has the caller as a line of JSON before the request.
+// node's under peer.KeyRegistry. The payload of that key has the caller as a line of JSON before the request.
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"time"
 
+	"ottla/internal/base/async"
+	"ottla/internal/base/relay"
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
@@ -38,6 +40,14 @@ func (r *Registry) StartForwarded(encoded []byte, done func([]byte)) (release fu
 			return r.respond(nil, err)
 		}
 		return r.respond(r.answer(ctx, req))
+	})
+}
+
+// ServeForwarded is the relay.Handler of peer.KeyRegistry. The response counts against the budget until ctx ends.
+func (r *Registry) ServeForwarded(ctx context.Context, encoded []byte) ([]byte, error) {
+	return async.Await(ctx, func(done func([]byte)) {
+		release := r.StartForwarded(encoded, done)
+		context.AfterFunc(ctx, release)
 	})
 }
 
@@ -91,9 +101,6 @@ func (r *Registry) spawn(f func()) error {
 	return nil
 }
 
-// ErrNotSent is wrapped by an error of Options.Forward if the request has certainly not left this node.
-var ErrNotSent = errors.New("the request was not sent")
-
 // leaderPoll is how often a forwarded request looks whether the broker that it waits for has been replaced.
 const leaderPoll = 250 * time.Millisecond
 
@@ -120,7 +127,7 @@ func (r *Registry) forward(ctx context.Context, to protocol.BrokerID, req reques
 		return resp
 	}
 	code := api.ForwardingFailed
-	if errors.Is(err, ErrNotSent) {
+	if errors.Is(err, relay.ErrNotSent) {
 		code = api.NoCoordinator
 	}
 	r.o.Logger.Debug("cannot forward a request to the schema registry's coordinator", "broker", to, "error", err)

@@ -3,7 +3,6 @@ package registry
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"sync/atomic"
 
@@ -12,12 +11,12 @@ import (
 	"ottla/controller/record"
 	"ottla/group/runtime"
 	"ottla/internal/base/async"
+	"ottla/internal/base/relay"
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/store"
 	"ottla/protocol"
-	"ottla/protocol/client"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
 	"ottla/replica"
@@ -42,9 +41,12 @@ func (p *Parts) Open() feature.Feature {
 	metrics := runtime.NewMetrics(p.Metrics, protocol.RegistryTopic)
 	coordinator := store.NewCoordinator(store.Options{Settle: p.Logs.Settle, Logger: p.Logger, Metrics: metrics})
 	cluster := &hostCluster{host: p.Host}
+	var service *Registry
+	serve := func(ctx context.Context, request []byte) ([]byte, error) { return service.ServeForwarded(ctx, request) }
+	calls := p.OpenRelay("registry", relay.Options{Key: peer.KeyRegistry, Handle: serve})
 	o := Options{
 		ClusterID: p.ClusterID, Version: report.Version,
-		Node: p.ID, Cluster: cluster, Coordinator: coordinator, Forward: p.forwarder(),
+		Node: p.ID, Cluster: cluster, Coordinator: coordinator, Forward: calls.CallWithHint,
 		Off:        p.Static().String(modeKey) == "off",
 		MaxBytes:   func() int64 { return p.Settings().Int("ottla.registry.max.bytes") },
 		CacheBytes: int(p.Static().Int("ottla.registry.cache.bytes")),
@@ -53,7 +55,7 @@ func (p *Parts) Open() feature.Feature {
 	if p.Authorizer != nil {
 		o.Allowed = p.Authorizer.AllowedFrom
 	}
-	service := New(o)
+	service = New(o)
 	p.service = service
 	p.OnStop(func(ctx context.Context) error {
 		service.Close()
@@ -79,24 +81,6 @@ func (p *Parts) Open() feature.Feature {
 		Report: func(to *report.Node, _ *image.Image, _ feature.DescribeCheck) {
 			feature.ReportLoadFailures(to, metrics.LoadFailures())
 		},
-	}
-}
-
-// forwarder returns Options.Forward.
-func (p *Parts) forwarder() func(context.Context, protocol.BrokerID, bool, []byte) ([]byte, error) {
-	pools := map[bool]*client.Pool{
-		false: p.OpenPool("registry-lookups"),
-		true:  p.OpenPool("registry"),
-	}
-	return func(ctx context.Context, to protocol.BrokerID, slow bool, request []byte) ([]byte, error) {
-		if err := pools[slow].Connect(ctx, to); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
-		}
-		response, err := pools[slow].CallOwn(ctx, to, peer.KeyRegistry, 0, request)
-		if errors.Is(err, client.ErrBusy) {
-			err = fmt.Errorf("%w: %w", ErrNotSent, err)
-		}
-		return response, err
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/base/relay"
 	"ottla/internal/registry/api"
 	"ottla/protocol"
 	"ottla/protocol/audit"
@@ -53,7 +54,7 @@ func TestACachedSchemaIsServedOnlyUnderThePresentACLs(t *testing.T) {
 		const plain, resolved = "/schemas/ids/1", "/schemas/ids/1?format=resolved"
 		codeFor(r, "owner", "GET", plain)
 		codeFor(r, "owner", "GET", resolved)
-		c.err = ErrNotSent
+		c.err = relay.ErrNotSent
 		for request, want := range map[[2]string]api.Code{
 			{"owner", plain}: 0, {"other", plain}: api.NoCoordinator, {"owner", resolved}: api.NoCoordinator,
 		} {
@@ -66,10 +67,10 @@ func TestACachedSchemaIsServedOnlyUnderThePresentACLs(t *testing.T) {
 
 func TestADeletionIsRepeatedOnlyIfItWasNotSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for err, want := range map[error]api.Code{ErrNotSent: api.NoCoordinator, errors.New("reset"): api.Timeout} {
+		for err, want := range map[error]api.Code{relay.ErrNotSent: api.NoCoordinator, errors.New("reset"): api.Timeout} {
 			c := &remote{err: err}
 			got := codeFor(c.open(t), "", "DELETE", "/subjects/s/versions/latest")
-			if got != want || (c.calls > 1) != (err == ErrNotSent) {
+			if got != want || (c.calls > 1) != (err == relay.ErrNotSent) {
 				t.Errorf("%v: code %d after %d attempts", err, got, c.calls)
 			}
 		}
