@@ -248,14 +248,13 @@ func (n *Node) openHandlers(context.Context) error {
 	o.OutOfContact = n.metrics.controller.OutOfContact
 	// Set by role, because an interface that holds a nil pointer is not nil.
 	if n.has(protocol.RoleBroker) {
-		partitions, routes := leaders{n.replicas}, n.host.Ingest.Router
+		partitions := leaders{n.replicas}
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
 		o.Nodes.ShareCoordinator = n.shareState.coordinator
 		n.host.ServeRelays(o.Nodes)
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
-		o.ProduceMirrored, o.Diskless = routes.Mirror, routes.Diskless
-		o.NewRecordCheck = func() handlers.RecordCheck { return routes.NewCheck() }
+		o.Router = &n.host.Ingest.Router
 	}
 	for _, f := range n.features {
 		if f.Serve != nil {

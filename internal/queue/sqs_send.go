@@ -47,20 +47,12 @@ func (q *Queues) sendLog(id protocol.TopicIDPartition) (send.Log, error) {
 	return struct {
 		send.Writer
 		send.Reader
-	}{writer, sendReader{p, q.Replicas, id}}, err
+	}{writer, sendReader{p}}, err
 }
 
 // sendReader implements send.Reader.
-type sendReader struct {
-	*replica.Partition
-	replicas *replica.Manager
-	id       protocol.TopicIDPartition
-}
+type sendReader struct{ *replica.Partition }
 
 func (r sendReader) Read(from protocol.Offset, buf []byte) ([]byte, error) {
-	leadership, err := r.replicas.Leadership(r.id.ID, r.id.Partition, r.Offsets().Since)
-	if err != nil {
-		return nil, err
-	}
-	return leadership.Read(from, buf)
+	return r.Leadership().Read(from, buf)
 }
