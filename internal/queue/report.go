@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"ottla/controller/image"
@@ -28,9 +29,16 @@ func (v viewer) shown(of protocol.ResourceType, name string) string {
 	return ""
 }
 
+// masked replaces the group and the topic if the caller may not describe them.
+func (v viewer) masked(f report.DeadLetterFailure) report.DeadLetterFailure {
+	f.Group = cmp.Or(v.shown(protocol.ResourceGroup, f.Group), "(hidden)")
+	f.Topic = cmp.Or(v.shown(protocol.ResourceTopic, f.Topic), "(hidden)")
+	return f
+}
+
 func (q *Queues) report(to *report.Node, img *image.Image, mayDescribe feature.DescribeCheck) {
 	v := viewer(mayDescribe)
-	to.DeadLetterFailures = byGroupAndTopic(q.DeadLetters.AllStalled(), img)
+	to.DeadLetterFailures = deadLetterFailures(q.DeadLetters.AllStalled(), img, v)
 	to.QueueProblems, to.NarrowedQueues = problems(img, q.Trimmer.Blockages(), v), q.narrowed.report(v)
 	to.HeldQueues = q.held(img, v)
 	if !hasPush(img) {
@@ -43,6 +51,19 @@ func (q *Queues) report(to *report.Node, img *image.Image, mayDescribe feature.D
 			"restored snapshot would push records again. Let the endpoints skip repeats by Ottla-Record-Id, and " +
 			"rehearse restores where they cannot be reached"})
 	}
+}
+
+// deadLetterFailures gives a cause, which may name the group and both topics, only to a caller who may describe them.
+func deadLetterFailures(stalled map[state.Key]string, img *image.Image, v viewer) (all []report.DeadLetterFailure) {
+	for _, f := range byGroupAndTopic(stalled, img) {
+		shown := v.masked(f)
+		target := strings.TrimSpace(img.Config(config.Group, f.Group)["errors.deadletterqueue.topic.name"])
+		if shown.Group != f.Group || shown.Topic != f.Topic || v.shown(protocol.ResourceTopic, target) != target {
+			shown.Cause = "the broker's log has the cause"
+		}
+		all = append(all, shown)
+	}
+	return all
 }
 
 // problems finds the share groups that wait for an operator because of a user's rights.
@@ -77,9 +98,7 @@ func (q *Queues) held(img *image.Image, v viewer) (all []report.HeldQueue) {
 	}
 	for _, cause := range []string{report.HeldByRetries, report.HeldByLeases, report.HeldByOldest, report.HeldByPush} {
 		for _, partitions := range byGroupAndTopic(byCause[cause], img) {
-			partitions.Group = cmp.Or(v.shown(protocol.ResourceGroup, partitions.Group), "(hidden)")
-			partitions.Topic = cmp.Or(v.shown(protocol.ResourceTopic, partitions.Topic), "(hidden)")
-			all = append(all, report.HeldQueue(partitions))
+			all = append(all, report.HeldQueue(v.masked(partitions)))
 		}
 	}
 	return all
