@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/base/mem"
 	"ottla/log/batch"
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -231,5 +232,30 @@ func TestFollowerOfALogThatWasCompactedOnce(t *testing.T) {
 		if got := readAll(t, l, 0, end, 300); !slices.Equal(got, want) {
 			t.Errorf("boot %s: %v, want %v", id, got, want)
 		}
+	}
+}
+
+func TestCleaningStopsAtABatchThatOnlyMoreMemoryCanHold(t *testing.T) {
+	s := openStore(t, vfs.NewMem())
+	l := openLog(t, s, compacted(), NopObserver{})
+	builder := batch.NewBuilder()
+	builder.Codec = batch.Zstd
+	for range 12 {
+		builder.Add(nowMs(), []byte("k"), make([]byte, 1<<20))
+	}
+	b := builder.Build(nil)
+	batch.Place(b, 0, 0)
+	if err := l.Append(b, AppendOptions{Origin: Replica}, &AppendInfo{}); err != nil {
+		t.Fatal(err)
+	}
+	fill(t, l, 20, 2)
+	defer mem.SetLimit(0)
+	for _, limit := range []int64{64 << 20, 0} {
+		mem.SetLimit(limit)
+		aside, stopped := cleanNow(t, s).aside[l]
+		if stopped != (limit > 0) || len(l.corruption.ranges()) > 0 {
+			t.Fatalf("with a limit of %d: set aside: %v; corrupt: %v", limit, aside, l.corruption.ranges())
+		}
+		fill(t, l, 1, 2)
 	}
 }

@@ -19,7 +19,8 @@ type holding struct {
 // resize reports whether the request may hold n bytes.
 func (h *holding) resize(n int) bool {
 	n = max(n-freeBytes, 0)
-	if more := int64(n - h.bytes); more <= 0 {
+	alone := h.bytes > 0 && h.from.Used() == int64(h.bytes) && int64(n) <= h.from.Max
+	if more := int64(n - h.bytes); more <= 0 || alone {
 		h.from.Add(more)
 	} else if !h.from.TryAdd(more, 0) {
 		return false

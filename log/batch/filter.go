@@ -95,31 +95,27 @@ func AppendEmpty(dst []byte, of *Header) []byte {
 type filter struct {
 	r      *Reader
 	all    []byte // the records' bytes, inflated
-	spans  []span // of those that stay
+	stays  []bool // for each record
 	kept   int32
 	buries bool
 	newest int64
 }
 
-// span is the bytes of one record in filter.all.
-type span struct{ from, to int }
-
 func (f *filter) judge(judge func(*Record) Verdict) error {
 	f.all, f.newest = f.r.rest, protocol.NoTimestamp
 	var rec Record
 	for {
-		from := len(f.all) - len(f.r.rest)
 		ok, err := f.r.Next(&rec)
 		if !ok || err != nil {
 			return err
 		}
 		v := judge(&rec)
+		f.stays = append(f.stays, v != Drop)
 		if v == Drop {
 			continue
 		}
 		f.buries = f.buries || v == Bury
 		f.newest = max(f.newest, rec.Timestamp)
-		f.spans = append(f.spans, span{from, len(f.all) - len(f.r.rest)})
 		f.kept++
 	}
 }
@@ -128,15 +124,20 @@ func (f *filter) judge(judge func(*Record) Verdict) error {
 func (f *filter) records(shift int64) []byte {
 	out := f.all[:0]
 	if f.r.buf == nil || shift != 0 { // the bytes are the caller's, or the records may grow
-		out = make([]byte, 0, len(f.all)+len(f.spans)*binary.MaxVarintLen64)
+		out = make([]byte, 0, len(f.all)+int(f.kept)*(varintSize(shift)+1))
 	}
-	for _, s := range f.spans {
-		raw := f.all[s.from:s.to]
+	rest := f.all
+	for _, stays := range f.stays {
+		length, n := varint(rest) // the Reader has seen that all of it parses
+		raw := rest[:n+int(length)]
+		rest = rest[len(raw):]
+		if !stays {
+			continue
+		}
 		if shift == 0 {
 			out = append(out, raw...)
 			continue
 		}
-		_, n := varint(raw) // the Reader has seen that all of it parses
 		attributes, raw := raw[n], raw[n+1:]
 		delta, n := varlong(raw)
 		raw = raw[n:]

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/log/batch"
 	"ottla/log/producer"
 	"ottla/log/segment"
@@ -100,6 +101,9 @@ func (c *scanner) read(ctx context.Context) (err error) {
 }
 
 func (c *scanner) damage(err error) error {
+	if errors.Is(err, mem.ErrTooLarge) { // the bytes are sound
+		return err
+	}
 	return &segment.DamageError{Name: c.s.Name(), Position: c.cursor.Position, Err: err}
 }
 
@@ -166,7 +170,11 @@ func (o *Options) inflatable(h *batch.Header) int {
 	return min(o.MaxDecompressed, max(largeBatch, inflation*h.Size()))
 }
 
-func tooLarge(err error) bool { return errors.Is(err, kerr.MessageTooLarge) }
+// tooLarge reports whether every cleaning skips a batch. One that only this process cannot hold stops the cleaning
+// instead: a later cleaning with more memory would remove the tombstones of the values that were skipped.
+func tooLarge(err error) bool {
+	return errors.Is(err, kerr.MessageTooLarge) && !errors.Is(err, mem.ErrTooLarge)
+}
 
 // counts tells whether a batch has keys for the map: markers have none, and what was aborted stands for nothing.
 func (c *scanner) counts(h *batch.Header, b []byte) (bool, error) {

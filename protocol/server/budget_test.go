@@ -73,3 +73,18 @@ func TestBudgetIsReleasedWhenFramesNeverComplete(t *testing.T) {
 		f.shutdown()
 	})
 }
+
+func TestALargeFrameDoesNotShutOutSmallOnesDuringAShortage(t *testing.T) {
+	mem.SetLimit(2)
+	defer mem.SetLimit(0)
+	s := New(Options{MemoryBudget: 64 << 20, Dispatcher: dispatcherFunc(echo)})
+	for _, c := range []struct{ size, want int }{{16 << 20, 1}, {1 << 20, 16}} {
+		claim, got := frameClaim{size: c.size, from: &s.clients}, 0
+		for ; claim.tryAcquire(); got++ {
+			defer claim.release()
+		}
+		if got != c.want {
+			t.Errorf("%d frames of %d bytes fit, want %d", got, c.size, c.want)
+		}
+	}
+}

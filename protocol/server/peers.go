@@ -80,11 +80,13 @@ func (cs *connections) vacate(c *Conn) {
 
 // share is the memory of one kind of connection, and the turns of those that make large replies.
 type share struct {
-	frames    *mem.Semaphore
-	large     *mem.Semaphore // the queue before frames, for those above largeFrame
-	strangers *mem.Semaphore // the queue before both (see frameClaim); nil for nodes
-	replies   *mem.Semaphore // also what calls keep while they are parked
-	makers    chan struct{}
+	frames *mem.Semaphore
+	// The queues before frames, divided at largeFrame. Each draws from the process's budget by itself, so that one
+	// large frame does not shut out the small ones during a shortage.
+	small, large *mem.Semaphore
+	strangers    *mem.Semaphore // the first queue (see frameClaim); nil for nodes
+	replies      *mem.Semaphore // also what calls keep while they are parked
+	makers       chan struct{}
 }
 
 // newShare returns the value for *at, with so many bytes for frames and half as much again for replies. Parked calls
@@ -92,9 +94,11 @@ type share struct {
 func newShare(s *Server, at *share, bytes int64) share {
 	reclaimFrames := func(need int64) { s.reclaim(at, frameHold, anyHold, need) }
 	reclaimReplies := func(int64) { s.reclaim(at, replyHold, anyHold, math.MaxInt64) } // their waiters ask for 0 bytes
+	forPeers := at == &s.peers
 	return share{
-		frames:  &mem.Semaphore{Max: bytes, Fixed: at == &s.peers, Reclaim: reclaimFrames},
-		large:   &mem.Semaphore{Max: bytes / 4 * 3, Fixed: true, Reclaim: reclaimFrames},
+		frames:  &mem.Semaphore{Max: bytes, Fixed: true, Reclaim: reclaimFrames},
+		small:   &mem.Semaphore{Max: bytes, Fixed: forPeers, Reclaim: reclaimFrames},
+		large:   &mem.Semaphore{Max: bytes / 4 * 3, Fixed: forPeers, Reclaim: reclaimFrames},
 		replies: &mem.Semaphore{Max: bytes / 2, Fixed: true, Reclaim: reclaimReplies},
 		makers:  make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}

@@ -45,6 +45,8 @@ func (f frameClaim) queues() [3]*mem.Semaphore {
 	}
 	if f.size > largeFrame {
 		q[1] = f.from.large
+	} else if !f.stranger {
+		q[1] = f.from.small
 	}
 	return q
 }

@@ -72,7 +72,8 @@ type Request struct {
 // warningInterval is the least time between two warnings of one budget, in seconds.
 const warningInterval = 60
 
-// Admit returns r.Refusal, with a message that names the setting, unless the request fits.
+// Admit returns r.Refusal, with a message that names the setting, unless the request fits. While the whole
+// process is out of memory, it returns an error that clients retry.
 func (a *Account) Admit(now time.Time, r Request) error {
 	b := a.budget
 	if b == nil || r.Bytes <= 0 {
@@ -91,7 +92,8 @@ func (a *Account) Admit(now time.Time, r Request) error {
 	err := protocol.Errorf(r.Refusal, "The coordinator's %s take %d bytes and the request needs %d more, but %s is %d%s. "+
 		"%s, or raise the setting.", b.o.Contents, used, r.Bytes, b.o.Setting, limit, note, b.o.Remedy)
 	if fits {
-		err = protocol.Errorf(r.Refusal, "The broker is nearly out of memory. %s, or raise its memory limit.", b.o.Remedy)
+		err = protocol.Errorf(kerr.CoordinatorNotAvailable,
+			"The broker is nearly out of memory. %s, or raise its memory limit.", b.o.Remedy)
 	}
 	if last := b.warnedAt.Load(); now.Unix()-last >= warningInterval && b.warnedAt.CompareAndSwap(last, now.Unix()) {
 		const maxID = 256

@@ -10,6 +10,7 @@ import (
 
 	"ottla/group/share/queue"
 	"ottla/group/share/scan"
+	"ottla/internal/base/mem"
 	"ottla/protocol"
 )
 
@@ -143,7 +144,7 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 	for next < to {
 		more, err := r.next()
 		if err == nil && more && !r.aborted && !r.Header.Attributes.Control() {
-			b.decodeBatch(&r, scanner, from, to)
+			err = b.decodeBatch(&r, scanner, from, to)
 		}
 		switch {
 		case err != nil && next == from:
@@ -159,11 +160,14 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 }
 
 // decodeBatch appends the entries of the reader's batch, up to scanEntries in all.
-func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) {
+func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) error {
 	var err error
 	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, maxDecompressed, from, to, scanEntries-len(b.entries))
 	if err == nil {
-		return
+		return nil
+	}
+	if errors.Is(err, mem.ErrTooLarge) { // its keys, delays and headers count, so it waits for more memory
+		return protocol.Errorf(kerr.KafkaStorageError, "Cannot decode the batch at offset %d: %v", r.Header.BaseOffset, err)
 	}
 	// The CRC is right, so the producer wrote the batch like this and no repair can help. Its records are
 	// delivered as if they had no headers, so that consumers see it. Leaving them out would finish them.
@@ -171,4 +175,5 @@ func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to pro
 	for o := max(from, h.BaseOffset); o < min(to, h.NextOffset()) && len(b.entries) < scanEntries; o++ {
 		b.entries = append(b.entries, queue.Entry{Offset: o, TimestampMs: h.MaxTimestamp, Flags: queue.Malformed})
 	}
+	return nil
 }

@@ -34,6 +34,7 @@ func SetLimit(bytes int64) {
 	limit.Store(bytes)
 	unreserved.Store(0)
 	refusedAt.Store(0)
+	overdrawn.Store(false)
 	decompression.Store(&Semaphore{Max: Share(4, math.MaxInt64)})
 }
 

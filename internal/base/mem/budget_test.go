@@ -64,12 +64,15 @@ func TestWorkWaitsForOtherUsersButCanAlwaysHoldOneItem(t *testing.T) {
 
 func TestSpentBytesCountUntilTheyAreCollected(t *testing.T) {
 	withBudget(t, func(t *testing.T) {
-		if !Spend(400) || !Spend(300) || Spend(200) {
+		if !Spend(400) || !Spend(300) || !Spend(200) || Spend(200) {
 			t.Fatalf("%+v", Use())
 		}
 		Measured(0)
-		if !Spend(200) {
-			t.Error("refused after the collection")
+		if Shortage() != "" || !Spend(200) {
+			t.Error("the burst outlasts the collection")
+		}
+		if Spend(1100) || Shortage() == "" {
+			t.Error("what can never fit is not refused and reported")
 		}
 	})
 }

@@ -19,6 +19,7 @@ var (
 // Measured takes the bytes that a garbage collection has left in use, and lets the caches give way.
 func Measured(live int64) {
 	unreserved.Store(max(live-reserved.Load(), 0))
+	overdrawn.Store(false)
 	cachesMu.Lock()
 	defer cachesMu.Unlock()
 	caches = slices.DeleteFunc(caches, func(shrink func() bool) bool { return shrink() })

@@ -11,7 +11,10 @@ import (
 // refusalShown is how long Shortage reports a record that did not fit.
 const refusalShown = 10 * time.Minute
 
-var refusedAt atomic.Int64 // Unix seconds
+var (
+	refusedAt atomic.Int64 // Unix seconds
+	overdrawn atomic.Bool  // Spend has considered its exception since the last collection
+)
 
 // ErrTooLarge marks data that is valid, but too large for this process.
 var ErrTooLarge = errors.New("the broker's memory limit is too low for that")
@@ -24,14 +27,25 @@ func TooLarge(err error) error {
 
 // Spend asks for n bytes that no owner will return, such as a record on its way to a client. They count until a
 // garbage collection finds them gone. They may overdraw the budget by a quarter, if a copy of them would fit too.
+// One caller after each collection may overdraw it by half, so that full caches cannot starve a record.
 // After a refusal the caller tries again later.
 func Spend(n int64) bool {
 	u := Use()
-	if u.Total == 0 || u.Reserved+unreserved.Add(n)+n <= u.Total+u.Total/4 {
+	if u.Total == 0 {
+		return true
+	}
+	after := u.Reserved + unreserved.Add(n)
+	if after+n <= u.Total+u.Total/4 {
+		return true
+	}
+	first := !overdrawn.Swap(true)
+	if first && after <= u.Total+u.Total/2 {
 		return true
 	}
 	unreserved.Add(-n)
-	refusedAt.Store(time.Now().Unix())
+	if first { // otherwise it is only a burst
+		refusedAt.Store(time.Now().Unix())
+	}
 	collectSoon()
 	return false
 }
@@ -54,8 +68,8 @@ func Shortage() string {
 		return "uses over half of its memory limit for metadata, groups, connections and the like, so its caches " +
 			"are small and requests may wait. Raise the limit"
 	case time.Since(time.Unix(refusedAt.Load(), 0)) < refusalShown:
-		return "has lately lacked the memory for some stored records. Queues may wait at such records, compaction " +
-			"keeps them, and tables put them into the side table. Raise its memory limit"
+		return "has lately met stored records that are too large for its memory. Queues, mirrors and compaction " +
+			"may wait at them, and tables may reject them. Raise its memory limit"
 	}
 	return ""
 }

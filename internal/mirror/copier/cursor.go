@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/mem"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -212,6 +213,9 @@ func (c *cursor) resumeUnproven() error {
 func (c *cursor) unreadable(err error) error {
 	if errors.Is(err, errOverlap) {
 		return c.diverged()
+	}
+	if errors.Is(err, mem.ErrTooLarge) {
+		return err
 	}
 	return fmt.Errorf("the source has sent an invalid batch: %w", err)
 }
