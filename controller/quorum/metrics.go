@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"ottla/internal/base/metric"
 )
 
 // Metrics of the metadata quorum as this node sees it.
@@ -20,34 +23,25 @@ type Metrics struct {
 
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted.
 func NewMetrics(r prometheus.Registerer) *Metrics {
-	gauge := func(name, help string) prometheus.Gauge {
-		return prometheus.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
-	}
-	m := &Metrics{
-		term:    gauge("ottla_raft_term", "Current term of the metadata quorum."),
-		commit:  gauge("ottla_raft_commit_index", "Last metadata offset known to be committed."),
-		applied: gauge("ottla_raft_applied_index", "Last metadata offset applied on this node."),
-		proposals: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_raft_proposals_total",
-			Help: "Metadata log entries that this node proposed as the active controller.",
-		}),
-		commitLatency: prometheus.NewHistogram(prometheus.HistogramOpts{
+	return &Metrics{
+		term:    metric.Gauge(r, "ottla_raft_term", "Current term of the metadata quorum."),
+		commit:  metric.Gauge(r, "ottla_raft_commit_index", "Last metadata offset known to be committed."),
+		applied: metric.Gauge(r, "ottla_raft_applied_index", "Last metadata offset applied on this node."),
+		proposals: metric.Counter(r, "ottla_raft_proposals_total",
+			"Metadata log entries that this node proposed as the active controller."),
+		commitLatency: promauto.With(r).NewHistogram(prometheus.HistogramOpts{
 			Name:    "ottla_raft_apply_seconds",
 			Help:    "Time from proposing a metadata log entry until it is committed and applied on this node.",
 			Buckets: prometheus.ExponentialBuckets(0.000125, 2, 16),
 		}),
-		snapshotSize: gauge("ottla_raft_snapshot_bytes", "Size of the latest metadata snapshot that this node wrote."),
-		hasLeader: gauge("ottla_raft_has_leader",
+		snapshotSize: metric.Gauge(r, "ottla_raft_snapshot_bytes",
+			"Size of the latest metadata snapshot that this node wrote."),
+		hasLeader: metric.Gauge(r, "ottla_raft_has_leader",
 			"1 while this node is in contact with a leader of the metadata quorum, "+
 				"0 when a majority of the voters has been down or unreachable for several seconds."),
-		votersChanging: gauge("ottla_raft_voters_changing",
+		votersChanging: metric.Gauge(r, "ottla_raft_voters_changing",
 			"1 on the active controller while the metadata quorum does not have its intended number of voters."),
 	}
-	if r != nil {
-		r.MustRegister(m.term, m.commit, m.applied, m.proposals, m.commitLatency, m.snapshotSize, m.hasLeader,
-			m.votersChanging)
-	}
-	return m
 }
 
 // HasLeader returns the gauge ottla_raft_has_leader.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
 // Metrics of the coordinators of one internal topic on this broker.
@@ -22,15 +23,15 @@ type Metrics struct {
 func NewMetrics(r prometheus.Registerer, topic string) *Metrics {
 	labels := prometheus.Labels{"topic": topic}
 	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
+		return promauto.With(r).NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
 	}
 	m := &Metrics{
-		shards: prometheus.NewGauge(prometheus.GaugeOpts{
+		shards: promauto.With(r).NewGauge(prometheus.GaugeOpts{
 			Name:        "ottla_coordinator_partitions",
 			Help:        "Partitions of the internal topic that this broker's coordinator has loaded.",
 			ConstLabels: labels,
 		}),
-		loads: prometheus.NewHistogram(prometheus.HistogramOpts{
+		loads: promauto.With(r).NewHistogram(prometheus.HistogramOpts{
 			Name:        "ottla_coordinator_load_seconds",
 			Help:        "Time to load the state of one partition.",
 			ConstLabels: labels,
@@ -40,7 +41,7 @@ func NewMetrics(r prometheus.Registerer, topic string) *Metrics {
 			"Records replayed while loading partitions of the internal topic."),
 		loadFailures: counter("ottla_coordinator_load_failures_total",
 			"Loads of a partition of the internal topic that failed."),
-		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
+		operations: promauto.With(r).NewCounterVec(prometheus.CounterOpts{
 			Name:        "ottla_coordinator_writes_total",
 			Help:        "Coordinator requests other than reads, by result: committed, failed or refused.",
 			ConstLabels: labels,
@@ -50,7 +51,7 @@ func NewMetrics(r prometheus.Registerer, topic string) *Metrics {
 		records: counter("ottla_coordinator_appended_records_total", "Records appended to the internal topic."),
 		bytes:   counter("ottla_coordinator_appended_bytes_total", "Bytes appended to the internal topic."),
 		fell:    counter("ottla_coordinator_append_failures_total", "Appends to the internal topic that failed."),
-		latency: prometheus.NewHistogram(prometheus.HistogramOpts{
+		latency: promauto.With(r).NewHistogram(prometheus.HistogramOpts{
 			Name:        "ottla_coordinator_commit_seconds",
 			Help:        "Time from processing a write until the high watermark passes its records.",
 			ConstLabels: labels,
@@ -58,16 +59,12 @@ func NewMetrics(r prometheus.Registerer, topic string) *Metrics {
 		}),
 	}
 	m.failing = &loadFailures{topic: topic, byPartition: map[int32]LoadFailure{}}
-	unloadable := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	promauto.With(r).NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "ottla_coordinator_failed_partitions",
 		Help:        "Partitions of the internal topic that this broker leads and its coordinator cannot load.",
 		ConstLabels: labels,
 	}, func() float64 { return float64(len(m.LoadFailures())) })
 	m.done, m.undone, m.turnedAway = m.operations.WithLabelValues("committed"), m.operations.WithLabelValues("failed"), m.operations.WithLabelValues("refused")
-	if r != nil {
-		r.MustRegister(m.shards, m.loads, m.loadedRecords, m.loadFailures, m.operations, m.batches, m.records, m.bytes, m.fell, m.latency)
-		r.MustRegister(unloadable)
-	}
 	return m
 }
 

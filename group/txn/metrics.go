@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/group/runtime"
+	"ottla/internal/base/metric"
 )
 
 // Metrics of the coordinators of transactions on this broker.
@@ -14,24 +15,17 @@ type Metrics struct {
 
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted.
 func NewMetrics(r prometheus.Registerer) *Metrics {
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-	}
-	m := &Metrics{
+	return &Metrics{
 		Metrics: runtime.NewMetrics(r, Topic),
-		timedOut: counter("ottla_transactions_timed_out_total",
+		timedOut: metric.Counter(r, "ottla_transactions_timed_out_total",
 			"Transactions aborted because they exceeded their transaction.timeout.ms."),
-		markers: counter("ottla_transaction_markers_total",
+		markers: metric.Counter(r, "ottla_transaction_markers_total",
 			"Commit and abort markers written for this coordinator, one per partition of a transaction."),
-		failures: counter("ottla_transaction_marker_failures_total",
+		failures: metric.Counter(r, "ottla_transaction_marker_failures_total",
 			"Transaction marker writes that failed and are retried."),
-		orphans: counter("ottla_transactions_orphaned_total",
+		orphans: metric.Counter(r, "ottla_transactions_orphaned_total",
 			"Hanging transactions that this broker aborted because no coordinator knew their producer."),
 	}
-	if r != nil {
-		r.MustRegister(m.timedOut, m.markers, m.failures, m.orphans)
-	}
-	return m
 }
 
 // OrphanAborted counts a transaction that had no coordinator any more.

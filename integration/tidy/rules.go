@@ -182,7 +182,8 @@ var Rules = []Rule{
 	{"internal/base/jvm", []string{"protocol/listener/certs"}, "reads JVM options for the listeners and for OAUTHBEARER"},
 	{Budget, nil, "everything that holds memory draws from it"},
 	{"internal/base/lru", nil, "a data structure"},
-	{"internal/base/nullable", nil, "two conversions"},
+	{"internal/base/metric", nil, "constructors"},
+	{"internal/base/nullable", nil, "conversions"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
 	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
 	{"internal/base/task", nil, "runs functions, and knows no component"},
@@ -296,8 +297,9 @@ func featureRoot(more ...string) []string {
 // Waiting are the packages that sleep or block. Every package but the Pure ones may import them, whatever Rules says.
 var Waiting = []string{"internal/base/async", "internal/base/retry"}
 
-// Fields are the pure packages that read fields of messages. Every package may import them, whatever Rules says.
-var Fields = []string{"internal/base/nullable", "internal/base/tagged"}
+// Fields are the packages that read fields of messages or create metrics. Every package may import them, whatever
+// Rules says.
+var Fields = []string{"internal/base/metric", "internal/base/nullable", "internal/base/tagged"}
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the
 // simulator sets none.

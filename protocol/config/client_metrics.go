@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -70,7 +71,7 @@ func (s Subscription) Matches(client map[string]string) bool {
 // ParseSubscription checks and parses the configs of one subscription. An error carries Kafka's code
 // and message. It compiles regular expressions, so callers should keep the result.
 func ParseSubscription(configs map[string]string) (Subscription, error) {
-	names := sortedKeys(configs)
+	names := slices.Sorted(maps.Keys(configs))
 	for _, name := range names {
 		if Lookup(ClientMetrics, name) == nil {
 			return Subscription{}, protocol.Errorf(kerr.InvalidRequest, "Unknown client metrics configuration: %s", name)

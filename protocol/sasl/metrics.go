@@ -4,6 +4,8 @@ import (
 	"cmp"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/base/metric"
 )
 
 // Metrics counts logins. A nil *Metrics counts nothing. No label value comes from a client.
@@ -13,23 +15,15 @@ type Metrics struct {
 
 // NewMetrics registers the metrics of all SASL listeners of a node.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
-	m := &Metrics{
-		logins: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "ottla_sasl_logins_total",
-			Help: "SASL logins by result: success, reauthenticated, invalid_credentials, expired, malformed, " +
-				"unsupported_mechanism, unexpected_request or throttled.",
-		}, []string{"listener", "mechanism", "result"}),
-		expired: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "ottla_sasl_sessions_expired_total",
-			Help: "Connections closed because the client did not re-authenticate in time.",
-		}, []string{"listener"}),
-		fetches: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "ottla_sasl_jwks_fetches_total",
-			Help: "Fetches of the OAUTHBEARER signing keys by result: success or failure.",
-		}, []string{"listener", "result"}),
+	return &Metrics{
+		logins: metric.CounterVec(reg, "ottla_sasl_logins_total",
+			"SASL logins by result: success, reauthenticated, invalid_credentials, expired, malformed, "+
+				"unsupported_mechanism, unexpected_request or throttled.", "listener", "mechanism", "result"),
+		expired: metric.CounterVec(reg, "ottla_sasl_sessions_expired_total",
+			"Connections closed because the client did not re-authenticate in time.", "listener"),
+		fetches: metric.CounterVec(reg, "ottla_sasl_jwks_fetches_total",
+			"Fetches of the OAUTHBEARER signing keys by result: success or failure.", "listener", "result"),
 	}
-	reg.MustRegister(m.logins, m.expired, m.fetches)
-	return m
 }
 
 // open creates the series that an alert needs before the first failure.

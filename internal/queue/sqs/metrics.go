@@ -4,6 +4,8 @@ import (
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/base/metric"
 )
 
 // Metrics count the requests of a node's SQS clients.
@@ -11,11 +13,8 @@ type Metrics struct{ requests *prometheus.CounterVec }
 
 // NewMetrics registers the metrics.
 func NewMetrics(r prometheus.Registerer) *Metrics {
-	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "ottla_sqs_requests_total",
-		Help: "Requests to this node's SQS API, by action and by the class of their HTTP status.",
-	}, []string{"action", "status"})
-	r.MustRegister(requests)
+	requests := metric.CounterVec(r, "ottla_sqs_requests_total",
+		"Requests to this node's SQS API, by action and by the class of their HTTP status.", "action", "status")
 	return &Metrics{requests}
 }
 

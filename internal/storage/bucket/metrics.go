@@ -37,8 +37,7 @@ type Stats struct {
 	Requests                map[Op]map[Outcome]int64
 	BytesWritten, BytesRead int64
 	// LastError is that of the latest call that failed after its retries. It stays after a recovery.
-	LastError   error
-	LastErrorAt time.Time
+	LastError error
 	// FailingSince is zero while the store works.
 	FailingSince time.Time
 }
@@ -118,7 +117,7 @@ func (m *Metrics) finish(op Op, outcome Outcome, err error) {
 			f.first = now
 		}
 		m.failing[op] = failure{f.first, now}
-		m.stats.LastError, m.stats.LastErrorAt = err, now
+		m.stats.LastError = err
 	}
 }
 

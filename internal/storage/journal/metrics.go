@@ -4,6 +4,9 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"ottla/internal/base/metric"
 )
 
 // Metrics of a broker's journal.
@@ -15,16 +18,12 @@ type Metrics struct {
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
-		bytes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_storage_journal_bytes_total",
-			Help: "Bytes of metadata and internal topics that this broker has uploaded for a restore.",
-		}),
-		failures: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_storage_journal_failures_total",
-			Help: "Attempts to upload the journal that failed or were incomplete.",
-		}),
+		bytes: metric.Counter(r, "ottla_storage_journal_bytes_total",
+			"Bytes of metadata and internal topics that this broker has uploaded for a restore."),
+		failures: metric.Counter(r, "ottla_storage_journal_failures_total",
+			"Attempts to upload the journal that failed or were incomplete."),
 	}
-	age := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	promauto.With(r).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "ottla_storage_journal_age_seconds",
 		Help: "Time since this broker's journal in the store was last up to date; 0 while the store is not in use.",
 	}, func() float64 {
@@ -34,8 +33,5 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}
 		return 0
 	})
-	if r != nil {
-		r.MustRegister(m.bytes, m.failures, age)
-	}
 	return m
 }

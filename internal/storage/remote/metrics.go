@@ -1,6 +1,10 @@
 package remote
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/base/metric"
+)
 
 // Metrics describe the cache. nil counts nothing.
 type Metrics struct {
@@ -10,22 +14,18 @@ type Metrics struct {
 
 // NewMetrics registers the cache's metrics with r.
 func NewMetrics(r prometheus.Registerer) *Metrics {
-	gauge := func(name, help string) prometheus.Gauge {
-		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "ottla_storage_cache_" + name, Help: help})
-	}
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: "ottla_storage_cache_" + name, Help: help})
-	}
-	m := &Metrics{
-		bytes: gauge("bytes", "Memory of the cache for reads from tiered storage, including loads in flight."),
-		queued: gauge("queued_loads",
+	return &Metrics{
+		bytes: metric.Gauge(r, "ottla_storage_cache_bytes",
+			"Memory of the cache for reads from tiered storage, including loads in flight."),
+		queued: metric.Gauge(r, "ottla_storage_cache_queued_loads",
 			"Loads from tiered storage that wait for cache memory, a free request or the fetch rate limit."),
-		misses:      counter("misses_total", "Reads that had to wait for tiered storage."),
-		loadedBytes: counter("loaded_bytes_total", "Bytes loaded from tiered storage for reads."),
-		failures:    counter("load_failures_total", "Loads from tiered storage that failed."),
+		misses: metric.Counter(r, "ottla_storage_cache_misses_total",
+			"Reads that had to wait for tiered storage."),
+		loadedBytes: metric.Counter(r, "ottla_storage_cache_loaded_bytes_total",
+			"Bytes loaded from tiered storage for reads."),
+		failures: metric.Counter(r, "ottla_storage_cache_load_failures_total",
+			"Loads from tiered storage that failed."),
 	}
-	r.MustRegister(m.bytes, m.queued, m.misses, m.loadedBytes, m.failures)
-	return m
 }
 
 func (m *Metrics) set(bytes int64, queued int) {

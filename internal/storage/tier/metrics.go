@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/base/metric"
 )
 
 // Metrics of one Manager. No series names a topic or a partition: Status has those.
@@ -17,31 +19,25 @@ type Metrics struct {
 
 // NewMetrics makes the metrics and registers them, unless r is nil.
 func NewMetrics(r prometheus.Registerer) *Metrics {
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-	}
 	m := &Metrics{
-		uploadedBytes: counter("ottla_storage_uploaded_bytes_total",
+		uploadedBytes: metric.Counter(r, "ottla_storage_uploaded_bytes_total",
 			"Bytes of the objects with new records that were uploaded and committed."),
-		uploadedObjects: counter("ottla_storage_uploaded_objects_total",
+		uploadedObjects: metric.Counter(r, "ottla_storage_uploaded_objects_total",
 			"Objects with new records that were uploaded and committed."),
-		rewrittenBytes: counter("ottla_storage_rewritten_bytes_total",
+		rewrittenBytes: metric.Counter(r, "ottla_storage_rewritten_bytes_total",
 			"Bytes of the objects that compaction and merging have written and committed."),
-		restarts: counter("ottla_storage_log_restarts_total",
+		restarts: metric.Counter(r, "ottla_storage_log_restarts_total",
 			"Logs that were restarted at the tiered end, because they were behind the bucket or diverged from it."),
-		repairedObjects: counter("ottla_storage_repaired_objects_total",
+		repairedObjects: metric.Counter(r, "ottla_storage_repaired_objects_total",
 			"Missing or corrupt objects whose records were uploaded again from a broker's disk."),
-		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "ottla_storage_job_failures_total",
-			Help: "Failed attempts of the jobs for tiered partitions. All are retried.",
-		}, []string{"operation"}),
+		failures: metric.CounterVec(r, "ottla_storage_job_failures_total",
+			"Failed attempts of the jobs for tiered partitions. All are retried.", "operation"),
 	}
 	for _, name := range jobNames {
 		m.failures.WithLabelValues(name)
 	}
 	if r != nil {
-		r.MustRegister(m.uploadedBytes, m.uploadedObjects, m.rewrittenBytes, m.restarts, m.failures, statusCollector{m})
-		r.MustRegister(m.repairedObjects,
+		r.MustRegister(statusCollector{m},
 			m.spoolGauge("ottla_diskless_spool_memory_bytes",
 				"Records of diskless topics that wait in memory to be rewritten into range objects.",
 				func(memory, _ int64) int64 { return memory }),

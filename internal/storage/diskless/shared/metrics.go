@@ -1,6 +1,10 @@
 package shared
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/base/metric"
+)
 
 // Metrics describe the cache. nil counts nothing.
 type Metrics struct {
@@ -10,21 +14,18 @@ type Metrics struct {
 
 // NewMetrics registers the cache's metrics with r.
 func NewMetrics(r prometheus.Registerer) *Metrics {
-	gauge := func(name, help string) prometheus.Gauge {
-		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "ottla_diskless_" + name, Help: help})
+	return &Metrics{
+		bytes: metric.Gauge(r, "ottla_diskless_cache_bytes",
+			"Memory of cached shared objects, and of the responses made from them."),
+		queued: metric.Gauge(r, "ottla_diskless_cache_queued_loads",
+			"Loads of shared objects that wait for cache memory or a free request."),
+		loads: metric.Counter(r, "ottla_diskless_cache_loads_total",
+			"Successful GET requests for reads of diskless topics."),
+		loadedBytes: metric.Counter(r, "ottla_diskless_cache_loaded_bytes_total",
+			"Bytes loaded from shared objects for reads."),
+		failures: metric.Counter(r, "ottla_diskless_read_failures_total",
+			"Loads of shared objects that failed or had a corrupt batch."),
 	}
-	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: "ottla_diskless_" + name, Help: help})
-	}
-	m := &Metrics{
-		bytes:       gauge("cache_bytes", "Memory of cached shared objects, and of the responses made from them."),
-		queued:      gauge("cache_queued_loads", "Loads of shared objects that wait for cache memory or a free request."),
-		loads:       counter("cache_loads_total", "Successful GET requests for reads of diskless topics."),
-		loadedBytes: counter("cache_loaded_bytes_total", "Bytes loaded from shared objects for reads."),
-		failures:    counter("read_failures_total", "Loads of shared objects that failed or had a corrupt batch."),
-	}
-	r.MustRegister(m.bytes, m.queued, m.loads, m.loadedBytes, m.failures)
-	return m
 }
 
 func (m *Metrics) set(bytes int64, queued int) {

@@ -1,0 +1,23 @@
+// Package metric creates and registers a Prometheus metric in one step, so that none is left unregistered.
+// With a nil registerer the metric works, but is not exported.
+package metric
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+// Counter returns a counter without labels.
+func Counter(r prometheus.Registerer, name, help string) prometheus.Counter {
+	return promauto.With(r).NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+}
+
+// CounterVec returns a counter with the given labels.
+func CounterVec(r prometheus.Registerer, name, help string, labels ...string) *prometheus.CounterVec {
+	return promauto.With(r).NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+}
+
+// Gauge returns a gauge without labels.
+func Gauge(r prometheus.Registerer, name, help string) prometheus.Gauge {
+	return promauto.With(r).NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
+}
