@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"log/slog"
 	"math/rand/v2"
 
@@ -76,15 +77,9 @@ const (
 )
 
 func (o *Options) setDefaults() {
-	if o.SnapshotEntries == 0 {
-		o.SnapshotEntries = defaultSnapshotEntries
-	}
-	if o.SnapshotBytes == 0 {
-		o.SnapshotBytes = defaultSnapshotBytes
-	}
-	if o.MaxQueued == 0 {
-		o.MaxQueued = defaultMaxQueued
-	}
+	o.SnapshotEntries = cmp.Or(o.SnapshotEntries, defaultSnapshotEntries)
+	o.SnapshotBytes = cmp.Or(o.SnapshotBytes, defaultSnapshotBytes)
+	o.MaxQueued = cmp.Or(o.MaxQueued, defaultMaxQueued)
 	if o.Rand == nil {
 		o.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -53,9 +54,7 @@ func (o Options) withDefaults() Options {
 	if o.NewID == nil {
 		o.NewID = uuid
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Cluster == nil {
 		o.Cluster = func() kind.Cluster { return noCluster{} }
 	}

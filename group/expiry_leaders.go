@@ -3,6 +3,8 @@ package group
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"time"
 
 	"ottla/group/runtime"
@@ -35,10 +37,7 @@ func (r *remoteExpiry) hasRecords(tp protocol.TopicPartition, id protocol.TopicI
 
 // checked is called at the end of a complete check.
 func (r *remoteExpiry) checked() {
-	var partitions []protocol.TopicPartition
-	for tp := range r.unknown {
-		partitions = append(partitions, tp)
-	}
+	partitions := slices.Collect(maps.Keys(r.unknown))
 	r.unknown, r.drained = nil, nil
 	if len(partitions) > 0 && r.ask != nil {
 		r.ask(partitions)

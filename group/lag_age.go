@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/retry"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -209,11 +210,7 @@ func (t *timestampLookup) readLocal(ctx context.Context, queue []*timestampSearc
 	ctx, cancel := context.WithTimeout(ctx, lagLoadWait)
 	defer cancel()
 	for len(loading) > 0 && ctx.Err() == nil {
-		select {
-		case <-ready:
-		case <-time.After(lagLoadPoll): // another load may have ended first
-		case <-ctx.Done():
-		}
+		retry.SleepOrWake(ctx, lagLoadPoll, ready) // another load may have ended first
 		loading, ready = t.readCached(ctx, loading)
 	}
 }

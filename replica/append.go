@@ -77,11 +77,6 @@ func (p *Partition) DeleteRecords(before protocol.Offset) (low protocol.Offset, 
 	return p.DeleteRecordsWith(before, protocol.DeleteOverrides{})
 }
 
-// DeleteCompactedRecords is DeleteRecords whatever the cleanup.policy. Keys without a later record are lost.
-func (p *Partition) DeleteCompactedRecords(before protocol.Offset) (low protocol.Offset, err error) {
-	return p.DeleteRecordsWith(before, protocol.DeleteOverrides{AcceptLoss: true})
-}
-
 // DeleteRecordsWith is DeleteRecords without some of its checks.
 func (p *Partition) DeleteRecordsWith(
 	before protocol.Offset, o protocol.DeleteOverrides,

@@ -28,8 +28,6 @@ func newACL() *cobra.Command {
 		Use:   "acl",
 		Short: "List, add and delete ACLs",
 		Long:  "List, add and delete ACLs. The cluster needs an authorizer.\n\n" + aclArguments,
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	to.flag(c)
 	allow := newACLAdd(&to, kmsg.ACLPermissionTypeAllow, "Allow a principal operations on resources",

@@ -19,8 +19,6 @@ func newCluster() *cobra.Command {
 		Use:     "cluster",
 		Short:   "Inspect, balance, upgrade, recover or restore the cluster, and drain or remove nodes",
 		Example: "  ottla cluster health\n  ottla cluster describe --brokers broker1:9092",
-		Args:    cobra.NoArgs,
-		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	to.flag(c)
 	c.AddCommand(
@@ -56,12 +54,7 @@ func newClusterDescribe(to *connection) *cobra.Command {
 		Short:   "Show the nodes, the metadata quorum and the feature levels",
 		Example: "  ottla cluster describe\n  ottla cluster describe --output json",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			cl, err := to.client(c.Context())
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
 			outage := watchOf(c.Context()).watch.Survey()
 			cluster, err := admin.DescribeCluster(c.Context(), cl, outage)
 			if err != nil {
@@ -72,7 +65,7 @@ func newClusterDescribe(to *connection) *cobra.Command {
 				return errors.Join(out.value(c, cluster), incomplete)
 			}
 			return errors.Join(printCluster(c, &out, cluster), incomplete)
-		},
+		}),
 	}
 	out.flag(c)
 	return c

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 )
@@ -25,18 +26,13 @@ new version for ottla.finalize.after.ms (a week by default). The command names t
 run an older version and exits with 1, also with --dry-run.`,
 		Example: "  ottla cluster finalize --dry-run\n  ottla cluster finalize --output json",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			cl, err := to.client(c.Context())
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
 			f, err := admin.Finalize(c.Context(), cl, dryRun)
 			if f == nil {
 				return err
 			}
 			return errors.Join(err, printFinalization(c, &out, f))
-		},
+		}),
 	}
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show which features would be raised, and change nothing")
 	out.flag(c)

@@ -28,8 +28,6 @@ func newConfig() *cobra.Command {
   cluster              the dynamic defaults of all brokers
   group/ID             one group
   client-metrics/NAME  one client metrics subscription`,
-		Args: cobra.NoArgs,
-		RunE: showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newConfigList(&to), newConfigGet(&to), newConfigSet(&to), newConfigUnset(&to))

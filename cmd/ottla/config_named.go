@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol/config"
 )
 
@@ -39,9 +40,7 @@ func (t *namedTarget) describe(ctx context.Context) (kadm.ResourceConfigs, error
 	var out kadm.ResourceConfigs
 	for _, r := range resp.Resources {
 		described := kadm.ResourceConfig{Name: r.ResourceName, Err: kerr.ErrorForCode(r.ErrorCode)}
-		if r.ErrorMessage != nil {
-			described.ErrMessage = *r.ErrorMessage
-		}
+		described.ErrMessage = nullable.OrEmpty(r.ErrorMessage)
 		for _, c := range r.Configs {
 			described.Configs = append(described.Configs, kadm.Config{Key: c.Name, Value: c.Value, Source: c.Source})
 		}
@@ -70,9 +69,7 @@ func (t *namedTarget) alter(ctx context.Context, changes []kadm.AlterConfig) (ka
 	}
 	r := resp.Resources[0]
 	altered := kadm.AlterConfigsResponse{Name: r.ResourceName, Err: kerr.ErrorForCode(r.ErrorCode)}
-	if r.ErrorMessage != nil {
-		altered.ErrMessage = *r.ErrorMessage
-	}
+	altered.ErrMessage = nullable.OrEmpty(r.ErrorMessage)
 	return kadm.AlterConfigsResponses{altered}, nil
 }
 

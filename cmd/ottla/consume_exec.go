@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 )
 
@@ -65,15 +65,11 @@ func (s *shareConsumer) runJobs(c *cobra.Command) error {
 	watchOf(taking).persistIfHealthy()
 	r := &jobRunner{shareConsumer: s, c: c, taking: taking, running: running}
 	errs := make([]error, s.concurrency)
-	var workers sync.WaitGroup
-	for i := range errs {
-		workers.Go(func() {
-			if errs[i] = r.work(); errs[i] != nil {
-				stop()
-			}
-		})
-	}
-	workers.Wait()
+	async.Times(len(errs), func(i int) {
+		if errs[i] = r.work(); errs[i] != nil {
+			stop()
+		}
+	})
 	if running.Err() != nil {
 		return &interruptedError{"the running commands were killed, and their records return to the queue"}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"sync"
 	"time"
@@ -130,10 +131,7 @@ func awaitCoordinator[T any](ctx context.Context, request func() (T, error)) (T,
 	defer cancel()
 	for {
 		result, err := request()
-		if !kerr.IsRetriable(err) {
-			return result, err
-		}
-		if !retry.Sleep(ctx, 250*time.Millisecond) {
+		if !kerr.IsRetriable(err) || !retry.Sleep(ctx, 250*time.Millisecond) {
 			return result, err
 		}
 	}
@@ -168,11 +166,7 @@ func (f *consumeFlags) groupSpans(c *cobra.Command, topic string) (map[int32]*sp
 		warnf(c, `--offset has no effect on %s with a committed offset; "ottla group reset-offsets" moves the group`,
 			count(resumed, "partition"))
 	}
-	for partition, s := range spans {
-		if s.next >= s.end {
-			delete(spans, partition)
-		}
-	}
+	maps.DeleteFunc(spans, func(_ int32, s *span) bool { return s.next >= s.end })
 	return spans, nil
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/protocol"
@@ -15,8 +16,6 @@ func newGroup() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "group",
 		Short: "Inspect and delete consumer groups, and reset their offsets",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newGroupList(&to), newGroupDescribe(&to), newGroupExplain(&to), newGroupDelete(&to),
@@ -83,12 +82,7 @@ partitions, such as Kafka Connect's workers or a schema registry, has a row for 
   ottla group describe billing --members`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: to.completeGroups,
-		RunE: func(c *cobra.Command, names []string) error {
-			cl, err := to.client(c.Context())
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, names []string) error {
 			lags, err := groupLags(c.Context(), cl, names...)
 			if err != nil {
 				return err
@@ -107,7 +101,7 @@ partitions, such as Kafka Connect's workers or a schema registry, has a row for 
 			}
 			noteUncommitted(c, lags)
 			return nil
-		},
+		}),
 	}
 	c.Flags().BoolVar(&members, "members", false, "show the members instead of the partitions")
 	out.flag(c)
@@ -151,20 +145,15 @@ func newGroupDelete(to *connection) *cobra.Command {
 		Example:           `  ottla group delete billing`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: to.completeGroups,
-		RunE: func(c *cobra.Command, names []string) error {
-			adm, done, err := to.admin(c.Context())
-			if err != nil {
-				return err
-			}
-			defer done()
-			rs, err := adm.DeleteGroups(c.Context(), names...)
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, names []string) error {
+			rs, err := kadm.NewClient(cl).DeleteGroups(c.Context(), names...)
 			if err != nil {
 				return admin.Needs(cannot("delete group "+strings.Join(names, ", "), err, ""), "delete", "group", names...)
 			}
 			return joinEach(rs.Sorted(), func(r kadm.DeleteGroupResponse) error {
 				return cannot("delete group "+r.Group, r.Err, r.ErrMessage)
 			})
-		},
+		}),
 	}
 }
 

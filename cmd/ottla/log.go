@@ -16,8 +16,6 @@ func newLog() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "log",
 		Short: "Check data directories offline",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	c.AddCommand(newLogVerify())
 	return c

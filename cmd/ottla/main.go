@@ -61,8 +61,6 @@ name ends in a unit of time, such as retention.ms=7d.`,
   ottla consume numbers --exit-at-end`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		Args:          cobra.NoArgs,
-		RunE:          showHelp,
 	}
 	addGroup(root, "Run", newServe(), newDemo())
 	addGroup(root, "Work with records", newProduce(), newConsume(), newTopic(), newGroup(), newQueue(), newSchema(),

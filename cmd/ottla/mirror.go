@@ -23,8 +23,6 @@ cluster, the source. A move takes the steps create, status, forward, promote and
 
 --brokers names the cluster that receives the copy. "list" and "status" need Describe on that
 cluster, and the other commands Alter.`,
-		Args: cobra.NoArgs,
-		RunE: showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newMirrorCreate(&to), newMirrorAlter(&to), newMirrorList(&to), newMirrorStatus(&to),

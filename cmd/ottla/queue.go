@@ -22,8 +22,6 @@ func newQueue() *cobra.Command {
 		Short: "Create and inspect queues, and send their dead letters back",
 		Long: `A queue is a share group and the topic that it consumes. Its consumers acknowledge single records,
 and it can delay, expire, prioritize, order and filter them. The queue's name is the group id.`,
-		Args: cobra.NoArgs,
-		RunE: showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newQueueCreate(&to), newQueueList(&to), newQueueDescribe(&to), newQueueExplain(&to),

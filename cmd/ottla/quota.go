@@ -27,8 +27,6 @@ func newQuota() *cobra.Command {
 		Use:   "quota",
 		Short: "List, set and unset the quotas of users, client ids and addresses",
 		Long:  "List, set and unset client quotas.\n\n" + quotaArguments,
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newQuotaList(&to), newQuotaSet(&to), newQuotaUnset(&to))

@@ -32,8 +32,6 @@ func newSchema() *cobra.Command {
 		Long: `Manage the Avro, Protobuf and JSON schemas in the cluster's schema registry, or with --registry
 in any registry that has Confluent's API. The schemas of topic T belong to the subjects T-key and
 T-value. A subject in another context is written :.CONTEXT:SUBJECT.`,
-		Args: cobra.NoArgs,
-		RunE: showHelp,
 	}
 	f.to.flag(c)
 	f.registry.flag(c.PersistentFlags())
@@ -133,18 +131,10 @@ func listSchemas(
 				return t, err
 			}
 			t.rows = append(t.rows,
-				[]any{subject, version, schemaID(s), cmp.Or(s.Type, schema.Avro), !slices.Contains(live, version)})
+				[]any{subject, version, optional(s.ID), cmp.Or(s.Type, schema.Avro), !slices.Contains(live, version)})
 		}
 	}
 	return t, nil
-}
-
-// schemaID is the id of s as a table's cell.
-func schemaID(s api.Schema) any {
-	if s.ID == nil {
-		return nil
-	}
-	return *s.ID
 }
 
 func newSchemaGet(f *schemaFlags) *cobra.Command {

@@ -39,7 +39,7 @@ nothing changes.`,
 				}
 			}
 			return f.out.print(c, table{[]string{"subject", "version", "id", "type"},
-				[][]any{{s.Subject, registered.Version, schemaID(registered), s.Type}}})
+				[][]any{{s.Subject, registered.Version, optional(registered.ID), s.Type}}})
 		}),
 	}
 	file.flag(c)

@@ -14,8 +14,6 @@ func newSecurity() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "security",
 		Short: "Create the certificates, first user and settings of a secured cluster",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	c.AddCommand(newSecurityInit(), newSecurityAddNode(), newSecurityRenew(), newSecurityIssue())
 	return c

@@ -19,8 +19,6 @@ func newStorage() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "storage",
 		Short: "Check, show, flush and verify the object store of tiered topics and tables",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newStorageCheck(&to), newStorageStatus(&to), newStorageFlush(&to), newStorageVerify(&to),

@@ -23,8 +23,6 @@ func newTopic() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "topic",
 		Short: "Create, list, describe, alter, trim and delete topics",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newTopicCreate(&to), newTopicList(&to), newTopicDescribe(&to), newTopicAlter(&to), newTopicDelete(&to))
@@ -153,12 +151,8 @@ func newTopicList(to *connection) *cobra.Command {
 		Example: `  ottla topic list
   ottla topic list --internal --output json`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			adm, done, err := to.admin(c.Context())
-			if err != nil {
-				return err
-			}
-			defer done()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
+			adm := kadm.NewClient(cl)
 			list := adm.ListTopics
 			if internal {
 				list = adm.ListTopicsWithInternal
@@ -172,7 +166,7 @@ func newTopicList(to *connection) *cobra.Command {
 				t.rows = append(t.rows, []any{d.Topic, len(d.Partitions), d.Partitions.NumReplicas()})
 			}
 			return out.print(c, t)
-		},
+		}),
 	}
 	c.Flags().BoolVar(&internal, "internal", false, "include internal topics such as __consumer_offsets")
 	out.flag(c)
@@ -195,12 +189,7 @@ The newest records of a diskless topic are in shared objects, and count only in 
   ottla topic describe orders --configs`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: to.completeTopics,
-		RunE: func(c *cobra.Command, names []string) error {
-			cl, err := to.client(c.Context())
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, names []string) error {
 			describe := describePartitions
 			if configs {
 				describe = describeConfigs
@@ -210,7 +199,7 @@ The newest records of a diskless topic are in shared objects, and count only in 
 				return err
 			}
 			return out.printPart(c, t, err)
-		},
+		}),
 	}
 	c.Flags().BoolVar(&configs, "configs", false, "show the configs instead of the partitions")
 	out.flag(c)

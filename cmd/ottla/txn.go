@@ -17,8 +17,6 @@ func newTxn() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "txn",
 		Short: "List, describe, explain and abort transactions",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newTxnList(&to), newTxnDescribe(&to), newTxnExplain(&to), newTxnAbort(&to))

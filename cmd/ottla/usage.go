@@ -40,7 +40,11 @@ func usageErrorf(c *cobra.Command, format string, args ...any) error {
 }
 
 // explainUsageErrors makes c and its subcommands name the wrong argument or flag.
+// A command that only groups others takes no arguments, and shows its help.
 func explainUsageErrors(c *cobra.Command) {
+	if !c.Runnable() {
+		c.Args, c.RunE = cobra.NoArgs, showHelp
+	}
 	c.SuggestionsMinimumDistance = 2
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usageErrorf(c, "%w", err) })
 	if check := c.Args; check != nil {
@@ -84,7 +88,6 @@ func checkBuiltInCommands(root *cobra.Command) {
 	for _, c := range root.Commands() {
 		switch c.Name() {
 		case "completion":
-			c.RunE = showHelp
 			explainUsageErrors(c)
 		case "help":
 			c.Args = func(_ *cobra.Command, args []string) error {

@@ -17,8 +17,6 @@ func newUser() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "user",
 		Short: "Manage SCRAM users, their passwords, and access keys",
-		Args:  cobra.NoArgs,
-		RunE:  showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newUserList(&to), newUserCreate(&to), newUserSetPassword(&to), newUserDelete(&to), newUserKey(&to))

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,9 +54,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	r = d.withImpliedTiering(r)
 	before := d.view.Config(scope, r.ResourceName)
 	after := make(map[string]string, len(before)+len(r.Configs))
-	for name, value := range before {
-		after[name] = value
-	}
+	maps.Copy(after, before)
 	for n := range r.Configs {
 		if err := alter(scope, after, &r.Configs[n]); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/placement"
 	"ottla/controller/record"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -117,9 +118,5 @@ func (d *decision) lacksMinISR(t *image.Topic) bool {
 
 // placed is a broker as placement sees it. Who is about to stop is as good as gone.
 func placed(b *image.Broker) placement.Broker {
-	p := placement.Broker{ID: b.ID, Fenced: !b.Active()}
-	if b.Rack != nil {
-		p.Rack = *b.Rack
-	}
-	return p
+	return placement.Broker{ID: b.ID, Fenced: !b.Active(), Rack: nullable.OrEmpty(b.Rack)}
 }

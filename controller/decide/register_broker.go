@@ -176,8 +176,7 @@ func (d *decision) checkNode(kind string, endpoints []*record.Endpoint, ranges [
 func registration(req *kmsg.BrokerRegistrationRequest) *record.BrokerRegistration {
 	k := &record.BrokerRegistration{Id: req.BrokerID, IncarnationId: slices.Clone(req.IncarnationID[:])}
 	if req.Rack != nil {
-		rack := text(*req.Rack)
-		k.Rack = &rack
+		k.Rack = new(text(*req.Rack))
 	}
 	for _, l := range req.Listeners {
 		k.Endpoints = append(k.Endpoints, endpoint(l.Name, l.Host, l.Port, l.SecurityProtocol))

@@ -105,8 +105,7 @@ func (d *decision) unregisterController(req *kmsg.UnregisterControllerRequest) (
 		resp.ErrorCode, resp.ErrorMessage = protocol.ErrorCode(err), protocol.ErrorMessage(err)
 		return d.outcome(resp, false)
 	}
-	none := ""
-	resp.ErrorMessage = &none
+	resp.ErrorMessage = new("")
 	d.retire(id, c.Directory)
 	d.records = append(d.records, record.Of(&record.ControllerUnregistration{NodeId: req.ControllerID}))
 	return d.outcome(resp, false)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
-	"slices"
 	"strings"
 
 	"ottla/controller/record"
@@ -54,14 +53,9 @@ func (i *Image) ScramCredential(user string, mechanism int8) *ScramCredential {
 
 // ScramCredentials returns all credentials, sorted by user and mechanism.
 func (i *Image) ScramCredentials() []*ScramCredential {
-	all := make([]*ScramCredential, 0, i.scram.count)
-	for _, c := range i.scram.all() {
-		all = append(all, c)
-	}
-	slices.SortFunc(all, func(a, b *ScramCredential) int {
+	return i.scram.sorted(func(a, b *ScramCredential) int {
 		return cmp.Or(strings.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
 	})
-	return all
 }
 
 // ScramCredentialCount returns the number of credentials.
@@ -112,12 +106,7 @@ func (i *Image) DelegationToken(id string) *DelegationToken {
 
 // DelegationTokens returns all tokens, sorted by id.
 func (i *Image) DelegationTokens() []*DelegationToken {
-	all := make([]*DelegationToken, 0, i.tokens.count)
-	for _, t := range i.tokens.all() {
-		all = append(all, t)
-	}
-	slices.SortFunc(all, func(a, b *DelegationToken) int { return strings.Compare(a.ID, b.ID) })
-	return all
+	return i.tokens.sorted(func(a, b *DelegationToken) int { return strings.Compare(a.ID, b.ID) })
 }
 
 // DelegationTokenCount returns the number of tokens.

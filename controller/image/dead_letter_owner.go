@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ottla/controller/record"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -41,8 +42,6 @@ func (i *Image) ownerRecords(group, name, value string) []*record.Record {
 		return nil
 	}
 	k := &record.Config{ResourceType: int32(internalScope), ResourceName: group, Name: name}
-	if value != "" {
-		k.Value = &value
-	}
+	k.Value = nullable.String(value)
 	return []*record.Record{record.Of(k)}
 }

@@ -128,10 +128,7 @@ func Diff(old, next *Image) *Delta {
 
 func (d *Delta) sort() {
 	slices.SortFunc(d.Topics, func(a, b TopicChange) int {
-		if c := strings.Compare(a.Name(), b.Name()); c != 0 {
-			return c
-		}
-		return boolCompare(a.New != nil, b.New != nil)
+		return cmp.Or(strings.Compare(a.Name(), b.Name()), boolCompare(a.New != nil, b.New != nil))
 	})
 	slices.SortFunc(d.Configs, func(a, b ConfigChange) int {
 		return cmp.Or(cmp.Compare(a.Scope, b.Scope), strings.Compare(a.Name, b.Name))

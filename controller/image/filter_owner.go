@@ -23,8 +23,12 @@ func (i *Image) FilterOwner(group string) (owner protocol.Principal, ok bool) {
 // FilterOwnerRecords returns the records that set the owner, or remove it if owner is nil. There are none
 // if that would change nothing.
 func (i *Image) FilterOwnerRecords(group string, owner *protocol.Principal) []*record.Record {
+	return i.principalRecords(group, filterOwnerName, owner)
+}
+
+func (i *Image) principalRecords(group, name string, owner *protocol.Principal) []*record.Record {
 	if owner == nil {
-		return i.ownerRecords(group, filterOwnerName, "")
+		return i.ownerRecords(group, name, "")
 	}
-	return i.ownerRecords(group, filterOwnerName, fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name))
+	return i.ownerRecords(group, name, fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name))
 }

@@ -28,12 +28,7 @@ func (i *Image) TableCount() int { return i.tables.count }
 
 // Tables returns all tables by name, with the dropped ones. Each call sorts them.
 func (i *Image) Tables() []*state.Table {
-	all := make([]*state.Table, 0, i.tables.count)
-	for _, t := range i.tables.all() {
-		all = append(all, t)
-	}
-	slices.SortFunc(all, func(a, b *state.Table) int { return strings.Compare(a.Name(), b.Name()) })
-	return all
+	return i.tables.sorted(func(a, b *state.Table) int { return strings.Compare(a.Name(), b.Name()) })
 }
 
 // TableRecord returns the record that makes t the table of its topic.

@@ -83,7 +83,7 @@ func (h *history) brokerList(most int) (ids []int32, typed []protocol.BrokerID) 
 }
 
 func (h *history) topic() (Topic, bool) {
-	names := sortedKeys(h.topics)
+	names := slices.Sorted(maps.Keys(h.topics))
 	if len(names) == 0 {
 		return Topic{}, false
 	}
@@ -290,7 +290,7 @@ func (h *history) matches(i *Image) error {
 		}
 	}
 	switch {
-	case !slices.Equal(names, sortedKeys(h.topics)):
+	case !slices.Equal(names, slices.Sorted(maps.Keys(h.topics))):
 		return fmt.Errorf("topics %v", names)
 	case i.TopicCount() != len(names) || i.PartitionCount() != partitions:
 		return fmt.Errorf("counts %d topics, %d partitions", i.TopicCount(), i.PartitionCount())

@@ -21,10 +21,7 @@ func (i *Image) PushOwner(group string) (owner protocol.Principal, ok bool) {
 // PushOwnerRecords returns the records that set the owner, or remove it if owner is nil. There are none
 // if that would change nothing.
 func (i *Image) PushOwnerRecords(group string, owner *protocol.Principal) []*record.Record {
-	if owner == nil {
-		return i.ownerRecords(group, pushOwnerName, "")
-	}
-	return i.ownerRecords(group, pushOwnerName, fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name))
+	return i.principalRecords(group, pushOwnerName, owner)
 }
 
 // CheckPushTopic has the rules that hold without ACLs too. It refuses a deleted owner, and any topic but the one that

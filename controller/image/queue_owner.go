@@ -20,8 +20,5 @@ func (i *Image) QueueOwner(group string) (owner protocol.Principal, ok bool) {
 // QueueOwnerRecords returns the records that set the owner, or remove it if owner is nil. There are none
 // if that would change nothing.
 func (i *Image) QueueOwnerRecords(group string, owner *protocol.Principal) []*record.Record {
-	if owner == nil {
-		return i.ownerRecords(group, queueOwnerName, "")
-	}
-	return i.ownerRecords(group, queueOwnerName, fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name))
+	return i.principalRecords(group, queueOwnerName, owner)
 }

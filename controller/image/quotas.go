@@ -1,6 +1,9 @@
 package image
 
 import (
+	"maps"
+	"slices"
+
 	"ottla/controller/record"
 	"ottla/protocol/quota"
 )
@@ -25,15 +28,14 @@ func QuotaRecord(e quota.Entity, key string, value *float64) *record.Record {
 		if !p.Given() {
 			return nil
 		}
-		s := p.Name()
-		return &s
+		return new(p.Name())
 	}
 	return record.Of(&record.ClientQuota{User: name(e.User), ClientId: name(e.ClientID), Ip: name(e.IP), Key: key, Value: value})
 }
 
 func (i *Image) quotaRecords() (rs []*record.Record) {
 	for e, values := range i.quotas.All() {
-		for _, key := range sortedKeys(values) {
+		for _, key := range slices.Sorted(maps.Keys(values)) {
 			value := values[key]
 			rs = append(rs, QuotaRecord(e, key, &value))
 		}

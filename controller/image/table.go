@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"iter"
 	"maps"
+	"slices"
 )
 
 // shardCount bounds what a change copies: one shard in 256 and the array of shards (2 KB).
@@ -24,6 +25,16 @@ func (t *table[K, V]) shard(hash uint64) map[K]V {
 		return nil
 	}
 	return t.shards[hash%shardCount]
+}
+
+// sorted returns the values in a new slice.
+func (t *table[K, V]) sorted(compare func(a, b V) int) []V {
+	values := make([]V, 0, t.count)
+	for _, v := range t.all() {
+		values = append(values, v)
+	}
+	slices.SortFunc(values, compare)
+	return values
 }
 
 // all goes through the table in no order.

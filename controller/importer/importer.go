@@ -11,6 +11,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,9 +77,7 @@ type job struct {
 // Run imports. quorumDir is the name of the directory within o.Data in which a node keeps the state
 // of its metadata quorum.
 func Run(ctx context.Context, o Options, quorumDir string) (*Report, error) {
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	j := &job{Options: o, quorumDir: quorumDir}
 	j.report.Properties = map[string]string{}
 	err := runSteps(ctx, j.readSource, j.checkTarget, j.chooseListeners, j.chooseConfigs, j.chooseAccess,

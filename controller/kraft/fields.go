@@ -38,38 +38,19 @@ func (f *fields) uvarint() uint64 {
 	return v
 }
 
-func (f *fields) int8() int8 {
-	if b := f.take(1); b != nil {
-		return int8(b[0])
+// fixed is take for a field of n bytes, which are zeros after an error.
+func (f *fields) fixed(n uint64) []byte {
+	if b := f.take(n); b != nil {
+		return b
 	}
-	return 0
+	return make([]byte, n)
 }
 
-func (f *fields) int16() int16 {
-	if b := f.take(2); b != nil {
-		return int16(binary.BigEndian.Uint16(b))
-	}
-	return 0
-}
-
-func (f *fields) int32() int32 {
-	if b := f.take(4); b != nil {
-		return int32(binary.BigEndian.Uint32(b))
-	}
-	return 0
-}
-
-func (f *fields) int64() int64 {
-	if b := f.take(8); b != nil {
-		return int64(binary.BigEndian.Uint64(b))
-	}
-	return 0
-}
-
-func (f *fields) id() (id protocol.ID) {
-	copy(id[:], f.take(uint64(len(id))))
-	return id
-}
+func (f *fields) int8() int8      { return int8(f.fixed(1)[0]) }
+func (f *fields) int16() int16    { return int16(binary.BigEndian.Uint16(f.fixed(2))) }
+func (f *fields) int32() int32    { return int32(binary.BigEndian.Uint32(f.fixed(4))) }
+func (f *fields) int64() int64    { return int64(binary.BigEndian.Uint64(f.fixed(8))) }
+func (f *fields) id() protocol.ID { return protocol.ID(f.fixed(16)) }
 
 // nullable is a compact string; false is null.
 func (f *fields) nullable() (string, bool) {

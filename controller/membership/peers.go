@@ -16,6 +16,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/quorum"
 	"ottla/controller/raftnet"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/listener"
@@ -83,12 +84,7 @@ func (p *Peers) run(ctx context.Context, extra ...func(context.Context) error) e
 	if p.quorum != nil {
 		loops = append(loops, p.transport.Run)
 	}
-	var running sync.WaitGroup
-	errs := make([]error, len(loops))
-	for i, run := range loops {
-		running.Go(func() { errs[i] = run(ctx) })
-	}
-	running.Wait()
+	errs := async.Map(loops, func(run func(context.Context) error) error { return run(ctx) })
 	return errors.Join(errs...)
 }
 

@@ -1,6 +1,7 @@
 package observer
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -42,9 +43,7 @@ func (o *Options) setDefaults() {
 	setDefault(&o.MaxEntries, 1<<20)
 	setDefault(&o.MaxChunk, 1<<20)
 	setDefault(&o.MaxSnapshot, 256<<20)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Metrics == nil {
 		o.Metrics = quorum.NewMetrics(nil)
 	}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -66,15 +67,9 @@ type Options struct {
 const defaultMaxWaiting = 1_000
 
 func (o *Options) setDefaults() {
-	if o.Patience == 0 {
-		o.Patience = patience
-	}
-	if o.Rest == 0 {
-		o.Rest = rest
-	}
-	if o.MaxWaiting == 0 {
-		o.MaxWaiting = defaultMaxWaiting
-	}
+	o.Patience = cmp.Or(o.Patience, patience)
+	o.Rest = cmp.Or(o.Rest, rest)
+	o.MaxWaiting = cmp.Or(o.MaxWaiting, defaultMaxWaiting)
 }
 
 // What raft counts in ticks. A silent leader is missed after 400 to 800 ms.

@@ -1,9 +1,11 @@
 package raftnet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -63,9 +65,7 @@ func NewForwarder(o ForwarderOptions) *Forwarder {
 	if o.MaxWaiting <= 0 {
 		o.MaxWaiting = 1000
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Connection.ClientID = "ottla-forward"
 	f := &Forwarder{o: o, filled: make(chan struct{}, 1), underWay: map[*forwarded]struct{}{}, published: -1}
 	f.peer = client.NewPeer(client.PeerOptions{Options: o.Connection, Target: o.Leader, Use: f.use, Logger: o.Logger.With("purpose", "forward")})
@@ -77,10 +77,7 @@ func (f *Forwarder) Run(ctx context.Context) error {
 	err := f.peer.Run(ctx)
 	f.mu.Lock()
 	f.closed = true
-	var left []*forwarded
-	for s := range f.underWay {
-		left = append(left, s)
-	}
+	left := slices.Collect(maps.Keys(f.underWay))
 	f.mu.Unlock()
 	for _, s := range left {
 		f.finish(s, nil, kerr.NotController)

@@ -3,6 +3,7 @@ package raftnet
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -134,11 +135,7 @@ func (in *incoming) add(from protocol.BrokerID, c peer.Chunk) ([]byte, error) {
 	now := time.Now()
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for id, a := range in.of {
-		if now.Sub(a.last) > assemblyTime {
-			delete(in.of, id)
-		}
-	}
+	maps.DeleteFunc(in.of, func(_ protocol.BrokerID, a *assembly) bool { return now.Sub(a.last) > assemblyTime })
 	a := in.of[from]
 	switch {
 	case a == nil && c.Offset > 0:

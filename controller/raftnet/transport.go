@@ -1,6 +1,7 @@
 package raftnet
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -46,9 +47,7 @@ func (o *Options) setDefaults() {
 	if o.MaxMessage <= 0 {
 		o.MaxMessage = 256 << 20
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Unreachable == nil {
 		o.Unreachable = func(uint64) {}
 	}

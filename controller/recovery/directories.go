@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"ottla/controller/raftlog"
@@ -117,12 +118,7 @@ func (n *node) relabel(recovered protocol.Lineage) error {
 
 // labelled reports whether all directories belong to the cluster.
 func (n *node) labelled(cluster string) bool {
-	for _, d := range n.dirs {
-		if d.meta.ClusterID != cluster {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(n.dirs, func(d *directory) bool { return d.meta.ClusterID != cluster })
 }
 
 // replicas says what the node's disks hold.

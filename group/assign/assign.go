@@ -7,6 +7,7 @@ package assign
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"ottla/protocol"
 )
@@ -123,12 +124,7 @@ func (p *plan) subscribers(order []int32) [][]int32 {
 
 // homogeneous reports whether every member subscribes to every topic.
 func (p *plan) homogeneous() bool {
-	for _, m := range p.Members {
-		if len(m.Topics) != len(p.Topics) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(p.Members, func(m Member) bool { return len(m.Topics) != len(p.Topics) })
 }
 
 func (p *plan) allMembers() []int32 {

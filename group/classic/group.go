@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -76,9 +77,7 @@ func (g *group) add(m *member, protocolType string) {
 	if len(g.members) == 0 {
 		g.protocolType = protocolType
 	}
-	if g.leader == nil {
-		g.leader = m
-	}
+	g.leader = cmp.Or(g.leader, m)
 	g.members = append(g.members, m)
 	g.byID[m.id] = m
 	g.count(m, 1)

@@ -7,6 +7,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -142,9 +143,7 @@ func (s *Groups) rest(id string, i *image) *group {
 func fromImage(id string, i *image) *group {
 	g := newGroup(id, i.changedAt())
 	g.generation, g.protocolType = i.Generation, i.ProtocolType
-	if i.Protocol != nil {
-		g.protocol = *i.Protocol
-	}
+	g.protocol = nullable.Or(i.Protocol, g.protocol)
 	for n := range i.Members {
 		v := &i.Members[n]
 		rebalance := v.RebalanceTimeoutMillis

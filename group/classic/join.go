@@ -95,10 +95,7 @@ func (s *Groups) room(g *group, m *member) bool {
 
 // joinUnknown is a JoinGroup without a member id.
 func (s *Groups) joinUnknown(t *turn, g *group, c protocol.Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
-	prefix := c.ID
-	if req.InstanceID != nil {
-		prefix = *req.InstanceID
-	}
+	prefix := nullable.Or(req.InstanceID, c.ID)
 	id := prefix + "-" + s.NewID()
 	switch {
 	case req.InstanceID != nil && g.statics[*req.InstanceID] != nil:
@@ -129,7 +126,8 @@ func (s *Groups) admit(t *turn, g *group, c protocol.Client, req *kmsg.JoinGroup
 	g.add(m, req.ProtocolType)
 	s.watch(g, m)
 	s.heard(m, newMemberTimeout)
-	s.rebalanceOrComplete(t, g, fmt.Sprintf("Adding new member %s with group instance id %s; client reason: %s", id, orNull(req.InstanceID), reasonOf(req)))
+	s.rebalanceOrComplete(t, g, fmt.Sprintf("Adding new member %s with group instance id %s; client reason: %s",
+		id, nullable.Or(req.InstanceID, "null"), reasonOf(req)))
 }
 
 // rejoin is a JoinGroup of a member.
@@ -198,11 +196,4 @@ func reasonOf(req *kmsg.JoinGroupRequest) string {
 		return "not provided"
 	}
 	return *req.Reason
-}
-
-func orNull(s *string) string {
-	if s == nil {
-		return "null"
-	}
-	return *s
 }

@@ -2,6 +2,7 @@ package classic
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,12 +18,9 @@ func (g *group) supports(protocolType string, protocols []kmsg.JoinGroupRequestP
 	if protocolType != g.protocolType {
 		return false
 	}
-	for _, p := range protocols {
-		if g.supported[p.Name] == len(g.members) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(protocols, func(p kmsg.JoinGroupRequestProtocol) bool {
+		return g.supported[p.Name] == len(g.members)
+	})
 }
 
 // elect is the protocol that most members like best among those that all know; of equals the one whose first voter came first.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -66,9 +67,7 @@ func (g *group) record(assignments func(*member) []byte) runtime.Record {
 	if !g.since.IsZero() {
 		v.CurrentStateTimestamp = g.since.UnixMilli()
 	}
-	if g.protocol != "" {
-		v.Protocol = &g.protocol
-	}
+	v.Protocol = nullable.String(g.protocol)
 	if g.leader != nil {
 		v.Leader = &g.leader.id
 	}

@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -46,9 +47,7 @@ func (g *group) membersAt(at int64) (members []*member) {
 
 func (s *Groups) assignorAt(g *group, at int64) string {
 	votes := map[string]int{}
-	for name, n := range g.assignors.AllAt(at) {
-		votes[name] = n
-	}
+	maps.Insert(votes, g.assignors.AllAt(at))
 	return s.preferredAssignor(votes)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -38,9 +39,7 @@ func Decide(now time.Time, req *kmsg.OffsetCommitRequest, maxMetadata int) ([]ru
 		for n, p := range topic.Partitions {
 			of[n].Partition = p.Partition
 			c := Commit{Offset: protocol.Offset(p.Offset), LeaderEpoch: protocol.LeaderEpoch(p.LeaderEpoch), CommitMs: nowMs, ExpireMs: expireMs, TopicID: topic.TopicID}
-			if p.Metadata != nil {
-				c.Metadata = *p.Metadata
-			}
+			c.Metadata = nullable.OrEmpty(p.Metadata)
 			if topic.Topic == "" {
 				of[n].ErrorCode = kerr.UnknownTopicID.Code
 			} else if longer(c.Metadata, maxMetadata) {

@@ -50,9 +50,7 @@ func (s *Store) FetchAll(committed protocol.Offset, group string, ids func(topic
 		return resp
 	}
 	commits := make(map[protocol.TopicPartition]Commit)
-	for tp, c := range of.AllAt(int64(committed)) {
-		commits[tp] = c
-	}
+	maps.Insert(commits, of.AllAt(int64(committed)))
 	for _, tp := range slices.SortedFunc(maps.Keys(commits), byName) {
 		id, known := ids(tp.Topic)
 		if byID && !known || !commits[tp].Meant(id) {

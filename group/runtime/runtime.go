@@ -1,10 +1,13 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	goruntime "runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,10 +55,10 @@ func New[M Machine](o Options[M]) *Runtime[M] {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil, o.Topic)
 	}
-	o.MaxBatch = orDefault(o.MaxBatch, defaultMaxBatch)
-	o.MaxQueue = orDefault(o.MaxQueue, defaultMaxQueue)
-	o.Workers = orDefault(o.Workers, max(goruntime.GOMAXPROCS(0), 2)) // one may be held up by Settle
-	o.Loads = orDefault(o.Loads, defaultLoads)
+	o.MaxBatch = cmp.Or(o.MaxBatch, defaultMaxBatch)
+	o.MaxQueue = cmp.Or(o.MaxQueue, defaultMaxQueue)
+	o.Workers = cmp.Or(o.Workers, max(goruntime.GOMAXPROCS(0), 2)) // one may be held up by Settle
+	o.Loads = cmp.Or(o.Loads, defaultLoads)
 	if o.Settle == nil {
 		o.Settle = func() {}
 	}
@@ -66,13 +69,6 @@ func New[M Machine](o Options[M]) *Runtime[M] {
 		r.turns.workers.Go(newWorker(r).run)
 	}
 	return r
-}
-
-func orDefault(n, d int) int {
-	if n == 0 {
-		return d
-	}
-	return n
 }
 
 // Lead says that this broker leads the shard in an epoch, with log. The state is loaded in the background; operations are answered with COORDINATOR_LOAD_IN_PROGRESS
@@ -149,10 +145,7 @@ func (r *Runtime[M]) submit(id int32, o operation[M], lingers bool) {
 // could not be read (COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE), while the others were. Shards whose leadership was lost are not missed.
 func (r *Runtime[M]) ReadAll(read func(shard int32, m M, committed protocol.Offset, now time.Time), done func(error)) {
 	r.mu.RLock()
-	all := make([]*shard[M], 0, len(r.shards))
-	for _, s := range r.shards {
-		all = append(all, s)
-	}
+	all := slices.Collect(maps.Values(r.shards))
 	r.mu.RUnlock()
 	rest := newRound(len(all), done)
 	for _, s := range all {

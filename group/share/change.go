@@ -9,6 +9,7 @@ import (
 	"ottla/group/assign"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 )
 
 // change collects the records of one decision. A decision cannot see its own records in the replayed
@@ -30,8 +31,9 @@ type change struct {
 func (gs *Groups) begin(g *group, now time.Time) *change {
 	return &change{
 		gs: gs, g: g, cluster: gs.Cluster(), now: now,
-		info: or(g.info.Get(), groupInfo{epoch: firstEpoch}), target: or(g.target.Get(), targetInfo{epoch: firstEpoch}),
-		partitions: or(g.partitions.Get(), partitionStates{}),
+		info:       nullable.Or(g.info.Get(), groupInfo{epoch: firstEpoch}),
+		target:     nullable.Or(g.target.Get(), targetInfo{epoch: firstEpoch}),
+		partitions: nullable.Or(g.partitions.Get(), partitionStates{}),
 	}
 }
 

@@ -1,13 +1,17 @@
 package share
 
-import "slices"
+import (
+	"slices"
+
+	"ottla/internal/base/nullable"
+)
 
 // Consuming returns, for each of the sorted topic names, the groups that have state for the topic or are
 // about to get it. That includes a queue that has yet to take up the successor of a deleted topic.
 func (gs *Groups) Consuming(topics []string) map[string][]string {
 	groups := map[string][]string{}
 	for id, g := range gs.groups.All() {
-		p, names := or(g.partitions.Get(), partitionStates{}), map[string]bool{}
+		p, names := nullable.Or(g.partitions.Get(), partitionStates{}), map[string]bool{}
 		for _, set := range []topicSet{p.initializing, p.initialized} {
 			for _, entry := range set {
 				if _, asked := slices.BinarySearch(topics, entry.name); asked {

@@ -9,6 +9,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/group/share/state"
+	"ottla/internal/base/nullable"
 	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
@@ -46,7 +47,7 @@ func decodeCopiedStarts(field []byte) copiedStarts {
 
 func (gs *Groups) copiedStarts(id string) copiedStarts {
 	if g, ok := gs.groups.Get(id); ok {
-		return or(g.info.Get(), groupInfo{}).copied
+		return nullable.Or(g.info.Get(), groupInfo{}).copied
 	}
 	return nil
 }
@@ -59,7 +60,7 @@ func (gs *Groups) TakesCopies(id string) bool {
 
 // isVacant reports whether a group has no member, and no position in a topic that exists. A copy then undoes nothing.
 func (gs *Groups) isVacant(g *group) bool {
-	p, cluster := or(g.partitions.Get(), partitionStates{}), gs.Cluster()
+	p, cluster := nullable.Or(g.partitions.Get(), partitionStates{}), gs.Cluster()
 	for _, set := range []topicSet{p.initializing, p.initialized} {
 		for topic := range set {
 			if _, exists := cluster.TopicByID(topic); exists {

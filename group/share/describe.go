@@ -10,6 +10,7 @@ import (
 
 	"ottla/group/assign"
 	"ottla/group/kind"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -38,13 +39,13 @@ func (gs *Groups) Describe(committed protocol.Offset, id string) (kmsg.ShareGrou
 		return out, false
 	}
 	out.GroupID, out.GroupState, out.Assignor = id, g.stateAt(at), assignorName
-	out.GroupEpoch = or(g.info.GetAt(at), groupInfo{epoch: firstEpoch}).epoch
-	out.AssignmentEpoch = or(g.target.GetAt(at), targetInfo{epoch: firstEpoch}).epoch
+	out.GroupEpoch = nullable.Or(g.info.GetAt(at), groupInfo{epoch: firstEpoch}).epoch
+	out.AssignmentEpoch = nullable.Or(g.target.GetAt(at), targetInfo{epoch: firstEpoch}).epoch
 	cluster, members := gs.Cluster(), maps.Collect(g.subscriptions.AllAt(at))
 	for _, member := range slices.Sorted(maps.Keys(members)) {
 		s := members[member]
 		stored, _ := g.assignments.GetAt(at, member)
-		a := or(stored, assignment{})
+		a := nullable.Or(stored, assignment{})
 		m := kmsg.ShareGroupDescribeResponseGroupMember{
 			MemberID: member, RackID: s.rack, MemberEpoch: a.epoch, ClientID: s.client.ID, ClientHost: s.client.Host,
 			SubscribedTopicNames: s.topics,

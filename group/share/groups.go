@@ -15,6 +15,7 @@ import (
 	"ottla/group/assign"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -83,14 +84,6 @@ func newGroup(t *timeline.Timeline, id string) *group {
 // firstEpoch is the group epoch and the assignment epoch of a new group.
 const firstEpoch = 1
 
-// or returns *p, or the fallback if there is no record.
-func or[T any](p *T, fallback T) T {
-	if p == nil {
-		return fallback
-	}
-	return *p
-}
-
 func (g *group) isEmpty() bool { return g.subscriptions.Len() == 0 }
 
 func (g *group) hasMember(id string) bool {
@@ -100,13 +93,13 @@ func (g *group) hasMember(id string) bool {
 
 func (g *group) targetOf(member string) []assign.Partition {
 	target, _ := g.targets.Get(member)
-	return or(target, nil)
+	return nullable.Or(target, nil)
 }
 
 // epochOf is the epoch that a member was last told. One that is joining counts as the most recent.
 func (g *group) epochOf(member string) int32 {
 	told, _ := g.assignments.Get(member)
-	return or(told, assignment{epoch: math.MaxInt32}).epoch
+	return nullable.Or(told, assignment{epoch: math.MaxInt32}).epoch
 }
 
 func (g *group) hasRecords() bool {

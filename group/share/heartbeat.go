@@ -11,6 +11,7 @@ import (
 	"ottla/group/assign"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -39,7 +40,7 @@ func Validate(req *kmsg.ShareGroupHeartbeatRequest) error {
 		return kind.InvalidRequest("MemberEpoch is invalid.")
 	case req.MemberEpoch == leaveEpoch:
 		return nil // a member can always leave
-	case len(or(req.RackID, "")) > maxRackBytes:
+	case len(nullable.OrEmpty(req.RackID)) > maxRackBytes:
 		return kind.InvalidRequest("RackId can't be longer than %d bytes.", maxRackBytes)
 	}
 	slices.Sort(req.SubscribedTopicNames)
@@ -101,7 +102,7 @@ func (gs *Groups) find(id string) (*group, error) {
 func (c *change) heartbeat(client protocol.Client, req *kmsg.ShareGroupHeartbeatRequest) (Outcome, error) {
 	l, id, joining := c.gs.liveOf(c.g.id, c.cluster), req.MemberID, req.MemberEpoch == joinEpoch
 	stored, _ := c.g.assignments.Get(id)
-	before := or(stored, assignment{previousEpoch: -1})
+	before := nullable.Or(stored, assignment{previousEpoch: -1})
 	if !c.g.hasMember(id) && c.g.subscriptions.Len() >= l.settings.maxSize {
 		return Outcome{}, kind.GroupFull(GroupType, l.settings.maxSize)
 	}
@@ -166,7 +167,7 @@ func (c *change) subscribe(
 	client protocol.Client, req *kmsg.ShareGroupHeartbeatRequest,
 ) (topics []string, reason string) {
 	old, known := c.g.subscriptions.Get(req.MemberID)
-	s := or(old, subscription{})
+	s := nullable.Or(old, subscription{})
 	if s.client = client; req.RackID != nil {
 		s.rack = req.RackID
 	}

@@ -10,6 +10,7 @@ import (
 	"ottla/group/assign"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -103,7 +104,7 @@ type subscription struct {
 }
 
 func (s *subscription) equal(o *subscription) bool {
-	return s.client == o.client && or(s.rack, "") == or(o.rack, "") && slices.Equal(s.topics, o.topics)
+	return s.client == o.client && nullable.OrEmpty(s.rack) == nullable.OrEmpty(o.rack) && slices.Equal(s.topics, o.topics)
 }
 
 func (s *subscription) encode() []byte {

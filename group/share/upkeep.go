@@ -7,6 +7,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 )
 
 // This file has what happens to groups without a request: queues follow their topics, and idle groups
@@ -78,8 +79,8 @@ func (c *change) initializeAdded() bool {
 // idleSince is when the last member left or the offsets were last reset. It is zero if the group has
 // members, or if its records, written by Kafka or an earlier release, do not say.
 func (g *group) idleSince() time.Time {
-	target := or(g.target.Get(), targetInfo{})
-	if !g.isEmpty() || target.assignedAtMs == 0 || target.epoch < or(g.info.Get(), groupInfo{}).epoch {
+	target := nullable.Or(g.target.Get(), targetInfo{})
+	if !g.isEmpty() || target.assignedAtMs == 0 || target.epoch < nullable.Or(g.info.Get(), groupInfo{}).epoch {
 		return time.Time{}
 	}
 	return time.UnixMilli(target.assignedAtMs)
@@ -102,7 +103,7 @@ func (gs *Groups) Idle(id string, since time.Time) (topics []Topic, idle bool) {
 
 // initializedTopics returns the existing topics that have initialized partitions, sorted by name.
 func initializedTopics(cluster kind.Cluster, p *partitionStates) (topics []Topic) {
-	for topic, entry := range or(p, partitionStates{}).initialized {
+	for topic, entry := range nullable.Or(p, partitionStates{}).initialized {
 		if t, ok := cluster.TopicByID(topic); ok {
 			topics = append(topics, Topic{t.Name, topic, entry.partitions})
 		}

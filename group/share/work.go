@@ -11,6 +11,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/group/share/state"
+	"ottla/internal/base/nullable"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -147,7 +148,7 @@ func (gs *Groups) empty(id string) (*group, error) {
 // IsInitialized reports whether a group consumes a partition.
 func (gs *Groups) IsInitialized(key state.Key) bool {
 	g, ok := gs.groups.Get(key.Group)
-	return ok && or(g.partitions.Get(), partitionStates{}).initialized.has(key.TopicID, key.Partition)
+	return ok && nullable.Or(g.partitions.Get(), partitionStates{}).initialized.has(key.TopicID, key.Partition)
 }
 
 // BeginReset prepares new start offsets for existing partitions, and creates the group if necessary.
@@ -229,7 +230,7 @@ func (gs *Groups) BeginDeletion(id string) (runtime.Effects, error) {
 		return runtime.Effects{}, err
 	}
 	var topics []kind.Topic
-	p := or(g.partitions.Get(), partitionStates{})
+	p := nullable.Or(g.partitions.Get(), partitionStates{})
 	for _, set := range []topicSet{p.initializing, p.initialized} {
 		for topic, entry := range set {
 			topics = append(topics, kind.Topic{ID: topic, Name: entry.name})
@@ -246,7 +247,7 @@ func (gs *Groups) FinishDeletion(id string) runtime.Effects {
 	if !ok || !g.isEmpty() {
 		return runtime.Effects{}
 	}
-	if p := or(g.partitions.Get(), partitionStates{}); !p.isSettled() || len(p.initialized) > 0 {
+	if p := nullable.Or(g.partitions.Get(), partitionStates{}); !p.isSettled() || len(p.initialized) > 0 {
 		return runtime.Effects{}
 	}
 	return runtime.Effects{Records: gs.Delete(id)}

@@ -52,7 +52,7 @@ func (gs *Groups) Describe(committed protocol.Offset, id string) (kmsg.StreamsGr
 	}
 	h := g.headerAt(at)
 	out.Group, out.State, out.AssignorName = id, g.state(at), new(assignorName)
-	out.Epoch, out.AssignmentEpoch = orDefault(h.info, initialInfo).epoch, orDefault(h.target, initialTarget).epoch
+	out.Epoch, out.AssignmentEpoch = nullable.Or(h.info, initialInfo).epoch, nullable.Or(h.target, initialTarget).epoch
 	if h.topology != nil {
 		out.Topology = describeTopology(h.topology, gs.shownLayout(id, h.topology))
 	}
@@ -134,7 +134,7 @@ func (gs *Groups) View(committed protocol.Offset, id string) (kind.View, bool) {
 	h := g.headerAt(at)
 	v := kind.View{
 		Group: id, Type: GroupType, State: g.state(at), Assignor: assignorName,
-		Epoch: orDefault(h.info, initialInfo).epoch, AssignmentEpoch: orDefault(h.target, initialTarget).epoch,
+		Epoch: nullable.Or(h.info, initialInfo).epoch, AssignmentEpoch: nullable.Or(h.target, initialTarget).epoch,
 	}
 	if l := gs.live[id]; l != nil {
 		if v.Rebalance = l.rebalance; l.state == v.State {

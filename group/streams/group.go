@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ottla/group/kind"
+	"ottla/internal/base/nullable"
 	"ottla/log/timeline"
 )
 
@@ -33,13 +34,6 @@ var (
 	initialInfo   = groupInfo{epoch: 1, validated: -1}
 	initialTarget = targetInfo{epoch: 1}
 )
-
-func orDefault[T any](p *T, initial T) T {
-	if p == nil {
-		return initial
-	}
-	return *p
-}
 
 // member holds the three records that each member has. It is replaced, never modified.
 type member struct {
@@ -141,7 +135,7 @@ func (g *group) apply(k key, value []byte) (err error) {
 // decodeInto sets *part to the value's contents, or to initial for a tombstone.
 func decodeInto[T any](part *T, value []byte, read func(*kind.Reader) T, initial T) error {
 	decoded, err := kind.DecodeValue(value, read)
-	*part = orDefault(decoded, initial)
+	*part = nullable.Or(decoded, initial)
 	return err
 }
 
@@ -227,7 +221,7 @@ const (
 
 func (g *group) state(at int64) string {
 	h := g.headerAt(at)
-	info, target := orDefault(h.info, initialInfo), orDefault(h.target, initialTarget)
+	info, target := nullable.Or(h.info, initialInfo), nullable.Or(h.target, initialTarget)
 	state := stateEmpty
 	for _, m := range allAt(g.members, at) {
 		switch {

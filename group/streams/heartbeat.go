@@ -187,8 +187,8 @@ func (h *heartbeat) takeOver(former *member) {
 func (h *heartbeat) updateMember(client protocol.Client) {
 	req, m := h.req, h.before
 	m.clientID, m.clientHost = client.ID, client.Host
-	m.instance, m.rack = orDefault(req.InstanceID, m.instance), orDefault(req.RackID, m.rack)
-	m.process = orDefault(req.ProcessID, m.process)
+	m.instance, m.rack = nullable.Or(req.InstanceID, m.instance), nullable.Or(req.RackID, m.rack)
+	m.process = nullable.Or(req.ProcessID, m.process)
 	if req.RebalanceTimeoutMillis != -1 {
 		m.rebalanceTimeoutMs = req.RebalanceTimeoutMillis
 	}
@@ -250,7 +250,7 @@ func (h *heartbeat) resolveTopology() (err error) {
 
 // updateEpoch raises the group epoch if an input of the assignor has changed, and returns it.
 func (h *heartbeat) updateEpoch() int32 {
-	old := orDefault(h.group.header.Get().info, initialInfo)
+	old := nullable.Or(h.group.header.Get().info, initialInfo)
 	info := groupInfo{old.epoch + 1, h.layout.hash, h.layout.validatedEpoch(), h.live.settings.assignmentParameters}
 	switch {
 	case info.metadataHash != old.metadataHash || info.validated != old.validated:
@@ -269,7 +269,7 @@ func (h *heartbeat) updateEpoch() int32 {
 // updateTarget runs the assignor if the target assignment is behind the group epoch and no delay
 // holds it back. It returns the epoch of the target assignment.
 func (h *heartbeat) updateTarget(groupEpoch int32) int32 {
-	target := orDefault(h.group.header.Get().target, initialTarget)
+	target := nullable.Or(h.group.header.Get().target, initialTarget)
 	// A negative age means that the last coordinator's clock was ahead, which must not delay the group.
 	age := h.now.Sub(time.UnixMilli(target.computedMs))
 	var delay string

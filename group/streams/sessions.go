@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/base/nullable"
 	"ottla/protocol/config"
 )
 
@@ -148,10 +150,7 @@ func (gs *Groups) untrack(l *liveGroup, member string) {
 func (gs *Groups) restore(was *liveGroup, now, expires time.Time, members ...string) {
 	g, exists := gs.groups.Get(was.id)
 	for _, id := range members {
-		l := gs.live[was.id]
-		if l == nil {
-			l = was
-		}
+		l := cmp.Or(gs.live[was.id], was)
 		l.endpointEpoch++
 		l.unwritten = unwrittenTargets{} // its group epoch may be used again for other members
 		var m *member
@@ -252,7 +251,7 @@ func (gs *Groups) remove(now time.Time, l *liveGroup, members []*member, reason 
 			l.endpointEpoch++
 		}
 	}
-	info := orDefault(g.header.Get().info, initialInfo)
+	info := nullable.Or(g.header.Get().info, initialInfo)
 	info.epoch++
 	l.beginRebalance(now, reason)
 	records = append(records, key{recordType: groupRecord, group: g.id}.record(info.encode()))

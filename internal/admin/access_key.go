@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/accesskey"
 )
@@ -93,16 +93,12 @@ func awaitKeyChange(ctx context.Context, cl *kgo.Client, change accesskey.Change
 	if err != nil {
 		return Cannot("list the brokers", err, "")
 	}
-	var wg sync.WaitGroup
 	errs := make([]error, len(brokers))
-	for i, b := range brokers {
-		wg.Go(func() {
-			if err := awaitKeyChangeAt(ctx, cl.Broker(int(b.NodeID)), change); err != nil {
-				errs[i] = fmt.Errorf("broker %d: %w", b.NodeID, err)
-			}
-		})
-	}
-	wg.Wait()
+	async.Each(brokers, func(i int, b kadm.BrokerDetail) {
+		if err := awaitKeyChangeAt(ctx, cl.Broker(int(b.NodeID)), change); err != nil {
+			errs[i] = fmt.Errorf("broker %d: %w", b.NodeID, err)
+		}
+	})
 	return errors.Join(errs...)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/async"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -145,13 +146,11 @@ func (s Seeds) examineAll(ctx context.Context, entry *probe, q *Quorum) []examin
 		}
 	}
 	slices.SortFunc(nodes, func(a, b examined) int { return cmp.Compare(a.ID, b.ID) })
-	var asking sync.WaitGroup
-	for i := range nodes {
+	async.Times(len(nodes), func(i int) {
 		if n := &nodes[i]; n.Err == nil {
-			asking.Go(func() { s.examine(ctx, n) })
+			s.examine(ctx, n)
 		}
-	}
-	asking.Wait()
+	})
 	return nodes
 }
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/async"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
@@ -16,13 +16,11 @@ import (
 // readReports follows readLogDirs, and asks the brokers that have answered that for their reports.
 func (l *layout) readReports(ctx context.Context, cl *kgo.Client) []NodeReport {
 	nodes := make([]NodeReport, len(l.brokers))
-	var asking sync.WaitGroup
-	for i, b := range l.brokers {
+	async.Each(l.brokers, func(i int, b brokerState) {
 		if nodes[i].ID = b.id; b.logDirs != nil {
-			asking.Go(func() { nodes[i].read(ctx, cl.Broker(int(b.id)), false) })
+			nodes[i].read(ctx, cl.Broker(int(b.id)), false)
 		}
-	}
-	asking.Wait()
+	})
 	return nodes
 }
 

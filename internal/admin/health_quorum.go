@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 )
 
@@ -192,20 +193,16 @@ func (s Seeds) checkQuorum(ctx context.Context, entry *probe) (quorumCheck, erro
 // and one that reaches no leader has no state; the cause makes no difference to the findings.
 func (s Seeds) askAll(ctx context.Context, nodes []Node) (probes []*probe, states []*Quorum) {
 	probes, states = make([]*probe, len(nodes)), make([]*Quorum, len(nodes))
-	var asking sync.WaitGroup
-	for i, n := range nodes {
-		asking.Go(func() {
-			p, err := s.connect(ctx, n.Address, secondRoundTimeout)
-			if err != nil {
-				return
-			}
-			probes[i] = p
-			if q, err := p.askLeader(ctx, secondRoundTimeout); err == nil {
-				states[i] = q
-			}
-		})
-	}
-	asking.Wait()
+	async.Each(nodes, func(i int, n Node) {
+		p, err := s.connect(ctx, n.Address, secondRoundTimeout)
+		if err != nil {
+			return
+		}
+		probes[i] = p
+		if q, err := p.askLeader(ctx, secondRoundTimeout); err == nil {
+			states[i] = q
+		}
+	})
 	return probes, states
 }
 

@@ -4,12 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/tagged"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
@@ -47,14 +47,12 @@ func inquire[T any](ctx context.Context, cl *kgo.Client, tag uint32, query any) 
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	answers := make([]BrokerAnswer[T], len(described.Brokers))
-	var asking sync.WaitGroup
-	for i, n := range nodesToAsk(described.Brokers) {
+	async.Each(nodesToAsk(described.Brokers), func(i int, n NodeReport) {
 		a := &answers[i]
 		if a.Broker, a.Err = n.ID, n.Err; a.Err == nil {
-			asking.Go(func() { a.Err = a.read(ctx, cl.Broker(int(n.ID)), tag, encoded) })
+			a.Err = a.read(ctx, cl.Broker(int(n.ID)), tag, encoded)
 		}
-	}
-	asking.Wait()
+	})
 	return answers, nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,6 +15,7 @@ import (
 
 	"ottla/controller/placement"
 	"ottla/internal/base/async"
+	"ottla/internal/base/nullable"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -76,9 +76,7 @@ func readLayout(ctx context.Context, r kmsg.Requestor) (*layout, error) {
 	l := &layout{clusterID: described.ClusterID, defaults: map[string]string{}}
 	for _, b := range described.Brokers {
 		state := brokerState{id: b.NodeID, address: joinHostPort(b.Host, b.Port), live: !b.IsFenced}
-		if b.Rack != nil {
-			state.rack = *b.Rack
-		}
+		state.rack = nullable.OrEmpty(b.Rack)
 		l.brokers = append(l.brokers, state)
 	}
 	slices.SortFunc(l.brokers, func(a, b brokerState) int { return cmp.Compare(a.id, b.id) })
@@ -205,24 +203,20 @@ const logDirsTimeout = 10 * time.Second
 func (l *layout) readLogDirs(ctx context.Context, cl *kgo.Client) {
 	ctx, cancel := context.WithTimeout(ctx, logDirsTimeout)
 	defer cancel()
-	var requests sync.WaitGroup
-	for i := range l.brokers {
+	async.Times(len(l.brokers), func(i int) {
 		if b := &l.brokers[i]; b.live {
-			requests.Go(func() {
-				if b.logDirsErr = checkAnswers(ctx, cl.Broker(int(b.id))); b.logDirsErr != nil {
-					b.logDirs = nil
-					return
-				}
-				req := kmsg.NewPtrDescribeLogDirsRequest()
-				req.UnknownTags.Set(handlers.LoadTag, nil)
-				handlers.AskRepairs(req)
-				if b.logDirs, b.logDirsErr = req.RequestWith(ctx, cl.Broker(int(b.id))); b.logDirsErr != nil {
-					b.logDirs, b.logDirsErr = nil, Plain(b.logDirsErr)
-				}
-			})
+			if b.logDirsErr = checkAnswers(ctx, cl.Broker(int(b.id))); b.logDirsErr != nil {
+				b.logDirs = nil
+				return
+			}
+			req := kmsg.NewPtrDescribeLogDirsRequest()
+			req.UnknownTags.Set(handlers.LoadTag, nil)
+			handlers.AskRepairs(req)
+			if b.logDirs, b.logDirsErr = req.RequestWith(ctx, cl.Broker(int(b.id))); b.logDirsErr != nil {
+				b.logDirs, b.logDirsErr = nil, Plain(b.logDirsErr)
+			}
 		}
-	}
-	requests.Wait()
+	})
 	for i := range l.brokers {
 		l.brokers[i].eachReplica(l.setLoad)
 	}

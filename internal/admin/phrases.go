@@ -36,11 +36,12 @@ func Abbreviate(names []string) string {
 
 // anyOfNodes returns "node 1 or 2".
 func anyOfNodes(ids []int32) string {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = fmt.Sprint(id)
-	}
-	return "node " + strings.Join(names, " or ")
+	return "node " + JoinIDs(ids, " or ")
+}
+
+// JoinIDs lists ids with a separator between them.
+func JoinIDs(ids []int32, separator string) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", separator)
 }
 
 // roundedSize returns a size in the largest binary unit that it fills, rounded down.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/nullable"
 	"ottla/internal/base/retry"
 	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
@@ -111,9 +112,7 @@ func deadLetterQueueOffsets(ctx context.Context, cl *kgo.Client, q *Queue) (kadm
 
 func (s *letterSpan) update(status sharestatus.Partition) {
 	s.start, s.stored = max(s.start, status.StartOffset), true
-	if status.Finished != nil {
-		s.handled = *status.Finished
-	}
+	s.handled = nullable.Or(status.Finished, s.handled)
 }
 
 // redriveProgress returns the state of the redrive's group in the partitions in which it has one; only is

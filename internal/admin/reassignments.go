@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -57,8 +58,6 @@ func CancelReassignment(ctx context.Context, cl *kgo.Client, tp protocol.TopicPa
 	req.CancelAssign(tp.Topic, tp.Partition)
 	resp, err := kadm.NewClient(cl).AlterPartitionAssignments(ctx, req)
 	result := resp[tp.Topic][tp.Partition]
-	if err == nil {
-		err = result.Err
-	}
+	err = cmp.Or(err, result.Err)
 	return Cannot("cancel the reassignment of "+tp.String(), err, result.ErrMessage)
 }

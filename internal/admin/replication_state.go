@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 )
 
@@ -28,9 +29,7 @@ func readReplicaMap(ctx context.Context, cl *kgo.Client) (*replicaMap, error) {
 	m := &replicaMap{nodes: map[int32]replicaNode{}}
 	for _, b := range metadata.Brokers {
 		n := replicaNode{state: states[strconv.Itoa(int(b.NodeID))]}
-		if b.Rack != nil {
-			n.rack = *b.Rack
-		}
+		n.rack = nullable.OrEmpty(b.Rack)
 		m.nodes[b.NodeID] = n
 	}
 	// The cluster lists the reassignments that it started itself only for partitions that are named.

@@ -7,13 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
+	"ottla/internal/base/nullable"
 	"ottla/internal/base/tagged"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
@@ -60,13 +61,11 @@ func ReadReports(ctx context.Context, cl *kgo.Client, history bool) (*Reports, e
 		return nil, err
 	}
 	r := &Reports{Nodes: nodesToAsk(described.Brokers)}
-	var asking sync.WaitGroup
-	for i := range r.Nodes {
+	async.Times(len(r.Nodes), func(i int) {
 		if n := &r.Nodes[i]; n.Err == nil {
-			asking.Go(func() { n.read(ctx, cl.Broker(int(n.ID)), history) })
+			n.read(ctx, cl.Broker(int(n.ID)), history)
 		}
-	}
-	asking.Wait()
+	})
 	if history {
 		r.History = mergeHistories(r.Nodes)
 	}
@@ -78,9 +77,7 @@ func nodesToAsk(described []kmsg.DescribeClusterResponseBroker) []NodeReport {
 	nodes := make([]NodeReport, len(described))
 	for i, b := range described {
 		nodes[i] = NodeReport{ID: b.NodeID, Address: joinHostPort(b.Host, b.Port)}
-		if b.Rack != nil {
-			nodes[i].Rack = *b.Rack
-		}
+		nodes[i].Rack = nullable.OrEmpty(b.Rack)
 		if b.IsFenced {
 			nodes[i].Err = ErrFenced
 		}

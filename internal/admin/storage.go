@@ -9,13 +9,14 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -62,16 +63,10 @@ type storageAnswer struct {
 
 // askBrokers sends a request to several brokers at once. The answers are in the order of ids.
 func askBrokers(ctx context.Context, cl *kgo.Client, ids []int32, r status.Request) []storageAnswer {
-	answers := make([]storageAnswer, len(ids))
-	var asking sync.WaitGroup
-	for i, id := range ids {
-		asking.Go(func() {
-			resp, err := askStorage(ctx, cl.Broker(int(id)), r)
-			answers[i] = storageAnswer{resp, id, err}
-		})
-	}
-	asking.Wait()
-	return answers
+	return async.Map(ids, func(id int32) storageAnswer {
+		resp, err := askStorage(ctx, cl.Broker(int(id)), r)
+		return storageAnswer{resp, id, err}
+	})
 }
 
 // denial returns the error of a missing permission among answers, or nil.
@@ -256,10 +251,7 @@ func nodeList(ids []int32) string {
 	if len(ids) == 1 {
 		return fmt.Sprint("node ", ids[0])
 	}
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = fmt.Sprint(id)
-	}
+	names := strings.Fields(JoinIDs(ids, " "))
 	return "nodes " + joinWithAnd(Abbreviate(names))
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
@@ -146,22 +147,18 @@ func (r *rounds) round(ctx context.Context, first bool) error {
 	r.reported, r.advanced = map[protocol.TopicPartition]bool{}, false
 	failures := map[int32]error{}
 	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for id, list := range requests {
-		asking.Go(func() {
-			for _, request := range list {
-				resp, err := askStorage(ctx, r.cl.Broker(int(id)), request)
-				mu.Lock()
-				failures[id] = err
-				r.absorb(request, resp)
-				mu.Unlock()
-				if err != nil {
-					return
-				}
+	async.EachEntry(requests, func(id int32, list []status.Request) {
+		for _, request := range list {
+			resp, err := askStorage(ctx, r.cl.Broker(int(id)), request)
+			mu.Lock()
+			failures[id] = err
+			r.absorb(request, resp)
+			mu.Unlock()
+			if err != nil {
+				return
 			}
-		})
-	}
-	asking.Wait()
+		}
+	})
 	for _, err := range failures {
 		if err := denial(r.operation, []storageAnswer{{err: err}}); err != nil {
 			return err

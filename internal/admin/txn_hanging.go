@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -74,31 +75,27 @@ func openTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (open []Ha
 		unchecked = len(l.partitions)
 	}
 	var mu sync.Mutex
-	var requests sync.WaitGroup
-	for leader, req := range l.describeProducers(in) {
-		requests.Go(func() {
-			resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))
-			if err != nil {
-				return // its partitions count as unchecked
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for _, t := range resp.Topics {
-				for _, p := range t.Partitions {
-					if p.ErrorCode == 0 {
-						unchecked--
-					}
-					for _, producer := range p.ActiveProducers {
-						if producer.CurrentTxnStartOffset >= 0 {
-							tp := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-							open = append(open, HangingTxn{tp, "", producer})
-						}
+	async.EachEntry(l.describeProducers(in), func(leader int32, req *kmsg.DescribeProducersRequest) {
+		resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))
+		if err != nil {
+			return // its partitions count as unchecked
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 {
+					unchecked--
+				}
+				for _, producer := range p.ActiveProducers {
+					if producer.CurrentTxnStartOffset >= 0 {
+						tp := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+						open = append(open, HangingTxn{tp, "", producer})
 					}
 				}
 			}
-		})
-	}
-	requests.Wait()
+		}
+	})
 	return open, unchecked, nil
 }
 

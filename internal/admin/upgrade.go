@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/record"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -103,17 +103,13 @@ func askForUpgrade(ctx context.Context, cl *kgo.Client, q *Quorum, ids []int32) 
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	formats, errs := make([]Feature, len(ids)), make([]error, len(ids))
-	var asking sync.WaitGroup
-	for i, id := range ids {
-		asking.Go(func() {
-			var features []Feature
-			features, errs[i] = describeFeatures(ctx, cl.Broker(int(id)))
-			if at := slices.IndexFunc(features, func(f Feature) bool { return f.Name == record.Feature }); at >= 0 {
-				formats[i] = features[at]
-			}
-		})
-	}
-	asking.Wait()
+	async.Each(ids, func(i int, id int32) {
+		var features []Feature
+		features, errs[i] = describeFeatures(ctx, cl.Broker(int(id)))
+		if at := slices.IndexFunc(features, func(f Feature) bool { return f.Name == record.Feature }); at >= 0 {
+			formats[i] = features[at]
+		}
+	})
 	if !slices.Contains(errs, nil) {
 		return u, errors.Join(errs...)
 	}
@@ -191,7 +187,7 @@ func (f *Finalization) describe() string {
 
 // allOfNodes returns "node 1" or "nodes 1, 2".
 func allOfNodes(ids []int32) string {
-	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
+	list := JoinIDs(ids, ", ")
 	if len(ids) == 1 {
 		return "node " + list
 	}

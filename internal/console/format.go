@@ -1,13 +1,13 @@
 package console
 
 import (
-	"fmt"
 	"html/template"
 	"reflect"
 	"strconv"
 	"strings"
 	"time"
 
+	"ottla/internal/admin"
 	"ottla/protocol"
 )
 
@@ -97,5 +97,5 @@ func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05
 
 // formatIDs writes "1, 2, 3".
 func formatIDs(ids []int32) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ", ")
+	return admin.JoinIDs(ids, ", ")
 }

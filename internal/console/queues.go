@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/sharestatus"
 )
@@ -74,13 +74,7 @@ func (r *request) describeQueue(name string) queueRow {
 }
 
 func (r *request) describeQueues(listed []admin.ListedGroup) []queueRow {
-	rows := make([]queueRow, len(listed))
-	var describing sync.WaitGroup
-	for i, g := range listed {
-		describing.Go(func() { rows[i] = r.describeQueue(g.Group) })
-	}
-	describing.Wait()
-	return rows
+	return async.Map(listed, func(g admin.ListedGroup) queueRow { return r.describeQueue(g.Group) })
 }
 
 func listQueues(r *request) error {

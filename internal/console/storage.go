@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/nullable"
 	"ottla/protocol/config"
 )
 
@@ -21,10 +22,7 @@ type tableRow struct{ admin.TableStatus }
 
 // Lag is in records, and -1 if it is not known.
 func (t tableRow) Lag() int64 {
-	if t.LagRecords == nil {
-		return -1
-	}
-	return *t.LagRecords
+	return nullable.Or(t.LagRecords, -1)
 }
 
 // LagTime needs a Lag that is known.

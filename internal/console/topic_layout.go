@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -165,15 +166,11 @@ const itemsPerRequest = 3000
 func askBrokers[T any](r *request, byBroker map[int32][]T, ask func(context.Context, kmsg.Requestor, []T)) {
 	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
 	defer cancel()
-	var asking sync.WaitGroup
-	for id, items := range byBroker {
-		asking.Go(func() {
-			for some := range slices.Chunk(items, itemsPerRequest) {
-				ask(ctx, r.client.Broker(int(id)), some)
-			}
-		})
-	}
-	asking.Wait()
+	async.EachEntry(byBroker, func(id int32, items []T) {
+		for some := range slices.Chunk(items, itemsPerRequest) {
+			ask(ctx, r.client.Broker(int(id)), some)
+		}
+	})
 }
 
 type partitionKey struct {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -51,10 +52,7 @@ func newCommitter(s *Service, id protocol.TopicID, topic string) *committer {
 
 // wake has the committer look at the metadata again.
 func (c *committer) wake() {
-	select {
-	case c.woken <- struct{}{}:
-	default:
-	}
+	async.Signal(c.woken)
 }
 
 func (c *committer) run() {

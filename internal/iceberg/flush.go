@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/internal/iceberg/export"
 	"ottla/internal/storage/status"
@@ -27,12 +27,7 @@ func (s *Service) Flush(ctx context.Context, topic string) ([]status.FlushedTabl
 	committers := slices.DeleteFunc(s.committersOf(topic), func(c *committer) bool {
 		return c.task().mode == config.TableDisabled
 	})
-	results := make([]status.FlushedTable, len(committers))
-	var flushing sync.WaitGroup
-	for i, c := range committers {
-		flushing.Go(func() { results[i] = c.flush(ctx) })
-	}
-	flushing.Wait()
+	results := async.Map(committers, func(c *committer) status.FlushedTable { return c.flush(ctx) })
 	return results, nil
 }
 

@@ -2,12 +2,12 @@ package mirror
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/record"
+	"ottla/internal/base/async"
 	"ottla/internal/ingest/produce"
 	"ottla/internal/mirror/forward"
 	"ottla/internal/mirror/link"
@@ -64,11 +64,7 @@ func (s *Service) readBack(ctx context.Context, r forward.Range) (forward.Copy, 
 func (s *Service) Drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	var draining sync.WaitGroup
-	for _, m := range s.view.Load().sessions {
-		draining.Go(func() { m.forwarder.Drain(ctx) })
-	}
-	draining.Wait()
+	async.EachEntry(s.view.Load().sessions, func(_ string, m *session) { m.forwarder.Drain(ctx) })
 	return nil
 }
 

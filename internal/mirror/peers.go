@@ -7,9 +7,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
+	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/mirror/forward"
 	"ottla/internal/mirror/link"
@@ -172,20 +173,16 @@ func (m *session) callAll(ctx context.Context, c call) (sum reply) {
 	defer cancel()
 	brokers := m.Image().Brokers()
 	replies := make([]reply, len(brokers))
-	var calls sync.WaitGroup
-	for i, b := range brokers {
+	async.Each(brokers, func(i int, b *image.Broker) {
 		if b.Fenced && b.ID != m.link.Broker {
-			continue
+			return
 		}
-		calls.Go(func() {
-			var err error
-			if replies[i], err = m.service.call(ctx, b.ID, c); err != nil {
-				m.link.Logger.Debug("broker did not answer about a mirror", "broker", b.ID, "error", err)
-				replies[i].fail(fmt.Errorf("broker %d of this cluster does not answer", b.ID))
-			}
-		})
-	}
-	calls.Wait()
+		var err error
+		if replies[i], err = m.service.call(ctx, b.ID, c); err != nil {
+			m.link.Logger.Debug("broker did not answer about a mirror", "broker", b.ID, "error", err)
+			replies[i].fail(fmt.Errorf("broker %d of this cluster does not answer", b.ID))
+		}
+	})
 	for _, r := range replies {
 		sum.add(r)
 	}

@@ -7,10 +7,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
@@ -193,10 +193,8 @@ func (m *session) holdAndFinish(
 func (m *session) finishPromotions(ctx context.Context, topics []*state.Topic) ([]api.Finding, error) {
 	attempts := promotion.Attempts(topics)
 	refused, errs := make([][]api.Finding, len(attempts)), make([]error, len(attempts))
-	var running sync.WaitGroup
-	for i, together := range attempts {
-		running.Go(func() { refused[i], errs[i] = promotion.Finish(ctx, m, together) })
-	}
-	running.Wait()
+	async.Each(attempts, func(i int, together []*state.Topic) {
+		refused[i], errs[i] = promotion.Finish(ctx, m, together)
+	})
 	return slices.Concat(refused...), cmp.Or(errs...)
 }

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
@@ -28,11 +28,7 @@ func (s *Service) describe(ctx context.Context, req api.Request) (api.Response, 
 		}
 	}
 	mirrors, errs := make([]api.Mirror, len(names)), make([]error, len(names))
-	var described sync.WaitGroup
-	for i, name := range names {
-		described.Go(func() { mirrors[i], errs[i] = s.describeMirror(ctx, name, req) })
-	}
-	described.Wait()
+	async.Each(names, func(i int, name string) { mirrors[i], errs[i] = s.describeMirror(ctx, name, req) })
 	var answer api.Response
 	for i, err := range errs {
 		switch {

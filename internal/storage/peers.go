@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/sabotage"
@@ -57,16 +57,12 @@ func (s *Store) askBrokers(ctx context.Context, g prefix.Generation, all answers
 		return b.Incarnation == s.o.Incarnation
 	})
 	got, failures := make([]answer, len(brokers)), make([]error, len(brokers))
-	var asking sync.WaitGroup
-	for i, b := range brokers {
-		asking.Go(func() {
-			got[i], failures[i] = s.askBroker(ctx, questions, g, b, all[b.ID])
-			if failures[i] == nil && got[i].writesHere() && got[i].Generation == int32(g) {
-				enough()
-			}
-		})
-	}
-	asking.Wait()
+	async.Each(brokers, func(i int, b *image.Broker) {
+		got[i], failures[i] = s.askBroker(ctx, questions, g, b, all[b.ID])
+		if failures[i] == nil && got[i].writesHere() && got[i].Generation == int32(g) {
+			enough()
+		}
+	})
 	maps.DeleteFunc(all, func(id protocol.BrokerID, _ answer) bool { return img.Broker(id) == nil })
 	for i, b := range brokers {
 		a, known := all[b.ID]

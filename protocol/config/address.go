@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"strconv"
@@ -89,8 +90,6 @@ func controllerAddress(entry string) (string, bool) {
 		entry = rest
 	}
 	host, port, err := ParseAddress(entry)
-	if host == "" {
-		host = "localhost"
-	}
+	host = cmp.Or(host, "localhost")
 	return net.JoinHostPort(host, strconv.Itoa(int(port))), err == nil
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -272,12 +273,12 @@ func bootstrapServers(value string) error {
 
 // ValidateTopic checks the overrides of one topic: names, values, and what they say together. The words are Kafka's.
 func ValidateTopic(overrides map[string]string) error {
-	for _, name := range sortedKeys(overrides) {
+	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		if Lookup(Topic, name) == nil {
 			return wholeError("Unknown topic config name: " + name)
 		}
 	}
-	for _, name := range sortedKeys(overrides) {
+	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		if err := Lookup(Topic, name).Validate(overrides[name]); err != nil {
 			return err
 		}
@@ -290,13 +291,4 @@ func ValidateTopic(overrides map[string]string) error {
 		return fmt.Errorf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}
 	return nil
-}
-
-func sortedKeys(m map[string]string) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

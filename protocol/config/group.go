@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -211,7 +212,7 @@ func (v Values) clamp(name, value string) string {
 // ValidateGroup checks v.Override, the configs of one group, against the table and against the
 // bounds that v's other layers set. The messages are Kafka's.
 func ValidateGroup(v Values) error {
-	names := sortedKeys(v.Override)
+	names := slices.Sorted(maps.Keys(v.Override))
 	for _, name := range names {
 		if Lookup(Group, name) == nil {
 			return wholeError("Unknown group config name: " + name)

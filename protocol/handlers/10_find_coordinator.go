@@ -22,6 +22,7 @@ package handlers
 // COORDINATOR_NOT_AVAILABLE and lets the client ask again.
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -67,12 +68,7 @@ func (f *coordinatorSearch) wantsTopic() bool {
 	if img := f.Controller.Image(); img.Topic(f.topic()) != nil || f.of == transactionKey && !knowTransactions(img) {
 		return false
 	}
-	for _, key := range f.keys {
-		if f.check(key) == nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(f.keys, func(key string) bool { return f.check(key) == nil })
 }
 
 // topic is the internal topic whose partitions' leaders coordinate.
@@ -134,8 +130,7 @@ func (f *coordinatorSearch) answer() kmsg.Response {
 		resp.ErrorCode, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.NodeID, c.Host, c.Port
 		resp.ErrorMessage = protocol.ErrorMessage(kerr.ErrorForCode(c.ErrorCode))
 		if c.ErrorCode == 0 {
-			none := "NONE" // Kafka's name for it
-			resp.ErrorMessage = &none
+			resp.ErrorMessage = new("NONE") // Kafka's name for it
 		}
 	}
 	return resp

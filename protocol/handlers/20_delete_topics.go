@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/quota"
 )
@@ -86,11 +87,7 @@ type topicIdentity struct {
 func identity(t *kmsg.DeleteTopicsRequestTopic) topicIdentity { return identityOf(t.Topic, t.TopicID) }
 
 func identityOf(name *string, id protocol.TopicID) topicIdentity {
-	k := topicIdentity{id: id}
-	if name != nil {
-		k.name = *name
-	}
-	return k
+	return topicIdentity{id: id, name: nullable.OrEmpty(name)}
 }
 
 // dropCrossed finds the topics that are given by id and by name as well, and leaves out their ids: the names answer for both, with an error.

@@ -41,8 +41,7 @@ func describeClientQuotas(r *request, req *kmsg.DescribeClientQuotasRequest) kms
 			}
 			p := kmsg.DescribeClientQuotasResponseEntryEntity{Type: quotaTypes[i]}
 			if part != quota.Default {
-				name := part.Name()
-				p.Name = &name
+				p.Name = new(part.Name())
 			}
 			entry.Entity = append(entry.Entity, p)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -49,9 +50,5 @@ func TokenOwner(req *kmsg.CreateDelegationTokenRequest, requester protocol.Princ
 	if req.OwnerPrincipalName == nil || *req.OwnerPrincipalName == "" {
 		return requester
 	}
-	owner := protocol.Principal{Name: *req.OwnerPrincipalName}
-	if req.OwnerPrincipalType != nil {
-		owner.Type = *req.OwnerPrincipalType
-	}
-	return owner
+	return protocol.Principal{Name: *req.OwnerPrincipalName, Type: nullable.OrEmpty(req.OwnerPrincipalType)}
 }

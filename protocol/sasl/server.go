@@ -91,9 +91,7 @@ type Server struct {
 // enabled. It switches off, with a warning, a mechanism that it cannot serve as configured, even the
 // last one: then nobody can log in. Invalid settings are an error. The caller must call Close.
 func NewServer(ctx context.Context, o Options) (*Server, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Throttle == nil {
 		o.Throttle = new(Throttle)
 	}

@@ -6,11 +6,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/async"
 	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
@@ -24,28 +24,19 @@ func (m *Manager) ChangeLeases(ctx context.Context, group string, changes []leas
 			byPartition[c.Partition] = append(byPartition[c.Partition], i)
 		}
 	}
-	var calls sync.WaitGroup
-	for id, indexes := range byPartition {
-		call := func() {
-			err := m.changeDurably(ctx, group, id, func(p *partition, now int64) (write uint64) {
-				p.leases.askedAt = p.usedAt
-				for _, i := range indexes {
-					w, err := p.changeLease(now, changes[i])
-					write, errs[i] = max(write, w), err
-				}
-				return write
-			})
+	async.EachEntry(byPartition, func(id protocol.TopicIDPartition, indexes []int) {
+		err := m.changeDurably(ctx, group, id, func(p *partition, now int64) (write uint64) {
+			p.leases.askedAt = p.usedAt
 			for _, i := range indexes {
-				errs[i] = cmp.Or(err, errs[i])
+				w, err := p.changeLease(now, changes[i])
+				write, errs[i] = max(write, w), err
 			}
+			return write
+		})
+		for _, i := range indexes {
+			errs[i] = cmp.Or(err, errs[i])
 		}
-		if len(byPartition) == 1 {
-			call()
-		} else {
-			calls.Go(call)
-		}
-	}
-	calls.Wait()
+	})
 	return errs
 }
 

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -112,11 +111,9 @@ func (r *resumer) list() (keys int) {
 	ctx, cancel := context.WithTimeout(r.m.ctx, resumeTimeout)
 	defer cancel()
 	errs := make([]error, len(r.listings))
-	var calls sync.WaitGroup
-	for shard, known := range r.listings {
-		calls.Go(func() { r.listings[shard], errs[shard] = r.lister.List(ctx, int32(shard), known) })
-	}
-	calls.Wait()
+	async.Each(r.listings, func(shard int, known state.Listing) {
+		r.listings[shard], errs[shard] = r.lister.List(ctx, int32(shard), known)
+	})
 	for shard, err := range errs {
 		keys += len(r.listings[shard].Incarnations)
 		// The other errors are those of an unavailable coordinator, which the cluster's health reports.

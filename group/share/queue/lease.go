@@ -77,9 +77,7 @@ func (m *Machine) reserve(n *node, d *lease.Demand) lease.Record {
 	}
 	m.spans.setLease(s, m.after(d.Duration), true)
 	s.member, s.count = d.Holder, s.nextCount()
-	if s.firstLeasedMs == 0 {
-		s.firstLeasedMs = m.now
-	}
+	s.firstLeasedMs = cmp.Or(s.firstLeasedMs, m.now)
 	m.end, m.firstLeaseMs = max(m.end, n.offset+1), cmp.Or(m.firstLeaseMs, m.now)
 	m.scheduler.takeTurn(n, s.count, d.KeyRuns)
 	m.scheduler.place(n)

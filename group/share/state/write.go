@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -39,9 +40,7 @@ func (c *Client) Write(key Key, epochs Epochs, u Update, done func(error)) {
 		w, last := queue[len(queue)-1], !more
 		w.add(u.StartOffset, part)
 		w.done = append(w.done, func(err error) {
-			if firstErr == nil {
-				firstErr = err
-			}
+			firstErr = cmp.Or(firstErr, err)
 			if last {
 				done(firstErr)
 			}

@@ -9,6 +9,7 @@
 package setup
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -188,9 +189,7 @@ func (d Directory) writeNode(ca *certs.Authority, n *Node, installDir string, s 
 	if n.Dir, err = filepath.Abs(d.nodeDir(n.ID)); err != nil {
 		return err
 	}
-	if installDir == "" {
-		installDir = n.Dir
-	}
+	installDir = cmp.Or(installDir, n.Dir)
 	n.Config = filepath.Join(installDir, serverFile)
 	store, err := d.issueNode(ca, *n)
 	if err != nil {

@@ -1,9 +1,10 @@
 // Package async joins goroutines and callbacks: it turns a callback into a call that ends with its
-// context, and wakes a goroutine without blocking.
+// context, runs the steps of a loop concurrently, and wakes a goroutine without blocking.
 package async
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 )
 
@@ -72,4 +73,38 @@ func Signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// Times calls do concurrently for 0 to n-1, and waits for all calls.
+func Times(n int, do func(i int)) {
+	var calls sync.WaitGroup
+	for i := range n {
+		calls.Go(func() { do(i) })
+	}
+	calls.Wait()
+}
+
+// Each calls do concurrently for all items, and waits for all calls.
+func Each[T any](items []T, do func(i int, item T)) {
+	Times(len(items), func(i int) { do(i, items[i]) })
+}
+
+// Map is Each for calls with a result. The results are in the order of the items.
+func Map[T, R any](items []T, do func(T) R) []R {
+	results := make([]R, len(items))
+	Times(len(items), func(i int) { results[i] = do(items[i]) })
+	return results
+}
+
+// EachEntry is Each for a map. A single entry needs no goroutine, and runs on the caller's.
+func EachEntry[K comparable, V any](entries map[K]V, do func(K, V)) {
+	var calls sync.WaitGroup
+	for key, value := range entries {
+		if len(entries) == 1 {
+			do(key, value)
+		} else {
+			calls.Go(func() { do(key, value) })
+		}
+	}
+	calls.Wait()
 }

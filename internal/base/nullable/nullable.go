@@ -1,4 +1,4 @@
-// Package nullable converts Kafka's nullable strings, for fields where null and "" mean the same.
+// Package nullable converts Kafka's nullable fields, where null means the same as "" or another default.
 package nullable
 
 // String returns nil for an empty string.
@@ -10,9 +10,12 @@ func String(s string) *string {
 }
 
 // OrEmpty returns an empty string for nil.
-func OrEmpty(s *string) string {
-	if s == nil {
-		return ""
+func OrEmpty(s *string) string { return Or(s, "") }
+
+// Or returns *p, or fallback if p is nil.
+func Or[T any](p *T, fallback T) T {
+	if p == nil {
+		return fallback
 	}
-	return *s
+	return *p
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/link"
 	"ottla/log"
@@ -91,11 +92,7 @@ func (c *Copier) Run(ctx context.Context) {
 		}
 		n.flush(c.link.Logger)
 		c.wake()
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-time.After(inspectEvery):
-		}
+		retry.SleepOrWake(ctx, inspectEvery, changed)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/position"
 	"ottla/protocol"
 )
@@ -168,10 +169,6 @@ func (f *Follower) storeAll(ctx context.Context, r *reading, some map[position.I
 // inParallel lets the groups' writes share flushes.
 func inParallel(ids []position.ID, do func(position.ID)) {
 	for some := range slices.Chunk(ids, groupsPerRequest) {
-		var running sync.WaitGroup
-		for _, id := range some {
-			running.Go(func() { do(id) })
-		}
-		running.Wait()
+		async.Each(some, func(_ int, id position.ID) { do(id) })
 	}
 }

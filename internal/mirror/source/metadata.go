@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/nullable"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
 )
@@ -58,9 +59,7 @@ func Describe(ctx context.Context, cl *kgo.Client, clusterID string, q Query) (*
 		return nil, Explain(err)
 	}
 	c := &Cluster{Topics: make(map[string]*Topic, len(resp.Topics))}
-	if resp.ClusterID != nil {
-		c.ID = *resp.ClusterID
-	}
+	c.ID = nullable.OrEmpty(resp.ClusterID)
 	if clusterID != "" && c.ID != clusterID {
 		return nil, explainf(kerr.InconsistentClusterID,
 			"the source's address leads to the cluster with id %.100s, but the mirror copies %s", c.ID, clusterID)

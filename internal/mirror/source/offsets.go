@@ -6,12 +6,12 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
@@ -71,11 +71,9 @@ func endOffsets(ctx context.Context, cl *kgo.Client, m *state.Mirror, topics []*
 func ListOffsets(ctx context.Context, cl *kgo.Client, topics []*Topic, timestamp int64) (Offsets, []error) {
 	requests := offsetRequests(topics, timestamp)
 	found, errs := make([]Offsets, len(requests)), make([]error, len(requests))
-	var asking sync.WaitGroup
-	for i, leader := range slices.Sorted(maps.Keys(requests)) {
-		asking.Go(func() { found[i], errs[i] = askLeader(ctx, cl, leader, requests[leader]) })
-	}
-	asking.Wait()
+	async.Each(slices.Sorted(maps.Keys(requests)), func(i int, leader int32) {
+		found[i], errs[i] = askLeader(ctx, cl, leader, requests[leader])
+	})
 	all := Offsets{}
 	for _, offsets := range found {
 		maps.Copy(all, offsets)

@@ -78,11 +78,8 @@ func (f *Follower) Run(ctx context.Context) {
 		if !retry.Sleep(ctx, hurriedInterval) {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.SleepOrWake(ctx, interval-hurriedInterval, f.hurry) {
 			return
-		case <-f.hurry:
-		case <-time.After(interval - hurriedInterval):
 		}
 	}
 }

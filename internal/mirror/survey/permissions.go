@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -83,9 +84,7 @@ func unreadable(ctx context.Context, from kmsg.Requestor, topics []*source.Topic
 	}
 	denied := map[string]bool{}
 	for _, t := range resp.Topics {
-		if t.Topic == "" {
-			t.Topic = byID[t.TopicID]
-		}
+		t.Topic = cmp.Or(t.Topic, byID[t.TopicID])
 		denied[t.Topic] = len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == kerr.TopicAuthorizationFailed.Code
 	}
 	return denied, nil

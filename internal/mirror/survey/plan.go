@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
@@ -80,20 +80,9 @@ func (p *planner) connect(ctx context.Context, m *state.Mirror, img *image.Image
 	return nil
 }
 
-// concurrently calls f for all elements at once, and returns the results in their order.
-func concurrently[T, R any](elements []T, f func(T) R) []R {
-	results := make([]R, len(elements))
-	var running sync.WaitGroup
-	for i, element := range elements {
-		running.Go(func() { results[i] = f(element) })
-	}
-	running.Wait()
-	return results
-}
-
 func (p *planner) reachBrokers(ctx context.Context) {
 	ids := slices.Sorted(slices.Values(p.cluster.Brokers))
-	errs := concurrently(ids, func(id int32) error {
+	errs := async.Map(ids, func(id int32) error {
 		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
 		resp, err := req.RequestWith(ctx, p.client.Broker(int(id)))
 		if err == nil && resp.ClusterID != nil && *resp.ClusterID != p.cluster.ID { // localhost:9092 is this broker

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/mirror/source"
 )
@@ -26,7 +27,7 @@ type groupList struct {
 // planGroups refuses nothing, because a group that cannot be read may have nothing to do with the mirror's topics.
 func (p *planner) planGroups(ctx context.Context) {
 	var all groupList
-	for _, l := range concurrently(p.brokers, func(b *kgo.Broker) groupList { return p.listGroups(ctx, b) }) {
+	for _, l := range async.Map(p.brokers, func(b *kgo.Broker) groupList { return p.listGroups(ctx, b) }) {
 		all.readable, all.err = all.readable+l.readable, cmp.Or(all.err, l.err)
 		all.denied = append(all.denied, l.denied...)
 	}

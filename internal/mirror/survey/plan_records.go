@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,9 +100,7 @@ func readSamples(
 		return nil, err
 	}
 	for _, t := range resp.Topics {
-		if t.Topic == "" {
-			t.Topic = names[t.TopicID]
-		}
+		t.Topic = cmp.Or(t.Topic, names[t.TopicID])
 		for _, p := range t.Partitions {
 			samples = append(samples, sample{protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.RecordBatches})
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/mirror/source"
 	"ottla/protocol"
@@ -51,7 +52,7 @@ func (p *planner) countRecords(ctx context.Context) (records map[string]int64, s
 
 // readSizes returns the size on disk of each partition's largest replica. Managed services do not tell it.
 func (p *planner) readSizes(ctx context.Context) map[protocol.TopicPartition]int64 {
-	dirs := concurrently(p.brokers, func(b *kgo.Broker) []kmsg.DescribeLogDirsResponseDir {
+	dirs := async.Map(p.brokers, func(b *kgo.Broker) []kmsg.DescribeLogDirsResponseDir {
 		resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, b)
 		if err != nil {
 			return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"ottla/internal/base/nullable"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
@@ -36,9 +37,7 @@ func (r *receiveRequest) demand(c *api.Call, q *api.Queue) (d lease.Demand, wait
 	d = lease.Demand{
 		Holder: "sqs@" + c.User.Address.Addr().String(), MaxRecords: 1, MaxBytes: maxReceiveBytes, KeyRuns: q.FIFO,
 	}
-	if r.MaxNumberOfMessages != nil {
-		d.MaxRecords = *r.MaxNumberOfMessages
-	}
+	d.MaxRecords = nullable.Or(r.MaxNumberOfMessages, d.MaxRecords)
 	switch {
 	case d.MaxRecords < 1 || d.MaxRecords > maxBatch:
 		return d, 0, api.Invalid("MaxNumberOfMessages", d.MaxRecords, "Must be between 1 and 10, if provided")

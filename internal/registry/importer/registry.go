@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"ottla/internal/base/async"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 )
@@ -157,16 +158,12 @@ func lacks(err error) bool {
 func inParallel(ctx context.Context, scopes []string, read func(context.Context, string) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	var wg sync.WaitGroup
-	for first := range readers {
-		wg.Go(func() {
-			for i := first; i < len(scopes) && ctx.Err() == nil; i += readers {
-				if err := read(ctx, scopes[i]); err != nil {
-					fail(fmt.Errorf("%s: %w", Describe(scopes[i]), err))
-				}
+	async.Times(readers, func(first int) {
+		for i := first; i < len(scopes) && ctx.Err() == nil; i += readers {
+			if err := read(ctx, scopes[i]); err != nil {
+				fail(fmt.Errorf("%s: %w", Describe(scopes[i]), err))
 			}
-		})
-	}
-	wg.Wait()
+		}
+	})
 	return context.Cause(ctx)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/registry/schema"
+	"ottla/internal/registry/serde"
 )
 
 // Bounds of the names that Fields.Names suggests.
@@ -36,7 +37,7 @@ func (f Fields) Get(name string) (content []byte, isJSON bool) {
 	part, path, _ := strings.Cut(name, ".")
 	switch {
 	case part == "headers":
-		return lastHeader(f.record, path), false
+		return serde.LastHeader(f.record, path), false
 	case part == "key" && f.key.json != nil:
 		content = find(f.key.json, path)
 	case part == "value" && f.value.json != nil:

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/registry/schema"
+	"ottla/internal/registry/serde"
 	"ottla/protocol/filter"
 )
 
@@ -108,7 +109,7 @@ func (q *Query) Match(r *kgo.Record, key, value []byte) bool {
 		case "value":
 			values[i] = valueDocument.field(f.path)
 		case "headers":
-			values[i] = lastHeader(r, f.path)
+			values[i] = serde.LastHeader(r, f.path)
 		case "partition":
 			values[i] = strconv.AppendInt(nil, int64(r.Partition), 10)
 		case "offset":
@@ -118,15 +119,6 @@ func (q *Query) Match(r *kgo.Record, key, value []byte) bool {
 		}
 	}
 	return q.filter.Match(values)
-}
-
-func lastHeader(r *kgo.Record, name string) []byte {
-	for _, h := range slices.Backward(r.Headers) {
-		if h.Key == name {
-			return h.Value
-		}
-	}
-	return nil
 }
 
 // document is a key or a value.

@@ -76,7 +76,7 @@ func NewDecoder(registry client.Client) *Decoder {
 // Key decodes the key of a record. A small 64-bit integer begins like a schema id, so a key of that
 // length that does not decode counts as having no schema.
 func (d *Decoder) Key(ctx context.Context, r *kgo.Record) (Decoded, error) {
-	header := lastHeader(r, schema.KeyHeader)
+	header := LastHeader(r, schema.KeyHeader)
 	decoded, err := d.decode(ctx, r.Topic+"-key", header, r.Key)
 	if header == nil && len(r.Key) == 8 && errors.Is(err, ErrUndecodable) {
 		return Decoded{}, ErrNoSchema
@@ -86,10 +86,11 @@ func (d *Decoder) Key(ctx context.Context, r *kgo.Record) (Decoded, error) {
 
 // Value decodes the value of a record.
 func (d *Decoder) Value(ctx context.Context, r *kgo.Record) (Decoded, error) {
-	return d.decode(ctx, r.Topic+"-value", lastHeader(r, schema.ValueHeader), r.Value)
+	return d.decode(ctx, r.Topic+"-value", LastHeader(r, schema.ValueHeader), r.Value)
 }
 
-func lastHeader(r *kgo.Record, name string) []byte {
+// LastHeader returns the value of a record's last header of that name, or nil.
+func LastHeader(r *kgo.Record, name string) []byte {
 	for _, h := range slices.Backward(r.Headers) {
 		if h.Key == name {
 			return h.Value

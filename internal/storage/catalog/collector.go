@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,9 +106,7 @@ type milestone struct {
 
 // NewCollector returns a collector that does nothing until Step or Run is called.
 func NewCollector(o CollectorOptions) *Collector {
-	if o.SweepInterval == 0 {
-		o.SweepInterval = time.Hour
-	}
+	o.SweepInterval = cmp.Or(o.SweepInterval, time.Hour)
 	if o.KeepUnlisted == nil {
 		o.KeepUnlisted = func() bool { return false }
 	}

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
+	"ottla/internal/base/async"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
 	"ottla/log/checkpoint"
@@ -210,20 +210,16 @@ func discover(ctx context.Context, b bucket.Bucket, objects []bucket.Info) ([]*p
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	pieces := make([]*piece, len(objects))
-	var readers sync.WaitGroup
-	for first := range min(footerReaders, len(objects)) {
-		readers.Go(func() {
-			for i := first; i < len(objects) && ctx.Err() == nil; i += footerReaders {
-				switch f, err := object.Discover(ctx, b, objects[i]); {
-				case err == nil:
-					pieces[i] = &piece{Range: f.Range, epochs: f.Epochs}
-				case !errors.Is(err, bucket.ErrNotFound) && !errors.Is(err, object.ErrCorrupt):
-					cancel(err)
-				}
+	async.Times(min(footerReaders, len(objects)), func(first int) {
+		for i := first; i < len(objects) && ctx.Err() == nil; i += footerReaders {
+			switch f, err := object.Discover(ctx, b, objects[i]); {
+			case err == nil:
+				pieces[i] = &piece{Range: f.Range, epochs: f.Epochs}
+			case !errors.Is(err, bucket.ErrNotFound) && !errors.Is(err, object.ErrCorrupt):
+				cancel(err)
 			}
-		})
-	}
-	readers.Wait()
+		}
+	})
 	return slices.DeleteFunc(pieces, func(p *piece) bool { return p == nil }), context.Cause(ctx)
 }
 

@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"slices"
-	"time"
 )
 
 // Status describes a collector's work.
@@ -32,7 +31,6 @@ const (
 
 // SweepStatus describes the search for orphans.
 type SweepStatus struct {
-	Finished time.Time // of the latest complete sweep; zero if there has been none
 	// Spared counts the unlisted objects that it kept, because they may be the only copy of records.
 	Spared int
 	Err    error // why the latest sweep failed, or nil

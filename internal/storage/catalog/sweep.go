@@ -43,7 +43,7 @@ func (c *Collector) runSweep(led []int32) {
 	j := &c.sweep
 	j.running = false
 	if err == nil {
-		j.status = SweepStatus{Finished: time.Now(), Spared: found[spared] + found[unread]}
+		j.status = SweepStatus{Spared: found[spared] + found[unread]}
 		if found[unread] > 0 {
 			j.noLaterThan(time.Now().Add(unreadPause))
 		}
@@ -69,7 +69,7 @@ func (c *Collector) Release() (kept int, _ error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sweep.status = SweepStatus{Finished: time.Now(), Spared: found[unread]}
+	c.sweep.status = SweepStatus{Spared: found[unread]}
 	return found[unread], nil
 }
 

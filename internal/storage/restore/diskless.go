@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/journal"
@@ -97,15 +97,11 @@ func (p *plan) objectToTails(tails []*tail) {
 
 // inParallel returns one of the errors.
 func inParallel[T any](items []T, do func(T) error) error {
-	var workers sync.WaitGroup
 	errs := make([]error, min(parallelTails, len(items)))
-	for w := range errs {
-		workers.Go(func() {
-			for i := w; i < len(items) && errs[w] == nil; i += len(errs) {
-				errs[w] = do(items[i])
-			}
-		})
-	}
-	workers.Wait()
+	async.Times(len(errs), func(w int) {
+		for i := w; i < len(items) && errs[w] == nil; i += len(errs) {
+			errs[w] = do(items[i])
+		}
+	})
 	return cmp.Or(errs...)
 }

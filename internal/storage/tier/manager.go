@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"path"
@@ -58,9 +59,7 @@ func New(o Options) *Manager {
 	if o.OtherBrokers == nil {
 		o.OtherBrokers = func() []Rebuilder { return nil }
 	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}

@@ -54,11 +54,10 @@ type PartitionStatus struct {
 	Held      bool // it serves no client yet
 
 	// The entry. These are zero unless Claimed is set.
-	Claimed             bool
-	Start, End, Cleaned protocol.Offset
-	InitialEnd          protocol.Offset // End is below it during an initial upload
-	Objects             int
-	Bytes               int64 // of the objects
+	Claimed    bool
+	Start, End protocol.Offset
+	Objects    int
+	Bytes      int64 // of the objects
 
 	// The log, as of about a second ago. These are zero while the partition is held.
 	LogStart, LocalStart, LastStable, HighWatermark protocol.Offset
@@ -121,7 +120,7 @@ func (p *Partition) status(damaged []Finding, now time.Time) PartitionStatus {
 	if e == nil {
 		return s
 	}
-	s.Claimed, s.Start, s.End, s.Cleaned, s.InitialEnd = true, e.Start, e.End, e.Cleaned, e.InitialEnd
+	s.Claimed, s.Start, s.End = true, e.Start, e.End
 	s.Objects, s.Bytes = len(e.Ranges), p.stored.objectBytes
 	s.Damaged = p.explain(p.damage(e, damaged))
 	return s

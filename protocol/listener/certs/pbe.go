@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/aes"
 	"crypto/cipher"
@@ -204,9 +205,7 @@ func derivePBKDF2(kdf pkix.AlgorithmIdentifier, secret string, size int) ([]byte
 	if err != nil {
 		return nil, err
 	}
-	if size == 0 {
-		size = params.KeyLength
-	}
+	size = cmp.Or(size, params.KeyLength)
 	return pbkdf2.Key(newHash, secret, params.Salt, params.Iterations, size)
 }
 

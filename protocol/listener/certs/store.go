@@ -49,9 +49,7 @@ func NewServer(o Options) (*Store, error) { return newStore(o, true) }
 func NewClient(o Options) (*Store, error) { return newStore(o, false) }
 
 func newStore(o Options, server bool) (*Store, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	p, err := readPolicy(o.Lookup)
 	if err != nil {
 		return nil, err

@@ -7,13 +7,13 @@ import (
 	"hash/crc32"
 	"maps"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/async"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 )
@@ -96,19 +96,15 @@ func explain(c *api.Call, err error) error {
 func (d *Directory) spread(ctx context.Context, c *api.Call) {
 	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
 	defer cancel()
-	var all sync.WaitGroup
-	for _, address := range d.o.Brokers.Addresses() {
-		all.Go(func() {
-			conn, err := d.o.Brokers.Dial(ctx, address, c.User)
-			if err == nil {
-				err = conn.Close()
-			}
-			if err != nil {
-				d.o.Logger.Debug("a broker will learn of a queue's change late", "broker", address, "error", err)
-			}
-		})
-	}
-	all.Wait()
+	async.Each(d.o.Brokers.Addresses(), func(_ int, address string) {
+		conn, err := d.o.Brokers.Dial(ctx, address, c.User)
+		if err == nil {
+			err = conn.Close()
+		}
+		if err != nil {
+			d.o.Logger.Debug("a broker will learn of a queue's change late", "broker", address, "error", err)
+		}
+	})
 }
 
 // edit collects the changes of configs that one call makes. A nil value deletes a config.

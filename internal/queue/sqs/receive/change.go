@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/async"
 	"ottla/internal/base/relay"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
@@ -61,24 +62,15 @@ func (q *queue) tryChanges(ctx context.Context, changes []lease.Change, open []i
 			byLeader[broker] = append(byLeader[broker], i)
 		}
 	}
-	var calls sync.WaitGroup
-	for broker, indexes := range byLeader {
-		call := func() {
-			batch := make([]lease.Change, len(indexes))
-			for j, i := range indexes {
-				batch[j] = changes[i]
-			}
-			for j, err := range q.r.o.Leader(broker).ChangeLeases(ctx, q.group, batch) {
-				errs[indexes[j]] = err
-			}
+	async.EachEntry(byLeader, func(broker protocol.BrokerID, indexes []int) {
+		batch := make([]lease.Change, len(indexes))
+		for j, i := range indexes {
+			batch[j] = changes[i]
 		}
-		if len(byLeader) == 1 {
-			call()
-		} else {
-			calls.Go(call)
+		for j, err := range q.r.o.Leader(broker).ChangeLeases(ctx, q.group, batch) {
+			errs[indexes[j]] = err
 		}
-	}
-	calls.Wait()
+	})
 }
 
 // leaderOf takes an unknown partition for one that this node has yet to hear of.
