@@ -86,7 +86,7 @@ const diagnoseTimeout = 30 * time.Second
 func DiagnoseCluster(ctx context.Context, seeds Seeds) ([]Diagnosis, error) {
 	bounded, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
-	entry, err := seeds.firstToAnswer(bounded)
+	entry, err := firstToAnswer(bounded, seeds)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func DiagnoseCluster(ctx context.Context, seeds Seeds) ([]Diagnosis, error) {
 	checking.Go(func() { findings, healthErr = CheckHealth(bounded, seeds) })
 	all := diagnoseReplication(bounded, entry)
 	quorum, _ := entry.askLeader(bounded, firstRoundTimeout) // the health check reports a quorum that does not answer
-	nodes := seeds.examineAll(bounded, entry, quorum)
+	nodes := examineAll(bounded, seeds, entry, quorum)
 	all = append(all, diagnoseVoters(quorum, len(nodes))...)
 	checking.Wait()
 
@@ -133,7 +133,7 @@ type examined struct {
 
 // examineAll asks the brokers and the voters. Each gets a client of its own, so that a failure names
 // its cause, and so that the report is not the connection's first request, whose round trip is long.
-func (s Seeds) examineAll(ctx context.Context, entry *probe, q *Quorum) []examined {
+func examineAll(ctx context.Context, s Seeds, entry *probe, q *Quorum) []examined {
 	var nodes []examined
 	for _, n := range nodesToAsk(entry.peers) {
 		nodes = append(nodes, examined{NodeReport: n, controllerOnly: !entry.isBroker})
@@ -148,14 +148,14 @@ func (s Seeds) examineAll(ctx context.Context, entry *probe, q *Quorum) []examin
 	slices.SortFunc(nodes, func(a, b examined) int { return cmp.Compare(a.ID, b.ID) })
 	async.Times(len(nodes), func(i int) {
 		if n := &nodes[i]; n.Err == nil {
-			s.examine(ctx, n)
+			examine(ctx, s, n)
 		}
 	})
 	return nodes
 }
 
-func (s Seeds) examine(ctx context.Context, n *examined) {
-	p, err := s.connect(ctx, n.Address, reportTimeout)
+func examine(ctx context.Context, s Seeds, n *examined) {
+	p, err := connect(ctx, s, n.Address, reportTimeout)
 	if err != nil {
 		n.Err, n.unreachable = Plain(err), true
 		return

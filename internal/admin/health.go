@@ -75,12 +75,12 @@ type Seeds struct {
 // CheckHealth returns the cluster's problems, the most severe first, and then notices. Without
 // a metadata quorum that is the only finding, because all other metadata is then out of date.
 func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
-	entry, err := seeds.firstToAnswer(ctx)
+	entry, err := firstToAnswer(ctx, seeds)
 	if err != nil {
 		return nil, err
 	}
 	defer entry.close()
-	quorum, err := seeds.checkQuorum(ctx, entry)
+	quorum, err := checkQuorum(ctx, seeds, entry)
 	if err != nil || quorum.via == nil {
 		return quorum.findings, err
 	}

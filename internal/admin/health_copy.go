@@ -70,7 +70,7 @@ func (l *layout) sizes() replicaSizes {
 	sizes := replicaSizes{}
 	for _, b := range l.brokers {
 		sizes[b.id] = map[protocol.TopicPartition]int64{}
-		b.eachReplica(func(tp protocol.TopicPartition, replica *replicaLog) { sizes[b.id][tp] = replica.Size })
+		eachReplica(b.logDirs, func(tp protocol.TopicPartition, replica *replicaLog) { sizes[b.id][tp] = replica.Size })
 	}
 	return sizes
 }

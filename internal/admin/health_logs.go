@@ -65,7 +65,7 @@ func corruptReplicaMessage(tp protocol.TopicPartition, node int32, r handlers.Re
 // failedCompactions reports the replicas that the log cleaner has set aside after an error.
 func (l *layout) failedCompactions(now time.Time) (findings []Finding) {
 	for _, b := range l.brokers {
-		b.eachReplica(func(tp protocol.TopicPartition, replica *replicaLog) {
+		eachReplica(b.logDirs, func(tp protocol.TopicPartition, replica *replicaLog) {
 			failure := handlers.Uncompacted(replica)
 			if failure == nil {
 				return

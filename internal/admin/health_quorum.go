@@ -44,7 +44,7 @@ type probe struct {
 
 // connect returns a probe for the node at address if it answers in time. The probe works until ctx
 // ends or it is closed.
-func (s Seeds) connect(ctx context.Context, address string, timeout time.Duration) (*probe, error) {
+func connect(ctx context.Context, s Seeds, address string, timeout time.Duration) (*probe, error) {
 	// Only the client's own context interrupts a handshake with a frozen node.
 	alive, abandon := context.WithCancel(ctx)
 	cl, err := kgo.NewClient(slices.Concat(s.Options, []kgo.Opt{kgo.SeedBrokers(address), kgo.WithContext(alive)})...)
@@ -74,7 +74,7 @@ func (s Seeds) connect(ctx context.Context, address string, timeout time.Duratio
 
 // firstToAnswer tries all seeds at once. It returns the first broker that answers, or a controller
 // if no broker does.
-func (s Seeds) firstToAnswer(ctx context.Context) (*probe, error) {
+func firstToAnswer(ctx context.Context, s Seeds) (*probe, error) {
 	type result struct {
 		seed  int
 		probe *probe
@@ -86,7 +86,7 @@ func (s Seeds) firstToAnswer(ctx context.Context) (*probe, error) {
 		var attempt context.Context
 		attempt, cancels[i] = context.WithCancel(ctx)
 		go func() {
-			p, err := s.connect(attempt, address, seedTimeout)
+			p, err := connect(attempt, s, address, seedTimeout)
 			results <- result{i, p, err}
 		}()
 	}
@@ -155,7 +155,7 @@ type quorumCheck struct {
 }
 
 // checkQuorum looks for a node that reaches the leader of the metadata quorum, starting with entry.
-func (s Seeds) checkQuorum(ctx context.Context, entry *probe) (quorumCheck, error) {
+func checkQuorum(ctx context.Context, s Seeds, entry *probe) (quorumCheck, error) {
 	switch q, err := entry.askLeader(ctx, firstRoundTimeout); {
 	case err == nil:
 		return quorumCheck{via: entry, state: q}, nil
@@ -167,7 +167,7 @@ func (s Seeds) checkQuorum(ctx context.Context, entry *probe) (quorumCheck, erro
 	for _, b := range entry.peers {
 		nodes = append(nodes, Node{ID: b.NodeID, Address: joinHostPort(b.Host, b.Port)})
 	}
-	probes, states := s.askAll(ctx, nodes)
+	probes, states := askAll(ctx, s, nodes)
 	var check quorumCheck
 	var silent []string
 	for i, p := range probes {
@@ -191,10 +191,10 @@ func (s Seeds) checkQuorum(ctx context.Context, entry *probe) (quorumCheck, erro
 
 // askAll asks all nodes for the quorum's leader at once. A node that does not answer has no probe,
 // and one that reaches no leader has no state; the cause makes no difference to the findings.
-func (s Seeds) askAll(ctx context.Context, nodes []Node) (probes []*probe, states []*Quorum) {
+func askAll(ctx context.Context, s Seeds, nodes []Node) (probes []*probe, states []*Quorum) {
 	probes, states = make([]*probe, len(nodes)), make([]*Quorum, len(nodes))
 	async.Each(nodes, func(i int, n Node) {
-		p, err := s.connect(ctx, n.Address, secondRoundTimeout)
+		p, err := connect(ctx, s, n.Address, secondRoundTimeout)
 		if err != nil {
 			return
 		}

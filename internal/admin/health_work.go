@@ -82,7 +82,7 @@ func secondsLeft(w protocol.PlannedWork) *float64 {
 }
 
 // continueMessage adds the sentence about w to a finding.
-func (f *Finding) continueMessage(w protocol.PlannedWork) {
+func continueMessage(f *Finding, w protocol.PlannedWork) {
 	sentence := describeWork(w)
 	f.Message += ". " + strings.ToUpper(sentence[:1]) + sentence[1:]
 }
@@ -117,7 +117,7 @@ func withPlannedWork(findings []Finding, work []protocol.PlannedWork) []Finding 
 		}
 		switch {
 		case at >= 0:
-			findings[at].continueMessage(w)
+			continueMessage(&findings[at], w)
 			if w.Kind == protocol.WorkGrowth {
 				findings[at].Partitions = append(findings[at].Partitions, w.Partitions...)
 			}

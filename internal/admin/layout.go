@@ -218,19 +218,19 @@ func (l *layout) readLogDirs(ctx context.Context, cl *kgo.Client) {
 		}
 	})
 	for i := range l.brokers {
-		l.brokers[i].eachReplica(l.setLoad)
+		eachReplica(l.brokers[i].logDirs, l.setLoad)
 	}
 }
 
 // replicaLog is one replica in a DescribeLogDirs response.
 type replicaLog = kmsg.DescribeLogDirsResponseDirTopicPartition
 
-// eachReplica visits the replicas that the broker has reported to readLogDirs.
-func (b *brokerState) eachReplica(visit func(protocol.TopicPartition, *replicaLog)) {
-	if b.logDirs == nil {
+// eachReplica visits the logs that a broker has listed. dirs may be nil.
+func eachReplica(dirs *kmsg.DescribeLogDirsResponse, visit func(protocol.TopicPartition, *replicaLog)) {
+	if dirs == nil {
 		return
 	}
-	for _, d := range b.logDirs.Dirs {
+	for _, d := range dirs.Dirs {
 		for _, t := range d.Topics {
 			for i := range t.Partitions {
 				visit(protocol.TopicPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}, &t.Partitions[i])

@@ -175,6 +175,9 @@ func PlainText(message string) string {
 	return message
 }
 
+// Reword returns an error with the given text that wraps cause.
+func Reword(text string, cause error) error { return &rewordedError{text, cause} }
+
 // rewordedError is an error with a better message.
 type rewordedError struct {
 	text  string

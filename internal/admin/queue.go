@@ -94,7 +94,7 @@ func DescribeQueue(ctx context.Context, cl *kgo.Client, name string) (*Queue, er
 	if q.Partitions, err = askLeaders(ctx, cl, name, q.Topics, nil, sharestatus.Query{}); err != nil {
 		return nil, err
 	}
-	if err := q.readConfigs(ctx, cl); err != nil {
+	if err := q.fillConfigs(ctx, cl); err != nil {
 		q.Warnings = append(q.Warnings, err.Error())
 	}
 	if q.DeadLetterTopic == "" {

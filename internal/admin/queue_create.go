@@ -117,7 +117,7 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	if !topicNamed && len(existing.Topics) > 0 {
 		spec.Topic = existing.Topics[0]
 	}
-	if err := existing.readConfigs(ctx, cl); err != nil {
+	if err := existing.fillConfigs(ctx, cl); err != nil {
 		return nil, err
 	}
 	c := &CreatedQueue{Name: spec.Name, Topic: cmp.Or(spec.Topic, spec.Name), NewTopics: []string{},
@@ -288,7 +288,7 @@ func DeleteQueue(ctx context.Context, cl *kgo.Client, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := q.readConfigs(ctx, cl); err != nil {
+	if err := q.fillConfigs(ctx, cl); err != nil {
 		return err
 	}
 	unset := map[string]*string{}
@@ -357,8 +357,8 @@ func configError(code int16, message *string) error {
 	return kerr.ErrorForCode(code)
 }
 
-// readConfigs fills in the queue's configs and its dead-letter topic.
-func (q *Queue) readConfigs(ctx context.Context, cl *kgo.Client) (err error) {
+// fillConfigs fills in the queue's configs and its dead-letter topic.
+func (q *Queue) fillConfigs(ctx context.Context, cl *kgo.Client) (err error) {
 	q.Configs, q.effective, err = readConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, q.Name)
 	q.DeadLetterTopic = q.Configs[deadLetterTopicConfig]
 	return Cannot("read the configs of group "+q.Name, err, "")
@@ -402,7 +402,7 @@ func ConfigsOfQueues(ctx context.Context, cl *kgo.Client, topic string) (configs
 	}
 	for _, g := range groups {
 		q, err := describeShareGroup(ctx, cl, g.Group)
-		if err != nil || q.readConfigs(ctx, cl) != nil {
+		if err != nil || q.fillConfigs(ctx, cl) != nil {
 			return nil, false
 		}
 		if slices.Contains(q.Topics, topic) {

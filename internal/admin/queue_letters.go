@@ -79,7 +79,7 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 	if err != nil {
 		return nil, err
 	}
-	if err := q.readConfigs(ctx, cl); err != nil {
+	if err := q.fillConfigs(ctx, cl); err != nil {
 		return nil, err
 	}
 	if q.DeadLetterTopic == "" {
@@ -96,7 +96,7 @@ func AddDeadLetterTopic(ctx context.Context, cl *kgo.Client, name string) (*Crea
 	if err != nil {
 		return nil, err
 	}
-	if err := q.readConfigs(ctx, cl); err != nil {
+	if err := q.fillConfigs(ctx, cl); err != nil {
 		return nil, err
 	}
 	prefix, _ := deadLetterPrefix(ctx, cl)

@@ -49,7 +49,7 @@ func askStorage(ctx context.Context, broker kmsg.Requestor, r status.Request) (s
 	}
 	resp, err := taggedCall[status.Response]{tag, timeout, errNoTiering}.send(ctx, broker, r)
 	if _, silent := errors.AsType[*NoAnswerError](err); silent {
-		err = &rewordedError{"no answer", err} // the caller names the nodes, all in one line
+		err = Reword("no answer", err) // the caller names the nodes, all in one line
 	}
 	return resp, err
 }

@@ -262,11 +262,11 @@ func readLocalSizes(ctx context.Context, broker kmsg.Requestor, led map[protocol
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, tp.Partition)
 	}
-	var b brokerState
-	if b.logDirs, b.logDirsErr = req.RequestWith(ctx, broker); b.logDirsErr != nil {
+	dirs, err := req.RequestWith(ctx, broker)
+	if err != nil {
 		return
 	}
-	b.eachReplica(func(tp protocol.TopicPartition, replica *replicaLog) {
+	eachReplica(dirs, func(tp protocol.TopicPartition, replica *replicaLog) {
 		if p := led[tp]; p != nil && !replica.IsFuture {
 			p.LocalBytes = new(replica.Size)
 		}

@@ -22,7 +22,7 @@ func WatchCoordinators(ctx context.Context, seeds Seeds, warn func(message strin
 	watching.Go(func() {
 		if retry.Sleep(ctx, coordinatorPatience) {
 			const shown = 3
-			findings := seeds.failedCoordinators(ctx)
+			findings := failedCoordinators(ctx, seeds)
 			for _, f := range findings[:min(len(findings), shown)] {
 				warn(f.Message)
 			}
@@ -36,7 +36,7 @@ func WatchCoordinators(ctx context.Context, seeds Seeds, warn func(message strin
 
 // failedCoordinators returns nothing if the brokers do not report: the operation has its own error. It
 // uses a client of its own, because a request that waits holds up the others on its connection.
-func (s Seeds) failedCoordinators(ctx context.Context) []Finding {
+func failedCoordinators(ctx context.Context, s Seeds) []Finding {
 	own := []kgo.Opt{kgo.SeedBrokers(s.Addresses...), kgo.WithContext(ctx)}
 	cl, err := kgo.NewClient(slices.Concat(s.Options, own)...)
 	if err != nil {
