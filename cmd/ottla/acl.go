@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 )
 
 const aclArguments = `A PRINCIPAL is a user name, or a principal with its type such as User:CN=billing. User:* is
@@ -39,12 +39,13 @@ func newACL() *cobra.Command {
 	return c
 }
 
-func aclTable(acls []admin.ACL) table {
-	admin.SortACLs(acls)
+func aclTable(acls []accessadmin.ACL) table {
+	accessadmin.SortACLs(acls)
 	t := table{columns: []string{"principal", "permission", "operation", "resource", "host"}}
 	for _, a := range acls {
 		t.rows = append(t.rows,
-			[]any{a.Principal, admin.Keyword(a.PermissionType), admin.Keyword(a.Operation), admin.ACLResource(a), a.Host})
+			[]any{a.Principal, accessadmin.Keyword(a.PermissionType), accessadmin.Keyword(a.Operation),
+				accessadmin.ACLResource(a), a.Host})
 	}
 	return t
 }
@@ -58,12 +59,12 @@ func newACLList(to *connection) *cobra.Command {
 		Example: "  ottla acl list\n  ottla acl list --principal alice --resource topic/orders",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			filter, err := admin.ParseACLFilter(principal, resource)
+			filter, err := accessadmin.ParseACLFilter(principal, resource)
 			if err != nil {
 				return usageErrorf(c, "%w", err)
 			}
 			return to.use(c, func(cl *kgo.Client) error {
-				acls, err := admin.ListACLs(c.Context(), cl, filter)
+				acls, err := accessadmin.ListACLs(c.Context(), cl, filter)
 				if err != nil {
 					return err
 				}
@@ -80,15 +81,15 @@ func newACLList(to *connection) *cobra.Command {
 
 // warnOfUnmatchable names the listed ACLs that can match nothing, which other tools add without a
 // word, or else a principal that explains an empty list.
-func warnOfUnmatchable(c *cobra.Command, principal *string, acls []admin.ACL) {
+func warnOfUnmatchable(c *cobra.Command, principal *string, acls []accessadmin.ACL) {
 	if principal != nil && len(acls) == 0 {
-		if err := admin.CheckPrincipal(*principal); err != nil {
+		if err := accessadmin.CheckPrincipal(*principal); err != nil {
 			warnf(c, "%v", err)
 		}
 	}
 	for _, a := range acls {
-		if err := admin.CheckACL(a); err != nil {
-			warnf(c, "%s is ineffective: %v", cell(admin.DescribeACL(a)), err)
+		if err := accessadmin.CheckACL(a); err != nil {
+			warnf(c, "%s is ineffective: %v", cell(accessadmin.DescribeACL(a)), err)
 		}
 	}
 }
@@ -97,27 +98,27 @@ func newACLAdd(to *connection, permission kmsg.ACLPermissionType, short, example
 	var out output
 	var host string
 	c := &cobra.Command{
-		Use:     admin.Keyword(permission) + " PRINCIPAL OPERATIONS RESOURCE...",
+		Use:     accessadmin.Keyword(permission) + " PRINCIPAL OPERATIONS RESOURCE...",
 		Short:   short,
 		Long:    short + ".\n\n" + aclArguments,
 		Example: example,
 		Args:    cobra.MinimumNArgs(3),
 		RunE: func(c *cobra.Command, args []string) error {
-			acls, err := admin.ParseACLs(args[0], args[1], args[2:], host, permission)
+			acls, err := accessadmin.ParseACLs(args[0], args[1], args[2:], host, permission)
 			if err != nil {
 				return usageErrorf(c, "%w", err)
 			}
-			warnings, err := admin.CheckNewACLs(acls)
+			warnings, err := accessadmin.CheckNewACLs(acls)
 			if err != nil {
 				return usageErrorf(c, "%w", err)
 			}
 			return to.use(c, func(cl *kgo.Client) error {
-				ofType, err := admin.CheckPrincipalType(c.Context(), cl, acls[0])
+				ofType, err := accessadmin.CheckPrincipalType(c.Context(), cl, acls[0])
 				if err != nil {
 					return err
 				}
-				added, ofBroker, err := admin.AddACLs(c.Context(), cl, acls)
-				warnEach(c, slices.Concat(warnings, ofType, ofBroker, admin.ACLConflicts(c.Context(), cl, added)))
+				added, ofBroker, err := accessadmin.AddACLs(c.Context(), cl, acls)
+				warnEach(c, slices.Concat(warnings, ofType, ofBroker, accessadmin.ACLConflicts(c.Context(), cl, added)))
 				return errors.Join(err, printACLs(c, out, added))
 			})
 		},
@@ -128,7 +129,7 @@ func newACLAdd(to *connection, permission kmsg.ACLPermissionType, short, example
 }
 
 // printACLs prints the ACLs that a command has changed, if there are any.
-func printACLs(c *cobra.Command, out output, acls []admin.ACL) error {
+func printACLs(c *cobra.Command, out output, acls []accessadmin.ACL) error {
 	if len(acls) == 0 {
 		return nil
 	}
@@ -150,12 +151,12 @@ func newACLDelete(to *connection) *cobra.Command {
 			if deny {
 				permission = kmsg.ACLPermissionTypeDeny
 			}
-			acls, err := admin.ParseACLs(args[0], args[1], args[2:], host, permission)
+			acls, err := accessadmin.ParseACLs(args[0], args[1], args[2:], host, permission)
 			if err != nil {
 				return usageErrorf(c, "%w", err)
 			}
 			return to.use(c, func(cl *kgo.Client) error {
-				deleted, err := admin.DeleteACLs(c.Context(), cl, acls)
+				deleted, err := accessadmin.DeleteACLs(c.Context(), cl, acls)
 				return errors.Join(err, printACLs(c, out, deleted))
 			})
 		},

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
 
@@ -56,7 +56,7 @@ func newClusterDescribe(to *connection) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
 			outage := watchOf(c.Context()).watch.Survey()
-			cluster, err := admin.DescribeCluster(c.Context(), cl, outage)
+			cluster, err := clusteradmin.DescribeCluster(c.Context(), cl, outage)
 			if err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ func newClusterDescribe(to *connection) *cobra.Command {
 	return c
 }
 
-func printCluster(c *cobra.Command, out *output, cluster *admin.Cluster) error {
+func printCluster(c *cobra.Command, out *output, cluster *clusteradmin.Cluster) error {
 	w := c.OutOrStdout()
 	if cluster.Stale {
 		fmt.Fprintf(w, "cluster %s, controller unknown\n\n", cluster.ID)
@@ -100,7 +100,7 @@ func printCluster(c *cobra.Command, out *output, cluster *admin.Cluster) error {
 	return out.print(c, features)
 }
 
-func nodeTable(nodes []admin.Node) table {
+func nodeTable(nodes []clusteradmin.Node) table {
 	t := table{columns: []string{"node", "roles", "address", "rack", "state"}}
 	for _, n := range nodes {
 		var state any = "live"
@@ -117,9 +117,9 @@ func nodeTable(nodes []admin.Node) table {
 	return t
 }
 
-func quorumTable(q *admin.Quorum) table {
+func quorumTable(q *clusteradmin.Quorum) table {
 	t := table{columns: []string{"node", "role", "log end", "lag"}}
-	add := func(role string, replicas []admin.QuorumReplica) {
+	add := func(role string, replicas []clusteradmin.QuorumReplica) {
 		for _, r := range replicas {
 			t.rows = append(t.rows, quorumRow(q, r, role))
 		}
@@ -131,7 +131,7 @@ func quorumTable(q *admin.Quorum) table {
 }
 
 // quorumRow leaves unknown values nil, which a table prints as a dash.
-func quorumRow(q *admin.Quorum, r admin.QuorumReplica, role string) []any {
+func quorumRow(q *clusteradmin.Quorum, r clusteradmin.QuorumReplica, role string) []any {
 	if r.ID == q.Leader {
 		role = "leader"
 	}
@@ -146,7 +146,7 @@ func quorumRow(q *admin.Quorum, r admin.QuorumReplica, role string) []any {
 }
 
 // quorumNote explains why a cluster of several controllers has a single voter, or is empty.
-func quorumNote(q *admin.Quorum) string {
+func quorumNote(q *clusteradmin.Quorum) string {
 	switch voters, learners := len(q.Voters), len(q.Observers); {
 	case voters == 1 && learners == 1:
 		return "One voter on two nodes: with two voters, the failure of either would stop the quorum. " +

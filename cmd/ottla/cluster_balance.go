@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
 
@@ -34,7 +34,7 @@ the pause.`,
 			}
 			w, stop := explainWaits(c, cl, progress, protocol.WorkReassignment)
 			defer stop()
-			done, err := admin.Balance(c.Context(), cl, func(replicas int) {
+			done, err := clusteradmin.Balance(c.Context(), cl, func(replicas int) {
 				fmt.Fprintf(w, "moving %s\n", count(int64(replicas), "replica"))
 			})
 			if err != nil {
@@ -56,7 +56,7 @@ the pause.`,
 }
 
 func printBalancePlan(c *cobra.Command, out *output, cl *kgo.Client) error {
-	moves, err := admin.PlanBalance(c.Context(), cl)
+	moves, err := clusteradmin.PlanBalance(c.Context(), cl)
 	if err != nil {
 		return err
 	}

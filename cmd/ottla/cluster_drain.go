@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
 
@@ -29,12 +30,12 @@ have no other in-sync replica. The drain lasts across restarts, until you end it
 		w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkDrain)
 		defer stop()
 		if *end {
-			wasOut, err := admin.IsOutOfService(ctx, cl, id)
+			wasOut, err := clusteradmin.IsOutOfService(ctx, cl, id)
 			if err != nil {
 				return err
 			}
 			// Also if it was not: the broker that has answered may not know of a recent drain.
-			if err := admin.EndDrain(ctx, cl, id); err != nil {
+			if err := clusteradmin.EndDrain(ctx, cl, id); err != nil {
 				return err
 			}
 			if !wasOut {
@@ -44,7 +45,7 @@ have no other in-sync replica. The drain lasts across restarts, until you end it
 			return nil
 		}
 		left := countdown{w: w, prefix: fmt.Sprintf("node %d still leads", id), noun: "partition"}
-		drained, err := admin.Drain(ctx, cl, id, left.update)
+		drained, err := clusteradmin.Drain(ctx, cl, id, left.update)
 		if err != nil {
 			return err
 		}
@@ -77,20 +78,20 @@ If the command is interrupted the reassignments go on; run it again to finish.
 		w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkDecommission)
 		defer stop()
 		left := countdown{w: w, prefix: fmt.Sprintf("node %d still holds", id), noun: "replica"}
-		return admin.Decommission(ctx, cl, id, func(p admin.DecommissionProgress) {
+		return clusteradmin.Decommission(ctx, cl, id, func(p clusteradmin.DecommissionProgress) {
 			switch p.Step {
-			case admin.MovingReplicas:
+			case clusteradmin.MovingReplicas:
 				left.update(p.Replicas)
-			case admin.ReplicasMoved:
+			case clusteradmin.ReplicasMoved:
 				fmt.Fprintf(w, "node %d holds no replicas\n", id)
-			case admin.AwaitingOther:
+			case clusteradmin.AwaitingOther:
 				fmt.Fprintf(w, "waiting for node %d to stop: it is being decommissioned too, "+
 					"and must not receive node %d's vote\n", p.Other, id)
-			case admin.VoteRemoved:
+			case clusteradmin.VoteRemoved:
 				fmt.Fprintf(w, "node %d is no longer a voter\n", id)
-			case admin.AwaitingShutdown:
+			case clusteradmin.AwaitingShutdown:
 				fmt.Fprintf(w, "node %d is ready to be removed: stop it now, and this command unregisters it\n", id)
-			case admin.Unregistered:
+			case clusteradmin.Unregistered:
 				fmt.Fprintf(w, "node %d is no longer registered\n", id)
 			}
 		})

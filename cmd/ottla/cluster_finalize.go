@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 func newClusterFinalize(to *connection) *cobra.Command {
@@ -27,7 +27,7 @@ run an older version and exits with 1, also with --dry-run.`,
 		Example: "  ottla cluster finalize --dry-run\n  ottla cluster finalize --output json",
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
-			f, err := admin.Finalize(c.Context(), cl, dryRun)
+			f, err := clusteradmin.Finalize(c.Context(), cl, dryRun)
 			if f == nil {
 				return err
 			}
@@ -39,7 +39,7 @@ run an older version and exits with 1, also with --dry-run.`,
 	return c
 }
 
-func printFinalization(c *cobra.Command, out *output, f *admin.Finalization) error {
+func printFinalization(c *cobra.Command, out *output, f *clusteradmin.Finalization) error {
 	w := c.OutOrStdout()
 	switch {
 	case out.json():

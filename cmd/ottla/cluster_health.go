@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 func newClusterHealth(to *connection) *cobra.Command {
@@ -43,10 +44,10 @@ there is no finding, and 1 otherwise.`,
 			}
 			var ignored []string
 			if ignoreStalled {
-				ignored = []string{admin.KindMirrorFailing}
+				ignored = []string{clusteradmin.KindMirrorFailing}
 			}
 			seeds := admin.Seeds{Addresses: to.brokers, Options: opts}
-			findings, err := admin.AwaitHealthy(c.Context(), seeds, timeout, ignored...)
+			findings, err := clusteradmin.AwaitHealthy(c.Context(), seeds, timeout, ignored...)
 			err = cmp.Or(to.rejected(err), err)
 			if err == nil {
 				err = printFindings(c, &out, findings)
@@ -73,7 +74,7 @@ func printFindings(c *cobra.Command, out *output, findings []admin.Finding) erro
 	if out.json() {
 		return out.value(c, findings)
 	}
-	switch caveat := admin.MirrorCaveat(findings); {
+	switch caveat := clusteradmin.MirrorCaveat(findings); {
 	case admin.Problems(findings) > 0:
 	case caveat != "":
 		fmt.Fprintln(c.OutOrStdout(), caveat+", though every partition has a leader and its replicas are in sync")

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 // membershipCommand completes c as a command that makes one change to a node and prints the result.
@@ -33,7 +33,7 @@ Its replicas stay assigned to it; "ottla cluster decommission" moves them and th
 the node. A voter is refused: run "ottla cluster remove-voter" first. A node that is started again
 on its data directory registers again.`,
 		Example: "  ottla cluster unregister 4",
-	}, to, admin.Unregister, "is no longer registered")
+	}, to, clusteradmin.Unregister, "is no longer registered")
 }
 
 func newClusterAddVoter(to *connection) *cobra.Command {
@@ -46,7 +46,7 @@ Controllers become voters automatically, up to ottla.quorum.voters, so this is r
 number of voters stays odd: the node replaces a lost voter, or is added together with another
 controller.`,
 		Example: "  ottla cluster add-voter 4",
-	}, to, admin.AddVoter, "is a voter")
+	}, to, clusteradmin.AddVoter, "is a voter")
 }
 
 func newClusterRemoveVoter(to *connection) *cobra.Command {
@@ -58,5 +58,5 @@ keeps following the metadata log without a vote.
 
 To have fewer voters instead, set ottla.quorum.voters with "ottla config set cluster".`,
 		Example: "  ottla cluster remove-voter 3",
-	}, to, admin.RemoveVoter, "is no longer a voter")
+	}, to, clusteradmin.RemoveVoter, "is no longer a voter")
 }

@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 // clusterView is the JSON output of `ottla cluster describe`.
-type clusterView = admin.Cluster
+type clusterView = clusteradmin.Cluster
 
 func TestClusterMembers(t *testing.T) {
 	b := startBroker(t)
@@ -32,24 +32,24 @@ func TestClusterMembers(t *testing.T) {
 }
 
 func TestDescribeExplainsASingleVoterAndLeavesUnknownValuesEmpty(t *testing.T) {
-	of := func(n int) []admin.QuorumReplica { return make([]admin.QuorumReplica, n) }
+	of := func(n int) []clusteradmin.QuorumReplica { return make([]clusteradmin.QuorumReplica, n) }
 	for _, c := range []struct {
 		voters, learners int
 		says             string
 	}{{1, 0, ""}, {1, 1, "With a third node"}, {1, 2, "become voters"}, {3, 0, ""}, {3, 1, ""}} {
-		q := admin.Quorum{Voters: of(c.voters), Observers: of(c.learners)}
+		q := clusteradmin.Quorum{Voters: of(c.voters), Observers: of(c.learners)}
 		if got := quorumNote(&q); (got == "") != (c.says == "") || !strings.Contains(got, c.says) {
 			t.Errorf("%d voters, %d learners: %q", c.voters, c.learners, got)
 		}
 	}
-	q := admin.Quorum{Leader: 1, HighWatermark: 10}
+	q := clusteradmin.Quorum{Leader: 1, HighWatermark: 10}
 	for _, c := range []struct {
-		r    admin.QuorumReplica
+		r    clusteradmin.QuorumReplica
 		want [4]any
 	}{
-		{admin.QuorumReplica{ID: 1, LogEnd: 11}, [4]any{int32(1), "leader", int64(11), int64(0)}},
-		{admin.QuorumReplica{ID: 2, LogEnd: 7}, [4]any{int32(2), "voter", int64(7), int64(3)}},
-		{admin.QuorumReplica{ID: -1, LogEnd: -1}, [4]any{nil, "voter, disk lost", nil, nil}},
+		{clusteradmin.QuorumReplica{ID: 1, LogEnd: 11}, [4]any{int32(1), "leader", int64(11), int64(0)}},
+		{clusteradmin.QuorumReplica{ID: 2, LogEnd: 7}, [4]any{int32(2), "voter", int64(7), int64(3)}},
+		{clusteradmin.QuorumReplica{ID: -1, LogEnd: -1}, [4]any{nil, "voter, disk lost", nil, nil}},
 	} {
 		if got := [4]any(quorumRow(&q, c.r, "voter")); got != c.want {
 			t.Errorf("%v, want %v", got, c.want)

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 // explainWaits prints to standard error why the controller's work of the given kinds has not finished,
@@ -19,7 +19,7 @@ func explainWaits(c *cobra.Command, cl *kgo.Client, out io.Writer, kinds ...stri
 	var printing sync.Mutex // both streams may be the same writer
 	var watching sync.WaitGroup
 	stderr := lockedWriter{&printing, c.ErrOrStderr()}
-	watching.Go(func() { admin.WatchWork(ctx, cl, func(line string) { fmt.Fprintln(stderr, line) }, kinds...) })
+	watching.Go(func() { clusteradmin.WatchWork(ctx, cl, func(line string) { fmt.Fprintln(stderr, line) }, kinds...) })
 	return lockedWriter{&printing, out}, func() {
 		cancel()
 		watching.Wait()

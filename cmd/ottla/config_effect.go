@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol/config"
 )
 
@@ -59,7 +61,7 @@ func (t target) scope() (config.Scope, kmsg.ConfigSource) {
 // are the command's only change (alone). A config that the target does not set is only a warning, so that
 // a script can run twice. If the configs cannot be read, the change itself reports what is wrong.
 func (t target) checkUnset(c *cobra.Command, adm *kadm.Client, keys []string, alone bool) error {
-	ctx, cancel := context.WithTimeout(c.Context(), admin.HintTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), accessadmin.HintTimeout)
 	defer cancel()
 	described, err := t.describe(ctx, adm)
 	if err != nil {
@@ -95,7 +97,7 @@ func (t *namedTarget) isFirstSubscription(ctx context.Context) bool {
 	if t.kind == "group" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, admin.HintTimeout)
+	ctx, cancel := context.WithTimeout(ctx, accessadmin.HintTimeout)
 	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "ottla", "1"
@@ -106,7 +108,7 @@ func (t *namedTarget) isFirstSubscription(ctx context.Context) bool {
 
 // warnIfUnused warns if no group or client will act on configs that were just set.
 func (t *namedTarget) warnIfUnused(c *cobra.Command, configs map[string]*string) {
-	ctx, cancel := context.WithTimeout(c.Context(), admin.HintTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), accessadmin.HintTimeout)
 	defer cancel()
 	if t.kind != "group" {
 		described, err := t.describe(ctx)
@@ -117,11 +119,11 @@ func (t *namedTarget) warnIfUnused(c *cobra.Command, configs map[string]*string)
 		}
 		return
 	}
-	groups, err := admin.ListGroups(ctx, t.client, nil, nil)
+	groups, err := groupadmin.ListGroups(ctx, t.client, nil, nil)
 	if err != nil {
 		return
 	}
-	at := slices.IndexFunc(groups, func(g admin.ListedGroup) bool { return g.Group == t.name })
+	at := slices.IndexFunc(groups, func(g groupadmin.ListedGroup) bool { return g.Group == t.name })
 	if at < 0 {
 		warnf(c, "you can see no group %s; the configs apply once a group has exactly this name", cell(t.name))
 		return
@@ -132,7 +134,7 @@ func (t *namedTarget) warnIfUnused(c *cobra.Command, configs map[string]*string)
 // warnOfOtherType names the configs that do not apply to a group of this type.
 func warnOfOtherType(c *cobra.Command, group, groupType string, configs map[string]*string) {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if wanted := admin.GroupTypeOfConfig(name); wanted != groupType {
+		if wanted := groupadmin.GroupTypeOfConfig(name); wanted != groupType {
 			warnf(c, "%s has no effect while %s is a %s group: it applies to %s groups",
 				name, cell(group), groupType, wanted)
 		}
@@ -167,7 +169,7 @@ func warnIfPolicyIgnores(c *cobra.Command, adm *kadm.Client, configs map[string]
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(configs)), func(k string) bool { return policyOfConfig[k] != "" }) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), admin.HintTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), accessadmin.HintTimeout)
 	defer cancel()
 	described, err := adm.DescribeTopicConfigs(ctx, topics...)
 	if err != nil {

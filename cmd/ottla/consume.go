@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 // consumeFlags is what to read and how to print it.
@@ -173,7 +174,7 @@ func (f *consumeFlags) poll(
 			return nil // interrupted: what was read has been printed
 		}
 		if errors.Is(fetches.Err0(), context.DeadlineExceeded) {
-			stalls.check(ctx, func(ctx context.Context) error { return admin.FindUnreadable(ctx, cl, topic, positions) })
+			stalls.check(ctx, func(ctx context.Context) error { return groupadmin.FindUnreadable(ctx, cl, topic, positions) })
 			continue
 		}
 		stalls.progressed()

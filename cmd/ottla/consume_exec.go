@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 )
@@ -106,7 +107,7 @@ func (r *jobRunner) work() error {
 		return err
 	}
 	defer cl.Close()
-	w := admin.JoinQueue(alive, cl, r.queue, r.topic)
+	w := groupadmin.JoinQueue(alive, cl, r.queue, r.topic)
 	defer func() {
 		defer time.AfterFunc(stopGrace, abandon).Stop()
 		if err := w.Leave(alive); err != nil {
@@ -126,7 +127,7 @@ func (r *jobRunner) work() error {
 }
 
 // next waits for a job. It returns nil if the worker should stop.
-func (r *jobRunner) next(w *admin.QueueWorker) (*admin.Job, error) {
+func (r *jobRunner) next(w *groupadmin.QueueWorker) (*groupadmin.Job, error) {
 	// A fetch that is under way may lock a record, so it gets to finish, and that job runs.
 	fetching, cancel := withGrace(r.taking, stopGrace)
 	defer cancel()
@@ -134,7 +135,7 @@ func (r *jobRunner) next(w *admin.QueueWorker) (*admin.Job, error) {
 	for r.taking.Err() == nil {
 		job, err := w.Take(fetching)
 		err = admin.Cannot("consume queue "+r.queue, err, "")
-		if job != nil || admin.IsRefusal(err) {
+		if job != nil || groupadmin.IsRefusal(err) {
 			return job, err
 		}
 		stalls.check(r.taking, func(ctx context.Context) error { return cmp.Or(r.findUnreadable(ctx), err) })
@@ -152,7 +153,7 @@ func (r *jobRunner) next(w *admin.QueueWorker) (*admin.Job, error) {
 
 // runJob runs the command and acknowledges its record. It fails if the command cannot be started, which
 // would use up the deliveries of every record in the queue.
-func (r *jobRunner) runJob(ctx context.Context, w *admin.QueueWorker, job *admin.Job) error {
+func (r *jobRunner) runJob(ctx context.Context, w *groupadmin.QueueWorker, job *groupadmin.Job) error {
 	name := fmt.Sprintf("offset %d of %s-%d", job.Record.Offset, r.topic, job.Record.Partition)
 	failure := r.runRenewing(ctx, w, job, name)
 	if failure == nil {
@@ -173,7 +174,7 @@ func (r *jobRunner) runJob(ctx context.Context, w *admin.QueueWorker, job *admin
 }
 
 // runRenewing runs the command, and renews the record's lock until it has exited.
-func (r *jobRunner) runRenewing(ctx context.Context, w *admin.QueueWorker, job *admin.Job, name string) error {
+func (r *jobRunner) runRenewing(ctx context.Context, w *groupadmin.QueueWorker, job *groupadmin.Job, name string) error {
 	exited := make(chan error, 1)
 	go func() { exited <- runShellCommand(r.running, r.exec, job) }()
 	renew, stopping := time.Tick(min(job.Lock/3, maxRenewInterval)), r.c.Context().Done()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 func TestExec(t *testing.T) {
@@ -59,7 +59,7 @@ func TestExec(t *testing.T) {
 }
 
 func TestAnyRecordFitsTheEnvironment(t *testing.T) {
-	got := recordVariables(&admin.Job{Record: &kgo.Record{Key: []byte("a\x00"), Headers: []kgo.RecordHeader{
+	got := recordVariables(&groupadmin.Job{Record: &kgo.Record{Key: []byte("a\x00"), Headers: []kgo.RecordHeader{
 		{Key: "reply-to", Value: []byte("first")}, {Key: "Reply=to", Value: []byte("$last")}, {Key: "null"},
 		{Key: "large", Value: []byte(strings.Repeat("x", maxRecordVariables))},
 	}}})
@@ -69,7 +69,7 @@ func TestAnyRecordFitsTheEnvironment(t *testing.T) {
 }
 
 func TestACommandReadsItsValueWithoutTheWorker(t *testing.T) {
-	job, dir := &admin.Job{Record: &kgo.Record{Value: make([]byte, 300_000)}}, t.TempDir()
+	job, dir := &groupadmin.Job{Record: &kgo.Record{Value: make([]byte, 300_000)}}, t.TempDir()
 	for temporary, kind := range map[string]string{dir: "-f", filepath.Join(dir, "missing"): "-p"} {
 		t.Setenv("TMPDIR", temporary)
 		if err := runShellCommand(t.Context(), "test "+kind+" /dev/stdin && test $(wc -c) = 300000", job); err != nil {

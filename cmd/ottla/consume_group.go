@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/base/retry"
 )
 
@@ -189,7 +189,7 @@ func (f *consumeFlags) pollGroup(
 		for partition, o := range committed[topic] {
 			positions[partition] = o.At
 		}
-		return admin.FindUnreadable(ctx, cl, topic, positions)
+		return groupadmin.FindUnreadable(ctx, cl, topic, positions)
 	}
 	for {
 		if f.exitAtEnd && a.passed(spans) {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 var ackTypes = map[string]kgo.AckStatus{"accept": kgo.AckAccept, "release": kgo.AckRelease, "reject": kgo.AckReject}
@@ -130,7 +131,7 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 
 // findUnreadable returns why a leader cannot read records of the topic. It ignores all other failures.
 func (s *shareConsumer) findUnreadable(ctx context.Context) error {
-	if q, err := admin.DescribeQueue(ctx, s.inspector, s.queue); err == nil {
+	if q, err := groupadmin.DescribeQueue(ctx, s.inspector, s.queue); err == nil {
 		for _, p := range q.Partitions {
 			if p.Topic == s.topic && p.Error == "" && p.Status.LogError != "" {
 				return fmt.Errorf("cannot read records of partition %s-%d: %s", p.Topic, p.Partition, p.Status.LogError)
@@ -150,7 +151,7 @@ func (s *shareConsumer) drained(ctx context.Context) (bool, error) {
 
 // nothingReady reports whether no record of the topic is ready.
 func (s *shareConsumer) nothingReady(ctx context.Context) (bool, error) {
-	q, err := admin.DescribeQueue(ctx, s.inspector, s.queue)
+	q, err := groupadmin.DescribeQueue(ctx, s.inspector, s.queue)
 	if errors.Is(err, kerr.GroupIDNotFound) { // the first heartbeat creates it
 		return false, nil
 	}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 const (
@@ -51,7 +51,7 @@ func checkShellCommand(ctx context.Context, command string) error {
 }
 
 // runShellCommand runs a job. The end of ctx kills the command and its children.
-func runShellCommand(ctx context.Context, command string, job *admin.Job) error {
+func runShellCommand(ctx context.Context, command string, job *groupadmin.Job) error {
 	cmd := exec.CommandContext(ctx, jobShell, "-c", command)
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, recordPrefix) })
 	cmd.Env = append(inherited, recordVariables(job)...)
@@ -94,7 +94,7 @@ func unnamedFile(content []byte) (*os.File, error) {
 }
 
 // recordVariables describes a job's record. OMITTED counts the key and the headers that no variable can hold.
-func recordVariables(job *admin.Job) (variables []string) {
+func recordVariables(job *groupadmin.Job) (variables []string) {
 	r, free, omitted := job.Record, maxRecordVariables, 0
 	set := func(name string, value any) {
 		variables = append(variables, fmt.Sprint(recordPrefix, name, "=", value))

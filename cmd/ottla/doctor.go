@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/base/limits"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -60,11 +61,11 @@ func (f *doctorFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	counts := map[admin.Status]int64{}
+	counts := map[clusteradmin.Status]int64{}
 	for _, d := range all {
 		counts[d.Status]++
 	}
-	problems, warnings := counts[admin.StatusProblem], counts[admin.StatusWarning]
+	problems, warnings := counts[clusteradmin.StatusProblem], counts[clusteradmin.StatusWarning]
 	summary := count(problems, "problem") + " and " + count(warnings, "warning")
 	failed := problems > 0 || f.strict && warnings > 0
 	if f.out.json() {
@@ -79,16 +80,16 @@ func (f *doctorFlags) run(c *cobra.Command) error {
 }
 
 // diagnose checks the host, the cluster or both, as the command's help describes.
-func (f *doctorFlags) diagnose(ctx context.Context, stderr io.Writer) ([]admin.Diagnosis, error) {
+func (f *doctorFlags) diagnose(ctx context.Context, stderr io.Writer) ([]clusteradmin.Diagnosis, error) {
 	byDefault := slices.Clone(f.to.brokers)
 	opts, err := f.to.options()
 	if err != nil {
 		return nil, err
 	}
 	named := f.to.chosen() || !slices.Equal(f.to.brokers, byDefault) // client properties can name them too
-	var cluster []admin.Diagnosis
+	var cluster []clusteradmin.Diagnosis
 	if named || f.data == "" {
-		cluster, err = admin.DiagnoseCluster(ctx, admin.Seeds{Addresses: f.to.brokers, Options: opts})
+		cluster, err = clusteradmin.DiagnoseCluster(ctx, admin.Seeds{Addresses: f.to.brokers, Options: opts})
 		switch {
 		case !named && errors.Is(err, syscall.ECONNREFUSED):
 			fmt.Fprintf(stderr, "no node runs at %s, so only this host is checked\n", strings.Join(f.to.brokers, ","))
@@ -98,20 +99,20 @@ func (f *doctorFlags) diagnose(ctx context.Context, stderr io.Writer) ([]admin.D
 			return cluster, nil
 		}
 	}
-	host := admin.Host{FS: vfs.OS{}}
+	host := clusteradmin.Host{FS: vfs.OS{}}
 	if host.Data, err = filepath.Abs(cmp.Or(f.data, "ottla-data")); err != nil {
 		return nil, err
 	}
 	if host.OpenFiles, err = limits.OpenFiles(); err != nil {
 		return nil, err
 	}
-	own, err := admin.DiagnoseHost(ctx, host)
+	own, err := clusteradmin.DiagnoseHost(ctx, host)
 	return append(cluster, own...), err
 }
 
 // printDiagnoses prints a line for each diagnosis, and its advice below. A check that all of several
 // nodes have passed takes one line.
-func printDiagnoses(w io.Writer, all []admin.Diagnosis) {
+func printDiagnoses(w io.Writer, all []clusteradmin.Diagnosis) {
 	const format = "%-8s %-13s %s\n"
 	for len(all) > 0 {
 		first, passed := all[0], map[int32]bool{}
@@ -121,9 +122,9 @@ func printDiagnoses(w io.Writer, all []admin.Diagnosis) {
 		}
 		same := all[:n]
 		all = all[n:]
-		finding := func(d admin.Diagnosis) bool { return d.Status != admin.StatusOK }
+		finding := func(d clusteradmin.Diagnosis) bool { return d.Status != clusteradmin.StatusOK }
 		if len(passed) > 1 && !slices.ContainsFunc(same, finding) {
-			fmt.Fprintf(w, format, admin.StatusOK, first.Check, "passed on "+count(int64(len(passed)), "node"))
+			fmt.Fprintf(w, format, clusteradmin.StatusOK, first.Check, "passed on "+count(int64(len(passed)), "node"))
 			continue
 		}
 		for _, d := range same {

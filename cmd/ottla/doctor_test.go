@@ -10,21 +10,21 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 // The disk, the memory and the limits of the machine that runs these tests may deserve any diagnosis.
 
-func doctorJSON(t *testing.T, args ...string) (map[string]admin.Status, error) {
+func doctorJSON(t *testing.T, args ...string) (map[string]clusteradmin.Status, error) {
 	t.Helper()
 	out, err := run(t.Context(), nil, append([]string{"doctor", "-o", "json"}, args...)...)
-	var all []admin.Diagnosis
+	var all []clusteradmin.Diagnosis
 	if jsonErr := json.Unmarshal([]byte(out), &all); jsonErr != nil {
 		t.Fatalf("%v, %v in %s", err, jsonErr, out)
 	}
-	statuses, problems := map[string]admin.Status{}, false
+	statuses, problems := map[string]clusteradmin.Status{}, false
 	for _, d := range all {
-		statuses[d.Check], problems = d.Status, problems || d.Status == admin.StatusProblem
+		statuses[d.Check], problems = d.Status, problems || d.Status == clusteradmin.StatusProblem
 	}
 	if problems != (err != nil) {
 		t.Errorf("the error is %v for %s", err, out)
@@ -46,7 +46,7 @@ func TestDoctorChecksAHostWithoutANodeAndLeavesNothingBehind(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := doctorJSON(t, "--data", file); got["disk"] != admin.StatusProblem || err == nil {
+	if got, err := doctorJSON(t, "--data", file); got["disk"] != clusteradmin.StatusProblem || err == nil {
 		t.Errorf("for a file: %v, %v", got, err)
 	}
 }
@@ -54,8 +54,9 @@ func TestDoctorChecksAHostWithoutANodeAndLeavesNothingBehind(t *testing.T) {
 func TestDoctorChecksARunningNode(t *testing.T) {
 	b := startBroker(t)
 	got, _ := doctorJSON(t, "-b", b.address)
-	for check, want := range map[string]admin.Status{
-		"health": admin.StatusOK, "address": admin.StatusOK, "clock": admin.StatusOK, "replication": admin.StatusNotice,
+	for check, want := range map[string]clusteradmin.Status{
+		"health": clusteradmin.StatusOK, "address": clusteradmin.StatusOK, "clock": clusteradmin.StatusOK,
+		"replication": clusteradmin.StatusNotice,
 	} {
 		if got[check] != want {
 			t.Errorf("%s is %q, want %q", check, got[check], want)
@@ -88,10 +89,10 @@ func TestDoctorChecksTheHostIfNoNodeRunsAtTheDefaultAddress(t *testing.T) {
 
 func TestDoctorPrintsOneLineForACheckThatAllNodesPass(t *testing.T) {
 	var out strings.Builder
-	printDiagnoses(&out, []admin.Diagnosis{
-		{Check: "disk", Status: admin.StatusOK, Node: 1, Message: "roomy"},
-		{Check: "disk", Status: admin.StatusWarning, Node: 2, Message: "tight", Advice: "Grow it"},
-		{Check: "fsync", Status: admin.StatusOK, Node: 1}, {Check: "fsync", Status: admin.StatusOK, Node: 2},
+	printDiagnoses(&out, []clusteradmin.Diagnosis{
+		{Check: "disk", Status: clusteradmin.StatusOK, Node: 1, Message: "roomy"},
+		{Check: "disk", Status: clusteradmin.StatusWarning, Node: 2, Message: "tight", Advice: "Grow it"},
+		{Check: "fsync", Status: clusteradmin.StatusOK, Node: 1}, {Check: "fsync", Status: clusteradmin.StatusOK, Node: 2},
 	})
 	const want = "ok disk roomy warning disk tight Grow it ok fsync passed on 2 nodes"
 	if got := strings.Join(strings.Fields(out.String()), " "); got != want {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol"
 )
 
@@ -49,7 +50,7 @@ func newGroupList(to *connection) *cobra.Command {
 				return err
 			}
 			defer cl.Close()
-			groups, err := admin.ListGroups(c.Context(), cl, states, types)
+			groups, err := groupadmin.ListGroups(c.Context(), cl, states, types)
 			if err != nil && !admin.Unavailable(err) {
 				return err
 			}
@@ -90,9 +91,9 @@ partitions, such as Kafka Connect's workers or a schema registry, has a row for 
 			if members {
 				return out.print(c, membersTable(lags))
 			}
-			unread := map[string]admin.UnreadTimes{}
+			unread := map[string]groupadmin.UnreadTimes{}
 			for _, l := range lags {
-				if unread[l.Group], err = admin.FirstUnread(c.Context(), to.client, &l); err != nil {
+				if unread[l.Group], err = groupadmin.FirstUnread(c.Context(), to.client, &l); err != nil {
 					return err
 				}
 			}

@@ -12,7 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
@@ -58,19 +59,19 @@ func (f *explainFlags) run(c *cobra.Command, group string) error {
 	if err != nil {
 		return err
 	}
-	unread, err := admin.FirstUnread(ctx, f.to.client, &lags[0])
+	unread, err := groupadmin.FirstUnread(ctx, f.to.client, &lags[0])
 	if err != nil {
 		return err
 	}
-	r := admin.NewGroupReport(&lags[0], unread, time.Now())
-	if r.Coordinator, err = admin.ExplainGroup(ctx, cl, lags[0].Coordinator.NodeID, group); err != nil {
+	r := groupadmin.NewGroupReport(&lags[0], unread, time.Now())
+	if r.Coordinator, err = groupadmin.ExplainGroup(ctx, cl, lags[0].Coordinator.NodeID, group); err != nil {
 		var httpErr error
-		if r.Coordinator, httpErr = admin.ExplainGroupHTTP(ctx, f.http, group); httpErr != nil {
+		if r.Coordinator, httpErr = groupadmin.ExplainGroupHTTP(ctx, f.http, group); httpErr != nil {
 			fmt.Fprintf(c.ErrOrStderr(), "warning: the details of members and rebalances are missing: %v, and %v. "+
 				"If the coordinator runs an older ottla, give its HTTP address with --http\n", err, httpErr)
 		}
 	}
-	r.Mirrored = admin.MirroredAmong(ctx, cl, slices.Sorted(maps.Keys(lags[0].Lag)))
+	r.Mirrored = mirroradmin.MirroredAmong(ctx, cl, slices.Sorted(maps.Keys(lags[0].Lag)))
 	if f.out.json() {
 		return f.out.value(c, r)
 	}
@@ -79,7 +80,7 @@ func (f *explainFlags) run(c *cobra.Command, group string) error {
 }
 
 // formatGroup writes the report as text, with one paragraph for each subject.
-func formatGroup(r *admin.GroupReport, now time.Time) string {
+func formatGroup(r *groupadmin.GroupReport, now time.Time) string {
 	var b strings.Builder
 	name, e := protocol.Printable(r.Group), r.Coordinator
 	is, hasBeen, members := "is "+r.State, "has been "+r.State, ", with "+count(int64(r.Members), "member")
@@ -98,7 +99,7 @@ func formatGroup(r *admin.GroupReport, now time.Time) string {
 		writeRebalance(&b, e.Rebalance, now)
 	}
 	writeLag(&b, r)
-	for _, line := range admin.ExplainMirrored(r.Mirrored) {
+	for _, line := range mirroradmin.ExplainMirrored(r.Mirrored) {
 		fmt.Fprintf(&b, "\n%s\n", line)
 	}
 	return b.String()
@@ -189,7 +190,7 @@ func writeRebalance(b *strings.Builder, r *handlers.ExplainedRebalance, now time
 	fmt.Fprintf(b, " Reason: %s.\n", protocol.Printable(strings.TrimSuffix(r.Reason, ".")))
 }
 
-func writeLag(b *strings.Builder, r *admin.GroupReport) {
+func writeLag(b *strings.Builder, r *groupadmin.GroupReport) {
 	if r.UnknownPartitions > 0 {
 		fmt.Fprintf(b, "\nThe lag is unknown in %s, for which no leader reported offsets.\n",
 			count(int64(r.UnknownPartitions), "partition"))

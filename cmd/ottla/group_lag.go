@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol"
 )
 
 // groupLags describes groups in the order of their names. It fails if one of them does not exist.
 func groupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.DescribedGroupLag, error) {
-	lags, err := admin.GroupLags(ctx, cl, names...)
+	lags, err := groupadmin.GroupLags(ctx, cl, names...)
 	if err != nil {
 		return nil, cannot("describe groups", err, "")
 	}
@@ -27,13 +27,13 @@ func groupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.Des
 
 // lagTable has one row for each partition, and for each member of a group without assigned partitions.
 // A value that is not known is nil.
-func lagTable(lags []kadm.DescribedGroupLag, unread map[string]admin.UnreadTimes) table {
+func lagTable(lags []kadm.DescribedGroupLag, unread map[string]groupadmin.UnreadTimes) table {
 	t := table{columns: []string{
 		"group", "topic", "partition", "committed", "end", "lag", "lag seconds", "member", "client", "host",
 	}}
 	now := time.Now()
 	for _, l := range lags {
-		if len(l.Lag) == 0 || admin.HasOtherProtocol(l.ProtocolType) {
+		if len(l.Lag) == 0 || groupadmin.HasOtherProtocol(l.ProtocolType) {
 			for _, m := range l.Members {
 				t.rows = append(t.rows,
 					[]any{l.Group, nil, nil, nil, nil, nil, nil, m.MemberID, m.ClientID, m.ClientHost})
@@ -74,7 +74,7 @@ func printLag(c *cobra.Command, out output, t table) error {
 // noteUncommitted says why the metrics show less lag. It uses standard error, so that the output stays a table.
 func noteUncommitted(c *cobra.Command, lags []kadm.DescribedGroupLag) {
 	for _, l := range lags {
-		if note := admin.NewGroupReport(&l, nil, time.Now()).UncommittedNote(); note != "" {
+		if note := groupadmin.NewGroupReport(&l, nil, time.Now()).UncommittedNote(); note != "" {
 			fmt.Fprintf(c.ErrOrStderr(), "\nGroup %s: %s\n", protocol.Printable(l.Group), note)
 		}
 	}

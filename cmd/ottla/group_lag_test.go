@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 func TestExplainDoesNotTakeAnUnknownLagForZero(t *testing.T) {
 	offline := kadm.GroupMemberLag{Lag: -1, Err: kerr.LeaderNotAvailable}
 	for _, known := range []int64{0, 7} {
-		s := admin.NewGroupReport(lagOf(kadm.GroupMemberLag{Lag: known}, offline, offline), nil, noon)
+		s := groupadmin.NewGroupReport(lagOf(kadm.GroupMemberLag{Lag: known}, offline, offline), nil, noon)
 		words := formatGroup(s, noon)
 		if s.Lag != known || !strings.Contains(words, "unknown in 2 partitions") ||
 			strings.Contains(words, "has no lag") {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 // resetFlags is where to move a group's offsets.
@@ -51,13 +52,13 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		warnf(c, "--topic is empty, which means every topic for which the group has offsets")
 	}
 	return f.to.use(c, func(cl *kgo.Client) error {
-		plan, err := admin.PlanReset(c.Context(), cl, group, f.topics, admin.Position{Text: f.where, Name: "--to"})
-		if errors.Is(err, admin.ErrNoOffsets) {
+		plan, err := groupadmin.PlanReset(c.Context(), cl, group, f.topics, admin.Position{Text: f.where, Name: "--to"})
+		if errors.Is(err, groupadmin.ErrNoOffsets) {
 			return fmt.Errorf("group %s does not exist or has no committed offsets: check the name with "+
 				`"ottla group list", or name the topics with --topic`, group)
 		}
 		if err == nil && !f.dryRun {
-			err = admin.ApplyReset(c.Context(), cl, group, plan.After)
+			err = groupadmin.ApplyReset(c.Context(), cl, group, plan.After)
 		}
 		if err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol/handlers"
 )
 
@@ -29,7 +29,7 @@ func TestLagTable(t *testing.T) {
 		return kadm.GroupMemberLag{Commit: kadm.Offset{At: committed}, End: kadm.ListedOffset{Offset: end}, Lag: end - max(committed, 0)}
 	}
 	l := lagOf(behind(7, 7), behind(3, 9), behind(-1, 4), kadm.GroupMemberLag{Lag: -1, End: kadm.ListedOffset{Err: kerr.UnknownTopicOrPartition}, Commit: kadm.Offset{At: 5}})
-	first := admin.UnreadTimes{{Topic: "t", Partition: 1}: noon.Add(-90 * time.Second)}
+	first := groupadmin.UnreadTimes{{Topic: "t", Partition: 1}: noon.Add(-90 * time.Second)}
 	var got [][]any
 	for _, p := range l.Lag.Sorted() {
 		got = append(got, []any{p.Partition, optional(first.LagSeconds(&p, noon))})
@@ -44,11 +44,11 @@ func TestLagTable(t *testing.T) {
 	if want := [][]any{{int64(7), int64(7), int64(0)}, {int64(3), int64(9), int64(6)}, {nil, int64(4), int64(4)}, {int64(5), nil, nil}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("rows %v, want %v", got, want)
 	}
-	s := admin.NewGroupReport(l, first, noon)
-	if s.Lag != 10 || *s.LagSeconds != 90 || *s.FurthestBehind != (admin.PartitionLag{Topic: "t", Partition: 1, Lag: 6}) {
+	s := groupadmin.NewGroupReport(l, first, noon)
+	if s.Lag != 10 || *s.LagSeconds != 90 || *s.FurthestBehind != (groupadmin.PartitionLag{Topic: "t", Partition: 1, Lag: 6}) {
 		t.Errorf("%+v", s)
 	}
-	ahead := admin.UnreadTimes{{Topic: "t"}: noon.Add(time.Hour)}
+	ahead := groupadmin.UnreadTimes{{Topic: "t"}: noon.Add(time.Hour)}
 	if got := *ahead.LagSeconds(&kadm.GroupMemberLag{Topic: "t", Lag: 1}, noon); got != 0.0 {
 		t.Errorf("a record from the future: %v seconds", got)
 	}
@@ -67,10 +67,10 @@ func TestExplainInWords(t *testing.T) {
 		return e
 	}
 	for name, c := range map[string]struct {
-		report admin.GroupReport
+		report groupadmin.GroupReport
 		want   string
 	}{
-		"stable": {admin.GroupReport{Group: "g", State: "Stable", Members: 2, Coordinator: inside(func(*handlers.GroupExplanation) {})},
+		"stable": {groupadmin.GroupReport{Group: "g", State: "Stable", Members: 2, Coordinator: inside(func(*handlers.GroupExplanation) {})},
 			`Group g has been Stable since 2026-01-02 11:59:00 (1m0s ago), with 2 members. Every member has its assignment.
 
 Members in generation 4:
@@ -81,7 +81,7 @@ The last rebalance started at 2026-01-02 11:58:55 (1m5s ago) and took 5s. Reason
 
 The group has no lag.
 `},
-		"waiting": {admin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 2, Lag: 1, LagSeconds: &seconds, FurthestBehind: &admin.PartitionLag{Topic: "t", Partition: 3, Lag: 1}, Coordinator: inside(func(e *handlers.GroupExplanation) {
+		"waiting": {groupadmin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 2, Lag: 1, LagSeconds: &seconds, FurthestBehind: &groupadmin.PartitionLag{Topic: "t", Partition: 3, Lag: 1}, Coordinator: inside(func(e *handlers.GroupExplanation) {
 			e.State, e.Members[1].Awaited = "PreparingRebalance", true
 			e.Rebalance = &handlers.ExplainedRebalance{Reason: "member m1 joined", Began: noon.Add(-time.Minute), Deadline: noon.Add(4 * time.Minute)}
 		})},
@@ -96,7 +96,7 @@ The current rebalance started at 2026-01-02 11:59:00 (1m0s ago). Reason: member 
 
 The lag is 1 record, or 1m15s in time. Partition t-3 is furthest behind, by 1 record.
 `},
-		"beginning": {admin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 1, Coordinator: inside(func(e *handlers.GroupExplanation) {
+		"beginning": {groupadmin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 1, Coordinator: inside(func(e *handlers.GroupExplanation) {
 			e.State, e.Members, e.Generation = "PreparingRebalance", e.Members[:1], 0
 			e.Rebalance = &handlers.ExplainedRebalance{Reason: "m1 came", Began: noon.Add(-time.Minute), Deadline: noon.Add(2 * time.Second)}
 		})},
@@ -111,7 +111,7 @@ The current rebalance started at 2026-01-02 11:59:00 (1m0s ago). Reason: m1 came
 The group has no lag.
 `},
 		// The last member went, and nobody had to be waited for: it took no time, and is over.
-		"left": {admin.GroupReport{Group: "g", State: "Empty", Coordinator: inside(func(e *handlers.GroupExplanation) {
+		"left": {groupadmin.GroupReport{Group: "g", State: "Empty", Coordinator: inside(func(e *handlers.GroupExplanation) {
 			e.State, e.Members = "Empty", nil
 			e.Rebalance = &handlers.ExplainedRebalance{Reason: "removing member m1 on heartbeat expiration.", Began: noon.Add(-time.Minute), Ended: noon.Add(-time.Minute)}
 		})},
@@ -121,7 +121,8 @@ The last rebalance started at 2026-01-02 11:59:00 (1m0s ago) and took 0s. Reason
 
 The group has no lag.
 `},
-		"outside": {admin.GroupReport{Group: "g", State: "Empty", Lag: 5, FurthestBehind: &admin.PartitionLag{Topic: "t", Partition: 0, Lag: 5}},
+		"outside": {groupadmin.GroupReport{Group: "g", State: "Empty", Lag: 5,
+			FurthestBehind: &groupadmin.PartitionLag{Topic: "t", Partition: 0, Lag: 5}},
 			"Group g has no members. No consumer is running.\n\nThe lag is 5 records. Partition t-0 is furthest behind, by 5 records.\n"},
 	} {
 		if got := formatGroup(&c.report, noon); got != c.want {

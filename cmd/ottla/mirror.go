@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 )
 
@@ -37,7 +37,7 @@ func (f *connection) withMirrorClient(
 		if slices.Contains(args, "") {
 			return usageErrorf(c, "the name of a mirror or topic is empty")
 		}
-		cl, err := f.client(c.Context(), kgo.RequestTimeoutOverhead(admin.MirrorCommandTimeout))
+		cl, err := f.client(c.Context(), kgo.RequestTimeoutOverhead(mirroradmin.MirrorCommandTimeout))
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (f *connection) completeMirrors(c *cobra.Command, args []string, _ string) 
 		return nil, cobra.ShellCompDirectiveError
 	}
 	defer cl.Close()
-	resp, err := admin.AskMirror(c.Context(), cl, api.Request{Op: api.Describe})
+	resp, err := mirroradmin.AskMirror(c.Context(), cl, api.Request{Op: api.Describe})
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
@@ -62,7 +62,7 @@ func (f *connection) completeMirrors(c *cobra.Command, args []string, _ string) 
 		if len(args) == 0 {
 			names = append(names, m.Name)
 		} else if m.Name == args[0] && strings.Contains(c.Use, "TOPIC") {
-			names = admin.MirrorTopics(&m, func(t api.Topic) bool { return !slices.Contains(args[1:], t.Name) })
+			names = mirroradmin.MirrorTopics(&m, func(t api.Topic) bool { return !slices.Contains(args[1:], t.Name) })
 		}
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
@@ -72,13 +72,13 @@ func (f *connection) completeMirrors(c *cobra.Command, args []string, _ string) 
 func changeMirror(
 	c *cobra.Command, cl *kgo.Client, out *output, r api.Request, format func(api.Response) string,
 ) error {
-	resp, err := admin.AskMirror(c.Context(), cl, r)
+	resp, err := mirroradmin.AskMirror(c.Context(), cl, r)
 	if err != nil {
 		return err
 	}
-	refusal := admin.MirrorRefusal(r, resp)
+	refusal := mirroradmin.MirrorRefusal(r, resp)
 	if resp.Plan != nil {
-		warnEach(c, admin.FindingTexts(resp.Plan.Warnings))
+		warnEach(c, mirroradmin.FindingTexts(resp.Plan.Warnings))
 	}
 	switch {
 	case out.json():

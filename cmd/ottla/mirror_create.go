@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
@@ -167,7 +167,7 @@ func (f *mirrorFlags) alter(c *cobra.Command, cl *kgo.Client, name string) error
 	if !newSource && !newSettings {
 		return usageErrorf(c, "nothing to change: give one of --from, --from-config, --%s", strings.Join(settings, ", --"))
 	}
-	current, err := admin.DescribeMirror(c.Context(), cl, api.Request{Mirror: name})
+	current, err := mirroradmin.DescribeMirror(c.Context(), cl, api.Request{Mirror: name})
 	if err != nil {
 		return err
 	}

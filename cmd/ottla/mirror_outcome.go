@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -35,7 +36,7 @@ func formatPlan(r api.Request, resp api.Response) string {
 		fmt.Fprintf(&b, "Altered mirror %s.\n", cell(r.Mirror))
 	default:
 		fmt.Fprintf(&b, "Created mirror %s.\n\nNext: `%s`\n",
-			cell(r.Mirror), admin.MirrorCommand("status", r.Mirror, "--wait", "1h"))
+			cell(r.Mirror), mirroradmin.MirrorCommand("status", r.Mirror, "--wait", "1h"))
 	}
 	return b.String()
 }
@@ -62,7 +63,7 @@ func formatTransition(r api.Request, resp api.Response) string {
 		w.mirror = &resp.Mirrors[0]
 	}
 	topicsIn := func(phase state.Phase) string {
-		return cmp.Or(admin.Abbreviate(admin.MirrorTopicsIn(w.mirror, phase)), "no topic")
+		return cmp.Or(admin.Abbreviate(mirroradmin.MirrorTopicsIn(w.mirror, phase)), "no topic")
 	}
 	switch r.Op {
 	case api.Forward:
@@ -73,7 +74,7 @@ func formatTransition(r api.Request, resp api.Response) string {
 	default:
 		w.linef("Promoted %s.", topicsIn(state.Promoted))
 		w.writeLosses()
-		w.writeList("Warnings", admin.FindingTexts(w.mirror.Warnings))
+		w.writeList("Warnings", mirroradmin.FindingTexts(w.mirror.Warnings))
 		w.linef("\nNext: move the remaining clients. `%s` reports records that the source gets from now on",
 			w.command("status"))
 	}

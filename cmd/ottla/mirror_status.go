@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 )
 
@@ -22,7 +22,7 @@ func newMirrorList(to *connection) *cobra.Command {
 		Example: "  ottla mirror list",
 		Args:    cobra.NoArgs,
 		RunE: to.withMirrorClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
-			resp, err := admin.AskMirror(c.Context(), cl, api.Request{Op: api.Describe})
+			resp, err := mirroradmin.AskMirror(c.Context(), cl, api.Request{Op: api.Describe})
 			if err != nil {
 				return err
 			}
@@ -30,7 +30,7 @@ func newMirrorList(to *connection) *cobra.Command {
 			for _, m := range resp.Mirrors {
 				records, seconds := lagCells(m.State, m.Lag)
 				t.rows = append(t.rows, []any{m.Name, strings.Join(m.Source, ","), m.State, len(m.Topics),
-					records, seconds, len(admin.MirrorProblems(&m))})
+					records, seconds, len(mirroradmin.MirrorProblems(&m))})
 			}
 			return out.print(c, t)
 		}),
@@ -88,7 +88,7 @@ func (f *mirrorStatusFlags) run(c *cobra.Command, cl *kgo.Client, args []string)
 
 func (f *mirrorStatusFlags) read(c *cobra.Command, cl *kgo.Client, r api.Request) (*api.Mirror, error) {
 	if !c.Flags().Changed("wait") {
-		return admin.DescribeMirror(c.Context(), cl, r)
+		return mirroradmin.DescribeMirror(c.Context(), cl, r)
 	}
 	watch := watchOf(c.Context())
 	watch.persistIfHealthy()
@@ -98,7 +98,7 @@ func (f *mirrorStatusFlags) read(c *cobra.Command, cl *kgo.Client, r api.Request
 	}
 	var last string
 	var printed time.Time
-	return admin.AwaitMirror(c.Context(), &stickyBroker{client: cl}, r, f.wait, func(line string) {
+	return mirroradmin.AwaitMirror(c.Context(), &stickyBroker{client: cl}, r, f.wait, func(line string) {
 		if line != last && time.Since(printed) >= interval {
 			last, printed = line, time.Now()
 			fmt.Fprintln(watch.stderr, "waiting:", line)

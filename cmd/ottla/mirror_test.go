@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 )
 
 func TestMirrorCommandsMoveATopic(t *testing.T) {
@@ -92,7 +92,7 @@ func TestAUserWithoutRightsOnTheClusterSeesOnlyThatATopicIsMirrored(t *testing.T
 	if err := cl.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got := admin.MirroredAmong(t.Context(), cl, []string{"hidden", "orders"}); len(got) != 1 {
+	if got := mirroradmin.MirroredAmong(t.Context(), cl, []string{"hidden", "orders"}); len(got) != 1 {
 		t.Errorf("alice sees %v", got)
 	}
 }

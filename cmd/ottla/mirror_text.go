@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -26,7 +27,7 @@ func (w *mirrorText) linef(format string, args ...any) { fmt.Fprintf(w, format+"
 
 // command returns a mirror command for the same topics as the one that runs.
 func (w *mirrorText) command(verb string, flags ...string) string {
-	return admin.MirrorCommand(verb, w.mirror.Name, slices.Concat(w.named, flags)...)
+	return mirroradmin.MirrorCommand(verb, w.mirror.Name, slices.Concat(w.named, flags)...)
 }
 
 // cut returns how many of n entries are shown, and the line that stands for the others.
@@ -63,10 +64,10 @@ func (w *mirrorText) writeStatus() {
 	w.writeGroups()
 	w.writeLosses()
 	w.writeList("Users to create with `ottla user create`, because passwords cannot be copied", cells(m.UsersToCreate))
-	w.writeList("Warnings", admin.FindingTexts(m.Warnings))
-	w.writeList("Problems", admin.MirrorProblems(m))
-	w.writeList("In the way of a promotion", admin.MirrorBlockers(m))
-	w.linef("\nNext: %s", admin.NextMirrorStep(m, w.named))
+	w.writeList("Warnings", mirroradmin.FindingTexts(m.Warnings))
+	w.writeList("Problems", mirroradmin.MirrorProblems(m))
+	w.writeList("In the way of a promotion", mirroradmin.MirrorBlockers(m))
+	w.linef("\nNext: %s", mirroradmin.NextMirrorStep(m, w.named))
 }
 
 func settingsAsFlags(s state.Settings) string {
@@ -90,13 +91,13 @@ func settingsAsFlags(s state.Settings) string {
 func (w *mirrorText) writeSummary() {
 	var counts []string
 	for _, phase := range []state.Phase{state.Mirroring, state.Forwarding, state.Promoting, state.Promoted} {
-		if n := len(admin.MirrorTopicsIn(w.mirror, phase)); n > 0 {
+		if n := len(mirroradmin.MirrorTopicsIn(w.mirror, phase)); n > 0 {
 			counts = append(counts, fmt.Sprint(n, " ", phase))
 		}
 	}
 	w.linef("Topics: %s", cmp.Or(strings.Join(counts, ", "), "none"))
-	if admin.StillCopies(w.mirror) {
-		w.linef("Progress: %s", admin.MirrorProgress(w.mirror.Lag))
+	if mirroradmin.StillCopies(w.mirror) {
+		w.linef("Progress: %s", mirroradmin.MirrorProgress(w.mirror.Lag))
 	}
 }
 
@@ -109,7 +110,7 @@ func lagCells(phase state.Phase, l api.Lag) (records, seconds any) {
 // topicCondition returns a few words on a topic, and their rank: the lowest most needs attention.
 func topicCondition(t api.Topic) (rank int, words string) {
 	switch {
-	case admin.IsStopped(t):
+	case mirroradmin.IsStopped(t):
 		return 0, count(int64(t.Stopped), "partition") + " stopped"
 	case len(t.Problems) > 0:
 		return 1, "has a problem"

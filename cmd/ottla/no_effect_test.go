@@ -19,7 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/log/vfs"
 )
 
@@ -194,7 +195,7 @@ func TestATopicWithoutAQueueIsKnownToHaveNone(t *testing.T) {
 	t.Parallel()
 	n := startFailingNode(t)
 	defer n.stop(t)
-	configs, known := admin.ConfigsOfQueues(t.Context(), testClient(t, n.Addr().String()), "t")
+	configs, known := groupadmin.ConfigsOfQueues(t.Context(), testClient(t, n.Addr().String()), "t")
 	if len(configs) > 0 || !known {
 		t.Errorf("got %v, %v", configs, known)
 	}
@@ -202,7 +203,7 @@ func TestATopicWithoutAQueueIsKnownToHaveNone(t *testing.T) {
 
 func TestTheAdviceToAbortQuotesATransactionalID(t *testing.T) {
 	var b strings.Builder
-	report := &admin.TxnReport{ID: "$(a)\x01", State: "Ongoing", Partitions: []admin.TxnPartition{{HeldBack: 1}}}
+	report := &clusteradmin.TxnReport{ID: "$(a)\x01", State: "Ongoing", Partitions: []clusteradmin.TxnPartition{{HeldBack: 1}}}
 	writeTxnPartitions(&b, report, time.Time{})
 	if want := `abort '"$(a)\x01"'`; !strings.Contains(b.String(), want) {
 		t.Errorf("got %s, want %s", &b, want)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/base/login"
 )
 
@@ -82,7 +83,7 @@ func (w *commandWatch) options(seeds admin.Seeds, user login.Settings) []kgo.Opt
 		w.watch = admin.NewWatch(context.WithoutCancel(w.command.Context()), seeds, w.warn)
 		context.AfterFunc(w.watch.Context(), w.stop)
 		if c := w.command; c.HasParent() && slices.Contains(coordinatedCommands, c.Parent().Name()) {
-			w.stopCoordinators = admin.WatchCoordinators(w.watch.Context(), seeds, func(message string) {
+			w.stopCoordinators = clusteradmin.WatchCoordinators(w.watch.Context(), seeds, func(message string) {
 				fmt.Fprintf(w.stderr, "warning: %s.\n", message)
 			})
 		}

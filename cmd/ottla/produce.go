@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 )
 
 // produceFlags is how lines become records.
@@ -267,7 +267,7 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 	}
 	flushErr := cl.Flush(alive)
 	if failure := p.failure.Load(); failure != nil {
-		text := cmp.Or(refusalText(p.topic, *failure), admin.ExplainMirrorPolicy(alive, cl, p.topic, *failure))
+		text := cmp.Or(refusalText(p.topic, *failure), mirroradmin.ExplainMirrorPolicy(alive, cl, p.topic, *failure))
 		err := cannot("produce to topic "+p.topic, *failure, text)
 		if errors.Is(*failure, kgo.ErrRecordTimeout) { // franz-go does not say which error it has retried
 			err = fmt.Errorf(`%w; "ottla cluster health" shows failed brokers, disks and object stores`, err)

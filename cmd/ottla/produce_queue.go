@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol/queueheader"
 )
 
@@ -62,7 +62,7 @@ func (f *produceFlags) applySchedule(c *cobra.Command, topic string) error {
 	return f.to.use(c, func(cl *kgo.Client) error {
 		ctx, cancel := context.WithTimeout(c.Context(), time.Second)
 		defer cancel()
-		queues, known := admin.ConfigsOfQueues(ctx, cl, topic)
+		queues, known := groupadmin.ConfigsOfQueues(ctx, cl, topic)
 		for _, flag := range []string{"delay", "ttl", "priority"} {
 			enabled := func(configs map[string]string) bool {
 				return strings.EqualFold(configs["ottla.share."+flag+".enable"], "true")

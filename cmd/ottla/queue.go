@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol"
 )
 
@@ -38,7 +39,7 @@ func newQueueList(to *connection) *cobra.Command {
 		Example: "  ottla queue list",
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
-			queues, err := admin.ListQueues(c.Context(), cl)
+			queues, err := groupadmin.ListQueues(c.Context(), cl)
 			if err != nil && !admin.Unavailable(err) {
 				return err
 			}
@@ -75,7 +76,7 @@ the same key. Consumers hold the records IN FLIGHT. START is the first unfinishe
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeGroups,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			q, err := admin.DescribeQueue(c.Context(), cl, args[0])
+			q, err := groupadmin.DescribeQueue(c.Context(), cl, args[0])
 			if err != nil {
 				return err
 			}
@@ -89,7 +90,7 @@ the same key. Consumers hold the records IN FLIGHT. START is the first unfinishe
 	return c
 }
 
-func printQueue(c *cobra.Command, out *output, q *admin.Queue) error {
+func printQueue(c *cobra.Command, out *output, q *groupadmin.Queue) error {
 	w, warnings := c.OutOrStdout(), q.Warnings
 	consumers := count(int64(len(q.Members)), "consumer")
 	if q.ServesLeases() && q.PushDestination() == "" {
@@ -125,7 +126,7 @@ func printQueue(c *cobra.Command, out *output, q *admin.Queue) error {
 	}
 	if s := q.Total(); len(q.Partitions) > 1 {
 		row := []any{"(total)", nil, nil, nil, nil, nil, nil, nil}
-		if !slices.ContainsFunc(q.Partitions, func(p admin.QueuePartition) bool { return p.Error != "" }) {
+		if !slices.ContainsFunc(q.Partitions, func(p groupadmin.QueuePartition) bool { return p.Error != "" }) {
 			copy(row[4:], []any{s.Ready + s.Unscanned, s.Delayed, s.Blocked, s.InFlight})
 		}
 		t.rows = append(t.rows, row)
@@ -153,8 +154,8 @@ func (f *recordFlags) flag(c *cobra.Command) {
 	c.MarkFlagsMutuallyExclusive("offset", "key")
 }
 
-func (f *recordFlags) question(c *cobra.Command) (admin.QueueQuestion, error) {
-	q := admin.QueueQuestion{Topic: f.topic}
+func (f *recordFlags) question(c *cobra.Command) (groupadmin.QueueQuestion, error) {
+	q := groupadmin.QueueQuestion{Topic: f.topic}
 	if f.partition < -1 {
 		warnf(c, "--partition %d is negative, which means all partitions", f.partition)
 	}
@@ -190,7 +191,7 @@ func newQueueExplain(to *connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			findings, err := admin.ExplainQueue(c.Context(), cl, args[0], question)
+			findings, err := groupadmin.ExplainQueue(c.Context(), cl, args[0], question)
 			if err != nil {
 				return err
 			}
@@ -235,7 +236,7 @@ holds back the later records with its key. This command resolves one such record
 			if !retry && !skip { // --retry=false must not give the record up
 				return usageErrorf(c, "give --retry or --skip")
 			}
-			at, err := admin.UnblockQueue(c.Context(), cl, args[0], question, retry)
+			at, err := groupadmin.UnblockQueue(c.Context(), cl, args[0], question, retry)
 			if err != nil {
 				return err
 			}
@@ -254,7 +255,7 @@ holds back the later records with its key. This command resolves one such record
 }
 
 func newQueueRedrive(to *connection) *cobra.Command {
-	var o admin.RedriveOptions
+	var o groupadmin.RedriveOptions
 	var out output
 	c := &cobra.Command{
 		Use:   "redrive NAME",
@@ -275,7 +276,7 @@ have sent a few records that the next one sends again.`,
 			if o.Max < 0 {
 				return usageErrorf(c, "invalid --count %d: it must not be negative", o.Max)
 			}
-			done, err := admin.Redrive(c.Context(), cl, to.client, args[0], o)
+			done, err := groupadmin.Redrive(c.Context(), cl, to.client, args[0], o)
 			switch {
 			case err != nil && done.Sent+done.MissingCount == 0:
 				return err
@@ -293,7 +294,7 @@ have sent a few records that the next one sends again.`,
 	return c
 }
 
-func formatRedrive(done *admin.Redriven, o admin.RedriveOptions) string {
+func formatRedrive(done *groupadmin.Redriven, o groupadmin.RedriveOptions) string {
 	text, verb := "No dead letters to send.\n", "Sent"
 	if o.DryRun {
 		verb = "Would send"
@@ -301,7 +302,7 @@ func formatRedrive(done *admin.Redriven, o admin.RedriveOptions) string {
 	if done.Sent > 0 {
 		text = fmt.Sprintf("%s %s to %s.\n", verb, count(done.Sent, "dead letter"), cell(admin.Abbreviate(done.Topics)))
 		if o.To == "" {
-			text += admin.RedriveWarning + "\n"
+			text += groupadmin.RedriveWarning + "\n"
 		}
 		if done.Warning != "" {
 			text += done.Warning + "\n"
@@ -325,8 +326,8 @@ SQS workers and push are not members, and cause only a warning.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeGroups,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			served := admin.QueueServesLeases(c.Context(), cl, args[0])
-			err := admin.DeleteQueue(c.Context(), cl, args[0])
+			served := groupadmin.QueueServesLeases(c.Context(), cl, args[0])
+			err := groupadmin.DeleteQueue(c.Context(), cl, args[0])
 			if err == nil && served {
 				warnf(c, "SQS workers or push were using queue %s, and get no more records", cell(args[0]))
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 // queueFlag is a flag of "queue create" that sets one group config.
@@ -51,7 +51,7 @@ var impliedConfigs = []struct{ flag, config, value string }{
 }
 
 func newQueueCreate(to *connection) *cobra.Command {
-	var spec admin.QueueSpec
+	var spec groupadmin.QueueSpec
 	var pairs []string
 	var out output
 	var push pushFlags
@@ -137,12 +137,12 @@ func queueConfigs(c *cobra.Command, pairs []string) (map[string]string, error) {
 }
 
 // queueRetention returns nil without --retention.
-func queueRetention(c *cobra.Command) (admin.QueueRetention, error) {
+func queueRetention(c *cobra.Command) (groupadmin.QueueRetention, error) {
 	flag := c.Flag("retention")
 	if !flag.Changed {
 		return nil, nil
 	}
-	retention, err := admin.ParseQueueRetention(flag.Value.String())
+	retention, err := groupadmin.ParseQueueRetention(flag.Value.String())
 	if err != nil {
 		return nil, usageErrorf(c, "invalid --retention %q: %w", flag.Value, err)
 	}
@@ -179,7 +179,7 @@ func warnOfIdleFlags(c *cobra.Command, configs map[string]string) {
 	}
 }
 
-func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, push *pushFlags, out *output) error {
+func createQueue(c *cobra.Command, cl *kgo.Client, spec groupadmin.QueueSpec, push *pushFlags, out *output) error {
 	if err := push.prepare(c, cl, spec); err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/endpoint"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -30,14 +30,14 @@ func (f *pushFlags) flag(c *cobra.Command) {
 }
 
 // prepare adds a secret to spec if a flag asks for one, or if the queue begins to push and has none.
-func (f *pushFlags) prepare(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec) error {
+func (f *pushFlags) prepare(c *cobra.Command, cl *kgo.Client, spec groupadmin.QueueSpec) error {
 	_, hasURL := spec.Configs[config.PushURL]
 	dependent := []string{"push-concurrency", "push-timeout", "push-rotate-secret", "push-secret-file"}
 	at := slices.IndexFunc(dependent, c.Flags().Changed)
 	if !hasURL && at < 0 {
 		return nil
 	}
-	stored, _, err := admin.GroupConfigs(c.Context(), cl, spec.Name)
+	stored, _, err := groupadmin.GroupConfigs(c.Context(), cl, spec.Name)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (f *pushFlags) prepare(c *cobra.Command, cl *kgo.Client, spec admin.QueueSp
 }
 
 // finish turns push off, or warns of a new URL to which the brokers will not push. It hides q's credentials.
-func (f *pushFlags) finish(c *cobra.Command, cl *kgo.Client, q *admin.CreatedQueue) error {
+func (f *pushFlags) finish(c *cobra.Command, cl *kgo.Client, q *groupadmin.CreatedQueue) error {
 	u, _ := endpoint.ParseURL(q.Configs[config.PushURL]) // nil if none was given; the broker has checked any other
 	for name := range q.Configs {
 		if config.MayBeSecret(config.Group, name) {
@@ -68,12 +68,12 @@ func (f *pushFlags) finish(c *cobra.Command, cl *kgo.Client, q *admin.CreatedQue
 	q.PushSecret = f.newSecret
 	if f.off {
 		delete(q.Configs, config.PushURL)
-		return admin.SetGroupConfigs(c.Context(), cl, q.Name, map[string]*string{config.PushURL: nil})
+		return groupadmin.SetGroupConfigs(c.Context(), cl, q.Name, map[string]*string{config.PushURL: nil})
 	}
 	if u == nil {
 		return nil
 	}
-	if refusal, err := admin.PushRefusal(c.Context(), cl, q, endpoint.Origin(u)); err != nil {
+	if refusal, err := groupadmin.PushRefusal(c.Context(), cl, q, endpoint.Origin(u)); err != nil {
 		q.Warnings = append(q.Warnings, "cannot check that the brokers will push: "+err.Error())
 	} else if refusal != "" {
 		q.Warnings = append(q.Warnings, "nothing is pushed, and the records wait: "+protocol.Printable(refusal))

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 // says runs a command line whose words have no spaces, and checks that its output has each of want.
@@ -32,9 +32,9 @@ func (b broker) refuses(t *testing.T, line, want string) {
 	}
 }
 
-func (b broker) queue(t *testing.T, name string) *admin.Queue {
+func (b broker) queue(t *testing.T, name string) *groupadmin.Queue {
 	t.Helper()
-	var q admin.Queue
+	var q groupadmin.Queue
 	if err := json.Unmarshal([]byte(b.says(t, "", "queue describe -o json "+name)), &q); err != nil {
 		t.Fatal(err)
 	}

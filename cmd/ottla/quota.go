@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/protocol/quota"
 )
 
@@ -46,13 +46,13 @@ func newQuotaList(to *connection) *cobra.Command {
 		Example: "  ottla quota list",
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
-			quotas, err := admin.ListQuotas(c.Context(), cl)
+			quotas, err := accessadmin.ListQuotas(c.Context(), cl)
 			if err != nil {
 				return err
 			}
 			t := table{columns: []string{"entity", "quota", "value"}}
 			for _, q := range quotas {
-				t.rows = append(t.rows, []any{admin.FormatEntity(q.Entity), q.Key, quotaValue(q.Value)})
+				t.rows = append(t.rows, []any{accessadmin.FormatEntity(q.Entity), q.Key, quotaValue(q.Value)})
 			}
 			return out.print(c, t)
 		}),
@@ -105,21 +105,21 @@ func newQuotaUnset(to *connection) *cobra.Command {
 }
 
 func alterQuotas(c *cobra.Command, to *connection, name string, ops []kadm.AlterClientQuotaOp) error {
-	entity, err := admin.ParseEntity(name)
+	entity, err := accessadmin.ParseEntity(name)
 	if err != nil {
 		return usageErrorf(c, "%w", err)
 	}
 	var warnings []string
 	if !ops[0].Remove {
-		if warnings, err = admin.CheckEntity(entity); err != nil {
+		if warnings, err = accessadmin.CheckEntity(entity); err != nil {
 			return usageErrorf(c, "%w", err)
 		}
 	}
 	return to.use(c, func(cl *kgo.Client) error {
 		if ops[0].Remove {
-			warnings = absentQuotas(c.Context(), cl, admin.FormatEntity(entity), ops)
+			warnings = absentQuotas(c.Context(), cl, accessadmin.FormatEntity(entity), ops)
 		}
-		if err := admin.AlterQuotas(c.Context(), cl, entity, ops); err != nil {
+		if err := accessadmin.AlterQuotas(c.Context(), cl, entity, ops); err != nil {
 			return err
 		}
 		warnEach(c, warnings)
@@ -129,15 +129,15 @@ func alterQuotas(c *cobra.Command, to *connection, name string, ops []kadm.Alter
 
 // absentQuotas returns a warning for each quota that the entity does not have, if the caller may list them.
 func absentQuotas(ctx context.Context, cl *kgo.Client, entity string, ops []kadm.AlterClientQuotaOp) []string {
-	ctx, cancel := context.WithTimeout(ctx, admin.HintTimeout)
+	ctx, cancel := context.WithTimeout(ctx, accessadmin.HintTimeout)
 	defer cancel()
-	quotas, err := admin.ListQuotas(ctx, cl)
+	quotas, err := accessadmin.ListQuotas(ctx, cl)
 	if err != nil {
 		return nil
 	}
 	var warnings []string
 	for _, op := range ops {
-		same := func(q admin.Quota) bool { return q.Key == op.Key && admin.FormatEntity(q.Entity) == entity }
+		same := func(q accessadmin.Quota) bool { return q.Key == op.Key && accessadmin.FormatEntity(q.Entity) == entity }
 		if !slices.ContainsFunc(quotas, same) {
 			warnings = append(warnings, cell(entity)+" has no "+op.Key+`; "ottla quota list" shows the quotas`)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/protocol"
 )
 
@@ -49,7 +50,7 @@ func storageFailure(summary string, problems []string) error {
 	if len(problems) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s:\n%w", summary, admin.JoinLines(problems))
+	return fmt.Errorf("%s:\n%w", summary, storageadmin.JoinLines(problems))
 }
 
 func newStorageCheck(to *connection) *cobra.Command {
@@ -65,7 +66,7 @@ The exit code is 0 only if all brokers pass. The command needs Describe and Alte
 		Example: "  ottla storage check",
 		Args:    cobra.NoArgs,
 		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, _ string) error {
-			result, err := admin.CheckStorage(c.Context(), cl)
+			result, err := storageadmin.CheckStorage(c.Context(), cl)
 			if err != nil {
 				return err
 			}
@@ -138,7 +139,7 @@ holds it back. The command needs Describe and Alter on the cluster, and Describe
 		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, topic string) error {
 			ctx, cancel := timeout.context(c)
 			defer cancel()
-			result, err := admin.FlushStorage(ctx, cl, topic)
+			result, err := storageadmin.FlushStorage(ctx, cl, topic)
 			if err != nil {
 				return err
 			}
@@ -151,7 +152,7 @@ holds it back. The command needs Describe and Alter on the cluster, and Describe
 	return c
 }
 
-func printFlush(c *cobra.Command, out *output, result *admin.StorageFlush) error {
+func printFlush(c *cobra.Command, out *output, result *storageadmin.StorageFlush) error {
 	if out.json() {
 		return out.value(c, result)
 	}
@@ -183,7 +184,7 @@ func printFlush(c *cobra.Command, out *output, result *admin.StorageFlush) error
 	return nil
 }
 
-func flushedTables(tables []admin.FlushedTable) table {
+func flushedTables(tables []storageadmin.FlushedTable) table {
 	t := table{columns: []string{"table", "rows", "rejected", "flushed"}}
 	for _, f := range tables {
 		done := f.Problem == ""
@@ -225,7 +226,7 @@ command needs Describe and Alter on the cluster, and DescribeConfigs on the topi
 		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, topic string) error {
 			ctx, cancel := timeout.context(c)
 			defer cancel()
-			result, err := admin.VerifyStorage(ctx, cl, topic, deep)
+			result, err := storageadmin.VerifyStorage(ctx, cl, topic, deep)
 			if err != nil {
 				return err
 			}
@@ -240,7 +241,7 @@ command needs Describe and Alter on the cluster, and DescribeConfigs on the topi
 	return c
 }
 
-func printVerifiedObjects(c *cobra.Command, out *output, result *admin.StorageVerification) error {
+func printVerifiedObjects(c *cobra.Command, out *output, result *storageadmin.StorageVerification) error {
 	if out.json() {
 		return out.value(c, result)
 	}

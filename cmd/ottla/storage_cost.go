@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
-func printStorageCosts(c *cobra.Command, out *output, s *admin.StorageStatus) error {
+func printStorageCosts(c *cobra.Command, out *output, s *storageadmin.StorageStatus) error {
 	if s.InDirectory() {
 		return nil
 	}
@@ -17,7 +17,7 @@ func printStorageCosts(c *cobra.Command, out *output, s *admin.StorageStatus) er
 	}
 	w := c.OutOrStdout()
 	requests := fmt.Sprintf("requests are estimated once every broker has run for %.0f minutes",
-		admin.MinCostUptime.Minutes())
+		storageadmin.MinCostUptime.Minutes())
 	if usd := s.Cost.RequestsUSD; usd != nil {
 		requests = fmt.Sprintf("$%.2f for the requests of all topics, at each broker's average rate since its start", *usd)
 	}
@@ -29,7 +29,7 @@ func printStorageCosts(c *cobra.Command, out *output, s *admin.StorageStatus) er
 	return printTopicCosts(c, out, s.TopicCosts)
 }
 
-func printTopicCosts(c *cobra.Command, out *output, costs []admin.TopicCost) error {
+func printTopicCosts(c *cobra.Command, out *output, costs []storageadmin.TopicCost) error {
 	w := c.OutOrStdout()
 	if len(costs) == 0 {
 		_, err := fmt.Fprintln(w, "\nA topic's cost with and without diskless is estimated once producers write to it.")

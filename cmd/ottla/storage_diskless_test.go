@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
 func TestOperatorsSeeDisklessTopicsAndTheCostsOfThoseTheyMayDescribe(t *testing.T) {
@@ -91,7 +91,7 @@ func TestCostsWithoutAStoreNeedTheSameRights(t *testing.T) {
 
 func TestOnlyABucketHasAPrice(t *testing.T) {
 	for url, priced := range map[string]bool{"s3://bucket": true, "file:///objects": false} {
-		s := &admin.StorageStatus{Brokers: make([]admin.StorageBroker, 1)}
+		s := &storageadmin.StorageStatus{Brokers: make([]storageadmin.StorageBroker, 1)}
 		s.Brokers[0].URL = url
 		var text strings.Builder
 		c := new(cobra.Command)

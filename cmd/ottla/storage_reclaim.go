@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
 func newStorageReclaim(to *connection) *cobra.Command {
@@ -34,9 +34,9 @@ The command needs Describe and Alter on the cluster.`,
 		Example: "  ottla storage reclaim",
 		Args:    cobra.NoArgs,
 		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, _ string) error {
-			reclaim := admin.ReclaimStorage
+			reclaim := storageadmin.ReclaimStorage
 			if acceptLoss {
-				reclaim = admin.AcceptStorageLoss
+				reclaim = storageadmin.AcceptStorageLoss
 			}
 			if err := reclaim(c.Context(), cl); err != nil {
 				return err

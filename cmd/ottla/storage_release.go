@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
 func newStorageRelease(to *connection) *cobra.Command {
@@ -23,7 +23,7 @@ It refuses while a tiered partition has no working leader, and needs Describe an
 		Example: "  ottla storage release --accept-loss",
 		Args:    cobra.NoArgs,
 		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, _ string) error {
-			kept, err := admin.ReleaseStorage(c.Context(), cl, accepted)
+			kept, err := storageadmin.ReleaseStorage(c.Context(), cl, accepted)
 			if err != nil {
 				return err
 			}

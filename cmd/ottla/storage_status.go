@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
 // byteSize is a number of bytes in JSON, and has a unit in a table.
@@ -29,7 +29,7 @@ func (b byteSize) String() string {
 }
 
 // tieredSizeCells returns the local and the remote size of p, which may be nil.
-func tieredSizeCells(p *admin.TieredPartition) (local, remote any) {
+func tieredSizeCells(p *storageadmin.TieredPartition) (local, remote any) {
 	if p == nil {
 		return nil, nil
 	}
@@ -60,7 +60,7 @@ The command needs Describe on the cluster, and DescribeConfigs on the topics.`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: to.completeTopics,
 		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, topic string) error {
-			s, err := admin.DescribeStorage(c.Context(), cl, topic)
+			s, err := storageadmin.DescribeStorage(c.Context(), cl, topic)
 			if err != nil {
 				return err
 			}
@@ -73,7 +73,7 @@ The command needs Describe on the cluster, and DescribeConfigs on the topics.`,
 	return c
 }
 
-func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) error {
+func printStorageStatus(c *cobra.Command, out *output, s *storageadmin.StorageStatus) error {
 	if out.json() {
 		return out.value(c, s)
 	}
@@ -133,12 +133,12 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 	return printStorageCosts(c, out, s)
 }
 
-func sharedObjectsNote(s *admin.StorageStatus) string {
+func sharedObjectsNote(s *storageadmin.StorageStatus) string {
 	const lag = "LAG includes diskless records, which are already in the store's shared objects"
 	switch {
 	case s.SharedBytes > 0:
 		return fmt.Sprintf("%s: %s at the latest sweep\n\n", lag, byteSize(s.SharedBytes))
-	case slices.ContainsFunc(s.Partitions, func(p admin.TieredPartition) bool { return p.Diskless }):
+	case slices.ContainsFunc(s.Partitions, func(p storageadmin.TieredPartition) bool { return p.Diskless }):
 		return lag + "; REMOTE SIZE does not\n\n"
 	}
 	return ""

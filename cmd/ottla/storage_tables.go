@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/protocol/config"
 )
 
@@ -41,7 +41,7 @@ Without --yes the command changes nothing. It needs Describe and Alter on the cl
 }
 
 func dropTable(c *cobra.Command, cl *kgo.Client, name string) error {
-	if err := admin.DropTable(c.Context(), cl, name); err != nil {
+	if err := storageadmin.DropTable(c.Context(), cl, name); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "dropped table %s; \"ottla storage status\" lists it until its files are deleted\n", name)
@@ -49,7 +49,7 @@ func dropTable(c *cobra.Command, cl *kgo.Client, name string) error {
 }
 
 // printTables prints the Iceberg tables of `ottla storage status`, if there are any.
-func printTables(w io.Writer, tables []admin.TableStatus) {
+func printTables(w io.Writer, tables []storageadmin.TableStatus) {
 	if len(tables) == 0 {
 		return
 	}
@@ -75,7 +75,7 @@ func printTables(w io.Writer, tables []admin.TableStatus) {
 	fmt.Fprintln(w)
 }
 
-func tableLag(t *admin.TableStatus) any {
+func tableLag(t *storageadmin.TableStatus) any {
 	switch {
 	case t.LagRecords == nil:
 		return nil
@@ -86,7 +86,7 @@ func tableLag(t *admin.TableStatus) any {
 }
 
 // printVerifiedTables prints the tables of `ottla storage verify`, if there are any, and counts their files.
-func printVerifiedTables(w io.Writer, result *admin.StorageVerification) (files int64) {
+func printVerifiedTables(w io.Writer, result *storageadmin.StorageVerification) (files int64) {
 	if len(result.Tables) == 0 {
 		return 0
 	}
@@ -115,15 +115,16 @@ func (g *tableGuard) flag(c *cobra.Command) {
 }
 
 // check precedes the deletion of a plan's records, or of all if plan is nil.
-func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, plan []admin.PartitionTrim, topics ...string) (err error) {
-	if g.modes, err = admin.TableModes(c.Context(), cl, topics...); g.force {
+func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, plan []storageadmin.PartitionTrim,
+	topics ...string) (err error) {
+	if g.modes, err = storageadmin.TableModes(c.Context(), cl, topics...); g.force {
 		return nil // without the modes only a remark is missing
 	}
 	for _, topic := range topics {
 		if g.modes[topic] == "" {
 			continue
 		}
-		if err := admin.SaveToTable(c.Context(), cl, topic, plan); err != nil {
+		if err := storageadmin.SaveToTable(c.Context(), cl, topic, plan); err != nil {
 			return fmt.Errorf("nothing was deleted: %w, or add --force to give those records up", err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/log/vfs"
 )
 
@@ -52,7 +52,7 @@ func TestStorageCommandsFollowATieredTopic(t *testing.T) {
 	b.prints(t, "topic create t --tiered")
 	b.ottla(t, "a\nb\nc\n", "produce", "t")
 	b.prints(t, "storage flush", "flushed 1 tiered partition and the journal", "1 topic without tiering: plain")
-	var s admin.StorageStatus
+	var s storageadmin.StorageStatus
 	if err := json.Unmarshal([]byte(b.ottla(t, "", "storage", "status", "t", "-o", "json")), &s); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 func TestProgressStaysOffATerminalThatShowsRecords(t *testing.T) {
@@ -47,7 +47,7 @@ func TestProgressStaysOffATerminalThatShowsRecords(t *testing.T) {
 
 func TestLagSecondsHaveAtMostThreeDecimals(t *testing.T) {
 	for age := time.Duration(0); age < 5*time.Second; age += time.Millisecond {
-		unread := admin.UnreadTimes{{Topic: "t"}: noon.Add(-age)}
+		unread := groupadmin.UnreadTimes{{Topic: "t"}: noon.Add(-age)}
 		shown := cell(*unread.LagSeconds(&kadm.GroupMemberLag{Topic: "t", Lag: 1}, noon))
 		if _, decimals, _ := strings.Cut(shown, "."); len(decimals) > 3 {
 			t.Fatalf("a lag of %s is shown as %s", age, shown)

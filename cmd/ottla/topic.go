@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -221,7 +223,7 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 	topics.EachPartition(func(p kadm.PartitionDetail) {
 		leaders[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p.Leader
 	})
-	tiered, tabled := admin.StoredPartitions(ctx, cl, leaders)
+	tiered, tabled := storageadmin.StoredPartitions(ctx, cl, leaders)
 	if len(tiered) > 0 {
 		t.columns = append(t.columns, "local size", "remote size")
 	}
@@ -260,11 +262,11 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 			t.rows = append(t.rows, row)
 		}
 	}
-	addMirrorColumns(&t, admin.MirroredAmong(ctx, cl, names))
+	addMirrorColumns(&t, mirroradmin.MirroredAmong(ctx, cl, names))
 	return t, cannot("list offsets", cmp.Or(startsErr, endsErr), "")
 }
 
-func disklessCells(p *admin.TieredPartition) []any {
+func disklessCells(p *storageadmin.TieredPartition) []any {
 	if p == nil {
 		return []any{nil, nil}
 	}

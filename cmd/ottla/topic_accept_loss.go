@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
 
@@ -41,7 +42,7 @@ Without --yes the command lists what each partition would keep and lose, and cha
 			}
 			defer cl.Close()
 			topic := args[0]
-			lost, err := admin.PreviewLoss(c.Context(), cl, topic)
+			lost, err := clusteradmin.PreviewLoss(c.Context(), cl, topic)
 			switch {
 			case err != nil:
 				return cannot("examine topic "+topic, err, "")
@@ -54,14 +55,14 @@ Without --yes the command lists what each partition would keep and lose, and cha
 				partitions = append(partitions, l.Partition)
 			}
 			if !yes {
-				printLosses(c.OutOrStdout(), lost, admin.Loss.Forecast)
+				printLosses(c.OutOrStdout(), lost, clusteradmin.Loss.Forecast)
 				return fmt.Errorf("nothing was changed: add --yes to accept this loss in partitions %v of topic %s "+
 					"for good", partitions, topic)
 			}
-			elected, err := admin.AcceptLoss(c.Context(), cl, topic, partitions)
-			lost = slices.DeleteFunc(lost, func(l admin.Loss) bool { return !slices.Contains(elected, l.Partition) })
-			admin.AwaitOnline(c.Context(), cl, lost)
-			printLosses(c.OutOrStdout(), lost, admin.Loss.Result)
+			elected, err := clusteradmin.AcceptLoss(c.Context(), cl, topic, partitions)
+			lost = slices.DeleteFunc(lost, func(l clusteradmin.Loss) bool { return !slices.Contains(elected, l.Partition) })
+			clusteradmin.AwaitOnline(c.Context(), cl, lost)
+			printLosses(c.OutOrStdout(), lost, clusteradmin.Loss.Result)
 			return err
 		},
 	}
@@ -70,7 +71,7 @@ Without --yes the command lists what each partition would keep and lose, and cha
 }
 
 // printLosses describes the losses of one topic, and warns of split transactions if there are any losses.
-func printLosses(w io.Writer, lost []admin.Loss, describe func(admin.Loss) string) {
+func printLosses(w io.Writer, lost []clusteradmin.Loss, describe func(clusteradmin.Loss) string) {
 	for _, l := range lost {
 		fmt.Fprintln(w, describe(l))
 	}

@@ -4,21 +4,21 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
 
 func TestAcceptLossWarnsOfSplitTransactionsOnlyAfterALoss(t *testing.T) {
 	for name, test := range map[string]struct {
-		lost []admin.Loss
+		lost []clusteradmin.Loss
 		want bool
 	}{
 		"the election failed": {nil, false},
-		"the catalog":         {[]admin.Loss{{Topic: protocol.CatalogTopic}}, false},
-		"a topic":             {[]admin.Loss{{Topic: "orders"}}, true},
+		"the catalog":         {[]clusteradmin.Loss{{Topic: protocol.CatalogTopic}}, false},
+		"a topic":             {[]clusteradmin.Loss{{Topic: "orders"}}, true},
 	} {
 		var out strings.Builder
-		printLosses(&out, test.lost, admin.Loss.Result)
+		printLosses(&out, test.lost, clusteradmin.Loss.Result)
 		if strings.Contains(out.String(), splitTransactions) != test.want {
 			t.Errorf("%s: %q", name, out.String())
 		}

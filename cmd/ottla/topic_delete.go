@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
 func newTopicDelete(to *connection) *cobra.Command {
@@ -27,7 +27,7 @@ the topic if that fails.`,
 			if err := tables.check(c, cl, nil, names...); err != nil {
 				return err
 			}
-			results, err := admin.DeleteTopics(c.Context(), cl, tables.force, names...)
+			results, err := storageadmin.DeleteTopics(c.Context(), cl, tables.force, names...)
 			if err != nil {
 				return err
 			}

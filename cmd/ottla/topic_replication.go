@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
 
@@ -14,7 +14,7 @@ import (
 // them. No topics means all of them, including the internal ones.
 func changeReplication(c *cobra.Command, cl *kgo.Client, topics []string, factor int) error {
 	ctx := c.Context()
-	change, err := admin.PlanReplicationChange(ctx, cl, topics, factor)
+	change, err := clusteradmin.PlanReplicationChange(ctx, cl, topics, factor)
 	if err != nil {
 		return err
 	}

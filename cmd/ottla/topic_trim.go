@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/protocol"
 )
 
@@ -98,8 +99,8 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 		return err
 	}
 	defer cl.Close()
-	trims, err := admin.PlanTrim(c.Context(), cl, topic, o.partitions, before)
-	loss, lossy := errors.AsType[*admin.TrimLoss](err)
+	trims, err := storageadmin.PlanTrim(c.Context(), cl, topic, o.partitions, before)
+	loss, lossy := errors.AsType[*storageadmin.TrimLoss](err)
 	switch {
 	case lossy && o.acceptLoss:
 		trims = loss.Plan
@@ -114,7 +115,7 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 		return err
 	} else {
 		overrides := protocol.DeleteOverrides{AcceptLoss: lossy, SkipTable: o.tables.force}
-		trims, err = admin.TrimWith(c.Context(), cl, topic, trims, overrides)
+		trims, err = storageadmin.TrimWith(c.Context(), cl, topic, trims, overrides)
 		err = o.tables.explain(err)
 		if len(trims) == 0 {
 			return err

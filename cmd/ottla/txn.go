@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 func newTxn() *cobra.Command {
@@ -54,7 +55,7 @@ func newTxnList(to *connection) *cobra.Command {
 				return err
 			}
 			for _, d := range all.Sorted() {
-				open, isOpen := admin.TxnOpenFor(&d, time.Now())
+				open, isOpen := clusteradmin.TxnOpenFor(&d, time.Now())
 				if d.Err != nil || longer > 0 && (!isOpen || open < longer) {
 					continue // it is gone since, or not asked for
 				}
@@ -89,7 +90,7 @@ read_committed consumers cannot read yet.`,
 			t := table{columns: []string{"id", "state", "topic", "partition", "first offset", "held back"}}
 			var missing error
 			for _, id := range ids {
-				s, err := admin.ExplainTxn(c.Context(), kadm.NewClient(cl), id)
+				s, err := clusteradmin.ExplainTxn(c.Context(), kadm.NewClient(cl), id)
 				if err = cannot("describe transactional id "+id, err, ""); s == nil {
 					return err
 				}
@@ -122,7 +123,7 @@ instance of it would: the application has to create a new producer.`,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, ids []string) error {
 			for _, id := range ids {
-				if err := admin.AbortTxn(c.Context(), cl, id); err != nil {
+				if err := clusteradmin.AbortTxn(c.Context(), cl, id); err != nil {
 					return cannot("abort the transaction of "+id, err, "")
 				}
 				fmt.Fprintf(c.OutOrStdout(), "aborted the transaction of %s\n", id)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
 
@@ -26,7 +27,7 @@ how many records it holds back from read_committed consumers.`,
 		Example: "  ottla txn explain checkout-1",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			r, missing := admin.ExplainTxn(c.Context(), kadm.NewClient(cl), args[0])
+			r, missing := clusteradmin.ExplainTxn(c.Context(), kadm.NewClient(cl), args[0])
 			if missing = cannot("describe transactional id "+args[0], missing, ""); r == nil {
 				return missing
 			}
@@ -42,7 +43,7 @@ how many records it holds back from read_committed consumers.`,
 }
 
 // formatTxn writes the report as text.
-func formatTxn(r *admin.TxnReport, now time.Time) string {
+func formatTxn(r *clusteradmin.TxnReport, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Transactional id %s has producer id %d and epoch %d. Its coordinator is broker %d.\n",
 		protocol.Printable(r.ID), r.Producer, r.Epoch, r.Coordinator)
@@ -71,7 +72,7 @@ func formatTxn(r *admin.TxnReport, now time.Time) string {
 	return b.String()
 }
 
-func writeTxnPartitions(b *strings.Builder, r *admin.TxnReport, now time.Time) {
+func writeTxnPartitions(b *strings.Builder, r *clusteradmin.TxnReport, now time.Time) {
 	if len(r.Partitions) == 0 {
 		return
 	}
@@ -89,7 +90,7 @@ func writeTxnPartitions(b *strings.Builder, r *admin.TxnReport, now time.Time) {
 		fmt.Fprintf(b, "first offset %d, last write %s; %s held back from read_committed consumers\n",
 			*p.FirstOffset, ago(now.Sub(*p.LastWritten)), count(p.HeldBack, "record"))
 	}
-	holdsBack := slices.ContainsFunc(r.Partitions, func(p admin.TxnPartition) bool { return p.HeldBack > 0 })
+	holdsBack := slices.ContainsFunc(r.Partitions, func(p clusteradmin.TxnPartition) bool { return p.HeldBack > 0 })
 	if holdsBack && r.State == "Ongoing" {
 		fmt.Fprintf(b, "\nTo abort it now and fence its producer, run: ottla txn abort %s\n",
 			admin.ShellQuote(protocol.Printable(r.ID)))

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 )
 
 func newUser() *cobra.Command {
@@ -33,7 +33,7 @@ func newUserList(to *connection) *cobra.Command {
 		Example: "  ottla user list",
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
-			users, err := admin.ListUsers(c.Context(), cl)
+			users, err := accessadmin.ListUsers(c.Context(), cl)
 			if err != nil {
 				return err
 			}
@@ -91,7 +91,7 @@ nothing until "ottla acl allow" allows it.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			var chosen []kadm.ScramMechanism
 			for _, name := range mechanisms {
-				m, ok := admin.ParseMechanism(name)
+				m, ok := accessadmin.ParseMechanism(name)
 				if !ok {
 					return usageErrorf(c, "invalid --mechanisms %q: use SCRAM-SHA-256 or SCRAM-SHA-512", name)
 				}
@@ -105,7 +105,7 @@ nothing until "ottla acl allow" allows it.`,
 			}
 			return to.use(c, func(cl *kgo.Client) error {
 				err := password.set(c, func(password string) (bool, error) {
-					return admin.CreateUser(c.Context(), cl, args[0], password, chosen)
+					return accessadmin.CreateUser(c.Context(), cl, args[0], password, chosen)
 				})
 				if err == nil {
 					fmt.Fprintln(c.ErrOrStderr(), "created user", cell(args[0]))
@@ -130,9 +130,9 @@ open until connections.max.reauth.ms makes them log in again. Access keys keep w
 		Example: "  ottla user set-password alice > alice.password",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			hasKeys := admin.HasAccessKeys(c.Context(), cl, args[0]) // first, since the password may be the caller's
+			hasKeys := accessadmin.HasAccessKeys(c.Context(), cl, args[0]) // first, since the password may be the caller's
 			err := password.set(c, func(password string) (bool, error) {
-				return admin.SetPassword(c.Context(), cl, args[0], password)
+				return accessadmin.SetPassword(c.Context(), cl, args[0], password)
 			})
 			if err != nil {
 				return err
@@ -159,7 +159,7 @@ delegation tokens are deleted too, and the queues that it has set up wait until 
 		Example: "  ottla user delete alice",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			if err := warnIfUnconfirmed(c, admin.DeleteUser(c.Context(), cl, args[0])); err != nil {
+			if err := warnIfUnconfirmed(c, accessadmin.DeleteUser(c.Context(), cl, args[0])); err != nil {
 				return err
 			}
 			fmt.Fprintln(c.ErrOrStderr(), "deleted user", cell(args[0]))

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/internal/meta/accesskey"
 )
 
@@ -28,7 +28,7 @@ without a password. A user can have 10 keys. For a user called list or delete, p
 			if name, typed := strings.CutPrefix(user, "User:"); typed {
 				warnf(c, "the key will act as a user called %q, and ACLs for %q do not apply to it", user, name)
 			}
-			id, secret, err := admin.CreateAccessKey(c.Context(), cl, user)
+			id, secret, err := accessadmin.CreateAccessKey(c.Context(), cl, user)
 			if err := warnIfUnconfirmed(c, err); err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ func newUserKeyList(to *connection) *cobra.Command {
 			if len(args) > 0 {
 				filter.User = args[0]
 			}
-			keys, err := admin.ListAccessKeys(c.Context(), cl, filter)
+			keys, err := accessadmin.ListAccessKeys(c.Context(), cl, filter)
 			if err != nil {
 				return err
 			}
@@ -79,7 +79,7 @@ func newUserKeyDelete(to *connection) *cobra.Command {
 		Example: "  ottla user key delete OTLAEXAMPLE234567ABC",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			if err := warnIfUnconfirmed(c, admin.DeleteAccessKey(c.Context(), cl, args[0])); err != nil {
+			if err := warnIfUnconfirmed(c, accessadmin.DeleteAccessKey(c.Context(), cl, args[0])); err != nil {
 				return err
 			}
 			fmt.Fprintln(c.ErrOrStderr(), "deleted access key", args[0])
@@ -90,7 +90,7 @@ func newUserKeyDelete(to *connection) *cobra.Command {
 
 // warnIfUnconfirmed keeps a broker that has just failed from failing a change that has been made.
 func warnIfUnconfirmed(c *cobra.Command, err error) error {
-	if !errors.Is(err, admin.ErrUnconfirmed) {
+	if !errors.Is(err, accessadmin.ErrUnconfirmed) {
 		return err
 	}
 	warnf(c, "%v", err)

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	ottlaadmin "ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/groupadmin"
 )
 
 // changeConfig sets "NAME=VALUE", or deletes "NAME".
@@ -110,7 +112,7 @@ func TestGivingUpABacklogNeedsReadOrDeleteOnItsTopic(t *testing.T) {
 func (c *testCluster) expectBlocked(want string) {
 	c.t.Helper()
 	time.Sleep(time.Minute)
-	findings, err := ottlaadmin.CheckHealth(c.t.Context(), ottlaadmin.Seeds{
+	findings, err := clusteradmin.CheckHealth(c.t.Context(), ottlaadmin.Seeds{
 		Addresses: []string{address(0)},
 		Options: []kgo.Opt{
 			kgo.Dialer(c.network.Host(clientHost)), kgo.SASL(plain.Auth{User: Admin, Pass: Password}.AsMechanism()),
@@ -128,8 +130,8 @@ func TestHealthNamesAGroupThatHoldsTheDiskWithoutTheRightToRead(t *testing.T) {
 		admin.MustSucceed(7, createTopic(orders, 1))
 		admin.add(rule(allow, "bob", all, group, "old"), rule(allow, "bob", describe, topic, orders))
 		c.subscribe("bob", "old")
-		expiring := ottlaadmin.QueueSpec{Name: "g", Topic: orders, Configs: map[string]string{"ottla.share.ttl.ms": "1"}}
-		if _, err := ottlaadmin.CreateQueue(t.Context(), root, expiring); err != nil {
+		expiring := groupadmin.QueueSpec{Name: "g", Topic: orders, Configs: map[string]string{"ottla.share.ttl.ms": "1"}}
+		if _, err := groupadmin.CreateQueue(t.Context(), root, expiring); err != nil {
 			t.Fatal(err)
 		}
 		admin.MustSucceed(1, changeOrders("ottla.retention=until-finished"))

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	tools "ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/log/vfs"
@@ -56,7 +56,7 @@ func TestMirrorCommandsNeedAlterAndStatusShowsOnlyVisibleTopics(t *testing.T) {
 			rule(allow, "alice", describe, topic, orders))
 		ask := func(user string, req api.Request, want error) api.Response {
 			t.Helper()
-			resp, err := tools.AskMirror(t.Context(), c.client(user), req)
+			resp, err := mirroradmin.AskMirror(t.Context(), c.client(user), req)
 			if !errors.Is(err, want) || len(resp.Refused) > 0 {
 				t.Fatalf("%s by %s: error %v, refused %v; want %v", req, user, err, resp.Refused, want)
 			}

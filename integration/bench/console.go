@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"ottla/integration/process"
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 var consoleWorkloads = []workload{
@@ -109,7 +109,7 @@ func fillForConsole(ctx context.Context, cl *kgo.Client, names []string) error {
 		return fmt.Errorf("create the groups: %w", err)
 	}
 	for i := range consoleQueues {
-		if _, err := admin.CreateQueue(ctx, cl, admin.QueueSpec{Name: fmt.Sprint("queue-", i)}); err != nil {
+		if _, err := groupadmin.CreateQueue(ctx, cl, groupadmin.QueueSpec{Name: fmt.Sprint("queue-", i)}); err != nil {
 			return err
 		}
 	}

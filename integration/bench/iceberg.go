@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/schema"
@@ -146,7 +146,7 @@ func (n *tableNode) backfill(ctx context.Context, topic, mode string) error {
 
 // checkTable fails unless a topic's table has a row for each record. It returns the size of the data files.
 func (n *tableNode) checkTable(ctx context.Context, topic string) (bytes int64, err error) {
-	status, err := admin.DescribeStorage(ctx, n.client, topic)
+	status, err := storageadmin.DescribeStorage(ctx, n.client, topic)
 	if err != nil {
 		return 0, err
 	}

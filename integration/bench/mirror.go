@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/kafka"
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -92,13 +92,13 @@ func (n mirrorNode) fill(ctx context.Context, topic string, partitions int32, p 
 
 // ask sends a request about the node's only mirror. A refusal is an error.
 func (n mirrorNode) ask(ctx context.Context, req api.Request) (api.Response, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.address), kgo.RequestTimeoutOverhead(admin.MirrorCommandTimeout))
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.address), kgo.RequestTimeoutOverhead(mirroradmin.MirrorCommandTimeout))
 	if err != nil {
 		return api.Response{}, err
 	}
 	defer client.Close()
 	req.Mirror = "bench"
-	resp, err := admin.AskMirror(ctx, client, req)
+	resp, err := mirroradmin.AskMirror(ctx, client, req)
 	if err == nil && len(resp.Refused) > 0 {
 		err = fmt.Errorf("%s: %s", req, resp.Refused[0].Text)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 const (
@@ -169,7 +169,7 @@ func (q shareQueue) configure(ctx context.Context, pairs ...string) error {
 	for i := 0; i < len(pairs); i += 2 {
 		configs[pairs[i]] = value(pairs[i+1])
 	}
-	return admin.SetGroupConfigs(ctx, client, q.name, configs)
+	return groupadmin.SetGroupConfigs(ctx, client, q.name, configs)
 }
 
 // create creates the topic and configures the group.

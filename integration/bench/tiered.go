@@ -17,7 +17,7 @@ import (
 
 	"ottla/integration/process"
 	"ottla/integration/seaweed"
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
 var tieredWorkloads = []workload{
@@ -182,20 +182,20 @@ func (c *tieredCluster) configure(ctx context.Context, topic string, config map[
 
 // flush uploads all records of a topic.
 func (c *tieredCluster) flush(ctx context.Context, topic string) error {
-	flushed, err := admin.FlushStorage(ctx, c.client, topic)
+	flushed, err := storageadmin.FlushStorage(ctx, c.client, topic)
 	if err != nil {
 		return err
 	}
-	return admin.JoinLines(flushed.Problems)
+	return storageadmin.JoinLines(flushed.Problems)
 }
 
 // await waits until the leader of each partition of tieredTopic has claimed it and ready is true, and
 // returns the partitions.
 func (c *tieredCluster) await(
-	ctx context.Context, what string, ready func(admin.TieredPartition) bool,
-) (partitions []admin.TieredPartition, err error) {
+	ctx context.Context, what string, ready func(storageadmin.TieredPartition) bool,
+) (partitions []storageadmin.TieredPartition, err error) {
 	err = poll(ctx, what, func() error {
-		status, err := admin.DescribeStorage(ctx, c.client, tieredTopic)
+		status, err := storageadmin.DescribeStorage(ctx, c.client, tieredTopic)
 		if err != nil {
 			return err
 		}
@@ -205,14 +205,14 @@ func (c *tieredCluster) await(
 				return fmt.Errorf("%+v", p.Partition)
 			}
 		}
-		return admin.JoinLines(status.Missing)
+		return storageadmin.JoinLines(status.Missing)
 	})
 	return partitions, err
 }
 
 // awaitBucketOnly waits until no leader has a record of tieredTopic on its disk.
-func (c *tieredCluster) awaitBucketOnly(ctx context.Context) ([]admin.TieredPartition, error) {
-	return c.await(ctx, "local retention", func(p admin.TieredPartition) bool { return p.LocalStart == p.HighWatermark })
+func (c *tieredCluster) awaitBucketOnly(ctx context.Context) ([]storageadmin.TieredPartition, error) {
+	return c.await(ctx, "local retention", func(p storageadmin.TieredPartition) bool { return p.LocalStart == p.HighWatermark })
 }
 
 // loadBucket creates tieredTopic with one replica and fills it, so that its records are only in the bucket.
@@ -225,7 +225,7 @@ func (c *tieredCluster) loadBucket(ctx context.Context, partitions int32, bytes 
 	})
 	for ; err == nil && bytes > 0; bytes -= loadStep {
 		if err = c.fill(ctx, min(bytes, loadStep)); err == nil {
-			_, err = c.await(ctx, "uploads", func(p admin.TieredPartition) bool {
+			_, err = c.await(ctx, "uploads", func(p storageadmin.TieredPartition) bool {
 				return p.LagBytes <= max(loadStep/2/int64(partitions), 64<<20)
 			})
 		}
@@ -248,7 +248,7 @@ func (c *tieredCluster) fill(ctx context.Context, bytes int64) error {
 }
 
 // restart stops and starts a single node, and waits until it serves tieredTopic.
-func (c *tieredCluster) restart(ctx context.Context) ([]admin.TieredPartition, error) {
+func (c *tieredCluster) restart(ctx context.Context) ([]storageadmin.TieredPartition, error) {
 	n := c.nodes[0]
 	if err := n.Stop(ctx); err != nil {
 		return nil, err
@@ -256,5 +256,5 @@ func (c *tieredCluster) restart(ctx context.Context) ([]admin.TieredPartition, e
 	if err := n.start(ctx); err != nil {
 		return nil, err
 	}
-	return c.await(ctx, "the restarted leader", func(admin.TieredPartition) bool { return true })
+	return c.await(ctx, "the restarted leader", func(storageadmin.TieredPartition) bool { return true })
 }

@@ -10,6 +10,7 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/log/vfs"
 )
@@ -80,17 +81,17 @@ func TestAFollowerSetsAsideItsPartOfALostObjectUntilATrim(t *testing.T) {
 		r.expectSetAside()
 
 		cl, directory := r.all.client(t), r.setAside()
-		verified, err := admin.VerifyStorage(t.Context(), cl, "t", false)
+		verified, err := storageadmin.VerifyStorage(t.Context(), cl, "t", false)
 		r.check(err)
 		if !strings.Contains(strings.Join(verified.Problems, "\n"), directory) {
 			t.Errorf("the verification has the problems %q, want one about %s", verified.Problems, directory)
 		}
-		_, err = admin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: "10"})
-		loss, refused := errors.AsType[*admin.TrimLoss](err)
+		_, err = storageadmin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: "10"})
+		loss, refused := errors.AsType[*storageadmin.TrimLoss](err)
 		if !refused || !strings.Contains(err.Error(), directory) {
 			t.Fatalf("the plan of the trim has the error %v, want a refusal that names %s", err, directory)
 		}
-		_, err = admin.TrimAcceptingLoss(t.Context(), cl, "t", loss.Plan)
+		_, err = storageadmin.TrimAcceptingLoss(t.Context(), cl, "t", loss.Plan)
 		r.check(err)
 		r.awaitNothingAside()
 		r.append(1)
@@ -181,8 +182,8 @@ func TestHealthAdvisesSavingTheSharedObjectsOfALostObjectWithoutPointers(t *test
 		r.lose(key)
 		time.Sleep(time.Minute)
 		r.awaitHealth(0, "copy those before a trim")
-		_, err := admin.PlanTrim(t.Context(), r.all.client(t), "t", nil, admin.Position{Text: "end"})
-		if _, refused := errors.AsType[*admin.TrimLoss](err); !refused || len(r.sharedObjects()) == 0 {
+		_, err := storageadmin.PlanTrim(t.Context(), r.all.client(t), "t", nil, admin.Position{Text: "end"})
+		if _, refused := errors.AsType[*storageadmin.TrimLoss](err); !refused || len(r.sharedObjects()) == 0 {
 			t.Errorf("the plan of the trim has the error %v, and the shared objects are %v", err, r.sharedObjects())
 		}
 	})
@@ -199,8 +200,8 @@ func TestATrimRightAfterAFailoverKnowsOfTheLostObject(t *testing.T) {
 		closeNode(t, r.nodes[2].Node)
 		r.lose(key)
 		time.Sleep(time.Second)
-		_, err := admin.PlanTrim(t.Context(), r.nodes[0].client(t), "t", nil, admin.Position{Text: "5"})
-		if _, refused := errors.AsType[*admin.TrimLoss](err); !refused || !strings.Contains(err.Error(), "node 3") {
+		_, err := storageadmin.PlanTrim(t.Context(), r.nodes[0].client(t), "t", nil, admin.Position{Text: "5"})
+		if _, refused := errors.AsType[*storageadmin.TrimLoss](err); !refused || !strings.Contains(err.Error(), "node 3") {
 			t.Errorf("the plan of the trim has the error %v, want a refusal that names node 3", err)
 		}
 	})

@@ -14,7 +14,8 @@ import (
 
 	"ottla"
 	"ottla/integration/txnclient"
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/status"
@@ -221,8 +222,8 @@ func TestADecommissionWaitsForTheLastCopyOnItsNode(t *testing.T) {
 		r.lose(key)
 		r.reassign(r.all, "t", 2)
 		decommission := func() error {
-			return admin.Decommission(t.Context(), r.all.client(t), 4, func(p admin.DecommissionProgress) {
-				if p.Step == admin.AwaitingShutdown {
+			return clusteradmin.Decommission(t.Context(), r.all.client(t), 4, func(p clusteradmin.DecommissionProgress) {
+				if p.Step == clusteradmin.AwaitingShutdown {
 					closeNode(t, r.nodes[3].Node)
 				}
 			})
@@ -275,7 +276,7 @@ func TestAnObjectWithoutAnotherCopyIsReportedWithoutAReaderAndFailsAFlush(t *tes
 				damage(r, key)
 				r.restart(0)
 				r.awaitHealth(0, "no running replica has its records")
-				flushed, err := admin.FlushStorage(t.Context(), r.all.client(t), "")
+				flushed, err := storageadmin.FlushStorage(t.Context(), r.all.client(t), "")
 				r.check(err)
 				if len(flushed.Problems) == 0 || !strings.HasPrefix(flushed.Problems[0], "t-0: object missing or corrupt") {
 					t.Errorf("the flush has the problems %q, want the lost object", flushed.Problems)
@@ -462,7 +463,7 @@ func TestALostDiskAndALostObjectLeaveTheSharedObjectsAndAreCounted(t *testing.T)
 		if len(r.sharedObjects()) == 0 {
 			t.Error("the sweep has deleted the last copy")
 		}
-		losses, err := admin.PreviewLoss(t.Context(), r.nodes[0].client(t), "t")
+		losses, err := clusteradmin.PreviewLoss(t.Context(), r.nodes[0].client(t), "t")
 		r.check(err)
 		if said := losses[0].Forecast(); !strings.Contains(said, "Objects are missing for 3 records") {
 			t.Errorf("the forecast does not count the lost object: %s", said)

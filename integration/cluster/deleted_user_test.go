@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/groupadmin"
 )
 
 // startNodeWithCarol returns the static user alice and the SCRAM user carol. The ACLs allow both everything.
@@ -27,7 +29,7 @@ func startNodeWithCarol(t *testing.T) (n *saslNode, alice, carol *node) {
 
 func (n *node) expectQueueProblems(t *testing.T, want ...string) {
 	t.Helper()
-	findings, err := admin.CheckHealth(t.Context(), admin.Seeds{Addresses: []string{n.Addr().String()}, Options: n.opts})
+	findings, err := clusteradmin.CheckHealth(t.Context(), admin.Seeds{Addresses: []string{n.Addr().String()}, Options: n.opts})
 	if err != nil || admin.Problems(findings) != len(want) {
 		t.Fatalf("health finds %+v, want %q: %v", findings, want, err)
 	}
@@ -42,9 +44,9 @@ func TestTheQueueOfADeletedUserWaitsUntilItIsTakenOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, alice, carol := startNodeWithCarol(t)
 		alice.topic(t, "t", 1, "ottla.retention", "until-finished")
-		carol.createQueue(t, admin.QueueSpec{Name: "letters", Topic: "t"}, "ottla.share.ttl.ms=1")
-		carol.createQueue(t, admin.QueueSpec{Name: "filter", Topic: "t", NoDeadLetters: true}, "ottla.share.filter=a=1")
-		alice.createQueue(t, admin.QueueSpec{Name: "static", Topic: "t"}, "ottla.share.ttl.ms=1")
+		carol.createQueue(t, groupadmin.QueueSpec{Name: "letters", Topic: "t"}, "ottla.share.ttl.ms=1")
+		carol.createQueue(t, groupadmin.QueueSpec{Name: "filter", Topic: "t", NoDeadLetters: true}, "ottla.share.filter=a=1")
+		alice.createQueue(t, groupadmin.QueueSpec{Name: "static", Topic: "t"}, "ottla.share.ttl.ms=1")
 		setScramUser(t, alice, "carol", "second")
 		alice.produce(t, "t", 0, 1)
 		alice.expectKeptFrom(t, 1)
@@ -63,8 +65,8 @@ func TestTheQueueOfADeletedUserWaitsUntilItIsTakenOver(t *testing.T) {
 		alice.expectQueueProblems(t, filter, letters, "cannot write the dead letters", "topic t deletes no finished records")
 		n.expectLog("keeps a topic from deleting finished records", "topic=t", "group=filter")
 
-		alice.createQueue(t, admin.QueueSpec{Name: "letters"})
-		alice.createQueue(t, admin.QueueSpec{Name: "filter"})
+		alice.createQueue(t, groupadmin.QueueSpec{Name: "letters"})
+		alice.createQueue(t, groupadmin.QueueSpec{Name: "filter"})
 		alice.expectKeptFrom(t, 2)
 		alice.expectEndOffset(t, "dlq.letters", 2)
 		alice.expectQueueProblems(t)

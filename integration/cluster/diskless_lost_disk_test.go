@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 )
 
 // assignReplicas moves t-0.
@@ -28,7 +30,7 @@ func (r *disklessRig) assignReplicas(brokers ...int32) {
 func (r *disklessRig) electDisk(directory string) {
 	r.t.Helper()
 	r.startOn(directory)
-	_, err := admin.AcceptLoss(r.t.Context(), r.nodes[0].client(r.t), "t", []int32{0})
+	_, err := clusteradmin.AcceptLoss(r.t.Context(), r.nodes[0].client(r.t), "t", []int32{0})
 	r.check(err)
 }
 
@@ -64,15 +66,15 @@ func TestTrimmingRepairsAWrittenOffDiskWithPointersToSweptObjects(t *testing.T) 
 		}
 
 		cl := r.all.client(t)
-		verified, err := admin.VerifyStorage(t.Context(), cl, "t", true)
+		verified, err := storageadmin.VerifyStorage(t.Context(), cl, "t", true)
 		r.check(err)
 		lost := verified.Partitions[0].Findings
 		if len(lost) != 1 || lost[0].Base != 1 || lost[0].Next != 3 {
 			t.Fatalf("the verification is %+v, want offsets 1 and 2", verified)
 		}
-		plan, err := admin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: fmt.Sprint(lost[0].Next)})
+		plan, err := storageadmin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: fmt.Sprint(lost[0].Next)})
 		r.check(err)
-		_, err = admin.Trim(t.Context(), cl, "t", plan)
+		_, err = storageadmin.Trim(t.Context(), cl, "t", plan)
 		r.check(err)
 
 		if time.Sleep(time.Minute); strings.Contains(r.health(0), "objects") {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/log/vfs"
 )
@@ -124,8 +124,8 @@ func TestDisklessQueuesOutlastLeadersAndTheStore(t *testing.T) {
 		slow := slowSharedGets(t)
 		r := newDisklessRig(t, 3, "share.coordinator.state.topic.num.partitions", "1")
 		r.createDiskless("t", 3)
-		r.all.createQueue(t, admin.QueueSpec{Name: "ordered", Topic: "t"}, "ottla.share.order=key")
-		r.all.createQueue(t, admin.QueueSpec{Name: "plain", Topic: "t"})
+		r.all.createQueue(t, groupadmin.QueueSpec{Name: "ordered", Topic: "t"}, "ottla.share.order=key")
+		r.all.createQueue(t, groupadmin.QueueSpec{Name: "plain", Topic: "t"})
 		const perState, jobs = 6, 6 * 12
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()

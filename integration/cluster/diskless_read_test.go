@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/storage/status"
 	"ottla/log/vfs"
@@ -166,9 +166,9 @@ func TestQueuesTablesAndLookupsLoadSharedObjects(t *testing.T) {
 	withSlowGets(t, func(t *testing.T, r *disklessRig, n *node) {
 		r.createDiskless("t", 1, "ottla.retention", "until-finished")
 		r.createDiskless("again", 1)
-		n.createQueue(t, admin.QueueSpec{Name: "again"})
-		n.createQueue(t, admin.QueueSpec{Name: "ordered", Topic: "t"}, "ottla.share.order=key")
-		n.createQueue(t, admin.QueueSpec{Name: "plain", Topic: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "again"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "ordered", Topic: "t"}, "ottla.share.order=key")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "plain", Topic: "t"})
 		r.setDiskless("dlq.plain", true)
 		at := time.Now()
 		r.write(&kgo.Record{Topic: "t", Value: []byte("a"), Timestamp: at.Add(-time.Second)},
@@ -199,7 +199,7 @@ func TestQueuesTablesAndLookupsLoadSharedObjects(t *testing.T) {
 func TestABusyDisklessFIFOQueueDeletesFinishedRecords(t *testing.T) {
 	withSlowGets(t, func(t *testing.T, r *disklessRig, n *node) {
 		r.createDiskless("t", 1, "ottla.retention", "until-finished")
-		n.createQueue(t, admin.QueueSpec{Name: "q.fifo", Topic: "t"}, "ottla.share.order=key")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q.fifo", Topic: "t"}, "ottla.share.order=key")
 		const batches = 12 // the deduplication window begins in another one at each check
 		first := time.Now().Add(-330 * time.Second)
 		for i := range time.Duration(batches) {
@@ -289,12 +289,12 @@ func TestTheHTTPFeaturesLoadSharedObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	web.expect("/metrics", "", http.StatusOK, `ottla_group_lag_seconds{group="g"`)
-	n.createQueue(t, admin.QueueSpec{Name: "jobs"})
+	n.createQueue(t, groupadmin.QueueSpec{Name: "jobs"})
 	got := (&process{http: n.HTTPAddr().String()}).callJobs(t, "ReceiveMessage", `"WaitTimeSeconds":20`)
 	if !slices.ContainsFunc(got, func(m polledMessage) bool { return m.Body == "canary" }) {
 		t.Errorf("SQS has delivered %v", got)
 	}
-	n.createQueue(t, admin.QueueSpec{Name: "hooks"}, "ottla.push.url="+endpoint.URL,
+	n.createQueue(t, groupadmin.QueueSpec{Name: "hooks"}, "ottla.push.url="+endpoint.URL,
 		"ottla.push.secret=whsec_"+strings.Repeat("abcd", 8))
 	if body := <-pushed; body != "canary<nil>" {
 		t.Errorf("pushed %q", body)

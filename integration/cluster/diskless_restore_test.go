@@ -13,7 +13,7 @@ import (
 
 	"ottla/controller/recovery"
 	"ottla/integration/txnclient"
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
 	"ottla/log/vfs"
@@ -57,7 +57,7 @@ func (r *disklessRig) flushStore() {
 	r.t.Helper()
 	cl := r.all.client(r.t)
 	defer cl.Close()
-	if flushed, err := admin.FlushStorage(r.t.Context(), cl, ""); err != nil || len(flushed.Problems) > 0 {
+	if flushed, err := storageadmin.FlushStorage(r.t.Context(), cl, ""); err != nil || len(flushed.Problems) > 0 {
 		r.t.Fatalf("flush: %+v, %v", flushed, err)
 	}
 }
@@ -129,7 +129,7 @@ func TestARestoreDecidesTheTransactionsOfADisklessTopic(t *testing.T) {
 		r.check(txnclient.End(t.Context(), committed, kgo.TryCommit))
 		r.check(aborted.EndTransaction(t.Context(), kgo.TryAbort))
 		r.writeValues("t", 0, "plain")
-		_, err := admin.FlushStorage(t.Context(), r.all.client(t), "")
+		_, err := storageadmin.FlushStorage(t.Context(), r.all.client(t), "")
 		r.check(err)
 		if report := r.loseDisks(7); report.AbortedDiskless != 1 {
 			t.Errorf("%d transactions are aborted", report.AbortedDiskless)

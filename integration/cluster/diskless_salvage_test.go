@@ -14,7 +14,7 @@ import (
 
 	"ottla"
 	"ottla/integration/txnclient"
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/log/vfs"
 )
 
@@ -41,14 +41,14 @@ func (r *disklessRig) startOn(directory string) {
 func (r *disklessRig) acceptLoss(wantForecast, wantResult string) {
 	r.t.Helper()
 	cl := r.nodes[0].client(r.t)
-	losses, err := admin.PreviewLoss(r.t.Context(), cl, "t")
+	losses, err := clusteradmin.PreviewLoss(r.t.Context(), cl, "t")
 	if r.check(err); len(losses) != 1 {
 		r.t.Fatalf("the losses are %+v", losses)
 	}
 	matches(r.t, "the forecast", losses[0].Forecast(), wantForecast)
-	_, err = admin.AcceptLoss(r.t.Context(), cl, "t", []int32{0})
+	_, err = clusteradmin.AcceptLoss(r.t.Context(), cl, "t", []int32{0})
 	r.check(err)
-	admin.AwaitOnline(r.t.Context(), cl, losses)
+	clusteradmin.AwaitOnline(r.t.Context(), cl, losses)
 	matches(r.t, "the result", losses[0].Result(), wantResult)
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/txnclient"
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
 func TestSharedObjectsGoOnceEveryReplicaKnowsThatTheyAreTiered(t *testing.T) {
@@ -20,10 +20,10 @@ func TestSharedObjectsGoOnceEveryReplicaKnowsThatTheyAreTiered(t *testing.T) {
 		r.createDiskless("t", 1)
 		r.createDiskless("idle", 1)
 		r.writeValues("t", 0, "a", "b")
-		expect := func(objects int) *admin.StorageStatus {
+		expect := func(objects int) *storageadmin.StorageStatus {
 			t.Helper()
 			time.Sleep(20 * time.Second)
-			s, err := admin.DescribeStorage(t.Context(), r.all.client(t), "")
+			s, err := storageadmin.DescribeStorage(t.Context(), r.all.client(t), "")
 			r.check(err)
 			if got := r.sharedObjects(); len(got) != objects {
 				t.Fatalf("the store has %v, want %d objects; warnings: %q", got, objects, s.Warnings)
@@ -36,7 +36,7 @@ func TestSharedObjectsGoOnceEveryReplicaKnowsThatTheyAreTiered(t *testing.T) {
 		}
 
 		closeNode(t, r.nodes[2].Node)
-		_, err := admin.FlushStorage(t.Context(), r.all.client(t), "t")
+		_, err := storageadmin.FlushStorage(t.Context(), r.all.client(t), "t")
 		r.check(err)
 		namesBroker := func(warning string) bool { return strings.Contains(warning, "broker 3 may need them") }
 		if s = expect(1); !slices.ContainsFunc(s.Warnings, namesBroker) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/log/vfs"
 	"ottla/protocol/listener/certs"
 )
@@ -27,14 +28,14 @@ func (c *cluster) doctor(redirected map[string]string) string {
 		}
 		return c.network.Dial(ctx, network, address)
 	}
-	all, err := admin.DiagnoseCluster(c.t.Context(),
+	all, err := clusteradmin.DiagnoseCluster(c.t.Context(),
 		admin.Seeds{Addresses: []string{c.address(0)}, Options: []kgo.Opt{kgo.Dialer(dial)}})
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	var lines strings.Builder
 	for _, d := range all {
-		if d.Status != admin.StatusOK && d.Check != "descriptors" && d.Check != "memory" {
+		if d.Status != clusteradmin.StatusOK && d.Check != "descriptors" && d.Check != "memory" {
 			fmt.Fprintf(&lines, "%s %s: %s. %s\n", d.Status, d.Check, d.Message, d.Advice)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/log/vfs"
 )
 
@@ -66,7 +67,7 @@ func (c *cluster) swapDisk(i int, disk vfs.FS) (old vfs.FS) {
 func (c *cluster) health(i int) string {
 	c.t.Helper()
 	seeds := admin.Seeds{Addresses: []string{c.address(i)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
-	findings, err := admin.CheckHealth(c.t.Context(), seeds)
+	findings, err := clusteradmin.CheckHealth(c.t.Context(), seeds)
 	if err != nil {
 		return err.Error()
 	}
@@ -228,7 +229,7 @@ func TestAnOldDiskDoesNotUndoAnAcceptedLoss(t *testing.T) {
 		old := c.swapDisk(2, vfs.NewMem())
 		c.start(2, c.pod(2, 3))
 		c.awaitHealth(0, "accept-loss single")
-		if _, err := admin.AcceptLoss(t.Context(), c.nodes[0].client(t), "single", []int32{0}); err != nil {
+		if _, err := clusteradmin.AcceptLoss(t.Context(), c.nodes[0].client(t), "single", []int32{0}); err != nil {
 			t.Fatal(err)
 		}
 		c.fill(c.nodes[0], "single", 0, 3)

@@ -17,6 +17,7 @@ import (
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/log"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -58,11 +59,11 @@ func formatAtLevel(t *testing.T, disk vfs.FS, dir string, level int16) {
 	must(errors.Join(err, storage.Close(), store.Close()))
 }
 
-func (c *cluster) upgradeState(via int) *admin.Finalization {
+func (c *cluster) upgradeState(via int) *clusteradmin.Finalization {
 	c.t.Helper()
 	cl := c.nodes[via].client(c.t)
 	defer cl.Close()
-	f, err := admin.Finalize(c.t.Context(), cl, true)
+	f, err := clusteradmin.Finalize(c.t.Context(), cl, true)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/log/vfs"
 )
 
@@ -42,7 +43,7 @@ func TestWaitingForHealthWaitsForEveryNodeOfANewCluster(t *testing.T) {
 				Addresses: []string{c.address(0), c.address(1), c.address(2)},
 				Options:   []kgo.Opt{kgo.Dialer(c.network.Dial)},
 			}
-			if findings, err := admin.AwaitHealthy(t.Context(), seeds, 20*time.Second); err != nil || len(findings) > 0 {
+			if findings, err := clusteradmin.AwaitHealthy(t.Context(), seeds, 20*time.Second); err != nil || len(findings) > 0 {
 				t.Fatal(findings, err)
 			}
 			first := &node{opts: append(seeds.Options, kgo.SeedBrokers(c.address(0)))}

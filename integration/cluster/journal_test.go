@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/recovery"
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
 )
@@ -51,7 +51,7 @@ func TestALostJournalIsWrittenAgainByItselfOrByAFlush(t *testing.T) {
 		r.deleteJournal()
 		time.Sleep(time.Minute + 2*time.Second)
 		cl := r.all.client(t)
-		status, err := admin.DescribeStorage(t.Context(), cl, "")
+		status, err := storageadmin.DescribeStorage(t.Context(), cl, "")
 		cl.Close()
 		if r.check(err); !strings.Contains(strings.Join(status.Warnings, "\n"), "is written again") {
 			t.Errorf("the warnings are %q", status.Warnings)

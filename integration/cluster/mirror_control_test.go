@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/txnclient"
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -20,9 +20,9 @@ import (
 // askNode sends a request about rigMirror to one node of the target, once.
 func (r *mirrorRig) askNode(i int, req api.Request) (api.Response, error) {
 	req.Mirror = rigMirror
-	cl := r.target.nodes[i].client(r.t, kgo.RequestTimeoutOverhead(admin.MirrorCommandTimeout))
+	cl := r.target.nodes[i].client(r.t, kgo.RequestTimeoutOverhead(mirroradmin.MirrorCommandTimeout))
 	defer cl.Close()
-	return admin.AskMirror(r.t.Context(), cl.SeedBrokers()[0], req)
+	return mirroradmin.AskMirror(r.t.Context(), cl.SeedBrokers()[0], req)
 }
 
 // beginPromotion returns while node i holds the producers. The function waits for the command's error.
@@ -36,7 +36,7 @@ func (r *mirrorRig) beginPromotion(i int) (outcome func() error) {
 	}()
 	watcher := r.target.nodes[i].client(r.t).SeedBrokers()[0]
 	for len(ended) == 0 {
-		m, err := admin.DescribeMirror(r.t.Context(), watcher, api.Request{Mirror: rigMirror})
+		m, err := mirroradmin.DescribeMirror(r.t.Context(), watcher, api.Request{Mirror: rigMirror})
 		if err == nil && m.Topics[0].State == state.Promoting {
 			return func() error { return <-ended }
 		}

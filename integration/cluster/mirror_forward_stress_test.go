@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -72,7 +72,7 @@ func (s forwardStress) awaitHold() {
 	cl := s.target.all.client(s.t)
 	defer cl.Close()
 	for start := time.Now(); time.Since(start) < 20*time.Second; time.Sleep(10 * time.Millisecond) {
-		resp, err := admin.AskMirror(s.t.Context(), cl, api.Request{Op: api.Describe})
+		resp, err := mirroradmin.AskMirror(s.t.Context(), cl, api.Request{Op: api.Describe})
 		if err == nil && resp.Mirrors[0].Topics[0].State != state.Forwarding {
 			return
 		}

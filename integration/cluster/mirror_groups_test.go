@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -165,13 +165,13 @@ func (s *mirrorSide) expectQueueAt(queue string, want int64) {
 func TestMirroredGroupsIncludeQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1)
-		r.source.all.createQueue(t, admin.QueueSpec{Name: "standby", Topic: "t"}, "ottla.share.ttl.ms=3600000",
+		r.source.all.createQueue(t, groupadmin.QueueSpec{Name: "standby", Topic: "t"}, "ottla.share.ttl.ms=3600000",
 			"ottla.sqs.move.cancel=x")
 		r.create()
 		r.source.all.finishJobs(t, "standby", 5, kgo.AckAccept)
 		r.awaitGroupWarning("not copied: ottla.sqs.move.cancel.")
 
-		r.source.all.createQueue(t, admin.QueueSpec{Name: "moving", Topic: "t"})
+		r.source.all.createQueue(t, groupadmin.QueueSpec{Name: "moving", Topic: "t"})
 		r.source.all.finishJobs(t, "moving", 3, kgo.AckAccept)
 		r.target.all.finishJobs(t, "moving", 1, kgo.AckAccept)
 		r.source.all.finishJobs(t, "moving", 9, kgo.AckAccept)
@@ -192,7 +192,7 @@ func TestMirroredGroupsGetNoRightsOfTheBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1, "super.users", "User:ANONYMOUS",
 			"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-		queue := admin.QueueSpec{Name: "q", Topic: "t"}
+		queue := groupadmin.QueueSpec{Name: "q", Topic: "t"}
 		r.source.all.createQueue(t, queue)
 		r.create()
 		r.awaitGroupWarning("without its owner's rights")

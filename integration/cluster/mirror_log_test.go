@@ -18,7 +18,7 @@ import (
 
 	"ottla"
 	"ottla/integration/txnclient"
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
@@ -114,7 +114,7 @@ func TestAQueueDeletesCopiedRecordsOnlyAfterThePromotion(t *testing.T) {
 		}
 		r.create()
 		n := r.target.nodes[0]
-		n.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 		n.finishJobs(t, "q", 4, kgo.AckAccept)
 		n.finishJobs(t, "q", 1, kgo.AckReject)
 		if err := r.target.deleteBefore("t", 5); !errors.Is(err, kerr.PolicyViolation) {
@@ -135,11 +135,11 @@ func TestDeadLettersWaitForThePromotionOfTheirTopic(t *testing.T) {
 		r.source.fill(r.source.all, "t", 0, 1)
 		r.create()
 		n := r.target.nodes[0]
-		err := admin.SetTopicConfigs(t.Context(), n.client(t), "dlq.q", map[string]*string{"max.message.bytes": nil})
+		err := groupadmin.SetTopicConfigs(t.Context(), n.client(t), "dlq.q", map[string]*string{"max.message.bytes": nil})
 		if !strings.Contains(fmt.Sprint(err), "source") {
 			t.Errorf("the refusal of a config names no cause: %v", err)
 		}
-		n.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 		n.finishJobs(t, "q", 1, kgo.AckReject)
 		time.Sleep(2 * time.Minute)
 		n.expectEndOffset(t, "dlq.q", 0)

@@ -15,7 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -42,11 +43,11 @@ func TestMirrorRehearsalLeavesNoQueueOrOffset(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1)
-		r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.source.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 		r.source.resetGroup("g", 2)
 		r.create()
 		r.target.all.finishJobs(t, "q", 1, kgo.AckAccept)
-		r.target.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"}, "ottla.share.delay.ms=5")
+		r.target.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"}, "ottla.share.delay.ms=5")
 		r.target.consumeNext("g", 2)
 
 		running := r.target.all.client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
@@ -76,7 +77,7 @@ func TestMirrorGivesAQueueItsPositionInATopicThatIsCopiedAnew(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1)
-		r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.source.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 		r.create()
 		r.target.all.finishJobs(t, "q", 1, kgo.AckAccept)
 		r.source.all.finishJobs(t, "q", 8, kgo.AckAccept)
@@ -144,9 +145,9 @@ func TestMirrorDeletionKeepsAQueueThatConsumesALocalTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1)
 		r.target.createTopic("own", 1)
-		r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.source.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 		r.create()
-		r.target.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "own"}, "ottla.share.delay.ms=5")
+		r.target.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "own"}, "ottla.share.delay.ms=5")
 		r.setReachable(false)
 		r.must(api.Request{Op: api.Delete, DeleteTopics: true})
 		same(t, "the delay", r.target.explicitConfigs(kmsg.ConfigResourceTypeGroupConfig, "q")["ottla.share.delay.ms"], "5")
@@ -174,9 +175,9 @@ func TestMirrorDeletionIsRefusedWhileTheTopicsOfAQueueAreUnknown(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newGroupsRig(t, 3, "offsets.topic.num.partitions", "1", "offsets.topic.replication.factor", "1")
 				r.target.createTopic("own", 1)
-				r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+				r.source.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 				r.create()
-				r.target.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "own"})
+				r.target.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "own"})
 				asked := r.target.address(disturb(r.target))
 				r.target.all.opts = append(r.target.all.opts, kgo.Dialer(
 					func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -197,7 +198,7 @@ func TestTrimOfAMirroredTopicNamesTheMirror(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1)
 		r.create()
-		_, err := admin.Trim(t.Context(), r.target.all.client(t), "t", []admin.PartitionTrim{{NewStart: 1}})
+		_, err := storageadmin.Trim(t.Context(), r.target.all.client(t), "t", []storageadmin.PartitionTrim{{NewStart: 1}})
 		if err == nil || !strings.Contains(err.Error(), "ottla mirror promote "+rigMirror) {
 			t.Fatalf("the refusal names no remedy: %v", err)
 		}
@@ -243,7 +244,7 @@ func TestMirrorRemembersTheConfigsThatItHasLeftOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1)
 		r.source.createTopic("wide", 1, "min.insync.replicas", "3")
-		r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"}, "ottla.sqs.move.cancel=x")
+		r.source.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"}, "ottla.sqs.move.cancel=x")
 		r.create()
 		r.source.stopAll(0)
 		restartAndExpectWarnings := func() {
@@ -264,7 +265,7 @@ func TestMirrorPromotesTopicsAndQueuesAsTheyWere(t *testing.T) {
 		r.source.createTopic("set", 1, "min.insync.replicas", "2", "ottla.sqs.owned", "true", "flush.ms", "5",
 			"unclean.leader.election.enable", "false", "cleanup.policy", "delete")
 		r.source.createTopic("wide", 1, "min.insync.replicas", "3")
-		queue := admin.QueueSpec{Name: "q", Topic: "t"}
+		queue := groupadmin.QueueSpec{Name: "q", Topic: "t"}
 		r.source.all.createQueue(t, queue, "ottla.share.ttl.ms=600000", "ottla.share.ttl.action=drop",
 			"ottla.push.concurrency=3", `ottla.sqs.tags={"a":"b"}`)
 		r.create()

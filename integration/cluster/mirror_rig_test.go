@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/log/batch"
@@ -116,9 +116,9 @@ func (r *mirrorRig) ask(req api.Request) (api.Response, error) {
 	if req.Mirror == "" {
 		req.Mirror = rigMirror
 	}
-	cl := r.target.all.client(r.t, kgo.RequestTimeoutOverhead(admin.MirrorCommandTimeout))
+	cl := r.target.all.client(r.t, kgo.RequestTimeoutOverhead(mirroradmin.MirrorCommandTimeout))
 	defer cl.Close()
-	return admin.AskMirror(r.t.Context(), cl, req)
+	return mirroradmin.AskMirror(r.t.Context(), cl, req)
 }
 
 // must is ask for a request that may neither fail nor be refused.

@@ -13,6 +13,7 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/log/vfs"
@@ -42,7 +43,7 @@ func (s *mirrorSide) deleteRecordsBefore(topic string, offset int64) {
 // failsHealthCheck reports whether a finding that is no notice has the text.
 func (s *mirrorSide) failsHealthCheck(text string) bool {
 	s.t.Helper()
-	findings, err := admin.CheckHealth(s.t.Context(), admin.Seeds{Addresses: s.addresses(), Options: s.all.opts})
+	findings, err := clusteradmin.CheckHealth(s.t.Context(), admin.Seeds{Addresses: s.addresses(), Options: s.all.opts})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -137,8 +138,8 @@ func TestHealthFailsOnlyForAMirrorThatHasStalled(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		same(t, "health fails without the source", r.target.failsHealthCheck("mirror old is failing"), true)
 		seeds := admin.Seeds{Addresses: r.target.addresses(), Options: r.target.all.opts}
-		findings, err := admin.AwaitHealthy(t.Context(), seeds, 0, admin.KindMirrorFailing)
-		if err != nil || admin.Problems(findings) > 0 || admin.MirrorCaveat(findings) == "" {
+		findings, err := clusteradmin.AwaitHealthy(t.Context(), seeds, 0, clusteradmin.KindMirrorFailing)
+		if err != nil || admin.Problems(findings) > 0 || clusteradmin.MirrorCaveat(findings) == "" {
 			t.Errorf("with stalled mirrors ignored: %+v, %v", findings, err)
 		}
 	})

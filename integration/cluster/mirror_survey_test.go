@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol/config"
@@ -204,7 +204,7 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 		for _, group := range []string{"open", "closed"} {
 			r.check(r.source.all.admin(t).CommitOffsets(t.Context(), group, kadm.Offsets{"t": {0: {Topic: "t"}}}))
 		}
-		_, _, err := admin.CreateAccessKey(t.Context(), r.source.all.client(t), "bob")
+		_, _, err := accessadmin.CreateAccessKey(t.Context(), r.source.all.client(t), "bob")
 		r.check(nil, err)
 		r.check(r.source.all.admin(t).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
 			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("bob")}},

@@ -7,25 +7,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol"
 	"ottla/protocol/sharestatus"
 )
 
 func TestANewDeadLetterIsNotTakenForALostOneThatWasDiscarded(t *testing.T) {
 	withLosableTopic(t, "dlq.q", func(t *testing.T, n *node, begin, lose func()) {
-		n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
 		n.expire(t, 2)
 		begin()
 		n.expire(t, 2)
-		letters, err := admin.DeadLetters(t.Context(), n.client(t), "q", admin.LetterID{}, 10)
+		letters, err := groupadmin.DeadLetters(t.Context(), n.client(t), "q", groupadmin.LetterID{}, 10)
 		if len(letters) != 4 {
 			t.Fatalf("%d letters: %v", len(letters), err)
 		}
 		discard := func(want int64) {
 			t.Helper()
-			chosen := []admin.LetterID{letters[1].ID(), letters[3].ID()}
-			if got, err := admin.DiscardLetters(t.Context(), n.client(t), "q", chosen); got != want || err != nil {
+			chosen := []groupadmin.LetterID{letters[1].ID(), letters[3].ID()}
+			if got, err := groupadmin.DiscardLetters(t.Context(), n.client(t), "q", chosen); got != want || err != nil {
 				t.Fatalf("discarded %d letters, want %d: %v", got, want, err)
 			}
 		}
@@ -42,7 +42,7 @@ func TestANewDeadLetterIsNotTakenForALostOneThatWasDiscarded(t *testing.T) {
 
 func TestAQueueDoesNotFinishRecordsWithoutADelivery(t *testing.T) {
 	withLosableTopic(t, "dlq.q", func(t *testing.T, n *node, _, _ func()) {
-		n.createQueue(t, admin.QueueSpec{Name: "q"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"})
 		n.produce(t, "q", 0, 1)
 		topics, err := kadm.NewClient(n.client(t)).ListTopics(t.Context(), "q")
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/log/vfs"
 )
 
@@ -22,7 +22,7 @@ func (n *node) finishJobs(t *testing.T, queue string, count int, how kgo.AckStat
 	t.Helper()
 	cl := n.client(t)
 	defer cl.Close()
-	w := admin.JoinQueue(t.Context(), cl, queue, "t")
+	w := groupadmin.JoinQueue(t.Context(), cl, queue, "t")
 	for misses := 0; count > 0; {
 		job, err := w.Take(t.Context())
 		if job == nil {
@@ -54,7 +54,7 @@ func (n *node) expectKeptFrom(t *testing.T, want int64) {
 
 func (n *node) expectExplained(t *testing.T, queue, want string) {
 	t.Helper()
-	findings, err := admin.ExplainQueue(t.Context(), n.client(t), queue, admin.QueueQuestion{})
+	findings, err := groupadmin.ExplainQueue(t.Context(), n.client(t), queue, groupadmin.QueueQuestion{})
 	if err != nil || !strings.Contains(fmt.Sprint(findings), want) {
 		t.Errorf("queue %s is explained by %v, want %q: %v", queue, findings, want, err)
 	}
@@ -82,15 +82,15 @@ func TestARecordStaysUntilEveryQueueHasFinishedIt(t *testing.T) {
 		n.topic(t, "t", 1, "ottla.retention", "until-finished")
 		n.produce(t, "t", 0, 5)
 		n.expectKeptFrom(t, 0)
-		n.createQueue(t, admin.QueueSpec{Name: "a", Topic: "t"})
-		n.createQueue(t, admin.QueueSpec{Name: "b", Topic: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "a", Topic: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "b", Topic: "t"})
 		n.finishJobs(t, "a", 5, kgo.AckAccept)
 		n.finishJobs(t, "b", 2, kgo.AckAccept)
 
 		n = startBubbleNode(t, disk.CrashClone(nil, 0), smallShareTopics)
 		n.expectKeptFrom(t, 2)
 		n.expectExplained(t, "a", "keeps 3 records on disk because queue b has not finished")
-		if err := admin.DeleteQueue(t.Context(), n.client(t), "b"); err != nil {
+		if err := groupadmin.DeleteQueue(t.Context(), n.client(t), "b"); err != nil {
 			t.Fatal(err)
 		}
 		n.expectKeptFrom(t, 5)
@@ -102,7 +102,7 @@ func TestARecordStaysUntilItsDeadLetterIsACopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
 		n.topic(t, "t", 1, "ottla.retention", "until-finished")
-		n.createQueue(t, admin.QueueSpec{Name: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "t"})
 		n.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "dlq.t", "max.message.bytes", "1000")
 		large := &kgo.Record{Topic: "t", Value: make([]byte, 2000)}
 		rand.Read(large.Value)
@@ -122,7 +122,7 @@ func TestAFIFOQueueKeepsItsDeduplicationWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
 		n.topic(t, "t", 1, "ottla.retention", "until-finished")
-		n.createQueue(t, admin.QueueSpec{Name: "q.fifo", Topic: "t"}, "ottla.share.order=key")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q.fifo", Topic: "t"}, "ottla.share.order=key")
 		n.produce(t, "t", 0, 2)
 		n.finishJobs(t, "q.fifo", 2, kgo.AckAccept)
 		time.Sleep(270 * time.Second)
@@ -146,13 +146,13 @@ func TestRecordsStayForAQueueWhoseCoordinatorIsAway(t *testing.T) {
 		c.startAll(0, configs)
 		n, slow := c.nodes[0], ""
 		for _, name := range []string{"a", "b", "c"} { // one on each node
-			n.createQueue(t, admin.QueueSpec{Name: name, Topic: "t", NoDeadLetters: true}, "ottla.share.ttl.ms=1")
+			n.createQueue(t, groupadmin.QueueSpec{Name: name, Topic: "t", NoDeadLetters: true}, "ottla.share.ttl.ms=1")
 			found := n.admin(t).FindGroupCoordinators(t.Context(), name)[name]
 			if fmt.Sprintf("%s:%d", found.Host, found.Port) == c.address(2) {
 				slow = name
 			}
 		}
-		n.createQueue(t, admin.QueueSpec{Name: slow}, "ottla.share.ttl.ms=3600000")
+		n.createQueue(t, groupadmin.QueueSpec{Name: slow}, "ottla.share.ttl.ms=3600000")
 		closeNode(t, c.nodes[2].Node)
 		n.deleteQueueTopic(t, "t")
 		retention := map[string]*string{"ottla.retention": new("until-finished")}
@@ -173,7 +173,7 @@ func TestRecordsStayWhileTheirTransactionIsOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
 		n.topic(t, "t", 1, "ottla.retention", "until-finished")
-		n.createQueue(t, admin.QueueSpec{Name: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "t"})
 		producer := n.client(t, kgo.TransactionalID("p"), kgo.TransactionTimeout(5*time.Minute))
 		if err := producer.BeginTransaction(); err != nil {
 			t.Fatal(err)
@@ -201,7 +201,7 @@ func TestRecordsStayForAQueueWhoseGroupIsLost(t *testing.T) {
 		c.start(0, c.configured(0, nil, small+" offsets.topic.num.partitions=1 offsets.topic.replication.factor=1"))
 		n := c.nodes[0]
 		n.topic(t, "t", 1, "ottla.retention", "until-finished")
-		n.createQueue(t, admin.QueueSpec{Name: "a", Topic: "t", NoDeadLetters: true})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "a", Topic: "t", NoDeadLetters: true})
 		startBroker := func(i int) { c.start(i, c.configured(i, nil, "process.roles=broker")) }
 		startBroker(1)
 		startBroker(2)
@@ -215,13 +215,13 @@ func TestRecordsStayForAQueueWhoseGroupIsLost(t *testing.T) {
 		time.Sleep(30 * time.Second)
 
 		closeNode(t, c.nodes[2].Node)
-		n.createQueue(t, admin.QueueSpec{Name: "b", Topic: "t", NoDeadLetters: true})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "b", Topic: "t", NoDeadLetters: true})
 		n.produce(t, "t", 0, 3)
 		n.finishJobs(t, "a", 3, kgo.AckAccept)
 		closeNode(t, c.nodes[1].Node)
 		startBroker(2)
 		n.expectKeptFrom(t, 0)
-		if queues, err := admin.ListQueues(t.Context(), n.client(t)); err != nil || len(queues) != 1 {
+		if queues, err := groupadmin.ListQueues(t.Context(), n.client(t)); err != nil || len(queues) != 1 {
 			t.Fatalf("only queue a should be left: %v, %v", queues, err)
 		}
 		n.finishJobs(t, "b", 3, kgo.AckAccept)
@@ -232,12 +232,12 @@ func TestRecordsStayForAQueueWhoseGroupIsLost(t *testing.T) {
 func TestRecordsThatReplaceFinishedOnesStay(t *testing.T) {
 	withLosableTopic(t, "q", func(t *testing.T, n *node, begin, lose func()) {
 		n.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "q", "ottla.retention", "until-finished")
-		n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
 		n.expire(t, 1)
 		begin()
 		n.expire(t, 4)
 		time.Sleep(40 * time.Second)
-		n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=3600000")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=3600000")
 		lose()
 		n.produce(t, "q", 0, 6)
 		time.Sleep(40 * time.Second)
@@ -250,7 +250,7 @@ func TestAQueueThatIsResetToDeletedRecordsSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
 		n.topic(t, "t", 1, "ottla.retention", "until-finished")
-		n.createQueue(t, admin.QueueSpec{Name: "g", Topic: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "g", Topic: "t"})
 		n.produce(t, "t", 0, 3)
 		n.finishJobs(t, "g", 3, kgo.AckAccept)
 		n.expectKeptFrom(t, 3)

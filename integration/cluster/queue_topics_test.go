@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/log/vfs"
 )
 
@@ -22,7 +22,7 @@ func TestAQueueTakesUpATopicThatIsCreatedAgainWithoutAClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		n := startBubbleNode(t, disk, smallShareTopics)
-		n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1", "share.auto.offset.reset=latest")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1", "share.auto.offset.reset=latest")
 		n.expire(t, 3)
 		n.deleteQueueTopic(t, "q")
 		time.Sleep(time.Second)
@@ -40,7 +40,7 @@ func TestARedriveStartsAgainInADeadLetterTopicThatIsCreatedAgain(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
 		n.topic(t, "again", 1)
 		for _, letters := range []int{2, 3} {
-			n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
+			n.createQueue(t, groupadmin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
 			n.expire(t, letters)
 			if sent := n.redrive(t, "q").Sent; sent != int64(letters) {
 				t.Errorf("sent %d of %d letters", sent, letters)
@@ -57,7 +57,7 @@ func TestAQueueByDurationCountsFromItsCreation(t *testing.T) {
 		n.produce(t, "q", 0, 3)
 		time.Sleep(2 * time.Minute)
 		n.produce(t, "q", 0, 2)
-		n.createQueue(t, admin.QueueSpec{Name: "q"}, "share.auto.offset.reset=by_duration:PT1M")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"}, "share.auto.offset.reset=by_duration:PT1M")
 		n.produce(t, "q", 1, 1)
 		time.Sleep(2 * time.Minute)
 		n.setResourceConfigs(t, kmsg.ConfigResourceTypeGroupConfig, "q", "ottla.share.ttl.ms", "1")
@@ -73,7 +73,7 @@ func TestAQueueResumesSoonAfterAChangeOfTheMetadata(t *testing.T) {
 		for _, name := range []string{"a", "b", "c"} {
 			n.topic(t, name, 1)
 			n.produce(t, name, 0, 1)
-			n.createQueue(t, admin.QueueSpec{Name: name}, "ottla.share.ttl.ms=1")
+			n.createQueue(t, groupadmin.QueueSpec{Name: name}, "ottla.share.ttl.ms=1")
 			time.Sleep(500 * time.Millisecond)
 			n.expectEndOffset(t, "dlq."+name, 1)
 		}

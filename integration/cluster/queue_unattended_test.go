@@ -15,19 +15,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/log/vfs"
 )
 
 // createQueue takes group configs as "name=value".
-func (n *node) createQueue(t *testing.T, spec admin.QueueSpec, configs ...string) {
+func (n *node) createQueue(t *testing.T, spec groupadmin.QueueSpec, configs ...string) {
 	t.Helper()
 	spec.Configs = map[string]string{}
 	for _, c := range configs {
 		name, value, _ := strings.Cut(c, "=")
 		spec.Configs[name] = value
 	}
-	if _, err := admin.CreateQueue(t.Context(), n.client(t), spec); err != nil {
+	if _, err := groupadmin.CreateQueue(t.Context(), n.client(t), spec); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -46,7 +46,7 @@ func TestAQueueResumesAfterARestartWithoutAClient(t *testing.T) {
 		const enable = "errors.deadletterqueue.group.enable"
 		disk := vfs.NewMem()
 		n := startBubbleNode(t, disk, smallShareTopics)
-		n.createQueue(t, admin.QueueSpec{Name: "g", Topic: "t"}, "ottla.share.ttl.ms=60000")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "g", Topic: "t"}, "ottla.share.ttl.ms=60000")
 		n.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "dlq.g", enable, "false")
 		n.produce(t, "t", 0, 3)
 		a := rigShareGroup(t, n).member("a")
@@ -65,7 +65,7 @@ func TestAQueueResumesAfterARestartWithoutAClient(t *testing.T) {
 func TestRecordsExpireInAQueueThatWasNeverAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
-		n.createQueue(t, admin.QueueSpec{Name: "q"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"})
 		time.Sleep(10 * time.Minute)
 		n.produce(t, "q", 0, 2)
 		time.Sleep(10 * time.Minute)
@@ -85,7 +85,7 @@ func TestAQueueResumesOnANewLeaderWithoutAClient(t *testing.T) {
 			configs[i] = config
 		}
 		c.startAll(0, configs)
-		c.nodes[0].createQueue(t, admin.QueueSpec{Name: "q", ReplicationFactor: 3}, "ottla.share.ttl.ms=60000")
+		c.nodes[0].createQueue(t, groupadmin.QueueSpec{Name: "q", ReplicationFactor: 3}, "ottla.share.ttl.ms=60000")
 		// Each node goes down once, so the queue's leader does, and so does its share coordinator.
 		for i := range 3 {
 			other := c.nodes[(i+1)%3]
@@ -128,7 +128,7 @@ func TestDeadLettersEndAfterOneRoundOfACycle(t *testing.T) {
 			topics := []string{"q", "dlq.0", "dlq.1", "dlq.2", "dlq.3", "dlq.4", "dlq.2"}
 			n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
 			for i, topic := range topics[:6] {
-				n.createQueue(t, admin.QueueSpec{Name: topic, DeadLetterTopic: topics[i+1]}, "ottla.share.ttl.ms=1",
+				n.createQueue(t, groupadmin.QueueSpec{Name: topic, DeadLetterTopic: topics[i+1]}, "ottla.share.ttl.ms=1",
 					fmt.Sprint("errors.deadletterqueue.copy.record.enable=", copies))
 			}
 			n.produce(t, "q", 0, 1)
@@ -157,12 +157,12 @@ func TestARecordThatIsRejectedInItsOwnDeadLetterTopicGetsOneLetter(t *testing.T)
 }
 
 // redrive returns the outcome of a redrive to the topic "again".
-func (n *node) redrive(t *testing.T, queue string) *admin.Redriven {
+func (n *node) redrive(t *testing.T, queue string) *groupadmin.Redriven {
 	t.Helper()
 	factory := func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 		return kgo.NewClient(slices.Concat(n.opts, opts)...)
 	}
-	result, err := admin.Redrive(t.Context(), n.client(t), factory, queue, admin.RedriveOptions{To: "again"})
+	result, err := groupadmin.Redrive(t.Context(), n.client(t), factory, queue, groupadmin.RedriveOptions{To: "again"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func withLosableTopic(t *testing.T, losable string, test func(t *testing.T, n *n
 		c.start(0, c.configured(0, nil, "offsets.topic.num.partitions=1 offsets.topic.replication.factor=1 "+
 			"share.coordinator.state.topic.num.partitions=1 share.coordinator.state.topic.replication.factor=1"))
 		n := c.nodes[0]
-		n.createQueue(t, admin.QueueSpec{Name: "again", NoDeadLetters: true, ReplicationFactor: 1})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "again", NoDeadLetters: true, ReplicationFactor: 1})
 		startBroker := func(i int) { c.start(i, c.configured(i, nil, "process.roles=broker")) }
 		startBroker(1)
 		startBroker(2)
@@ -202,7 +202,7 @@ func (n *node) expire(t *testing.T, records int) {
 
 func TestARedriveGoesBackWhenTheDeadLetterTopicLosesRecords(t *testing.T) {
 	withLosableTopic(t, "dlq.q", func(t *testing.T, n *node, begin, lose func()) {
-		n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
 		n.expire(t, 1)
 		begin()
 		n.expire(t, 2)
@@ -220,7 +220,7 @@ func TestARedriveGoesBackWhenTheDeadLetterTopicLosesRecords(t *testing.T) {
 
 func TestARedriveDoesNotTakeANewRecordForALostOne(t *testing.T) {
 	withLosableTopic(t, "q", func(t *testing.T, n *node, begin, lose func()) {
-		n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1",
+		n.createQueue(t, groupadmin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1",
 			"errors.deadletterqueue.copy.record.enable=false")
 		n.expire(t, 1)
 		begin()
@@ -246,7 +246,7 @@ func TestAQueueKeepsToMaxRecordsAndAShareGroupFinishesTheBatch(t *testing.T) {
 		g := rigShareGroup(t, n, "share.auto.offset.reset=earliest")
 		g.resetTo(0)
 		g.member("a").expect("0-2#1", oneInBatchMode)
-		n.createQueue(t, admin.QueueSpec{Name: "g", Topic: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "g", Topic: "t"})
 		g.resetTo(0)
 		g.member("b").expect("0-0#1", oneInBatchMode)
 	})

@@ -22,6 +22,7 @@ import (
 	"ottla"
 	"ottla/controller/recovery"
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/setup"
 	"ottla/log/vfs"
 	"ottla/protocol/config"
@@ -45,7 +46,7 @@ func (c *cluster) expectRefusal(disk vfs.FS, want string) {
 func (c *cluster) countFindings(via int, kind string) int {
 	c.t.Helper()
 	seeds := admin.Seeds{Addresses: []string{c.address(via)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
-	findings, err := admin.CheckHealth(c.t.Context(), seeds)
+	findings, err := clusteradmin.CheckHealth(c.t.Context(), seeds)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"ottla"
 	"ottla/controller/recovery"
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/memnet"
@@ -68,7 +69,7 @@ func (c *cluster) placedTopic(name string, replicas ...int32) {
 func (c *cluster) awaitHealthy(via int) []admin.Finding {
 	c.t.Helper()
 	seeds := admin.Seeds{Addresses: []string{c.address(via)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
-	findings, err := admin.AwaitHealthy(c.t.Context(), seeds, time.Minute)
+	findings, err := clusteradmin.AwaitHealthy(c.t.Context(), seeds, time.Minute)
 	if err != nil || admin.Problems(findings) > 0 {
 		c.t.Fatalf("the cluster is not healthy: %v, %+v", err, findings)
 	}
@@ -178,7 +179,7 @@ func TestOldNodesStopWhenTheRecoveredNodeFindsThem(t *testing.T) {
 		c.expect(c.nodes[3], "t", 10)
 		time.Sleep(3 * time.Second)
 		seeds := admin.Seeds{Addresses: []string{c.address(3)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
-		findings, err := admin.CheckHealth(t.Context(), seeds)
+		findings, err := clusteradmin.CheckHealth(t.Context(), seeds)
 		findings = slices.DeleteFunc(findings, func(f admin.Finding) bool { return !strings.HasPrefix(f.Kind, "old_node") })
 		if err != nil || len(findings) != 2 || admin.Problems(findings) != 0 {
 			t.Errorf("health: %v, %+v", err, findings)

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
 	"ottla/log/vfs"
@@ -56,7 +58,7 @@ func TestATieredTopicIsReadFromTheStoreAndRestored(t *testing.T) {
 		if err := n.admin(t).CommitAllOffsets(t.Context(), "g", position); err != nil {
 			t.Fatal(err)
 		}
-		if flushed, err := admin.FlushStorage(t.Context(), n.client(t), ""); err != nil || len(flushed.Problems) > 0 {
+		if flushed, err := storageadmin.FlushStorage(t.Context(), n.client(t), ""); err != nil || len(flushed.Problems) > 0 {
 			t.Fatalf("flush: %+v, %v", flushed, err)
 		}
 		synctest.Wait()
@@ -83,7 +85,7 @@ func TestATieredTopicIsReadFromTheStoreAndRestored(t *testing.T) {
 			t.Errorf("the restored node has logged:\n%s", warnings)
 		}
 		seeds := admin.Seeds{Addresses: []string{c.address(0)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
-		findings, err := admin.CheckHealth(t.Context(), seeds)
+		findings, err := clusteradmin.CheckHealth(t.Context(), seeds)
 		if advice := fmt.Sprint(findings); err != nil || strings.Contains(advice, "start it") ||
 			!strings.Contains(advice, "an empty node with --join") {
 			t.Errorf("health: %v, %v", advice, err)

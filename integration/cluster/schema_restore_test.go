@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
 	"ottla/log/batch"
@@ -34,7 +34,7 @@ func TestSchemasAreRestoredAndLostIDsAreNotGivenAgain(t *testing.T) {
 		// The first journal does not know the registry's topic.
 		for _, data := range []string{"/first", "/second"} {
 			time.Sleep(5 * time.Second)
-			if got, err := admin.FlushStorage(t.Context(), n.client(t), ""); err != nil || len(got.Problems) > 0 {
+			if got, err := storageadmin.FlushStorage(t.Context(), n.client(t), ""); err != nil || len(got.Problems) > 0 {
 				t.Fatalf("flush: %+v, %v", got, err)
 			}
 			synctest.Wait()

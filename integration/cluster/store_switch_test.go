@@ -16,6 +16,8 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/status"
 	"ottla/log/vfs"
 )
@@ -121,7 +123,7 @@ func (r *switchRig) expectIntact() {
 	r.t.Helper()
 	r.awaitHealthy(0)
 	r.flushStore()
-	verified, err := admin.VerifyStorage(r.t.Context(), r.all.client(r.t), "", true)
+	verified, err := storageadmin.VerifyStorage(r.t.Context(), r.all.client(r.t), "", true)
 	if r.check(err); len(verified.Problems) > 0 {
 		r.t.Errorf("verify: %q", verified.Problems)
 	}
@@ -192,16 +194,16 @@ func TestObjectsInAnotherCopyOfTheStoreAreCopiedBackBeforeATrim(t *testing.T) {
 			time.Sleep(3 * time.Minute)
 
 			cl := r.all.client(t)
-			verified, err := admin.VerifyStorage(t.Context(), cl, "", false)
+			verified, err := storageadmin.VerifyStorage(t.Context(), cl, "", false)
 			r.check(err)
 			matches(t, "verify", strings.Join(verified.Problems, "\n"), "^node 1: another copy.*Before any trim, copy")
 			seeds := admin.Seeds{Addresses: r.addresses(), Options: []kgo.Opt{kgo.Dialer(r.network.Dial)}}
-			findings, err := admin.AwaitHealthy(t.Context(), seeds, 5*time.Second)
+			findings, err := clusteradmin.AwaitHealthy(t.Context(), seeds, 5*time.Second)
 			if !slices.ContainsFunc(findings, func(f admin.Finding) bool { return f.Message == verified.Problems[0] }) {
 				t.Errorf("health: %+v, %v", findings, err)
 			}
-			_, err = admin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: "end"})
-			if _, refused := errors.AsType[*admin.TrimLoss](err); !refused {
+			_, err = storageadmin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: "end"})
+			if _, refused := errors.AsType[*storageadmin.TrimLoss](err); !refused {
 				t.Fatalf("the trim is not refused: %v", err)
 			}
 
@@ -209,7 +211,7 @@ func TestObjectsInAnotherCopyOfTheStoreAreCopiedBackBeforeATrim(t *testing.T) {
 			time.Sleep(3 * time.Minute)
 			r.expectIntact()
 			r.producer.expectAllIn("t")
-			_, err = admin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: "end"})
+			_, err = storageadmin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: "end"})
 			r.check(err)
 		})
 	}

@@ -17,6 +17,8 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/log/checkpoint"
@@ -142,7 +144,7 @@ func TestStoredSecretsAreEncryptedAndLeaveTheDisk(t *testing.T) {
 		same(t, "encrypted values", len(r.target.sealedValues("second-password")), 0)
 
 		const pushSecret = "whsec_MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIz"
-		_, keySecret, err := admin.CreateAccessKey(t.Context(), r.target.all.client(t), "app")
+		_, keySecret, err := accessadmin.CreateAccessKey(t.Context(), r.target.all.client(t), "app")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -184,7 +186,7 @@ func TestNodesThatJoinRightAfterAChangeOfTheSecretCanReadTheStoredSecrets(t *tes
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4)
 		c.start(0, c.config(0))
-		if _, _, err := admin.CreateAccessKey(t.Context(), c.nodes[0].client(t), "app"); err != nil {
+		if _, _, err := accessadmin.CreateAccessKey(t.Context(), c.nodes[0].client(t), "app"); err != nil {
 			t.Fatal(err)
 		}
 		closeNode(t, c.nodes[0].Node)
@@ -232,13 +234,13 @@ func TestHealthNamesTheSecretsThatANodeCannotDecrypt(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			seeds := admin.Seeds{Addresses: r.target.addresses(), Options: r.target.all.opts}
-			findings, err := admin.CheckHealth(t.Context(), seeds)
+			findings, err := clusteradmin.CheckHealth(t.Context(), seeds)
 			if err != nil {
 				t.Fatal(err)
 			}
 			got := ""
 			for _, f := range findings {
-				if f.Kind == admin.KindSecretsUnreadable && !f.Notice {
+				if f.Kind == clusteradmin.KindSecretsUnreadable && !f.Notice {
 					got, _, _ = strings.Cut(f.Message, ". Start the node once with the old secret")
 				}
 			}
@@ -252,7 +254,7 @@ func TestHealthNamesTheSecretsThatANodeCannotDecrypt(t *testing.T) {
 		var keys [2]string
 		for i := range keys {
 			var err error
-			if keys[i], _, err = admin.CreateAccessKey(t.Context(), r.target.all.client(t), "app"); err != nil {
+			if keys[i], _, err = accessadmin.CreateAccessKey(t.Context(), r.target.all.client(t), "app"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -269,7 +271,7 @@ func TestHealthNamesTheSecretsThatANodeCannotDecrypt(t *testing.T) {
 
 		setPushSecret()
 		r.must(api.Request{Op: api.Alter, Source: r.login("mirror", "first-password")})
-		if err := admin.DeleteAccessKey(t.Context(), r.target.all.client(t), keys[0]); err != nil {
+		if err := accessadmin.DeleteAccessKey(t.Context(), r.target.all.client(t), keys[0]); err != nil {
 			t.Fatal(err)
 		}
 		expect("access key " + keys[1])
@@ -287,7 +289,7 @@ func TestANodeStartsAfterAThousandChangesOfTheSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
 		c.start(0, c.config(0))
-		if _, _, err := admin.CreateAccessKey(t.Context(), c.nodes[0].client(t), "app"); err != nil {
+		if _, _, err := accessadmin.CreateAccessKey(t.Context(), c.nodes[0].client(t), "app"); err != nil {
 			t.Fatal(err)
 		}
 		closeNode(t, c.nodes[0].Node)

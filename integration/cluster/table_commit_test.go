@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/txnclient"
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
@@ -209,7 +209,7 @@ func TestARestoredClusterReportsATableThatItsMetadataPredates(t *testing.T) {
 		reported := func() (messages string) {
 			time.Sleep(3 * time.Minute)
 			for _, f := range r.awaitHealthy(0) {
-				if f.Kind == admin.KindTableForgotten {
+				if f.Kind == storageadmin.KindTableForgotten {
 					messages += f.Message
 				}
 			}

@@ -18,6 +18,8 @@ import (
 	"ottla"
 	"ottla/controller/record"
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -123,21 +125,21 @@ func TestAStalledTableRefusesDeletionsUnlessTheyAreForced(t *testing.T) {
 		r := newTableRig(t, 1)
 		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue)
 		r.stallTable()
-		r.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 		r.writeValues("t", 0, "a", "b")
-		cl, plan := r.all.client(t), []admin.PartitionTrim{{NewStart: 1, End: 2}}
-		_, err := admin.Trim(t.Context(), cl, "t", plan)
+		cl, plan := r.all.client(t), []storageadmin.PartitionTrim{{NewStart: 1, End: 2}}
+		_, err := storageadmin.Trim(t.Context(), cl, "t", plan)
 		r.expectTableRefusal(err)
 		r.expectTableRefusal(r.deleteTopic())
-		r.expectTableRefusal(admin.QueueParts{Name: "q", Topic: "t"}.Delete(t.Context(), cl))
-		_, err = admin.FindGroup(t.Context(), cl, "q")
+		r.expectTableRefusal(groupadmin.QueueParts{Name: "q", Topic: "t"}.Delete(t.Context(), cl))
+		_, err = groupadmin.FindGroup(t.Context(), cl, "q")
 		r.check(err)
 		r.all.expectKeptFrom(t, 0)
 
-		_, err = admin.TrimWith(t.Context(), cl, "t", plan, protocol.DeleteOverrides{SkipTable: true})
+		_, err = storageadmin.TrimWith(t.Context(), cl, "t", plan, protocol.DeleteOverrides{SkipTable: true})
 		r.check(err)
 		r.all.expectKeptFrom(t, 1)
-		results, err := admin.DeleteTopics(t.Context(), cl, true, "t")
+		results, err := storageadmin.DeleteTopics(t.Context(), cl, true, "t")
 		r.check(errors.Join(err, results["t"]))
 	})
 }
@@ -212,7 +214,7 @@ func TestTheCLICommitsATableItselfOnlyBeforeTheUpgradeIsFinalized(t *testing.T) 
 			r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue)
 			r.flush("t")
 			r.writeValues("t", 0, "a")
-			r.check(admin.SaveToTable(t.Context(), r.all.client(t), "t", nil))
+			r.check(storageadmin.SaveToTable(t.Context(), r.all.client(t), "t", nil))
 			if tables, _ := r.status(); tables["t"].Rows != want {
 				t.Errorf("at level %d the table has %d rows, want %d", level, tables["t"].Rows, want)
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/storage/status"
 	"ottla/log/vfs"
 	"ottla/protocol/config"
@@ -93,7 +93,7 @@ func TestFinishedJobsWaitForAStalledTable(t *testing.T) {
 		r := newTableRig(t, 1, commitInterval, "2000")
 		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue, "ottla.retention", "until-finished")
 		resume := r.stallTable()
-		r.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 		r.writeValues("t", 0, "a", "b")
 		r.all.finishJobs(t, "q", 2, kgo.AckAccept)
 		r.all.expectKeptFrom(t, 0)

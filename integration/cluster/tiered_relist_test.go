@@ -8,7 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/protocol"
 )
 
@@ -28,7 +29,7 @@ func (r *disklessRig) uploadEach(topic string, from, to int) {
 
 func (r *disklessRig) expectIntactStore(via *node) {
 	r.t.Helper()
-	v, err := admin.VerifyStorage(r.t.Context(), via.client(r.t), "", true)
+	v, err := storageadmin.VerifyStorage(r.t.Context(), via.client(r.t), "", true)
 	if r.check(err); len(v.Problems) > 0 {
 		r.t.Fatal(v.Problems)
 	}
@@ -65,7 +66,7 @@ func TestARecoveryFindsMergedObjectsAndUnknownTopics(t *testing.T) {
 					r.expect(r.nodes[0], "unknown", 4)
 				}
 				for _, want := range []int{wantKept, 0} {
-					kept, err := admin.ReleaseStorage(t.Context(), r.nodes[0].client(t), true)
+					kept, err := storageadmin.ReleaseStorage(t.Context(), r.nodes[0].client(t), true)
 					if r.check(err); kept != want {
 						t.Errorf("%d objects are kept, want %d", kept, want)
 					}
@@ -123,7 +124,7 @@ func TestLosingEveryReplicaOfTheCatalogLosesNoRecord(t *testing.T) {
 		c.Data, c.NodeID = "/replacement", new(int32(3))
 		r.start(2, c)
 		for topic, partitions := range map[string][]int32{"lost": {0}, protocol.CatalogTopic: {0, 1, 2, 3, 4, 5, 6, 7}} {
-			_, err = admin.AcceptLoss(t.Context(), r.nodes[0].client(t), topic, partitions)
+			_, err = clusteradmin.AcceptLoss(t.Context(), r.nodes[0].client(t), topic, partitions)
 			r.check(err)
 		}
 		time.Sleep(10 * time.Second)
@@ -167,7 +168,7 @@ func TestReclaimingFindsTheObjectsThatTheOtherClusterHasMerged(t *testing.T) {
 
 		r.copyTree(original, r.nodeConfig(0).Data)
 		r.start(0, r.nodeConfig(0))
-		r.check(admin.ReclaimStorage(t.Context(), r.nodes[0].client(t)))
+		r.check(storageadmin.ReclaimStorage(t.Context(), r.nodes[0].client(t)))
 		time.Sleep(5 * time.Second)
 		r.expectIntactStore(r.nodes[0])
 		r.expect(r.nodes[0], "t", 8)

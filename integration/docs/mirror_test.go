@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
@@ -35,9 +35,9 @@ func mirrorANewNode(t *testing.T, client *kgo.Client) {
 	must(t, err)
 
 	create := api.Request{Op: api.Create, Mirror: "old", ID: protocol.NewID(), Source: &source}
-	resp, err := admin.AskMirror(t.Context(), client, create)
+	resp, err := mirroradmin.AskMirror(t.Context(), client, create)
 	must(t, err)
-	must(t, admin.MirrorRefusal(create, resp))
-	_, err = admin.AwaitMirror(t.Context(), client, api.Request{Mirror: "old"}, time.Minute, func(string) {})
+	must(t, mirroradmin.MirrorRefusal(create, resp))
+	_, err = mirroradmin.AwaitMirror(t.Context(), client, api.Request{Mirror: "old"}, time.Minute, func(string) {})
 	must(t, err)
 }

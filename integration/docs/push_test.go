@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/endpoint"
 	"ottla/protocol/config"
 )
@@ -27,9 +27,10 @@ func failAPush(t *testing.T, client *kgo.Client, topic string) {
 	allow := kadm.AlterConfig{Name: "ottla.push.allow", Value: new(server.Listener.Addr().String())}
 	_, err := kadm.NewClient(client).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{allow})
 	must(t, err)
-	_, err = admin.CreateQueue(t.Context(), client, admin.QueueSpec{Name: "hooks", Topic: topic, Configs: map[string]string{
-		config.PushURL: server.URL, config.PushSecret: endpoint.NewSecret(), "share.release.backoff.mode": "off",
-	}})
+	_, err = groupadmin.CreateQueue(t.Context(), client,
+		groupadmin.QueueSpec{Name: "hooks", Topic: topic, Configs: map[string]string{
+			config.PushURL: server.URL, config.PushSecret: endpoint.NewSecret(), "share.release.backoff.mode": "off",
+		}})
 	must(t, err)
 	select {
 	case <-retried:

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/protocol/config"
 )
 
@@ -22,7 +22,7 @@ func commitATable(t *testing.T, client *kgo.Client) {
 	configs := map[string]*string{config.IcebergMode: new(config.TableKeyValue)}
 	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, configs, "clicks")
 	must(t, err)
-	flushed, err := admin.FlushStorage(t.Context(), client, "clicks")
+	flushed, err := storageadmin.FlushStorage(t.Context(), client, "clicks")
 	must(t, err)
-	must(t, admin.JoinLines(flushed.Problems))
+	must(t, storageadmin.JoinLines(flushed.Problems))
 }

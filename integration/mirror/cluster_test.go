@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"ottla/integration/process"
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -157,7 +157,7 @@ func (c *cluster) awaitTopic(topic string, done func(api.Topic) bool) (status ap
 	c.t.Helper()
 	req := api.Request{Op: api.Describe, Mirror: mirrorName, Topics: []string{topic}}
 	await(c.t, func() error {
-		resp, err := admin.AskMirror(patient(c.t), c.client, req)
+		resp, err := mirroradmin.AskMirror(patient(c.t), c.client, req)
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 )
 
@@ -25,7 +25,7 @@ func refusalsNameTheCause(t *testing.T, s *source) {
 	expectUnchanged := func() {
 		t.Helper()
 		topics, topicsErr := c.admin.ListTopics(patient(t))
-		resp, err := admin.AskMirror(patient(t), c.client, api.Request{Op: api.Describe})
+		resp, err := mirroradmin.AskMirror(patient(t), c.client, api.Request{Op: api.Describe})
 		need(t, topicsErr, err, unless(len(topics) == 1 && len(resp.Mirrors) == 0,
 			"there are the topics %v and the mirrors %+v", topics.Names(), resp.Mirrors))
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 )
 
 const (
@@ -35,9 +37,9 @@ var remedies = []struct {
 	}},
 	{regexp.MustCompile("`ottla storage reclaim"), func(h *history, _ admin.Finding, _ []string) {
 		h.trace.count("advice: reclaim")
-		err := h.command("ottla storage reclaim", time.Minute, admin.ReclaimStorage)
+		err := h.command("ottla storage reclaim", time.Minute, storageadmin.ReclaimStorage)
 		if advises(err, "--accept-loss") && h.storeDamaged() { // excuses nothing that has not vanished
-			_ = h.command("ottla storage reclaim --accept-loss", time.Minute, admin.AcceptStorageLoss)
+			_ = h.command("ottla storage reclaim --accept-loss", time.Minute, storageadmin.AcceptStorageLoss)
 		}
 	}},
 	{regexp.MustCompile("`ottla (storage verify|topic trim)"), func(h *history, _ admin.Finding, _ []string) {
@@ -106,14 +108,14 @@ func (h *history) followAdvice() {
 func (h *history) acceptLoss(name string) {
 	h.trace.count("advice: accept-loss")
 	_ = h.command("ottla topic accept-loss --yes "+name, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		lost, err := admin.PreviewLoss(ctx, cl, name)
+		lost, err := clusteradmin.PreviewLoss(ctx, cl, name)
 		var partitions []int32
 		for _, l := range lost {
 			h.note("%s", l.Forecast())
 			partitions = append(partitions, l.Partition)
 		}
 		if len(lost) > 0 {
-			_, err = admin.AcceptLoss(ctx, cl, name, partitions)
+			_, err = clusteradmin.AcceptLoss(ctx, cl, name, partitions)
 		}
 		return err
 	})
@@ -127,7 +129,7 @@ func (h *history) electUnclean(partitions []string) {
 		h.must(err)
 		_ = h.command("kafka-leader-election.sh --election-type unclean  # "+p, commandTimeout,
 			func(ctx context.Context, cl *kgo.Client) error {
-				_, err := admin.AcceptLoss(ctx, cl, p[:dash], []int32{int32(index)})
+				_, err := clusteradmin.AcceptLoss(ctx, cl, p[:dash], []int32{int32(index)})
 				return err
 			})
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 )
 
 type invariant string
@@ -42,7 +44,7 @@ const noticeWithin = 2 * time.Minute
 func (h *history) health() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
-	findings, err := admin.CheckHealth(ctx, h.seeds())
+	findings, err := clusteradmin.CheckHealth(ctx, h.seeds())
 	if err != nil {
 		findings = append(findings, admin.Finding{Kind: admin.KindUnreachable, Message: err.Error()})
 	}
@@ -118,9 +120,9 @@ func (h *history) awaitBackgroundCheck() {
 // listedWithoutCopy returns a record that has vanished, and that its partition still claims to have. It
 // avoids ListOffsets, for which a leader reads an object.
 func (h *history) listedWithoutCopy() *record {
-	var partitions []admin.TieredPartition
+	var partitions []storageadmin.TieredPartition
 	_ = h.call(commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		status, err := admin.DescribeStorage(ctx, cl, "")
+		status, err := storageadmin.DescribeStorage(ctx, cl, "")
 		if err == nil {
 			partitions = status.Partitions
 		}

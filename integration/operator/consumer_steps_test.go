@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 type queueModel struct {
@@ -31,7 +31,7 @@ func (q *queueModel) sourceStart() (start int64) {
 
 func (h *history) createQueue() error {
 	return h.command("ottla queue create "+jobsTopic, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		_, err := admin.CreateQueue(ctx, cl, admin.QueueSpec{Name: jobsTopic, Partitions: 1})
+		_, err := groupadmin.CreateQueue(ctx, cl, groupadmin.QueueSpec{Name: jobsTopic, Partitions: 1})
 		return err
 	})
 }
@@ -48,10 +48,10 @@ func (m *migration) work(at *history, n int) (taken int) {
 	}
 	line := fmt.Sprintf("ottla consume %s --share --count %d  # at the source: %t", jobsTopic, n, !here)
 	_ = at.command(line, time.Minute, func(ctx context.Context, cl *kgo.Client) (err error) {
-		w := admin.JoinQueue(ctx, cl, jobsTopic, jobsTopic)
+		w := groupadmin.JoinQueue(ctx, cl, jobsTopic, jobsTopic)
 		defer func() { err = cmp.Or(err, w.Leave(ctx)) }()
 		for idleSince := time.Now(); taken < n && time.Since(idleSince) < 6*time.Second; {
-			var job *admin.Job
+			var job *groupadmin.Job
 			if job, err = w.Take(ctx); job == nil {
 				time.Sleep(200 * time.Millisecond)
 				continue

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
@@ -20,17 +22,17 @@ var errUnwell = errors.New("health is not well")
 
 func (m *migration) mirror(r api.Request) error {
 	r.Mirror = mirrorName
-	return m.command("ottla: "+r.String(), admin.MirrorCommandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		resp, err := admin.AskMirror(ctx, cl, r)
-		return cmp.Or(err, admin.MirrorRefusal(r, resp))
+	return m.command("ottla: "+r.String(), mirroradmin.MirrorCommandTimeout, func(ctx context.Context, cl *kgo.Client) error {
+		resp, err := mirroradmin.AskMirror(ctx, cl, r)
+		return cmp.Or(err, mirroradmin.MirrorRefusal(r, resp))
 	})
 }
 
 // awaitStatus returns the first status that is as wanted.
 func (m *migration) awaitStatus(fresh bool, wanted func(*api.Mirror) bool) (status *api.Mirror) {
 	m.eventually(adviceWorks, noticeWithin, func() error {
-		return m.call(admin.MirrorCommandTimeout, func(ctx context.Context, cl *kgo.Client) (err error) {
-			status, err = admin.DescribeMirror(ctx, cl, api.Request{Mirror: mirrorName, Fresh: fresh})
+		return m.call(mirroradmin.MirrorCommandTimeout, func(ctx context.Context, cl *kgo.Client) (err error) {
+			status, err = mirroradmin.DescribeMirror(ctx, cl, api.Request{Mirror: mirrorName, Fresh: fresh})
 			if err == nil && !wanted(status) {
 				err = fmt.Errorf("the mirror's status is still %+v", *status)
 			}
@@ -44,7 +46,7 @@ func (m *migration) awaitStatus(fresh bool, wanted func(*api.Mirror) bool) (stat
 func (m *migration) catchUp() {
 	m.say("ottla mirror status %s --wait", mirrorName)
 	m.awaitStatus(true, func(s *api.Mirror) bool {
-		return s.CaughtUp && len(admin.MirrorProblems(s)) == 0 && len(s.Topics) > len(m.streams) // and dead letters
+		return s.CaughtUp && len(mirroradmin.MirrorProblems(s)) == 0 && len(s.Topics) > len(m.streams) // and dead letters
 	})
 	for _, s := range m.streams {
 		for _, r := range s.records {
@@ -134,8 +136,8 @@ func (m *migration) promote(crash bool) error {
 	} else {
 		err = m.mirror(api.Request{Op: api.Promote})
 	}
-	status := m.awaitStatus(false, func(s *api.Mirror) bool { return len(admin.MirrorTopicsIn(s, state.Promoting)) == 0 })
-	if len(admin.MirrorTopicsIn(status, state.Promoted)) == 0 {
+	status := m.awaitStatus(false, func(s *api.Mirror) bool { return len(mirroradmin.MirrorTopicsIn(s, state.Promoting)) == 0 })
+	if len(mirroradmin.MirrorTopicsIn(status, state.Promoted)) == 0 {
 		return cmp.Or(err, errors.New("no topic is promoted"))
 	}
 	if status.State != state.Promoted {
@@ -148,10 +150,10 @@ func (m *migration) promote(crash bool) error {
 
 func (m *migration) crashDuringPromotion() {
 	m.say("ottla mirror promote %s &", mirrorName)
-	cl, done := m.client(kgo.RequestTimeoutOverhead(admin.MirrorCommandTimeout)), make(chan struct{})
+	cl, done := m.client(kgo.RequestTimeoutOverhead(mirroradmin.MirrorCommandTimeout)), make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = admin.AskMirror(context.Background(), cl, api.Request{Op: api.Promote, Mirror: mirrorName}) // see the status
+		_, _ = mirroradmin.AskMirror(context.Background(), cl, api.Request{Op: api.Promote, Mirror: mirrorName}) // see the status
 	}()
 	defer func() {
 		cl.Close()
@@ -194,7 +196,7 @@ func (m *migration) forgottenProducer() {
 	}
 	m.eventually(reportsAreTrue, noticeWithin, func() error {
 		m.health()
-		if !slices.ContainsFunc(m.findings, func(f admin.Finding) bool { return f.Kind == admin.KindMirrorDiverged }) {
+		if !slices.ContainsFunc(m.findings, func(f admin.Finding) bool { return f.Kind == clusteradmin.KindMirrorDiverged }) {
 			return errors.New("health does not report the records that the source has got after the promotion")
 		}
 		return nil

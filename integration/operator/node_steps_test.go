@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/recovery"
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -49,8 +49,8 @@ func (h *history) finishDecommission() {
 	}
 	line := fmt.Sprint("ottla cluster decommission ", m.id)
 	err := h.command(line, 30*time.Second, func(ctx context.Context, cl *kgo.Client) error {
-		return admin.Decommission(ctx, cl, m.id, func(p admin.DecommissionProgress) {
-			if p.Step == admin.AwaitingShutdown {
+		return clusteradmin.Decommission(ctx, cl, m.id, func(p clusteradmin.DecommissionProgress) {
+			if p.Step == clusteradmin.AwaitingShutdown {
 				h.stop(m)
 			}
 		})

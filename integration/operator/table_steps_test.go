@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/iceberg/tabletest"
 	"ottla/internal/storage/bucket"
@@ -35,8 +35,8 @@ func (m *migration) enableTable() {
 	m.eventually(adviceWorks, noticeWithin, func() error { // the table has a location from its first commit on
 		m.write(m.writable(), orders)
 		return m.command("ottla storage flush", commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-			_, flushErr := admin.FlushStorage(ctx, cl, ordersTopic)
-			status, err := admin.DescribeStorage(ctx, cl, ordersTopic)
+			_, flushErr := storageadmin.FlushStorage(ctx, cl, ordersTopic)
+			status, err := storageadmin.DescribeStorage(ctx, cl, ordersTopic)
 			if err = cmp.Or(flushErr, err); err != nil {
 				return err
 			}

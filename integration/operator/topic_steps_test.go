@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 )
 
 const (
@@ -105,7 +107,7 @@ func (h *history) onlyInStore(t *topic, configs map[string]string) int64 {
 		return offset
 	}
 	_ = h.call(commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		status, err := admin.DescribeStorage(ctx, cl, t.name)
+		status, err := storageadmin.DescribeStorage(ctx, cl, t.name)
 		if err == nil && len(status.Partitions) == 1 && !status.Partitions[0].Held {
 			offset = status.Partitions[0].LocalStart
 		}
@@ -146,10 +148,10 @@ func (h *history) trimSomewhere(t *topic) {
 func (h *history) trim(t *topic, below int64, acceptLoss bool) {
 	line := fmt.Sprintf("ottla topic trim %s --before %d --accept-loss=%t", t.name, below, acceptLoss)
 	_ = h.command(line, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		trim := admin.Trim
-		plan, err := admin.PlanTrim(ctx, cl, t.name, nil, admin.Position{Text: fmt.Sprint(below)})
-		if loss, ok := errors.AsType[*admin.TrimLoss](err); ok && acceptLoss {
-			plan, trim = loss.Plan, admin.TrimAcceptingLoss
+		trim := storageadmin.Trim
+		plan, err := storageadmin.PlanTrim(ctx, cl, t.name, nil, admin.Position{Text: fmt.Sprint(below)})
+		if loss, ok := errors.AsType[*storageadmin.TrimLoss](err); ok && acceptLoss {
+			plan, trim = loss.Plan, storageadmin.TrimAcceptingLoss
 		} else if err != nil {
 			return err
 		}
@@ -170,7 +172,7 @@ func (h *history) changeReplication(t *topic) {
 	line := fmt.Sprintf("ottla topic alter %s --replication-factor %d", name, factor)
 	var warnings []string
 	_ = h.command(line, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		change, err := admin.PlanReplicationChange(ctx, cl, topics, factor)
+		change, err := clusteradmin.PlanReplicationChange(ctx, cl, topics, factor)
 		if err != nil {
 			return err
 		}
@@ -190,7 +192,7 @@ func (h *history) changeReplication(t *topic) {
 // flush reports whether the store has all that the topics' settings allow.
 func (h *history) flush() bool {
 	return nil == h.command("ottla storage flush", commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		result, err := admin.FlushStorage(ctx, cl, "")
+		result, err := storageadmin.FlushStorage(ctx, cl, "")
 		if err != nil {
 			return err
 		}
@@ -210,11 +212,11 @@ func (h *history) flush() bool {
 }
 
 // verification returns nil if the command fails.
-func (h *history) verification() (result *admin.StorageVerification) {
+func (h *history) verification() (result *storageadmin.StorageVerification) {
 	_ = h.command("ottla storage verify --deep", commandTimeout, func(ctx context.Context, cl *kgo.Client) (err error) {
-		result, err = admin.VerifyStorage(ctx, cl, "", true)
+		result, err = storageadmin.VerifyStorage(ctx, cl, "", true)
 		if advises(err, "there is nothing to verify") {
-			result = new(admin.StorageVerification)
+			result = new(storageadmin.StorageVerification)
 		} else if err == nil && len(result.Problems) > 0 {
 			h.note("%s", strings.Join(result.Problems, "; "))
 		}

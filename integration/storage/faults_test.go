@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/seaweed"
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
 )
@@ -154,7 +154,7 @@ func wrongSettingsGetOneLine(t *testing.T, c *cluster) {
 			if r := c.fails(wrong.cause, "topic", "create", "t", "--tiered"); strings.Count(r.stderr, "\n") != 1 {
 				t.Errorf("want one line, got %v", r)
 			}
-			var check admin.StorageCheck
+			var check storageadmin.StorageCheck
 			need(t, json.Unmarshal([]byte(c.fails(wrong.cause, "storage", "check", "--output", "json").stdout), &check))
 			if len(check.Problems) != 1 || strings.Contains(check.Problems[0], "\n") {
 				t.Errorf("want one line, got %q", check.Problems)

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/restore"
 )
@@ -326,7 +326,7 @@ func restoreBesideTheOldCluster(t *testing.T, old *cluster) {
 	_, err := old.admin().DeleteTopic(patient(t), "deleted")
 	need(t, err)
 	await(t, func() error {
-		var status admin.StorageStatus
+		var status storageadmin.StorageStatus
 		old.decode(&status, "storage", "status")
 		for _, b := range status.Brokers {
 			if b.Store.Error == "" {

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/integration/seaweed"
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 // The main table's uploads, in the order of a commit. The swap comes between the last two.
@@ -79,7 +79,7 @@ func (c *cluster) others(n *node) []*node {
 }
 
 func (c *cluster) controller() *node {
-	var described admin.Cluster
+	var described clusteradmin.Cluster
 	c.decode(&described, "cluster", "describe")
 	return c.nodes[described.Controller-1]
 }

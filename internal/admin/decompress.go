@@ -16,7 +16,7 @@ type DecompressBudget struct {
 	FirstBatch int // bytes that the first batch may have even if they exceed Bytes
 
 	mu      sync.Mutex
-	refused bool // a batch was not decompressed
+	Refused bool // a batch was not decompressed
 }
 
 var errBudgetSpent = errors.New("the records decompress to too many bytes")
@@ -26,9 +26,9 @@ func (d *DecompressBudget) Decompress(src []byte, codec kgo.CompressionCodecType
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	err = errBudgetSpent
-	if limit := max(d.Bytes, d.FirstBatch); limit > 0 && !d.refused {
+	if limit := max(d.Bytes, d.FirstBatch); limit > 0 && !d.Refused {
 		out, err = batch.Decompress(src, batch.Codec(codec), limit)
 	}
-	d.Bytes, d.FirstBatch, d.refused = d.Bytes-len(out), 0, err != nil
+	d.Bytes, d.FirstBatch, d.Refused = d.Bytes-len(out), 0, err != nil
 	return out, err
 }

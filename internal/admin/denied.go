@@ -56,7 +56,7 @@ func NamePrincipal(message, user string) string {
 	if strings.Contains(user, ":") || strings.HasPrefix(user, "-") {
 		user = "User:" + user
 	}
-	return strings.ReplaceAll(message, anyPrincipal, "ottla acl allow "+shellName(user)+" ")
+	return strings.ReplaceAll(message, anyPrincipal, "ottla acl allow "+ShellName(user)+" ")
 }
 
 // denialText explains a missing permission for an operation of Cannot. It is empty for any other error.
@@ -140,8 +140,8 @@ func explainDenial(err error, explained *BrokerError) error {
 
 var plainShellWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// shellName is ShellQuote for a name that a client chose, which may have control characters.
-func shellName(name string) string { return ShellQuote(protocol.Printable(name)) }
+// ShellName is ShellQuote for a name that a client chose, which may have control characters.
+func ShellName(name string) string { return ShellQuote(protocol.Printable(name)) }
 
 // ShellQuote quotes a word of a command that a message suggests, if a shell would change it.
 func ShellQuote(word string) string {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -64,10 +65,30 @@ func Cannot(operation string, err error, message string) error {
 	return fmt.Errorf("cannot %s: %w", operation, Plain(err))
 }
 
-// cannotCode is Cannot for the error code and message of a raw response.
-func cannotCode(operation string, code int16, message *string) error {
+// CannotCode is Cannot for the error code and message of a raw response.
+func CannotCode(operation string, code int16, message *string) error {
 	if message == nil {
 		message = new("")
 	}
 	return Cannot(operation, kerr.ErrorForCode(code), *message)
+}
+
+// ErrorWithMessage returns the error for a response's code, led by the broker's message if it sent one.
+func ErrorWithMessage(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err != nil && message != nil && *message != "" {
+		return fmt.Errorf("%s (%w)", *message, err)
+	}
+	return err
+}
+
+// ConfigError keeps the broker's message where it names the invalid setting.
+func ConfigError(code int16, message *string) error {
+	worded := []int16{
+		kerr.InvalidConfig.Code, kerr.InvalidRequest.Code, kerr.UnsupportedVersion.Code, kerr.PolicyViolation.Code,
+	}
+	if message != nil && (slices.Contains(worded, code) || strings.HasPrefix(*message, sharestatus.BacklogDenial)) {
+		return &BrokerError{kerr.TypedErrorForCode(code), *message}
+	}
+	return kerr.ErrorForCode(code)
 }

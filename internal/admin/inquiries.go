@@ -40,14 +40,14 @@ func inquire[T any](ctx context.Context, cl *kgo.Client, tag uint32, query any) 
 	if err != nil {
 		return nil, err
 	}
-	described, err := describeEndpoints(ctx, cl, brokerEndpoints)
+	described, err := DescribeEndpoints(ctx, cl, BrokerEndpoints)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
 	defer cancel()
 	answers := make([]BrokerAnswer[T], len(described.Brokers))
-	async.Each(nodesToAsk(described.Brokers), func(i int, n NodeReport) {
+	async.Each(NodesToAsk(described.Brokers), func(i int, n NodeReport) {
 		a := &answers[i]
 		if a.Broker, a.Err = n.ID, n.Err; a.Err == nil {
 			a.Err = a.read(ctx, cl.Broker(int(n.ID)), tag, encoded)
@@ -63,7 +63,7 @@ func (a *BrokerAnswer[T]) read(ctx context.Context, broker kmsg.Requestor, tag u
 	if a.Received = time.Now(); err != nil {
 		return Plain(err)
 	}
-	if err := errorWithMessage(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := ErrorWithMessage(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return err
 	}
 	encoded := tagged.Value(&resp.UnknownTags, tag)

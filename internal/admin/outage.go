@@ -27,7 +27,7 @@ type Outage struct {
 	Isolated     bool             // Via is out of contact, but another broker is not
 	Silent       []*NoAnswerError // the brokers that the operation has seen live and that do not answer, by id
 
-	controllers []int32 // as far as Via knows them; set only if it is out of contact
+	Controllers []int32 // as far as Via knows them; set only if it is out of contact
 }
 
 // Stale reports whether the metadata is only the last that is known. It then names dead brokers as
@@ -86,7 +86,7 @@ func (o Outage) Effect() string {
 // LostQuorum returns what CheckHealth would find after its timeouts, if the quorum is lost. It names no
 // nodes, because a Watch asks neither the fenced brokers nor the nodes that are only controllers.
 func (o Outage) LostQuorum() (_ Finding, lost bool) {
-	return noQuorum(nil), o.Stale() && !o.Isolated
+	return NoQuorum(nil), o.Stale() && !o.Isolated
 }
 
 // Err is the error of an operation that needs the metadata quorum, or nil if the quorum can be reached.

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// quantity returns "1 replica" or "2 replicas".
-func quantity(n int, noun string) string {
+// Quantity returns "1 replica" or "2 replicas".
+func Quantity(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
@@ -34,8 +34,8 @@ func Abbreviate(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-// anyOfNodes returns "node 1 or 2".
-func anyOfNodes(ids []int32) string {
+// AnyOfNodes returns "node 1 or 2".
+func AnyOfNodes(ids []int32) string {
 	return "node " + JoinIDs(ids, " or ")
 }
 
@@ -44,8 +44,8 @@ func JoinIDs(ids []int32, separator string) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", separator)
 }
 
-// roundedSize returns a size in the largest binary unit that it fills, rounded down.
-func roundedSize(bytes int64) string {
+// RoundedSize returns a size in the largest binary unit that it fills, rounded down.
+func RoundedSize(bytes int64) string {
 	for _, unit := range []string{"bytes", "KiB", "MiB", "GiB"} {
 		if bytes < 1024 {
 			return fmt.Sprint(bytes, " ", unit)
@@ -55,10 +55,48 @@ func roundedSize(bytes int64) string {
 	return fmt.Sprint(bytes, " TiB")
 }
 
-// roundedDuration returns a duration to the second, and from an hour on to the minute.
-func roundedDuration(d time.Duration) string {
+// RoundedDuration returns a duration to the second, and from an hour on to the minute.
+func RoundedDuration(d time.Duration) string {
 	if d < time.Hour {
 		return max(d, 0).Round(time.Second).String()
 	}
 	return fmt.Sprintf("%dh%dm", int(d.Hours()), int(d.Minutes())%60)
+}
+
+func PartitionName(topic string, partition int32) string {
+	return fmt.Sprintf("%s-%d", topic, partition)
+}
+
+// NodeList returns "node 1" or "nodes 1, 2 and 3".
+func NodeList(ids []int32) string {
+	if len(ids) == 1 {
+		return fmt.Sprint("node ", ids[0])
+	}
+	names := strings.Fields(JoinIDs(ids, " "))
+	return "nodes " + joinWithAnd(Abbreviate(names))
+}
+
+// Causes groups nodes or partitions by what is wrong with them, in the order of first appearance.
+type Causes[T any] struct {
+	Order    []string
+	Affected map[string][]T
+}
+
+func (c *Causes[T]) Add(cause string, subject T) {
+	if c.Affected == nil {
+		c.Affected = map[string][]T{}
+	}
+	if c.Affected[cause] == nil {
+		c.Order = append(c.Order, cause)
+	}
+	c.Affected[cause] = append(c.Affected[cause], subject)
+}
+
+// Lines returns one line for each cause.
+func (c *Causes[T]) Lines(name func([]T) string) []string {
+	lines := []string{}
+	for _, cause := range c.Order {
+		lines = append(lines, name(c.Affected[cause])+": "+cause)
+	}
+	return lines
 }

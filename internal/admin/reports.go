@@ -49,21 +49,21 @@ var (
 	ErrFenced = errors.New("the node is down")
 )
 
-// reportTimeout bounds the wait for a node that is frozen but not fenced yet.
-const reportTimeout = 3 * time.Second
+// ReportTimeout bounds the wait for a node that is frozen but not fenced yet.
+const ReportTimeout = 3 * time.Second
 
 // ReadReports asks all live brokers for their reports at once, and with history also for their
 // samples. It works without a metadata quorum. It fails only if the brokers cannot be listed: one
 // that does not answer within 3 s, or before ctx ends, has an Err.
 func ReadReports(ctx context.Context, cl *kgo.Client, history bool) (*Reports, error) {
-	described, err := describeEndpoints(ctx, cl, brokerEndpoints)
+	described, err := DescribeEndpoints(ctx, cl, BrokerEndpoints)
 	if err != nil {
 		return nil, err
 	}
-	r := &Reports{Nodes: nodesToAsk(described.Brokers)}
+	r := &Reports{Nodes: NodesToAsk(described.Brokers)}
 	async.Times(len(r.Nodes), func(i int) {
 		if n := &r.Nodes[i]; n.Err == nil {
-			n.read(ctx, cl.Broker(int(n.ID)), history)
+			n.Read(ctx, cl.Broker(int(n.ID)), history)
 		}
 	})
 	if history {
@@ -72,11 +72,11 @@ func ReadReports(ctx context.Context, cl *kgo.Client, history bool) (*Reports, e
 	return r, nil
 }
 
-// nodesToAsk lists the nodes by id. Fenced ones have their Err already.
-func nodesToAsk(described []kmsg.DescribeClusterResponseBroker) []NodeReport {
+// NodesToAsk lists the nodes by id. Fenced ones have their Err already.
+func NodesToAsk(described []kmsg.DescribeClusterResponseBroker) []NodeReport {
 	nodes := make([]NodeReport, len(described))
 	for i, b := range described {
-		nodes[i] = NodeReport{ID: b.NodeID, Address: joinHostPort(b.Host, b.Port)}
+		nodes[i] = NodeReport{ID: b.NodeID, Address: JoinHostPort(b.Host, b.Port)}
 		nodes[i].Rack = nullable.OrEmpty(b.Rack)
 		if b.IsFenced {
 			nodes[i].Err = ErrFenced
@@ -86,9 +86,9 @@ func nodesToAsk(described []kmsg.DescribeClusterResponseBroker) []NodeReport {
 	return nodes
 }
 
-// read asks one node for its report.
-func (n *NodeReport) read(ctx context.Context, node kmsg.Requestor, history bool) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+// Read asks one node for its report.
+func (n *NodeReport) Read(ctx context.Context, node kmsg.Requestor, history bool) {
+	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
 	defer cancel()
 	req := kmsg.NewPtrDescribeClusterRequest()
 	query := []byte{0}

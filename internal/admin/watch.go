@@ -124,7 +124,7 @@ func (w *Watch) Start(cl *kgo.Client) {
 func (w *Watch) setView(address string, view brokerView) {
 	w.entry, w.view = address, view
 	for _, b := range view.brokers {
-		w.seen[joinHostPort(b.Host, b.Port)] = b.NodeID
+		w.seen[JoinHostPort(b.Host, b.Port)] = b.NodeID
 	}
 	if !view.lostAt.IsZero() {
 		return
@@ -181,7 +181,7 @@ func (w *Watch) persists() bool {
 func (w *Watch) Outage() Outage {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	o := Outage{Via: w.view.node, Isolated: w.isolated, controllers: w.view.controllers}
+	o := Outage{Via: w.view.node, Isolated: w.isolated, Controllers: w.view.controllers}
 	if !w.view.lostAt.IsZero() {
 		o.OutOfContact = max(time.Since(w.view.lostAt), 1)
 	}
@@ -203,9 +203,9 @@ func WithOutage(ctx context.Context, outage func() Outage) context.Context {
 	return context.WithValue(ctx, outageKey{}, outage)
 }
 
-// leaderWait returns how long to wait for a leader or a coordinator: usual, unless the quorum is
+// LeaderWait returns how long to wait for a leader or a coordinator: usual, unless the quorum is
 // missing, so that no dead one can be replaced.
-func leaderWait(ctx context.Context, usual time.Duration) time.Duration {
+func LeaderWait(ctx context.Context, usual time.Duration) time.Duration {
 	if outage, ok := ctx.Value(outageKey{}).(func() Outage); ok && outage().Stale() {
 		return 300 * time.Millisecond
 	}
@@ -271,4 +271,11 @@ func (w *Watch) notifyOfChange() {
 			w.notify(o)
 		}
 	}
+}
+
+// Seeds says how to reach a cluster. The health check makes its own clients, one for each node
+// that it asks, because a shared client would route requests to nodes that are dead.
+type Seeds struct {
+	Addresses []string
+	Options   []kgo.Opt // for every client, apart from its seed brokers and context
 }

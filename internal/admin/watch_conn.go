@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/retry"
+	"ottla/internal/meta/mirror/api"
 	"ottla/internal/registry/client"
+	"ottla/protocol"
 )
 
 // What a Watch knows about requests. A key that is not listed is a change that a certain broker makes.
@@ -316,4 +318,13 @@ func (s *standIn) Read(p []byte) (int, error) {
 		s.unanswered.Add(-1)
 	}
 	return n, err
+}
+
+// mirrorTagsOf reports whether a request is about mirrors, and whether it is a command.
+func mirrorTagsOf(req *kmsg.DescribeClusterRequest) (about, command bool) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) {
+		command = command || tag == protocol.MirrorCommandTag
+		about = about || command || tag == protocol.MirrorStatusTag || tag == api.MirroredTopicsTag
+	})
+	return about, command
 }

@@ -66,7 +66,7 @@ func askView(ctx context.Context, broker kmsg.Requestor) (brokerView, error) {
 // isLive reports whether a broker advertises address. The view lists no fenced brokers.
 func (v *brokerView) isLive(address string) bool {
 	return slices.ContainsFunc(v.brokers, func(b kmsg.DescribeClusterResponseBroker) bool {
-		return joinHostPort(b.Host, b.Port) == address
+		return JoinHostPort(b.Host, b.Port) == address
 	})
 }
 
@@ -122,7 +122,7 @@ func (w *Watch) surveyed(all bool) []string {
 	}
 	addresses := []string{w.entry}
 	for _, b := range w.view.brokers {
-		address := joinHostPort(b.Host, b.Port)
+		address := JoinHostPort(b.Host, b.Port)
 		if l := w.links[address]; address != w.entry && (all || l != nil && l.suspect()) {
 			addresses = append(addresses, address)
 		}

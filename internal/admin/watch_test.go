@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -225,23 +224,12 @@ func TestARefusedConnectionNamesItsAddress(t *testing.T) {
 	}
 }
 
-func TestALongCommandNamesTheCoordinatorsThatCannotLoad(t *testing.T) {
-	const failing = `{"load_failures": [{"topic": "__consumer_offsets", "partition": 7, "cause": "bad record"}]}`
-	for _, test := range []struct {
-		report string
-		runs   time.Duration
-		want   int
-	}{{failing, time.Minute, 2}, {failing, time.Second, 0}, {"{}", time.Minute, 0}, {"", time.Minute, 0}} {
-		c := &slowCluster{report: test.report}
-		c.watch(t, func(t *testing.T, w *Watch, _ *kgo.Client) {
-			var warnings []string
-			stop := WatchCoordinators(w.Context(), w.seeds, func(message string) { warnings = append(warnings, message) })
-			time.Sleep(test.runs)
-			stop()
-			all := strings.Join(warnings, "\n")
-			if len(warnings) != test.want || strings.Count(all, "cannot load __consumer_offsets-7") != test.want {
-				t.Errorf("%+v: %s", test, all)
-			}
-		})
-	}
+// RunWatchedCommand is a command that takes the given time, against brokers that all give the same report.
+func RunWatchedCommand(t *testing.T, report string, runs time.Duration, start func(context.Context, Seeds) func()) {
+	c := &slowCluster{report: report}
+	c.watch(t, func(_ *testing.T, w *Watch, _ *kgo.Client) {
+		stop := start(w.Context(), w.seeds)
+		time.Sleep(runs)
+		stop()
+	})
 }

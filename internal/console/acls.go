@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/protocol"
 )
 
@@ -33,29 +33,29 @@ func listACLs(r *request) error {
 		listing[aclRow]
 		NoAuthorizer bool
 	}
-	var acls []admin.ACL
-	filter, err := admin.ParseACLFilter(r.arg("principal"), strings.TrimSpace(r.arg("resource")))
+	var acls []accessadmin.ACL
+	filter, err := accessadmin.ParseACLFilter(r.arg("principal"), strings.TrimSpace(r.arg("resource")))
 	if err != nil {
 		r.problem = describeError(badInput("%v.", err))
-	} else if acls, err = admin.ListACLs(r.ctx, r.client, filter); errors.Is(err, kerr.SecurityDisabled) {
+	} else if acls, err = accessadmin.ListACLs(r.ctx, r.client, filter); errors.Is(err, kerr.SecurityDisabled) {
 		data.NoAuthorizer = true
 	} else if err != nil {
 		return err
 	}
-	var found []admin.ACL
+	var found []accessadmin.ACL
 	for _, a := range acls {
-		if r.matches(a.Principal + " " + admin.ACLResource(a)) {
+		if r.matches(a.Principal + " " + accessadmin.ACLResource(a)) {
 			found = append(found, a)
 		}
 	}
-	admin.SortACLs(found)
+	accessadmin.SortACLs(found)
 	found, data.Pager = paginate(r, sorted(r, found, aclColumns()))
 	for _, a := range found {
 		data.Rows = append(data.Rows, aclRow{
-			a.Principal, admin.Keyword(a.PermissionType), admin.Keyword(a.Operation), admin.ACLResource(a), a.Host,
+			a.Principal, accessadmin.Keyword(a.PermissionType), accessadmin.Keyword(a.Operation), accessadmin.ACLResource(a), a.Host,
 			link("/console/acl/delete", "principal", a.Principal, "permission", a.PermissionType, "operation", a.Operation,
 				"type", a.ResourceType, "name", a.ResourceName, "pattern", a.ResourcePatternType, "host", a.Host),
-			admin.CheckACL(a),
+			accessadmin.CheckACL(a),
 		})
 	}
 	return r.render(page{Template: "acls", Section: "acls", Title: "ACLs", Data: data})
@@ -94,15 +94,15 @@ func addACLs(r *request) error {
 		resource += "/" + name
 	}
 	host := cmp.Or(strings.TrimSpace(r.field("host")), "*")
-	acls, err := admin.ParseACLs(principal, strings.Join(operations, ","), []string{resource}, host, permission)
+	acls, err := accessadmin.ParseACLs(principal, strings.Join(operations, ","), []string{resource}, host, permission)
 	if err != nil {
 		return badInput("%v.", err)
 	}
-	warnings, err := admin.CheckNewACLs(acls)
+	warnings, err := accessadmin.CheckNewACLs(acls)
 	if err != nil {
 		return badInput("%s.", asSentence(err.Error()))
 	}
-	ofType, err := admin.CheckPrincipalType(r.ctx, r.client, acls[0])
+	ofType, err := accessadmin.CheckPrincipalType(r.ctx, r.client, acls[0])
 	if err != nil {
 		return refusal(err)
 	}
@@ -110,17 +110,17 @@ func addACLs(r *request) error {
 		question := confirmation{Section: "acls", Title: "Deny these operations?", Button: "Deny", Cancel: "/console/acls",
 			Text: "A denial overrides every ACL that allows, at once, also on open connections."}
 		for _, a := range acls {
-			question.Details = append(question.Details, protocol.Printable(admin.DescribeACL(a)))
+			question.Details = append(question.Details, protocol.Printable(accessadmin.DescribeACL(a)))
 		}
 		if err := r.confirm(question); err != nil {
 			return err
 		}
 	}
-	_, ofBroker, err := admin.AddACLs(r.ctx, r.client, acls)
+	_, ofBroker, err := accessadmin.AddACLs(r.ctx, r.client, acls)
 	if err != nil {
 		return err
 	}
-	warnings = slices.Concat(warnings, ofType, ofBroker, admin.ACLConflicts(r.ctx, r.client, acls))
+	warnings = slices.Concat(warnings, ofType, ofBroker, accessadmin.ACLConflicts(r.ctx, r.client, acls))
 	return r.done(link("/console/acls", "principal", acls[0].Principal), "Added %s.%s",
 		plural(int64(len(acls)), "ACL"), warningText(warnings))
 }
@@ -134,8 +134,8 @@ func warningText(warnings []string) string {
 }
 
 // aclArg returns the ACL that the query names. It refuses the wildcards of a filter, such as ANY.
-func (r *request) aclArg() (admin.ACL, error) {
-	a := admin.ACL{Principal: r.arg("principal"), ResourceName: r.arg("name"), Host: r.arg("host")}
+func (r *request) aclArg() (accessadmin.ACL, error) {
+	a := accessadmin.ACL{Principal: r.arg("principal"), ResourceName: r.arg("name"), Host: r.arg("host")}
 	var errs [4]error
 	a.PermissionType, errs[0] = kmsg.ParseACLPermissionType(r.arg("permission"))
 	a.Operation, errs[1] = kmsg.ParseACLOperation(r.arg("operation"))
@@ -156,12 +156,12 @@ func deleteACL(r *request) error {
 	}
 	err = r.confirm(confirmation{
 		Section: "acls", Title: "Delete this ACL?", Button: "Delete ACL", Cancel: "/console/acls",
-		Text: "Deleting " + protocol.Printable(admin.DescribeACL(a)) + " applies at once, also to open connections.",
+		Text: "Deleting " + protocol.Printable(accessadmin.DescribeACL(a)) + " applies at once, also to open connections.",
 	})
 	if err != nil {
 		return err
 	}
-	if _, err := admin.DeleteACLs(r.ctx, r.client, []admin.ACL{a}); err != nil {
+	if _, err := accessadmin.DeleteACLs(r.ctx, r.client, []accessadmin.ACL{a}); err != nil {
 		return refusal(err)
 	}
 	return r.done("/console/acls", "Deleted the ACL.")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/report"
 )
 
@@ -53,7 +54,7 @@ func (s groupSection) showCharts(r *request) error {
 		return err
 	}
 	if coordinator != nil && len(a.Charts) > 0 {
-		described := admin.DescribeGroups(r.ctx, r.client, g)[0]
+		described := groupadmin.DescribeGroups(r.ctx, r.client, g)[0]
 		if note := newGroupRow(described, nil).UncommittedNote(); note != "" {
 			a.Notes = append(a.Notes, note)
 		}

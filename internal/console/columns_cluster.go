@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 func overviewColumns() columns[*overviewNode] {
@@ -36,22 +37,22 @@ func overviewColumns() columns[*overviewNode] {
 	}
 }
 
-func nodeColumns() columns[*admin.NodeState] {
-	return columns[*admin.NodeState]{
-		"node":            func(n *admin.NodeState) sortKey { return byNumber(n.ID) },
-		"address":         func(n *admin.NodeState) sortKey { return byText(n.Address) },
-		"rack":            func(n *admin.NodeState) sortKey { return byText(*cmp.Or(n.Rack, new(""))) },
-		"metadata-quorum": func(n *admin.NodeState) sortKey { return byFirst(n.ActiveController, n.Voter) },
-		"replicas":        func(n *admin.NodeState) sortKey { return byNumber(len(n.Replicas)) },
-		"leaderships":     func(n *admin.NodeState) sortKey { return byNumber(n.Leaderships) },
-		"state": func(n *admin.NodeState) sortKey {
+func nodeColumns() columns[*clusteradmin.NodeState] {
+	return columns[*clusteradmin.NodeState]{
+		"node":            func(n *clusteradmin.NodeState) sortKey { return byNumber(n.ID) },
+		"address":         func(n *clusteradmin.NodeState) sortKey { return byText(n.Address) },
+		"rack":            func(n *clusteradmin.NodeState) sortKey { return byText(*cmp.Or(n.Rack, new(""))) },
+		"metadata-quorum": func(n *clusteradmin.NodeState) sortKey { return byFirst(n.ActiveController, n.Voter) },
+		"replicas":        func(n *clusteradmin.NodeState) sortKey { return byNumber(len(n.Replicas)) },
+		"leaderships":     func(n *clusteradmin.NodeState) sortKey { return byNumber(n.Leaderships) },
+		"state": func(n *clusteradmin.NodeState) sortKey {
 			return byFirst(!n.Registered, n.Fenced, n.NoAnswer, n.Decommissioning, n.Drained, !n.Broker)
 		},
 	}
 }
 
-func replicaColumns() columns[admin.NodeReplica] {
-	type row = admin.NodeReplica
+func replicaColumns() columns[clusteradmin.NodeReplica] {
+	type row = clusteradmin.NodeReplica
 	return columns[row]{
 		"topic":     func(p row) sortKey { return byText(p.Topic) },
 		"partition": func(p row) sortKey { return byNumber(p.Partition) },
@@ -60,8 +61,8 @@ func replicaColumns() columns[admin.NodeReplica] {
 	}
 }
 
-func reassignmentColumns() columns[admin.Reassignment] {
-	type row = admin.Reassignment
+func reassignmentColumns() columns[clusteradmin.Reassignment] {
+	type row = clusteradmin.Reassignment
 	return columns[row]{
 		"topic":      func(m row) sortKey { return byText(m.Topic) },
 		"partition":  func(m row) sortKey { return byNumber(m.Partition) },
@@ -71,14 +72,14 @@ func reassignmentColumns() columns[admin.Reassignment] {
 	}
 }
 
-func moveColumns() columns[admin.Move] {
-	return columns[admin.Move]{
-		"topic":     func(m admin.Move) sortKey { return byText(m.Partition.Topic) },
-		"partition": func(m admin.Move) sortKey { return byNumber(m.Partition.Partition) },
-		"moves":     func(m admin.Move) sortKey { return byText(m.Kind) },
-		"from":      func(m admin.Move) sortKey { return byNumber(m.From) },
-		"to":        func(m admin.Move) sortKey { return byNumber(m.To) },
-		"why":       func(m admin.Move) sortKey { return byText(m.Reason) },
+func moveColumns() columns[clusteradmin.Move] {
+	return columns[clusteradmin.Move]{
+		"topic":     func(m clusteradmin.Move) sortKey { return byText(m.Partition.Topic) },
+		"partition": func(m clusteradmin.Move) sortKey { return byNumber(m.Partition.Partition) },
+		"moves":     func(m clusteradmin.Move) sortKey { return byText(m.Kind) },
+		"from":      func(m clusteradmin.Move) sortKey { return byNumber(m.From) },
+		"to":        func(m clusteradmin.Move) sortKey { return byNumber(m.To) },
+		"why":       func(m clusteradmin.Move) sortKey { return byText(m.Reason) },
 	}
 }
 
@@ -104,8 +105,8 @@ func clientColumns() columns[clientRow] {
 	}
 }
 
-func userColumns() columns[*admin.User] {
-	type row = *admin.User
+func userColumns() columns[*accessadmin.User] {
+	type row = *accessadmin.User
 	return columns[row]{
 		"name":       func(u row) sortKey { return byText(u.Name) },
 		"mechanisms": func(u row) sortKey { return byText(fmt.Sprint(u.Passwords)) },
@@ -113,18 +114,18 @@ func userColumns() columns[*admin.User] {
 	}
 }
 
-func aclColumns() columns[admin.ACL] {
-	return columns[admin.ACL]{
-		"principal":  func(a admin.ACL) sortKey { return byText(a.Principal) },
-		"permission": func(a admin.ACL) sortKey { return byText(admin.Keyword(a.PermissionType)) },
-		"operation":  func(a admin.ACL) sortKey { return byText(admin.Keyword(a.Operation)) },
-		"resource":   func(a admin.ACL) sortKey { return byText(admin.ACLResource(a)) },
-		"host":       func(a admin.ACL) sortKey { return byText(a.Host) },
+func aclColumns() columns[accessadmin.ACL] {
+	return columns[accessadmin.ACL]{
+		"principal":  func(a accessadmin.ACL) sortKey { return byText(a.Principal) },
+		"permission": func(a accessadmin.ACL) sortKey { return byText(accessadmin.Keyword(a.PermissionType)) },
+		"operation":  func(a accessadmin.ACL) sortKey { return byText(accessadmin.Keyword(a.Operation)) },
+		"resource":   func(a accessadmin.ACL) sortKey { return byText(accessadmin.ACLResource(a)) },
+		"host":       func(a accessadmin.ACL) sortKey { return byText(a.Host) },
 	}
 }
 
 func quotaColumns() columns[*quotaRow] {
-	all := columns[*quotaRow]{"applies-to": func(q *quotaRow) sortKey { return byText(admin.FormatEntity(q.Entity)) }}
+	all := columns[*quotaRow]{"applies-to": func(q *quotaRow) sortKey { return byText(accessadmin.FormatEntity(q.Entity)) }}
 	for _, kind := range quotaKinds {
 		all[kind.Key] = func(q *quotaRow) sortKey {
 			value, set := q.Values[kind.Key]

@@ -3,11 +3,12 @@ package console
 import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/groupadmin"
 )
 
-func listedGroupColumns() columns[admin.ListedGroup] {
-	type row = admin.ListedGroup
+func listedGroupColumns() columns[groupadmin.ListedGroup] {
+	type row = groupadmin.ListedGroup
 	return columns[row]{
 		"name":  func(g row) sortKey { return byText(g.Group) },
 		"type":  func(g row) sortKey { return byText(g.Type) },
@@ -87,8 +88,8 @@ func queueColumns() columns[queueRow] {
 	}
 }
 
-func queuePartitionColumns() columns[admin.QueuePartition] {
-	type row = admin.QueuePartition
+func queuePartitionColumns() columns[groupadmin.QueuePartition] {
+	type row = groupadmin.QueuePartition
 	return columns[row]{
 		"topic":        func(p row) sortKey { return byText(p.Topic) },
 		"partition":    func(p row) sortKey { return byNumber(p.Partition) },
@@ -112,8 +113,8 @@ func transactionColumns() columns[transactionRow] {
 	}
 }
 
-func txnPartitionColumns() columns[admin.TxnPartition] {
-	type row = admin.TxnPartition
+func txnPartitionColumns() columns[clusteradmin.TxnPartition] {
+	type row = clusteradmin.TxnPartition
 	return columns[row]{
 		"topic":             func(p row) sortKey { return byText(p.Topic) },
 		"partition":         func(p row) sortKey { return byNumber(p.Partition) },

@@ -1,6 +1,6 @@
 package console
 
-import "ottla/internal/admin"
+import "ottla/internal/admin/storageadmin"
 
 func topicColumns() columns[*topicLayout] {
 	return columns[*topicLayout]{
@@ -50,8 +50,8 @@ func topicConfigColumns() columns[topicConfig] {
 	}
 }
 
-func trimColumns() columns[admin.PartitionTrim] {
-	type row = admin.PartitionTrim
+func trimColumns() columns[storageadmin.PartitionTrim] {
+	type row = storageadmin.PartitionTrim
 	return columns[row]{
 		"partition":        func(p row) sortKey { return byNumber(p.Partition) },
 		"start-offset":     func(p row) sortKey { return byNumber(p.Start) },

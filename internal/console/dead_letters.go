@@ -3,7 +3,7 @@ package console
 import (
 	"fmt"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 const deadLettersPath = "/console/queue/dead-letters"
@@ -11,13 +11,13 @@ const deadLettersPath = "/console/queue/dead-letters"
 func redriveKey(queue string) string { return "redrive " + queue }
 
 type deadLetterRow struct {
-	admin.DeadLetter
+	groupadmin.DeadLetter
 	Key, Value preview
 }
 
 // deadLetterList is one page of the dead letters that were neither sent back nor discarded.
 type deadLetterList struct {
-	Queue      *admin.Queue
+	Queue      *groupadmin.Queue
 	Rows       []deadLetterRow
 	Next       string // the URL of the dead letters after Rows
 	Unreadable *problem
@@ -31,7 +31,7 @@ func showDeadLetters(r *request) error {
 		return err
 	}
 	list := &deadLetterList{Job: r.jobStatus(redriveKey(g.Group))} // first, so that the counts are no older
-	if list.Queue, err = admin.DescribeQueue(r.ctx, r.client, g.Group); err != nil {
+	if list.Queue, err = groupadmin.DescribeQueue(r.ctx, r.client, g.Group); err != nil {
 		return err
 	}
 	if list.Queue.DeadLetterTopic != "" {
@@ -46,11 +46,11 @@ func showDeadLetters(r *request) error {
 }
 
 func (r *request) fillDeadLetters(list *deadLetterList) error {
-	from, ok := admin.ParseLetterID(r.arg("from"))
+	from, ok := groupadmin.ParseLetterID(r.arg("from"))
 	if !ok && r.arg("from") != "" {
 		return badInput("The position in this link is damaged. Open the tab Dead letters again.")
 	}
-	letters, err := admin.DeadLetters(r.ctx, r.client, list.Queue.Name, from, pageSize+1)
+	letters, err := groupadmin.DeadLetters(r.ctx, r.client, list.Queue.Name, from, pageSize+1)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (r *request) fillDeadLetters(list *deadLetterList) error {
 }
 
 func addDeadLetterTopic(r *request) error {
-	added, err := admin.AddDeadLetterTopic(r.ctx, r.client, r.arg("name"))
+	added, err := groupadmin.AddDeadLetterTopic(r.ctx, r.client, r.arg("name"))
 	if err != nil {
 		return refusal(err)
 	}
@@ -84,14 +84,14 @@ func redrive(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.startRedrive(most, admin.RedriveOptions{Max: most})
+	return r.startRedrive(most, groupadmin.RedriveOptions{Max: most})
 }
 
 // handleChosenLetters sends back or, with the field discard, discards the selected dead letters.
 func handleChosenLetters(r *request) error {
-	var chosen []admin.LetterID
+	var chosen []groupadmin.LetterID
 	for _, text := range r.http.PostForm["letter"] {
-		id, ok := admin.ParseLetterID(text)
+		id, ok := groupadmin.ParseLetterID(text)
 		if !ok || len(chosen) == pageSize {
 			return badInput("Select at most %d dead letters from the list.", pageSize)
 		}
@@ -103,21 +103,21 @@ func handleChosenLetters(r *request) error {
 	case r.field("discard") != "":
 		return r.startDiscard(chosen)
 	}
-	return r.startRedrive(int64(len(chosen)), admin.RedriveOptions{Chosen: chosen})
+	return r.startRedrive(int64(len(chosen)), groupadmin.RedriveOptions{Chosen: chosen})
 }
 
-func (r *request) startRedrive(count int64, o admin.RedriveOptions) error {
+func (r *request) startRedrive(count int64, o groupadmin.RedriveOptions) error {
 	name := r.arg("name")
 	target := link(deadLettersPath, "name", name, "from", r.arg("from"))
 	err := r.confirm(confirmation{
 		Section: "queues", Title: "Redrive " + plural(count, "dead letter") + "?", Button: "Redrive",
-		Text: admin.RedriveWarning, Cancel: target,
+		Text: groupadmin.RedriveWarning, Cancel: target,
 	})
 	if err != nil {
 		return err
 	}
 	return r.startJob(redriveKey(name), target, "Sending the dead letters back.", func(j jobRun) (string, error) {
-		done, err := admin.Redrive(j.ctx, j.client, j.newClient, name, o)
+		done, err := groupadmin.Redrive(j.ctx, j.client, j.newClient, name, o)
 		outcome := fmt.Sprintf("Sent %s back.", plural(done.Sent, "record"))
 		if done.Warning != "" {
 			outcome += " " + done.Warning
@@ -129,7 +129,7 @@ func (r *request) startRedrive(count int64, o admin.RedriveOptions) error {
 	})
 }
 
-func (r *request) startDiscard(chosen []admin.LetterID) error {
+func (r *request) startDiscard(chosen []groupadmin.LetterID) error {
 	name := r.arg("name")
 	target := link(deadLettersPath, "name", name, "from", r.arg("from"))
 	err := r.confirm(confirmation{
@@ -142,12 +142,12 @@ func (r *request) startDiscard(chosen []admin.LetterID) error {
 		return err
 	}
 	return r.startJob(redriveKey(name), target, "Discarding the dead letters.", func(j jobRun) (string, error) {
-		n, err := admin.DiscardLetters(j.ctx, j.client, name, chosen)
+		n, err := groupadmin.DiscardLetters(j.ctx, j.client, name, chosen)
 		return "Discarded " + plural(n, "dead letter") + "." + noLongerWaiting(chosen, n), stoppedAfter(n, err)
 	})
 }
 
-func noLongerWaiting(chosen []admin.LetterID, handled int64) string {
+func noLongerWaiting(chosen []groupadmin.LetterID, handled int64) string {
 	if n := int64(len(chosen)) - handled; n > 0 {
 		return fmt.Sprintf(" %s had already left the list.", plural(n, "selected letter"))
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol/config"
 )
 
@@ -18,7 +19,7 @@ func (s groupSection) showConfigs(r *request) error {
 	if err != nil {
 		return err
 	}
-	set, all, err := admin.GroupConfigs(r.ctx, r.client, g.Group)
+	set, all, err := groupadmin.GroupConfigs(r.ctx, r.client, g.Group)
 	if err != nil {
 		return err
 	}
@@ -27,7 +28,7 @@ func (s groupSection) showConfigs(r *request) error {
 		value, described := all[d.Name]
 		if _, own := set[d.Name]; own {
 			rows = append(rows, groupConfigRow{Name: d.Name, Doc: d.Doc, Value: value})
-		} else if d.Applied && admin.GroupTypeOfConfig(d.Name) == g.Type {
+		} else if d.Applied && groupadmin.GroupTypeOfConfig(d.Name) == g.Type {
 			if !described {
 				value = d.Default
 			}
@@ -53,7 +54,7 @@ func (s groupSection) saveConfigs(r *request) error {
 	if len(changes) == 0 {
 		return r.done(r.linkWith(), "Nothing was changed.")
 	}
-	if err := admin.SetGroupConfigs(r.ctx, r.client, r.arg("name"), changes); err != nil {
+	if err := groupadmin.SetGroupConfigs(r.ctx, r.client, r.arg("name"), changes); err != nil {
 		return err
 	}
 	return r.done(r.linkWith(), "Saved %s.", plural(int64(len(changes)), "config"))

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 type resetRow struct {
@@ -67,8 +68,8 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 		partitions = append(partitions, int32(index))
 	}
 	position := admin.Position{Text: to, Name: "offset"}
-	plan, err := admin.PlanReset(r.ctx, r.client, group, topics, position, partitions...)
-	if errors.Is(err, admin.ErrNoOffsets) {
+	plan, err := groupadmin.PlanReset(r.ctx, r.client, group, topics, position, partitions...)
+	if errors.Is(err, groupadmin.ErrNoOffsets) {
 		return nil, badInput("The group has no offsets yet. Name the topics to reset.")
 	}
 	if err != nil {
@@ -150,7 +151,7 @@ func applyReset(r *request) error {
 	if err := r.checkPreviewedTopics(); err != nil {
 		return err
 	}
-	if err := admin.ApplyReset(r.ctx, r.client, g.Group, offsets.Offsets()); err != nil {
+	if err := groupadmin.ApplyReset(r.ctx, r.client, g.Group, offsets.Offsets()); err != nil {
 		return refusal(err)
 	}
 	return r.done(link("/console/group", "name", g.Group), "Reset the offsets of %s.",

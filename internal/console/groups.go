@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
@@ -43,12 +44,12 @@ var groupsSection = groupSection{"groups", "Groups", "/console/group",
 
 // groupView is the data of a page about one group. The templates "group-badges" and "group-actions" show Head.
 type groupView[T any] struct {
-	Head admin.ListedGroup
+	Head groupadmin.ListedGroup
 	Body T
 }
 
 // renderGroup shows one tab of a group.
-func renderGroup[T any](r *request, s groupSection, template string, g admin.ListedGroup, body T) error {
+func renderGroup[T any](r *request, s groupSection, template string, g groupadmin.ListedGroup, body T) error {
 	p := page{Template: template, Section: s.name, Title: g.Group, Crumbs: []crumb{{s.label, Prefix + s.name}},
 		Data: groupView[T]{g, body}}
 	for _, t := range s.tabs {
@@ -58,9 +59,9 @@ func renderGroup[T any](r *request, s groupSection, template string, g admin.Lis
 }
 
 // findGroup returns the group that the parameter "name" names.
-func (r *request) findGroup() (admin.ListedGroup, error) {
+func (r *request) findGroup() (groupadmin.ListedGroup, error) {
 	name := r.arg("name")
-	g, err := admin.FindGroup(r.ctx, r.client, name)
+	g, err := groupadmin.FindGroup(r.ctx, r.client, name)
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return g, notFound("There is no group %s.", protocol.Printable(name))
 	}
@@ -69,15 +70,15 @@ func (r *request) findGroup() (admin.ListedGroup, error) {
 
 // groupRow is a group in the list.
 type groupRow struct {
-	*admin.GroupReport
+	*groupadmin.GroupReport
 	Type    string
 	Topics  string
 	Known   bool // the lag of at least one partition
 	Problem *problem
 }
 
-func newGroupRow(g *admin.Group, unread admin.UnreadTimes) groupRow {
-	row := groupRow{GroupReport: admin.NewGroupReport(&g.DescribedGroupLag, unread, time.Now()), Type: g.Type,
+func newGroupRow(g *groupadmin.Group, unread groupadmin.UnreadTimes) groupRow {
+	row := groupRow{GroupReport: groupadmin.NewGroupReport(&g.DescribedGroupLag, unread, time.Now()), Type: g.Type,
 		Topics: admin.Abbreviate(slices.Sorted(maps.Keys(g.Lag))), Problem: describeError(g.Error())}
 	partitions := 0
 	for _, ofTopic := range g.Lag {
@@ -91,18 +92,18 @@ func newGroupRow(g *admin.Group, unread admin.UnreadTimes) groupRow {
 func (r *request) chosen(parameter string) []string { return strings.Fields(r.arg(parameter)) }
 
 func listGroups(r *request) error {
-	all, err := admin.ListGroups(r.ctx, r.client, r.chosen("state"), r.chosen("type"))
+	all, err := groupadmin.ListGroups(r.ctx, r.client, r.chosen("state"), r.chosen("type"))
 	if err := r.tolerate(err); err != nil {
 		return err
 	}
-	data := describedList[admin.ListedGroup, groupRow]{
+	data := describedList[groupadmin.ListedGroup, groupRow]{
 		listed: listedGroupColumns(), described: groupColumns(), describe: r.describeGroups, batch: groupsPerRequest,
-	}.page(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
+	}.page(r, slices.DeleteFunc(all, func(g groupadmin.ListedGroup) bool { return !r.matches(g.Group) }))
 	return r.render(page{Template: "groups", Section: "groups", Title: "Groups", Data: data})
 }
 
-func (r *request) describeGroups(listed []admin.ListedGroup) (rows []groupRow) {
-	for _, g := range admin.DescribeGroups(r.ctx, r.client, listed...) {
+func (r *request) describeGroups(listed []groupadmin.ListedGroup) (rows []groupRow) {
+	for _, g := range groupadmin.DescribeGroups(r.ctx, r.client, listed...) {
 		rows = append(rows, newGroupRow(g, nil))
 	}
 	return rows
@@ -132,20 +133,20 @@ func showGroup(r *request) error {
 	if err != nil {
 		return err
 	}
-	g := admin.DescribeGroups(r.ctx, r.client, listed)[0]
+	g := groupadmin.DescribeGroups(r.ctx, r.client, listed)[0]
 	if err := g.Error(); err != nil {
 		return admin.Cannot("describe group "+protocol.Printable(g.Group), err, "")
 	}
 	rows, unread := r.lagRows(g.Lag.Sorted())
 	body := groupOffsets{groupRow: newGroupRow(g, unread), Assignor: g.Protocol, Rows: rows.Rows, Pager: rows.Pager}
-	if admin.HasOtherProtocol(g.ProtocolType) {
+	if groupadmin.HasOtherProtocol(g.ProtocolType) {
 		body.ProtocolType, body.Workers = g.ProtocolType, g.Members[:min(len(g.Members), pageSize)]
 		for i := range body.Workers {
 			body.Workers[i].ClientHost = strings.TrimPrefix(body.Workers[i].ClientHost, "/")
 		}
 	}
 	if g.Type != "share" { // share groups do not rebalance in steps
-		body.Coordinator, err = admin.ExplainGroup(r.ctx, r.client, listed.Coordinator, g.Group)
+		body.Coordinator, err = groupadmin.ExplainGroup(r.ctx, r.client, listed.Coordinator, g.Group)
 		body.Unexplained = r.problemOf(err)
 	}
 	if e := body.Coordinator; e != nil {
@@ -159,8 +160,8 @@ func showGroup(r *request) error {
 }
 
 // lagRows returns a page of a group's partitions, and the times that were read for it.
-func (r *request) lagRows(partitions []kadm.GroupMemberLag) (listing[partitionLagRow], admin.UnreadTimes) {
-	unread := admin.UnreadTimes{}
+func (r *request) lagRows(partitions []kadm.GroupMemberLag) (listing[partitionLagRow], groupadmin.UnreadTimes) {
+	unread := groupadmin.UnreadTimes{}
 	describe := func(some []kadm.GroupMemberLag) (rows []partitionLagRow) {
 		maps.Copy(unread, r.firstUnread(some))
 		for _, p := range some {
@@ -176,7 +177,7 @@ func (r *request) lagRows(partitions []kadm.GroupMemberLag) (listing[partitionLa
 // firstUnread reads one record from each lagging partition. A partition may have none to return, so
 // a page that a person waits for gives up early, and its refresh takes longer. What is missing, for
 // any reason, is shown as unknown.
-func (r *request) firstUnread(partitions []kadm.GroupMemberLag) admin.UnreadTimes {
+func (r *request) firstUnread(partitions []kadm.GroupMemberLag) groupadmin.UnreadTimes {
 	end, err := r.beginScan()
 	if err != nil {
 		return nil
@@ -198,7 +199,7 @@ func (r *request) firstUnread(partitions []kadm.GroupMemberLag) admin.UnreadTime
 	newClient := func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 		return r.newClient(append(opts, kgo.WithDecompressor(&admin.DecompressBudget{Bytes: maxInflatedBytes}))...)
 	}
-	times, _ := admin.FirstUnread(ctx, newClient, &kadm.DescribedGroupLag{Lag: lag})
+	times, _ := groupadmin.FirstUnread(ctx, newClient, &kadm.DescribedGroupLag{Lag: lag})
 	return times
 }
 
@@ -215,7 +216,7 @@ func (s groupSection) showMembers(r *request) error {
 	if err != nil {
 		return err
 	}
-	g := admin.DescribeMembers(r.ctx, r.client, listed)
+	g := groupadmin.DescribeMembers(r.ctx, r.client, listed)
 	if g.DescribeErr != nil {
 		return admin.Cannot("describe group "+protocol.Printable(g.Group), g.DescribeErr, "")
 	}

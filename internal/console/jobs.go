@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol"
 )
 
@@ -53,7 +54,7 @@ type jobStatus struct {
 type jobRun struct {
 	ctx       context.Context
 	client    *kgo.Client
-	newClient admin.ClientFactory
+	newClient groupadmin.ClientFactory
 	report    func(jobStatus)
 }
 

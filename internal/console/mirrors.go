@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -27,7 +27,7 @@ func newCopyProgress(lag api.Lag, topics ...api.Topic) copyProgress {
 	p := copyProgress{Lag: lag}
 	for _, t := range topics {
 		p.Copies = p.Copies || t.State != state.Promoted
-		p.Stopped = p.Stopped || admin.IsStopped(t)
+		p.Stopped = p.Stopped || mirroradmin.IsStopped(t)
 		p.Troubled = p.Troubled || len(t.Problems) > 0
 		p.Forced = p.Forced || t.Forced
 	}
@@ -103,7 +103,7 @@ func mirrorGroupColumns() columns[api.Group] {
 }
 
 func listMirrors(r *request) error {
-	resp, err := admin.AskMirror(r.ctx, r.client, api.Request{Op: api.Describe})
+	resp, err := mirroradmin.AskMirror(r.ctx, r.client, api.Request{Op: api.Describe})
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func showMirror(r *request) error {
 	if r.arg("name") == "" { // which would ask for all
 		return notFound("The address names no mirror.")
 	}
-	m, err := admin.DescribeMirror(r.ctx, r.client, api.Request{Mirror: r.arg("name")})
+	m, err := mirroradmin.DescribeMirror(r.ctx, r.client, api.Request{Mirror: r.arg("name")})
 	if err != nil {
 		return err
 	}
@@ -155,10 +155,10 @@ func firstOf(all []string, most int) shortList {
 func mirrorPage(r *request, m *api.Mirror) page {
 	const findings = 10
 	d := mirrorDetails{
-		Mirror: m, Progress: mirrorRow(m).Progress, NextStep: admin.NextMirrorStep(m, nil),
+		Mirror: m, Progress: mirrorRow(m).Progress, NextStep: mirroradmin.NextMirrorStep(m, nil),
 		Topics:   paged(r, sorted(r, mirrorTopicRows(r, m), copyColumns())),
-		Problems: firstOf(admin.MirrorProblems(m), findings), Blockers: firstOf(admin.MirrorBlockers(m), findings),
-		Warnings: firstOf(admin.FindingTexts(m.Warnings), findings), Users: firstOf(m.UsersToCreate, pageSize),
+		Problems: firstOf(mirroradmin.MirrorProblems(m), findings), Blockers: firstOf(mirroradmin.MirrorBlockers(m), findings),
+		Warnings: firstOf(mirroradmin.FindingTexts(m.Warnings), findings), Users: firstOf(m.UsersToCreate, pageSize),
 	}
 	groups := slices.DeleteFunc(slices.Clone(m.Groups), func(g api.Group) bool { return !r.matches(g.Name) })
 	d.Groups.Rows, d.Groups.Pager = paginateBy(r, "groups-page", sorted(r, groups, mirrorGroupColumns()))
@@ -180,5 +180,5 @@ func mirrorTopicRows(r *request, m *api.Mirror) (rows []copyRow) {
 
 // mirrorNote says what it means that a topic is mirrored. It is empty for other topics.
 func (r *request) mirrorNote(topic string) []string {
-	return admin.ExplainMirrored(admin.MirroredAmong(r.ctx, r.client, []string{topic}))
+	return mirroradmin.ExplainMirrored(mirroradmin.MirroredAmong(r.ctx, r.client, []string{topic}))
 }

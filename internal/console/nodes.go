@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/meta/report"
 )
 
@@ -22,7 +23,7 @@ func nodeRoutes() []route {
 }
 
 func listNodes(r *request) error {
-	nodes, err := admin.DescribeNodes(r.ctx, r.client, r.watch.Survey())
+	nodes, err := clusteradmin.DescribeNodes(r.ctx, r.client, r.watch.Survey())
 	if err != nil {
 		return err
 	}
@@ -42,20 +43,20 @@ func showNode(r *request) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := admin.DescribeNodes(r.ctx, r.client, r.watch.Survey())
+	nodes, err := clusteradmin.DescribeNodes(r.ctx, r.client, r.watch.Survey())
 	if err != nil {
 		return err
 	}
 	data := struct {
-		State    *admin.NodeState // nil once a decommission has removed the node
-		Report   *report.Node     // nil if the node does not answer
-		Replicas listing[admin.NodeReplica]
+		State    *clusteradmin.NodeState // nil once a decommission has removed the node
+		Report   *report.Node            // nil if the node does not answer
+		Replicas listing[clusteradmin.NodeReplica]
 		Moving   int // leaderships that a drain has yet to move
 		StillLed string
 		Job      *jobStatus
 		Waits    []string
 	}{Job: r.jobStatus(decommissionKey(id))}
-	if at := slices.IndexFunc(nodes, func(n *admin.NodeState) bool { return n.ID == id }); at >= 0 {
+	if at := slices.IndexFunc(nodes, func(n *clusteradmin.NodeState) bool { return n.ID == id }); at >= 0 {
 		n := nodes[at]
 		data.State, data.Replicas, data.Report = n, paged(r, sorted(r, n.Replicas, replicaColumns())), r.nodeReport(id)
 		data.Moving, data.StillLed = n.Leaderships-len(n.StillLed), admin.Abbreviate(n.StillLed)
@@ -98,7 +99,7 @@ func drainNode(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.StartDrain(r.ctx, r.client, id); err != nil {
+	if err := clusteradmin.StartDrain(r.ctx, r.client, id); err != nil {
 		return refusal(err)
 	}
 	return r.done(nodeLink(id), "Started to drain node %d.", id)
@@ -109,11 +110,11 @@ func returnNodeToService(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.EndDrain(r.ctx, r.client, id); err != nil {
+	if err := clusteradmin.EndDrain(r.ctx, r.client, id); err != nil {
 		return err
 	}
 	r.console.jobs.stop(decommissionKey(id))
-	switch down, err := admin.IsDown(r.ctx, r.client, id); {
+	switch down, err := clusteradmin.IsDown(r.ctx, r.client, id); {
 	case err != nil:
 		return refusal(err)
 	case down:
@@ -143,7 +144,7 @@ func decommissionNode(r *request) error {
 	}
 	return r.startJob(decommissionKey(id), nodeLink(id), "Checking the cluster.", func(j jobRun) (string, error) {
 		total := 0
-		err := admin.Decommission(j.ctx, j.client, id, func(p admin.DecommissionProgress) {
+		err := clusteradmin.Decommission(j.ctx, j.client, id, func(p clusteradmin.DecommissionProgress) {
 			total = max(total, p.Replicas)
 			j.report(decommissionStatus(id, p, total))
 		})
@@ -152,15 +153,15 @@ func decommissionNode(r *request) error {
 }
 
 // decommissionStatus describes a step. total is the number of replicas that the node had.
-func decommissionStatus(id int32, p admin.DecommissionProgress, total int) jobStatus {
+func decommissionStatus(id int32, p clusteradmin.DecommissionProgress, total int) jobStatus {
 	switch p.Step {
-	case admin.MovingReplicas:
+	case clusteradmin.MovingReplicas:
 		return jobStatus{Done: total - p.Replicas, Total: total,
 			Text: fmt.Sprintf("Moving replicas away: node %d still holds %s.", id, plural(int64(p.Replicas), "replica"))}
-	case admin.AwaitingOther:
+	case clusteradmin.AwaitingOther:
 		return jobStatus{Waiting: true,
 			Text: fmt.Sprintf("Stop node %d first: it is being decommissioned too, and must not get this vote.", p.Other)}
-	case admin.AwaitingShutdown:
+	case clusteradmin.AwaitingShutdown:
 		return jobStatus{Waiting: true, Text: fmt.Sprintf("Stop node %d now. It is then unregistered.", id)}
 	}
 	return jobStatus{Text: fmt.Sprintf("Node %d holds no replicas. Do not stop it yet.", id)}

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/meta/report"
 )
 
@@ -45,24 +48,24 @@ func (r *request) findings(ctx context.Context, brief bool) ([]admin.Finding, er
 	if finding, lost := r.outage().LostQuorum(); lost && brief {
 		return []admin.Finding{finding}, nil
 	}
-	return admin.CheckHealth(ctx, r.seeds())
+	return clusteradmin.CheckHealth(ctx, r.seeds())
 }
 
 func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	findings, err := r.findings(ctx, limit == maxShownFindings)
 	h := healthSummary{Checked: true, Denied: denied(err), Failure: r.problemOf(err)}
 	h.Problems, h.More = admin.Problems(findings), max(0, len(findings)-limit)
-	h.Caveat = admin.MirrorCaveat(findings)
+	h.Caveat = clusteradmin.MirrorCaveat(findings)
 	severe := []string{
 		admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged,
-		admin.KindStoreFailing, admin.KindHeld, admin.KindObjectsDamaged,
-		admin.KindMirrorStopped, admin.KindMirrorDiverged, admin.KindMirrorFailing,
+		storageadmin.KindStoreFailing, storageadmin.KindHeld, storageadmin.KindObjectsDamaged,
+		clusteradmin.KindMirrorStopped, clusteradmin.KindMirrorDiverged, clusteradmin.KindMirrorFailing,
 	}
 	for _, f := range findings[:len(findings)-h.More] {
 		shown := shownFinding{Tone: "warn", Text: asSentence(admin.PlainText(f.Message))}
 		switch {
-		case f.Notice && f.Kind != admin.KindMirrorFailing && f.Kind != admin.KindMirrorLagging &&
-			f.Kind != admin.KindMirrorMissed:
+		case f.Notice && f.Kind != clusteradmin.KindMirrorFailing && f.Kind != clusteradmin.KindMirrorLagging &&
+			f.Kind != clusteradmin.KindMirrorMissed:
 			shown.Tone = "info"
 		case slices.Contains(severe, f.Kind):
 			shown.Tone = "bad"
@@ -94,8 +97,8 @@ type overview struct {
 	Topics, Partitions       int
 	Offline, UnderReplicated int
 	Unreachable              int
-	Groups                   int                 // -1: not known
-	Store                    *admin.StoreSummary // nil without an object store
+	Groups                   int                        // -1: not known
+	Store                    *storageadmin.StoreSummary // nil without an object store
 	Charts                   []chart
 	Ranges                   []tab
 	Denied                   bool        // the user may not describe the cluster
@@ -143,22 +146,22 @@ func showOverview(r *request) error {
 	o := &overview{Groups: -1}
 	var reports *admin.Reports
 	var reportsErr error
-	var cluster *admin.Cluster
+	var cluster *clusteradmin.Cluster
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		if reports, reportsErr = admin.ReadReports(r.ctx, r.client, true); reportsErr == nil {
-			o.Store = admin.SummarizeStore(r.ctx, r.client, reports.Nodes)
+			o.Store = storageadmin.SummarizeStore(r.ctx, r.client, reports.Nodes)
 		}
 	})
 	reading.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, quorumTimeout)
 		defer cancel()
-		cluster, _ = admin.DescribeCluster(ctx, r.client, r.outage()) // the health check explains a failure
+		cluster, _ = clusteradmin.DescribeCluster(ctx, r.client, r.outage()) // the health check explains a failure
 	})
 	reading.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, quorumTimeout)
 		defer cancel()
-		if groups, err := admin.ListGroups(ctx, r.client, nil, nil); err == nil { // likewise
+		if groups, err := groupadmin.ListGroups(ctx, r.client, nil, nil); err == nil { // likewise
 			o.Groups = len(groups)
 		}
 	})
@@ -211,7 +214,7 @@ func (o *overview) countPartitions(topics []*topicLayout) {
 }
 
 // addNodes lists the brokers, and the controllers if cluster is not nil.
-func (o *overview) addNodes(brokers []admin.NodeReport, cluster *admin.Cluster, topics []*topicLayout) {
+func (o *overview) addNodes(brokers []admin.NodeReport, cluster *clusteradmin.Cluster, topics []*topicLayout) {
 	byID := map[int32]*overviewNode{}
 	for _, b := range brokers {
 		n := &overviewNode{NodeReport: b}

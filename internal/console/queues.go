@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/sharestatus"
@@ -42,7 +43,7 @@ var queuesSection = groupSection{"queues", "Queues", "/console/queue", [][2]stri
 
 type queueRow struct {
 	Name    string
-	Queue   *admin.Queue // nil with a Problem
+	Queue   *groupadmin.Queue // nil with a Problem
 	Total   sharestatus.Partition
 	Topics  string
 	Problem *problem
@@ -50,7 +51,7 @@ type queueRow struct {
 
 // Incomplete reports whether a partition is missing from Total.
 func (q queueRow) Incomplete() bool {
-	failed := func(p admin.QueuePartition) bool { return p.Error != "" }
+	failed := func(p groupadmin.QueuePartition) bool { return p.Error != "" }
 	return q.Queue != nil && slices.ContainsFunc(q.Queue.Partitions, failed)
 }
 
@@ -66,31 +67,31 @@ func (q queueRow) Count(n int64) string {
 }
 
 func (r *request) describeQueue(name string) queueRow {
-	q, err := admin.DescribeQueue(r.ctx, r.client, name)
+	q, err := groupadmin.DescribeQueue(r.ctx, r.client, name)
 	if err != nil {
 		return queueRow{Name: name, Problem: r.problemOf(err)}
 	}
 	return queueRow{Name: name, Queue: q, Total: q.Total(), Topics: admin.Abbreviate(q.Topics)}
 }
 
-func (r *request) describeQueues(listed []admin.ListedGroup) []queueRow {
-	return async.Map(listed, func(g admin.ListedGroup) queueRow { return r.describeQueue(g.Group) })
+func (r *request) describeQueues(listed []groupadmin.ListedGroup) []queueRow {
+	return async.Map(listed, func(g groupadmin.ListedGroup) queueRow { return r.describeQueue(g.Group) })
 }
 
 func listQueues(r *request) error {
-	all, err := admin.ListQueues(r.ctx, r.client)
+	all, err := groupadmin.ListQueues(r.ctx, r.client)
 	if err := r.tolerate(err); err != nil {
 		return err
 	}
-	data := describedList[admin.ListedGroup, queueRow]{
+	data := describedList[groupadmin.ListedGroup, queueRow]{
 		listed: listedGroupColumns(), described: queueColumns(), describe: r.describeQueues, batch: pageSize,
-	}.page(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
+	}.page(r, slices.DeleteFunc(all, func(g groupadmin.ListedGroup) bool { return !r.matches(g.Group) }))
 	return r.render(page{Template: "queues", Section: "queues", Title: "Queues", Data: data,
 		Subtitle: "Share groups, whose consumers take and acknowledge records one by one."})
 }
 
 // findQueue is findGroup for a share group.
-func (r *request) findQueue() (admin.ListedGroup, error) {
+func (r *request) findQueue() (groupadmin.ListedGroup, error) {
 	g, err := r.findGroup()
 	if err == nil && g.Type != "share" {
 		err = notFound("%s is a %s group, not a queue.", protocol.Printable(g.Group), g.Type)
@@ -105,15 +106,15 @@ func showQueue(r *request) error {
 	}
 	var body struct {
 		queueRow
-		Findings    []admin.QueueFinding
+		Findings    []groupadmin.QueueFinding
 		Unexplained *problem
-		Partitions  listing[admin.QueuePartition]
+		Partitions  listing[groupadmin.QueuePartition]
 	}
 	if body.queueRow = r.describeQueue(g.Group); body.Problem != nil {
 		return body.Problem
 	}
 	body.Partitions = paged(r, sorted(r, body.Queue.Partitions, queuePartitionColumns()))
-	body.Findings, err = admin.ExplainQueue(r.ctx, r.client, g.Group, admin.QueueQuestion{})
+	body.Findings, err = groupadmin.ExplainQueue(r.ctx, r.client, g.Group, groupadmin.QueueQuestion{})
 	body.Unexplained = r.problemOf(err)
 	return renderGroup(r, queuesSection, "queue", g, body)
 }
@@ -124,16 +125,16 @@ func explainQueueRecord(r *request) error {
 	if err != nil {
 		return err
 	}
-	var findings []admin.QueueFinding
+	var findings []groupadmin.QueueFinding
 	var failed int64 // records that block their keys
 	question, err := r.queueQuestion()
 	if err == nil && (question.Offset != nil || question.Key != nil) {
-		findings, err = admin.ExplainQueue(r.ctx, r.client, g.Group, question)
+		findings, err = groupadmin.ExplainQueue(r.ctx, r.client, g.Group, question)
 		failed = r.describeQueue(g.Group).Total.Failed
 	}
 	r.problem = r.problemOf(refusal(err))
 	return renderGroup(r, queuesSection, "queue_explain", g, struct {
-		listing[admin.QueueFinding]
+		listing[groupadmin.QueueFinding]
 		Failed int64
 	}{paged(r, findings), failed})
 }
@@ -156,7 +157,7 @@ func unblockKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	p, err := admin.UnblockQueue(r.ctx, r.client, name, question, retry)
+	p, err := groupadmin.UnblockQueue(r.ctx, r.client, name, question, retry)
 	if err != nil {
 		return refusal(err)
 	}
@@ -164,8 +165,8 @@ func unblockKey(r *request) error {
 		p.Topic, p.Partition)
 }
 
-func (r *request) queueQuestion() (admin.QueueQuestion, error) {
-	question := admin.QueueQuestion{Topic: strings.TrimSpace(r.arg("topic"))}
+func (r *request) queueQuestion() (groupadmin.QueueQuestion, error) {
+	question := groupadmin.QueueQuestion{Topic: strings.TrimSpace(r.arg("topic"))}
 	if text := r.arg("partition"); text != "" {
 		n, err := parseInt("The partition", text, 0, math.MaxInt32)
 		if err != nil {
@@ -201,7 +202,7 @@ var queueFeatures = map[string][2]string{
 }
 
 func createQueue(r *request) error {
-	spec := admin.QueueSpec{
+	spec := groupadmin.QueueSpec{
 		Name: strings.TrimSpace(r.field("name")), Topic: strings.TrimSpace(r.field("topic")),
 		NoDeadLetters: r.field("dead-letters") == "", Configs: map[string]string{},
 	}
@@ -238,12 +239,12 @@ func createQueue(r *request) error {
 		spec.Configs["ottla.share.filter"] = filter
 	}
 	// CreateQueue would change the configs of a queue that exists.
-	if _, err := admin.FindGroup(r.ctx, r.client, spec.Name); err == nil {
+	if _, err := groupadmin.FindGroup(r.ctx, r.client, spec.Name); err == nil {
 		return badInput("A group named %s exists.", protocol.Printable(spec.Name))
 	} else if !errors.Is(err, kerr.GroupIDNotFound) && !denied(err) {
 		return admin.Cannot("check that no group is named "+protocol.Printable(spec.Name), err, "")
 	}
-	created, err := admin.CreateQueue(r.ctx, r.client, spec)
+	created, err := groupadmin.CreateQueue(r.ctx, r.client, spec)
 	if err != nil {
 		return refusal(err)
 	}
@@ -262,7 +263,7 @@ func deleteQueue(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.DeleteQueue(r.ctx, r.client, r.arg("name")); err != nil {
+	if err := groupadmin.DeleteQueue(r.ctx, r.client, r.arg("name")); err != nil {
 		return err
 	}
 	return r.done("/console/queues", "Deleted queue %s.", name)

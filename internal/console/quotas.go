@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/protocol"
 )
 
@@ -71,7 +71,7 @@ type quotaRow struct {
 }
 
 func (r *request) quotaRows() ([]*quotaRow, error) {
-	quotas, err := admin.ListQuotas(r.ctx, r.client)
+	quotas, err := accessadmin.ListQuotas(r.ctx, r.client)
 	var rows []*quotaRow
 	byQuery := map[string]*quotaRow{}
 	for _, q := range quotas {
@@ -94,7 +94,7 @@ func listQuotas(r *request) error {
 	if err != nil {
 		return err
 	}
-	found := slices.DeleteFunc(rows, func(row *quotaRow) bool { return !r.matches(admin.FormatEntity(row.Entity)) })
+	found := slices.DeleteFunc(rows, func(row *quotaRow) bool { return !r.matches(accessadmin.FormatEntity(row.Entity)) })
 	found = sorted(r, found, quotaColumns())
 	return r.render(page{Template: "quotas", Section: "quotas", Title: "Quotas", Data: paged(r, found)})
 }
@@ -109,7 +109,7 @@ func (r *request) findQuotas() (*quotaRow, error) {
 	if at := slices.IndexFunc(rows, func(row *quotaRow) bool { return row.Edit == wanted }); at >= 0 {
 		return rows[at], nil
 	}
-	return nil, notFound("%s has no quotas.", protocol.Printable(admin.FormatEntity(r.entityArg())))
+	return nil, notFound("%s has no quotas.", protocol.Printable(accessadmin.FormatEntity(r.entityArg())))
 }
 
 // showQuotaForm edits the quotas of the entity in the query, or without one adds some.
@@ -124,7 +124,7 @@ func showQuotaForm(r *request) error {
 		if row, err = r.findQuotas(); err != nil {
 			return err
 		}
-		title = "Quotas of " + protocol.Printable(admin.FormatEntity(entity))
+		title = "Quotas of " + protocol.Printable(accessadmin.FormatEntity(entity))
 	}
 	var fields []field
 	for _, kind := range quotaKinds {
@@ -179,14 +179,14 @@ func saveQuota(r *request) error {
 	if len(ops) == 0 {
 		return badInput("Fill in at least one limit.")
 	}
-	warnings, err := admin.CheckEntity(entity)
+	warnings, err := accessadmin.CheckEntity(entity)
 	if err != nil {
 		return badInput("%s.", asSentence(err.Error()))
 	}
-	if err := admin.AlterQuotas(r.ctx, r.client, entity, ops); err != nil {
+	if err := accessadmin.AlterQuotas(r.ctx, r.client, entity, ops); err != nil {
 		return err
 	}
-	return r.done("/console/quotas", "Saved the quotas of %s.%s", protocol.Printable(admin.FormatEntity(entity)),
+	return r.done("/console/quotas", "Saved the quotas of %s.%s", protocol.Printable(accessadmin.FormatEntity(entity)),
 		warningText(warnings))
 }
 
@@ -195,7 +195,7 @@ func deleteQuota(r *request) error {
 	if err != nil {
 		return err
 	}
-	name := protocol.Printable(admin.FormatEntity(row.Entity))
+	name := protocol.Printable(accessadmin.FormatEntity(row.Entity))
 	err = r.confirm(confirmation{
 		Section: "quotas", Title: "Delete the quotas of " + name + "?", Button: "Delete quotas", Cancel: "/console/quotas",
 		Text: "Its clients fall back to a default quota, or have no limit if there is none.",
@@ -207,7 +207,7 @@ func deleteQuota(r *request) error {
 	for key := range row.Values {
 		ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
 	}
-	if err := admin.AlterQuotas(r.ctx, r.client, row.Entity, ops); err != nil {
+	if err := accessadmin.AlterQuotas(r.ctx, r.client, row.Entity, ops); err != nil {
 		return err
 	}
 	return r.done("/console/quotas", "Deleted the quotas of %s.", name)

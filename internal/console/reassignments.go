@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 func reassignmentRoutes() []route {
@@ -21,16 +22,16 @@ func reassignmentRoutes() []route {
 const balanceKey = "balance"
 
 func listReassignments(r *request) error {
-	all, err := admin.ListReassignments(r.ctx, r.client)
+	all, err := clusteradmin.ListReassignments(r.ctx, r.client)
 	if err != nil {
 		return err
 	}
-	found := slices.DeleteFunc(all, func(m admin.Reassignment) bool { return !r.matches(m.String()) })
+	found := slices.DeleteFunc(all, func(m clusteradmin.Reassignment) bool { return !r.matches(m.String()) })
 	return r.render(page{Template: "reassignments", Section: "reassignments", Title: "Reassignments", Data: struct {
-		listing[admin.Reassignment]
+		listing[clusteradmin.Reassignment]
 		Job   *jobStatus
 		Waits []string
-	}{paged(r, sorted(r, found, reassignmentColumns())), r.jobStatus(balanceKey), r.waits(admin.AnyNode)}})
+	}{paged(r, sorted(r, found, reassignmentColumns())), r.jobStatus(balanceKey), r.waits(clusteradmin.AnyNode)}})
 }
 
 // waits returns the sentences that say why the controller's work for a node stands still.
@@ -40,7 +41,7 @@ func (r *request) waits(node int32) []string {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
 	defer cancel()
-	sentences, err := admin.ExplainWaits(ctx, r.client, node)
+	sentences, err := clusteradmin.ExplainWaits(ctx, r.client, node)
 	if err != nil {
 		sentences = []string{admin.Cannot("ask the active controller whether work is waiting", err, "").Error()}
 	}
@@ -63,7 +64,7 @@ func cancelReassignment(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.CancelReassignment(r.ctx, r.client, tp); err != nil {
+	if err := clusteradmin.CancelReassignment(r.ctx, r.client, tp); err != nil {
 		return err
 	}
 	return r.done("/console/reassignments", "Cancelled the reassignment of %s.", tp)
@@ -73,7 +74,7 @@ func showBalancePlan(r *request) error {
 	if err := r.outage().Err(); err != nil { // the plan would count dead brokers as live
 		return admin.Cannot("plan the balancing", err, "")
 	}
-	moves, err := admin.PlanBalance(r.ctx, r.client)
+	moves, err := clusteradmin.PlanBalance(r.ctx, r.client)
 	if err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func balance(r *request) error {
 	}
 	return r.startJob(balanceKey, "/console/reassignments", "Balancing.", func(j jobRun) (string, error) {
 		moved := 0
-		done, err := admin.Balance(j.ctx, j.client, func(replicas int) {
+		done, err := clusteradmin.Balance(j.ctx, j.client, func(replicas int) {
 			j.report(jobStatus{Text: fmt.Sprintf("Balancing: %s moved, %d more under way.",
 				plural(int64(moved), "replica"), replicas)})
 			moved += replicas

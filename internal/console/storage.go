@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/nullable"
 	"ottla/protocol/config"
 )
@@ -18,7 +19,7 @@ func storageRoutes() []route {
 }
 
 // tableRow is an Iceberg table, for the templates in shared/table.html.
-type tableRow struct{ admin.TableStatus }
+type tableRow struct{ storageadmin.TableStatus }
 
 // Lag is in records, and -1 if it is not known.
 func (t tableRow) Lag() int64 {
@@ -41,7 +42,7 @@ func tableColumns() columns[tableRow] {
 }
 
 // storageNotes lists what is wrong or not known.
-func storageNotes(s *admin.StorageStatus) []string {
+func storageNotes(s *storageadmin.StorageStatus) []string {
 	notes := slices.Concat(s.Missing, s.Warnings)
 	for i, note := range notes {
 		notes[i] = asSentence(admin.PlainText(note))
@@ -49,19 +50,19 @@ func storageNotes(s *admin.StorageStatus) []string {
 	return notes
 }
 
-func busiestTopics(all []admin.TopicCost) []admin.TopicCost {
+func busiestTopics(all []storageadmin.TopicCost) []storageadmin.TopicCost {
 	const shown = 100
-	slices.SortStableFunc(all, func(a, b admin.TopicCost) int { return cmp.Compare(b.BytesPerSecond, a.BytesPerSecond) })
+	slices.SortStableFunc(all, func(a, b storageadmin.TopicCost) int { return cmp.Compare(b.BytesPerSecond, a.BytesPerSecond) })
 	return all[:min(len(all), shown)]
 }
 
 func showStorage(r *request) error {
 	p := page{Template: "storage", Section: "storage", Title: "Storage"}
-	s, err := admin.DescribeStorage(r.ctx, r.client, "")
+	s, err := storageadmin.DescribeStorage(r.ctx, r.client, "")
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(s.Brokers, admin.StorageBroker.HasDirectory) {
+	if slices.ContainsFunc(s.Brokers, storageadmin.StorageBroker.HasDirectory) {
 		s.TopicCosts = nil // they are at the prices of S3
 	}
 	var tables []tableRow
@@ -69,9 +70,9 @@ func showStorage(r *request) error {
 		tables = append(tables, tableRow{s.Tables[i]})
 	}
 	p.Data = struct {
-		Status *admin.StorageStatus
+		Status *storageadmin.StorageStatus
 		Tables listing[tableRow]
-		Costs  []admin.TopicCost
+		Costs  []storageadmin.TopicCost
 		Notes  []string
 	}{s, paged(r, sorted(r, tables, tableColumns())), busiestTopics(s.TopicCosts), storageNotes(s)}
 	return r.render(p)
@@ -96,17 +97,17 @@ func showTopicTable(r *request) error {
 	if r.http.TLS != nil {
 		data.Catalog = "https://" + r.http.Host + "/iceberg"
 	}
-	switch s, err := admin.DescribeStoredTopic(r.ctx, r.client, t.Name); {
-	case errors.Is(err, admin.ErrNotStored):
+	switch s, err := storageadmin.DescribeStoredTopic(r.ctx, r.client, t.Name); {
+	case errors.Is(err, storageadmin.ErrNotStored):
 	case denied(err):
-		if modes, modesErr := admin.TableModes(r.ctx, r.client, t.Name); len(modes) == 0 {
+		if modes, modesErr := storageadmin.TableModes(r.ctx, r.client, t.Name); len(modes) == 0 {
 			return errors.Join(err, modesErr)
 		}
 		data.Denied = true
 	case err != nil:
 		return err
 	default:
-		if i := slices.IndexFunc(s.Tables, func(t admin.TableStatus) bool { return !t.TopicDeleted }); i >= 0 {
+		if i := slices.IndexFunc(s.Tables, func(t storageadmin.TableStatus) bool { return !t.TopicDeleted }); i >= 0 {
 			data.Table, data.Notes = &tableRow{s.Tables[i]}, storageNotes(s)
 		}
 	}
@@ -115,8 +116,8 @@ func showTopicTable(r *request) error {
 
 // confirmDeletion is confirmFor for the deletion of a plan's records, or of all if plan is nil. After the
 // confirmation it makes sure that the topic's table has them.
-func (r *request) confirmDeletion(t *topicLayout, plan []admin.PartitionTrim, c confirmation) error {
-	modes, err := admin.TableModes(r.ctx, r.client, t.Name)
+func (r *request) confirmDeletion(t *topicLayout, plan []storageadmin.PartitionTrim, c confirmation) error {
+	modes, err := storageadmin.TableModes(r.ctx, r.client, t.Name)
 	if err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (r *request) confirmDeletion(t *topicLayout, plan []admin.PartitionTrim, c 
 	if err := r.confirmFor(t, c); err != nil {
 		return err
 	}
-	if err := admin.SaveToTable(r.ctx, r.client, t.Name, plan); err != nil {
+	if err := storageadmin.SaveToTable(r.ctx, r.client, t.Name, plan); err != nil {
 		return badInput("Nothing was deleted: %v, or run `ottla topic alter %s --set %s=disabled` to give those records up.",
 			err, t.Name, config.IcebergMode)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 )
 
 // groupsPerRequest keeps a request for the offsets of many groups, and its response, small.
@@ -17,7 +18,7 @@ const groupsPerRequest = 500
 
 // topicConsumer is a group that has offsets for a topic.
 type topicConsumer struct {
-	admin.ListedGroup
+	groupadmin.ListedGroup
 	Partitions int
 	Lag        int64 // records; -1 if that of a partition is not known
 }
@@ -37,7 +38,7 @@ func showTopicConsumers(r *request) error {
 		return err
 	}
 	r.readRemoteSizes(t.Partitions) // for the badge
-	groups, err := admin.ListGroups(r.ctx, r.client, nil, nil)
+	groups, err := groupadmin.ListGroups(r.ctx, r.client, nil, nil)
 	if err = r.tolerate(err); err != nil {
 		return err
 	}

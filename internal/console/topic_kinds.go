@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -42,7 +42,7 @@ func (r *request) readKinds(topics []*topicLayout) {
 		}
 	}
 	mirrors := map[string]string{}
-	for _, m := range admin.MirroredAmong(ctx, r.client, names) {
+	for _, m := range mirroradmin.MirroredAmong(ctx, r.client, names) {
 		mirrors[m.Topic] = m.Mirror
 	}
 	for _, t := range topics {

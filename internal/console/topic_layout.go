@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/async"
 	"ottla/protocol"
 )
@@ -282,7 +283,7 @@ func (r *request) readRemoteSizes(partitions []*partitionLayout) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
 	defer cancel()
-	sizes, _ := admin.StoredPartitions(ctx, r.client, leaders)
+	sizes, _ := storageadmin.StoredPartitions(ctx, r.client, leaders)
 	for _, p := range partitions {
 		if tiered := sizes[name(p)]; tiered != nil {
 			p.topic.Diskless = tiered.Diskless

@@ -5,24 +5,25 @@ import (
 	"math"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 )
 
 // replicationPreview is what a change of the replication factor would do.
 type replicationPreview struct {
-	listing[admin.Reassignment]
+	listing[clusteradmin.Reassignment]
 	Warnings []string
 	TopicID  string
 }
 
 // planReplication plans for the parameter "factor".
-func (r *request) planReplication(t *topicLayout) (_ *admin.ReplicationChange, factor int64, err error) {
+func (r *request) planReplication(t *topicLayout) (_ *clusteradmin.ReplicationChange, factor int64, err error) {
 	if err := r.outage().Err(); err != nil { // the plan would count dead brokers as live
 		return nil, 0, admin.Cannot("plan the change", err, "")
 	}
 	if factor, err = parseInt("The replication factor", r.arg("factor"), 1, math.MaxInt16); err != nil {
 		return nil, 0, err
 	}
-	change, err := admin.PlanReplicationChange(r.ctx, r.client, []string{t.Name}, int(factor))
+	change, err := clusteradmin.PlanReplicationChange(r.ctx, r.client, []string{t.Name}, int(factor))
 	return change, factor, refusal(err)
 }
 

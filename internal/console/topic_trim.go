@@ -5,11 +5,12 @@ import (
 	"strings"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 )
 
 // trimPreview is what deleting records would do.
 type trimPreview struct {
-	listing[admin.PartitionTrim]
+	listing[storageadmin.PartitionTrim]
 	Deleted, Kept int64
 	// Trims holds "PARTITION START NEW-START" for each partition that loses records. The form posts them
 	// back, so that records which arrive after the preview stay.
@@ -55,7 +56,7 @@ func (r *request) previewTrim(t *topicLayout) (*trimPreview, error) {
 		}
 		chosen = append(chosen, p.Partition)
 	}
-	plan, err := admin.PlanTrim(r.ctx, r.client, t.Name, chosen, admin.Position{Text: before, Name: "Offset"})
+	plan, err := storageadmin.PlanTrim(r.ctx, r.client, t.Name, chosen, admin.Position{Text: before, Name: "Offset"})
 	if err != nil {
 		return nil, refusal(err)
 	}
@@ -72,9 +73,9 @@ func (r *request) previewTrim(t *topicLayout) (*trimPreview, error) {
 }
 
 // parseTrims reads trimPreview.Trims, and counts the records.
-func parseTrims(text string) (plan []admin.PartitionTrim, deleted int64, _ error) {
+func parseTrims(text string) (plan []storageadmin.PartitionTrim, deleted int64, _ error) {
 	for entry := range strings.SplitSeq(text, ",") {
-		var p admin.PartitionTrim
+		var p storageadmin.PartitionTrim
 		_, err := fmt.Sscan(entry, &p.Partition, &p.Start, &p.NewStart)
 		if err != nil || p.Start < 0 || p.NewStart < p.Start {
 			return nil, 0, badInput("The form has no valid offsets. Preview the deletion again.")
@@ -105,7 +106,7 @@ func trimTopic(r *request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := admin.Trim(r.ctx, r.client, t.Name, plan); err != nil {
+	if _, err := storageadmin.Trim(r.ctx, r.client, t.Name, plan); err != nil {
 		return err
 	}
 	return r.done(link(topicPath, "name", t.Name), "Deleted %s.", records)

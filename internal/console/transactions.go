@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
 
@@ -47,7 +48,7 @@ func listTransactions(r *request) error {
 		if !r.matches(l.TxnID) {
 			continue
 		}
-		if _, isOpen := admin.TxnOpenFor(&kadm.DescribedTransaction{State: l.State}, time.Now()); isOpen {
+		if _, isOpen := clusteradmin.TxnOpenFor(&kadm.DescribedTransaction{State: l.State}, time.Now()); isOpen {
 			open = append(open, transactionRow{ListedTransaction: l})
 		} else {
 			others = append(others, transactionRow{ListedTransaction: l})
@@ -86,7 +87,7 @@ func (r *request) describeTransactions(rows []transactionRow) error {
 		row := &rows[i]
 		d := described[row.TxnID]
 		row.State = cmp.Or(d.State, row.State) // an id may have expired since it was listed
-		if length, isOpen := admin.TxnOpenFor(&d, time.Now()); isOpen {
+		if length, isOpen := clusteradmin.TxnOpenFor(&d, time.Now()); isOpen {
 			row.OpenFor = &length
 			d.Topics.Each(func(string, int32) { row.Partitions++ })
 		}
@@ -96,7 +97,7 @@ func (r *request) describeTransactions(rows []transactionRow) error {
 
 func showTransaction(r *request) error {
 	id := r.arg("id")
-	report, err := admin.ExplainTxn(r.ctx, r.adm, id)
+	report, err := clusteradmin.ExplainTxn(r.ctx, r.adm, id)
 	if errors.Is(err, kerr.TransactionalIDNotFound) {
 		return notFound("There is no transactional id %s.", protocol.Printable(id))
 	}
@@ -104,8 +105,8 @@ func showTransaction(r *request) error {
 		return admin.Cannot("describe transactional id "+protocol.Printable(id), err, "")
 	}
 	data := struct {
-		*admin.TxnReport
-		Shown         listing[admin.TxnPartition]
+		*clusteradmin.TxnReport
+		Shown         listing[clusteradmin.TxnPartition]
 		HeldBack      int64
 		OpenFor, Left time.Duration
 	}{TxnReport: report, Shown: paged(r, sorted(r, report.Partitions, txnPartitionColumns()))}
@@ -131,19 +132,19 @@ func abortTransaction(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.AbortTxn(r.ctx, r.client, id); err != nil {
+	if err := clusteradmin.AbortTxn(r.ctx, r.client, id); err != nil {
 		return admin.Cannot("abort the transaction", refusal(err), "")
 	}
 	return r.done(target, "Aborted the transaction.")
 }
 
 type hangingRow struct {
-	admin.HangingTxn
+	clusteradmin.HangingTxn
 	LastWritten time.Time
 }
 
 func listHanging(r *request) error {
-	found, unchecked, err := admin.FindHangingTxns(r.ctx, r.client, nil)
+	found, unchecked, err := clusteradmin.FindHangingTxns(r.ctx, r.client, nil)
 	if err := r.tolerate(err); err != nil {
 		return err
 	}
@@ -181,7 +182,7 @@ func abortHanging(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := admin.AbortHangingTxn(r.ctx, r.client, tp, offset); err != nil {
+	if err := clusteradmin.AbortHangingTxn(r.ctx, r.client, tp, offset); err != nil {
 		return err
 	}
 	return r.done(target, "Aborted the transaction in %s.", tp)

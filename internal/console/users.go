@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/protocol"
 )
 
@@ -26,11 +26,11 @@ func userRoutes() []route {
 var userCrumbs = []crumb{{"Users", "/console/users"}}
 
 func listUsers(r *request) error {
-	users, err := admin.ListUsers(r.ctx, r.client)
+	users, err := accessadmin.ListUsers(r.ctx, r.client)
 	if err != nil {
 		return err
 	}
-	found := slices.DeleteFunc(users, func(u *admin.User) bool { return !r.matches(u.Name) })
+	found := slices.DeleteFunc(users, func(u *accessadmin.User) bool { return !r.matches(u.Name) })
 	found = sorted(r, found, userColumns())
 	return r.render(page{Template: "users", Section: "users", Title: "Users", Data: paged(r, found),
 		Subtitle: "The users that log in with SCRAM or with access keys."})
@@ -54,14 +54,14 @@ func createUser(r *request) error {
 		return badInput("The user needs a name.")
 	}
 	return r.storePassword(name, "Created user", func(password string) (bool, error) {
-		return admin.CreateUser(r.ctx, r.client, name, password, []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512})
+		return accessadmin.CreateUser(r.ctx, r.client, name, password, []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512})
 	})
 }
 
 func changePassword(r *request) error {
 	name := r.arg("name")
 	return r.storePassword(name, "Changed the password of", func(password string) (bool, error) {
-		return admin.SetPassword(r.ctx, r.client, name, password)
+		return accessadmin.SetPassword(r.ctx, r.client, name, password)
 	})
 }
 
@@ -100,8 +100,8 @@ func deleteUser(r *request) error {
 	if err := r.confirm(question); err != nil {
 		return err
 	}
-	switch err := admin.DeleteUser(r.ctx, r.client, r.arg("name")); {
-	case errors.Is(err, admin.ErrUnconfirmed):
+	switch err := accessadmin.DeleteUser(r.ctx, r.client, r.arg("name")); {
+	case errors.Is(err, accessadmin.ErrUnconfirmed):
 		return r.done("/console/users", "Deleted user %s. Not every broker has confirmed it yet.", name)
 	case err != nil:
 		return refusal(err)

@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
@@ -69,11 +72,11 @@ func (s *shop) create(ctx context.Context) error {
 		return fmt.Errorf("cannot register the schema of orders: %w", err)
 	}
 	table := map[string]*string{config.IcebergMode: new(config.TableSchema)}
-	if err := admin.CreateTopic(ctx, s.client, ordersTopic, orderPartitions, table); err != nil {
+	if err := groupadmin.CreateTopic(ctx, s.client, ordersTopic, orderPartitions, table); err != nil {
 		return err
 	}
-	queue := admin.QueueSpec{Name: emailQueue, Partitions: 1, DeadLetterTopic: deadLetterTopic}
-	if _, err := admin.CreateQueue(ctx, s.client, queue); err != nil {
+	queue := groupadmin.QueueSpec{Name: emailQueue, Partitions: 1, DeadLetterTopic: deadLetterTopic}
+	if _, err := groupadmin.CreateQueue(ctx, s.client, queue); err != nil {
 		return err
 	}
 	return s.produceOrders(ctx, 1, firstOrders)
@@ -81,11 +84,11 @@ func (s *shop) create(ctx context.Context) error {
 
 // awaitResults returns when everything that the guide mentions is there.
 func (s *shop) awaitResults(ctx context.Context) error {
-	flushed, err := admin.FlushStorage(ctx, s.client, ordersTopic)
+	flushed, err := storageadmin.FlushStorage(ctx, s.client, ordersTopic)
 	if err != nil {
 		return err
 	}
-	if err := admin.JoinLines(flushed.Problems); err != nil {
+	if err := storageadmin.JoinLines(flushed.Problems); err != nil {
 		return err
 	}
 	if err := await(ctx, s.checkConsumers); err != nil {
@@ -117,7 +120,7 @@ func (s *shop) checkConsumers(ctx context.Context) error {
 
 func (s *shop) awaitHealth(ctx context.Context) error {
 	return await(ctx, func(ctx context.Context) error {
-		findings, err := admin.CheckHealth(ctx, admin.Seeds{Addresses: s.brokers})
+		findings, err := clusteradmin.CheckHealth(ctx, admin.Seeds{Addresses: s.brokers})
 		for _, f := range findings {
 			if !f.Notice {
 				return errors.New(f.Message)

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/storage/prefix"
@@ -107,7 +107,7 @@ func newWriteRig(c storageTestCluster) *writeRig {
 func (w *writeRig) connect(host int) *kgo.Client {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(lagHost(host)+":9092"), kgo.Dialer(w.network.Dial),
 		kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.RequestTimeoutOverhead(admin.MirrorCommandTimeout))
+		kgo.RequestTimeoutOverhead(mirroradmin.MirrorCommandTimeout))
 	w.check(err)
 	w.Cleanup(cl.Close)
 	return cl
@@ -141,7 +141,7 @@ func (w *writeRig) mirror(op api.Op) func(string) {
 			req.ID, req.Settings = protocol.ID{1}, &state.Settings{}
 			req.Source = &state.Source{Brokers: []string{lagHost(9) + ":9092"}}
 		}
-		if resp, err := admin.AskMirror(w.Context(), w.client, req); err != nil || len(resp.Refused) > 0 {
+		if resp, err := mirroradmin.AskMirror(w.Context(), w.client, req); err != nil || len(resp.Refused) > 0 {
 			w.Fatalf("%s: %v, refused %+v", op, err, resp.Refused)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol/config"
 )
 
@@ -23,18 +23,18 @@ func TestHealthReportsSlowedPushUntilARequestSucceeds(t *testing.T) {
 	defer endpoint.Close()
 	allow := func(c storageTestCluster) { c.properties["ottla.push.allow"] = endpoint.Listener.Addr().String() }
 	withPreparedDirectory(t, 1, allow, func(d directoryTest) {
-		d.createWithCLI(admin.QueueSpec{Name: "q", Partitions: 1, Configs: map[string]string{
+		d.createWithCLI(groupadmin.QueueSpec{Name: "q", Partitions: 1, Configs: map[string]string{
 			config.PushURL: endpoint.URL, config.PushSecret: "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3",
 		}})
 		d.send("q", strings.Repeat("a ", 100))
 		time.Sleep(10 * time.Second)
-		held := d.findings(admin.KindQueueHeld)
+		held := d.findings(groupadmin.KindQueueHeld)
 		if len(held) != 1 || !strings.Contains(held[0].Message, "push has slowed") {
 			d.Errorf("while the endpoint fails: %+v", held)
 		}
 		repaired.Store(true)
 		time.Sleep(5 * time.Second)
-		if held := d.findings(admin.KindQueueHeld); len(held) > 0 {
+		if held := d.findings(groupadmin.KindQueueHeld); len(held) > 0 {
 			d.Errorf("after its repair: %+v", held)
 		}
 	})

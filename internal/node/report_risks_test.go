@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/report"
 	"ottla/internal/queue/push"
 	"ottla/protocol"
@@ -38,7 +38,7 @@ func TestARiskIsReportedOnceTheClusterUsesWhatItAffects(t *testing.T) {
 		}
 		risky := riskFinder{networkDirs: []string{"/mnt/nfs"}}
 		expect(risky, originOn(""), "disk_remote")
-		d.check(admin.SetGroupConfigs(d.deadline(), d.kafka, "q", map[string]*string{
+		d.check(groupadmin.SetGroupConfigs(d.deadline(), d.kafka, "q", map[string]*string{
 			config.PushURL: new("https://a.test"), config.PushSecret: new("whsec_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"),
 		}))
 		expect(risky, originOn(""), "disk_remote", "secrets_unencrypted", "push_unguarded")

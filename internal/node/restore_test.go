@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
 	"ottla/protocol/config"
@@ -80,12 +82,12 @@ func TestARestoredClusterThatIsCompleteAdmitsAndReportsANodeWithMoreSuperUsers(t
 			c.start(i, sharedStore)
 		}
 		time.Sleep(2 * time.Minute)
-		if got := c.findings(admin.KindSettingsDiffer); len(got) > 0 {
+		if got := c.findings(storageadmin.KindSettingsDiffer); len(got) > 0 {
 			c.Errorf("with equal settings: %+v", got)
 		}
 		lax.start(3, sharedStore)
 		time.Sleep(time.Minute)
-		got := c.findings(admin.KindSettingsDiffer)
+		got := c.findings(storageadmin.KindSettingsDiffer)
 		if len(got) != 2 || strings.Contains(got[0].Message, "User:") {
 			c.Fatalf("%+v", got)
 		}
@@ -109,7 +111,7 @@ func (c storageTestCluster) restoreOneOfThree() {
 
 // findings returns those of one kind that health reports.
 func (c storageTestCluster) findings(kind string) []admin.Finding {
-	all, err := admin.CheckHealth(c.Context(), admin.Seeds{
+	all, err := clusteradmin.CheckHealth(c.Context(), admin.Seeds{
 		Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)},
 	})
 	c.check(err)

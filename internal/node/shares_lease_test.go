@@ -12,6 +12,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/lease"
 	"ottla/protocol"
 )
@@ -44,19 +45,19 @@ func TestLeasesOfTieredRecordsBindANewLeaderAndItsShareConsumers(t *testing.T) {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(lagHost(next)+":9092"), kgo.Dialer(q.network.Dial))
 		q.check(err)
 		defer cl.Close()
-		findings, err := admin.ExplainQueue(c.Context(), cl, "q", admin.QueueQuestion{})
+		findings, err := groupadmin.ExplainQueue(c.Context(), cl, "q", groupadmin.QueueQuestion{})
 		q.check(err)
 		text := fmt.Sprint(findings)
 		if strings.Contains(text, "no consumers") || !strings.Contains(text, "hold 2 records") {
 			c.Errorf("explain says %s", text)
 		}
-		plan, err := admin.PlanReset(c.Context(), cl, "q", nil, admin.Position{Text: "start"})
+		plan, err := groupadmin.PlanReset(c.Context(), cl, "q", nil, admin.Position{Text: "start"})
 		if err != nil || !plan.ServesLeases {
 			c.Errorf("a reset does not warn of the leases: %v", err)
 		}
-		lags, err := admin.GroupLags(c.Context(), cl, "q")
+		lags, err := groupadmin.GroupLags(c.Context(), cl, "q")
 		q.check(err)
-		if text := admin.NewGroupReport(&lags[0], nil, time.Now()).StateMeaning(); !strings.Contains(text, "SQS") {
+		if text := groupadmin.NewGroupReport(&lags[0], nil, time.Now()).StateMeaning(); !strings.Contains(text, "SQS") {
 			c.Errorf("the state means: %s", text)
 		}
 		q.expect("t", "shared")

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol/config"
@@ -60,7 +62,7 @@ func TestSQSFIFOQueueHasSeveralPartitionsOnlyWithTheScopeOfAMessageGroup(t *test
 		d.set("q.fifo", `"DeduplicationScope":"messageGroup"`, "ok ")
 		d.check(grow())
 
-		d.check(admin.CreateTopic(d.deadline(), d.kafka, "wide.fifo", 2, nil))
+		d.check(groupadmin.CreateTopic(d.deadline(), d.kafka, "wide.fifo", 2, nil))
 		d.create("wide.fifo", `"FifoQueue":"true"`, "must be messageGroup")
 		d.create("wide.fifo", `"FifoQueue":"true","DeduplicationScope":"messageGroup"`, "ok ")
 	})
@@ -69,15 +71,15 @@ func TestSQSFIFOQueueHasSeveralPartitionsOnlyWithTheScopeOfAMessageGroup(t *test
 func TestCreatingAFIFOQueueWarnsOfSeveralPartitions(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		for _, c := range []struct {
-			spec  admin.QueueSpec
+			spec  groupadmin.QueueSpec
 			scope string
 		}{
-			{admin.QueueSpec{Name: "a.fifo"}, "queue"},
-			{admin.QueueSpec{Name: "b.fifo", Topic: "b"}, "queue"},
-			{admin.QueueSpec{Name: "c.fifo", Partitions: 2}, "messageGroup"},
-			{admin.QueueSpec{Name: "d.fifo", Topic: "c.fifo"}, "messageGroup"},
+			{groupadmin.QueueSpec{Name: "a.fifo"}, "queue"},
+			{groupadmin.QueueSpec{Name: "b.fifo", Topic: "b"}, "queue"},
+			{groupadmin.QueueSpec{Name: "c.fifo", Partitions: 2}, "messageGroup"},
+			{groupadmin.QueueSpec{Name: "d.fifo", Topic: "c.fifo"}, "messageGroup"},
 		} {
-			created, err := admin.CreateQueue(d.deadline(), d.kafka, c.spec)
+			created, err := groupadmin.CreateQueue(d.deadline(), d.kafka, c.spec)
 			d.check(err)
 			warns := strings.Contains(strings.Join(created.Warnings, ""), "duplicates")
 			if warns != (c.scope != "queue") {
@@ -93,17 +95,17 @@ func TestHealthNamesAFIFOQueueWhoseOtherTopicHasGainedPartitions(t *testing.T) {
 		wantReported := func(want bool) {
 			d.Helper()
 			time.Sleep(10 * time.Second)
-			findings, err := admin.CheckHealth(d.deadline(), admin.Seeds{
+			findings, err := clusteradmin.CheckHealth(d.deadline(), admin.Seeds{
 				Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(d.network.Dial)},
 			})
 			d.check(err)
 			if want != slices.ContainsFunc(findings, func(f admin.Finding) bool {
-				return f.Kind == admin.KindQueueNarrowed && strings.Contains(f.Message, "q.fifo")
+				return f.Kind == groupadmin.KindQueueNarrowed && strings.Contains(f.Message, "q.fifo")
 			}) {
 				d.Errorf("findings: %+v", findings)
 			}
 		}
-		d.createWithCLI(admin.QueueSpec{Name: "q.fifo", Topic: "other"})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "q.fifo", Topic: "other"})
 		wantReported(false)
 		resp, err := kadm.NewClient(d.kafka).UpdatePartitions(d.deadline(), 2, "other")
 		d.check(errors.Join(err, resp.Error()))
@@ -157,7 +159,7 @@ func TestSQSFailingMessagesHoldUpNewOnesOnlyWithAFindingOfHealth(t *testing.T) {
 			return false
 		}
 		held := func() bool {
-			return admin.Problems(d.findings(admin.KindQueueHeld)) > 0
+			return admin.Problems(d.findings(groupadmin.KindQueueHeld)) > 0
 		}
 		for range failing / 1000 {
 			send("bad", 1000)
@@ -166,7 +168,7 @@ func TestSQSFailingMessagesHoldUpNewOnesOnlyWithAFindingOfHealth(t *testing.T) {
 		if arrives(3*failing) || !held() {
 			d.Fatalf("with a delivery limit, health reports the hold: %t", held())
 		}
-		findings, err := admin.ExplainQueue(d.deadline(), d.kafka, "q", admin.QueueQuestion{})
+		findings, err := groupadmin.ExplainQueue(d.deadline(), d.kafka, "q", groupadmin.QueueQuestion{})
 		if d.check(err); !strings.Contains(findings[0].Advice, "maxReceiveCount") {
 			d.Errorf("explain says %v", findings)
 		}

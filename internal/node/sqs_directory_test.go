@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
@@ -118,9 +118,9 @@ func (d directoryTest) holds(queue string, visible int) {
 	d.has(queue, fmt.Sprintf(`"ApproximateNumberOfMessages":"%d"`, visible))
 }
 
-func (d directoryTest) createWithCLI(spec admin.QueueSpec) {
+func (d directoryTest) createWithCLI(spec groupadmin.QueueSpec) {
 	d.Helper()
-	_, err := admin.CreateQueue(d.deadline(), d.kafka, spec)
+	_, err := groupadmin.CreateQueue(d.deadline(), d.kafka, spec)
 	d.check(err)
 }
 

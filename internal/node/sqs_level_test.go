@@ -16,6 +16,7 @@ import (
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/log"
@@ -60,7 +61,7 @@ func TestSQSStoresNoEarlierDelayAndNoOrderBelowTheirLevel(t *testing.T) {
 				d.Errorf("%s is stored as %q", name, value)
 			}
 		}
-		err := admin.SetGroupConfigs(d.deadline(), d.kafka, "q", map[string]*string{config.SQSEarlierDelays: new("1:1")})
+		err := groupadmin.SetGroupConfigs(d.deadline(), d.kafka, "q", map[string]*string{config.SQSEarlierDelays: new("1:1")})
 		if !errors.Is(err, kerr.UnsupportedVersion) {
 			d.Errorf("a client sets earlier delays: %v", err)
 		}
@@ -84,7 +85,7 @@ func TestSQSMessagesDoNotRestBelowTheirLevel(t *testing.T) {
 			d.check(err)
 			left -= max(len(got), 100)
 		}
-		if admin.Problems(d.findings(admin.KindQueueHeld)) == 0 {
+		if admin.Problems(d.findings(groupadmin.KindQueueHeld)) == 0 {
 			d.Error("the failing messages have made room, or health does not report them")
 		}
 	})

@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/lease"
 	"ottla/protocol/config"
 	"ottla/protocol/queueheader"
@@ -43,12 +44,12 @@ func TestSQSMoveTasksReturnTheLettersOfTheirStartInOrder(t *testing.T) {
 		d.wantTask(2*time.Second, "dead.fifo", "COMPLETED", `Moved":3`, `ToMove":3`)
 		d.take("dead.fifo", "a b c", lease.Accept)
 
-		d.createWithCLI(admin.QueueSpec{Name: "cli", Configs: map[string]string{"share.delivery.count.limit": "1"}})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "cli", Configs: map[string]string{"share.delivery.count.limit": "1"}})
 		d.send("cli", "a")
 		d.take("cli", "a", lease.Release)
 		time.Sleep(time.Second)
 		d.expect("StartMessageMoveTask", `"SourceArn":"@dlq.cli"`, "ottla queue create dlq.cli --no-dead-letters")
-		d.createWithCLI(admin.QueueSpec{Name: "dlq.cli", NoDeadLetters: true})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "dlq.cli", NoDeadLetters: true})
 		d.startMove(`"SourceArn":"@dlq.cli"`)
 		d.take("cli", "a", lease.Accept)
 	})
@@ -120,7 +121,7 @@ func TestSQSMoveTasksResumeAfterARestartWithTheirStartersRights(t *testing.T) {
 		d.create("q", redriveTo("dead"), "ok ")
 		d.send("dead", strings.Repeat("a ", 100))
 		forged := map[string]*string{config.SQSMoveOrder: new(`{"user":{"Type":"User","Name":"root"}}`)}
-		if err := admin.SetGroupConfigs(d.deadline(), d.kafka, "dead", forged); !errors.Is(err, kerr.InvalidConfig) {
+		if err := groupadmin.SetGroupConfigs(d.deadline(), d.kafka, "dead", forged); !errors.Is(err, kerr.InvalidConfig) {
 			d.Fatalf("a client sets the order of a task: %v", err)
 		}
 		handle := d.startMove(slowMove)
@@ -151,7 +152,7 @@ func TestSQSMoveTasksCountWhatTheirEarlierNodeHasNotStored(t *testing.T) {
 		time.Sleep(5500 * time.Millisecond)
 		d.stop(d.node)
 		d.node = d.start(0, "")
-		d.check(admin.SetGroupConfigs(d.deadline(), d.kafka, "dead", map[string]*string{tasks: &atStart})) // as a crash
+		d.check(groupadmin.SetGroupConfigs(d.deadline(), d.kafka, "dead", map[string]*string{tasks: &atStart})) // as a crash
 		d.send("dead", "new new")
 		d.wantTask(time.Minute, "dead", "COMPLETED", `Moved":20,`, `ToMove":20`)
 		d.holds("q", 20)
@@ -170,7 +171,7 @@ func TestSQSMoveTasksDoNotPauseForRecountedMessages(t *testing.T) {
 		d.stop(d.node)
 		d.node = d.start(0, "")
 		// This progress is old enough for the node to resume the task at once. It recounts 46 messages, and moves 4.
-		d.check(admin.SetGroupConfigs(d.deadline(), d.kafka, "dead", map[string]*string{tasks: &atStart}))
+		d.check(groupadmin.SetGroupConfigs(d.deadline(), d.kafka, "dead", map[string]*string{tasks: &atStart}))
 		d.wantTask(20*time.Second, "dead", "COMPLETED", `Moved":50,`)
 		d.holds("q", 50)
 	})
@@ -181,14 +182,14 @@ func TestSQSMoveTasksDoNotResumeForADeletedUser(t *testing.T) {
 		d.create("dead", "", "ok ")
 		d.create("q", redriveTo("dead"), "ok ")
 		d.send("dead", "a b c")
-		id, _, err := admin.CreateAccessKey(d.deadline(), d.kafka, d.user)
+		id, _, err := accessadmin.CreateAccessKey(d.deadline(), d.kafka, d.user)
 		d.check(err)
 		d.keyID = id
 		d.startMove(slowMove)
 		time.Sleep(500 * time.Millisecond)
 		d.stop(d.node)
 		d.node = d.start(0, "")
-		d.check(admin.DeleteUser(d.deadline(), d.kafka, d.user))
+		d.check(accessadmin.DeleteUser(d.deadline(), d.kafka, d.user))
 		d.wantTask(40*time.Second, "dead", "FAILED", "access key")
 		d.holds("dead", 2)
 	})
@@ -200,17 +201,17 @@ func TestSQSLettersThatHaveLeftTheirQueueAreNotPending(t *testing.T) {
 		d.create("q.fifo", `"FifoQueue":"true",`+redriveTo("dead.fifo"), "ok ")
 		d.send("q.fifo", "a b c d e")
 		d.take("q.fifo", "a b c d e", lease.Release)
-		planned, err := admin.Redrive(d.deadline(), d.kafka, nil, "q.fifo", admin.RedriveOptions{DryRun: true})
+		planned, err := groupadmin.Redrive(d.deadline(), d.kafka, nil, "q.fifo", groupadmin.RedriveOptions{DryRun: true})
 		if err != nil || !strings.Contains(planned.Warning, "also stay in SQS queue dead.fifo") {
 			d.Errorf("a redrive warns %q (%v)", planned.Warning, err)
 		}
 		for _, step := range []struct{ deleted, oldest string }{{"a", "b"}, {"b c", "d"}, {"", "e"}} {
 			d.take("dead.fifo", step.deleted, lease.Accept)
-			letters, err := admin.DeadLetters(d.deadline(), d.kafka, "q.fifo", admin.LetterID{}, 1)
+			letters, err := groupadmin.DeadLetters(d.deadline(), d.kafka, "q.fifo", groupadmin.LetterID{}, 1)
 			if err != nil || len(letters) != 1 || string(letters[0].Record.Value) != step.oldest {
 				d.Fatalf("the oldest pending letter is %+v (%v), want %s", letters, err, step.oldest)
 			}
-			_, err = admin.DiscardLetters(d.deadline(), d.kafka, "q.fifo", []admin.LetterID{letters[0].ID()})
+			_, err = groupadmin.DiscardLetters(d.deadline(), d.kafka, "q.fifo", []groupadmin.LetterID{letters[0].ID()})
 			d.check(err)
 		}
 	})
@@ -221,12 +222,12 @@ func TestSQSMoveTasksLastAsLongAsTheirAccessKey(t *testing.T) {
 		d.create("dead", "", "ok ")
 		d.create("q", redriveTo("dead"), "ok ")
 		d.send("dead", strings.Repeat("a ", 100))
-		id, _, err := admin.CreateAccessKey(d.deadline(), d.kafka, d.user)
+		id, _, err := accessadmin.CreateAccessKey(d.deadline(), d.kafka, d.user)
 		d.check(err)
 		d.keyID = id
 		d.startMove(slowMove)
 		d.wantTask(90500*time.Millisecond, "dead", "RUNNING")
-		d.check(admin.DeleteAccessKey(d.deadline(), d.kafka, id))
+		d.check(accessadmin.DeleteAccessKey(d.deadline(), d.kafka, id))
 		d.wantTask(2*time.Second, "dead", "FAILED", "access key")
 		d.holds("dead", 9)
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
@@ -27,7 +27,7 @@ func TestSQSQueuesAreTheSameAtEveryNode(t *testing.T) {
 			})
 		}
 		workers.Wait()
-		d.createWithCLI(admin.QueueSpec{Name: "audit", Topic: "jobs"})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "audit", Topic: "jobs"})
 		d.set("jobs", `"VisibilityTimeout":"2"`, "ok ")
 		for i := range d.nodes {
 			d.at(i).has("jobs", `"VisibilityTimeout":"2"`)
@@ -39,7 +39,7 @@ func TestSQSQueuesAreTheSameAtEveryNode(t *testing.T) {
 		d.holds("jobs", 0)
 		d.holds("audit", 12)
 
-		d.createWithCLI(admin.QueueSpec{Name: "single", ReplicationFactor: 1})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "single", ReplicationFactor: 1})
 		d.stop(d.nodes[2])
 		d.has("single", "ServiceUnavailable")
 		d.create("later", "", "ok ")
@@ -54,7 +54,7 @@ func TestSQSQueuesAreTheSameAtEveryNode(t *testing.T) {
 func TestSQSCreatesAndDeletesOnlyWhatIsItsOwn(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		ctx, adm := d.Context(), kadm.NewClient(d.kafka)
-		d.check(admin.CreateTopic(ctx, d.kafka, "old", 1, nil))
+		d.check(groupadmin.CreateTopic(ctx, d.kafka, "old", 1, nil))
 		d.check(d.kafka.ProduceSync(ctx, &kgo.Record{Topic: "old", Timestamp: time.Now().AddDate(0, 0, -5)}).FirstErr())
 		d.create("old", `"MessageRetentionPeriod":"345600"`, "would expire at once")
 		d.create("old", "", "ok ")
@@ -62,12 +62,12 @@ func TestSQSCreatesAndDeletesOnlyWhatIsItsOwn(t *testing.T) {
 		d.set("old", `"MessageRetentionPeriod":"60"`, "ok ")
 		d.wantTopicConfig("old", "retention.ms", "")
 		d.set("old", `"MessageRetentionPeriod":"1209600"`, "ok ")
-		d.check(admin.SetTopicConfigs(ctx, d.kafka, "old", map[string]*string{"retention.bytes": new("1000")}))
+		d.check(groupadmin.SetTopicConfigs(ctx, d.kafka, "old", map[string]*string{"retention.bytes": new("1000")}))
 		d.set("old", `"MessageRetentionPeriod":"600"`, "retention.bytes")
 		d.expect("DeleteQueue", `"QueueUrl":"old"`, "ok ")
 		d.wantTopicConfig("old", "retention.ms", "1256400000")
 
-		d.check(admin.CreateTopic(ctx, d.kafka, "half", 1, map[string]*string{"ottla.sqs.owned": new("true")}))
+		d.check(groupadmin.CreateTopic(ctx, d.kafka, "half", 1, map[string]*string{"ottla.sqs.owned": new("true")}))
 		d.check(d.kafka.ProduceSync(ctx, &kgo.Record{Topic: "half"}).FirstErr())
 		d.create("half", "", "ok ")
 		d.holds("half", 1)
@@ -107,7 +107,7 @@ func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
 		d.create("q", `"VisibilityTimeout":"0","SqsManagedSseEnabled":"false","KmsMasterKeyId":""`, "ok ")
 		d.has("q", `"VisibilityTimeout":"0"`, `"MessageRetentionPeriod":"345600"`, `"MaximumMessageSize":"1048576"`)
 		d.create("q", `"DelaySeconds":"1"`, "different value for attribute DelaySeconds")
-		d.createWithCLI(admin.QueueSpec{Name: "q", Configs: map[string]string{"share.record.lock.duration.ms": "15000"}})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "q", Configs: map[string]string{"share.record.lock.duration.ms": "15000"}})
 		d.create("q", `"VisibilityTimeout":"15","DelaySeconds":"0"`, "ok ")
 		for _, c := range [][2]string{
 			{`"VisibilityTimeout":"43200"`, "ok "}, {`"VisibilityTimeout":"43201"`, "InvalidAttributeValue"},
@@ -131,7 +131,7 @@ func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
 
 		d.create("wide.fifo", `"FifoQueue":"true","DeduplicationScope":"messageGroup"`, "ok ")
 		d.set("wide.fifo", `"DeduplicationScope":"queue"`, "several partitions")
-		d.createWithCLI(admin.QueueSpec{Name: "cli.fifo"})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "cli.fifo"})
 		d.has("cli.fifo", `"FifoQueue":"true"`, `"DeduplicationScope":"queue"`, `'@dlq.cli.fifo','maxReceiveCount':5`)
 		d.expect("ListQueues", `"MaxResults":2`, `{"QueueUrls":["cli.fifo","q"],"NextToken":"L3E="}`)
 		d.expect("ListQueues", `"MaxResults":1,"NextToken":"L3E="`, `{"QueueUrls":["wide.fifo"]}`)
@@ -143,7 +143,7 @@ func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
 		if err := enable(); err != nil || !d.queue("cli.fifo").DelayHeaders {
 			d.Errorf("delays are still off: %v", err)
 		}
-		d.createWithCLI(admin.QueueSpec{Name: "cli.fifo",
+		d.createWithCLI(groupadmin.QueueSpec{Name: "cli.fifo",
 			Configs: map[string]string{"ottla.share.delay.enable": "false"}})
 		d.wantCause(enable(), "ottla queue create cli.fifo --delay")
 	})
@@ -153,7 +153,7 @@ func TestSQSSendersAndConsumersSeeOnlyTheirQueues(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("secret", "", "ok ")
 		d.create("q", redriveTo("secret"), "ok ")
-		d.createWithCLI(admin.QueueSpec{Name: "audit", Topic: "q"})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "audit", Topic: "q"})
 		d.grant(kadm.NewACLs().Allow("User:sender").Topics("q"), kadm.OpWrite)
 		d.grant(kadm.NewACLs().Allow("User:worker").Topics("q").Groups("q"), kadm.OpRead)
 		d.send("q", "a")
@@ -189,7 +189,7 @@ func TestSQSRedrivePoliciesLoseNoMessage(t *testing.T) {
 		d.create("b", redriveTo("c"), "ok ")
 		d.create("a", redriveTo("b"), "ok ")
 		d.set("c", redriveTo("a"), "ok ")
-		d.createWithCLI(admin.QueueSpec{Name: "a"})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "a"})
 		d.expect("ListDeadLetterSourceQueues", `"QueueUrl":"b"`, `{"queueUrls":["a"]}`)
 		largest := strings.Repeat("x", api.MaxMessageBytes)
 		d.send("a", largest)
@@ -211,8 +211,8 @@ func TestSQSDeleteQueueKeepsATopicThatAnyGroupReads(t *testing.T) {
 			d.send(name, "a")
 		}
 		d.check(adm.CommitAllOffsets(ctx, "classic", kadm.OffsetsList{{Topic: "committed"}}.Offsets()))
-		d.check(admin.StartQueue(ctx, d.kafka, "plain", "shared", "earliest"))
-		d.check(admin.StartQueue(ctx, d.kafka, "ottla.redrive.other", "redriven", "earliest"))
+		d.check(groupadmin.StartQueue(ctx, d.kafka, "plain", "shared", "earliest"))
+		d.check(groupadmin.StartQueue(ctx, d.kafka, "ottla.redrive.other", "redriven", "earliest"))
 		for i := range d.nodes {
 			for name, owned := range map[string]string{"committed": "true", "shared": "true", "redriven": ""} {
 				d.at(i).expect("DeleteQueue", `"QueueUrl":"`+name+`"`, "ok ")
@@ -240,7 +240,7 @@ func TestSQSDeadLetterQueueGetsTheLettersWrittenWhileItWasDeleted(t *testing.T) 
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("dead", "", "ok ")
 		d.create("jobs", redriveTo("dead"), "ok ")
-		d.check(admin.StartQueue(d.Context(), d.kafka, "audit", "dead", "earliest"))
+		d.check(groupadmin.StartQueue(d.Context(), d.kafka, "audit", "dead", "earliest"))
 		d.expect("DeleteQueue", `"QueueUrl":"dead"`, "ok ")
 		d.send("jobs", "a")
 		d.take("jobs", "a", lease.Release)
@@ -253,7 +253,7 @@ func TestSQSDeadLetterQueueGetsTheLettersWrittenWhileItWasDeleted(t *testing.T) 
 
 func TestSQSGivesUpABacklogOnlyForAUserWhoMayReadOrDeleteIt(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
-		d.createWithCLI(admin.QueueSpec{Name: "q"})
+		d.createWithCLI(groupadmin.QueueSpec{Name: "q"})
 		d.send("q", "a")
 		d.grant(kadm.NewACLs().Allow("User:ops").Groups("q"), kadm.OpAll)
 		d.grant(kadm.NewACLs().Allow("User:ops").Topics("q"), kadm.OpDescribe)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/status"
 	"ottla/protocol/memnet"
@@ -63,11 +63,11 @@ func (c storageTestCluster) reclaimWith(reclaim func(storageTestCluster, *kgo.Cl
 }
 
 func plainly(c storageTestCluster, cl *kgo.Client) error {
-	return admin.ReclaimStorage(c.Context(), cl)
+	return storageadmin.ReclaimStorage(c.Context(), cl)
 }
 
 func acceptingLoss(c storageTestCluster, cl *kgo.Client) error {
-	return admin.AcceptStorageLoss(c.Context(), cl)
+	return storageadmin.AcceptStorageLoss(c.Context(), cl)
 }
 
 func TestABrokerThatAMoveHasLeftBehindWritesNothing(t *testing.T) {
@@ -86,7 +86,7 @@ func TestABrokerThatAMoveHasLeftBehindWritesNothing(t *testing.T) {
 		c.wantCause(c.storeError(nodes[0]), "write another copy")
 		c.wantUnchanged("/live", old)
 		c.check(c.withClient(func(cl *kgo.Client) error {
-			verification, err := admin.VerifyStorage(c.Context(), cl, "", false)
+			verification, err := storageadmin.VerifyStorage(c.Context(), cl, "", false)
 			if err == nil {
 				c.wantCause(verification.Problems, "another copy")
 			}

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 )
 
 // damageTest is a cluster with a client for the topic t.
@@ -69,19 +71,19 @@ func (d *damageTest) deleteBefore(offset int64) error {
 // trimAcceptingLoss does what `ottla topic trim --accept-loss` does, and expects the refusal without that flag.
 func (d *damageTest) trimAcceptingLoss(before, refusal string) {
 	d.Helper()
-	_, err := admin.PlanTrim(d.Context(), d.cl, "t", nil, admin.Position{Text: before})
-	loss, ok := errors.AsType[*admin.TrimLoss](err)
+	_, err := storageadmin.PlanTrim(d.Context(), d.cl, "t", nil, admin.Position{Text: before})
+	loss, ok := errors.AsType[*storageadmin.TrimLoss](err)
 	if !ok || !strings.Contains(err.Error(), refusal) {
 		d.Fatalf("the plan's error is %v, want a loss with %q", err, refusal)
 	}
-	_, err = admin.TrimAcceptingLoss(d.Context(), d.cl, "t", loss.Plan)
+	_, err = storageadmin.TrimAcceptingLoss(d.Context(), d.cl, "t", loss.Plan)
 	d.succeeds(err)
 }
 
 // health returns the messages of the health check.
 func (d *damageTest) health() string {
 	d.Helper()
-	findings, err := admin.CheckHealth(d.Context(), admin.Seeds{
+	findings, err := clusteradmin.CheckHealth(d.Context(), admin.Seeds{
 		Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(d.network.Dial)},
 	})
 	d.succeeds(err)
@@ -163,7 +165,7 @@ func TestDeletingRecordsEndsAHoldForADamagedFooter(t *testing.T) {
 		d.trimAcceptingLoss("2", "up to 2 records")
 		d.succeeds(d.cl.ProduceSync(c.Context(), kgo.KeyStringRecord("later", "1")).FirstErr())
 		d.wantKeys("later")
-		if health := d.health(); strings.Contains(health, "corrupt") || strings.Contains(health, admin.KindHeld) {
+		if health := d.health(); strings.Contains(health, "corrupt") || strings.Contains(health, storageadmin.KindHeld) {
 			c.Error(health)
 		}
 	})

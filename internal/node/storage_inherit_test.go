@@ -12,6 +12,7 @@ import (
 
 	"ottla/controller/recovery"
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol/config"
 )
 
@@ -45,7 +46,7 @@ func (c storageTestCluster) recoverAfter(change func(*kadm.Client), lose func(ke
 
 func (c storageTestCluster) recoveryNotices() string {
 	var notices []string
-	for _, f := range c.findings(admin.KindRecoveryIncomplete) {
+	for _, f := range c.findings(clusteradmin.KindRecoveryIncomplete) {
 		notices = append(notices, f.Message)
 	}
 	return strings.Join(notices, "\n")
@@ -82,7 +83,7 @@ func TestARecoveryNamesTheDeletionsAndRevocationsThatItUndoes(t *testing.T) {
 		if strings.Contains(said, "kept") || strings.Contains(said, "complete journal") {
 			c.Error(said)
 		}
-		for _, f := range c.findings(admin.KindRecoveryIncomplete) {
+		for _, f := range c.findings(clusteradmin.KindRecoveryIncomplete) {
 			aboutTopics, general := strings.Contains(f.Message, "gone"), strings.Contains(f.Message, "from one node")
 			if f.Notice != (aboutTopics || general) {
 				c.Errorf("only known changes of access must fail health: %+v", f)
@@ -117,7 +118,7 @@ func TestARecoveryWithoutACompleteJournalIsReported(t *testing.T) {
 		inStorageCluster(t, func(c storageTestCluster) {
 			_, said := c.recoverAfter(func(*kadm.Client) {}, func(key string) bool { return strings.Contains(key, lost) })
 			c.wantCause(said, "Repeat the latest revocations")
-			findings := c.findings(admin.KindRecoveryIncomplete)
+			findings := c.findings(clusteradmin.KindRecoveryIncomplete)
 			fails := slices.ContainsFunc(findings, func(f admin.Finding) bool { return !f.Notice })
 			if (len(findings) > 1) != want || fails != want || strings.Contains(said, "without a complete journal") != want {
 				c.Errorf("after the loss of %s: %+v", lost, findings)

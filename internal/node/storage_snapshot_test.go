@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/status"
@@ -226,7 +226,7 @@ func TestAnOriginalThatACopyHasLockedOutIsToldToRestore(t *testing.T) {
 		c.wantBehind(original)
 		c.wantCause(c.storeError(original), "If it is the copy")
 		c.wantCause(c.storeError(original), "If it is the original")
-		err := c.withClient(func(cl *kgo.Client) error { return admin.ReclaimStorage(c.Context(), cl) })
+		err := c.withClient(func(cl *kgo.Client) error { return storageadmin.ReclaimStorage(c.Context(), cl) })
 		c.wantCause(err, "a copy with the same cluster id")
 		c.wantCause(err, "may have deleted objects")
 	})

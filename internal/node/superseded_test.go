@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/restore"
@@ -71,7 +72,7 @@ func TestASupersededClusterRefusesWritesToTieredTopicsUntilItReclaimsTheStore(t 
 		old = c.start(0, liveStore)
 		c.wantProduce("t", kerr.PolicyViolation)
 
-		reclaim := func(cl *kgo.Client) error { return admin.ReclaimStorage(c.Context(), cl) }
+		reclaim := func(cl *kgo.Client) error { return storageadmin.ReclaimStorage(c.Context(), cl) }
 		c.wantCause(c.withClient(reclaim), "is running")
 		twin.stop(restored)
 		c.check(c.withClient(reclaim))

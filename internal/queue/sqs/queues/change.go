@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/base/async"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
@@ -144,16 +145,16 @@ func (e *edit) result() *queue {
 func (e *edit) apply(ctx context.Context, cl *kgo.Client) error {
 	maps.DeleteFunc(e.topics, func(_ string, configs map[string]*string) bool { return len(configs) == 0 })
 	if len(e.topics) > 0 {
-		if err := admin.CheckGroupConfigs(ctx, cl, e.q.Name, e.group); err != nil {
+		if err := groupadmin.CheckGroupConfigs(ctx, cl, e.q.Name, e.group); err != nil {
 			return err
 		}
 	}
 	for topic, configs := range e.topics {
-		if err := admin.SetTopicConfigs(ctx, cl, topic, configs); err != nil {
+		if err := groupadmin.SetTopicConfigs(ctx, cl, topic, configs); err != nil {
 			return err
 		}
 	}
-	return admin.SetGroupConfigs(ctx, cl, e.q.Name, e.group)
+	return groupadmin.SetGroupConfigs(ctx, cl, e.q.Name, e.group)
 }
 
 // alter changes the configs of a queue that exists.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/image"
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -201,7 +201,7 @@ func (e *edit) setDefaults(fifo bool) {
 // checkNewQueue finds the reasons to refuse a queue before anything is created.
 func (e *edit) checkNewQueue(ctx context.Context, cl *kgo.Client) error {
 	name := e.q.Name
-	switch g, err := admin.FindGroup(ctx, cl, name); {
+	switch g, err := groupadmin.FindGroup(ctx, cl, name); {
 	case err == nil && g.Type != "share":
 		return api.Invalid("QueueName", name, "A Kafka group of the type "+g.Type+" has this name")
 	case err != nil && !errors.Is(err, kerr.GroupIDNotFound):
@@ -216,7 +216,7 @@ func (e *edit) checkNewQueue(ctx context.Context, cl *kgo.Client) error {
 			"make it a queue with: ottla queue create "+name)
 	}
 	if e.group[ttlConfig] != nil && !e.topicIsNew() && !e.q.topic.Bool(ownedConfig) {
-		old, err := admin.HasRecordsBefore(ctx, cl, name, time.Now().Add(-e.result().group.Millis(ttlConfig)))
+		old, err := groupadmin.HasRecordsBefore(ctx, cl, name, time.Now().Add(-e.result().group.Millis(ttlConfig)))
 		if err != nil {
 			return err
 		} else if old {
@@ -224,7 +224,7 @@ func (e *edit) checkNewQueue(ctx context.Context, cl *kgo.Client) error {
 				"expire at once. Create the queue without this attribute, and set it later")
 		}
 	}
-	return admin.CheckGroupConfigs(ctx, cl, name, e.group)
+	return groupadmin.CheckGroupConfigs(ctx, cl, name, e.group)
 }
 
 func (e *edit) createTopic(ctx context.Context, cl *kgo.Client) error {
@@ -235,7 +235,7 @@ func (e *edit) createTopic(ctx context.Context, cl *kgo.Client) error {
 	if q := e.result(); q.FIFO && !q.DeduplicatePerGroup {
 		partitions = 1 // a leader finds duplicates only in its own partition
 	}
-	err := admin.CreateTopic(ctx, cl, name, partitions, e.topics[name])
+	err := groupadmin.CreateTopic(ctx, cl, name, partitions, e.topics[name])
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
 	}
@@ -259,5 +259,5 @@ func (e *edit) startGroup(ctx context.Context, cl *kgo.Client) error {
 			start = "latest"
 		}
 	}
-	return admin.StartQueue(ctx, cl, e.q.Name, e.q.Topic, start)
+	return groupadmin.StartQueue(ctx, cl, e.q.Name, e.q.Topic, start)
 }

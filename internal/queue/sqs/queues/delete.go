@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -32,7 +32,7 @@ func (d *Directory) delete(ctx context.Context, c *api.Call, cl *kgo.Client, nam
 	if !config.IsQueue(group.Override) {
 		return api.ErrNoQueue
 	}
-	parts := admin.QueueParts{Name: name, Configs: group.Override}
+	parts := groupadmin.QueueParts{Name: name, Configs: group.Override}
 	t := img.Topic(name)
 	isCopy := t != nil && img.MirroredTopic(t.ID).Mirrored() // after a failure of the source, the only one
 	if madeBySQS(group) && d.values(img, config.Topic, name).Bool(ownedConfig) && !isCopy {
@@ -68,6 +68,6 @@ func (d *Directory) othersUse(ctx context.Context, name string) (bool, error) {
 	readers, err := patiently(ctx, "find the groups that read topic "+name, func() ([]string, error) {
 		return d.o.Brokers.Readers(ctx, name)
 	})
-	isOther := func(group string) bool { return group != name && !admin.IsRedriveGroup(group) }
+	isOther := func(group string) bool { return group != name && !groupadmin.IsRedriveGroup(group) }
 	return slices.ContainsFunc(readers, isOther), err
 }

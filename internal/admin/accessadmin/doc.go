@@ -1,0 +1,2 @@
+// Package accessadmin manages SCRAM users, access keys, ACLs and client quotas.
+package accessadmin

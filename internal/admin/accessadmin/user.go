@@ -1,0 +1,174 @@
+package accessadmin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/meta/accesskey"
+)
+
+// scramIterations is what Kafka's own tools choose.
+const scramIterations = 4096
+
+// ParseMechanism reads SCRAM-SHA-256 or SCRAM-SHA-512, in any case.
+func ParseMechanism(name string) (kadm.ScramMechanism, bool) {
+	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
+		if strings.EqualFold(m.String(), name) {
+			return m, true
+		}
+	}
+	return 0, false
+}
+
+// User is a name that has SCRAM passwords, access keys or both.
+type User struct {
+	Name       string
+	Passwords  []kadm.CredInfo
+	AccessKeys int
+}
+
+// ListUsers returns the users, sorted by name.
+func ListUsers(ctx context.Context, cl *kgo.Client) ([]*User, error) {
+	described, err := kadm.NewClient(cl).DescribeUserSCRAMs(ctx)
+	if err != nil {
+		return nil, admin.Cannot("list users", err, "")
+	}
+	users := map[string]*User{}
+	for _, u := range described {
+		if u.Err != nil {
+			return nil, admin.Cannot("describe user "+u.User, u.Err, u.ErrMessage)
+		}
+		users[u.User] = &User{Name: u.User, Passwords: u.CredInfos}
+	}
+	keys, err := ListAccessKeys(ctx, cl, accesskey.Filter{})
+	if err != nil && !errors.Is(err, errNoAccessKeys) {
+		return nil, err
+	}
+	for _, k := range keys {
+		if users[k.User] == nil {
+			users[k.User] = &User{Name: k.User}
+		}
+		users[k.User].AccessKeys++
+	}
+	return slices.SortedFunc(maps.Values(users), func(a, b *User) int { return strings.Compare(a.Name, b.Name) }), nil
+}
+
+// HasAccessKeys serves a hint, so it reports false if the cluster does not tell.
+func HasAccessKeys(ctx context.Context, cl *kgo.Client, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, HintTimeout)
+	defer cancel()
+	keys, err := ListAccessKeys(ctx, cl, accesskey.Filter{User: name})
+	return err == nil && len(keys) > 0 && keys[0].User == name // an empty filter matches every user
+}
+
+// Credentials returns a user's SCRAM credentials, or none if the user does not exist.
+func Credentials(ctx context.Context, cl *kgo.Client, name string) ([]kadm.CredInfo, error) {
+	users, err := kadm.NewClient(cl).DescribeUserSCRAMs(ctx, name)
+	if err != nil {
+		return nil, admin.Cannot("describe user "+name, err, "")
+	}
+	u := users[name]
+	if errors.Is(u.Err, kerr.ResourceNotFound) {
+		return nil, nil
+	}
+	return u.CredInfos, admin.Cannot("describe user "+name, u.Err, u.ErrMessage)
+}
+
+func errNoUser(operation, name string) error {
+	return fmt.Errorf(`cannot %s %s: the user does not exist; "ottla user list" shows the users`, operation, name)
+}
+
+// CreateUser creates a user that does not exist yet. inForce reports that the password works for at
+// least one mechanism, which can be so despite an error.
+func CreateUser(ctx context.Context, cl *kgo.Client, name, password string,
+	mechanisms []kadm.ScramMechanism) (inForce bool, _ error) {
+	credentials, err := Credentials(ctx, cl, name)
+	if err != nil {
+		return false, err
+	}
+	if len(credentials) > 0 {
+		return false, fmt.Errorf(`cannot create user %s: it exists; "ottla user set-password" changes its password`, name)
+	}
+	for _, m := range mechanisms {
+		credentials = append(credentials, kadm.CredInfo{Mechanism: m, Iterations: scramIterations})
+	}
+	return storePassword(ctx, cl, name, password, credentials)
+}
+
+// SetPassword changes the password for all mechanisms of a user. inForce is as for CreateUser.
+func SetPassword(ctx context.Context, cl *kgo.Client, name, password string) (inForce bool, _ error) {
+	credentials, err := Credentials(ctx, cl, name)
+	if err != nil {
+		return false, err
+	}
+	if len(credentials) == 0 {
+		if HasAccessKeys(ctx, cl, name) {
+			return false, fmt.Errorf("cannot change the password of %s: it has only access keys; "+
+				"create a user of that name to give it a password", name)
+		}
+		return false, errNoUser("change the password of", name)
+	}
+	return storePassword(ctx, cl, name, password, credentials)
+}
+
+// storePassword sends a request for each mechanism, because Kafka refuses one that names a user twice.
+func storePassword(ctx context.Context, cl *kgo.Client, name, password string,
+	credentials []kadm.CredInfo) (inForce bool, _ error) {
+	for _, info := range credentials {
+		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{
+			{User: name, Mechanism: info.Mechanism, Iterations: info.Iterations, Password: password},
+		})
+		operation := fmt.Sprintf("set the %s password of %s", info.Mechanism, name)
+		if err := admin.Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
+			return inForce, err
+		}
+		inForce = true
+	}
+	return inForce, nil
+}
+
+// DeleteUser deletes the access keys and passwords of a user. Its ACLs and quotas stay. The user is also deleted
+// after ErrUnconfirmed.
+func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
+	credentials, err := Credentials(ctx, cl, name)
+	if err != nil {
+		return err
+	}
+	keys, err := ListAccessKeys(ctx, cl, accesskey.Filter{User: name})
+	switch {
+	case err != nil && !errors.Is(err, errNoAccessKeys):
+		return err
+	case len(keys)+len(credentials) == 0:
+		return errNoUser("delete user", name)
+	case len(keys) == 0:
+		return deletePasswords(ctx, cl, name, credentials)
+	}
+	// The keys go first: a user who deletes itself still needs its password to ask the other brokers.
+	err = changeAccessKeys(ctx, cl, "delete the access keys of "+name, accesskey.Change{User: name, Delete: true})
+	if err != nil && !errors.Is(err, ErrUnconfirmed) {
+		return err
+	}
+	return cmp.Or(deletePasswords(ctx, cl, name, credentials), err)
+}
+
+func deletePasswords(ctx context.Context, cl *kgo.Client, name string, credentials []kadm.CredInfo) error {
+	for _, info := range credentials {
+		deletion := []kadm.DeleteSCRAM{{User: name, Mechanism: info.Mechanism}}
+		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, deletion, nil)
+		operation := fmt.Sprintf("delete the %s password of %s", info.Mechanism, name)
+		if err := admin.Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,226 @@
+package clusteradmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/internal/base/retry"
+	"ottla/protocol"
+)
+
+// Quorum is the metadata quorum as its leader sees it (KIP-595).
+type Quorum struct {
+	Leader        int32           `json:"leader"`
+	Epoch         int32           `json:"epoch"`
+	HighWatermark int64           `json:"high_watermark"`
+	Voters        []QuorumReplica `json:"voters"`
+	Observers     []QuorumReplica `json:"observers"` // non-voters that the leader lists as controllers
+	Followers     []QuorumReplica `json:"followers"` // all other non-voters
+
+	addresses map[int32]string // of the controllers that the leader lists
+	changing  bool             // the quorum does not have its intended voters yet
+	joining   bool             // a node has begun to join, and has not registered yet
+	rebuilds  []protocol.Rebuild
+	work      []byte // the value of protocol.PlannedWorkTag; nil without one
+	upgrade   []byte // the value of protocol.UpgradeTag; nil without one
+}
+
+// QuorumReplica is one node's copy of the metadata log.
+type QuorumReplica struct {
+	ID     int32 `json:"id"`      // -1: a voter whose data directory was lost
+	LogEnd int64 `json:"log_end"` // -1: unknown
+	// CaughtUp is when the replica last had the leader's whole log; nil if that is unknown.
+	CaughtUp *time.Time `json:"caught_up"`
+
+	directory   [16]byte
+	lastFetchMs int64 // by the leader's clock; -1 if this leader has not heard from the replica
+}
+
+// describeQuorum asks the quorum's leader, to which any node forwards the request. Without a
+// leader the request waits until it times out.
+func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{
+		Topic: protocol.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: 0}},
+	}}
+	resp, err := req.RequestWith(ctx, r)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	switch {
+	case err != nil:
+	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
+		err = errors.New("the response does not describe exactly one partition")
+	default:
+		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("describe quorum: %w", err)
+	}
+	q := newQuorum(&resp.Topics[0].Partitions[0], resp.Nodes)
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		switch tag {
+		case protocol.VotersChangingTag:
+			q.changing = true
+		case protocol.JoiningTag:
+			q.joining = true
+		case protocol.UpgradeTag:
+			q.upgrade = value
+		case protocol.PlannedWorkTag:
+			q.work = value
+		}
+	})
+	q.rebuilds = rebuildsIn(resp)
+	return q, nil
+}
+
+func newQuorum(p *kmsg.DescribeQuorumResponseTopicPartition, nodes []kmsg.DescribeQuorumResponseNode) *Quorum {
+	q := &Quorum{
+		Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark,
+		Voters: quorumReplicas(p.CurrentVoters), Observers: []QuorumReplica{}, Followers: []QuorumReplica{},
+		addresses: map[int32]string{},
+	}
+	for _, n := range nodes {
+		q.addresses[n.NodeID] = ""
+		if len(n.Listeners) > 0 {
+			q.addresses[n.NodeID] = admin.JoinHostPort(n.Listeners[0].Host, n.Listeners[0].Port)
+		}
+	}
+	for _, r := range quorumReplicas(p.Observers) {
+		if _, controller := q.addresses[r.ID]; controller {
+			q.Observers = append(q.Observers, r)
+		} else {
+			q.Followers = append(q.Followers, r)
+		}
+	}
+	return q
+}
+
+func quorumReplicas(states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) []QuorumReplica {
+	replicas := []QuorumReplica{}
+	for _, s := range states {
+		r := QuorumReplica{
+			ID: s.ReplicaID, LogEnd: s.LogEndOffset, directory: s.ReplicaDirectoryID, lastFetchMs: s.LastFetchTimestamp,
+		}
+		if s.LastCaughtUpTimestamp >= 0 {
+			r.CaughtUp = new(time.UnixMilli(s.LastCaughtUpTimestamp).UTC())
+		}
+		replicas = append(replicas, r)
+	}
+	return replicas
+}
+
+// voter returns the voter with the given node id, or nil.
+func (q *Quorum) voter(id int32) *QuorumReplica {
+	if i := slices.IndexFunc(q.Voters, func(r QuorumReplica) bool { return r.ID == id }); i >= 0 {
+		return &q.Voters[i]
+	}
+	return nil
+}
+
+func (q *Quorum) nonVoters() []QuorumReplica { return slices.Concat(q.Observers, q.Followers) }
+
+// quorumDirectory returns the directory id of a node's metadata log. Voter changes name it beside
+// the node id, so that a node with a replaced disk counts as a different voter (KIP-853).
+func quorumDirectory(ctx context.Context, r kmsg.Requestor, id int32) ([16]byte, error) {
+	q, err := describeQuorum(ctx, r)
+	if err != nil {
+		return [16]byte{}, err
+	}
+	for _, replica := range slices.Concat(q.Voters, q.nonVoters()) {
+		if replica.ID == id {
+			return replica.directory, nil
+		}
+	}
+	return [16]byte{}, fmt.Errorf("node %d is not a member of the metadata quorum; see `ottla cluster describe`", id)
+}
+
+// AddVoter makes a controller a voter.
+func AddVoter(ctx context.Context, r kmsg.Requestor, id int32) error {
+	directory, err := quorumDirectory(ctx, r, id)
+	if err != nil {
+		return err
+	}
+	req := kmsg.NewPtrAddRaftVoterRequest()
+	req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = id, directory, 30_000
+	resp, err := req.RequestWith(ctx, r)
+	if err == nil {
+		err = admin.ErrorWithMessage(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err != nil {
+		return fmt.Errorf("add voter %d: %w", id, err)
+	}
+	return nil
+}
+
+// RemoveVoter gives a voter's vote to another controller, and returns when the quorum no longer
+// needs the node. If no other controller has caught up, the error is INVALID_REQUEST.
+func RemoveVoter(ctx context.Context, r kmsg.Requestor, id int32) error {
+	directory, err := quorumDirectory(ctx, r, id)
+	if err != nil {
+		return err
+	}
+	req := kmsg.NewPtrRemoveRaftVoterRequest()
+	req.VoterID, req.VoterDirectoryID = id, directory
+	resp, err := req.RequestWith(ctx, r)
+	if err == nil {
+		err = admin.ErrorWithMessage(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err == nil {
+		err = awaitNonVoter(ctx, r, id)
+	}
+	if err != nil {
+		return fmt.Errorf("remove voter %d: %w", id, err)
+	}
+	return nil
+}
+
+// voterChangeTimeout is how long a change of the voters may be held up by another one, or by a
+// controller that is still catching up.
+const voterChangeTimeout = 30 * time.Second
+
+// awaitNonVoter waits for the end of a voter's removal. The leader answers RemoveRaftVoter when the
+// joint configuration begins, and until that ends the old voters count too.
+func awaitNonVoter(ctx context.Context, r kmsg.Requestor, id int32) error {
+	for deadline := time.Now().Add(voterChangeTimeout); time.Now().Before(deadline); {
+		if q, err := describeQuorum(ctx, r); err != nil || q.voter(id) == nil {
+			return err
+		}
+		if !retry.Sleep(ctx, admin.PollInterval) {
+			return ctx.Err()
+		}
+	}
+	return errors.New("the change has begun but not finished; keep the node running and see `ottla cluster health`")
+}
+
+// Unregister removes a node's controller and broker registrations. The controller goes first: that
+// step is refused for a voter (INVALID_REQUEST), and then nothing has changed.
+func Unregister(ctx context.Context, r kmsg.Requestor, id int32) error {
+	controller := kmsg.NewPtrUnregisterControllerRequest()
+	controller.ControllerID = id
+	controllerResp, err := controller.RequestWith(ctx, r)
+	if err == nil {
+		err = admin.ErrorWithMessage(controllerResp.ErrorCode, controllerResp.ErrorMessage)
+	}
+	wasController := err == nil
+	if err != nil && !errors.Is(err, kerr.ControllerIDNotRegistered) {
+		return fmt.Errorf("unregister node %d: %w", id, err)
+	}
+	broker := kmsg.NewPtrUnregisterBrokerRequest()
+	broker.BrokerID = id
+	brokerResp, err := broker.RequestWith(ctx, r)
+	if err == nil {
+		err = admin.ErrorWithMessage(brokerResp.ErrorCode, brokerResp.ErrorMessage)
+	}
+	if err == nil || wasController && errors.Is(err, kerr.BrokerIDNotRegistered) {
+		return nil
+	}
+	return fmt.Errorf("unregister node %d: %w", id, err)
+}

@@ -1,0 +1,161 @@
+package groupadmin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/meta/mirror/api"
+	"ottla/protocol/handlers"
+)
+
+// GroupReport summarizes a consumer group. Its JSON form is the output of `ottla group explain`.
+type GroupReport struct {
+	Group   string `json:"group"`
+	State   string `json:"state"`
+	Members int    `json:"members"`
+	// Lag is in records, summed over the partitions whose lag is known.
+	Lag int64 `json:"lag"`
+	// LagSeconds is the largest lag in time of any partition; nil if none is known.
+	LagSeconds *float64 `json:"lag_seconds"`
+	// FurthestBehind is the partition with the largest lag in records; nil if none lags.
+	FurthestBehind *PartitionLag `json:"furthest_behind"`
+	// UnknownPartitions counts the partitions whose leader reported no offsets.
+	UnknownPartitions int `json:"unknown_partitions,omitempty"`
+	// Coordinator has the details that only an ottla coordinator reports; nil without them.
+	Coordinator *handlers.GroupExplanation `json:"coordinator"`
+	// Mirrored has the group's topics that a mirror copies. Lag leaves out what has not been copied.
+	Mirrored []api.MirroredTopic `json:"mirrored_topics,omitempty"`
+
+	share       bool
+	uncommitted int64 // the part of Lag that is in partitions without a committed offset
+}
+
+// UncommittedNote explains why Lag is more than the coordinator measures, or returns "" if it is not.
+func (r *GroupReport) UncommittedNote() string {
+	if r.uncommitted == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The lag of %d includes %d in partitions without a committed offset. "+
+		"Charts and metrics leave those partitions out, and count %d.", r.Lag, r.uncommitted, r.Lag-r.uncommitted)
+}
+
+// StateMeaning explains the group's state, or returns "" for an unknown one.
+func (r *GroupReport) StateMeaning() string {
+	if r.share && r.State == "Empty" {
+		return "No share consumer is running. SQS workers and push do not count as members."
+	}
+	return groupStates[r.State]
+}
+
+var groupStates = map[string]string{
+	"Empty":               "No consumer is running.",
+	"PreparingRebalance":  "The coordinator is waiting for the members to join.",
+	"CompletingRebalance": "The group leader is assigning the partitions.",
+	"Assigning":           "The coordinator computes the next assignment at the next heartbeat.",
+	"Reconciling":         "The members are handing over partitions.",
+	"NotReady":            "The topics of its topology are missing or do not fit.",
+	"Stable":              "Every member has its assignment.",
+}
+
+// PartitionLag is a group's lag on one partition, in records.
+type PartitionLag struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Lag       int64  `json:"lag"`
+}
+
+// NewGroupReport summarizes what any Kafka broker reports about a group. It leaves Coordinator nil.
+func NewGroupReport(l *kadm.DescribedGroupLag, unread UnreadTimes, now time.Time) *GroupReport {
+	r := &GroupReport{Group: l.Group, State: l.State, Members: len(l.Members), share: l.ProtocolType == "share"}
+	for _, p := range l.Lag.Sorted() {
+		if p.Lag < 0 {
+			r.UnknownPartitions++
+			continue
+		}
+		r.Lag += p.Lag
+		if p.Commit.At < 0 {
+			r.uncommitted += p.Lag
+		}
+		if s := unread.LagSeconds(&p, now); s != nil && (r.LagSeconds == nil || *s > *r.LagSeconds) {
+			r.LagSeconds = s
+		}
+		if p.Lag > 0 && (r.FurthestBehind == nil || p.Lag > r.FurthestBehind.Lag) {
+			r.FurthestBehind = &PartitionLag{p.Topic, p.Partition, p.Lag}
+		}
+	}
+	return r
+}
+
+const (
+	explainTimeout      = 3 * time.Second // for one request to the coordinator
+	maxExplanationBytes = 16 << 20        // of an HTTP response; a member takes a few hundred
+)
+
+// ExplainGroup asks the group's coordinator, over the Kafka protocol, for the details of its members
+// and its last rebalance. It fails if the broker is Apache Kafka or an ottla without that extension.
+func ExplainGroup(ctx context.Context, cl *kgo.Client, coordinator int32,
+	group string) (*handlers.GroupExplanation, error) {
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeGroupsRequest()
+	req.Groups = []string{group}
+	handlers.AskExplanation(req)
+	// The client's own routing of DescribeGroups would drop the tagged field.
+	resp, err := req.RequestWith(ctx, cl.Broker(int(coordinator)))
+	var e *handlers.GroupExplanation
+	if err == nil {
+		e, err = handlers.ReadExplanation(resp)
+	}
+	// A group of another type has an explanation too, although DescribeGroups does not find it.
+	if err == nil && e == nil && len(resp.Groups) == 1 {
+		err = kerr.ErrorForCode(resp.Groups[0].ErrorCode)
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("broker %d: %w", coordinator, err)
+	case e == nil:
+		return nil, fmt.Errorf("broker %d does not report them over the Kafka protocol", coordinator)
+	}
+	return e, nil
+}
+
+// ExplainGroupHTTP is ExplainGroup through the coordinator's HTTP address, given as HOST:PORT.
+func ExplainGroupHTTP(ctx context.Context, address, group string) (*handlers.GroupExplanation, error) {
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	defer cancel()
+	target := "http://" + address + "/groups?group=" + url.QueryEscape(group)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, fmt.Errorf("no HTTP server answers at %s: %w", address, err)
+	}
+	defer resp.Body.Close() // read only
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxExplanationBytes))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("reading the response of %s: %w", address, err)
+	case resp.StatusCode == http.StatusMisdirectedRequest:
+		return nil, fmt.Errorf("the node at %s is not the coordinator of group %s", address, group)
+	case resp.StatusCode != http.StatusOK:
+		return nil, fmt.Errorf("%s answered %s: %.200q", address, resp.Status, strings.TrimSpace(string(body)))
+	}
+	var e handlers.GroupExplanation
+	if err := json.Unmarshal(body, &e); err != nil {
+		return nil, fmt.Errorf("decoding the response of %s: %w", address, err)
+	}
+	return &e, nil
+}

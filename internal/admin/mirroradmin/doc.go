@@ -1,0 +1,2 @@
+// Package mirroradmin sends requests about mirrors, and puts their status into words.
+package mirroradmin

@@ -1,0 +1,24 @@
+package storageadmin
+
+import (
+	"strings"
+	"testing"
+
+	"ottla/internal/storage/status"
+)
+
+func TestEachDirectoryThatIsSetAsideForALostObjectFailsHealthAtOnce(t *testing.T) {
+	broker := &status.Broker{InUse: true, Custody: status.Custody{Kept: []status.Kept{
+		{Topic: "t", Partition: 0, Lost: true, Directory: "/data/first"},
+		{Topic: "t", Partition: 1, Lost: true, Directory: "/data/second"},
+	}}}
+	findings := storageFindings([]storageAnswer{{Response: status.Response{Broker: broker}, node: 1}})
+	if len(findings) != 2 {
+		t.Fatalf("the findings are %+v, want two", findings)
+	}
+	for i, f := range findings {
+		if directory := broker.Custody.Kept[i].Directory; f.Notice || !strings.Contains(f.Message, directory) {
+			t.Errorf("finding %d is %+v, want a problem that names %s", i, f, directory)
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package storageadmin
+
+import (
+	"fmt"
+	"time"
+
+	"ottla/internal/admin"
+	"ottla/internal/storage/status"
+	"ottla/protocol/config"
+)
+
+// Kinds of Finding about Iceberg tables. Damage and failures begin as notices.
+const (
+	KindTableDamaged            = "table_damaged"             // a file is missing or corrupt
+	KindTableFailing            = "table_failing"             // commits fail
+	KindRetentionWaits          = "retention_waits"           // logs keep records only because a table lacks them
+	KindTableOverdue            = "table_overdue"             // a table does not keep up
+	KindTableCatalogFailing     = "table_catalog_failing"     // the external catalog is not updated
+	KindTableMaintenanceFailing = "table_maintenance_failing" // files are not merged or deleted
+	KindTableSkipped            = "table_skipped"             // a notice: records were deleted before a table had them
+	KindTableRewound            = "table_rewound"             // a notice: a table has records that its topic has lost
+	KindTableForgotten          = "table_forgotten"           // a notice: the store has a table that the metadata lacks
+	KindTableRejected           = "table_rejected"            // a notice: a side table has records
+	KindTableConflict           = "table_conflict"            // a notice: a field has a second column
+	KindTableRenamed            = "table_renamed"             // a notice: Protobuf fields share a column
+)
+
+// tableFailureGrace is how long a failure is only a notice. Any leader change can fail one commit.
+const tableFailureGrace = 30 * time.Second
+
+// addTables adds the tables that a broker commits, and the partitions that it leads.
+func (s storageSurvey) addTables(node int32, b *status.Broker) {
+	for i := range b.Tables {
+		s.addTableFailures(node, &b.Tables[i])
+		s.addTableNotices(node, &b.Tables[i])
+	}
+	if len(b.ForgottenTables) > 0 {
+		s.add(storageCause{KindTableForgotten, true, "the store has Iceberg tables that are newer than the restored or " +
+			"recovered metadata, so no catalog lists them", "They may have records that are nowhere else. Read them by " +
+			"their locations, and then move or delete those directories"}, node, admin.Abbreviate(b.ForgottenTables))
+	}
+	for _, p := range b.TablePartitions {
+		switch name := admin.PartitionName(p.Topic, p.Partition); {
+		case p.HoldsRetention:
+			s.add(storageCause{KindRetentionWaits, false, "retention waits for the Iceberg table, so the log grows",
+				"`ottla storage status` shows the lag. To free the space at the cost of records that the table lacks, " +
+					"set the topic's " + config.IcebergMode + " to disabled"}, node, "", name)
+		case p.Overdue && !storeFails(b): // or the broker's finding covers it
+			s.add(storageCause{KindTableOverdue, false, "the Iceberg table is overdue, so queries lack recent records",
+				"`ottla storage status` shows the lag, and `ottla storage flush` names the cause"}, node, "", name)
+		}
+	}
+}
+
+func (s storageSurvey) addTable(c storageCause, node int32, detail, table string) {
+	s.add(c, node, detail)
+	s[c].tables = append(s[c].tables, table)
+}
+
+// addTableFailures does not defer to a failure of the store, which may concern only the files of another table.
+func (s storageSurvey) addTableFailures(node int32, t *status.Table) {
+	add := func(f status.Failure, kind, what, advice string) {
+		if f.Error != "" {
+			s.addTable(storageCause{kind, f.FailingMs < tableFailureGrace.Milliseconds(), what, advice}, node, f.Error, t.Name)
+		}
+	}
+	add(t.Catalog, KindTableCatalogFailing, "the external catalog is not updated, so its readers lack recent records",
+		"Check ottla.iceberg.catalog.url and its login. The nodes' own catalog is not affected")
+	addWork := func(f status.Failure, kind, what, advice string) {
+		if f.Damaged {
+			kind, what = KindTableDamaged, "a file is missing or corrupt"
+			advice = "Take it from a backup. `ottla storage verify --deep` looks for others"
+		}
+		add(f, kind, what, advice)
+	}
+	addWork(t.Commit, KindTableFailing, "commits fail, so queries lack recent records",
+		"The broker retries, and retention keeps the records meanwhile")
+	if !t.Commit.Damaged || !t.Maintenance.Damaged { // or the table would be listed twice
+		addWork(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails, so small or unused files accumulate",
+			checkStoreAdvice)
+	}
+}
+
+// addTableNotices adds facts that stay true for as long as the table exists, and so must not fail a health check.
+func (s storageSurvey) addTableNotices(node int32, t *status.Table) {
+	if t.TopicDeleted || t.Dropping {
+		return
+	}
+	counted := func(n int64, noun string) string { return fmt.Sprintf("%s (%s)", t.Name, admin.Quantity(int(n), noun)) }
+	if t.Skipped > 0 {
+		s.addTable(storageCause{KindTableSkipped, true, "records were deleted before the table had them",
+			"The table goes on after the gap"}, node, "", counted(t.Skipped, "offset"))
+	}
+	if t.Rewound > 0 {
+		s.addTable(storageCause{KindTableRewound, true, "the topic has lost records that the table keeps",
+			"New records get their offsets, so a partition and offset can occur twice"}, node, "", counted(t.Rewound, "offset"))
+	}
+	if t.Rejected > 0 {
+		s.addTable(storageCause{KindTableRejected, true, "records were rejected",
+			"The table of the same name in the namespace ottla_errors has their bytes and the reasons. " +
+				"A record that was too large is shortened there, and whole only in the topic"},
+			node, "", counted(t.Rejected, "record"))
+	}
+	if len(t.Conflicts) > 0 {
+		s.addTable(storageCause{KindTableConflict, true, "a field's type has changed in a way that Iceberg cannot express",
+			"Nothing is lost, but queries must read both columns"}, node, t.Conflicts[0], t.Name)
+	}
+	if len(t.Renames) > 0 {
+		s.addTable(storageCause{KindTableRenamed, true, "a Protobuf field has taken the number and column of another",
+			"That is right for a renamed field. If it means something else, queries must tell the rows apart by their " +
+				"schema_id"}, node, t.Renames[0], t.Name)
+	}
+}
