@@ -63,7 +63,7 @@ func (p program) startClusterWith(ctx context.Context, args func(node int) []str
 			return nil, err
 		}
 		if i > 0 {
-			n.join = []string{"--join", c.nodes[0].address, "--secret-file", filepath.Join(c.nodes[0].data, "cluster.secret")}
+			n.join = process.JoinArgs(c.nodes[0].address, c.nodes[0].data)
 		}
 		c.nodes = append(c.nodes, n)
 		if err := n.start(ctx); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -148,12 +147,12 @@ func (p program) serve(ctx context.Context, data, address, http string, more ...
 // launch starts ottla and waits until address is open. Groups do not wait for more members before
 // their first rebalance, and Apache Kafka has the same setting.
 func (p program) launch(ctx context.Context, data, address, http string, more ...string) (broker, error) {
-	args := []string{
-		"serve", "--data", data, "--http", http,
-		"--set", "group.initial.rebalance.delay.ms=0", "--set", "ottla.pprof=true",
+	n := &process.Node{
+		Binary: string(p), Data: data, Address: address, HTTP: http, OwnListeners: true,
+		Args: process.Set("group.initial.rebalance.delay.ms=0", "ottla.pprof=true"),
 	}
-	started, err := process.Start(ctx, exec.Command(string(p), append(args, more...)...), address)
-	return broker{Process: started, address: address, dir: data, program: p}, err
+	err := n.Start(ctx, more...)
+	return broker{Process: n.Process, address: address, dir: data, program: p}, err
 }
 
 // stop ends the nodes and removes their data.

@@ -7,8 +7,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"net"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,7 +31,7 @@ type cluster struct {
 	name    string
 	secured bool
 	dir     string
-	nodes   []*node
+	nodes   []*process.Node
 	driven  sync.Map // "METHOD path" of every request that a browser has sent
 
 	// Of a secured cluster.
@@ -41,16 +39,11 @@ type cluster struct {
 	tls           *tls.Config
 }
 
-type node struct {
-	*process.Process
-	kafka, http string
-}
-
 func (c *cluster) start(dir string) error {
 	c.dir = dir
 	var addresses []string
 	for range 3 {
-		address, err := freePair()
+		address, err := process.FreePair()
 		if err != nil {
 			return err
 		}
@@ -68,20 +61,6 @@ func (c *cluster) start(dir string) error {
 	}
 	_, err := c.command("cluster", "health", "--wait", patience.String())
 	return err
-}
-
-// freePair returns an address whose next port is free too, as a secured node needs.
-func freePair() (string, error) {
-	for {
-		address, err := process.FreeAddress()
-		if err != nil {
-			return "", err
-		}
-		next := fmt.Sprint("127.0.0.1:", netip.MustParseAddrPort(address).Port()+1)
-		if l, err := net.Listen("tcp", next); err == nil {
-			return address, l.Close()
-		}
-	}
 }
 
 func (c *cluster) securityFile(name ...string) string {
@@ -111,33 +90,30 @@ func (c *cluster) startNode(address string) error {
 	if err != nil {
 		return err
 	}
-	args := []string{"serve", "--data", filepath.Join(c.dir, fmt.Sprint(id)), "--http", http}
-	for _, setting := range []string{
+	n := &process.Node{
+		Binary: binary, Data: filepath.Join(c.dir, fmt.Sprint(id)), Address: address, HTTP: http,
+		OwnListeners: c.secured, EndsWithParent: true,
+	}
+	args := process.Set(
 		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 		"share.coordinator.state.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0",
-		"ottla.balance.enable=false", "ottla.storage.url=file://" + filepath.Join(c.dir, "objects"),
-	} {
-		args = append(args, "--set", setting)
-	}
+		"ottla.balance.enable=false", "ottla.storage.url=file://"+filepath.Join(c.dir, "objects"),
+	)
 	if id == readOnlyNode {
 		args = append(args, "--set", "ottla.console.read.only=true")
 	}
 	switch {
 	case c.secured:
 		args = append(args, "--config", c.securityFile(fmt.Sprint("node-", id), "server.properties"))
-	case id == 1:
-		args = append(args, "--listen", address)
-	default:
-		args = append(args, "--listen", address, "--join", c.nodes[0].kafka,
-			"--secret-file", filepath.Join(c.dir, "1", "cluster.secret"))
+	case id > 1:
+		args = append(args, c.nodes[0].JoinArgs()...)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	p, err := process.Start(ctx, boundToSuite(exec.Command(binary, args...)), address)
-	if err != nil {
+	if err := n.Start(ctx, args...); err != nil {
 		return err
 	}
-	c.nodes = append(c.nodes, &node{p, address, http})
+	c.nodes = append(c.nodes, n)
 	if !c.secured && id == 1 { // the others need its secret
 		_, err = c.command("cluster", "health", "--wait", patience.String())
 	}
@@ -165,18 +141,12 @@ func (c *cluster) errorLog() string {
 }
 
 func (c *cluster) command(args ...string) (string, error) {
-	connect := []string{"--brokers", c.nodes[0].kafka}
+	connect := []string{"--brokers", c.nodes[0].Address}
 	if c.secured {
 		connect = append(connect, "--command-config", c.securityFile("admin.properties"))
 	}
-	var complaint strings.Builder
-	cmd := exec.Command(binary, slices.Concat(args, connect)...)
-	cmd.Stderr = &complaint
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("ottla %q: %w\n%s%s", args, err, out, &complaint)
-	}
-	return string(out), nil
+	r := process.Run(exec.Command(binary, slices.Concat(args, connect)...))
+	return r.Stdout, r.Err
 }
 
 // run runs a command of the CLI as the administrator, and returns its standard output.
@@ -190,7 +160,7 @@ func (c *cluster) run(t *testing.T, args ...string) string {
 // client returns a client of the administrator, which is closed when the test ends.
 func (c *cluster) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	opts = append(opts, kgo.SeedBrokers(c.nodes[0].kafka), kgo.MetadataMinAge(100*time.Millisecond))
+	opts = append(opts, kgo.SeedBrokers(c.nodes[0].Address), kgo.MetadataMinAge(100*time.Millisecond))
 	if c.secured {
 		login := scram.Auth{User: "admin", Pass: c.adminPassword}
 		opts = append(opts, kgo.DialTLSConfig(c.tls), kgo.SASL(login.AsSha256Mechanism()))

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"ottla/integration/process"
 )
 
 // startDemo runs `ottla demo` until the test ends. The function that it returns waits for a pattern in the demo's
@@ -19,7 +21,8 @@ func startDemo(t *testing.T, args ...string) (printed func(pattern string) strin
 	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
 	must(t, err)
 	defer output.Close()
-	cmd := boundToSuite(exec.Command(binary, append([]string{"demo", "--free-ports"}, args...)...))
+	cmd := exec.Command(binary, append([]string{"demo", "--free-ports"}, args...)...)
+	process.EndWithParent(cmd)
 	cmd.Stdout, cmd.Stderr = output, output
 	must(t, cmd.Start())
 	t.Cleanup(func() {
@@ -43,7 +46,7 @@ func startDemo(t *testing.T, args ...string) (printed func(pattern string) strin
 
 func TestTheDemoHasLifeInItAndHeals(t *testing.T) {
 	printed := startDemo(t, "--nodes", "3", "--downtime", "20s")
-	c := &cluster{name: "demo", nodes: []*node{{http: printed(`console: +http://(\S+)/`)}}}
+	c := &cluster{name: "demo", nodes: []*process.Node{{HTTP: printed(`console: +http://(\S+)/`)}}}
 	b := c.visit(t)
 
 	b.open("/console/topic/records", "name", "orders")

@@ -24,7 +24,7 @@ func TestAnEmptyConsoleShowsTheFirstStepsUntilThereIsMoreToTell(t *testing.T) {
 
 	b := c.visit(t)
 	b.open("/")
-	b.watch("The cluster is healthy.", "Create greetings", "kcat -b '"+c.nodes[0].kafka+"'")
+	b.watch("The cluster is healthy.", "Create greetings", "kcat -b '"+c.nodes[0].Address+"'")
 	b.seeNo("Throughput", "Under-replicated", "ca.pem")
 	b.screenshot("overview-empty")
 
@@ -45,7 +45,7 @@ func TestTheFirstStepsLeadToARecord(t *testing.T) {
 		b.open("/")
 		b.press("First steps")
 		b.press("Python")
-		b.see(c.nodes[0].kafka, "confluent_kafka")
+		b.see(c.nodes[0].Address, "confluent_kafka")
 		if c.secured {
 			b.click(`a[href*="SCRAM-SHA-256"]`)
 			b.see(`"sasl.mechanism": "SCRAM-SHA-256"`, "SASL_SSL", "ca.pem")

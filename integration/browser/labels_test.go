@@ -4,7 +4,6 @@ package browser
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -59,16 +58,10 @@ func TestTopicsAreMarkedByKindAndADirectoryHasNoPrice(t *testing.T) {
 
 func TestADefaultNodeShowsNoPrice(t *testing.T) {
 	t.Parallel()
-	kafka, err := process.FreeAddress()
-	must(t, err)
-	http, err := process.FreeAddress()
-	must(t, err)
-	serve := exec.Command(binary, "serve", "--data", t.TempDir(), "--listen", kafka, "--http", http)
-	p, err := process.Start(t.Context(), boundToSuite(serve), kafka)
-	must(t, err)
-	c := &cluster{name: "default", nodes: []*node{{p, kafka, http}}}
-	t.Cleanup(c.stop)
-	c.run(t, "cluster", "health", "--wait", patience.String())
+	single := process.NewCluster(t, 1, process.Options{Patience: patience, Binary: binary, HTTP: true})
+	single.Nodes[0].EndsWithParent = true
+	single.Form()
+	c := &cluster{name: "default", nodes: single.Nodes}
 	c.run(t, "topic", "create", "free")
 	c.produce(t, "free", filler(100)...)
 	if out := c.run(t, "storage", "status", "-o", "json"); !strings.Contains(out, "diskless_usd") {

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"golang.org/x/sync/errgroup"
 
+	"ottla/integration/process"
 	"ottla/internal/console"
 )
 
@@ -45,8 +45,8 @@ func runSuite(m *testing.M) error {
 	defer os.RemoveAll(dir)
 	if binary == "" {
 		binary = filepath.Join(dir, "ottla")
-		if out, err := exec.Command("go", "build", "-o", binary, "ottla/cmd/ottla").CombinedOutput(); err != nil {
-			return fmt.Errorf("build: %w\n%s", err, out)
+		if err := process.Build(binary); err != nil {
+			return err
 		}
 	}
 	var closeBrowser func()

@@ -25,11 +25,12 @@ func TestAMirrorIsFollowedToItsPromotion(t *testing.T) {
 		b := c.visit(t)
 		b.open("/console/mirrors")
 		b.see("No mirrors", "ottla mirror create")
-		create := []string{"mirror", "create", "old", "--from", source.nodes[0].kafka, "--topics", topic, "--skip-acls"}
+		create := []string{"mirror", "create", "old", "--from", source.nodes[0].Address,
+			"--topics", topic, "--skip-acls"}
 		c.run(t, append(create, login...)...)
 		defer c.run(t, "mirror", "delete", "old")
 		c.run(t, "mirror", "status", "old", "--wait", patience.String())
-		b.await("old "+source.nodes[0].kafka+" Mirroring 1 0", "Caught up")
+		b.await("old "+source.nodes[0].Address+" Mirroring 1 0", "Caught up")
 		b.screenshot("mirrors-listed")
 		b.open("/console/topics", "q", topic)
 		b.await(topic + " Mirrored")

@@ -10,12 +10,14 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/process"
 )
 
 // addNode starts one more node and returns its id.
 func (c *cluster) addNode(t *testing.T) string {
 	t.Helper()
-	address, err := freePair()
+	address, err := process.FreePair()
 	must(t, err)
 	if c.secured {
 		out, err := exec.Command(binary, "security", "add-node", address, "--dir", c.securityFile()).CombinedOutput()

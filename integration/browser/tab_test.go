@@ -57,7 +57,7 @@ func (c *cluster) visitAs(t *testing.T, user string, allowed ...string) *tab {
 // newTab opens a blank tab for the console of a node.
 func (c *cluster) newTab(t *testing.T, id int) *tab {
 	t.Helper()
-	b := &tab{t: t, cluster: c, origin: "http://" + c.nodes[id-1].http}
+	b := &tab{t: t, cluster: c, origin: "http://" + c.nodes[id-1].HTTP}
 	ctx, cancel := chromedp.NewContext(chromium, chromedp.WithNewBrowserContext(), chromedp.WithListener(b.observe))
 	b.ctx = ctx
 	t.Cleanup(func() {

@@ -69,7 +69,7 @@ func serveSecured(t *testing.T, data string, flags []string) *broker {
 }
 
 func serveAt(t *testing.T, address string, args []string) *broker {
-	p, err := process.Start(t.Context(), exec.Command("../../bin/ottla", args...), address)
+	p, err := process.Start(t.Context(), exec.Command(process.Binary, args...), address)
 	need(t, err)
 	b := &broker{Process: p, name: "ottla", address: address, controller: address}
 	t.Cleanup(func() { b.stop(t) })
@@ -160,7 +160,7 @@ func importSecured(t *testing.T, peer *broker) {
 	admin.Close()
 	peer.stop(t)
 
-	out, err := exec.Command("../../bin/ottla", "import", peer.data, "--data", filepath.Join(t.TempDir(), "data"),
+	out, err := exec.Command(process.Binary, "import", peer.data, "--data", filepath.Join(t.TempDir(), "data"),
 		"--config", filepath.Join(filepath.Dir(peer.data), "server.properties")).CombinedOutput()
 	_, command, found := strings.Cut(string(out), "start the node with: ottla ")
 	if err != nil || !found || strings.Contains(string(out), access.Password) {

@@ -4,8 +4,8 @@ package clients
 
 import (
 	"context"
-	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,21 +59,20 @@ func serveOttla(t *testing.T, data string, args ...string) *broker {
 
 func serveOttlaWith(t *testing.T, data string, args ...string) *broker {
 	t.Helper()
-	binary, err := filepath.Abs("../../bin/ottla")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address, err := process.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	args = append([]string{"serve", "--listen", address, "--http", "127.0.0.1:0"}, args...)
-	b := &broker{name: "ottla", address: address, controller: address, data: data}
-	b.start = func(ctx context.Context) (*process.Process, error) {
-		return process.Start(ctx, exec.Command(binary, args...), address)
-	}
+	b := oneOfOttla(&process.Node{Address: unusedAddress(t), HTTP: "127.0.0.1:0", Args: slices.Clone(args)})
+	b.data = data
 	b.restart(t)
 	t.Cleanup(func() { b.stop(t) })
+	return b
+}
+
+// oneOfOttla returns the broker of a node that does not run yet.
+func oneOfOttla(n *process.Node) *broker {
+	b := &broker{name: "ottla", address: n.Address, controller: n.Address, data: n.Data}
+	b.start = func(ctx context.Context) (*process.Process, error) {
+		err := n.Start(ctx)
+		return n.Process, err
+	}
 	return b
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/integration/kafka"
+	"ottla/integration/process"
 )
 
 // consumerSettings make rebalances quick and their epochs independent of time.
@@ -371,7 +372,7 @@ func importKeepsConsumerGroups(t *testing.T, peer *broker, args []string) {
 	before, _ := look(peer)
 	peer.stop(t)
 	data := filepath.Join(t.TempDir(), "data")
-	if out, err := exec.Command("../../bin/ottla", "import", peer.data, "--data", data).CombinedOutput(); err != nil {
+	if out, err := exec.Command(process.Binary, "import", peer.data, "--data", data).CombinedOutput(); err != nil {
 		t.Fatalf("import: %v\n%s", err, out)
 	}
 	after, beat := look(serveOttla(t, data, args...))

@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/process"
 )
 
 const importTopics = 50
@@ -29,7 +31,7 @@ func TestImportFromKafka(t *testing.T) {
 	kafka.stop(t)
 
 	data := filepath.Join(t.TempDir(), "data")
-	binary, err := filepath.Abs("../../bin/ottla")
+	binary, err := filepath.Abs(process.Binary)
 	if err != nil {
 		t.Fatal(err)
 	}

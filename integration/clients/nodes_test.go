@@ -4,7 +4,6 @@ package clients
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -63,7 +62,7 @@ func formOttla(t *testing.T, count int) nodes {
 	settings := []string{"--set", "group.initial.rebalance.delay.ms=0", "--set", "default.replication.factor=1", "--set", "auto.leader.rebalance.enable=false", "--set", "ottla.balance.enable=false"} // as Apache Kafka comes, which gives leaderships back after minutes, and moves nothing
 	first := startOttla(t, settings...)
 	first.another = func(t *testing.T) *broker {
-		b := startOttla(t, append(settings, "--join", first.address, "--secret-file", filepath.Join(first.data, "cluster.secret"))...)
+		b := startOttla(t, append(settings, process.JoinArgs(first.address, first.data)...)...)
 		t.Cleanup(b.Kill) // who ends last would wait for others to take over
 		return b
 	}
@@ -81,7 +80,7 @@ func (n nodes) await(t *testing.T) {
 	t.Helper()
 	var alive []int32
 	for i, b := range n {
-		if b.runs() {
+		if b.Running() {
 			alive = append(alive, int32(i+1))
 		}
 	}
@@ -108,7 +107,7 @@ func (n nodes) settle(ctx context.Context) {
 	defer x.hangUp()
 	last := x.quorum().HighWatermark - 1
 	for i, b := range n {
-		if !b.runs() {
+		if !b.Running() {
 			continue
 		}
 		for x.to(i + 1); x.applied() < last; {
@@ -128,15 +127,6 @@ func (x *exchange) applied() int64 {
 		return -1
 	}
 	return resp.(*kmsg.ApiVersionsResponse).FinalizedFeaturesEpoch
-}
-
-func (b *broker) runs() bool {
-	select {
-	case <-b.Exited():
-		return false
-	default:
-		return true
-	}
 }
 
 // knows tells whether it answers that these brokers are alive, and so many nodes vote.

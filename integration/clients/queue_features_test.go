@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/process"
 )
 
 // javaFeature is a queue with one feature. The Java consumer reads it before and after a restart.
@@ -63,7 +65,7 @@ func TestJavaShareConsumerGetsEveryQueueFeatureAcrossARestart(t *testing.T) {
 	defer cancel()
 	for _, f := range javaFeatures {
 		args := append([]string{"queue", "create", f.queue, "-b", b.address, "--isolation", "read_committed"}, f.flags...)
-		if out, err := exec.CommandContext(ctx, "../../bin/ottla", args...).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(ctx, process.Binary, args...).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %v\n%s", args, err, out)
 		}
 		f.write(ctx, t, b, f.produce[0])

@@ -40,7 +40,7 @@ func startOpenRegistry(t *testing.T, flag, path string) *registryCluster {
 		t.Cleanup(b.Kill) // the last node would wait for a quorum
 		c.brokers, c.urls = append(c.brokers, b.address), append(c.urls, "http://"+address+path)
 		if join == nil {
-			join = []string{"--join", b.address, "--secret-file", filepath.Join(b.data, "cluster.secret")}
+			join = process.JoinArgs(b.address, b.data)
 			c.admin = []string{"--brokers", b.address}
 		}
 		mustRunOttla(t, "cluster", "health", "--wait", "2m", "--brokers", b.address)
@@ -60,7 +60,7 @@ func startSecuredRegistry(t *testing.T) *registryCluster {
 	mustRunOttla(t, "security", "init", "--nodes", strings.Join(c.brokers, ","), "--dir", dir)
 	for i := range c.brokers {
 		address := unusedAddress(t)
-		cmd := exec.Command(ottlaBinary, "serve", "--data", t.TempDir(), "--http", address,
+		cmd := exec.Command(process.Binary, "serve", "--data", t.TempDir(), "--http", address,
 			"--config", fmt.Sprintf("%s/node-%d/server.properties", dir, i+1), "--set", "group.initial.rebalance.delay.ms=0")
 		b := &broker{address: c.brokers[i], start: func(ctx context.Context) (*process.Process, error) {
 			return process.Start(ctx, cmd, address)

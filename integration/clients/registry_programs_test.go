@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ottla/integration/process"
 )
 
 // installPackages runs a script that installs into the directory $0, which is cached until the script changes.
@@ -102,7 +104,7 @@ var commandRefusals = map[string]int{"cannot log in": 401, "needs the permission
 func (commandSerializer) run(t *testing.T, e endpoint, stdin string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, ottlaBinary, append(args, "--brokers", e.Broker)...)
+	cmd := exec.CommandContext(ctx, process.Binary, append(args, "--brokers", e.Broker)...)
 	if e.User != "" {
 		cmd.Args = append(cmd.Args, "--sasl-user", e.User, "--tls-ca", e.CA)
 		cmd.Env = append(os.Environ(), "OTTLA_CLIENT_PASSWORD="+e.Password)

@@ -6,13 +6,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -28,36 +26,30 @@ import (
 func runOttla(t *testing.T, args ...string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	return run(exec.CommandContext(ctx, ottlaBinary, args...), "")
+	return run(exec.CommandContext(ctx, process.Binary, args...), "")
 }
 
 func mustRunOttla(t *testing.T, args ...string) {
 	t.Helper()
-	if out, err := exec.CommandContext(t.Context(), ottlaBinary, args...).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), process.Binary, args...).CombinedOutput(); err != nil {
 		t.Fatalf("ottla %s: %v\n%s", args, err, out)
 	}
 }
 
 // unusedPortPair returns an address whose next port is free too.
 func unusedPortPair(t *testing.T) string {
-	for {
-		_, text, _ := strings.Cut(unusedAddress(t), ":")
-		port, err := strconv.Atoi(text)
-		need(t, err)
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+1)); err == nil {
-			need(t, l.Close())
-			return "localhost:" + text
-		}
-	}
+	address, err := process.FreePair()
+	need(t, err)
+	return strings.Replace(address, "127.0.0.1", "localhost", 1)
 }
 
 func (p *securedPair) kafkaToolsUseGeneratedFile(t *testing.T) {
 	dir, address := filepath.Join(t.TempDir(), "security"), unusedPortPair(t)
 	mustRunOttla(t, "security", "init", "--nodes", address, "--dir", dir)
-	b := &broker{name: "ottla", address: address, start: func(ctx context.Context) (*process.Process, error) {
-		return process.Start(ctx, exec.Command(ottlaBinary, "serve", "--http", "", "--data", t.TempDir(),
-			"--config", filepath.Join(dir, "node-1", "server.properties")), address)
-	}}
+	b := oneOfOttla(&process.Node{
+		Data: t.TempDir(), Address: address, OwnListeners: true,
+		Args: []string{"--config", filepath.Join(dir, "node-1", "server.properties")},
+	})
 	b.restart(t)
 	defer b.stop(t)
 	login := []string{"--bootstrap-server", address, "--command-config", filepath.Join(dir, "admin.properties")}

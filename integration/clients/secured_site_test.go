@@ -181,11 +181,9 @@ func (s *site) startKafka(t *testing.T, libs kafka.Libs) *securedBroker {
 func (s *site) startOttla(t *testing.T) *securedBroker {
 	b := s.plan(t, "ottla")
 	b.http = unusedAddress(t)
-	b.launch(t, exec.Command(ottlaBinary, "serve", "--config", b.file, "--http", b.http))
+	b.launch(t, exec.Command(process.Binary, "serve", "--config", b.file, "--http", b.http))
 	return b
 }
-
-const ottlaBinary = "../../bin/ottla"
 
 func (b *securedBroker) launch(t *testing.T, cmd *exec.Cmd) {
 	b.start = func(ctx context.Context) (*process.Process, error) { return process.Start(ctx, cmd, b.address) }

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ottla/integration/process"
 )
 
 // sqsPatience ends a program that hangs.
@@ -74,7 +76,7 @@ func startSecuredSQS(t *testing.T, programs sqsPrograms) sqsCluster {
 // createKey returns the variables with the id and the secret.
 func (c sqsCluster) createKey(t *testing.T, user string) []string {
 	args := append([]string{"user", "key", user}, c.admin...)
-	return strings.Fields(standardOutput(t, exec.CommandContext(t.Context(), ottlaBinary, args...)))
+	return strings.Fields(standardOutput(t, exec.CommandContext(t.Context(), process.Binary, args...)))
 }
 
 func (c sqsCluster) with(variables ...string) sqsCluster {

@@ -5,7 +5,6 @@ package clients
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/diskless"
+	"ottla/integration/process"
 )
 
 // A stateful application with exactly-once processing runs as two instances. While input arrives, the
@@ -102,7 +102,7 @@ func formStreamsCluster(t *testing.T, settings ...string) nodes {
 	}
 	all := nodes{startOttla(t, append(settings, "--set", "broker.rack=rack1")...)}
 	t.Cleanup(all[0].Kill)
-	settings = append(settings, "--join", all[0].address, "--secret-file", filepath.Join(all[0].data, "cluster.secret"))
+	settings = append(settings, process.JoinArgs(all[0].address, all[0].data)...)
 	for len(all) < 3 {
 		b := startOttla(t, append(settings, "--set", fmt.Sprint("broker.rack=rack", len(all)+1))...)
 		t.Cleanup(b.Kill)

@@ -1,17 +1,18 @@
 package cluster
 
 import (
-	"bufio"
+	"context"
 	"net"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	launch "ottla/integration/process"
 )
 
 // unusedAddresses returns loopback addresses that were free a moment ago.
@@ -31,43 +32,22 @@ func unusedAddresses(t *testing.T, count int) (addresses []string) {
 // serveInCluster starts a node that cannot become ready alone. It returns at once; ready waits.
 func serveInCluster(t *testing.T, data, address string, join []string) (p *process, ready func()) {
 	t.Helper()
-	p = &process{kafka: address, stderr: &strings.Builder{}, exited: make(chan struct{})}
-	p.cmd = command(t, "serve", "--data", data, "--listen", address, "--http", "", "--join", strings.Join(join, ","),
+	cmd := command(t, "serve", "--data", data, "--listen", address, "--http", "", "--join", strings.Join(join, ","),
 		"--bootstrap-expect", strconv.Itoa(len(join)), "--set", "ottla.ballast.bytes=0")
-	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), "OTTLA_SECRET="+testSecret), p.stderr
-	out, err := p.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	cmd.Env = append(os.Environ(), "OTTLA_SECRET="+testSecret)
+	p = launchProcess(t, cmd)
+	p.kafka = address
 	t.Cleanup(func() {
-		if p.kill(); t.Failed() {
+		p.Kill()
+		if t.Failed() {
 			t.Logf("the log of the node at %s:\n%s", address, p.stderr)
 		}
 	})
-	listening := make(chan struct{})
-	announce := sync.OnceFunc(func() { close(listening) })
-	go func() {
-		defer close(p.exited)
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			if strings.HasPrefix(lines.Text(), "listening on ") {
-				announce()
-			}
-		}
-		p.exitErr = p.cmd.Wait()
-	}()
 	return p, func() {
 		t.Helper()
-		select {
-		case <-listening:
-			return
-		case <-p.exited:
-		case <-time.After(time.Minute):
-		}
-		p.kill()
-		t.Fatalf("the node at %s did not become ready: %v\n%s", address, p.exitErr, p.stderr)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		p.printed(ctx, t, launch.ReadyPrefix)
 	}
 }
 
@@ -80,7 +60,7 @@ func TestProcessesRejoinAtNewAddresses(t *testing.T) {
 		t.Helper()
 		for k, address := range unusedAddresses(t, len(which)) {
 			if p := running[which[k]]; p != nil {
-				p.kill()
+				p.Kill()
 			}
 			addresses[which[k]] = address
 		}

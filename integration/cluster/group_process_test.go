@@ -55,7 +55,7 @@ func TestCommitsSurviveAKill(t *testing.T) {
 	if err := c.CommitUncommittedOffsets(ctx); err != nil {
 		t.Fatal(err)
 	}
-	p.kill()
+	p.Kill()
 
 	p = serve(t, data, quick...)
 	n = p.node()
@@ -136,9 +136,9 @@ func TestStopWithMembersThatWait(t *testing.T) {
 	}
 	p.signal(t, syscall.SIGTERM)
 	select {
-	case <-p.exited:
-		if p.exitErr != nil {
-			t.Errorf("%v\n%s", p.exitErr, p.stderr)
+	case <-p.Exited():
+		if p.Err() != nil {
+			t.Errorf("%v\n%s", p.Err(), p.stderr)
 		}
 	case <-time.After(20 * time.Second):
 		t.Error("it does not stop")

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -11,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	launch "ottla/integration/process"
 )
 
 // worker copies records from topic "in" to topic "out" exactly once: what it writes and how far it has read are one transaction.
@@ -136,7 +137,7 @@ func TestRecordsAreProcessedExactlyOnceThroughKills(t *testing.T) {
 	quick := []string{"--set", "group.min.session.timeout.ms=100", "--set", "group.initial.rebalance.delay.ms=0"}
 	data := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	running := []*process{serve(t, data[0], quick...)}
-	join := append(quick, "--join", running[0].kafka, "--secret-file", filepath.Join(data[0], "cluster.secret"))
+	join := append(quick, launch.JoinArgs(running[0].kafka, data[0])...)
 	running = append(running, serve(t, data[1], join...), serve(t, data[2], join...))
 	all := &node{opts: []kgo.Opt{kgo.SeedBrokers(running[0].kafka, running[1].kafka, running[2].kafka)}}
 	c := &cluster{t: t, nodes: []*node{all}}
@@ -157,7 +158,7 @@ func TestRecordsAreProcessedExactlyOnceThroughKills(t *testing.T) {
 	for round := range 4 {
 		number(t, all, round*1000, (round+1)*1000)
 		at := coordinator(t, adm, round)
-		running[ids[at]].kill()
+		running[ids[at]].Kill()
 		number(t, all, 4000+round*500, 4000+(round+1)*500)
 		running[ids[at]] = serve(t, data[ids[at]], append(quick, "--listen", running[ids[at]].kafka)...) // a voter is where it was
 	}

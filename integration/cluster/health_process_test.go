@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,7 +41,7 @@ func (c *processCluster) add(roles string) {
 	args := []string{"--listen", address, "--set", "process.roles=" + roles, "--set", "offsets.topic.num.partitions=3",
 		"--set", "group.initial.rebalance.delay.ms=0"}
 	if len(c.nodes) > 0 {
-		args = append(args, "--join", c.nodes[0].kafka, "--secret-file", filepath.Join(c.data[0], "cluster.secret"))
+		args = append(args, launch.JoinArgs(c.nodes[0].kafka, c.data[0])...)
 	}
 	c.data = append(c.data, c.t.TempDir())
 	c.nodes = append(c.nodes, serve(c.t, c.data[len(c.data)-1], args...))
@@ -97,7 +96,7 @@ func TestHealthCheckSetsTheExitCode(t *testing.T) {
 	matches(t, "a healthy cluster", first.mustRun(t, "cluster", "health", "--check"), "^all is well")
 
 	second.signal(t, syscall.SIGTERM)
-	<-second.exited
+	<-second.Exited()
 	const offline = `(?s)t-\d is offline.*node 2 is down`
 	matches(t, "without a flag", first.mustRun(t, "cluster", "health"), offline)
 	matches(t, "--check", first.mustFail(t, "cluster", "health", "--check"), offline+".*not healthy: 2 findings")
@@ -137,7 +136,7 @@ func TestHealthReportsADeadVoterThatIsNoBroker(t *testing.T) {
 	c := startProcesses(t, bothRoles, "controller", "controller")
 	c.awaitVoters(c.nodes[0], 3)
 	c.nodes[0].mustRun(t, "cluster", "health", "--wait", "1m")
-	c.nodes[2].kill()
+	c.nodes[2].Kill()
 	eventually(t, "health misses the voter", func() (any, bool) {
 		out := c.nodes[0].mustRun(t, "cluster", "health")
 		return out, strings.HasPrefix(out, "node 3, one of the metadata quorum's 3 voters, does not answer")
@@ -148,14 +147,14 @@ func TestANewClusterSurvivesAKillOnceItIsHealthy(t *testing.T) {
 	t.Parallel()
 	c := startProcesses(t, bothRoles, bothRoles, bothRoles)
 	c.nodes[2].mustRun(t, "cluster", "health", "--wait", "1m")
-	c.nodes[0].kill() // the only voter at first
+	c.nodes[0].Kill() // the only voter at first
 	eventually(t, "the other nodes fence the first", func() (any, bool) {
 		out := c.nodes[1].mustRun(t, "cluster", "health")
 		return out, strings.Contains(out, "node 1 is down")
 	})
 	serve(t, c.data[0], "--listen", c.nodes[0].kafka)
 	c.nodes[1].mustRun(t, "cluster", "health", "--wait", "1m")
-	c.nodes[1].kill() // its log may be read only after it has ended
+	c.nodes[1].Kill() // its log may be read only after it has ended
 	matches(t, "the log of another node", c.nodes[1].stderr.String(),
 		`(?s)msg="broker is down[^"]*" broker=1\n.*msg="broker is in service" broker=1\n`)
 }

@@ -3,9 +3,10 @@ package cluster
 import (
 	"io"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	launch "ottla/integration/process"
 )
 
 // An operator looks at a cluster, has a node lead nothing, balances, and takes a node out for good.
@@ -14,7 +15,7 @@ func TestOperatorsMoveReplicas(t *testing.T) {
 	data := []string{t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()}
 	running := []*process{serve(t, data[0], "--set", "default.replication.factor=1")}
 	for _, d := range data[1:] {
-		running = append(running, serve(t, d, "--join", running[0].kafka, "--secret-file", filepath.Join(data[0], "cluster.secret")))
+		running = append(running, serve(t, d, launch.JoinArgs(running[0].kafka, data[0])...))
 	}
 	ottla := func(args ...string) string {
 		t.Helper()
@@ -46,7 +47,7 @@ func TestOperatorsMoveReplicas(t *testing.T) {
 	if out, complaint, err := running[0].run(t, "cluster", "decommission", "9"); err == nil || !strings.Contains(complaint, "node 9 is not registered") {
 		t.Errorf("%v\n%s\n%s", err, out, complaint)
 	}
-	running[2].kill()
+	running[2].Kill()
 	eventually(t, "it is missed", func() (any, bool) {
 		said := ottla("cluster", "health")
 		return said, strings.Contains(said, "node 3 is down, which leaves 6 partitions under-replicated")

@@ -166,11 +166,11 @@ func TestCommittedOffsetsSurviveAKillAndARestart(t *testing.T) {
 			}
 			acked := c.acknowledged()
 			p.signal(t, end)
-			<-p.exited
+			<-p.Exited()
 			stop()
 			<-ended
-			if end == syscall.SIGTERM && p.exitErr != nil {
-				t.Fatalf("%v\n%s", p.exitErr, p.stderr)
+			if end == syscall.SIGTERM && p.Err() != nil {
+				t.Fatalf("%v\n%s", p.Err(), p.stderr)
 			}
 			for group, at := range c.acknowledged() {
 				acked[group] = at
@@ -194,9 +194,9 @@ func TestANodeStopsWhileMembersWait(t *testing.T) {
 		}
 	}
 	p.signal(t, syscall.SIGTERM)
-	<-p.exited
-	if p.exitErr != nil {
-		t.Fatalf("%v\n%s", p.exitErr, p.stderr)
+	<-p.Exited()
+	if p.Err() != nil {
+		t.Fatalf("%v\n%s", p.Err(), p.stderr)
 	}
 	cl.Close()
 }

@@ -1,8 +1,7 @@
 package cluster
 
 import (
-	"bufio"
-	"fmt"
+	"context"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -11,28 +10,25 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	launch "ottla/integration/process"
 )
 
 // binary builds cmd/ottla once for all tests of the package.
 var binary = sync.OnceValues(func() (string, error) {
-	path, err := filepath.Abs("../../bin/ottla")
+	path, err := filepath.Abs(launch.Binary)
 	if err != nil {
 		return "", err
 	}
-	if out, err := exec.Command("go", "build", "-trimpath", "-o", path, "ottla/cmd/ottla").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return path, nil
+	return path, launch.Build(path)
 })
 
 // process is `ottla serve` as its own process.
 type process struct {
-	cmd     *exec.Cmd
-	kafka   string // where clients connect, as printed
-	http    string
-	stderr  *strings.Builder
-	exited  chan struct{}
-	exitErr error
+	*launch.Process
+	kafka  string // where clients connect, as printed
+	http   string
+	stderr *strings.Builder
 }
 
 // command is the built binary with arguments.
@@ -48,50 +44,42 @@ func command(t testing.TB, args ...string) *exec.Cmd {
 // serve starts a node over data and waits until it has printed its addresses. It is killed when the test ends.
 func serve(t testing.TB, data string, args ...string) *process {
 	t.Helper()
-	p := &process{stderr: &strings.Builder{}, exited: make(chan struct{})}
-	p.cmd = command(t, append([]string{"serve", "--data", data, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"}, args...)...)
-	p.cmd.Stderr = p.stderr
-	out, err := p.cmd.StdoutPipe()
+	args = append([]string{"serve", "--data", data, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"}, args...)
+	p := launchProcess(t, command(t, args...))
+	p.kafka = p.printed(t.Context(), t, launch.ReadyPrefix)
+	p.http = p.printed(t.Context(), t, "http on ")
+	return p
+}
+
+// launchProcess returns at once. The process is killed when the test ends.
+func launchProcess(t testing.TB, cmd *exec.Cmd) *process {
+	t.Helper()
+	stderr := &strings.Builder{}
+	cmd.Stderr = stderr
+	p, err := launch.Launch(cmd)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
+	t.Cleanup(p.Kill)
+	return &process{Process: p, stderr: stderr}
+}
+
+// printed waits for a line of the standard output, and returns what follows its prefix.
+func (p *process) printed(ctx context.Context, t testing.TB, prefix string) string {
+	t.Helper()
+	rest, err := p.AwaitLine(ctx, prefix)
+	if err != nil {
+		p.Kill()
+		t.Fatalf("ottla serve: %v\n%s", err, p.stderr)
 	}
-	t.Cleanup(p.kill)
-	lines := bufio.NewScanner(out)
-	for p.http == "" && lines.Scan() {
-		if a, ok := strings.CutPrefix(lines.Text(), "listening on "); ok {
-			p.kafka = a
-		}
-		if a, ok := strings.CutPrefix(lines.Text(), "http on "); ok {
-			p.http = a
-		}
-	}
-	go func() {
-		defer close(p.exited)
-		for lines.Scan() { // read to the end, or Wait would close the pipe under the writer
-		}
-		p.exitErr = p.cmd.Wait()
-	}()
-	if p.http == "" {
-		<-p.exited
-		t.Fatalf("ottla serve: %v\n%s", p.exitErr, p.stderr)
-	}
-	return p
+	return rest
 }
 
 func (p *process) signal(t testing.TB, s syscall.Signal) {
 	t.Helper()
-	if err := p.cmd.Process.Signal(s); err != nil {
+	if err := p.Signal(s); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// kill ends the process as a crash does.
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // it may have ended already
-	<-p.exited
 }
 
 func (p *process) node() *node { return &node{opts: []kgo.Opt{kgo.SeedBrokers(p.kafka)}} }

@@ -38,9 +38,9 @@ func TestServeKeepsItsContract(t *testing.T) {
 	}
 
 	p.signal(t, syscall.SIGTERM)
-	<-p.exited
-	if p.exitErr != nil {
-		t.Fatalf("SIGTERM: %v\n%s", p.exitErr, p.stderr)
+	<-p.Exited()
+	if p.Err() != nil {
+		t.Fatalf("SIGTERM: %v\n%s", p.Err(), p.stderr)
 	}
 }
 
@@ -53,7 +53,7 @@ func TestHelpIsPrintedWithoutACommand(t *testing.T) {
 
 func TestADataFolderBelongsToOneCluster(t *testing.T) {
 	data := t.TempDir()
-	serve(t, data).kill()
+	serve(t, data).Kill()
 	meta := filepath.Join(data, "meta.properties")
 	raw, err := os.ReadFile(meta)
 	if err != nil {
@@ -85,7 +85,7 @@ func TestADataFolderBelongsToOneCluster(t *testing.T) {
 
 func TestNodeIDIsKept(t *testing.T) {
 	data := t.TempDir()
-	serve(t, data, "--node-id", "7").kill()
+	serve(t, data, "--node-id", "7").Kill()
 	out, err := command(t, "serve", "--data", data, "--node-id", "8", "--listen", "127.0.0.1:0", "--http", "").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "7") {
 		t.Fatalf("another node's folder: %v, %s", err, out)
@@ -127,7 +127,7 @@ func TestAcknowledgedRecordsSurviveAKill(t *testing.T) {
 				}
 			}()
 			<-underLoad
-			p.kill()
+			p.Kill()
 			mu.Lock()
 			want := maps.Clone(acked)
 			mu.Unlock()

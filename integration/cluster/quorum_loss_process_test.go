@@ -43,7 +43,7 @@ func TestEverySurvivorReportsALostQuorum(t *testing.T) {
 
 			killed, frozen := c.nodes[(kept+1)%3], c.nodes[(kept+2)%3]
 			frozen.signal(t, syscall.SIGSTOP)
-			killed.kill()
+			killed.Kill()
 			var asking sync.WaitGroup
 			for _, p := range survivors {
 				asking.Go(func() {
@@ -66,7 +66,7 @@ func TestEverySurvivorReportsALostQuorum(t *testing.T) {
 				t.Errorf("with two of three voters:\n%s", out)
 			}
 			for _, p := range survivors {
-				p.kill()
+				p.Kill()
 				matches(t, "the log", p.stderr.String(),
 					`(?s)level=ERROR msg="lost contact with the metadata quorum.*msg="contact with the metadata quorum restored`)
 			}

@@ -47,7 +47,7 @@ func TestAClusterIsRecoveredFromOneVoter(t *testing.T) {
 	recoverFirst := []string{"cluster", "recover", "--data", c.data[0]}
 	matches(t, "a running node", first.mustFail(t, recoverFirst...), "a node is running on it")
 	for _, i := range []int{1, 2, 3, 0} {
-		c.nodes[i].kill()
+		c.nodes[i].Kill()
 	}
 
 	matches(t, "an empty directory", first.mustFail(t, "cluster", "recover", "--data", t.TempDir()),

@@ -22,7 +22,7 @@ func TestSchemaIDsSurviveKillsOfTheCoordinator(t *testing.T) {
 	load.awaitProgress(t, -1)
 	for range 3 {
 		victim := c.coordinator()
-		c.nodes[victim].kill()
+		c.nodes[victim].Kill()
 		load.awaitProgress(t, victim)
 		c.restart(victim)
 		load.awaitProgress(t, -1)
@@ -30,7 +30,7 @@ func TestSchemaIDsSurviveKillsOfTheCoordinator(t *testing.T) {
 	load.check(t, c.clients)
 
 	for _, p := range c.nodes {
-		p.kill()
+		p.Kill()
 	}
 	c.restart(0, 1, 2)
 	load.awaitProgress(t, -1)
@@ -58,7 +58,7 @@ func startRegistryProcesses(t *testing.T) *registryProcesses {
 		args := []string{"--listen", kafka, "--registry", registry,
 			"--set", "broker.session.timeout.ms=1000", "--set", "broker.heartbeat.interval.ms=100"}
 		if i > 0 {
-			args = append(args, "--join", c.nodes[0].kafka, "--secret-file", c.data[0]+"/cluster.secret")
+			args = append(args, launch.JoinArgs(c.nodes[0].kafka, c.data[0])...)
 		}
 		c.args, c.clients, c.data = append(c.args, args), append(c.clients, client), append(c.data, t.TempDir())
 		c.nodes = append(c.nodes, serve(t, c.data[i], args...))

@@ -3,11 +3,12 @@ package cluster
 import (
 	"bufio"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+
+	launch "ottla/integration/process"
 )
 
 // commandCluster is three nodes, each a process, operated through the command line.
@@ -21,7 +22,7 @@ func startCommandCluster(t *testing.T) *commandCluster {
 		"--set", "group.initial.rebalance.delay.ms=0"}
 	first := t.TempDir()
 	c := &commandCluster{t, []*process{serve(t, first, settings...)}}
-	join := []string{"--join", c.nodes[0].kafka, "--secret-file", filepath.Join(first, "cluster.secret")}
+	join := launch.JoinArgs(c.nodes[0].kafka, first)
 	for range 2 {
 		c.nodes = append(c.nodes, serve(t, t.TempDir(), slices.Concat(settings, join)...))
 	}
@@ -125,5 +126,5 @@ func (c *commandCluster) decommission(id int) {
 	if err := cmd.Wait(); err != nil {
 		c.t.Fatalf("decommission %d: %v\n%s", id, err, &stderr)
 	}
-	<-c.nodes[id-1].exited
+	<-c.nodes[id-1].Exited()
 }

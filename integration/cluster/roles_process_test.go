@@ -1,8 +1,9 @@
 package cluster
 
 import (
-	"path/filepath"
 	"testing"
+
+	launch "ottla/integration/process"
 )
 
 // The process of the controller that leads is killed: brokers go on, and have topics created by the next one. A broker that is killed finds them again.
@@ -14,7 +15,7 @@ func TestBrokersOutliveAKilledController(t *testing.T) {
 		running = append(running, serve(t, data[len(data)-1], append(more, "--set", "process.roles="+roles)...))
 	}
 	start("controller")
-	join := []string{"--join", running[0].kafka, "--secret-file", filepath.Join(data[0], "cluster.secret")}
+	join := launch.JoinArgs(running[0].kafka, data[0])
 	for _, roles := range []string{"controller", "controller", "broker", "broker"} {
 		start(roles, join...)
 	}
@@ -28,11 +29,11 @@ func TestBrokersOutliveAKilledController(t *testing.T) {
 	c.useTopic(0, 1, "before", 40, 40)
 
 	leader, _, _ := c.quorum(0)
-	running[leader-1].kill()
+	running[leader-1].Kill()
 	c.nodes[1].topic(t, "after", 4)
 	c.useTopic(1, 0, "after", 40, 40)
 
-	brokers[1].kill()
+	brokers[1].Kill()
 	c.nodes[1] = serve(t, data[4], "--set", "process.roles=broker").node()
 	c.useTopic(1, 0, "before", 10, 50)
 	c.useTopic(0, 1, "after", 10, 50)

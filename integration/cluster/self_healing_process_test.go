@@ -28,7 +28,7 @@ func TestAKilledNodeReturnsWithAnEmptyDisk(t *testing.T) {
 	first.mustRun(t, "topic", "create", "single", "-p", "3", "-r", "1")
 	first.produceLines(t, "copied", "a\nb\nc\n")
 
-	c.nodes[2].kill()
+	c.nodes[2].Kill()
 	if err := os.RemoveAll(c.data[2]); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestAKilledNodeReturnsWithAnEmptyDisk(t *testing.T) {
 		`(?s)^single-\d is online.*transactions may no longer be atomic`)
 	first.mustRun(t, "cluster", "health", "--wait", "1m")
 
-	first.kill() // the quorum needs the new disk's vote
+	first.Kill() // the quorum needs the new disk's vote
 	third.mustRun(t, "topic", "create", "after", "-r", "1")
 	if records := third.node().consumeAll(t, "copied", 3); string(records[2].Value) != "c" {
 		t.Errorf("the last record is %q", records[2].Value)
@@ -62,7 +62,7 @@ func TestTheReplicasOfAKilledBrokerAreRebuilt(t *testing.T) {
 			return out, strings.Contains(out, text)
 		})
 	}
-	c.nodes[1].kill()
+	c.nodes[1].Kill()
 	health("No other broker can take its replicas")
 	c.add("broker")
 	health("its replicas will be rebuilt on other brokers in")

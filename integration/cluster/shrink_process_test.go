@@ -68,7 +68,7 @@ func TestThreeNodesShrinkToOne(t *testing.T) {
 	same(t, "the only voter", c.awaitVoters(kept, 1), last)
 
 	// The remaining node needs no other to start, and has all records and committed offsets.
-	kept.kill()
+	kept.Kill()
 	kept = serve(t, c.data[last], "--listen", kept.kafka, "--set", "group.initial.rebalance.delay.ms=0")
 	kept.mustRun(t, "cluster", "health", "--wait", "1m")
 	kept.node().produce(t, "t", 1, 5)

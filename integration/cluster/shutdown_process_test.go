@@ -40,10 +40,10 @@ func TestSIGTERMWithManyPartitionsIsCleanAndWritesNoIndexes(t *testing.T) {
 
 		began := time.Now()
 		p.signal(t, syscall.SIGTERM)
-		<-p.exited
+		<-p.Exited()
 		t.Logf("SIGTERM with %d written partitions took %s", partitions, time.Since(began))
-		if p.exitErr != nil {
-			t.Fatalf("SIGTERM: %v\n%s", p.exitErr, p.stderr)
+		if p.Err() != nil {
+			t.Fatalf("SIGTERM: %v\n%s", p.Err(), p.stderr)
 		}
 		if _, err := os.Stat(filepath.Join(data, ".kafka_cleanshutdown")); err != nil {
 			t.Fatalf("the shutdown was not clean: %v", err)

@@ -88,7 +88,7 @@ func TestSQSPollsReachAllLeadersAndHandlesOutliveThem(t *testing.T) {
 		}
 	})
 	handles = first.pollJobs(t, partitions, func() {
-		victim.kill()
+		victim.Kill()
 		for _, handle := range handles {
 			second.callJobs(t, "ChangeMessageVisibility", handle+`,"VisibilityTimeout":0`)
 		}

@@ -65,7 +65,7 @@ func (c *tlsCluster) start(i int) {
 		"--set", "listeners=SASL_SSL://" + c.addresses[i], "--set", "ssl.keystore.location=" + c.path("node", i, ".pem"),
 	}
 	if i > 0 {
-		args = append(args, "--join", c.addresses[0], "--secret-file", c.path("data0/cluster.secret"))
+		args = append(args, launch.JoinArgs(c.addresses[0], c.path("data0"))...)
 	}
 	c.nodes[i] = serve(c.t, c.path("data", i), args...)
 }
@@ -213,7 +213,7 @@ func TestNoRecordIsLostWhenCertificatesPasswordAndLeaderChange(t *testing.T) {
 
 	load.until("the cluster is still whole", healthy)
 	killed := int(leader - 1)
-	c.nodes[killed].kill()
+	c.nodes[killed].Kill()
 	load.until("another leader takes records", func() error { return nil })
 	c.start(killed) // all of its connections use the new certificates
 	load.until("the killed node is back in the ISR", healthy)

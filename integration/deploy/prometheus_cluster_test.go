@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -22,14 +21,14 @@ import (
 
 // monitoredCluster is three processes. Each has a TLS listener too, so that it has a certificate.
 type monitoredCluster struct {
-	nodes                  []*process.Process
-	brokers, httpAddresses []string
+	*process.Cluster
+	httpAddresses []string
 }
 
 func startMonitoredCluster(t *testing.T) *monitoredCluster {
 	dir := t.TempDir()
 	binary, secret, keyStore := filepath.Join(dir, "ottla"), filepath.Join(dir, "secret"), filepath.Join(dir, "node.pem")
-	mustRun(t, "go", "build", "-o", binary, "ottla/cmd/ottla")
+	noError(t, process.Build(binary))
 	ca, err := certs.NewAuthority("test", 365*24*time.Hour)
 	noError(t, err)
 	pair, err := ca.Issue(certs.Request{Hosts: []string{"127.0.0.1"}})
@@ -37,32 +36,34 @@ func startMonitoredCluster(t *testing.T) *monitoredCluster {
 	writeFile(t, keyStore, string(pair.KeyStore()))
 	writeFile(t, secret, "the secret of a monitored cluster")
 
-	c := &monitoredCluster{brokers: []string{unusedAddress(t), unusedAddress(t), unusedAddress(t)}}
-	seeds := strings.Join(c.brokers, ",")
-	for i, address := range c.brokers {
-		c.httpAddresses = append(c.httpAddresses, unusedAddress(t))
-		c.nodes = append(c.nodes, startServer(t, address, binary, "serve", "--data", filepath.Join(dir, fmt.Sprint(i)),
-			"--http", c.httpAddresses[i], "--join", seeds, "--bootstrap-expect", "3", "--secret-file", secret,
-			"--set", "listeners=PLAINTEXT://"+address+",SSL://127.0.0.1:0", "--set", "ssl.keystore.location="+keyStore,
-			"--storage", "file://"+filepath.Join(dir, "objects"),
-			"--set", "offsets.topic.num.partitions=3", "--set", "transaction.state.log.num.partitions=3",
-			"--set", "share.coordinator.state.topic.num.partitions=3", "--set", "group.initial.rebalance.delay.ms=0"))
+	c := &monitoredCluster{Cluster: process.NewCluster(t, 3, process.Options{
+		Patience: time.Minute, Binary: binary, HTTP: true, OwnListeners: true,
+		Args: []string{"--secret-file", secret, "--storage", "file://" + filepath.Join(dir, "objects")},
+		ArgsOf: func(n *process.Node) []string {
+			return process.Set(
+				"listeners=PLAINTEXT://"+n.Address+",SSL://127.0.0.1:0", "ssl.keystore.location="+keyStore,
+				"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
+				"share.coordinator.state.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0")
+		},
+	})}
+	for _, n := range c.Nodes {
+		c.httpAddresses = append(c.httpAddresses, n.HTTP)
 	}
-	mustRun(t, binary, "cluster", "health", "--wait", "1m", "--brokers", seeds)
-	startMirror(t, binary, seeds)
-	mustRun(t, binary, "topic", "create", "analyzed", "--iceberg", "--brokers", seeds)
-	mustRun(t, binary, "storage", "flush", "--brokers", seeds)
+	c.Bootstrap()
+	c.AwaitHealth()
+	c.startMirror(t, binary)
+	c.Ottla("topic", "create", "analyzed", "--iceberg")
+	c.Ottla("storage", "flush")
 	return c
 }
 
-// startMirror has a cluster copy a topic from a new node.
-func startMirror(t *testing.T, binary, seeds string) {
-	source := unusedAddress(t)
-	startServer(t, source, binary, "serve", "--data", t.TempDir(), "--listen", source, "--http", unusedAddress(t))
-	mustRun(t, binary, "cluster", "health", "--wait", "1m", "--brokers", source)
-	mustRun(t, binary, "topic", "create", "copied", "--brokers", source)
-	mustRun(t, binary, "mirror", "create", "old", "--from", source, "--brokers", seeds)
-	mustRun(t, binary, "mirror", "status", "old", "--wait", "1m", "--brokers", seeds)
+// startMirror has the cluster copy a topic from a new node.
+func (c *monitoredCluster) startMirror(t *testing.T, binary string) {
+	source := process.NewCluster(t, 1, process.Options{Patience: time.Minute, Binary: binary, HTTP: true})
+	source.Form()
+	source.Ottla("topic", "create", "copied")
+	c.Ottla("mirror", "create", "old", "--from", source.Brokers())
+	c.Ottla("mirror", "status", "old", "--wait", "1m")
 }
 
 // startLoad runs a transactional producer, a consumer group and a queue until the test ends, and
@@ -71,7 +72,7 @@ func (c *monitoredCluster) startLoad(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	client := func(opts ...kgo.Opt) *kgo.Client {
-		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.brokers...), kgo.WithContext(ctx))...)
+		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Addresses()...), kgo.WithContext(ctx))...)
 		noError(t, err)
 		t.Cleanup(func() {
 			stop()

@@ -47,7 +47,7 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 	})
 	noError(t, p.expect(`count_over_time(ALERTS{alertstate="firing"}[5m])`, "alertname"))
 
-	c.nodes[2].Kill()
+	c.Nodes[2].Kill()
 	retry(t, "the alerts of a dead node, and no others", func() error {
 		return p.expect(`ALERTS{alertstate="firing"}`, "alertname", "OttlaNodeDown", "OttlaPartitionsUnderReplicated")
 	})
@@ -120,7 +120,7 @@ func unusedAddress(t *testing.T) string {
 }
 
 // startServer runs a command until the test ends, and returns when address accepts connections.
-func startServer(t *testing.T, address string, command ...string) *process.Process {
+func startServer(t *testing.T, address string, command ...string) {
 	p, err := process.Start(context.Background(), exec.Command(command[0], command[1:]...), address)
 	noError(t, err)
 	t.Cleanup(func() {
@@ -128,7 +128,6 @@ func startServer(t *testing.T, address string, command ...string) *process.Proce
 			t.Logf("%s:\n%s", address, p.Said())
 		}
 	})
-	return p
 }
 
 // series is one element of a query's result.

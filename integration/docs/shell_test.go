@@ -24,10 +24,7 @@ var binary = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if out, err := exec.Command("go", "build", "-trimpath", "-o", path, "ottla/cmd/ottla").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return path, nil
+	return path, process.Build(path)
 })
 
 func runOttla(t *testing.T, args ...string) string {

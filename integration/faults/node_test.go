@@ -30,7 +30,7 @@ func build(tag string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, err := shell("go", "build", "-trimpath", "-tags", tag, "-o", path, "ottla/cmd/ottla"); err != nil {
+	if err := process.Build(path, "-tags", tag); err != nil {
 		return "", err
 	}
 	built[tag] = path

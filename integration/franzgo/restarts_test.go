@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/integration/kafka"
+	"ottla/integration/process"
 )
 
 // While one node after the other is restarted, one every RESTARTS (20s, say), no test fails that passes with Apache Kafka under the same restarts. Some fail there only now and then, so it has several tries.
@@ -22,11 +23,11 @@ func TestRestartsFailNoMoreThanWithApacheKafka(t *testing.T) {
 	var failed []string
 	if !t.Run("ottla", func(t *testing.T) {
 		started := startNodes(t, 3)
-		nodes := make([]restarter, len(started))
-		for i, n := range started {
-			nodes[i] = n
+		nodes := make([]restarter, len(started.Nodes))
+		for i, n := range started.Nodes {
+			nodes[i] = ottlaNode{n}
 		}
-		failed = s.runThroughRestarts(t, every, addresses(started), nodes)
+		failed = s.runThroughRestarts(t, every, started.Addresses(), nodes)
 	}) {
 		return
 	}
@@ -67,6 +68,10 @@ func (k killable) Stop(ctx context.Context) error {
 	_ = k.Broker.Stop(ctx)
 	return nil
 }
+
+type ottlaNode struct{ *process.Node }
+
+func (n ottlaNode) Restart(ctx context.Context) error { return n.Start(ctx) }
 
 // restarter is a node of either.
 type restarter interface {

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -48,7 +47,7 @@ func recordsPerTest() string { return cmp.Or(os.Getenv("RECORDS"), "50000") }
 
 func run(t *testing.T, count int, args ...string) {
 	s := newSuite(t)
-	said, err := s.run(t, addresses(startNodes(t, count, args...)))
+	said, err := s.run(t, startNodes(t, count, args...).Addresses())
 	failed := named(said, "--- FAIL:")
 	t.Logf("%d passed, %d failed", len(named(said, "--- PASS:")), len(failed))
 	for _, name := range named(said, "--- SKIP:") {
@@ -93,43 +92,16 @@ func compile(t *testing.T) (folder, binary string) {
 	return folder, binary
 }
 
-// node is a process of the binary that `make build` left in bin.
-type node struct {
-	*process.Process
-	address string
-	args    []string
-}
-
 // startNodes starts so many nodes, which form a cluster. They end with the test.
-func startNodes(t *testing.T, count int, args ...string) (nodes []*node) {
+func startNodes(t *testing.T, count int, args ...string) *process.Cluster {
 	t.Helper()
-	for range count {
-		address, err := process.FreeAddress()
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes = append(nodes, &node{address: address, args: []string{"serve", "--data", filepath.Join(t.TempDir(), "data"), "--listen", address, "--http", ""}})
-	}
-	var starting sync.WaitGroup
-	for _, n := range nodes {
-		n.args = append(n.args, args...)
-		if count > 1 {
-			n.args = append(n.args, "--join", strings.Join(addresses(nodes), ","), "--bootstrap-expect", strconv.Itoa(count))
-		}
-		starting.Go(func() { n.startFor(t) })
-	}
-	if starting.Wait(); t.Failed() {
-		t.FailNow()
-	}
-	awaitBrokers(t, addresses(nodes))
-	return nodes
-}
-
-func addresses(nodes []*node) (all []string) {
-	for _, n := range nodes {
-		all = append(all, n.address)
-	}
-	return all
+	c := process.NewCluster(t, count, process.Options{
+		Patience: time.Minute, Args: args, StopAtEnd: true,
+		Env: append(os.Environ(), "OTTLA_SECRET=a secret for the tests of clients"),
+	})
+	c.Bootstrap()
+	awaitBrokers(t, c.Addresses())
+	return c
 }
 
 // awaitBrokers waits until the nodes are one cluster.
@@ -151,41 +123,6 @@ func awaitBrokers(t *testing.T, addresses []string) {
 			t.Fatalf("%d of %d nodes are one cluster: %v", len(brokers), len(addresses), err)
 		}
 	}
-}
-
-// startFor starts the node, and has it end with the test.
-func (n *node) startFor(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	if err := n.Restart(ctx); err != nil {
-		t.Error(err)
-		return
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if err := n.Stop(ctx); err != nil {
-			t.Error(err)
-		}
-		if t.Failed() {
-			t.Logf("ottla said:\n%s", tail(n.Said(), 20000))
-		}
-	})
-}
-
-// Restart starts a node that does not run, and waits until clients can connect.
-func (n *node) Restart(ctx context.Context) error {
-	binary, err := filepath.Abs("../../bin/ottla")
-	if err != nil {
-		return err
-	}
-	cmd := exec.Command(binary, n.args...)
-	cmd.Env = append(os.Environ(), "OTTLA_SECRET=a secret for the tests of clients")
-	p, err := process.Start(ctx, cmd, n.address)
-	if err == nil {
-		n.Process = p
-	}
-	return err
 }
 
 // named are the tests, subtests too, of which it is said that they ended so ("--- PASS:"), or that they began ("=== RUN  ").

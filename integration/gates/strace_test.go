@@ -24,45 +24,22 @@ func TestSystemCalls(t *testing.T) {
 		t.Skip(why)
 	}
 	binary := filepath.Join(t.TempDir(), "ottla")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", binary, "ottla/cmd/ottla").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
+	if err := process.Build(binary); err != nil {
+		t.Fatal(err)
 	}
 	gate(t, []kind{ioCalls, syncCalls, waitCalls}, func(t *testing.T, q *request) (*scene, meter) {
 		dir := t.TempDir()
-		node := startNode(t, binary, dir)
-		s := set(t, node.address)
+		c := process.NewCluster(t, 1, process.Options{
+			Patience: patience, Binary: binary, Args: process.Set("group.initial.rebalance.delay.ms=0"), StopAtEnd: true,
+		})
+		node := c.Nodes[0]
+		c.Start(node)
+		s := set(t, node.Address)
 		return s, func(bursts [][]byte) map[kind]float64 {
 			calls := trace(t, node.ID(), filepath.Join(dir, "strace"), func() error { return q.send(s, bursts) })
 			return calls.perRequest(len(bursts) * q.size())
 		}
 	})
-}
-
-type node struct {
-	*process.Process
-	address string
-}
-
-// startNode starts the binary over a folder in dir.
-func startNode(t *testing.T, binary, dir string) node {
-	t.Helper()
-	address, err := process.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(binary, "serve", "--data", filepath.Join(dir, "data"), "--listen", address, "--http", "", "--set", "group.initial.rebalance.delay.ms=0")
-	p, err := process.Start(t.Context(), cmd, address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		if err := p.Stop(ctx); err != nil {
-			t.Errorf("stop the node: %v\n%s", err, p.Said())
-		}
-	})
-	return node{p, address}
 }
 
 // cannotTrace tells why strace cannot attach to a process here; empty if it can.

@@ -3,12 +3,10 @@
 package hostile
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -21,34 +19,19 @@ import (
 )
 
 // besieged is a node as a process of its own.
-type besieged struct {
-	*process.Process
-	address, http string
-}
+type besieged struct{ *process.Node }
 
 func startBesieged(t *testing.T) *besieged {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "ottla")
-	if out, err := exec.Command("go", "build", "-trimpath", "-o", binary, "ottla/cmd/ottla").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	var b besieged
-	for _, a := range []*string{&b.address, &b.http} {
-		free, err := process.FreeAddress()
-		if err != nil {
-			t.Fatal(err)
-		}
-		*a = free
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	p, err := process.Start(ctx, exec.Command(binary, "serve", "--data", t.TempDir(), "--listen", b.address, "--http", b.http, "--set", "ottla.pprof=true"), b.address)
-	if err != nil {
+	if err := process.Build(binary); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(p.Kill)
-	b.Process = p
-	return &b
+	c := process.NewCluster(t, 1, process.Options{
+		Patience: patience, Binary: binary, HTTP: true, Args: process.Set("ottla.pprof=true"),
+	})
+	c.Start(c.Nodes[0])
+	return &besieged{c.Nodes[0]}
 }
 
 // memory is the most that the node has had in memory, in bytes.
@@ -132,7 +115,7 @@ func (b *besieged) profile(t *testing.T, name, query string) {
 	if dir == "" {
 		return
 	}
-	resp, err := http.Get("http://" + b.http + "/debug/pprof/" + name + query)
+	resp, err := http.Get("http://" + b.HTTP + "/debug/pprof/" + name + query)
 	if err != nil {
 		t.Error(err)
 		return
@@ -150,7 +133,7 @@ func (b *besieged) profile(t *testing.T, name, query string) {
 // figures are the node's metrics that begin with a name.
 func (b *besieged) figures(t *testing.T, names ...string) string {
 	t.Helper()
-	resp, err := (&http.Client{Timeout: patience}).Get("http://" + b.http + "/metrics")
+	resp, err := (&http.Client{Timeout: patience}).Get("http://" + b.HTTP + "/metrics")
 	if err != nil {
 		t.Error(err)
 		return ""

@@ -93,7 +93,7 @@ func TestSiege(t *testing.T) {
 	}
 	connections := siegeSize(t)
 	b := startBesieged(t)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.DefaultProduceTopic("good"), kgo.ProducerLinger(0))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Address), kgo.DefaultProduceTopic("good"), kgo.ProducerLinger(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestSiege(t *testing.T) {
 	}
 	var hordes []*horde
 	for n := range shards {
-		hordes = append(hordes, startHorde(t, n, group, b.address))
+		hordes = append(hordes, startHorde(t, n, group, b.Address))
 	}
 	begin := produceFor(t, cl, 10*time.Second) // they come within five
 	t.Logf("siege begins: %s\n%s", begin, b.figures(t, "ottla_connections"))

@@ -3,11 +3,7 @@
 package mirror
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,85 +15,38 @@ import (
 	"ottla/internal/meta/mirror/state"
 )
 
-const (
-	binary     = "../../bin/ottla" // from `make build`
-	mirrorName = "old"
-)
+const mirrorName = "old"
 
 // cluster is ottla nodes.
 type cluster struct {
 	endpoint
-	dir   string
-	nodes []*process.Process // by node id, from 1
+	*process.Cluster
+	dir string // where the commands of the manual run
 }
 
 func startCluster(t *testing.T, size int) *cluster {
 	t.Helper()
 	c := newCluster(t, size)
-	c.startAll()
+	c.Form()
 	return c
 }
 
 func newCluster(t *testing.T, size int) *cluster {
 	t.Helper()
-	var addresses []string
-	for range size {
-		address, err := process.FreeAddress()
-		need(t, err)
-		addresses = append(addresses, address)
-	}
-	return &cluster{endpoint: newEndpoint(t, addresses), dir: t.TempDir(), nodes: make([]*process.Process, size)}
-}
-
-func (c *cluster) startAll() {
-	c.t.Helper()
-	var join []string
-	for i := range c.nodes {
-		c.start(i, join...)
-		await(c.t, func() error {
-			return unless(strings.Contains(c.nodes[i].Said(), "listening on"), "node %d is not ready", i+1)
-		})
-		join = []string{"--join", c.addresses[0], "--secret-file", filepath.Join(c.data(0), "cluster.secret")}
-	}
-	_, err := c.run("cluster", "health", "--wait", patience.String())
-	need(c.t, err)
-}
-
-func (c *cluster) data(i int) string { return filepath.Join(c.dir, fmt.Sprint("node-", i+1)) }
-
-func (c *cluster) start(i int, args ...string) {
-	c.t.Helper()
-	args = append([]string{"serve", "--data", c.data(i), "--listen", c.addresses[i], "--http", ""}, args...)
-	for _, setting := range commonSettings {
-		args = append(args, "--set", setting)
-	}
-	p, err := process.Start(patient(c.t), exec.Command(binary, args...), c.addresses[i])
-	need(c.t, err)
-	c.nodes[i] = p
-	c.t.Cleanup(func() {
-		p.Kill()
-		if exit, ok := errors.AsType[*exec.ExitError](p.Err()); !ok || exit.Exited() {
-			c.t.Errorf("node %d has ended by itself: %v", i+1, p.Err())
-		}
-		c.checkNoSecret(p.Said())
-		if c.t.Failed() {
-			c.t.Logf("the log of node %d on %s ends:\n%s", i+1, c.addresses[i], lastLines(p.Said()))
-		}
+	c := &cluster{dir: t.TempDir()}
+	c.Cluster = process.NewCluster(t, size, process.Options{
+		Patience: patience, Args: process.Set(commonSettings...), CheckOutput: c.checkNoSecret, LogNoise: logNoise,
 	})
-}
-
-func (c *cluster) killAll() {
-	for _, n := range c.nodes {
-		n.Kill()
-	}
+	c.endpoint = newEndpoint(t, c.Addresses())
+	return c
 }
 
 // revive restarts the dead nodes, and waits until all replicas are in sync.
 func (c *cluster) revive() {
 	c.t.Helper()
-	for i, n := range c.nodes {
-		if isClosed(n.Exited()) {
-			c.start(i)
+	for _, n := range c.Nodes {
+		if !n.Running() {
+			c.Start(n)
 		}
 	}
 	c.awaitInSync()
@@ -112,16 +61,8 @@ func (c *cluster) checkNoSecret(text string) {
 
 // run runs an ottla command, and returns all that it has printed.
 func (c *cluster) run(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(c.t.Context(), 2*patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Env = []string{"HOME=" + c.dir, "OTTLA_BROKERS=" + c.brokers()}
-	out, err := cmd.CombinedOutput()
-	c.checkNoSecret(string(out))
-	if err != nil {
-		err = fmt.Errorf("ottla %v: %w\n%s", args, err, out)
-	}
-	return string(out), err
+	r := c.Try(args...)
+	return r.Stdout + r.Stderr, r.Err
 }
 
 // tryMirror runs a subcommand of `ottla mirror`.

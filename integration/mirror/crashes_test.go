@@ -117,7 +117,7 @@ func (c *crashes) trimAgain() {
 }
 
 func (c *crashes) leaders() (source, target *process.Process) {
-	return c.source.nodes[c.source.leader(events)].Process, c.target.nodes[c.target.leader(events)]
+	return c.source.nodes[c.source.leader(events)].Process, c.target.Nodes[c.target.leader(events)].Process
 }
 
 // crashWhile checks that records arrive without the killed nodes, and then restarts them.

@@ -41,7 +41,7 @@ func (s *source) expectStop(topic, reason string, loseRecords func()) {
 	s.t.Helper()
 	running, absent := s.mirrored(1), s.mirrored(1)
 	want := s.read(topic)
-	absent.killAll()
+	absent.KillAll()
 	loseRecords()
 	writer := newEndpoint(s.t, s.addresses)
 	for range 3 {

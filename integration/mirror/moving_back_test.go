@@ -54,11 +54,11 @@ func (s *oldSource) runManual(c *cluster, text, connect string) {
 	other := regexp.MustCompile(`[a-z][a-z0-9-]*:[0-9]{4}`).FindString(script)
 	need(s.t, unless(other == "", "the manual names the address %s, which this test does not replace", other))
 
-	path, err := filepath.Abs(filepath.Dir(binary))
+	path, err := filepath.Abs(filepath.Dir(process.Binary))
 	need(s.t, err)
 	cmd := exec.CommandContext(patient(s.t), "bash", "-e", "-o", "pipefail", "-c", script)
 	cmd.Dir = c.dir
-	cmd.Env = []string{"HOME=" + c.dir, "OTTLA_BROKERS=" + c.brokers(), "PATH=" + path + ":" + os.Getenv("PATH")}
+	cmd.Env = append(c.CommandEnv(), "PATH="+path+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	need(s.t, unless(err == nil, "%s\nfailed with %v:\n%s", script, err, out))
 }
@@ -141,7 +141,7 @@ value.converter=org.apache.kafka.connect.json.JsonConverter
 	s.t.Cleanup(func() {
 		worker.Kill()
 		if s.t.Failed() {
-			s.t.Logf("the log of Connect ends:\n%s", lastLines(worker.Said()))
+			s.t.Logf("the log of Connect ends:\n%s", worker.Tail(logNoise))
 		}
 	})
 	await(s.t, func() error {

@@ -201,7 +201,7 @@ func (s *oldSource) migrateUntilForwarding(c *cluster) {
 	s.expectCopy(c.endpoint)
 	c.expectCommitted(7)
 
-	c.killAll()
+	c.KillAll()
 	for _, topic := range oldTopics {
 		s.fill(s.endpoint, topic, 2)
 	}
@@ -245,9 +245,9 @@ func (s *oldSource) importSegments() {
 	}
 
 	c := newCluster(t, 2)
-	out, err := c.run("import", broker.Data, "--data", c.data(0))
+	out, err := c.run("import", broker.Data, "--data", c.Nodes[0].Data)
 	need(t, err, unless(strings.Contains(out, "3 partitions have messages of format"), "the import says:\n%s", out))
-	c.startAll()
+	c.Form()
 	s.expectCopy(c.endpoint)
 	_, err = c.run("topic", "alter", "--all", "--replication-factor", "2")
 	need(t, err)

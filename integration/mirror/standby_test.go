@@ -33,7 +33,7 @@ func TestAStandbyTakesOver(t *testing.T) {
 	moving.stop()
 	standby.awaitOffsetsOf(primary.endpoint, group)
 	before.awaitProgress()
-	primary.killAll()
+	primary.KillAll()
 
 	standby.refused("--force", "promote")
 	report := standby.mirror("promote", "--force")

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -74,10 +72,5 @@ func unless(ok bool, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// lastLines returns the end of a log, without the lines about connections between nodes.
-func lastLines(text string) string {
-	lines := slices.DeleteFunc(strings.Split(text, "\n"), func(l string) bool {
-		return strings.Contains(l, " to node")
-	})
-	return strings.Join(lines[max(0, len(lines)-40):], "\n")
-}
+// logNoise marks the lines of a log that are about connections between nodes.
+const logNoise = " to node"

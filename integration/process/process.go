@@ -1,4 +1,5 @@
-// Package process runs brokers as processes of their own: started, waited for, stopped or killed, their words kept.
+// Package process runs servers for tests.
+// A Process is one run of any server, a Node is ottla through its restarts, and a Cluster is the nodes of a test.
 package process
 
 import (
@@ -8,9 +9,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,6 +25,9 @@ type Process struct {
 	said   said
 	exited chan struct{}
 	err    error // of the end; valid once exited is closed
+
+	// Whether Stop or Kill was called while the process ran.
+	stopped, killed atomic.Bool
 }
 
 // said is what a process has written so far. It may be read while the process runs.
@@ -40,10 +48,13 @@ func (s *said) String() string {
 	return s.buf.String()
 }
 
-// Start runs cmd and waits until address accepts a connection. On an error nothing runs any more.
-func Start(ctx context.Context, cmd *exec.Cmd, address string) (*Process, error) {
+// Launch runs cmd, and returns at once. If cmd has a Stderr, only the standard output is kept.
+func Launch(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd, exited: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = &p.said, &p.said
+	cmd.Stdout = &p.said
+	if cmd.Stderr == nil {
+		cmd.Stderr = &p.said
+	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -51,6 +62,15 @@ func Start(ctx context.Context, cmd *exec.Cmd, address string) (*Process, error)
 		p.err = cmd.Wait()
 		close(p.exited)
 	}()
+	return p, nil
+}
+
+// Start runs cmd and waits until address accepts a connection. On an error nothing runs any more.
+func Start(ctx context.Context, cmd *exec.Cmd, address string) (*Process, error) {
+	p, err := Launch(cmd)
+	if err != nil {
+		return nil, err
+	}
 	if err := p.awaitListener(ctx, address); err != nil {
 		p.Kill()
 		return nil, fmt.Errorf("%w\n%s", err, p.Said())
@@ -74,6 +94,34 @@ func (p *Process) awaitListener(ctx context.Context, address string) error {
 	}
 }
 
+// AwaitLine waits until the process has printed a line that begins with prefix, and returns the rest of that line.
+func (p *Process) AwaitLine(ctx context.Context, prefix string) (string, error) {
+	for {
+		running := p.Running() // before the output is read, which is complete once the process has ended
+		_, after, _ := strings.Cut("\n"+p.Said(), "\n"+prefix)
+		if rest, _, whole := strings.Cut(after, "\n"); whole {
+			return rest, nil
+		}
+		if !running {
+			return "", errors.Join(fmt.Errorf("%s exited before it printed %q", p.cmd.Path, prefix), p.err)
+		}
+		select {
+		case <-ctx.Done():
+			return "", fmt.Errorf("%s has not printed %q: %w", p.cmd.Path, prefix, ctx.Err())
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
+// Tail returns the end of the output. Unless noise is empty, it leaves out the lines that contain it.
+func (p *Process) Tail(noise string) string {
+	const most = 150
+	lines := slices.DeleteFunc(strings.Split(p.Said(), "\n"), func(line string) bool {
+		return noise != "" && strings.Contains(line, noise)
+	})
+	return strings.Join(lines[max(0, len(lines)-most):], "\n")
+}
+
 // Said is what it has written to both outputs so far.
 func (p *Process) Said() string { return p.said.String() }
 
@@ -86,9 +134,31 @@ func (p *Process) Exited() <-chan struct{} { return p.exited }
 // Err is how it ended.
 func (p *Process) Err() error { return p.err }
 
+// Running reports whether the process has not ended yet.
+func (p *Process) Running() bool {
+	select {
+	case <-p.exited:
+		return false
+	default:
+		return true
+	}
+}
+
+// endedByItself reports whether neither Stop nor Kill was the cause of the process's end.
+func (p *Process) endedByItself() bool {
+	diedOfKill := p.killed.Load() && !p.cmd.ProcessState.Exited()
+	return !diedOfKill && !p.stopped.Load()
+}
+
+// Signal sends a signal, and does not wait for its effect.
+func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
+
 // Stop asks it to end, as an operator does, and waits. A process that does not end until ctx does is killed, which is an error.
 func (p *Process) Stop(ctx context.Context) error {
-	if err := p.cmd.Process.Signal(os.Interrupt); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if p.Running() {
+		p.stopped.Store(true)
+	}
+	if err := p.Signal(os.Interrupt); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
 	select {
@@ -102,8 +172,15 @@ func (p *Process) Stop(ctx context.Context) error {
 
 // Kill ends it as a crash does.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // it may have ended already
+	p.sendKill()
 	<-p.exited
+}
+
+func (p *Process) sendKill() {
+	if p.Running() {
+		p.killed.Store(true)
+		_ = p.cmd.Process.Kill() // it may have ended since
+	}
 }
 
 // FreeAddress is an address on loopback that nobody listened on a moment ago. Its port is none that the kernel gives out: else whoever connects or listens somewhere in between might
@@ -119,4 +196,18 @@ func FreeAddress() (string, error) {
 		}
 	}
 	return "", err
+}
+
+// FreePair is FreeAddress for an address whose next port is free too, as a secured node needs.
+func FreePair() (string, error) {
+	for {
+		address, err := FreeAddress()
+		if err != nil {
+			return "", err
+		}
+		next := fmt.Sprint("127.0.0.1:", netip.MustParseAddrPort(address).Port()+1)
+		if l, err := net.Listen("tcp", next); err == nil {
+			return address, l.Close()
+		}
+	}
 }

@@ -94,7 +94,7 @@ func Launch(ctx context.Context, dir string) (*Server, error) {
 	cmd := exec.Command(weed, args...)
 	// SeaweedFS would take credentials and settings from the environment and the home directory.
 	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}
-	endWithParent(cmd)
+	process.EndWithParent(cmd)
 
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"ottla/controller/record"
+	"ottla/integration/process"
 )
 
 // build is a binary, and the highest level of metadata records (record.Feature) that it reads and writes.
@@ -134,9 +135,7 @@ func present(t *testing.T, before build) build {
 
 func compile(t *testing.T, dir, binary string, flags ...string) {
 	t.Helper()
-	c := exec.Command("go", append(append([]string{"build", "-trimpath", "-o", binary}, flags...), "./cmd/ottla")...)
-	c.Dir = dir
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", dir, err, out)
+	if err := process.BuildFrom(dir, binary, flags...); err != nil {
+		t.Fatal(err)
 	}
 }

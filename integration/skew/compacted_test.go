@@ -50,7 +50,7 @@ func TestKafkaGoReadsWhatAnEarlierReleaseCompacted(t *testing.T) {
 	}
 
 	n.startWithCleanerBackoff(now, never)
-	dial := func() (net.Conn, error) { return new(net.Dialer).DialContext(t.Context(), "tcp", n.address) }
+	dial := func() (net.Conn, error) { return new(net.Dialer).DialContext(t.Context(), "tcp", n.Address) }
 	for topic, records := range want {
 		if got := n.storedRecords(topic); !slices.Equal(got, records) {
 			t.Errorf("%s: the %d records after the upgrade are not the %d before it", topic, len(got), len(records))
@@ -60,7 +60,7 @@ func TestKafkaGoReadsWhatAnEarlierReleaseCompacted(t *testing.T) {
 		}
 	}
 	n.stop()
-	if out, err := exec.Command(now.binary, "log", "verify", n.data).CombinedOutput(); err != nil {
+	if out, err := exec.Command(now.binary, "log", "verify", n.Data).CombinedOutput(); err != nil {
 		t.Errorf("ottla log verify: %v\n%s", err, out)
 	}
 }
@@ -82,7 +82,7 @@ func (n *node) fillCompacted(kind kafkago.Producer) {
 	if _, err := admin.CreateTopic(n.t.Context(), 1, 1, configs, topic); err != nil {
 		n.t.Fatal(err)
 	}
-	if err := kafkago.Fill(n.t.Context(), topic, kind, kgo.SeedBrokers(n.address)); err != nil {
+	if err := kafkago.Fill(n.t.Context(), topic, kind, kgo.SeedBrokers(n.Address)); err != nil {
 		n.t.Fatal(err)
 	}
 	compact := []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}
@@ -102,7 +102,7 @@ func (n *node) storedRecords(topic string) []kafkago.Record {
 	if err != nil || ends.Error() != nil {
 		n.t.Fatalf("list offsets of %s: %v, %v", topic, err, ends.Error())
 	}
-	records, err := kafkago.Reference(ctx, topic, ends[topic][0].Offset, kgo.SeedBrokers(n.address))
+	records, err := kafkago.Reference(ctx, topic, ends[topic][0].Offset, kgo.SeedBrokers(n.Address))
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func (n *node) awaitCompaction(topic string) {
 // emptyBatches counts the batches without records in the files of a stopped node.
 func (n *node) emptyBatches(topic string) (count int) {
 	n.t.Helper()
-	names, err := filepath.Glob(filepath.Join(n.data, topic+"-0", "*.log"))
+	names, err := filepath.Glob(filepath.Join(n.Data, topic+"-0", "*.log"))
 	if err != nil {
 		n.t.Fatal(err)
 	}

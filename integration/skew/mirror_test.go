@@ -17,7 +17,7 @@ func TestAMirrorNeedsTheUpgradeFinalized(t *testing.T) {
 		source, target := newNode(t), newNode(t)
 		source.start(now)
 		source.fill("events")
-		create := []string{"mirror", "create", "old", "--from", source.address}
+		create := []string{"mirror", "create", "old", "--from", source.Address}
 		target.start(old)
 		target.ottla(now, 1, "older version", create...)
 		target.stop()
@@ -49,7 +49,7 @@ func TestEachReleaseCanBeMirrored(t *testing.T) {
 		consume := []string{"consume", "events", "--group", "readers", "--count"}
 		source.pipe(now, "", append(consume, "1")...)
 
-		target.pipe(now, "", "mirror", "create", "old", "--from", source.address)
+		target.pipe(now, "", "mirror", "create", "old", "--from", source.Address)
 		target.pipe(now, "", "mirror", "status", "old", "--wait", "1m")
 		target.pipe(now, "", "mirror", "forward", "old")
 		target.pipe(now, "forwarded\n", "produce", "events")

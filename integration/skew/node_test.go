@@ -5,8 +5,6 @@ package skew
 import (
 	"context"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -18,43 +16,18 @@ import (
 	"ottla/integration/process"
 )
 
-// node is a folder and an address, served by one build or another.
+// node is served by one build or another. The test decides which other node it joins, if any.
 type node struct {
-	t       *testing.T
-	data    string
-	address string
-	join    []string // further arguments of its first start
-	running *process.Process
-
-	settings []string // further arguments of every start
+	*process.Node
+	t     *testing.T
+	owner *process.Cluster // has only this node
+	join  []string         // further arguments of its first start
 }
 
 func newNode(t *testing.T, join ...string) *node {
 	t.Helper()
-	address, err := process.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := &node{t: t, data: filepath.Join(t.TempDir(), "data"), address: address, join: join}
-	t.Cleanup(func() {
-		if n.running != nil {
-			n.running.Kill()
-		}
-		if t.Failed() && n.running != nil {
-			t.Logf("the node on %s said:\n%s", n.address, n.running.Said())
-		}
-	})
-	return n
-}
-
-// joining is the arguments of a node that joins this one's cluster.
-func (n *node) joining() []string {
-	return []string{"--join", n.address, "--secret-file", filepath.Join(n.data, "cluster.secret")}
-}
-
-func (n *node) command(ctx context.Context, b build) *exec.Cmd {
-	args := append([]string{"serve", "--data", n.data, "--listen", n.address, "--http", ""}, n.join...)
-	return exec.CommandContext(ctx, b.binary, append(args, n.settings...)...)
+	c := process.NewCluster(t, 1, process.Options{Patience: time.Minute})
+	return &node{Node: c.Nodes[0], t: t, owner: c, join: join}
 }
 
 // start serves the folder with a build, and waits until clients are answered.
@@ -62,11 +35,8 @@ func (n *node) start(b build) {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
 	defer cancel()
-	p, err := process.Start(ctx, n.command(context.Background(), b), n.address)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	n.running = p
+	n.Binary = b.binary
+	n.owner.Start(n.Node, n.join...)
 	n.join = nil
 	for { // its port is open before clients are answered, so that others of its cluster are heard
 		_, err := n.askLevel(ctx)
@@ -74,8 +44,8 @@ func (n *node) start(b build) {
 			return
 		}
 		select {
-		case <-p.Exited():
-			n.t.Fatalf("%s ended: %v", b.name, p.Err())
+		case <-n.Exited():
+			n.t.Fatalf("%s ended: %v", b.name, n.Err())
 		case <-ctx.Done():
 			n.t.Fatalf("%s is not ready: %v", b.name, err)
 		case <-time.After(50 * time.Millisecond):
@@ -85,17 +55,12 @@ func (n *node) start(b build) {
 
 func (n *node) stop() {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
-	defer cancel()
-	if err := n.running.Stop(ctx); err != nil {
-		n.t.Fatal(err)
-	}
-	n.running = nil
+	n.owner.Stop(n.Node)
 }
 
 func (n *node) client(opts ...kgo.Opt) *kgo.Client {
 	n.t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(n.address)}, opts...)...)
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(n.Address)}, opts...)...)
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func (n *node) pipe(b build, input string, args ...string) []string {
 	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
 	defer cancel()
 	var complaints strings.Builder
-	c := exec.CommandContext(ctx, b.binary, append(args, "--brokers", n.address)...)
+	c := exec.CommandContext(ctx, b.binary, append(args, "--brokers", n.Address)...)
 	c.Stdin, c.Stderr = strings.NewReader(input), &complaints
 	out, err := c.Output()
 	if err != nil {

@@ -29,7 +29,7 @@ func registerAfterAnUpgrade(t *testing.T, old, now build) {
 		t.Skipf("%s has the schema registry", old.name)
 	}
 	a := newNode(t)
-	nodes := []*node{a, newNode(t, a.joining()...), newNode(t, a.joining()...)}
+	nodes := []*node{a, newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)}
 	for _, n := range nodes {
 		n.start(old)
 	}
@@ -95,7 +95,7 @@ func TestTheRegistryAnswersOnEveryNodeThroughAnUpgradeAndARollback(t *testing.T)
 			t.Skipf("%s has no schema registry", old.name)
 		}
 		a := newNode(t)
-		nodes := []*node{a, newNode(t, a.joining()...), newNode(t, a.joining()...)}
+		nodes := []*node{a, newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)}
 		for _, n := range nodes {
 			n.start(old)
 		}

@@ -27,7 +27,7 @@ var frequentSnapshots = []string{"--set", "metadata.log.max.record.bytes.between
 // ottla runs a command of a build against the node, and checks its exit code and its output.
 func (n *node) ottla(b build, code int, pattern string, args ...string) {
 	n.t.Helper()
-	c := exec.CommandContext(n.t.Context(), b.binary, append(args, "--brokers", n.address)...)
+	c := exec.CommandContext(n.t.Context(), b.binary, append(args, "--brokers", n.Address)...)
 	out, err := c.CombinedOutput()
 	if c.ProcessState.ExitCode() != code || !regexp.MustCompile(pattern).Match(out) {
 		n.t.Fatalf("ottla %v: %v, want exit code %d and %q\n%s", args, err, code, pattern, out)
@@ -94,7 +94,7 @@ func startLoad(t *testing.T, nodes []*node) *load {
 	t.Helper()
 	var seeds []string
 	for _, n := range nodes {
-		seeds = append(seeds, n.address)
+		seeds = append(seeds, n.Address)
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(loadTopic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
@@ -177,11 +177,11 @@ func TestUpgradeRollbackAndFinalizeUnderLoad(t *testing.T) { fromEachRelease(t, 
 
 func rollBackUnderLoad(t *testing.T, old, now build) {
 	a := newNode(t)
-	a.settings = frequentSnapshots
+	a.Args = frequentSnapshots
 	a.start(old)
-	nodes := []*node{a, newNode(t, a.joining()...), newNode(t, a.joining()...)}
+	nodes := []*node{a, newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)}
 	for _, n := range nodes[1:] {
-		n.settings = frequentSnapshots
+		n.Args = frequentSnapshots
 		n.start(old)
 	}
 	a.ottla(now, 0, "^all is well[^\n]*\n$", "cluster", "health", "--wait", "1m")
@@ -234,7 +234,7 @@ func TestASingleNodeGoesBackUntilItIsFinalized(t *testing.T) { fromEachRelease(t
 
 func rollBackSingleNode(t *testing.T, old, now build) {
 	n := newNode(t)
-	n.settings = frequentSnapshots
+	n.Args = frequentSnapshots
 	var topics []string
 	var clocks []int64
 	for i, b := range []build{old, now, old, now, now} {
@@ -248,7 +248,7 @@ func rollBackSingleNode(t *testing.T, old, now build) {
 		if b == now {
 			clocks = append(clocks, n.awaitClock())
 		}
-		n.running.Kill()
+		n.Kill()
 	}
 	if clocks[1] <= clocks[0] || clocks[2] != clocks[1] {
 		t.Errorf("a rollback must restart the clock, and a restart must not: %v", clocks)
@@ -268,12 +268,12 @@ func TestHealthReportsAnOldNodeOfTheEarlierReleaseAfterARecovery(t *testing.T) {
 	now := present(t, old)
 	a := newNode(t)
 	a.start(old)
-	b := newNode(t, a.joining()...)
+	b := newNode(t, a.JoinArgs()...)
 	b.start(old)
 	a.ottla(now, 0, "", "topic", "create", "t", "-p", "1", "-r", "2")
 	a.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
-	b.running.Kill()
-	args := []string{"cluster", "recover", "--data", b.data, "--yes"}
+	b.Kill()
+	args := []string{"cluster", "recover", "--data", b.Data, "--yes"}
 	out, err := exec.Command(now.binary, args...).CombinedOutput()
 	if err == nil || !regexp.MustCompile("node 1 .* is its active controller").Match(out) {
 		t.Fatalf("beside a working quorum: %v\n%s", err, out)
@@ -284,11 +284,11 @@ func TestHealthReportsAnOldNodeOfTheEarlierReleaseAfterARecovery(t *testing.T) {
 	b.start(now)
 	reports := func(pattern string) func() bool {
 		return func() bool {
-			out, err := exec.Command(now.binary, "cluster", "health", "--brokers", b.address).Output()
+			out, err := exec.Command(now.binary, "cluster", "health", "--brokers", b.Address).Output()
 			return err == nil && regexp.MustCompile(pattern).Match(out)
 		}
 	}
-	await(t, "health reports the old node", reports("^old node 1 is running at "+a.address))
+	await(t, "health reports the old node", reports("^old node 1 is running at "+a.Address))
 	b.fill("beside")
 	b.check("beside")
 	a.stop()

@@ -20,7 +20,7 @@ func TestSQSServesAnEarlierQueueOnceTheUpgradeIsFinalized(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := newNode(t)
-	n.settings = []string{"--http", address}
+	n.HTTP = address
 	n.start(old)
 	n.pipe(old, "", "queue", "create", "jobs", "--partitions", "1")
 	n.pipe(old, "finished\n", "produce", "jobs")

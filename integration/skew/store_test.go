@@ -45,7 +45,7 @@ func forEachReleaseWithAStore(t *testing.T, test func(h *storeHistory, old build
 
 func (h *storeHistory) newNode(join ...string) *node {
 	n := newNode(h.t, join...)
-	n.settings = slices.Concat(frequentSnapshots, []string{"--storage", h.url,
+	n.Args = slices.Concat(frequentSnapshots, []string{"--storage", h.url,
 		"--set", "log.retention.check.interval.ms=500", "--set", "log.cleaner.backoff.ms=500"})
 	return n
 }
@@ -134,7 +134,7 @@ func (h *storeHistory) fill(n *node, b build) {
 func TestAStoreIsContinuedThroughAnUpgradeAndARollback(t *testing.T) {
 	forEachReleaseWithAStore(t, func(h *storeHistory, old build) {
 		a := h.newNode()
-		nodes := []*node{a, h.newNode(a.joining()...), h.newNode(a.joining()...)}
+		nodes := []*node{a, h.newNode(a.JoinArgs()...), h.newNode(a.JoinArgs()...)}
 		for _, n := range nodes {
 			n.start(old)
 		}
@@ -173,7 +173,7 @@ func TestAStoreOfAnEarlierReleaseIsRestored(t *testing.T) {
 
 		n := h.newNode()
 		restore := exec.CommandContext(h.t.Context(), h.now.binary, "cluster", "restore", "--from", h.url,
-			"--data", n.data, "--secret-file", filepath.Join(lost.data, "cluster.secret"))
+			"--data", n.Data, "--secret-file", filepath.Join(lost.Data, "cluster.secret"))
 		if out, err := restore.CombinedOutput(); err != nil {
 			h.t.Fatalf("restore: %v\n%s", err, out)
 		}

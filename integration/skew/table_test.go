@@ -14,7 +14,7 @@ import (
 func TestATableIsContinuedThroughAnUpgradeAndARollback(t *testing.T) {
 	forEachReleaseWithAStore(t, func(h *storeHistory, old build) {
 		n := h.newNode()
-		n.settings = append(n.settings, "--set", "ottla.iceberg.commit.interval.ms=3600000")
+		n.Args = append(n.Args, "--set", "ottla.iceberg.commit.interval.ms=3600000")
 		expectRows := func(table string, rows int) {
 			h.t.Helper()
 			n.ottla(h.now, 0, fmt.Sprintf(`(?m)^%s +\S+ +[a-z ]+ +%d +0 `, table, rows), "storage", "status")

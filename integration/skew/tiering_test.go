@@ -26,9 +26,9 @@ func tierAfterAnUpgrade(t *testing.T, old, now build) {
 	withStore := slices.Concat(frequentSnapshots, []string{"--storage", "file://" + store,
 		"--set", "ottla.storage.journal.interval.ms=100", "--set", "log.retention.check.interval.ms=500"})
 	a := newNode(t)
-	nodes := []*node{a, newNode(t, a.joining()...), newNode(t, a.joining()...)}
+	nodes := []*node{a, newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)}
 	for _, n := range nodes {
-		n.settings = frequentSnapshots
+		n.Args = frequentSnapshots
 		n.start(old)
 	}
 	a.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
@@ -37,7 +37,7 @@ func tierAfterAnUpgrade(t *testing.T, old, now build) {
 		t.Helper()
 		for _, n := range nodes {
 			n.stop()
-			n.settings = settings
+			n.Args = settings
 			n.start(b)
 			n.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
 		}
@@ -57,7 +57,7 @@ func tierAfterAnUpgrade(t *testing.T, old, now build) {
 		t.Fatalf("before finalization the store has %v", written)
 	}
 	for _, n := range nodes {
-		for _, file := range filesIn(t, n.data) {
+		for _, file := range filesIn(t, n.Data) {
 			if strings.Contains(file, catalog.Topic) || strings.HasSuffix(file, "ottla.store") {
 				t.Errorf("before finalization a node has %s", file)
 			}

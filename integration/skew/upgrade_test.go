@@ -36,7 +36,8 @@ func (n *node) refuses(b build) {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
 	defer cancel()
-	out, err := n.command(ctx, b).CombinedOutput()
+	n.Binary = b.binary
+	out, err := n.Command(ctx).CombinedOutput()
 	if err == nil || ctx.Err() != nil || !refusal.Match(out) {
 		n.t.Errorf("%s over a folder of a newer level: %v %v\n%s", b.name, err, ctx.Err(), out)
 		return
@@ -51,7 +52,7 @@ func TestUpgradeOneByOne(t *testing.T) { fromEachRelease(t, upgradeOneByOne) }
 func upgradeOneByOne(t *testing.T, old, now build) {
 	a := newNode(t)
 	a.start(old)
-	b, c := newNode(t, a.joining()...), newNode(t, a.joining()...)
+	b, c := newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)
 	b.start(old)
 	c.start(now)
 	a.ottla(now, 0, "", "config", "set", "cluster", "ottla.finalize.after.ms=0")

@@ -59,7 +59,7 @@ func (p programs) java(class string, args ...string) []string {
 
 // arguments returns the command line of the client "java" or "rd".
 func (p programs) arguments(name string, command ...string) []string {
-	return append([]string{p.brokers(), cmp.Or(p.clientIDs[name], name)}, command...)
+	return append([]string{p.Brokers(), cmp.Or(p.clientIDs[name], name)}, command...)
 }
 
 func (p programs) librdkafka(ctx context.Context, args ...string) *exec.Cmd {
@@ -156,23 +156,23 @@ func (p programs) writeDuring(goWriters []goTraffic, faults func(progress func()
 func everyClientReadsFromTheStore(t *testing.T, c *cluster) {
 	p := newPrograms(c)
 	c.form(3)
-	c.ottla("storage", "check")
+	c.Ottla("storage", "check")
 	c.createTrafficTopics(tiered...)
 	rounds := p.writeDuring([]goTraffic{c.newGoTraffic()}, func(progress func()) {
 		await(t, func() error { return atLeast("the local start", p.offsets(earliestLocal, "orders")[0], 1) })
 		leader := p.leader("orders")
-		leader.kill()
+		leader.Kill()
 		progress()
-		p.start(leader)
-		p.awaitHealth()
+		p.Start(leader)
+		p.AwaitHealth()
 	})
 	t.Logf("rounds: %v", rounds)
 	orders, jobs := p.checkTraffic(rounds)
 	p.checkListedOffsets(orders)
 	p.checkGroupTools(int64(len(jobs)))
 	p.checkDeleteRecords(orders)
-	c.ottla("storage", "verify", "--deep")
-	c.awaitHealth()
+	c.Ottla("storage", "verify", "--deep")
+	c.AwaitHealth()
 }
 
 // checkTraffic has every client read all topics, once their records are only in the store.
@@ -203,10 +203,10 @@ func (p programs) checkTraffic(rounds map[string]int) (orders []*kgo.Record, job
 		sameLines(t, name+", read_uncommitted", p.client(name, "read", "orders", "read_uncommitted"), lines(orders))
 		sameLines(t, name+", read_committed", p.client(name, "read", "orders", "read_committed"), committed)
 		sameLines(t, name+", compacted", p.client(name, "read", "state", "read_committed"), compacted)
-		c.ottla("queue", "create", name, "--topic", "jobs")
+		c.Ottla("queue", "create", name, "--topic", "jobs")
 		sameLines(t, name+", queue", untagged.client(name, "take", name, fmt.Sprint(len(jobs))), jobs)
 	}
-	c.ottla("queue", "create", "go", "--topic", "jobs")
+	c.Ottla("queue", "create", "go", "--topic", "jobs")
 	worker := c.worker("go", "jobs", int32(len(jobs)))
 	taken := poll(t, worker, len(jobs))
 	accept(t, worker, taken)
@@ -223,7 +223,7 @@ func (p programs) expectOffsets(time string, want func(partition int) int64) {
 		lines = append(lines, fmt.Sprintf("orders:%d:%d", partition, want(partition)))
 	}
 	sameLines(p.t, "kafka-get-offsets --time "+time,
-		p.java(tools+"GetOffsetShell", "--bootstrap-server", p.brokers(), "--topic", "orders", "--time", time), lines)
+		p.java(tools+"GetOffsetShell", "--bootstrap-server", p.Brokers(), "--topic", "orders", "--time", time), lines)
 }
 
 // checkListedOffsets compares kafka-get-offsets with the records, and with the markers between them.
@@ -263,7 +263,7 @@ func (p programs) checkGroupTools(jobs int64) {
 	position.AddOffset("jobs", 0, 7, -1)
 	need(p.t, p.admin().CommitAllOffsets(patient(p.t), "behind", position))
 	run := func(tool, args string) []string {
-		return p.java(tools+"consumer.group."+tool, strings.Fields("--bootstrap-server "+p.brokers()+" "+args)...)
+		return p.java(tools+"consumer.group."+tool, strings.Fields("--bootstrap-server "+p.Brokers()+" "+args)...)
 	}
 	p.expectRow(run("ConsumerGroupCommand", "--describe --group behind"), "behind", "jobs", 0, 7, jobs, jobs-7)
 	p.expectRow(run("ConsumerGroupCommand", "--reset-offsets --group behind --topic jobs --to-earliest --execute"),
@@ -280,7 +280,7 @@ func (p programs) checkDeleteRecords(orders []*kgo.Record) {
 	file := filepath.Join(p.t.TempDir(), "offsets.json")
 	need(p.t, os.WriteFile(file, fmt.Appendf(nil,
 		`{"version": 1, "partitions": [{"topic": "orders", "partition": 0, "offset": %d}]}`, first.Offset), 0o600))
-	p.expectRow(p.java(tools+"DeleteRecordsCommand", "--bootstrap-server", p.brokers(), "--offset-json-file", file),
+	p.expectRow(p.java(tools+"DeleteRecordsCommand", "--bootstrap-server", p.Brokers(), "--offset-json-file", file),
 		"partition:", "orders-0", "low_watermark:", first.Offset)
 	p.expectOffsets("earliest", func(partition int) int64 { return []int64{first.Offset, 0, 0}[partition] })
 	err := p.consumer("orders", 0, first.Offset-1).PollFetches(patient(p.t)).Err()

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/integration/process"
 	"ottla/internal/storage/diskless/shared"
 )
 
@@ -34,9 +35,9 @@ func refuseWritesInAnOutage(t *testing.T, c *cluster, begin func()) {
 	c.formRacks()
 	c.create("t", 1, diskless)
 	c.create("flooded", 1, diskless)
-	c.create("plain", len(c.nodes))
+	c.create("plain", len(c.Nodes))
 	leader := c.leader("flooded")
-	l := c.startPipeline("t", 0, leader.zone(), kgo.ClientID("untagged"))
+	l := c.startPipeline("t", 0, zoneOf(leader), kgo.ClientID("untagged"))
 	await(t, func() error { return atLeast("consumed records", l.consumed.Load(), 50) })
 
 	begin()
@@ -44,7 +45,7 @@ func refuseWritesInAnOutage(t *testing.T, c *cluster, begin func()) {
 	producer, written := c.client(), int64(0)
 	var slowest time.Duration
 	await(t, func() error {
-		for p := range int32(len(c.nodes)) {
+		for p := range int32(len(c.Nodes)) {
 			began := time.Now()
 			c.fill(producer, "plain", p, written, written+500)
 			slowest = max(slowest, time.Since(began))
@@ -55,12 +56,12 @@ func refuseWritesInAnOutage(t *testing.T, c *cluster, begin func()) {
 		}
 		return c.healthReportsTheStore()
 	})
-	for p := range int32(len(c.nodes)) {
+	for p := range int32(len(c.Nodes)) {
 		c.expect("plain", p, 0, written)
 	}
 	stopFlood()
 	c.awaitOffsets(latest, "flooded", 0)
-	peak := leader.peakMemoryMB(t)
+	peak := peakMemoryMB(t, leader)
 	t.Logf("%d requests were refused; the node's memory peaked at %d MB; the other topic's slowest write took %v",
 		refused.Load(), peak, slowest)
 	if peak > outagePeakMB {
@@ -69,15 +70,15 @@ func refuseWritesInAnOutage(t *testing.T, c *cluster, begin func()) {
 
 	c.proxy.Resume()
 	end := l.finish(t)
-	c.ottla("topic", "delete", "flooded") // its unanswered requests may still be appended
-	c.awaitHealth()
-	c.ottla("storage", "flush")
+	c.Ottla("topic", "delete", "flooded") // its unanswered requests may still be appended
+	c.AwaitHealth()
+	c.Ottla("storage", "flush")
 	c.awaitNoObjects(shared.KeyPrefix)
 	c.expect("t", 0, 0, end)
 }
 
 // startFlood sends large Produce requests to a node. Each answer must be a retriable error, and is counted.
-func (c *cluster) startFlood(n *node, topic string) (refused *atomic.Int64, stop func()) {
+func (c *cluster) startFlood(n *process.Node, topic string) (refused *atomic.Int64, stop func()) {
 	refused = new(atomic.Int64)
 	topics := []kmsg.ProduceRequestTopic{{
 		Topic: topic, TopicID: c.describe(topic).ID,
@@ -86,7 +87,7 @@ func (c *cluster) startFlood(n *node, topic string) (refused *atomic.Int64, stop
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var requests sync.WaitGroup
 	for range floodConnections {
-		broker := c.client(kgo.WithContext(ctx), kgo.RequestTimeoutOverhead(patience)).Broker(int(n.id))
+		broker := c.client(kgo.WithContext(ctx), kgo.RequestTimeoutOverhead(patience)).Broker(int(n.NodeID))
 		for range floodDepth {
 			requests.Go(func() {
 				resp, err := (&kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000, Topics: topics}).RequestWith(ctx, broker)
@@ -126,9 +127,9 @@ func batchOf(value []byte) []byte {
 }
 
 // peakMemoryMB needs Linux.
-func (n *node) peakMemoryMB(t *testing.T) int {
+func peakMemoryMB(t *testing.T, n *process.Node) int {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.running.ID()))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.ID()))
 	need(t, err)
 	_, rest, _ := strings.Cut(string(status), "VmHWM:")
 	var kb int

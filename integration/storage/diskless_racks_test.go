@@ -23,29 +23,29 @@ func switchUnderKills(t *testing.T, c *cluster) {
 	c.formRacks()
 	c.createTrafficTopics(append(tiered, diskless)...)
 	// This topic has no local retention, so its logs keep pointers to objects that have been swept.
-	zones := []kgo.Opt{c.nodes[0].zone(), c.nodes[1].zone(), c.nodes[2].zone(), kgo.ClientID("untagged")}
+	zones := []kgo.Opt{zoneOf(c.Nodes[0]), zoneOf(c.Nodes[1]), zoneOf(c.Nodes[2]), kgo.ClientID("untagged")}
 	c.create("pipelined", len(zones), diskless)
 	topics := []string{"pipelined", "orders", "state", "jobs"}
 	c.awaitZoneLeaders("orders")
 
-	p.clientIDs = map[string]string{"java": c.nodes[0].clientID(), "rd": c.nodes[1].clientID()}
-	writers := []goTraffic{c.newGoTraffic(), c.newNamedTraffic("tagged", c.nodes[2].zone())}
+	p.clientIDs = map[string]string{"java": clientIDOf(c.Nodes[0]), "rd": clientIDOf(c.Nodes[1])}
+	writers := []goTraffic{c.newGoTraffic(), c.newNamedTraffic("tagged", zoneOf(c.Nodes[2]))}
 	var pipelines []*pipeline
 	for i, zone := range zones {
 		pipelines = append(pipelines, c.startPipeline("pipelined", int32(i), zone, zones[(i+1)%len(zones)]))
 	}
 	rounds := p.writeDuring(writers, func(progress func()) {
-		for i, n := range c.nodes {
+		for i, n := range c.Nodes {
 			c.awaitSweep()
 			disklessAtKill := i != 1
 			c.setDiskless(disklessAtKill, topics...)
-			n.kill()
+			n.Kill()
 			progress()
 			c.setDiskless(!disklessAtKill, topics...)
-			c.start(n)
+			c.Start(n)
 			progress()
 			c.setDiskless(true, topics...)
-			c.awaitHealth()
+			c.AwaitHealth()
 			c.awaitZoneLeaders("orders")
 		}
 	})
@@ -65,23 +65,23 @@ func switchUnderKills(t *testing.T, c *cluster) {
 		}
 	}
 	p.checkTraffic(rounds)
-	c.ottla("storage", "verify", "--deep")
-	c.awaitHealth()
+	c.Ottla("storage", "verify", "--deep")
+	c.AwaitHealth()
 }
 
 // awaitZoneLeaders waits until the clients of each rack take its node for the leader of all partitions.
 func (c *cluster) awaitZoneLeaders(topic string) {
 	c.t.Helper()
-	for _, n := range c.nodes {
-		adm := kadm.NewClient(c.client(n.zone()))
+	for _, n := range c.Nodes {
+		adm := kadm.NewClient(c.client(zoneOf(n)))
 		await(c.t, func() error {
 			topics, err := adm.ListTopics(patient(c.t), topic)
 			if err != nil {
 				return err
 			}
 			for _, p := range topics[topic].Partitions {
-				if p.Leader != n.id {
-					return fmt.Errorf("a client in %s gets %+v", n.rack(), p)
+				if p.Leader != n.NodeID {
+					return fmt.Errorf("a client in %s gets %+v", rackOf(n), p)
 				}
 			}
 			return topics.Error()

@@ -27,13 +27,13 @@ func restoreFromSharedObjects(t *testing.T, c *cluster) {
 	for _, topic := range topics {
 		c.create(topic, 1, diskless)
 	}
-	producer := c.client(c.nodes[1].zone())
+	producer := c.client(zoneOf(c.Nodes[1]))
 	l := c.startLoad(producer, topics...)
 	stopTraffic := c.startTransactionsAndJobs(diskless)
 	l.awaitMore(t, 100)
-	c.ottla("storage", "flush")
+	c.Ottla("storage", "flush")
 	c.awaitSweep()
-	c.ottla("config", "set", "cluster", "ottla.diskless.sweep.interval.ms=3600000") // a sweep uploads journals early
+	c.Ottla("config", "set", "cluster", "ottla.diskless.sweep.interval.ms=3600000") // a sweep uploads journals early
 	unflushed := time.After(3 * journalInterval)
 	for _, enable := range []bool{false, true} {
 		c.setDiskless(enable, "switched")
@@ -57,13 +57,13 @@ func restoreFromSharedObjects(t *testing.T, c *cluster) {
 			ends[p.Topic] = end + 10
 		}
 	}
-	c.ottla("config", "set", "cluster", "ottla.diskless.sweep.interval.ms=1000")
-	c.ottla("storage", "flush")
+	c.Ottla("config", "set", "cluster", "ottla.diskless.sweep.interval.ms=1000")
+	c.Ottla("storage", "flush")
 	c.awaitNoObjects(shared.KeyPrefix)
 	for _, topic := range topics {
 		c.expect(topic, 0, 0, ends[topic])
 	}
-	c.ottla("storage", "verify", "--deep")
+	c.Ottla("storage", "verify", "--deep")
 }
 
 // checkLoss wants a partition to lack only records that were acknowledged after its last journal, and within one

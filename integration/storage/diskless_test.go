@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/integration/process"
 	"ottla/internal/storage/diskless/shared"
 )
 
@@ -31,17 +32,17 @@ func (c *cluster) formRacks() {
 	c.form(3)
 }
 
-func (n *node) rack() string { return fmt.Sprint("rack", n.id) }
+func rackOf(n *process.Node) string { return fmt.Sprint("rack", n.NodeID) }
 
-// clientID is that of a client in the node's rack.
-func (n *node) clientID() string { return "suite,diskless_az=" + n.rack() }
+// clientIDOf is that of a client in the node's rack.
+func clientIDOf(n *process.Node) string { return "suite,diskless_az=" + rackOf(n) }
 
-func (n *node) zone() kgo.Opt { return kgo.ClientID(n.clientID()) }
+func zoneOf(n *process.Node) kgo.Opt { return kgo.ClientID(clientIDOf(n)) }
 
 func (c *cluster) setDiskless(enable bool, topics ...string) {
 	c.t.Helper()
 	for _, topic := range topics {
-		c.ottla("config", "set", "topic/"+topic, fmt.Sprint("diskless.enable=", enable))
+		c.Ottla("config", "set", "topic/"+topic, fmt.Sprint("diskless.enable=", enable))
 	}
 }
 

@@ -32,19 +32,19 @@ func rideOutAnOutage(t *testing.T, c *cluster, begin func()) {
 	c.fill(producer, "t", 0, 100, 200)
 	expectNext(t, tail, 100, 200)
 	leader := c.leader("t")
-	c.stop(leader)
+	c.Stop(leader)
 	c.fill(producer, "t", 0, 200, 300)
 	expectNext(t, tail, 200, 300)
-	c.start(leader)
+	c.Start(leader)
 	await(t, func() error { return atLeast("in-sync replicas", int64(len(c.describe("t").Partitions[0].ISR)), 3) })
 	c.fill(producer, "t", 0, 300, 400)
 	expectNext(t, tail, 300, 400)
 
 	await(t, c.healthReportsTheStore)
 	c.fails("the flush is incomplete", "storage", "flush", "--timeout", "3s") // outlasts the local retention
-	for _, n := range c.nodes {
-		if first, err := n.firstSegment("t", 0); first != 100 || err != nil {
-			t.Errorf("the log of node %d begins at %d, but the store ends at 100: %v", n.id, first, err)
+	for _, n := range c.Nodes {
+		if first, err := firstSegment(n, "t", 0); first != 100 || err != nil {
+			t.Errorf("the log of node %d begins at %d, but the store ends at 100: %v", n.NodeID, first, err)
 		}
 	}
 	expectNext(t, c.consumer("t", 0, 100), 100, 400)
@@ -53,13 +53,13 @@ func rideOutAnOutage(t *testing.T, c *cluster, begin func()) {
 	c.proxy.Resume()
 	expectNext(t, old, 0, 400)
 	c.awaitOnlyInStore("t")
-	c.awaitHealth()
+	c.AwaitHealth()
 	c.expect("t", 0, 0, 400)
-	c.ottla("storage", "verify", "--deep")
+	c.Ottla("storage", "verify", "--deep")
 }
 
 func (c *cluster) healthReportsTheStore() error {
-	if r := c.run("cluster", "health", "--check"); r.code != 1 || !strings.Contains(r.stdout, "object store") {
+	if r := c.Try("cluster", "health", "--check"); r.Code != 1 || !strings.Contains(r.Stdout, "object store") {
 		return fmt.Errorf("health does not report the store: %v", r)
 	}
 	return nil
@@ -76,11 +76,11 @@ func damagedObjectsAreErrors(t *testing.T, c *cluster) {
 		},
 	} {
 		c.create(topic, 1, tiered...)
-		c.ottla("queue", "create", topic)
+		c.Ottla("queue", "create", topic)
 		producer := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 		for from := int64(0); from < 30; from += 10 {
 			c.fill(producer, topic, 0, from, from+10)
-			c.ottla("storage", "flush", topic)
+			c.Ottla("storage", "flush", topic)
 		}
 		c.awaitOnlyInStore(topic)
 		key, content := c.objectAt(topic, 10)
@@ -101,8 +101,8 @@ func damagedObjectsAreErrors(t *testing.T, c *cluster) {
 		c.expect(topic, 0, 0, 30)
 		worker = c.worker(topic, topic, 20)
 		accept(t, worker, expectNext(t, worker, 10, 30))
-		c.ottla("storage", "verify", topic, "--deep")
-		c.awaitHealth()
+		c.Ottla("storage", "verify", topic, "--deep")
+		c.AwaitHealth()
 	}
 }
 
@@ -134,7 +134,7 @@ func expectStorageError(t *testing.T, cl *kgo.Client) {
 
 func wrongSettingsGetOneLine(t *testing.T, c *cluster) {
 	for _, wrong := range []struct{ name, value, cause string }{
-		{"endpoint", "http://" + c.freeAddress(), "refuses connections.*ottla.storage.endpoint"},
+		{"endpoint", "http://" + c.FreeAddress(), "refuses connections.*ottla.storage.endpoint"},
 		{"url", "s3://absent/prefix", "bucket absent does not exist"},
 		{"access.key", "another-access-key", "does not know the access key"},
 		{"secret.key", "another-secret-key", "the secret key does not match"},
@@ -143,19 +143,19 @@ func wrongSettingsGetOneLine(t *testing.T, c *cluster) {
 		t.Run(wrong.name, func(t *testing.T) {
 			c := c.another(t)
 			c.settings["ottla.storage."+wrong.name] = wrong.value
-			n := c.add()
-			c.start(n)
+			n := c.Add()
+			c.Start(n)
 			await(t, func() error {
-				if !regexp.MustCompile(wrong.cause).MatchString(n.running.Said()) {
+				if !regexp.MustCompile(wrong.cause).MatchString(n.Said()) {
 					return errors.New("the log does not name the cause")
 				}
 				return nil
 			})
-			if r := c.fails(wrong.cause, "topic", "create", "t", "--tiered"); strings.Count(r.stderr, "\n") != 1 {
+			if r := c.fails(wrong.cause, "topic", "create", "t", "--tiered"); strings.Count(r.Stderr, "\n") != 1 {
 				t.Errorf("want one line, got %v", r)
 			}
 			var check storageadmin.StorageCheck
-			need(t, json.Unmarshal([]byte(c.fails(wrong.cause, "storage", "check", "--output", "json").stdout), &check))
+			need(t, json.Unmarshal([]byte(c.fails(wrong.cause, "storage", "check", "--output", "json").Stdout), &check))
 			if len(check.Problems) != 1 || strings.Contains(check.Problems[0], "\n") {
 				t.Errorf("want one line, got %q", check.Problems)
 			}

@@ -19,18 +19,18 @@ func anEmptyNodeStartsAtTheTieredEnd(t *testing.T, c *cluster) {
 	for p := range int32(3) {
 		c.fill(producer, "t", p, 0, 1000)
 	}
-	c.ottla("storage", "flush")
+	c.Ottla("storage", "flush")
 	for p := range int32(3) {
 		c.fill(producer, "t", p, 1000, 1010)
 	}
-	n := c.nodes[2]
-	n.kill()
-	need(t, os.RemoveAll(n.data))
-	c.join(n, "--node-id", fmt.Sprint(n.id))
-	c.awaitHealth()
+	n := c.Nodes[2]
+	n.Kill()
+	need(t, os.RemoveAll(n.Data))
+	c.join(n, "--node-id", fmt.Sprint(n.NodeID))
+	c.AwaitHealth()
 	for p := range 3 {
 		await(t, func() error {
-			if first, err := n.firstSegment("t", p); first != 1000 || err != nil {
+			if first, err := firstSegment(n, "t", p); first != 1000 || err != nil {
 				return fmt.Errorf("the new replica of partition %d begins at %d, want 1000: %v", p, first, err)
 			}
 			return nil
@@ -40,7 +40,7 @@ func anEmptyNodeStartsAtTheTieredEnd(t *testing.T, c *cluster) {
 	var led int32
 	await(t, func() error {
 		for _, p := range c.describe("t").Partitions {
-			if led = p.Partition; p.Leader == n.id {
+			if led = p.Partition; p.Leader == n.NodeID {
 				return nil
 			}
 		}
@@ -59,7 +59,7 @@ func switchOnAndOffUnderLoad(t *testing.T, c *cluster) {
 	l.awaitMore(t, 20)
 	tier := func() {
 		before := l.count()
-		c.ottla(append([]string{"config", "set", "topic/t"}, tiered...)...)
+		c.Ottla(append([]string{"config", "set", "topic/t"}, tiered...)...)
 		await(t, func() error { return atLeast("the local start", c.offsets(earliestLocal, "t")[0], before) })
 		start := c.offsets(earliest, "t")[0]
 		expectNext(t, c.consumer("t", 0, start), start, l.count()+10)
@@ -68,7 +68,7 @@ func switchOnAndOffUnderLoad(t *testing.T, c *cluster) {
 	c.awaitOffsets(earliest, "t", 0)
 
 	c.fails("remote.log.delete.on.disable", "config", "set", "topic/t", "remote.storage.enable=false")
-	c.ottla("config", "set", "topic/t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	c.Ottla("config", "set", "topic/t", "remote.storage.enable=false", "remote.log.delete.on.disable=true")
 	c.awaitNoObjects(c.keyPrefix("t"))
 	start := c.offsets(earliest, "t")[0]
 	if local := c.offsets(earliestLocal, "t")[0]; start == 0 || start != local {
@@ -80,8 +80,8 @@ func switchOnAndOffUnderLoad(t *testing.T, c *cluster) {
 	l.stop()
 	c.awaitOnlyInStore("t")
 	c.expect("t", 0, start, l.count())
-	c.ottla("storage", "verify", "--deep")
-	c.awaitHealth()
+	c.Ottla("storage", "verify", "--deep")
+	c.AwaitHealth()
 }
 
 func (c *cluster) awaitNoObjects(prefix string) {
@@ -116,8 +116,8 @@ func deletionEmptiesTheStore(t *testing.T, c *cluster) {
 		c.awaitOnlyInStore(topic)
 		need(t, atLeast("objects of "+topic, int64(len(c.objects(prefixes[topic]))), 1))
 	}
-	c.ottla("config", "set", "topic/by-time", "retention.ms=1000")
-	c.ottla("config", "set", "topic/by-size", "retention.bytes=0")
+	c.Ottla("config", "set", "topic/by-time", "retention.ms=1000")
+	c.Ottla("config", "set", "topic/by-size", "retention.bytes=0")
 	c.deleteRecords("trimmed", 50)
 	c.expect("trimmed", 0, 50, 100)
 	c.deleteRecords("trimmed", 100)
@@ -130,7 +130,7 @@ func deletionEmptiesTheStore(t *testing.T, c *cluster) {
 
 	for _, topic := range topics[:3] { // an emptied partition goes on where it ended
 		c.awaitOffsets(earliest, topic, 100)
-		c.ottla("config", "set", "topic/"+topic, "retention.ms=-1", "retention.bytes=-1")
+		c.Ottla("config", "set", "topic/"+topic, "retention.ms=-1", "retention.bytes=-1")
 	}
 	c.create("deleted", 1, tiered...)
 	for i, from := range []int64{100, 100, 100, 0} {
@@ -138,5 +138,5 @@ func deletionEmptiesTheStore(t *testing.T, c *cluster) {
 		c.awaitOnlyInStore(topics[i])
 		c.expect(topics[i], 0, from, from+10)
 	}
-	c.awaitHealth()
+	c.AwaitHealth()
 }

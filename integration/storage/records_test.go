@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/integration/process"
 	"ottla/integration/seaweed"
 	"ottla/internal/storage/object"
 )
@@ -29,7 +30,7 @@ var tiered = []string{"remote.storage.enable=true", "local.retention.ms=1000"}
 func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.addresses()...), kgo.Dialer(seaweed.Dial), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.SeedBrokers(c.Addresses()...), kgo.Dialer(seaweed.Dial), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.FetchMaxWait(200 * time.Millisecond),
 	}, opts...)...)
 	need(c.t, err)
@@ -43,11 +44,11 @@ func (c *cluster) admin() *kadm.Client { return kadm.NewClient(c.client()) }
 // create creates a topic with a replica on every node. Each config is KEY=VALUE.
 func (c *cluster) create(topic string, partitions int, configs ...string) {
 	c.t.Helper()
-	args := []string{"topic", "create", topic, "-p", fmt.Sprint(partitions), "-r", fmt.Sprint(len(c.nodes))}
+	args := []string{"topic", "create", topic, "-p", fmt.Sprint(partitions), "-r", fmt.Sprint(len(c.Nodes))}
 	for _, config := range configs {
 		args = append(args, "--config", config)
 	}
-	c.ottla(args...)
+	c.Ottla(args...)
 }
 
 func (c *cluster) describe(topic string) kadm.TopicDetail {
@@ -59,8 +60,8 @@ func (c *cluster) describe(topic string) kadm.TopicDetail {
 	return topics[topic]
 }
 
-func (c *cluster) leader(topic string) *node {
-	return c.nodes[c.describe(topic).Partitions[0].Leader-1]
+func (c *cluster) leader(topic string) *process.Node {
+	return c.Nodes[c.describe(topic).Partitions[0].Leader-1]
 }
 
 // keyPrefix begins the keys of a topic's objects.
@@ -102,8 +103,8 @@ func (c *cluster) awaitOffsets(list listing, topic string, want ...int64) {
 }
 
 // firstSegment returns the lowest base offset among the segment files of a replica.
-func (n *node) firstSegment(topic string, partition int) (int64, error) {
-	entries, err := os.ReadDir(filepath.Join(n.data, fmt.Sprint(topic, "-", partition)))
+func firstSegment(n *process.Node, topic string, partition int) (int64, error) {
+	entries, err := os.ReadDir(filepath.Join(n.Data, fmt.Sprint(topic, "-", partition)))
 	if err != nil {
 		return 0, err
 	}
@@ -112,7 +113,7 @@ func (n *node) firstSegment(topic string, partition int) (int64, error) {
 			return strconv.ParseInt(base, 10, 64)
 		}
 	}
-	return 0, fmt.Errorf("node %d has no segment of %s-%d", n.id, topic, partition)
+	return 0, fmt.Errorf("node %d has no segment of %s-%d", n.NodeID, topic, partition)
 }
 
 // awaitOnlyInStore waits until no node's disk has a record of the topic.
@@ -121,10 +122,10 @@ func (c *cluster) awaitOnlyInStore(topic string) {
 	ends := c.offsets(latest, topic)
 	c.awaitOffsets(earliestLocal, topic, ends...)
 	await(c.t, func() error {
-		for _, n := range c.nodes {
+		for _, n := range c.Nodes {
 			for p, end := range ends {
-				if first, err := n.firstSegment(topic, p); err != nil || first != end {
-					return fmt.Errorf("%s-%d begins at %d on node %d, want %d: %v", topic, p, first, n.id, end, err)
+				if first, err := firstSegment(n, topic, p); err != nil || first != end {
+					return fmt.Errorf("%s-%d begins at %d on node %d, want %d: %v", topic, p, first, n.NodeID, end, err)
 				}
 			}
 		}

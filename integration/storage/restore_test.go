@@ -25,21 +25,21 @@ import (
 
 // restoreCommand builds the directory of the first node.
 func (c *cluster) restoreCommand(flags ...string) []string {
-	return append([]string{"cluster", "restore", "--from", c.settings["ottla.storage.url"], "--data", c.nodes[0].data,
+	return append([]string{"cluster", "restore", "--from", c.settings["ottla.storage.url"], "--data", c.Nodes[0].Data,
 		"--config", c.configFile(), "--secret-file", c.secret}, flags...)
 }
 
 // restoreAndRejoin restores the first node, and lets the others join with empty directories.
 func (c *cluster) restoreAndRejoin() (report restore.Report) {
 	c.t.Helper()
-	c.decode(&report, c.restoreCommand()...)
-	c.start(c.nodes[0])
-	for _, n := range c.nodes[1:] {
+	c.Decode(&report, c.restoreCommand()...)
+	c.Start(c.Nodes[0])
+	for _, n := range c.Nodes[1:] {
 		c.join(n)
 	}
-	c.awaitHealth()
+	c.AwaitHealth()
 	await(c.t, func() error { // the controller updates the list in its next round
-		if configs := c.ottla("config", "list", "cluster"); strings.Contains(configs, "ottla.recovery.lost.nodes") {
+		if configs := c.Ottla("config", "list", "cluster"); strings.Contains(configs, "ottla.recovery.lost.Nodes") {
 			return fmt.Errorf("nodes are still listed as lost:\n%s", configs)
 		}
 		return nil
@@ -66,17 +66,17 @@ func restoreAfterAFlush(t *testing.T, c *cluster) {
 	c.fill(producer, "events", 0, 0, 100)
 	member := c.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("events"), kgo.DisableAutoCommit())
 	need(t, member.CommitRecords(patient(t), expectNext(t, member, 0, 100)...))
-	c.ottla("queue", "create", "work", "--topic", "events", "--max-deliveries", "7")
+	c.Ottla("queue", "create", "work", "--topic", "events", "--max-deliveries", "7")
 	worker := c.worker("work", "events", 100)
 	accept(t, worker, expectNext(t, worker, 0, 100))
-	c.ottla("queue", "create", "half", "--topic", "events")
-	c.ottla("consume", "events", "--share", "--group", "half", "--count", "40")
+	c.Ottla("queue", "create", "half", "--topic", "events")
+	c.Ottla("consume", "events", "--share", "--group", "half", "--count", "40")
 	var half kadm.Offsets
 	half.AddOffset("events", 0, 40, -1)
 	need(t, c.admin().CommitAllOffsets(patient(t), "paused", half))
 
 	before := c.contents()
-	c.ottla("storage", "flush")
+	c.Ottla("storage", "flush")
 	c.loseEveryDisk()
 	report := c.restoreAndRejoin()
 	for _, p := range report.Partitions {
@@ -105,15 +105,15 @@ func restoreAfterAFlush(t *testing.T, c *cluster) {
 	}
 	checkOrders(t, lines(c.read("orders", kgo.ReadCommitted())), map[string]int{"go": 40}, true)
 
-	alice := c.client(kgo.SeedBrokers(c.nodes[0].sasl),
+	alice := c.client(kgo.SeedBrokers(c.sasl[c.Nodes[0]]),
 		kgo.SASL(scram.Auth{User: "alice", Pass: "alice's password"}.AsSha256Mechanism()))
 	c.fill(alice, "events", 0, 150, 160)
 	err := alice.ProduceSync(patient(t), &kgo.Record{Topic: "jobs"}).FirstErr()
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("a write without an ACL: %v", err)
 	}
-	c.ottla("storage", "flush")
-	c.ottla("storage", "verify", "--deep")
+	c.Ottla("storage", "flush")
+	c.Ottla("storage", "verify", "--deep")
 	if p := c.describe("events").Partitions[0]; len(p.ISR) != 3 {
 		t.Errorf("the restored topic has %+v", p)
 	}
@@ -126,14 +126,14 @@ func (c *cluster) administer() {
 		{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "alice's password"},
 	})
 	need(c.t, errors.Join(err, users.Error()))
-	c.ottla("acl", "allow", "alice", "write", "topic/events")
+	c.Ottla("acl", "allow", "alice", "write", "topic/events")
 	quotas, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("alice")}},
 		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 5e6}},
 	}})
 	need(c.t, err)
 	need(c.t, quotas[0].Err)
-	c.ottla("config", "set", "cluster", "log.retention.ms=864000000")
+	c.Ottla("config", "set", "cluster", "log.retention.ms=864000000")
 }
 
 // contents lists what a restore after a flush must keep.
@@ -163,7 +163,7 @@ func (c *cluster) contents() (all []string) {
 		{"config", "list", "topic/events"}, {"config", "list", "topic/state"}, {"config", "list", "group/work"},
 		{"config", "list", "cluster"}, {"user", "list"}, {"acl", "list"}, {"quota", "list"},
 	} {
-		all = append(all, c.ottla(command...))
+		all = append(all, c.Ottla(command...))
 	}
 	return all
 }
@@ -186,10 +186,10 @@ func restoreAfterAKill(t *testing.T, c *cluster) {
 	stopTraffic := c.startTransactionsAndJobs(tiered...)
 	l.awaitMore(t, 20)
 	await(t, func() error { return atLeast("the queue's start", c.queueStart("jobs", "jobs"), 1) })
-	c.ottla("storage", "flush", "lagging")
+	c.Ottla("storage", "flush", "lagging")
 	await(t, func() error { // until the journal knows of records that the store lacks
 		var rehearsal restore.Report
-		c.decode(&rehearsal, c.emptyTwin().restoreCommand("--dry-run")...)
+		c.Decode(&rehearsal, c.emptyTwin().restoreCommand("--dry-run")...)
 		moves := slices.ContainsFunc(rehearsal.Moved, func(m restore.Move) bool { return m.Topic == "lagging" })
 		if !moves || slices.ContainsFunc(rehearsal.Partitions, func(p restore.Partition) bool {
 			noObjects := p.Tiered && p.Start == p.End // it would come back empty, at its journaled end
@@ -234,8 +234,8 @@ func restoreAfterAKill(t *testing.T, c *cluster) {
 		}
 		c.fill(c.client(), p.Topic, 0, end, end+10)
 	}
-	c.ottla("storage", "flush")
-	c.ottla("storage", "verify", "--deep")
+	c.Ottla("storage", "flush")
+	c.Ottla("storage", "verify", "--deep")
 	c.awaitOnlyInStore("prompt")
 	c.expect("prompt", 0, 0, c.offsets(latest, "prompt")[0])
 }
@@ -244,7 +244,7 @@ func restoreAfterAKill(t *testing.T, c *cluster) {
 // killed under them, so they go on until the returned function is called.
 func (c *cluster) startTransactionsAndJobs(configs ...string) (stop func()) {
 	c.createTrafficTopics(configs...)
-	c.ottla("queue", "create", "jobs")
+	c.Ottla("queue", "create", "jobs")
 	ctx, cancel := context.WithCancel(c.t.Context())
 	traffic, worker := c.newGoTraffic(), c.worker("jobs", "jobs", 10, kgo.WithContext(ctx))
 	var running sync.WaitGroup
@@ -304,7 +304,7 @@ func (c *cluster) checkTransactionsAndJobs(report restore.Report, journaled bool
 // emptyTwin returns a cluster with the same store, and one node that has no data yet.
 func (c *cluster) emptyTwin() *cluster {
 	twin := c.another(c.t)
-	twin.add()
+	twin.Add()
 	return twin
 }
 
@@ -315,19 +315,19 @@ func restoreBesideTheOldCluster(t *testing.T, old *cluster) {
 		old.create(topic, 1, tiered...)
 		old.fill(producer, topic, 0, 0, 100)
 	}
-	old.ottla("storage", "flush")
+	old.Ottla("storage", "flush")
 	restored := old.emptyTwin()
 	old.fails("is still running", restored.restoreCommand()...)
-	old.ottla("storage", "flush") // the refusal has taken nothing from it
+	old.Ottla("storage", "flush") // the refusal has taken nothing from it
 
-	old.ottla(restored.restoreCommand("--force")...)
+	old.Ottla(restored.restoreCommand("--force")...)
 	records := old.objects(object.KeyPrefix)
 	old.deleteRecords("trimmed", 100)
 	_, err := old.admin().DeleteTopic(patient(t), "deleted")
 	need(t, err)
 	await(t, func() error {
 		var status storageadmin.StorageStatus
-		old.decode(&status, "storage", "status")
+		old.Decode(&status, "storage", "status")
 		for _, b := range status.Brokers {
 			if b.Store.Error == "" {
 				return fmt.Errorf("node %d has not noticed that it has lost the store", b.Node)
@@ -343,15 +343,15 @@ func restoreBesideTheOldCluster(t *testing.T, old *cluster) {
 	old.fails("the flush is incomplete", "storage", "flush", "--timeout", "5s")
 	old.fails("another cluster|belongs to", "cluster", "health", "--check")
 	old.expect("written", 0, 0, 100)
-	for _, n := range old.nodes {
-		n.kill()
+	for _, n := range old.Nodes {
+		n.Kill()
 	}
 	sameLines(t, "the objects with records", sortedKeys(old.objects(object.KeyPrefix)), sortedKeys(records))
 	sameLines(t, "all objects", sortedKeys(old.objects("")), sortedKeys(everything))
 
-	restored.start(restored.nodes[0])
+	restored.Start(restored.Nodes[0])
 	for _, topic := range []string{"trimmed", "deleted", "written"} {
 		restored.expect(topic, 0, 0, 100)
 	}
-	restored.ottla("storage", "verify", "--deep")
+	restored.Ottla("storage", "verify", "--deep")
 }

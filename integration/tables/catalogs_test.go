@@ -20,8 +20,8 @@ func readWithoutACatalog(t *testing.T, c *cluster) {
 		c.produce(c.client(), batch("t", 2, 10, "plain", day(i))...)
 		c.flush("t")
 	}
-	q, want := c.query(c.awaitRows(c.nodes[0].catalog(), "ottla.t", 40).Location), rowsOf(c.consume("t"))
-	c.nodes[0].running.Kill()
+	q, want := c.query(c.awaitRows(catalogOf(c.Nodes[0]), "ottla.t", 40).Location), rowsOf(c.consume("t"))
+	c.Nodes[0].Kill()
 	q.Catalog = nil
 	c.expect(q, want)
 }
@@ -38,8 +38,8 @@ func readWithALogin(t *testing.T, c *cluster) {
 		{User: "bob", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"},
 	})
 	need(t, errors.Join(err, users.Error()))
-	c.ottla("acl", "allow", "alice", "read", "topic/t")
-	c.ottla("acl", "allow", "bob", "write", "topic/t")
+	c.Ottla("acl", "allow", "alice", "read", "topic/t")
+	c.Ottla("acl", "allow", "bob", "write", "topic/t")
 	c.create("t", 1, keyValueMode, keepForever)
 	c.produce(c.client(), batch("t", 1, 10, "plain", day(0))...)
 	c.flush("t")

@@ -23,7 +23,7 @@ func clickHouseReadsATable(t *testing.T, c *cluster) {
 	if !c.onS3 { // the reader gives a catalog's database no endpoint, so it would look for a bucket at Amazon
 		c.readAll(c.query("ottla.t"), check)
 	}
-	byLocation := c.query(c.awaitRows(c.nodes[0].catalog(), "ottla.t", len(want)).Location)
+	byLocation := c.query(c.awaitRows(catalogOf(c.Nodes[0]), "ottla.t", len(want)).Location)
 	byLocation.Catalog = nil
 	c.readAll(byLocation, check)
 }

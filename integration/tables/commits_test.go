@@ -38,7 +38,7 @@ func aThousandCommitsLeaveFewFiles(t *testing.T, c *cluster) {
 		}
 		c.produce(producer, r)
 		records = append(records, r)
-		m := c.awaitRows(c.nodes[0].catalog(), "ottla.t", commit) // so that no two records share a commit
+		m := c.awaitRows(catalogOf(c.Nodes[0]), "ottla.t", commit) // so that no two records share a commit
 		need(t, atMost("files of a snapshot", m.current().Summary.Files, maxFiles))
 		need(t, atMost("snapshots", len(m.Snapshots), keptSnapshots))
 		if commit%250 == 0 {
@@ -69,7 +69,7 @@ func (c *cluster) expectSnapshotsToSurviveASweep(m metadata, records []*kgo.Reco
 	need(c.t, atMost("manifests", current.Manifests, maxManifests))
 
 	const spare = 3 // merges that are still due expire the very oldest
-	snapshots := c.awaitRows(c.nodes[0].catalog(), "ottla.t", len(records)).Snapshots[spare:]
+	snapshots := c.awaitRows(catalogOf(c.Nodes[0]), "ottla.t", len(records)).Snapshots[spare:]
 	if !slices.ContainsFunc(snapshots[1:], snapshot.isMerge) {
 		c.t.Error("no merge has replaced files of the old snapshot")
 	}
@@ -103,7 +103,7 @@ func (c *cluster) commitUntilMerged(topic string, write func()) {
 	await(c.t, func() error {
 		write()
 		c.flush(topic)
-		if !slices.ContainsFunc(c.awaitRows(c.nodes[0].catalog(), "ottla."+topic, 1).Snapshots, snapshot.isMerge) {
+		if !slices.ContainsFunc(c.awaitRows(catalogOf(c.Nodes[0]), "ottla."+topic, 1).Snapshots, snapshot.isMerge) {
 			return fmt.Errorf("no files of %s have been merged", topic)
 		}
 		return nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/integration/process"
 	"ottla/integration/seaweed"
 	"ottla/internal/admin/clusteradmin"
 )
@@ -51,12 +52,12 @@ func eachRecordIsThereOnce(t *testing.T, c *cluster) {
 		{"a swap outlives its committer", func() { c.interruptSwap(true, c.thawAfterKill) }},
 		{"a swap dies with all nodes", func() { c.interruptSwap(false, c.killAll) }},
 	} {
-		c.awaitHealth()
+		c.AwaitHealth()
 		l.awaitProgress()
-		t.Logf("at %d rows: %s", c.awaitCommit(c.nodes[0]), step.name)
+		t.Logf("at %d rows: %s", c.awaitCommit(c.Nodes[0]), step.name)
 		step.inject()
 	}
-	c.awaitHealth()
+	c.AwaitHealth()
 	l.awaitProgress()
 	l.stop()
 	c.awaitEnd(earliest, "t") // retention has deleted every record, so the table must have them
@@ -68,42 +69,42 @@ func eachRecordIsThereOnce(t *testing.T, c *cluster) {
 }
 
 // awaitCommit waits until a node's catalog has more rows, and returns their number.
-func (c *cluster) awaitCommit(n *node) int {
+func (c *cluster) awaitCommit(n *process.Node) int {
 	c.t.Helper()
-	rows := c.awaitRows(n.catalog(), "ottla.t", 1).current().Summary.Rows
-	return c.awaitRows(n.catalog(), "ottla.t", rows+1).current().Summary.Rows
+	rows := c.awaitRows(catalogOf(n), "ottla.t", 1).current().Summary.Rows
+	return c.awaitRows(catalogOf(n), "ottla.t", rows+1).current().Summary.Rows
 }
 
-func (c *cluster) others(n *node) []*node {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(other *node) bool { return other == n })
+func (c *cluster) others(n *process.Node) []*process.Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(other *process.Node) bool { return other == n })
 }
 
-func (c *cluster) controller() *node {
+func (c *cluster) controller() *process.Node {
 	var described clusteradmin.Cluster
-	c.decode(&described, "cluster", "describe")
-	return c.nodes[described.Controller-1]
+	c.Decode(&described, "cluster", "describe")
+	return c.Nodes[described.Controller-1]
 }
 
 // committer makes a node that is not the controller the table's committer.
-func (c *cluster) committer() *node { return c.elect(c.others(c.controller())[0], 0) }
+func (c *cluster) committer() *process.Node { return c.elect(c.others(c.controller())[0], 0) }
 
 // otherLeader makes a node that is not the committer the leader of a partition.
-func (c *cluster) otherLeader() *node { return c.elect(c.others(c.committer())[0], 1) }
+func (c *cluster) otherLeader() *process.Node { return c.elect(c.others(c.committer())[0], 1) }
 
 // elect makes n the preferred and actual leader of a partition.
-func (c *cluster) elect(n *node, partition int32) *node {
+func (c *cluster) elect(n *process.Node, partition int32) *process.Node {
 	c.t.Helper()
 	ctx, others := patient(c.t), c.others(n)
 	adm := kadm.NewClient(c.client())
 	defer adm.Close()
 	assigned, err := adm.AlterPartitionAssignments(ctx,
-		kadm.AlterPartitionAssignmentsReq{"t": {partition: {n.id, others[0].id, others[1].id}}})
+		kadm.AlterPartitionAssignmentsReq{"t": {partition: {n.NodeID, others[0].NodeID, others[1].NodeID}}})
 	need(c.t, errors.Join(err, assigned.Error()))
 	await(c.t, func() error {
 		_, electErr := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{"t": {partition: {}}})
 		topics, err := adm.ListTopics(ctx, "t")
-		if topics["t"].Partitions[partition].Leader != n.id {
-			return errors.Join(fmt.Errorf("node %d does not lead t-%d", n.id, partition), electErr, err)
+		if topics["t"].Partitions[partition].Leader != n.NodeID {
+			return errors.Join(fmt.Errorf("node %d does not lead t-%d", n.NodeID, partition), electErr, err)
 		}
 		return nil
 	})
@@ -115,11 +116,11 @@ func uploads(r *http.Request, file string) bool {
 }
 
 // duringUpload holds a node's next upload of such a file while act runs, and returns the file's key.
-func (c *cluster) duringUpload(n *node, file string, act func()) (key string) {
+func (c *cluster) duringUpload(n *process.Node, file string, act func()) (key string) {
 	c.t.Helper()
 	held, release := make(chan string), make(chan struct{})
 	defer close(release)
-	n.proxy.Intercept(func(r *http.Request) seaweed.Fault {
+	c.proxies[n].Intercept(func(r *http.Request) seaweed.Fault {
 		if uploads(r, file) {
 			select {
 			case held <- r.URL.Path[strings.Index(r.URL.Path, "/tables/")+1:]:
@@ -133,23 +134,23 @@ func (c *cluster) duringUpload(n *node, file string, act func()) (key string) {
 	case key = <-held:
 		act()
 	case <-patient(c.t).Done():
-		c.t.Fatalf("node %d does not upload %s", n.id, file)
+		c.t.Fatalf("node %d does not upload %s", n.NodeID, file)
 	}
 	return key
 }
 
 // killDuringUpload restarts the node only after the others have committed without it.
-func (c *cluster) killDuringUpload(n *node, file string) {
-	c.duringUpload(n, file, n.running.Kill)
+func (c *cluster) killDuringUpload(n *process.Node, file string) {
+	c.duringUpload(n, file, n.Kill)
 	c.awaitCommit(c.others(n)[0])
-	c.start(n)
+	c.Start(n)
 }
 
 func (c *cluster) killControllerBeforeSwap() {
 	committer, controller := c.committer(), c.controller()
-	c.duringUpload(committer, metadataFile, controller.running.Kill)
+	c.duringUpload(committer, metadataFile, controller.Kill)
 	c.awaitCommit(c.others(controller)[0])
-	c.start(controller)
+	c.Start(controller)
 }
 
 func (c *cluster) freezeCommitterBeforeSwap() {
@@ -159,18 +160,18 @@ func (c *cluster) freezeCommitterBeforeSwap() {
 	c.signal(syscall.SIGCONT, n)
 }
 
-func (c *cluster) signal(s syscall.Signal, nodes ...*node) {
+func (c *cluster) signal(s syscall.Signal, nodes ...*process.Node) {
 	for _, n := range nodes {
-		need(c.t, syscall.Kill(n.running.ID(), s))
+		need(c.t, n.Signal(s))
 	}
 }
 
 // failStore applies choose to the requests of all nodes until done returns nil.
 func (c *cluster) failStore(choose func(*http.Request) seaweed.Fault, done func() error) {
 	c.t.Helper()
-	for _, n := range c.nodes {
-		n.proxy.Intercept(choose)
-		defer n.proxy.Intercept(func(*http.Request) seaweed.Fault { return seaweed.NoFault })
+	for _, n := range c.Nodes {
+		c.proxies[n].Intercept(choose)
+		defer c.proxies[n].Intercept(func(*http.Request) seaweed.Fault { return seaweed.NoFault })
 	}
 	await(c.t, done)
 }
@@ -180,7 +181,7 @@ const commitFailing = `ottla_table_failing_seconds\{[^}]*work="commit"`
 func (c *cluster) failStoreUntilRetentionWaits() {
 	n := c.committer()
 	c.failStore(func(*http.Request) seaweed.Fault { return seaweed.Unavailable }, func() error {
-		return errors.Join(n.reports(commitFailing), n.reports("ottla_table_retention_waiting_partitions"))
+		return errors.Join(reports(n, commitFailing), reports(n, "ottla_table_retention_waiting_partitions"))
 	})
 }
 
@@ -189,7 +190,7 @@ func (c *cluster) loseResponses() {
 	for _, file := range []string{dataFile, manifestFile, metadataFile, versionHint} {
 		n := c.committer()
 		await(c.t, func() error {
-			if n.reports(commitFailing) == nil {
+			if reports(n, commitFailing) == nil {
 				return errors.New("commits still fail")
 			}
 			return nil
@@ -202,16 +203,16 @@ func (c *cluster) loseResponses() {
 			lost.Add(1)
 			return seaweed.LostResponse
 		}, func() error {
-			return errors.Join(atLeast("lost responses to "+file, int(lost.Load()), 2), n.reports(commitFailing))
+			return errors.Join(atLeast("lost responses to "+file, int(lost.Load()), 2), reports(n, commitFailing))
 		})
 	}
 }
 
 // reports returns nil if a series that begins with the pattern is above zero.
-func (n *node) reports(series string) error {
-	metrics, err := get("http://" + n.http + "/metrics")
+func reports(n *process.Node, series string) error {
+	metrics, err := get("http://" + n.HTTP + "/metrics")
 	if err == nil && !regexp.MustCompile(`(?m)^`+series+`\S* [0.]*[1-9]`).Match(metrics) {
-		return fmt.Errorf("%s is zero on node %d", series, n.id)
+		return fmt.Errorf("%s is zero on node %d", series, n.NodeID)
 	}
 	return err
 }

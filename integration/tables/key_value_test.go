@@ -106,6 +106,6 @@ func backfillReadsTheBucket(t *testing.T, c *cluster) {
 		[]kadm.AlterConfig{{Name: "ottla.iceberg.mode", Value: new("key_value")}}, "t")
 	need(t, err)
 	need(t, altered[0].Err)
-	c.awaitRows(c.nodes[0].catalog(), "ottla.t", 400)
+	c.awaitRows(catalogOf(c.Nodes[0]), "ottla.t", 400)
 	c.expectTopic("t")
 }

@@ -13,14 +13,15 @@ import (
 	"strings"
 
 	"ottla/integration/lake"
+	"ottla/integration/process"
 	"ottla/integration/seaweed"
 )
 
-func (n *node) catalog() string { return "http://" + n.http + "/iceberg" }
+func catalogOf(n *process.Node) string { return "http://" + n.HTTP + "/iceberg" }
 
 // query asks for a whole table, at the external catalog or else the first node's.
 func (c *cluster) query(table string) lake.Query {
-	catalog := cmp.Or(c.settings["ottla.iceberg.catalog.url"], c.nodes[0].catalog())
+	catalog := cmp.Or(c.settings["ottla.iceberg.catalog.url"], catalogOf(c.Nodes[0]))
 	return lake.Query{Table: table, Catalog: map[string]string{"uri": catalog}, S3: lake.S3{
 		Address: c.store.Address, Region: seaweed.Region,
 		AccessKey: seaweed.ReaderAccessKey, SecretKey: seaweed.SecretKey,

@@ -79,7 +79,7 @@ func (h *history) showSchemaChanges() {
 	for _, v := range h.versions {
 		h.add(v)
 		h.expectFiltered(v, h.expectDecoded())
-		if status := h.ottla("storage", "status", h.topic); !strings.Contains(status, v.Reported) {
+		if status := h.Ottla("storage", "status", h.topic); !strings.Contains(status, v.Reported) {
 			h.t.Errorf("the status does not report %s:\n%s", v.Reported, status)
 		}
 	}
@@ -212,7 +212,7 @@ func typedRowOf(r *kgo.Record, schemaID int, fields lake.Row) lake.Row {
 }
 
 func (c *cluster) registry() *sr.Client {
-	client, err := sr.NewClient(sr.URLs("http://"+c.nodes[0].http+"/registry"), sr.HTTPClient(httpClient))
+	client, err := sr.NewClient(sr.URLs("http://"+c.Nodes[0].HTTP+"/registry"), sr.HTTPClient(httpClient))
 	need(c.t, err)
 	return client
 }

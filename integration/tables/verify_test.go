@@ -18,7 +18,7 @@ func verifyFindsDamageWithABrokerDown(t *testing.T, c *cluster) {
 		c.produce(c.client(), batch(topic, 1, 1, "plain", day(0))...)
 		c.flush(topic)
 	}
-	if got := c.ottla("storage", "verify", "--deep"); !strings.Contains(got, "verified 2 objects") {
+	if got := c.Ottla("storage", "verify", "--deep"); !strings.Contains(got, "verified 2 objects") {
 		t.Errorf("each file must count once:\n%s", got)
 	}
 
@@ -34,9 +34,9 @@ func verifyFindsDamageWithABrokerDown(t *testing.T, c *cluster) {
 	missing, corrupt := files[0], files[1]
 	need(t, store.Delete(patient(t), []string{missing.Key}))
 	need(t, store.Put(patient(t), corrupt.Key, bytes.NewReader(make([]byte, corrupt.Size)), corrupt.Size))
-	c.nodes[0].running.Kill()
+	c.Nodes[0].Kill()
 	for depth, key := range map[string]string{"--deep=false": missing.Key, "--deep": corrupt.Key} {
-		if _, err := c.try("storage", "verify", depth); err == nil || !strings.Contains(err.Error(), key) {
+		if err := c.Try("storage", "verify", depth).Err; err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("%s must name %s: %v", depth, key, err)
 		}
 	}

@@ -1,0 +1,24 @@
+package process
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+)
+
+// Binary is the result of `make build`, relative to the directory of a suite.
+const Binary = "../../bin/ottla"
+
+// Build compiles this tree's ottla to path. The flags are those of `go build`.
+func Build(path string, flags ...string) error { return BuildFrom(".", path, flags...) }
+
+// BuildFrom is Build for the source tree that contains dir.
+func BuildFrom(dir, path string, flags ...string) error {
+	args := slices.Concat([]string{"build", "-trimpath", "-o", path}, flags, []string{"ottla/cmd/ottla"})
+	cmd := exec.Command("go", args...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s: %w\n%s", path, err, out)
+	}
+	return nil
+}
