@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/purgatory"
@@ -28,11 +30,6 @@ func (m *Manager) Leadership(id protocol.TopicID, partition int32, epoch protoco
 		return nil, m.missing(id, partition)
 	}
 	return &Leadership{partition: p, epoch: epoch}, nil
-}
-
-// Leadership is Manager.Leadership for the partition's current leadership.
-func (p *Partition) Leadership() *Leadership {
-	return &Leadership{partition: p, epoch: p.Offsets().Since}
 }
 
 // Since is the epoch in which the leadership began that this one is a part of; its own, if this broker does not lead in that.
@@ -126,11 +123,15 @@ func (l *Leadership) Offsets() (log.Offsets, error) {
 func (l *Leadership) Await(at protocol.Offset, wake func()) {
 	l.waiter.Finish() // of the wait before; of none, it does nothing
 	l.wake = wake
-	p := l.partition
-	leads := func() bool { return p.leadsSince(l.epoch, protocol.LeaderEpoch(p.epoch.Load())) }
-	if !p.manager.waits.StartAsLeader(&l.waiter, (*leadershipWaker)(l), p.Waiters(), at, leads) {
+	l.partition.manager.waits.Start(&l.waiter, (*leadershipWaker)(l), time.Time{})
+	l.waiter.Offset(l.partition.Waiters(), at)
+	// A leadership that ended before the condition was registered has failed others, not this one; one that ends from here on fails it.
+	if !l.partition.leadsSince(l.epoch, protocol.LeaderEpoch(l.partition.epoch.Load())) {
+		l.waiter.Finish()
 		wake()
+		return
 	}
+	l.waiter.Ready(0)
 }
 
 // leadershipWaker is the Leadership as the purgatory sees it. The wait is over when it calls, so the next one may begin meanwhile.

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -163,11 +164,14 @@ func AwaitCommit(
 ) error {
 	var waiter purgatory.Waiter
 	woken := make(signal)
-	// In another leadership the offset may be another record's.
-	leads := func() bool { return since != protocol.NoLeaderEpoch && l.Offsets().Since == since }
-	if !waits.StartAsLeader(&waiter, woken, l.Waiters(), offset+1, leads) {
+	waits.Start(&waiter, woken, time.Time{})
+	waiter.Offset(l.Waiters(), offset+1)
+	// In another leadership the offset may be another record's. A change from here on fails the waiter.
+	if since == protocol.NoLeaderEpoch || l.Offsets().Since != since {
+		waiter.Finish()
 		return errLeaderChanged
 	}
+	waiter.Ready(0)
 	select {
 	case <-woken:
 	case <-ctx.Done():

@@ -80,7 +80,10 @@ func (l deadLetterLogs) ReadBatch(source protocol.TopicIDPartition, at protocol.
 	if err != nil {
 		return nil, err
 	}
-	leadership := p.Leadership()
+	leadership, err := l.Replicas.Leadership(source.ID, source.Partition, p.Offsets().Since)
+	if err != nil {
+		return nil, err
+	}
 	offsets, err := leadership.Offsets()
 	if at = max(at, offsets.LogStart); err != nil || at >= offsets.LogEnd {
 		return nil, err

@@ -248,13 +248,14 @@ func (n *Node) openHandlers(context.Context) error {
 	o.OutOfContact = n.metrics.controller.OutOfContact
 	// Set by role, because an interface that holds a nil pointer is not nil.
 	if n.has(protocol.RoleBroker) {
-		partitions := leaders{n.replicas}
+		partitions, routes := leaders{n.replicas}, n.host.Ingest.Router
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
 		o.Nodes.ShareCoordinator = n.shareState.coordinator
 		n.host.ServeRelays(o.Nodes)
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
-		o.Router = &n.host.Ingest.Router
+		o.ProduceMirrored, o.Diskless = routes.Mirror, routes.Diskless
+		o.NewRecordCheck = func() handlers.RecordCheck { return routes.NewCheck() }
 	}
 	for _, f := range n.features {
 		if f.Serve != nil {

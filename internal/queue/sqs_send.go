@@ -47,12 +47,20 @@ func (q *Queues) sendLog(id protocol.TopicIDPartition) (send.Log, error) {
 	return struct {
 		send.Writer
 		send.Reader
-	}{writer, sendReader{p}}, err
+	}{writer, sendReader{p, q.Replicas, id}}, err
 }
 
 // sendReader implements send.Reader.
-type sendReader struct{ *replica.Partition }
+type sendReader struct {
+	*replica.Partition
+	replicas *replica.Manager
+	id       protocol.TopicIDPartition
+}
 
 func (r sendReader) Read(from protocol.Offset, buf []byte) ([]byte, error) {
-	return r.Leadership().Read(from, buf)
+	leadership, err := r.replicas.Leadership(r.id.ID, r.id.Partition, r.Offsets().Since)
+	if err != nil {
+		return nil, err
+	}
+	return leadership.Read(from, buf)
 }

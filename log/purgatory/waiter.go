@@ -69,19 +69,6 @@ func (p *Purgatory) Start(w *Waiter, wake Waker, deadline time.Time) {
 	w.hurt.Store(false)
 }
 
-// StartAsLeader has w wait, without a deadline, until l reaches at within one leadership. If leads says that this has
-// ended, it returns false and never calls wake.
-func (p *Purgatory) StartAsLeader(w *Waiter, wake Waker, l *List, at protocol.Offset, leads func() bool) bool {
-	p.Start(w, wake, time.Time{})
-	w.Offset(l, at)
-	if !leads() { // only a leadership that ends from here on fails the waiter
-		w.Finish()
-		return false
-	}
-	w.Ready(0)
-	return true
-}
-
 // Offset adds a condition: l must reach at. It compares with where l is now, so an Advance since the caller's append is not lost.
 func (w *Waiter) Offset(l *List, at protocol.Offset) {
 	n := w.take(l)

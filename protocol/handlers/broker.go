@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/internal/ingest"
 	"ottla/internal/ingest/intake"
 	"ottla/internal/ingest/produce"
 	"ottla/log"
@@ -198,8 +197,6 @@ type Options struct {
 	// Diskless takes the batches of diskless topics; nil: they are appended like others. With it, each Partition
 	// must have the methods Prepare, KnowsProducer and HasBatch of log.Log.
 	Diskless intake.Writer
-	// Router, if set, takes the place of NewRecordCheck, ProduceMirrored and Diskless.
-	Router *ingest.Router
 	// AskLeader calls another broker's Handlers.AnswerZoneReplica; nil: a zone's replica forwards nothing.
 	AskLeader func(ctx context.Context, leader protocol.BrokerID, request []byte) ([]byte, error)
 	// Registry is the schema registry; nil: protocol.RegistryTag is ignored.

@@ -25,9 +25,6 @@ type RecordCheck interface {
 }
 
 func (h *Handlers) newRouter() *ingest.Router {
-	if h.Router != nil {
-		return h.Router
-	}
 	r := &ingest.Router{
 		Image:   func() *image.Image { return h.Controller.Image() },
 		Storage: h.Storage, Mirror: h.ProduceMirrored, Diskless: h.Diskless,
