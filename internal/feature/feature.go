@@ -33,7 +33,8 @@ type Feature struct {
 }
 
 // Route is a feature's part of the HTTP address. The node asks for it before it opens the feature, so the handler
-// answers that the node is starting until Feature.Start.
+// answers that the node is starting until Feature.Start. Until then it must not read the Host, which the node is
+// still filling in.
 type Route struct {
 	Serves  func(*http.Request) bool
 	Handler http.HandlerFunc // checks logins itself

@@ -13,7 +13,6 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/membership"
 	"ottla/internal/base/limits"
-	"ottla/internal/base/relay"
 	"ottla/internal/httpserver"
 	"ottla/internal/ingest"
 	"ottla/log"
@@ -81,9 +80,8 @@ type Core struct {
 	Ingest     ingest.Local     // set after the features are opened, because they provide its routes
 	Server     *server.Server
 	Handlers   func() *handlers.Handlers
-	PeerLogger *slog.Logger // for the absence of other nodes
-
-	relays map[int16]*relay.Relay // by peer key
+	Relays     map[int16]func(protocol.BrokerID, []byte) error // handlers.Nodes.Relays
+	PeerLogger *slog.Logger                                    // for the absence of other nodes
 }
 
 // HTTP is the node's HTTP server.

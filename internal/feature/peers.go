@@ -2,50 +2,47 @@ package feature
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"ottla/internal/base/relay"
 	"ottla/protocol"
 	"ottla/protocol/client"
-	"ottla/protocol/handlers"
-	"ottla/protocol/peer"
 )
 
 // OpenRelay opens both ends of a peer key with relayed calls. It must run before Feature.Serve.
 func (h *Host) OpenRelay(purpose string, o relay.Options) *relay.Relay {
-	pool := h.OpenPool(purpose)
+	pool := h.OpenPoolWith(purpose, h.Self.BrokerConnection())
 	o.Logger = h.Logger
 	o.MetadataOffset = func() protocol.Offset { return h.Image().Offset() }
 	o.Connect = func(ctx context.Context, to protocol.BrokerID) (relay.Conn, error) {
 		return pool.ConnFor(ctx, to, o.Key, 0)
 	}
-	if o.Key == peer.KeyCatalog || o.Key == peer.KeyRegistry || o.Key == peer.KeyShareGroups {
-		o.Ordered = &relay.Ordered{Pool: pool, SlowPool: h.OpenPool(purpose + "-slow"), Registration: h.registration}
-	}
 	r := relay.New(o)
-	if h.relays == nil {
-		h.relays = map[int16]*relay.Relay{}
+	if h.Relays == nil {
+		h.Relays = map[int16]func(protocol.BrokerID, []byte) error{}
 	}
-	h.relays[o.Key] = r
+	h.Relays[o.Key] = r.Deliver
 	h.OnStop(Closing(r.Close))
 	return r
 }
 
-// ServeRelays lets other nodes reach a broker's relays, all of which must be open.
-func (h *Host) ServeRelays(nodes *handlers.Nodes) {
-	nodes.Catalog, nodes.ShareGroups = h.relays[peer.KeyCatalog], h.relays[peer.KeyShareGroups].Serve
-	nodes.Relays = map[int16]func(protocol.BrokerID, []byte) error{}
-	for key, r := range h.relays {
-		nodes.Relays[key] = r.Deliver
+// OpenCalls returns the caller's end of a peer key whose replies come back in order on the same connection. It has
+// the errors of relay.Relay.Call. Unlike a relay, it works for a node that the callee cannot connect to.
+func (h *Host) OpenCalls(purpose string, key int16) func(context.Context, protocol.BrokerID, []byte) ([]byte, error) {
+	pool := h.OpenPool(purpose)
+	return func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
+		if err := pool.Connect(ctx, to); err != nil {
+			return nil, fmt.Errorf("%w: %w", relay.ErrNotSent, err)
+		}
+		response, err := pool.CallOwn(ctx, to, key, 0, request)
+		if errors.Is(err, client.ErrBusy) {
+			return nil, fmt.Errorf("%w: %w", relay.ErrNotSent, err)
+		} else if err != nil {
+			return nil, fmt.Errorf("%w: %w", relay.ErrNoReply, err)
+		}
+		return response, nil
 	}
-}
-
-// registration implements relay.Ordered.Registration. A broker's epoch is the offset of its registration.
-func (h *Host) registration() (protocol.Offset, bool) {
-	b := h.Image().Broker(h.ID)
-	if b == nil || b.Incarnation != h.Self.Incarnation() {
-		return 0, false
-	}
-	return protocol.Offset(b.Epoch), true
 }
 
 // OpenPool opens a pool of connections to other brokers, which the node closes in its turn.

@@ -250,8 +250,7 @@ func (n *Node) openHandlers(context.Context) error {
 	if n.has(protocol.RoleBroker) {
 		partitions, routes := leaders{n.replicas}, n.host.Ingest.Router
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
-		o.Nodes.ShareCoordinator = n.shareState.coordinator
-		n.host.ServeRelays(o.Nodes)
+		o.Nodes.ShareCoordinator, o.Nodes.Relays = n.shareState.coordinator, n.host.Relays
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 		o.ProduceMirrored, o.Diskless = routes.Mirror, routes.Diskless

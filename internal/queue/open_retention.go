@@ -1,11 +1,9 @@
 package queue
 
 import (
-	"context"
 	"slices"
 
 	"ottla/controller/image"
-	"ottla/internal/base/relay"
 	"ottla/internal/queue/retention"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -15,11 +13,9 @@ import (
 // OpenRetention opens the deletion of finished records.
 // No goroutine starts until a topic has ottla.retention=until-finished.
 func (q *Queues) OpenRetention() {
-	serve := func(ctx context.Context, request []byte) ([]byte, error) { return q.Trimmer.Serve(ctx, request) }
-	calls := q.OpenRelay("retention", relay.Options{Key: peer.KeyShareGroups, Handle: serve})
 	authorizer := q.Authorizer
 	q.Trimmer = retention.New(retention.Options{
-		Broker: q.ID, Image: q.Image, Remote: calls.Call, Logger: q.Logger,
+		Broker: q.ID, Image: q.Image, Logger: q.Logger,
 		Groups: q.Groups.ShareGroupsOf, Positions: q.States.Positions, List: q.States.List,
 		MayFinish: func(img *image.Image, group, topic string) bool {
 			return authorizer == nil || authorizer.MayFinish(img, group, topic)
@@ -29,6 +25,7 @@ func (q *Queues) OpenRetention() {
 		Leader: func(id protocol.TopicIDPartition) (retention.Log, error) {
 			return q.Replicas.Leader(id.ID, id.Partition)
 		},
+		Remote: q.OpenCalls("retention", peer.KeyShareGroups),
 	})
 	q.RunOnceUsed("retention of queues", q.Trimmer.Run, func(img *image.Image, d *image.Delta) bool {
 		return slices.ContainsFunc(d.Configs, func(c image.ConfigChange) bool {

@@ -76,7 +76,7 @@ func (q *Queues) follow(img *image.Image, d *image.Delta) {
 
 func (q *Queues) serve(o *handlers.Options) {
 	q.quotas = o.Quotas
-	o.Shares, o.ShareGroupsIn = shares{q.Shares, q}, q.Trimmer.GroupsIn
+	o.Shares, o.ShareGroupsIn, o.Nodes.ShareGroups = shares{q.Shares, q}, q.Trimmer.GroupsIn, q.Trimmer.Serve
 }
 
 // Lead takes the share partitions that this broker leads, every few seconds.

@@ -1,7 +1,7 @@
 package registry
 
 // This file carries requests over the Kafka protocol: a client's under protocol.RegistryTag, and another
-// node's under peer.KeyRegistry. The payload of that key has the caller as a line of JSON before the request.
+// node's under peer.KeyRegistry. Version 0 of that key has the caller as a line of JSON before the request.
 
 import (
 	"bytes"
@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"time"
 
-	"ottla/internal/base/async"
 	"ottla/internal/base/relay"
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
@@ -40,14 +39,6 @@ func (r *Registry) StartForwarded(encoded []byte, done func([]byte)) (release fu
 			return r.respond(nil, err)
 		}
 		return r.respond(r.answer(ctx, req))
-	})
-}
-
-// ServeForwarded is the relay.Handler of peer.KeyRegistry. The response counts against the budget until ctx ends.
-func (r *Registry) ServeForwarded(ctx context.Context, encoded []byte) ([]byte, error) {
-	return async.Await(ctx, func(done func([]byte)) {
-		release := r.StartForwarded(encoded, done)
-		context.AfterFunc(ctx, release)
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 	"ottla/controller/record"
 	"ottla/group/runtime"
 	"ottla/internal/base/async"
-	"ottla/internal/base/relay"
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/internal/registry/api"
@@ -41,12 +40,9 @@ func (p *Parts) Open() feature.Feature {
 	metrics := runtime.NewMetrics(p.Metrics, protocol.RegistryTopic)
 	coordinator := store.NewCoordinator(store.Options{Settle: p.Logs.Settle, Logger: p.Logger, Metrics: metrics})
 	cluster := &hostCluster{host: p.Host}
-	var service *Registry
-	serve := func(ctx context.Context, request []byte) ([]byte, error) { return service.ServeForwarded(ctx, request) }
-	calls := p.OpenRelay("registry", relay.Options{Key: peer.KeyRegistry, Handle: serve})
 	o := Options{
 		ClusterID: p.ClusterID, Version: report.Version,
-		Node: p.ID, Cluster: cluster, Coordinator: coordinator, Forward: calls.CallWithHint,
+		Node: p.ID, Cluster: cluster, Coordinator: coordinator, Forward: p.forwarder(),
 		Off:        p.Static().String(modeKey) == "off",
 		MaxBytes:   func() int64 { return p.Settings().Int("ottla.registry.max.bytes") },
 		CacheBytes: int(p.Static().Int("ottla.registry.cache.bytes")),
@@ -55,7 +51,7 @@ func (p *Parts) Open() feature.Feature {
 	if p.Authorizer != nil {
 		o.Allowed = p.Authorizer.AllowedFrom
 	}
-	service = New(o)
+	service := New(o)
 	p.service = service
 	p.OnStop(func(ctx context.Context) error {
 		service.Close()
@@ -81,6 +77,17 @@ func (p *Parts) Open() feature.Feature {
 		Report: func(to *report.Node, _ *image.Image, _ feature.DescribeCheck) {
 			feature.ReportLoadFailures(to, metrics.LoadFailures())
 		},
+	}
+}
+
+// forwarder returns Options.Forward.
+func (p *Parts) forwarder() func(context.Context, protocol.BrokerID, bool, []byte) ([]byte, error) {
+	lookups, others := p.OpenCalls("registry-lookups", peer.KeyRegistry), p.OpenCalls("registry", peer.KeyRegistry)
+	return func(ctx context.Context, to protocol.BrokerID, slow bool, request []byte) ([]byte, error) {
+		if slow {
+			return others(ctx, to, request)
+		}
+		return lookups(ctx, to, request)
 	}
 }
 

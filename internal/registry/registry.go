@@ -39,7 +39,8 @@ type Options struct {
 	Version     string // of ottla
 	Cluster     Cluster
 	Coordinator *store.Coordinator
-	// Forward brings a request to another broker's ServeForwarded; see relay.Relay.CallWithHint.
+	// Forward brings a request to another broker's StartForwarded. A connection answers in order, so slow
+	// requests must not share one with the others.
 	Forward func(ctx context.Context, to protocol.BrokerID, slow bool, request []byte) ([]byte, error)
 	// Allowed checks the ACLs. With nil, every user may do everything.
 	Allowed func(protocol.Principal, netip.Addr, protocol.Operation, protocol.Resource) bool

@@ -159,7 +159,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	return feature.Feature{
 		Follow: follow, Start: s.startJournal, Obstacle: restored.obstacle,
 		Serve: func(o *handlers.Options) {
-			o.Storage, o.AskLeader = s.Service, s.zones.leaders.Call
+			o.Storage, o.Nodes.Catalog, o.AskLeader = s.Service, objects.coordinator, s.zones.leaders.Call
 		},
 		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
 			to.HasStore, to.CutOff = namesStore || img.StorageID() != "", img.CutOff(broker)

@@ -9,7 +9,6 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/group/runtime"
-	"ottla/internal/base/relay"
 	"ottla/internal/feature"
 	"ottla/internal/storage/catalog"
 	"ottla/protocol"
@@ -20,8 +19,9 @@ import (
 
 // objectCatalog holds the components of the catalog of tiered storage.
 type objectCatalog struct {
-	collector *catalog.Collector
-	metrics   *runtime.Metrics
+	coordinator *catalog.Coordinator // implements handlers.Catalog
+	collector   *catalog.Collector
+	metrics     *runtime.Metrics
 }
 
 // openCatalog opens the catalog, which follows the leaderships of __ottla_objects. Of collect, the caller
@@ -29,16 +29,16 @@ type objectCatalog struct {
 func (s *Parts) openCatalog(collect catalog.CollectorOptions) objectCatalog {
 	cluster := catalogCluster{s.Host}
 	c := objectCatalog{metrics: runtime.NewMetrics(s.Metrics, catalog.Topic)}
-	coordinator := catalog.NewCoordinator(catalog.CoordinatorOptions{
+	c.coordinator = catalog.NewCoordinator(catalog.CoordinatorOptions{
 		Cluster: cluster, Settle: s.Logs.Settle, Logger: s.Logger, Metrics: c.metrics,
 	})
-	calls := s.OpenRelay("catalog", relay.Options{Key: peer.KeyCatalog, Handle: coordinator.Serve})
 	s.Catalog = catalog.NewClient(catalog.ClientOptions{
-		Broker: s.ID, Cluster: cluster, Local: coordinator, Remote: calls.Call,
+		Broker: s.ID, Cluster: cluster, Local: c.coordinator,
+		Remote:      s.OpenCalls("catalog", peer.KeyCatalog),
 		CreateTopic: s.TopicCreator(catalog.Topic),
 		MayDiscard:  func() bool { return s.Image().MetadataLevel() >= record.LevelOfCustody },
 	})
-	collect.Host = collectedShards{coordinator, s.Host}
+	collect.Host = collectedShards{c.coordinator, s.Host}
 	collect.Logger, collect.Metrics = s.Logger, catalog.NewMetrics(s.Metrics)
 	collect.Metadata = func() catalog.Metadata { return catalogImage{s.Image()} }
 	collect.Delay = func() time.Duration { return s.Settings().Millis("ottla.storage.delete.delay.ms") }
@@ -52,9 +52,9 @@ func (s *Parts) openCatalog(collect catalog.CollectorOptions) objectCatalog {
 	var start sync.Once
 	var running sync.WaitGroup
 	shards := &feature.ShardFollower{
-		Host: s.Host, Topic: catalog.Topic, Resign: coordinator.Resign,
+		Host: s.Host, Topic: catalog.Topic, Resign: c.coordinator.Resign,
 		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
-			coordinator.Lead(shard, l.Since(), l)
+			c.coordinator.Lead(shard, l.Since(), l)
 			start.Do(func() { running.Go(func() { c.collector.Run(lifetime) }) })
 		},
 	}
@@ -71,7 +71,7 @@ func (s *Parts) openCatalog(collect catalog.CollectorOptions) objectCatalog {
 		stop()
 		start.Do(func() {}) // the collector must not start later
 		running.Wait()
-		return coordinator.Close(ctx)
+		return c.coordinator.Close(ctx)
 	})
 	return c
 }

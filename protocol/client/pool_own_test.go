@@ -62,7 +62,7 @@ func TestCallOwnReplacesASilentConnection(t *testing.T) {
 		if reply, err := call(0, "hello"); reply != "hello" || err != nil {
 			t.Errorf("%q, %v", reply, err)
 		}
-		if _, err := call(peer.RelayedVersion+1, "hello"); err == nil {
+		if _, err := call(1, "hello"); err == nil {
 			t.Error("a version that the broker lacks was sent")
 		}
 		if _, err := call(0, ""); !errors.Is(err, context.DeadlineExceeded) {

@@ -1,7 +1,7 @@
 package handlers
 
-// Registry (key 10008, see 10007_ordered.go): a node brings a request to the coordinator of the schema registry.
-// Only nodes of the cluster may call it, because the request names its user. The registry defines both bodies.
+// Registry (key 10008), version 0: a node brings a request to the coordinator of the schema registry. Only
+// nodes of the cluster may call it, because the request names its user. The registry defines both bodies.
 //
 // A client sends such a request to any broker, in DescribeCluster under protocol.RegistryTag. The registry
 // checks the ACLs of both.
@@ -12,6 +12,7 @@ import (
 	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/audit"
+	"ottla/protocol/server"
 )
 
 // Registry is the schema registry. Its methods do not wait, and keep nothing of request. They call done once,
@@ -22,6 +23,19 @@ type Registry interface {
 	Start(from audit.Client, request []byte, done func(response []byte)) (release func())
 	// StartForwarded begins a request that another node has brought.
 	StartForwarded(request []byte, done func(response []byte)) (release func())
+}
+
+func hasRegistry(o *Options) bool { return o.Nodes != nil && o.Registry != nil }
+
+func (h *Handlers) registry(row *row, c *server.Call) {
+	var release func()
+	r := &request{Handlers: h, call: c, row: row}
+	parked := parkRaw(r, c.Received.Add(defaultTimeout), func(c *server.Call, response []byte, err error) {
+		c.Reply.SetError(protocol.ErrorCode(err))
+		c.Reply.SetBuf(append(c.Reply.Buf(), response...))
+		release()
+	})
+	release = h.Registry.StartForwarded(c.Body, parked.calledWith)
 }
 
 // askRegistry parks a DescribeCluster request that has protocol.RegistryTag, and reports whether req is one.

@@ -60,9 +60,6 @@ func nodeTable() []row {
 	relayed := func(key int16) row {
 		return direct(key, ours(key), onPeers, forwardFrame, now, open(proved), (*Handlers).relay).when(hasNodes)
 	}
-	ordered := func(key int16, frame frame) row {
-		return direct(key, ours(key), onPeers, frame, later, open(proved), (*Handlers).orderedOrRelayed)
-	}
 	return []row{
 		direct(peer.KeyHello, ours(peer.KeyHello), everywhere, firstFrame, later, open("proves who calls"), (*Handlers).hello).when(hasNodes),
 		direct(peer.KeyRaft, ours(peer.KeyRaft), onPeers, raftFrame, now, open(proved), (*Handlers).raft).when(hasNodes),
@@ -71,10 +68,13 @@ func nodeTable() []row {
 		direct(peer.KeyCommitted, ours(peer.KeyCommitted), onPeers, committedFrame, later, open(proved), (*Handlers).committed).when(hasNodes),
 		direct(peer.KeyReplicate, ours(peer.KeyReplicate), onPeers, replicateFrame, later, open(proved), (*Handlers).replicate).when(hasNodes),
 		relayed(peer.KeyPointers),
-		ordered(peer.KeyCatalog, catalogFrame).when(hasCatalog),
-		ordered(peer.KeyRegistry, forwardFrame).when(hasRegistry),
+		direct(peer.KeyCatalog, ours(peer.KeyCatalog), onPeers, catalogFrame, later, open(proved),
+			(*Handlers).catalog).when(hasCatalog),
+		direct(peer.KeyRegistry, ours(peer.KeyRegistry), onPeers, forwardFrame, later, open(proved),
+			(*Handlers).registry).when(hasRegistry),
 		relayed(peer.KeyLease), relayed(peer.KeySend),
-		ordered(peer.KeyShareGroups, catalogFrame).when(hasShareGroups),
+		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), onPeers, catalogFrame, later, open(proved),
+			(*Handlers).shareGroups).when(hasShareGroups),
 		relayed(peer.KeyMirror), relayed(peer.KeyTables), relayed(peer.KeySweep), relayed(peer.KeyZones),
 		relayed(peer.KeyRepair),
 	}

@@ -41,9 +41,6 @@ const (
 	KeysEnd  = KeyReplicate + 1
 )
 
-// RelayedVersion is the version from which KeyCatalog, KeyRegistry and KeyShareGroups are one way, as KeyLease is.
-const RelayedVersion int16 = 1
-
 // Largest frames, in bytes without the four of the length.
 const (
 	// MaxHelloFrame holds before a connection's Hello was right, whatever the key.
@@ -68,9 +65,8 @@ type KeyVersions struct{ Key, Min, Max int16 }
 func Versions() []KeyVersions {
 	return []KeyVersions{
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
-		{KeyReplicate, 0, PackedReplicateVersion}, {KeyPointers, 0, 0},
-		{KeyCatalog, 0, RelayedVersion}, {KeyRegistry, 0, RelayedVersion},
-		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, RelayedVersion}, {KeyMirror, 0, 0}, {KeyTables, 0, 0},
+		{KeyReplicate, 0, PackedReplicateVersion}, {KeyPointers, 0, 0}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
+		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, 0}, {KeyMirror, 0, 0}, {KeyTables, 0, 0},
 		{KeySweep, 0, 0}, {KeyZones, 0, 0}, {KeyRepair, 0, 0},
 	}
 }

@@ -41,11 +41,6 @@ type outgoing struct {
 // Call runs another broker's Handler. An error is that of the Handler, or wraps ErrNotSent or ErrNoReply.
 // Concurrent calls run in any order.
 func (r *Relay) Call(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
-	return r.CallWithHint(ctx, to, false, request)
-}
-
-// CallWithHint is Call for a key with both quick and slow calls. The hint matters only to an ordered call.
-func (r *Relay) CallWithHint(ctx context.Context, to protocol.BrokerID, slow bool, request []byte) ([]byte, error) {
 	if len(request) > MaxRequestBytes {
 		return nil, protocol.Errorf(kerr.MessageTooLarge, "a call of %d bytes is too large to relay", len(request))
 	}
@@ -58,14 +53,10 @@ func (r *Relay) CallWithHint(ctx context.Context, to protocol.BrokerID, slow boo
 	if err != nil {
 		return nil, failure(ErrNotSent, to, err)
 	}
-	metadata, relayed := r.canRelay(conn)
-	if !relayed {
-		return r.callOrdered(ctx, to, slow, request)
-	}
 	id, call := r.register(to)
 	deadline, _ := ctx.Deadline()
 	timeout, replies := time.Until(deadline), r.repliesFrom(to)
-	m := message{kind: kindCall, number: id.number, metadata: metadata, timeout: timeout, payload: request}
+	m := message{kind: kindCall, number: id.number, metadata: r.o.MetadataOffset(), timeout: timeout, payload: request}
 	if err := r.send(ctx, conn, m); err != nil {
 		r.unregister(id)
 		return nil, failure(ErrNotSent, to, err)

@@ -5,7 +5,7 @@
 // carried it ends. A reply that is lost on its own is noticed at the call's deadline.
 //
 // Every call carries the offset of the caller's metadata, and runs when the callee's has reached it. So a leader
-// knows of a queue or a config that the client has just made through another node. Ordered has the exception.
+// knows of a queue or a config that the client has just made through another node.
 package relay
 
 import (
@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"ottla/protocol"
-	"ottla/protocol/peer"
 )
 
 // Handler answers a call on a goroutine of its own, and owns request. ctx ends when the caller gives up. The
@@ -28,12 +27,11 @@ type Handler func(ctx context.Context, request []byte) (response []byte, err err
 // Conn is a connection to another broker; see client.Conn.
 type Conn interface {
 	Send(ctx context.Context, key, version int16, body []byte) error
-	Version(key int16) (int16, bool)
 	Done() <-chan struct{}
 	End(cause error)
 }
 
-// Options configure a Relay. All but Undo, CallTime and Ordered are required.
+// Options configure a Relay. All but Undo and CallTime are required.
 type Options struct {
 	Key            int16
 	Connect        func(context.Context, protocol.BrokerID) (Conn, error)
@@ -45,8 +43,6 @@ type Options struct {
 	Undo func(request, response []byte) []byte
 	// CallTime bounds a call whose context has no earlier deadline. Zero is a minute.
 	CallTime time.Duration
-	// Ordered is set for the keys of peer.RelayedVersion.
-	Ordered *Ordered
 }
 
 // Relay is one broker's end of the calls of one peer key. It has goroutines only while it serves calls.
@@ -114,9 +110,5 @@ func (r *Relay) Deliver(from protocol.BrokerID, body []byte) error {
 }
 
 func (r *Relay) send(ctx context.Context, c Conn, m message) error {
-	var version int16
-	if r.o.Ordered != nil {
-		version = peer.RelayedVersion
-	}
-	return c.Send(ctx, r.o.Key, version, m.encode())
+	return c.Send(ctx, r.o.Key, 0, m.encode())
 }

@@ -20,7 +20,6 @@ import (
 type broker struct {
 	*Relay
 	id       protocol.BrokerID
-	version  int16
 	other    *broker
 	metadata atomic.Int64
 	waiting  atomic.Int32
@@ -30,8 +29,6 @@ type broker struct {
 
 func (b *broker) Done() <-chan struct{} { return b.ended }
 func (b *broker) End(error)             { close(b.ended) }
-
-func (b *broker) Version(int16) (int16, bool) { return b.other.version, true }
 
 func (b *broker) Send(_ context.Context, _, _ int16, body []byte) error {
 	if len(body) > peer.MaxForwardFrame {

@@ -21,7 +21,7 @@ const (
 	kindRefusal      // the handler was not run
 )
 
-// message is the body of a relayed key: these fields in this order, the payload without a length.
+// message is version 0 of a relay's key: these fields in this order, the payload without a length.
 type message struct {
 	kind     int8
 	number   int64

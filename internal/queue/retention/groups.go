@@ -1,6 +1,6 @@
 package retention
 
-// This file finds all share groups of some topics. It has the payloads of peer.KeyShareGroups, in JSON.
+// This file finds all share groups of some topics. It has version 0 of peer.KeyShareGroups, in JSON.
 
 import (
 	"context"
@@ -121,18 +121,18 @@ func (t *Trimmer) ask(ctx context.Context, broker protocol.BrokerID, req request
 	return resp, err
 }
 
-// Serve is the relay.Handler of peer.KeyShareGroups.
-func (t *Trimmer) Serve(ctx context.Context, body []byte) ([]byte, error) {
+// Serve answers the Trimmer of another broker. Unless body is malformed, it calls done once, from any
+// goroutine and possibly before it returns.
+func (t *Trimmer) Serve(body []byte, done func(response []byte)) error {
 	var req request
 	if err := json.Unmarshal(body, &req); err != nil {
-		return nil, fmt.Errorf("malformed request for share groups: %w", err)
+		return fmt.Errorf("malformed request for share groups: %w", err)
 	}
 	if len(req.Shards) == 0 {
-		return nil, errors.New("malformed request for share groups: it names no partition")
+		return errors.New("malformed request for share groups: it names no partition")
 	}
-	return async.Await(ctx, func(done func([]byte)) {
-		t.answer(req, func(resp response) { done(encode(resp)) })
-	})
+	t.answer(req, func(resp response) { done(encode(resp)) })
+	return nil
 }
 
 func (t *Trimmer) answer(req request, done func(response)) {

@@ -73,8 +73,9 @@ func TestAnotherBrokerReportsItsGroupsAndItsLoadingShards(t *testing.T) {
 	other := New(Options{Groups: func(shard int32, _ []string, done func(map[string][]string, error)) {
 		done(map[string][]string{"t": {"\xff"}}, map[int32]error{1: kerr.CoordinatorLoadInProgress}[shard])
 	}})
-	asker := New(Options{Remote: func(ctx context.Context, _ protocol.BrokerID, req []byte) ([]byte, error) {
-		return other.Serve(ctx, req)
+	asker := New(Options{Remote: func(_ context.Context, _ protocol.BrokerID, req []byte) (body []byte, err error) {
+		err = other.Serve(req, func(response []byte) { body = response })
+		return body, err
 	}})
 	resp, err := asker.ask(t.Context(), 2, request{Shards: []int32{0}})
 	if err != nil || resp.Error != "" || string(resp.Groups["t"][0]) != "\xff" {
@@ -84,7 +85,7 @@ func TestAnotherBrokerReportsItsGroupsAndItsLoadingShards(t *testing.T) {
 		t.Errorf("with a loading shard: got %+v, %v", resp, err)
 	}
 	for _, malformed := range []string{"", "{}", `{"shards":1}`} {
-		if _, err := other.Serve(t.Context(), []byte(malformed)); err == nil {
+		if other.Serve([]byte(malformed), nil) == nil {
 			t.Errorf("%q is accepted", malformed)
 		}
 	}

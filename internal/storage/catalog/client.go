@@ -145,7 +145,12 @@ func (c *Client) attempt(ctx context.Context, k call) page {
 	case leader != c.o.Broker:
 		return c.callRemote(ctx, leader, shard, k)
 	}
-	return c.o.Local.answer(ctx, shard, k)
+	var p page
+	if err := c.o.Local.Write(ctx, shard, answer(k.Request, &p)); err != nil {
+		return page{err: err}
+	}
+	p.entry.Ranges = p.entry.Ranges[endingBy(p.entry.Ranges, k.from):]
+	return p
 }
 
 func (c *Client) callRemote(ctx context.Context, leader protocol.BrokerID, shard int32, k call) page {
@@ -153,7 +158,10 @@ func (c *Client) callRemote(ctx context.Context, leader protocol.BrokerID, shard
 	defer cancel()
 	response, err := c.o.Remote(ctx, leader, k.encode())
 	if err != nil {
-		return unavailable("cannot call the leader of %s-%d: %v", Topic, shard, err)
+		return unavailable("broker %d, the leader of %s-%d, does not answer: %v", leader, Topic, shard, err)
+	}
+	if len(response) == 0 {
+		return unavailable("broker %d could not commit to %s-%d in time", leader, Topic, shard)
 	}
 	p, err := decodePage(response)
 	if err == nil && !p.last() && p.entry.Ranges[len(p.entry.Ranges)-1].Next <= k.from {

@@ -82,18 +82,23 @@ func (b *brokers) Locate(protocol.TopicID) (int32, protocol.BrokerID, bool) {
 }
 
 func (b *brokers) remote(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
-	response, err := b.coordinators[to].Serve(ctx, request)
-	if err != nil {
+	responses := make(chan []byte, 1)
+	if err := b.coordinators[to].Serve(request, func(response []byte) { responses <- response }); err != nil {
 		return nil, err
 	}
-	if max(len(request), len(response)) > peer.MaxCatalogFrame-1024 {
-		b.t.Errorf("a request of %d bytes has a response of %d", len(request), len(response))
+	select {
+	case response := <-responses:
+		if max(len(request), len(response)) > peer.MaxCatalogFrame-1024 {
+			b.t.Errorf("a request of %d bytes has a response of %d", len(request), len(response))
+		}
+		if after := b.afterRemote; after != nil {
+			b.afterRemote = nil
+			return response, after()
+		}
+		return response, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
-	if after := b.afterRemote; after != nil {
-		b.afterRemote = nil
-		return response, after()
-	}
-	return response, nil
 }
 
 // elect makes a broker load the log, without the records that were not committed.

@@ -101,19 +101,24 @@ func (c *Coordinator) Close(ctx context.Context) error {
 
 var errNotLeader = protocol.Errorf(kerr.NotCoordinator, "the broker leads no partition of %s", Topic)
 
-// Write implements Host.
-func (c *Coordinator) Write(ctx context.Context, shard int32, decide func(*Machine) []runtime.Record) error {
+// submit is Write without the wait. It calls done once, possibly before it returns.
+func (c *Coordinator) submit(shard int32, decide func(*Machine) []runtime.Record, done func(error)) {
 	c.mu.Lock()
 	r := c.runtime
 	c.mu.Unlock()
 	if r == nil {
-		return errNotLeader
+		done(errNotLeader)
+		return
 	}
-	result := make(chan error, 1)
-	done := func(err error) { result <- err }
 	r.Write(shard, func(m *Machine, _ time.Time) runtime.Effects {
 		return runtime.Effects{Records: decide(m), Ordered: true, Committed: func() { done(nil) }, Failed: done}
 	}, done)
+}
+
+// Write implements Host.
+func (c *Coordinator) Write(ctx context.Context, shard int32, decide func(*Machine) []runtime.Record) error {
+	result := make(chan error, 1)
+	c.submit(shard, decide, func(err error) { result <- err })
 	timeout := time.NewTimer(writeTimeout)
 	defer timeout.Stop()
 	select {
@@ -127,34 +132,35 @@ func (c *Coordinator) Write(ctx context.Context, shard int32, decide func(*Machi
 	}
 }
 
-// answer decides and commits k, and returns its outcome with all ranges from k.from on.
-func (c *Coordinator) answer(ctx context.Context, shard int32, k call) page {
-	var p page
-	err := c.Write(ctx, shard, func(m *Machine) []runtime.Record {
-		records, s, err := m.decide(k.Request)
-		p = page{entry: s.Entry, revision: s.revision, err: err}
+// answer returns a decision that stores the outcome of r, with all ranges, in p.
+func answer(r Request, p *page) func(*Machine) []runtime.Record {
+	return func(m *Machine) []runtime.Record {
+		records, s, err := m.decide(r)
+		*p = page{entry: s.Entry, revision: s.revision, err: err}
 		return records
-	})
-	if err != nil {
-		return page{err: err}
 	}
-	p.entry.Ranges = p.entry.Ranges[endingBy(p.entry.Ranges, k.from):]
-	return p
 }
 
-// Serve is the relay.Handler of peer.KeyCatalog.
-func (c *Coordinator) Serve(ctx context.Context, request []byte) ([]byte, error) {
-	k, err := decodeCall(request)
+// Serve answers the call of another broker, and keeps nothing of body. Unless body is malformed, it
+// calls done once, from any goroutine and possibly before it returns.
+func (c *Coordinator) Serve(body []byte, done func(response []byte)) error {
+	k, err := decodeCall(body)
 	if err != nil {
-		return nil, fmt.Errorf("catalog request: %w", err)
+		return fmt.Errorf("catalog request: %w", err)
 	}
-	p := page{err: errNotLeader}
+	var p page
+	respond := func(err error) {
+		if err != nil {
+			p = page{err: err}
+		}
+		ranges := p.entry.Ranges[endingBy(p.entry.Ranges, k.from):]
+		p.entry.Ranges = ranges[:min(len(ranges), cmp.Or(int(k.limit), pageSize))]
+		done(p.encode())
+	}
 	if shard, _, exists := c.o.Cluster.Locate(k.Partition.ID); exists {
-		p = c.answer(ctx, shard, k)
+		c.submit(shard, answer(k.Request, &p), respond)
+	} else {
+		respond(errNotLeader)
 	}
-	if err := ctx.Err(); err != nil {
-		return nil, err // in a page, the caller would take it for a final answer
-	}
-	p.entry.Ranges = p.entry.Ranges[:min(len(p.entry.Ranges), cmp.Or(int(k.limit), pageSize))]
-	return p.encode(), nil
+	return nil
 }

@@ -147,11 +147,7 @@ func (s *shard) Write(_ context.Context, _ int32, decide func(*Machine) []runtim
 func (s *shard) try(r Request) (Entry, error) {
 	var p page
 	r.Partition = orders
-	must(s.t, s.Write(context.Background(), 0, func(m *Machine) []runtime.Record {
-		records, state, err := m.decide(r)
-		p = page{entry: state.Entry, err: err}
-		return records
-	}))
+	must(s.t, s.Write(context.Background(), 0, answer(r, &p)))
 	return p.entry, p.err
 }
 

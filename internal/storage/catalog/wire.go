@@ -10,7 +10,7 @@ import (
 	"ottla/protocol"
 )
 
-// This file has the payloads of peer.KeyCatalog.
+// This file has version 0 of peer.KeyCatalog.
 
 const (
 	// pageSize is the most ranges in a response. With MaxObjects it keeps frames below 1 MiB.
