@@ -70,8 +70,9 @@ type Writer struct {
 
 // queue holds the requests of one share partition. Writer.mu guards it.
 type queue struct {
-	waiting []request
-	stalled string
+	waiting      []request
+	stalled      string
+	stalledTopic string // the dead-letter topic that stalled may name
 }
 
 type request struct {
@@ -174,16 +175,17 @@ func rangesOf(requests []request) []state.Range {
 
 // writeAll retries until a job is finished or ctx ends.
 func (w *Writer) writeAll(ctx context.Context, q *queue, j *job) error {
-	defer w.setStalled(q, "")
+	defer w.setStalled(q, "", "")
 	logger := w.o.Logger.With(slog.String("group", protocol.Printable(j.key.Group)),
 		slog.String("topic", w.sourceName(j.key)), slog.Int("partition", int(j.key.Partition)))
 	var logged time.Time
 	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
 	for failures := 0; len(j.rest) > 0; {
+		topic := w.configuredTopic(j.key)
 		err := w.attempt(ctx, j, logger)
 		if err == nil {
 			if failures >= alarmAfter {
-				w.setStalled(q, "")
+				w.setStalled(q, "", "")
 				logger.Info("dead letters are no longer stalled")
 			}
 			failures, logged = 0, time.Time{}
@@ -202,7 +204,7 @@ func (w *Writer) writeAll(ctx context.Context, q *queue, j *job) error {
 		}
 		w.o.Metrics.failures.Inc()
 		if failures++; failures >= alarmAfter {
-			w.setStalled(q, err.Error())
+			w.setStalled(q, topic, err.Error())
 			if now := time.Now(); now.Sub(logged) >= repeatAlarm {
 				logged = now
 				logger.Error("cannot write dead letters: the records are kept and the write is retried",
@@ -224,7 +226,7 @@ func pendingUntil(err error) <-chan struct{} {
 	return nil
 }
 
-func (w *Writer) setStalled(q *queue, reason string) {
+func (w *Writer) setStalled(q *queue, topic, reason string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -233,7 +235,7 @@ func (w *Writer) setStalled(q *queue, reason string) {
 	case q.stalled != "" && reason == "":
 		w.o.Metrics.failing.Dec()
 	}
-	q.stalled = reason
+	q.stalled, q.stalledTopic = reason, topic
 }
 
 // attempt writes the next batch of a job.
