@@ -23,6 +23,9 @@ func memoryLimitCases() []fault {
 	return []fault{{
 		id: "memory-limit", name: "every feature under load with highly compressible batches, in a cgroup of 512 MiB",
 		needs: []need{root, memoryCgroups}, run: featuresUnderMemoryLimit,
+	}, {
+		id: "memory-oversized", name: "stored batches that decompress to 250 MiB, in a cgroup of 512 MiB",
+		needs: []need{root, memoryCgroups}, run: oversizedBatchesUnderMemoryLimit,
 	}}
 }
 
@@ -152,16 +155,21 @@ func (n *node) verifyTables(topics []*loadedTopic) {
 		if !t.table {
 			continue
 		}
-		var status struct {
-			Tables []struct{ Rows, Rejected int64 }
-		}
-		output := n.command("storage", "status", t.name, "--output", "json")
-		n.rig.must(json.Unmarshal(output, &status), "status of %s", t.name)
-		got, want := status.Tables, t.end.Load()
+		got, want := n.tableRows(t.name), t.end.Load()
 		if len(got) != 1 || got[0].Rows == 0 || got[0].Rows+got[0].Rejected != want {
 			n.rig.Errorf("the table of %s has %+v, want %d records", t.name, got, want)
 		}
 	}
+}
+
+// tableRows counts the rows of a table and of its side table.
+type tableRows struct{ Rows, Rejected int64 }
+
+func (n *node) tableRows(topic string) []tableRows {
+	var status struct{ Tables []tableRows }
+	output := n.command("storage", "status", topic, "--output", "json")
+	n.rig.must(json.Unmarshal(output, &status), "status of %s", topic)
+	return status.Tables
 }
 
 // workers repeat steps until they are stopped. The first error fails the case and stops them all.

@@ -101,12 +101,7 @@ func (t *loadedTopic) start(w *workers, small, large [][]byte) {
 		if err != nil {
 			return err
 		}
-		var h batch.Header
-		err = batch.ParseHeader(b, &h)
-		h.BaseOffset = protocol.Offset(base)
-		t.acked = append(t.acked, h)
-		t.end.Store(int64(h.NextOffset()))
-		return err
+		return t.acknowledged(b, base)
 	})
 	for _, replays := range []bool{false, true} {
 		consumer, offset := dial(t.from), int64(0)
@@ -118,6 +113,16 @@ func (t *loadedTopic) start(w *workers, small, large [][]byte) {
 			return err
 		})
 	}
+}
+
+// acknowledged notes a batch that the node has stored.
+func (t *loadedTopic) acknowledged(b []byte, base int64) error {
+	var h batch.Header
+	err := batch.ParseHeader(b, &h)
+	h.BaseOffset = protocol.Offset(base)
+	t.acked = append(t.acked, h)
+	t.end.Store(int64(h.NextOffset()))
+	return err
 }
 
 // fetch visits the batches of one response, and returns the next offset.
