@@ -35,7 +35,7 @@ func (m *session) preparePromotion(ctx context.Context, run *promotionRun) ([]*s
 		}
 		return nil, refused, nil
 	}
-	if err := m.service.o.Refresh(ctx); err != nil { // the coordinator may have created topics
+	if err := m.service.broker.CatchUp(ctx); err != nil { // the coordinator may have created topics
 		return nil, nil, err
 	}
 	topics := m.mirrored(names)

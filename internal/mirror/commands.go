@@ -10,7 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/internal/base/retry"
+	"ottla/internal/feature"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
@@ -20,8 +24,9 @@ const (
 	// Each kind has its own limit, so that users who may only watch cannot keep a promotion from running.
 	maxQuestions, maxCommands = 32, 8
 
-	requestTimeout = time.Minute
-	quorumTimeout  = 10 * time.Second
+	requestTimeout   = time.Minute
+	quorumTimeout    = 10 * time.Second
+	heldCommandPause = 20 * time.Millisecond // while a new node holds its first writes
 )
 
 // Ask answers a tool's request. It returns at once, and calls done once. A command runs to its end even if its
@@ -100,17 +105,24 @@ func (s *Service) execute(ctx context.Context, req api.Request) (api.Response, e
 func (s *Service) admitCommand(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	if err := s.o.Refresh(ctx); err != nil {
+	if err := s.broker.CatchUp(ctx); err != nil {
 		return protocol.Errorf(kerr.RequestTimedOut,
 			"This cluster's controller does not answer (%v). Nothing was changed; see `ottla cluster health`.", err)
 	}
-	return s.o.AdmitCommand(ctx)
+	err := s.broker.CheckWrite()
+	for errors.Is(err, feature.ErrWritesHeld) && retry.Sleep(ctx, heldCommandPause) {
+		err = s.broker.CheckWrite()
+	}
+	if err != nil {
+		return err
+	}
+	return decide.RequireLevel(s.broker.Image(), record.LevelOfMirrors, "A mirror")
 }
 
 // spread returns once the brokers that answer have the current metadata, so that a client can use at any of them
 // what a command has just done.
 func (m *session) spread(ctx context.Context) {
-	if err := m.service.o.Refresh(ctx); err != nil {
+	if err := m.service.broker.CatchUp(ctx); err != nil {
 		m.link.Logger.Warn("cannot catch up with the controller after a command", "error", err)
 	}
 	m.callAll(ctx, call{})

@@ -95,12 +95,12 @@ func (s *Service) excuseStanding(ctx context.Context, old, altered *state.Mirror
 
 // plan checks m against its source.
 func (s *Service) plan(ctx context.Context, m *state.Mirror) api.Response {
-	client, err := source.NewClient(m.Source, s.o.Dial, source.Patient(m.Source))
+	client, err := source.NewClient(m.Source, s.broker.Dial, source.Patient(m.Source))
 	if err != nil {
 		return refusal(err)
 	}
 	defer client.Close()
-	plan, refused := survey.Plan(ctx, client, m, s.o.Local.Image(), s.o.Local)
+	plan, refused := survey.Plan(ctx, client, m, s.local.Image(), s.local)
 	return api.Response{Plan: &plan, Refused: refused}
 }
 
@@ -108,7 +108,7 @@ func reachedSource(r api.Response) bool { return r.Plan != nil && r.Plan.SourceB
 
 // store submits a creation or an alteration, and has the topics copied. Only the first can fail the command.
 func (s *Service) store(ctx context.Context, change state.Change, plan *api.Plan) (api.Response, error) {
-	if err := s.o.Submit(ctx, change); err != nil {
+	if err := s.broker.submit(ctx, change); err != nil {
 		return api.Response{}, err
 	}
 	if running, err := s.session(ctx, change.Mirror); err != nil {

@@ -26,7 +26,7 @@ type lasting struct {
 
 func (s *Service) startLasting(l *link.Link) *lasting {
 	ctx, stop := context.WithCancel(s.ctx)
-	f := forward.New(l, s.o.ForwardBytes, s.forwardLog, s.askLeader)
+	f := forward.New(l, s.broker.Budgets.Memory.Requests/4, s.forwardLog, s.askLeader)
 	if !s.spawn(func() { f.Run(ctx) }) {
 		f.Run(ctx) // ctx has ended, so this only closes it
 	}
@@ -34,7 +34,7 @@ func (s *Service) startLasting(l *link.Link) *lasting {
 }
 
 func (s *Service) forwardLog(id protocol.TopicIDPartition) (forward.Log, error) {
-	return s.o.Leader(id.ID, id.Partition)
+	return s.broker.Replicas.Mirrored(id.ID, id.Partition)
 }
 
 // askLeader implements forward.AskLeader.

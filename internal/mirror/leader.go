@@ -56,7 +56,7 @@ func (m *session) obey(orders []promotion.Order) (answers []promotion.Answer) {
 			continue
 		}
 		for _, id := range m.led([]*state.Topic{t}) {
-			if log, err := m.service.o.Leader(id.ID, id.Partition); err != nil {
+			if log, err := m.service.broker.Replicas.Mirrored(id.ID, id.Partition); err != nil {
 				p := protocol.TopicPartition{Topic: t.Name, Partition: id.Partition}
 				answers = append(answers, promotion.Answer{Partition: p, Waiting: err.Error()})
 			} else {

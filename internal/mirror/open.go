@@ -2,64 +2,42 @@ package mirror
 
 import (
 	"context"
-	"errors"
-	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
-	"ottla/controller/record"
 	"ottla/group"
 	"ottla/internal/base/async"
 	"ottla/internal/base/relay"
 	"ottla/internal/feature"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/meta/report"
+	"ottla/internal/mirror/copier"
 	"ottla/internal/mirror/groups"
-	"ottla/internal/mirror/survey"
+	"ottla/internal/mirror/source"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
 )
 
-const heldCommandPause = 20 * time.Millisecond
-
 // Parts holds a broker's components of mirroring. The caller of Open sets all but Service.
 type Parts struct {
 	*feature.Host
 	Groups    *groups.Coordinator // from NewGroups
-	Dial      func(ctx context.Context, network, address string) (net.Conn, error)
-	Upload    func(context.Context, protocol.TopicIDPartition, []byte) ([]byte, error) // see Options.Store
+	Dial      source.DialFunc
+	Upload    copier.Store
 	SaveTable func(context.Context, protocol.TopicID) error
 	Service   *Service
 }
 
 // Open opens mirroring.
 func (p *Parts) Open() feature.Feature {
-	var calls *relay.Relay
-	service := New(Options{
-		Broker: p.ID, Logger: p.Logger, Dial: p.Dial, Leader: p.Replicas.Mirrored, Groups: p.Groups,
-		Local:        survey.Local{Image: p.Image, Configs: p.SettingsIn, FreeBytes: p.freeBytes},
-		ForwardBytes: p.Budgets.Memory.Requests / 4,
-		Store:        p.Upload,
-		MemoryLimit:  p.Budgets.Memory.Limit,
-		ShortOfSpace: p.Logs.PausesMirrors,
-		AdmitCommand: p.admitCommand,
-		Refresh:      p.CatchUp,
-		Submit: func(ctx context.Context, c state.Change) error {
-			if err := p.saveMirroredTables(ctx, p.Image(), c); err != nil {
-				return err
-			}
-			return p.Decide(ctx, decide.MirrorRequest(c))
-		},
-		Call: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
-			return calls.Call(ctx, to, request)
-		},
-	})
-	calls, p.Service = p.OpenRelay("mirror", relay.Options{Key: peer.KeyMirror, Handle: service.Serve}), service
+	service := newService(p)
+	service.calls = p.OpenRelay("mirror", relay.Options{Key: peer.KeyMirror, Handle: service.Serve})
+	p.Service = service
 	p.Metrics.MustRegister(service)
 	return feature.Feature{
 		Follow: service.Apply, Drain: service.Drain,
@@ -69,18 +47,6 @@ func (p *Parts) Open() feature.Feature {
 		},
 		Stop: feature.Closing(service.Close),
 	}
-}
-
-// admitCommand waits while a new node holds its first writes.
-func (p *Parts) admitCommand(ctx context.Context) error {
-	err := p.CheckWrite()
-	for ; errors.Is(err, feature.ErrWritesHeld) && ctx.Err() == nil; err = p.CheckWrite() {
-		time.Sleep(heldCommandPause)
-	}
-	if err != nil {
-		return err
-	}
-	return decide.RequireLevel(p.Image(), record.LevelOfMirrors, "A mirror")
 }
 
 // freeBytes returns the space that the log directories have left for records, or -1 if it is not known.
@@ -103,6 +69,14 @@ func NewGroups(h *feature.Host) *groups.Coordinator {
 		Image: h.Image, AlterConfigs: h.AlterGroupConfigs,
 		CreateTopic: func(ctx context.Context) error { return async.AwaitError(ctx, h.TopicCreator(group.Topic)) },
 	}
+}
+
+// submit returns once the controller has decided a change and Service.Apply has been given the result.
+func (p *Parts) submit(ctx context.Context, c state.Change) error {
+	if err := p.saveMirroredTables(ctx, p.Image(), c); err != nil {
+		return err
+	}
+	return p.Decide(ctx, decide.MirrorRequest(c))
 }
 
 // mirroredTablesWait ends before the command that deletes a mirror does.

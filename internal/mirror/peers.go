@@ -132,7 +132,7 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 		r.fail(m.groups.NoteLocalTopics(ctx))
 	}
 	if c.Claim != "" {
-		r.fail(s.o.Groups.Claim(ctx, c.Claim))
+		r.fail(s.broker.Groups.Claim(ctx, c.Claim))
 	}
 	r.Answers = m.obey(c.Orders)
 	if c.Progress {
@@ -141,8 +141,8 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	if c.Writes {
 		r.Writes = m.localWrites(ctx, c.Topics, c.ScanWrites)
 	}
-	if c.Space && s.o.ShortOfSpace() {
-		r.ShortOfSpace = []protocol.BrokerID{s.o.Broker}
+	if c.Space && s.broker.Logs.PausesMirrors() {
+		r.ShortOfSpace = []protocol.BrokerID{s.broker.ID}
 	}
 	if c.Report {
 		r.Report = m.localReport()
@@ -190,12 +190,12 @@ func (m *session) callAll(ctx context.Context, c call) (sum reply) {
 }
 
 func (s *Service) call(ctx context.Context, to protocol.BrokerID, c call) (r reply, _ error) {
-	if to == s.o.Broker {
+	if to == s.broker.ID {
 		return s.serve(ctx, c)
 	}
 	body, err := json.Marshal(c)
 	if err == nil {
-		body, err = s.o.Call(ctx, to, body)
+		body, err = s.calls.Call(ctx, to, body)
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &r)

@@ -12,9 +12,9 @@ import (
 // ClaimQueue returns nil once no mirror moves a queue in a topic any more. SQS and push need it, because they consume
 // without a member, and so without the group's coordinator.
 func (s *Service) ClaimQueue(ctx context.Context, group string, topic protocol.TopicID) error {
-	img := s.o.Groups.Image()
+	img := s.broker.Groups.Image()
 	t := img.MirroredTopic(topic)
-	if t == nil || !s.o.Groups.Follows(group, t.Name) {
+	if t == nil || !s.broker.Groups.Follows(group, t.Name) {
 		return nil
 	}
 	r, err := s.call(ctx, groups.BrokerOf(img, group), call{Mirror: t.Mirror, ID: img.Mirror(t.Mirror).ID, Claim: group})

@@ -4,7 +4,6 @@ package mirror
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -13,46 +12,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/base/relay"
 	"ottla/internal/meta/mirror/state"
-	"ottla/internal/mirror/copier"
-	"ottla/internal/mirror/groups"
-	"ottla/internal/mirror/source"
 	"ottla/internal/mirror/survey"
 	"ottla/protocol"
-	"ottla/replica"
 )
-
-// Options connect a Service with its broker. All are required.
-type Options struct {
-	Broker protocol.BrokerID
-	Logger *slog.Logger
-	Dial   source.DialFunc
-	Leader func(id protocol.TopicID, partition int32) (*replica.MirroredLeader, error)
-	Store  copier.Store
-	Groups *groups.Coordinator
-	Local  survey.Local
-	// ShortOfSpace reports whether a disk of this broker refuses the records of mirrors.
-	ShortOfSpace func() bool
-	// MemoryLimit is the node's, in bytes, or 0 if it has none.
-	MemoryLimit int64
-
-	// ForwardBytes bounds the batches that each mirror forwards or holds.
-	ForwardBytes int64
-
-	// Submit returns once the controller has decided a change and Apply has been given the result.
-	Submit func(context.Context, state.Change) error
-	// Refresh returns once Apply has been given all that the controller had decided before the call.
-	Refresh func(context.Context) error
-	// AdmitCommand fails if clients may not write to this node, or the feature level allows no mirrors.
-	AdmitCommand func(context.Context) error
-	// Call runs Serve on another broker, once that has this broker's metadata.
-	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
-}
 
 // Service runs the mirrors on one broker. Without mirrors it has no goroutine.
 type Service struct {
-	o    Options
-	view atomic.Pointer[view]
+	broker *Parts
+	local  survey.Local
+	calls  *relay.Relay // runs Serve on another broker, once that has this broker's metadata
+	view   atomic.Pointer[view]
 
 	questions, commands chan struct{} // semaphores for the tools' requests
 	topicChecks         chan struct{} // and for CheckNewTopics
@@ -72,10 +43,11 @@ type view struct {
 
 var errClosed = protocol.Errorf(kerr.BrokerNotAvailable, "The broker is shutting down.")
 
-// New returns a Service. Close must follow.
-func New(o Options) *Service {
-	s := &Service{o: o, questions: make(chan struct{}, maxQuestions), commands: make(chan struct{}, maxCommands)}
+// newService returns a Service. Close must follow.
+func newService(p *Parts) *Service {
+	s := &Service{broker: p, questions: make(chan struct{}, maxQuestions), commands: make(chan struct{}, maxCommands)}
 	s.topicChecks = make(chan struct{}, maxTopicChecks)
+	s.local = survey.Local{Image: p.Image, Configs: p.SettingsIn, FreeBytes: p.freeBytes}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.view.Store(&view{img: image.Empty(), replaced: make(chan struct{})})
 	return s

@@ -54,13 +54,15 @@ func (s *Service) newSession(mirror *state.Mirror, previous *session) *session {
 	m := &session{service: s, started: make(chan struct{}), ended: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(s.ctx)
 	m.link = &link.Link{
-		Mirror: mirror, Broker: s.o.Broker, Logger: s.o.Logger.With("mirror", mirror.Name),
-		Submit: m.Submit, Progress: m.progress, MemoryLimit: s.o.MemoryLimit,
+		Mirror: mirror, Broker: s.broker.ID, Logger: s.broker.Logger.With("mirror", mirror.Name),
+		Submit: m.Submit, Progress: m.progress, MemoryLimit: s.broker.Budgets.Memory.Limit,
 		Image: func() (*image.Image, <-chan struct{}) {
 			v := s.view.Load()
 			return v.img, v.replaced
 		},
-		NewClient: func(opts ...kgo.Opt) (*kgo.Client, error) { return source.NewClient(mirror.Source, s.o.Dial, opts...) },
+		NewClient: func(opts ...kgo.Opt) (*kgo.Client, error) {
+			return source.NewClient(mirror.Source, s.broker.Dial, opts...)
+		},
 	}
 	var err error
 	if m.link.Selection, err = mirror.Settings.Selection(); err == nil {
@@ -73,17 +75,17 @@ func (s *Service) newSession(mirror *state.Mirror, previous *session) *session {
 		err = errors.New("its login was encrypted with another cluster secret; run `ottla mirror alter --from-config`")
 	}
 	if err != nil { // another version of ottla has accepted them
-		m.link.Client = failingClient(fmt.Errorf("broker %d cannot use the mirror's settings: %w", s.o.Broker, err))
+		m.link.Client = failingClient(fmt.Errorf("broker %d cannot use the mirror's settings: %w", s.broker.ID, err))
 	}
 	m.copier = copier.New(m.link, m.copiedLog)
-	m.copier.UseStore(s.o.Store)
+	m.copier.UseStore(s.broker.Upload)
 	if previous != nil && previous.link.Mirror.ID == mirror.ID {
 		m.lasting = previous.lasting
 		m.forwarder.Relink(m.link)
 	} else {
 		m.lasting = s.startLasting(m.link)
 	}
-	m.survey, m.groups = survey.New(m.link, s.o.Local), groups.New(m.link, s.o.Groups)
+	m.survey, m.groups = survey.New(m.link, s.local), groups.New(m.link, s.broker.Groups)
 	return m
 }
 
@@ -103,7 +105,7 @@ func (m *session) run(previous *session) {
 		<-previous.ended
 	}
 	prober := compaction.New(m.link, func(id protocol.TopicIDPartition) (compaction.Log, error) {
-		return m.service.o.Leader(id.ID, id.Partition)
+		return m.service.broker.Replicas.Mirrored(id.ID, id.Partition)
 	})
 	var parts sync.WaitGroup
 	for _, run := range []func(context.Context){
@@ -155,7 +157,7 @@ func (m *session) Image() *image.Image { return m.service.image() }
 
 func (m *session) Submit(ctx context.Context, c state.Change) error {
 	c.Mirror, c.ID = m.link.Mirror.Name, m.link.Mirror.ID
-	return m.service.o.Submit(ctx, c)
+	return m.service.broker.submit(ctx, c)
 }
 
 func (m *session) SourceEnds(ctx context.Context, topics []*state.Topic) (promotion.Ends, error) {

@@ -99,9 +99,9 @@ func (m *session) localWrites(ctx context.Context, names []string, scan bool) ma
 func (m *session) scanWrites(
 	ctx context.Context, t *state.Topic, id protocol.TopicIDPartition, shares int,
 ) topicWrites {
-	img, nowMs := m.service.o.Local.Image(), time.Now().UnixMilli()
+	img, nowMs := m.service.local.Image(), time.Now().UnixMilli()
 	w := topicWrites{Stored: map[protocol.ProducerID][]promotion.Burst{}, StoredSinceMs: nowMs}
-	log, err := m.service.o.Leader(id.ID, id.Partition)
+	log, err := m.service.broker.Replicas.Mirrored(id.ID, id.Partition)
 	if err != nil { // the promotion's other checks report that
 		return w
 	}

@@ -58,7 +58,7 @@ type copiedLog struct {
 }
 
 func (m *session) copiedLog(id protocol.TopicIDPartition) (copier.Log, error) {
-	leader, err := m.service.o.Leader(id.ID, id.Partition)
+	leader, err := m.service.broker.Replicas.Mirrored(id.ID, id.Partition)
 	return copiedLog{leader, m, id}, err
 }
 

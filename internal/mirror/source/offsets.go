@@ -32,10 +32,7 @@ func EndOffsets(ctx context.Context, cl *kgo.Client, m *state.Mirror, topics []*
 	for attempt := 0; ; attempt++ {
 		ends, err := endOffsets(ctx, cl, m, topics)
 		leaderChanges := kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicOrPartition)
-		if !leaderChanges || attempt == retries {
-			return ends, err
-		}
-		if !retry.Sleep(ctx, retryBackoff) {
+		if !leaderChanges || attempt == retries || !retry.Sleep(ctx, retryBackoff) {
 			return ends, err
 		}
 	}
