@@ -31,9 +31,13 @@ func (h *Host) Image() *image.Image { return h.Metadata.Image() }
 
 // GroupConfig returns the configs in force for a group.
 func (h *Host) GroupConfig(group string) config.Values {
-	img := h.Image()
+	return h.ConfigIn(h.Image(), config.Group, group)
+}
+
+// ConfigIn returns the configs that an image puts in force for a topic or a group.
+func (h *Host) ConfigIn(img *image.Image, scope config.Scope, name string) config.Values {
 	v := h.SettingsIn(img)
-	v.Override = img.Config(config.Group, group)
+	v.Override = img.Config(scope, name)
 	return v
 }
 

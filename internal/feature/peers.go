@@ -12,7 +12,7 @@ import (
 
 // OpenRelay opens both ends of a peer key with relayed calls. It must run before Feature.Serve.
 func (h *Host) OpenRelay(purpose string, o relay.Options) *relay.Relay {
-	pool := h.OpenPoolWith(purpose, h.Self.BrokerConnection())
+	pool := h.OpenPool(purpose)
 	o.Logger = h.Logger
 	o.MetadataOffset = func() protocol.Offset { return h.Image().Offset() }
 	o.Connect = func(ctx context.Context, to protocol.BrokerID) (relay.Conn, error) {
@@ -64,4 +64,14 @@ func (h *Host) Locate(id protocol.BrokerID) (client.Target, bool) {
 		return client.Target{}, false
 	}
 	return client.Target{Node: id, Address: h.Self.BrokerAddress(b)}, true
+}
+
+// BrokerAddresses returns the addresses of the brokers that are not fenced.
+func (h *Host) BrokerAddresses() (addresses []string) {
+	for _, b := range h.Image().Brokers() {
+		if !b.Fenced && len(b.Endpoints) > 0 {
+			addresses = append(addresses, h.Self.BrokerAddress(b))
+		}
+	}
+	return addresses
 }

@@ -56,7 +56,7 @@ func (n *Node) attachAuthorizer() handlers.Authorizer {
 // needs the metadata.
 func (n *Node) warnAboutACLs(context.Context) error {
 	count := n.metadata.Image().ACLs().Len()
-	switch settings, _ := authz.ParseSettings(n.Properties); { // openAuthorizer has checked them
+	switch settings := n.aclSettings(); {
 	case !settings.Enabled && count > 0:
 		n.Logger.Warn("the cluster has ACLs, but this node does not enforce them: set "+
 			config.AuthorizerClass+"="+config.StandardAuthorizer, "acls", count)

@@ -31,10 +31,6 @@ func (w *configWarnings) changed(img *image.Image, d *image.Delta) {
 		layer, resource := config.DynamicBroker, "broker/"+c.Name
 		if c.Scope == config.Topic {
 			layer, resource = config.TopicOverride, "topic/"+c.Name
-		} else if c.Scope == config.Group {
-			resource = "group/" + c.Name
-		} else if c.Scope == config.ClientMetrics {
-			resource = "client-metrics/" + c.Name
 		} else if c.Name == "" {
 			layer, resource = config.DynamicDefault, "cluster"
 		}
@@ -44,11 +40,9 @@ func (w *configWarnings) changed(img *image.Image, d *image.Delta) {
 			if had && was == value {
 				continue
 			}
-			var why string
+			why := config.NoEffect(layer, name)
 			if config.IsInvalid(c.Scope, name, value) {
 				why = "is ignored, because its stored value is invalid: set it again, or unset it"
-			} else if c.Scope == config.Topic || c.Scope == config.Broker {
-				why = config.NoEffect(layer, name)
 			}
 			if why != "" {
 				resources[name+" "+why] = append(resources[name+" "+why], resource)

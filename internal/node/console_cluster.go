@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"ottla/controller/image"
-	"ottla/controller/membership"
 	"ottla/internal/console"
 	"ottla/internal/feature"
 	"ottla/protocol"
@@ -15,63 +14,49 @@ import (
 	"ottla/protocol/client"
 	"ottla/protocol/listener"
 	"ottla/protocol/peer"
-	"ottla/protocol/server"
 )
 
 // consoleCluster is console.Cluster. It reaches other nodes as this node does, and this node in
 // memory, because a sole node may have neither a reachable address nor credentials for itself.
 type consoleCluster struct {
-	id        protocol.BrokerID
-	self      *membership.Self
-	images    feature.Images
-	server    *server.Server
+	host      *feature.Host
 	listeners []boundListener
 }
 
-func (n *Node) newConsoleCluster() *consoleCluster {
-	return &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners}
-}
-
 // dialAfterChange is queue.Queues.Dial.
-func (c *consoleCluster) dialAfterChange(ctx context.Context, address string, user audit.Client) (net.Conn, error) {
+func (c consoleCluster) dialAfterChange(ctx context.Context, address string, user audit.Client) (net.Conn, error) {
 	return c.Dial(ctx, address, console.Caller{Principal: user.Principal, Address: user.Address, AfterChange: true})
 }
 
 // Seeds returns this node if it is a broker, and otherwise all brokers that are not known to be down.
-func (c *consoleCluster) Seeds() (addresses []string) {
-	img := c.images.Image()
-	if b := img.Broker(c.id); b != nil && len(b.Endpoints) > 0 {
-		return []string{c.self.BrokerAddress(b)}
+func (c consoleCluster) Seeds() []string {
+	if own, ok := c.host.Locate(c.host.ID); ok {
+		return []string{own.Address}
 	}
-	for _, b := range img.Brokers() {
-		if !b.Fenced && len(b.Endpoints) > 0 {
-			addresses = append(addresses, c.self.BrokerAddress(b))
-		}
-	}
-	return addresses
+	return c.host.BrokerAddresses()
 }
 
-func (c *consoleCluster) Dial(ctx context.Context, address string, as console.Caller) (net.Conn, error) {
+func (c consoleCluster) Dial(ctx context.Context, address string, as console.Caller) (net.Conn, error) {
 	user := peer.ActAs{Principal: as.Principal, Address: as.Address, CatchUp: as.AfterChange}
-	img := c.images.Image()
+	img := c.host.Image()
 	if l, own := c.ownListener(img, address); own {
 		near, far := net.Pipe()
-		c.server.ServeLocal(localConn{far, l.socket.Addr()}, l.Name)
+		c.host.Server.ServeLocal(localConn{far, l.socket.Addr()}, l.Name)
 		if err := client.ActAs(ctx, near, user); err != nil {
 			return nil, err
 		}
 		return near, nil
 	}
-	o := c.self.BrokerConnection()
+	o := c.host.Self.BrokerConnection()
 	if !slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool { return listenerAt(b.Endpoints, address) != "" }) {
-		o = c.self.Connection()
+		o = c.host.Self.Connection()
 	}
 	return client.DialAs(ctx, o, client.Target{Node: protocol.NoBroker, Address: address}, user)
 }
 
 // endpoints is console.Options.Endpoints. A broker registers its inter-broker listener first.
-func (c *consoleCluster) endpoints(id protocol.BrokerID) (endpoints []console.Endpoint) {
-	img := c.images.Image()
+func (c consoleCluster) endpoints(id protocol.BrokerID) (endpoints []console.Endpoint) {
+	img := c.host.Image()
 	b := img.Broker(id)
 	if b == nil {
 		return nil
@@ -82,7 +67,7 @@ func (c *consoleCluster) endpoints(id protocol.BrokerID) (endpoints []console.En
 		if p := listener.Protocol(e.SecurityProtocol); p >= listener.Plaintext && p <= listener.SASLSSL {
 			shown.Protocol = p.String()
 		}
-		if id == c.id && len(img.Brokers()) == 1 && c.answersOnAnyAddress(e.Listener) {
+		if id == c.host.ID && len(img.Brokers()) == 1 && c.answersOnAnyAddress(e.Listener) {
 			shown.Host = ""
 		}
 		endpoints = append(endpoints, shown)
@@ -95,7 +80,7 @@ func (c *consoleCluster) endpoints(id protocol.BrokerID) (endpoints []console.En
 
 // answersOnAnyAddress reports whether a listener is bound to all addresses and advertises none. A sole
 // broker then gives each client the address that the client has connected to.
-func (c *consoleCluster) answersOnAnyAddress(name string) bool {
+func (c consoleCluster) answersOnAnyAddress(name string) bool {
 	return slices.ContainsFunc(c.listeners, func(l boundListener) bool {
 		bound, isTCP := l.socket.Addr().(*net.TCPAddr)
 		return l.Name == name && l.Advertise == "" && isTCP && bound.IP.IsUnspecified()
@@ -103,12 +88,12 @@ func (c *consoleCluster) answersOnAnyAddress(name string) bool {
 }
 
 // ownListener finds the listener of this node that is registered with address, or bound to it.
-func (c *consoleCluster) ownListener(img *image.Image, address string) (boundListener, bool) {
+func (c consoleCluster) ownListener(img *image.Image, address string) (boundListener, bool) {
 	var endpoints []image.Endpoint
-	if b := img.Broker(c.id); b != nil {
+	if b := img.Broker(c.host.ID); b != nil {
 		endpoints = append(endpoints, b.Endpoints...)
 	}
-	if controller := img.Controller(c.id); controller != nil {
+	if controller := img.Controller(c.host.ID); controller != nil {
 		endpoints = append(endpoints, controller.Endpoints...)
 	}
 	name := listenerAt(endpoints, address)

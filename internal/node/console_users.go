@@ -38,12 +38,9 @@ func (u consoleUsers) LogIn(ctx context.Context, c console.Credentials, from net
 		return console.Login{Principal: id.Principal, Expires: id.Expires}, u.audited(err, c, from)
 	}
 	// Read before the check, so that a change during the check ends the session too.
-	before := u.passwordVersion(c.User)
+	revoked := u.Revoked(protocol.Principal{Name: c.User})
 	id, err := u.Logins.CheckPassword(ctx, c.User, c.Password, from)
-	user := c.User // the closure must not keep the password
-	return console.Login{
-		Principal: id.Principal, Revoked: func() bool { return u.passwordVersion(user) != before },
-	}, u.audited(err, c, from)
+	return console.Login{Principal: id.Principal, Revoked: revoked}, u.audited(err, c, from)
 }
 
 // audited records the one failure that the checks do not record themselves.

@@ -38,13 +38,11 @@ func (c deadLetterCluster) Topic(name string) (deadletter.Topic, bool) {
 	if t == nil {
 		return deadletter.Topic{}, false
 	}
-	v := c.SettingsIn(img)
-	v.Override = img.Config(config.Topic, name)
-	return deadletter.Topic{Partitions: int32(len(t.Partitions)), Config: v}, true
+	return deadletter.Topic{Partitions: int32(len(t.Partitions)), Config: c.ConfigIn(img, config.Topic, name)}, true
 }
 
 func (c deadLetterCluster) TopicName(id protocol.TopicID) (string, bool) {
-	return groupTopics{images: c.Host}.Name(id)
+	return groupTopics{c.Host}.Name(id)
 }
 
 func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic) error {

@@ -48,7 +48,7 @@ func (n *Node) openBroker() error {
 	n.openGroups()
 	q := &n.queues
 	q.Groups, q.States, q.Shares, q.DeadLetters = n.groups, n.shareState.client, n.shares, n.shareState.deadLetters
-	q.Dial = n.newConsoleCluster().dialAfterChange
+	q.Dial = consoleCluster{n.host, n.listeners}.dialAfterChange
 	q.OpenRetention()
 	n.openTransactions(n.transactions)
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
 	"ottla/group"
@@ -22,16 +21,16 @@ import (
 // openGroups opens the group coordinator, which follows the leaderships of __consumer_offsets. It
 // must run before the metadata does.
 func (n *Node) openGroups() {
-	configs, topics := n.configs, groupTopics{images: n.metadata, replicas: n.replicas}
+	configs, topics := n.configs, groupTopics{n.host}
 	connection := n.self.BrokerConnection()
 	connection.MaxReply = maxLagResponse
 	pool := n.host.OpenPoolWith("lag", connection)
-	cluster := newGroupMetadata(configs, n.metadata)
+	cluster := newGroupMetadata(n.host)
 	n.mirrors.Groups = mirror.NewGroups(n.host)
 	groups := group.New(group.Options{
 		Settings: group.SettingsOf(configs.values()), Topics: topics, Logger: n.Logger, Metrics: n.metrics.groups,
 		Settle: n.store.Settle, Enlist: transactions{n.transactions}.verifyOffsets,
-		Leaders:      lagLeaders{groupTopics: topics, configs: configs, broker: n.id, pool: pool},
+		Leaders:      lagLeaders{topics, pool},
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Cluster:      cluster.snapshot,
 		ShareState:   n.shareState.client,
@@ -65,47 +64,39 @@ func (n *Node) openGroups() {
 	})
 	n.groups = groups
 	n.host.OnStop(groups.Close)
-	n.metrics.showLag(groups)
+	n.metrics.registry.MustRegister(group.LagCollector{Coordinator: groups})
 	groups.RegisterMemoryMetrics(n.metrics.registry)
 	if n.http != nil {
-		n.http.mux.Handle("GET /groups", groupsHandler(explainer{groups}))
+		n.http.mux.Handle("GET /groups", handlers.ExplainGroups(authorizedExplainer{explainer{groups}}))
 	}
 }
 
 // groupTopics implements group.Topics.
-type groupTopics struct {
-	images   feature.Images
-	replicas *replica.Manager
-}
+type groupTopics struct{ host *feature.Host }
 
 func (g groupTopics) ID(name string) (protocol.TopicID, bool) {
-	if t := g.images.Image().Topic(name); t != nil {
+	if t := g.host.Image().Topic(name); t != nil {
 		return t.ID, true
 	}
 	return protocol.TopicID{}, false
 }
 
 func (g groupTopics) Name(id protocol.TopicID) (string, bool) {
-	if t := g.images.Image().TopicByID(id); t != nil {
+	if t := g.host.Image().TopicByID(id); t != nil {
 		return t.Name, true
 	}
 	return "", false
 }
 
-func (g groupTopics) GroupPartitions() int32 {
-	if t := g.images.Image().Topic(group.Topic); t != nil {
-		return int32(len(t.Partitions))
-	}
-	return 0
-}
+func (g groupTopics) GroupPartitions() int32 { return partitionCount(g.host.Image(), group.Topic) }
 
 // leader is the partition if this broker leads it.
 func (g groupTopics) leader(tp protocol.TopicPartition) (*replica.Partition, error) {
-	t := g.images.Image().Topic(tp.Topic)
+	t := g.host.Image().Topic(tp.Topic)
 	if t == nil {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	return g.replicas.Leader(t.ID, tp.Partition)
+	return g.host.Replicas.Leader(t.ID, tp.Partition)
 }
 
 func (g groupTopics) Bounds(tp protocol.TopicPartition) (start, end protocol.Offset, known bool) {
@@ -145,35 +136,28 @@ func (g groupTopics) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, b
 // that a scrape never delays the requests of transactions.
 type lagLeaders struct {
 	groupTopics
-	configs *liveConfigs
-	broker  protocol.BrokerID
-	pool    *client.Pool
+	*client.Pool
 }
 
 // maxLagResponse leaves room for one batch as large as a request may be by default.
 const maxLagResponse = 128 << 20
 
 func (l lagLeaders) Leader(tp protocol.TopicPartition) (group.Leader, bool) {
-	img := l.images.Image()
+	img := l.host.Image()
 	t := img.Topic(tp.Topic)
 	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
 		return group.Leader{}, false
 	}
 	p := &t.Partitions[tp.Partition]
-	leader := group.Leader{Broker: p.Leader, Epoch: p.LeaderEpoch, Local: p.Leader == l.broker}
-	if overrides := img.Config(config.Topic, t.Name); config.Tiered(overrides) {
-		values := l.configs.valuesIn(img)
-		values.Override = overrides
+	leader := group.Leader{Broker: p.Leader, Epoch: p.LeaderEpoch, Local: p.Leader == l.host.ID}
+	if config.Tiered(img.Config(config.Topic, t.Name)) {
+		values := l.host.ConfigIn(img, config.Topic, t.Name)
 		leader.Tiered, leader.Compacted = true, slices.Contains(values.List("cleanup.policy"), "compact")
-		if led, err := l.replicas.Leader(t.ID, tp.Partition); err == nil {
+		if led, err := l.host.Replicas.Leader(t.ID, tp.Partition); err == nil {
 			leader.LocalStart = led.Offsets().LocalStart
 		}
 	}
 	return leader, true
-}
-
-func (l lagLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {
-	return l.pool.Call(ctx, to, req)
 }
 
 // explainer converts a group's state for GET /groups and for DescribeGroups.

@@ -20,10 +20,10 @@ type groupMetadata struct {
 	current atomic.Pointer[groupCluster]
 }
 
-func newGroupMetadata(configs *liveConfigs, images feature.Images) *groupMetadata {
-	m, img := &groupMetadata{images: images}, images.Image()
+func newGroupMetadata(host *feature.Host) *groupMetadata {
+	m, img := &groupMetadata{images: host}, host.Image()
 	m.current.Store(&groupCluster{
-		img: img, acls: img.ACLs(), configs: configs, versions: kind.Versions{Topics: 1, Configs: 1},
+		img: img, acls: img.ACLs(), host: host, versions: kind.Versions{Topics: 1, Configs: 1},
 	})
 	return m
 }
@@ -63,7 +63,7 @@ func (m *groupMetadata) apply(img *image.Image, d *image.Delta) {
 type groupCluster struct {
 	img      *image.Image
 	acls     *image.ACLs // only to notice a change
-	configs  *liveConfigs
+	host     *feature.Host
 	versions kind.Versions
 }
 
@@ -71,9 +71,7 @@ func (c *groupCluster) Versions() kind.Versions   { return c.versions }
 func (c *groupCluster) Feature(name string) int16 { return c.img.Feature(name) }
 
 func (c *groupCluster) Config(group string) config.Values {
-	v := c.configs.valuesIn(c.img)
-	v.Override = c.img.Config(config.Group, group)
-	return v
+	return c.host.ConfigIn(c.img, config.Group, group)
 }
 
 func (c *groupCluster) Topic(name string) (kind.Topic, bool) { return c.groupTopic(c.img.Topic(name)) }

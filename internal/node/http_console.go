@@ -53,7 +53,7 @@ func (n *Node) openConsole(context.Context) error {
 	if err != nil {
 		return err
 	}
-	cluster := n.newConsoleCluster()
+	cluster := consoleCluster{n.host, n.listeners}
 	o := console.Options{
 		Cluster: cluster, Endpoints: cluster.endpoints, Logins: n.listenerLogins(), Registry: external,
 		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: n.httpHosts(),

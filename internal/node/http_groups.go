@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -10,11 +9,6 @@ import (
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
-
-// groupsHandler serves GET /groups.
-func groupsHandler(e handlers.GroupExplainer) http.Handler {
-	return handlers.ExplainGroups(authorizedExplainer{e})
-}
 
 // authorizedExplainer refuses, as DescribeGroups does, an explanation that names a topic which the HTTP
 // user may not describe.

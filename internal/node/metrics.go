@@ -71,11 +71,6 @@ func (m *metrics) handler() http.Handler {
 	})
 }
 
-// showLag adds the consumer lag of a coordinator's groups.
-func (m *metrics) showLag(c *group.Coordinator) {
-	m.registry.MustRegister(group.LagCollector{Coordinator: c})
-}
-
 // memoryLimitsOf returns a function that reads the memory limits of the coordinators from their metrics.
 func memoryLimitsOf(groups *group.Coordinator, transactions *txn.Coordinator) func() ([]report.MemoryLimit, error) {
 	own := prometheus.NewRegistry() // gathering the node's registry would measure the lag of all groups
@@ -124,11 +119,6 @@ func (m *metrics) showSecondCluster(img func() *image.Image, bootstrappedTwice f
 		}
 		return 0
 	}))
-}
-
-// showTopics adds the traffic and the size of at most limit topics.
-func (m *metrics) showTopics(replicas *replica.Manager, limit func() int) {
-	m.registry.MustRegister(replica.TopicCollector{Manager: replicas, Limit: limit})
 }
 
 var (

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/decide"
-	"ottla/controller/membership"
+	"ottla/internal/feature"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
@@ -16,7 +16,7 @@ import (
 func (n *Node) openReplicas() {
 	o := replica.Options{
 		Store: n.store, Broker: n.id, Incarnation: n.self.Incarnation(), Settings: n.configs.values,
-		Controller: replicaController{broker: n.id, epoch: n.member.Epoch, metadata: n.metadata},
+		Controller: replicaController{n.host},
 		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica,
 		Leaders: replica.Leaders{
 			Connection: n.self.BrokerConnection(), Locate: n.host.Locate, Epoch: n.member.Epoch,
@@ -32,25 +32,20 @@ func (n *Node) openReplicas() {
 type leaders struct{ *replica.Manager }
 
 func (l leaders) Leader(id protocol.TopicID, partition int32) (handlers.Partition, error) {
-	p, err := l.Manager.Leader(id, partition)
-	if err != nil {
-		return nil, err // not p: an interface that holds a nil pointer is not nil
-	}
-	return p, nil
+	return asPartition(l.Manager.Leader(id, partition))
 }
 
 func (l leaders) Deletable(id protocol.TopicID, partition int32) (handlers.Partition, error) {
-	p, err := l.Manager.Deletable(id, partition)
-	if err != nil {
-		return nil, err
-	}
-	return p, nil
+	return asPartition(l.Manager.Deletable(id, partition))
 }
 
 func (l leaders) Readable(id protocol.TopicID, partition int32) (handlers.Partition, error) {
-	p, err := l.Manager.Readable(id, partition)
+	return asPartition(l.Manager.Readable(id, partition))
+}
+
+func asPartition(p *replica.Partition, err error) (handlers.Partition, error) {
 	if err != nil {
-		return nil, err
+		return nil, err // not p: an interface that holds a nil pointer is not nil
 	}
 	return p, nil
 }
@@ -67,27 +62,21 @@ func (l leaders) subscribe(
 }
 
 // replicaController implements replica.Controller with requests to the active controller.
-type replicaController struct {
-	broker   protocol.BrokerID
-	epoch    func() protocol.BrokerEpoch
-	metadata membership.Metadata
-}
+type replicaController struct{ host *feature.Host }
 
 func (c replicaController) AlterISR(proposals []replica.Proposal, done func([]error, error)) {
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.Version = req.MaxVersion()
-	req.BrokerID, req.BrokerEpoch = int32(c.broker), int64(c.epoch())
+	req.BrokerID, req.BrokerEpoch = int32(c.host.ID), int64(c.host.Member.Epoch())
 	for i := range proposals {
 		p := &proposals[i]
 		if last := len(req.Topics) - 1; last < 0 || req.Topics[last].TopicID != p.ID {
-			t := kmsg.NewAlterPartitionRequestTopic()
-			t.TopicID = p.ID
-			req.Topics = append(req.Topics, t)
+			req.Topics = append(req.Topics, kmsg.AlterPartitionRequestTopic{TopicID: p.ID})
 		}
 		topic := &req.Topics[len(req.Topics)-1]
 		topic.Partitions = append(topic.Partitions, alterPartitionOf(p))
 	}
-	c.metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) {
+	c.host.Metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) {
 		if err == nil {
 			err = kerr.ErrorForCode(resp.(*kmsg.AlterPartitionResponse).ErrorCode)
 		}
@@ -102,8 +91,8 @@ func (c replicaController) AlterISR(proposals []replica.Proposal, done func([]er
 func (c replicaController) Assign(
 	to protocol.DirectoryID, replicas []protocol.TopicIDPartition, done func([]error, error),
 ) {
-	req := decide.Assignment(c.broker, c.epoch(), to, replicas)
-	c.metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) { done(decide.Assigned(resp, err)) })
+	req := decide.Assignment(c.host.ID, c.host.Member.Epoch(), to, replicas)
+	c.host.Metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) { done(decide.Assigned(resp, err)) })
 }
 
 func alterPartitionOf(p *replica.Proposal) kmsg.AlterPartitionRequestTopicPartition {

@@ -10,12 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/controller/image"
 	"ottla/group"
 	"ottla/internal/base/limits"
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
-	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 	"ottla/replica"
@@ -23,18 +21,14 @@ import (
 
 // reporter samples the node's counters, and makes its report for admin.ReadReports.
 type reporter struct {
-	id       protocol.BrokerID
-	roles    protocol.Roles
-	started  time.Time
-	budgets  limits.Budgets
-	metrics  *metrics
-	store    *log.Store
-	replicas *replica.Manager // nil on a controller-only node, and so are series and lag
-	series   *seriesKeeper
-	lag      *lagSampler
-	// These three are nil on a controller-only node too.
+	host    *feature.Host
+	roles   protocol.Roles
+	started time.Time
+	metrics *metrics
+	series  *seriesKeeper // nil on a controller-only node, and so is lag
+	lag     *lagSampler
+	// These two are nil on a controller-only node too.
 	features     []feature.Feature
-	image        func() *image.Image
 	memoryLimits func() ([]report.MemoryLimit, error)
 	pauses       pauseFinder
 	risks        riskFinder
@@ -47,21 +41,18 @@ type reporter struct {
 // openReporter starts sampling, and sets o.ReportFor and o.Inquiries.
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
-		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
-		replicas: n.replicas, features: n.features, risks: n.newRiskFinder(),
+		host: n.host, roles: n.roles, started: time.Now(), metrics: n.metrics,
+		features: n.features, risks: n.newRiskFinder(),
 	}
 	if n.has(protocol.RoleBroker) {
 		configs, images, logs := n.configs, n.metadata, n.metrics
-		n.metrics.showTopics(n.replicas, func() int {
-			return int(configs.values().Int("ottla.metrics.topic.max.series"))
-		})
+		maxSeries := func() int { return int(configs.values().Int("ottla.metrics.topic.max.series")) }
+		n.metrics.registry.MustRegister(replica.TopicCollector{Manager: n.replicas, Limit: maxSeries})
 		n.metrics.showCopyLag(n.id, images.Image, n.replicas)
 		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
-		r.pauses = pauseFinder{n.id, r.started, configs, n.replicas, n.storage.Tier}
-		r.image, r.lastLag = images.Image, report.UnknownLag
-		r.series = &seriesKeeper{
-			started: r.started, image: images.Image, replicas: n.replicas, coordinator: n.groups, shares: n.shares,
-		}
+		r.pauses = pauseFinder{n.host, r.started, n.storage.Tier}
+		r.lastLag = report.UnknownLag
+		r.series = &seriesKeeper{host: n.host, started: r.started, coordinator: n.groups, shares: n.shares}
 		o.Inquiries = map[uint32]handlers.Inquiry{
 			protocol.SeriesTag:  inquiryOf(r.series.answer),
 			protocol.ClientsTag: inquiryOf(clientLister{n.server}.answer),
@@ -117,42 +108,42 @@ func (r *reporter) totals() report.Totals {
 		Uptime: time.Since(r.started), Produce: r.metrics.produceLatencies(), Fsync: r.metrics.fsyncLatencies(),
 		Lag: r.lastLag,
 	}
-	if r.replicas != nil {
-		t.Traffic = report.Traffic(r.replicas.ClientTraffic())
+	if r.host.Replicas != nil {
+		t.Traffic = report.Traffic(r.host.Replicas.ClientTraffic())
 	}
 	return t
 }
 
 func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]byte, error) {
 	n := report.Node{
-		ID: int32(r.id), Roles: r.roles.String(), Version: report.Version,
+		ID: int32(r.host.ID), Roles: r.roles.String(), Version: report.Version,
 		Descriptors: report.Descriptors{
-			Limit: r.budgets.Descriptors.Limit, Open: limits.OpenDescriptors(),
-			Connections: r.metrics.connections(), MaxConnections: r.budgets.Descriptors.Connections,
+			Limit: r.host.Budgets.Descriptors.Limit, Open: limits.OpenDescriptors(),
+			Connections: r.metrics.connections(), MaxConnections: r.host.Budgets.Descriptors.Connections,
 		},
-		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.budgets.Memory.Limit},
+		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.host.Budgets.Memory.Limit},
 		Disks:  r.disks(), Certificates: r.certificates(), Risks: r.risks.find(),
 	}
-	if r.replicas != nil {
+	if r.host.Replicas != nil {
 		feature.ReportLoadFailures(&n, r.metrics.groups.LoadFailures())
 		feature.ReportLoadFailures(&n, r.metrics.transactions.LoadFailures())
 		feature.ReportLoadFailures(&n, r.metrics.shareState.LoadFailures())
 		for _, f := range r.features {
 			if f.Report != nil {
-				f.Report(&n, r.image(), mayDescribe)
+				f.Report(&n, r.host.Image(), mayDescribe)
 			}
 		}
-		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
-		for _, notice := range r.image().RecoveryNotices() {
+		n.GrowingPartitions = countUnfinished(r.host.Image())[protocol.WorkGrowth]
+		for _, notice := range r.host.Image().RecoveryNotices() {
 			n.RecoveryNotices = append(n.RecoveryNotices,
 				report.RecoveryNotice{Message: notice.Message(mayDescribe), Access: notice.Access})
 		}
-		unreadable := r.image().UnreadableSecrets(func(id string) bool {
+		unreadable := r.host.Image().UnreadableSecrets(func(id string) bool {
 			return mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: id})
 		})
 		n.UnreadableSecrets = unreadable[:min(len(unreadable), report.MaxUnreadableSecrets)]
 		n.UnreadableSecretCount = len(unreadable)
-		n.Paused = r.pauses.find(r.image())
+		n.Paused = r.pauses.find(r.host.Image())
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {
 			return nil, err
@@ -170,7 +161,7 @@ func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]by
 }
 
 func (r *reporter) disks() (disks []report.Disk) {
-	for _, u := range r.store.Usage() {
+	for _, u := range r.host.Logs.Usage() {
 		d := report.Disk{
 			Path: absolute(u.Path), TotalBytes: u.Total, FreeBytes: u.Free, MinFreeBytes: u.FreeMin, Full: u.Full,
 			StalledMs: u.Stalled.Milliseconds(),

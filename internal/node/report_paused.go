@@ -9,25 +9,22 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/internal/storage/tier"
-	"ottla/protocol"
 	"ottla/protocol/config"
-	"ottla/replica"
 )
 
 // pauseFinder looks only at the metadata, unless a setting pauses something.
 type pauseFinder struct {
-	id       protocol.BrokerID
-	started  time.Time
-	configs  *liveConfigs
-	replicas *replica.Manager
-	tier     *tier.Manager
+	host    *feature.Host
+	started time.Time
+	tier    *tier.Manager
 }
 
 func (f pauseFinder) find(img *image.Image) []report.Pause {
 	var uncompacted, uncommitted []report.Pause
-	broker := f.configs.valuesIn(img)
+	broker := f.host.SettingsIn(img)
 	cleanerOff, copyDisabled := cleanerPause(broker), false
 	uptimeMs := time.Since(f.started).Milliseconds() // neither of the cleaner's settings can be switched off later
 	for t := range img.Topics() {
@@ -61,7 +58,9 @@ func cleanerPause(v config.Values) string {
 }
 
 func (f pauseFinder) hasReplica(t *image.Topic) bool {
-	return slices.ContainsFunc(t.Partitions, func(p image.Partition) bool { return slices.Contains(p.Replicas, f.id) })
+	return slices.ContainsFunc(t.Partitions, func(p image.Partition) bool {
+		return slices.Contains(p.Replicas, f.host.ID)
+	})
 }
 
 // stalledISR returns the size of the smallest ISR among the partitions that this broker leads, and that have records
@@ -69,10 +68,11 @@ func (f pauseFinder) hasReplica(t *image.Topic) bool {
 func (f pauseFinder) stalledISR(t *image.Topic, v config.Values) (smallest int) {
 	for n := range t.Partitions {
 		p := &t.Partitions[n]
-		if p.Leader != f.id || len(p.ISR) == len(p.Replicas) || len(p.ISR) >= p.MinISR(int(v.Int(report.BelowMinISR))) {
+		if p.Leader != f.host.ID || len(p.ISR) == len(p.Replicas) ||
+			len(p.ISR) >= p.MinISR(int(v.Int(report.BelowMinISR))) {
 			continue
 		}
-		led, err := f.replicas.Leadership(t.ID, int32(n), p.LeaderEpoch)
+		led, err := f.host.Replicas.Leadership(t.ID, int32(n), p.LeaderEpoch)
 		if err != nil {
 			continue // it has just been deleted or moved
 		}

@@ -23,8 +23,7 @@ const sharePartitionsPerStep = 500
 // by topic id, so a topic that is created again starts afresh.
 type seriesKeeper struct {
 	started     time.Time
-	image       func() *image.Image
-	replicas    *replica.Manager
+	host        *feature.Host
 	coordinator *group.Coordinator
 	shares      *delivery.Manager
 
@@ -38,7 +37,7 @@ type seriesKeeper struct {
 }
 
 func (k *seriesKeeper) record(table *report.Table, readings map[report.Key]report.Values, absent report.Values) {
-	img := k.image()
+	img := k.host.Image()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	table.Forget(func(topic [16]byte) bool { return img.TopicByID(topic) == nil })
@@ -53,7 +52,7 @@ func (k *seriesKeeper) sampleTopics() {
 	}
 	k.topicsSampled = uptime
 	rates := map[report.Key]report.Values{}
-	k.replicas.SampleTraffic(func(topic protocol.TopicID, t replica.Traffic) {
+	k.host.Replicas.SampleTraffic(func(topic protocol.TopicID, t replica.Traffic) {
 		rates[report.NewKey("", topic)] = report.Values{
 			report.BytesIn: float32(t.BytesIn) / seconds, report.BytesOut: float32(t.BytesOut) / seconds,
 			report.RecordsIn: float32(t.RecordsIn) / seconds, report.RecordsOut: float32(t.RecordsOut) / seconds,
@@ -115,7 +114,7 @@ func (k *seriesKeeper) answer(q report.SeriesQuery, mayDescribe feature.Describe
 	if len(q.Group) > 0 && !mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: string(q.Group)}) {
 		return a, kerr.GroupAuthorizationFailed
 	}
-	img := k.image()
+	img := k.host.Image()
 	wanted := wantedTopics(img, q.Topics, mayDescribe)
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -12,51 +11,42 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/internal/base/retry"
+	"ottla/internal/feature"
 	"ottla/protocol"
 	"ottla/protocol/audit"
-	"ottla/protocol/peer"
 	"ottla/protocol/sasl"
 )
 
-// loginOptions is what the SASL listeners of a node share.
-type loginOptions struct {
-	Listeners []sasl.Options // with Listener, Lookup and JavaOptions set
-	// Image returns the published metadata, or nil before it is opened. Any goroutine may call it.
-	Image  func() *image.Image
-	Secret peer.Secret // zero if nodes are admitted by their principal
-	// SecretOptional says that a login alone can admit a node although there is a Secret.
-	SecretOptional bool
-	Audit          *audit.Log
-	Metrics        *sasl.Metrics
-	Logger         *slog.Logger
-}
-
-// newLogins builds the SASL servers of a node's listeners. The caller closes them.
-func newLogins(ctx context.Context, o loginOptions) (sasl.Servers, error) {
-	credentials := &imageCredentials{image: o.Image, hasSecret: !o.Secret.IsZero() && !o.SecretOptional}
+// openLogins opens the SASL servers of the given listeners.
+func (n *Node) openLogins(ctx context.Context, listeners []sasl.Options) error {
+	secret, auditLog := n.self.Secret(), n.host.Audit
+	credentials := &imageCredentials{image: n.gate.image, hasSecret: !secret.IsZero() && !n.secretOptional}
 	if credentials.hasSecret { // an optional secret may differ between nodes
-		credentials.decoyKey = o.Secret.DeriveKey("SCRAM salts of unknown users")
+		credentials.decoyKey = secret.DeriveKey("SCRAM salts of unknown users")
 	}
-	throttle := new(sasl.Throttle)
+	throttle, metrics := new(sasl.Throttle), sasl.NewMetrics(n.metrics.registry)
 	var servers sasl.Servers
-	for _, l := range o.Listeners {
-		l.Credentials, l.Throttle, l.Metrics, l.Logger = credentials, throttle, o.Metrics, o.Logger
+	for _, l := range listeners {
+		l.Credentials, l.Throttle, l.Metrics = credentials, throttle, metrics
 		l.OnFailure = func(f *sasl.Failure) {
-			o.Audit.LoginFailed(audit.Client{Address: f.From, Listener: f.Listener}, f.Mechanism, f.User, f.Cause)
+			auditLog.LoginFailed(audit.Client{Address: f.From, Listener: f.Listener}, f.Mechanism, f.User, f.Cause)
 		}
 		server, err := sasl.NewServer(ctx, l)
 		if err != nil {
 			servers.Close()
-			return nil, err
+			return err
 		}
 		servers = append(servers, server)
 	}
-	return servers, nil
+	n.security.logins = servers
+	n.host.OnClose(feature.Closing(servers.Close))
+	return nil
 }
 
 // imageCredentials is sasl.Credentials over the cluster's metadata.
 type imageCredentials struct {
-	image     func() *image.Image
+	image     func() *image.Image // returns nil before the metadata is opened
 	hasSecret bool
 	decoyKey  []byte
 
@@ -82,7 +72,13 @@ func (c *imageCredentials) User(m sasl.ScramMechanism, name string) (sasl.Creden
 	if img == nil {
 		return sasl.Credential{}, false
 	}
-	return saslCredential(img.ScramCredential(name, int8(m)))
+	stored := img.ScramCredential(name, int8(m))
+	if stored == nil {
+		return sasl.Credential{}, false
+	}
+	return sasl.Credential{
+		Salt: stored.Salt, StoredKey: stored.StoredKey, ServerKey: stored.ServerKey, Iterations: int(stored.Iterations),
+	}, true
 }
 
 // Forms looks at the users again only when they have changed.
@@ -106,15 +102,6 @@ func (c *imageCredentials) Forms(m sasl.ScramMechanism) []sasl.Form {
 		}
 	}
 	return c.forms[m]
-}
-
-func saslCredential(stored *image.ScramCredential) (sasl.Credential, bool) {
-	if stored == nil {
-		return sasl.Credential{}, false
-	}
-	return sasl.Credential{
-		Salt: stored.Salt, StoredKey: stored.StoredKey, ServerKey: stored.ServerKey, Iterations: int(stored.Iterations),
-	}, true
 }
 
 func (c *imageCredentials) Token(id string) (owner string, expires time.Time, ok bool) {
@@ -144,14 +131,7 @@ func (n *Node) runTokenSweep() {
 	}
 	interval := n.static().Millis("delegation.token.expiry.check.interval.ms")
 	n.host.Run("delegation token sweep", func(ctx context.Context) error {
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ticker.C:
-			case <-ctx.Done():
-				return nil
-			}
+		for retry.Sleep(ctx, interval) {
 			if img := n.controller.Image(); img.ControllerID() != n.id || img.DelegationTokenCount() == 0 {
 				continue
 			}
@@ -161,5 +141,6 @@ func (n *Node) runTokenSweep() {
 				}
 			})
 		}
+		return nil
 	})
 }

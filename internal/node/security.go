@@ -10,7 +10,6 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/membership"
-	"ottla/internal/feature"
 	"ottla/internal/node/keystores"
 	"ottla/protocol"
 	"ottla/protocol/audit"
@@ -53,15 +52,9 @@ func (n *Node) openSecurity(ctx context.Context) (err error) {
 		}
 	}
 	if len(withLogin) > 0 {
-		n.security.logins, err = newLogins(ctx, loginOptions{
-			Listeners: withLogin, Image: n.gate.image, Secret: n.self.Secret(), SecretOptional: n.secretOptional,
-			Audit: n.host.Audit, Metrics: sasl.NewMetrics(n.metrics.registry), Logger: n.Logger,
-		})
-		if err != nil {
+		if err := n.openLogins(ctx, withLogin); err != nil {
 			return err
 		}
-		logins := n.security.logins
-		n.host.OnClose(feature.Closing(logins.Close))
 	}
 	if err := n.openRoutes(); err != nil {
 		return err

@@ -32,7 +32,7 @@ func checkLeaseLevel(level int16) error {
 // openShareState, and before the metadata does.
 func (n *Node) openShares() {
 	configs, replicas := n.configs, n.replicas
-	cluster, sessionPartitions := newGroupMetadata(configs, n.metadata), n.budgets.Memory.SessionPartitions
+	cluster, sessionPartitions := newGroupMetadata(n.host), n.budgets.Memory.SessionPartitions
 	var authorizeFilter func(group, topic, filter string) error
 	if n.host.Authorizer != nil {
 		authorizeFilter = n.host.Authorizer.CheckFilter

@@ -22,14 +22,13 @@ type shareState struct {
 // openShareState opens the share coordinator, which follows the leaderships of __share_group_state,
 // its client, and the writer of dead letters. It must run before the metadata does.
 func (n *Node) openShareState() {
-	cluster, replicas, metadata, configs := shareStateCluster{n.metadata}, n.replicas, n.metadata, n.configs
+	cluster, topics, configs := shareStateCluster{n.metadata}, groupTopics{n.host}, n.configs
 	n.metrics.shareState = runtime.NewMetrics(n.metrics.registry, state.Topic)
 	coordinator := state.NewCoordinator(state.CoordinatorOptions{
 		Cluster: cluster, WriteTimeout: configs.values().Millis("share.coordinator.write.timeout.ms"),
 		Settle: n.store.Settle, Logger: n.Logger, Metrics: n.metrics.shareState,
 		Prune: func(shard int32, before protocol.Offset) error {
-			p, err := groupTopics{images: metadata, replicas: replicas}.leader(
-				protocol.TopicPartition{Topic: state.Topic, Partition: shard})
+			p, err := topics.leader(protocol.TopicPartition{Topic: state.Topic, Partition: shard})
 			if err == nil {
 				_, err = p.DeleteRecords(before)
 			}
@@ -48,7 +47,7 @@ func (n *Node) openShareState() {
 			coordinator.Lead(shard, l.Since(), compressedWith(codec, l))
 		},
 	}
-	metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		shards.Apply(img, d)
 		var deleted []protocol.TopicID
 		for _, c := range d.Topics {
@@ -75,8 +74,7 @@ func (c shareStateCluster) Enabled() bool {
 }
 
 func (c shareStateCluster) HasPartition(id protocol.TopicID, partition int32) bool {
-	t := c.images.Image().TopicByID(id)
-	return t != nil && partition >= 0 && int(partition) < len(t.Partitions)
+	return c.images.Image().Partition(id, partition) != nil
 }
 
 func (c shareStateCluster) Locate(key state.Key) (shard int32, leader protocol.BrokerID, exists bool) {
@@ -89,11 +87,7 @@ func (c shareStateCluster) Locate(key state.Key) (shard int32, leader protocol.B
 }
 
 func (c shareStateCluster) ShardLeader(shard int32) (leader protocol.BrokerID, exists bool) {
-	t := c.images.Image().Topic(state.Topic)
-	if t == nil || int(shard) >= len(t.Partitions) {
-		return protocol.NoBroker, false
-	}
-	return t.Partitions[shard].Leader, true
+	return leaderOf(c.images.Image(), protocol.TopicPartition{Topic: state.Topic, Partition: shard})
 }
 
 func (c shareStateCluster) LeaderEpoch(id protocol.TopicID, partition int32) protocol.LeaderEpoch {

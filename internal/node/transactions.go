@@ -25,14 +25,14 @@ import (
 func (n *Node) openTransactions(router *txn.Router) {
 	n.producerIDs = controller.NewProducerIDs(n.metadata, n.id)
 	pool := n.host.OpenPool("transactions")
-	cluster := &txnCluster{broker: n.id, images: n.metadata, pool: pool, gate: n.gate, producerIDs: n.producerIDs}
+	cluster := &txnCluster{host: n.host, pool: pool, gate: n.gate, producerIDs: n.producerIDs}
 	configs := n.configs
 	coordinator := txn.New(txn.Options{
 		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,
 		Logger: n.Logger, Metrics: n.metrics.transactions,
 		MaxBytes: func() int64 { return configs.values().Int("ottla.transactional.ids.max.bytes") },
 		Retired: func(id protocol.ProducerID) bool {
-			return cluster.images.Image().ProducerIDRetired(id) || cluster.PredatesRecovery(id)
+			return cluster.host.Image().ProducerIDRetired(id) || cluster.PredatesRecovery(id)
 		},
 	})
 	coordinator.RegisterMemoryMetrics(n.metrics.registry)
@@ -48,30 +48,34 @@ func (n *Node) openTransactions(router *txn.Router) {
 	}
 	n.metadata.Subscribe(shards.Apply)
 	n.host.OnStop(coordinator.Close)
-	led := ledPartitions{broker: n.id, images: n.metadata, replicas: n.replicas}
 	n.host.Run("hanging transactions", func(ctx context.Context) error {
-		return router.AbortHanging(ctx, led.openTransactions)
+		return router.AbortHanging(ctx, cluster.openTransactions)
 	})
 }
 
 // txnCluster implements txn.Cluster and txn.Locator.
 type txnCluster struct {
-	broker      protocol.BrokerID
-	images      feature.Images
+	host        *feature.Host
 	pool        *client.Pool
 	gate        *gate
 	producerIDs *controller.ProducerIDs
 }
 
-func (c *txnCluster) Partitions(topic string) int32 {
-	if t := c.images.Image().Topic(topic); t != nil {
+func (c *txnCluster) Partitions(topic string) int32 { return partitionCount(c.host.Image(), topic) }
+
+func partitionCount(img *image.Image, topic string) int32 {
+	if t := img.Topic(topic); t != nil {
 		return int32(len(t.Partitions))
 	}
 	return 0
 }
 
 func (c *txnCluster) Leader(tp protocol.TopicPartition) (id protocol.BrokerID, exists bool) {
-	t := c.images.Image().Topic(tp.Topic)
+	return leaderOf(c.host.Image(), tp)
+}
+
+func leaderOf(img *image.Image, tp protocol.TopicPartition) (id protocol.BrokerID, exists bool) {
+	t := img.Topic(tp.Topic)
 	if t == nil || int(tp.Partition) >= len(t.Partitions) {
 		return protocol.NoBroker, false
 	}
@@ -85,9 +89,9 @@ func (c *txnCluster) WriteMarkers(
 	to protocol.BrokerID, req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse, error),
 ) {
 	switch {
-	case to == c.broker && !c.gate.admitsNodes():
+	case to == c.host.ID && !c.gate.admitsNodes():
 		done(nil, server.ErrStarting) // the coordinator can resume old transactions before the handlers exist
-	case to == c.broker:
+	case to == c.host.ID:
 		c.gate.handlers.Load().WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
 	default:
 		c.pool.Send(to, req, markersTimeout, func(resp kmsg.Response, err error) {
@@ -102,10 +106,10 @@ func (c *txnCluster) WriteMarkers(
 
 func (c *txnCluster) NextProducerID(done func(protocol.ProducerID, error)) { c.producerIDs.Next(done) }
 
-func (c *txnCluster) Version() int16 { return c.images.Image().Feature(record.Transactions) }
+func (c *txnCluster) Version() int16 { return c.host.Image().Feature(record.Transactions) }
 
 func (c *txnCluster) CoordinatorOf(transactionalID string) protocol.BrokerID {
-	t := c.images.Image().Topic(txn.Topic)
+	t := c.host.Image().Topic(txn.Topic)
 	if t == nil {
 		return protocol.NoBroker
 	}
@@ -113,7 +117,7 @@ func (c *txnCluster) CoordinatorOf(transactionalID string) protocol.BrokerID {
 }
 
 func (c *txnCluster) Leaderships() []txn.Leadership {
-	img := c.images.Image()
+	img := c.host.Image()
 	t := img.Topic(txn.Topic)
 	if t == nil {
 		return nil
@@ -130,7 +134,7 @@ func (c *txnCluster) Leaderships() []txn.Leadership {
 
 // PredatesRecovery needs no record of the recovery, which has left gaps in leader epochs and producer ids.
 func (c *txnCluster) PredatesRecovery(id protocol.ProducerID) bool {
-	img := c.images.Image()
+	img := c.host.Image()
 	t := img.Topic(txn.Topic)
 	recovered := t != nil && t.Partitions[0].LeaderEpoch >= image.EpochGap
 	return recovered && id < img.NextProducerID()-recovery.ProducerIDGap/2
@@ -155,27 +159,20 @@ func (t transactions) verifyOffsets(e group.Enlistment, done func(error)) {
 	}, func(errs []error) { done(errs[0]) })
 }
 
-// ledPartitions are the partitions that a broker leads.
-type ledPartitions struct {
-	broker   protocol.BrokerID
-	images   feature.Images
-	replicas *replica.Manager
-}
-
-// openTransactions lists the transactions that hold back the last stable offset. It skips a
+// openTransactions lists the transactions that hold back the last stable offset on this broker. It skips a
 // partition whose leadership has moved or whose log has failed: the next leader will scan it.
-func (l ledPartitions) openTransactions() txn.OpenTransactions {
+func (c *txnCluster) openTransactions() txn.OpenTransactions {
 	all := txn.OpenTransactions{}
-	img := l.images.Image()
+	img := c.host.Image()
 	for t := range img.Topics() {
 		if img.MirroredTopic(t.ID).Mirrored() {
 			continue // the source's coordinators end these
 		}
 		for i := range t.Partitions {
-			if t.Partitions[i].Leader != l.broker {
+			if t.Partitions[i].Leader != c.host.ID {
 				continue
 			}
-			p, err := l.replicas.Leader(t.ID, int32(i))
+			p, err := c.host.Replicas.Leader(t.ID, int32(i))
 			if err != nil {
 				continue
 			}

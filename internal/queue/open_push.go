@@ -47,11 +47,7 @@ func (c pushCluster) Leaders(id protocol.TopicID) (name string, leaders []protoc
 	if t == nil {
 		return "", nil
 	}
-	leaders = make([]protocol.BrokerID, len(t.Partitions))
-	for i := range leaders {
-		leaders[i] = t.Partitions[i].Leader
-	}
-	return t.Name, leaders
+	return t.Name, leadersOf(t)
 }
 
 func (c pushCluster) Authorize(group, topic, url string) error {

@@ -36,7 +36,7 @@ type Queues struct {
 	States      *state.Client
 	Shares      *delivery.Manager
 	DeadLetters *deadletter.Writer
-	Dial        func(ctx context.Context, address string, user audit.Client) (net.Conn, error) // see queues.Brokers
+	Dial        func(ctx context.Context, address string, user audit.Client) (net.Conn, error) // see queues.Options
 
 	Trimmer   *retention.Trimmer
 	Pusher    *push.Pusher

@@ -2,12 +2,10 @@ package queue
 
 import (
 	"context"
-	"net"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/controller/image"
 	"ottla/group"
 	"ottla/internal/base/async"
 	"ottla/internal/feature"
@@ -23,7 +21,7 @@ import (
 // openSQSQueues must run after the sender and the receiver are open.
 func (q *Queues) openSQSQueues() {
 	directory := queues.New(queues.Options{
-		Broker: q.ID, Metadata: queueMetadata{q.Host}, Allowed: q.allowed,
+		Broker: q.ID, Metadata: queueMetadata{q.Host}, Allowed: q.allowed, Dial: q.Dial,
 		Brokers: &queueBrokers{q, q.OpenPool("sqs-queues")},
 		Sender:  q.Sender, Receiver: q.Receiver, Audit: q.Audit, Logger: q.Logger,
 	})
@@ -38,8 +36,6 @@ func (q *Queues) allowed(user audit.Client, op protocol.Operation, on protocol.R
 
 // queueMetadata implements queues.Metadata.
 type queueMetadata struct{ *feature.Host }
-
-func (m queueMetadata) BrokerConfig(img *image.Image) config.Values { return m.SettingsIn(img) }
 
 func (m queueMetadata) CatchUp(ctx context.Context) error {
 	if m.OutOfContact() > 0 {
@@ -56,19 +52,6 @@ func (m queueMetadata) SetGroupConfigs(ctx context.Context, group string, config
 type queueBrokers struct {
 	*Queues
 	pool *client.Pool
-}
-
-func (b *queueBrokers) Addresses() (addresses []string) {
-	for _, broker := range b.Image().Brokers() {
-		if !broker.Fenced && len(broker.Endpoints) > 0 {
-			addresses = append(addresses, b.Self.BrokerAddress(broker))
-		}
-	}
-	return addresses
-}
-
-func (b *queueBrokers) Dial(ctx context.Context, address string, user audit.Client) (net.Conn, error) {
-	return b.Queues.Dial(ctx, address, user)
 }
 
 func (b *queueBrokers) Topics(ctx context.Context, name string) (topics []string, err error) {

@@ -59,6 +59,10 @@ func (m queueLeaders) Leaders(group string, topic protocol.TopicID) []protocol.B
 	if t == nil || !config.IsQueue(m.img.Config(config.Group, group)) {
 		return nil
 	}
+	return leadersOf(t)
+}
+
+func leadersOf(t *image.Topic) []protocol.BrokerID {
 	leaders := make([]protocol.BrokerID, len(t.Partitions))
 	for i := range leaders {
 		leaders[i] = t.Partitions[i].Leader

@@ -166,7 +166,7 @@ func (e *edit) setMessageSize(value string) error {
 // fit raises a topic's limit on a batch, if the topic exists and needs that.
 func (e *edit) fit(topic string, bytes int64) {
 	img := e.d.o.Metadata.Image()
-	if img.Topic(topic) != nil && e.d.values(img, config.Topic, topic).Int(batchBytesConfig) < bytes {
+	if img.Topic(topic) != nil && e.d.o.Metadata.ConfigIn(img, config.Topic, topic).Int(batchBytesConfig) < bytes {
 		e.setOnTopic(topic, batchBytesConfig, bytes)
 	}
 }

@@ -50,14 +50,14 @@ func (d *Directory) exclusively(ctx context.Context, name string, f func() error
 // change runs f exclusively, with a Kafka client of the caller, and then spreads its effect.
 func (d *Directory) change(ctx context.Context, c *api.Call, name string, f func(*kgo.Client) error) error {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-		conn, err := d.o.Brokers.Dial(ctx, address, c.User)
+		conn, err := d.o.Dial(ctx, address, c.User)
 		if err != nil {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err} // so that the client tries another broker
 		}
 		return conn, nil
 	}
 	return explain(c, d.exclusively(ctx, name, func() error {
-		seeds := d.o.Brokers.Addresses()
+		seeds := d.o.Brokers.BrokerAddresses()
 		if len(seeds) == 0 {
 			return kerr.BrokerNotAvailable
 		}
@@ -97,8 +97,8 @@ func explain(c *api.Call, err error) error {
 func (d *Directory) spread(ctx context.Context, c *api.Call) {
 	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
 	defer cancel()
-	async.Each(d.o.Brokers.Addresses(), func(_ int, address string) {
-		conn, err := d.o.Brokers.Dial(ctx, address, c.User)
+	async.Each(d.o.Brokers.BrokerAddresses(), func(_ int, address string) {
+		conn, err := d.o.Dial(ctx, address, c.User)
 		if err == nil {
 			err = conn.Close()
 		}

@@ -131,14 +131,14 @@ func (d *Directory) planQueue(ctx context.Context, c *api.Call, r *createRequest
 // newQueueEdit starts from the group's configs, unless they are what is left of a queue that has lost its topic. A
 // DeleteQueue at another node may be about to remove those.
 func (d *Directory) newQueueEdit(c *api.Call, img *image.Image, name string) *edit {
-	t, group := img.Topic(name), d.values(img, config.Group, name)
+	t, group := img.Topic(name), d.o.Metadata.ConfigIn(img, config.Group, name)
 	var leftovers map[string]string
 	if t == nil {
 		if t = (&image.Topic{Name: name}); madeBySQS(group) {
 			leftovers, group.Override = group.Override, nil
 		}
 	}
-	e := d.newEdit(c, newQueue(name, t, group, d.values(img, config.Topic, name)))
+	e := d.newEdit(c, newQueue(name, t, group, d.o.Metadata.ConfigIn(img, config.Topic, name)))
 	for leftover := range leftovers {
 		e.group[leftover] = nil
 	}
@@ -240,7 +240,7 @@ func (e *edit) createTopic(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 	e.d.spread(ctx, e.call)
-	if err != nil && !e.d.values(e.d.o.Metadata.Image(), config.Topic, name).Bool(ownedConfig) {
+	if err != nil && !e.d.o.Metadata.ConfigIn(e.d.o.Metadata.Image(), config.Topic, name).Bool(ownedConfig) {
 		return api.ServiceUnavailable.Errorf("Another client has just created topic %s. Try again.", name)
 	}
 	delete(e.topics, name)

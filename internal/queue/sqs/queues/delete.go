@@ -28,14 +28,14 @@ func (d *Directory) deleteQueue(ctx context.Context, c *api.Call, r *queueURL) (
 // delete needs only the configs of a queue, which are the last thing that an interrupted call leaves.
 func (d *Directory) delete(ctx context.Context, c *api.Call, cl *kgo.Client, name string) error {
 	img := d.o.Metadata.Image()
-	group := d.values(img, config.Group, name)
+	group := d.o.Metadata.ConfigIn(img, config.Group, name)
 	if !config.IsQueue(group.Override) {
 		return api.ErrNoQueue
 	}
 	parts := groupadmin.QueueParts{Name: name, Configs: group.Override}
 	t := img.Topic(name)
 	isCopy := t != nil && img.MirroredTopic(t.ID).Mirrored() // after a failure of the source, the only one
-	if madeBySQS(group) && d.values(img, config.Topic, name).Bool(ownedConfig) && !isCopy {
+	if madeBySQS(group) && d.o.Metadata.ConfigIn(img, config.Topic, name).Bool(ownedConfig) && !isCopy {
 		shared, err := d.othersUse(ctx, name)
 		if err == nil && !shared {
 			parts.Topic, err = name, d.require(c, protocol.OpDelete, onTopic(name))

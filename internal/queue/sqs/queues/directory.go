@@ -35,7 +35,7 @@ import (
 // Metadata is this node's copy of the cluster's metadata.
 type Metadata interface {
 	Image() *image.Image
-	BrokerConfig(*image.Image) config.Values
+	ConfigIn(img *image.Image, scope config.Scope, name string) config.Values
 	// CatchUp returns when Image has every change that was committed before the call.
 	CatchUp(context.Context) error
 	// SetGroupConfigs acts as the node, and returns when Image has the change. A nil value deletes a config.
@@ -44,10 +44,8 @@ type Metadata interface {
 
 // Brokers reaches this broker and the others. Topics, Readers and Status act as the node.
 type Brokers interface {
-	// Addresses returns those of the brokers that are not fenced.
-	Addresses() []string
-	// Dial opens a Kafka connection of a user, after the broker has caught up with the metadata.
-	Dial(ctx context.Context, address string, user audit.Client) (net.Conn, error)
+	// BrokerAddresses returns those of the brokers that are not fenced.
+	BrokerAddresses() []string
 	// Topics returns the topics in which a share group has offsets, sorted.
 	Topics(ctx context.Context, group string) ([]string, error)
 	// Readers returns the groups of any type that have offsets in a topic. Every coordinator must answer.
@@ -66,6 +64,8 @@ type Options struct {
 	Allowed  func(audit.Client, protocol.Operation, protocol.Resource) bool
 	Audit    *audit.Log
 	Logger   *slog.Logger
+	// Dial opens a Kafka connection of a user, after the broker has caught up with the metadata.
+	Dial func(ctx context.Context, address string, user audit.Client) (net.Conn, error)
 }
 
 // Directory implements api.Directory.
@@ -149,7 +149,7 @@ func (d *Directory) lookup(ctx context.Context, name string) (*queue, error) {
 	if cached != nil && cached.version == img.Offset() {
 		return cached, nil
 	}
-	group := d.values(img, config.Group, name)
+	group := d.o.Metadata.ConfigIn(img, config.Group, name)
 	if !config.IsQueue(group.Override) {
 		return nil, api.ErrNoQueue
 	}
@@ -171,7 +171,7 @@ func (d *Directory) lookup(ctx context.Context, name string) (*queue, error) {
 	if img.Topic(topic) == nil || img.IsInternal(topic) {
 		return nil, api.ErrNoQueue
 	}
-	q := newQueue(name, img.Topic(topic), group, d.values(img, config.Topic, topic))
+	q := newQueue(name, img.Topic(topic), group, d.o.Metadata.ConfigIn(img, config.Topic, topic))
 	q.version = img.Offset()
 	d.cache.Store(name, q)
 	return q, nil
@@ -182,17 +182,11 @@ func sameMap(a, b map[string]string) bool {
 	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
 }
 
-func (d *Directory) values(img *image.Image, scope config.Scope, name string) config.Values {
-	v := d.o.Metadata.BrokerConfig(img)
-	v.Override = img.Config(scope, name)
-	return v
-}
-
 // names returns the sorted names of the groups that have a queue's configs and pass a test.
 func (d *Directory) names(keep func(name string, group config.Values) bool) []string {
 	img := d.o.Metadata.Image()
 	return slices.DeleteFunc(img.ConfigResources(config.Group), func(name string) bool {
-		group := d.values(img, config.Group, name)
+		group := d.o.Metadata.ConfigIn(img, config.Group, name)
 		return !config.IsQueue(group.Override) || !keep(name, group)
 	})
 }
