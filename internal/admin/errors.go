@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/nullable"
 	"ottla/protocol/sharestatus"
 )
 
@@ -67,10 +68,7 @@ func Cannot(operation string, err error, message string) error {
 
 // CannotCode is Cannot for the error code and message of a raw response.
 func CannotCode(operation string, code int16, message *string) error {
-	if message == nil {
-		message = new("")
-	}
-	return Cannot(operation, kerr.ErrorForCode(code), *message)
+	return Cannot(operation, kerr.ErrorForCode(code), nullable.OrEmpty(message))
 }
 
 // ErrorWithMessage returns the error for a response's code, led by the broker's message if it sent one.

@@ -53,6 +53,7 @@ func Problems(findings []Finding) (n int) {
 	return n
 }
 
+// NoQuorum is the finding for a lost metadata quorum; silent names the nodes that do not answer.
 func NoQuorum(silent []string) Finding {
 	message := "the metadata quorum is lost: no node that answers can reach a leader backed by a majority of the " +
 		"voters. Leaders cannot be elected, topics cannot change, and writes may hang. "

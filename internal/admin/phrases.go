@@ -63,6 +63,7 @@ func RoundedDuration(d time.Duration) string {
 	return fmt.Sprintf("%dh%dm", int(d.Hours()), int(d.Minutes())%60)
 }
 
+// PartitionName returns TOPIC-PARTITION.
 func PartitionName(topic string, partition int32) string {
 	return fmt.Sprintf("%s-%d", topic, partition)
 }
@@ -82,6 +83,7 @@ type Causes[T any] struct {
 	Affected map[string][]T
 }
 
+// Add records that cause affects subject.
 func (c *Causes[T]) Add(cause string, subject T) {
 	if c.Affected == nil {
 		c.Affected = map[string][]T{}

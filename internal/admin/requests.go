@@ -42,6 +42,7 @@ func JoinHostPort[P int32 | uint16](host string, port P) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
+// APIVersions sends an ApiVersions request, and returns the response's error code as an error.
 func APIVersions(ctx context.Context, r kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "ottla", "1"
@@ -60,6 +61,7 @@ type Feature struct {
 	Max   int16  `json:"max"`
 }
 
+// DescribeFeatures returns the features that the answering node supports, with their finalized levels.
 func DescribeFeatures(ctx context.Context, r kmsg.Requestor) ([]Feature, error) {
 	resp, err := APIVersions(ctx, r)
 	if err != nil {
@@ -126,4 +128,13 @@ func EachReplica(dirs *kmsg.DescribeLogDirsResponse, visit func(protocol.TopicPa
 // ComparePartitions orders partitions by topic, then by index.
 func ComparePartitions(a, b protocol.TopicPartition) int {
 	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// MetadataRequest asks for the named topics, or for all if none is named.
+func MetadataRequest(topics ...string) *kmsg.MetadataRequest {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	return req
 }

@@ -30,6 +30,7 @@ type TaggedRefusal struct {
 func (e *TaggedRefusal) Error() string { return e.text }
 func (e *TaggedRefusal) Unwrap() error { return e.code }
 
+// Send makes the call to one broker, and returns its decoded answer.
 func (c TaggedCall[T]) Send(ctx context.Context, broker kmsg.Requestor, request any) (answer T, _ error) {
 	body, err := json.Marshal(request)
 	if err != nil {
@@ -47,6 +48,7 @@ func (c TaggedCall[T]) Send(ctx context.Context, broker kmsg.Requestor, request 
 	return c.Decode(resp)
 }
 
+// Decode returns the answer that a response carries, or the error for a refused or ignored call.
 func (c TaggedCall[T]) Decode(resp *kmsg.DescribeClusterResponse) (answer T, err error) {
 	if code := kerr.ErrorForCode(resp.ErrorCode); code != nil {
 		if resp.ErrorMessage == nil || errors.Is(code, kerr.ClusterAuthorizationFailed) {

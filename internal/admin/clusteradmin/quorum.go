@@ -75,9 +75,10 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 			q.upgrade = value
 		case protocol.PlannedWorkTag:
 			q.work = value
+		case protocol.RebuildsTag:
+			q.rebuilds = protocol.ParseRebuilds(value)
 		}
 	})
-	q.rebuilds = rebuildsIn(resp)
 	return q, nil
 }
 

@@ -3,19 +3,9 @@ package clusteradmin
 import (
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/admin"
-	"ottla/internal/base/tagged"
 	"ottla/protocol"
 )
-
-func rebuildsIn(resp *kmsg.DescribeQuorumResponse) (rebuilds []protocol.Rebuild) {
-	if value, found := tagged.Find(&resp.UnknownTags, protocol.RebuildsTag); found {
-		rebuilds = protocol.ParseRebuilds(value)
-	}
-	return rebuilds
-}
 
 // withRebuildAdvice completes the finding about a broker that is down with what the active controller
 // does about its replicas, and with the next step. q may be nil.

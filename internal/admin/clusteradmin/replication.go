@@ -141,8 +141,8 @@ func (c *ReplicationChange) Start(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return admin.Cannot("start the reassignment", err, "")
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return admin.Cannot("start the reassignment", err, *cmp.Or(resp.ErrorMessage, new("")))
+	if err := admin.CannotCode("start the reassignment", resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return err
 	}
 	var failed []error
 	for _, t := range resp.Topics {

@@ -82,11 +82,7 @@ func listBounds(ctx context.Context, cl *kgo.Client, topics []string) (starts, e
 	if len(topics) == 0 {
 		return nil, nil, nil
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	for _, topic := range topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
-	}
-	resp, err := req.RequestWith(ctx, cl)
+	resp, err := admin.MetadataRequest(topics...).RequestWith(ctx, cl)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,6 +1,7 @@
 package groupadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,10 +114,7 @@ func DescribeQueue(ctx context.Context, cl *kgo.Client, name string) (*Queue, er
 func describeShareGroup(ctx context.Context, cl *kgo.Client, name string) (*Queue, error) {
 	g, err := retrying(ctx, func() (kadm.DescribedShareGroup, error) {
 		described, err := kadm.NewClient(cl).DescribeShareGroups(ctx, name)
-		if err != nil {
-			return kadm.DescribedShareGroup{}, err
-		}
-		return described[name], described[name].Err
+		return described[name], cmp.Or(err, described[name].Err)
 	})
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		err = &admin.BrokerError{Code: kerr.GroupIDNotFound,
@@ -149,10 +147,7 @@ func describeShareGroup(ctx context.Context, cl *kgo.Client, name string) (*Queu
 func shareOffsets(ctx context.Context, cl *kgo.Client, group string) (kadm.ShareOffsets, error) {
 	offsets, err := retrying(ctx, func() (kadm.ShareOffsets, error) {
 		described, err := kadm.NewClient(cl).DescribeShareGroupOffsets(ctx, group)
-		if err != nil {
-			return nil, err
-		}
-		return described[group].Offsets, described[group].Err
+		return described[group].Offsets, cmp.Or(err, described[group].Err)
 	})
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil
@@ -164,10 +159,7 @@ func shareOffsets(ctx context.Context, cl *kgo.Client, group string) (kadm.Share
 func setShareOffsets(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) error {
 	_, err := retrying(ctx, func() (kadm.AlterShareGroupOffsetsResponses, error) {
 		altered, err := kadm.NewClient(cl).AlterShareGroupOffsets(ctx, group, offsets)
-		if err != nil {
-			return nil, err
-		}
-		return altered, altered.Error()
+		return altered, cmp.Or(err, altered.Error())
 	})
 	return admin.Cannot("set the offsets of share group "+group, err, "")
 }

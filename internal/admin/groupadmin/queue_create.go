@@ -284,11 +284,8 @@ func (c *CreatedQueue) listFirstOffsets(ctx context.Context, adm *kadm.Client) (
 // DeleteQueue deletes a share group without members, its configs and the position of its redrive. The
 // topics stay.
 func DeleteQueue(ctx context.Context, cl *kgo.Client, name string) error {
-	q, err := describeShareGroup(ctx, cl, name)
+	q, err := describeWithConfigs(ctx, cl, name)
 	if err != nil {
-		return err
-	}
-	if err := q.fillConfigs(ctx, cl); err != nil {
 		return err
 	}
 	unset := map[string]*string{}
@@ -348,9 +345,17 @@ func alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceT
 
 // fillConfigs fills in the queue's configs and its dead-letter topic.
 func (q *Queue) fillConfigs(ctx context.Context, cl *kgo.Client) (err error) {
-	q.Configs, q.effective, err = admin.ReadConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, q.Name)
+	q.Configs, q.effective, err = GroupConfigs(ctx, cl, q.Name)
 	q.DeadLetterTopic = q.Configs[deadLetterTopicConfig]
-	return admin.Cannot("read the configs of group "+q.Name, err, "")
+	return err
+}
+
+func describeWithConfigs(ctx context.Context, cl *kgo.Client, name string) (*Queue, error) {
+	q, err := describeShareGroup(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	return q, q.fillConfigs(ctx, cl)
 }
 
 // ConfigsOfQueues returns the configs of each queue that consumes a topic, for a hint to a producer.
@@ -363,8 +368,8 @@ func ConfigsOfQueues(ctx context.Context, cl *kgo.Client, topic string) (configs
 		return nil, false
 	}
 	for _, g := range groups {
-		q, err := describeShareGroup(ctx, cl, g.Group)
-		if err != nil || q.fillConfigs(ctx, cl) != nil {
+		q, err := describeWithConfigs(ctx, cl, g.Group)
+		if err != nil {
 			return nil, false
 		}
 		if slices.Contains(q.Topics, topic) {

@@ -36,6 +36,7 @@ func heldFinding(group, cause string, partitions []string) QueueFinding {
 	}
 }
 
+// HeldQueueFindings reports the queues whose new records wait at a limit of node id.
 func HeldQueueFindings(id int32, r *report.Node) (findings []admin.Finding) {
 	for _, held := range r.HeldQueues {
 		var names []string
@@ -52,18 +53,14 @@ func HeldQueueFindings(id int32, r *report.Node) (findings []admin.Finding) {
 
 // heldFindings has one finding for each cause.
 func (q *Queue) heldFindings() (findings []QueueFinding) {
-	var causes []string
-	partitions := map[string][]string{}
+	var held admin.Causes[string]
 	for _, p := range q.Partitions {
 		if cause := p.Status.HeldBy; cause != "" {
-			if partitions[cause] == nil {
-				causes = append(causes, cause)
-			}
-			partitions[cause] = append(partitions[cause], p.name())
+			held.Add(cause, p.name())
 		}
 	}
-	for _, cause := range causes {
-		findings = append(findings, heldFinding(q.Name, cause, partitions[cause]))
+	for _, cause := range held.Order {
+		findings = append(findings, heldFinding(q.Name, cause, held.Affected[cause]))
 	}
 	return findings
 }

@@ -76,11 +76,8 @@ func ParseLetterID(text string) (id LetterID, ok bool) {
 
 // openDeadLetters returns a queue that has a dead-letter topic.
 func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, error) {
-	q, err := describeShareGroup(ctx, cl, name)
+	q, err := describeWithConfigs(ctx, cl, name)
 	if err != nil {
-		return nil, err
-	}
-	if err := q.fillConfigs(ctx, cl); err != nil {
 		return nil, err
 	}
 	if q.DeadLetterTopic == "" {
@@ -93,11 +90,8 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 // AddDeadLetterTopic gives a queue the default dead-letter topic. Unlike CreateQueue, it leaves the
 // group's topics and its other configs alone.
 func AddDeadLetterTopic(ctx context.Context, cl *kgo.Client, name string) (*CreatedQueue, error) {
-	q, err := describeShareGroup(ctx, cl, name)
+	q, err := describeWithConfigs(ctx, cl, name)
 	if err != nil {
-		return nil, err
-	}
-	if err := q.fillConfigs(ctx, cl); err != nil {
 		return nil, err
 	}
 	prefix, _ := deadLetterPrefix(ctx, cl)

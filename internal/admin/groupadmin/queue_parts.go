@@ -98,7 +98,7 @@ func (p QueueParts) Delete(ctx context.Context, cl *kgo.Client) error {
 	}
 	isShare := err == nil && g.Type == "share"
 	if isShare && g.State != "Empty" { // the coordinator refuses that
-		if err := deleteShareGroup(ctx, cl, p.Name); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		if err := deleteShareGroup(ctx, cl, p.Name); err != nil {
 			return err
 		}
 		isShare = false
@@ -110,7 +110,7 @@ func (p QueueParts) Delete(ctx context.Context, cl *kgo.Client) error {
 		}
 	}
 	if isShare {
-		if err := deleteShareGroup(ctx, cl, p.Name); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		if err := deleteShareGroup(ctx, cl, p.Name); err != nil {
 			return err
 		}
 	}

@@ -50,11 +50,7 @@ type partitionLeader struct {
 
 // topicLeaders returns the partitions of those topics that exist, in order, from uncached metadata.
 func topicLeaders(ctx context.Context, cl *kgo.Client, topics ...string) ([]partitionLeader, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, topic := range topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
-	}
-	resp, err := req.RequestWith(ctx, cl)
+	resp, err := admin.MetadataRequest(topics...).RequestWith(ctx, cl)
 	if err != nil {
 		return nil, admin.Cannot("describe topic "+admin.Abbreviate(topics), err, "")
 	}

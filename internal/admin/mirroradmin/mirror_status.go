@@ -199,6 +199,7 @@ func stoppedAdvice(m *api.Mirror) string {
 		MirrorCommand("promote", m.Name, topic, "--force"), topic)
 }
 
+// ProblemsOf returns the problems of the topics that match, one line for each cause.
 func ProblemsOf(m *api.Mirror, match func(api.Topic) bool) []string {
 	return topicLines(m, func(t api.Topic) []string {
 		if !match(t) {

@@ -231,3 +231,15 @@ var objectKey = regexp.MustCompile(`\b(put|get|list|delete) \S+ in | objects/[^\
 
 // withoutObjectKeys removes what differs between the errors of one store, so that one cause is one line.
 func withoutObjectKeys(text string) string { return objectKey.ReplaceAllString(text, "") }
+
+func firstFailure(operation string, answers []storageAnswer) error {
+	if err := denial(operation, answers); err != nil {
+		return err
+	}
+	for _, a := range answers {
+		if a.err != nil {
+			return fmt.Errorf("node %d cannot %s: %w", a.node, operation, a.err)
+		}
+	}
+	return nil
+}

@@ -56,9 +56,6 @@ func FlushStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageFl
 			r.report(tp, flushOutcome(f))
 		}
 	}
-	if err := r.begin(ctx); err != nil {
-		return nil, err
-	}
 	if err := r.run(ctx); err != nil {
 		return nil, err
 	}

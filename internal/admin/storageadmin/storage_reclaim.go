@@ -54,16 +54,7 @@ func reclaimingBrokers(ctx context.Context, cl *kgo.Client) ([]int32, error) {
 
 // askToReclaim sends the request to some brokers, and returns the first failure.
 func askToReclaim(ctx context.Context, cl *kgo.Client, ids []int32, op status.Op) error {
-	answers := AskBrokers(ctx, cl, ids, status.Request{Op: op})
-	if err := denial(reclaimOperation, answers); err != nil {
-		return err
-	}
-	for _, a := range answers {
-		if a.err != nil {
-			return fmt.Errorf("node %d cannot %s: %w", a.node, reclaimOperation, a.err)
-		}
-	}
-	return nil
+	return firstFailure(reclaimOperation, AskBrokers(ctx, cl, ids, status.Request{Op: op}))
 }
 
 // withRecordsAtStake adds to a refusal that names --accept-loss how many records only the store has had.

@@ -18,7 +18,7 @@ func ReleaseStorage(ctx context.Context, cl *kgo.Client, confirmed bool) (kept i
 	if err != nil {
 		return 0, err
 	}
-	if err := releaseFailure(answers); err != nil {
+	if err := firstFailure(releaseOperation, answers); err != nil {
 		return 0, err
 	}
 	if err := requireStore(answers); err != nil {
@@ -39,17 +39,5 @@ func ReleaseStorage(ctx context.Context, cl *kgo.Client, confirmed bool) (kept i
 	if !confirmed {
 		return kept, nil
 	}
-	return kept, releaseFailure(AskBrokers(ctx, cl, t.live, status.Request{Op: status.Release}))
-}
-
-func releaseFailure(answers []storageAnswer) error {
-	if err := denial(releaseOperation, answers); err != nil {
-		return err
-	}
-	for _, a := range answers {
-		if a.err != nil {
-			return fmt.Errorf("node %d cannot %s: %w", a.node, releaseOperation, a.err)
-		}
-	}
-	return nil
+	return kept, firstFailure(releaseOperation, AskBrokers(ctx, cl, t.live, status.Request{Op: status.Release}))
 }

@@ -123,6 +123,9 @@ func (r *rounds) report(tp protocol.TopicPartition, o partitionOutcome) {
 
 // run returns an error only for a missing permission. All else is in the outcomes.
 func (r *rounds) run(ctx context.Context) error {
+	if err := r.begin(ctx); err != nil {
+		return err
+	}
 	var retries patience
 	for first := true; ; first = false {
 		if err := r.round(ctx, first); err != nil {

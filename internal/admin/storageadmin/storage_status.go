@@ -245,14 +245,17 @@ func tieredPartitions(ctx context.Context, cl *kgo.Client, answers []storageAnsw
 				found[p.Name()] = p
 			}
 		}
-		asking.Go(func() { readLocalSizes(ctx, cl.Broker(int(a.node)), led) })
+		asking.Go(func() {
+			ReadLocalSizes(ctx, cl.Broker(int(a.node)), led, func(p *TieredPartition, size int64) { p.LocalBytes = &size })
+		})
 	}
 	asking.Wait()
 	return found
 }
 
-// readLocalSizes sets LocalBytes of the partitions that a broker leads. After a failure they stay unknown.
-func readLocalSizes(ctx context.Context, broker kmsg.Requestor, led map[protocol.TopicPartition]*TieredPartition) {
+// ReadLocalSizes calls store with each partition's size on a broker. If the request fails, the sizes stay unknown.
+func ReadLocalSizes[P any](ctx context.Context, broker kmsg.Requestor, led map[protocol.TopicPartition]*P,
+	store func(partition *P, bytes int64)) {
 	ctx, cancel := context.WithTimeout(ctx, admin.LogDirsTimeout)
 	defer cancel()
 	req := kmsg.NewPtrDescribeLogDirsRequest()
@@ -269,7 +272,7 @@ func readLocalSizes(ctx context.Context, broker kmsg.Requestor, led map[protocol
 	}
 	admin.EachReplica(dirs, func(tp protocol.TopicPartition, replica *admin.ReplicaLog) {
 		if p := led[tp]; p != nil && !replica.IsFuture {
-			p.LocalBytes = new(replica.Size)
+			store(p, replica.Size)
 		}
 	})
 }

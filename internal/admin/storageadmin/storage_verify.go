@@ -64,9 +64,6 @@ func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool)
 func (s *StorageVerification) addPartitions(ctx context.Context, cl *kgo.Client, topic string, deep bool) error {
 	r := &rounds{cl: cl, request: status.Request{Op: status.Verify, Topic: topic, Deep: deep}, operation: verifyOperation}
 	pages := newVerifiedPages(r)
-	if err := r.begin(ctx); err != nil {
-		return err
-	}
 	if err := r.run(ctx); err != nil {
 		return err
 	}
