@@ -42,12 +42,9 @@ func listACLs(r *request) error {
 	} else if err != nil {
 		return err
 	}
-	var found []accessadmin.ACL
-	for _, a := range acls {
-		if r.matches(a.Principal + " " + accessadmin.ACLResource(a)) {
-			found = append(found, a)
-		}
-	}
+	found := slices.DeleteFunc(acls, func(a accessadmin.ACL) bool {
+		return !r.matches(a.Principal + " " + accessadmin.ACLResource(a))
+	})
 	accessadmin.SortACLs(found)
 	found, data.Pager = paginate(r, sorted(r, found, aclColumns()))
 	for _, a := range found {

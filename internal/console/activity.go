@@ -23,11 +23,7 @@ type activity struct {
 // committedLag labels the lag that coordinators measure.
 const committedLag = "In partitions with a commit"
 
-func showTopicCharts(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func showTopicCharts(r *request, t *topicLayout) error {
 	r.readRemoteSizes(t.Partitions) // for the badge
 	a, err := r.readActivity(report.SeriesQuery{Kind: report.TopicSeries, Topics: []string{t.Name}}, nil)
 	if err != nil {
@@ -39,11 +35,7 @@ func showTopicCharts(r *request) error {
 	}{t, a}))
 }
 
-func (s groupSection) showCharts(r *request) error {
-	g, err := r.findGroup()
-	if err != nil {
-		return err
-	}
+func (s groupSection) showCharts(r *request, g groupadmin.ListedGroup) error {
 	query := report.SeriesQuery{Kind: report.GroupSeries, Group: []byte(g.Group)}
 	coordinator := &g.Coordinator
 	if g.Type == "share" {

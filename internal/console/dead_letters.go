@@ -25,11 +25,7 @@ type deadLetterList struct {
 }
 
 // showDeadLetters reads the parameters from, the first letter of the page, and all, which selects the rows.
-func showDeadLetters(r *request) error {
-	g, err := r.findQueue()
-	if err != nil {
-		return err
-	}
+func showDeadLetters(r *request, g groupadmin.ListedGroup) (err error) {
 	list := &deadLetterList{Job: r.jobStatus(redriveKey(g.Group))} // first, so that the counts are no older
 	if list.Queue, err = groupadmin.DescribeQueue(r.ctx, r.client, g.Group); err != nil {
 		return err

@@ -14,11 +14,7 @@ type groupConfigRow struct {
 	Default   string // known only if the group sets none
 }
 
-func (s groupSection) showConfigs(r *request) error {
-	g, err := r.findGroup()
-	if err != nil {
-		return err
-	}
+func (s groupSection) showConfigs(r *request, g groupadmin.ListedGroup) error {
 	set, all, err := groupadmin.GroupConfigs(r.ctx, r.client, g.Group)
 	if err != nil {
 		return err

@@ -36,11 +36,7 @@ type resetPreview struct {
 }
 
 // showReset shows the form, and with the parameter "to" also the preview.
-func showReset(r *request) error {
-	g, err := r.findGroup()
-	if err != nil {
-		return err
-	}
+func showReset(r *request, g groupadmin.ListedGroup) (err error) {
 	var preview *resetPreview
 	if r.arg("to") != "" && r.problem == nil {
 		preview, err = r.previewReset(g.Group)
@@ -135,11 +131,7 @@ func (r *request) checkPreviewedTopics() error {
 	return err
 }
 
-func applyReset(r *request) error {
-	g, err := r.findGroup()
-	if err != nil {
-		return err
-	}
+func applyReset(r *request, g groupadmin.ListedGroup) error {
 	var offsets kadm.OffsetsList
 	for entry := range strings.SplitSeq(r.field("offsets"), ",") {
 		o := kadm.Offset{LeaderEpoch: -1}

@@ -21,13 +21,13 @@ import (
 func groupRoutes() []route {
 	return []route{
 		get("/console/groups", listGroups),
-		get("/console/group", showGroup),
-		get("/console/group/charts", groupsSection.showCharts),
-		get("/console/group/members", groupsSection.showMembers),
-		get("/console/group/configs", groupsSection.showConfigs),
-		post("/console/group/configs", groupsSection.saveConfigs, groupsSection.showConfigs),
-		get("/console/group/reset", showReset),
-		post("/console/group/reset", applyReset, showReset),
+		get("/console/group", withGroup(showGroup)),
+		get("/console/group/charts", withGroup(groupsSection.showCharts)),
+		get("/console/group/members", withGroup(groupsSection.showMembers)),
+		get("/console/group/configs", withGroup(groupsSection.showConfigs)),
+		post("/console/group/configs", groupsSection.saveConfigs, withGroup(groupsSection.showConfigs)),
+		get("/console/group/reset", withGroup(showReset)),
+		post("/console/group/reset", withGroup(applyReset), withGroup(showReset)),
 		post("/console/group/delete", deleteGroup, nil),
 	}
 }
@@ -128,11 +128,7 @@ type groupOffsets struct {
 	Pager        pager
 }
 
-func showGroup(r *request) error {
-	listed, err := r.findGroup()
-	if err != nil {
-		return err
-	}
+func showGroup(r *request, listed groupadmin.ListedGroup) (err error) {
 	g := groupadmin.DescribeGroups(r.ctx, r.client, listed)[0]
 	if err := g.Error(); err != nil {
 		return admin.Cannot("describe group "+protocol.Printable(g.Group), err, "")
@@ -210,20 +206,13 @@ type memberRow struct {
 	Partitions int // of all topics
 }
 
-func (s groupSection) showMembers(r *request) error {
+func (s groupSection) showMembers(r *request, listed groupadmin.ListedGroup) error {
 	const topicsShown = 10
-	listed, err := r.findGroup()
-	if err != nil {
-		return err
-	}
 	g := groupadmin.DescribeMembers(r.ctx, r.client, listed)
 	if g.DescribeErr != nil {
 		return admin.Cannot("describe group "+protocol.Printable(g.Group), g.DescribeErr, "")
 	}
-	var body struct {
-		Rows  []memberRow
-		Pager pager
-	}
+	var rows []memberRow
 	for i, m := range g.Members {
 		m.ClientHost = strings.TrimPrefix(m.ClientHost, "/")
 		if r.matches(m.ClientID + " " + m.MemberID + " " + m.ClientHost) {
@@ -231,12 +220,11 @@ func (s groupSection) showMembers(r *request) error {
 			shown := min(len(topics), topicsShown)
 			row := memberRow{DescribedGroupMember: m, Topics: topics[:shown], More: len(topics) - shown}
 			topics.Each(func(string, int32) { row.Partitions++ })
-			body.Rows = append(body.Rows, row)
+			rows = append(rows, row)
 		}
 	}
-	slices.SortFunc(body.Rows, func(a, b memberRow) int { return strings.Compare(a.MemberID, b.MemberID) })
-	body.Rows, body.Pager = paginate(r, sorted(r, body.Rows, memberColumns()))
-	return renderGroup(r, s, "group_members", listed, body)
+	slices.SortFunc(rows, func(a, b memberRow) int { return strings.Compare(a.MemberID, b.MemberID) })
+	return renderGroup(r, s, "group_members", listed, paged(r, sorted(r, rows, memberColumns())))
 }
 
 func deleteGroup(r *request) error {

@@ -177,8 +177,3 @@ func mirrorTopicRows(r *request, m *api.Mirror) (rows []copyRow) {
 	})
 	return rows
 }
-
-// mirrorNote says what it means that a topic is mirrored. It is empty for other topics.
-func (r *request) mirrorNote(topic string) []string {
-	return mirroradmin.ExplainMirrored(mirroradmin.MirroredAmong(r.ctx, r.client, []string{topic}))
-}

@@ -15,10 +15,10 @@ import (
 func nodeRoutes() []route {
 	return []route{
 		get("/console/nodes", listNodes),
-		get("/console/node", showNode),
-		post("/console/node/drain", drainNode, nil),
-		post("/console/node/undo", returnNodeToService, nil),
-		post("/console/node/decommission", decommissionNode, nil),
+		get("/console/node", withNode(showNode)),
+		post("/console/node/drain", withNode(drainNode), nil),
+		post("/console/node/undo", withNode(returnNodeToService), nil),
+		post("/console/node/decommission", withNode(decommissionNode), nil),
 	}
 }
 
@@ -38,11 +38,7 @@ func (r *request) nodeArg() (int32, error) {
 
 func decommissionKey(id int32) string { return fmt.Sprint("decommission ", id) }
 
-func showNode(r *request) error {
-	id, err := r.nodeArg()
-	if err != nil {
-		return err
-	}
+func showNode(r *request, id int32) error {
 	nodes, err := clusteradmin.DescribeNodes(r.ctx, r.client, r.watch.Survey())
 	if err != nil {
 		return err
@@ -86,12 +82,8 @@ func (r *request) nodeReport(id int32) *report.Node {
 
 func nodeLink(id int32) string { return link("/console/node", "id", id) }
 
-func drainNode(r *request) error {
-	id, err := r.nodeArg()
-	if err != nil {
-		return err
-	}
-	err = r.confirm(confirmation{
+func drainNode(r *request, id int32) error {
+	err := r.confirm(confirmation{
 		Section: "nodes", Title: fmt.Sprintf("Drain node %d?", id), Button: "Drain node", Cancel: nodeLink(id),
 		Text: "Its leaderships move to other brokers. It keeps its replicas in sync but gets no new ones, " +
 			"also after a restart, until you return it to service.",
@@ -105,11 +97,7 @@ func drainNode(r *request) error {
 	return r.done(nodeLink(id), "Started to drain node %d.", id)
 }
 
-func returnNodeToService(r *request) error {
-	id, err := r.nodeArg()
-	if err != nil {
-		return err
-	}
+func returnNodeToService(r *request, id int32) error {
 	if err := clusteradmin.EndDrain(r.ctx, r.client, id); err != nil {
 		return err
 	}
@@ -123,11 +111,7 @@ func returnNodeToService(r *request) error {
 	return r.done(nodeLink(id), "Node %d is back in service.", id)
 }
 
-func decommissionNode(r *request) error {
-	id, err := r.nodeArg()
-	if err != nil {
-		return err
-	}
+func decommissionNode(r *request, id int32) error {
 	question := confirmation{
 		Section: "nodes", Title: fmt.Sprintf("Decommission node %d?", id), Button: "Decommission node",
 		Cancel: nodeLink(id), Type: fmt.Sprint(id), Text: "This removes the node from the cluster, in these steps:",

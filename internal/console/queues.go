@@ -21,17 +21,17 @@ func queueRoutes() []route {
 		get("/console/queues", listQueues),
 		get("/console/queues/new", showNewQueue),
 		post("/console/queues/new", createQueue, showNewQueue),
-		get("/console/queue", showQueue),
-		get("/console/queue/charts", queuesSection.showCharts),
-		get("/console/queue/explain", explainQueueRecord),
+		get("/console/queue", withQueue(showQueue)),
+		get("/console/queue/charts", withGroup(queuesSection.showCharts)),
+		get("/console/queue/explain", withQueue(explainQueueRecord)),
 		post("/console/queue/unblock", unblockKey, nil),
-		get("/console/queue/members", queuesSection.showMembers),
-		get("/console/queue/configs", queuesSection.showConfigs),
-		post("/console/queue/configs", queuesSection.saveConfigs, queuesSection.showConfigs),
-		get("/console/queue/dead-letters", showDeadLetters),
-		post("/console/queue/dead-letters", handleChosenLetters, showDeadLetters),
-		post("/console/queue/dead-letter-topic", addDeadLetterTopic, showDeadLetters),
-		post("/console/queue/redrive", redrive, showDeadLetters),
+		get("/console/queue/members", withGroup(queuesSection.showMembers)),
+		get("/console/queue/configs", withGroup(queuesSection.showConfigs)),
+		post("/console/queue/configs", queuesSection.saveConfigs, withGroup(queuesSection.showConfigs)),
+		get("/console/queue/dead-letters", withQueue(showDeadLetters)),
+		post("/console/queue/dead-letters", handleChosenLetters, withQueue(showDeadLetters)),
+		post("/console/queue/dead-letter-topic", addDeadLetterTopic, withQueue(showDeadLetters)),
+		post("/console/queue/redrive", redrive, withQueue(showDeadLetters)),
 		post("/console/queue/delete", deleteQueue, nil),
 	}
 }
@@ -99,11 +99,7 @@ func (r *request) findQueue() (groupadmin.ListedGroup, error) {
 	return g, err
 }
 
-func showQueue(r *request) error {
-	g, err := r.findQueue()
-	if err != nil {
-		return err
-	}
+func showQueue(r *request, g groupadmin.ListedGroup) (err error) {
 	var body struct {
 		queueRow
 		Findings    []groupadmin.QueueFinding
@@ -120,11 +116,7 @@ func showQueue(r *request) error {
 }
 
 // explainQueueRecord says what the record with an offset or a key is waiting for.
-func explainQueueRecord(r *request) error {
-	g, err := r.findQueue()
-	if err != nil {
-		return err
-	}
+func explainQueueRecord(r *request, g groupadmin.ListedGroup) error {
 	var findings []groupadmin.QueueFinding
 	var failed int64 // records that block their keys
 	question, err := r.queueQuestion()

@@ -26,11 +26,7 @@ type producedPart struct {
 	Registered          bool // Subject exists, so the form starts with its schema
 }
 
-func showProduce(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func showProduce(r *request, t *topicLayout) error {
 	registry, unanswered := impatient(r.registry()), false
 	part := func(name, encodingField string) producedPart {
 		_, err := registry.Versions(r.ctx, t.Name+"-"+name, false) // the form also works without a registry
@@ -42,22 +38,14 @@ func showProduce(r *request) error {
 		return producedPart{name, encodingField, t.Name + "-" + name, err == nil}
 	}
 	key, value := part("key", "key-encoding"), part("value", "encoding")
-	return r.render(page{
-		Template: "produce", Section: "topics", Title: "Produce a record",
-		Data: struct {
-			Name       string
-			Key, Value producedPart
-			Unanswered bool // the registry has not said whether the subjects exist
-		}{t.Name, key, value, unanswered},
-		Crumbs: []crumb{{"Topics", topicsPath}, {t.Name, link(topicPath, "name", t.Name)}},
-	})
+	return r.render(topicFormPage(t, "produce", "Produce a record", "", struct {
+		Name       string
+		Key, Value producedPart
+		Unanswered bool // the registry has not said whether the subjects exist
+	}{t.Name, key, value, unanswered}))
 }
 
-func produceRecord(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func produceRecord(r *request, t *topicLayout) error {
 	record, err := r.recordOfForm(t.Name)
 	if err != nil {
 		return err

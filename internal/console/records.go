@@ -45,11 +45,7 @@ type recordList struct {
 // time, q, in, where, key and value (their formats), column, committed and cursor. A later step also
 // has topic-id; missed, the partitions that earlier steps could not read to the end; and undecoded, if
 // they have left out a record that did not decode.
-func browseRecords(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func browseRecords(r *request, t *topicLayout) error {
 	list := &recordList{Topic: t, Wanted: pageSize, Partial: r.arg("cursor") != ""}
 	list.TopicID = t.identity()
 	list.Columns, _ = r.chosenColumns() // planScan reports the error

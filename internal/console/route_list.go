@@ -1,7 +1,6 @@
 package console
 
 import (
-	"slices"
 	"strings"
 )
 
@@ -12,10 +11,4 @@ func Routes() []string {
 		all = append(all, r.method+" "+strings.TrimSuffix(r.path, "{$}"))
 	}
 	return all
-}
-
-// clusterRoutes lists the pages about groups, nodes and access.
-func clusterRoutes() []route {
-	return slices.Concat(groupRoutes(), queueRoutes(), transactionRoutes(), nodeRoutes(), reassignmentRoutes(),
-		mirrorRoutes(), storageRoutes(), brokerConfigRoutes(), clientRoutes(), userRoutes(), aclRoutes(), quotaRoutes())
 }

@@ -12,6 +12,26 @@ const Prefix = "/console/"
 // handler answers one request. If it returns an error, it must not have written anything.
 type handler func(r *request) error
 
+// These make a handler from a function that also takes the topic, group, queue or node that the URL names.
+var (
+	withTopic = resolving((*request).readTopic)
+	withGroup = resolving((*request).findGroup)
+	withQueue = resolving((*request).findQueue)
+	withNode  = resolving((*request).nodeArg)
+)
+
+func resolving[T any](resolve func(*request) (T, error)) func(func(*request, T) error) handler {
+	return func(handle func(*request, T) error) handler {
+		return func(r *request) error {
+			subject, err := resolve(r)
+			if err != nil {
+				return err
+			}
+			return handle(r, subject)
+		}
+	}
+}
+
 // route is one page or action. Names of topics, groups and the like can be any bytes, so they
 // travel in the query, never in the path or in a hidden form field.
 type route struct {
@@ -47,7 +67,9 @@ func postQuery(path string, page, form handler) route {
 func routes() []route {
 	return slices.Concat(
 		overviewRoutes(),
-		clusterRoutes(),
+		groupRoutes(), queueRoutes(), transactionRoutes(),
+		nodeRoutes(), reassignmentRoutes(), mirrorRoutes(), storageRoutes(), brokerConfigRoutes(), clientRoutes(),
+		userRoutes(), aclRoutes(), quotaRoutes(),
 		topicRoutes(),
 		schemaRoutes(),
 	)

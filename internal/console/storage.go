@@ -15,7 +15,7 @@ import (
 const storagePath, topicTablePath = Prefix + "storage", topicPath + "/table"
 
 func storageRoutes() []route {
-	return []route{get(storagePath, showStorage), get(topicTablePath, showTopicTable)}
+	return []route{get(storagePath, showStorage), get(topicTablePath, withTopic(showTopicTable))}
 }
 
 // tableRow is an Iceberg table, for the templates in shared/table.html.
@@ -87,11 +87,7 @@ type topicTable struct {
 	Catalog string // its URL, as this browser reaches the node
 }
 
-func showTopicTable(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func showTopicTable(r *request, t *topicLayout) error {
 	r.readRemoteSizes(t.Partitions) // for the badges
 	data := topicTable{Topic: t, Catalog: "http://" + r.http.Host + "/iceberg"}
 	if r.http.TLS != nil {

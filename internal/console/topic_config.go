@@ -50,11 +50,7 @@ func withDisklessSwitch(configs []kadm.Config) []kadm.Config {
 	return append(configs, off)
 }
 
-func showTopicConfig(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func showTopicConfig(r *request, t *topicLayout) error {
 	r.readRemoteSizes(t.Partitions) // for the badge
 	described, err := r.adm.DescribeTopicConfigs(r.ctx, t.Name)
 	topic, missing := described.On(t.Name, nil)
@@ -84,13 +80,7 @@ func showTopicConfig(r *request) error {
 		}
 	}
 	slices.SortFunc(data.Rows, func(a, b topicConfig) int {
-		switch {
-		case a.Own == b.Own:
-			return cmp.Compare(a.Name, b.Name)
-		case a.Own:
-			return -1
-		}
-		return 1
+		return cmp.Or(cmp.Compare(byFirst(a.Own).number, byFirst(b.Own).number), cmp.Compare(a.Name, b.Name))
 	})
 	data.Rows = sorted(r, data.Rows, topicConfigColumns())
 	return r.render(topicPage(t, "topic_config", topicPath+"/config", data))

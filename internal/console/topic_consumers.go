@@ -32,11 +32,7 @@ func (c *topicConsumer) add(lag int64) {
 }
 
 // showTopicConsumers has to read the offsets of all groups: Kafka has no request by topic.
-func showTopicConsumers(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func showTopicConsumers(r *request, t *topicLayout) error {
 	r.readRemoteSizes(t.Partitions) // for the badge
 	groups, err := groupadmin.ListGroups(r.ctx, r.client, nil, nil)
 	if err = r.tolerate(err); err != nil {

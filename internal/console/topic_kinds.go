@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/mirroradmin"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -54,11 +55,8 @@ func (r *request) readKinds(topics []*topicLayout) {
 // withReadableConfigs returns the topics on which the user has DescribeConfigs. Asking for the configs
 // of the others would put a denial for each into the audit log, at every refresh.
 func (r *request) withReadableConfigs(ctx context.Context, topics []string) (allowed []string) {
-	req := kmsg.NewPtrMetadataRequest()
+	req := admin.MetadataRequest(topics...)
 	req.IncludeTopicAuthorizedOperations = true
-	for _, name := range topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
 	resp, err := req.RequestWith(ctx, r.client)
 	if err != nil {
 		return nil

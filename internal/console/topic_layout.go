@@ -54,11 +54,7 @@ type partitionLayout struct {
 
 // readTopics returns the named topics or, without names, all that the user may describe, by name.
 func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range names {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	resp, err := req.RequestWith(r.ctx, r.client)
+	resp, err := admin.MetadataRequest(names...).RequestWith(r.ctx, r.client)
 	if err != nil {
 		return nil, admin.Cannot("read the cluster's metadata", err, "")
 	}
@@ -174,12 +170,9 @@ func askBrokers[T any](r *request, byBroker map[int32][]T, ask func(context.Cont
 	})
 }
 
-type partitionKey struct {
-	topic string
-	index int32
+func (p *partitionLayout) key() protocol.TopicPartition {
+	return protocol.TopicPartition{Topic: p.topic.Name, Partition: p.Partition}
 }
-
-func (p *partitionLayout) key() partitionKey { return partitionKey{p.topic.Name, p.Partition} }
 
 var errNoLeader = errors.New("it has no leader")
 
@@ -205,7 +198,7 @@ func (r *request) listOffsets(
 		}
 	}
 	askBrokers(r, byLeader, func(ctx context.Context, leader kmsg.Requestor, led []*partitionLayout) {
-		req, waiting := kmsg.NewPtrListOffsetsRequest(), map[partitionKey]*partitionLayout{}
+		req, waiting := kmsg.NewPtrListOffsetsRequest(), map[protocol.TopicPartition]*partitionLayout{}
 		req.IsolationLevel = isolation
 		for i, p := range led {
 			if i == 0 || p.topic != led[i-1].topic {
@@ -224,7 +217,7 @@ func (r *request) listOffsets(
 		}
 		for _, t := range resp.Topics {
 			for _, listed := range t.Partitions {
-				if p := waiting[partitionKey{t.Topic, listed.Partition}]; p != nil {
+				if p := waiting[protocol.TopicPartition{Topic: t.Topic, Partition: listed.Partition}]; p != nil {
 					p.OffsetsErr = kerr.ErrorForCode(listed.ErrorCode)
 					store(p, listed.Offset)
 				}
@@ -241,51 +234,32 @@ func (r *request) readOffsets(partitions []*partitionLayout, isolation int8) {
 
 // readSizes sets Size where a broker tells it, which takes the permission Describe on the cluster.
 func (r *request) readSizes(partitions []*partitionLayout) {
-	byBroker, byKey := map[int32][]*partitionLayout{}, map[partitionKey]*partitionLayout{}
+	byLeader := map[int32][]*partitionLayout{}
 	for _, p := range partitions {
-		if byKey[p.key()] = p; p.Leader >= 0 {
-			byBroker[p.Leader] = append(byBroker[p.Leader], p)
+		if p.Leader >= 0 {
+			byLeader[p.Leader] = append(byLeader[p.Leader], p)
 		}
 	}
-	askBrokers(r, byBroker, func(ctx context.Context, leader kmsg.Requestor, led []*partitionLayout) {
-		req := kmsg.NewPtrDescribeLogDirsRequest()
-		for i, p := range led {
-			if i == 0 || p.topic != led[i-1].topic {
-				req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: p.topic.Name})
-			}
-			t := &req.Topics[len(req.Topics)-1]
-			t.Partitions = append(t.Partitions, p.Partition)
+	askBrokers(r, byLeader, func(ctx context.Context, leader kmsg.Requestor, led []*partitionLayout) {
+		byKey := map[protocol.TopicPartition]*partitionLayout{}
+		for _, p := range led {
+			byKey[p.key()] = p
 		}
-		resp, err := req.RequestWith(ctx, leader)
-		if err != nil {
-			return // the page shows the sizes as unknown
-		}
-		for _, dir := range resp.Dirs {
-			for _, t := range dir.Topics {
-				for _, log := range t.Partitions {
-					if p := byKey[partitionKey{t.Topic, log.Partition}]; p != nil && !log.IsFuture {
-						p.Size = log.Size
-					}
-				}
-			}
-		}
+		storageadmin.ReadLocalSizes(ctx, leader, byKey, func(p *partitionLayout, size int64) { p.Size = size })
 	})
 }
 
 // readRemoteSizes sets RemoteSize, Damaged and the topics' Tiered and Diskless. It needs readSizes' permission.
 func (r *request) readRemoteSizes(partitions []*partitionLayout) {
-	name := func(p *partitionLayout) protocol.TopicPartition {
-		return protocol.TopicPartition{Topic: p.topic.Name, Partition: p.Partition}
-	}
 	leaders := map[protocol.TopicPartition]int32{}
 	for _, p := range partitions {
-		leaders[name(p)] = p.Leader
+		leaders[p.key()] = p.Leader
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
 	defer cancel()
 	sizes, _ := storageadmin.StoredPartitions(ctx, r.client, leaders)
 	for _, p := range partitions {
-		if tiered := sizes[name(p)]; tiered != nil {
+		if tiered := sizes[p.key()]; tiered != nil {
 			p.topic.Diskless = tiered.Diskless
 			if p.topic.Tiered, p.Damaged = true, tiered.LacksRecords(); tiered.Claimed {
 				p.RemoteSize = tiered.RemoteBytes

@@ -28,11 +28,7 @@ func (r *request) planReplication(t *topicLayout) (_ *clusteradmin.ReplicationCh
 }
 
 // showReplication shows the form, and with the parameter "factor" also the preview.
-func showReplication(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func showReplication(r *request, t *topicLayout) error {
 	var preview *replicationPreview
 	if r.arg("factor") != "" && r.problem == nil {
 		change, _, err := r.planReplication(t)
@@ -46,11 +42,7 @@ func showReplication(r *request) error {
 }
 
 // changeReplication plans again, because a replica may have left the ISR since the preview.
-func changeReplication(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func changeReplication(r *request, t *topicLayout) error {
 	change, factor, err := r.planReplication(t)
 	if err != nil {
 		return err

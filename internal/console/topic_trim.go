@@ -25,11 +25,7 @@ func topicFormPage(t *topicLayout, template, title, subtitle string, data any) p
 }
 
 // showTrim shows the form, and with the parameter "before" also the preview.
-func showTrim(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func showTrim(r *request, t *topicLayout) (err error) {
 	var preview *trimPreview
 	if r.arg("before") != "" && r.problem == nil {
 		preview, err = r.previewTrim(t)
@@ -85,11 +81,7 @@ func parseTrims(text string) (plan []storageadmin.PartitionTrim, deleted int64, 
 	return plan, deleted, nil
 }
 
-func trimTopic(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func trimTopic(r *request, t *topicLayout) error {
 	if err := r.outage().Err(); err != nil { // leaders would wait for dead replicas that nothing can fence
 		return admin.Cannot("delete records of topic "+t.Name, err, "")
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
 	"ottla/protocol"
 )
 
@@ -18,23 +19,23 @@ func topicRoutes() []route {
 		get(topicsPath, listTopics),
 		get(topicsPath+"/new", showNewTopic),
 		post(topicsPath+"/new", createTopic, showNewTopic),
-		get(topicPath, showTopic),
-		post(topicPath+"/partitions", addPartitions, showTopic),
-		post(topicPath+"/delete", deleteTopic, nil),
-		get(topicPath+"/trim", showTrim),
-		post(topicPath+"/trim", trimTopic, showTrim),
-		get(topicPath+"/replication", showReplication),
-		post(topicPath+"/replication", changeReplication, showReplication),
-		get(topicPath+"/charts", showTopicCharts),
-		get(topicPath+"/consumers", showTopicConsumers),
-		get(topicPath+"/config", showTopicConfig),
-		post(topicPath+"/config", changeTopicConfig, showTopicConfig),
-		get(recordsPath, browseRecords),
+		get(topicPath, withTopic(showTopic)),
+		post(topicPath+"/partitions", withTopic(addPartitions), withTopic(showTopic)),
+		post(topicPath+"/delete", withTopic(deleteTopic), nil),
+		get(topicPath+"/trim", withTopic(showTrim)),
+		post(topicPath+"/trim", withTopic(trimTopic), withTopic(showTrim)),
+		get(topicPath+"/replication", withTopic(showReplication)),
+		post(topicPath+"/replication", withTopic(changeReplication), withTopic(showReplication)),
+		get(topicPath+"/charts", withTopic(showTopicCharts)),
+		get(topicPath+"/consumers", withTopic(showTopicConsumers)),
+		get(topicPath+"/config", withTopic(showTopicConfig)),
+		post(topicPath+"/config", changeTopicConfig, withTopic(showTopicConfig)),
+		get(recordsPath, withTopic(browseRecords)),
 		download(recordsPath+"/download", exportRecords),
 		get(topicPath+"/record", showRecord),
 		get(topicPath+"/record/download", downloadRecord),
-		get(topicPath+"/produce", showProduce),
-		post(topicPath+"/produce", produceRecord, showProduce),
+		get(topicPath+"/produce", withTopic(showProduce)),
+		post(topicPath+"/produce", withTopic(produceRecord), withTopic(showProduce)),
 	}
 }
 
@@ -50,11 +51,7 @@ func topicPage(t *topicLayout, template, current string, data any) page {
 	return p
 }
 
-func showTopic(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func showTopic(r *request, t *topicLayout) error {
 	r.readDetails(t)
 	rows, pages := paginate(r, sorted(r, slices.Clone(t.Partitions), partitionColumns()))
 	return r.render(topicPage(t, "topic", topicPath, struct {
@@ -62,7 +59,7 @@ func showTopic(r *request) error {
 		Rows       []*partitionLayout
 		Pager      pager
 		MirrorNote []string
-	}{t, rows, pages, r.mirrorNote(t.Name)}))
+	}{t, rows, pages, mirroradmin.ExplainMirrored(mirroradmin.MirroredAmong(r.ctx, r.client, []string{t.Name}))}))
 }
 
 func showNewTopic(r *request) error {
@@ -130,11 +127,7 @@ func (r *request) confirmFor(t *topicLayout, c confirmation) error {
 	return r.confirm(c)
 }
 
-func addPartitions(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
+func addPartitions(r *request, t *topicLayout) error {
 	total, err := parseInt("The new number of partitions", r.field("total"), int64(len(t.Partitions))+1, math.MaxInt32)
 	if err != nil {
 		return err
@@ -156,12 +149,8 @@ func addPartitions(r *request) error {
 	return r.done(back, "Topic %s has %s.", t.Name, plural(total, "partition"))
 }
 
-func deleteTopic(r *request) error {
-	t, err := r.readTopic()
-	if err != nil {
-		return err
-	}
-	err = r.confirmDeletion(t, nil, confirmation{
+func deleteTopic(r *request, t *topicLayout) error {
+	err := r.confirmDeletion(t, nil, confirmation{
 		Section: "topics", Title: "Delete topic " + t.Name + "?", Button: "Delete topic", Type: t.Name,
 		Text:   "All its records and the offsets that groups have committed for it are deleted. This cannot be undone.",
 		Cancel: link(topicPath, "name", t.Name),
