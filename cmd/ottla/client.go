@@ -149,8 +149,8 @@ func (f *connection) withClient(
 }
 
 // use calls run with a client of the cluster, for a command that checks its arguments first.
-func (f *connection) use(c *cobra.Command, run func(*kgo.Client) error) error {
-	cl, err := f.client(c.Context())
+func (f *connection) use(c *cobra.Command, run func(*kgo.Client) error, opts ...kgo.Opt) error {
+	cl, err := f.client(c.Context(), opts...)
 	if err != nil {
 		return err
 	}
@@ -158,23 +158,14 @@ func (f *connection) use(c *cobra.Command, run func(*kgo.Client) error) error {
 	return run(cl)
 }
 
-// admin returns an administrative client and what closes it.
-func (f *connection) admin(ctx context.Context) (*kadm.Client, func(), error) {
-	cl, err := f.client(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	return kadm.NewClient(cl), cl.Close, nil
-}
-
 // completeTopics offers the names of the cluster's topics to the shell.
 func (f *connection) completeTopics(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	adm, done, err := f.admin(c.Context())
+	cl, err := f.client(c.Context())
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	defer done()
-	topics, err := adm.ListTopics(c.Context())
+	defer cl.Close()
+	topics, err := kadm.NewClient(cl).ListTopics(c.Context())
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}

@@ -37,12 +37,7 @@ func nodeCommand(c *cobra.Command, to *connection, run func(context.Context, *kg
 		if err != nil || id < 0 {
 			return fmt.Errorf("invalid node id %q: expected a non-negative integer", args[0])
 		}
-		cl, err := to.client(c.Context())
-		if err != nil {
-			return err
-		}
-		defer cl.Close()
-		return run(c.Context(), cl, int32(id))
+		return to.use(c, func(cl *kgo.Client) error { return run(c.Context(), cl, int32(id)) })
 	}
 	return c
 }

@@ -186,10 +186,7 @@ func printRecoveryPlan(c *cobra.Command, out *output, r *recovery.Report) error 
 	}
 	t := table{columns: []string{"partition", "this node", "after the recovery", "in sync on"}}
 	for _, p := range r.AtRisk {
-		var others any
-		if len(p.InSyncOn) > 0 {
-			others = strings.Trim(fmt.Sprint(p.InSyncOn), "[]")
-		}
+		others := knownIf(len(p.InSyncOn) > 0, strings.Trim(fmt.Sprint(p.InSyncOn), "[]"))
 		risk := partitionRisks[p.State]
 		t.rows = append(t.rows, []any{fmt.Sprintf("%s-%d", p.Topic, p.Partition), risk[0], risk[1], others})
 	}

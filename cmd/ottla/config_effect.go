@@ -99,10 +99,8 @@ func (t *namedTarget) isFirstSubscription(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, accessadmin.HintTimeout)
 	defer cancel()
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "ottla", "1"
-	resp, err := req.RequestWith(ctx, t.client)
-	return err == nil && resp.ErrorCode == 0 && !slices.ContainsFunc(resp.ApiKeys,
+	resp, err := admin.APIVersions(ctx, t.client)
+	return err == nil && !slices.ContainsFunc(resp.ApiKeys,
 		func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.PushTelemetry.Int16() })
 }
 

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 func TestConfig(t *testing.T) {
@@ -88,11 +90,12 @@ func TestLogDirs(t *testing.T) {
 	b := startBroker(t)
 	b.ottla(t, "one\ntwo\n", "produce", "t")
 	to := connection{brokers: []string{b.address}}
-	adm, done, err := to.admin(t.Context())
+	cl, err := to.client(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer done()
+	defer cl.Close()
+	adm := kadm.NewClient(cl)
 	dirs, err := adm.DescribeAllLogDirs(t.Context(), nil)
 	if err != nil || len(dirs[1]) != 1 {
 		t.Fatal(dirs, err)

@@ -125,12 +125,12 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 type span struct{ next, end int64 }
 
 func (f *consumeFlags) run(ctx context.Context, w io.Writer, topic string) error {
-	adm, done, err := f.to.admin(ctx)
+	inspector, err := f.to.client(ctx)
 	if err != nil {
 		return err
 	}
-	defer done()
-	spans, err := f.spans(ctx, adm, topic)
+	defer inspector.Close()
+	spans, err := f.spans(ctx, kadm.NewClient(inspector), topic)
 	if err != nil {
 		return err
 	}

@@ -140,11 +140,12 @@ func awaitCoordinator[T any](ctx context.Context, request func() (T, error)) (T,
 // groupSpans is what the group has not read yet of each partition, up to what is the end now.
 func (f *consumeFlags) groupSpans(c *cobra.Command, topic string) (map[int32]*span, error) {
 	ctx := c.Context()
-	adm, done, err := f.to.admin(ctx)
+	cl, err := f.to.client(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
+	defer cl.Close()
+	adm := kadm.NewClient(cl)
 	spans, err := f.spans(ctx, adm, topic)
 	if err != nil {
 		return nil, err

@@ -28,23 +28,6 @@ var clusterOperations = map[string]string{
 	"user list":            "describe",
 }
 
-// loginName is the name with which a command logs in. It is empty if that is not known, as with a token.
-type loginName struct {
-	name      string
-	isSubject bool // of a certificate, which the broker may map to another name
-}
-
-// loginNameOf may read the key store again, so it is called only for a command that has failed.
-func loginNameOf(settings login.Settings) loginName {
-	if subject := settings.Subject(); subject != "" {
-		return loginName{name: subject, isSubject: true}
-	}
-	if settings.Delegated {
-		return loginName{}
-	}
-	return loginName{name: settings.User}
-}
-
 // explainDenial makes a missing permission name the resource, and the ACL that the whole command needs
 // on it.
 func explainDenial(c *cobra.Command, settings login.Settings, err error) error {
@@ -75,26 +58,23 @@ func explainDenial(c *cobra.Command, settings login.Settings, err error) error {
 	case "topic accept-loss":
 		err = admin.Needs(err, "describe", "topic", args[0])
 	}
-	user := loginNameOf(settings)
-	if admin.NamePrincipal(err.Error(), user.name) == err.Error() {
+	return namePrincipal(err, settings)
+}
+
+// namePrincipal puts the caller's name into the ACL commands that err suggests.
+// It may read the key store again, so it is called only for a command that has failed.
+func namePrincipal(err error, settings login.Settings) error {
+	subject := settings.Subject() // of a certificate, which the broker may map to another name
+	if subject == "" && settings.Delegated {
+		return err // a token's id is not the name of its owner
+	}
+	text := admin.NamePrincipal(err.Error(), cmp.Or(subject, settings.User))
+	if text == err.Error() {
 		return err
 	}
-	return &personalError{err, user}
-}
-
-// personalError puts a user's name into the command that its cause suggests.
-type personalError struct {
-	cause error
-	user  loginName
-}
-
-func (e *personalError) Unwrap() error { return e.cause }
-
-func (e *personalError) Error() string {
-	text := admin.NamePrincipal(e.cause.Error(), e.user.name)
-	if e.user.isSubject {
+	if subject != "" {
 		text += "; the principal is your certificate's subject, unless the listener asks for no certificate or " +
 			"ssl.principal.mapping.rules changes it"
 	}
-	return text
+	return admin.Reword(text, err)
 }

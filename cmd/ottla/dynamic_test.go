@@ -13,11 +13,12 @@ func TestBrokerConfigReachesOpenLogs(t *testing.T) {
 	b := startBroker(t)
 	b.ottla(t, "first\n", "produce", "t")
 	to := connection{brokers: []string{b.address}}
-	adm, done, err := to.admin(t.Context())
+	cl, err := to.client(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer done()
+	defer cl.Close()
+	adm := kadm.NewClient(cl)
 	size := "1048576"
 	rs, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "log.segment.bytes", Value: &size}})
 	if err != nil || rs[0].Err != nil {

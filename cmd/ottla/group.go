@@ -119,10 +119,8 @@ func membersTable(lags []kadm.DescribedGroupLag) table {
 			}
 		}
 		for _, m := range l.Members {
-			var partitions any // unknown in other protocols, such as Kafka Connect's
-			if l.ProtocolType == "consumer" || l.ProtocolType == "streams" {
-				partitions = owned[m.MemberID]
-			}
+			// The assignment is unknown in other protocols, such as Kafka Connect's.
+			partitions := knownIf(l.ProtocolType == "consumer" || l.ProtocolType == "streams", owned[m.MemberID])
 			t.rows = append(t.rows, []any{l.Group, m.MemberID, optional(m.InstanceID), m.ClientID, m.ClientHost, partitions})
 		}
 	}
@@ -160,12 +158,12 @@ func newGroupDelete(to *connection) *cobra.Command {
 
 // completeGroups offers the names of the cluster's groups to the shell.
 func (f *connection) completeGroups(c *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-	adm, done, err := f.admin(c.Context())
+	cl, err := f.client(c.Context())
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	defer done()
-	groups, err := adm.ListGroups(c.Context())
+	defer cl.Close()
+	groups, err := kadm.NewClient(cl).ListGroups(c.Context())
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/mirroradmin"
@@ -39,7 +40,7 @@ prints a warning, the state and the lag.`,
   ottla group explain billing --output json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeGroups,
-		RunE:              func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
+		RunE:              to.withClient(f.run),
 	}
 	c.Flags().StringVar(&f.http, "http", cmp.Or(os.Getenv("OTTLA_HTTP"), "127.0.0.1:9080"),
 		"the coordinator's HTTP address, as `HOST:PORT`; used only if the coordinator runs an older ottla "+
@@ -48,13 +49,8 @@ prints a warning, the state and the lag.`,
 	return c
 }
 
-func (f *explainFlags) run(c *cobra.Command, group string) error {
-	ctx := c.Context()
-	cl, err := f.to.client(ctx)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
+func (f *explainFlags) run(c *cobra.Command, cl *kgo.Client, args []string) error {
+	ctx, group := c.Context(), args[0]
 	lags, err := groupLags(ctx, cl, group)
 	if err != nil {
 		return err

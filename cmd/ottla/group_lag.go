@@ -40,16 +40,10 @@ func lagTable(lags []kadm.DescribedGroupLag, unread map[string]groupadmin.Unread
 			}
 		}
 		for _, p := range l.Lag.Sorted() {
-			var committed, end, lag, member, client, host any
-			if p.Commit.At >= 0 {
-				committed = p.Commit.At
-			}
-			if p.End.Err == nil {
-				end = p.End.Offset
-			}
-			if p.Lag >= 0 {
-				lag = p.Lag
-			}
+			committed := knownIf(p.Commit.At >= 0, p.Commit.At)
+			end := knownIf(p.End.Err == nil, p.End.Offset)
+			lag := knownIf(p.Lag >= 0, p.Lag)
+			var member, client, host any
 			if p.Member != nil {
 				member, client, host = p.Member.MemberID, p.Member.ClientID, p.Member.ClientHost
 			}

@@ -78,10 +78,8 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 func resetTable(before kadm.OffsetResponses, after kadm.Offsets) table {
 	t := table{columns: []string{"topic", "partition", "before", "after"}}
 	for _, o := range after.Sorted() {
-		var was any
-		if b, ok := before.Lookup(o.Topic, o.Partition); ok && b.At >= 0 {
-			was = b.At
-		}
+		b, ok := before.Lookup(o.Topic, o.Partition)
+		was := knownIf(ok && b.At >= 0, b.At)
 		t.rows = append(t.rows, []any{o.Topic, o.Partition, was, o.At})
 	}
 	return t

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -69,9 +68,7 @@ The command exits with 1 if any finding has the severity "damage".`,
 // printVerification prints one JSON object, or a table of the partitions and one of what was found.
 func printVerification(c *cobra.Command, out *output, v *log.Verification) error {
 	if out.json() {
-		e := json.NewEncoder(c.OutOrStdout())
-		e.SetIndent("", "  ")
-		return e.Encode(v)
+		return out.value(c, v)
 	}
 	partitions := table{columns: []string{"partition", "segments", "batches", "bytes", "start", "end", "state"}}
 	for _, p := range v.Partitions {

@@ -37,12 +37,8 @@ func (f *connection) withMirrorClient(
 		if slices.Contains(args, "") {
 			return usageErrorf(c, "the name of a mirror or topic is empty")
 		}
-		cl, err := f.client(c.Context(), kgo.RequestTimeoutOverhead(mirroradmin.MirrorCommandTimeout))
-		if err != nil {
-			return err
-		}
-		defer cl.Close()
-		return run(c, cl, args)
+		timeout := kgo.RequestTimeoutOverhead(mirroradmin.MirrorCommandTimeout)
+		return f.use(c, func(cl *kgo.Client) error { return run(c, cl, args) }, timeout)
 	}
 }
 

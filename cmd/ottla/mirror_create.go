@@ -148,15 +148,14 @@ The stored login is never sent to the addresses of --from, so give --from-config
   ottla mirror alter old --exclude-topics '' --skip-acls=false`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeMirrors,
-		RunE: to.withMirrorClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			return f.alter(c, cl, args[0])
-		}),
+		RunE:              to.withMirrorClient(f.alter),
 	}
 	f.flag(c)
 	return c
 }
 
-func (f *mirrorFlags) alter(c *cobra.Command, cl *kgo.Client, name string) error {
+func (f *mirrorFlags) alter(c *cobra.Command, cl *kgo.Client, args []string) error {
+	name := args[0]
 	from, err := f.source()
 	if err != nil {
 		return err

@@ -132,9 +132,7 @@ func printQueue(c *cobra.Command, out *output, q *groupadmin.Queue) error {
 		t.rows = append(t.rows, row)
 	}
 	err := out.print(c, t)
-	for _, warning := range warnings {
-		fmt.Fprintln(c.ErrOrStderr(), "warning:", protocol.Printable(warning))
-	}
+	warnEach(c, cells(warnings))
 	return err
 }
 

@@ -129,9 +129,7 @@ func (f *schemaImport) run(c *cobra.Command, source *importer.Snapshot, target c
 	if err != nil {
 		return err
 	}
-	for _, warning := range plan.Warnings {
-		warnf(c, "%s", cell(warning))
-	}
+	warnEach(c, cells(plan.Warnings))
 	if n := len(plan.Conflicts); n > 0 {
 		return errors.Join(f.print(c, plan, false), fmt.Errorf("%s, so nothing was changed; delete the target's "+
 			"subjects permanently, or leave out the source's with --exclude", count(int64(n), "conflict")))

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"unicode"
 
@@ -16,7 +15,6 @@ import (
 	"ottla/internal/base/login"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
-	"ottla/protocol/config"
 )
 
 // registryFlags name a schema registry that is reached over HTTP: --NAME and --NAME-config.
@@ -89,12 +87,7 @@ func (f *registryFlags) applyFile(settings *client.HTTPConfig) error {
 // readRegistryProperties returns the settings of Confluent's serializers, without the prefix
 // "schema.registry.". In a file that also configures a Kafka client, plain ssl.* settings are the brokers'.
 func readRegistryProperties(name string) (map[string]string, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	all, err := config.ParseProperties(file)
+	all, err := readPropertiesFile(name)
 	if err != nil {
 		return nil, err
 	}

@@ -36,12 +36,8 @@ func (f *connection) withStorageClient(
 		if len(args) > 0 && topic == "" {
 			return usageErrorf(c, "the topic's name is empty; leave it out for all topics")
 		}
-		cl, err := f.client(c.Context(), kgo.RequestTimeoutOverhead(admin.StorageCommandTimeout))
-		if err != nil {
-			return err
-		}
-		defer cl.Close()
-		return run(c, cl, topic)
+		timeout := kgo.RequestTimeoutOverhead(admin.StorageCommandTimeout)
+		return f.use(c, func(cl *kgo.Client) error { return run(c, cl, topic) }, timeout)
 	}
 }
 

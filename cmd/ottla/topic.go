@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -56,26 +55,26 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 				return usageErrorf(c, "--config: %w", err)
 			}
 			if tiered {
-				if pairs, err = withEnabled(pairs, "--tiered", "remote.storage.enable"); err != nil {
+				if err := enableConfig(pairs, "--tiered", "remote.storage.enable"); err != nil {
 					return usageErrorf(c, "%w", err)
 				}
 			}
 			if diskless {
-				if pairs, err = withEnabled(pairs, "--diskless", config.DisklessEnable); err != nil {
+				if err := enableConfig(pairs, "--diskless", config.DisklessEnable); err != nil {
 					return usageErrorf(c, "%w", err)
 				}
 			}
 			if c.Flags().Changed("iceberg") {
-				if pairs, err = withTable(pairs, tableMode, names); err != nil {
+				if err := setTableMode(pairs, tableMode, names); err != nil {
 					return usageErrorf(c, "%w", err)
 				}
 			}
-			adm, done, err := to.admin(c.Context())
+			cl, err := to.client(c.Context())
 			if err != nil {
 				return err
 			}
-			defer done()
-			rs, err := adm.CreateTopics(c.Context(), partitions, factor, pairs, names...)
+			defer cl.Close()
+			rs, err := kadm.NewClient(cl).CreateTopics(c.Context(), partitions, factor, pairs, names...)
 			if err != nil {
 				return cannot("create topic "+strings.Join(names, ", "), err, "")
 			}
@@ -113,34 +112,32 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 	return c
 }
 
-// withEnabled adds the config that a flag sets to true to those of --config.
-func withEnabled(configs map[string]*string, flag, key string) (map[string]*string, error) {
+// enableConfig adds the config that a flag sets to true to those of --config.
+func enableConfig(configs map[string]*string, flag, key string) error {
 	if v := configs[key]; v != nil && !strings.EqualFold(strings.TrimSpace(*v), "true") {
-		return nil, fmt.Errorf("%s contradicts --config %s=%s", flag, key, *v)
+		return fmt.Errorf("%s contradicts --config %s=%s", flag, key, *v)
 	}
-	all := map[string]*string{key: new("true")}
-	maps.Copy(all, configs)
-	return all, nil
+	configs[key] = cmp.Or(configs[key], new("true"))
+	return nil
 }
 
-// withTable adds the config of --iceberg to those of --config.
-func withTable(configs map[string]*string, mode string, topics []string) (map[string]*string, error) {
+// setTableMode adds the config of --iceberg to those of --config.
+func setTableMode(configs map[string]*string, mode string, topics []string) error {
 	modes := []string{config.TableKeyValue, config.TableSchema}
 	if !slices.Contains(modes, mode) {
-		return nil, fmt.Errorf("invalid --iceberg=%s: use key_value or schema", protocol.Printable(mode))
+		return fmt.Errorf("invalid --iceberg=%s: use key_value or schema", protocol.Printable(mode))
 	}
 	for _, name := range topics {
 		if slices.Contains(modes, name) { // pflag takes an optional value only after "="
-			return nil, fmt.Errorf(`write --iceberg=%s, with "="; for a topic called %[1]s, use --config %s=MODE`,
+			return fmt.Errorf(`write --iceberg=%s, with "="; for a topic called %[1]s, use --config %s=MODE`,
 				name, config.IcebergMode)
 		}
 	}
 	if v := configs[config.IcebergMode]; v != nil && *v != mode {
-		return nil, fmt.Errorf("--iceberg=%s contradicts --config %s=%s", mode, config.IcebergMode, *v)
+		return fmt.Errorf("--iceberg=%s contradicts --config %s=%s", mode, config.IcebergMode, *v)
 	}
-	all := map[string]*string{config.IcebergMode: &mode}
-	maps.Copy(all, configs)
-	return all, nil
+	configs[config.IcebergMode] = &mode
+	return nil
 }
 
 func newTopicList(to *connection) *cobra.Command {

@@ -22,9 +22,7 @@ func changeReplication(c *cobra.Command, cl *kgo.Client, topics []string, factor
 		fmt.Fprintln(c.OutOrStdout(), "the cluster has no topics")
 		return nil
 	}
-	for _, warning := range change.Warnings {
-		fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
-	}
+	warnEach(c, change.Warnings)
 	if err := change.Start(ctx, cl); err != nil {
 		return err
 	}

@@ -59,10 +59,7 @@ func newTxnList(to *connection) *cobra.Command {
 				if d.Err != nil || longer > 0 && (!isOpen || open < longer) {
 					continue // it is gone since, or not asked for
 				}
-				var seconds any
-				if isOpen {
-					seconds = float64(open.Milliseconds()) / 1000 // Seconds can give 3.8529999999999998
-				}
+				seconds := knownIf(isOpen, float64(open.Milliseconds())/1000) // Seconds can give 3.8529999999999998
 				t.rows = append(t.rows, []any{d.TxnID, d.State, seconds, len(d.Topics.Sorted()), d.ProducerID, d.Coordinator})
 			}
 			return out.printPart(c, t, missing)
@@ -99,10 +96,7 @@ read_committed consumers cannot read yet.`,
 					t.rows = append(t.rows, []any{id, s.State, nil, nil, nil, nil})
 				}
 				for _, p := range s.Partitions {
-					var heldBack any
-					if p.Error == "" {
-						heldBack = p.HeldBack
-					}
+					heldBack := knownIf(p.Error == "", p.HeldBack)
 					t.rows = append(t.rows, []any{id, s.State, p.Topic, p.Partition, optional(p.FirstOffset), heldBack})
 				}
 			}

@@ -52,12 +52,8 @@ func newUserKeyList(to *connection) *cobra.Command {
 		Short:   "List the access keys of one user or of all, without their secrets",
 		Example: "  ottla user key list\n  ottla user key list alice",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			var filter accesskey.Filter
-			if len(args) > 0 {
-				filter.User = args[0]
-			}
-			keys, err := accessadmin.ListAccessKeys(c.Context(), cl, filter)
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
+			keys, err := accessadmin.ListAccessKeys(c.Context(), cl, accesskey.Filter{User: c.Flags().Arg(0)})
 			if err != nil {
 				return err
 			}
