@@ -158,6 +158,7 @@ func (s *oversized) verifyQueuesUnderLimit(n *node) {
 	}
 	warned := func() bool { return n.logged("group=sqs-"+s.name, "memory limit") }
 	n.rig.must(poll("the warning", warned), "sqs-%s", s.name)
+	n.awaitOutput("queue explain sqs-"+s.name, "lacks the memory")
 }
 
 // awaitMessages receives until so many different messages have arrived since the start of the case.

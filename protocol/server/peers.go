@@ -83,10 +83,11 @@ type share struct {
 	frames *mem.Semaphore
 	// The queues before frames, divided at largeFrame. Each draws from the process's budget by itself, so that one
 	// large frame does not shut out the small ones during a shortage.
-	small, large *mem.Semaphore
-	strangers    *mem.Semaphore // the first queue (see frameClaim); nil for nodes
-	replies      *mem.Semaphore // also what calls keep while they are parked
-	makers       chan struct{}
+	small, large   *mem.Semaphore
+	strangers      *mem.Semaphore // the first queue (see frameClaim); nil for nodes
+	smallStrangers *mem.Semaphore // takes the place of small for them
+	replies        *mem.Semaphore // also what calls keep while they are parked
+	makers         chan struct{}
 }
 
 // newShare returns the value for *at, with so many bytes for frames and half as much again for replies. Parked calls

@@ -45,7 +45,9 @@ func (f frameClaim) queues() [3]*mem.Semaphore {
 	}
 	if f.size > largeFrame {
 		q[1] = f.from.large
-	} else if !f.stranger {
+	} else if f.stranger {
+		q[1] = f.from.smallStrangers
+	} else {
 		q[1] = f.from.small
 	}
 	return q

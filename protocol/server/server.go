@@ -124,10 +124,9 @@ func New(o Options) *Server {
 	s.lobby.patience = o.Patience
 	s.clients, s.peers = newShare(s, &s.clients, o.MemoryBudget), newShare(s, &s.peers, o.PeerMemory)
 	s.clients.frames.Gauge, s.clients.replies.Gauge = o.Metrics.setRequestMemory, o.Metrics.setReplyMemory
-	s.clients.strangers = &mem.Semaphore{
-		Max: o.MemoryBudget / 2, Fixed: true,
-		Reclaim: func(need int64) { s.reclaim(&s.clients, frameHold, strangersHold, need) },
-	}
+	reclaim := func(need int64) { s.reclaim(&s.clients, frameHold, strangersHold, need) }
+	s.clients.strangers = &mem.Semaphore{Max: o.MemoryBudget / 2, Fixed: true, Reclaim: reclaim}
+	s.clients.smallStrangers = &mem.Semaphore{Max: o.MemoryBudget / 2, Reclaim: reclaim}
 	return s
 }
 

@@ -162,7 +162,8 @@ func (f *fixture) nothingIsHeld() {
 	f.t.Helper()
 	for name, b := range map[string]*mem.Semaphore{"frames": f.clients.frames, "large frames": f.clients.large, "strangers": f.clients.strangers, "replies": f.clients.replies,
 		"small frames": f.clients.small, "nodes' small frames": f.peers.small,
-		"nodes' frames": f.peers.frames, "nodes' large frames": f.peers.large, "nodes' replies": f.peers.replies} {
+		"small strangers": f.clients.smallStrangers,
+		"nodes' frames":   f.peers.frames, "nodes' large frames": f.peers.large, "nodes' replies": f.peers.replies} {
 		if b.Used() != 0 || b.Waiting() != 0 {
 			f.t.Errorf("budget of %s: %d bytes are held, %d wait", name, b.Used(), b.Waiting())
 		}

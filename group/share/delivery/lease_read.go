@@ -152,6 +152,9 @@ func (f *filler) fill(b []byte, last protocol.Offset) error {
 		}
 		return len(f.left) > 0 && f.left[0].Offset <= last
 	})
+	if errors.Is(err, mem.ErrTooLarge) {
+		return memoryError(f.left[0].Offset)
+	}
 	if err != nil {
 		return protocol.Errorf(kerr.KafkaStorageError, "Cannot decode the batch with offset %d: %v", last, err)
 	}
@@ -174,8 +177,7 @@ func copyContent(to *lease.Record, from *batch.Record) error {
 		perHeader = 40       // a kmsg.Header
 	)
 	if n := encodedBytes(from) + perHeader*from.Headers.Len(); n > freeBytes && !mem.Spend(int64(n)) {
-		return protocol.Errorf(kerr.KafkaStorageError, "The record at offset %d waits for %d bytes of memory. "+
-			"If this lasts, raise the broker's memory limit.", from.Offset, n)
+		return memoryError(from.Offset)
 	}
 	to.TimestampMs, to.Key, to.Value = from.Timestamp, bytes.Clone(from.Key), bytes.Clone(from.Value)
 	to.Headers = slices.Grow(to.Headers, from.Headers.Len())

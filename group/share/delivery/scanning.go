@@ -59,6 +59,10 @@ func (p *partition) scan(s queue.Scan, config *groupConfig) {
 
 // tryScan ends the scan, unless it returns an error.
 func (p *partition) tryScan(s queue.Scan, config *groupConfig) error {
+	oversized := &p.tiered.oversized
+	if oversized.offset == s.From && time.Since(oversized.at) < failureShown/2 { // each attempt decompresses much
+		return oversized.err
+	}
 	select {
 	case p.m.scanners <- struct{}{}:
 		defer func() { <-p.m.scanners }()
@@ -71,6 +75,9 @@ func (p *partition) tryScan(s queue.Scan, config *groupConfig) error {
 	buffers := scanBuffersPool.Get().(*scanBuffers)
 	defer scanBuffersPool.Put(buffers)
 	next, err := buffers.decode(p.log, s.From, s.To, config)
+	if _, lacksMemory := err.(memoryError); lacksMemory {
+		*oversized = readFailure{offset: s.From, err: err, at: time.Now()}
+	}
 	if err != nil {
 		return err
 	}
@@ -167,7 +174,7 @@ func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to pro
 		return nil
 	}
 	if errors.Is(err, mem.ErrTooLarge) { // its keys, delays and headers count, so it waits for more memory
-		return protocol.Errorf(kerr.KafkaStorageError, "Cannot decode the batch at offset %d: %v", r.Header.BaseOffset, err)
+		return memoryError(r.Header.LastOffset())
 	}
 	// The CRC is right, so the producer wrote the batch like this and no repair can help. Its records are
 	// delivered as if they had no headers, so that consumers see it. Leaving them out would finish them.

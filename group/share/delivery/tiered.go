@@ -5,6 +5,7 @@ package delivery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,8 @@ type tieredReads struct {
 	// the reason is a load, and not a failure.
 	paused, loading bool
 	failure         atomic.Pointer[readFailure]
+	// oversized is the last batch that a scan could not decompress. Only the running scan uses it.
+	oversized readFailure
 	// pendingAt is when a read was last pending, in Unix nanoseconds, or 0 if one has had an outcome since.
 	pendingAt    atomic.Int64
 	overdueUntil atomic.Int64 // likewise; see overdue
@@ -161,15 +164,25 @@ func (p *partition) resumeReads(ready <-chan struct{}) {
 	})
 }
 
-// noteFailure keeps the error of a read for the status if it comes from tiered storage, and reports
-// whether it does.
+// noteFailure keeps the error of a read for the status if it comes from tiered storage or a lack of memory, and
+// reports whether it is the former.
 func (p *partition) noteFailure(offset protocol.Offset, err error) bool {
-	if !errors.Is(err, kerr.KafkaStorageError) || !p.inStore(offset) {
-		return false
+	_, lacksMemory := err.(memoryError)
+	fromStore := !lacksMemory && errors.Is(err, kerr.KafkaStorageError) && p.inStore(offset)
+	if lacksMemory || fromStore {
+		p.tiered.failure.Store(&readFailure{offset: offset, err: err, at: time.Now()})
 	}
-	p.tiered.failure.Store(&readFailure{offset: offset, err: err, at: time.Now()})
-	return true
+	return fromStore
 }
+
+// memoryError is the offset of a record that waits for memory. Clients get KAFKA_STORAGE_ERROR, which they retry.
+type memoryError protocol.Offset
+
+func (e memoryError) Error() string {
+	return fmt.Sprintf("the broker lacks the memory to read up to offset %d; if this lasts, raise its memory limit", int64(e))
+}
+
+func (memoryError) Unwrap() error { return kerr.KafkaStorageError }
 
 // readSucceeded is the counterpart of readFailed.
 func (p *partition) readSucceeded(offset protocol.Offset) {

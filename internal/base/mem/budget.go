@@ -32,9 +32,8 @@ func Decompression() *Semaphore { return decompression.Load() }
 // the node: the heap of a program that embeds a node is not the node's.
 func SetLimit(bytes int64) {
 	limit.Store(bytes)
-	unreserved.Store(0)
+	Measured(0)
 	refusedAt.Store(0)
-	overdrawn.Store(false)
 	decompression.Store(&Semaphore{Max: Share(4, math.MaxInt64)})
 }
 

@@ -86,10 +86,14 @@ func TestShortageIsReportedWhileItLasts(t *testing.T) {
 				t.Errorf("got %q and %v, want %q and %v", got, Exhausted(), words, exhausted)
 			}
 		}
-		Measured(900)
-		expect("over half", false)
-		Measured(1300)
-		expect("over half", true)
+		SetLimit(512 << 20)
+		for _, c := range []struct {
+			mib   int64
+			words string
+		}{{250, ""}, {260, "half"}, {340, "half"}, {360, "nearly"}, {340, "nearly"}, {310, "half"}, {250, "half"}} {
+			Measured(c.mib << 20)
+			expect(c.words, c.words == "nearly")
+		}
 		Measured(100)
 		expect("", false)
 		if err := TooLarge(io.EOF); !errors.Is(err, io.EOF) || !errors.Is(err, ErrTooLarge) {

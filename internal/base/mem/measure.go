@@ -18,7 +18,9 @@ var (
 
 // Measured takes the bytes that a garbage collection has left in use, and lets the caches give way.
 func Measured(live int64) {
-	unreserved.Store(max(live-reserved.Load(), 0))
+	measured := max(live-reserved.Load(), 0)
+	unreserved.Store(measured)
+	judgeShortage(measured)
 	overdrawn.Store(false)
 	cachesMu.Lock()
 	defer cachesMu.Unlock()

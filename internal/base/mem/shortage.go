@@ -3,7 +3,6 @@ package mem
 import (
 	"errors"
 	"fmt"
-	"math"
 	"sync/atomic"
 	"time"
 )
@@ -14,6 +13,8 @@ const refusalShown = 10 * time.Minute
 var (
 	refusedAt atomic.Int64 // Unix seconds
 	overdrawn atomic.Bool  // Spend has considered its exception since the last collection
+
+	crowded, exhausted atomic.Bool // see judgeShortage
 )
 
 // ErrTooLarge marks data that is valid, but too large for this process.
@@ -50,22 +51,40 @@ func Spend(n int64) bool {
 	return false
 }
 
-// Exhausted reports whether unreserved memory alone takes three quarters of the limit. Waiting does not help then,
-// so clients must not add lasting state.
+// Exhausted reports whether unreserved memory alone is near Go's soft limit. Waiting does not help then, so clients
+// must not add lasting state.
 func Exhausted() bool {
-	exhausted := unreserved.Load()/3 > Share(4, math.MaxInt64)
-	if exhausted {
+	is := exhausted.Load()
+	if is {
 		collectSoon()
 	}
-	return exhausted
+	return is
+}
+
+// judgeShortage takes the measured bytes. Each condition ends a sixteenth of the limit below where it begins, so
+// that it does not flap.
+func judgeShortage(bytes int64) {
+	const overheadBytes = 32 << 20 // the program's code, and the runtime's own memory
+	l := limit.Load()
+	judge := func(condition *atomic.Bool, threshold int64) {
+		if condition.Load() {
+			threshold -= l / 16
+		}
+		condition.Store(l > 0 && bytes > threshold)
+	}
+	judge(&crowded, l/2)
+	judge(&exhausted, max(l/2, l/4*3-overheadBytes))
 }
 
 // Shortage says why the operator should raise the limit, as a sentence without its subject, or returns "".
 func Shortage() string {
-	switch u := Use(); {
-	case u.Total > 0 && u.Unreserved > u.Total:
+	switch {
+	case Exhausted():
+		return "is nearly out of memory, and takes no more groups, members, transactional ids or schemas. Raise its " +
+			"memory limit, or delete some"
+	case crowded.Load():
 		collectSoon()
-		return "uses over half of its memory limit for metadata, groups, connections and the like, so its caches " +
+		return "uses about half of its memory limit for metadata, groups, connections and the like, so its caches " +
 			"are small and requests may wait. Raise the limit"
 	case time.Since(time.Unix(refusedAt.Load(), 0)) < refusalShown:
 		return "has lately met stored records that are too large for its memory. Queues, mirrors and compaction " +

@@ -61,7 +61,8 @@ func (s *Server) explain(action string, err error) *api.Error {
 	case kind == api.InternalFailure:
 		s.o.Logger.Warn("a request to the SQS API failed", "action", action, "error", err)
 	case errors.Is(err, kerr.KafkaStorageError): // its text has paths, which Kafka clients do not see either
-		return kind.Errorf("A broker's disk or the object store is full or has failed. The broker's log has the cause.")
+		return kind.Errorf("A broker's disk or the object store is full or has failed, or it lacks memory. " +
+			"The broker's log has the cause.")
 	case err == context.DeadlineExceeded:
 		return kind.Errorf("The cluster did not answer within %v. `ottla cluster health` shows why.", actionTimeout)
 	}
