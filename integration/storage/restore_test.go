@@ -39,7 +39,7 @@ func (c *cluster) restoreAndRejoin() (report restore.Report) {
 	}
 	c.AwaitHealth()
 	await(c.t, func() error { // the controller updates the list in its next round
-		if configs := c.Ottla("config", "list", "cluster"); strings.Contains(configs, "ottla.recovery.lost.Nodes") {
+		if configs := c.Ottla("config", "list", "cluster"); strings.Contains(configs, "ottla.recovery.lost.nodes") {
 			return fmt.Errorf("nodes are still listed as lost:\n%s", configs)
 		}
 		return nil
