@@ -64,7 +64,7 @@ func shareStatus(r *request, req *kmsg.ShareAcknowledgeRequest, query []byte) km
 			if err != nil {
 				return fail(err)
 			}
-			return r.shareStatusResponse(errs, results)
+			return r.shareStatusResponse(group, errs, results)
 		})
 }
 
@@ -97,13 +97,17 @@ func checkUnblock(q sharestatus.Query) error {
 
 // shareStatusResponse has every partition of errs, which holds nil for those that have a result.
 func (r *request) shareStatusResponse(
-	errs map[protocol.TopicIDPartition]error, results []sharestatus.Result,
+	group string, errs map[protocol.TopicIDPartition]error, results []sharestatus.Result,
 ) kmsg.Response {
 	bodies := map[protocol.TopicIDPartition][]byte{}
 	for _, result := range results {
 		partition := protocol.TopicIDPartition{ID: result.Topic, Partition: result.Index}
 		if kept := &result.Status.Retention; kept.Group != "" && !r.mayGroup(protocol.OpDescribe, kept.Group) {
 			kept.Group = ""
+		}
+		// The cause may name the dead-letter topic, which is a config of the group.
+		if result.Status.DeadLetterError != "" && !r.mayGroup(protocol.OpDescribeConfigs, group) {
+			result.Status.DeadLetterError = "the broker's log has the cause"
 		}
 		body, err := json.Marshal(result.Status)
 		if errs[partition] = cmp.Or(result.Err, err); errs[partition] == nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 	"ottla/protocol/sharestatus"
@@ -20,7 +21,9 @@ func (answeringShares) Status(
 ) {
 	var results []sharestatus.Result
 	for _, p := range partitions {
-		results = append(results, sharestatus.Result{Topic: p.ID, Index: p.Partition})
+		result := sharestatus.Result{Topic: p.ID, Index: p.Partition}
+		result.Status.DeadLetterError = "dlq.secret is full"
+		results = append(results, result)
 	}
 	done(results)
 }
@@ -50,5 +53,23 @@ func TestUnblockingAKeyIsAuditedAndAQuestionIsNot(t *testing.T) {
 	}
 	if line := <-lines; !strings.Contains(line, `what="unblock offset 7 of t-1 for group g (skip)" outcome=OK`) {
 		t.Errorf("the audit log has %s", line)
+	}
+}
+
+func TestTheStatusNamesTheDeadLetterTopicOnlyToReadersOfTheGroupsConfigs(t *testing.T) {
+	b := newBroker(t)
+	b.enableShareGroups()
+	o := b.Options
+	o.Shares = answeringShares{&fakeShares{}}
+	b.Handlers = New(o)
+	c := b.dial(t)
+	for _, want := range []string{"dlq.secret", "log has the cause"} {
+		req := sharestatus.NewRequest("g", map[protocol.TopicID][]int32{idOf("t"): {1}}, sharestatus.Query{})
+		resp := ask[*kmsg.ShareAcknowledgeResponse](c, 2, req)
+		status, _ := tagged.Find(&resp.Topics[0].Partitions[0].UnknownTags, sharestatus.Tag)
+		if !strings.Contains(string(status), want) {
+			t.Errorf("got %s, want %q in it", status, want)
+		}
+		b.denyGroup(protocol.OpDescribeConfigs, "g")
 	}
 }
