@@ -58,7 +58,7 @@ func (c *committer) wake() {
 func (c *committer) run() {
 	defer func() {
 		c.lock <- struct{}{} // for good, so that no flush starts another sweep
-		c.sweeper.wait()
+		c.sweeper.running.Wait()
 	}()
 	for c.ctx.Err() == nil {
 		began, task := time.Now(), c.task()

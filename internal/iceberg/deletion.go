@@ -49,10 +49,6 @@ func (s *Service) saveHere(ctx context.Context, id protocol.TopicID) (export.Res
 	if c == nil {
 		return export.Response{}, errors.New("the table's committer is changing")
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.ctx, cancel)()
-	defer c.wake() // it may have to retry
 	held, err := c.catchUp(ctx)
 	return export.Response{Saved: err == nil, Held: held}, err
 }

@@ -32,10 +32,6 @@ func (s *Service) Flush(ctx context.Context, topic string) ([]status.FlushedTabl
 }
 
 func (c *committer) flush(ctx context.Context) status.FlushedTable {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.ctx, cancel)()
-	defer c.wake() // it may have to retry
 	_, err := c.catchUp(ctx)
 	now := c.describe()
 	result := status.FlushedTable{Topic: c.topic, Rows: now.Rows, Rejected: now.Rejected}
@@ -56,6 +52,10 @@ func (c *committer) flush(ctx context.Context) status.FlushedTable {
 // catchUp runs rounds until each partition has reached the first end that its leader has named. held says
 // that an open transaction has kept later records from the table.
 func (c *committer) catchUp(ctx context.Context) (held bool, _ error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	defer c.wake() // it may have to retry
 	goals := map[int32]protocol.Offset{}
 	for progressed := time.Now(); ; {
 		result := c.attempt(ctx)

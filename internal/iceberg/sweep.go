@@ -35,8 +35,6 @@ type sweeper struct {
 	running  sync.WaitGroup
 }
 
-func (s *sweeper) wait() { s.running.Wait() }
-
 func (c *committer) sweepDue(v *version) bool {
 	s, pause := &c.sweeper, idleSweep
 	if v.Version != s.version || c.faults.sweep.failing() {

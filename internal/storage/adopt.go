@@ -146,7 +146,7 @@ func (s *Service) adopt(ctx context.Context, validateOnly bool) error {
 	if validateOnly {
 		return nil
 	}
-	if err := s.o.Cluster.SetStoreID(ctx, id); err != nil {
+	if err := s.o.Cluster.setConfig(ctx, config.StorageID, &id); err != nil {
 		return summarized(err, "the controller has not recorded the object store")
 	}
 	return nil

@@ -47,7 +47,7 @@ func (s *Service) describe(topic string) *status.Broker {
 			LocalStart: int64(p.LocalStart), HighWatermark: int64(p.HighWatermark),
 			LagBytes: p.LagBytes, LagMs: p.LagAge.Milliseconds(), Overdue: p.Overdue,
 			Wait: string(p.Wait), Error: errorText(p.Err), FailingMs: msSince(p.FailingSince),
-			Lost:    lostOffsets(p.Lost),
+			Lost:    status.Offsets{From: int64(p.Lost.From), Next: int64(p.Lost.Next)},
 			Damaged: findings(p.Damaged), Diskless: config.Diskless(img.Config(config.Topic, p.Name.Topic)),
 		})
 	}

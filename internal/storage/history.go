@@ -59,16 +59,12 @@ func (s *Store) behind(evidence string) error {
 }
 
 func listMarkers(ctx context.Context, b bucket.Bucket) (markers []marker, _ error) {
-	err := b.List(ctx, writersPrefix, func(info bucket.Info) error {
+	err := bucket.Each(ctx, b, writersPrefix, func(info bucket.Info) {
 		if m, ok := parseMarker(info.Key); ok {
 			markers = append(markers, m)
 		}
-		return nil
 	})
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", writersPrefix, err)
-	}
-	return markers, nil
+	return markers, err
 }
 
 // checkMarkers returns the store's markers, unless one of them is another copy's.

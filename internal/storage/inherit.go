@@ -94,10 +94,7 @@ func (l *Losses) Evidence(
 			ev.Logs = append(ev.Logs, catalog.Log{End: last.HighWatermark, Epochs: last.Epochs, DeletedBelow: last.LogStart})
 		}
 	}
-	err = l.store.Bucket.List(ctx, object.PartitionPrefix(p), func(info bucket.Info) error {
-		ev.Objects = append(ev.Objects, info)
-		return nil
-	})
+	ev.Objects, err = bucket.ListAll(ctx, l.store.Bucket, object.PartitionPrefix(p))
 	if err != nil {
 		return ev, fmt.Errorf("list the partition's objects: %w", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ottla/internal/storage/status"
-	"ottla/internal/storage/tier"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -39,8 +38,4 @@ func (s *Service) previewLoss(ctx context.Context, topic string) (out []status.O
 		}
 	}
 	return out, err
-}
-
-func lostOffsets(o tier.Offsets) status.Offsets {
-	return status.Offsets{From: int64(o.From), Next: int64(o.Next)}
 }

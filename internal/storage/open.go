@@ -22,6 +22,7 @@ import (
 	"ottla/internal/storage/diskless/write"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/remote"
+	"ottla/internal/storage/safeguard"
 	"ottla/internal/storage/tier"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -46,11 +47,11 @@ type Parts struct {
 	Tier    *tier.Manager
 	Service *Service
 
-	bucket  bucket.Config
-	objects bucket.Bucket // the store for all that deletes there: it asks the custodian
-	custody custodyParts
-	shared  *shared.Cache
-	zones   zoneParts
+	bucket   bucket.Config
+	objects  bucket.Bucket // the store for all that deletes there: it asks the custodian
+	custody  custodyParts
+	shared   *shared.Cache
+	follower *tier.FollowerReader
 
 	Uploads  *task.Optional // the uploader and the cache
 	Journal  *task.Optional
@@ -75,8 +76,8 @@ func Prepare(h *feature.Host, dial func(context.Context, string, string) (net.Co
 
 // Open opens tiered storage, diskless topics and the tables.
 func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature.Feature, err error) {
-	journalOptions := s.journalOptions()
-	newestImage := journalOptions.Broker.Image
+	journaled := journalBroker{s.Replicas, s.Metadata}
+	newestImage := journaled.Image
 	cluster := hostCluster{s.Host, s.OpenPool("storage")}
 	s.Store, err = OpenStore(StoreOptions{
 		Config: s.bucket, Default: s.Static().String(URLKey) == "", LogDir: s.Dirs[0], ClusterID: s.ClusterID,
@@ -87,21 +88,24 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 		return feature.Feature{}, err
 	}
 	s.openCustody()
-	journalOptions.Bucket, journalOptions.Owner = s.objects, s.Store
-	journalOptions.BeforeUpload = s.Store.RecordProgress
-	journalOptions.Metrics = journal.NewMetrics(s.Metrics)
-	journalOptions.Interval = func() time.Duration { return s.Settings().Millis("ottla.storage.journal.interval.ms") }
-	j := journal.New(journalOptions)
+	j := journal.New(journal.Options{
+		Bucket: s.objects, Owner: s.Store, BeforeUpload: s.Store.RecordProgress,
+		Broker: journaled, BrokerID: s.ID, Incarnation: s.Self.Incarnation(),
+		Secret: s.Secret, Security: journalSecurity(s.Host), Logger: s.Logger,
+		Settings: safeguard.WithFingerprints(safeguards(s.Host), s.Secret),
+		Interval: func() time.Duration { return s.Settings().Millis("ottla.storage.journal.interval.ms") },
+	})
+	j.RegisterMetrics(s.Metrics)
 	s.Metadata.Subscribe(j.Follow)
-	objects := s.openCatalog(catalog.CollectorOptions{
-		Bucket: s.objects, Owner: s.Store,
-		Journaled: func(shard int32) protocol.Offset { return j.Journaled(catalog.Topic, shard) },
-	})
+	objects := s.openCatalog(j)
 	cacheBytes := s.Static().Int("ottla.storage.cache.bytes")
-	cache := remote.NewCache(remote.Options{
-		Bucket: s.Store.Bucket, Bytes: cacheBytes, Metrics: remote.NewMetrics(s.Metrics),
+	cache := remote.NewCache(remote.Options{Bucket: s.Store.Bucket, Bytes: cacheBytes})
+	cache.RegisterMetrics(s.Metrics)
+	// The cache of shared objects borrows what it needs of that memory, up to three quarters.
+	s.shared = shared.NewCache(shared.Options{
+		Bucket: s.Store.Bucket, Bytes: cacheBytes / 4 * 3, Claim: cache.Lend, Logger: s.Logger,
 	})
-	s.shared = s.openSharedCache(cache, cacheBytes)
+	s.shared.RegisterMetrics(s.Metrics)
 	s.Writer = s.openWriter(transactions)
 	s.Tier = tier.New(tier.Options{
 		Bucket: s.Store.Bucket, Owner: s.Store, Catalog: s.Catalog, Cache: cache, Shared: s.shared.Copy,
@@ -110,13 +114,14 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 		Settings:   func() tier.Settings { return TierSettings(s.Settings()) },
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return Activation(newestImage(), id) },
 		FS:         s.bucket.FS, ScratchDir: path.Join(s.Dirs[0], scratchDirectory),
-		Logger: s.Logger, Metrics: tier.NewMetrics(s.Metrics), FirstSequence: rand.Int64N(1e9) * 1e6,
+		Logger: s.Logger, FirstSequence: rand.Int64N(1e9) * 1e6,
 		OtherBrokers: s.custody.repairs.OtherBrokers, MayRestart: s.custody.MayRestartLeader,
 		Distrust:      s.custody.Distrust,
 		MayNoteDamage: func() bool { return newestImage().MetadataLevel() >= record.LevelOfCustody },
 	})
+	s.Tier.RegisterMetrics(s.Metrics)
 	s.custody.repairs.Tier = s.Tier
-	s.openZones(cache)
+	leaders := s.openZones(cache)
 	tableService, err := tables.Open(iceberg.Store{
 		Config: s.bucket, Bucket: s.Store.Bucket, Guarded: s.objects, Owner: s.Store,
 	})
@@ -125,9 +130,8 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	}
 	s.Service = NewService(Options{
 		Broker: s.ID, Cluster: cluster, Tables: tableService, Shared: s.shared, Writer: s.Writer,
-		Sweeper: s.openSweeper(j), Appended: s.Replicas.Appended, Custodian: s.custody.Custodian,
+		Sweeper: s.openSweeper(j), Logger: s.Logger, Custodian: s.custody.Custodian,
 		Store: s.Store, Tier: s.Tier, Journal: j, Collector: objects.collector, Settings: s.Settings,
-		Logger: s.Logger, ReplicaLog: s.Replicas.ReplicaLog,
 	})
 	s.Journal = task.NewOptional("journal", s.Failure, s.journalAndWatch(j, cluster))
 	s.Uploads = task.NewOptional("tiered storage", s.Failure, func(ctx context.Context) error {
@@ -159,7 +163,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	return feature.Feature{
 		Follow: follow, Start: s.startJournal, Obstacle: restored.obstacle,
 		Serve: func(o *handlers.Options) {
-			o.Storage, o.Nodes.Catalog, o.AskLeader = s.Service, objects.coordinator, s.zones.leaders.Call
+			o.Storage, o.Nodes.Catalog, o.AskLeader = s.Service, objects.coordinator, leaders.Call
 		},
 		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
 			to.HasStore, to.CutOff = namesStore || img.StorageID() != "", img.CutOff(broker)
@@ -176,7 +180,7 @@ func (s *Parts) Close(context.Context) error {
 
 // Attach gives the replicas, which are opened first, their calls to the store.
 func (s *Parts) Attach(o *replica.Options) {
-	o.Tier, o.Resolver, o.Custodian, o.ReadTiered = s.lead, s, &s.custody, s.zones.read
+	o.Tier, o.Resolver, o.Custodian, o.ReadTiered = s.lead, s, &s.custody, s.readTiered
 }
 
 // lead implements replica.Options.Tier.

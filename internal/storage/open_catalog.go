@@ -11,6 +11,7 @@ import (
 	"ottla/group/runtime"
 	"ottla/internal/feature"
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/journal"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/peer"
@@ -24,9 +25,9 @@ type objectCatalog struct {
 	metrics     *runtime.Metrics
 }
 
-// openCatalog opens the catalog, which follows the leaderships of __ottla_objects. Of collect, the caller
-// sets Bucket, Owner and Journaled. No goroutine starts until the broker leads a shard.
-func (s *Parts) openCatalog(collect catalog.CollectorOptions) objectCatalog {
+// openCatalog opens the catalog, which follows the leaderships of __ottla_objects.
+// No goroutine starts until the broker leads a shard.
+func (s *Parts) openCatalog(j *journal.Journal) objectCatalog {
 	cluster := catalogCluster{s.Host}
 	c := objectCatalog{metrics: runtime.NewMetrics(s.Metrics, catalog.Topic)}
 	c.coordinator = catalog.NewCoordinator(catalog.CoordinatorOptions{
@@ -38,15 +39,17 @@ func (s *Parts) openCatalog(collect catalog.CollectorOptions) objectCatalog {
 		CreateTopic: s.TopicCreator(catalog.Topic),
 		MayDiscard:  func() bool { return s.Image().MetadataLevel() >= record.LevelOfCustody },
 	})
-	collect.Host = collectedShards{c.coordinator, s.Host}
-	collect.Logger, collect.Metrics = s.Logger, catalog.NewMetrics(s.Metrics)
-	collect.Metadata = func() catalog.Metadata { return catalogImage{s.Image()} }
-	collect.Delay = func() time.Duration { return s.Settings().Millis("ottla.storage.delete.delay.ms") }
 	var keepUnlisted atomic.Bool // set before a shard is led, whereas Image() changes afterwards
 	var loss atomic.Int64        // likewise
-	collect.KeepUnlisted = keepUnlisted.Load
-	collect.Loss = func() protocol.Offset { return protocol.Offset(loss.Load()) }
-	c.collector = catalog.NewCollector(collect)
+	c.collector = catalog.NewCollector(catalog.CollectorOptions{
+		Host: collectedShards{c.coordinator, s.Host}, Bucket: s.objects, Owner: s.Store,
+		KeepUnlisted: keepUnlisted.Load, Logger: s.Logger,
+		Journaled: func(shard int32) protocol.Offset { return j.Journaled(catalog.Topic, shard) },
+		Metadata:  func() catalog.Metadata { return catalogImage{s.Image()} },
+		Delay:     func() time.Duration { return s.Settings().Millis("ottla.storage.delete.delay.ms") },
+		Loss:      func() protocol.Offset { return protocol.Offset(loss.Load()) },
+	})
+	c.collector.RegisterMetrics(s.Metrics)
 
 	lifetime, stop := context.WithCancel(context.Background())
 	var start sync.Once

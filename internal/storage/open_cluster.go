@@ -13,7 +13,6 @@ import (
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 	"ottla/protocol/client"
-	"ottla/protocol/config"
 )
 
 // hostCluster implements Cluster.
@@ -48,30 +47,22 @@ func (c hostCluster) Ask(ctx context.Context, to protocol.BrokerID, r status.Req
 	return answer, err
 }
 
-func (c hostCluster) SetStoreID(ctx context.Context, id string) error {
-	change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	change.Name, change.Value, change.Op = config.StorageID, &id, kmsg.IncrementalAlterConfigOpSet
-	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType = kmsg.ConfigResourceTypeBroker
+// setConfig sets a cluster-wide config, or unsets it if value is nil. It returns once this broker's image has that.
+func (c hostCluster) setConfig(ctx context.Context, name string, value *string) error {
+	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
+	if value == nil {
+		change.Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker}
 	resource.Configs = append(resource.Configs, change)
 	return c.AlterConfigs(ctx, protocol.Itself, resource)
 }
 
-// Relist implements Cluster.
+// Relist has all leaders list their objects again.
 func (c hostCluster) Relist(ctx context.Context) error {
 	req, err := decide.RelistRequest()
 	if err != nil {
 		return err
 	}
 	return c.Decide(ctx, req)
-}
-
-// StopKeepingUnlisted implements Cluster.
-func (c hostCluster) StopKeepingUnlisted(ctx context.Context) error {
-	return c.AlterConfigs(ctx, protocol.Itself, kmsg.IncrementalAlterConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceTypeBroker,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: config.KeepUnlisted, Op: kmsg.IncrementalAlterConfigOpDelete},
-		},
-	})
 }

@@ -10,7 +10,6 @@ import (
 	"ottla/group/txn"
 	"ottla/internal/base/relay"
 	"ottla/internal/feature"
-	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/diskless/sweep"
 	"ottla/internal/storage/diskless/write"
 	"ottla/internal/storage/journal"
@@ -72,15 +71,6 @@ func (s *Parts) drainWriter(ctx context.Context) error {
 	return nil
 }
 
-// openSharedCache opens the cache of shared objects. It borrows what it needs of the memory of the cache of range
-// objects, up to three quarters.
-func (s *Parts) openSharedCache(ranges *remote.Cache, cacheBytes int64) *shared.Cache {
-	return shared.NewCache(shared.Options{
-		Bucket: s.Store.Bucket, Bytes: cacheBytes / 4 * 3, Claim: ranges.Lend,
-		Logger: s.Logger, Metrics: shared.NewMetrics(s.Metrics),
-	})
-}
-
 // Resolve implements log.Resolver for the replicas, which are opened before the cache.
 func (s *Parts) Resolve(stored []byte, cachedOnly bool) (log.Range, error) {
 	return s.shared.Resolve(stored, cachedOnly)
@@ -109,21 +99,15 @@ func (s *Parts) openSweeper(j *journal.Journal) *sweep.Sweeper {
 	return sweeper
 }
 
-// zoneParts let a follower stand in for the leader of a diskless partition.
-type zoneParts struct {
-	reader  *tier.FollowerReader
-	leaders *relay.Relay
-}
-
-// openZones must run after openCatalog.
-func (s *Parts) openZones(cache *remote.Cache) {
-	z := &s.zones
-	z.reader = tier.NewFollowerReader(tier.FollowerOptions{
+// openZones lets a follower stand in for the leader of a diskless partition, and returns its calls to the leaders.
+// It must run after openCatalog.
+func (s *Parts) openZones(cache *remote.Cache) *relay.Relay {
+	s.follower = tier.NewFollowerReader(tier.FollowerOptions{
 		Excerpt: s.Catalog.Excerpt, Cache: cache,
 		DeleteDelay: func() time.Duration { return s.Settings().Millis("ottla.storage.delete.delay.ms") },
 	})
-	s.OnStop(feature.Closing(z.reader.Close))
-	z.leaders = s.OpenRelay("zones", relay.Options{
+	s.OnStop(feature.Closing(s.follower.Close))
+	return s.OpenRelay("zones", relay.Options{
 		Key: peer.KeyZones,
 		Handle: func(ctx context.Context, request []byte) ([]byte, error) {
 			return s.Handlers().AnswerZoneReplica(ctx, request)
@@ -131,7 +115,7 @@ func (s *Parts) openZones(cache *remote.Cache) {
 	})
 }
 
-// read implements replica.Options.ReadTiered, which is needed before the reader exists.
-func (z *zoneParts) read(l *log.Log, o log.ReadOptions, limit protocol.Offset, out *log.ReadResult) error {
-	return z.reader.Read(l, o, limit, out)
+// readTiered implements replica.Options.ReadTiered, which is needed before the reader exists.
+func (s *Parts) readTiered(l *log.Log, o log.ReadOptions, limit protocol.Offset, out *log.ReadResult) error {
+	return s.follower.Read(l, o, limit, out)
 }

@@ -9,20 +9,9 @@ import (
 	"ottla/internal/feature"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/restore"
-	"ottla/internal/storage/safeguard"
 	"ottla/protocol"
 	"ottla/replica"
 )
-
-// journalOptions returns the options that come from the node. The caller adds the store, the interval and
-// the metrics. The replicas must be open.
-func (s *Parts) journalOptions() journal.Options {
-	return journal.Options{
-		Broker: journalBroker{s.Replicas, s.Metadata}, BrokerID: s.ID, Incarnation: s.Self.Incarnation(),
-		Secret: s.Secret, Security: journalSecurity(s.Host), Logger: s.Logger,
-		Settings: safeguard.WithFingerprints(safeguards(s.Host), s.Secret),
-	}
-}
 
 func journalSecurity(h *feature.Host) journal.Security {
 	return journal.Security{Authorizer: h.Authorizer != nil, Listeners: h.Addresses.Secured()}

@@ -134,14 +134,11 @@ func (s *Store) findsProbeOf(ctx context.Context, broker protocol.BrokerID) (fou
 	if _, err := s.o.Ask(ctx, broker, status.Request{Op: status.WriteProbe, Probe: name}); err != nil {
 		return false, err
 	}
-	err := s.raw.List(ctx, fmt.Sprintf("%s%d-%s", probesPrefix, broker, name), func(bucket.Info) error {
-		found = true
-		return nil
-	})
+	probes, err := bucket.ListAll(ctx, s.raw, fmt.Sprintf("%s%d-%s", probesPrefix, broker, name))
 	if _, err := s.o.Ask(ctx, broker, status.Request{Op: status.DeleteProbes, Probe: name}); err != nil {
 		s.o.Logger.Debug("a broker has left a probe for its next check to delete", "broker", broker, "error", err)
 	}
-	return found, err
+	return len(probes) > 0, err
 }
 
 // tellHistory answers status.TellHistory, or returns nil. It answers only its own cluster's processes,

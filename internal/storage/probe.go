@@ -47,17 +47,15 @@ func (s *Service) writeProbe(ctx context.Context, name string) error {
 }
 
 func (s *Service) readProbes(ctx context.Context, name string) (brokers []int32, err error) {
-	var keys []string
-	err = s.o.Store.Bucket.List(ctx, probesPrefix, func(o bucket.Info) error {
-		if strings.HasSuffix(o.Key, "-"+name) {
-			keys = append(keys, o.Key)
-		}
-		return nil
-	})
+	all, err := bucket.ListAll(ctx, s.o.Store.Bucket, probesPrefix)
 	if err != nil {
 		return nil, err
 	}
-	for _, key := range keys {
+	for _, o := range all {
+		key := o.Key
+		if !strings.HasSuffix(key, "-"+name) {
+			continue
+		}
 		content := make([]byte, len(key))
 		if err := s.o.Store.Bucket.Get(ctx, key, 0, content); err != nil {
 			return nil, err

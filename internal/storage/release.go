@@ -27,7 +27,7 @@ func (s *Service) release(ctx context.Context) error {
 	if err := prefix.Release(ctx, s.o.Store.Bucket); err != nil {
 		return err
 	}
-	if err := s.o.Cluster.StopKeepingUnlisted(ctx); err != nil {
+	if err := s.o.Cluster.setConfig(ctx, config.KeepUnlisted, nil); err != nil {
 		return fmt.Errorf("unset %s: %w", config.KeepUnlisted, err)
 	}
 	kept, err := s.o.Collector.Release()

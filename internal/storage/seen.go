@@ -31,15 +31,9 @@ func newSeenFile(c bucket.Config, logDir string) seenFile {
 func (f seenFile) content(id string) []byte { return []byte(id + "\n" + f.location + "\n") }
 
 func (f seenFile) has(id string) bool {
-	file, err := f.fs.OpenReadOnly(path.Join(f.dir, seenName))
-	if err != nil {
-		return false
-	}
-	defer file.Close()
 	want := f.content(id)
-	got := make([]byte, len(want)+1)
-	n, _ := file.ReadAt(got, 0) // a short read is the end of the file, or else fails the comparison
-	return bytes.Equal(got[:n], want)
+	got, err := vfs.ReadFile(f.fs, path.Join(f.dir, seenName), int64(len(want)+1))
+	return err == nil && bytes.Equal(got, want)
 }
 
 func (f seenFile) record(id string) error {

@@ -22,28 +22,21 @@ import (
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/status"
 	"ottla/internal/storage/tier"
-	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
-// Cluster is the rest of the cluster, as a Service needs it.
+// Cluster is the rest of the cluster, as an AccessWatch needs it.
 type Cluster interface {
 	Image() *image.Image
 	// Ask sends a command to another broker.
 	Ask(ctx context.Context, to protocol.BrokerID, r status.Request) (status.Response, error)
-	// SetStoreID sets ottla.storage.id, and returns once this broker's image has it.
-	SetStoreID(ctx context.Context, id string) error
-	// Relist has all leaders list their objects again.
-	Relist(ctx context.Context) error
-	// StopKeepingUnlisted unsets config.KeepUnlisted, and returns once this broker's image lacks it.
-	StopKeepingUnlisted(ctx context.Context) error
 }
 
 // Options are the parts of a Service.
 type Options struct {
 	Broker    protocol.BrokerID
-	Cluster   Cluster
+	Cluster   hostCluster
 	Store     *Store
 	Shared    *shared.Cache
 	Writer    *write.Writer
@@ -56,10 +49,6 @@ type Options struct {
 
 	Sweeper   *sweep.Sweeper
 	Custodian *custody.Custodian
-	// Appended returns what this broker has appended to a topic as a leader.
-	Appended func(protocol.TopicID) (bytes, records int64, since time.Time)
-	// ReplicaLog returns the log of any replica on this broker.
-	ReplicaLog func(id protocol.TopicID, partition int32) (*log.Log, protocol.LeaderEpoch, error)
 }
 
 const (

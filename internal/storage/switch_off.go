@@ -212,7 +212,7 @@ func (s *Service) localStarts(r status.Request) (starts []status.ReplicaStart, _
 		if !slices.Contains(t.Partitions[n].ISR, s.o.Broker) {
 			continue
 		}
-		l, _, err := s.o.ReplicaLog(t.ID, n)
+		l, _, err := s.o.Cluster.Replicas.ReplicaLog(t.ID, n)
 		if err != nil {
 			return nil, err
 		}

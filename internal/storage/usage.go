@@ -24,7 +24,7 @@ func (s *Service) describeUsage(mayDescribe func(protocol.Resource) bool) *statu
 		JournalIntervalMs: v.Int("ottla.storage.journal.interval.ms"), Brokers: len(img.Brokers()), Racks: len(racks),
 	}
 	for t := range img.Topics() {
-		bytes, records, since := s.o.Appended(t.ID)
+		bytes, records, since := s.o.Cluster.Replicas.Appended(t.ID)
 		if bytes == 0 || protocol.IsInternal(t.Name) ||
 			!mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: t.Name}) {
 			continue

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"time"
@@ -86,4 +87,25 @@ func ReadAll(ctx context.Context, b Bucket, info Info) ([]byte, error) {
 		return nil, err
 	}
 	return data, nil
+}
+
+// Each is List for a visitor that cannot fail. Its error names the prefix.
+func Each(ctx context.Context, b Bucket, prefix string, visit func(Info)) error {
+	err := b.List(ctx, prefix, func(info Info) error {
+		visit(info)
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("list %s: %w", prefix, err)
+	}
+	return nil
+}
+
+// ListAll returns the objects under a prefix that has few enough to hold in memory.
+func ListAll(ctx context.Context, b Bucket, prefix string) (all []Info, _ error) {
+	err := b.List(ctx, prefix, func(info Info) error {
+		all = append(all, info)
+		return nil
+	})
+	return all, err
 }

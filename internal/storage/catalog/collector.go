@@ -50,9 +50,8 @@ type CollectorOptions struct {
 	// SweepInterval separates two searches for orphans. 0 means an hour.
 	SweepInterval time.Duration
 	// Go starts a job, which blocks only in calls of Host, Bucket and Owner. nil means a goroutine.
-	Go      func(func())
-	Logger  *slog.Logger
-	Metrics *Metrics // may be nil
+	Go     func(func())
+	Logger *slog.Logger
 }
 
 const (
@@ -64,10 +63,11 @@ const (
 // Collector deletes the objects that the shards led by this broker do not list. It is safe for
 // concurrent use.
 type Collector struct {
-	o    CollectorOptions
-	ctx  context.Context // of the jobs
-	stop context.CancelFunc
-	jobs sync.WaitGroup
+	o       CollectorOptions
+	ctx     context.Context // of the jobs
+	stop    context.CancelFunc
+	jobs    sync.WaitGroup
+	metrics metrics
 
 	mu     sync.Mutex
 	shards map[int32]*shardJob
@@ -113,10 +113,8 @@ func NewCollector(o CollectorOptions) *Collector {
 	if o.Loss == nil {
 		o.Loss = func() protocol.Offset { return 0 }
 	}
-	if o.Metrics == nil {
-		o.Metrics = NewMetrics(nil)
-	}
 	c := &Collector{o: o, shards: map[int32]*shardJob{}}
+	c.RegisterMetrics(nil)
 	if o.Go == nil {
 		c.o.Go = c.jobs.Go
 	}
@@ -183,7 +181,7 @@ func (c *Collector) runShard(id int32, j *shardJob) {
 	}
 	if err != nil {
 		j.notBefore = time.Now().Add(failurePause)
-		c.o.Metrics.failures.Inc()
+		c.metrics.failures.Inc()
 		if j.status.Err == nil {
 			c.o.Logger.Warn("cannot delete unused objects: they stay in the store until a later attempt succeeds",
 				slog.Int("shard", int(id)), slog.Any("error", err))
@@ -310,7 +308,7 @@ func (c *Collector) deleteObjects(id int32, keys []objectKey) error {
 			return fmt.Errorf("delete %d objects: %w", len(names), err)
 		}
 	}
-	c.o.Metrics.deleted.Add(float64(len(names)))
+	c.metrics.deleted.Add(float64(len(names)))
 	if err := c.o.Host.Write(c.ctx, id, func(m *Machine) []runtime.Record { return m.forget(keys) }); err != nil {
 		return fmt.Errorf("record the deletion in %s-%d: %w", Topic, id, err)
 	}

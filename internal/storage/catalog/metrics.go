@@ -6,15 +6,15 @@ import (
 	"ottla/internal/base/metric"
 )
 
-// Metrics count a Collector's work.
-type Metrics struct {
+// metrics count a Collector's work.
+type metrics struct {
 	garbage                    prometheus.Gauge
 	deleted, orphans, failures prometheus.Counter
 }
 
-// NewMetrics returns the metrics, and registers them unless r is nil.
-func NewMetrics(r prometheus.Registerer) *Metrics {
-	return &Metrics{
+// RegisterMetrics makes the metrics and exports them, unless r is nil. It must precede the first use.
+func (c *Collector) RegisterMetrics(r prometheus.Registerer) {
+	c.metrics = metrics{
 		garbage: metric.Gauge(r, "ottla_storage_garbage_objects",
 			"Unused objects that wait for this broker to delete them from the object store."),
 		deleted: metric.Counter(r, "ottla_storage_deleted_objects_total",

@@ -71,5 +71,5 @@ func (c *Collector) showGarbage() {
 	for _, j := range c.shards {
 		total += j.status.Garbage
 	}
-	c.o.Metrics.garbage.Set(float64(total))
+	c.metrics.garbage.Set(float64(total))
 }

@@ -53,7 +53,7 @@ func (c *Collector) runSweep(led []int32) {
 	if c.routine(err) {
 		return
 	}
-	c.o.Metrics.failures.Inc()
+	c.metrics.failures.Inc()
 	if j.status.Err == nil {
 		c.o.Logger.Warn("cannot search the store for orphaned objects", slog.Any("error", err))
 	}
@@ -181,7 +181,7 @@ func (c *Collector) markOrphans(
 		}
 		found[spared] += verdicts[spared]
 		found[unread] += verdicts[unread]
-		c.o.Metrics.orphans.Add(float64(verdicts[orphan]))
+		c.metrics.orphans.Add(float64(verdicts[orphan]))
 	}
 	return nil
 }

@@ -273,12 +273,9 @@ func (n inventory) list(ctx context.Context, b bucket.Bucket) (map[string]int64,
 	}
 	sizes := map[string]int64{}
 	for _, prefix := range prefixes {
-		err := b.List(ctx, prefix, func(info bucket.Info) error {
-			sizes[info.Key] = info.Size
-			return nil
-		})
+		err := bucket.Each(ctx, b, prefix, func(info bucket.Info) { sizes[info.Key] = info.Size })
 		if err != nil {
-			return nil, fmt.Errorf("list %s: %w", prefix, err)
+			return nil, err
 		}
 	}
 	return sizes, nil

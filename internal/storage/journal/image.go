@@ -179,14 +179,13 @@ type listedImage struct {
 
 // listImages returns the newest image first.
 func listImages(ctx context.Context, b bucket.Bucket) (all []listedImage, err error) {
-	err = b.List(ctx, imagesPrefix, func(info bucket.Info) error {
+	err = bucket.Each(ctx, b, imagesPrefix, func(info bucket.Info) {
 		if id, ok := parseImageKey(info.Key); ok {
 			all = append(all, listedImage{id, info})
 		}
-		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", imagesPrefix, err)
+		return nil, err
 	}
 	slices.SortFunc(all, func(a, b listedImage) int {
 		return cmp.Or(cmp.Compare(b.id.generation, a.id.generation), cmp.Compare(b.id.offset, a.id.offset),

@@ -74,7 +74,7 @@ type Broker interface {
 	DeleteRetention(p protocol.TopicIDPartition) (time.Duration, error)
 }
 
-// Options are the arguments of New. Secret, Security, Settings and Metrics are optional.
+// Options are the arguments of New. Secret, Security and Settings are optional.
 type Options struct {
 	Bucket      bucket.Bucket
 	Owner       prefix.Owner
@@ -88,7 +88,6 @@ type Options struct {
 	// Settings are the broker's static settings that a restore must know. The journal does not interpret them.
 	Settings map[string]string
 	Logger   *slog.Logger
-	Metrics  *Metrics
 	// BeforeUpload, unless it is nil, must succeed before an object or a heartbeat is uploaded. The
 	// count of the other kind is 0.
 	BeforeUpload func(Progress) error
@@ -118,7 +117,8 @@ type Status struct {
 
 // Journal writes one broker's part of the journal.
 type Journal struct {
-	o Options
+	o       Options
+	metrics metrics
 
 	turn   chan struct{} // a semaphore for writer, which is held across requests to the store
 	early  chan struct{} // has a value if the next round is not to wait for its time
@@ -143,15 +143,12 @@ type Journal struct {
 
 // New returns a journal that does nothing until Run or Flush is called.
 func New(o Options) *Journal {
-	if o.Metrics == nil {
-		o.Metrics = NewMetrics(nil)
-	}
 	j := &Journal{
 		o: o, turn: make(chan struct{}, 1), early: make(chan struct{}, 1),
 		beat: heartbeat{StoredImage: int64(protocol.NoOffset)},
 	}
 	j.writer = writer{j: j, objectBytes: defaultObjects, images: imageWriter{secret: o.Secret, security: o.Security}}
-	o.Metrics.journal.Store(j)
+	j.RegisterMetrics(nil)
 	return j
 }
 
@@ -315,7 +312,7 @@ func (j *Journal) noteRound(began time.Time, err error) {
 	j.err = err
 	j.mu.Unlock()
 	if err != nil {
-		j.o.Metrics.failures.Inc()
+		j.metrics.failures.Inc()
 	}
 	switch {
 	case err != nil && before == nil:
@@ -385,7 +382,7 @@ func (j *Journal) sendHeartbeat(ctx context.Context, period time.Duration) error
 		err = j.putHeartbeat(ctx, generation, period)
 	}
 	if err != nil && ctx.Err() == nil { // a round reports the same cause
-		j.o.Metrics.failures.Inc()
+		j.metrics.failures.Inc()
 		j.o.Logger.Debug("cannot upload the journal's heartbeat", "error", err)
 	}
 	return err
@@ -427,6 +424,6 @@ func (j *Journal) put(ctx context.Context, key string, object []byte) error {
 	if err := bucket.PutBytes(ctx, j.o.Bucket, key, object); err != nil {
 		return fmt.Errorf("upload %s: %w", key, err)
 	}
-	j.o.Metrics.bytes.Add(float64(len(object)))
+	j.metrics.bytes.Add(float64(len(object)))
 	return nil
 }

@@ -2,7 +2,6 @@ package journal
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"ottla/internal/storage/bucket"
@@ -25,16 +24,15 @@ func (p Progress) Stored(ctx context.Context, b bucket.Bucket) (stored Progress,
 	stored = Progress{Generation: p.Generation, Broker: p.Broker, Incarnation: p.Incarnation}
 	directory := sessionID{p.Generation, p.Broker, p.Incarnation}.directory()
 	var beatInfo bucket.Info
-	err := b.List(ctx, directory, func(info bucket.Info) error {
+	err := bucket.Each(ctx, b, directory, func(info bucket.Info) {
 		if _, sequence, ok := parseSessionKey(info.Key); ok && sequence == 0 {
 			beatInfo = info
 		} else if ok {
 			stored.Sequence = max(stored.Sequence, sequence)
 		}
-		return nil
 	})
 	if err != nil {
-		return stored, false, fmt.Errorf("list %s: %w", directory, err)
+		return stored, false, err
 	}
 	if beatInfo.Key == "" {
 		return stored, false, nil
@@ -72,21 +70,12 @@ func NewestImage(ctx context.Context, b bucket.Bucket, g prefix.Generation) (pro
 
 // Writers returns the incarnations that have a journal in generation g, and whether each has stopped cleanly.
 func Writers(ctx context.Context, b bucket.Bucket, g prefix.Generation) (stopped map[protocol.ID]bool, _ error) {
-	sessions, err := listSessions(ctx, b)
-	if err != nil {
-		return nil, err
-	}
+	sessions, err := heartbeats(ctx, b, g)
 	stopped = map[protocol.ID]bool{}
-	for id := range sessions {
-		if id.generation != g {
-			continue
-		}
-		p := Progress{Generation: g, Broker: id.broker, Incarnation: id.incarnation}
-		if _, stopped[id.incarnation], err = p.Stored(ctx, b); err != nil {
-			return nil, err
-		}
+	for id, s := range sessions {
+		stopped[id.incarnation] = s.beat.PeriodMs == 0
 	}
-	return stopped, nil
+	return stopped, err
 }
 
 // MaxSilence is the time within which a running broker changes its Pulse, even if one heartbeat fails.

@@ -133,19 +133,15 @@ type tailObject struct {
 }
 
 func listTails(ctx context.Context, b bucket.Bucket) (all []*tailObject, err error) {
-	err = b.List(ctx, tailsPrefix, func(info bucket.Info) error {
+	err = bucket.Each(ctx, b, tailsPrefix, func(info bucket.Info) {
 		o := &tailObject{key: info.Key}
 		_, err := fmt.Sscanf(o.key, tailFormat, &o.generation, new(int32), new([]byte), new(int64), &o.batchBytes)
 		if err == nil && o.batchBytes >= 0 && o.batchBytes <= maxObjectBytes {
 			o.indexBytes = max(info.Size-o.batchBytes, 0)
 			all = append(all, o)
 		}
-		return nil
 	})
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", tailsPrefix, err)
-	}
-	return all, nil
+	return all, err
 }
 
 func (o *tailObject) readIndex(ctx context.Context, b bucket.Bucket) error {

@@ -49,10 +49,10 @@ type View struct {
 
 func listSessions(ctx context.Context, b bucket.Bucket) (map[sessionID]*session, error) {
 	all := map[sessionID]*session{}
-	err := b.List(ctx, sessionsPrefix, func(info bucket.Info) error {
+	err := bucket.Each(ctx, b, sessionsPrefix, func(info bucket.Info) {
 		id, sequence, ok := parseSessionKey(info.Key)
 		if !ok {
-			return nil
+			return
 		}
 		if all[id] == nil {
 			all[id] = &session{id: id, objects: map[int64]bucket.Info{}}
@@ -62,12 +62,8 @@ func listSessions(ctx context.Context, b bucket.Bucket) (map[sessionID]*session,
 		} else {
 			all[id].objects[sequence] = info
 		}
-		return nil
 	})
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", sessionsPrefix, err)
-	}
-	return all, nil
+	return all, err
 }
 
 func readHeartbeat(ctx context.Context, b bucket.Bucket, info bucket.Info) (heartbeat, error) {

@@ -124,9 +124,7 @@ func Verify(ctx context.Context, b bucket.Bucket, p protocol.TopicIDPartition, r
 	if err != nil {
 		return err
 	}
-	err = f.verify(ctx, b)
-	nameKey(&err, Key(p, r.ID, r.Base))
-	return err
+	return WithKey("read", Key(p, r.ID, r.Base), f.verify(ctx, b))
 }
 
 func (f *Footer) verify(ctx context.Context, b bucket.Bucket) error {

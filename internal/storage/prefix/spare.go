@@ -25,16 +25,12 @@ func Spare(ctx context.Context, b bucket.Bucket, g Generation) error {
 
 // SparedBefore returns the highest generation that was passed to Spare, or 0.
 func SparedBefore(ctx context.Context, b bucket.Bucket) (g Generation, _ error) {
-	err := b.List(ctx, SpareDir, func(info bucket.Info) error {
+	err := bucket.Each(ctx, b, SpareDir, func(info bucket.Info) {
 		if n, err := strconv.ParseInt(strings.TrimPrefix(info.Key, SpareDir), 10, 32); err == nil {
 			g = max(g, Generation(n))
 		}
-		return nil
 	})
-	if err != nil {
-		return 0, fmt.Errorf("list %s: %w", SpareDir, err)
-	}
-	return g, nil
+	return g, err
 }
 
 // Release undoes every Spare.

@@ -2,7 +2,6 @@ package prefix
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"strconv"
 	"strings"
@@ -28,15 +27,14 @@ func traced(ctx context.Context, b bucket.Bucket) (Generation, error) {
 
 func highest(ctx context.Context, b bucket.Bucket, dirs []string, name func(string) string) (g Generation, _ error) {
 	for _, dir := range dirs {
-		err := b.List(ctx, dir, func(info bucket.Info) error {
+		err := bucket.Each(ctx, b, dir, func(info bucket.Info) {
 			number, _, _ := strings.Cut(name(strings.TrimPrefix(info.Key, dir)), "-")
 			if n, err := strconv.ParseInt(number, 10, 32); err == nil {
 				g = max(g, Generation(n))
 			}
-			return nil
 		})
 		if err != nil {
-			return 0, fmt.Errorf("list %s: %w", dir, err)
+			return 0, err
 		}
 	}
 	return g, nil

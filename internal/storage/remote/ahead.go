@@ -3,6 +3,7 @@ package remote
 import (
 	"time"
 
+	"ottla/internal/storage/eviction"
 	"ottla/internal/storage/object"
 	"ottla/protocol"
 )
@@ -103,7 +104,7 @@ func (c *Cache) mayReadAhead(n int64, now time.Time) bool {
 		return false
 	}
 	fits := func() bool { return c.memory.ahead+n <= c.memory.allowed()/2 }
-	for e := range entriesOf(&c.ahead) {
+	for e := range eviction.OldestFirst[entry](&c.ahead) {
 		if fits() || !e.abandoned(now) {
 			break
 		}

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/base/mem"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/eviction"
 )
 
 // Options configure a Cache.
@@ -25,8 +26,7 @@ type Options struct {
 	// BytesPerSecond is remote.log.manager.fetch.max.bytes.per.second; 0 is no limit.
 	BytesPerSecond int64
 	// Go starts a load, and is never called with a lock of the cache held. nil starts a goroutine.
-	Go      func(func())
-	Metrics *Metrics
+	Go func(func())
 }
 
 const (
@@ -60,6 +60,7 @@ var (
 // Cache serves the remote reads of all partitions of a broker. It is safe for concurrent use.
 type Cache struct {
 	options Options
+	metrics metrics
 	ctx     context.Context // of the loads
 	cancel  context.CancelFunc
 	wake    chan struct{} // tells Run that the cache is no longer empty
@@ -101,6 +102,7 @@ func NewCache(o Options) *Cache {
 		o.Go = func(job func()) { go job() }
 	}
 	c := &Cache{options: o, wake: make(chan struct{}, 1)}
+	c.RegisterMetrics(nil)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.memory.limit, c.rate.bytesPerSecond = o.Bytes, o.BytesPerSecond
 	return c
@@ -129,20 +131,7 @@ func (c *Cache) Lend(bytes int64) {
 // Run calls Step while the cache holds anything, and closes it when ctx ends.
 func (c *Cache) Run(ctx context.Context) {
 	defer c.Close()
-	for {
-		var tick <-chan time.Time
-		wake := c.wake
-		if !c.empty() {
-			tick, wake = time.After(stepInterval), nil
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-wake:
-		case <-tick:
-			c.Step(time.Now())
-		}
-	}
+	eviction.Run(ctx, stepInterval, c.wake, c.empty, c.Step)
 }
 
 func (c *Cache) empty() bool {
@@ -158,7 +147,7 @@ func (c *Cache) Step(now time.Time) {
 	defer c.unlock()
 	idle := now.Add(-idleTime)
 	for _, l := range []*list.List{&c.queue, &c.ahead, &c.used, &c.footers} {
-		for e := range entriesOf(l) {
+		for e := range eviction.OldestFirst[entry](l) {
 			if e.touched.Before(idle) && e.pins == 0 {
 				c.remove(e)
 			} else if l != &c.queue && !e.touched.Before(idle) {
@@ -166,8 +155,8 @@ func (c *Cache) Step(now time.Time) {
 			}
 		}
 	}
-	for e := range entriesOf(&c.failed) {
-		if !now.Before(e.reserved) {
+	for e := range eviction.OldestFirst[entry](&c.failed) {
+		if !now.Before(e.Reserved) {
 			c.remove(e)
 		}
 	}
@@ -185,7 +174,7 @@ func (c *Cache) Close() {
 	c.mu.Lock()
 	defer c.unlock()
 	for _, l := range []*list.List{&c.queue, &c.ahead, &c.used, &c.footers, &c.failed} {
-		for e := range entriesOf(l) {
+		for e := range eviction.OldestFirst[entry](l) {
 			if e.pins == 0 {
 				c.remove(e)
 			}
@@ -198,7 +187,8 @@ func (c *Cache) unlock() {
 	start := c.start
 	c.start = nil
 	c.memory.account.Set(c.memory.total)
-	c.options.Metrics.set(c.memory.total, c.queue.Len())
+	c.metrics.bytes.Set(float64(c.memory.total))
+	c.metrics.queued.Set(float64(c.queue.Len()))
 	c.mu.Unlock()
 	for _, e := range start {
 		c.options.Go(func() { c.load(e) })
@@ -215,7 +205,7 @@ func (c *Cache) pin(s source) (*entry, error) {
 	}
 	now := time.Now()
 	e := c.entries[s.key()]
-	if e != nil && e.err != nil && (e.ahead || !now.Before(e.reserved)) {
+	if e != nil && e.err != nil && (e.ahead || !now.Before(e.Reserved)) {
 		c.remove(e) // a failure of read-ahead is no answer to a reader
 		e = nil
 	}
@@ -227,24 +217,24 @@ func (c *Cache) pin(s source) (*entry, error) {
 		if s.block == 0 { // a sequential reader keeps its window when it has had to wait for the footer
 			e.stream.window, s.parent.stream.window = s.parent.stream.window, 0
 		}
-		e.moveTo(&c.queue)
+		e.Move(e, &c.queue)
 		c.admit(now)
 	}
 	e.touched = now
 	c.setDemanded(e)
 	switch {
 	case e.err != nil:
-		e.reserveAtMost(now.Add(failureTime))
+		e.ReserveAtMost(now.Add(failureTime))
 		return nil, storageError(e.err)
 	case !e.loaded:
-		c.options.Metrics.missed()
+		c.metrics.misses.Inc()
 		e.stream.waited = true
 		return nil, e.pending
 	}
 	e.pins++
 	c.keep(e, now)
 	if s.block == footerOnly {
-		e.reserved = time.Time{} // from here on its blocks keep it
+		e.Reserved = time.Time{} // from here on its blocks keep it
 	}
 	return e, nil
 }
@@ -264,9 +254,9 @@ func (c *Cache) finish(e *entry, comesBack bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e.unfinished = comesBack; comesBack {
-		e.reserveAtMost(time.Now().Add(rereadTime))
+		e.ReserveAtMost(time.Now().Add(rereadTime))
 	} else {
-		e.reserved = time.Time{}
+		e.Reserved = time.Time{}
 	}
 }
 
@@ -285,10 +275,10 @@ func (c *Cache) add(s source) *entry {
 
 // remove forgets an entry that is neither pinned nor being loaded.
 func (c *Cache) remove(e *entry) {
-	if e.list == &c.queue {
+	if e.List == &c.queue {
 		close(e.ready)
 	}
-	e.moveTo(nil)
+	e.Unlist()
 	delete(c.entries, e.key())
 	c.discharge(e)
 	freeBuffer(e.buffer)
@@ -327,11 +317,11 @@ func (c *Cache) setDemanded(e *entry) {
 func (c *Cache) makeSpace(n int64, now time.Time, demanded bool) bool {
 	limit := c.memory.allowed()
 	evict := func(l *list.List, may func(*entry) bool) bool {
-		for e := range entriesOf(l) {
+		for e := range eviction.OldestFirst[entry](l) {
 			if c.memory.total+n <= limit {
 				break
 			}
-			if e.pins == 0 && !now.Before(e.reserved) && may(e) {
+			if e.pins == 0 && !now.Before(e.Reserved) && may(e) {
 				c.remove(e)
 			}
 		}
@@ -351,11 +341,11 @@ func (c *Cache) keep(e *entry, now time.Time) {
 	e.touched = now
 	switch {
 	case e.block == footerOnly:
-		e.moveTo(&c.footers)
+		e.Move(e, &c.footers)
 	case e.ahead:
-		e.moveTo(&c.ahead)
+		e.Move(e, &c.ahead)
 	default:
-		e.moveTo(&c.used)
+		e.Move(e, &c.used)
 	}
 }
 
@@ -379,7 +369,7 @@ func (c *Cache) oversized() *entry {
 	if c.memory.blocks > 0 {
 		return nil
 	}
-	for e := range entriesOf(&c.queue) {
+	for e := range eviction.OldestFirst[entry](&c.queue) {
 		if c.memory.total == 0 || e.parent != nil {
 			return e
 		}
@@ -389,7 +379,7 @@ func (c *Cache) oversized() *entry {
 
 // begin reserves the memory of a load, and has unlock start it.
 func (c *Cache) begin(e *entry, now time.Time) {
-	e.moveTo(nil)
+	e.Unlist()
 	e.charge = e.cost()
 	c.memory.add(e, e.charge)
 	c.rate.take(e.size(), now)
@@ -400,7 +390,11 @@ func (c *Cache) begin(e *entry, now time.Time) {
 // load is the job that gets one entry from the store.
 func (c *Cache) load(e *entry) {
 	loaded, err := e.fetch(c.ctx, c.options.Bucket)
-	c.options.Metrics.loaded(e.size(), err)
+	if err != nil {
+		c.metrics.failures.Inc()
+	} else {
+		c.metrics.loadedBytes.Add(float64(e.size()))
+	}
 
 	c.mu.Lock()
 	defer c.unlock()
@@ -411,12 +405,12 @@ func (c *Cache) load(e *entry) {
 	switch {
 	case err != nil:
 		c.discharge(e)
-		e.reserved = now.Add(reserveTime)
-		e.moveTo(&c.failed)
+		e.Reserved = now.Add(reserveTime)
+		e.Move(e, &c.failed)
 	case e.ahead:
 		c.keep(e, now)
 	default:
-		e.reserved = now.Add(reserveTime)
+		e.Reserved = now.Add(reserveTime)
 		c.keep(e, now)
 	}
 	close(e.ready)

@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"container/list"
 	"context"
 	"fmt"
 	"iter"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/eviction"
 	"ottla/internal/storage/object"
 	"ottla/log"
 	"ottla/log/batch"
@@ -83,11 +83,8 @@ type entry struct {
 	unfinished bool  // its latest reader stopped in the middle
 	charge     int64 // bytes reserved
 	pins       int
-	// reserved is when a loaded entry may be evicted, or a failed one be tried again.
-	reserved time.Time
-	touched  time.Time
-	list     *list.List
-	element  *list.Element
+	touched    time.Time
+	eviction.Place
 
 	stream stream
 }
@@ -125,39 +122,6 @@ func (e *entry) blockSource(i int) source {
 }
 
 func (e *entry) abandoned(now time.Time) bool { return now.Sub(e.touched) >= abandonTime }
-
-func (e *entry) reserveAtMost(until time.Time) {
-	if until.Before(e.reserved) {
-		e.reserved = until
-	}
-}
-
-// moveTo makes e the newest entry of l, or takes it out of its list if l is nil.
-func (e *entry) moveTo(l *list.List) {
-	if l != nil && e.list == l {
-		l.MoveToBack(e.element)
-		return
-	}
-	if e.list != nil {
-		e.list.Remove(e.element)
-	}
-	if e.list, e.element = l, nil; l != nil {
-		e.element = l.PushBack(e)
-	}
-}
-
-// entriesOf yields the entries of l, oldest first. The caller may remove the current one.
-func entriesOf(l *list.List) iter.Seq[*entry] {
-	return func(yield func(*entry) bool) {
-		for at := l.Front(); at != nil; {
-			next := at.Next()
-			if !yield(at.Value.(*entry)) {
-				return
-			}
-			at = next
-		}
-	}
-}
 
 // fetch gets and checks the entry's bytes, without a lock. After an error the buffer is not reused, in
 // case the store's client is still writing to it.

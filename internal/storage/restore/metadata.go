@@ -83,9 +83,7 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 			lost = append(lost, protocol.NodeAddress{ID: id})
 		}
 		if len(lost) > 0 {
-			own = append(own, record.Of(&record.Config{
-				ResourceType: int32(config.Broker), Name: config.LostNodes, Value: new(protocol.FormatNodeAddresses(lost)),
-			}))
+			own = append(own, brokerConfig("", config.LostNodes, new(protocol.FormatNodeAddresses(lost))))
 		}
 		for _, r := range own {
 			if !yield(r) {

@@ -22,15 +22,10 @@ func (p *plan) pushStopRecords() []*record.Record {
 	if !p.pushes() {
 		return nil
 	}
-	set := func(broker string, list *string) *record.Record {
-		return record.Of(&record.Config{
-			ResourceType: int32(config.Broker), ResourceName: broker, Name: config.PushAllow, Value: list,
-		})
-	}
-	records := []*record.Record{set("", new(""))}
+	records := []*record.Record{brokerConfig("", config.PushAllow, new(""))}
 	for _, broker := range p.image.ConfigResources(config.Broker) {
 		if broker != "" && p.image.Config(config.Broker, broker)[config.PushAllow] != "" {
-			records = append(records, set(broker, nil))
+			records = append(records, brokerConfig(broker, config.PushAllow, nil))
 		}
 	}
 	return records

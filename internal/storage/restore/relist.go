@@ -23,14 +23,13 @@ func (p *plan) relist(ctx context.Context) error {
 		return nil
 	}
 	p.objects = map[protocol.TopicIDPartition][]bucket.Info{}
-	err := p.o.Bucket.List(ctx, object.KeyPrefix, func(info bucket.Info) error {
+	err := bucket.Each(ctx, p.o.Bucket, object.KeyPrefix, func(info bucket.Info) {
 		if id, _, _, ok := object.ParseKey(info.Key); ok {
 			p.objects[id] = append(p.objects[id], info)
 		}
-		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("list %s: %w", object.KeyPrefix, err)
+		return err
 	}
 	for t := range p.image.Topics() {
 		if !config.Tiered(p.image.Config(config.Topic, t.Name)) {

@@ -76,9 +76,12 @@ func (p *plan) inherit(name, value string) {
 }
 
 func (p *plan) setConfig(broker, name string, value *string) {
-	p.safeguards.records = append(p.safeguards.records, record.Of(&record.Config{
-		ResourceType: int32(config.Broker), ResourceName: broker, Name: name, Value: value,
-	}))
+	p.safeguards.records = append(p.safeguards.records, brokerConfig(broker, name, value))
+}
+
+// brokerConfig sets a config of one broker, or of all if broker is empty. A nil value unsets it.
+func brokerConfig(broker, name string, value *string) *record.Record {
+	return record.Of(&record.Config{ResourceType: int32(config.Broker), ResourceName: broker, Name: name, Value: value})
 }
 
 // dropLaxerOverrides removes the configs of single brokers by which a node with the same id would keep less.

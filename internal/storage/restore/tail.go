@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/object"
@@ -73,7 +72,7 @@ func (t *tail) begin(ctx context.Context, at protocol.Offset) (err error) {
 		switch f, err := object.ReadFooter(ctx, t.plan.o.Bucket, t.id, ranges[len(ranges)-1]); {
 		case err == nil:
 			r.Epochs, r.Producers = f.Epochs, f.Producers
-		case errors.Is(err, bucket.ErrNotFound), errors.Is(err, bucket.ErrShort), errors.Is(err, object.ErrCorrupt):
+		case object.Damaged(err):
 			t.footerErr = err
 		default:
 			return err

@@ -33,10 +33,24 @@ type claim struct {
 	trimming, replacing bool
 }
 
-func (c *claim) newID(g prefix.Generation) object.ID {
-	c.open = append(c.open, c.next)
-	c.next++
-	return object.ID{Generation: int32(g), Claim: c.number, Sequence: c.next - 1}
+// jobIDs hands out the IDs of one job's objects. The job calls retireAll when it ends. Both take Manager.mu.
+func (m *Manager) jobIDs(c *claim, g prefix.Generation) (next func() object.ID, retireAll func()) {
+	var ids []object.ID
+	next = func() object.ID {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		id := object.ID{Generation: int32(g), Claim: c.number, Sequence: c.next}
+		ids, c.open = append(ids, id), append(c.open, c.next)
+		c.next++
+		return id
+	}
+	return next, func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		for _, id := range ids {
+			c.retire(id)
+		}
+	}
 }
 
 // retire notes that an object has been committed, or never will be.

@@ -76,7 +76,7 @@ func leadershipChanged(err error) bool {
 
 func (p *Partition) recordFailure(kind jobKind, f *failure) {
 	m, j := p.m, &p.jobs[kind]
-	m.o.Metrics.failures.WithLabelValues(jobNames[kind]).Inc()
+	m.metrics.failures.WithLabelValues(jobNames[kind]).Inc()
 	attempts, shared := j.attempts+1, m.outages[f.cause]
 	repeated := j.failure != nil && j.failure.cause == f.cause
 	if repeated {

@@ -21,12 +21,13 @@ const scanInterval = 100 * time.Millisecond
 
 // Manager runs the jobs of all tiered partitions that this broker leads.
 type Manager struct {
-	o      Options
-	ctx    context.Context // ends with Run
-	cancel context.CancelFunc
-	woken  chan struct{}
-	jobs   sync.WaitGroup
-	spool  *spool.Spool
+	o       Options
+	ctx     context.Context // ends with Run
+	cancel  context.CancelFunc
+	woken   chan struct{}
+	jobs    sync.WaitGroup
+	spool   *spool.Spool
+	metrics metrics
 
 	scrubber     scrubber
 	pausedChecks atomic.Pointer[sharedChecks] // of the latest verification, between its pages
@@ -60,9 +61,6 @@ func New(o Options) *Manager {
 		o.OtherBrokers = func() []Rebuilder { return nil }
 	}
 	o.Logger = cmp.Or(o.Logger, slog.Default())
-	if o.Metrics == nil {
-		o.Metrics = NewMetrics(nil)
-	}
 	m := &Manager{
 		o: o, woken: make(chan struct{}, 1), settings: Settings{}.withDefaults(),
 		scrubber: scrubber{repairing: make(chan struct{}, 1), rebuilding: make(chan struct{}, 1)},
@@ -72,7 +70,7 @@ func New(o Options) *Manager {
 		Bucket: o.Bucket, Cached: o.Shared, FS: o.FS, Dir: path.Join(o.ScratchDir, "spool"), Logger: o.Logger,
 	})
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	o.Metrics.manager.Store(m)
+	m.RegisterMetrics(nil)
 	return m
 }
 
@@ -96,7 +94,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	timer := time.NewTimer(scanInterval)
 	defer timer.Stop()
 	for {
-		if m.step(time.Now()) {
+		if m.Step(time.Now()) {
 			timer.Reset(scanInterval)
 		}
 		select {
@@ -119,10 +117,8 @@ func (m *Manager) removeScratch() {
 }
 
 // Step starts the jobs that are due and that the limits allow. It does no I/O.
-func (m *Manager) Step(now time.Time) { m.step(now) }
-
-// step returns whether there is any partition or scratch file.
-func (m *Manager) step(now time.Time) bool {
+// It returns whether there is any partition or scratch file.
+func (m *Manager) Step(now time.Time) bool {
 	settings := m.o.Settings().withDefaults()
 	m.mu.Lock()
 	m.settings = settings

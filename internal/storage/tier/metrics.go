@@ -1,25 +1,21 @@
 package tier
 
 import (
-	"sync/atomic"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/base/metric"
 )
 
-// Metrics of one Manager. No series names a topic or a partition: Status has those.
-type Metrics struct {
-	manager atomic.Pointer[Manager]
-
+// metrics of one Manager. No series names a topic or a partition: Status has those.
+type metrics struct {
 	uploadedBytes, uploadedObjects, rewrittenBytes, restarts prometheus.Counter
 	repairedObjects                                          prometheus.Counter
 	failures                                                 *prometheus.CounterVec
 }
 
-// NewMetrics makes the metrics and registers them, unless r is nil.
-func NewMetrics(r prometheus.Registerer) *Metrics {
-	m := &Metrics{
+// RegisterMetrics makes the metrics and exports them, unless r is nil. It must precede the first use.
+func (m *Manager) RegisterMetrics(r prometheus.Registerer) {
+	m.metrics = metrics{
 		uploadedBytes: metric.Counter(r, "ottla_storage_uploaded_bytes_total",
 			"Bytes of the objects with new records that were uploaded and committed."),
 		uploadedObjects: metric.Counter(r, "ottla_storage_uploaded_objects_total",
@@ -34,7 +30,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			"Failed attempts of the jobs for tiered partitions. All are retried.", "operation"),
 	}
 	for _, name := range jobNames {
-		m.failures.WithLabelValues(name)
+		m.metrics.failures.WithLabelValues(name)
 	}
 	if r != nil {
 		r.MustRegister(statusCollector{m},
@@ -45,15 +41,11 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 				"Size of the scratch files in which records of diskless topics wait to be rewritten.",
 				func(_, scratch int64) int64 { return scratch }))
 	}
-	return m
 }
 
-func (m *Metrics) spoolGauge(name, help string, pick func(memory, scratch int64) int64) prometheus.Collector {
+func (m *Manager) spoolGauge(name, help string, pick func(memory, scratch int64) int64) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
-		if manager := m.manager.Load(); manager != nil {
-			return float64(pick(manager.spool.Usage()))
-		}
-		return 0
+		return float64(pick(m.spool.Usage()))
 	})
 }
 
@@ -102,7 +94,7 @@ var statusGauges = []statusGauge{
 	},
 }
 
-type statusCollector struct{ metrics *Metrics }
+type statusCollector struct{ manager *Manager }
 
 // Describe implements prometheus.Collector.
 func (statusCollector) Describe(descs chan<- *prometheus.Desc) {
@@ -113,10 +105,7 @@ func (statusCollector) Describe(descs chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c statusCollector) Collect(metrics chan<- prometheus.Metric) {
-	var list []PartitionStatus
-	if m := c.metrics.manager.Load(); m != nil {
-		list = m.Status()
-	}
+	list := c.manager.Status()
 	for _, g := range statusGauges {
 		var total float64
 		for i := range list {

@@ -56,9 +56,8 @@ type Options struct {
 	ScratchDir string // for compaction and the spool, which create it; Run removes it
 
 	// Go starts a job. nil: in a goroutine. A job blocks only in Bucket, Owner, Catalog and Leader.
-	Go      func(func())
-	Logger  *slog.Logger // nil: the default logger
-	Metrics *Metrics     // nil: not exported
+	Go     func(func())
+	Logger *slog.Logger // nil: the default logger
 }
 
 // Settings are the broker's settings for tiering. A zero field has its default.

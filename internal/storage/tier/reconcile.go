@@ -166,7 +166,7 @@ func (p *Partition) restart(l *log.Log, e *catalog.Entry, t *tail, reason error,
 	if err != nil {
 		return fmt.Errorf("restart the log at offset %d: %w", e.End, err)
 	}
-	p.m.o.Metrics.restarts.Inc()
+	p.m.metrics.restarts.Inc()
 	report("restarted the log at the end of tiered storage", slog.String("partition", p.name.String()),
 		slog.Int64("tiered_end", int64(e.End)), slog.Int64("previous_log_end_offset", int64(end)),
 		slog.Any("reason", reason))

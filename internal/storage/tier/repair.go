@@ -160,7 +160,7 @@ func (p *Partition) repairRange(ctx context.Context, lost object.Range) (failure
 		case answer.Range == nil:
 			localStart = min(localStart, answer.LocalStart)
 		default:
-			p.m.o.Metrics.repairedObjects.Inc()
+			p.m.metrics.repairedObjects.Inc()
 			p.m.o.Logger.Warn("uploaded the records of a missing or corrupt object again; find out what has changed it",
 				slog.String("partition", p.name.String()),
 				slog.String("key", object.Key(p.lead.Partition, lost.ID, lost.Base)))
@@ -192,24 +192,15 @@ func (p *Partition) replaceLost(ctx context.Context, lost object.Range, rebuild 
 	if i := rangeAt(e, r.From); i > 0 {
 		r.Previous = &e.Ranges[i-1]
 	}
-	var ids []object.ID
-	defer func() {
-		p.m.mu.Lock()
-		defer p.m.mu.Unlock()
-		for _, id := range ids {
-			c.retire(id)
-		}
-	}()
+	nextID, retireAll := p.m.jobIDs(c, g)
+	defer retireAll()
 	replace := catalog.Request{Op: catalog.Replace, Old: []object.ID{lost.ID}}
 	for r.From < lost.Next {
 		if len(replace.Old)+len(replace.Ranges) == catalog.MaxObjects {
 			return answer, fmt.Errorf("its records need more than %d objects; raise ottla.storage.object.bytes",
 				len(replace.Ranges))
 		}
-		p.m.mu.Lock()
-		r.ID = c.newID(g)
-		p.m.mu.Unlock()
-		ids = append(ids, r.ID)
+		r.ID = nextID()
 		if answer, err = rebuild.inTime(ctx, r); err != nil || answer.Range == nil {
 			return answer, err
 		}

@@ -71,20 +71,9 @@ func (p *Partition) runRewrite(c *claim, plan rewrite.Plan, o rewrite.Options) e
 	if err != nil {
 		return err
 	}
-	var ids []object.ID
-	defer func() {
-		p.m.mu.Lock()
-		defer p.m.mu.Unlock()
-		for _, id := range ids {
-			c.retire(id)
-		}
-	}()
-	o.NextID = func() object.ID {
-		p.m.mu.Lock()
-		defer p.m.mu.Unlock()
-		ids = append(ids, c.newID(g))
-		return ids[len(ids)-1]
-	}
+	nextID, retireAll := p.m.jobIDs(c, g)
+	defer retireAll()
+	o.NextID = nextID
 	o.Commit = func(old []object.ID, ranges []object.Range, cleaned protocol.Offset) error {
 		p.m.mu.Lock()
 		revoked := plan.Compact && (!p.compacts() || plan.Ranges[len(plan.Ranges)-1].Next > p.backlog.keptFrom())
@@ -104,7 +93,7 @@ func (p *Partition) replace(c *claim, old []object.ID, ranges []object.Range, cl
 	}
 	return p.commit(c, catalog.Request{Op: catalog.Replace, Old: old, Ranges: ranges, Offset: cleaned}, func() {
 		for i := range ranges {
-			p.m.o.Metrics.rewrittenBytes.Add(float64(ranges[i].Size()))
+			p.m.metrics.rewrittenBytes.Add(float64(ranges[i].Size()))
 		}
 	})
 }

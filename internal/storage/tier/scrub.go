@@ -6,7 +6,6 @@ package tier
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -176,7 +175,7 @@ func (m *Manager) listObjects(ctx context.Context, topic string, all []*census) 
 	if topic != "" {
 		prefix = object.TopicPrefix(all[0].p.lead.Partition.ID)
 	}
-	err := m.o.Bucket.List(ctx, prefix, func(info bucket.Info) error {
+	err := bucket.Each(ctx, m.o.Bucket, prefix, func(info bucket.Info) {
 		listed++
 		partition, id, base, ok := object.ParseKey(info.Key)
 		if n := byID[partition]; ok && n != nil {
@@ -184,12 +183,8 @@ func (m *Manager) listObjects(ctx context.Context, topic string, all []*census) 
 				n.sizes[i] = info.Size
 			}
 		}
-		return nil
 	})
-	if err != nil {
-		return 0, fmt.Errorf("list %s: %w", prefix, err)
-	}
-	return listed, nil
+	return listed, err
 }
 
 // findings returns the objects that are missing, and those that have another size and no intact footer.

@@ -146,16 +146,10 @@ func (p *Partition) runUpload(u *upload) error {
 	if err != nil {
 		return err
 	}
-	p.m.mu.Lock()
-	id := u.claim.newID(g)
-	p.m.mu.Unlock()
-	defer func() {
-		p.m.mu.Lock()
-		defer p.m.mu.Unlock()
-		u.claim.retire(id)
-	}()
+	nextID, retireAll := p.m.jobIDs(u.claim, g)
+	defer retireAll()
 
-	f, err := p.put(u, id)
+	f, err := p.put(u, nextID())
 	if err != nil {
 		return err
 	}
@@ -167,8 +161,8 @@ func (p *Partition) runUpload(u *upload) error {
 		}
 	})
 	if err == nil {
-		p.m.o.Metrics.uploadedObjects.Inc()
-		p.m.o.Metrics.uploadedBytes.Add(float64(f.Size()))
+		p.m.metrics.uploadedObjects.Inc()
+		p.m.metrics.uploadedBytes.Add(float64(f.Size()))
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/base/mem"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/eviction"
 	"ottla/log/batch"
 )
 
@@ -23,9 +24,8 @@ type Options struct {
 	// Claim receives the part of Bytes that the cache needs at present. It must neither block nor call the cache.
 	Claim func(bytes int64)
 	// Go starts a load, and is never called with the cache's lock held. nil starts a goroutine.
-	Go      func(func())
-	Logger  *slog.Logger
-	Metrics *Metrics
+	Go     func(func())
+	Logger *slog.Logger
 }
 
 const (
@@ -36,10 +36,11 @@ const (
 
 // Cache is the log.Resolver of a broker. It is safe for concurrent use, and no method waits for the store.
 type Cache struct {
-	o      Options
-	ctx    context.Context // of the loads
-	cancel context.CancelFunc
-	wake   chan struct{} // tells Run that the cache is no longer empty
+	o       Options
+	metrics metrics
+	ctx     context.Context // of the loads
+	cancel  context.CancelFunc
+	wake    chan struct{} // tells Run that the cache is no longer empty
 
 	mu      sync.Mutex
 	objects map[batch.SharedObject]*object
@@ -78,6 +79,7 @@ func NewCache(o Options) *Cache {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &Cache{o: o, wake: make(chan struct{}, 1), memory: memory{maxSpans: o.Bytes / 3 * 2, maxCopies: o.Bytes / 3}}
+	c.RegisterMetrics(nil)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -127,20 +129,7 @@ func (c *Cache) Copy(dst []byte, id batch.SharedObject, position int32) bool {
 // Run calls Step while the cache holds anything, and closes it when ctx ends.
 func (c *Cache) Run(ctx context.Context) {
 	defer c.Close()
-	for {
-		var tick <-chan time.Time
-		wake := c.wake
-		if !c.empty() {
-			tick, wake = time.After(stepInterval), nil
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-wake:
-		case <-tick:
-			c.Step(time.Now())
-		}
-	}
+	eviction.Run(ctx, stepInterval, c.wake, c.empty, c.Step)
 }
 
 func (c *Cache) empty() bool {
@@ -154,7 +143,7 @@ func (c *Cache) Step(now time.Time) {
 	c.mu.Lock()
 	defer c.unlock()
 	for _, l := range c.lists() {
-		for s := range spansOf(l) {
+		for s := range eviction.OldestFirst[span](l) {
 			if now.Sub(s.touched) < idleTime {
 				break
 			}
@@ -175,7 +164,7 @@ func (c *Cache) Close() {
 	c.mu.Lock()
 	defer c.unlock()
 	for _, l := range c.lists() {
-		for s := range spansOf(l) {
+		for s := range eviction.OldestFirst[span](l) {
 			c.remove(s)
 		}
 	}
@@ -193,7 +182,8 @@ func (c *Cache) unlock() {
 		c.claim()
 	}
 	c.memory.account.Set(total)
-	c.o.Metrics.set(total, c.queue.Len())
+	c.metrics.bytes.Set(float64(total))
+	c.metrics.queued.Set(float64(c.queue.Len()))
 	deferred := c.deferred
 	c.deferred = nil
 	c.mu.Unlock()

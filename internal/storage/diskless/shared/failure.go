@@ -68,13 +68,13 @@ func (c *Cache) fail(s *span, err error, now time.Time) {
 		err = fmt.Errorf("%s: %w", key, err)
 	}
 	c.free(s)
-	if s.err = err; s.reserved.IsZero() {
-		s.reserved = now.Add(failureTime)
+	if s.err = err; s.Reserved.IsZero() {
+		s.Reserved = now.Add(failureTime)
 	}
 	if s.moveTo(&c.failed, now); c.failed.Len() > maxQueued {
 		c.remove(c.failed.Front().Value.(*span))
 	}
-	c.o.Metrics.failed()
+	c.metrics.failures.Inc()
 
 	_, corrupt := errors.AsType[corruptError](err)
 	f, damaged := &c.failure, corrupt || errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrShort)

@@ -2,7 +2,6 @@ package shared
 
 import (
 	"context"
-	"fmt"
 
 	"ottla/internal/storage/bucket"
 	"ottla/log/batch"
@@ -14,16 +13,12 @@ type Listing map[batch.SharedObject]int64
 // List lists the shared objects.
 func List(ctx context.Context, b bucket.Bucket) (Listing, error) {
 	sizes := Listing{}
-	err := b.List(ctx, KeyPrefix, func(info bucket.Info) error {
+	err := bucket.Each(ctx, b, KeyPrefix, func(info bucket.Info) {
 		if object, ok := ParseKey(info.Key); ok {
 			sizes[object] = info.Size
 		}
-		return nil
 	})
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", KeyPrefix, err)
-	}
-	return sizes, nil
+	return sizes, err
 }
 
 // Has reports whether the pointer's object is listed, and has the right size.

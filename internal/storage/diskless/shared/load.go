@@ -69,7 +69,7 @@ func (c *Cache) widen(e extent) extent {
 func (c *Cache) find(e extent, now time.Time) *span {
 	for {
 		s := c.objects[e.id].find(e.interval)
-		if s == nil || s.err == nil || now.Before(s.reserved) {
+		if s == nil || s.err == nil || now.Before(s.Reserved) {
 			return s
 		}
 		c.remove(s)
@@ -89,7 +89,7 @@ func (c *Cache) demand(p *piece, now time.Time) error {
 		c.admit(now)
 	}
 	if s.err != nil {
-		s.reserveAtMost(now.Add(failureTime))
+		s.ReserveAtMost(now.Add(failureTime))
 		return storageError(s.err)
 	}
 	c.setDemanded(s)
@@ -119,7 +119,7 @@ func (c *Cache) readAhead(pieces []piece, now time.Time) {
 		if window -= s.size(); s.data == nil {
 			loads++
 		} else {
-			s.moveTo(s.list, now)
+			s.moveTo(s.List, now)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (c *Cache) admit(now time.Time) {
 
 // begin reserves the memory of a load, and has unlock start it.
 func (c *Cache) begin(s *span) {
-	s.unlist()
+	s.Unlist()
 	s.charge = s.cost()
 	c.memory.spans += s.charge
 	c.loads++
@@ -168,7 +168,7 @@ func (c *Cache) load(s *span) {
 	c.loads--
 	s.data, s.release = *buffer, func() { pool.Free(buffer) }
 	if !s.ahead {
-		s.reserved = now.Add(reserveTime)
+		s.Reserved = now.Add(reserveTime)
 	}
 	switch {
 	case c.ctx.Err() != nil:
@@ -178,7 +178,8 @@ func (c *Cache) load(s *span) {
 	default:
 		s.moveTo(&c.unread, now)
 		c.failure.loaded()
-		c.o.Metrics.loaded(s.size())
+		c.metrics.loads.Inc()
+		c.metrics.loadedBytes.Add(float64(s.size()))
 	}
 	close(s.ready)
 	c.admit(now)

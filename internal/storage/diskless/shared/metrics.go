@@ -6,15 +6,14 @@ import (
 	"ottla/internal/base/metric"
 )
 
-// Metrics describe the cache. nil counts nothing.
-type Metrics struct {
+type metrics struct {
 	bytes, queued                prometheus.Gauge
 	loads, loadedBytes, failures prometheus.Counter
 }
 
-// NewMetrics registers the cache's metrics with r.
-func NewMetrics(r prometheus.Registerer) *Metrics {
-	return &Metrics{
+// RegisterMetrics makes the metrics and exports them, unless r is nil. It must precede the first use.
+func (c *Cache) RegisterMetrics(r prometheus.Registerer) {
+	c.metrics = metrics{
 		bytes: metric.Gauge(r, "ottla_diskless_cache_bytes",
 			"Memory of cached shared objects, and of the responses made from them."),
 		queued: metric.Gauge(r, "ottla_diskless_cache_queued_loads",
@@ -25,25 +24,5 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			"Bytes loaded from shared objects for reads."),
 		failures: metric.Counter(r, "ottla_diskless_read_failures_total",
 			"Loads of shared objects that failed or had a corrupt batch."),
-	}
-}
-
-func (m *Metrics) set(bytes int64, queued int) {
-	if m != nil {
-		m.bytes.Set(float64(bytes))
-		m.queued.Set(float64(queued))
-	}
-}
-
-func (m *Metrics) loaded(bytes int64) {
-	if m != nil {
-		m.loads.Inc()
-		m.loadedBytes.Add(float64(bytes))
-	}
-}
-
-func (m *Metrics) failed() {
-	if m != nil {
-		m.failures.Inc()
 	}
 }

@@ -168,9 +168,9 @@ func (c *Cache) pin(p *piece, now time.Time) {
 	c.setDemanded(s)
 	s.moveTo(&c.used, now)
 	if p.to == s.to && !c.objects[s.id].popular {
-		s.reserveAtMost(now)
+		s.ReserveAtMost(now)
 	} else {
-		s.reserveAtMost(now.Add(rereadTime))
+		s.ReserveAtMost(now.Add(rereadTime))
 	}
 }
 

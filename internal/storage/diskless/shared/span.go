@@ -2,11 +2,11 @@ package shared
 
 import (
 	"container/list"
-	"iter"
 	"slices"
 	"time"
 
 	"ottla/internal/storage/diskless/pool"
+	"ottla/internal/storage/eviction"
 	"ottla/log/batch"
 )
 
@@ -63,47 +63,14 @@ type span struct {
 	ahead   bool  // no read has asked for it
 	pins    int   // by readers that are copying from it
 	removed bool
-	// reserved is when a loaded span may be evicted, or a failed one be tried again.
-	reserved time.Time
-	touched  time.Time
-	list     *list.List
-	element  *list.Element
-}
-
-func (s *span) reserveAtMost(until time.Time) {
-	if until.Before(s.reserved) {
-		s.reserved = until
-	}
+	touched time.Time
+	eviction.Place
 }
 
 // moveTo makes s the newest span of l.
 func (s *span) moveTo(l *list.List, now time.Time) {
-	if s.touched = now; s.list == l {
-		l.MoveToBack(s.element)
-		return
-	}
-	s.unlist()
-	s.list, s.element = l, l.PushBack(s)
-}
-
-func (s *span) unlist() {
-	if s.list != nil {
-		s.list.Remove(s.element)
-		s.list, s.element = nil, nil
-	}
-}
-
-// spansOf yields the spans of l, oldest first. The caller may remove the current one.
-func spansOf(l *list.List) iter.Seq[*span] {
-	return func(yield func(*span) bool) {
-		for at := l.Front(); at != nil; {
-			next := at.Next()
-			if !yield(at.Value.(*span)) {
-				return
-			}
-			at = next
-		}
-	}
+	s.touched = now
+	s.Move(s, l)
 }
 
 func (c *Cache) addSpan(e extent) *span {
@@ -122,10 +89,10 @@ func (c *Cache) addSpan(e extent) *span {
 
 // remove forgets a span that is not being loaded. Its memory is free once it has no pin.
 func (c *Cache) remove(s *span) {
-	if s.list == &c.queue {
+	if s.List == &c.queue {
 		close(s.ready)
 	}
-	s.unlist()
+	s.Unlist()
 	o := c.objects[s.id]
 	if o.spans = slices.DeleteFunc(o.spans, func(other *span) bool { return other == s }); len(o.spans) == 0 {
 		delete(c.objects, s.id)
@@ -161,11 +128,11 @@ func (c *Cache) setDemanded(s *span) {
 func (c *Cache) evict(l *list.List, n int64, now time.Time) bool {
 	limit := c.memory.allowedSpans()
 	fits := func() bool { return c.memory.spans+n <= limit }
-	for s := range spansOf(l) {
+	for s := range eviction.OldestFirst[span](l) {
 		if fits() {
 			break
 		}
-		if s.pins == 0 && !now.Before(s.reserved) {
+		if s.pins == 0 && !now.Before(s.Reserved) {
 			c.remove(s)
 		}
 	}

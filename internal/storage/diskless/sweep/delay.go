@@ -43,7 +43,7 @@ type delays struct {
 
 func (s *Sweeper) readNotes(ctx context.Context, g prefix.Generation) (d delays, _ error) {
 	var notes []note
-	err := s.o.Bucket.List(ctx, NotePrefix, func(info bucket.Info) error {
+	err := bucket.Each(ctx, s.o.Bucket, NotePrefix, func(info bucket.Info) {
 		var n note
 		switch _, err := fmt.Sscanf(info.Key, noteFormat, &n.generation, &n.floor, &n.unixMs); {
 		case err != nil || n.generation > g:
@@ -52,10 +52,9 @@ func (s *Sweeper) readNotes(ctx context.Context, g prefix.Generation) (d delays,
 		default:
 			notes = append(notes, n)
 		}
-		return nil
 	})
 	if err != nil {
-		return d, fmt.Errorf("list %s: %w", NotePrefix, err)
+		return d, err
 	}
 	delay := s.o.Settings().Millis("ottla.storage.delete.delay.ms")
 	for _, n := range notes {
