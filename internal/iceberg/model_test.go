@@ -30,7 +30,8 @@ func TestEachRecordIsInOneTableOnceUnderRandomFaults(t *testing.T) {
 	if testing.Short() {
 		seeds = 5
 	}
-	for seed := range seeds {
+	// The brokers' goroutines draw from one source, so the scheduler decides which seed meets the rarest outcome.
+	for seed := uint64(0); seed < seeds || (len(events) < 4 && seed < 50); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w, want := newWorld(t, seed), map[place]string{}
