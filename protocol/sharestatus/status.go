@@ -89,7 +89,7 @@ type Partition struct {
 	// DeadLetterError is why the last dead-letter write failed, or empty if it succeeded.
 	DeadLetterError string `json:"dead_letter_error,omitempty"`
 	// LogError is why some records of the leader's log cannot be read, or empty if none is known to be corrupt
-	// or unavailable in tiered storage.
+	// or unavailable in tiered storage, or to wait for memory.
 	LogError string `json:"log_error,omitempty"`
 	// FilterError is why the ACLs do not let the group apply its filter, or empty if they do.
 	FilterError string `json:"filter_error,omitempty"`

@@ -148,6 +148,7 @@ func (f *filler) fill(b []byte, last protocol.Offset) error {
 			if refused = copyContent(f.left[0], r); refused != nil {
 				return false
 			}
+			f.partition.forgetFailure(r.Offset)
 			f.left = f.left[1:]
 		}
 		return len(f.left) > 0 && f.left[0].Offset <= last

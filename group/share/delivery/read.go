@@ -60,7 +60,7 @@ func (r *reader) next() (bool, error) {
 }
 
 // logError returns why some of the partition's records cannot be read, or "" if none is known to be
-// corrupt or unavailable in tiered storage.
+// corrupt or unavailable in tiered storage, or to wait for memory.
 func (p *partition) logError() string {
 	if l, ok := p.log.(interface{ Corruption() error }); ok {
 		if err := l.Corruption(); err != nil {

@@ -179,7 +179,8 @@ func (p *partition) noteFailure(offset protocol.Offset, err error) bool {
 type memoryError protocol.Offset
 
 func (e memoryError) Error() string {
-	return fmt.Sprintf("the broker lacks the memory to read up to offset %d; if this lasts, raise its memory limit", int64(e))
+	return fmt.Sprintf("the broker lacks the memory to read up to offset %d; if this lasts, raise its memory limit",
+		int64(e))
 }
 
 func (memoryError) Unwrap() error { return kerr.KafkaStorageError }

@@ -234,8 +234,8 @@ func logUnreadable(p *QueuePartition) QueueFinding {
 	return QueueFinding{
 		fmt.Sprintf("Some records of %s cannot be read, and the queue waits before them: %s.", p.name(),
 			p.Status.LogError),
-		`Run "ottla cluster health" to see whether another replica can repair the partition, or why tiered ` +
-			"storage fails."}
+		`Run "ottla cluster health" to see whether another replica can repair the partition, why tiered ` +
+			"storage fails, or whether the broker lacks memory."}
 }
 
 func (q *Queue) notStarted(partitions []string) QueueFinding {

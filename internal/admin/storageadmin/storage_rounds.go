@@ -121,7 +121,7 @@ func (r *rounds) report(tp protocol.TopicPartition, o partitionOutcome) {
 	r.advanced = r.advanced || !o.retry || o.working
 }
 
-// run returns an error only for a missing permission. All else is in the outcomes.
+// run returns an error only if it cannot begin, or lacks a permission. All else is in the outcomes.
 func (r *rounds) run(ctx context.Context) error {
 	if err := r.begin(ctx); err != nil {
 		return err

@@ -90,9 +90,10 @@ func TestShortageIsReportedWhileItLasts(t *testing.T) {
 		for _, c := range []struct {
 			mib   int64
 			words string
-		}{{250, ""}, {260, "half"}, {340, "half"}, {360, "nearly"}, {340, "nearly"}, {310, "half"}, {250, "half"}} {
+		}{{250, ""}, {260, "half"}, {340, "half"}, {360, "nearly"}, {340, "nearly"}, {340, "half"}, {250, "half"}} {
 			Measured(c.mib << 20)
 			expect(c.words, c.words == "nearly")
+			time.Sleep(holdTime / 2)
 		}
 		Measured(100)
 		expect("", false)

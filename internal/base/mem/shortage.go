@@ -14,7 +14,7 @@ var (
 	refusedAt atomic.Int64 // Unix seconds
 	overdrawn atomic.Bool  // Spend has considered its exception since the last collection
 
-	crowded, exhausted atomic.Bool // see judgeShortage
+	crowded, exhausted condition
 )
 
 // ErrTooLarge marks data that is valid, but too large for this process.
@@ -61,19 +61,31 @@ func Exhausted() bool {
 	return is
 }
 
-// judgeShortage takes the measured bytes. Each condition ends a sixteenth of the limit below where it begins, so
-// that it does not flap.
+// judgeShortage takes the measured bytes.
 func judgeShortage(bytes int64) {
 	const overheadBytes = 32 << 20 // the program's code, and the runtime's own memory
 	l := limit.Load()
-	judge := func(condition *atomic.Bool, threshold int64) {
-		if condition.Load() {
-			threshold -= l / 16
-		}
-		condition.Store(l > 0 && bytes > threshold)
+	crowded.judge(bytes, l/2)
+	exhausted.judge(bytes, max(l/2, l/4*3-overheadBytes))
+}
+
+// condition holds from a measurement above a threshold until they have been below it for holdTime, so that their
+// noise does not make it flap.
+type condition struct {
+	atomic.Bool
+	exceededAt atomic.Int64 // Unix seconds
+}
+
+const holdTime = 10 * time.Second
+
+func (c *condition) judge(bytes, threshold int64) {
+	switch {
+	case threshold > 0 && bytes > threshold:
+		c.exceededAt.Store(time.Now().Unix())
+		c.Store(true)
+	case threshold == 0 || time.Since(time.Unix(c.exceededAt.Load(), 0)) >= holdTime:
+		c.Store(false)
 	}
-	judge(&crowded, l/2)
-	judge(&exhausted, max(l/2, l/4*3-overheadBytes))
 }
 
 // Shortage says why the operator should raise the limit, as a sentence without its subject, or returns "".
