@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"syscall"
 	"testing"
@@ -86,6 +87,10 @@ func TestALogMovesWhileItIsUsed(t *testing.T) {
 		}
 	})
 	for n := range 10 {
+		// A move can be over before the writer is scheduled.
+		for before := l.LogEndOffset(); l.LogEndOffset() == before && !t.Failed(); {
+			runtime.Gosched()
+		}
 		mustMove(t, s, l, ids[(n+1)%2])
 	}
 	cancel()
