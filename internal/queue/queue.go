@@ -7,6 +7,7 @@ import (
 	"iter"
 	"net"
 	"slices"
+	"sync"
 
 	"ottla/controller/image"
 	"ottla/group"
@@ -19,6 +20,7 @@ import (
 	"ottla/internal/queue/sqs"
 	"ottla/internal/queue/sqs/api"
 	"ottla/internal/queue/sqs/receive"
+	"ottla/internal/queue/sqs/send"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 	"ottla/protocol/config"
@@ -42,7 +44,7 @@ type Queues struct {
 	Pusher    *push.Pusher
 	Origin    *push.Origin // nil unless the log directories are on disk
 	Gateway   sqs.Gateway
-	Sender    api.Sender
+	Sender    *send.Sender
 	Receiver  *receive.Receiver
 	Directory api.Directory
 
@@ -58,8 +60,15 @@ func (q *Queues) Open() feature.Feature {
 	q.openPush()
 	return feature.Feature{
 		Follow: q.follow, Serve: q.serve, Start: q.admitSQSClients, Report: q.report,
-		Drain: q.Pusher.Close, Stop: q.Pusher.Close,
+		Drain: q.drain, Stop: q.Pusher.Close,
 	}
+}
+
+func (q *Queues) drain(ctx context.Context) error {
+	var sends sync.WaitGroup
+	sends.Go(func() { q.Sender.Drain(ctx) })
+	defer sends.Wait()
+	return q.Pusher.Close(ctx)
 }
 
 // follow records the origin of every broker, because a copy may lead other partitions than the original.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,6 +45,9 @@ type Sender struct {
 	o       Options
 	bytes   mem.Semaphore
 	windows windows
+
+	sending  atomic.Int64 // calls of send
+	draining atomic.Bool
 }
 
 // New returns a Sender. Close must follow.
@@ -58,6 +62,20 @@ func New(o Options) *Sender {
 
 // Close stops the timer that frees deduplication ids.
 func (s *Sender) Close() { s.windows.close() }
+
+// drainTime leaves most of the default --drain to the handover of leaderships.
+const drainTime = 2 * time.Second
+
+// Drain refuses further attempts, and waits for those in flight. A stopping broker would not hear their outcome later,
+// and the client's retry would store the messages again.
+func (s *Sender) Drain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, drainTime)
+	defer cancel()
+	s.draining.Store(true)
+	for s.sending.Load() > 0 && ctx.Err() == nil {
+		retry.Sleep(ctx, minPause)
+	}
+}
 
 // Send implements api.Sender. Each error wraps a Kafka error.
 func (s *Sender) Send(ctx context.Context, q *api.Queue, outgoing []api.Outgoing) []api.Sent {
@@ -129,9 +147,15 @@ func (s *Sender) sendAll(ctx context.Context, requests []*request) {
 
 // send repeats a request until each message has a final outcome, or ctx ends.
 func (s *Sender) send(ctx context.Context, r *request) {
+	s.sending.Add(1)
+	defer s.sending.Add(-1)
 	movable := r.to.Partition == unassigned
 	backoff := retry.Backoff{First: minPause, Max: maxPause}
 	for {
+		if s.draining.Load() {
+			fail(r.messages, protocol.Errorf(kerr.NotLeaderForPartition, "broker %d is stopping", s.o.Broker))
+			return
+		}
 		t := s.o.Topic(r.to.ID)
 		if t == nil {
 			fail(r.messages, kerr.UnknownTopicID)

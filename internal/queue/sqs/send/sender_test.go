@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -100,5 +101,19 @@ func FuzzRequest(f *testing.F) {
 		if again, err := decodeRequest(r.encode()); err != nil || !reflect.DeepEqual(r, again) {
 			t.Errorf("%+v came back as %+v, %v", r, again, err)
 		}
+	})
+}
+
+func TestDrainWaitsForSendsInFlightAndRefusesLaterOnes(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.log.stalled = true
+		go c.expect("0", job("a"))
+		synctest.Wait()
+		time.AfterFunc(time.Second, func() { c.log.change(func() { c.log.stalled = false }) })
+		c.gateway.Drain(c.Context())
+		if n := c.gateway.sending.Load(); n != 0 {
+			c.Errorf("%d sends are still in flight", n)
+		}
+		c.expect("NOT_LEADER_FOR_PARTITION", job("b"))
 	})
 }
