@@ -271,6 +271,7 @@ func (q *Queue) findings() []QueueFinding {
 		"A key's records are delivered one at a time; --key explains one key.")
 	add(total.Delayed, "A delay or a retry backoff holds back %s.", "")
 	add(total.InFlight, "Consumers hold %s without having acknowledged yet.", "")
+	add(total.DeadLettering, "Dead letters are still being written for %s.", "")
 	if q.DeadLetters != nil {
 		add(*q.DeadLetters, "The dead-letter topic holds %s.", fmt.Sprintf(
 			`See why with "ottla consume %s -e -o json", and send them back with "ottla queue redrive %s".`,

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -193,7 +194,10 @@ func (r *redrive) send(ctx context.Context, records []*kgo.Record, s *letterSpan
 	if len(records) > 0 {
 		topic := records[0].Topic
 		if !r.DryRun {
-			if err := r.produce(ctx, records); err != nil {
+			if err := r.produce(ctx, records); errors.Is(err, kerr.InvalidRecord) {
+				return admin.Cannot("produce to topic "+topic, err, "A letter fails the topic's checks, such as its "+
+					"schema. Discard it in the console, or send the letters to another topic with --to")
+			} else if err != nil {
 				return admin.Cannot("produce to topic "+topic, err, "")
 			}
 		}
