@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -44,7 +43,8 @@ func quotaParts(list []kmsg.AlterClientQuotasRequestEntryEntity) map[string]*str
 	parts := map[string]*string{}
 	for _, e := range list {
 		if e.Name != nil {
-			e.Name = new(text(*e.Name))
+			name := text(*e.Name)
+			e.Name = &name
 		}
 		parts[text(e.Type)] = e.Name
 	}
@@ -54,7 +54,7 @@ func quotaParts(list []kmsg.AlterClientQuotasRequestEntryEntity) map[string]*str
 // quotaWords is an entity as Kafka writes it.
 func quotaWords(parts map[string]*string) string {
 	var words []string
-	for _, kind := range slices.Sorted(maps.Keys(parts)) {
+	for _, kind := range sortedKeys(parts) {
 		name := "null"
 		if parts[kind] != nil {
 			name = *parts[kind]
@@ -66,7 +66,7 @@ func quotaWords(parts map[string]*string) string {
 
 func quotaAnswer(parts map[string]*string) kmsg.AlterClientQuotasResponseEntry {
 	answer := kmsg.NewAlterClientQuotasResponseEntry()
-	for _, kind := range slices.Sorted(maps.Keys(parts)) {
+	for _, kind := range sortedKeys(parts) {
 		answer.Entity = append(answer.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: kind, Name: parts[kind]})
 	}
 	return answer
@@ -118,7 +118,7 @@ func quotaEntity(parts map[string]*string) (e quota.Entity, err error) {
 	if len(parts) == 0 {
 		return e, protocol.Errorf(kerr.InvalidRequest, "Invalid empty client quota entity")
 	}
-	for _, kind := range slices.Sorted(maps.Keys(parts)) {
+	for _, kind := range sortedKeys(parts) {
 		name := parts[kind]
 		part := quota.Default
 		if name != nil {

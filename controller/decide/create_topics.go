@@ -2,7 +2,6 @@ package decide
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -131,7 +130,7 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 		d.records = append(d.records, record.Of(a.partition(id[:], n)))
 	}
 	d.records = append(d.records, d.view.PointerRecords(t.Topic, config.Diskless(configs))...)
-	for _, name := range slices.Sorted(maps.Keys(configs)) {
+	for _, name := range sortedKeys(configs) {
 		value := configs[name]
 		d.records = append(d.records, record.Of(&record.Config{
 			ResourceType: int32(config.Topic), ResourceName: t.Topic, Name: name, Value: &value,
@@ -287,4 +286,13 @@ func (d *decision) takeAssignments(t *kmsg.CreateTopicsRequestTopic) ([]assignme
 		out[n] = d.assignment(slices.Clone(p.Replicas))
 	}
 	return out, nil
+}
+
+func sortedKeys[V any](m map[string]V) []string {
+	keys := make([]string, 0, len(m))
+	for k := range m {
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	return keys
 }

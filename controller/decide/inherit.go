@@ -6,7 +6,6 @@ package decide
 import (
 	"encoding/json"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -252,7 +251,7 @@ func (d *decision) inheritTopic(topic string, old inheritedTopic, in *inheritanc
 		return false
 	}
 	maps.Copy(names, old.Configs)
-	for _, name := range slices.Sorted(maps.Keys(names)) {
+	for _, name := range sortedKeys(names) {
 		k := &record.Config{ResourceType: int32(config.Topic), ResourceName: topic, Name: name}
 		if value, set := old.Configs[name]; set {
 			k.Value = &value

@@ -111,10 +111,10 @@ func (d *decision) followConfigs(source state.SourceTopic) error {
 	type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
 	var changes []change
 	set := d.configsToSet(source)
-	for _, name := range slices.Sorted(maps.Keys(set)) {
+	for _, name := range sortedKeys(set) {
 		changes = append(changes, change{Name: name, Value: new(set[name])})
 	}
-	for _, name := range slices.Sorted(maps.Keys(d.view.Config(config.Topic, source.Name))) {
+	for _, name := range sortedKeys(d.view.Config(config.Topic, source.Name)) {
 		if _, kept := source.Configs[name]; !kept && state.FollowedConfig(name) {
 			changes = append(changes, change{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 		}

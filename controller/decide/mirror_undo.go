@@ -4,7 +4,6 @@ package decide
 // otherwise outlive their originals at the source, and change a later migration.
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,7 +52,7 @@ func (d *decision) releaseQueues(m *state.Mirror, withTopics bool) error {
 			continue
 		}
 		r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: q.Group}
-		for _, name := range slices.Sorted(maps.Keys(d.view.Config(config.Group, q.Group))) {
+		for _, name := range sortedKeys(d.view.Config(config.Group, q.Group)) {
 			r.Configs = append(r.Configs,
 				kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 		}

@@ -4,7 +4,6 @@ package decide
 // tiered topics could not be read; without the schema registry, records could not be decoded.
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -92,7 +91,7 @@ func (p *protection) admit(v *image.Image, partitions int, configs map[string]st
 
 func (p *protection) checkConfigs(configs map[string]string) error {
 	fixed := p.configs()
-	for _, name := range slices.Sorted(maps.Keys(fixed)) {
+	for _, name := range sortedKeys(fixed) {
 		if configs[name] != fixed[name] {
 			return protocol.Errorf(kerr.InvalidConfig, "The internal topic %s must have %s=%s, or %s.",
 				p.topic, name, fixed[name], p.configRisk)

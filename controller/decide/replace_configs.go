@@ -1,9 +1,6 @@
 package decide
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol/config"
@@ -43,7 +40,7 @@ func (d *decision) replacement(r *kmsg.AlterConfigsRequestResource) kmsg.Increme
 		kept[c.Name] = true
 		add(c.Name, c.Value, kmsg.IncrementalAlterConfigOpSet)
 	}
-	for _, name := range slices.Sorted(maps.Keys(d.view.Config(config.Scope(r.ResourceType), r.ResourceName))) {
+	for _, name := range sortedKeys(d.view.Config(config.Scope(r.ResourceType), r.ResourceName)) {
 		// The cluster sets these itself, so no client would repeat them.
 		own := name == config.StorageID || name == config.KeepUnlisted || name == config.RecoveryIncomplete
 		if !kept[name] && !own {

@@ -1,8 +1,6 @@
 package decide
 
 import (
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +13,7 @@ import (
 
 // checkSQSConfigs refuses the SQS API's configs of a group or a topic while a node might not know them.
 func (d *decision) checkSQSConfigs(overrides map[string]string) error {
-	for _, name := range slices.Sorted(maps.Keys(overrides)) {
+	for _, name := range sortedKeys(overrides) {
 		if !strings.HasPrefix(name, config.SQSPrefix) {
 			continue
 		}

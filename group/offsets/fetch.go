@@ -50,7 +50,9 @@ func (s *Store) FetchAll(committed protocol.Offset, group string, ids func(topic
 		return resp
 	}
 	commits := make(map[protocol.TopicPartition]Commit)
-	maps.Insert(commits, of.AllAt(int64(committed)))
+	for tp, c := range of.AllAt(int64(committed)) {
+		commits[tp] = c
+	}
 	for _, tp := range slices.SortedFunc(maps.Keys(commits), byName) {
 		id, known := ids(tp.Topic)
 		if byID && !known || !commits[tp].Meant(id) {
