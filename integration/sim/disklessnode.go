@@ -22,7 +22,7 @@ import (
 )
 
 // disklessNode is a node's part in diskless topics, from one start to the next crash. It wires the production
-// packages as internal/node does, with models of the relay, the journal and the transaction coordinator.
+// packages as internal/storage does, with models of the relay, the journal and the transaction coordinator.
 type disklessNode struct {
 	*storage
 	shared  *shared.Cache

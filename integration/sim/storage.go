@@ -16,7 +16,7 @@ import (
 )
 
 // storage is a node's part in tiered storage, from one start to the next crash. It wires the production
-// packages as internal/node does, and implements their Bucket, Owner, Service and Host with models.
+// packages as internal/storage does, and implements their Bucket, Owner, Service and Host with models.
 type storage struct {
 	s         *simulation
 	r         *replicas

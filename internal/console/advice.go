@@ -70,6 +70,7 @@ var adviceRules = []adviceRule{
 	{`--key explains one key`, "“Find a record” explains one key", ""},
 	{`‹queue unblock› retries or skips it`, "it is retried or given up", ""},
 	{`create it with --topic`, "create it with that topic", ""},
+	{`Discard it in the console, or send the letters to another topic with --to`, "Discard it", ""},
 }
 
 var advicePatterns = sync.OnceValue(func() (patterns []*regexp.Regexp) {

@@ -34,7 +34,7 @@ func overviewRoutes() []route {
 type healthSummary struct {
 	Checked, Denied bool
 	Problems        int
-	Caveat          string // see admin.MirrorCaveat
+	Caveat          string // see clusteradmin.MirrorCaveat
 	Findings        []shownFinding
 	More            int // findings that are left out
 	Failure         *problem

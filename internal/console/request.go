@@ -138,7 +138,7 @@ func (r *request) dialer() admin.DialFunc {
 	}
 }
 
-// newClient returns another client of the user, which the caller closes. It is an admin.ClientFactory.
+// newClient returns another client of the user, which the caller closes. It is a groupadmin.ClientFactory.
 func (r *request) newClient(extra ...kgo.Opt) (*kgo.Client, error) {
 	s := r.seeds()
 	if len(s.Addresses) == 0 {

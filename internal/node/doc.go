@@ -1,4 +1,4 @@
-// Package node assembles a running node. It is the only package that knows every concrete type: it
+// Package node assembles a running node. It is the only package that knows all components and features: it
 // starts the components in order, stops them in reverse order, and adapts each to the interfaces of
 // the others. It contains no protocol logic. Package ottla is its public face.
 //
