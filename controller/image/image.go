@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"hash/maphash"
 	"iter"
-	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -86,7 +85,7 @@ func (i *Image) MetadataLevel() int16 { return max(record.MinLevel, i.features[r
 // Features goes through the finalized features of level 1 and up, by name.
 func (i *Image) Features() iter.Seq2[string, int16] {
 	return func(yield func(string, int16) bool) {
-		for _, name := range slices.Sorted(maps.Keys(i.features)) {
+		for _, name := range sortedKeys(i.features) {
 			if !yield(name, i.features[name]) {
 				return
 			}
@@ -242,3 +241,12 @@ func (i *Image) Quotas() *quota.Table { return i.quotas }
 func (r resource) hash() uint64 { return maphash.String(seed, r.name) + uint64(r.scope) }
 
 func hashID(id protocol.ID) uint64 { return maphash.Bytes(seed, id[:]) }
+
+func sortedKeys[V any](m map[string]V) []string {
+	keys := make([]string, 0, len(m))
+	for k := range m {
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	return keys
+}

@@ -24,12 +24,12 @@ func MirrorRecords(m *state.Mirror, before map[string]string) []*record.Record {
 		SkipAcls: m.Settings.SkipACLs, BytesPerSecond: m.Settings.BytesPerSecond,
 	})}
 	after := m.Source.Properties
-	for _, name := range slices.Sorted(maps.Keys(before)) {
+	for _, name := range sortedKeys(before) {
 		if _, kept := after[name]; !kept {
 			rs = append(rs, record.Of(&record.MirrorProperty{Mirror: m.Name, Name: name}))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(after)) {
+	for _, name := range sortedKeys(after) {
 		if was, had := before[name]; !had || was != after[name] {
 			rs = append(rs, record.Of(&record.MirrorProperty{Mirror: m.Name, Name: name, Value: new(after[name])}))
 		}

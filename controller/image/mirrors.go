@@ -2,7 +2,6 @@ package image
 
 import (
 	"iter"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -25,7 +24,7 @@ type mirrors struct {
 
 // Mirrors returns all mirrors, sorted by name.
 func (i *Image) Mirrors() (all []*state.Mirror) {
-	for _, name := range slices.Sorted(maps.Keys(i.mirrors.byName)) {
+	for _, name := range sortedKeys(i.mirrors.byName) {
 		all = append(all, i.mirrors.byName[name])
 	}
 	return all

@@ -1,9 +1,6 @@
 package image
 
 import (
-	"maps"
-	"slices"
-
 	"ottla/controller/record"
 	"ottla/protocol/quota"
 )
@@ -28,14 +25,15 @@ func QuotaRecord(e quota.Entity, key string, value *float64) *record.Record {
 		if !p.Given() {
 			return nil
 		}
-		return new(p.Name())
+		s := p.Name()
+		return &s
 	}
 	return record.Of(&record.ClientQuota{User: name(e.User), ClientId: name(e.ClientID), Ip: name(e.IP), Key: key, Value: value})
 }
 
 func (i *Image) quotaRecords() (rs []*record.Record) {
 	for e, values := range i.quotas.All() {
-		for _, key := range slices.Sorted(maps.Keys(values)) {
+		for _, key := range sortedKeys(values) {
 			value := values[key]
 			rs = append(rs, QuotaRecord(e, key, &value))
 		}

@@ -109,7 +109,7 @@ func endpointRecords(list []Endpoint) (out []*record.Endpoint) {
 }
 
 func featureRecords(ranges map[string]FeatureRange) (out []*record.FeatureRange) {
-	for _, name := range slices.Sorted(maps.Keys(ranges)) {
+	for _, name := range sortedKeys(ranges) {
 		out = append(out, &record.FeatureRange{Name: name, Min: int32(ranges[name].Min), Max: int32(ranges[name].Max)})
 	}
 	return out
@@ -125,7 +125,7 @@ func (i *Image) configRecords() (rs []*record.Record) {
 	})
 	for _, r := range resources {
 		set := i.Config(r.scope, r.name)
-		for _, name := range slices.Sorted(maps.Keys(set)) {
+		for _, name := range sortedKeys(set) {
 			value := set[name]
 			rs = append(rs, record.Of(&record.Config{ResourceType: int32(r.scope), ResourceName: r.name, Name: name, Value: &value}))
 		}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -59,7 +58,7 @@ func Caveats(v Values) []string {
 
 // invalidInternal names the internal configs whose static value is ignored.
 func invalidInternal(static map[string]string) (notes []string) {
-	for _, name := range slices.Sorted(maps.Keys(static)) {
+	for _, name := range sortedKeys(static) {
 		d := Lookup(Broker, name)
 		if d == nil || !d.Internal {
 			continue
@@ -75,7 +74,7 @@ func invalidInternal(static map[string]string) (notes []string) {
 
 // overridden names the static configs that lose to a different dynamic value.
 func overridden(v Values) (notes []string) {
-	for _, name := range slices.Sorted(maps.Keys(v.Static)) {
+	for _, name := range sortedKeys(v.Static) {
 		d := Lookup(Broker, name)
 		if d == nil || NoEffect(DynamicDefault, name) != "" {
 			continue
@@ -97,7 +96,7 @@ var controllerOnly = append([]string{
 
 // BrokerOnlyCaveats has a sentence for each static config that needs the controller role.
 func BrokerOnlyCaveats(static map[string]string) (notes []string) {
-	for _, name := range slices.Sorted(maps.Keys(static)) {
+	for _, name := range sortedKeys(static) {
 		switch {
 		case slices.Contains(controllerOnly, name):
 			notes = append(notes, name+" has no effect on a node without the controller role: set it on the controllers")

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -273,12 +272,12 @@ func bootstrapServers(value string) error {
 
 // ValidateTopic checks the overrides of one topic: names, values, and what they say together. The words are Kafka's.
 func ValidateTopic(overrides map[string]string) error {
-	for _, name := range slices.Sorted(maps.Keys(overrides)) {
+	for _, name := range sortedKeys(overrides) {
 		if Lookup(Topic, name) == nil {
 			return wholeError("Unknown topic config name: " + name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(overrides)) {
+	for _, name := range sortedKeys(overrides) {
 		if err := Lookup(Topic, name).Validate(overrides[name]); err != nil {
 			return err
 		}
@@ -291,4 +290,13 @@ func ValidateTopic(overrides map[string]string) error {
 		return fmt.Errorf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}
 	return nil
+}
+
+func sortedKeys(m map[string]string) []string {
+	keys := make([]string, 0, len(m))
+	for k := range m {
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	return keys
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -71,7 +70,7 @@ func (s Subscription) Matches(client map[string]string) bool {
 // ParseSubscription checks and parses the configs of one subscription. An error carries Kafka's code
 // and message. It compiles regular expressions, so callers should keep the result.
 func ParseSubscription(configs map[string]string) (Subscription, error) {
-	names := slices.Sorted(maps.Keys(configs))
+	names := sortedKeys(configs)
 	for _, name := range names {
 		if Lookup(ClientMetrics, name) == nil {
 			return Subscription{}, protocol.Errorf(kerr.InvalidRequest, "Unknown client metrics configuration: %s", name)

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +17,7 @@ func CheckDynamicSecurity(name, value string, v Values) error {
 	switch name {
 	case "listener.security.protocol.map":
 		protocols := protocolsByListener(value)
-		for _, listener := range slices.Sorted(maps.Keys(protocols)) {
+		for _, listener := range sortedKeys(protocols) {
 			// SSL:SSL and its like are Kafka's default and ask for nothing until a listener has that name.
 			if protocol := protocols[listener]; protocol != "PLAINTEXT" && protocol != listener {
 				return fmt.Errorf(refusal, name, protocol, listener)
@@ -58,7 +57,7 @@ func protocolsByListener(value string) map[string]string {
 // CheckDynamic refuses dynamic broker configs that contradict the broker's other configs. changed
 // holds the new values, which need not have passed Validate, and v all layers with them applied.
 func CheckDynamic(changed map[string]string, v Values) error {
-	for _, name := range slices.Sorted(maps.Keys(changed)) {
+	for _, name := range sortedKeys(changed) {
 		if err := CheckDynamicSecurity(name, changed[name], v); err != nil {
 			return err
 		}

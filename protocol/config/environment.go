@@ -82,7 +82,7 @@ func (e *environment) readProperties() {
 		}
 	}
 	for _, prefix := range []string{bitnamiPrefix, "KAFKA_", "OTTLA_"} {
-		for _, name := range slices.Sorted(maps.Keys(e.variables)) {
+		for _, name := range sortedKeys(e.variables) {
 			if property := propertyOf(name, prefix); property != "" {
 				e.assign(name, property, e.variables[name])
 			}

@@ -28,7 +28,7 @@ var bitnamiVariables = regexp.MustCompile(`^KAFKA_((CLIENT_(USERS|PASSWORDS)|(IN
 
 // readFileVariables gives each of the image's variables the content of the file that NAME_FILE names.
 func (e *environment) readFileVariables() {
-	for _, name := range slices.Sorted(maps.Keys(e.variables)) {
+	for _, name := range sortedKeys(e.variables) {
 		target, ok := strings.CutSuffix(name, "_FILE")
 		if !ok || !bitnamiVariables.MatchString(name) || target == "KAFKA_TLS_TRUSTSTORE" || e.variables[name] == "" {
 			continue
@@ -107,7 +107,7 @@ func protocolsInUse(properties map[string]string) map[string]string {
 
 // listenersWith returns, sorted, the listeners that have one of the protocols.
 func (b bitnami) listenersWith(protocols ...string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.protocols)), func(name string) bool {
+	return slices.DeleteFunc(sortedKeys(b.protocols), func(name string) bool {
 		return !slices.Contains(protocols, b.protocols[name])
 	})
 }
@@ -150,7 +150,7 @@ func (b bitnami) applyTLS() {
 	const trustVariable, authVariable = "KAFKA_TLS_TRUSTSTORE_FILE", "KAFKA_TLS_CLIENT_AUTH"
 	all := []string{typeVariable, passwordVariable, trustVariable, authVariable}
 	listeners := b.listenersWith("SSL", "SASL_SSL")
-	for _, name := range slices.Sorted(maps.Keys(b.variables)) {
+	for _, name := range sortedKeys(b.variables) {
 		if match := listenerAuthVariable.FindStringSubmatch(name); match != nil && !slices.Contains(listeners, match[1]) {
 			b.warnUnused("no listener with TLS is called "+match[1], name)
 		}
@@ -198,7 +198,7 @@ func (b bitnami) applyTLS() {
 
 // logDerived names the properties that have been added since before. They change who can connect.
 func (b bitnami) logDerived(before map[string]string) {
-	added := slices.DeleteFunc(slices.Sorted(maps.Keys(b.properties)), func(name string) bool {
+	added := slices.DeleteFunc(sortedKeys(b.properties), func(name string) bool {
 		_, had := before[name]
 		return had
 	})

@@ -76,7 +76,7 @@ func (b bitnami) applyLogins() {
 		cmp.Or(b.variables["KAFKA_CONTROLLER_USER"], "controller_user"), b.variables["KAFKA_CONTROLLER_PASSWORD"],
 	}
 	hasPasswords := len(clients) > 0 || broker.password != "" || controller.password != ""
-	hasListenerModule := slices.ContainsFunc(slices.Sorted(maps.Keys(b.properties)), func(name string) bool {
+	hasListenerModule := slices.ContainsFunc(sortedKeys(b.properties), func(name string) bool {
 		return strings.HasSuffix(name, ".sasl.jaas.config")
 	})
 	if hasPasswords || b.isImage && (hasModules || hasListenerModule) {

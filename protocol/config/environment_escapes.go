@@ -3,9 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -75,7 +73,7 @@ func (e *environment) assignFurtherLines(variable, lines string) {
 		e.logger.Warn("the value of a variable ends at its first line break, as in Kafka's images; to continue it, "+
 			"end the line with a backslash, or use the prefix OTTLA_", "variable", variable)
 	}
-	for _, name := range slices.Sorted(maps.Keys(further)) {
+	for _, name := range sortedKeys(further) {
 		if isKafkaSetting(name) { // any other name may be a part of a password
 			e.assignments = append(e.assignments, assignment{variable, name, further[name]})
 		}

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -212,7 +211,7 @@ func (v Values) clamp(name, value string) string {
 // ValidateGroup checks v.Override, the configs of one group, against the table and against the
 // bounds that v's other layers set. The messages are Kafka's.
 func ValidateGroup(v Values) error {
-	names := slices.Sorted(maps.Keys(v.Override))
+	names := sortedKeys(v.Override)
 	for _, name := range names {
 		if Lookup(Group, name) == nil {
 			return wholeError("Unknown group config name: " + name)

@@ -3,10 +3,8 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -18,7 +16,7 @@ import (
 func Normalize(properties map[string]string) (map[string]string, error) {
 	out := make(map[string]string, len(properties))
 	var failed []error
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
+	for _, key := range sortedKeys(properties) {
 		name, value := trim(key), properties[key]
 		if d := Lookup(Broker, name); d != nil {
 			value = d.normalize(value)
@@ -68,7 +66,7 @@ func (d *Definition) normalize(value string) string {
 // every failure. Unknown names pass, as in Kafka. So do internal configs: see Caveats.
 func ValidateProperties(properties map[string]string) error {
 	var failed []error
-	for _, name := range slices.Sorted(maps.Keys(properties)) {
+	for _, name := range sortedKeys(properties) {
 		d := Lookup(Broker, name)
 		if d == nil || d.Internal {
 			continue

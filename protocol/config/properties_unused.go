@@ -1,7 +1,6 @@
 package config
 
 import (
-	"maps"
 	"slices"
 	"strings"
 )
@@ -17,7 +16,7 @@ type Unused struct {
 // FindUnused sorts out the normalized properties that have no effect.
 func FindUnused(properties map[string]string) Unused {
 	var u Unused
-	for _, name := range slices.Sorted(maps.Keys(properties)) {
+	for _, name := range sortedKeys(properties) {
 		broker, topic := Lookup(Broker, name), Lookup(Topic, name)
 		switch {
 		case strings.HasPrefix(name, providersName):

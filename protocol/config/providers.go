@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -140,7 +139,7 @@ func (p provider) read(path string, from Sources) ([]byte, error) {
 // normalized ones. Unlike those of ValidateProperties, the errors show no part of the value.
 func (r Resolved) Invalid(properties map[string]string) error {
 	var failed []error
-	for _, name := range slices.Sorted(maps.Keys(r.Written)) {
+	for _, name := range sortedKeys(r.Written) {
 		if d := Lookup(Broker, name); d != nil && !d.Internal && d.Validate(properties[name]) != nil {
 			failed = append(failed, Refuse(name, r.Written[name], "the resolved value is not valid for this setting"))
 		}
@@ -156,7 +155,7 @@ func (r Resolved) Conceal(err error) error {
 	if err == nil || len(r.replaced) == 0 {
 		return err
 	}
-	values := slices.Sorted(maps.Keys(r.replaced))
+	values := sortedKeys(r.replaced)
 	slices.SortStableFunc(values, func(a, b string) int { return len(b) - len(a) })
 	var pairs []string
 	for _, value := range values {
