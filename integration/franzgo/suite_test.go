@@ -95,6 +95,9 @@ func compile(t *testing.T) (folder, binary string) {
 // startNodes starts so many nodes, which form a cluster. They end with the test.
 func startNodes(t *testing.T, count int, args ...string) *process.Cluster {
 	t.Helper()
+	// franz-go tests against Kafka with this limit too. The consumers of TestShareGroupETL release records and leave
+	// with prefetched ones, which can use up the default of 5 deliveries.
+	args = append([]string{"--set", "group.share.delivery.count.limit=10"}, args...)
 	c := process.NewCluster(t, count, process.Options{
 		Patience: time.Minute, Args: args, StopAtEnd: true,
 		Env: append(os.Environ(), "OTTLA_SECRET=a secret for the tests of clients"),
