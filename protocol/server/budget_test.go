@@ -19,6 +19,7 @@ func TestLargeFramesShareTheBudget(t *testing.T) {
 		s := f.Server
 		for _, b := range []*mem.Semaphore{s.clients.frames, s.clients.large, s.clients.strangers, s.clients.replies} {
 			b.Reclaim = nil
+			b.Add(0) // takes its lock, which publishes the change to the running server
 		}
 		body := strings.Repeat("b", 4<<20)
 		var wg sync.WaitGroup
