@@ -70,7 +70,8 @@ func TestExplainInWords(t *testing.T) {
 		report groupadmin.GroupReport
 		want   string
 	}{
-		"stable": {groupadmin.GroupReport{Group: "g", State: "Stable", Members: 2, Coordinator: inside(func(*handlers.GroupExplanation) {})},
+		"stable": {groupadmin.GroupReport{Group: "g", State: "Stable", Members: 2,
+			Coordinator: inside(func(*handlers.GroupExplanation) {})},
 			`Group g has been Stable since 2026-01-02 11:59:00 (1m0s ago), with 2 members. Every member has its assignment.
 
 Members in generation 4:
@@ -81,10 +82,12 @@ The last rebalance started at 2026-01-02 11:58:55 (1m5s ago) and took 5s. Reason
 
 The group has no lag.
 `},
-		"waiting": {groupadmin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 2, Lag: 1, LagSeconds: &seconds, FurthestBehind: &groupadmin.PartitionLag{Topic: "t", Partition: 3, Lag: 1}, Coordinator: inside(func(e *handlers.GroupExplanation) {
-			e.State, e.Members[1].Awaited = "PreparingRebalance", true
-			e.Rebalance = &handlers.ExplainedRebalance{Reason: "member m1 joined", Began: noon.Add(-time.Minute), Deadline: noon.Add(4 * time.Minute)}
-		})},
+		"waiting": {groupadmin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 2, Lag: 1,
+			LagSeconds: &seconds, FurthestBehind: &groupadmin.PartitionLag{Topic: "t", Partition: 3, Lag: 1},
+			Coordinator: inside(func(e *handlers.GroupExplanation) {
+				e.State, e.Members[1].Awaited = "PreparingRebalance", true
+				e.Rebalance = &handlers.ExplainedRebalance{Reason: "member m1 joined", Began: noon.Add(-time.Minute), Deadline: noon.Add(4 * time.Minute)}
+			})},
 			`Group g has been PreparingRebalance since 2026-01-02 11:59:00 (1m0s ago), with 2 members. The coordinator is waiting for the members to join.
 
 The rebalance is waiting for 1 of 2 members:
@@ -96,10 +99,11 @@ The current rebalance started at 2026-01-02 11:59:00 (1m0s ago). Reason: member 
 
 The lag is 1 record, or 1m15s in time. Partition t-3 is furthest behind, by 1 record.
 `},
-		"beginning": {groupadmin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 1, Coordinator: inside(func(e *handlers.GroupExplanation) {
-			e.State, e.Members, e.Generation = "PreparingRebalance", e.Members[:1], 0
-			e.Rebalance = &handlers.ExplainedRebalance{Reason: "m1 came", Began: noon.Add(-time.Minute), Deadline: noon.Add(2 * time.Second)}
-		})},
+		"beginning": {groupadmin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 1,
+			Coordinator: inside(func(e *handlers.GroupExplanation) {
+				e.State, e.Members, e.Generation = "PreparingRebalance", e.Members[:1], 0
+				e.Rebalance = &handlers.ExplainedRebalance{Reason: "m1 came", Began: noon.Add(-time.Minute), Deadline: noon.Add(2 * time.Second)}
+			})},
 			`Group g has been PreparingRebalance since 2026-01-02 11:59:00 (1m0s ago), with 1 member. The coordinator is waiting for the members to join.
 
 Members in generation 0:

@@ -82,7 +82,7 @@ func (cs *connections) vacate(c *Conn) {
 type share struct {
 	frames *mem.Semaphore
 	// The queues before frames, divided at largeFrame. Each draws from the process's budget by itself, so that one
-	// large frame does not shut out the small ones during a shortage.
+	// large frame does not block the small ones during a shortage.
 	small, large   *mem.Semaphore
 	strangers      *mem.Semaphore // the first queue (see frameClaim); nil for nodes
 	smallStrangers *mem.Semaphore // takes the place of small for them

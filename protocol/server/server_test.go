@@ -160,7 +160,8 @@ func (f *fixture) end() {
 
 func (f *fixture) nothingIsHeld() {
 	f.t.Helper()
-	for name, b := range map[string]*mem.Semaphore{"frames": f.clients.frames, "large frames": f.clients.large, "strangers": f.clients.strangers, "replies": f.clients.replies,
+	for name, b := range map[string]*mem.Semaphore{"frames": f.clients.frames, "large frames": f.clients.large,
+		"strangers": f.clients.strangers, "replies": f.clients.replies,
 		"small frames": f.clients.small, "nodes' small frames": f.peers.small,
 		"small strangers": f.clients.smallStrangers,
 		"nodes' frames":   f.peers.frames, "nodes' large frames": f.peers.large, "nodes' replies": f.peers.replies} {
