@@ -102,6 +102,7 @@ func (f *filler) nextBatch() error {
 		return err
 	case !more || h.LastOffset() < offset:
 		return protocol.Errorf(kerr.OffsetNotAvailable, "The log has no batch at offset %d.", offset)
+	case p.largeRecords.Load(): // the cache would take too few of them to pay for its passes over the batch
 	case int(h.Count) > len(f.left) && (h.Size() >= minThinnedBatch || h.Attributes.Codec() != batch.None):
 		return f.fill(p.cacheFrom(&r, offset))
 	}
@@ -149,6 +150,7 @@ func (f *filler) fill(b []byte, last protocol.Offset) error {
 				return false
 			}
 			f.partition.forgetFailure(r.Offset)
+			f.partition.largeRecords.Store(len(r.Value) > maxCachedBatch/8)
 			f.left = f.left[1:]
 		}
 		return len(f.left) > 0 && f.left[0].Offset <= last

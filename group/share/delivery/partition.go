@@ -33,6 +33,8 @@ type partition struct {
 	// reading is held from NextOffset to Acquire, so that two fetches do not read the same batches. It
 	// is taken before mu.
 	reading sync.Mutex
+	// largeRecords says that the latest leased record was large, so the next probably is.
+	largeRecords atomic.Bool
 
 	// mu guards the following. It is never held across I/O.
 	mu      sync.Mutex

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"ottla/internal/meta/lease"
@@ -12,11 +13,15 @@ import (
 
 // shortPoll repeats its sweep only while no leader answers, as during a change of leader.
 func (q *queue) shortPoll(ctx context.Context, d lease.Demand) ([]lease.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	sources, limit := q.nextSources(), answerTime
+	if slices.ContainsFunc(sources, (*source).slow) {
+		limit = slowAnswerTime
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	failure := errNoLeaders
-	for pause := newBackoff(); ; {
-		o := q.sweep(ctx, d, q.nextSources())
+	for pause := newBackoff(); ; sources = q.nextSources() {
+		o := q.sweep(ctx, d, sources)
 		failure = clearer(failure, o.err)
 		switch {
 		case len(o.records) > 0:

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -34,6 +36,7 @@ type source struct {
 	ctx        context.Context // ends with the queue, or when the source is replaced
 	cancel     context.CancelFunc
 	leases     chan struct{} // one for each running call of Lease
+	lateAtMs   atomic.Int64  // when a Lease last returned records after overdueTime
 
 	// Guarded by queue.mu.
 	turn    int  // the index of the partition that came first in the latest Lease
@@ -113,6 +116,9 @@ func (q *queue) nextPartitions(s *source) ([]protocol.TopicIDPartition, error) {
 	s.turn = (s.turn + 1) % len(s.partitions)
 	return slices.Concat(s.partitions[s.turn:], s.partitions[:s.turn]), nil
 }
+
+// slow reports whether the source has leased records late within the last minute.
+func (s *source) slow() bool { return time.Since(time.UnixMilli(s.lateAtMs.Load())) < time.Minute }
 
 func (q *queue) addOverdue(s *source, n int) {
 	q.mu.Lock()

@@ -1,7 +1,8 @@
 // Package receive leases the records of a queue from the leaders of its partitions, on this broker or on others.
 //
 // A sweep (sweep.go) asks one leader after another until it has enough records. Each sweep begins at the next
-// partition. It goes on without a leader that is slow, and gives back what that leader leases too late.
+// partition. It goes on without a leader that is slow, and gives back what that leader leases too late. For the
+// next minute, a sweep that finds no other records waits longer for that leader.
 //
 // A short poll is a sweep. A long poll that finds nothing, or finds older polls waiting, is parked (poll.go). While
 // a queue has parked polls, one watcher per leader (watch.go) waits for records without taking any. It then wakes

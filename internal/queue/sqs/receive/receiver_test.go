@@ -80,6 +80,34 @@ func TestASilentLeaderIsSkippedAndItsLateRecordsAreGivenBack(t *testing.T) {
 	})
 }
 
+func TestALeaderThatIsAlwaysSlowStillDelivers(t *testing.T) {
+	const delay = 2 * answerTime
+	for _, l := range []leaders{{0}, {1}, {1, 2}} {
+		for _, wait := range []time.Duration{0, time.Second} {
+			inRig(t, l, func(r *rig) {
+				r.inject(l[0], fault{delay: delay})
+				r.produce(0, 3)
+				if got := <-r.poll(r.Context(), 1, wait); len(got.records) > 0 {
+					r.Fatal("the first poll waited for a leader that might have been dead")
+				}
+				r.inject(l[0], fault{}) // only reading is slow, and not the return of the late record
+				time.Sleep(delay)
+				r.wantReady(0, 3)
+				r.inject(l[0], fault{delay: delay})
+				for range 3 {
+					r.want(r.poll(r.Context(), 1, wait), 1, nil, delay)
+				}
+
+				r.inject(l[0], fault{delay: time.Hour})
+				r.produce(0, 1)
+				poll := r.poll(r.Context(), 1, api.MaxWait)
+				r.lead(append(leaders{3}, l[1:]...)...)
+				r.want(poll, 1, nil, answerTime) // a change of leader ends the longer wait
+			})
+		}
+	}
+}
+
 func TestAPollThatNoLeaderAnswersSaysWhy(t *testing.T) {
 	for _, c := range []struct {
 		leader protocol.BrokerID

@@ -17,6 +17,8 @@ const (
 	slowTime    = 250 * time.Millisecond // before it asks the next, or returns the records that it has
 	overdueTime = 2 * time.Second        // before it reports that the others have no records
 	answerTime  = 5 * time.Second        // before it reports that none has answered
+	// slowAnswerTime replaces the last two for a slow source. The request's own deadline still applies.
+	slowAnswerTime = 20 * time.Second
 	// leaseTime bounds the call itself. It is long, because only records that arrive can be given back.
 	leaseTime = 30 * time.Second
 )
@@ -77,7 +79,7 @@ func (q *queue) sweep(ctx context.Context, d lease.Demand, sources []*source) ou
 		if w.err != nil {
 			limit = answerTime
 		}
-		if !w.await(ctx, began.Add(limit)) {
+		if !w.await(ctx, began.Add(limit)) && !w.awaitSlow(ctx, began.Add(slowAnswerTime)) {
 			w.fail(w.pending[0].timedOut())
 			break
 		}
@@ -124,6 +126,9 @@ func (w *sweep) ask(s *source) {
 		overdue := time.AfterFunc(overdueTime, func() { q.addOverdue(s, 1) })
 		records, err := q.r.o.Leader(s.broker).Lease(ctx, d)
 		if !overdue.Stop() {
+			if len(records) > 0 {
+				s.lateAtMs.Store(time.Now().UnixMilli())
+			}
 			q.addOverdue(s, -1)
 		}
 		select {
@@ -145,6 +150,19 @@ func (w *sweep) await(ctx context.Context, deadline time.Time) bool {
 	case <-w.q.ctx.Done():
 	}
 	return false
+}
+
+// awaitSlow is await while a slow source is pending and still leads. Without it, all that an overloaded leader leases
+// would be given back.
+func (w *sweep) awaitSlow(ctx context.Context, deadline time.Time) bool {
+	i := slices.IndexFunc(w.pending, (*source).slow)
+	if i < 0 {
+		return false
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(w.pending[i].ctx, cancel)()
+	return w.await(ctx, deadline)
 }
 
 func (w *sweep) take(a answer) {
