@@ -9,12 +9,19 @@ const KeepUnlisted = "ottla.storage.keep.unlisted"
 // storageRows are the settings of the object store. Kafka's own are in broker_remote.go.
 var storageRows = []row{
 	{"ottla.storage.url", String, "", ReadOnly, applied, nil,
-		"The object store of tiered topics and tables: file:///DIR or s3://BUCKET/PREFIX. All brokers must see " +
-			"the same store. If it is not set, it is the directory ottla.objects in the first log directory."},
+		"The object store of tiered topics and tables: a URL that begins with file://, s3://, gs:// or az://, " +
+			"such as s3://BUCKET/PREFIX. All brokers must see the same store. If it is not set, it is the " +
+			"directory ottla.objects in the first log directory."},
 	{"ottla.storage.endpoint", String, "", ReadOnly, applied, nil,
-		"URL of an S3-compatible service, which gets path-style requests. If it is not set, it is Amazon S3."},
+		"URL of the store's service, used as given. If it is not set, it is the cloud's public endpoint."},
 	{"ottla.storage.region", String, "", ReadOnly, applied, nil,
 		"Region of the bucket. If it is not set, requests are signed for us-east-1."},
+	{"ottla.storage.addressing", String, "auto", ReadOnly, applied, oneOf("auto", "path", "virtual"),
+		"Where requests to an s3:// store name the bucket: 'path' is HOST/BUCKET and 'virtual' is BUCKET.HOST. " +
+			"'auto' is 'virtual' at Amazon's public endpoints, and 'path' elsewhere."},
+	{"ottla.storage.kms.key", String, "", ReadOnly, applied, nil,
+		"ARN, id or alias of the KMS key with which an s3:// store encrypts new objects (SSE-KMS). If it is not " +
+			"set, the bucket's default encryption applies."},
 	{"ottla.storage.credentials", String, "static", ReadOnly, applied, oneOf("static", "environment", "instance"),
 		"The only source of the credentials for S3: 'static' is ottla.storage.access.key and " +
 			"ottla.storage.secret.key, 'environment' the AWS_* variables, and 'instance' the role of the " +
