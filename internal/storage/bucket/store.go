@@ -24,7 +24,7 @@ type backend interface {
 	get(a *attempt, key string, position int64, p []byte) error
 	// list returns a function that fetches the next page. After an error it fetches the same page again.
 	list(prefix string) func(*attempt) (page, error)
-	// deleteLimit is the most keys that delete should be given.
+	// deleteLimit is the most keys that delete should be given. If it is 1, delete is called concurrently.
 	deleteLimit() int
 	delete(a *attempt, keys []string) error
 }
@@ -97,6 +97,9 @@ func (s *store) Delete(ctx context.Context, keys []string) error {
 		return fmt.Errorf("delete %q: invalid key", keys[i])
 	}
 	for len(keys) > 0 {
+		if s.backend.deleteLimit() == 1 {
+			return s.deleteEach(ctx, keys)
+		}
 		batch := slices.Clone(keys[:min(len(keys), s.backend.deleteLimit())])
 		subject := batch[0]
 		if len(batch) > 1 {
