@@ -15,7 +15,7 @@ var storageRows = []row{
 	{"ottla.storage.endpoint", String, "", ReadOnly, applied, nil,
 		"URL of the store's service, used as given. If it is not set, it is the cloud's public endpoint."},
 	{"ottla.storage.region", String, "", ReadOnly, applied, nil,
-		"Region of the bucket. If it is not set, requests are signed for us-east-1."},
+		"Region of an S3 bucket. If it is not set, requests are signed for us-east-1."},
 	{"ottla.storage.addressing", String, "auto", ReadOnly, applied, oneOf("auto", "path", "virtual"),
 		"Where requests to an s3:// store name the bucket: 'path' is HOST/BUCKET and 'virtual' is BUCKET.HOST. " +
 			"'auto' is 'virtual' at Amazon's public endpoints, and 'path' elsewhere."},
@@ -23,10 +23,11 @@ var storageRows = []row{
 		"ARN, id or alias of the KMS key with which an s3:// store encrypts new objects (SSE-KMS). If it is not " +
 			"set, the bucket's default encryption applies."},
 	{"ottla.storage.credentials", String, "static", ReadOnly, applied, oneOf("static", "environment", "instance"),
-		"The only source of the credentials for S3: 'static' is ottla.storage.access.key and " +
-			"ottla.storage.secret.key, 'environment' the AWS_* variables, and 'instance' the role of the " +
-			"machine, container or service account."},
-	{"ottla.storage.access.key", Password, null, ReadOnly, applied, nil, "Access key id of static credentials."},
+		"The only source of the store's credentials: 'static' is ottla.storage.access.key and " +
+			"ottla.storage.secret.key, 'environment' the provider's variables, and 'instance' the role or " +
+			"identity of the machine, container or service account."},
+	{"ottla.storage.access.key", Password, null, ReadOnly, applied, nil,
+		"Access key id of static credentials, or the name of an Azure storage account."},
 	{"ottla.storage.secret.key", Password, null, ReadOnly, applied, nil, "Secret key of static credentials."},
 	{"ottla.storage.object.bytes", Long, "67108864", ClusterWide, applied, between(1024, 1<<30),
 		"A partition's records are uploaded when this many bytes wait. Under a memory limit the default is at " +
