@@ -18,7 +18,7 @@ var storageRows = []row{
 		"Region of an S3 bucket. If it is not set, requests are signed for us-east-1."},
 	{"ottla.storage.addressing", String, "auto", ReadOnly, applied, oneOf("auto", "path", "virtual"),
 		"Where requests to an s3:// store name the bucket: 'path' is HOST/BUCKET and 'virtual' is BUCKET.HOST. " +
-			"'auto' is 'virtual' at Amazon's public endpoints, and 'path' elsewhere."},
+			"'auto' is 'path' with ottla.storage.endpoint, unless Amazon requires 'virtual' there."},
 	{"ottla.storage.kms.key", String, "", ReadOnly, applied, nil,
 		"ARN, id or alias of the KMS key with which an s3:// store encrypts new objects (SSE-KMS). If it is not " +
 			"set, the bucket's default encryption applies."},
