@@ -23,6 +23,7 @@ func BucketConfig(v config.Values) bucket.Config {
 		URL: v.String("ottla.storage.url"), Endpoint: v.String("ottla.storage.endpoint"),
 		Region: v.String("ottla.storage.region"), Credentials: v.String("ottla.storage.credentials"),
 		AccessKey: v.String("ottla.storage.access.key"), SecretKey: v.String("ottla.storage.secret.key"),
+		Addressing: v.String("ottla.storage.addressing"), KMSKey: v.String("ottla.storage.kms.key"),
 		TableFileMode: map[string]fs.FileMode{"0640": 0o640, "0644": 0o644}[v.String("ottla.iceberg.file.mode")],
 	}
 }

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 
 	"ottla/controller/image"
@@ -97,10 +98,14 @@ func (c *call) config() error {
 // in the reader's network.
 func (c *call) storeProperties() object {
 	store, properties := c.o.Store, object{}
-	if region := store.S3Region(); region != "" && c.mayReadAny() {
+	if region, pathStyle := store.S3Access(); region != "" && c.mayReadAny() {
 		properties["s3.region"], properties["client.region"] = region, region
 		if store.Endpoint != "" {
-			properties["s3.endpoint"], properties["s3.path-style-access"] = strings.TrimRight(store.Endpoint, "/"), "true"
+			properties["s3.endpoint"] = strings.TrimRight(store.Endpoint, "/")
+			properties["s3.path-style-access"] = strconv.FormatBool(pathStyle)
+			if !pathStyle {
+				properties["s3.force-virtual-addressing"] = "true" // PyIceberg's name for it
+			}
 		}
 	}
 	return properties

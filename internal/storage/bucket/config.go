@@ -14,7 +14,7 @@ import (
 	"ottla/log/vfs"
 )
 
-// Config describes a store. Its first six fields are the ottla.storage.* settings of the same names,
+// Config describes a store. Its first eight fields are the ottla.storage.* settings of the same names,
 // and errors name those settings.
 type Config struct {
 	URL         string // file:///DIR or s3://BUCKET/PREFIX
@@ -23,6 +23,8 @@ type Config struct {
 	Credentials string // static (the default), environment or instance
 	AccessKey   string
 	SecretKey   string
+	Addressing  string // auto (the default), path or virtual
+	KMSKey      string
 
 	// FS holds a directory store. The default is the operating system's.
 	FS vfs.FS
@@ -55,6 +57,10 @@ func Open(c Config) (Bucket, error) {
 	u, err := parseURL(c.URL)
 	if err != nil {
 		return nil, err
+	}
+	if u.Scheme != "s3" && (c.KMSKey != "" || cmp.Or(c.Addressing, "auto") != "auto") {
+		return nil, errors.New("ottla.storage.kms.key and ottla.storage.addressing apply only to s3:// stores: " +
+			"remove them")
 	}
 	s := &store{url: c.URL, stallTimeout: cmp.Or(c.StallTimeout, 30*time.Second), metrics: c.Metrics}
 	if s.metrics == nil {

@@ -20,13 +20,12 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
 const (
-	defaultEndpoint = "https://s3.amazonaws.com"
-	defaultRegion   = "us-east-1"
-	maxPutBytes     = 5 << 30
+	maxPutBytes = 5 << 30
 	// maxIdleConnections covers the parallel GETs of remote reads, so that each block needs no handshake.
 	maxIdleConnections = 128
 	crc32cHeader       = "x-amz-checksum-crc32c"
@@ -34,12 +33,11 @@ const (
 
 // s3 is a prefix of a bucket in an S3-compatible store.
 type s3 struct {
+	s3Address
 	client      *minio.Core
 	bucket      string
-	prefix      string // empty, or ends with "/"
-	endpoint    *url.URL
-	region      string
-	lookup      minio.BucketLookupType
+	prefix      string             // empty, or ends with "/"
+	encryption  encrypt.ServerSide // nil for the bucket's default
 	transport   *http.Transport
 	credentials *credentialSource
 
@@ -57,49 +55,47 @@ func newS3(c Config, name, prefix string, stallTimeout time.Duration) (backend, 
 		}
 		prefix += "/"
 	}
-	endpoint, err := parseEndpoint(cmp.Or(c.Endpoint, defaultEndpoint))
+	if strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3") {
+		return nil, errors.New("ottla.storage.url names a directory bucket (S3 Express One Zone), which cannot list " +
+			"objects by any prefix of their keys: use a general purpose bucket")
+	}
+	address, err := c.s3Address(name)
 	if err != nil {
 		return nil, err
 	}
-	if strings.ContainsAny(c.Region, "/:@?#, \t\r\n") {
-		return nil, errors.New("ottla.storage.region is not the name of a region, such as eu-west-1")
+	s := &s3{s3Address: address, bucket: name, prefix: prefix}
+	if s.encryption, err = newEncryption(c.KMSKey); err != nil {
+		return nil, err
 	}
-	s := &s3{bucket: name, prefix: prefix, endpoint: endpoint}
-	s.region = c.S3Region()
 	transport := newTransport(c, stallTimeout)
 	if s.credentials, err = newCredentialSource(c, s.region, transport, stallTimeout); err != nil {
 		return nil, err
 	}
 	s.transport = transport
-	if c.Endpoint != "" {
-		s.lookup = minio.BucketLookupPath
-	}
 	if s.client, err = s.newClient(checkedTransport{next: transport}); err != nil {
 		return nil, fmt.Errorf("ottla.storage.endpoint is invalid: %w", err)
 	}
-	if s3utils.IsGoogleEndpoint(*endpoint) {
+	if s3utils.IsGoogleEndpoint(*s.endpoint) {
 		s.useMD5.Store(true)
 		s.singleDeletes.Store(true)
 	}
 	return s, nil
 }
 
-// S3Region returns the region for which requests are signed, or "" unless c describes an S3 store.
-func (c Config) S3Region() string {
-	endpoint, err := parseEndpoint(cmp.Or(c.Endpoint, defaultEndpoint))
-	if err != nil || !strings.HasPrefix(strings.ToLower(c.URL), "s3:") {
-		return ""
-	}
-	return cmp.Or(c.Region, s3utils.GetRegionFromURL(*endpoint), defaultRegion)
-}
-
 func (s *s3) newClient(transport http.RoundTripper) (*minio.Core, error) {
+	lookup := minio.BucketLookupPath
+	if s.virtual {
+		lookup = minio.BucketLookupDNS
+	}
+	if s3utils.IsAmazonEndpoint(*s.endpoint) {
+		transport = pinnedTransport{s, transport}
+	}
 	client, err := minio.NewCore(s.endpoint.Host, &minio.Options{
 		Creds: s.credentials.forClient(), Secure: s.endpoint.Scheme == "https", Region: s.region,
-		BucketLookup: s.lookup, Transport: transport, MaxRetries: 1,
+		BucketLookup: lookup, Transport: transport, MaxRetries: 1,
 	})
 	if err == nil {
-		client.SetS3EnableDualstack(false) // only the regional name is reachable from every private network
+		client.SetS3EnableDualstack(false) // so that requests to the usual hosts are signed only once
 	}
 	return client, err
 }
@@ -158,11 +154,22 @@ func (s *s3) request(a *attempt, op Op, send func(context.Context) error) error 
 	if err := s.credentials.refresh(a.ctx); err != nil {
 		return err
 	}
+	used := s.credentials.current.Load()
 	var r reply
-	if err := send(context.WithValue(a.ctx, replyKey{}, &r)); err != nil {
-		return s.explain(a, op, r, err)
+	err := send(context.WithValue(a.ctx, replyKey{}, &r))
+	if err == nil {
+		if op == OpPut && s.encryption != nil && !r.encrypted {
+			return errNotEncrypted
+		}
+		return nil
 	}
-	return nil
+	explained := s.explain(a, op, r, err)
+	switch minio.ToErrorResponse(err).Code {
+	// Amazon answers a revoked session with AccessDenied.
+	case "ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired", "InvalidAccessKeyId", "AccessDenied":
+		return s.credentials.replace(a.ctx, used, explained)
+	}
+	return explained
 }
 
 func (s *s3) put(a *attempt, key string, body io.ReaderAt, size int64) error {
@@ -187,7 +194,7 @@ func (s *s3) putWith(a *attempt, key string, body io.ReaderAt, size int64, useMD
 		return cmp.Or(context.Cause(a.ctx), err)
 	}
 	checksum := base64.StdEncoding.EncodeToString(sum)
-	options, contentMD5 := minio.PutObjectOptions{DisableContentSha256: true}, checksum
+	options, contentMD5 := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption}, checksum
 	if !useMD5 {
 		options.UserMetadata, contentMD5 = map[string]string{crc32cHeader: checksum}, ""
 	}

@@ -18,6 +18,12 @@ import (
 // renewalRetry is the pause between renewals that fail, or that return credentials close to their expiry.
 const renewalRetry = 30 * time.Second
 
+// replaceInterval is the least time between the fetches that refusals cause. A missing permission is a refusal too.
+const replaceInterval = 10 * time.Second
+
+// failurePause is how long requests share the error of a fetch, while there are no credentials to go on with.
+const failurePause = 500 * time.Millisecond
+
 // credentialSource holds the credentials of the one source that the operator has named.
 type credentialSource struct {
 	// These tell an operator where the keys came from.
@@ -26,11 +32,19 @@ type credentialSource struct {
 	current atomic.Pointer[lease]
 	fetch   func(context.Context) (credentials.Value, error) // nil if the credentials never change
 	lock    chan struct{}                                    // held during fetch
+
+	// Guarded by lock.
+	replacedAt, failedAt time.Time
+	failure              error
 }
 
 type lease struct {
 	credentials.Value
 	renewAt time.Time
+}
+
+func newLease(value credentials.Value) *lease {
+	return &lease{value, time.Now().Add(max(time.Until(value.Expiration)/2, renewalRetry))}
 }
 
 func newCredentialSource(
@@ -81,7 +95,8 @@ func roleFetcher(
 	switch {
 	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
 		service = "STS, for the token in AWS_WEB_IDENTITY_TOKEN_FILE"
-		provider.Endpoint = os.Getenv("AWS_ENDPOINT_URL_STS")
+		host := amazonHost("sts", cmp.Or(os.Getenv("AWS_REGION"), region))
+		provider.Endpoint = cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), "https://"+host)
 	case os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
 		service = "the container credentials service"
 		transport.Proxy = nil // the service is local to the host
@@ -126,18 +141,52 @@ func (s *credentialSource) refresh(ctx context.Context) error {
 	if s.current.Load() != old {
 		return nil
 	}
+	if time.Since(s.failedAt) < failurePause {
+		return s.failure
+	}
 	value, err := s.fetch(ctx)
 	switch {
 	case err == nil:
-		s.current.Store(&lease{value, time.Now().Add(max(time.Until(value.Expiration)/2, renewalRetry))})
+		s.current.Store(newLease(value))
 	case usable:
 		s.current.Store(&lease{old.Value, time.Now().Add(renewalRetry)})
 	case errors.Is(ctx.Err(), context.Canceled) && !errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		return context.Cause(ctx)
 	default:
-		return transientError{err}
+		s.failure, s.failedAt = transientError{err}, time.Now()
+		return s.failure
 	}
 	return nil
+}
+
+// replace fetches credentials because the store has refused those that a request has used. It returns the refusal,
+// as a transient error if there are other credentials to try.
+func (s *credentialSource) replace(ctx context.Context, used *lease, refusal error) error {
+	if s.fetch == nil {
+		return refusal
+	}
+	select {
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
+	case <-ctx.Done():
+		return refusal
+	}
+	unchanged := func() bool {
+		current := s.current.Load()
+		return current.AccessKeyID == used.AccessKeyID && current.SessionToken == used.SessionToken
+	}
+	if unchanged() && time.Since(s.replacedAt) >= replaceInterval {
+		value, err := s.fetch(ctx)
+		s.replacedAt = time.Now()
+		if err != nil {
+			return fmt.Errorf("%w; %w", refusal, err)
+		}
+		s.current.Store(newLease(value))
+	}
+	if unchanged() {
+		return refusal
+	}
+	return transientError{refusal}
 }
 
 // redact removes the secrets from a text that a server wrote.

@@ -34,6 +34,8 @@ type reply struct {
 	status int
 	skew   time.Duration // this node's clock minus the store's
 	broken error         // why there was no usable response; minio-go rewrites some of these
+
+	encrypted bool // with SSE-KMS
 }
 
 type replyKey struct{}
@@ -54,6 +56,7 @@ func (t checkedTransport) RoundTrip(request *http.Request) (*http.Response, erro
 	response, err := t.next.RoundTrip(request)
 	if err == nil {
 		r.status = response.StatusCode
+		r.encrypted = strings.HasPrefix(response.Header.Get("X-Amz-Server-Side-Encryption"), "aws:kms")
 		if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
 			r.skew = time.Since(date)
 		}
@@ -131,6 +134,9 @@ func busy(status int) bool {
 
 // cause explains the S3 errors that have a known cause, and returns nil for the others.
 func (s *s3) cause(op Op, r reply, e minio.ErrorResponse) error {
+	if err := s.kmsCause(e); err != nil {
+		return err
+	}
 	keys := s.credentials
 	regional := e.Code == "PermanentRedirect" || e.Code == "InvalidRegion" ||
 		e.Code == "IllegalLocationConstraintException" ||
@@ -145,6 +151,9 @@ func (s *s3) cause(op Op, r reply, e minio.ErrorResponse) error {
 			s.bucket, s.endpoint)
 	case e.Code == "InvalidBucketName":
 		return fmt.Errorf("%s does not allow the bucket name %s: correct ottla.storage.url", s.endpoint, s.bucket)
+	case e.Code == "SecondLevelDomainForbidden", e.Code == "PathStyleDomainForbidden",
+		e.Code == "VirtualHostDomainRequired", e.Code == "InvalidPathAccess":
+		return fmt.Errorf("%s refuses path-style requests: set ottla.storage.addressing=virtual", s.endpoint)
 	case (regional || e.Code == "TemporaryRedirect") && e.Region != "" && e.Region != s.region:
 		return fmt.Errorf("bucket %s is in region %s, not %s: set ottla.storage.region=%[2]s",
 			s.bucket, oneLine(e.Region), s.region)
@@ -169,8 +178,12 @@ func (s *s3) cause(op Op, r reply, e minio.ErrorResponse) error {
 			OpPut: "s3:PutObject", OpGet: "s3:GetObject and s3:ListBucket",
 			OpList: "s3:ListBucket", OpDelete: "s3:DeleteObject",
 		}[op]
-		return fmt.Errorf("access denied: the identity behind %s needs %s on bucket %s (%s)",
-			keys.accessKeyName, permission, s.bucket, oneLine(keys.redact(e.Message)))
+		var policy string
+		if op == OpPut && strings.Contains(e.Message, "explicit deny") {
+			policy = "; if a policy demands SSE-KMS, set ottla.storage.kms.key to the ARN of its key"
+		}
+		return fmt.Errorf("access denied: the identity behind %s needs %s on bucket %s (%s)%s",
+			keys.accessKeyName, permission, s.bucket, oneLine(keys.redact(e.Message)), policy)
 	case e.Code == "BadDigest", e.Code == "XAmzContentChecksumMismatch", e.Code == "IncompleteBody",
 		e.Code == "RequestTimeout":
 		return s.errNotIntact(e.Code)
