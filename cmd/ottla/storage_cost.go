@@ -13,7 +13,7 @@ func printStorageCosts(c *cobra.Command, out *output, s *storageadmin.StorageSta
 		return nil
 	}
 	if len(s.Unused) > 0 {
-		return printTopicCosts(c, out, s.TopicCosts)
+		return printTopicCosts(c, out, s)
 	}
 	w := c.OutOrStdout()
 	requests := fmt.Sprintf("requests are estimated once every broker has run for %.0f minutes",
@@ -26,11 +26,14 @@ func printStorageCosts(c *cobra.Command, out *output, s *storageadmin.StorageSta
 	if err != nil {
 		return err
 	}
-	return printTopicCosts(c, out, s.TopicCosts)
+	return printTopicCosts(c, out, s)
 }
 
-func printTopicCosts(c *cobra.Command, out *output, costs []storageadmin.TopicCost) error {
-	w := c.OutOrStdout()
+func printTopicCosts(c *cobra.Command, out *output, s *storageadmin.StorageStatus) error {
+	if s.AtAzureOrGoogle() {
+		return nil
+	}
+	w, costs := c.OutOrStdout(), s.TopicCosts
 	if len(costs) == 0 {
 		_, err := fmt.Fprintln(w, "\nA topic's cost with and without diskless is estimated once producers write to it.")
 		return err

@@ -363,6 +363,7 @@ groups:
       - alert: OttlaSweepBlocked
         expr: |
           max by (job) (ottla_diskless_sweep_failing_seconds) > 0
+          or max by (job) (ottla_diskless_sweep_backlog_seconds) > 900
           or ignoring (alertname) ottla:held_alerts{alertname="OttlaSweepBlocked"}
         for: 1h
         keep_firing_for: 10m

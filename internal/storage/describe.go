@@ -20,6 +20,7 @@ func (s *Service) describe(topic string) *status.Broker {
 	img := s.o.Cluster.Image()
 	b := &status.Broker{URL: s.o.Store.url, InUse: img.StorageID() != "", Store: s.o.Store.describe()}
 	b.Disabled, b.DefaultDirectory = s.checkAllowed() != nil, s.o.Store.o.Default
+	b.DeletionWarning = s.o.Store.o.Config.DeletionWarning()
 	if b.InUse {
 		b.Diskless.Writes = s.o.Writer.Status()
 		b.Diskless.Reads = s.o.Shared.Status()

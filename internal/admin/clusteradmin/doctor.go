@@ -229,7 +229,7 @@ func diagnoseHealth(findings []admin.Finding, err error, nodes []examined) (all 
 		case f.Kind == storageadmin.KindSweepBlocked, f.Kind == storageadmin.KindSettingsDiffer,
 			f.Kind == storageadmin.KindJournalDamaged && f.Notice,
 			f.Kind == storageadmin.KindSecretsOmitted, f.Kind == storageadmin.KindObjectsSpared,
-			f.Kind == storageadmin.KindDeletionFailing,
+			f.Kind == storageadmin.KindDeletionFailing, f.Kind == storageadmin.KindSweepBehind,
 			f.Kind == KindMirrorLagging, f.Kind == KindMirrorMissed, f.Kind == storageadmin.KindTableMaintenanceFailing:
 			status = StatusWarning
 		case f.Notice, f.Kind == admin.KindCopying:

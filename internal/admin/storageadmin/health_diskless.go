@@ -11,10 +11,14 @@ import (
 const (
 	KindDisklessFailing = "diskless_failing" // producers or consumers get errors, because the store fails
 	KindSweepBlocked    = "sweep_blocked"    // unused shared objects are not deleted; a notice for sweepGrace
+	KindSweepBehind     = "sweep_behind"     // they are deleted too slowly; a notice for sweepGrace
 )
 
 // sweepGrace outlasts a rolling restart, during which some replica is always away.
 const sweepGrace = time.Hour
+
+// backlogGrace is how long the sweep may take to delete what is due: three of its default intervals.
+const backlogGrace = 15 * time.Minute
 
 func (s storageSurvey) addDiskless(node int32, b *status.Broker) {
 	d := &b.Diskless
@@ -42,5 +46,11 @@ func (s storageSurvey) addDiskless(node int32, b *status.Broker) {
 		s.add(storageCause{KindSweepBlocked, f.FailingMs < sweepGrace.Milliseconds(),
 			"the latest sweep could not release the shared objects of diskless topics",
 			"The store grows until one succeeds, and nothing is lost"}, node, f.Error)
+	}
+	if d.Sweep != nil && d.Sweep.Failure.Error == "" && d.Sweep.BacklogMs >= backlogGrace.Milliseconds() {
+		s.add(storageCause{KindSweepBehind, d.Sweep.BacklogMs < sweepGrace.Milliseconds(),
+			"the sweep is behind with deleting the unused shared objects of diskless topics",
+			"Nothing is lost. If their number keeps growing, raise ottla.diskless.linger.ms to write fewer"},
+			node, admin.Quantity(int(d.Sweep.Backlog), "object"))
 	}
 }

@@ -35,7 +35,8 @@ var StorageKinds = []string{
 	KindStoreFailing, KindDisklessFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue,
 	KindJournalDamaged,
 	KindJournalStale, KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
-	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSecretsOmitted, KindObjectsSpared,
+	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSweepBehind,
+	KindSecretsOmitted, KindObjectsSpared,
 	KindTableSkipped, KindTableRewound, KindTableForgotten, KindTableRejected, KindTableConflict, KindTableRenamed,
 	KindRecordsLost, KindRecordsKept, KindCheckFailing,
 }

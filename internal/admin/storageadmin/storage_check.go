@@ -48,8 +48,12 @@ func CheckStorage(ctx context.Context, cl *kgo.Client) (*StorageCheck, error) {
 		c.failed.Add(`down, and not checked; "ottla cluster health" shows what to do`, id)
 	}
 	answering := c.step(ctx, t.live, status.Describe, "not checked", func(b *CheckedBroker, r status.Response) {
-		if r.Broker != nil {
-			b.URL = r.Broker.URL
+		if r.Broker == nil {
+			return
+		}
+		b.URL = r.Broker.URL
+		if warning := r.Broker.DeletionWarning; warning != "" {
+			result.Warnings = []string{warning}
 		}
 	})
 	writers := c.step(ctx, answering, status.WriteProbe, "cannot write",
@@ -72,7 +76,7 @@ func CheckStorage(ctx context.Context, cl *kgo.Client) (*StorageCheck, error) {
 	result.Problems = c.failed.Lines(admin.NodeList)
 	if len(result.Problems) == 0 {
 		warnings, problems := verifyJournal(ctx, cl, writers, false)
-		result.Warnings, result.Problems = warnings, append(result.Problems, problems...)
+		result.Warnings, result.Problems = append(result.Warnings, warnings...), append(result.Problems, problems...)
 	}
 	return result, ctx.Err()
 }

@@ -40,6 +40,26 @@ func (s *StorageStatus) InDirectory() bool {
 // HasDirectory reports whether the broker's store is a directory, in use or not.
 func (b StorageBroker) HasDirectory() bool { return strings.HasPrefix(b.URL, "file:") }
 
+// AtAzureOrGoogle reports whether the cluster's store is in a cloud with other prices than those of AWS.
+func (s *StorageStatus) AtAzureOrGoogle() bool {
+	return slices.ContainsFunc(s.Brokers, func(b StorageBroker) bool {
+		scheme, _, _ := strings.Cut(strings.ToLower(b.URL), ":")
+		return scheme == "az" || scheme == "gs"
+	})
+}
+
+// estimate compares topics only for AWS, because the price of transfer between zones decides the comparison.
+func (s *StorageStatus) estimate(answers []storageAnswer, topic string) {
+	s.Cost = estimateCost(s.Bytes(), s.Brokers)
+	if !s.AtAzureOrGoogle() {
+		s.TopicCosts = estimateTopicCosts(answers, topic)
+		return
+	}
+	s.TopicCosts = []TopicCost{}
+	s.Warnings = append(s.Warnings, "costs are estimated at Amazon's prices, which are not those of this store; "+
+		"topics are not compared with and without diskless, because each cloud prices transfer between zones differently")
+}
+
 // MinCostUptime is how long the requests of a broker's start outweigh its usual ones.
 const MinCostUptime = 15 * time.Minute
 

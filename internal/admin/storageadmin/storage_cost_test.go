@@ -53,3 +53,15 @@ func TestTopicCosts(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherCloudsGetAWarningInsteadOfAComparison(t *testing.T) {
+	usage := &status.Usage{Brokers: 1, Racks: 1, Topics: []status.TopicUsage{{Topic: "t"}}}
+	for url, compared := range map[string]int{"s3://logs": 1, "gs://logs": 0, "az://account/logs": 0} {
+		s := StorageStatus{Brokers: make([]StorageBroker, 1)}
+		s.Brokers[0].URL = url
+		s.estimate([]storageAnswer{{Response: status.Response{Usage: usage}}}, "")
+		if len(s.TopicCosts) != compared || len(s.Warnings) != 1-compared {
+			t.Errorf("%s: %+v and %q", url, s.TopicCosts, s.Warnings)
+		}
+	}
+}

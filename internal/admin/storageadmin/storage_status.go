@@ -84,7 +84,7 @@ func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*Storag
 			s.Unused = append(s.Unused, reason.Error())
 		}
 	}
-	s.Cost, s.TopicCosts = estimateCost(s.Bytes(), s.Brokers), estimateTopicCosts(answers, topic)
+	s.estimate(answers, topic)
 	if len(s.Brokers) < len(t.live)+len(t.down) {
 		s.Warnings = append(s.Warnings, "the estimates count only the brokers that have answered")
 	}

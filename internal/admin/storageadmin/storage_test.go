@@ -73,6 +73,10 @@ func TestHealthHasOneFindingForEachCauseInStorage(t *testing.T) {
 		"sweep": {kind: KindSweepBlocked, change: func(b *B, _ *P) {
 			b.Diskless.Sweep = &status.Sweep{Failure: status.Failure{Error: "down", FailingMs: sweepGrace.Milliseconds()}}
 		}},
+		"sweep at work": {change: func(b *B, _ *P) { b.Diskless.Sweep = &status.Sweep{Backlog: 9, BacklogMs: 60_000} }},
+		"sweep behind": {kind: KindSweepBehind, change: func(b *B, _ *P) {
+			b.Diskless.Sweep = &status.Sweep{Backlog: 9, BacklogMs: sweepGrace.Milliseconds()}
+		}},
 		"deletion": {kind: KindDeletionFailing, change: func(b *B, _ *P) { b.Garbage.Error = "denied" }},
 		"spared shared objects": {kind: KindObjectsSpared, notice: true, change: func(b *B, _ *P) {
 			b.Diskless.Sweep = &status.Sweep{Spared: 1}

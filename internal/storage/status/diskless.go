@@ -15,6 +15,9 @@ type Sweep struct {
 	Bytes   int64 `json:"bytes"`
 	// Spared counts those from before a recovery, which stay until the operator gives them up.
 	Spared int `json:"spared,omitempty"`
+	// Backlog counts those that are due for deletion. BacklogMs is the time since there were none.
+	Backlog   int64 `json:"backlog,omitempty"`
+	BacklogMs int64 `json:"backlog_ms,omitempty"`
 	// Failure says why none can be deleted.
 	Failure Failure `json:"failure,omitzero"`
 }

@@ -120,6 +120,8 @@ type Broker struct {
 	Disabled bool `json:"disabled,omitempty"`
 	// DefaultDirectory says that ottla.storage.url is not set, so that URL is in the first log directory.
 	DefaultDirectory bool `json:"default_directory,omitempty"`
+	// DeletionWarning is set if the store's provider keeps deleted objects by default.
+	DeletionWarning string `json:"deletion_warning,omitempty"`
 }
 
 // Store describes a broker's requests since it started.

@@ -18,6 +18,8 @@ func (s *Sweeper) RegisterMetrics(r prometheus.Registerer) {
 	}
 	gauge("ottla_diskless_shared_bytes", "Size of the shared objects in the store. One broker reports it.",
 		func(s *status.Sweep) float64 { return float64(s.Bytes) })
+	gauge("ottla_diskless_sweep_backlog_seconds", "Time since the sweep last had no shared object left to delete.",
+		func(s *status.Sweep) float64 { return float64(s.BacklogMs) / 1000 })
 	gauge("ottla_diskless_sweep_failing_seconds", "How long unused shared objects could not be deleted.",
 		func(s *status.Sweep) float64 { return float64(s.Failure.FailingMs) / 1000 })
 }

@@ -71,6 +71,8 @@ type Sweeper struct {
 	listed       *status.Sweep // nil before the first round
 	err          error
 	failingSince time.Time
+	backlog      int64     // the objects that are due for deletion
+	backlogSince time.Time // when backlog was last 0
 }
 
 // New returns a sweeper that only answers until Run or Step is called.
@@ -110,6 +112,7 @@ func (s *Sweeper) begin(now time.Time) bool {
 	case s.running:
 	case !s.designated():
 		s.lastRound, s.listed, s.err = time.Time{}, nil, nil
+		s.backlog = 0
 	case s.lastRound.IsZero():
 		s.lastRound = now.Add(min(0, firstPause-interval))
 	case now.Sub(s.lastRound) >= interval:
@@ -144,15 +147,20 @@ func (s *Sweeper) end(ctx context.Context, err error) {
 func (s *Sweeper) Status() *status.Sweep {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.err == nil {
-		return s.listed
+	if s.err == nil && s.listed == nil {
+		return nil
 	}
-	failed := &status.Sweep{}
+	current := &status.Sweep{}
 	if s.listed != nil {
-		*failed = *s.listed
+		*current = *s.listed
 	}
-	failed.Failure = status.Failure{Error: s.err.Error(), FailingMs: time.Since(s.failingSince).Milliseconds()}
-	return failed
+	if s.backlog > 0 {
+		current.Backlog, current.BacklogMs = s.backlog, time.Since(s.backlogSince).Milliseconds()
+	}
+	if s.err != nil {
+		current.Failure = status.Failure{Error: s.err.Error(), FailingMs: time.Since(s.failingSince).Milliseconds()}
+	}
+	return current
 }
 
 // round raises the floor, and deletes what earlier rounds have released. Without an object to release it writes
@@ -166,17 +174,18 @@ func (s *Sweeper) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	garbage, needed, err := s.list(ctx, generation, delays.due)
+	found, err := s.list(ctx, generation, delays.due)
 	if err != nil {
 		return err
 	}
-	if needed {
+	if found.needed {
 		err = s.raiseFloor(ctx)
 	}
 	if s.floor > delays.begun {
 		err = cmp.Or(err, s.beginDelay(ctx, generation, s.floor))
 	}
-	garbage = slices.DeleteFunc(garbage, func(o listedObject) bool { return o.Epoch >= s.floor })
+	garbage := slices.DeleteFunc(found.garbage, func(o listedObject) bool { return o.Epoch >= s.floor })
+	s.recordBacklog(found.due)
 	if err = errors.Join(s.delete(ctx, garbage), err); len(delays.spent) == 0 {
 		return err
 	}
@@ -188,14 +197,36 @@ type listedObject struct {
 	size int64
 }
 
-// list returns the objects below the storage epoch due. needed says that some object lies at or above the floor.
+// listing describes the objects whose delay is over.
+type listing struct {
+	garbage []listedObject               // at most maxDeletions of them
+	due     map[batch.StorageEpoch]int64 // counts all of them
+	needed  bool                         // some object of the store lies at or above the floor
+}
+
+func (s *Sweeper) recordBacklog(due map[batch.StorageEpoch]int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.backlog == 0 {
+		s.backlogSince = time.Now()
+	}
+	s.backlog = 0
+	for epoch, objects := range due {
+		if epoch < s.floor {
+			s.backlog += objects
+		}
+	}
+}
+
+// list finds the objects below the storage epoch due.
 func (s *Sweeper) list(ctx context.Context, generation prefix.Generation, due batch.StorageEpoch) (
-	garbage []listedObject, needed bool, err error,
+	found listing, err error,
 ) {
+	found.due = map[batch.StorageEpoch]int64{}
 	var sparedBefore prefix.Generation
 	if generation > 1 {
 		if sparedBefore, err = prefix.SparedBefore(ctx, s.o.Bucket); err != nil {
-			return nil, false, err
+			return found, err
 		}
 	}
 	listed := &status.Sweep{}
@@ -210,20 +241,24 @@ func (s *Sweeper) list(ctx context.Context, generation prefix.Generation, due ba
 		case object.Generation < int32(sparedBefore):
 			listed.Spared++
 		default:
-			needed = needed || object.Epoch >= s.floor
-			if object.Epoch < due && len(garbage) < maxDeletions {
-				garbage = append(garbage, listedObject{object, info.Size})
+			found.needed = found.needed || object.Epoch >= s.floor
+			if object.Epoch >= due {
+				break
+			}
+			found.due[object.Epoch]++
+			if len(found.garbage) < maxDeletions {
+				found.garbage = append(found.garbage, listedObject{object, info.Size})
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, false, fmt.Errorf("list the shared objects: %w", err)
+		return found, fmt.Errorf("list the shared objects: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.listed = listed
-	return garbage, needed, nil
+	return found, nil
 }
 
 func (s *Sweeper) delete(ctx context.Context, garbage []listedObject) error {
@@ -238,9 +273,9 @@ func (s *Sweeper) delete(ctx context.Context, garbage []listedObject) error {
 			return err
 		}
 		s.mu.Lock()
-		left := *s.listed // Status has handed it out
-		left.Objects, left.Bytes = left.Objects-int64(len(keys)), left.Bytes-bytes
-		s.listed = &left
+		s.listed.Objects -= int64(len(keys))
+		s.listed.Bytes -= bytes
+		s.backlog -= int64(len(keys))
 		s.mu.Unlock()
 	}
 	return nil

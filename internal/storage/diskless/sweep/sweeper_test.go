@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/bucket/buckettest"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/prefix"
@@ -245,5 +246,37 @@ func TestSparedObjectsAreCountedUntilTheyAreGivenUp(t *testing.T) {
 		}
 		c.bucket.Remove(prefix.SpareDir + "2")
 		c.expectAfter(30, 0, "")
+	})
+}
+
+func TestSlowDeletionsShowAsABacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.expectAfter(11, 5, "")
+		release := c.bucket.Stall(bucket.OpDelete)
+		go c.sweepers[1].Step(t.Context(), time.Now())
+		time.Sleep(time.Hour)
+		if s := c.sweepers[1].Status(); s.Backlog != 3 || s.BacklogMs != time.Hour.Milliseconds() {
+			t.Errorf("during the round: %+v", s)
+		}
+		release()
+		synctest.Wait()
+		if s := c.sweepers[1].Status(); s.Backlog != 0 || s.BacklogMs != 0 {
+			t.Errorf("after the round: %+v", s)
+		}
+	})
+}
+
+func TestWhatExceedsARoundStaysInTheBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.expectAfter(11, 5, "")
+		for o := (batch.SharedObject{Generation: 2, Epoch: 1, Serial: 1}); o.Serial <= maxDeletions; o.Serial++ {
+			c.bucket.Set(shared.Key(o), []byte("x"))
+		}
+		c.expectAfter(2, 5, "")
+		if s := c.sweepers[1].Status(); s.Backlog != 3 || s.BacklogMs != 120_000 {
+			t.Errorf("%+v", s)
+		}
 	})
 }
