@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -33,13 +34,27 @@ func newCluster() *cobra.Command {
 func nodeCommand(c *cobra.Command, to *connection, run func(context.Context, *kgo.Client, int32) error) *cobra.Command {
 	c.Args = cobra.ExactArgs(1)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		id, err := strconv.ParseInt(args[0], 10, 32)
-		if err != nil || id < 0 {
-			return fmt.Errorf("invalid node id %q: expected a non-negative integer", args[0])
+		ids, err := distinctNodeIDs(args)
+		if err != nil {
+			return err
 		}
-		return to.use(c, func(cl *kgo.Client) error { return run(c.Context(), cl, int32(id)) })
+		return to.use(c, func(cl *kgo.Client) error { return run(c.Context(), cl, ids[0]) })
 	}
 	return c
+}
+
+func distinctNodeIDs(args []string) (ids []int32, err error) {
+	for _, arg := range args {
+		id, err := strconv.ParseInt(arg, 10, 32)
+		if err != nil || id < 0 {
+			return nil, fmt.Errorf("invalid node id %q: expected a non-negative integer", arg)
+		}
+		if slices.Contains(ids, int32(id)) {
+			return nil, fmt.Errorf("node %d is listed twice", id)
+		}
+		ids = append(ids, int32(id))
+	}
+	return ids, nil
 }
 
 func newClusterDescribe(to *connection) *cobra.Command {

@@ -60,7 +60,7 @@ have no other in-sync replica. The drain lasts across restarts, until you end it
 
 func newClusterDecommission(to *connection) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "decommission NODE-ID",
+		Use:   "decommission NODE-ID...",
 		Short: "Move all replicas off a broker and remove it from the cluster",
 		Long: `Move all replicas off a broker and remove it from the cluster.
 
@@ -68,34 +68,60 @@ The controller reassigns the broker's replicas, a few at a time. The command the
 vote in the metadata quorum to another controller, tells you to stop the node, waits until it has
 stopped, and unregisters it. The node may be dead already, or unregistered but still a replica.
 
+Several nodes are checked together before anything changes, and no replica or vote moves from one
+of them to another.
+
 While the replicas do not move, the command prints the reason.
 
 If the command is interrupted the reassignments go on; run it again to finish.
 "ottla cluster drain --end" cancels a decommission.`,
-		Example: "  ottla cluster decommission 3",
+		Example: "  ottla cluster decommission 3\n  ottla cluster decommission --no-wait-for-stop 4 5",
+		Args:    cobra.MinimumNArgs(1),
 	}
-	return nodeCommand(c, to, func(ctx context.Context, cl *kgo.Client, id int32) error {
-		w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkDecommission)
-		defer stop()
-		left := countdown{w: w, prefix: fmt.Sprintf("node %d still holds", id), noun: "replica"}
-		return clusteradmin.Decommission(ctx, cl, id, func(p clusteradmin.DecommissionProgress) {
-			switch p.Step {
-			case clusteradmin.MovingReplicas:
-				left.update(p.Replicas)
-			case clusteradmin.ReplicasMoved:
-				fmt.Fprintf(w, "node %d holds no replicas\n", id)
-			case clusteradmin.AwaitingOther:
-				fmt.Fprintf(w, "waiting for node %d to stop: it is being decommissioned too, "+
-					"and must not receive node %d's vote\n", p.Other, id)
-			case clusteradmin.VoteRemoved:
-				fmt.Fprintf(w, "node %d is no longer a voter\n", id)
-			case clusteradmin.AwaitingShutdown:
-				fmt.Fprintf(w, "node %d is ready to be removed: stop it now, and this command unregisters it\n", id)
-			case clusteradmin.Unregistered:
-				fmt.Fprintf(w, "node %d is no longer registered\n", id)
-			}
+	noWait := c.Flags().Bool("no-wait-for-stop", false,
+		"exit once the nodes can be stopped; run the command again afterwards to unregister them")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		ids, err := distinctNodeIDs(args)
+		if err != nil {
+			return err
+		}
+		return to.use(c, func(cl *kgo.Client) error {
+			w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkDecommission)
+			defer stop()
+			removal := clusteradmin.Removal{Nodes: ids, NoWaitForStop: *noWait, Progress: printDecommission(w, *noWait)}
+			return removal.Run(c.Context(), cl)
 		})
-	})
+	}
+	return c
+}
+
+func printDecommission(w io.Writer, noWait bool) func(clusteradmin.DecommissionProgress) {
+	afterStop := "this command unregisters it"
+	if noWait {
+		afterStop = "run this command again to unregister it"
+	}
+	var left *countdown
+	return func(p clusteradmin.DecommissionProgress) {
+		switch p.Step {
+		case clusteradmin.MovingReplicas:
+			if left == nil {
+				left = &countdown{w: w, prefix: fmt.Sprintf("node %d still holds", p.Node), noun: "replica"}
+			}
+			left.update(p.Replicas)
+		case clusteradmin.ReplicasMoved:
+			left = nil
+			fmt.Fprintf(w, "node %d holds no replicas\n", p.Node)
+		case clusteradmin.AwaitingOther:
+			fmt.Fprintf(w, "waiting for node %d to stop: it is being decommissioned too, "+
+				"and must not receive node %d's vote\n", p.Other, p.Node)
+		case clusteradmin.VoteRemoved:
+			fmt.Fprintf(w, "node %d is no longer a voter\n", p.Node)
+		case clusteradmin.AwaitingShutdown:
+			fmt.Fprintf(w, "node %d is ready to be removed: stop it now, and %s\n", p.Node, afterStop)
+		case clusteradmin.Unregistered:
+			fmt.Fprintf(w, "node %d is no longer registered\n", p.Node)
+		}
+	}
 }
 
 // countdown prints a falling count whenever it changes, with an estimate of the time left.

@@ -71,12 +71,26 @@ func (q *Machine) addVoter(r *kmsg.AddRaftVoterRequest) ([]Change, error) {
 		return nil, protocol.Errorf(kerr.DuplicateVoter, "The voter id for %s is already part of the set of voters %s.", key, g.voterKeys())
 	case c == nil || c.Directory != protocol.DirectoryID(r.VoterDirectoryID):
 		return nil, protocol.Errorf(kerr.RequestTimedOut, "New voter %s is not ready to receive requests", key)
+	case g.decommissioned(c.RaftID):
+		return nil, protocol.Errorf(kerr.InvalidRequest, "Cannot add voter %s: the node is being decommissioned.", key)
 	}
 	candidates := g.candidates()
 	if !slices.Contains(candidates, c.RaftID) {
 		return nil, protocol.Errorf(kerr.RequestTimedOut, "Aborted add voter operation for %s since it is lagging behind", key)
 	}
-	return g.adding(c.RaftID, candidates, q.wantedVoters(), key)
+	changes, err := g.adding(c.RaftID, candidates, q.wantedVoters(), key)
+	if err != nil {
+		return nil, err
+	}
+	next := g.after(changes...)
+	for _, other := range next.candidates() {
+		if next.spreadsBetter(c.RaftID, other) {
+			return nil, protocol.Errorf(kerr.InvalidRequest,
+				"Cannot add voter %s: the vote would move on to node %d, whose rack has fewer voters. "+
+					"Add that node instead, or drain it first.", key, g.nodeID(other))
+		}
+	}
+	return changes, nil
 }
 
 // adding is a change after which the candidate id is a voter.
@@ -106,7 +120,8 @@ func (g *roster) adding(id uint64, candidates []uint64, want int, key string) ([
 				"Start another controller, and both will become voters.",
 			key, len(voters)+1, len(voters))
 	}
-	return []Change{{id, Voter}, {others[0], Voter}}, nil
+	in := Change{id, Voter}
+	return []Change{in, g.after(in).promote(others)}, nil
 }
 
 func (q *Machine) removeVoter(r *kmsg.RemoveRaftVoterRequest) ([]Change, error) {
@@ -119,6 +134,11 @@ func (q *Machine) removeVoter(r *kmsg.RemoveRaftVoterRequest) ([]Change, error) 
 	if c == nil || c.Directory != protocol.DirectoryID(r.VoterDirectoryID) || !q.isVoter(c.ID) {
 		return nil, protocol.Errorf(kerr.VoterNotFound, "Cannot remove voter %s from the set of voters %s", key, g.voterKeys())
 	}
+	return g.removing(c.RaftID, key)
+}
+
+// removing is a change that gives a voter's vote to a learner. It refuses one that spread would undo.
+func (g *roster) removing(id uint64, key string) ([]Change, error) {
 	candidates := g.candidates()
 	if len(candidates) == 0 {
 		return nil, protocol.Errorf(kerr.InvalidRequest,
@@ -126,7 +146,15 @@ func (q *Machine) removeVoter(r *kmsg.RemoveRaftVoterRequest) ([]Change, error) 
 				"Start another controller, or lower ottla.quorum.voters.",
 			key, len(g.voters())-1)
 	}
-	return []Change{{candidates[0], Voter}, {c.RaftID, Learner}}, nil
+	out := Change{id, Learner}
+	in := g.after(out).promote(candidates)
+	if !g.sites[id].stopping && len(g.after(in, out).crowded(id)) > 0 {
+		return nil, protocol.Errorf(kerr.InvalidRequest,
+			"Cannot remove voter %s: it would get its vote back, because rack %q would have too few voters. "+
+				"Start another controller in that rack, or run `ottla cluster drain %d` first.",
+			key, g.sites[id].rack, g.nodeID(id))
+	}
+	return []Change{in, out}, nil
 }
 
 // roster is the members as they are now, if the request is for this cluster, names a voter, and nothing is changing them. what begins the words of a refusal.
@@ -139,7 +167,7 @@ func (q *Machine) roster(what string, clusterID *string, id int32, directory pro
 	case q.changing():
 		return nil, errPreviousVoter
 	}
-	return &roster{Status: q.Status(), controllers: q.controllers()}, nil
+	return q.newRoster(q.controllers()), nil
 }
 
 // voterKeys is the voters in Kafka's words.

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"encoding/binary"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,7 +14,7 @@ import (
 // the one that is meant. Learners are observers, and so are the brokers that follow without a part in the quorum. A member whose node is not registered any more, as its disk was lost, has node id -1. What is not known is -1: where a member's log ends and
 // when it was heard of, until that happens in this leadership. The leader's own times are the present, as from Apache Kafka; the others are wall-clock times made of ticks (Member).
 func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
-	g := roster{Status: q.Status(), controllers: q.controllers()}
+	g := q.newRoster(q.controllers())
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
 	resp.ErrorMessage, p.ErrorMessage = new(string), new(string) // empty and not null, as Kafka sends it
@@ -29,7 +30,10 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 			resp.Nodes = append(resp.Nodes, listeners(c))
 		}
 	}
-	p.Observers = append(p.Observers, q.followers(&g)...)
+	p.Observers = append(p.Observers, q.followers(g)...)
+	if len(p.Observers) > 0 {
+		resp.UnknownTags.Set(protocol.SuccessorsTag, g.encodeSuccessors())
+	}
 	t := kmsg.NewDescribeQuorumResponseTopic()
 	t.Topic, t.Partitions = protocol.MetadataTopic, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
@@ -44,7 +48,7 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 	if len(rebuilds) > 0 {
 		resp.UnknownTags.Set(protocol.RebuildsTag, protocol.AppendRebuilds(nil, rebuilds))
 	}
-	q.describePlannedWork(resp, &g, rebuilds)
+	q.describePlannedWork(resp, g, rebuilds)
 	return resp
 }
 
@@ -53,7 +57,26 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 func (g *roster) votersChanging(want int) bool {
 	voters := len(g.voters())
 	step := pair(voters)
-	return g.Changing || voters+step <= min(want, len(g.controllers)) || voters-step >= want
+	return g.Changing || voters+step <= min(want, g.possibleVoters()) || voters-step >= want
+}
+
+func (g *roster) encodeSuccessors() (value []byte) {
+	for _, c := range g.controllers {
+		if m := g.member(c.RaftID); !g.decommissioned(c.RaftID) && (m == nil || m.Role != Voter) {
+			value = binary.BigEndian.AppendUint32(value, uint32(c.ID))
+		}
+	}
+	return value
+}
+
+// possibleVoters counts the controllers, without the decommissioned ones that have no vote.
+func (g *roster) possibleVoters() (n int) {
+	for _, c := range g.controllers {
+		if m := g.member(c.RaftID); !g.decommissioned(c.RaftID) || (m != nil && m.Role == Voter) {
+			n++
+		}
+	}
+	return n
 }
 
 // byNode is the members by node id, the unregistered ones last.

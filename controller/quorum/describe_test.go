@@ -155,7 +155,11 @@ func TestDescribeIsConfirmed(t *testing.T) {
 
 func TestDescribeSaysThatVotersAreChangingUntilAllThreeVote(t *testing.T) {
 	c := of(t, 32, 1)
-	changing := func() bool { resp, _ := c.describe(); return resp.UnknownTags.Len() > 0 }
+	changing := func() (tagged bool) {
+		resp, _ := c.describe()
+		resp.UnknownTags.Each(func(tag uint32, _ []byte) { tagged = tagged || tag == protocol.VotersChangingTag })
+		return tagged
+	}
 	c.register(c.nodes[0])
 	var promotions []Change
 	for _, want := range []bool{false, true} { // two controllers keep one voter, and three are to have three

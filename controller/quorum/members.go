@@ -26,6 +26,8 @@ const (
 type review struct {
 	at  uint64 // tick of the last one
 	due bool   // something was registered or has changed since
+
+	registeredAt uint64 // tick of the last change to a broker's or a controller's registration
 }
 
 // reviewMembers proposes the next change of the members, if one is due. It is for a leader with Options.Govern.
@@ -37,11 +39,11 @@ func (q *Machine) reviewMembers() {
 	if !due || !q.mayPropose() {
 		return
 	}
-	q.review = review{at: q.ticks}
+	q.review.at, q.review.due = q.ticks, false
 	q.storeMissingDefaults()
-	g, want := roster{Status: q.Status(), controllers: q.committed.Controllers()}, q.wantedVoters()
+	g, want := q.newRoster(q.committed.Controllers()), q.wantedVoters()
 	q.o.Metrics.showVotersChanging(g.votersChanging(want))
-	if changes := plan(g.Status, g.controllers, want); len(changes) > 0 {
+	if changes := g.plan(want); len(changes) > 0 {
 		q.ChangeMembers(changes, func(err error) {
 			if q.review.due = true; err != nil {
 				q.o.Logger.Warn("failed to change metadata quorum membership", "changes", changes, "error", err)
@@ -62,6 +64,9 @@ func (q *Machine) storeMissingDefaults() {
 
 // noteRegistered has the members looked at after a change of what they come from.
 func (q *Machine) noteRegistered(d *image.Delta) {
+	if d == nil || len(d.Controllers) > 0 || len(d.Brokers) > 0 {
+		q.review.registeredAt = q.ticks
+	}
 	if d == nil || len(d.Controllers) > 0 || len(d.Brokers) > 0 || len(d.Configs) > 0 || d.Features || d.Controller {
 		q.review.due = true
 	}
@@ -105,12 +110,12 @@ func (q *Machine) controllers() []*image.Controller {
 //   - A voter that was silent for lostAfter is replaced by a learner that has the log, and learns from then on. It is never merely dropped: that would make the majority smaller
 //     because of a failure, and the next failure fatal.
 //   - There are 1, 3 or 5 voters, never 2 or 4: an even number survives no more failures than one less, and has more nodes to fail. So they come and go in pairs.
-func plan(s Status, controllers []*image.Controller, want int) []Change {
-	if !s.Leads || s.Changing {
+//   - Voters spread over racks (spread.go).
+func (g *roster) plan(want int) []Change {
+	if !g.Leads || g.Changing {
 		return nil
 	}
-	g := roster{Status: s, controllers: controllers}
-	for _, rule := range []func() []Change{g.replaceLost, g.tidyLearners, g.grow(want), g.shrink(want)} {
+	for _, rule := range []func() []Change{g.replaceLost, g.tidyLearners, g.grow(want), g.shrink(want), g.spread} {
 		if changes := rule(); len(changes) > 0 {
 			return changes
 		}
@@ -122,6 +127,8 @@ func plan(s Status, controllers []*image.Controller, want int) []Change {
 type roster struct {
 	Status
 	controllers []*image.Controller // by node id
+	sites       map[uint64]site     // by raft id
+	quiet       bool                // spreadAfterTicks have passed
 }
 
 func (g *roster) registered(raftID uint64) *image.Controller {
@@ -160,8 +167,20 @@ func (g *roster) voters() (voters []*Member) {
 	return voters
 }
 
-// candidates are the learners that could vote now, by node id.
-func (g *roster) candidates() (ids []uint64) {
+// candidates are the learners that could vote now and are not being decommissioned, by node id.
+func (g *roster) candidates() []uint64 {
+	return slices.DeleteFunc(g.promotableLearners(), g.decommissioned)
+}
+
+// expectsCandidate reports whether a controller that is not decommissioned may become a candidate.
+func (g *roster) expectsCandidate() bool {
+	return slices.ContainsFunc(g.controllers, func(c *image.Controller) bool {
+		m := g.member(c.RaftID)
+		return !g.decommissioned(c.RaftID) && (m == nil || (m.Role == Learner && !g.lost(m)))
+	})
+}
+
+func (g *roster) promotableLearners() (ids []uint64) {
 	for _, c := range g.controllers {
 		if m := g.member(c.RaftID); m != nil && g.promotable(m) {
 			ids = append(ids, m.RaftID)
@@ -174,7 +193,11 @@ func (g *roster) promotable(m *Member) bool {
 	if sabotage.On(sabotage.EmptiedNodeVotes) && !g.knowsVoters() {
 		return m.Role == Learner
 	}
-	return m.Role == Learner && m.Active && m.Following && m.Silent <= promotableSilence && m.Match+promotableLag >= g.LastIndex
+	return m.Role == Learner && g.caughtUp(m)
+}
+
+func (g *roster) caughtUp(m *Member) bool {
+	return m.Active && m.Following && m.Silent <= promotableSilence && m.Match+promotableLag >= g.LastIndex
 }
 
 // lost tells whether a voter is to be replaced. The leader itself is not: it is here.
@@ -197,6 +220,9 @@ func (g *roster) knowsVoters() bool {
 
 func (g *roster) replaceLost() []Change {
 	candidates := g.candidates()
+	if !g.expectsCandidate() {
+		candidates = g.promotableLearners() // a decommissioned voter is better than a lost one
+	}
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -209,7 +235,8 @@ func (g *roster) replaceLost() []Change {
 	if worst == nil {
 		return nil
 	}
-	return []Change{{candidates[0], Voter}, g.instead(worst)}
+	out := g.instead(worst)
+	return []Change{g.after(out).promote(candidates), out}
 }
 
 // tidyLearners adds one that is missing, or removes one whose node is not registered any more.
@@ -234,8 +261,9 @@ func (g *roster) grow(want int) func() []Change {
 		if voters+step > want || len(candidates) < step || !g.knowsVoters() {
 			return nil
 		}
-		for _, id := range candidates[:step] {
-			changes = append(changes, Change{id, Voter})
+		for range step {
+			next := g.after(changes...)
+			changes = append(changes, next.promote(next.candidates()))
 		}
 		return changes
 	}
@@ -244,7 +272,7 @@ func (g *roster) grow(want int) func() []Change {
 // pair is how many voters come or go at once: two, or one where there is an even number, which nobody makes here.
 func pair(voters int) int { return 1 + voters%2 }
 
-// shrink makes those voters learners that are of least use: the lost ones, then the last by node id.
+// shrink makes learners of the least useful voters.
 func (g *roster) shrink(want int) func() []Change {
 	return func() (changes []Change) {
 		voters := g.voters()
@@ -252,22 +280,19 @@ func (g *roster) shrink(want int) func() []Change {
 		if len(voters)-step < want {
 			return nil
 		}
-		voters = slices.DeleteFunc(voters, func(m *Member) bool { return m.RaftID == g.RaftID })
-		slices.SortStableFunc(voters, func(a, b *Member) int {
-			return cmp.Or(-compareBool(g.lost(a), g.lost(b)), compareBool(a.Active, b.Active),
-				-cmp.Compare(g.nodeID(a.RaftID), g.nodeID(b.RaftID)))
-		})
-		active := 1 // the leader
-		for _, m := range voters[step:] {
-			if m.Active {
+		for range step {
+			next := g.after(changes...)
+			changes = append(changes, g.instead(next.leastUseful(next.voters())))
+		}
+		left := g.after(changes...).voters()
+		active := 0
+		for _, m := range left {
+			if m.Active || m.RaftID == g.RaftID {
 				active++
 			}
 		}
-		if left := len(voters) + 1 - step; active <= left/2 {
+		if active <= len(left)/2 {
 			return nil // no majority would be left
-		}
-		for _, m := range voters[:step] {
-			changes = append(changes, g.instead(m))
 		}
 		return changes
 	}

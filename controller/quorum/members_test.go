@@ -63,11 +63,12 @@ func TestPlan(t *testing.T) {
 			id := parseID(t, word)
 			controllers = append(controllers, &image.Controller{ID: protocol.BrokerID(id % 100), RaftID: id})
 		}
-		if got := tell(plan(s, controllers, c.want)); got != c.plan {
+		g := roster{Status: s, controllers: controllers}
+		if got := tell(g.plan(c.want)); got != c.plan {
 			t.Errorf("%s: %s, registered %s, %d wanted: %q, want %q", c.name, c.members, c.registered, c.want, got, c.plan)
 		}
-		s.Changing = true
-		if got := plan(s, controllers, c.want); got != nil {
+		g.Changing = true
+		if got := g.plan(c.want); got != nil {
 			t.Errorf("%s: %v while a change is under way", c.name, got)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	launch "ottla/integration/process"
 )
 
 // decommission runs the command as an operator does, who stops the node when told to. It returns
@@ -74,4 +76,40 @@ func TestThreeNodesShrinkToOne(t *testing.T) {
 	kept.node().produce(t, "t", 1, 5)
 	same(t, "all records", strings.Count(kept.mustRun(t, "consume", "t", "--exit-at-end"), "\n"), 35)
 	same(t, "new records", strings.Count(kept.mustRun(t, "consume", "t", "--group", "g", "--exit-at-end"), "\n"), 5)
+}
+
+// Both nodes vote and have lower ids than the learners, so each is first in line for the other's vote.
+func TestTwoRunningVotersAreDecommissionedAndComeBack(t *testing.T) {
+	t.Parallel()
+	c := startProcesses(t, bothRoles, bothRoles, bothRoles)
+	kept := c.nodes[0]
+	c.awaitVoters(kept, 3)
+	c.add(bothRoles)
+	c.add(bothRoles)
+	matches(t, "too few controllers", kept.mustFail(t, "cluster", "decommission", "2", "3", "4"),
+		"leaves 2 controllers for a metadata quorum of 3 voters")
+	kept.mustRun(t, "topic", "create", "t", "-p", "5", "-r", "3")
+	kept.node().produce(t, "t", 0, 30)
+	matches(t, "too few brokers", kept.mustFail(t, "cluster", "decommission", "2", "3", "4"), "leaves 2 brokers")
+
+	for _, id := range []string{"3", "2"} {
+		matches(t, "a voter", kept.mustRun(t, "cluster", "decommission", "--no-wait-for-stop", id),
+			`no longer a voter\n.*stop it now`)
+	}
+	matches(t, "both again", kept.mustRun(t, "cluster", "decommission", "--no-wait-for-stop", "3", "2"),
+		`^(node \d holds no replicas\n){2}(.*stop it now.*\n){2}$`)
+	c.nodes[1].signal(t, syscall.SIGTERM)
+	c.nodes[2].signal(t, syscall.SIGTERM)
+	matches(t, "after the stop", kept.mustRun(t, "cluster", "decommission", "3", "2"),
+		`(node \d is no longer registered\n){2}$`)
+	kept.mustRun(t, "cluster", "health", "--wait", "1m")
+
+	join := launch.JoinArgs(kept.kafka, c.data[0])
+	serve(t, c.data[1], append([]string{"--listen", c.nodes[1].kafka}, join...)...)
+	serve(t, t.TempDir(), append([]string{"--listen", c.nodes[2].kafka, "--set", "node.id=3"}, join...)...)
+	kept.mustRun(t, "config", "set", "cluster", "ottla.quorum.voters=5")
+	c.awaitVoters(kept, 5)
+	kept.mustRun(t, "topic", "alter", "t", "--replication-factor", "5")
+	kept.mustRun(t, "cluster", "health", "--wait", "1m")
+	same(t, "all records", strings.Count(kept.mustRun(t, "consume", "t", "--exit-at-end"), "\n"), 30)
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -31,6 +33,7 @@ const (
 
 // DecommissionProgress is what Decommission reports.
 type DecommissionProgress struct {
+	Node     int32
 	Step     DecommissionStep
 	Replicas int   // with MovingReplicas: how many are left
 	Other    int32 // with AwaitingOther: which node
@@ -40,12 +43,89 @@ type DecommissionProgress struct {
 // stopped it, and unregisters it. The broker may be dead, or unregistered but still a replica.
 // AwaitingShutdown is never reported for a voter, because stopping one could cost the quorum.
 func Decommission(ctx context.Context, cl *kgo.Client, id int32, progress func(DecommissionProgress)) error {
-	l, err := beginDecommission(ctx, cl, id)
+	return Removal{Nodes: []int32{id}, Progress: progress}.Run(ctx, cl)
+}
+
+// Removal is the decommission of one or more brokers, which are checked and marked together.
+type Removal struct {
+	Nodes []int32
+	// NoWaitForStop ends the work on a running node at AwaitingShutdown. The node stays marked, and a
+	// later Removal unregisters it.
+	NoWaitForStop bool
+	Progress      func(DecommissionProgress)
+}
+
+// Run takes the steps of Decommission, each for all nodes before the next.
+func (r Removal) Run(ctx context.Context, cl *kgo.Client) error {
+	if err := r.begin(ctx, cl); err != nil {
+		return err
+	}
+	steps := []func(context.Context, *kgo.Client, int32) error{r.awaitEmpty, r.releaseVote, r.announceStop}
+	for _, step := range steps {
+		for _, id := range r.Nodes {
+			if err := step(ctx, cl, id); err != nil {
+				return err
+			}
+		}
+	}
+	var removed []int32
+	for _, id := range r.Nodes {
+		gone, err := r.retire(ctx, cl, id)
+		if err != nil {
+			return err
+		}
+		if gone {
+			removed = append(removed, id)
+		}
+	}
+	// A later node with one of these ids must not inherit the marks. They go last, so that an
+	// interrupted command can be repeated with the same ids.
+	for _, id := range removed {
+		if err := EndDrain(ctx, cl, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// begin refuses a decommission that could not finish, and marks the brokers otherwise.
+func (r Removal) begin(ctx context.Context, cl *kgo.Client) error {
+	l, err := readLayout(ctx, cl)
+	if err != nil {
+		return err
+	}
+	for _, id := range r.Nodes {
+		if replicas, _ := l.countOn(id); l.broker(id) == nil && replicas == 0 && !l.isDecommissioned(id) {
+			return errNotRegistered(id)
+		}
+	}
+	if err := checkReassignmentLevel(ctx, cl); err != nil {
+		return err
+	}
+	if err := l.checkEnoughBrokers(r.Nodes, func() (*layout, error) { return nextLayout(ctx, cl) }); err != nil {
+		return err
+	}
+	// The plain command empties one node even if its vote has to stay: that restores a dead node's replicas.
+	if len(r.Nodes) > 1 || r.NoWaitForStop {
+		if err := r.checkEnoughControllers(ctx, cl, l); err != nil {
+			return err
+		}
+	}
+	return editNodeList(ctx, cl, decommissionedConfig, kadm.AppendConfig, r.Nodes...)
+}
+
+// isDecommissioned reports whether a node is marked, be it registered or not.
+func (l *layout) isDecommissioned(id int32) bool {
+	return slices.Contains(strings.Split(l.defaults[decommissionedConfig], ","), strconv.Itoa(int(id)))
+}
+
+func (r Removal) awaitEmpty(ctx context.Context, cl *kgo.Client, id int32) error {
+	l, err := readLayout(ctx, cl)
 	if err != nil {
 		return err
 	}
 	for replicas, _ := l.countOn(id); replicas > 0; replicas, _ = l.countOn(id) {
-		progress(DecommissionProgress{Step: MovingReplicas, Replicas: replicas})
+		r.Progress(DecommissionProgress{Node: id, Step: MovingReplicas, Replicas: replicas})
 		if l, err = nextDecommissionLayout(ctx, cl, id); err != nil {
 			return err
 		}
@@ -53,31 +133,8 @@ func Decommission(ctx context.Context, cl *kgo.Client, id int32, progress func(D
 	if err := awaitRelease(ctx, cl, l, id); err != nil {
 		return err
 	}
-	progress(DecommissionProgress{Step: ReplicasMoved})
-	if l.broker(id) != nil {
-		if err := retireBroker(ctx, cl, id, progress); err != nil {
-			return err
-		}
-	}
-	return EndDrain(ctx, cl, id) // a later node with this id must not inherit the marks
-}
-
-// beginDecommission refuses a decommission that could not finish, and marks the broker otherwise.
-func beginDecommission(ctx context.Context, cl *kgo.Client, id int32) (*layout, error) {
-	l, err := readLayout(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	if replicas, _ := l.countOn(id); l.broker(id) == nil && replicas == 0 {
-		return nil, errNotRegistered(id)
-	}
-	if err := checkReassignmentLevel(ctx, cl); err != nil {
-		return nil, err
-	}
-	if err := l.checkEnoughBrokers(id, func() (*layout, error) { return nextLayout(ctx, cl) }); err != nil {
-		return nil, err
-	}
-	return l, editNodeList(ctx, cl, decommissionedConfig, kadm.AppendConfig, id)
+	r.Progress(DecommissionProgress{Node: id, Step: ReplicasMoved})
+	return nil
 }
 
 // nextDecommissionLayout is nextLayout, but fails if another client has ended the decommission. The
@@ -108,11 +165,11 @@ func checkReassignmentLevel(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-// checkEnoughBrokers fails if a partition on the broker has more replicas than there would be
+// checkEnoughBrokers fails if a partition on the brokers has more replicas than there would be
 // brokers left. A reassignment that ends while the layout is read makes its partition seem to have
 // one replica too many, so only partitions that also fail in a second layout count.
-func (l *layout) checkEnoughBrokers(id int32, reread func() (*layout, error)) error {
-	_, first := l.unplaceableWithout(id)
+func (l *layout) checkEnoughBrokers(ids []int32, reread func() (*layout, error)) error {
+	_, first := l.unplaceableWithout(ids)
 	if len(first) == 0 {
 		return nil
 	}
@@ -120,7 +177,7 @@ func (l *layout) checkEnoughBrokers(id int32, reread func() (*layout, error)) er
 	if err != nil {
 		return err
 	}
-	remaining, again := l.unplaceableWithout(id)
+	remaining, again := l.unplaceableWithout(ids)
 	partitions := 0
 	var topics []string
 	for _, p := range again {
@@ -133,52 +190,63 @@ func (l *layout) checkEnoughBrokers(id int32, reread func() (*layout, error)) er
 	case partitions == 0:
 		return nil
 	case remaining == 0:
-		return fmt.Errorf("cannot decommission node %d: no other broker can take its replicas; "+
-			"add a node first, or bring back one that is drained or down", id)
+		return fmt.Errorf("cannot decommission node %s: no other broker can take its replicas; "+
+			"add a node first, or bring back one that is drained or down", nodeList(ids, " and node "))
 	}
-	return fmt.Errorf("cannot decommission node %d: that leaves %s, too few for the replication factor of %s; "+
+	return fmt.Errorf("cannot decommission node %s: that leaves %s, too few for the replication factor of %s; "+
 		"add a node first, or run `ottla topic alter TOPIC --replication-factor %d` for each of these topics: %s",
-		id, admin.Quantity(remaining, "broker"), admin.Quantity(partitions, "partition"), remaining,
+		nodeList(ids, " and node "), admin.Quantity(remaining, "broker"), admin.Quantity(partitions, "partition"), remaining,
 		admin.Abbreviate(slices.Compact(topics)))
 }
 
-// unplaceableWithout counts the eligible brokers other than id, and returns the partitions on id
+// unplaceableWithout counts the eligible brokers other than ids, and returns the partitions on ids
 // that have more replicas than that, sorted.
-func (l *layout) unplaceableWithout(id int32) (remaining int, partitions []protocol.TopicPartition) {
+func (l *layout) unplaceableWithout(ids []int32) (remaining int, partitions []protocol.TopicPartition) {
+	leaves := func(id int32) bool { return slices.Contains(ids, id) }
 	for _, b := range l.brokers {
-		if b.id != id && b.eligible() {
+		if !leaves(b.id) && b.eligible() {
 			remaining++
 		}
 	}
 	for i := range l.partitions {
-		if p := &l.partitions[i]; slices.Contains(p.replicas, id) && len(p.replicas)-len(p.removing) > remaining {
+		p := &l.partitions[i]
+		if slices.ContainsFunc(p.replicas, leaves) && len(p.replicas)-len(p.removing) > remaining {
 			partitions = append(partitions, p.TopicPartition)
 		}
 	}
 	return remaining, partitions
 }
 
-// retireBroker takes an empty broker out of the quorum, waits for it to stop and unregisters it.
-func retireBroker(ctx context.Context, cl *kgo.Client, id int32, progress func(DecommissionProgress)) error {
-	if err := releaseVote(ctx, cl, id, progress); err != nil {
-		return err
-	}
+func (r Removal) announceStop(ctx context.Context, cl *kgo.Client, id int32) error {
 	l, err := readLayout(ctx, cl)
 	if err == nil && l.isLive(id) {
-		progress(DecommissionProgress{Step: AwaitingShutdown})
+		r.Progress(DecommissionProgress{Node: id, Step: AwaitingShutdown})
 	}
+	return err
+}
+
+// retire unregisters an empty broker once it has stopped, and reports whether it is gone.
+func (r Removal) retire(ctx context.Context, cl *kgo.Client, id int32) (bool, error) {
+	l, err := readLayout(ctx, cl)
 	for err == nil && l.isLive(id) {
+		if r.NoWaitForStop {
+			return false, nil
+		}
 		l, err = nextDecommissionLayout(ctx, cl, id)
 	}
-	if err != nil {
-		return err
+	if err == nil && l.broker(id) != nil {
+		err = r.unregister(ctx, cl, id)
 	}
+	return err == nil, err
+}
+
+func (r Removal) unregister(ctx context.Context, cl *kgo.Client, id int32) (err error) {
 	// The controller may have made the node a voter again before it stopped.
 	for deadline := time.Now().Add(voterChangeTimeout); ; {
 		if err = Unregister(ctx, cl, id); !errors.Is(err, kerr.InvalidRequest) || time.Now().After(deadline) {
 			break
 		}
-		if err := releaseVote(ctx, cl, id, progress); err != nil {
+		if err := r.releaseVote(ctx, cl, id); err != nil {
 			return err
 		}
 		if !retry.Sleep(ctx, admin.PollInterval) {
@@ -188,63 +256,6 @@ func retireBroker(ctx context.Context, cl *kgo.Client, id int32, progress func(D
 	if err != nil {
 		return fmt.Errorf("node %d is empty and stopped, but still registered; run the command again: %w", id, err)
 	}
-	progress(DecommissionProgress{Step: Unregistered})
+	r.Progress(DecommissionProgress{Node: id, Step: Unregistered})
 	return nil
-}
-
-// releaseVote returns once the node is not a voter. For a non-voter it changes and reports nothing.
-func releaseVote(ctx context.Context, cl *kgo.Client, id int32, progress func(DecommissionProgress)) error {
-	var refusal error
-	deadline := time.Now().Add(voterChangeTimeout)
-	for attempt := 0; ; attempt++ {
-		q, err := describeQuorum(ctx, cl)
-		switch {
-		case err != nil:
-			return err
-		case q.voter(id) == nil && attempt == 0:
-			return nil
-		case q.voter(id) == nil:
-			progress(DecommissionProgress{Step: VoteRemoved})
-			return nil
-		case errors.Is(refusal, kerr.InvalidRequest) && (len(q.nonVoters()) == 0 || time.Now().After(deadline)):
-			return errNoSuccessor(id, len(q.Voters))
-		case refusal != nil && time.Now().After(deadline):
-			return fmt.Errorf("node %d is empty but still a voter; keep it running and run the command again: %w",
-				id, refusal)
-		}
-		if err := awaitOtherDecommissions(ctx, cl, q, progress); err != nil {
-			return err
-		}
-		if refusal = RemoveVoter(ctx, cl, id); refusal != nil {
-			if !retry.Sleep(ctx, admin.PollInterval) {
-				return ctx.Err()
-			}
-		}
-	}
-}
-
-// awaitOtherDecommissions waits while a non-voter that is being decommissioned still runs. The
-// controller could hand the vote to that node, which its operator has been told to stop.
-func awaitOtherDecommissions(ctx context.Context, cl *kgo.Client, q *Quorum,
-	progress func(DecommissionProgress)) error {
-	l, err := readLayout(ctx, cl)
-	for _, r := range q.nonVoters() {
-		leaving := func() bool { return err == nil && l.isLive(r.ID) && l.broker(r.ID).decommissioning }
-		if leaving() {
-			progress(DecommissionProgress{Step: AwaitingOther, Other: r.ID})
-		}
-		for leaving() {
-			l, err = nextLayout(ctx, cl)
-		}
-	}
-	return err
-}
-
-func errNoSuccessor(id int32, voters int) error {
-	remedy := "add a node with the controller role"
-	if voters >= 3 {
-		remedy += fmt.Sprintf(", or shrink the quorum with `ottla config set cluster ottla.quorum.voters=%d`", voters-2)
-	}
-	return fmt.Errorf("node %d is empty but still a voter of the metadata quorum, and no other controller can take "+
-		"its vote; keep it running if it is up, %s, then run the command again", id, remedy)
 }

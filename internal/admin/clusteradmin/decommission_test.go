@@ -18,18 +18,18 @@ func TestDecommissionIsNotRefusedForAReassignmentThatJustEnded(t *testing.T) {
 		}
 	}
 	moving, moved := with(1, 2, 3, 4), with(2, 3, 4)
-	if err := moving.checkEnoughBrokers(2, func() (*layout, error) { return moved, nil }); err != nil {
+	if err := moving.checkEnoughBrokers([]int32{2}, func() (*layout, error) { return moved, nil }); err != nil {
 		t.Error(err)
 	}
-	err := moving.checkEnoughBrokers(2, func() (*layout, error) { return moving, nil })
+	err := moving.checkEnoughBrokers([]int32{2}, func() (*layout, error) { return moving, nil })
 	if err == nil || !strings.Contains(err.Error(), "`ottla topic alter TOPIC --replication-factor 3`") {
 		t.Errorf("four replicas on three brokers: %v", err)
 	}
 	down := errors.New("down")
-	if err := moving.checkEnoughBrokers(2, func() (*layout, error) { return nil, down }); !errors.Is(err, down) {
+	if err := moving.checkEnoughBrokers([]int32{2}, func() (*layout, error) { return nil, down }); !errors.Is(err, down) {
 		t.Errorf("%v instead of %v", err, down)
 	}
-	if err := moved.checkEnoughBrokers(2, nil); err != nil {
+	if err := moved.checkEnoughBrokers([]int32{2}, nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -93,9 +93,17 @@ func (l *layout) withoutOtherLeader(id int32) (names []string) {
 	return names
 }
 
-// editNodeList appends a node id to a cluster-wide list config, or subtracts it.
-func editNodeList(ctx context.Context, cl *kgo.Client, list string, op kadm.IncrementalOp, id int32) error {
-	return alterClusterConfig(ctx, cl, kadm.AlterConfig{Op: op, Name: list, Value: new(strconv.Itoa(int(id)))})
+// editNodeList appends node ids to a cluster-wide list config, or subtracts them.
+func editNodeList(ctx context.Context, cl *kgo.Client, list string, op kadm.IncrementalOp, ids ...int32) error {
+	return alterClusterConfig(ctx, cl, kadm.AlterConfig{Op: op, Name: list, Value: new(nodeList(ids, ","))})
+}
+
+func nodeList(ids []int32, separator string) string {
+	words := make([]string, len(ids))
+	for i, id := range ids {
+		words[i] = strconv.Itoa(int(id))
+	}
+	return strings.Join(words, separator)
 }
 
 // alterClusterConfig changes a config that all brokers share.

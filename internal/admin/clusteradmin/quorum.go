@@ -2,6 +2,7 @@ package clusteradmin
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,6 +31,8 @@ type Quorum struct {
 	rebuilds  []protocol.Rebuild
 	work      []byte // the value of protocol.PlannedWorkTag; nil without one
 	upgrade   []byte // the value of protocol.UpgradeTag; nil without one
+
+	successors []int32 // from protocol.SuccessorsTag; nil without one
 }
 
 // QuorumReplica is one node's copy of the metadata log.
@@ -69,6 +72,11 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 		switch tag {
 		case protocol.VotersChangingTag:
 			q.changing = true
+		case protocol.SuccessorsTag:
+			q.successors = make([]int32, len(value)/4)
+			for i := range q.successors {
+				q.successors[i] = int32(binary.BigEndian.Uint32(value[4*i:]))
+			}
 		case protocol.JoiningTag:
 			q.joining = true
 		case protocol.UpgradeTag:

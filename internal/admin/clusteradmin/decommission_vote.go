@@ -1,0 +1,131 @@
+package clusteradmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/base/retry"
+)
+
+// checkEnoughControllers fails if a voter leaves, and fewer controllers than voters would be left.
+func (r Removal) checkEnoughControllers(ctx context.Context, cl *kgo.Client, l *layout) error {
+	q, err := describeQuorum(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(r.Nodes, func(id int32) bool { return q.voter(id) != nil }) {
+		return nil
+	}
+	remaining := 0
+	for _, n := range slices.Concat(q.Voters, q.nonVoters()) {
+		// An older leader does not say which non-voters are controllers.
+		mayVote := q.voter(n.ID) != nil || q.successors == nil || slices.Contains(q.successors, n.ID)
+		if mayVote && n.ID >= 0 && !slices.Contains(r.Nodes, n.ID) && !l.isDecommissioned(n.ID) {
+			remaining++
+		}
+	}
+	voters := len(q.Voters)
+	if wanted, err := strconv.Atoi(l.defaults["ottla.quorum.voters"]); err == nil {
+		voters = min(voters, wanted) // the quorum may be about to shrink
+	}
+	if remaining >= voters {
+		return nil
+	}
+	return fmt.Errorf("cannot decommission node %s: that leaves %s for a metadata quorum of %s; %s",
+		nodeList(r.Nodes, " and node "), admin.Quantity(remaining, "controller"), admin.Quantity(voters, "voter"),
+		quorumRemedy(remaining))
+}
+
+// releaseVote returns once the node is not a voter. For a non-voter it changes and reports nothing.
+func (r Removal) releaseVote(ctx context.Context, cl *kgo.Client, id int32) error {
+	before, err := describeQuorum(ctx, cl)
+	if err != nil || before.voter(id) == nil {
+		return err
+	}
+	deadline := time.Now().Add(voterChangeTimeout)
+	for q := before; ; {
+		if err := r.awaitOthers(ctx, cl, q, id); err != nil {
+			return err
+		}
+		refusal := RemoveVoter(ctx, cl, id)
+		if refusal != nil && !retry.Sleep(ctx, admin.PollInterval) {
+			return ctx.Err()
+		}
+		q, err = describeQuorum(ctx, cl)
+		switch {
+		case err != nil:
+			return err
+		case q.voter(id) == nil:
+			r.Progress(DecommissionProgress{Node: id, Step: VoteRemoved})
+			return checkSuccessor(ctx, cl, before, q)
+		case errors.Is(refusal, kerr.InvalidRequest) && (!q.mayLoseVoter() || time.Now().After(deadline)):
+			return fmt.Errorf("node %d is empty but still a voter of the metadata quorum, and no other controller can "+
+				"take its vote; keep it running if it is up, %s, then run the command again",
+				id, quorumRemedy(len(q.Voters)-1))
+		case refusal != nil && time.Now().After(deadline):
+			return fmt.Errorf("node %d is empty but still a voter; keep it running and run the command again: %w",
+				id, refusal)
+		}
+	}
+}
+
+func (q *Quorum) mayLoseVoter() bool { return q.changing || len(q.nonVoters()) > 0 }
+
+// awaitOthers waits while a controller of an older version could hand the vote of node id to a
+// decommissioned node, which its operator has been told to stop.
+func (r Removal) awaitOthers(ctx context.Context, cl *kgo.Client, q *Quorum, id int32) error {
+	if q.successors != nil {
+		return nil
+	}
+	l, err := readLayout(ctx, cl)
+	for _, other := range q.nonVoters() {
+		leaving := func() bool { return err == nil && l.isLive(other.ID) && l.isDecommissioned(other.ID) }
+		if !leaving() {
+			continue
+		}
+		if r.NoWaitForStop {
+			return fmt.Errorf("node %d is empty but still a voter, and the active controller's older version could "+
+				"give its vote to node %d; finish that node's decommission or upgrade every node, "+
+				"then run the command again", id, other.ID)
+		}
+		r.Progress(DecommissionProgress{Node: id, Step: AwaitingOther, Other: other.ID})
+		for leaving() {
+			l, err = nextLayout(ctx, cl)
+		}
+	}
+	return err
+}
+
+// checkSuccessor fails if a decommissioned node has gained a vote. A controller of an older version
+// may have taken over while the vote moved.
+func checkSuccessor(ctx context.Context, cl *kgo.Client, before, after *Quorum) error {
+	l, err := readLayout(ctx, cl)
+	if err != nil {
+		return err
+	}
+	for _, v := range after.Voters {
+		if before.voter(v.ID) == nil && l.isDecommissioned(v.ID) {
+			return fmt.Errorf("node %d has become a voter during its decommission; "+
+				"keep it running and decommission it again", v.ID)
+		}
+	}
+	return nil
+}
+
+// quorumRemedy tells the operator how to get a quorum that fits the remaining controllers.
+func quorumRemedy(remaining int) string {
+	remedy := "add a node with the controller role"
+	if remaining > 0 {
+		odd := remaining - 1 + remaining%2
+		remedy += fmt.Sprintf(", or shrink the quorum with `ottla config set cluster ottla.quorum.voters=%d`", odd)
+	}
+	return remedy
+}
