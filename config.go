@@ -34,7 +34,7 @@ type Config struct {
 	// Empty means ottla.cluster.secret of Properties, else the secret in the data directory, which a new
 	// cluster generates. With Kafka's quorum settings, nodes can do without; see docs/operate/listeners.md.
 	Secret string
-	// Storage is the object store of tiered topics: file:///DIR or s3://BUCKET/PREFIX. Empty means
+	// Storage is the object store of tiered topics: a file://, s3://, az:// or gs:// URL. Empty means
 	// ottla.storage.url of Properties, else the directory ottla.objects in the data directory.
 	Storage string
 	// Registry is a HOST:PORT that serves the schema registry at its root, besides /registry/ on HTTP. Empty

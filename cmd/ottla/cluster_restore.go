@@ -66,7 +66,7 @@ func newClusterRestore() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	c.Flags().StringVar(&f.from, "from", "",
-		"the old cluster's store, as a `URL` (s3://BUCKET/PREFIX or file:///DIR) or a directory; required")
+		"the old cluster's store, as a `URL` (s3://, az://, gs:// or file://) or a directory; required")
 	c.Flags().StringVar(&f.data, "data", "", "the new node's data `DIR`, which must be empty or absent; required")
 	c.Flags().StringVar(&f.serve.file, "config", "",
 		"the new node's server.properties `FILE`, for the ottla.storage.* settings and node.id")

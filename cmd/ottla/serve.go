@@ -73,7 +73,7 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 	c.Flags().StringVar(&f.node.Registry, "registry", "",
 		"turn the schema registry on, and also serve it at the root of this `HOST:PORT`, such as :8081")
 	c.Flags().StringVar(&f.node.Storage, "storage", "",
-		"`URL` of the object store for tiered topics: file:///DIR or s3://BUCKET/PREFIX (default: "+
+		"`URL` of the object store for tiered topics: file:///DIR, s3://BUCKET/PREFIX, az://... or gs://... (default: "+
 			"ottla.storage.url, or else ottla.objects in the data directory)")
 	c.Flags().StringVar(&f.file, "config", "", "Kafka server.properties `FILE`")
 	c.Flags().StringArrayVar(&f.set, "set", nil,

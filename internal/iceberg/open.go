@@ -52,7 +52,7 @@ func (p *Parts) Open(store Store) (*Service, error) {
 				return p.Replicas.TableLeader(id, partition)
 			},
 		},
-		Broker: p.ID, StoreURL: store.Config.String(), Settings: p.SettingsIn, Logger: p.Logger,
+		Broker: p.ID, StoreURL: store.Config.ReaderURL(), Settings: p.SettingsIn, Logger: p.Logger,
 		Refresh: p.CatchUp,
 		Submit: func(ctx context.Context, c state.Change) error {
 			return p.Decide(ctx, decide.TableRequest(c))

@@ -2,8 +2,6 @@ package rest
 
 import (
 	"net/http"
-	"strconv"
-	"strings"
 
 	"ottla/controller/image"
 	"ottla/internal/meta/iceberg/state"
@@ -96,17 +94,10 @@ func (c *call) config() error {
 
 // storeProperties tells a reader where the store is. They are only defaults, because it may have another address
 // in the reader's network.
-func (c *call) storeProperties() object {
-	store, properties := c.o.Store, object{}
-	if region, pathStyle := store.S3Access(); region != "" && c.mayReadAny() {
-		properties["s3.region"], properties["client.region"] = region, region
-		if store.Endpoint != "" {
-			properties["s3.endpoint"] = strings.TrimRight(store.Endpoint, "/")
-			properties["s3.path-style-access"] = strconv.FormatBool(pathStyle)
-			if !pathStyle {
-				properties["s3.force-virtual-addressing"] = "true" // PyIceberg's name for it
-			}
-		}
+func (c *call) storeProperties() map[string]string {
+	properties := c.o.Store.ReaderProperties()
+	if len(properties) > 0 && !c.mayReadAny() {
+		clear(properties)
 	}
 	return properties
 }

@@ -120,7 +120,7 @@ func (c *call) checkOwner() error {
 
 // send answers with a metadata file. After an error it has written nothing.
 func (c *call) send(file state.Object) error {
-	location := table.Store{URL: c.o.Store.URL}.Location(c.publicKey(file))
+	location := table.Store{URL: c.o.Store.ReaderURL()}.Location(c.publicKey(file))
 	etag := fmt.Sprintf(`"%.16x"`, sha256.Sum256([]byte(location)))
 	if strings.Contains(c.r.Header.Get("If-None-Match"), etag) {
 		c.w.Header().Set("ETag", etag)

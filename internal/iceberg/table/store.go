@@ -23,7 +23,7 @@ var ErrCorrupt = errors.New("the file is corrupt")
 // Store is where tables are kept.
 type Store struct {
 	Bucket bucket.Bucket
-	URL    string // of the bucket's root, as in ottla.storage.url
+	URL    string // of the bucket's root, from bucket.Config.ReaderURL
 }
 
 // Location returns the address of a key for Iceberg's readers, which do not decode percent signs.

@@ -1,4 +1,5 @@
-// Package bucket stores immutable objects under keys, in an S3-compatible store or in a directory.
+// Package bucket stores immutable objects under keys, in an S3-compatible store, at Azure or Google, or in
+// a directory.
 package bucket
 
 import (

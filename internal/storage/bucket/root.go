@@ -11,7 +11,8 @@ import (
 // elsewhere, and may change when the same file system is mounted again.
 type Root struct{ device, inode uint64 }
 
-// RootOf returns the current Root of a bucket of Open. It is zero for S3, and on a file system without inodes.
+// RootOf returns the current Root of a bucket of Open. It is zero for a remote store,
+// and on a file system without inodes.
 func RootOf(ctx context.Context, b Bucket) (Root, error) {
 	s, ok := b.(*store)
 	if !ok {

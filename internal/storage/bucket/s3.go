@@ -49,12 +49,6 @@ func newS3(c Config, name, prefix string, stallTimeout time.Duration) (backend, 
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return nil, fmt.Errorf("ottla.storage.url has an invalid bucket name: %w", err)
 	}
-	if prefix != "" {
-		if !ValidKey(prefix) {
-			return nil, errors.New("the prefix in ottla.storage.url has an element that is empty or begins with a dot")
-		}
-		prefix += "/"
-	}
 	if strings.HasSuffix(name, "--x-s3") || strings.HasSuffix(name, "--xa-s3") {
 		return nil, errors.New("ottla.storage.url names a directory bucket (S3 Express One Zone), which cannot list " +
 			"objects by any prefix of their keys: use a general purpose bucket")
@@ -112,7 +106,7 @@ func parseEndpoint(text string) (*url.URL, error) {
 		return nil, errors.New("ottla.storage.endpoint must have the form https://HOST[:PORT] or http://HOST[:PORT]")
 	case strings.Trim(u.Path, "/") != "" || strings.ContainsAny(text, "?#"):
 		return nil, errors.New("ottla.storage.endpoint must not have a path or a query: " +
-			"the bucket belongs in ottla.storage.url, as in s3://BUCKET/PREFIX")
+			"the bucket belongs in ottla.storage.url")
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
 }
@@ -208,8 +202,8 @@ func (s *s3) putWith(a *attempt, key string, body io.ReaderAt, size int64, useMD
 	case err != nil || useMD5 || stored.ChecksumCRC32C == checksum:
 		return err
 	case stored.ChecksumCRC32C != "":
-		return s.errNotIntact("its CRC32C differs")
-	case s.exposed():
+		return errNotIntact(s.endpoint, "its CRC32C differs")
+	case exposed(s.endpoint):
 		return errChecksumIgnored
 	}
 	return nil
@@ -238,74 +232,24 @@ func copyInChunks(to io.Writer, from io.Reader) (int64, error) {
 
 // exposed reports whether bytes cross a network without the integrity check of TLS. Only then is MD5,
 // which costs far more CPU time than CRC32C, worth sending to a store that ignores CRC32C.
-func (s *s3) exposed() bool {
-	host := s.endpoint.Hostname()
-	return s.endpoint.Scheme == "http" && host != "localhost" && !net.ParseIP(host).IsLoopback()
+func exposed(endpoint *url.URL) bool {
+	host := endpoint.Hostname()
+	return endpoint.Scheme == "http" && host != "localhost" && !net.ParseIP(host).IsLoopback()
 }
 
 func (s *s3) get(a *attempt, key string, position int64, p []byte) error {
-	// A range cannot be empty, so an empty read asks for the byte before its position.
-	empty := len(p) == 0
-	if empty {
-		p = make([]byte, 1)
-		position--
-	}
-	var options minio.GetObjectOptions
-	first := max(position, 0)
-	options.Set("Range", fmt.Sprintf("bytes=%d-%d", first, first+int64(len(p))-1))
-	err := s.request(a, OpGet, func(ctx context.Context) error {
-		body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, options)
-		if err != nil {
-			return err
-		}
-		defer body.Close()
-		if err := checkRange(header.Get("Content-Range"), info.Size, first, int64(len(p))); err != nil {
-			return err
-		}
-		if _, err := io.ReadFull(progressReader{a, body}, p); err != nil {
-			return err
-		}
-		// The connection is reused only once the end of a chunked body has been read.
-		_, _ = body.Read(make([]byte, 1))
-		return nil
+	return getRange(position, p, func(r byteRange) error {
+		var options minio.GetObjectOptions
+		options.Set("Range", r.header())
+		return s.request(a, OpGet, func(ctx context.Context) error {
+			body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, options)
+			if err != nil {
+				return err
+			}
+			defer body.Close()
+			return r.fill(a, header, info.Size, body)
+		})
 	})
-	if position < 0 && errors.Is(err, ErrShort) {
-		return nil // an empty read of an empty object
-	}
-	return err
-}
-
-// checkRange makes sure that a response of the given length begins with the bytes that were asked for.
-func checkRange(contentRange string, length, position, size int64) error {
-	var first, last int64
-	if contentRange == "" && length >= 0 {
-		// This is the whole object.
-		if position+size > length {
-			return ErrShort
-		}
-		last = length - 1
-	} else if _, err := fmt.Sscanf(contentRange, "bytes %d-%d/", &first, &last); err != nil {
-		return errWrongRange
-	}
-	switch {
-	case first != position:
-		return errWrongRange
-	case last < position+size-1:
-		return ErrShort
-	}
-	return nil
-}
-
-type progressReader struct {
-	*attempt
-	io.Reader
-}
-
-func (r progressReader) Read(p []byte) (int, error) {
-	if err := r.progress(); err != nil {
-		return 0, err
-	}
-	return r.Reader.Read(p)
 }
 
 func (s *s3) list(prefix string) func(*attempt) (page, error) {
@@ -338,7 +282,7 @@ func (s *s3) listPage(ctx context.Context, prefix, token string) (minio.ListBuck
 	}
 	result, err := client.ListObjectsV2(s.bucket, prefix, "", token, "", maxPageKeys)
 	if err == nil && result.Name == "" {
-		err = errNotS3 // any XML document decodes as an empty list
+		err = errOtherServer // any XML document decodes as an empty list
 	}
 	return result, err
 }

@@ -52,16 +52,13 @@ func newCredentialSource(
 ) (*credentialSource, error) {
 	s := &credentialSource{lock: make(chan struct{}, 1)}
 	value := credentials.Value{SignerType: credentials.SignatureV4}
-	kind := cmp.Or(c.Credentials, "static")
+	kind, err := c.credentialsKind()
 	switch {
-	case kind != "static" && kind != "environment" && kind != "instance":
-		return nil, errors.New("ottla.storage.credentials must be static, environment or instance")
+	case err != nil:
+		return nil, err
 	case kind == "static":
 		s.accessKeyName, s.secretKeyName = "ottla.storage.access.key", "ottla.storage.secret.key"
 		value.AccessKeyID, value.SecretAccessKey = c.AccessKey, c.SecretKey
-	case c.AccessKey != "" || c.SecretKey != "":
-		return nil, fmt.Errorf("ottla.storage.access.key and ottla.storage.secret.key have no effect with "+
-			"ottla.storage.credentials=%s: remove them, or use static credentials", kind)
 	case kind == "environment":
 		s.accessKeyName, s.secretKeyName = "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"
 		value.AccessKeyID, value.SecretAccessKey = os.Getenv(s.accessKeyName), os.Getenv(s.secretKeyName)
@@ -136,7 +133,7 @@ func (s *credentialSource) refresh(ctx context.Context) error {
 	case s.lock <- struct{}{}:
 		defer func() { <-s.lock }()
 	case <-ctx.Done():
-		return fmt.Errorf("wait for the credentials of ottla.storage.credentials=instance: %w", context.Cause(ctx))
+		return fmt.Errorf("wait for the credentials of %s: %w", s.accessKeyName, context.Cause(ctx))
 	}
 	if s.current.Load() != old {
 		return nil
@@ -193,11 +190,7 @@ func (s *credentialSource) replace(ctx context.Context, used *lease, refusal err
 func (s *credentialSource) redact(text string) string {
 	if l := s.current.Load(); l != nil {
 		// The access key is no secret, unless the operator has swapped the two keys.
-		for _, secret := range []string{l.SessionToken, l.SecretAccessKey, l.AccessKeyID} {
-			if secret != "" {
-				text = strings.ReplaceAll(text, secret, "[hidden]")
-			}
-		}
+		return hide(text, l.SessionToken, l.SecretAccessKey, l.AccessKeyID)
 	}
 	return text
 }

@@ -4,17 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/url"
 	"strings"
-	"syscall"
 	"time"
 	"unicode"
 
@@ -22,7 +17,7 @@ import (
 )
 
 var (
-	errNotS3           = errors.New("the answer is not that of an S3 API")
+	errOtherServer     = errors.New("the answer is not that of a store")
 	errPlainToTLS      = errors.New("the server expects TLS")
 	errWrongRange      = errors.New("the store answered a ranged GET with other bytes than were asked for")
 	errChecksumRefused = errors.New("the store refuses the request's checksum header")
@@ -73,7 +68,7 @@ func checkResponse(method string, response *http.Response) error {
 	if response.StatusCode < http.StatusMultipleChoices {
 		html := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
 		if response.Header.Get("ETag") == "" && (html && response.ContentLength != 0 || method == http.MethodPut) {
-			return errNotS3
+			return errOtherServer
 		}
 		return nil
 	}
@@ -94,22 +89,19 @@ func checkResponse(method string, response *http.Response) error {
 	case response.StatusCode == http.StatusBadRequest && bytes.Contains(body, []byte("HTTPS")):
 		return errPlainToTLS
 	}
-	return errNotS3
+	return errOtherServer
 }
 
 // explain turns the failure of a request into one line that names the cause and the setting to check.
 func (s *s3) explain(a *attempt, op Op, r reply, err error) error {
 	var refusal minio.ErrorResponse
-	switch cause := context.Cause(a.ctx); {
+	switch {
 	case errors.Is(err, ErrShort), errors.Is(err, errWrongRange), errors.Is(err, errNoBulkDelete):
 		return err
-	case errors.Is(cause, context.DeadlineExceeded):
-		return transientError{fmt.Errorf("%s does not respond (%w): check the store, the network and "+
-			"ottla.storage.endpoint", s.endpoint, cause)}
-	case cause != nil:
-		return cause
+	case context.Cause(a.ctx) != nil:
+		return explainEnded(a, s.endpoint)
 	case r.broken != nil || !errors.As(err, &refusal):
-		return s.explainConnection(r, cmp.Or(r.broken, err))
+		return explainConnection(s.endpoint, "an S3 API", s.credentials, r.status, cmp.Or(r.broken, err))
 	}
 	if err := s.cause(op, r, refusal); err != nil {
 		return err
@@ -186,60 +178,11 @@ func (s *s3) cause(op Op, r reply, e minio.ErrorResponse) error {
 			keys.accessKeyName, permission, s.bucket, oneLine(keys.redact(e.Message)), policy)
 	case e.Code == "BadDigest", e.Code == "XAmzContentChecksumMismatch", e.Code == "IncompleteBody",
 		e.Code == "RequestTimeout":
-		return s.errNotIntact(e.Code)
+		return errNotIntact(s.endpoint, e.Code)
 	case e.Code == "SlowDown":
 		return transientError{fmt.Errorf("the store at %s is throttling requests (SlowDown)", s.endpoint)}
 	}
 	return nil
-}
-
-func (s *s3) errNotIntact(evidence string) error {
-	return transientError{fmt.Errorf("the request did not reach %s intact (%s): check the network",
-		s.endpoint, evidence)}
-}
-
-// explainConnection explains a failure without an S3 error.
-func (s *s3) explainConnection(r reply, err error) error {
-	if urlErr := (*url.Error)(nil); errors.As(err, &urlErr) {
-		err = urlErr.Err
-	}
-	var (
-		certificate *tls.CertificateVerificationError
-		dns         *net.DNSError
-	)
-	text := oneLine(s.credentials.redact(err.Error()))
-	switch {
-	case errors.Is(err, errPlainToTLS), strings.Contains(text, `malformed HTTP response "\x15\x03`):
-		return fmt.Errorf("%s expects TLS: use https:// in ottla.storage.endpoint", s.endpoint.Host)
-	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, http.ErrSchemeMismatch):
-		return fmt.Errorf("%s does not speak TLS: use http:// in ottla.storage.endpoint, or correct its port",
-			s.endpoint.Host)
-	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("the certificate of %s is signed by an unknown authority: set the environment variable "+
-			"SSL_CERT_FILE to a file with that authority's certificate", s.endpoint)
-	case errors.As(err, &certificate):
-		return fmt.Errorf("the certificate of %s is not valid (%s): check ottla.storage.endpoint",
-			s.endpoint, oneLine(certificate.Err.Error()))
-	case errors.As(err, &dns) && dns.IsNotFound:
-		return fmt.Errorf("host %s is unknown: check ottla.storage.endpoint and ottla.storage.region", dns.Name)
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return transientError{fmt.Errorf("%s refuses connections: start the store, or correct ottla.storage.endpoint",
-			s.endpoint)}
-	case errors.Is(err, errNotS3) && busy(r.status):
-		return transientError{fmt.Errorf("the store at %s is unavailable (HTTP %d)", s.endpoint, r.status)}
-	case errors.Is(err, errNotS3), strings.Contains(text, "malformed HTTP"):
-		return fmt.Errorf("%s does not answer like an S3 API%s: check the host, port and scheme in "+
-			"ottla.storage.endpoint", s.endpoint, statusNote(r.status))
-	}
-	return transientError{fmt.Errorf("the request to %s failed (%s): check the store, the network and "+
-		"ottla.storage.endpoint", s.endpoint, text)}
-}
-
-func statusNote(status int) string {
-	if status == 0 {
-		return ""
-	}
-	return fmt.Sprintf(" (HTTP %d)", status)
 }
 
 // oneLine makes a server's text fit for a log line.

@@ -90,7 +90,7 @@ func TestOpenRefusesBadSettingsWithoutShowingSecrets(t *testing.T) {
 		{config{URL: "s3://logs/prod?key=" + secret}, "must not have a query"},
 		{config{URL: "s3://logs/%" + secret}, "is not a URL"},
 		{config{URL: "https://host/" + secret}, "ottla.storage.endpoint"},
-		{config{URL: "gs://" + secret}, "no supported scheme"},
+		{config{URL: "ftp://" + secret}, "no supported scheme"},
 		{config{URL: "/var/" + secret}, "file:///DIR"},
 		{config{URL: "file://var/objects"}, "three slashes"},
 		{config{URL: "s3://host:9000/logs"}, "the bucket's name"},
