@@ -193,16 +193,16 @@ faults:
 skew:
 	$(GO) test -v -count=1 -timeout 30m -tags skew ./integration/skew $(SKEW)
 
-# Tiered storage and restore on real processes, with SeaweedFS as the S3 store (needs the programs that
-# `.ci/install verify` installs). STORAGE='-run TestStorage/restore' chooses cases.
+# Tiered storage and restore on real processes, with STORE=seaweedfs (the default), minio or azurite (needs the programs
+# that `.ci/install verify` installs). STORAGE='-run TestStorage/restore' chooses cases.
 storage: build
-	$(GO) test -v -vet=off -count=1 -timeout 15m -parallel 4 -tags storage ./integration/seaweed ./integration/storage \
-		-skip Diskless $(STORAGE)
+	TEST_STORE=$(STORE) $(GO) test -v -vet=off -count=1 -timeout 15m -parallel 4 -tags storage \
+		./integration/seaweed ./integration/storage -skip Diskless $(STORAGE)
 
 # Diskless topics on real processes: franz-go's tests, Kafka Streams, and kills, outages and a restore on SeaweedFS
 # (needs Linux, and what `make storage` needs). DISKLESS='-run DisklessCases/racks' chooses cases.
 diskless: build
-	$(GO) test -v -vet=off -count=1 -timeout 20m -p 1 -parallel 4 -tags clients,franzgo,storage \
+	TEST_STORE=$(STORE) $(GO) test -v -vet=off -count=1 -timeout 20m -p 1 -parallel 4 -tags clients,franzgo,storage \
 		./integration/franzgo ./integration/clients ./integration/storage -run Diskless $(DISKLESS)
 
 # Iceberg tables of real processes, read by pyiceberg, DuckDB, ClickHouse and Spark (needs SeaweedFS, Java, Maven and

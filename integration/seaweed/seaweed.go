@@ -1,10 +1,9 @@
-// Package seaweed starts SeaweedFS as an S3 store for tests. The server and its clients use only loopback
-// addresses and static credentials.
+// Package seaweed starts an object store for tests: SeaweedFS, or else MinIO or Azurite. The server and its clients
+// use only loopback addresses and static credentials.
 package seaweed
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -31,7 +30,7 @@ const (
 	Region    = "us-east-1"
 	AccessKey = "test-access-key"
 	SecretKey = "test-secret-key"
-	// ReaderAccessKey, with SecretKey, may only read and list.
+	// ReaderAccessKey, with SecretKey, may only read and list. Azurite has no such key.
 	ReaderAccessKey = "test-reader-key"
 )
 
@@ -41,10 +40,11 @@ const identities = `{"identities": [
 	{"name": "reader", "credentials": [{"accessKey": "` + ReaderAccessKey + `", "secretKey": "` + SecretKey + `"}],
 	 "actions": ["Read", "List"]}]}`
 
-// Server is a running SeaweedFS with an empty bucket named Bucket.
+// Server is a running store with an empty bucket named Bucket.
 type Server struct {
-	Address  string // HOST:PORT of the S3 API
-	Endpoint string // http://HOST:PORT
+	Kind     Kind
+	Address  string // HOST:PORT of the store's API
+	Endpoint string // http://HOST:PORT, and for Azurite /ACCOUNT
 
 	process *process.Process
 	ports   map[string]string // by flag
@@ -98,7 +98,7 @@ func Launch(ctx context.Context, dir string) (*Server, error) {
 
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	s := &Server{Address: addresses[0], Endpoint: "http://" + addresses[0], ports: ports}
+	s := &Server{Kind: SeaweedFS, Address: addresses[0], Endpoint: "http://" + addresses[0], ports: ports}
 	if s.process, err = process.Start(ctx, cmd, s.Address); err != nil {
 		return nil, fmt.Errorf("start SeaweedFS: %w", err)
 	}
@@ -132,24 +132,29 @@ func (s *Server) Catalog(t testing.TB) string {
 // Kill ends the server.
 func (s *Server) Kill() { s.process.Kill() }
 
-// find looks for the program in $OTTLA_WEED, the repository's bin/tools/bin and the PATH.
+// find looks for SeaweedFS in $OTTLA_WEED, and then among the tools.
 func find() (string, error) {
 	if weed := os.Getenv("OTTLA_WEED"); weed != "" {
 		return filepath.Abs(weed)
 	}
+	return findTool("weed")
+}
+
+// findTool looks for a program in the repository's bin/tools/bin and the PATH.
+func findTool(name string) (string, error) {
 	dir, err := os.Getwd()
 	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			if weed, err := exec.LookPath(filepath.Join(dir, "bin/tools/bin/weed")); err == nil {
-				return weed, nil
+			if program, err := exec.LookPath(filepath.Join(dir, "bin/tools/bin", name)); err == nil {
+				return program, nil
 			}
 			break
 		}
 	}
-	if weed, err := exec.LookPath("weed"); err == nil {
-		return weed, nil
+	if program, err := exec.LookPath(name); err == nil {
+		return program, nil
 	}
-	return "", errors.New("SeaweedFS is not installed: run `.ci/install verify`, or set OTTLA_WEED to `weed`'s path")
+	return "", fmt.Errorf("%s is not installed: run `.ci/install verify`", name)
 }
 
 // createBucket returns once the bucket takes objects.
@@ -190,6 +195,12 @@ func (s *Server) createBucket(ctx context.Context) error {
 
 // Config returns the configuration of a store under the given prefix, whose client can dial only loopback.
 func (s *Server) Config(prefix string) bucket.Config {
+	if s.Kind == Azurite {
+		return bucket.Config{
+			URL: "az://" + Bucket + "/" + prefix, Endpoint: s.Endpoint,
+			Credentials: "static", AccessKey: azureAccount, SecretKey: AzureKey(SecretKey), Dial: Dial,
+		}
+	}
 	return bucket.Config{
 		URL: "s3://" + Bucket + "/" + prefix, Endpoint: s.Endpoint, Region: Region,
 		Credentials: "static", AccessKey: AccessKey, SecretKey: SecretKey, Dial: Dial,

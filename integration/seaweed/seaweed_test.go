@@ -28,8 +28,8 @@ func open(t *testing.T, c bucket.Config) bucket.Bucket {
 	return b
 }
 
-func TestSeaweedFS(t *testing.T) {
-	server := seaweed.Start(t)
+func TestStore(t *testing.T) {
+	server := seaweed.StartChosen(t)
 	t.Run("conformance", func(t *testing.T) {
 		neighbor := open(t, server.Config("some/prefix2"))
 		if err := bucket.PutBytes(t.Context(), neighbor, "key", []byte("another cluster's")); err != nil {
@@ -37,6 +37,14 @@ func TestSeaweedFS(t *testing.T) {
 		}
 		buckettest.CheckConformance(t, open(t, server.Config("some/prefix")))
 	})
+	if server.Kind == seaweed.MinIO {
+		// With an HMAC key, Google's XML API takes the same requests as an S3 store.
+		t.Run("conformance of the client for Google", func(t *testing.T) {
+			c := server.Config("")
+			c.URL, c.Region = "gs://"+seaweed.Bucket+"/google", ""
+			buckettest.CheckConformance(t, open(t, c))
+		})
+	}
 	t.Run("wrong settings are named", func(t *testing.T) { wrongSettings(t, server) })
 	t.Run("corruption in transit is refused", func(t *testing.T) { corruptionInTransit(t, server) })
 	t.Run("one of many clusters gets the prefix", func(t *testing.T) { racingClusters(t, server) })
@@ -44,12 +52,22 @@ func TestSeaweedFS(t *testing.T) {
 }
 
 func wrongSettings(t *testing.T, server *seaweed.Server) {
-	for want, change := range map[string]func(*bucket.Config){
+	missingURL, missingCause := "s3://missing/wrong", "bucket missing does not exist"
+	changes := map[string]func(*bucket.Config){
 		"check ottla.storage.access.key": func(c *bucket.Config) { c.AccessKey = "wrong" },
 		"check ottla.storage.secret.key": func(c *bucket.Config) { c.SecretKey = "wrong" },
 		"use http://":                    func(c *bucket.Config) { c.Endpoint = "https://" + server.Address },
 		"needs s3:PutObject":             func(c *bucket.Config) { c.AccessKey = seaweed.ReaderAccessKey },
-	} {
+	}
+	if server.Kind == seaweed.Azurite {
+		missingURL, missingCause = "az://missing/wrong", "container missing does not exist"
+		withTLS := server.EndpointAt("https://" + server.Address)
+		changes = map[string]func(*bucket.Config){
+			"check ottla.storage.secret.key": func(c *bucket.Config) { c.SecretKey = seaweed.AzureKey("wrong") },
+			"use http://":                    func(c *bucket.Config) { c.Endpoint = withTLS },
+		}
+	}
+	for want, change := range changes {
 		c := server.Config("wrong")
 		change(&c)
 		err := bucket.PutBytes(t.Context(), open(t, c), "key", []byte("x"))
@@ -58,11 +76,11 @@ func wrongSettings(t *testing.T, server *seaweed.Server) {
 		}
 	}
 	c := server.Config("wrong")
-	c.URL = "s3://missing/wrong"
+	c.URL = missingURL
 	b := open(t, c)
 	_, idErr := prefix.EnsureID(t.Context(), b)
 	for _, err := range []error{b.Get(t.Context(), "key", 0, make([]byte, 1)), idErr} {
-		if errors.Is(err, bucket.ErrNotFound) || !strings.Contains(fmt.Sprint(err), "bucket missing does not exist") {
+		if errors.Is(err, bucket.ErrNotFound) || !strings.Contains(fmt.Sprint(err), missingCause) {
 			t.Errorf("with a missing bucket: %v", err)
 		}
 	}
@@ -79,7 +97,7 @@ func (c *changing) ReadAt(p []byte, _ int64) (int, error) {
 func corruptionInTransit(t *testing.T, server *seaweed.Server) {
 	// The client takes the store for a remote one, and still dials only the test's server.
 	c := server.Config("corrupt")
-	c.Endpoint = "http://store.test"
+	c.Endpoint = server.EndpointAt("http://store.test")
 	c.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return seaweed.Dial(ctx, network, server.Address)
 	}
@@ -117,7 +135,7 @@ func outage(t *testing.T, server *seaweed.Server) {
 	proxy := seaweed.NewProxy(t, server.Address)
 	proxy.SetLatency(time.Millisecond)
 	c := server.Config("outage")
-	c.Endpoint, c.Metrics = proxy.Endpoint, bucket.NewMetrics(nil)
+	c.Endpoint, c.Metrics = server.EndpointAt(proxy.Endpoint), bucket.NewMetrics(nil)
 	put := func(c bucket.Config) error { return bucket.PutBytes(t.Context(), open(t, c), "key", []byte("x")) }
 
 	proxy.Stall()

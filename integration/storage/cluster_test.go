@@ -38,7 +38,7 @@ func newCluster(t *testing.T, server *seaweed.Server, prefix string) *cluster {
 		env: seaweed.LoopbackOnly(t), secret: filepath.Join(t.TempDir(), "cluster.secret"),
 	}
 	maps.Copy(c.settings, map[string]string{
-		"ottla.storage.endpoint": c.proxy.Endpoint, "ottla.storage.journal.interval.ms": "500",
+		"ottla.storage.endpoint": server.EndpointAt(c.proxy.Endpoint), "ottla.storage.journal.interval.ms": "500",
 		"ottla.storage.delete.delay.ms": "1000", "log.retention.check.interval.ms": "500",
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3",
 		"transaction.state.log.num.partitions": "3", "share.coordinator.state.topic.num.partitions": "3",
@@ -115,7 +115,8 @@ func (c *cluster) argsOf(n *process.Node) []string {
 func (c *cluster) checkNoSecret(text string) {
 	c.t.Helper()
 	for _, name := range []string{"ottla.storage.access.key", "ottla.storage.secret.key"} {
-		if strings.Contains(text, c.settings[name]) {
+		isAccountName := c.server.Kind == seaweed.Azurite && name == "ottla.storage.access.key" // part of the endpoint
+		if !isAccountName && strings.Contains(text, c.settings[name]) {
 			c.t.Errorf("the value of %s is in:\n%s", name, text)
 		}
 	}

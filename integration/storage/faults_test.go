@@ -132,14 +132,31 @@ func expectStorageError(t *testing.T, cl *kgo.Client) {
 	}
 }
 
-func wrongSettingsGetOneLine(t *testing.T, c *cluster) {
-	for _, wrong := range []struct{ name, value, cause string }{
-		{"endpoint", "http://" + c.FreeAddress(), "refuses connections.*ottla.storage.endpoint"},
+type wrongSetting struct{ name, value, cause string }
+
+// wrongSettings returns the mistakes that only a request to the store reveals.
+func (c *cluster) wrongSettings() []wrongSetting {
+	endpoint := wrongSetting{
+		"endpoint", c.server.EndpointAt("http://" + c.FreeAddress()), "refuses connections.*ottla.storage.endpoint",
+	}
+	if c.server.Kind == seaweed.Azurite {
+		return []wrongSetting{
+			endpoint,
+			{"url", "az://absent/prefix", "container absent does not exist"},
+			{"secret.key", seaweed.AzureKey("another-secret-key"), "access denied: check ottla.storage.secret.key"},
+		}
+	}
+	return []wrongSetting{
+		endpoint,
 		{"url", "s3://absent/prefix", "bucket absent does not exist"},
 		{"access.key", "another-access-key", "does not know the access key"},
 		{"secret.key", "another-secret-key", "the secret key does not match"},
 		{"access.key", seaweed.ReaderAccessKey, "access denied"},
-	} {
+	}
+}
+
+func wrongSettingsGetOneLine(t *testing.T, c *cluster) {
+	for _, wrong := range c.wrongSettings() {
 		t.Run(wrong.name, func(t *testing.T) {
 			c := c.another(t)
 			c.settings["ottla.storage."+wrong.name] = wrong.value

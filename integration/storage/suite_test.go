@@ -31,9 +31,9 @@ type testCase struct {
 	run  func(*testing.T, *cluster)
 }
 
-// runCases runs all cases on one SeaweedFS, each under a prefix of its own.
+// runCases runs all cases on one store, each under a prefix of its own.
 func runCases(t *testing.T, cases []testCase) {
-	store := seaweed.Start(t)
+	store := seaweed.StartChosen(t)
 	for _, test := range cases {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
