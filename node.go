@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 
+	"ottla/internal/base/local"
 	"ottla/internal/node"
 	"ottla/protocol"
 )
@@ -30,6 +31,11 @@ type runningNode interface {
 	ID() protocol.BrokerID
 	Done() <-chan struct{}
 	Close(context.Context) error
+	LocalAdmin() (local.Admin, error)
+}
+
+func init() {
+	local.AdminOf = func(n any) (local.Admin, error) { return n.(*Node).running.LocalAdmin() }
 }
 
 // settings promotes Config and its fields to Node.

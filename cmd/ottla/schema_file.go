@@ -99,6 +99,10 @@ func parseReference(text string) (api.Reference, bool) {
 
 // readSchemaText returns a file as UTF-8 with line feeds, so that a schema is the same from every editor.
 func readSchemaText(name string, in io.Reader) (string, error) {
+	return readTextFile(name, in, schema.MaxTextBytes)
+}
+
+func readTextFile(name string, in io.Reader, maxBytes int) (string, error) {
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
@@ -107,14 +111,14 @@ func readSchemaText(name string, in io.Reader) (string, error) {
 		defer file.Close()
 		in = file
 	}
-	text, err := io.ReadAll(io.LimitReader(decodeText(bufio.NewReader(in)), schema.MaxTextBytes+1))
+	text, err := io.ReadAll(io.LimitReader(decodeText(bufio.NewReader(in)), int64(maxBytes)+1))
 	switch {
 	case errors.Is(err, errNeedsRaw):
 		return "", errors.New("its text is not in the encoding of its byte order mark; save it as UTF-8")
 	case err != nil:
 		return "", err
-	case len(text) > schema.MaxTextBytes:
-		return "", fmt.Errorf("it has more than %d bytes", schema.MaxTextBytes)
+	case len(text) > maxBytes:
+		return "", fmt.Errorf("it has more than %d bytes", maxBytes)
 	case len(bytes.TrimSpace(text)) == 0:
 		return "", errors.New("it is empty")
 	case !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0:

@@ -25,6 +25,7 @@ type serveFlags struct {
 	nodeID     int32
 	secretFile string
 	file       string
+	applyFile  string
 	set        []string
 	logLevel   string
 	logJSON    bool
@@ -78,6 +79,8 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 	c.Flags().StringVar(&f.file, "config", "", "Kafka server.properties `FILE`")
 	c.Flags().StringArrayVar(&f.set, "set", nil,
 		"set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable")
+	c.Flags().StringVar(&f.applyFile, "apply", "",
+		"YAML `FILE` of topics, users and more to apply at each start, as \"ottla apply\" does without flags")
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
 	c.Flags().BoolVar(&f.logJSON, "log-json", false, "write the log as JSON lines")
 	c.Flags().BoolVar(&f.kafkaReady, "print-kafka-ready", false,
@@ -169,6 +172,10 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	if c.Flags().Changed("node-id") {
 		f.node.NodeID = &f.nodeID
 	}
+	wanted, err := f.fileToApply(c)
+	if err != nil {
+		return err
+	}
 	if err := tuneThreads(); err != nil {
 		logger.Warn("cannot tune thread scheduling; the node may use more CPU", "error", err)
 	}
@@ -188,6 +195,11 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	stopApplying, err := applyAtStart(c.Context(), n, wanted)
+	if err != nil {
+		return errors.Join(err, n.Close(c.Context()))
+	}
+	defer stopApplying()
 	fmt.Fprintf(c.OutOrStdout(), "listening on %s\n", n.Addr())
 	if a := n.HTTPAddr(); a != nil {
 		fmt.Fprintf(c.OutOrStdout(), "http on %s\n", a)

@@ -15,6 +15,7 @@ package handlers
 // With protocol.ContactTag, a broker also says whether it is in contact with the quorum (contact.go).
 // protocol.RegistryTag carries a request to the schema registry (10008_registry.go).
 // protocol.MirrorStatusTag and protocol.MirrorCommandTag carry requests about mirrors (mirrors.go).
+// standing.Tag asks who the caller is, or compares a password (standing.go).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,7 +29,7 @@ const brokerEndpoints, controllerEndpoints = 1, 2
 func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = operationsNotAsked
-	if r.tellReport(req, resp) || r.answerInquiry(req, resp) {
+	if r.tellReport(req, resp) || r.answerInquiry(req, resp) || r.tellStanding(req, resp) {
 		return resp
 	}
 	if r.tellTieredTopics(req, resp) || r.tellMirroredTopics(req, resp) {

@@ -17,8 +17,8 @@ import (
 	"ottla/internal/meta/accesskey"
 )
 
-// scramIterations is what Kafka's own tools choose.
-const scramIterations = 4096
+// ScramIterations is what Kafka's own tools choose.
+const ScramIterations = 4096
 
 // ParseMechanism reads SCRAM-SHA-256 or SCRAM-SHA-512, in any case.
 func ParseMechanism(name string) (kadm.ScramMechanism, bool) {
@@ -100,9 +100,9 @@ func CreateUser(ctx context.Context, cl *kgo.Client, name, password string,
 		return false, fmt.Errorf(`cannot create user %s: it exists; "ottla user set-password" changes its password`, name)
 	}
 	for _, m := range mechanisms {
-		credentials = append(credentials, kadm.CredInfo{Mechanism: m, Iterations: scramIterations})
+		credentials = append(credentials, kadm.CredInfo{Mechanism: m, Iterations: ScramIterations})
 	}
-	return storePassword(ctx, cl, name, password, credentials)
+	return StorePassword(ctx, cl, name, password, credentials)
 }
 
 // SetPassword changes the password for all mechanisms of a user. inForce is as for CreateUser.
@@ -118,11 +118,11 @@ func SetPassword(ctx context.Context, cl *kgo.Client, name, password string) (in
 		}
 		return false, errNoUser("change the password of", name)
 	}
-	return storePassword(ctx, cl, name, password, credentials)
+	return StorePassword(ctx, cl, name, password, credentials)
 }
 
-// storePassword sends a request for each mechanism, because Kafka refuses one that names a user twice.
-func storePassword(ctx context.Context, cl *kgo.Client, name, password string,
+// StorePassword sends a request for each mechanism, because Kafka refuses one that names a user twice.
+func StorePassword(ctx context.Context, cl *kgo.Client, name, password string,
 	credentials []kadm.CredInfo) (inForce bool, _ error) {
 	for _, info := range credentials {
 		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{
@@ -151,17 +151,18 @@ func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
 	case len(keys)+len(credentials) == 0:
 		return errNoUser("delete user", name)
 	case len(keys) == 0:
-		return deletePasswords(ctx, cl, name, credentials)
+		return DeletePasswords(ctx, cl, name, credentials)
 	}
 	// The keys go first: a user who deletes itself still needs its password to ask the other brokers.
 	err = changeAccessKeys(ctx, cl, "delete the access keys of "+name, accesskey.Change{User: name, Delete: true})
 	if err != nil && !errors.Is(err, ErrUnconfirmed) {
 		return err
 	}
-	return cmp.Or(deletePasswords(ctx, cl, name, credentials), err)
+	return cmp.Or(DeletePasswords(ctx, cl, name, credentials), err)
 }
 
-func deletePasswords(ctx context.Context, cl *kgo.Client, name string, credentials []kadm.CredInfo) error {
+// DeletePasswords deletes the given credentials of a user.
+func DeletePasswords(ctx context.Context, cl *kgo.Client, name string, credentials []kadm.CredInfo) error {
 	for _, info := range credentials {
 		deletion := []kadm.DeleteSCRAM{{User: name, Mechanism: info.Mechanism}}
 		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, deletion, nil)

@@ -59,7 +59,7 @@ type CreatedQueue struct {
 // exist, and sets the group's configs. A new queue starts at the earliest offset, and its dead letters
 // hold whole records. A queue that exists keeps its position and the configs that spec does not name.
 func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQueue, error) {
-	created, err := planQueue(ctx, cl, spec)
+	created, err := PlanQueue(ctx, cl, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +92,8 @@ func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQ
 	return created, created.ensureGroup(ctx, cl)
 }
 
-// planQueue chooses the topics and configs, and refuses a queue that could not work.
-func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQueue, error) {
+// PlanQueue chooses the topics and configs, and refuses a queue that could not work.
+func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQueue, error) {
 	refuse := func(format string, args ...any) (*CreatedQueue, error) {
 		return nil, fmt.Errorf("cannot create queue %s: %s", spec.Name, fmt.Sprintf(format, args...))
 	}
@@ -284,7 +284,7 @@ func (c *CreatedQueue) listFirstOffsets(ctx context.Context, adm *kadm.Client) (
 // DeleteQueue deletes a share group without members, its configs and the position of its redrive. The
 // topics stay.
 func DeleteQueue(ctx context.Context, cl *kgo.Client, name string) error {
-	q, err := describeWithConfigs(ctx, cl, name)
+	q, err := DescribeWithConfigs(ctx, cl, name)
 	if err != nil {
 		return err
 	}
@@ -318,10 +318,11 @@ func SetGroupConfigs(ctx context.Context, cl *kgo.Client, group string, configs 
 
 func alterGroupConfigs(ctx context.Context, cl *kgo.Client, group string, configs map[string]*string, dry bool) error {
 	return admin.Cannot("configure group "+group,
-		alterConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, configs, dry), "")
+		AlterConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, configs, dry), "")
 }
 
-func alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, name string,
+// AlterConfigs sets configs of any resource, and deletes those whose value is nil.
+func AlterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, name string,
 	configs map[string]*string, validateOnly bool) error {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for _, config := range slices.Sorted(maps.Keys(configs)) {
@@ -350,7 +351,8 @@ func (q *Queue) fillConfigs(ctx context.Context, cl *kgo.Client) (err error) {
 	return err
 }
 
-func describeWithConfigs(ctx context.Context, cl *kgo.Client, name string) (*Queue, error) {
+// DescribeWithConfigs returns a queue's members, topics and configs, without asking its leaders.
+func DescribeWithConfigs(ctx context.Context, cl *kgo.Client, name string) (*Queue, error) {
 	q, err := describeShareGroup(ctx, cl, name)
 	if err != nil {
 		return nil, err
@@ -368,7 +370,7 @@ func ConfigsOfQueues(ctx context.Context, cl *kgo.Client, topic string) (configs
 		return nil, false
 	}
 	for _, g := range groups {
-		q, err := describeWithConfigs(ctx, cl, g.Group)
+		q, err := DescribeWithConfigs(ctx, cl, g.Group)
 		if err != nil {
 			return nil, false
 		}

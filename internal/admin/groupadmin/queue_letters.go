@@ -76,7 +76,7 @@ func ParseLetterID(text string) (id LetterID, ok bool) {
 
 // openDeadLetters returns a queue that has a dead-letter topic.
 func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, error) {
-	q, err := describeWithConfigs(ctx, cl, name)
+	q, err := DescribeWithConfigs(ctx, cl, name)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 // AddDeadLetterTopic gives a queue the default dead-letter topic. Unlike CreateQueue, it leaves the
 // group's topics and its other configs alone.
 func AddDeadLetterTopic(ctx context.Context, cl *kgo.Client, name string) (*CreatedQueue, error) {
-	q, err := describeWithConfigs(ctx, cl, name)
+	q, err := DescribeWithConfigs(ctx, cl, name)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ func CreateTopic(ctx context.Context, cl *kgo.Client, topic string, partitions i
 // SetTopicConfigs sets configs of a topic, and deletes those whose value is nil.
 func SetTopicConfigs(ctx context.Context, cl *kgo.Client, topic string, configs map[string]*string) error {
 	return admin.Cannot("configure topic "+topic,
-		alterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, configs, false), "")
+		AlterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, configs, false), "")
 }
 
 // CheckGroupConfigs returns the error that SetGroupConfigs would return.

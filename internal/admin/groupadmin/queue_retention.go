@@ -86,7 +86,7 @@ func (r QueueRetention) CreateQueue(ctx context.Context, cl *kgo.Client, spec Qu
 
 // validate refuses a retention that the queue's topic cannot have, before anything is created.
 func (r QueueRetention) validate(ctx context.Context, cl *kgo.Client, spec QueueSpec) error {
-	plan, err := planQueue(ctx, cl, spec)
+	plan, err := PlanQueue(ctx, cl, spec)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func maxMessageBytes(ctx context.Context, cl *kgo.Client, topic string) (int, er
 
 func (r QueueRetention) set(ctx context.Context, cl *kgo.Client, topic string, validateOnly bool) error {
 	return admin.Cannot("configure topic "+topic,
-		alterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, r, validateOnly), "")
+		AlterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, r, validateOnly), "")
 }
 
 // warnOfConsumerGroups names the consumer groups of the queue's topic, as far as the caller may see them.

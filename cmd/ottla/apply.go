@@ -1,0 +1,136 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/admin/apply"
+)
+
+type applyFlags struct {
+	apply.Options
+	files  []string
+	dryRun bool
+	out    output
+}
+
+func newApply() *cobra.Command {
+	var to connection
+	var f applyFlags
+	c := &cobra.Command{
+		Use:   "apply",
+		Short: "Make the cluster match a YAML file",
+		Long: `Make the cluster match a YAML file with the sections cluster, topics, queues, users, acls, quotas
+and schemas. "ottla export" writes such a file. The smallest one is:
+
+  topics:
+    - {name: orders, partitions: 6, configs: {retention.ms: 7d}}
+
+The whole file is checked before anything changes. Nothing is deleted without --prune, and a change
+that can lose records needs --allow-data-loss.`,
+		Example: "  ottla apply -f cluster.yaml --dry-run\n  ottla apply -f cluster.yaml --prune",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if len(f.files) != 1 {
+				return usageErrorf(c, "give one file with --file; it may have several YAML documents")
+			}
+			file, err := readApplyFile(c, f.files[0])
+			if err != nil {
+				return err
+			}
+			return to.use(c, func(cl *kgo.Client) error { return f.run(c, cl, file) })
+		},
+	}
+	to.flag(c)
+	c.Flags().StringArrayVarP(&f.files, "file", "f", nil, "the YAML `FILE`, or - for standard input")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "check the file and print the changes, without making them")
+	c.Flags().BoolVar(&f.Prune, "prune", false, "delete the entries and configs that the file's sections leave out")
+	c.Flags().BoolVar(&f.AllowDataLoss, "allow-data-loss", false,
+		"allow changes that can lose records, such as deleting a topic or shortening its retention")
+	f.out.flag(c)
+	return c
+}
+
+func readApplyFile(c *cobra.Command, name string) (*apply.File, error) {
+	const maxBytes = 32 << 20
+	shown := name
+	if name == "-" {
+		shown = "stdin"
+	}
+	text, err := interruptibly(c.Context(), func() (string, error) {
+		return readTextFile(name, c.InOrStdin(), maxBytes)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", cell(shown), err)
+	}
+	return apply.Parse(shown, text, apply.Sources{
+		Variable:   os.Getenv,
+		Password:   func(path string) (string, error) { return readSecret(path, nil) },
+		Schema:     func(path string) (string, error) { return readSchemaText(path, nil) },
+		SchemaType: guessSchemaType,
+	})
+}
+
+func (f *applyFlags) run(c *cobra.Command, cl *kgo.Client, file *apply.File) error {
+	plan, err := apply.NewPlan(c.Context(), cl, file, f.Options)
+	if err != nil {
+		return err
+	}
+	warnEach(c, plan.Warnings)
+	shown := []*apply.Change{}
+	show := func(change *apply.Change) {
+		shown = append(shown, change)
+		if !f.out.json() {
+			fmt.Fprintln(c.OutOrStdout(), change)
+		}
+	}
+	verb := "made"
+	if f.dryRun {
+		for _, change := range plan.Changes {
+			show(change)
+		}
+		verb, err = "would make", plan.Refusal()
+	} else {
+		err = plan.Run(c.Context(), show)
+	}
+	switch {
+	case f.out.json():
+		return errors.Join(err, f.out.value(c, shown))
+	case err != nil:
+		return err
+	case len(shown) == 0:
+		fmt.Fprintln(c.OutOrStdout(), "nothing to change")
+	default:
+		fmt.Fprintln(c.OutOrStdout(), verb, admin.Quantity(len(shown), "change"))
+	}
+	return nil
+}
+
+func newExport() *cobra.Command {
+	var to connection
+	c := &cobra.Command{
+		Use:   "export",
+		Short: `Print the cluster's topics, users and settings as a file for "ottla apply"`,
+		Long: `Print the cluster's configs, topics, queues, users, ACLs, quotas and schemas as a file for
+"ottla apply". The file has no secrets: it names a variable for each user's password. The command
+fails if you may not see everything.`,
+		Example: "  ottla export > cluster.yaml",
+		Args:    cobra.NoArgs,
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
+			text, warnings, err := apply.Export(c.Context(), cl)
+			if err != nil {
+				return err
+			}
+			warnEach(c, warnings)
+			_, err = fmt.Fprint(c.OutOrStdout(), text)
+			return err
+		}),
+	}
+	to.flag(c)
+	return c
+}

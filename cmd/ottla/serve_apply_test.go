@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"ottla"
+)
+
+// startWith does for a running node what serve does for --apply, and returns the log of that.
+func startWith(t *testing.T, n *ottla.Node, text string) string {
+	c := &cobra.Command{}
+	c.SetContext(t.Context())
+	file, err := readApplyFile(c, yamlFile(t, text))
+	if err != nil {
+		return err.Error()
+	}
+	var log strings.Builder
+	n.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	stop, err := applyAtStart(t.Context(), n, file)
+	if err != nil {
+		return err.Error()
+	}
+	stop()
+	return log.String()
+}
+
+func TestServeChecksItsFileBeforeItStarts(t *testing.T) {
+	data := filepath.Join(t.TempDir(), "data")
+	_, err := run(t.Context(), nil, "serve", "--data", data, "--listen", "127.0.0.1:0", "--http", "",
+		"--apply", yamlFile(t, "topic: []"))
+	if _, missing := os.Stat(data); err == nil || !strings.Contains(err.Error(), "c.yaml:1:") || missing == nil {
+		t.Errorf("got %v, and %v for the data directory", err, missing)
+	}
+}
+
+func TestServeAppliesOnASecuredNodeAndOutlivesDrift(t *testing.T) {
+	t.Parallel()
+	b, n := startSecuredNode(t, nil, "")
+	expectInOrder(t, startWith(t, n, wholeFile), "applied the file")
+	b.must(b.as("alice", "first-secret", "topic describe orders")...)
+	expectInOrder(t, startWith(t, n, wholeFile), "changes=0")
+	b.admin("topic alter orders -p 4")
+	expectInOrder(t, startWith(t, n, wholeFile), "the node keeps running", "cannot shrink")
+}
+
+func TestNodesOfANewClusterApplyOneFileTogether(t *testing.T) {
+	var addresses []string
+	var listeners []net.Listener
+	for range 3 {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		listeners, addresses = append(listeners, l), append(addresses, l.Addr().String())
+	}
+	var starting sync.WaitGroup
+	for i, l := range listeners {
+		data := t.TempDir()
+		starting.Go(func() {
+			n, err := ottla.Start(t.Context(), ottla.Config{
+				Data: data, Listen: addresses[i], Advertise: addresses[i], NodeID: new(int32(i + 1)), Join: addresses,
+				BootstrapExpect: 3, Secret: strings.Repeat("s", 32), Logger: slog.New(slog.DiscardHandler),
+				Properties: map[string]string{"controlled.shutdown.enable": "false"},
+				ListenFunc: func(context.Context, string, string) (net.Listener, error) { return l, nil },
+			})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			t.Cleanup(func() {
+				if err := n.Close(context.Background()); err != nil {
+					t.Error(err)
+				}
+			})
+			if log := startWith(t, n, fileWithoutACLs); !strings.Contains(log, "applied the file") {
+				t.Error(log)
+			}
+		})
+	}
+	starting.Wait()
+	b := broker{address: addresses[0]}
+	b.prints(t, applying(t, fileWithoutACLs), "nothing to change")
+	if out := b.ottla(t, "", "export"); strings.Count(out, "replication-factor: 3") != 6 {
+		t.Error(out)
+	}
+	fewer := applying(t, "topics: [{name: orders, partitions: 4, replication-factor: 2}]")
+	b.failsWith(t, fewer, "--allow-data-loss")
+	b.prints(t, fewer+" --allow-data-loss", "made 2 changes")
+}

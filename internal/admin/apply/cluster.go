@@ -1,0 +1,130 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/internal/admin/mirroradmin"
+	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/state"
+	"ottla/internal/meta/standing"
+	"ottla/protocol"
+)
+
+// cluster is what a plan and an export both begin with.
+type cluster struct {
+	client   *kgo.Client
+	brokers  []kmsg.MetadataResponseBroker
+	topics   map[string]liveTopic // without the internal ones
+	mirrored map[string]string    // the mirror of each topic that is still being copied
+
+	// These are read only for an administrator.
+	caller    standing.Answer
+	aclMirror string // a mirror that still copies ACLs
+}
+
+type liveTopic struct {
+	partitions int32
+	replicas   int16 // of the partition with the fewest, after its reassignment
+	mayDelete  bool
+}
+
+var standingCall = admin.TaggedCall[standing.Answer]{
+	Tag: standing.Tag, Timeout: 30 * time.Second,
+	Ignored: errors.New("the broker is an older ottla or another product; upgrade all brokers first"),
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// isInternal includes the topics of tools that follow Kafka's naming of its own.
+func isInternal(topic string) bool { return strings.HasPrefix(topic, "__") }
+
+// readCluster needs Describe on the cluster only for an administrator, so that a team can apply its own topics.
+func readCluster(ctx context.Context, cl *kgo.Client, administrator bool) (*cluster, error) {
+	c := &cluster{client: cl, topics: map[string]liveTopic{}, mirrored: map[string]string{}}
+	if err := c.readTopics(ctx); err != nil {
+		return nil, admin.Cannot("list topics", err, "")
+	}
+	if !administrator {
+		for _, t := range mirroradmin.MirroredAmong(ctx, cl, sortedKeys(c.topics)) {
+			c.mirrored[t.Topic] = t.Mirror
+		}
+		return c, nil
+	}
+	var err error
+	if c.caller, err = standingCall.Send(ctx, cl, standing.Question{}); err != nil {
+		return nil, admin.Cannot("describe the cluster", err, "")
+	}
+	described, err := mirroradmin.AskMirror(ctx, cl, api.Request{Op: api.Describe})
+	for _, m := range described.Mirrors {
+		if m.State != state.Promoted && !m.Settings.SkipACLs {
+			c.aclMirror = m.Name
+		}
+		for _, t := range m.Topics {
+			if !mirroradmin.IsPromoted(t) {
+				c.mirrored[t.Name] = m.Name
+			}
+		}
+	}
+	return c, err
+}
+
+func (c *cluster) readTopics(ctx context.Context) error {
+	req := admin.MetadataRequest()
+	req.IncludeTopicAuthorizedOperations = true
+	resp, err := req.RequestWith(ctx, c.client)
+	if err != nil {
+		return err
+	}
+	targets, err := c.reassignedReplicas(ctx)
+	if err != nil {
+		return err
+	}
+	c.brokers = resp.Brokers
+	for _, t := range resp.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+			return err
+		}
+		if t.Topic == nil || isInternal(*t.Topic) {
+			continue
+		}
+		fewest := math.MaxInt16
+		for _, p := range t.Partitions {
+			replicas, moving := targets[protocol.TopicPartition{Topic: *t.Topic, Partition: p.Partition}]
+			if !moving {
+				replicas = len(p.Replicas)
+			}
+			fewest = min(fewest, replicas)
+		}
+		mayDelete := t.AuthorizedOperations&(1<<kmsg.ACLOperationDelete) != 0
+		c.topics[*t.Topic] = liveTopic{int32(len(t.Partitions)), int16(fewest), mayDelete}
+	}
+	return nil
+}
+
+// reassignedReplicas returns how many replicas each moving partition will have. It is empty for a caller who may not
+// list reassignments, and who cannot start one either.
+func (c *cluster) reassignedReplicas(ctx context.Context) (map[protocol.TopicPartition]int, error) {
+	targets := map[protocol.TopicPartition]int{}
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, c.client)
+	if err != nil || resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return targets, err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			partition := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			targets[partition] = len(p.Replicas) - len(p.RemovingReplicas)
+		}
+	}
+	return targets, kerr.ErrorForCode(resp.ErrorCode)
+}

@@ -1,0 +1,93 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"go.yaml.in/yaml/v3"
+
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// These lines enclose an export, so that Parse can tell a truncated one.
+const exportHeader, exportFooter = "# Written by ottla export.", "# End of the export."
+
+type exporter struct {
+	*cluster
+	file     File
+	warnings []string
+}
+
+// Export returns the file of a cluster, and a warning for each thing that a file cannot hold. It fails if the caller
+// may not see everything.
+func Export(ctx context.Context, cl *kgo.Client) (text string, warnings []string, _ error) {
+	c, err := readCluster(ctx, cl, true)
+	if err != nil {
+		return "", nil, err
+	}
+	if err := c.checkSeesAllTopics(ctx); err != nil {
+		return "", nil, fmt.Errorf("the export could be incomplete: %w", err)
+	}
+	e := &exporter{cluster: c}
+	for _, step := range []func(context.Context) error{
+		e.exportCluster, e.exportTopics, e.exportQueues, e.exportUsers, e.exportACLs, e.exportQuotas, e.exportSchemas,
+	} {
+		if err := step(ctx); err != nil {
+			return "", nil, err
+		}
+	}
+	var body strings.Builder
+	encoder := yaml.NewEncoder(&body)
+	encoder.SetIndent(2)
+	if err := errors.Join(encoder.Encode(&e.file), encoder.Close()); err != nil {
+		return "", nil, err
+	}
+	return exportHeader + "\n" + body.String() + exportFooter + "\n", e.warnings, nil
+}
+
+func (e *exporter) omit(format string, args ...any) {
+	e.warnings = append(e.warnings, protocol.Printable("the export leaves out "+fmt.Sprintf(format, args...)))
+}
+
+func (e *exporter) managed(scope config.Scope, owner string, configs map[string]string) settings {
+	kept := settings{}
+	for _, name := range sortedKeys(configs) {
+		if isManaged(scope, name) {
+			kept[name] = setting{value: canonical(scope, name, configs[name])}
+		} else if !isState(name) {
+			e.omit("%s of %s, which is secret or unknown", name, owner)
+		}
+	}
+	return kept
+}
+
+func (e *exporter) exportCluster(ctx context.Context) error {
+	live, err := e.readConfigs(ctx, config.Broker, "")
+	e.file.Cluster = e.managed(config.Broker, "the cluster", live.layers.DynamicDefault)
+	return err
+}
+
+func (e *exporter) exportTopics(ctx context.Context) error {
+	for _, name := range sortedKeys(e.topics) {
+		if mirror := e.mirrored[name]; mirror != "" {
+			e.omit("topic %s, which belongs to mirror %s", name, mirror)
+			continue
+		}
+		live, err := e.readConfigs(ctx, config.Topic, name)
+		if err != nil {
+			return err
+		}
+		if e.file.Cluster[config.NewTopicsDiskless].value == "true" && !config.Diskless(live.layers.Override) {
+			live.layers.Override[config.DisklessEnable] = "false" // or it would be diskless in a new cluster
+		}
+		e.file.Topics = append(e.file.Topics, &topic{
+			Name: name, Partitions: e.topics[name].partitions, Replicas: e.topics[name].replicas,
+			Configs: e.managed(config.Topic, "topic "+name, live.layers.Override),
+		})
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+// Package apply makes a cluster match a YAML file, and writes the file of a cluster.
+//
+// Parse finds the mistakes that need no cluster. NewPlan compares the file with a cluster, and has the brokers
+// validate each change. Only Plan.Run changes anything.
+package apply
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"ottla/internal/registry/schema"
+	"ottla/protocol/config"
+)
+
+// File is the wanted state of a cluster. A section that the file does not have is nil.
+type File struct {
+	Cluster       settings   `yaml:"cluster,omitempty"`
+	Topics        []*topic   `yaml:"topics,omitempty"`
+	Queues        []*queue   `yaml:"queues,omitempty"`
+	Users         []*user    `yaml:"users,omitempty"`
+	ACLs          []*rule    `yaml:"acls,omitempty"`
+	Quotas        []*quota   `yaml:"quotas,omitempty"`
+	Compatibility setting    `yaml:"schema-compatibility,omitempty"`
+	Schemas       []*subject `yaml:"schemas,omitempty"`
+
+	name     string
+	warnings []string
+}
+
+// Sources reads what a file refers to, by the rules of the command line.
+type Sources struct {
+	Variable func(name string) string
+	Password func(path string) (string, error)
+	Schema   func(path string) (string, error)
+	// SchemaType returns "" if neither the path, which may be empty, nor the text tells the type.
+	SchemaType func(path, text string) schema.Type
+}
+
+// findings collects mistakes and warnings, so that one run reports them all.
+type findings struct {
+	name     string // of the file
+	mistakes []mistake
+	warnings []string
+}
+
+type mistake struct {
+	line int // 0 if it is about something that the file leaves out
+	err  error
+}
+
+func (f *findings) place(line int) string {
+	if line == 0 {
+		return f.name
+	}
+	return fmt.Sprintf("%s:%d", f.name, line)
+}
+
+// check records err, and reports whether it is nil.
+func (f *findings) check(line int, err error) bool {
+	if err != nil {
+		f.mistakes = append(f.mistakes, mistake{line, err})
+	}
+	return err == nil
+}
+
+func (f *findings) failf(line int, format string, args ...any) {
+	f.check(line, fmt.Errorf(format, args...))
+}
+
+func (f *findings) warn(line int, warnings ...string) {
+	for _, warning := range warnings {
+		f.warnings = append(f.warnings, f.place(line)+": "+warning)
+	}
+}
+
+func (f *findings) err() error {
+	const most = 50
+	slices.SortStableFunc(f.mistakes, func(a, b mistake) int { return cmp.Compare(a.line, b.line) })
+	var all []error
+	for _, m := range f.mistakes[:min(most, len(f.mistakes))] {
+		all = append(all, fmt.Errorf("%s: %w", f.place(m.line), m.err))
+	}
+	if len(f.mistakes) > most {
+		all = append(all, fmt.Errorf("and %d more", len(f.mistakes)-most))
+	}
+	return errors.Join(all...)
+}
+
+type parser struct {
+	findings
+	sources Sources
+	nodes   int            // visited so far, counting each use of an anchor
+	defined map[string]int // the line of each entry, by kind and name
+}
+
+// Parse reads a file's text, which is UTF-8 with line feeds. Paths in it are relative to the directory of name.
+func Parse(name, text string, sources Sources) (*File, error) {
+	p := &parser{findings: findings{name: name}, sources: sources, defined: map[string]int{}}
+	f := &File{name: name}
+	if strings.HasPrefix(text, exportHeader) && !strings.Contains(text, "\n"+exportFooter) {
+		return nil, fmt.Errorf("%s: the export is truncated: it lacks the line %q", name, exportFooter)
+	}
+	documents := yaml.NewDecoder(strings.NewReader(text))
+	for {
+		var document yaml.Node
+		err := documents.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			p.syntaxError(text, err)
+			break
+		}
+		p.decodeDocument(document.Content[0], f)
+	}
+	if len(p.mistakes) > 0 {
+		return nil, p.err()
+	}
+	if p.nodes == 0 {
+		return nil, fmt.Errorf("%s: the file is empty", name)
+	}
+	p.checkConfigs(config.Broker, f.Cluster)
+	p.checkTopics(f.Topics)
+	p.checkQueues(f.Queues)
+	p.checkUsers(f.Users)
+	p.checkACLs(f.ACLs)
+	p.checkQuotas(f.Quotas)
+	p.checkSchemas(f)
+	f.warnings = p.warnings
+	return f, p.err()
+}
+
+func (p *parser) syntaxError(text string, err error) {
+	line, message := 0, strings.TrimPrefix(err.Error(), "yaml: ")
+	if m := regexp.MustCompile(`^line (\d+): (.*)`).FindStringSubmatch(message); m != nil {
+		line, _ = strconv.Atoi(m[1]) // it is digits
+		message = m[2]
+	}
+	if tab := regexp.MustCompile(`(?m)^ *\t`).FindStringIndex(text); tab != nil {
+		message += fmt.Sprintf("; line %d is indented with a tab, and YAML needs spaces",
+			1+strings.Count(text[:tab[0]], "\n"))
+	}
+	p.failf(line, "invalid YAML: %s", message)
+}
+
+// define refuses an entry that has no name, or that of an earlier one.
+func (p *parser) define(line int, kind, name string) {
+	if name == "" {
+		p.failf(line, "the %s has no name", kind)
+	} else if first, twice := p.defined[kind+" "+name]; twice {
+		p.failf(line, "%s %q is already on line %d", kind, name, first)
+	}
+	p.defined[kind+" "+name] = line
+}
+
+func (p *parser) path(name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Dir(p.name) + string(filepath.Separator) + name
+}

@@ -1,0 +1,59 @@
+package apply
+
+import (
+	"slices"
+	"strings"
+
+	"ottla/protocol/config"
+)
+
+// topicLoss says why a topic keeps fewer records after a change of its configs, or returns "".
+func topicLoss(before, after config.Values) string {
+	switch {
+	case config.Tiered(before.Override) && !config.Tiered(after.Override):
+		return "tiering is turned off"
+	case !config.Compacted(before) && config.Compacted(after):
+		return "compaction keeps only the last record of each key"
+	case !config.UntilFinished(before.Override) && config.UntilFinished(after.Override):
+		return "records are deleted once the queues have finished them"
+	}
+	for _, name := range []string{"retention.ms", "retention.bytes"} {
+		old, limit := retentionLimit(before, name), retentionLimit(after, name)
+		if limit >= 0 && (old < 0 || limit < old) {
+			return name + " keeps less than before"
+		}
+	}
+	for _, name := range []string{"min.compaction.lag.ms", "delete.retention.ms"} {
+		if config.Compacted(after) && after.Int(name) < before.Int(name) {
+			return name + " keeps less than before"
+		}
+	}
+	return ""
+}
+
+// retentionLimit is negative if the limit deletes nothing.
+func retentionLimit(v config.Values, name string) int64 {
+	if config.UntilFinished(v.Override) || !slices.Contains(v.List("cleanup.policy"), "delete") {
+		return -1
+	}
+	return v.Int(name)
+}
+
+// queueLoss says why a queue gives up records that it would have delivered or kept as dead letters, or returns "".
+func queueLoss(before, after config.Values) string {
+	const ttl, ownTTL, action = "ottla.share.ttl.ms", "ottla.share.ttl.enable", "ottla.share.ttl.action"
+	const filter = "ottla.share.filter"
+	drops := func(v config.Values) bool { return v.String(action) == "drop" || v.String(deadLetterTopic) == "" }
+	expires := after.Int(ttl) > 0 || after.Bool(ownTTL)
+	shorter := after.Int(ttl) > 0 && (before.Int(ttl) == 0 || after.Int(ttl) < before.Int(ttl))
+	sooner := shorter || (after.Bool(ownTTL) && !before.Bool(ownTTL))
+	switch {
+	case before.String(deadLetterTopic) != "" && after.String(deadLetterTopic) == "":
+		return "failed records are dropped"
+	case expires && drops(after) && (sooner || !drops(before)):
+		return "expired records are dropped"
+	case after.String(filter) != "" && after.String(filter) != strings.TrimSpace(before.String(filter)):
+		return "the queue skips the records that its new filter rejects"
+	}
+	return ""
+}

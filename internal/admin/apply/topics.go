@@ -1,0 +1,166 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
+	"ottla/protocol/config"
+)
+
+// topic leaves a number that is 0 to the cluster.
+type topic struct {
+	position   `yaml:"-"`
+	Name       string   `yaml:"name"`
+	Partitions int32    `yaml:"partitions,omitempty"`
+	Replicas   int16    `yaml:"replication-factor,omitempty"`
+	Configs    settings `yaml:"configs,omitempty"`
+
+	implied bool // only a queue names it, so an existing topic keeps its partitions and its other configs
+}
+
+func (p *parser) checkTopics(topics []*topic) {
+	for _, t := range topics {
+		p.define(t.lineOf("name"), "topic", t.Name)
+		if isInternal(t.Name) {
+			p.failf(t.lineOf("name"), "%q begins with two underscores, which mark an internal topic", t.Name)
+		}
+		p.checkConfigs(config.Topic, t.Configs)
+	}
+}
+
+// wantedTopics returns the file's topics together with what its queues need.
+func (p *planner) wantedTopics() map[string]*topic {
+	wanted := maps.Clone(p.queueTopics)
+	for _, listed := range p.file.Topics {
+		t := *listed
+		if needed := wanted[t.Name]; needed != nil {
+			maps.Copy(needed.Configs, t.Configs)
+			t.Configs = needed.Configs
+			if _, exists := p.topics[t.Name]; !exists {
+				t.Partitions = cmp.Or(t.Partitions, needed.Partitions)
+			}
+		}
+		wanted[t.Name] = &t
+	}
+	return wanted
+}
+
+func (p *planner) planTopics(ctx context.Context) error {
+	wanted := p.wantedTopics()
+	alike := map[string]string{}
+	for _, name := range sortedKeys(wanted) {
+		t := wanted[name]
+		folded := strings.ReplaceAll(name, ".", "_")
+		if other := alike[folded]; other != "" {
+			p.failf(t.line, "topic %q collides with %q, because '.' and '_' count as the same", name, other)
+		}
+		alike[folded] = name
+		switch live, exists := p.topics[name]; {
+		case !exists:
+			p.planNewTopic(ctx, t)
+		case p.mirrored[name] != "":
+			p.warn(t.line, fmt.Sprintf("topic %s is left to mirror %s until it is promoted", name, p.mirrored[name]))
+			delete(wanted, name)
+		case !t.implied:
+			p.planPartitions(ctx, t, live)
+			p.planReplicas(ctx, t, live)
+		}
+	}
+	for _, name := range sortedKeys(p.topics) {
+		stays := wanted[name] != nil || p.usedTopics[name] || p.mirrored[name] != ""
+		if p.Prune && len(p.file.Topics) > 0 && !stays {
+			p.planTopicDeletion(name)
+		}
+	}
+	return p.planConfigs(ctx, wanted)
+}
+
+func (p *planner) planNewTopic(ctx context.Context, t *topic) {
+	configs := diffConfigs(config.Topic, nil, t.Configs.values(), false)
+	send := func(ctx context.Context, validateOnly bool) error {
+		create, configs := kadm.NewClient(p.client).CreateTopics, configs
+		if validateOnly {
+			create, configs = kadm.NewClient(p.client).ValidateCreateTopics, p.withNewDefaults(nil, configs)
+		}
+		results, err := create(ctx, cmp.Or(t.Partitions, -1), cmp.Or(t.Replicas, -1), configs, t.Name)
+		return admin.Cannot("create topic "+t.Name, cmp.Or(err, results.Error()), results[t.Name].ErrMessage)
+	}
+	err := send(ctx, true)
+	p.check(t.Configs.blame(err, t.line), err)
+	shown := maps.Clone(configs)
+	for key, number := range map[string]int32{"partitions": t.Partitions, "replication-factor": int32(t.Replicas)} {
+		if number > 0 {
+			shown[key] = new(fmt.Sprint(number))
+		}
+	}
+	p.add(createTopics, t.line, Change{Action: "create", Kind: "topic", Name: t.Name, Detail: shown.describe(nil)},
+		func(ctx context.Context) error { return send(ctx, false) })
+}
+
+func (p *planner) planPartitions(ctx context.Context, t *topic, live liveTopic) {
+	if t.Partitions == 0 || t.Partitions == live.partitions {
+		return
+	}
+	line := t.lineOf("partitions")
+	if t.Partitions < live.partitions {
+		p.failf(line, "topic %s has %d partitions, and cannot shrink to %d", t.Name, live.partitions, t.Partitions)
+		return
+	}
+	outcome := func(results kadm.CreatePartitionsResponses, err error) error {
+		result := results[t.Name]
+		return admin.Cannot("add partitions to topic "+t.Name, cmp.Or(err, result.Err), result.ErrMessage)
+	}
+	adm, count := kadm.NewClient(p.client), int(t.Partitions)
+	p.check(line, outcome(adm.ValidateUpdatePartitions(ctx, count, t.Name)))
+	detail := fmt.Sprintf("partitions=%d (was %d)", count, live.partitions)
+	p.add(alterTopics, line, Change{Action: "change", Kind: "topic", Name: t.Name, Detail: detail},
+		func(ctx context.Context) error { return outcome(adm.UpdatePartitions(ctx, count, t.Name)) })
+}
+
+func (p *planner) planReplicas(ctx context.Context, t *topic, live liveTopic) {
+	if t.Replicas == 0 || t.Replicas == live.replicas {
+		return
+	}
+	line := t.lineOf("replication-factor")
+	trial, err := clusteradmin.PlanReplicationChange(ctx, p.client, []string{t.Name}, int(t.Replicas))
+	if !p.check(line, err) {
+		return
+	}
+	p.warn(line, trial.Warnings...)
+	c := Change{Action: "change", Kind: "topic", Name: t.Name}
+	c.Detail = fmt.Sprintf("replication-factor=%d (was %d)", t.Replicas, live.replicas)
+	if t.Replicas < live.replicas {
+		c.Loss = "replicas are deleted"
+	}
+	p.add(changeReplicas, line, c, func(ctx context.Context) error {
+		// The topic may have gained partitions since the trial.
+		change, err := clusteradmin.PlanReplicationChange(ctx, p.client, []string{t.Name}, int(t.Replicas))
+		if err != nil {
+			return err
+		}
+		if err := change.Start(ctx, p.client); err != nil {
+			return err
+		}
+		return change.Wait(ctx, p.client, func(int, int) {})
+	})
+}
+
+func (p *planner) planTopicDeletion(name string) {
+	if !p.topics[name].mayDelete {
+		p.check(0, admin.Cannot("delete topic "+name, kerr.TopicAuthorizationFailed, ""))
+	}
+	p.add(deleteTopics, 0, Change{Action: "delete", Kind: "topic", Name: name, Loss: "all that it holds"},
+		func(ctx context.Context) error {
+			results, err := storageadmin.DeleteTopics(ctx, p.client, false, name)
+			return cmp.Or(err, results[name])
+		})
+}

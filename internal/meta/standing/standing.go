@@ -1,0 +1,24 @@
+// Package standing has what `ottla apply` must know and Kafka's protocol does not tell: who the caller is, and
+// whether a user already has a password.
+package standing
+
+// Tag is the tagged field of DescribeCluster that carries a Question and its Answer, as JSON.
+const Tag = 10_050
+
+// Question asks about the caller, which needs Describe on the cluster. With a User it asks about that user's SCRAM
+// credential instead. That needs Alter on the cluster, with which the caller could also replace the credential.
+type Question struct {
+	User      string `json:"user,omitempty"`
+	Mechanism int8   `json:"mechanism,omitempty"`
+	Digest    []byte `json:"digest,omitempty"` // SHA-256 of the stored key that a password gives with Answer.Salt
+}
+
+// Answer has no key. Its salt is the one that every login attempt receives.
+type Answer struct {
+	Principal string `json:"principal,omitempty"`
+	SuperUser bool   `json:"super_user,omitempty"` // the caller, or Question.User
+	MayAlter  bool   `json:"may_alter,omitempty"` // the cluster
+
+	Salt         []byte `json:"salt,omitempty"`
+	SamePassword bool   `json:"same_password,omitempty"`
+}
