@@ -31,11 +31,16 @@ type runningNode interface {
 	ID() protocol.BrokerID
 	Done() <-chan struct{}
 	Close(context.Context) error
+	AwaitSafeStop(context.Context)
 	LocalAdmin() (local.Admin, error)
 }
 
 func init() {
 	local.AdminOf = func(n any) (local.Admin, error) { return n.(*Node).running.LocalAdmin() }
+	local.AwaitSafeStop = func(ctx context.Context, n any) { n.(*Node).running.AwaitSafeStop(ctx) }
+	local.Check = func(ctx context.Context, c any, needsAdmin bool) error {
+		return node.Check(ctx, node.Config(c.(Config)), needsAdmin)
+	}
 }
 
 // settings promotes Config and its fields to Node.

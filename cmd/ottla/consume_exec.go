@@ -80,7 +80,7 @@ func (s *shareConsumer) runJobs(c *cobra.Command) error {
 	return cmp.Or(errs...)
 }
 
-// untilSecondSignal keeps the second signal from ending the process, which would leave the commands running.
+// untilSecondSignal returns a context that the second signal ends. Only the third ends the process.
 func untilSecondSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	signals := make(chan os.Signal, 2)

@@ -15,6 +15,7 @@ import (
 	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/base/limits"
+	"ottla/internal/base/local"
 	"ottla/log/batch"
 	"ottla/protocol/config"
 )
@@ -31,6 +32,8 @@ type serveFlags struct {
 	logJSON    bool
 	kafkaReady bool
 	drain      time.Duration
+
+	check, stopWhenSafe bool
 }
 
 func newServe() *cobra.Command {
@@ -44,7 +47,9 @@ Kafka clients on port 9092, and serves the console, /readyz, /healthz and /metri
 A node with an empty data directory starts a new cluster, unless --join names an existing one.
 Every other setting is a Kafka property. From weakest to strongest, properties come from --config,
 from KAFKA_* and OTTLA_* variables such as KAFKA_LOG_DIRS, and from --set. The log goes to standard
-error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at once.`,
+error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at once. With
+--stop-when-safe, the first signal waits until the cluster can spare the node, the second stops it
+cleanly, and the third at once.`,
 		Example: `  ottla serve
   ottla serve --data /var/lib/ottla --listen :9092 --advertise broker.example.org:9092
   ottla serve --config server.properties --set log.retention.hours=24
@@ -86,6 +91,10 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 	c.Flags().BoolVar(&f.kafkaReady, "print-kafka-ready", false,
 		"once the node is ready, print the phrases of Kafka's log that tools such as Testcontainers wait for")
 	c.Flags().DurationVar(&f.drain, "drain", 10*time.Second, "how long a shutdown waits for requests in flight")
+	c.Flags().BoolVar(&f.check, "check", false,
+		"check the settings as for an empty data directory, and exit; uses no port, network or data directory")
+	c.Flags().BoolVar(&f.stopWhenSafe, "stop-when-safe", false,
+		"after SIGTERM or SIGINT, keep serving until a stop costs neither the metadata quorum nor min.insync.replicas")
 	return c
 }
 
@@ -158,6 +167,9 @@ func (f *serveFlags) secret() (string, error) {
 }
 
 func (f *serveFlags) run(c *cobra.Command) error {
+	if f.check && !c.Flags().Changed("log-level") {
+		f.logLevel = "warn"
+	}
 	logger, err := f.logger()
 	if err != nil {
 		return err
@@ -175,6 +187,15 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	wanted, err := f.fileToApply(c)
 	if err != nil {
 		return err
+	}
+	if f.check {
+		return f.checkSettings(c)
+	}
+	patience := c.Context()
+	if f.stopWhenSafe {
+		var release func()
+		patience, release = untilSecondSignal(context.WithoutCancel(c.Context()))
+		defer release()
 	}
 	if err := tuneThreads(); err != nil {
 		logger.Warn("cannot tune thread scheduling; the node may use more CPU", "error", err)
@@ -220,9 +241,20 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	}
 	select {
 	case <-c.Context().Done():
+		if f.stopWhenSafe {
+			local.AwaitSafeStop(patience, n)
+		}
 	case <-n.Done(): // it ended by itself: Close tells why
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), f.drain)
 	defer cancel()
 	return n.Close(ctx)
+}
+
+func (f *serveFlags) checkSettings(c *cobra.Command) error {
+	if err := local.Check(c.Context(), f.node, f.applyFile != ""); err != nil {
+		return err
+	}
+	fmt.Fprintln(c.OutOrStdout(), "the settings are valid")
+	return nil
 }

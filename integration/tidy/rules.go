@@ -209,6 +209,7 @@ var Rules = []Rule{
 	{"internal/httpserver", []string{"protocol", "protocol/audit", "protocol/listener/certs", "protocol/sasl",
 		"controller/authz"},
 		"guards the routes that the wiring gives it, and knows no running node"},
+	{"internal/node/safestop", []string{"protocol"}, "a pure decision, which knows no running node"},
 	{"internal/node/keystores", []string{"controller/image", "protocol/config", "protocol/listener",
 		"protocol/listener/certs", "log/checkpoint", "log/vfs"},
 		"follows the configs that the wiring gives it, and knows no running node"},

@@ -1,6 +1,7 @@
 package feature
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net"
@@ -89,6 +90,8 @@ type HTTP struct {
 	Addr   net.Addr // nil if there is none
 	Server *httpserver.Server
 	Hosts  func() []string // the node's names, for httpserver.Admission.Open
+	// Listen opens a port for HTTP.
+	Listen func(ctx context.Context, network, address string) (net.Listener, error)
 	// Policy decides who may use a gateway that is not turned off. notChosen is the refusal of a node without
 	// security that waits for the operator's choice. If it is "", the node does not wait.
 	Policy func(chosen bool, notChosen string) httpserver.Policy

@@ -38,6 +38,20 @@ type Store struct {
 	Owner   prefix.Owner
 }
 
+// CheckSettings returns why Open would refuse the settings of the external catalog. It dials nothing.
+func (p *Parts) CheckSettings() error {
+	c := external.ConfigOf(p.Static())
+	if !c.Wanted() {
+		return nil
+	}
+	catalog, err := external.New(c)
+	if err != nil {
+		return err
+	}
+	catalog.Close()
+	return nil
+}
+
 // Open is called by tiered storage, once the store is open.
 func (p *Parts) Open(store Store) (*Service, error) {
 	p.objects = store

@@ -69,6 +69,8 @@ type settings struct {
 	secretOptional bool
 	// anonymousNodes says that they may do without credentials too, where their listeners ask for none.
 	anonymousNodes bool
+	// checkOnly says that the node belongs to Check, and must not use the network.
+	checkOnly bool
 	// lookupHost is nil if the caller has its own DialFunc, which may not use the system's names.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }

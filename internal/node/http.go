@@ -13,7 +13,6 @@ import (
 	"ottla/internal/console"
 	"ottla/internal/feature"
 	"ottla/internal/httpserver"
-	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -34,10 +33,8 @@ type httpServer struct {
 	startingText func() string                         // the page in its place while the node starts
 }
 
-func listenHTTP(
-	ctx context.Context, address string, metrics http.Handler, profiles bool, disk vfs.FS,
-) (*httpServer, error) {
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
+func (n *Node) listenHTTP(ctx context.Context) (*httpServer, error) {
+	l, err := n.host.HTTP.Listen(ctx, "tcp", n.HTTP)
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve HTTP: %w; choose another address with --http, or none with --http ''", err)
 	}
@@ -45,14 +42,14 @@ func listenHTTP(
 	h := &httpServer{listener: l, mux: mux, routes: mux}
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", h.answerReady)
-	mux.Handle("GET /metrics", metrics)
-	if profiles {
+	mux.Handle("GET /metrics", n.metrics.handler())
+	if n.static().Bool("ottla.pprof") {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
-	serveFailpoints(mux, disk)
+	serveFailpoints(mux, n.FS)
 	return h, nil
 }
 

@@ -19,7 +19,7 @@ import (
 func (n *Node) saslOptions(r listener.Route) sasl.Options {
 	lookup := r.Lookup(n.Properties)
 	return sasl.Options{
-		Listener: r.Name, JavaOptions: javaOptions(), Logger: n.Logger,
+		Listener: r.Name, JavaOptions: javaOptions(), Logger: n.Logger, Offline: n.checkOnly,
 		Lookup: func(name string) (string, bool) {
 			if _, own := n.Properties[r.Prefix()+name]; own {
 				n.security.read[r.Prefix()+name] = true

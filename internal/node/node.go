@@ -69,9 +69,10 @@ type lifecycle struct {
 	serving     []*task.Task // the accept loops; nil until they run
 	stopServing feature.Closer
 
-	stopping  atomic.Bool
-	closeOnce sync.Once
-	closeErr  error
+	stopStatus stopStatus
+	stopping   atomic.Bool
+	closeOnce  sync.Once
+	closeErr   error
 }
 
 // Start starts a node and returns when it serves clients; see ottla.Start.
@@ -82,23 +83,38 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	}
 	began := time.Now()
 	n := newNode(s)
-	for _, step := range []func(context.Context) error{
+	steps := append(n.settingsSteps(),
+		n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers, n.lookForRecovery,
+		n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startFeatures, n.openConsole)
+	if err := n.runSteps(ctx, steps); err != nil {
+		return nil, err
+	}
+	n.stopStatus.ready.Store(true)
+	n.Logger.Info("ready", "node", n.id, "cluster", n.clusterID, "listen", n.Addr().String(),
+		"took", time.Since(began).Round(time.Millisecond))
+	return n, nil
+}
+
+// settingsSteps are the steps that Start shares with Check. Every refusal of a setting belongs in one of them.
+func (n *Node) settingsSteps() []func(context.Context) error {
+	return []func(context.Context) error{
 		n.checkStorage, n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity,
-		n.admitHTTPUsers, n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers,
-		n.lookForRecovery, n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startFeatures,
-		n.openConsole,
-	} {
+		n.admitHTTPUsers, n.checkComponents,
+	}
+}
+
+// runSteps closes the node if a step fails.
+func (n *Node) runSteps(ctx context.Context, steps []func(context.Context) error) error {
+	for _, step := range steps {
 		err := ctx.Err()
 		if err == nil {
 			err = step(ctx)
 		}
 		if err != nil {
-			return nil, n.references.Conceal(errors.Join(err, n.close(ctx)))
+			return n.references.Conceal(errors.Join(err, n.close(ctx)))
 		}
 	}
-	n.Logger.Info("ready", "node", n.id, "cluster", n.clusterID, "listen", n.Addr().String(),
-		"took", time.Since(began).Round(time.Millisecond))
-	return n, nil
+	return nil
 }
 
 func newNode(s *settings) *Node {
@@ -111,7 +127,7 @@ func newNode(s *settings) *Node {
 			Static: n.static, Settings: n.configs.values, SettingsIn: n.configs.valuesIn,
 			OutOfContact: n.metrics.controller.OutOfContact, CheckWrite: n.gate.checkWrite,
 		},
-		HTTP: feature.HTTP{Hosts: n.httpHosts, Policy: n.gatewayPolicy},
+		HTTP: feature.HTTP{Hosts: n.httpHosts, Policy: n.gatewayPolicy, Listen: new(net.ListenConfig).Listen},
 	}
 	n.registry.Host, n.tables.Host, n.queues.Host, n.mirrors.Host = n.host, n.host, n.host, n.host
 	return n

@@ -32,6 +32,7 @@ type reporter struct {
 	memoryLimits func() ([]report.MemoryLimit, error)
 	pauses       pauseFinder
 	risks        riskFinder
+	stop         *stopStatus
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -42,8 +43,9 @@ type reporter struct {
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		host: n.host, roles: n.roles, started: time.Now(), metrics: n.metrics,
-		features: n.features, risks: n.newRiskFinder(),
+		features: n.features, risks: n.newRiskFinder(), stop: &n.stopStatus,
 	}
+	o.Inquiries = map[uint32]handlers.Inquiry{stopStateTag: n.stopInquiry()}
 	if n.has(protocol.RoleBroker) {
 		configs, images, logs := n.configs, n.metadata, n.metrics
 		maxSeries := func() int { return int(configs.values().Int("ottla.metrics.topic.max.series")) }
@@ -53,10 +55,8 @@ func (n *Node) openReporter(o *handlers.Options) {
 		r.pauses = pauseFinder{n.host, r.started, n.storage.Tier}
 		r.lastLag = report.UnknownLag
 		r.series = &seriesKeeper{host: n.host, started: r.started, coordinator: n.groups, shares: n.shares}
-		o.Inquiries = map[uint32]handlers.Inquiry{
-			protocol.SeriesTag:  inquiryOf(r.series.answer),
-			protocol.ClientsTag: inquiryOf(clientLister{n.server}.answer),
-		}
+		o.Inquiries[protocol.SeriesTag] = inquiryOf(r.series.answer)
+		o.Inquiries[protocol.ClientsTag] = inquiryOf(clientLister{n.server}.answer)
 		r.lag = &lagSampler{measure: r.series.measureLag, changes: func() int64 {
 			return logs.appends() + int64(images.Image().Offset())
 		}}
@@ -122,7 +122,7 @@ func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]by
 			Connections: r.metrics.connections(), MaxConnections: r.host.Budgets.Descriptors.Connections,
 		},
 		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.host.Budgets.Memory.Limit},
-		Disks:  r.disks(), Certificates: r.certificates(), Risks: r.risks.find(),
+		Disks:  r.disks(), Certificates: r.certificates(), Risks: append(r.stop.risks(), r.risks.find()...),
 	}
 	if r.host.Replicas != nil {
 		feature.ReportLoadFailures(&n, r.metrics.groups.LoadFailures())

@@ -36,7 +36,7 @@ func (n *Node) openHTTP(ctx context.Context) (err error) {
 		return err
 	}
 	if n.HTTP != "" {
-		n.http, err = listenHTTP(ctx, n.HTTP, n.metrics.handler(), n.static().Bool("ottla.pprof"), n.FS)
+		n.http, err = n.listenHTTP(ctx)
 		if err != nil {
 			return err
 		}

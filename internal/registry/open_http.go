@@ -54,7 +54,7 @@ func (p *Parts) Listen(ctx context.Context) error {
 	if address == "" {
 		return nil
 	}
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
+	listener, err := p.HTTP.Listen(ctx, "tcp", address)
 	if err != nil {
 		return fmt.Errorf("cannot serve the schema registry: %w; choose another HOST:PORT with --registry", err)
 	}

@@ -77,7 +77,9 @@ func (k *keySet) start(ctx context.Context) error {
 }
 
 func (k *keySet) stop() {
-	k.cancel()
+	if k.cancel != nil { // nil with Options.Offline
+		k.cancel()
+	}
 	k.running.Wait()
 }
 

@@ -108,7 +108,7 @@ func NewServer(ctx context.Context, o Options) (*Server, error) {
 	if err := set.err(); err != nil {
 		return nil, err
 	}
-	if s.bearer != nil && s.bearer.keys != nil {
+	if s.bearer != nil && s.bearer.keys != nil && (!o.Offline || s.bearer.keys.endpoint.isFile()) {
 		if err := s.bearer.keys.start(ctx); err != nil {
 			set.fail("%w", err)
 			return nil, set.err()

@@ -46,6 +46,8 @@ type Options struct {
 	// JavaOptions holds JVM options, such as the value of KAFKA_OPTS. They may name a JAAS file, and
 	// the trust store and proxy for an identity provider.
 	JavaOptions string
+	// Offline is for checking settings: the server fetches no signing keys from an identity provider.
+	Offline bool
 
 	// Credentials holds SCRAM users and delegation tokens. Nil means that there are none.
 	Credentials Credentials

@@ -1,5 +1,4 @@
-// Package local lets the binary administer a cluster through the node that it runs, without adding that to the
-// embedding API.
+// Package local lets the binary do more with the node that it runs than the embedding API offers.
 package local
 
 import (
@@ -13,5 +12,9 @@ type Admin struct {
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// AdminOf takes an *ottla.Node. Package ottla sets it.
-var AdminOf func(node any) (Admin, error)
+// Package ottla sets these to their counterparts in internal/node. node is an *ottla.Node, and config an ottla.Config.
+var (
+	AdminOf       func(node any) (Admin, error)
+	AwaitSafeStop func(ctx context.Context, node any)
+	Check         func(ctx context.Context, config any, needsAdmin bool) error
+)

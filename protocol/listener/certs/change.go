@@ -119,6 +119,35 @@ func (s *Store) checkMutualTrust(current, next *material) error {
 	return nil
 }
 
+// CheckOwn returns why a node with the same stores could not connect to this one at host. An empty host is not
+// compared with the certificate.
+func (s *Store) CheckOwn(host string) error {
+	if !s.policy.checkHost {
+		host = ""
+	}
+	m := s.current.Load()
+	anyKey := func(usage x509.ExtKeyUsage, host string) (err error) {
+		for _, key := range m.keys {
+			var chain []*x509.Certificate
+			if chain, err = x509.ParseCertificates(slices.Concat(key.Certificate...)); err != nil {
+				return err
+			}
+			if err = m.verify(chain, usage, host); err == nil {
+				return nil
+			}
+		}
+		return err
+	}
+	if err := anyKey(x509.ExtKeyUsageServerAuth, host); err != nil {
+		return ExplainServerFailure(err)
+	}
+	required := s.policy.clientAuth == tls.RequireAndVerifyClientCert
+	if err := anyKey(x509.ExtKeyUsageClientAuth, ""); err != nil && required {
+		return ExplainClientFailure(err)
+	}
+	return nil
+}
+
 // accepts verifies the keys of one version of the stores with the trust store of another.
 func (s *Store) accepts(verifier, peer *material) error {
 	for _, key := range peer.keys {

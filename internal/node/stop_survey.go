@@ -1,0 +1,168 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller"
+	"ottla/controller/image"
+	"ottla/controller/quorum"
+	"ottla/internal/base/async"
+	"ottla/internal/feature"
+	"ottla/internal/node/safestop"
+	"ottla/protocol"
+	"ottla/protocol/client"
+	"ottla/protocol/config"
+)
+
+const (
+	// stopStateTag, in DescribeCluster, asks a node for its safestop.State.
+	stopStateTag = 10_040
+	// surveyTimeout bounds the questions to the peers, and then that to the active controller.
+	surveyTimeout = 2 * time.Second
+)
+
+// stopSurvey collects what safestop.Decide needs.
+type stopSurvey struct {
+	host       *feature.Host
+	controller *controller.Controller // nil on a broker-only node
+
+	stale, deserted streak
+}
+
+// streak measures how long a condition has held without a break.
+type streak struct{ since time.Time }
+
+func (s *streak) observe(holds bool) time.Duration {
+	if !holds {
+		s.since = time.Time{}
+		return 0
+	}
+	if s.since.IsZero() {
+		s.since = time.Now()
+	}
+	return time.Since(s.since)
+}
+
+// view reads the metadata after the peers have answered. A peer that has restarted is ready only once it has
+// registered, so the metadata then shows the ISRs and the vote that it has lost.
+func (s *stopSurvey) view(ctx context.Context) safestop.View {
+	v := safestop.View{Self: s.host.ID, Peers: s.askPeers(ctx)}
+	if err := s.readMetadata(ctx, &v); err != nil {
+		s.host.Logger.Debug("cannot confirm the metadata before stopping", "error", err)
+		v.Stale = true
+	}
+	v.WithoutQuorum = max(s.stale.observe(v.Stale), s.host.OutOfContact())
+	v.Deserted = s.deserted.observe(!v.Peers.AnyStays())
+	return v
+}
+
+func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	if err := s.host.CatchUp(ctx); err != nil {
+		return err
+	}
+	img := s.host.Image()
+	for t := range img.Topics() {
+		configured := int(s.host.ConfigIn(img, config.Topic, t.Name).Int("min.insync.replicas"))
+		for _, p := range t.Partitions {
+			if p.Leader != protocol.NoBroker {
+				v.Partitions = append(v.Partitions,
+					safestop.Partition{Replicas: p.Replicas, ISR: p.ISR, MinISR: p.MinISR(configured)})
+			}
+		}
+	}
+	if s.controller == nil {
+		return nil
+	}
+	status, err := s.controller.Status(ctx)
+	if err != nil {
+		return err
+	}
+	v.VotersChanging = status.Changing
+	for _, m := range status.Members {
+		if m.Role == quorum.Voter {
+			v.Voters = append(v.Voters, nodeOfVoter(img, m.RaftID))
+		}
+	}
+	return nil
+}
+
+// nodeOfVoter returns NoBroker if the node has come back with an empty disk, which has another raft id.
+func nodeOfVoter(img *image.Image, raftID uint64) protocol.BrokerID {
+	for _, c := range img.Controllers() {
+		if c.RaftID == raftID {
+			return c.ID
+		}
+	}
+	return protocol.NoBroker
+}
+
+// askPeers asks all other nodes at once. A controller-only node has no credentials for brokers, and needs none of
+// them, so it asks only the controllers.
+func (s *stopSurvey) askPeers(ctx context.Context) safestop.Peers {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	img := s.host.Image()
+	targets := s.host.Member.Peers.Controllers(img)
+	for _, b := range img.Brokers() {
+		if s.host.IsBroker && img.Controller(b.ID) == nil {
+			targets = append(targets, client.Target{Node: b.ID, Address: s.host.Self.BrokerAddress(b)})
+		}
+	}
+	targets = slices.DeleteFunc(targets, func(to client.Target) bool { return to.Node == s.host.ID })
+	states := async.Map(targets, func(to client.Target) safestop.State {
+		state, err := s.ask(ctx, to, img.Controller(to.Node))
+		if err != nil {
+			s.host.Logger.Debug("cannot ask a node whether it is stopping", "node", to.Node, "error", err)
+		}
+		return state
+	})
+	peers := safestop.Peers{}
+	for i, to := range targets {
+		peers[to.Node] = states[i]
+	}
+	return peers
+}
+
+// ask asks one node. registered is nil for a broker-only node.
+func (s *stopSurvey) ask(ctx context.Context, to client.Target, registered *image.Controller) (safestop.State, error) {
+	options := s.host.Self.BrokerConnection()
+	if registered != nil {
+		options = s.host.Self.Connection()
+	}
+	conn, err := client.Dial(ctx, options, to)
+	if err != nil {
+		return safestop.Unreachable, err
+	}
+	defer conn.Close()
+	if registered != nil && registered.Directory != conn.Node().Directory {
+		return safestop.Unready, nil
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(stopStateTag, nil)
+	body, err := conn.Call(ctx, req.Key(), req.Version, req.AppendTo(nil))
+	if err != nil {
+		return safestop.Unready, err // until a node has opened its logs, it answers only Hello
+	}
+	resp, err := client.DecodeResponse(req.Key(), req.Version, body)
+	if err != nil {
+		return safestop.Unready, err
+	}
+	described := resp.(*kmsg.DescribeClusterResponse)
+	if described.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return safestop.Unready, kerr.ClusterAuthorizationFailed
+	}
+	state := safestop.Running // an earlier release ignores the tag
+	described.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == stopStateTag && len(value) > 0 {
+			state = safestop.State(value[0])
+		}
+	})
+	return state, nil
+}
