@@ -24,7 +24,7 @@ type Cluster struct {
 	Stale bool `json:"stale,omitempty"`
 }
 
-// Node is a registered broker, a voter of the metadata quorum, or both.
+// Node is a registered broker, a member of the metadata quorum, or both.
 type Node struct {
 	ID      int32   `json:"id"`
 	Roles   string  `json:"roles"` // in the syntax of process.roles
@@ -52,6 +52,13 @@ func DescribeCluster(ctx context.Context, r kmsg.Requestor, o admin.Outage) (*Cl
 			return nil, err
 		}
 		c.Controller, controllers = c.Quorum.Leader, maps.Clone(c.Quorum.addresses)
+		// The leader gives the addresses of voters only. A follower that is no broker is a learner.
+		for _, r := range c.Quorum.Followers {
+			isBroker := func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == r.ID }
+			if r.ID >= 0 && !slices.ContainsFunc(resp.Brokers, isBroker) {
+				controllers[r.ID] = ""
+			}
+		}
 	}
 	c.addNodes(resp.Brokers, controllers, o)
 	if c.Features, err = admin.DescribeFeatures(ctx, r); err != nil {
