@@ -107,25 +107,28 @@ func TestAnExportRebuildsTheCluster(t *testing.T) {
 func TestApplyReportsAMistakeAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
-	b.prints(t, applying(t, `{topics: [{name: old, partitions: 2}], schemas: [{subject: s, versions: [schema: '"int"']}]}`))
+	b.prints(t, applying(t,
+		`{topics: [{name: old, partitions: 2}], schemas: [{subject: s, versions: [schema: '"int"']}]}`))
 	before := b.ottla(t, "", "export")
 	for text, want := range map[string]string{
-		"- {name: a, partition: 1}":                                               `unknown key "partition"`,
-		"- {name: a, name: b}":                                                    "already on line 3",
-		"- {name: fine}":                                                          "already on line 2",
-		"- {name: a, partitions: 010}":                                            "octal",
-		"- {name: a, partitions: 0}":                                              "whole number",
-		"- {name: old, partitions: 1}":                                            "cannot shrink",
-		"- {name: a, replication-factor: 2}":                                      "INVALID_REPLICATION_FACTOR",
-		"- {name: a b}":                                                           "INVALID_TOPIC",
-		"- {name: __consumer_offsets}":                                            "internal",
-		"- {name: a, configs: {retention.ms: 1day}}":                              "retention.ms",
-		"- {name: a, configs: {preallocate: no}}":                                 "preallocate",
-		"- {name: a, configs: {cleanup.policy: compact,delete}}":                  "delete has no value",
-		"- &a {name: a, <<: *a}":                                                  "merges itself",
-		"\t- {name: a}":                                                           "tab",
-		"users:":                                                                  "no value",
-		"users: [{name: a}]":                                                      "give password-file",
+		"- {name: a, partition: 1}":                              `unknown key "partition"`,
+		"- {name: a, name: b}":                                   "already on line 3",
+		"- {name: fine}":                                         "already on line 2",
+		"- {name: a, partitions: 010}":                           "octal",
+		"- {name: a, partitions: 0}":                             "whole number",
+		"- {name: old, partitions: 1}":                           "cannot shrink",
+		"- {name: a, replication-factor: 2}":                     "INVALID_REPLICATION_FACTOR",
+		"- {name: a b}":                                          "INVALID_TOPIC",
+		"- {name: __consumer_offsets}":                           "internal",
+		"- {name: a, configs: {retention.ms: 1day}}":             "retention.ms",
+		"- {name: a, configs: {preallocate: no}}":                "preallocate",
+		"- {name: a, configs: {cleanup.policy: compact,delete}}": "delete has no value",
+		"- &a {name: a, <<: *a}":                                 "merges itself",
+		"\t- {name: a}":                                          "tab",
+		"- {name: *}":                                            "needs quotes",
+		`schemas: [{subject: n, versions: [{schema: '"int"', unchecked: true}]}]`: "must name",
+		"users:":             "no value",
+		"users: [{name: a}]": "give password-file",
 		"users: [{name: a, password-file: absent}]":                               "no such file",
 		"users: [{name: a, password-env: ABSENT_PASSWORD}]":                       "not set",
 		"cluster: {ottla.drained: 1}":                                             "state of an operation",
@@ -156,7 +159,8 @@ func TestApplyReadsFilesAsPeopleSaveThem(t *testing.T) {
 	for _, text := range []string{
 		"\ufeff" + strings.ReplaceAll(plain, "\n", "\r\n"), string(wide),
 		"---\n" + strings.Replace(plain, "}}\n", "}}\n---\ntopics:\n", 1) + "---\n",
-		"x-week: &week {configs: {retention.ms: 6.048e+08}}\ntopics: [{<<: *week, name: no}, {name: '010', <<: [*week]}]",
+		"x-week: &week {configs: {retention.ms: 6.048e+08}}\n" +
+			"topics: [{<<: *week, name: no}, {name: '010', <<: [*week]}]",
 	} {
 		b.prints(t, applying(t, text)+" --prune", "nothing to change")
 	}
@@ -227,7 +231,8 @@ acls:
 	b.must(b.as("app", "first-secret", applying(t, "topics: [{name: a1}]"))...)
 	b.must(b.as("app", "first-secret", applying(t, "topics: [{name: a1, configs: {retention.ms: 8d}}]"))...)
 	b.admin("acl allow gone describe cluster")
-	b.fails("no ACL allows you", b.as("gone", "first-secret", applying(t, "users: [{name: ci, password-file: first}]"))...)
+	b.fails("no ACL allows you",
+		b.as("gone", "first-secret", applying(t, "users: [{name: ci, password-file: first}]"))...)
 	ci := func(line string) []string { return b.as("ci", "first-secret", line) }
 	b.fails("could be incomplete", ci("export")...)
 	b.fails("may not see", ci(applying(t, "cluster: {log.retention.ms: 1d}"))...)

@@ -20,9 +20,9 @@ import (
 type rule struct {
 	position  `yaml:"-"`
 	Principal string `yaml:"principal"`
-	Allow     words  `yaml:"allow,omitempty,flow"`
-	Deny      words  `yaml:"deny,omitempty,flow"`
-	Resources words  `yaml:"resources,flow"`
+	Allow     words  `yaml:"allow,omitempty"`
+	Deny      words  `yaml:"deny,omitempty"`
+	Resources words  `yaml:"resources"`
 	Host      string `yaml:"host,omitempty"`
 
 	acls []accessadmin.ACL
@@ -53,6 +53,23 @@ func (r *rule) expand() (warnings []string, err error) {
 		return nil, err
 	}
 	return accessadmin.CheckNewACLs(r.acls)
+}
+
+// ruleOf returns nil for an ACL that a file cannot hold. Other tools can store one without effect, or a literal name
+// that ends in *, which a file would turn into a prefix.
+func ruleOf(a accessadmin.ACL) *rule {
+	r := &rule{Principal: a.Principal, Resources: words{accessadmin.ACLResource(a)}}
+	r.Allow = words{accessadmin.Keyword(a.Operation)}
+	if denies(a) {
+		r.Allow, r.Deny = nil, r.Allow
+	}
+	if a.Host != acl.Wildcard {
+		r.Host = a.Host
+	}
+	if _, err := r.expand(); err != nil || acl.FromCreation(&r.acls[0]) != acl.FromCreation(&a) {
+		return nil
+	}
+	return r
 }
 
 func (p *parser) checkACLs(rules []*rule) {
@@ -148,6 +165,10 @@ func (p *planner) planACLDeletion(a accessadmin.ACL) {
 		p.warn(0, "--prune keeps "+accessadmin.DescribeACL(a)+", which applies to you")
 		return
 	}
+	if ruleOf(a) == nil && denies(a) {
+		p.warn(0, "--prune keeps "+accessadmin.DescribeACL(a)+", which a file cannot hold")
+		return
+	}
 	when := deleteGrants
 	if denies(a) {
 		when = deleteDenials
@@ -195,16 +216,8 @@ func (e *exporter) exportACLs(ctx context.Context) error {
 	}
 	rules := map[acl.ACL]*rule{} // by everything but the operation
 	for _, a := range live {
-		r := &rule{Principal: a.Principal, Resources: words{accessadmin.ACLResource(a)}}
-		r.Allow = words{accessadmin.Keyword(a.Operation)}
-		if denies(a) {
-			r.Allow, r.Deny = nil, r.Allow
-		}
-		if a.Host != acl.Wildcard {
-			r.Host = a.Host
-		}
-		// Other tools can store a literal name that ends in *, which a file would turn into a prefix.
-		if _, err := r.expand(); err != nil || acl.FromCreation(&r.acls[0]) != acl.FromCreation(&a) {
+		r := ruleOf(a)
+		if r == nil {
 			e.omit("%s, which has no effect or a literal * in its name", accessadmin.DescribeACL(a))
 			continue
 		}

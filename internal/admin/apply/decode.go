@@ -41,7 +41,10 @@ func (w words) MarshalYAML() (any, error) {
 	if len(w) == 1 {
 		return w[0], nil
 	}
-	return []string(w), nil
+	var list yaml.Node
+	err := list.Encode([]string(w))
+	list.Style = yaml.FlowStyle
+	return &list, err
 }
 
 func (p *parser) decodeDocument(root *yaml.Node, f *File) {

@@ -145,9 +145,15 @@ func (p *parser) syntaxError(text string, err error) {
 		line, _ = strconv.Atoi(m[1]) // it is digits
 		message = m[2]
 	}
-	if tab := regexp.MustCompile(`(?m)^ *\t`).FindStringIndex(text); tab != nil {
-		message += fmt.Sprintf("; line %d is indented with a tab, and YAML needs spaces",
-			1+strings.Count(text[:tab[0]], "\n"))
+	for _, hint := range []struct{ pattern, cause string }{
+		{`(?m)^ *\t`, "is indented with a tab, and YAML needs spaces"},
+		{`\x{a0}`, "has a non-breaking space"},
+		{"(?m)^```", "is a Markdown fence"},
+		{`: \*[\s,}]`, "has a * that needs quotes"},
+	} {
+		if at := regexp.MustCompile(hint.pattern).FindStringIndex(text); at != nil {
+			message += fmt.Sprintf("; line %d %s", 1+strings.Count(text[:at[0]], "\n"), hint.cause)
+		}
 	}
 	p.failf(line, "invalid YAML: %s", message)
 }

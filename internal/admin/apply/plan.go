@@ -144,7 +144,8 @@ func (p *planner) checkPruning() {
 		}
 		if n := deleted[section.kind]; n > max(few, section.listed) {
 			p.failf(0, "--prune would delete %s and the file lists only %d, so it may be truncated; "+
-				`prune in smaller steps, or use "ottla %s"`, admin.Quantity(n, section.kind), section.listed, section.kind)
+				`prune in smaller steps, or use "ottla %s"`,
+				admin.Quantity(n, section.kind), section.listed, section.kind)
 		}
 	}
 }

@@ -23,7 +23,7 @@ const (
 type queue struct {
 	position        `yaml:"-"`
 	Name            string   `yaml:"name"`
-	Topics          words    `yaml:"topic,omitempty,flow"`
+	Topics          words    `yaml:"topic,omitempty"`
 	DeadLetterTopic string   `yaml:"dead-letter-topic,omitempty"`
 	NoDeadLetters   bool     `yaml:"no-dead-letters,omitempty"`
 	Configs         settings `yaml:"configs,omitempty"`

@@ -54,6 +54,10 @@ func (p *parser) checkSchemas(f *File) {
 		}
 		for _, v := range s.Versions {
 			p.checkVersion(v)
+			// Otherwise a concurrent or a later run could take the temporary NONE for the subject's own level.
+			if v.Unchecked && s.Compatibility.value == "" {
+				p.failf(v.lineOf("unchecked"), "with unchecked, the subject must name its compatibility")
+			}
 		}
 	}
 }

@@ -60,6 +60,9 @@ func (e *exporter) exportSubject(ctx context.Context, r *registry, name string) 
 			Type: strings.ToLower(string(live.Type)), Text: live.Text, Unchecked: conflict != "",
 			Metadata: strings.TrimPrefix(string(metadata), "null"), RuleSet: strings.TrimPrefix(string(rules), "null"),
 		}
+		if v.Unchecked {
+			s.Compatibility.value = string(inForce.Level)
+		}
 		for _, to := range live.References {
 			at, err := r.find(ctx, to.Target(name))
 			if err != nil {

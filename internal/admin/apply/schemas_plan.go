@@ -275,8 +275,9 @@ func (p *schemaPlanner) prune(ctx context.Context) error {
 
 func (r *registry) isReferenced(subject string) bool {
 	for from, versions := range r.subjects {
+		names := func(to api.Reference) bool { return to.Target(from).Subject == subject }
 		for _, s := range versions {
-			if slices.ContainsFunc(s.References, func(to api.Reference) bool { return to.Target(from).Subject == subject }) {
+			if slices.ContainsFunc(s.References, names) {
 				return true
 			}
 		}

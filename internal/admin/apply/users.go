@@ -21,7 +21,7 @@ type user struct {
 	Name         string `yaml:"name"`
 	PasswordFile string `yaml:"password-file,omitempty"`
 	PasswordEnv  string `yaml:"password-env,omitempty"`
-	Mechanisms   words  `yaml:"mechanisms,omitempty,flow"`
+	Mechanisms   words  `yaml:"mechanisms,omitempty"`
 
 	password   string // empty leaves it as it is
 	mechanisms []kadm.ScramMechanism
