@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
@@ -101,6 +102,7 @@ func DiagnoseCluster(ctx context.Context, seeds admin.Seeds) ([]Diagnosis, error
 	quorum, _ := entry.askLeader(bounded, firstRoundTimeout) // the health check reports a quorum that does not answer
 	nodes := examineAll(bounded, seeds, entry, quorum)
 	all = append(all, diagnoseVoters(quorum, len(nodes))...)
+	all = append(all, diagnoseVoterRacks(quorum, entry.peers)...)
 	checking.Wait()
 
 	all = slices.Concat(all, diagnoseHealth(findings, healthErr, nodes), diagnoseClocks(nodes), diagnoseVersions(nodes),
@@ -123,6 +125,34 @@ func diagnoseVoters(q *Quorum, nodes int) []Diagnosis {
 		"node %d is the only voter of the metadata quorum, so the cluster stops with it, and needs "+
 			"`ottla cluster recover` or a backup if its disk is lost or replaced", q.Voters[0].ID).
 		advise("Run three nodes with the controller role, and leave ottla.quorum.voters at 3 or more")}
+}
+
+// diagnoseVoterRacks warns of a rack with a majority of the voters. With fewer than three racks that
+// cannot be avoided. q may be nil.
+func diagnoseVoterRacks(q *Quorum, brokers []kmsg.DescribeClusterResponseBroker) []Diagnosis {
+	if q == nil || len(q.Voters) == 1 || q.changing {
+		return nil
+	}
+	racks, voters := map[string]bool{}, map[string]int{}
+	for _, b := range brokers {
+		if b.Rack == nil {
+			continue
+		}
+		racks[*b.Rack] = true
+		if q.voter(b.NodeID) != nil {
+			voters[*b.Rack]++
+		}
+	}
+	for rack, n := range voters {
+		if len(racks) >= 3 && n > len(q.Voters)/2 {
+			return []Diagnosis{wholeCluster.finds(checkReplication, StatusWarning,
+				"rack %q has %d of the %d voters of the metadata quorum, so the cluster stops with that rack",
+				rack, n, len(q.Voters)).
+				advise("Run a node with both roles in each rack, and end its drain, if any. " +
+					"The votes move by themselves once every voter is healthy and has a broker.rack")}
+		}
+	}
+	return nil
 }
 
 // examined is a node that was asked for its report at the address that it advertises.
