@@ -33,6 +33,9 @@ type Guard struct {
 
 // Users is who may log in. The node gives it to the guard at a later step of its start.
 type Users struct {
+	// Starting reports that the node may not know all passwords yet. It may be nil.
+	Starting func() bool
+
 	Store      *certs.Store // nil: the node has no certificate
 	Logins     sasl.Servers
 	Authorizer *authz.Authorizer // nil: every user may do everything, as on the Kafka listeners
@@ -104,12 +107,17 @@ func (g *Guard) LogIn(w http.ResponseWriter, r *http.Request, trusted bool) (_ a
 		return client, http.StatusServiceUnavailable, "the node is still starting"
 	}
 	check := func() { client.Principal = users.Authenticate(r, client) }
-	if user, _, hasPassword := r.BasicAuth(); !hasPassword {
+	starting := users.Starting != nil && users.Starting()
+	user, _, hasPassword := r.BasicAuth()
+	if !hasPassword {
 		check()
 	} else if !g.logins.run(r.Context(), loginSource{client.Address.Addr(), user}, check) {
 		return client, http.StatusTooManyRequests, "too many logins of this user are waiting"
 	}
 	if client.Principal == (protocol.Principal{}) {
+		if starting && hasPassword {
+			return client, http.StatusServiceUnavailable, "the node is still starting"
+		}
 		w.Header().Add("WWW-Authenticate", `Basic realm="ottla", charset="UTF-8"`)
 		w.Header().Add("WWW-Authenticate", `Bearer realm="ottla"`)
 		return client, http.StatusUnauthorized, "authentication failed"

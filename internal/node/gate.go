@@ -15,11 +15,13 @@ import (
 	"ottla/log"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
+	"ottla/protocol/sasl"
 	"ottla/protocol/server"
 )
 
 // gate stands between the server and the rest of the node, because the server runs before the rest
-// exists. It admits Hello and logins at any time, other nodes after admitNodes, and clients once open is set.
+// exists. It admits Hello and nodes' logins at any time, other nodes after admitNodes, and clients
+// once open is set.
 type gate struct {
 	// Set before the server runs.
 	self                *membership.Self
@@ -87,8 +89,10 @@ func (g *gate) Dispatch(c *server.Call) {
 }
 
 // isLogin reports whether c is part of the SASL login with which a node's connection may begin.
+// A client must not get that far: old metadata could refuse its password, which clients take as final.
 func isLogin(c *server.Call) bool {
-	return c.Conn.LoginRequired() && (c.Key == int16(kmsg.SASLHandshake) || c.Key == int16(kmsg.SASLAuthenticate))
+	isSASL := c.Key == int16(kmsg.SASLHandshake) || c.Key == int16(kmsg.SASLAuthenticate)
+	return isSASL && c.Conn.LoginRequired() && c.ClientID == sasl.NodeClientID
 }
 
 // early is server.Options.Early. The handlers can answer it only once they have the metadata.

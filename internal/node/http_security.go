@@ -57,6 +57,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		return nil
 	}
 	users := &httpserver.Users{Logins: n.security.logins, Authorizer: n.host.Authorizer, Audit: n.host.Audit}
+	users.Starting = func() bool { return !n.gate.open.Load() }
 	guarded := n.http != nil && n.http.routes == n.httpGuard
 	route, err := n.httpRoute()
 	if err != nil && guarded {

@@ -30,6 +30,9 @@ func (n *Node) openLogins(ctx context.Context, listeners []sasl.Options) error {
 	for _, l := range listeners {
 		l.Credentials, l.Throttle, l.Metrics = credentials, throttle, metrics
 		l.OnFailure = func(f *sasl.Failure) {
+			if f.Listener == "http" && f.Cause == sasl.UnknownUser && credentials.current() == nil {
+				return // there are no SCRAM users to check against yet, and the client is told to retry
+			}
 			auditLog.LoginFailed(audit.Client{Address: f.From, Listener: f.Listener}, f.Mechanism, f.User, f.Cause)
 		}
 		server, err := sasl.NewServer(ctx, l)

@@ -67,11 +67,14 @@ func (all Servers) verifyPassword(user, password string) *Failure {
 	return wrongPassword(user, known)
 }
 
+// UnknownUser is the Failure.Cause for a clear-text password whose user does not exist.
+const UnknownUser = "unknown user"
+
 func wrongPassword(user string, exists bool) *Failure {
 	if exists {
 		return failure(InvalidCredentials, user, "wrong password")
 	}
-	return failure(InvalidCredentials, user, "unknown user")
+	return failure(InvalidCredentials, user, UnknownUser)
 }
 
 // CheckToken accepts a JWT that one of the OAUTHBEARER listeners accepts. Errors as CheckPassword.

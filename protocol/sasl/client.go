@@ -25,6 +25,11 @@ import (
 	"ottla/protocol/wire"
 )
 
+// NodeClientID is the client id of a Client's requests. It proves nothing.
+const NodeClientID = "ottla"
+
+var errRefused = errors.New("the other node refused it (its audit log has the cause)")
+
 // Client logs a node in on another node's SASL listener. It may be used from any goroutine.
 type Client struct {
 	mechanism      string
@@ -33,7 +38,8 @@ type Client struct {
 
 	// A SCRAM login first asks to be checked against the other node's own login module, which works
 	// however old that node's metadata is. While a new password is rolled out the two modules
-	// differ, and the metadata must decide. So each failure flips the address's flag.
+	// differ, and the metadata must decide. So a refusal sets the address's flag, and the next failure
+	// clears it. A connection that merely ends must not set it: the metadata may lack the user.
 	byMetadata addressFlags
 }
 
@@ -125,7 +131,7 @@ func (c *Client) login(ctx context.Context, conn *loginConn) error {
 		flag := c.byMetadata.of(conn.nc.RemoteAddr())
 		byMetadata := flag.Load()
 		if err = c.scramLogin(conn, byMetadata); err != nil {
-			flag.Store(!byMetadata)
+			flag.Store(!byMetadata && errors.Is(err, errRefused))
 		}
 	}
 	return err
@@ -219,13 +225,13 @@ func (c *loginConn) authenticate(message string) (string, error) {
 	if r.ErrorMessage != nil {
 		text = protocol.Printable(shorten(*r.ErrorMessage))
 	}
-	return "", fmt.Errorf("the other node refused it (its audit log has the cause): %s", text)
+	return "", fmt.Errorf("%w: %s", errRefused, text)
 }
 
 func (c *loginConn) call(req kmsg.Request) (kmsg.Response, error) {
 	c.correlationID++
 	req.SetVersion(1)
-	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("ottla"))
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(NodeClientID))
 	if _, err := c.nc.Write(formatter.AppendRequest(nil, req, c.correlationID)); err != nil {
 		return nil, err
 	}
