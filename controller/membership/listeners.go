@@ -32,6 +32,7 @@ type Routes struct {
 type ownEndpoint struct {
 	image.Endpoint
 	controller bool
+	boundHost  string
 	boundPort  uint16
 	advertised bool // the operator chose the address
 	wildcard   bool // it listens on all interfaces and advertises nothing
@@ -44,7 +45,7 @@ func (s *Self) SetRoutes(r Routes) { s.routes = r }
 // listener on all interfaces counts as localhost until another node reveals a better address.
 func (s *Self) AddListener(l listener.Listener, bound net.Addr) error {
 	host, port, err := SplitAddress(bound.String())
-	e := ownEndpoint{controller: l.Controller, boundPort: port, advertised: l.Advertise != ""}
+	e := ownEndpoint{controller: l.Controller, boundHost: host, boundPort: port, advertised: l.Advertise != ""}
 	if e.advertised {
 		host, port, err = SplitAddress(l.Advertise)
 	} else if e.wildcard = host == "" || host == "::" || host == "0.0.0.0"; e.wildcard {

@@ -99,10 +99,11 @@ func (m *Member) image() *image.Image { return m.Peers.metadata.Image() }
 // RunConnections keeps the connections for raft, forwarding and heartbeats until ctx ends, and
 // looks for nodes that have changed their address or have bootstrapped a second cluster.
 func (m *Member) RunConnections(ctx context.Context) error {
+	loops := []func(context.Context) error{m.searchForever, m.watchMissing, m.announceIP, m.answerNewcomers}
 	if m.self.has(protocol.RoleBroker) {
-		return m.Peers.run(ctx, m.searchForever, m.watchMissing, m.heartbeats.Run)
+		loops = append(loops, m.heartbeats.Run)
 	}
-	return m.Peers.run(ctx, m.searchForever, m.watchMissing)
+	return m.Peers.run(ctx, loops...)
 }
 
 // Published must be called after each change has become visible in Metadata.Image. A subscriber

@@ -177,6 +177,7 @@ func (p *Peers) SendRaft(messages []*quorum.Message) { p.transport.Send(messages
 
 // DeliverRaft takes the body of a Raft request from another node. Only controllers may call it.
 func (p *Peers) DeliverRaft(from protocol.Node, body []byte) error {
+	p.self.noteContact(&p.self.inbound, from)
 	return p.transport.Deliver(from, body)
 }
 

@@ -67,6 +67,8 @@ func (s *Self) exchangeIDs(ctx context.Context, o client.Options, address string
 // NoteIDExchange must be called with the client id of each Hello by which a node has proved itself. ip is
 // the remote address of its connection.
 func (s *Self) NoteIDExchange(from protocol.Node, ip netip.Addr, clientID string) {
+	s.noteContact(&s.inbound, from)
+	s.noteAnnouncement(from.ID, ip, clientID)
 	if cluster, address, ok := parseExchange(clientID, ip); ok {
 		s.meet(peer.Identity{ClusterID: cluster, Node: from}, address, false)
 	}

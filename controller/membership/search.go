@@ -106,8 +106,13 @@ func (m *Member) searchForever(ctx context.Context) error {
 		m.self.refusals.expectSince(began)
 		m.failIfReplaced()
 		// One search may coincide with an ordinary election.
-		if s.isolated && inARow > 1 && len(unreachable) > 0 && ctx.Err() == nil &&
-			time.Since(warned) >= isolationReminder {
+		mayWarn := s.isolated && inARow > 1 && ctx.Err() == nil && time.Since(warned) >= isolationReminder
+		if mayWarn && m.self.Unreached() {
+			warned = time.Now()
+			m.logger.Warn("this node reaches other nodes, but they do not reach it: check its advertised address, "+
+				"DNS and firewalls", "address", hostPort(m.self.Address()))
+		}
+		if mayWarn && len(unreachable) > 0 {
 			warned = time.Now()
 			m.logger.Warn("no contact with the active controller: cannot reach other nodes; check that they are "+
 				"running and, if their addresses have changed, that --join names a current one",

@@ -30,6 +30,10 @@ type Self struct {
 	claimant atomic.Pointer[earlyClaim]    // see NoteEarlyClaim
 	refusals refusals
 
+	names             *nameDialer            // dial goes through it
+	newcomers         chan protocol.BrokerID // for answerNewcomers
+	inbound, outbound lastContact
+
 	// Each waiting goroutine has its own signal, so that none consumes another's wake-up.
 	wakeRun, wakeHeartbeat, wakeStart signal
 
@@ -47,8 +51,10 @@ type announcement struct {
 
 // NewSelf returns a new incarnation of a node. directory is the id of its first log directory.
 func NewSelf(roles protocol.Roles, directory protocol.DirectoryID, secret peer.Secret, dial client.DialFunc) *Self {
+	names := newNameDialer(dial)
 	return &Self{
-		roles: roles, directory: directory, incarnation: protocol.NewID(), secret: secret, dial: dial,
+		roles: roles, directory: directory, incarnation: protocol.NewID(), secret: secret, dial: names.Dial,
+		names: names, newcomers: make(chan protocol.BrokerID, maxNewcomers),
 		wakeRun: newSignal(), wakeHeartbeat: newSignal(), wakeStart: newSignal(),
 		meetings: meetings{metSuccessor: newSignal()},
 	}
@@ -110,6 +116,9 @@ func (s *Self) connectWith(
 		return nc, err
 	}
 	c, err = client.Dial(ctx, o, client.Target{Node: protocol.NoBroker, Address: address})
+	if err == nil {
+		s.noteContact(&s.outbound, c.Node().Node)
+	}
 	return c, local, s.explainRefusal(ctx, o, address, err)
 }
 

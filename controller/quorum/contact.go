@@ -44,6 +44,9 @@ func (r *ContactReporter) Absent() {
 	}
 	switch r.state {
 	case contactStarting:
+		if r.Metrics.Unreached != nil && r.Metrics.Unreached() {
+			return // the search for other nodes logs that cause
+		}
 		r.state = contactAwaited
 		r.Logger.Warn("waiting for the metadata quorum: no leader has answered since the start; " +
 			"check that a majority of the voters is running and reachable")

@@ -60,7 +60,9 @@ const (
 	startingReason = "the node is starting"
 	joiningReason  = "the node is looking for its cluster: check that the nodes of --join are running and have " +
 		"a metadata quorum; the node's log has details"
-	stoppingReason = "the node is stopping"
+	stoppingReason  = "the node is stopping"
+	unreachedReason = "the node reaches other nodes, but they do not reach it: check its advertised address, " +
+		"DNS and firewalls"
 )
 
 // explainUnready sets what /readyz answers while the node serves no clients.
@@ -72,10 +74,13 @@ func (n *Node) explainUnready(why func() string) {
 
 // startObstacle says why a node that knows its cluster has not started yet.
 func (n *Node) startObstacle() string {
-	if n.metrics.controller.OutOfContact() > 0 {
-		return feature.NoQuorumReason
+	switch {
+	case n.metrics.controller.OutOfContact() == 0:
+		return startingReason
+	case n.self.Unreached():
+		return unreachedReason
 	}
-	return startingReason
+	return feature.NoQuorumReason
 }
 
 func (h *httpServer) answerReady(w http.ResponseWriter, r *http.Request) {

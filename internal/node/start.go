@@ -187,6 +187,7 @@ func (n *Node) openComponents(context.Context) error {
 		Disks: n.store, Epochs: n.store, Failure: n.host.Failure, Settings: n.configs.values, Given: n.given,
 		CheckStore: n.storage.CheckStore, Inherit: n.storage.InheritAfterRecovery,
 	})
+	n.metrics.controller.Unreached = n.self.Unreached
 	if err := n.openMetadata(); err != nil {
 		return err
 	}
