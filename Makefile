@@ -195,9 +195,10 @@ skew:
 
 # Tiered storage and restore on real processes, with STORE=seaweedfs (the default), minio or azurite (needs the programs
 # that `.ci/install verify` installs). STORAGE='-run TestStorage/restore' chooses cases.
+# Azurite has one thread, so it gets fewer clusters at a time.
 storage: build
-	TEST_STORE=$(STORE) $(GO) test -v -vet=off -count=1 -timeout 15m -parallel 4 -tags storage \
-		./integration/seaweed ./integration/storage -skip Diskless $(STORAGE)
+	TEST_STORE=$(STORE) $(GO) test -v -vet=off -count=1 -timeout 15m -tags storage \
+		-parallel $(if $(filter azurite,$(STORE)),2,4) ./integration/seaweed ./integration/storage -skip Diskless $(STORAGE)
 
 # Diskless topics on real processes: franz-go's tests, Kafka Streams, and kills, outages and a restore on SeaweedFS
 # (needs Linux, and what `make storage` needs). DISKLESS='-run DisklessCases/racks' chooses cases.
