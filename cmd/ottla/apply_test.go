@@ -253,3 +253,14 @@ acls:
 	b.admin("acl allow ci describe,describe-configs topic/*")
 	b.must(b.as("ci", "second-secret", "export")...)
 }
+
+func TestApplyChangesMorePasswordsThanABrokerComparesAtOnce(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	var file strings.Builder
+	for i := range 25 {
+		fmt.Fprintf(&file, "---\nusers: [{name: u%d, password-file: first}]\n", i)
+	}
+	b.prints(t, applying(t, file.String()))
+	b.prints(t, applying(t, strings.ReplaceAll(file.String(), "first", "second")), "made 25 changes")
+}

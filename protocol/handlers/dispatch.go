@@ -29,6 +29,7 @@ type Handlers struct {
 	skipped                   skippedReads
 	// forwarded counts the queries that wait for the leaders of diskless partitions.
 	forwarded atomic.Int64
+	guesses   guessLimit
 
 	subscriptions      atomic.Pointer[subscriptionCheck]
 	autoCreateWarnedAt atomic.Int64 // Unix seconds

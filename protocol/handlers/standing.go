@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/json"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -50,6 +52,9 @@ func (r *request) standing(query []byte) ([]byte, error) {
 			answer.Salt = stored.Salt
 			answer.SamePassword = subtle.ConstantTimeCompare(digest[:], question.Digest) == 1
 		}
+		if len(question.Digest) > 0 && !r.guesses.admit(time.Now(), answer.SamePassword) {
+			return nil, protocol.Errorf(kerr.ThrottlingQuotaExceeded, "Too many passwords have differed; try again.")
+		}
 		return json.Marshal(answer)
 	}
 	answer.Principal = caller.principal.Type + ":" + caller.principal.Name
@@ -61,4 +66,26 @@ func (r *request) standing(query []byte) ([]byte, error) {
 func (r *request) namedInSuperUsers(p protocol.Principal) bool {
 	acls, ok := r.Authorizer.(interface{ IsSuperUser(protocol.Principal) bool })
 	return ok && acls.IsSuperUser(p)
+}
+
+// guessLimit holds all callers together to the rate at which one address may fail to log in. A caller could replace
+// the password, but that would be noticed, and would not reveal a password that also works elsewhere.
+type guessLimit struct {
+	mu      sync.Mutex
+	paidOff time.Time // when the wrong guesses so far no longer count
+}
+
+// admit reports whether a comparison may be answered. A refusal does not depend on its outcome.
+func (g *guessLimit) admit(now time.Time, right bool) bool {
+	const cost, burst = 100 * time.Millisecond, 30
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	debt := max(g.paidOff.Sub(now), 0)
+	if debt >= burst*cost {
+		return false
+	}
+	if !right {
+		g.paidOff = now.Add(debt + cost)
+	}
+	return true
 }

@@ -3,15 +3,18 @@ package apply
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/accessadmin"
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/standing"
 	"ottla/protocol/sasl"
 )
@@ -163,7 +166,12 @@ func (p *planner) passwordDiffers(ctx context.Context, u *user, info kadm.CredIn
 	}
 	digest := sha256.Sum256(mechanism.Credential(salted, answer.Salt, iterations).StoredKey)
 	question.Digest = digest[:]
-	answer, err = standingCall.Send(ctx, p.client, question)
+	for range 100 {
+		answer, err = standingCall.Send(ctx, p.client, question)
+		if !errors.Is(err, kerr.ThrottlingQuotaExceeded) || !retry.Sleep(ctx, 100*time.Millisecond) {
+			break
+		}
+	}
 	return !answer.SamePassword, err
 }
 

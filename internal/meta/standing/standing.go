@@ -7,6 +7,7 @@ const Tag = 10_050
 
 // Question asks about the caller, which needs Describe on the cluster. With a User it asks about that user's SCRAM
 // credential instead. That needs Alter on the cluster, with which the caller could also replace the credential.
+// After many wrong digests, the broker answers THROTTLING_QUOTA_EXCEEDED.
 type Question struct {
 	User      string `json:"user,omitempty"`
 	Mechanism int8   `json:"mechanism,omitempty"`
@@ -17,7 +18,7 @@ type Question struct {
 type Answer struct {
 	Principal string `json:"principal,omitempty"`
 	SuperUser bool   `json:"super_user,omitempty"` // the caller, or Question.User
-	MayAlter  bool   `json:"may_alter,omitempty"` // the cluster
+	MayAlter  bool   `json:"may_alter,omitempty"`  // the cluster
 
 	Salt         []byte `json:"salt,omitempty"`
 	SamePassword bool   `json:"same_password,omitempty"`
