@@ -111,21 +111,26 @@ func TestApplyReportsAMistakeAndChangesNothing(t *testing.T) {
 		`{topics: [{name: old, partitions: 2}], schemas: [{subject: s, versions: [schema: '"int"']}]}`))
 	before := b.ottla(t, "", "export")
 	for text, want := range map[string]string{
-		"- {name: a, partition: 1}":                              `unknown key "partition"`,
-		"- {name: a, name: b}":                                   "already on line 3",
-		"- {name: fine}":                                         "already on line 2",
-		"- {name: a, partitions: 010}":                           "octal",
-		"- {name: a, partitions: 0}":                             "whole number",
-		"- {name: old, partitions: 1}":                           "cannot shrink",
-		"- {name: a, replication-factor: 2}":                     "INVALID_REPLICATION_FACTOR",
-		"- {name: a b}":                                          "INVALID_TOPIC",
-		"- {name: __consumer_offsets}":                           "internal",
-		"- {name: a, configs: {retention.ms: 1day}}":             "retention.ms",
-		"- {name: a, configs: {preallocate: no}}":                "preallocate",
-		"- {name: a, configs: {cleanup.policy: compact,delete}}": "delete has no value",
-		"- &a {name: a, <<: *a}":                                 "merges itself",
-		"\t- {name: a}":                                          "tab",
-		"- {name: *}":                                            "needs quotes",
+		"- {name: a, partition: 1}":                               `unknown key "partition"`,
+		"- {name: a, name: b}":                                    "already on line 3",
+		"- {name: fine}":                                          "already on line 2",
+		"- {name: a, partitions: 010}":                            "octal",
+		"- {name: a, partitions: 0}":                              "whole number",
+		"- {name: old, partitions: 1}":                            "cannot shrink",
+		"- {name: a, replication-factor: 2}":                      "INVALID_REPLICATION_FACTOR",
+		"- {name: a b}":                                           "INVALID_TOPIC",
+		"- {name: __consumer_offsets}":                            "internal",
+		"- {name: a, configs: {retention.ms: 1day}}":              "retention.ms",
+		"- {name: a, configs: {preallocate: no}}":                 "preallocate",
+		"- {name: a, configs: {cleanup.policy: compact,delete}}":  "delete has no value",
+		"- &a {name: a, <<: *a}":                                  "merges itself",
+		"\t- {name: a}":                                           "tab",
+		" partitions: 3\n- {name: b}":                             "invalid YAML",
+		"- {name: *b}\n- {name: c}":                               "unknown anchor",
+		"queues: [name: __q]":                                     "internal",
+		"queues: [{name: q, topic: [q, dlq.q]}]":                  "its own dead-letter topic",
+		`schemas: [{subject: "\t", versions: [schema: '"int"']}]`: "control character",
+		"- {name: *}":                                             "needs quotes",
 		`schemas: [{subject: n, versions: [{schema: '"int"', unchecked: true}]}]`: "must name",
 		"users:":             "no value",
 		"users: [{name: a}]": "give password-file",
@@ -193,6 +198,7 @@ queues: [{name: a}, {name: b, topic: a}]`
 	b.prints(t, applying(t, "{topics: [name: long], queues: [name: a]}")+force, "delete queue b", "delete topic dlq.b")
 	b.prints(t, "topic create t1 t2 t3 t4 t5 t6")
 	b.failsWith(t, applying(t, "topics: [{name: long}]")+force, "may be truncated")
+	b.prints(t, applying(t, "topics: [{name: long}]\n...\n")+force, "made 6 changes")
 }
 
 func TestApplyProtectsATopicBeforeItShortensTheDefault(t *testing.T) {
@@ -263,4 +269,26 @@ func TestApplyChangesMorePasswordsThanABrokerComparesAtOnce(t *testing.T) {
 	}
 	b.prints(t, applying(t, file.String()))
 	b.prints(t, applying(t, strings.ReplaceAll(file.String(), "first", "second")), "made 25 changes")
+}
+
+func TestPrunedConfigsCostTablesAndQueuesNoRecords(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	const accepts, target = "ottla.sqs.redrive.enable: true", "ottla.sqs.redrive.target: 'dead:dead'"
+	const file = `
+topics: [{name: t, configs: {ottla.iceberg.mode: key_value}}, {name: dead, configs: {` + accepts + `}}]
+queues:
+- {name: a, dead-letter-topic: dead, configs: {` + target + `}}
+- name: b
+  no-dead-letters: true
+  configs: {ottla.share.order: key, ottla.share.ttl.ms: 1d,
+    share.delivery.count.limit: 9, ottla.share.ttl.enable: true, ottla.share.order.on.failure: block}`
+	b.prints(t, applying(t, file))
+	for old, edited := range map[string]string{
+		"ottla.iceberg.mode: key_value": "", "share.delivery.count.limit: 9,": "", "ottla.share.ttl.enable: true,": "",
+		"block": "continue", target: "errors.deadletterqueue.copy.record.enable: false",
+	} {
+		b.failsWith(t, applying(t, strings.Replace(file, old, edited, 1))+" --prune", "--allow-data-loss")
+	}
+	b.prints(t, applying(t, strings.NewReplacer(accepts, "", target, "").Replace(file))+" --prune", "nothing to change")
 }

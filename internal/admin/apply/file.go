@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
+	"sort"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -33,6 +33,7 @@ type File struct {
 	Schemas       []*subject `yaml:"schemas,omitempty"`
 
 	name     string
+	complete bool // it ends with YAML's end marker, so it is not truncated
 	warnings []string
 }
 
@@ -109,18 +110,13 @@ func Parse(name, text string, sources Sources) (*File, error) {
 	if strings.HasPrefix(text, exportHeader) && !strings.Contains(text, "\n"+exportFooter) {
 		return nil, fmt.Errorf("%s: the export is truncated: it lacks the line %q", name, exportFooter)
 	}
-	documents := yaml.NewDecoder(strings.NewReader(text))
-	for {
-		var document yaml.Node
-		err := documents.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			p.syntaxError(text, err)
-			break
-		}
-		p.decodeDocument(document.Content[0], f)
+	f.complete = strings.HasSuffix(strings.TrimSpace(text), "\n...")
+	documents, err := readDocuments(text)
+	if err != nil {
+		p.syntaxError(text, err)
+	}
+	for _, root := range documents {
+		p.decodeDocument(root, f)
 	}
 	if len(p.mistakes) > 0 {
 		return nil, p.err()
@@ -139,12 +135,28 @@ func Parse(name, text string, sources Sources) (*File, error) {
 	return f, p.err()
 }
 
-func (p *parser) syntaxError(text string, err error) {
-	line, message := 0, strings.TrimPrefix(err.Error(), "yaml: ")
-	if m := regexp.MustCompile(`^line (\d+): (.*)`).FindStringSubmatch(message); m != nil {
-		line, _ = strconv.Atoi(m[1]) // it is digits
-		message = m[2]
+func readDocuments(text string) (roots []*yaml.Node, _ error) {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
+		var document yaml.Node
+		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+			return roots, nil
+		} else if err != nil {
+			return nil, err
+		}
+		roots = append(roots, document.Content[0])
 	}
+}
+
+// syntaxError blames the first line up to which the text gives the same error. The library names the start of the
+// enclosing section, or no line at all.
+func (p *parser) syntaxError(text string, err error) {
+	lines := slices.Collect(strings.Lines(text))
+	line := sort.Search(len(lines), func(count int) bool {
+		_, early := readDocuments(strings.Join(lines[:count], ""))
+		return early != nil && early.Error() == err.Error()
+	})
+	message := regexp.MustCompile(`^yaml: (line \d+: )?`).ReplaceAllString(err.Error(), "")
 	for _, hint := range []struct{ pattern, cause string }{
 		{`(?m)^ *\t`, "is indented with a tab, and YAML needs spaces"},
 		{`\x{a0}`, "has a non-breaking space"},

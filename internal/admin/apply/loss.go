@@ -12,6 +12,8 @@ func topicLoss(before, after config.Values) string {
 	switch {
 	case config.Tiered(before.Override) && !config.Tiered(after.Override):
 		return "tiering is turned off"
+	case hasTable(before) && !hasTable(after):
+		return "the table misses the records that expire while it is off"
 	case !config.Compacted(before) && config.Compacted(after):
 		return "compaction keeps only the last record of each key"
 	case !config.UntilFinished(before.Override) && config.UntilFinished(after.Override):
@@ -31,6 +33,8 @@ func topicLoss(before, after config.Values) string {
 	return ""
 }
 
+func hasTable(v config.Values) bool { return v.String("ottla.iceberg.mode") != "disabled" }
+
 // retentionLimit is negative if the limit deletes nothing.
 func retentionLimit(v config.Values, name string) int64 {
 	if config.UntilFinished(v.Override) || !slices.Contains(v.List("cleanup.policy"), "delete") {
@@ -42,14 +46,21 @@ func retentionLimit(v config.Values, name string) int64 {
 // queueLoss says why a queue gives up records that it would have delivered or kept as dead letters, or returns "".
 func queueLoss(before, after config.Values) string {
 	const ttl, ownTTL, action = "ottla.share.ttl.ms", "ottla.share.ttl.enable", "ottla.share.ttl.action"
-	const filter = "ottla.share.filter"
+	const filter, onFailure = "ottla.share.filter", "ottla.share.order.on.failure"
+	const limit = "share.delivery.count.limit"
+	copies := func(v config.Values) bool { return v.String(deadLetterTopic) != "" && v.Bool(deadLetterCopies) }
 	drops := func(v config.Values) bool { return v.String(action) == "drop" || v.String(deadLetterTopic) == "" }
 	expires := after.Int(ttl) > 0 || after.Bool(ownTTL)
 	shorter := after.Int(ttl) > 0 && (before.Int(ttl) == 0 || after.Int(ttl) < before.Int(ttl))
-	sooner := shorter || (after.Bool(ownTTL) && !before.Bool(ownTTL))
+	sooner := shorter || after.Bool(ownTTL) != before.Bool(ownTTL) // a record's own time can be the longer one
+	unblocks := before.String(onFailure) == "block" && after.String(onFailure) != "block"
 	switch {
 	case before.String(deadLetterTopic) != "" && after.String(deadLetterTopic) == "":
 		return "failed records are dropped"
+	case copies(before) && !copies(after):
+		return "dead letters no longer hold their records"
+	case after.String(deadLetterTopic) == "" && (unblocks || after.Int(limit) < before.Int(limit)):
+		return "failed records are dropped sooner"
 	case expires && drops(after) && (sooner || !drops(before)):
 		return "expired records are dropped"
 	case after.String(filter) != "" && after.String(filter) != strings.TrimSpace(before.String(filter)):

@@ -142,10 +142,10 @@ func (p *planner) checkPruning() {
 		if p.Prune && section.present && section.listed == 0 {
 			p.warn(0, "--prune deletes no "+section.kind+", because that section is empty")
 		}
-		if n := deleted[section.kind]; n > max(few, section.listed) {
+		if n := deleted[section.kind]; n > max(few, section.listed) && !f.complete {
 			p.failf(0, "--prune would delete %s and the file lists only %d, so it may be truncated; "+
-				`prune in smaller steps, or use "ottla %s"`,
-				admin.Quantity(n, section.kind), section.listed, section.kind)
+				`if it is complete, end it with the line "..."`,
+				admin.Quantity(n, section.kind), section.listed)
 		}
 	}
 }

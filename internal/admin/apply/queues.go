@@ -18,6 +18,8 @@ const (
 	deadLetterTopic  = "errors.deadletterqueue.topic.name"
 	deadLetterCopies = "errors.deadletterqueue.copy.record.enable"
 	takesDeadLetters = "errors.deadletterqueue.group.enable" // of a topic
+	redriveTarget    = "ottla.sqs.redrive.target"
+	takesRedrives    = "ottla.sqs.redrive.enable" // of a topic
 )
 
 type queue struct {
@@ -33,6 +35,9 @@ func (p *parser) checkQueues(queues []*queue) {
 	for _, q := range queues {
 		p.define(q.lineOf("name"), "queue", q.Name)
 		p.checkConfigs(config.Group, q.Configs)
+		if slices.ContainsFunc(q.Topics, isInternal) || (len(q.Topics) == 0 && isInternal(q.Name)) {
+			p.failf(q.lineOf("topic"), "the queue's topic begins with two underscores, which mark an internal topic")
+		}
 		if q.NoDeadLetters && q.DeadLetterTopic != "" {
 			p.failf(q.lineOf("no-dead-letters"), "no-dead-letters contradicts dead-letter-topic")
 		}
@@ -173,9 +178,14 @@ func (p *planner) planQueue(ctx context.Context, q *queue, live *groupadmin.Queu
 	p.needTopics(q, topics, configs[deadLetterTopic])
 	added := slices.DeleteFunc(slices.Clone(topics), func(t string) bool { return slices.Contains(live.Topics, t) })
 	e := diffConfigs(config.Group, live.Configs, configs, p.Prune)
+	if e[deadLetterTopic] == nil {
+		e.keep(redriveTarget) // without it, the dead-letter topic would need the prefix
+	}
 	switch {
 	case len(e)+len(added) == 0:
 		return nil
+	case slices.Contains(topics, configs[deadLetterTopic]):
+		p.failf(q.lineOf("topic"), "queue %q cannot consume its own dead-letter topic", q.Name)
 	case len(live.Topics) > 0 && len(added) == len(topics):
 		p.failf(q.lineOf("topic"), "queue %q consumes %s, and cannot move to another topic; use a new name",
 			q.Name, admin.Abbreviate(live.Topics))

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/format"
+	"ottla/internal/registry/rest"
 	"ottla/internal/registry/schema"
 )
 
@@ -48,6 +49,7 @@ func (p *parser) checkSchemas(f *File) {
 	p.checkLevel(&f.Compatibility)
 	for _, s := range f.Schemas {
 		p.define(s.lineOf("subject"), "subject", s.Name)
+		p.check(s.lineOf("subject"), rest.CheckSubject(s.Name))
 		p.checkLevel(&s.Compatibility)
 		if len(s.Versions) == 0 {
 			p.failf(s.line, "subject %q has no versions", s.Name)

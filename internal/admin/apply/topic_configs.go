@@ -72,7 +72,8 @@ func (c *configPlanner) planTopic(ctx context.Context, t *topic) (inheritedLoss 
 	}
 	own := live.layers.Override
 	e := diffConfigs(config.Topic, own, t.Configs.values(), c.Prune && !t.implied)
-	if c.usedTopics[t.Name] {
+	if c.usedTopics[t.Name] || c.queueTopics[t.Name] != nil {
+		e.keep(takesRedrives)
 		e.keep(takesDeadLetters)
 	}
 	if _, chosen := own[config.DisklessEnable]; chosen { // the controller may have set both

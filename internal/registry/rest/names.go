@@ -81,8 +81,8 @@ func checkScope(subject string) error {
 	return nil
 }
 
-// checkSubject refuses a name that cannot have versions.
-func checkSubject(subject string) error {
+// CheckSubject refuses a name that cannot have versions.
+func CheckSubject(subject string) error {
 	if isContext(subject) {
 		return api.Errorf(api.InvalidSubject, "The subject '%s' has no name.", subject)
 	}

@@ -25,7 +25,7 @@ func (c *Call) register() (any, error) {
 		return nil, err
 	}
 	request, err := c.decodeSchema()
-	if err := cmp.Or(checkSubject(subject), err, checkRules(request.RuleSet)); err != nil {
+	if err := cmp.Or(CheckSubject(subject), err, checkRules(request.RuleSet)); err != nil {
 		return nil, err
 	}
 	mode := c.modeOf(subject)
