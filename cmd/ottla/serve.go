@@ -85,7 +85,7 @@ cleanly, and the third at once.`,
 	c.Flags().StringArrayVar(&f.set, "set", nil,
 		"set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable")
 	c.Flags().StringVar(&f.applyFile, "apply", "",
-		"YAML `FILE` of topics, users and more to apply at each start, as \"ottla apply\" does without flags")
+		"YAML `FILE` of topics, users and more to apply if it is new or has changed, as \"ottla apply\" does without flags")
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
 	c.Flags().BoolVar(&f.logJSON, "log-json", false, "write the log as JSON lines")
 	c.Flags().BoolVar(&f.kafkaReady, "print-kafka-ready", false,

@@ -47,9 +47,27 @@ func TestServeAppliesOnASecuredNodeAndOutlivesDrift(t *testing.T) {
 	b, n := startSecuredNode(t, nil, "")
 	expectInOrder(t, startWith(t, n, wholeFile), "applied the file")
 	b.must(b.as("alice", "first-secret", "topic describe orders")...)
-	expectInOrder(t, startWith(t, n, wholeFile), "changes=0")
+	b.admin("user delete alice")
+	expectInOrder(t, startWith(t, n, wholeFile+"# a comment"), "changes=0")
+	b.fails("rejected the credentials", b.as("alice", "first-secret", "topic list")...)
 	b.admin("topic alter orders -p 4")
-	expectInOrder(t, startWith(t, n, wholeFile), "the node keeps running", "cannot shrink")
+	changed := strings.Replace(wholeFile, "30d", "31d", 1)
+	for range 2 {
+		expectInOrder(t, startWith(t, n, changed), "the node keeps running", "cannot shrink")
+	}
+	expectInOrder(t, b.admin("cluster health"), "has not applied the file")
+	expectInOrder(t, startWith(t, n, strings.Replace(changed, "partitions: 3", "partitions: 4", 1)), "changes=2")
+	if health := b.admin("cluster health"); strings.Contains(health, "has not applied") {
+		t.Error(health)
+	}
+}
+
+func TestServeAppliesTheSameFileWithANewPassword(t *testing.T) {
+	_, n := startSecuredNode(t, nil, "")
+	for _, password := range []string{"first-secret", "second-secret"} {
+		t.Setenv("PASSWORD_ALICE", password)
+		expectInOrder(t, startWith(t, n, "users: [{name: alice, password-env: PASSWORD_ALICE}]"), "changes=1")
+	}
 }
 
 func TestNodesOfANewClusterApplyOneFileTogether(t *testing.T) {

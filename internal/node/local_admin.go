@@ -31,5 +31,7 @@ func (n *Node) LocalAdmin() (local.Admin, error) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		return cluster.Dial(ctx, address, caller)
 	}
-	return local.Admin{Seeds: cluster.Seeds, Dial: dial}, nil
+	return local.Admin{
+		Seeds: cluster.Seeds, Dial: dial, ClusterID: n.ClusterID(), Dir: n.dirs[0], Unapplied: &n.unapplied,
+	}, nil
 }

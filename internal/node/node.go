@@ -68,6 +68,7 @@ type brokerRole struct {
 type lifecycle struct {
 	serving     []*task.Task // the accept loops; nil until they run
 	stopServing feature.Closer
+	unapplied   atomic.Bool // the file of serve --apply is refused, or waits
 
 	stopStatus stopStatus
 	stopping   atomic.Bool

@@ -1,17 +1,24 @@
 package apply
 
 import (
+	"bytes"
 	"context"
+	"crypto/pbkdf2"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"go.yaml.in/yaml/v3"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/internal/base/local"
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
@@ -35,7 +42,8 @@ func (s Startup) Run(ctx context.Context, stalled func()) {
 	logger := s.Logger.With("file", s.File.name)
 	var reported string
 	for refusals, pause := 0, 100*time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
-		err := s.attempt(ctx, logger)
+		err := s.applyIfChanged(ctx, logger)
+		s.Admin.Unapplied.Store(err != nil)
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return
@@ -65,6 +73,40 @@ func lacksBrokers(err error) bool {
 func isTemporary(err error) bool {
 	return lacksBrokers(err) || admin.Unavailable(err) || kerr.IsRetriable(err) || api.CodeOf(err) >= api.StoreError ||
 		errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// applyIfChanged skips a file that this node has applied. Otherwise a restart would bring back a password, a user or
+// an ACL that an operator has revoked since.
+func (s Startup) applyIfChanged(ctx context.Context, logger *slog.Logger) error {
+	digest, err := s.File.digest(s.Admin.ClusterID)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(s.Admin.Dir, "ottla.applied")
+	applied, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if bytes.Equal(applied, digest) {
+		logger.Info("the file is the same as when this node applied it", "changes", 0)
+		return nil
+	}
+	if err := s.attempt(ctx, logger); err != nil {
+		return err
+	}
+	return os.WriteFile(path, digest, 0o600) // if a power cut loses it, the next start applies the file again
+}
+
+// digest covers the schemas and passwords that the file refers to, so it is as slow to guess as a SCRAM credential.
+func (f *File) digest(salt string) ([]byte, error) {
+	content, err := yaml.Marshal(f)
+	if err != nil {
+		return nil, err
+	}
+	for _, u := range f.Users {
+		content = fmt.Appendf(content, "%q", u.password)
+	}
+	return pbkdf2.Key(sha256.New, string(content), []byte(salt), accessadmin.ScramIterations, sha256.Size)
 }
 
 func (s Startup) attempt(ctx context.Context, logger *slog.Logger) error {
