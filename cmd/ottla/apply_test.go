@@ -223,6 +223,7 @@ func TestPruneSparesMirroredTopicsAndReferencedSchemas(t *testing.T) {
 	b.prints(t, applying(t, orders)+" --prune", `keeps subject "price"`, "delete schema ping")
 	other := `schemas: [{subject: s, versions: [schema: '"int"']}]`
 	b.prints(t, applying(t, other)+" --prune", "delete schema orders-value", "delete schema price")
+	b.prints(t, applying(t, strings.Replace(other, ": s,", ": ':.:s',", 1))+" --prune", "nothing to change")
 }
 
 func TestApplyNeverWidensAccessNorLocksOutItsCaller(t *testing.T) {
@@ -291,4 +292,16 @@ queues:
 		b.failsWith(t, applying(t, strings.Replace(file, old, edited, 1))+" --prune", "--allow-data-loss")
 	}
 	b.prints(t, applying(t, strings.NewReplacer(accepts, "", target, "").Replace(file))+" --prune", "nothing to change")
+}
+
+func TestApplyKeepsRecordsThatWaitForTheirFirstQueue(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.prints(t, "topic create jobs -c ottla.retention=until-finished")
+	late := applying(t, "queues: [{name: late, topic: jobs, configs: {share.auto.offset.reset: latest}}]")
+	b.prints(t, late+" --dry-run", "create queue late")
+	b.ottla(t, "job\n", "produce", "jobs")
+	b.failsWith(t, late, "--allow-data-loss")
+	b.prints(t, applying(t, "queues: [name: jobs]"))
+	b.prints(t, late, "create queue late")
 }

@@ -1,9 +1,12 @@
 package apply
 
 import (
+	"context"
 	"slices"
 	"strings"
+	"time"
 
+	"ottla/internal/admin/groupadmin"
 	"ottla/protocol/config"
 )
 
@@ -67,4 +70,31 @@ func queueLoss(before, after config.Values) string {
 		return "the queue skips the records that its new filter rejects"
 	}
 	return ""
+}
+
+// firstQueueLoss is for a queue that begins to consume a topic. Under until-finished, a topic without a queue keeps
+// everything, and deletes at once what its first queue skips.
+func (c *cluster) firstQueueLoss(ctx context.Context, topic string, configs config.Values) (string, error) {
+	skips := configs.String(offsetReset) != "earliest" || queueLoss(config.Values{}, configs) != ""
+	if _, exists := c.topics[topic]; !exists || !skips {
+		return "", nil
+	}
+	live, err := c.readConfigs(ctx, config.Topic, topic)
+	if err != nil || !config.UntilFinished(live.layers.Override) {
+		return "", err
+	}
+	queues, err := c.readQueues(ctx, func(string) bool { return true })
+	if err != nil {
+		return "", err
+	}
+	for _, q := range queues {
+		if config.IsQueue(q.Configs) && slices.Contains(q.Topics, topic) {
+			return "", nil
+		}
+	}
+	anyTime := time.Now().AddDate(100, 0, 0)
+	if holds, err := groupadmin.HasRecordsBefore(ctx, c.client, topic, anyTime); err != nil || !holds {
+		return "", err
+	}
+	return "topic " + topic + " deletes the records that its first queue skips", nil
 }

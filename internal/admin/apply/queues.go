@@ -201,6 +201,13 @@ func (p *planner) planQueue(ctx context.Context, q *queue, live *groupadmin.Queu
 		c.Action = "change"
 		c.Loss = queueLoss(config.Values{Override: live.Configs}, config.Values{Override: e.applyTo(live.Configs)})
 	}
+	for _, topic := range added {
+		loss, err := p.firstQueueLoss(ctx, topic, config.Values{Override: e.applyTo(live.Configs)})
+		if err != nil {
+			return err
+		}
+		c.Loss = cmp.Or(c.Loss, loss)
+	}
 	p.add(setQueues, q.line, c, func(ctx context.Context) error {
 		if err := groupadmin.SetGroupConfigs(ctx, p.client, q.Name, e); err != nil {
 			return err

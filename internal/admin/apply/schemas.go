@@ -48,6 +48,7 @@ type reference struct {
 func (p *parser) checkSchemas(f *File) {
 	p.checkLevel(&f.Compatibility)
 	for _, s := range f.Schemas {
+		s.Name = api.JoinSubject(api.SplitSubject(s.Name)) // as the registry lists it
 		p.define(s.lineOf("subject"), "subject", s.Name)
 		p.check(s.lineOf("subject"), rest.CheckSubject(s.Name))
 		p.checkLevel(&s.Compatibility)
