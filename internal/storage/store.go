@@ -94,6 +94,9 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	if warning := o.Config.EndpointWarning(); warning != "" {
+		o.Logger.Warn(warning)
+	}
 	keeper := prefix.NewKeeper(b, o.ClusterID)
 	keeper.BeforeTakeover = (&takeoverGuard{bucket: b, logger: o.Logger, watching: make(chan struct{}, 1)}).check
 	s := &Store{

@@ -18,6 +18,7 @@ import (
 const (
 	defaultRegion = "us-east-1"
 	globalHost    = "s3.amazonaws.com"
+	oldGlobalHost = "s3-external-1.amazonaws.com"
 )
 
 // regionalHost captures the region and the domain.
@@ -55,6 +56,8 @@ type s3Address struct {
 	endpoint *url.URL
 	region   string
 	virtual  bool // the bucket's name precedes the endpoint's host
+
+	overruled bool // ottla.storage.endpoint is in another region than ottla.storage.region
 }
 
 func (c Config) s3Address(name string) (a s3Address, err error) {
@@ -64,15 +67,20 @@ func (c Config) s3Address(name string) (a s3Address, err error) {
 	named := regionOf(a.endpoint)
 	a.region = cmp.Or(c.Region, named, defaultRegion)
 	validRegion := !strings.ContainsAny(c.Region, "/:@?#, \t\r\n")
-	// The global name stands for Amazon S3 as a whole. Its servers only redirect the requests of other regions.
-	if a.endpoint.Hostname() == globalHost {
+	host := a.endpoint.Hostname()
+	contradicts := named != "" && named != a.region
+	// A FIPS or VPC endpoint is never exchanged for an ordinary one.
+	ordinary := strings.HasPrefix(host, "s3.") || strings.HasPrefix(host, "s3-"+named+".")
+	a.overruled = contradicts && ordinary
+	// The global names stand for Amazon S3 as a whole. Their servers only redirect the requests of other regions.
+	if host == globalHost || host == oldGlobalHost || a.overruled {
 		a.endpoint.Host = amazonHost("s3", a.region)
 		validRegion = regionOf(a.endpoint) == a.region
 	}
 	switch {
 	case !validRegion:
 		return a, errors.New("ottla.storage.region is not the name of a region, such as eu-west-1")
-	case named != "" && named != a.region:
+	case contradicts && !a.overruled:
 		return a, fmt.Errorf("ottla.storage.endpoint is in region %s, but ottla.storage.region names another: "+
 			"correct or remove one of them", named)
 	}
@@ -97,6 +105,16 @@ func (c Config) virtualHost(host, name string) (bool, error) {
 		return true, nil
 	}
 	return false, errors.New("ottla.storage.addressing must be auto, path or virtual")
+}
+
+// EndpointWarning returns advice if the region overrules the endpoint, and otherwise "".
+func (c Config) EndpointWarning() string {
+	a, err := c.s3Address("")
+	if err != nil || !a.overruled || !strings.HasPrefix(strings.ToLower(c.URL), "s3:") {
+		return ""
+	}
+	return fmt.Sprintf("ottla.storage.endpoint is in another region than ottla.storage.region, so requests go to %s: "+
+		"correct or remove one of them", a.endpoint.Host)
 }
 
 // S3Access returns the region for which requests are signed, and whether their path names the bucket. The region is

@@ -54,6 +54,20 @@ func TestRequestsGoToTheHostOfTheSettings(t *testing.T) {
 	}
 }
 
+func TestTheRegionOverrulesAnOrdinaryEndpoint(t *testing.T) {
+	for host, warns := range map[string]bool{
+		"s3.us-west-2": true, "s3-us-west-2": true, "s3.dualstack.us-west-2": true,
+		"s3.eu-west-1": false, "s3-external-1": false, "s3": false,
+	} {
+		config := bucket.Config{URL: "s3://logs", Endpoint: "https://" + host + ".amazonaws.com", Region: "eu-west-1",
+			AccessKey: "the-access-key", SecretKey: secret}
+		wantDialed(t, config, "s3.eu-west-1.amazonaws.com")
+		if warning := config.EndpointWarning(); (warning != "") != warns {
+			t.Errorf("%s: the warning is %q", host, warning)
+		}
+	}
+}
+
 func TestSTSIsAskedInThePartitionOfTheRegion(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	must(t, os.WriteFile(token, []byte(secret), 0o600))
@@ -86,11 +100,12 @@ func TestOpenRefusesS3SettingsThatCannotWork(t *testing.T) {
 	for want, config := range map[string]bucket.Config{
 		"directory bucket":         {URL: "s3://logs--use1-az4--x-s3"},
 		"not the name of a region": {URL: "s3://logs", Region: "eu-west-1a"},
-		"is in region eu-west-1":   {URL: "s3://logs", Region: "us-east-2", Endpoint: "http://s3.eu-west-1.amazonaws.com"},
 		"not an IP address":        {URL: "s3://logs", Addressing: "virtual", Endpoint: "http://127.0.0.1:9000"},
 		"auto, path or virtual":    {URL: "s3://logs", Addressing: "dns"},
 		"alias of one key":         {URL: "s3://logs", KMSKey: " "},
 		"apply only to s3://":      {URL: "file:///objects", KMSKey: "alias/logs"},
+
+		"in region us-west-1": {URL: "s3://logs", Region: "us-east-2", Endpoint: "http://s3-fips.us-west-1.amazonaws.com"},
 	} {
 		_, err := bucket.Open(config)
 		wantError(t, err, want)
