@@ -89,7 +89,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	}
 	s.openCustody()
 	j := journal.New(journal.Options{
-		Bucket: s.objects, Owner: s.Store, BeforeUpload: s.Store.RecordProgress,
+		Bucket: s.objects, Owner: s.Store, BeforeUpload: s.Store.RecordProgress, MinHeartbeat: s.bucket.WriteInterval(),
 		Broker: journaled, BrokerID: s.ID, Incarnation: s.Self.Incarnation(),
 		Secret: s.Secret, Security: journalSecurity(s.Host), Logger: s.Logger,
 		Settings: safeguard.WithFingerprints(safeguards(s.Host), s.Secret),

@@ -104,7 +104,9 @@ func (s *Store) refresh(ctx context.Context, g prefix.Generation, markers []mark
 		return
 	}
 	err := bucket.PutBytes(ctx, s.raw, own.key(), []byte(own.key()))
-	if err == nil {
+	// One broker renews the objects that all share, because a store may limit the writes to one name.
+	first := img.Broker(img.FirstWithStore())
+	if err == nil && (lost || first == nil || first.Incarnation == s.o.Incarnation) {
 		err = prefix.Refresh(ctx, s.raw, id, g, s.o.ClusterID)
 	}
 	if err != nil {

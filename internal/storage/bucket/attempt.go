@@ -20,6 +20,7 @@ type attempt struct {
 	cancel          context.CancelCauseFunc
 	stall, deadline *time.Timer
 	stallTimeout    time.Duration
+	throttled       bool // the store has answered with HTTP 429
 
 	mu      sync.Mutex // held while the caller's body or buffer is in use
 	ended   bool

@@ -35,6 +35,7 @@ func (c *cloud) explain(a *attempt, status int, err error) error {
 // explainRefusal explains a response with an error status to a request that used keys.
 func (c *cloud) explainRefusal(a *attempt, response *http.Response, keys *lease) error {
 	status := response.StatusCode
+	a.throttled = status == http.StatusTooManyRequests
 	document, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	if err != nil {
 		return c.explain(a, status, err)

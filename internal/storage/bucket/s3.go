@@ -157,6 +157,7 @@ func (s *s3) request(a *attempt, op Op, send func(context.Context) error) error 
 		}
 		return nil
 	}
+	a.throttled = r.status == http.StatusTooManyRequests
 	explained := s.explain(a, op, r, err)
 	switch minio.ToErrorResponse(err).Code {
 	// Amazon answers a revoked session with AccessDenied.

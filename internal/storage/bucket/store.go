@@ -134,8 +134,12 @@ func (s *store) call(ctx context.Context, op Op, subject string, size int64, req
 		if outcome == TimedOut {
 			timeouts++
 		}
+		pause := backOff/2 + rand.N(backOff)
+		if a.throttled {
+			pause += googleWriteInterval + rand.N(googleWriteInterval)
+		}
 		transient := errors.As(err, new(transientError))
-		if transient && attempts < maxAttempts && timeouts < 2 && retry.Sleep(ctx, backOff/2+rand.N(backOff)) {
+		if transient && attempts < maxAttempts && timeouts < 2 && retry.Sleep(ctx, pause) {
 			continue
 		}
 		if err != nil {

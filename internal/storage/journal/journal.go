@@ -82,6 +82,8 @@ type Options struct {
 	BrokerID    protocol.BrokerID
 	Incarnation protocol.ID          // with which this process registers
 	Interval    func() time.Duration // ottla.storage.journal.interval.ms
+	// MinHeartbeat is the least time between two heartbeats, which overwrite one object. It may be 0.
+	MinHeartbeat time.Duration
 	// Secret is the cluster secret. Without one, the secret parts of the metadata are not uploaded.
 	Secret   string
 	Security Security
@@ -357,7 +359,9 @@ func (j *Journal) designated(img *image.Image) bool {
 	return first == j.o.BrokerID || first == protocol.NoBroker
 }
 
-func (j *Journal) heartbeatPeriod() time.Duration { return min(j.o.Interval(), maxHeartbeat) }
+func (j *Journal) heartbeatPeriod() time.Duration {
+	return min(max(j.o.Interval(), j.o.MinHeartbeat), maxHeartbeat)
+}
 
 // keepBeating sends heartbeats until ctx ends, and hands the journal over if another cluster claims the store.
 func (j *Journal) keepBeating(ctx context.Context) {
