@@ -93,16 +93,25 @@ func (s tokenService) fetch(ctx context.Context, transport http.RoundTripper) (v
 	var answer struct {
 		Token   string      `json:"access_token"`
 		Seconds json.Number `json:"expires_in"` // Azure's metadata service puts it in quotes
+		EndsAt  json.Number `json:"expires_on"` // Azure's, in Unix seconds
 	}
 	// The decoder's error could quote the token.
 	if json.Unmarshal(body, &answer) != nil || answer.Token == "" {
 		return value, errors.New("its answer has no access token")
 	}
-	seconds, err := answer.Seconds.Int64()
-	if err != nil {
+	if seconds, err := answer.Seconds.Int64(); err == nil {
+		value.Expiration = time.Now().Add(time.Duration(seconds) * time.Second)
+	}
+	// For a token from Azure's cache, expires_in may count from when it was issued.
+	if seconds, err := answer.EndsAt.Int64(); err == nil {
+		if end := time.Unix(seconds, 0); value.Expiration.IsZero() || end.Before(value.Expiration) {
+			value.Expiration = end
+		}
+	}
+	if value.Expiration.IsZero() {
 		return value, errors.New("its answer does not say when the token expires")
 	}
-	value.SessionToken, value.Expiration = answer.Token, time.Now().Add(time.Duration(seconds)*time.Second)
+	value.SessionToken = answer.Token
 	return value, nil
 }
 

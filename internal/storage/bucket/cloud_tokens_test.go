@@ -1,6 +1,7 @@
 package bucket_test
 
 import (
+	"context"
 	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
@@ -29,6 +30,7 @@ const tokenHost = "127.0.0.1:9001"
 type issuer struct {
 	scheme, credentials string
 	accepts             func(*http.Request) bool
+	cached              bool // most of each token's life has passed
 
 	issued, revoked atomic.Int32 // the number of the latest token of each kind
 	down            atomic.Bool
@@ -65,6 +67,9 @@ func (i *issuer) issue(w http.ResponseWriter, r *http.Request) {
 	seconds := "3600"
 	if r.Header.Get("Metadata") != "" {
 		seconds = `"3600"`
+	}
+	if i.cached {
+		seconds = fmt.Sprintf(`"86400", "expires_on": "%d"`, time.Now().Add(time.Hour).Unix())
 	}
 	fmt.Fprintf(w, `{"access_token": "%s%d", "expires_in": %s}`, secret, i.issued.Add(1), seconds)
 }
@@ -135,6 +140,37 @@ func TestAzureManagedIdentity(t *testing.T) {
 			r.FormValue("client_id") == "client" && r.FormValue("resource") == "https://storage.azure.com/"
 	}}
 	i.check(t, func() {})
+}
+
+func TestACachedAzureTokenIsRenewedBeforeItExpires(t *testing.T) {
+	setCloudEnvironment(t)
+	i := issuer{scheme: "az", credentials: "instance", cached: true, accepts: func(*http.Request) bool { return true }}
+	i.check(t, func() {})
+}
+
+func TestARejectedTokenIsReplacedAfterAFailedOrCanceledFetch(t *testing.T) {
+	setCloudEnvironment(t)
+	for _, canceled := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			var fetches atomic.Int32
+			i := issuer{scheme: "az", credentials: "instance", accepts: func(*http.Request) bool {
+				fails := fetches.Add(1) == 2
+				if fails && canceled {
+					cancel()
+				}
+				return !fails
+			}}
+			b := i.open(t)
+			must(t, put(t, b))
+			i.revoked.Store(1)
+			if canceled {
+				wantCause(t, bucket.PutBytes(ctx, b, "key", nil), "rejects the token")
+			}
+			must(t, put(t, b))
+		})
+	}
 }
 
 func TestGoogleWorkloadIdentity(t *testing.T) {

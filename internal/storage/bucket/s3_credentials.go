@@ -21,6 +21,10 @@ const renewalRetry = 30 * time.Second
 // replaceInterval is the least time between the fetches that refusals cause. A missing permission is a refusal too.
 const replaceInterval = 10 * time.Second
 
+// replaceRetry takes its place after a failed fetch. It passes before a request's third attempt, so that the last
+// attempt can have new credentials.
+const replaceRetry = 2 * firstBackOff
+
 // failurePause is how long requests share the error of a fetch, while there are no credentials to go on with.
 const failurePause = 500 * time.Millisecond
 
@@ -36,6 +40,7 @@ type credentialSource struct {
 	// Guarded by lock.
 	replacedAt, failedAt time.Time
 	failure              error
+	replaceFailure       error // of the fetch at replacedAt
 }
 
 type lease struct {
@@ -157,7 +162,7 @@ func (s *credentialSource) refresh(ctx context.Context) error {
 }
 
 // replace fetches credentials because the store has refused those that a request has used. It returns the refusal,
-// as a transient error if there are other credentials to try.
+// as a transient error if there are other credentials to try, or if the fetch has failed.
 func (s *credentialSource) replace(ctx context.Context, used *lease, refusal error) error {
 	if s.fetch == nil {
 		return refusal
@@ -172,18 +177,26 @@ func (s *credentialSource) replace(ctx context.Context, used *lease, refusal err
 		current := s.current.Load()
 		return current.AccessKeyID == used.AccessKeyID && current.SessionToken == used.SessionToken
 	}
-	if unchanged() && time.Since(s.replacedAt) >= replaceInterval {
+	pause := replaceInterval
+	if s.replaceFailure != nil {
+		pause = replaceRetry
+	}
+	if unchanged() && time.Since(s.replacedAt) >= pause {
 		value, err := s.fetch(ctx)
-		s.replacedAt = time.Now()
-		if err != nil {
-			return fmt.Errorf("%w; %w", refusal, err)
+		if err == nil {
+			s.current.Store(newLease(value))
+		} else if ctx.Err() != nil { // which says nothing about the service
+			return transientError{fmt.Errorf("%w; %w", refusal, err)}
 		}
-		s.current.Store(newLease(value))
+		s.replacedAt, s.replaceFailure = time.Now(), err
 	}
-	if unchanged() {
-		return refusal
+	switch {
+	case !unchanged():
+		return transientError{refusal}
+	case s.replaceFailure != nil:
+		return transientError{fmt.Errorf("%w; %w", refusal, s.replaceFailure)}
 	}
-	return transientError{refusal}
+	return refusal
 }
 
 // redact removes the secrets from a text that a server wrote.
