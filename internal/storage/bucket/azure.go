@@ -30,6 +30,10 @@ func newAzure(c Config, container, prefix string) (backend, error) {
 		return nil, errors.New("ottla.storage.url must begin with a container's name of 3 to 63 lowercase letters, " +
 			"digits and single hyphens; the account's address belongs in ottla.storage.endpoint")
 	}
+	if strings.Contains(prefix, "./") {
+		return nil, errors.New("the prefix in ottla.storage.url has an element that ends with a dot, " +
+			"which Azure does not support")
+	}
 	endpoint, account, err := parseAzureEndpoint(c.Endpoint)
 	if err != nil {
 		return nil, err

@@ -70,6 +70,8 @@ func TestCloudSettingsAreRefusedByName(t *testing.T) {
 		{config{URL: "abfss://logs@account.dfs.test/prod"}, "", "az://CONTAINER/PREFIX"},
 		{config{URL: "az://account:" + secret + "/x@logs"}, "", "must not contain credentials"},
 		{config{URL: az + "/a//b"}, "", "the prefix"},
+		{config{URL: az + "/a./b"}, "", "ends with a dot"},
+		{config{URL: az + "/a/b."}, "", "ends with a dot"},
 		{config{URL: az, Region: "westeurope"}, "", "ottla.storage.region"},
 		{config{URL: gs, KMSKey: "key"}, "", "ottla.storage.kms.key"},
 		{config{URL: gs, Addressing: "path"}, "", "ottla.storage.addressing"},

@@ -223,6 +223,8 @@ func TestSingleDeletesAreConcurrentAndEndAtAFailure(t *testing.T) {
 func TestProvidersThatKeepDeletedObjectsAreNamed(t *testing.T) {
 	for _, c := range []struct{ url, endpoint, want string }{
 		{"gs://logs", "", "soft delete"},
+		{"az://logs", "https://account.blob.core.windows.net/", "soft delete"},
+		{"az://logs", "http://127.0.0.1:10000/account", ""},
 		{"s3://logs", "https://storage.googleapis.com", "soft delete"},
 		{"s3://logs", "https://s3.us-west-004.backblazeb2.com:443/", "only the last version"},
 		{"s3://logs", "", ""},
