@@ -49,6 +49,7 @@ func TierSettings(v config.Values) tier.Settings {
 		UploadInterval:     v.Millis("ottla.storage.upload.interval.ms"),
 		CopyBytesPerSecond: v.Int("remote.log.manager.copy.max.bytes.per.second"),
 		MinFreeBytes:       v.Int("ottla.disk.free.min.bytes"),
+		ScrubPeriod:        v.Millis("ottla.scrub.period.ms"),
 		CompactionMapBytes: max(0, v.Int("log.cleaner.dedupe.buffer.size")),
 
 		CompactionBytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),

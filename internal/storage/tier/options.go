@@ -80,6 +80,8 @@ type Settings struct {
 
 	MinFreeBytes int64 // ottla.disk.free.min.bytes
 	SpoolRuns    int   // bounds the index of the spool, at 100 bytes each; 524,288
+
+	ScrubPeriod time.Duration // ottla.scrub.period.ms; a week
 }
 
 func (s Settings) withDefaults() Settings {
@@ -88,6 +90,9 @@ func (s Settings) withDefaults() Settings {
 	}
 	if s.UploadInterval <= 0 {
 		s.UploadInterval = 15 * time.Minute
+	}
+	if s.ScrubPeriod <= 0 {
+		s.ScrubPeriod = 7 * 24 * time.Hour
 	}
 	if s.UploadMemoryBytes <= 0 {
 		s.UploadMemoryBytes = 256 << 20

@@ -28,6 +28,8 @@ const (
 	earlyPasses = 6
 	// One pass reads objects until it has reached one of these.
 	scrubObjects, scrubBytes = 8, 64 << 20
+	// maxRemembered bounds scrubber.read. It is more than a week of passes reads.
+	maxRemembered = 100_000
 	// maxMissing bounds the missing objects that a pass reports for a partition. The newest count, because the disks
 	// are most likely to have their records.
 	maxMissing = 256
@@ -40,8 +42,15 @@ type scrubber struct {
 	// RunScrubber owns these. The next pass reads the objects after this offset of this partition.
 	partition protocol.TopicPartition
 	offset    protocol.Offset
+	read      map[scrubbedObject]bool // in the scrub period that began at readSince
+	readSince time.Time
 
 	err error // of the latest pass; Manager.mu guards it
+}
+
+type scrubbedObject struct {
+	partition protocol.TopicIDPartition
+	id        object.ID
 }
 
 // RunScrubber checks and repairs objects until ctx ends.
@@ -211,20 +220,29 @@ func (n *census) findings(ctx context.Context) (found []Finding, _ error) {
 	return found, nil
 }
 
-// readInTurn checks every byte of the next few objects.
+// readInTurn checks every byte of the next few objects. It reads an intact object once in a scrub period.
 func (m *Manager) readInTurn(ctx context.Context) error {
 	m.mu.Lock()
-	partitions := m.led("")
+	partitions, period := m.led(""), m.settings.ScrubPeriod
+	for _, p := range partitions {
+		for _, f := range p.verdict.findings { // an operator may have put these back
+			delete(m.scrubber.read, scrubbedObject{p.lead.Partition, f.id})
+		}
+	}
 	m.mu.Unlock()
 	slices.SortFunc(partitions, func(a, b *Partition) int { return compareNames(a.name, b.name) })
 	s, objects, bytes := &m.scrubber, 0, int64(0)
+	if time.Since(s.readSince) >= period || len(s.read) >= maxRemembered {
+		s.read, s.readSince = map[scrubbedObject]bool{}, time.Now()
+	}
 	for _, p := range partitions {
 		e := p.entry.Load()
 		if e == nil {
 			continue
 		}
 		for _, r := range e.Ranges {
-			if cmp.Or(compareNames(p.name, s.partition), cmp.Compare(r.Next, s.offset)) <= 0 {
+			key := scrubbedObject{p.lead.Partition, r.ID}
+			if s.read[key] || cmp.Or(compareNames(p.name, s.partition), cmp.Compare(r.Next, s.offset)) <= 0 {
 				continue
 			}
 			if objects >= scrubObjects || bytes >= scrubBytes {
@@ -235,6 +253,7 @@ func (m *Manager) readInTurn(ctx context.Context) error {
 			if err := p.examine(ctx, r); err != nil {
 				return err
 			}
+			s.read[key] = true
 		}
 	}
 	s.partition, s.offset = protocol.TopicPartition{}, 0
