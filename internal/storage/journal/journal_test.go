@@ -432,3 +432,14 @@ func TestAnUnusedLogIsNotLoadedAndKeepsItsPosition(t *testing.T) {
 	c.elect(orders, 1)
 	want(first, 1, 4)
 }
+
+func TestHeartbeatsKeepTheDistanceThatTheStoreWants(t *testing.T) {
+	for interval, want := range map[time.Duration]time.Duration{
+		100 * time.Millisecond: time.Second, 2 * time.Second: 2 * time.Second, time.Hour: maxHeartbeat,
+	} {
+		j := Journal{o: Options{Interval: func() time.Duration { return interval }, MinHeartbeat: time.Second}}
+		if got := j.heartbeatPeriod(); got != want {
+			t.Errorf("a period of %s with an interval of %s, want %s", got, interval, want)
+		}
+	}
+}

@@ -31,6 +31,8 @@ func TestAnIntactObjectIsReadOnceInAScrubPeriod(t *testing.T) {
 		pass(time.Minute)
 		wantFindings("corrupt, in the next period", 1)
 		pass(time.Second)
+		wantFindings("still corrupt", 1)
+		pass(time.Second)
 		w.must(bucket.PutBytes(w.Context(), w.bucket, key, intact))
 		wantFindings("put back", 0)
 		w.must(w.bucket.Delete(w.Context(), []string{key}))
