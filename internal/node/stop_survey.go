@@ -103,16 +103,21 @@ func nodeOfVoter(img *image.Image, raftID uint64) protocol.BrokerID {
 	return protocol.NoBroker
 }
 
-// askPeers asks all other nodes at once. A controller-only node has no credentials for brokers, and needs none of
-// them, so it asks only the controllers.
+// askPeers asks all other nodes at once. A controller-only node has no credentials for brokers, so it takes a
+// broker-only node as running until that is fenced.
 func (s *stopSurvey) askPeers(ctx context.Context) safestop.Peers {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	img := s.host.Image()
 	targets := s.host.Member.Peers.Controllers(img)
+	peers := safestop.Peers{}
 	for _, b := range img.Brokers() {
-		if s.host.IsBroker && img.Controller(b.ID) == nil {
+		switch {
+		case img.Controller(b.ID) != nil: // among the targets already
+		case s.host.IsBroker && len(b.Endpoints) > 0:
 			targets = append(targets, client.Target{Node: b.ID, Address: s.host.Self.BrokerAddress(b)})
+		case !b.Fenced:
+			peers[b.ID] = safestop.Running
 		}
 	}
 	targets = slices.DeleteFunc(targets, func(to client.Target) bool { return to.Node == s.host.ID })
@@ -123,7 +128,6 @@ func (s *stopSurvey) askPeers(ctx context.Context) safestop.Peers {
 		}
 		return state
 	})
-	peers := safestop.Peers{}
 	for i, to := range targets {
 		peers[to.Node] = states[i]
 	}

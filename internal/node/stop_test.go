@@ -29,11 +29,15 @@ type stopTest struct {
 	voters  int
 }
 
+func newStopTest(t *testing.T, voters int) stopTest {
+	cluster := storageTestCluster{T: t, network: memnet.New(), fs: vfs.NewMem()}
+	return stopTest{cluster, map[int]*Node{}, make(chan int, 10), voters}
+}
+
 // withStopTest starts nodes that are all voters, and hold a partition that needs a majority of them in sync.
 func withStopTest(t *testing.T, size int, test func(stopTest)) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := storageTestCluster{T: t, network: memnet.New(), fs: vfs.NewMem()}
-		c := stopTest{cluster, map[int]*Node{}, make(chan int, 10), size}
+		c := newStopTest(t, size)
 		for i := range size {
 			c.startAs(i, bothRoles)
 		}
@@ -158,5 +162,19 @@ func TestSafeStopsOfNodesWithOneRole(t *testing.T) {
 		c.expectStops(1, time.Minute)
 		c.signal(5)
 		c.expectStops(1, time.Second)
+	})
+}
+
+func TestControllersKeepTheQuorumWhileABrokerRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newStopTest(t, 3)
+		for i, roles := range []string{"controller", "controller", "controller", "broker", "broker"} {
+			c.startAs(i, roles)
+		}
+		time.Sleep(time.Minute)
+		c.signal(0, 1, 2)
+		c.expectStops(1, time.Minute)
+		c.signal(3, 4)
+		c.expectStops(4, time.Minute)
 	})
 }
