@@ -49,8 +49,8 @@ func Decommission(ctx context.Context, cl *kgo.Client, id int32, progress func(D
 // Removal is the decommission of one or more brokers, which are checked and marked together.
 type Removal struct {
 	Nodes []int32
-	// NoWaitForStop ends the work on a running node at AwaitingShutdown. The node stays marked, and a
-	// later Removal unregisters it.
+	// NoWaitForStop ends the work at AwaitingShutdown if any node still runs. All nodes then stay
+	// marked, and a later Removal unregisters them.
 	NoWaitForStop bool
 	Progress      func(DecommissionProgress)
 }
@@ -68,24 +68,20 @@ func (r Removal) Run(ctx context.Context, cl *kgo.Client) error {
 			}
 		}
 	}
-	var removed []int32
+	if r.NoWaitForStop {
+		l, err := readLayout(ctx, cl)
+		if err != nil || slices.ContainsFunc(r.Nodes, l.isLive) {
+			return err
+		}
+	}
 	for _, id := range r.Nodes {
-		gone, err := r.retire(ctx, cl, id)
-		if err != nil {
-			return err
-		}
-		if gone {
-			removed = append(removed, id)
-		}
-	}
-	// A later node with one of these ids must not inherit the marks. They go last, so that an
-	// interrupted command can be repeated with the same ids.
-	for _, id := range removed {
-		if err := EndDrain(ctx, cl, id); err != nil {
+		if err := r.retire(ctx, cl, id); err != nil {
 			return err
 		}
 	}
-	return nil
+	// A later node with one of these ids must not inherit the marks. They go last and together, so that
+	// an interrupted command can be repeated with the same ids.
+	return EndDrain(ctx, cl, r.Nodes...)
 }
 
 // begin refuses a decommission that could not finish, and marks the brokers otherwise.
@@ -225,19 +221,16 @@ func (r Removal) announceStop(ctx context.Context, cl *kgo.Client, id int32) err
 	return err
 }
 
-// retire unregisters an empty broker once it has stopped, and reports whether it is gone.
-func (r Removal) retire(ctx context.Context, cl *kgo.Client, id int32) (bool, error) {
+// retire unregisters an empty broker once it has stopped.
+func (r Removal) retire(ctx context.Context, cl *kgo.Client, id int32) error {
 	l, err := readLayout(ctx, cl)
 	for err == nil && l.isLive(id) {
-		if r.NoWaitForStop {
-			return false, nil
-		}
 		l, err = nextDecommissionLayout(ctx, cl, id)
 	}
-	if err == nil && l.broker(id) != nil {
-		err = r.unregister(ctx, cl, id)
+	if err != nil || l.broker(id) == nil {
+		return err
 	}
-	return err == nil, err
+	return r.unregister(ctx, cl, id)
 }
 
 func (r Removal) unregister(ctx context.Context, cl *kgo.Client, id int32) (err error) {

@@ -49,10 +49,10 @@ func StartDrain(ctx context.Context, cl *kgo.Client, id int32) error {
 	return editNodeList(ctx, cl, drainedConfig, kadm.AppendConfig, id)
 }
 
-// EndDrain returns a broker to service. It also cancels a decommission.
-func EndDrain(ctx context.Context, cl *kgo.Client, id int32) error {
+// EndDrain returns brokers to service. It also cancels a decommission.
+func EndDrain(ctx context.Context, cl *kgo.Client, ids ...int32) error {
 	for _, list := range []string{drainedConfig, decommissionedConfig} {
-		if err := editNodeList(ctx, cl, list, kadm.SubtractConfig, id); err != nil {
+		if err := editNodeList(ctx, cl, list, kadm.SubtractConfig, ids...); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"ottla/internal/admin"
@@ -67,7 +69,7 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 		storageadmin.StorageHealth(storageadmin.DescribeStores(ctx, via.client, reports)),
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		mirrorHealth(ctx, via.client, reports), l.stoppedOldNodes(), recoveryNotices(reports), riskNotices(reports),
-		upgrade,
+		l.leftoverMarks(), upgrade,
 	), withReportedGrowth(work, reports)), ctx.Err()
 }
 
@@ -175,6 +177,24 @@ func (l *layout) drainedBrokers() (findings []admin.Finding) {
 				"node %d is drained: it gets no leaderships and no new replicas. "+
 					"Return it to service with `ottla cluster drain --end %[1]d`", b.id)})
 		}
+	}
+	return findings
+}
+
+// leftoverMarks reports the decommissions that have done everything but remove their mark.
+func (l *layout) leftoverMarks() (findings []admin.Finding) {
+	for listed := range strings.SplitSeq(l.defaults[decommissionedConfig], ",") {
+		parsed, err := strconv.ParseInt(listed, 10, 32)
+		if err != nil {
+			continue // the list is empty
+		}
+		id := int32(parsed)
+		if replicas, _ := l.countOn(id); replicas > 0 || l.broker(id) != nil {
+			continue
+		}
+		message := fmt.Sprintf("node %d is not registered as a broker, but is still marked as decommissioned, so a node "+
+			"with this id gets no replicas. To remove the mark, run `ottla cluster drain --end %[1]d`", id)
+		findings = append(findings, admin.Finding{Kind: admin.KindDecommissioned, Node: id, Notice: true, Message: message})
 	}
 	return findings
 }
