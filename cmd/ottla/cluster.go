@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,7 +123,7 @@ func nodeTable(nodes []clusteradmin.Node) table {
 		case n.Roles == protocol.RoleController.String():
 			state = nil // only brokers are fenced; the quorum table shows a controller's lag
 		}
-		t.rows = append(t.rows, []any{n.ID, n.Roles, n.Address, optional(n.Rack), state})
+		t.rows = append(t.rows, []any{n.ID, n.Roles, cmp.Or(n.Address, "-"), optional(n.Rack), state})
 	}
 	return t
 }
