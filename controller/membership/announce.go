@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/controller/image"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -97,11 +98,22 @@ func (m *Member) addressees() (all []addressee) {
 		all = append(all, addressee{Target: to})
 	}
 	for _, b := range img.Brokers() {
-		if img.Controller(b.ID) == nil && len(b.Endpoints) > 0 {
+		if img.Controller(b.ID) == nil && len(b.Endpoints) > 0 && m.self.hasCredentialsFor(b) {
 			all = append(all, addressee{client.Target{Node: b.ID, Address: m.self.BrokerAddress(b)}, true})
 		}
 	}
 	return all
+}
+
+// hasCredentialsFor reports whether a broker's listener can be expected to admit this node. A
+// controller-only node has only the protocol and the login of the controllers' listener.
+func (s *Self) hasCredentialsFor(b *image.Broker) bool {
+	if s.has(protocol.RoleBroker) {
+		return true
+	}
+	own := s.routes.InterBroker.Route
+	e := pickEndpoint(b.Endpoints, own)
+	return e.SecurityProtocol == int16(own.Protocol) && (!own.Protocol.SASL() || e.Listener == own.Name)
 }
 
 // announceIP tells each other node this one's IP address once, in the first staleDNSTime of the process.

@@ -4,7 +4,9 @@ import (
 	"net/netip"
 	"testing"
 
+	"ottla/controller/image"
 	"ottla/protocol"
+	"ottla/protocol/listener"
 	"ottla/protocol/peer"
 )
 
@@ -14,5 +16,28 @@ func TestARelayedAddressIsNeitherAnsweredNorPassedOn(t *testing.T) {
 	s.noteAnnouncement(2, netip.MustParseAddr("10.0.0.1"), "ottla-ips 10.0.0.1 a:1=10.0.0.1 b:1=127.0.0.1 c:1=x")
 	if ips, _ := s.names.announced(); len(ips) != 1 || len(s.newcomers) > 0 || s.relayedEntries("") != "" {
 		t.Errorf("%v, %d newcomers", ips, len(s.newcomers))
+	}
+}
+
+func TestAControllerSendsItsLoginToNoOtherListener(t *testing.T) {
+	controllers := listener.Route{Name: "CONTROLLER", Protocol: listener.SASLPlaintext}
+	brokers := listener.Route{Name: "INTERNAL", Protocol: listener.SASLPlaintext}
+	open := listener.Route{Name: "CONTROLLER", Protocol: listener.Plaintext}
+	for _, c := range []struct {
+		own, theirs listener.Route
+		want        bool
+	}{
+		{brokers, brokers, true},
+		{controllers, brokers, false},
+		{open, brokers, false},
+		{open, listener.Route{Name: "INTERNAL", Protocol: listener.Plaintext}, true},
+	} {
+		s := NewSelf(protocol.RoleController, protocol.DirectoryID{}, peer.Secret{}, nil)
+		s.SetRoutes(Routes{InterBroker: Route{Route: c.own}})
+		var b image.Broker
+		b.Endpoints = []image.Endpoint{{Listener: c.theirs.Name, SecurityProtocol: int16(c.theirs.Protocol)}}
+		if got := s.hasCredentialsFor(&b); got != c.want {
+			t.Errorf("from %v to %v: got %t", c.own, c.theirs, got)
+		}
 	}
 }
