@@ -8,8 +8,3 @@ const VotersChangingTag = 10_000
 // JoiningTag is ottla's tagged field, without a value, in a DescribeQuorum response. It says that a
 // node has begun to join the cluster, and has not registered in all its roles yet.
 const JoiningTag = 10_011
-
-// SuccessorsTag is ottla's tagged field in a DescribeQuorum response that has observers. Its value is
-// the node ids (int32 each) of the controllers without a vote that are not being decommissioned.
-// A leader that sends it replaces a removed voter only with one of them.
-const SuccessorsTag = 10_012

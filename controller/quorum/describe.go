@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/marker"
 	"ottla/protocol"
 )
 
@@ -32,7 +33,7 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 	}
 	p.Observers = append(p.Observers, q.followers(g)...)
 	if len(p.Observers) > 0 {
-		resp.UnknownTags.Set(protocol.SuccessorsTag, g.encodeSuccessors())
+		resp.UnknownTags.Set(marker.SuccessorsTag, g.encodeSuccessors())
 	}
 	t := kmsg.NewDescribeQuorumResponseTopic()
 	t.Topic, t.Partitions = protocol.MetadataTopic, append(t.Partitions, p)

@@ -182,6 +182,7 @@ var Rules = []Rule{
 	{"internal/base/jvm", []string{"protocol/listener/certs"}, "reads JVM options for the listeners and for OAUTHBEARER"},
 	{Budget, nil, "everything that holds memory draws from it"},
 	{"internal/base/lru", nil, "a data structure"},
+	{"internal/base/marker", nil, "constants"},
 	{"internal/base/metric", nil, "constructors"},
 	{"internal/base/nullable", nil, "conversions"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
@@ -305,9 +306,9 @@ func featureRoot(more ...string) []string {
 // Waiting are the packages that sleep or block. Every package but the Pure ones may import them, whatever Rules says.
 var Waiting = []string{"internal/base/async", "internal/base/retry"}
 
-// Fields are the packages that read fields of messages or create metrics. Every package may import them, whatever
-// Rules says.
-var Fields = []string{"internal/base/metric", "internal/base/nullable", "internal/base/tagged"}
+// Fields are the packages that name or read fields of messages, or create metrics. Every package may import them,
+// whatever Rules says.
+var Fields = []string{"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged"}
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the
 // simulator sets none.
@@ -323,7 +324,7 @@ var Pure = []string{
 	"group/assign", "group/classic", "group/consumer", "group/internal/budget", "group/kind", "group/offsets",
 	"group/share", "group/share/queue", "group/share/scan", "group/share/state", "group/streams",
 	"internal/base/bootstrap", "internal/base/lru", "internal/meta/...", "internal/queue/sqs/sigv4",
-	"internal/storage/safeguard", "internal/base/nullable", "internal/base/tagged",
+	"internal/storage/safeguard", "internal/base/nullable", "internal/base/tagged", "internal/base/marker",
 }
 
 // ThirdParty says which of our packages may import a module that is not ours and not the standard library. A file pattern after "#" narrows it to files of that name.

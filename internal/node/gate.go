@@ -11,11 +11,11 @@ import (
 
 	"ottla/controller/membership"
 	"ottla/group"
+	"ottla/internal/base/marker"
 	"ottla/internal/feature"
 	"ottla/log"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
-	"ottla/protocol/sasl"
 	"ottla/protocol/server"
 )
 
@@ -92,7 +92,7 @@ func (g *gate) Dispatch(c *server.Call) {
 // A client must not get that far: old metadata could refuse its password, which clients take as final.
 func isLogin(c *server.Call) bool {
 	isSASL := c.Key == int16(kmsg.SASLHandshake) || c.Key == int16(kmsg.SASLAuthenticate)
-	return isSASL && c.Conn.LoginRequired() && c.ClientID == sasl.NodeClientID
+	return isSASL && c.Conn.LoginRequired() && c.ClientID == marker.NodeClientID
 }
 
 // early is server.Options.Early. The handlers can answer it only once they have the metadata.

@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
 	"ottla/internal/feature"
 	"ottla/protocol"
@@ -30,7 +31,7 @@ func (n *Node) openLogins(ctx context.Context, listeners []sasl.Options) error {
 	for _, l := range listeners {
 		l.Credentials, l.Throttle, l.Metrics = credentials, throttle, metrics
 		l.OnFailure = func(f *sasl.Failure) {
-			if f.Listener == "http" && f.Cause == sasl.UnknownUser && credentials.current() == nil {
+			if f.Listener == "http" && f.Cause == marker.UnknownUser && credentials.current() == nil {
 				return // there are no SCRAM users to check against yet, and the client is told to retry
 			}
 			auditLog.LoginFailed(audit.Client{Address: f.From, Listener: f.Listener}, f.Mechanism, f.User, f.Cause)

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"ottla/internal/base/marker"
 )
 
 // Servers is the SASL listeners of a node. Its checks serve protocols that carry a password or
@@ -67,14 +69,11 @@ func (all Servers) verifyPassword(user, password string) *Failure {
 	return wrongPassword(user, known)
 }
 
-// UnknownUser is the Failure.Cause for a clear-text password whose user does not exist.
-const UnknownUser = "unknown user"
-
 func wrongPassword(user string, exists bool) *Failure {
 	if exists {
 		return failure(InvalidCredentials, user, "wrong password")
 	}
-	return failure(InvalidCredentials, user, UnknownUser)
+	return failure(InvalidCredentials, user, marker.UnknownUser)
 }
 
 // CheckToken accepts a JWT that one of the OAUTHBEARER listeners accepts. Errors as CheckPassword.

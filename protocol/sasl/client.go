@@ -21,12 +21,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/marker"
 	"ottla/protocol"
 	"ottla/protocol/wire"
 )
-
-// NodeClientID is the client id of a Client's requests. It proves nothing.
-const NodeClientID = "ottla"
 
 var errRefused = errors.New("the other node refused it (its audit log has the cause)")
 
@@ -231,7 +229,7 @@ func (c *loginConn) authenticate(message string) (string, error) {
 func (c *loginConn) call(req kmsg.Request) (kmsg.Response, error) {
 	c.correlationID++
 	req.SetVersion(1)
-	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(NodeClientID))
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(marker.NodeClientID))
 	if _, err := c.nc.Write(formatter.AppendRequest(nil, req, c.correlationID)); err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
@@ -32,7 +33,7 @@ type Quorum struct {
 	work      []byte // the value of protocol.PlannedWorkTag; nil without one
 	upgrade   []byte // the value of protocol.UpgradeTag; nil without one
 
-	successors []int32 // from protocol.SuccessorsTag; nil without one
+	successors []int32 // from marker.SuccessorsTag; nil without one
 }
 
 // QuorumReplica is one node's copy of the metadata log.
@@ -72,7 +73,7 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 		switch tag {
 		case protocol.VotersChangingTag:
 			q.changing = true
-		case protocol.SuccessorsTag:
+		case marker.SuccessorsTag:
 			q.successors = make([]int32, len(value)/4)
 			for i := range q.successors {
 				q.successors[i] = int32(binary.BigEndian.Uint32(value[4*i:]))

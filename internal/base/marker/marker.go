@@ -1,0 +1,14 @@
+// Package marker has values that a public package writes and an internal package recognizes. They are no part of
+// the Go API, but other nodes and the audit log depend on them.
+package marker
+
+// NodeClientID is the client id of a node's SASL requests. It proves nothing.
+const NodeClientID = "ottla"
+
+// UnknownUser is the sasl.Failure.Cause for a clear-text password whose user does not exist.
+const UnknownUser = "unknown user"
+
+// SuccessorsTag is ottla's tagged field in a DescribeQuorum response that has observers. Its value is
+// the node ids (int32 each) of the controllers without a vote that are not being decommissioned.
+// A leader that sends it replaces a removed voter only with one of them.
+const SuccessorsTag = 10_012
