@@ -123,6 +123,10 @@ func (s *stopSurvey) askPeers(ctx context.Context) safestop.Peers {
 	targets = slices.DeleteFunc(targets, func(to client.Target) bool { return to.Node == s.host.ID })
 	states := async.Map(targets, func(to client.Target) safestop.State {
 		state, err := s.ask(ctx, to, img.Controller(to.Node))
+		if err != nil && state == safestop.Unready && ctx.Err() == nil {
+			// A node that stops drops the request as one that starts does, but it refuses the next connection.
+			state, err = s.ask(ctx, to, img.Controller(to.Node))
+		}
 		if err != nil {
 			s.host.Logger.Debug("cannot ask a node whether it is stopping", "node", to.Node, "error", err)
 		}
