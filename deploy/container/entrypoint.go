@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -58,6 +60,9 @@ func ottlaCommand(args, environ []string, found mounts) []string {
 		return append([]string{"ottla"}, args...)
 	}
 	command := []string{"ottla", "serve", "--http", httpPort, "--print-kafka-ready"}
+	if slices.Contains(environ, "CHART_STOP_WHEN_SAFE=true") {
+		command = append(command, "--stop-when-safe")
+	}
 	if found.data != "" {
 		command = append(command, "--data", found.data)
 	}
@@ -69,6 +74,15 @@ func ottlaCommand(args, environ []string, found mounts) []string {
 		command = append(command, "--advertise", "localhost:9092")
 	}
 	return append(command, args...)
+}
+
+// signalNode sends SIGTERM to the container's first process. Kubernetes sends only one, and a node that waits for a
+// safe stop gives up at the second.
+func signalNode(args []string) error {
+	if len(args) > 0 {
+		return errors.New("takes no arguments: it sends SIGTERM to the node of this container")
+	}
+	return syscall.Kill(1, syscall.SIGTERM)
 }
 
 // notReadyError is the answer of a node that runs but serves no clients.

@@ -19,6 +19,8 @@ import (
 // entry point. deploy/dist links the names to the binary.
 var programs = map[string]func(args []string) error{
 	"ottla-ready":               ready,
+	"ottla-stop":                signalNode,
+	"ottla-zone":                printZone,
 	"sh":                        shell,
 	"bash":                      shell,
 	"cat":                       cat,

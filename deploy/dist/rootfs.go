@@ -21,7 +21,7 @@ func containerLinks() []string {
 	}
 	for _, name := range []string{
 		"ottla-entrypoint", "ottla-ready", "sh", "bash", "cat", "grep", "hostname", "nc", "sed", "seq", "sleep",
-		"tail", "timeout", "cub", "zookeeper-server-start",
+		"tail", "timeout", "cub", "zookeeper-server-start", "ottla-stop", "ottla-zone",
 	} {
 		links = append(links, "usr/bin/"+name)
 	}
