@@ -2,7 +2,7 @@ apiVersion: v2
 name: ottla
 description: A Kafka broker in one static binary
 type: application
-version: 0.1.0
+version: 0.2.0
 appVersion: 0.1.0-dev
 # The node id is the label apps.kubernetes.io/pod-index.
 kubeVersion: ">=1.28.0-0"

@@ -10,10 +10,10 @@
 {{- if and $account.name $account.annotations -}}
 {{- fail "serviceAccount.name is an existing account, which the chart cannot annotate: set name or annotations" -}}
 {{- end -}}
-{{ if $account.annotations }}{{ include "ottla.name" . }}{{ else if $account.name }}{{ $account.name }}{{ end }}
+{{- if $account.name }}{{ $account.name }}
+{{- else if or $account.annotations (include "ottla.zoneLabel" .) }}{{ include "ottla.name" . }}{{ end }}
 {{- end -}}
 
-{{/* Not in the ConfigMap: a container that restarts during the upgrade would find the URL without the keys. */}}
 {{- define "ottla.objectStoreEnv" -}}
 {{- $store := .Values.objectStore | default dict -}}
 {{- range $key := list "url" "endpoint" "region" "credentials" }}
@@ -36,13 +36,13 @@
 {{- range $key := list "url" "endpoint" "region" "credentials" "access.key" "secret.key" -}}
 {{- if hasKey $config (print "ottla.storage." $key) -}}
 {{- $value := hasSuffix ".key" $key | ternary "secret" $key -}}
-{{- fail (printf "set objectStore.%s instead of ottla.storage.%s in config, which is a ConfigMap" $value $key) -}}
+{{- fail (printf "set objectStore.%s instead of ottla.storage.%s in config" $value $key) -}}
 {{- end -}}
 {{- end -}}
 {{- $static := eq ($store.credentials | default "static") "static" -}}
-{{- if not (hasPrefix "s3://" ($store.url | default "")) -}}
+{{- if not (regexMatch "^(s3|az|gs)://" ($store.url | default "")) -}}
 {{- if or $store.endpoint $store.region $store.credentials $store.secret -}}
-{{- fail "objectStore.endpoint, region, credentials and secret need objectStore.url=s3://BUCKET/PREFIX" -}}
+{{- fail "objectStore.endpoint, region, credentials and secret need objectStore.url with s3://, az:// or gs://" -}}
 {{- end -}}
 {{- else if and $static (not $store.secret) -}}
 {{- fail "the bucket has no credentials: set objectStore.secret, or objectStore.credentials=instance for a role" -}}

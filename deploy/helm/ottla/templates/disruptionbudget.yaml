@@ -4,6 +4,7 @@ metadata:
   name: {{ include "ottla.name" . }}
   labels: {{- include "ottla.labels" . | nindent 4 }}
 spec:
-  maxUnavailable: 1
+  # Not maxUnavailable, which would not miss the pods that `kubectl scale` has removed.
+  minAvailable: {{ sub .Values.replicas 1 }}
   selector:
     matchLabels: {{- include "ottla.selector" . | nindent 6 }}

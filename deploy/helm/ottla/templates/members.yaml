@@ -7,3 +7,9 @@ metadata:
 data:
   addresses: {{ include "ottla.seeds" . | quote }}
   count: {{ .Values.replicas | int | quote }}
+  maintenance: {{ .Values.maintenance | join " " | quote }}
+  external.properties: {{ include "ottla.externalAddresses" . | trim | quote }}
+  {{- if and .Values.external.enabled .Values.external.hosts }}
+  hosts: {{ include "ottla.hostList" . | quote }}
+  hostsChecksum: {{ include "ottla.hostsChecksum" . | quote }}
+  {{- end }}

@@ -36,21 +36,15 @@ spec:
       annotations: {{- toYaml .Values.podAnnotations | nindent 8 }}
     spec:
       restartPolicy: Never
-      automountServiceAccountToken: false
       {{- with include "ottla.serviceAccount" . }}
       serviceAccountName: {{ . | quote }}
       {{- end }}
-      enableServiceLinks: false
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
       # The volume is created where this pod runs, so it is scheduled like a node.
-      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
-      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
+      {{- include "ottla.podSpec" . | nindent 6 }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
       containers:
         - name: restore
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "ottla.container" . | nindent 10 }}
           args:
             - cluster
             - restore
@@ -62,14 +56,10 @@ spec:
               value: "0"
             - name: OTTLA_SECRET
               valueFrom:
-                secretKeyRef: {name: {{ .Values.clusterSecret | default (printf "%s-cluster" $name) }}, key: secret}
+                secretKeyRef: {name: {{ include "ottla.secretName" . | quote }}, key: secret}
             {{- include "ottla.objectStoreEnv" . | trim | nindent 12 }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}

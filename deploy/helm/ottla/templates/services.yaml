@@ -15,7 +15,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes
-  labels: {{- include "ottla.labels" . | nindent 4 }}
+  labels:
+    {{- include "ottla.labels" . | nindent 4 }}
+    app.kubernetes.io/component: nodes
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # nodes must find each other before they can be ready
@@ -24,26 +26,3 @@ spec:
     - {name: kafka, port: 9092}
     - {name: internal, port: 9093}
     - {name: http, port: 9080}
-{{- if .Values.external.enabled }}
-{{- range $i := until (int .Values.replicas) }}
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ $name }}-{{ $i }}-external
-  labels: {{- include "ottla.labels" $ | nindent 4 }}
-  annotations: {{- toYaml $.Values.external.annotations | nindent 4 }}
-spec:
-  type: {{ $.Values.external.type }}
-  publishNotReadyAddresses: true # a node that is catching up may already lead partitions
-  selector:
-    {{- include "ottla.selector" $ | nindent 4 }}
-    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $i }}
-  ports:
-    - name: external
-      port: 9094
-      {{- if eq $.Values.external.type "NodePort" }}
-      nodePort: {{ add $.Values.external.firstNodePort $i }}
-      {{- end }}
-{{- end }}
-{{- end }}

@@ -1,6 +1,13 @@
 {{- $name := include "ottla.name" . -}}
 {{- include "ottla.checkStorageSize" . -}}
 {{- include "ottla.checkObjectStore" . -}}
+{{- include "ottla.checkExternal" . -}}
+{{- include "ottla.checkTLS" . -}}
+{{- if not .Values.skipChecks }}{{ include "ottla.checkKeptVolumes" . }}{{ include "ottla.checkIdentity" . }}{{ end -}}
+{{- if and .Values.scaleDownTo (ne (int .Values.scaleDownTo) (int .Values.replicas)) -}}
+{{- fail "scaleDownTo confirms a lower replicas, and must equal it. Set it to 0 after a scale-down." -}}
+{{- end -}}
+{{- $zoneLabel := include "ottla.zoneLabel" . -}}
 {{- if not (include "ottla.restoring" .) -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -11,6 +18,7 @@ spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
   podManagementPolicy: Parallel # no node is ready before a majority runs; updates still go one at a time
+  minReadySeconds: 30 # clients cache the previous pod's old address for this long
   selector:
     matchLabels: {{- include "ottla.selector" . | nindent 6 }}
   template:
@@ -19,20 +27,30 @@ spec:
         {{- include "ottla.labels" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
-        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum }}
+        kubectl.kubernetes.io/default-container: ottla
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: settings
+        {{- with .Values.external }}{{ if .enabled }}
+        # The pods read their external addresses at their start, so a change has to restart them.
+        checksum/external: {{ .type }}-{{ .firstNodePort }}{{ if .hosts }}-{{ include "ottla.hostsChecksum" $ }}{{ end }}
+        {{- end }}{{ end }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
+      {{- include "ottla.podSpec" . | nindent 6 }}
       {{- with include "ottla.serviceAccount" . }}
       serviceAccountName: {{ . | quote }}
       {{- end }}
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: 180
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      imagePullSecrets: {{- toYaml .Values.image.pullSecrets | nindent 8 }}
-      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
-      tolerations: {{- toYaml .Values.tolerations | nindent 8 }}
-      topologySpreadConstraints: {{- toYaml .Values.topologySpreadConstraints | nindent 8 }}
+      # A week. A node that is told to stop keeps serving for as long as the cluster cannot do without it.
+      terminationGracePeriodSeconds: 604800
+      topologySpreadConstraints:
+        {{- if .Values.topologySpreadConstraints }}
+        {{- toYaml .Values.topologySpreadConstraints | nindent 8 }}
+        {{- else }}
+        - topologyKey: {{ $zoneLabel | default "topology.kubernetes.io/zone" | quote }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway # a strict rule would keep the pods off nodes without the label
+          labelSelector:
+            matchLabels: {{- include "ottla.selector" . | nindent 14 }}
+        {{- end }}
       priorityClassName: {{ .Values.priorityClassName | quote }}
       affinity:
         {{- if .Values.affinity }}
@@ -46,53 +64,34 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "ottla.selector" . | nindent 20 }}
         {{- end }}
+      initContainers:
+        - name: prepare
+          {{- include "ottla.container" . | nindent 10 }}
+          command: [sh, -ec, {{ .Files.Get "files/prepare.sh" | include "ottla.verbatim" }}]
+          env:
+            - name: CHART_PROPERTIES
+              value: {{ include "ottla.properties" . | include "ottla.verbatim" }}
+            - {name: CHART_ZONE_LABEL, value: {{ quote $zoneLabel }}}
+            - name: CHART_KUBERNETES_NODE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            # The node's variables and volumes serve the commands that an operator runs here during maintenance.
+            {{- include "ottla.nodeEnv" . | nindent 12 }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: members, mountPath: /etc/ottla-members, readOnly: true}
+            {{- if $zoneLabel }}
+            - {name: kubernetes-api, mountPath: /etc/ottla-kubernetes, readOnly: true}
+            {{- end }}
+            {{- include "ottla.volumeMounts" . | nindent 12 }}
       containers:
         - name: ottla
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args:
-            - serve
-            - --config=/etc/ottla/server.properties
-            - --node-id=$(POD_INDEX)
-            - --join=$(MEMBERS)
-            - --bootstrap-expect=$(MEMBER_COUNT)
-            - --set=advertised.listeners={{ include "ottla.advertised" . }}
-            {{- if .Values.sasl.secret }}{{ include "ottla.loginFlags" . | trim | nindent 12 }}{{ end }}
+          {{- include "ottla.container" . | nindent 10 }}
+          args: {{- include "ottla.serveArgs" . | nindent 12 }}
           env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: POD_INDEX
-              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
-            - name: HOST_IP
-              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
-            - name: MEMBERS
-              valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: addresses}}
-            - name: MEMBER_COUNT
-              valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: count}}
-            - name: OTTLA_SECRET
-              valueFrom:
-                secretKeyRef: {name: {{ .Values.clusterSecret | default (printf "%s-cluster" $name) }}, key: secret}
-            # With these, ottla's commands work inside the pod without flags.
-            - name: OTTLA_BROKERS
-              value: $(POD_NAME).{{ include "ottla.domain" . }}:9092
-            {{- if .Values.tls.secret }}
-            - name: OTTLA_CLIENT_TLS_CA
-              value: /etc/kafka/secrets/ca.crt
-            {{- end }}
-            {{- if .Values.sasl.secret }}
-            - name: OTTLA_CLIENT_USER
-              value: {{ .Values.sasl.admin | quote }}
-            - name: OTTLA_CLIENT_PASSWORD
-              valueFrom:
-                secretKeyRef: {name: {{ .Values.sasl.secret }}, key: password}
-            # The flags refer to these. The image's entry point makes any secret safe to paste there.
-            - name: CHART_NODE_PASSWORD
-              value: $(OTTLA_SECRET)
-            - name: CHART_ADMIN_CREDENTIAL
-              value: password="$(OTTLA_CLIENT_PASSWORD)"
-            {{- end }}
-            {{- with include "ottla.objectStoreEnv" . }}{{ trim . | nindent 12 }}{{ end }}
-            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+            - {name: CHART_STOP_WHEN_SAFE, value: "true"} # an earlier image would refuse the flag
+            {{- include "ottla.nodeEnv" . | nindent 12 }}
+          # The services drop the pod first, and a node that has only just started gets ready for the signal.
+          lifecycle: {preStop: {exec: {command: [sleep, "2"]}}}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: internal, containerPort: 9093}
@@ -104,6 +103,7 @@ spec:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30
           # A restarted node is ready once its replicas are in sync, so an update or an eviction waits for that before
           # it stops the next node.
           readinessProbe:
@@ -111,24 +111,18 @@ spec:
             periodSeconds: 3
             timeoutSeconds: 3
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/kafka/data}
-            - {name: config, mountPath: /etc/ottla, readOnly: true}
-            {{- if .Values.tls.secret }}
-            - {name: tls, mountPath: /etc/kafka/secrets, readOnly: true}
-            {{- end }}
-            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+          volumeMounts: {{- include "ottla.volumeMounts" . | nindent 12 }}
       volumes:
-        - name: config
-          configMap: {name: {{ $name }}}
-        {{- if .Values.tls.secret }}
-        - name: tls
-          secret: {secretName: {{ .Values.tls.secret }}, defaultMode: 0440}
+        - {name: settings, emptyDir: {}}
+        - {name: members, configMap: {name: {{ $name }}-members}}
+        {{- if $zoneLabel }}
+        - name: kubernetes-api
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
         {{- end }}
+        {{- include "ottla.tlsVolumes" (dict "tls" .Values.tls "optional" false) | indent 8 }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - metadata:
