@@ -15,7 +15,7 @@ export GOFLAGS := $(strip $(BUILD_FLAGS) $(shell $(GO) env GOFLAGS 2>/dev/null) 
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run demo cluster build test test-slow check lint api race race-unit verify fuzz
-.PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy diskless
+.PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy kubernetes diskless
 .PHONY: histories sim operator sabotage clients franz-go faults skew storage tables mirror hostile gates microbench bench generate
 
 run: build
@@ -170,7 +170,13 @@ browser: build
 # that `.ci/install verify` installs).
 deploy: build
 	PATH="$$PATH:$(CURDIR)/bin/tools/bin" $(GO) test -v -vet=off -count=1 -timeout 15m -parallel 4 -tags deploy \
-		./integration/deploy
+		./integration/deploy -skip TestKubernetes
+
+# The Helm chart on a real Kubernetes of one node, under a producer (needs root, Debian, micromamba, SeaweedFS and the
+# git history). CASE=scaling chooses a case.
+kubernetes:
+	PATH="$$PATH:$(CURDIR)/bin/tools/bin" $(GO) test -v -vet=off -count=1 -timeout 40m -parallel 4 -tags deploy \
+		./integration/deploy -run 'TestKubernetes/$(CASE)'
 
 # franz-go's own integration tests, against one node and against three; NODES=1 or NODES=3 chooses.
 # RESTARTS=20s restarts one of three nodes that often; a test that fails then has to fail with Apache Kafka as well

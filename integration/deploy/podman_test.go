@@ -154,7 +154,12 @@ func (e *engine) serveAPI() {
 }
 
 // dial connects from the engine's machine, to localhost or an IP address.
-func (e *engine) dial(ctx context.Context, _, address string) (conn net.Conn, err error) {
+func (e *engine) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return dialFrom(ctx, e.machine, address)
+}
+
+// dialFrom connects to an IP address from the network namespace of a process.
+func dialFrom(ctx context.Context, pid, address string) (conn net.Conn, err error) {
 	target, err := netip.ParseAddrPort(strings.Replace(address, "localhost:", "127.0.0.1:", 1))
 	if err != nil {
 		return nil, fmt.Errorf("%s is not reachable from outside the containers: %w", address, err)
@@ -164,7 +169,7 @@ func (e *engine) dial(ctx context.Context, _, address string) (conn net.Conn, er
 		defer close(done)
 		runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
 		var namespace *os.File
-		if namespace, err = os.Open("/proc/" + e.machine + "/ns/net"); err != nil {
+		if namespace, err = os.Open("/proc/" + pid + "/ns/net"); err != nil {
 			return
 		}
 		if err = errors.Join(unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET), namespace.Close()); err == nil {

@@ -50,10 +50,6 @@ func TestRelease(t *testing.T) {
 	}{
 		{"compose-three-nodes", ".oci.tar", testComposeThreeNodes},
 		{"compose-tiered", ".oci.tar", testComposeTiered},
-		{"chart-restores", ".oci.tar", testChartRestores},
-		{"chart-defaults", ".oci.tar", testChartDefaults},
-		{"chart-grows", ".oci.tar", testChartGrows},
-		{"chart-secured", ".oci.tar", testChartSecured},
 		{"testcontainers-java", ".oci.tar", testTestcontainersJava},
 		{"testcontainers-python", ".oci.tar", testTestcontainersPython},
 		{"testcontainers-node", ".oci.tar", testTestcontainersNode},
