@@ -41,7 +41,7 @@ var ottlaRows = []row{
 		"Bytes per second that the node reads in the background to verify the checksums of stored records. 0 " +
 			"disables scrubbing."},
 	{"ottla.scrub.period.ms", Long, "604800000", ReadOnly, applied, atLeast(1),
-		"How often the closed segments of each partition are read and verified. Milliseconds."},
+		"How often the closed segments and stored objects of each partition are read and verified. Milliseconds."},
 	{"ottla.metrics.lag.max.series", Int, "5000", ClusterWide, applied, atLeast(0),
 		"Maximum series of each consumer lag metric on a broker. The largest lags are kept and the rest are " +
 			"counted."},

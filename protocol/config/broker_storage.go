@@ -13,7 +13,8 @@ var storageRows = []row{
 			"such as s3://BUCKET/PREFIX. All brokers must see the same store. If it is not set, it is the " +
 			"directory ottla.objects in the first log directory."},
 	{"ottla.storage.endpoint", String, "", ReadOnly, applied, nil,
-		"URL of the store's service, used as given. If it is not set, it is the cloud's public endpoint."},
+		"URL of the store's service, used as given. If it is not set, it is the cloud's public endpoint. " +
+			"With az:// it is the storage account's URL, and required."},
 	{"ottla.storage.region", String, "", ReadOnly, applied, nil,
 		"Region of an S3 bucket. If it is not set, requests are signed for us-east-1."},
 	{"ottla.storage.addressing", String, "auto", ReadOnly, applied, oneOf("auto", "path", "virtual"),
