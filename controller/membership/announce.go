@@ -24,6 +24,8 @@ const (
 	maxAnnouncement  = 8 << 10                // bytes, after which no entry is added
 	announceInterval = 200 * time.Millisecond // between two looks for nodes that have not been told
 	maxNewcomers     = 64                     // nodes that have announced themselves and wait for an answer
+	// rivalTimeout outlasts one lost SYN, and ends before the announcing node's probeTimeout.
+	rivalTimeout = 1500 * time.Millisecond
 )
 
 // noteAnnouncement takes the client id of a Hello by which a node has proved itself from source.
@@ -34,10 +36,15 @@ func (s *Self) noteAnnouncement(from protocol.BrokerID, source netip.Addr, clien
 	if !direct {
 		return
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), rivalTimeout)
+	defer cancel()
 	isNewcomer := false
 	for entry := range strings.FieldsSeq(entries) {
 		address, text, relayed := strings.Cut(entry, "=")
 		if !relayed {
+			if s.names.answersElsewhere(ctx, address, source) {
+				return // the caller may run on a copy of that node's data directory
+			}
 			s.names.learn(address, source, true)
 			isNewcomer = true
 		} else if ip, err := netip.ParseAddr(text); err == nil && ip.IsLoopback() == source.IsLoopback() {

@@ -1,12 +1,15 @@
 package membership
 
 import (
+	"context"
+	"net"
 	"net/netip"
 	"testing"
 
 	"ottla/controller/image"
 	"ottla/protocol"
 	"ottla/protocol/listener"
+	"ottla/protocol/memnet"
 	"ottla/protocol/peer"
 )
 
@@ -39,5 +42,31 @@ func TestAControllerSendsItsLoginToNoOtherListener(t *testing.T) {
 		if got := s.hasCredentialsFor(&b); got != c.want {
 			t.Errorf("from %v to %v: got %t", c.own, c.theirs, got)
 		}
+	}
+}
+
+func TestACopyCannotAnnounceItselfBesideTheOriginal(t *testing.T) {
+	network := memnet.New()
+	original, err := network.Listen("10.0.0.1:9093")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dial := func(ctx context.Context, kind, _ string) (net.Conn, error) {
+		return network.Dial(ctx, kind, original.Addr().String())
+	}
+	isBelieved := func(ip string) bool {
+		s := NewSelf(protocol.RoleController, protocol.DirectoryID{}, peer.Secret{}, dial)
+		s.noteAnnouncement(1, netip.MustParseAddr(ip), "ottla-ips "+ip+" node-1:9093")
+		ips, _ := s.names.announced()
+		return len(ips) > 0
+	}
+	if isBelieved("10.0.0.2") || !isBelieved("10.0.0.1") {
+		t.Error("only the original's announcement may count while it answers")
+	}
+	if err := original.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if !isBelieved("10.0.0.2") {
+		t.Error("a node that has moved is ignored")
 	}
 }

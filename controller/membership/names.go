@@ -66,6 +66,17 @@ func (d *nameDialer) announced() (map[string]announcedIP, <-chan struct{}) {
 	return maps.Clone(d.ips), d.changed
 }
 
+// answersElsewhere reports whether a dial by name reaches a listener at an IP address other than ip.
+func (d *nameDialer) answersElsewhere(ctx context.Context, address string, ip netip.Addr) bool {
+	nc, err := d.dial(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	defer nc.Close()
+	reached, err := netip.ParseAddrPort(nc.RemoteAddr().String())
+	return err != nil || reached.Addr().Unmap() != ip
+}
+
 // isDNSName reports whether the IP address behind a host can change.
 func isDNSName(host string) bool { return host != placeholderHost && net.ParseIP(host) == nil }
 
