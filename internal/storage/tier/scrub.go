@@ -50,6 +50,7 @@ type scrubber struct {
 
 type scrubbedObject struct {
 	partition protocol.TopicIDPartition
+	led       time.Time // when the leadership began; a finding may end with it
 	id        object.ID
 }
 
@@ -226,7 +227,7 @@ func (m *Manager) readInTurn(ctx context.Context) error {
 	partitions, period := m.led(""), m.settings.ScrubPeriod
 	for _, p := range partitions {
 		for _, f := range p.verdict.findings { // an operator may have put these back
-			delete(m.scrubber.read, scrubbedObject{p.lead.Partition, f.id})
+			delete(m.scrubber.read, scrubbedObject{p.lead.Partition, p.began, f.id})
 		}
 	}
 	m.mu.Unlock()
@@ -241,7 +242,7 @@ func (m *Manager) readInTurn(ctx context.Context) error {
 			continue
 		}
 		for _, r := range e.Ranges {
-			key := scrubbedObject{p.lead.Partition, r.ID}
+			key := scrubbedObject{p.lead.Partition, p.began, r.ID}
 			if s.read[key] || cmp.Or(compareNames(p.name, s.partition), cmp.Compare(r.Next, s.offset)) <= 0 {
 				continue
 			}
