@@ -94,7 +94,10 @@ func (s Startup) applyIfChanged(ctx context.Context, logger *slog.Logger) error 
 	if err := s.attempt(ctx, logger); err != nil {
 		return err
 	}
-	return os.WriteFile(path, digest, 0o600) // if a power cut loses it, the next start applies the file again
+	if err := os.WriteFile(path, digest, 0o600); err != nil {
+		logger.Warn("cannot record that the file is applied, so the next start applies it again", "error", err)
+	}
+	return nil
 }
 
 // digest covers the schemas and passwords that the file refers to, so it is as slow to guess as a SCRAM credential.
