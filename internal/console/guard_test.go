@@ -77,6 +77,18 @@ func sessionCookie(t *testing.T, c *Console, user string) string {
 	return cookies[0].Name + "=" + cookies[0].Value
 }
 
+func TestCookiesAreSecureBehindAProxyThatEndsTLS(t *testing.T) {
+	for origin, want := range map[string]bool{"https://console.example.org": true, "http://localhost:9080": false} {
+		w := httptest.NewRecorder()
+		r := request{w: w, http: httptest.NewRequest(http.MethodPost, loginPath, nil)}
+		r.http.Header.Set("Origin", origin)
+		r.setCookie("session", "value", 0)
+		if got := w.Result().Cookies()[0].Secure; got != want {
+			t.Errorf("from %s: Secure is %v", origin, got)
+		}
+	}
+}
+
 func TestEveryRouteHasEveryGuard(t *testing.T) {
 	open, readOnly := guardedConsole(Options{}), guardedConsole(Options{ReadOnly: true})
 	secured := guardedConsole(Options{Users: &anyUser{}})

@@ -227,8 +227,9 @@ func (r *request) cookie(kind string) string {
 
 // setCookie deletes the cookie if lifetime is negative.
 func (r *request) setCookie(kind, value string, lifetime time.Duration) {
+	proxyEndsTLS := strings.HasPrefix(r.http.Header.Get("Origin"), "https://")
 	http.SetCookie(r.w, &http.Cookie{
 		Name: r.cookieName(kind), Value: value, Path: "/", MaxAge: int(lifetime.Seconds()),
-		HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.http.TLS != nil,
+		HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.http.TLS != nil || proxyEndsTLS,
 	})
 }
