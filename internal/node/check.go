@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 
 	"ottla/controller/decide"
 	"ottla/log/vfs"
@@ -25,7 +26,8 @@ func Check(ctx context.Context, c Config, needsAdmin bool) error {
 	s.checkOnly = true
 	n := newNode(s)
 	n.host.HTTP.Listen = c.ListenFunc
-	if err := n.runSteps(ctx, append(n.settingsSteps(), n.checkListeners, n.checkNodeCertificates)); err != nil {
+	steps := append(n.settingsSteps(), n.checkListeners, n.checkNodeCertificates, n.checkNames)
+	if err := n.runSteps(ctx, steps); err != nil {
 		return err
 	}
 	if needsAdmin {
@@ -47,6 +49,14 @@ func (n *Node) checkComponents(context.Context) error {
 		tables = n.tables.CheckSettings()
 	}
 	return errors.Join(users, console, tables)
+}
+
+// checkNames refuses what Start only warns of, because the log of a check that passes is seldom read.
+func (n *Node) checkNames(context.Context) error {
+	if len(n.unknownNames) > 0 {
+		return fmt.Errorf("not a broker setting, so the node would ignore it: %s", strings.Join(n.unknownNames, ", "))
+	}
+	return nil
 }
 
 func (n *Node) checkListeners(ctx context.Context) error {

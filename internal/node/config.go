@@ -70,7 +70,8 @@ type settings struct {
 	// anonymousNodes says that they may do without credentials too, where their listeners ask for none.
 	anonymousNodes bool
 	// checkOnly says that the node belongs to Check, and must not use the network.
-	checkOnly bool
+	checkOnly    bool
+	unknownNames []string // of properties that are no broker settings
 	// lookupHost is nil if the caller has its own DialFunc, which may not use the system's names.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
@@ -172,6 +173,8 @@ func (s *settings) warnUnused(given Config) {
 	})
 	u.Unsupported = slices.DeleteFunc(u.Unsupported, isStoragePluginSetting)
 	u.Unknown = slices.DeleteFunc(u.Unknown, isStoragePluginSetting)
+	u.Unknown = slices.DeleteFunc(u.Unknown, isDormant)
+	s.unknownNames = slices.Concat(u.Unknown, u.TopicLevel)
 	for _, w := range []struct {
 		cause string
 		names []string
@@ -184,7 +187,7 @@ func (s *settings) warnUnused(given Config) {
 		{"overridden by another secret, from OTTLA_SECRET or --secret-file", secrets},
 		{"overridden by another property", u.Shadowed},
 		{"topic configs, which are set on a topic", u.TopicLevel},
-		{"unknown names", slices.DeleteFunc(u.Unknown, isDormant)},
+		{"unknown names", u.Unknown},
 	} {
 		if len(w.names) > 0 {
 			s.Logger.Warn("these properties have no effect", "names", w.names, "cause", w.cause)

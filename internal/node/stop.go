@@ -15,7 +15,7 @@ import (
 
 const (
 	stopRetry    = 500 * time.Millisecond // and up to as much again, so that two nodes do not keep colliding
-	stopOverride = "send the process a second SIGTERM to stop it anyway"
+	stopOverride = "send the process a second SIGTERM to stop it anyway (in a container, run ottla-stop)"
 )
 
 // stopStatus is what the node tells other nodes and the operator about its stop.
