@@ -153,6 +153,7 @@ func testSettings(r *release) {
 	r.step("a bad setting")
 	const values = "storage.size=1536Mi,"
 	r.wantRefusal(values+`config.log\.retention\.hours=1day`, "log.retention.hours", "1day")
+	r.wantRefusal(values+`config.log\.retention\.huors=1`, "not a broker setting")
 
 	r.step("without the check, it reaches only one pod")
 	r.must(r.tryUpgrade(values + `config.log\.retention\.hours=1day,skipChecks=true`))

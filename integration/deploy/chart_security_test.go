@@ -73,6 +73,11 @@ func testSecured(r *release) {
 	r.createSecret("other", map[string]string{"secret": "the secret of another cluster"})
 	r.wantRefusal(secured+"clusterSecret=other", "could not join them")
 	r.wantRefusal(secured+"tls.secret=typo", "typo of tls.secret does not exist")
+	r.createCertificate("narrow", "ottla-0.ottla-nodes."+domain)
+	r.wantRefusal(secured+"tls.secret=narrow", "does not fit pod 1")
+	const provision = secured + "provision.topics[0].name=new,"
+	r.wantRefusal(provision+"provision.topics[0].partitons=1", "provision.yaml:3", "partitons")
+	r.wantRefusal(provision+"provisionJob.secret=typo", "typo of provisionJob.secret does not exist")
 	r.wantRefusal(secured+"sasl.secret=", "cannot be added or left out")
 
 	r.step("other certificates")

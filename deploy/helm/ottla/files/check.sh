@@ -3,7 +3,8 @@
 
 refuse() {
   echo "refused, and no pod was changed: $*" >&2
-  echo "If this was a rollback, Helm keeps it pending until you roll back to the deployed revision." >&2
+  [[ -z $CHART_INSTALLED_REPLICAS ]] ||
+    echo "If this was a rollback, Helm keeps it pending until you roll back to the deployed revision." >&2
   exit 1
 }
 
@@ -30,6 +31,9 @@ missing_secrets() {
   if [[ $CHART_STORE_SECRET && (-z $OTTLA_STORAGE_ACCESS_KEY || -z $OTTLA_STORAGE_SECRET_KEY) ]]; then
     echo "the secret $CHART_STORE_SECRET of objectStore.secret does not exist, or lacks a key"
   fi
+  if [[ $CHART_PROVISION_SECRET && $(echo /etc/ottla-provision/*) == *'*' ]]; then
+    echo "the secret $CHART_PROVISION_SECRET of provisionJob.secret does not exist, or is empty"
+  fi
   for listener in $CHART_TLS_LISTENERS; do
     if [[ ! -e /etc/kafka/listeners/$listener/tls.crt ]]; then
       echo "the secret of tls.listeners.$listener does not exist, or has no tls.crt"
@@ -51,7 +55,29 @@ check_settings() {
   fi
   printf '%s\n' "$CHART_PROPERTIES" > /etc/ottla/server.properties
   printf '%s\n' "$CHART_EXTERNAL_ADDRESSES" > /etc/ottla/external.properties
-  ottla-entrypoint "$@" --check || refuse "a node would not start with these values, for the reason above"
+  ottla-entrypoint "$@" --check || refuse "the settings have the fault above"
+  [[ -z $CHART_TLS_SECRET ]] || check_other_pods "$@"
+  [[ -z $CHART_PROVISION ]] || check_provision "$@"
+}
+
+check_other_pods() {
+  local id
+  for ((id = 1; id < MEMBER_COUNT; id++)); do
+    ottla-entrypoint "$@" --check --log-level=error \
+      "--set=advertised.listeners=${CHART_ADVERTISED//$POD_NAME./$CHART_NAME-$id.}" > /dev/null ||
+      refuse "the certificate does not fit pod $id"
+  done
+}
+
+# This finds the mistakes that need no cluster.
+check_provision() {
+  local file
+  for file in /etc/ottla-provision/*; do
+    [[ ! -e $file ]] || cat "$file" > "/etc/ottla/${file##*/}"
+  done
+  printf '%s\n' "$CHART_PROVISION" > /etc/ottla/provision.yaml
+  ottla-entrypoint "$@" --check --log-level=error --apply=/etc/ottla/provision.yaml > /dev/null ||
+    refuse "provision has the fault above"
 }
 
 # A cluster that is down may need an upgrade to come back, so only a smaller one is refused.

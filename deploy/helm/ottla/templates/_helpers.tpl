@@ -43,6 +43,10 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- end -}}
 
+{{- define "ottla.provision" -}}
+{{ with .Values.provision }}{{ kindIs "string" . | ternary . (toYaml .) }}{{ end }}
+{{- end -}}
+
 {{- define "ottla.secretName" -}}
 {{ .Values.clusterSecret | default (printf "%s-cluster" (include "ottla.name" .)) }}
 {{- end -}}

@@ -1,6 +1,7 @@
 {{- if not .Values.skipChecks }}
 {{- $name := include "ottla.name" . }}
 {{- $secret := include "ottla.secretName" . }}
+{{- $passwords := and .Values.provision (.Values.provisionJob).secret | default "" }}
 {{- /* cert-manager may issue a listener's certificate only after this job, so the job leaves those out. */}}
 {{- $values := deepCopy .Values.AsMap }}
 {{- range $listener, $own := $values.tls.listeners }}
@@ -36,6 +37,10 @@ spec:
             - name: CHART_PROPERTIES
               value: {{ include "ottla.properties" (dict "Values" $values "Release" .Release) | include "ottla.verbatim" }}
             - {name: CHART_EXTERNAL_ADDRESSES, value: {{ include "ottla.externalAddresses" . | quote }}}
+            - {name: CHART_PROVISION_SECRET, value: {{ quote $passwords }}}
+            {{- if lt (include "ottla.provision" . | len) 100000 }}{{/* Linux limits a variable to 128 KiB. */}}
+            - {name: CHART_PROVISION, value: {{ include "ottla.provision" . | include "ottla.verbatim" }}}
+            {{- end }}
             - {name: CHART_RESTORING, value: {{ include "ottla.restoring" . | quote }}}
             - {name: CHART_SERVICE, value: {{ include "ottla.service" . }}}
             - {name: CHART_SECRET_NAME, value: {{ quote $secret }}}
@@ -50,9 +55,20 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ $secret }}, key: id, optional: true}}
             {{- end }}
             {{- include "ottla.sharedEnv" . | replace "{secretKeyRef: {" "{secretKeyRef: {optional: true, " | nindent 12 }}
+            - {name: CHART_ADVERTISED, value: {{ include "ottla.advertised" . | quote }}}
+          {{- with $passwords }}
+          envFrom: [secretRef: {name: {{ quote . }}, optional: true}]
+          {{- end }}
           resources: {{- include "ottla.hookResources" . | nindent 12 }}
-          volumeMounts: {{- include "ottla.volumeMounts" . | nindent 12 }}
+          volumeMounts:
+            {{- if $passwords }}
+            - {name: passwords, mountPath: /etc/ottla-provision, readOnly: true}
+            {{- end }}
+            {{- include "ottla.volumeMounts" . | nindent 12 }}
       volumes:
+        {{- with $passwords }}
+        - {name: passwords, secret: {secretName: {{ quote . }}, optional: true}}
+        {{- end }}
         - {name: data, emptyDir: {}}
         - {name: settings, emptyDir: {}}
         {{- include "ottla.tlsVolumes" (dict "tls" .Values.tls "optional" true) | indent 8 }}

@@ -7,7 +7,7 @@ metadata:
   name: {{ $name }}-provision
   labels: {{- include "ottla.labels" $ | nindent 4 }}
 data:
-  provision.yaml: {{ kindIs "string" . | ternary . (toYaml .) | quote }}
+  provision.yaml: {{ include "ottla.provision" $ | quote }}
 {{- end }}
 {{- $stopped := or .Values.maintenance (include "ottla.restoring" .) }}
 {{- if and (or .Values.provision .Values.scaleDownTo) (not $stopped) }}
