@@ -44,7 +44,7 @@ func (r *ContactReporter) Absent() {
 	}
 	switch r.state {
 	case contactStarting:
-		if r.Metrics.Unreached != nil && r.Metrics.Unreached() {
+		if r.Metrics.Node != nil && r.Metrics.Node.Unreached() {
 			return // the search for other nodes logs that cause
 		}
 		r.state = contactAwaited

@@ -20,9 +20,9 @@ type Metrics struct {
 	votersChanging        prometheus.Gauge
 	contactLost           atomic.Pointer[time.Time] // nil while the node is in contact; see ContactReporter
 
-	// Unreached, if set before the quorum runs, reports that other nodes answer but cannot connect to
+	// Node, if set before the quorum runs, reports that other nodes answer but cannot connect to
 	// this one. A ContactReporter then does not blame the voters.
-	Unreached func() bool
+	Node interface{ Unreached() bool }
 }
 
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted.

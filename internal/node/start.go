@@ -187,7 +187,7 @@ func (n *Node) openComponents(context.Context) error {
 		Disks: n.store, Epochs: n.store, Failure: n.host.Failure, Settings: n.configs.values, Given: n.given,
 		CheckStore: n.storage.CheckStore, Inherit: n.storage.InheritAfterRecovery,
 	})
-	n.metrics.controller.Unreached = n.self.Unreached
+	n.metrics.controller.Node = n.self
 	if err := n.openMetadata(); err != nil {
 		return err
 	}
