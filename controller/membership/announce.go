@@ -7,9 +7,11 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -38,20 +40,23 @@ func (s *Self) noteAnnouncement(from protocol.BrokerID, source netip.Addr, clien
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rivalTimeout)
 	defer cancel()
-	isNewcomer := false
-	for entry := range strings.FieldsSeq(entries) {
+	var isNewcomer atomic.Bool
+	async.Each(strings.Fields(entries), func(_ int, entry string) {
 		address, text, relayed := strings.Cut(entry, "=")
 		if !relayed {
-			if s.names.answersElsewhere(ctx, address, source) {
-				return // the caller may run on a copy of that node's data directory
-			}
-			s.names.learn(address, source, true)
-			isNewcomer = true
-		} else if ip, err := netip.ParseAddr(text); err == nil && ip.IsLoopback() == source.IsLoopback() {
-			s.names.learn(address, ip, false)
+			text = source.String()
 		}
-	}
-	if isNewcomer {
+		ip, err := netip.ParseAddr(text)
+		// If the name leads elsewhere, the announced node may run on a copy of a data directory.
+		if err != nil || ip.IsLoopback() != source.IsLoopback() || s.names.answersElsewhere(ctx, address, ip) {
+			return
+		}
+		s.names.learn(address, ip, !relayed)
+		if !relayed {
+			isNewcomer.Store(true)
+		}
+	})
+	if isNewcomer.Load() {
 		select {
 		case s.newcomers <- from:
 		default: // the other nodes answer it too

@@ -15,7 +15,7 @@ import (
 
 // Nodes that share a host would otherwise answer each other for ever.
 func TestARelayedAddressIsNeitherAnsweredNorPassedOn(t *testing.T) {
-	s := NewSelf(protocol.RoleController, protocol.DirectoryID{}, peer.Secret{}, nil)
+	s := NewSelf(protocol.RoleController, protocol.DirectoryID{}, peer.Secret{}, memnet.New().Dial)
 	s.noteAnnouncement(2, netip.MustParseAddr("10.0.0.1"), "ottla-ips 10.0.0.1 a:1=10.0.0.1 b:1=127.0.0.1 c:1=x")
 	if ips, _ := s.names.announced(); len(ips) != 1 || len(s.newcomers) > 0 || s.relayedEntries("") != "" {
 		t.Errorf("%v, %d newcomers", ips, len(s.newcomers))
@@ -57,6 +57,7 @@ func TestACopyCannotAnnounceItselfBesideTheOriginal(t *testing.T) {
 	isBelieved := func(ip string) bool {
 		s := NewSelf(protocol.RoleController, protocol.DirectoryID{}, peer.Secret{}, dial)
 		s.noteAnnouncement(1, netip.MustParseAddr(ip), "ottla-ips "+ip+" node-1:9093")
+		s.noteAnnouncement(3, netip.MustParseAddr("10.0.0.3"), "ottla-ips 10.0.0.3 node-1:9093="+ip)
 		ips, _ := s.names.announced()
 		return len(ips) > 0
 	}
