@@ -75,9 +75,7 @@ func testSecured(r *release) {
 	r.wantRefusal(secured+"tls.secret=typo", "typo of tls.secret does not exist")
 	r.createCertificate("narrow", "ottla-0.ottla-nodes."+domain)
 	r.wantRefusal(secured+"tls.secret=narrow", "does not fit pod 1")
-	const provision = secured + "provision.topics[0].name=new,"
-	r.wantRefusal(provision+"provision.topics[0].partitons=1", "provision.yaml:3", "partitons")
-	r.wantRefusal(provision+"provisionJob.secret=typo", "typo of provisionJob.secret does not exist")
+	r.wantRefusal(secured+"provision.topics[0].name=new,provision.topics[0].partitons=1", "provision.yaml:3", "partitons")
 	r.wantRefusal(secured+"sasl.secret=", "cannot be added or left out")
 
 	r.step("other certificates")

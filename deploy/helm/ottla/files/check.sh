@@ -31,9 +31,6 @@ missing_secrets() {
   if [[ $CHART_STORE_SECRET && (-z $OTTLA_STORAGE_ACCESS_KEY || -z $OTTLA_STORAGE_SECRET_KEY) ]]; then
     echo "the secret $CHART_STORE_SECRET of objectStore.secret does not exist, or lacks a key"
   fi
-  if [[ $CHART_PROVISION_SECRET && $(echo /etc/ottla-provision/*) == *'*' ]]; then
-    echo "the secret $CHART_PROVISION_SECRET of provisionJob.secret does not exist, or is empty"
-  fi
   for listener in $CHART_TLS_LISTENERS; do
     if [[ ! -e /etc/kafka/listeners/$listener/tls.crt ]]; then
       echo "the secret of tls.listeners.$listener does not exist, or has no tls.crt"
@@ -69,15 +66,19 @@ check_other_pods() {
   done
 }
 
-# This finds the mistakes that need no cluster.
+# This finds the mistakes that need no cluster. `serve --apply` wants a super user, which the finish job does not.
 check_provision() {
   local file
+  if [[ $CHART_PROVISION_SECRET && $(echo /etc/ottla-provision/*) == *'*' ]]; then
+    echo "provision cannot be checked yet: the secret $CHART_PROVISION_SECRET is missing" # this release may create it
+    return 0
+  fi
   for file in /etc/ottla-provision/*; do
     [[ ! -e $file ]] || cat "$file" > "/etc/ottla/${file##*/}"
   done
   printf '%s\n' "$CHART_PROVISION" > /etc/ottla/provision.yaml
-  ottla-entrypoint "$@" --check --log-level=error --apply=/etc/ottla/provision.yaml > /dev/null ||
-    refuse "provision has the fault above"
+  ottla-entrypoint "$@" --check --log-level=error --set=super.users=User:check \
+    --apply=/etc/ottla/provision.yaml > /dev/null || refuse "provision has the fault above"
 }
 
 # A cluster that is down may need an upgrade to come back, so only a smaller one is refused.

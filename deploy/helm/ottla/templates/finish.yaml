@@ -42,7 +42,7 @@ spec:
             {{- include "ottla.hookEnv" . | nindent 12 }}
             {{- include "ottla.sharedEnv" . | nindent 12 }}
           {{- with $job.secret }}
-          envFrom: [secretRef: {name: {{ quote . }}}]
+          envFrom: [secretRef: {name: {{ quote . }}, optional: true}] # `ottla apply` names a missing password
           {{- end }}
           resources: {{- include "ottla.hookResources" . | nindent 12 }}
           volumeMounts: {{- include "ottla.volumeMounts" . | nindent 12 }}
@@ -53,7 +53,7 @@ spec:
             sources:
               - configMap: {name: {{ $name }}-provision, optional: {{ not .Values.provision }}}
               {{- with $job.secret }}
-              - secret: {name: {{ quote . }}}
+              - secret: {name: {{ quote . }}, optional: true}
               {{- end }}
         {{- include "ottla.tlsVolumes" (dict "tls" .Values.tls "optional" false) | indent 8 }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
