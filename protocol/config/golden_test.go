@@ -68,6 +68,8 @@ var differences = map[string]string{
 	"broker ottla.cluster.secret.optional":                  "ours",
 	"broker ottla.storage.url":                              "ours",
 	"broker ottla.storage.endpoint":                         "ours",
+	"broker ottla.storage.addressing":                       "ours",
+	"broker ottla.storage.kms.key":                          "ours",
 	"broker ottla.storage.region":                           "ours",
 	"broker ottla.storage.credentials":                      "ours",
 	"broker ottla.storage.access.key":                       "ours",
