@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	"ottla/controller/decide"
+	"ottla/internal/base/typo"
 	"ottla/log/vfs"
 	"ottla/protocol"
+	"ottla/protocol/config"
 	"ottla/protocol/listener"
 )
 
@@ -51,12 +52,22 @@ func (n *Node) checkComponents(context.Context) error {
 	return errors.Join(users, console, tables)
 }
 
-// checkNames refuses what Start only warns of, because the log of a check that passes is seldom read.
+// checkNames refuses the likely mistakes among the names that Start only warns of, because the log of a check that
+// passes is seldom read. Other unknown names may be those of an earlier Kafka, or unrelated variables.
 func (n *Node) checkNames(context.Context) error {
-	if len(n.unknownNames) > 0 {
-		return fmt.Errorf("not a broker setting, so the node would ignore it: %s", strings.Join(n.unknownNames, ", "))
+	const maxTypos = 2
+	known := config.All(config.Broker)
+	var mistakes []error
+	for _, name := range n.unknownNames {
+		isClose := func(d *config.Definition) bool { return typo.Distance(name, d.Name, maxTypos) <= maxTypos }
+		if i := slices.IndexFunc(known, isClose); i >= 0 {
+			mistakes = append(mistakes, fmt.Errorf("%s is not a broker setting: did you mean %s?", name, known[i].Name))
+		}
 	}
-	return nil
+	for _, name := range n.topicNames {
+		mistakes = append(mistakes, fmt.Errorf("%s is not a broker setting, but a topic config", name))
+	}
+	return errors.Join(mistakes...)
 }
 
 func (n *Node) checkListeners(ctx context.Context) error {

@@ -105,7 +105,10 @@ func TestCheckRefusesACertificateThatOtherNodesWould(t *testing.T) {
 }
 
 func TestCheckRefusesNamesThatAreNoBrokerSettings(t *testing.T) {
-	for name, refused := range map[string]bool{"log.retention.huors": true, "retention.ms": true, "num.io.threads": false} {
+	for name, refused := range map[string]bool{
+		"log.retention.huors": true, "retention.ms": true,
+		"num.io.threads": false, "inter.broker.protocol.version": false, "app.password": false,
+	} {
 		err := Check(t.Context(), Config{Data: "/data", Properties: map[string]string{name: "1"}}, false)
 		if (err != nil) != refused || refused && !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v", name, err)

@@ -70,8 +70,9 @@ type settings struct {
 	// anonymousNodes says that they may do without credentials too, where their listeners ask for none.
 	anonymousNodes bool
 	// checkOnly says that the node belongs to Check, and must not use the network.
-	checkOnly    bool
-	unknownNames []string // of properties that are no broker settings
+	checkOnly bool
+	// The properties that are no broker settings, for Check.
+	unknownNames, topicNames []string
 	// lookupHost is nil if the caller has its own DialFunc, which may not use the system's names.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
@@ -174,7 +175,7 @@ func (s *settings) warnUnused(given Config) {
 	u.Unsupported = slices.DeleteFunc(u.Unsupported, isStoragePluginSetting)
 	u.Unknown = slices.DeleteFunc(u.Unknown, isStoragePluginSetting)
 	u.Unknown = slices.DeleteFunc(u.Unknown, isDormant)
-	s.unknownNames = slices.Concat(u.Unknown, u.TopicLevel)
+	s.unknownNames, s.topicNames = u.Unknown, u.TopicLevel
 	for _, w := range []struct {
 		cause string
 		names []string

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/typo"
 	"ottla/protocol/config"
 )
 
@@ -155,26 +156,4 @@ func didYouMean(setting string) string {
 	return "there is no such setting: did you mean " + setting + "?"
 }
 
-// distance is the number of insertions, deletions and replacements that turn a into b, or more than
-// maxTypos if their lengths alone show that.
-func distance(a, b string) int {
-	if gap := max(len(a)-len(b), len(b)-len(a)); gap > maxTypos {
-		return gap
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			replace := diagonal
-			if a[i] != b[j] {
-				replace++
-			}
-			diagonal, row[j+1] = row[j+1], min(replace, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
-}
+func distance(a, b string) int { return typo.Distance(a, b, maxTypos) }
