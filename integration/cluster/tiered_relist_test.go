@@ -85,6 +85,7 @@ func TestARecoveryTakesATopicThatWasDeletedAndCreatedAgain(t *testing.T) {
 		deleted, err := r.all.admin(t).DeleteTopics(t.Context(), "t")
 		r.check(err)
 		r.check(deleted.Error())
+		synctest.Wait() // for all brokers: franz-go keeps the first topic id that it learns
 		r.createDiskless("t", 1)
 		r.uploadEach("t", 0, 2)
 		r.fill(r.all, "t", 2, 3)
