@@ -152,6 +152,8 @@ const (
 // not listed runs its first example, and must say what became of its change.
 var outageCommands = map[string][2]string{
 	"acl list":             {"", "no authorizer"},
+	"apply":                {"-f testdata/one-topic.yaml", notDone},
+	"export":               {"", `^warning(?s:.*)ottla: cannot list`},
 	"cluster describe":     {"", `controller unknown(?s:.*)\nDEAD +broker,controller .* no answer`},
 	"cluster health":       {"", "Not answering"},
 	"cluster balance":      {"", notDone},

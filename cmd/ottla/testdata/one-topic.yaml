@@ -1,0 +1,1 @@
+topics: [{name: new}]
