@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -40,27 +41,32 @@ func (s *Self) noteAnnouncement(from protocol.BrokerID, source netip.Addr, clien
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), rivalTimeout)
 	defer cancel()
-	var isNewcomer atomic.Bool
-	async.Each(strings.Fields(entries), func(_ int, entry string) {
-		address, text, relayed := strings.Cut(entry, "=")
-		if !relayed {
-			text = source.String()
-		}
-		ip, err := netip.ParseAddr(text)
-		// If the name leads elsewhere, the announced node may run on a copy of a data directory.
-		if err != nil || ip.IsLoopback() != source.IsLoopback() || s.names.answersElsewhere(ctx, address, ip) {
-			return
-		}
-		s.names.learn(address, ip, !relayed)
-		if !relayed {
-			isNewcomer.Store(true)
+	var hasRival atomic.Bool // the caller may run on a copy of a data directory
+	all := strings.Fields(entries)
+	async.Each(all, func(_ int, entry string) {
+		if address, ip, relayed := strings.Cut(entry, "="); relayed {
+			s.noteRelayed(ctx, source, address, ip)
+		} else if s.names.answersElsewhere(ctx, address, source) {
+			hasRival.Store(true)
 		}
 	})
-	if isNewcomer.Load() {
+	own := slices.DeleteFunc(all, func(entry string) bool { return strings.Contains(entry, "=") })
+	if len(own) > 0 && !hasRival.Load() {
+		for _, address := range own {
+			s.names.learn(address, source, true)
+		}
 		select {
 		case s.newcomers <- from:
 		default: // the other nodes answer it too
 		}
+	}
+}
+
+// noteRelayed takes what the node at source says about another node's address.
+func (s *Self) noteRelayed(ctx context.Context, source netip.Addr, address, text string) {
+	ip, err := netip.ParseAddr(text)
+	if err == nil && ip.IsLoopback() == source.IsLoopback() && !s.names.answersElsewhere(ctx, address, ip) {
+		s.names.learn(address, ip, false)
 	}
 }
 
@@ -161,6 +167,8 @@ func (m *Member) announceIP(ctx context.Context) error {
 // answerNewcomers tells each node that announces itself about the others that have just done so. Two
 // nodes that restart soon after each other cannot resolve each other's names.
 func (m *Member) answerNewcomers(ctx context.Context) error {
+	var telling sync.WaitGroup // each answer may take rivalTimeout
+	defer telling.Wait()
 	for {
 		select {
 		case <-ctx.Done():
@@ -171,7 +179,7 @@ func (m *Member) answerNewcomers(ctx context.Context) error {
 					continue
 				}
 				if entries := m.self.relayedEntries(to.Address); entries != "" {
-					m.tell(ctx, to, func(string) string { return entries })
+					telling.Go(func() { m.tell(ctx, to, func(string) string { return entries }) })
 				}
 			}
 		}

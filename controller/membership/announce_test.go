@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"ottla/controller/image"
@@ -51,12 +52,12 @@ func TestACopyCannotAnnounceItselfBesideTheOriginal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dial := func(ctx context.Context, kind, _ string) (net.Conn, error) {
-		return network.Dial(ctx, kind, original.Addr().String())
+	dial := func(ctx context.Context, kind, address string) (net.Conn, error) {
+		return network.Dial(ctx, kind, strings.Replace(address, "node-1", "10.0.0.1", 1))
 	}
 	isBelieved := func(ip string) bool {
 		s := NewSelf(protocol.RoleController, protocol.DirectoryID{}, peer.Secret{}, dial)
-		s.noteAnnouncement(1, netip.MustParseAddr(ip), "ottla-ips "+ip+" node-1:9093")
+		s.noteAnnouncement(1, netip.MustParseAddr(ip), "ottla-ips "+ip+" node-1:9092 node-1:9093")
 		s.noteAnnouncement(3, netip.MustParseAddr("10.0.0.3"), "ottla-ips 10.0.0.3 node-1:9093="+ip)
 		ips, _ := s.names.announced()
 		return len(ips) > 0
