@@ -32,7 +32,7 @@ func (n *Node) openLogins(ctx context.Context, listeners []sasl.Options) error {
 		l.Credentials, l.Throttle, l.Metrics = credentials, throttle, metrics
 		l.OnFailure = func(f *sasl.Failure) {
 			if f.Listener == "http" && f.Cause == marker.UnknownUser && credentials.current() == nil {
-				return // there are no SCRAM users to check against yet, and the client is told to retry
+				return // there are no SCRAM users to check against yet, and the response asks the client to retry
 			}
 			auditLog.LoginFailed(audit.Client{Address: f.From, Listener: f.Listener}, f.Mechanism, f.User, f.Cause)
 		}

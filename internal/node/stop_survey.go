@@ -12,6 +12,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/quorum"
 	"ottla/internal/base/async"
+	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
 	"ottla/internal/node/safestop"
 	"ottla/protocol"
@@ -166,11 +167,8 @@ func (s *stopSurvey) ask(ctx context.Context, to client.Target, registered *imag
 	if described.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
 		return safestop.Unready, kerr.ClusterAuthorizationFailed
 	}
-	state := safestop.Running // an earlier release ignores the tag
-	described.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == stopStateTag && len(value) > 0 {
-			state = safestop.State(value[0])
-		}
-	})
-	return state, nil
+	if value := tagged.Value(&described.UnknownTags, stopStateTag); len(value) > 0 {
+		return safestop.State(value[0]), nil
+	}
+	return safestop.Running, nil // an earlier release ignores the tag
 }

@@ -45,7 +45,8 @@ spec:
             - {name: CHART_SERVICE, value: {{ include "ottla.service" . }}}
             - {name: CHART_SECRET_NAME, value: {{ quote $secret }}}
             - {name: CHART_TLS_SECRET, value: "{{ .Values.tls.secret }}"}
-            - {name: CHART_TLS_LISTENERS, value: "{{ range $listener, $_ := $values.tls.listeners }}{{ $listener }} {{ end }}"}
+            - name: CHART_TLS_LISTENERS
+              value: "{{ range $listener, $_ := $values.tls.listeners }}{{ $listener }} {{ end }}"
             - {name: CHART_STORE_SECRET, value: "{{ (.Values.objectStore).secret }}"}
             - name: CHART_INSTALLED_REPLICAS
               valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: count, optional: true}}
