@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla"
+	"ottla/internal/base/local"
 )
 
 // startWith does for a running node what serve does for --apply, and returns the log of that.
@@ -63,11 +64,47 @@ func TestServeAppliesOnASecuredNodeAndOutlivesDrift(t *testing.T) {
 }
 
 func TestServeAppliesTheSameFileWithANewPassword(t *testing.T) {
-	_, n := startSecuredNode(t, nil, "")
-	for _, password := range []string{"first-secret", "second-secret"} {
-		t.Setenv("PASSWORD_ALICE", password)
-		expectInOrder(t, startWith(t, n, "users: [{name: alice, password-env: PASSWORD_ALICE}]"), "changes=1")
+	b, n := startSecuredNode(t, nil, "")
+	const file = "users: [{name: alice, password-env: PASSWORD}, {name: bob, password-env: PASSWORD}]"
+	t.Setenv("PASSWORD", "first-secret")
+	expectInOrder(t, startWith(t, n, file), "changes=2")
+	b.admin("user delete bob")
+	t.Setenv("PASSWORD", "second-secret")
+	expectInOrder(t, startWith(t, n, file), "change user alice", "changes=1")
+	t.Setenv("PASSWORD", "first-secret")
+	forgetFile(t, n)
+	expectInOrder(t, startWith(t, n, file), "alice", "differs from the file's")
+	expectInOrder(t, b.admin("cluster health"), "has not applied the file")
+	b.must(b.as("alice", "second-secret", "topic list")...)
+}
+
+// forgetFile leaves the node as a new disk would.
+func forgetFile(t *testing.T, n *ottla.Node) {
+	node, err := local.AdminOf(n)
+	if err != nil {
+		t.Fatal(err)
 	}
+	if err := os.Remove(filepath.Join(node.Dir, "ottla.applied")); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestServeOnANewDiskBringsNoDeletedUserBack(t *testing.T) {
+	t.Parallel()
+	b, n := startSecuredNode(t, nil, "")
+	changed := strings.Replace(wholeFile, "150.5", "160", 1)
+	expectInOrder(t, startWith(t, n, wholeFile), "applied a change")
+	expectInOrder(t, startWith(t, n, changed), "changes=1")
+	b.admin("user delete alice")
+	for _, file := range []string{changed, wholeFile} {
+		forgetFile(t, n)
+		expectInOrder(t, startWith(t, n, file), "already applied")
+	}
+	// The node gets the newer file late.
+	expectInOrder(t, startWith(t, n, changed), "already applied")
+	b.fails("rejected the credentials", b.as("alice", "first-secret", "topic list")...)
+	// The operator goes back to the older one.
+	expectInOrder(t, startWith(t, n, wholeFile), "changes=2")
 }
 
 func TestNodesOfANewClusterApplyOneFileTogether(t *testing.T) {

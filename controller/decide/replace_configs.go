@@ -3,6 +3,7 @@ package decide
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/marker"
 	"ottla/protocol/config"
 )
 
@@ -42,7 +43,8 @@ func (d *decision) replacement(r *kmsg.AlterConfigsRequestResource) kmsg.Increme
 	}
 	for _, name := range sortedKeys(d.view.Config(config.Scope(r.ResourceType), r.ResourceName)) {
 		// The cluster sets these itself, so no client would repeat them.
-		own := name == config.StorageID || name == config.KeepUnlisted || name == config.RecoveryIncomplete
+		own := name == config.StorageID || name == config.KeepUnlisted || name == config.RecoveryIncomplete ||
+			name == marker.AppliedFiles
 		if !kept[name] && !own {
 			add(name, nil, kmsg.IncrementalAlterConfigOpDelete)
 		}

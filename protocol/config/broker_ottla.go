@@ -23,6 +23,8 @@ var ottlaRows = []row{
 		"Maximum bytes per second that a broker copies for automatic reassignments: when nodes join or leave, and " +
 			"for balancing. If it is not set, copying takes most of the disk's time and backs off as producers' " +
 			"latency rises. Manual reassignments have their own throttles."},
+	{"ottla.applied.files", List, "", ClusterWide, applied, nil,
+		"Digests of the files that ottla serve --apply has applied, so that no other node applies them again."},
 	{"ottla.balance.enable", Boolean, "true", ClusterWide, applied, nil,
 		"Moves replicas and leaderships away from brokers with more than their share, a few at a time. 'ottla " +
 			"cluster balance --dry-run' shows what would move."},

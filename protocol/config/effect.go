@@ -17,8 +17,9 @@ var (
 	// clusterOnly describe the cluster as a whole: the active controller ignores a value that is
 	// set for one broker.
 	clusterOnly = []string{
-		"ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned", "ottla.drained",
-		"ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms", "ottla.partitions.max",
+		"ottla.applied.files", "ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned",
+		"ottla.drained", "ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms",
+		"ottla.partitions.max",
 		LostNodes, RunningOldNodes, StoppedOldNodes, SecondClusters, SplitNodes, SplitClaimedBy, StorageID,
 		KeepUnlisted, NewTopicsDiskless, RecoveryIncomplete,
 	}

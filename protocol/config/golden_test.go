@@ -31,6 +31,7 @@ var differences = map[string]string{
 	"broker ottla.telemetry.max.series":                     "ours",
 	"broker ottla.balance.bytes.per.second":                 "ours",
 	"broker ottla.decommissioned":                           "ours",
+	"broker ottla.applied.files":                            "ours",
 	"broker ottla.balance.not.before.ms":                    "ours",
 	"broker ottla.rebuild.after.ms":                         "ours",
 	"broker ottla.consumer.rebalance.heartbeat.ms":          "ours",

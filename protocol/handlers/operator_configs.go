@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/marker"
 	"ottla/internal/base/nullable"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -14,10 +15,10 @@ import (
 // operatorConfigs need Alter on the cluster besides AlterConfigs. They do what needs Alter in Kafka:
 // move replicas, remove nodes and voters, and finalize features. The lists of a recovery name
 // addresses at which the active controller logs in with the node's credentials, and config.PushAllow
-// those that brokers post to.
+// those that brokers post to. Without marker.AppliedFiles a new node would create deleted users again.
 var operatorConfigs = []string{
 	"ottla.drained", "ottla.decommissioned", "ottla.quorum.voters", "ottla.finalize.after.ms",
-	config.LostNodes, config.RunningOldNodes, config.StoppedOldNodes, config.PushAllow,
+	config.LostNodes, config.RunningOldNodes, config.StoppedOldNodes, config.PushAllow, marker.AppliedFiles,
 }
 
 // checkOperatorConfig refuses a change of one of operatorConfigs by a caller who lacks the permission.
@@ -70,7 +71,9 @@ func (r *request) checkOperatorReplacement(of configResource, values map[string]
 	}
 	current := r.Controller.Image().Config(config.Broker, of.name)
 	for _, name := range operatorConfigs {
-		if nullable.OrEmpty(values[name]) == current[name] {
+		value, named := values[name]
+		keptByController := !named && name == marker.AppliedFiles
+		if keptByController || nullable.OrEmpty(value) == current[name] {
 			continue
 		}
 		if err := r.checkOperatorConfig(of, name); err != nil {

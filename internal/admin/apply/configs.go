@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/nullable"
 	"ottla/protocol/config"
 )
@@ -60,6 +61,7 @@ var statePrefixes = []string{
 	config.StorageID, config.KeepUnlisted, "leader.replication.throttled.", "follower.replication.throttled.",
 	"replica.alter.log.dirs.io.max.bytes.per.second", config.PushTopic, config.SQSEarlierDelays,
 	"ottla.sqs.created.ms", "ottla.sqs.modified.ms", "ottla.sqs.purged.ms", "ottla.sqs.move.", "ottla.sqs.owned",
+	marker.AppliedFiles,
 }
 
 func isState(name string) bool {
@@ -194,11 +196,15 @@ func resourceName(scope config.Scope, name string) string {
 }
 
 func (c *cluster) readConfigs(ctx context.Context, scope config.Scope, name string) (liveConfigs, error) {
+	return readConfigsAt(ctx, c.client, scope, name)
+}
+
+func readConfigsAt(ctx context.Context, broker kmsg.Requestor, scope config.Scope, name string) (liveConfigs, error) {
 	operation := "describe the configs of " + resourceName(scope, name)
 	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceType(scope), ResourceName: name},
 	}}
-	resp, err := req.RequestWith(ctx, c.client)
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return liveConfigs{}, admin.Cannot(operation, err, "")
 	}

@@ -1,24 +1,17 @@
 package apply
 
 import (
-	"bytes"
 	"context"
-	"crypto/pbkdf2"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"go.yaml.in/yaml/v3"
 
 	"ottla/internal/admin"
-	"ottla/internal/admin/accessadmin"
 	"ottla/internal/base/local"
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
@@ -75,44 +68,31 @@ func isTemporary(err error) bool {
 		errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// applyIfChanged skips a file that this node has applied. Otherwise a restart would bring back a password, a user or
-// an ACL that an operator has revoked since.
+// applyIfChanged skips a file that any node has applied. Otherwise a restart or a new node would bring back a
+// password, a user or an ACL that an operator has revoked since.
 func (s Startup) applyIfChanged(ctx context.Context, logger *slog.Logger) error {
-	digest, err := s.File.digest(s.Admin.ClusterID)
+	file, err := s.File.digest(s.Admin.ClusterID)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(s.Admin.Dir, "ottla.applied")
-	applied, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	last, err := readDigest(s.Admin)
+	if err != nil {
 		return err
 	}
-	if bytes.Equal(applied, digest) {
-		logger.Info("the file is the same as when this node applied it", "changes", 0)
+	if file == last {
+		logger.Info("the file is the same as at this node's last start", "changes", 0)
 		return nil
 	}
-	if err := s.attempt(ctx, logger); err != nil {
+	if err := s.applyOnce(ctx, logger, file, last); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path, digest, 0o600); err != nil {
-		logger.Warn("cannot record that the file is applied, so the next start applies it again", "error", err)
+	if err := writeDigest(s.Admin, file); err != nil {
+		logger.Warn("cannot record the file's digest, so the next start compares its passwords again", "error", err)
 	}
 	return nil
 }
 
-// digest covers the schemas and passwords that the file refers to, so it is as slow to guess as a SCRAM credential.
-func (f *File) digest(salt string) ([]byte, error) {
-	content, err := yaml.Marshal(f)
-	if err != nil {
-		return nil, err
-	}
-	for _, u := range f.Users {
-		content = fmt.Appendf(content, "%q", u.password)
-	}
-	return pbkdf2.Key(sha256.New, string(content), []byte(salt), accessadmin.ScramIterations, sha256.Size)
-}
-
-func (s Startup) attempt(ctx context.Context, logger *slog.Logger) error {
+func (s Startup) applyOnce(ctx context.Context, logger *slog.Logger, file, last digest) error {
 	seeds := s.Admin.Seeds()
 	if len(seeds) == 0 {
 		return errFewBrokers
@@ -123,6 +103,21 @@ func (s Startup) attempt(ctx context.Context, logger *slog.Logger) error {
 		return err
 	}
 	defer cl.Close()
+	c := &cluster{client: cl}
+	applied, err := c.readApplied(ctx)
+	if err != nil {
+		return err
+	}
+	if isApplied(file, last, applied) {
+		return s.reconcilePasswords(ctx, logger, cl, file.content == last.content)
+	}
+	if err := s.apply(ctx, logger, cl); err != nil {
+		return err
+	}
+	return c.recordApplied(ctx, file, applied)
+}
+
+func (s Startup) apply(ctx context.Context, logger *slog.Logger, cl *kgo.Client) error {
 	plan, err := NewPlan(ctx, cl, s.File, Options{})
 	if err != nil {
 		return err
@@ -132,7 +127,7 @@ func (s Startup) attempt(ctx context.Context, logger *slog.Logger) error {
 	if plan.brokers < s.Brokers && slices.ContainsFunc(plan.Changes, creates) {
 		return fmt.Errorf("%w: %d of %d", errFewBrokers, plan.brokers, s.Brokers)
 	}
-	if err := plan.Run(ctx, func(c *Change) { logger.Info("applied a change", "change", c.String()) }); err != nil {
+	if err := plan.Run(ctx, logChange(logger)); err != nil {
 		return err
 	}
 	for _, warning := range plan.Warnings {
@@ -140,4 +135,33 @@ func (s Startup) attempt(ctx context.Context, logger *slog.Logger) error {
 	}
 	logger.Info("applied the file", "changes", len(plan.Changes))
 	return nil
+}
+
+// reconcilePasswords compares the passwords of the users that still exist. Unless the node has seen the file's
+// passwords change, it cannot tell which side is newer, and leaves a difference to the operator.
+func (s Startup) reconcilePasswords(ctx context.Context, logger *slog.Logger, cl *kgo.Client, changed bool) error {
+	passwords := &File{name: s.File.name}
+	for _, u := range s.File.Users {
+		if u.password != "" {
+			passwords.Users = append(passwords.Users, &user{position: u.position, Name: u.Name, password: u.password})
+		}
+	}
+	plan, err := NewPlan(ctx, cl, passwords, Options{})
+	if err != nil {
+		return err
+	}
+	plan.Changes = slices.DeleteFunc(plan.Changes, func(c *Change) bool { return c.Action == "create" })
+	if len(plan.Changes) > 0 && !changed {
+		return fmt.Errorf("the password of user %q differs from the file's; correct the outdated one, "+
+			"and restart this node", plan.Changes[0].Name)
+	}
+	if err := plan.Run(ctx, logChange(logger)); err != nil {
+		return err
+	}
+	logger.Info("a node has already applied the file; compared its passwords", "changes", len(plan.Changes))
+	return nil
+}
+
+func logChange(logger *slog.Logger) func(*Change) {
+	return func(c *Change) { logger.Info("applied a change", "change", c.String()) }
 }

@@ -1,0 +1,89 @@
+package apply
+
+import (
+	"context"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"ottla/internal/admin/accessadmin"
+	"ottla/internal/base/local"
+	"ottla/internal/base/marker"
+	"ottla/protocol/config"
+)
+
+// maxApplied bounds marker.AppliedFiles.
+const maxApplied = 32
+
+// digest identifies a file with the schemas that it refers to.
+type digest struct {
+	content string // without the passwords, because users can read cluster configs
+	secrets string // as slow to guess as a SCRAM credential; it stays on the node's disk
+}
+
+func (f *File) digest(salt string) (digest, error) {
+	content, err := yaml.Marshal(f)
+	if err != nil {
+		return digest{}, err
+	}
+	var passwords []byte
+	for _, u := range f.Users {
+		passwords = fmt.Appendf(passwords, "%q", u.password)
+	}
+	secrets, err := pbkdf2.Key(sha256.New, string(passwords), []byte(salt), accessadmin.ScramIterations, sha256.Size)
+	return digest{fmt.Sprintf("%.8x", sha256.Sum256(content)), fmt.Sprintf("%x", secrets)}, err
+}
+
+func digestPath(node local.Admin) string { return filepath.Join(node.Dir, "ottla.applied") }
+
+// readDigest returns that of the node's last file, or the zero value for a new node or disk.
+func readDigest(node local.Admin) (digest, error) {
+	stored, err := os.ReadFile(digestPath(node))
+	if errors.Is(err, os.ErrNotExist) {
+		return digest{}, nil
+	}
+	content, secrets, _ := strings.Cut(string(stored), " ")
+	return digest{content, secrets}, err
+}
+
+func writeDigest(node local.Admin, d digest) error {
+	return os.WriteFile(digestPath(node), []byte(d.content+" "+d.secrets), 0o600)
+}
+
+// isApplied reports whether a node has applied the file. If this node's last file was a newer one, the operator has
+// gone back, and the file is due again.
+func isApplied(file, last digest, applied []string) bool {
+	age, lastAge := slices.Index(applied, file.content), slices.Index(applied, last.content)
+	return age >= 0 && (lastAge < 0 || age <= lastAge)
+}
+
+// readApplied asks the seeds in turn, because an earlier release does not describe the config.
+func (c *cluster) readApplied(ctx context.Context) ([]string, error) {
+	for _, seed := range c.client.SeedBrokers() {
+		live, err := readConfigsAt(ctx, seed, config.Broker, "")
+		if err != nil {
+			return nil, err
+		}
+		if listed := live.layers.DynamicDefault[marker.AppliedFiles]; listed != "" {
+			return strings.Split(listed, ","), nil
+		}
+	}
+	return nil, nil
+}
+
+func (c *cluster) recordApplied(ctx context.Context, file digest, earlier []string) error {
+	applied := []string{file.content}
+	for _, other := range earlier {
+		if other != file.content && len(applied) < maxApplied {
+			applied = append(applied, other)
+		}
+	}
+	return c.alterConfigs(ctx, config.Broker, "", edits{marker.AppliedFiles: new(strings.Join(applied, ","))}, false)
+}
