@@ -98,7 +98,8 @@ func (k *kubernetes) dial(ctx context.Context, _, address string) (net.Conn, err
 		}}
 		found, err := resolver.LookupIP(ctx, "ip4", host+".")
 		if err != nil {
-			return nil, err
+			// Clients retry a failed lookup only in the form that net.Dialer gives it.
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 		}
 		host = found[0].String()
 	}
