@@ -71,11 +71,14 @@ func TestServeAppliesTheSameFileWithANewPassword(t *testing.T) {
 	b.admin("user delete bob")
 	t.Setenv("PASSWORD", "second-secret")
 	expectInOrder(t, startWith(t, n, file), "change user alice", "changes=1")
+	t.Setenv("PASSWORD", "third-secret")
+	b.admin(applying(t, file))
 	t.Setenv("PASSWORD", "first-secret")
+	expectInOrder(t, startWith(t, n, file), "alice", "differs from the file's")
 	forgetFile(t, n)
 	expectInOrder(t, startWith(t, n, file), "alice", "differs from the file's")
 	expectInOrder(t, b.admin("cluster health"), "has not applied the file")
-	b.must(b.as("alice", "second-secret", "topic list")...)
+	b.must(b.as("alice", "third-secret", "topic list")...)
 }
 
 // forgetFile leaves the node as a new disk would.
@@ -96,11 +99,8 @@ func TestServeOnANewDiskBringsNoDeletedUserBack(t *testing.T) {
 	expectInOrder(t, startWith(t, n, wholeFile), "applied a change")
 	expectInOrder(t, startWith(t, n, changed), "changes=1")
 	b.admin("user delete alice")
-	for _, file := range []string{changed, wholeFile} {
-		forgetFile(t, n)
-		expectInOrder(t, startWith(t, n, file), "already applied")
-	}
-	// The node gets the newer file late.
+	forgetFile(t, n)
+	expectInOrder(t, startWith(t, n, wholeFile), "has applied a newer file")
 	expectInOrder(t, startWith(t, n, changed), "already applied")
 	b.fails("rejected the credentials", b.as("alice", "first-secret", "topic list")...)
 	// The operator goes back to the older one.

@@ -26,6 +26,8 @@ const maxApplied = 32
 type digest struct {
 	content string // without the passwords, because users can read cluster configs
 	secrets string // as slow to guess as a SCRAM credential; it stays on the node's disk
+	// salts are those of the users' credentials after the file was applied. A new password has another salt.
+	salts []string
 }
 
 func (f *File) digest(salt string) (digest, error) {
@@ -38,7 +40,7 @@ func (f *File) digest(salt string) (digest, error) {
 		passwords = fmt.Appendf(passwords, "%q", u.password)
 	}
 	secrets, err := pbkdf2.Key(sha256.New, string(passwords), []byte(salt), accessadmin.ScramIterations, sha256.Size)
-	return digest{fmt.Sprintf("%.8x", sha256.Sum256(content)), fmt.Sprintf("%x", secrets)}, err
+	return digest{content: fmt.Sprintf("%.8x", sha256.Sum256(content)), secrets: fmt.Sprintf("%x", secrets)}, err
 }
 
 func digestPath(node local.Admin) string { return filepath.Join(node.Dir, "ottla.applied") }
@@ -49,12 +51,15 @@ func readDigest(node local.Admin) (digest, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return digest{}, nil
 	}
-	content, secrets, _ := strings.Cut(string(stored), " ")
-	return digest{content, secrets}, err
+	fields := strings.Fields(string(stored))
+	if len(fields) < 2 {
+		return digest{}, err
+	}
+	return digest{content: fields[0], secrets: fields[1], salts: fields[2:]}, err
 }
 
 func writeDigest(node local.Admin, d digest) error {
-	return os.WriteFile(digestPath(node), []byte(d.content+" "+d.secrets), 0o600)
+	return os.WriteFile(digestPath(node), fmt.Appendln(nil, d.content, d.secrets, strings.Join(d.salts, " ")), 0o600)
 }
 
 // isApplied reports whether a node has applied the file. If this node's last file was a newer one, the operator has

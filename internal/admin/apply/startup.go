@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/local"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
 )
@@ -25,7 +27,11 @@ type Startup struct {
 	Logger  *slog.Logger
 }
 
-var errFewBrokers = errors.New("too few brokers are up")
+var (
+	errFewBrokers = errors.New("too few brokers are up")
+	errOutdated   = errors.New("a node has applied a newer file since this one; give this node that file, or " +
+		`go back with "ottla config unset cluster ` + marker.AppliedFiles + `" and a restart`)
+)
 
 // Run tries until the file is applied or refused, and logs the outcome. It calls stalled whenever it waits for
 // brokers that may in turn be waiting for this node.
@@ -79,20 +85,10 @@ func (s Startup) applyIfChanged(ctx context.Context, logger *slog.Logger) error 
 	if err != nil {
 		return err
 	}
-	if file == last {
+	if file.content == last.content && file.secrets == last.secrets {
 		logger.Info("the file is the same as at this node's last start", "changes", 0)
 		return nil
 	}
-	if err := s.applyOnce(ctx, logger, file, last); err != nil {
-		return err
-	}
-	if err := writeDigest(s.Admin, file); err != nil {
-		logger.Warn("cannot record the file's digest, so the next start compares its passwords again", "error", err)
-	}
-	return nil
-}
-
-func (s Startup) applyOnce(ctx context.Context, logger *slog.Logger, file, last digest) error {
 	seeds := s.Admin.Seeds()
 	if len(seeds) == 0 {
 		return errFewBrokers
@@ -103,13 +99,31 @@ func (s Startup) applyOnce(ctx context.Context, logger *slog.Logger, file, last 
 		return err
 	}
 	defer cl.Close()
+	if err := s.applyOnce(ctx, logger, cl, file, last); err != nil {
+		return err
+	}
+	salts, err := s.File.readSalts(ctx, cl)
+	if err != nil {
+		return err
+	}
+	file.salts = slices.Collect(maps.Values(salts))
+	if err := writeDigest(s.Admin, file); err != nil {
+		logger.Warn("cannot record the file's digest, so the next start compares its passwords again", "error", err)
+	}
+	return nil
+}
+
+func (s Startup) applyOnce(ctx context.Context, logger *slog.Logger, cl *kgo.Client, file, last digest) error {
 	c := &cluster{client: cl}
 	applied, err := c.readApplied(ctx)
 	if err != nil {
 		return err
 	}
 	if isApplied(file, last, applied) {
-		return s.reconcilePasswords(ctx, logger, cl, file.content == last.content)
+		if applied[0] != file.content {
+			return errOutdated
+		}
+		return s.File.reconcilePasswords(ctx, logger, cl, last.salts)
 	}
 	if err := s.apply(ctx, logger, cl); err != nil {
 		return err
@@ -134,31 +148,6 @@ func (s Startup) apply(ctx context.Context, logger *slog.Logger, cl *kgo.Client)
 		logger.Warn("the file may not do what it means to", "warning", warning)
 	}
 	logger.Info("applied the file", "changes", len(plan.Changes))
-	return nil
-}
-
-// reconcilePasswords compares the passwords of the users that still exist. Unless the node has seen the file's
-// passwords change, it cannot tell which side is newer, and leaves a difference to the operator.
-func (s Startup) reconcilePasswords(ctx context.Context, logger *slog.Logger, cl *kgo.Client, changed bool) error {
-	passwords := &File{name: s.File.name}
-	for _, u := range s.File.Users {
-		if u.password != "" {
-			passwords.Users = append(passwords.Users, &user{position: u.position, Name: u.Name, password: u.password})
-		}
-	}
-	plan, err := NewPlan(ctx, cl, passwords, Options{})
-	if err != nil {
-		return err
-	}
-	plan.Changes = slices.DeleteFunc(plan.Changes, func(c *Change) bool { return c.Action == "create" })
-	if len(plan.Changes) > 0 && !changed {
-		return fmt.Errorf("the password of user %q differs from the file's; correct the outdated one, "+
-			"and restart this node", plan.Changes[0].Name)
-	}
-	if err := plan.Run(ctx, logChange(logger)); err != nil {
-		return err
-	}
-	logger.Info("a node has already applied the file; compared its passwords", "changes", len(plan.Changes))
 	return nil
 }
 
