@@ -88,6 +88,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Read only for a dead letter or a DeleteQueue: see internal/node/sqs_queues_test.go.
 				case config.IsSchemaConfig(d.Name):
 					// Read only when records are produced: see TestSchemaChecksFollowTheTopicsConfigs.
+				case d.Name == "ottla.applied.files":
+					// Read only by serve --apply: see TestServeOnANewDiskBringsNoDeletedUserBack in cmd/ottla.
 				case d.Name == "ottla.push.allow":
 					// Read only for a push queue: see TestQueuePush in cmd/ottla.
 				case d.Name == "ottla.partitions.max":
