@@ -123,3 +123,6 @@ const LevelOfDiskless int16 = 7
 // LevelOfCustody is the level of Feature from which a cluster writes what keeps operators from losing the records
 // in its object store.
 const LevelOfCustody int16 = 8
+
+// LevelOfUndo is the level of Feature from which a cluster can have a trash and a continuous backup.
+const LevelOfUndo int16 = 8

@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"strings"
+
+	"ottla/internal/base/marker"
 )
 
 // Some applied configs are in force from only some of the layers that accept them.
@@ -19,7 +21,7 @@ var (
 	clusterOnly = []string{
 		"ottla.applied.files", "ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned",
 		"ottla.drained", "ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms",
-		"ottla.partitions.max",
+		"ottla.partitions.max", marker.TrashMs, marker.BackupEnable, marker.BackupRetentionMs,
 		LostNodes, RunningOldNodes, StoppedOldNodes, SecondClusters, SplitNodes, SplitClaimedBy, StorageID,
 		KeepUnlisted, NewTopicsDiskless, RecoveryIncomplete,
 	}
