@@ -48,6 +48,8 @@ func TestAppliedMeansRead(t *testing.T) {
 	}
 	// This bound refuses values although the config that it bounds is inert.
 	used[config.Lookup(config.Broker, "group.streams.max.warmup.replicas")] = "config.ValidateGroup"
+	// The binary reads this one as a client of its node.
+	used[config.Lookup(config.Broker, "ottla.applied.files")] = "apply.Startup"
 	// These accept only the value that is in force.
 	used[config.Lookup(config.Topic, "confluent.key.subject.name.strategy")] = "config.ValidateTopic"
 	used[config.Lookup(config.Topic, "confluent.value.subject.name.strategy")] = "config.ValidateTopic"
