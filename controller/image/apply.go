@@ -34,13 +34,14 @@ func (i *Image) ApplyList(at protocol.Offset, term protocol.Term, list []byte) (
 }
 
 func (i *Image) edit(at protocol.Offset, term protocol.Term) *editor {
+	i = i.WithTrash()
 	return &editor{
 		old: i, at: at,
-		next: &Image{
+		next: &Image{contents: contents{
 			term: term, offset: at, clusterID: i.clusterID, controller: i.controller, partitions: i.partitions,
 			brokers: i.brokers, controllers: i.controllers, features: i.features, producers: i.producers, assigned: i.assigned, quotas: i.quotas,
 			acls: i.acls, mirrors: i.mirrors, sealer: i.sealer, secretsOutdatedAt: i.secretsOutdatedAt,
-		},
+		}},
 		topics: edit(i.topics), byID: edit(i.byID), alike: edit(i.alike), configs: edit(i.configs),
 		scram: edit(i.scram), tokens: edit(i.tokens), accessKeys: edit(i.accessKeys),
 		tables: edit(i.tables), tableIDs: edit(i.tableIDs),
@@ -63,6 +64,7 @@ func (e *editor) end() (*Image, *Delta) {
 	if e.quotas != nil {
 		e.next.quotas = e.quotas.Table()
 	}
+	e.indexTrash()
 	return e.next, e.delta()
 }
 
@@ -125,6 +127,8 @@ func (e *editor) apply(r *record.Record) {
 		e.changePartition(k.PartitionChange)
 	case *record.Record_TopicChange:
 		e.writable(k.TopicChange.TopicId).ReplicationChosen = k.TopicChange.ReplicationChosen
+	case *record.Record_TopicRename:
+		e.renameTopic(k.TopicRename)
 	case *record.Record_TopicDeletion:
 		e.deleteTopic(protocol.TopicID(k.TopicDeletion.TopicId))
 	case *record.Record_Config:
@@ -215,14 +219,28 @@ func (e *editor) setConfig(c *record.Config) {
 // ---- topics
 
 func (e *editor) createTopic(k *record.Topic) {
-	id, hash := protocol.TopicID(k.Id), maphash.String(seed, k.Name)
-	if was := e.topics.shard(hash)[k.Name]; was != nil {
-		e.bug("cannot create topic %s: it already exists with id %v", k.Name, was.ID)
-	}
+	id := protocol.TopicID(k.Id)
+	e.requireFreeName(k.Name)
 	if was := e.byID.shard(hashID(id))[id]; was != nil {
 		e.bug("cannot create topic %s: its id belongs to topic %s", k.Name, was.Name)
 	}
-	e.own(&Topic{Name: k.Name, ID: id, ReplicationChosen: k.ReplicationChosen, FromMirror: k.FromMirror})
+	e.own(&Topic{
+		Name: k.Name, ID: id, ReplicationChosen: k.ReplicationChosen, FromMirror: k.FromMirror,
+		Trashed: trashedOf(k.Trashed),
+	})
+}
+
+func (e *editor) requireFreeName(name string) {
+	if was := e.topics.shard(maphash.String(seed, name))[name]; was != nil {
+		e.bug("cannot create topic %s: it already exists with id %v", name, was.ID)
+	}
+}
+
+func (e *editor) releaseName(name string) {
+	e.topics.remove(maphash.String(seed, name), name)
+	if key, ok := AlikeName(name); ok {
+		e.alike.remove(maphash.String(seed, key), key)
+	}
 }
 
 // own puts a topic that only this editor has into the tables.
@@ -331,11 +349,8 @@ func (e *editor) deleteTopic(id protocol.TopicID) {
 		e.deletedTopics = append(e.deletedTopics, was)
 	}
 	e.next.partitions -= len(t.Partitions)
-	e.topics.remove(maphash.String(seed, t.Name), t.Name)
+	e.releaseName(t.Name)
 	e.byID.remove(hashID(id), id)
-	if key, ok := AlikeName(t.Name); ok {
-		e.alike.remove(maphash.String(seed, key), key)
-	}
 	delete(e.ownedTopics, id)
 	e.last = nil
 	if t.FromMirror {

@@ -40,7 +40,7 @@ func (d *Delta) emptyButForTables() bool {
 }
 
 // TopicChange is a topic created (Old is nil), deleted (New is nil) or changed in its partitions. A topic deleted and created again under the same name
-// is two changes.
+// is two changes. A move into or out of the trash is one change: see Renamed.
 type TopicChange struct{ Old, New *Topic }
 
 // ConfigChange names a resource whose configs are not what they were.
@@ -74,6 +74,9 @@ func (c TopicChange) ID() protocol.TopicID {
 // Diff is the delta that leads from old to next, however far they are apart: what a subscriber needs after a snapshot or a restart. It costs a look at
 // every topic; what the two share is passed over quickly.
 func Diff(old, next *Image) *Delta {
+	if old.full != nil || next.full != nil {
+		return Diff(old.WithTrash(), next.WithTrash()).Live()
+	}
 	d := &Delta{
 		Features:   !maps.Equal(old.features, next.features),
 		Controller: old.controller != next.controller,

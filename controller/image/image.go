@@ -18,6 +18,16 @@ import (
 
 // Image is the cluster's state after the record at Offset.
 type Image struct {
+	contents
+	live *Image // see Live; nil if the trash is empty, and in that view
+	full *Image // nil unless this is a Live view
+
+	// byName is made by the first reader who wants it: a cache, no state.
+	byName atomic.Pointer[[]*Topic]
+}
+
+// contents is what an image shares with its Live view.
+type contents struct {
 	offset     protocol.Offset
 	term       protocol.Term
 	clusterID  string
@@ -26,6 +36,7 @@ type Image struct {
 	topics      table[string, *Topic]
 	byID        table[protocol.TopicID, *Topic]
 	alike       table[string, *Topic] // names with '.' or '_' in them, by what Kafka makes of both in metric names
+	trash       []*Topic              // oldest first
 	partitions  int
 	configs     table[resource, map[string]string]
 	brokers     []*Broker     // sorted by id
@@ -45,9 +56,6 @@ type Image struct {
 	// These are the node's, and no part of the state; see secrets.go.
 	sealer            *Sealer
 	secretsOutdatedAt protocol.Offset
-
-	// byName is made by the first reader who wants it: a cache, no state.
-	byName atomic.Pointer[[]*Topic]
 }
 
 // resource is what configs belong to.
@@ -58,7 +66,7 @@ type resource struct {
 
 // Empty is the image before the first record.
 func Empty() *Image {
-	return &Image{offset: protocol.NoOffset, controller: protocol.NoBroker}
+	return &Image{contents: contents{offset: protocol.NoOffset, controller: protocol.NoBroker}}
 }
 
 // Offset is that of the last raft entry applied; -1 before the first.
@@ -95,17 +103,17 @@ func (i *Image) Features() iter.Seq2[string, int16] {
 
 // Topic finds a topic by name; nil if there is none.
 func (i *Image) Topic(name string) *Topic {
-	return i.topics.shard(maphash.String(seed, name))[name]
+	return i.shown(i.topics.shard(maphash.String(seed, name))[name])
 }
 
 // TopicNamed is Topic for a name that lies in a frame. It allocates nothing and does not keep name.
 func (i *Image) TopicNamed(name []byte) *Topic {
-	return i.topics.shard(maphash.Bytes(seed, name))[string(name)]
+	return i.shown(i.topics.shard(maphash.Bytes(seed, name))[string(name)])
 }
 
 // TopicByID finds a topic by id; nil if there is none.
 func (i *Image) TopicByID(id protocol.TopicID) *Topic {
-	return i.byID.shard(hashID(id))[id]
+	return i.shown(i.byID.shard(hashID(id))[id])
 }
 
 // Colliding finds a topic of another name that differs from the given one in '.' and '_' only: Kafka's metric names cannot tell the two apart. nil if there is none.
@@ -145,12 +153,18 @@ func (i *Image) sortedTopics() []*Topic {
 		return *s
 	}
 	s := i.topics.sorted(func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
+	s = slices.DeleteFunc(s, func(t *Topic) bool { return i.shown(t) == nil })
 	i.byName.Store(&s) // two readers at once make the same slice twice: harmless
 	return s
 }
 
 // TopicCount is how many topics there are.
-func (i *Image) TopicCount() int { return i.topics.count }
+func (i *Image) TopicCount() int {
+	if i.full != nil {
+		return i.topics.count - len(i.trash)
+	}
+	return i.topics.count
+}
 
 // PartitionCount is how many partitions all topics have.
 func (i *Image) PartitionCount() int { return i.partitions }
@@ -219,6 +233,9 @@ func (i *Image) AssignedTo(directory protocol.DirectoryID) (protocol.BrokerID, b
 // Config is what is set for a topic, a broker ("" is the cluster default) or a group; nil if nothing is. Not to be modified.
 func (i *Image) Config(scope config.Scope, name string) map[string]string {
 	r := resource{scope, name}
+	if i.hidesConfigs(r) {
+		return nil
+	}
 	return i.configs.shard(r.hash())[r]
 }
 
@@ -227,7 +244,7 @@ func (i *Image) Config(scope config.Scope, name string) map[string]string {
 func (i *Image) ConfigResources(scope config.Scope) []string {
 	var names []string
 	for r := range i.configs.all() {
-		if r.scope == scope {
+		if r.scope == scope && !i.hidesConfigs(r) {
 			names = append(names, r.name)
 		}
 	}

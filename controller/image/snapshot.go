@@ -69,6 +69,7 @@ func (t *Topic) records() []*record.Record {
 	id := t.ID[:]
 	rs := append(make([]*record.Record, 0, 1+len(t.Partitions)), record.Of(&record.Topic{
 		Name: t.Name, Id: id, ReplicationChosen: t.ReplicationChosen, FromMirror: t.FromMirror,
+		Trashed: t.Trashed.record(),
 	}))
 	for n := range t.Partitions {
 		p := &t.Partitions[n]

@@ -12,6 +12,8 @@ type Topic struct {
 	ReplicationChosen bool
 	// FromMirror says that a mirror has created the topic. It outlasts the promotion and the mirror.
 	FromMirror bool
+	// Trashed is nil unless the topic is in the trash. Name is then a hidden one. See Image.Live.
+	Trashed *Trashed
 }
 
 // Partition is one partition's state, as the quorum agreed on it.

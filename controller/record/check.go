@@ -32,6 +32,8 @@ func check(r *Record) error {
 		return checkChange(k.PartitionChange)
 	case *Record_TopicChange:
 		return id("topic id", k.TopicChange.TopicId)
+	case *Record_TopicRename:
+		return id("topic id", k.TopicRename.TopicId)
 	case *Record_TopicDeletion:
 		return id("topic id", k.TopicDeletion.TopicId)
 	case *Record_ClientQuota:

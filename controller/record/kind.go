@@ -29,6 +29,8 @@ func Of(kind proto.Message) *Record {
 		return &Record{Kind: &Record_PartitionChange{k}}
 	case *TopicChange:
 		return &Record{Kind: &Record_TopicChange{k}}
+	case *TopicRename:
+		return &Record{Kind: &Record_TopicRename{k}}
 	case *TopicDeletion:
 		return &Record{Kind: &Record_TopicDeletion{k}}
 	case *Config:

@@ -11,7 +11,7 @@ package record
 //	6  ACLs, SCRAM credentials, delegation tokens, and Config records of groups and client metrics
 //	7  access keys; mirrors; tables; tiered and diskless topics: earlier builds would take a local log for the whole
 //	   partition; and the schema registry: they would neither protect its topic nor check records
-//	8  what protects the last copy of a record in the object store; FORMAT.md lists it
+//	8  the trash, and what protects the last copy of a record in the object store; FORMAT.md lists it
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -74,7 +74,12 @@ func Level(r *Record) int16 {
 		return LevelOfMirrors
 	case *Record_Table, *Record_TableRemoval:
 		return LevelOfTables
+	case *Record_TopicRename:
+		return LevelOfUndo
 	case *Record_Topic:
+		if k.Topic.Trashed != nil {
+			return LevelOfUndo
+		}
 		if k.Topic.FromMirror {
 			return LevelOfMirrors
 		}

@@ -63,6 +63,7 @@ type Record struct {
 	//	*Record_MirrorEnd
 	//	*Record_Table
 	//	*Record_TableRemoval
+	//	*Record_TopicRename
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -393,6 +394,15 @@ func (x *Record) GetTableRemoval() *TableRemoval {
 	return nil
 }
 
+func (x *Record) GetTopicRename() *TopicRename {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_TopicRename); ok {
+			return x.TopicRename
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -525,6 +535,10 @@ type Record_TableRemoval struct {
 	TableRemoval *TableRemoval `protobuf:"bytes,32,opt,name=table_removal,json=tableRemoval,proto3,oneof"` // from level 7 on
 }
 
+type Record_TopicRename struct {
+	TopicRename *TopicRename `protobuf:"bytes,33,opt,name=topic_rename,json=topicRename,proto3,oneof"` // from level 8 on
+}
+
 func (*Record_Cluster) isRecord_Kind() {}
 
 func (*Record_ControllerChange) isRecord_Kind() {}
@@ -588,6 +602,8 @@ func (*Record_MirrorEnd) isRecord_Kind() {}
 func (*Record_Table) isRecord_Kind() {}
 
 func (*Record_TableRemoval) isRecord_Kind() {}
+
+func (*Record_TopicRename) isRecord_Kind() {}
 
 // Cluster is the first record of all: the cluster's birth.
 type Cluster struct {
@@ -1108,8 +1124,9 @@ type Topic struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Id    []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // 16 bytes
 	// Whether the replication factor was left to the cluster, which may then raise it when nodes join.
-	ReplicationChosen bool `protobuf:"varint,3,opt,name=replication_chosen,json=replicationChosen,proto3" json:"replication_chosen,omitempty"`
-	FromMirror        bool `protobuf:"varint,4,opt,name=from_mirror,json=fromMirror,proto3" json:"from_mirror,omitempty"` // from level 7 on: a mirror has created it
+	ReplicationChosen bool     `protobuf:"varint,3,opt,name=replication_chosen,json=replicationChosen,proto3" json:"replication_chosen,omitempty"`
+	FromMirror        bool     `protobuf:"varint,4,opt,name=from_mirror,json=fromMirror,proto3" json:"from_mirror,omitempty"` // from level 7 on: a mirror has created it
+	Trashed           *Trashed `protobuf:"bytes,5,opt,name=trashed,proto3" json:"trashed,omitempty"`                          // from level 8 on, in snapshots: it is in the trash
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1170,6 +1187,13 @@ func (x *Topic) GetFromMirror() bool {
 		return x.FromMirror
 	}
 	return false
+}
+
+func (x *Topic) GetTrashed() *Trashed {
+	if x != nil {
+		return x.Trashed
+	}
+	return nil
 }
 
 // Partition is one partition's whole state.
@@ -3182,11 +3206,134 @@ func (x *TableRemoval) GetTopicId() []byte {
 	return nil
 }
 
+// TopicRename moves a topic into the trash or out of it. Its configs follow it, and the leader epoch and the
+// partition epoch of each partition rise by one. From level 8 on.
+type TopicRename struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"` // 16 bytes
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Trashed       *Trashed               `protobuf:"bytes,3,opt,name=trashed,proto3" json:"trashed,omitempty"` // absent: the topic is restored
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicRename) Reset() {
+	*x = TopicRename{}
+	mi := &file_metadata_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicRename) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicRename) ProtoMessage() {}
+
+func (x *TopicRename) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicRename.ProtoReflect.Descriptor instead.
+func (*TopicRename) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *TopicRename) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *TopicRename) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TopicRename) GetTrashed() *Trashed {
+	if x != nil {
+		return x.Trashed
+	}
+	return nil
+}
+
+// Trashed describes the deletion of a topic that is in the trash.
+type Trashed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // that the topic had
+	DeletedMs     int64                  `protobuf:"varint,2,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"`
+	AclDigest     string                 `protobuf:"bytes,3,opt,name=acl_digest,json=aclDigest,proto3" json:"acl_digest,omitempty"` // of the ACLs that applied to the name; empty if none did
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trashed) Reset() {
+	*x = Trashed{}
+	mi := &file_metadata_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trashed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trashed) ProtoMessage() {}
+
+func (x *Trashed) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trashed.ProtoReflect.Descriptor instead.
+func (*Trashed) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *Trashed) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Trashed) GetDeletedMs() int64 {
+	if x != nil {
+		return x.DeletedMs
+	}
+	return 0
+}
+
+func (x *Trashed) GetAclDigest() string {
+	if x != nil {
+		return x.AclDigest
+	}
+	return ""
+}
+
 var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x0eottla.metadata\"\xb5\x12\n" +
+	"\x0emetadata.proto\x12\x0eottla.metadata\"\xf7\x12\n" +
 	"\x06Record\x123\n" +
 	"\acluster\x18\x01 \x01(\v2\x17.ottla.metadata.ClusterH\x00R\acluster\x12O\n" +
 	"\x11controller_change\x18\x02 \x01(\v2 .ottla.metadata.ControllerChangeH\x00R\x10controllerChange\x12C\n" +
@@ -3222,7 +3369,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\n" +
 	"mirror_end\x18\x1e \x01(\v2\x19.ottla.metadata.MirrorEndH\x00R\tmirrorEnd\x12-\n" +
 	"\x05table\x18\x1f \x01(\v2\x15.ottla.metadata.TableH\x00R\x05table\x12C\n" +
-	"\rtable_removal\x18  \x01(\v2\x1c.ottla.metadata.TableRemovalH\x00R\ftableRemovalB\x06\n" +
+	"\rtable_removal\x18  \x01(\v2\x1c.ottla.metadata.TableRemovalH\x00R\ftableRemoval\x12@\n" +
+	"\ftopic_rename\x18! \x01(\v2\x1b.ottla.metadata.TopicRenameH\x00R\vtopicRenameB\x06\n" +
 	"\x04kind\"\x19\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"+\n" +
@@ -3261,13 +3409,14 @@ const file_metadata_proto_rawDesc = "" +
 	"\x16in_controlled_shutdown\x18\x04 \x01(\bR\x14inControlledShutdown\"<\n" +
 	"\x14BrokerUnregistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"{\n" +
+	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"\xae\x01\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12-\n" +
 	"\x12replication_chosen\x18\x03 \x01(\bR\x11replicationChosen\x12\x1f\n" +
 	"\vfrom_mirror\x18\x04 \x01(\bR\n" +
-	"fromMirror\"\xfe\x02\n" +
+	"fromMirror\x121\n" +
+	"\atrashed\x18\x05 \x01(\v2\x17.ottla.metadata.TrashedR\atrashed\"\xfe\x02\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
@@ -3449,7 +3598,17 @@ const file_metadata_proto_rawDesc = "" +
 	"\askipped\x18\r \x01(\x03R\askipped\x12\x18\n" +
 	"\adropped\x18\x0e \x01(\bR\adropped\")\n" +
 	"\fTableRemoval\x12\x19\n" +
-	"\btopic_id\x18\x01 \x01(\fR\atopicIdB\x19Z\x17ottla/controller/recordb\x06proto3"
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\"o\n" +
+	"\vTopicRename\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x121\n" +
+	"\atrashed\x18\x03 \x01(\v2\x17.ottla.metadata.TrashedR\atrashed\"[\n" +
+	"\aTrashed\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"deleted_ms\x18\x02 \x01(\x03R\tdeletedMs\x12\x1d\n" +
+	"\n" +
+	"acl_digest\x18\x03 \x01(\tR\taclDigestB\x19Z\x17ottla/controller/recordb\x06proto3"
 
 var (
 	file_metadata_proto_rawDescOnce sync.Once
@@ -3463,7 +3622,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 	return file_metadata_proto_rawDescData
 }
 
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_metadata_proto_goTypes = []any{
 	(*Record)(nil),                   // 0: ottla.metadata.Record
 	(*Cluster)(nil),                  // 1: ottla.metadata.Cluster
@@ -3501,6 +3660,8 @@ var file_metadata_proto_goTypes = []any{
 	(*MirrorEnd)(nil),                // 33: ottla.metadata.MirrorEnd
 	(*Table)(nil),                    // 34: ottla.metadata.Table
 	(*TableRemoval)(nil),             // 35: ottla.metadata.TableRemoval
+	(*TopicRename)(nil),              // 36: ottla.metadata.TopicRename
+	(*Trashed)(nil),                  // 37: ottla.metadata.Trashed
 }
 var file_metadata_proto_depIdxs = []int32{
 	1,  // 0: ottla.metadata.Record.cluster:type_name -> ottla.metadata.Cluster
@@ -3535,21 +3696,24 @@ var file_metadata_proto_depIdxs = []int32{
 	33, // 29: ottla.metadata.Record.mirror_end:type_name -> ottla.metadata.MirrorEnd
 	34, // 30: ottla.metadata.Record.table:type_name -> ottla.metadata.Table
 	35, // 31: ottla.metadata.Record.table_removal:type_name -> ottla.metadata.TableRemoval
-	5,  // 32: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 33: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	12, // 34: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
-	12, // 35: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
-	12, // 36: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
-	12, // 37: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
-	12, // 38: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
-	12, // 39: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
-	5,  // 40: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 41: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	36, // 32: ottla.metadata.Record.topic_rename:type_name -> ottla.metadata.TopicRename
+	5,  // 33: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 34: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	37, // 35: ottla.metadata.Topic.trashed:type_name -> ottla.metadata.Trashed
+	12, // 36: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
+	12, // 37: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
+	12, // 38: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
+	12, // 39: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
+	12, // 40: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
+	12, // 41: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
+	5,  // 42: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 43: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	37, // 44: ottla.metadata.TopicRename.trashed:type_name -> ottla.metadata.Trashed
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -3590,6 +3754,7 @@ func file_metadata_proto_init() {
 		(*Record_MirrorEnd)(nil),
 		(*Record_Table)(nil),
 		(*Record_TableRemoval)(nil),
+		(*Record_TopicRename)(nil),
 	}
 	file_metadata_proto_msgTypes[4].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
@@ -3602,7 +3767,7 @@ func file_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -158,6 +158,7 @@ var Rules = []Rule{
 	{"internal/queue/retention", []string{"protocol", "protocol/config", "protocol/sharestatus", "log",
 		"controller/image", "group", "group/share/state", "internal/queue/sqs/api"},
 		"deletes what the coordinators report as finished"},
+	{"internal/meta/trash", []string{"protocol"}, "the requests and the hidden names of the trash"},
 	{"internal/meta/lease", []string{"protocol"}, "the values that share delivery exchanges with the SQS API and push"},
 	{"internal/queue/sqs/api", []string{"protocol", "protocol/audit", "internal/meta/lease"},
 		"the parts of the SQS API meet only through these types"},

@@ -1,0 +1,79 @@
+// Package trash has the requests with which tools list, restore and purge deleted topics, and the hidden names that
+// those topics have meanwhile.
+package trash
+
+import (
+	"encoding/hex"
+	"strings"
+
+	"ottla/protocol"
+)
+
+const (
+	// Tag is the tagged field of DescribeCluster that carries a Request and its Answer, as JSON. Any broker takes it.
+	// A refusal is the response's error code and message. A broker that has no trash answers without the tag.
+	Tag = 10_060
+	// PurgeTag is the empty tagged field of a DeleteTopics request that bypasses the trash.
+	PurgeTag = 10_061
+	// KeptTag is the empty tagged field of each topic in a DeleteTopics response that went to the trash. Only a
+	// request with the same tag gets it.
+	KeptTag = 10_062
+)
+
+// Action is what a Request does.
+type Action string
+
+// The actions. If the ACLs of a topic's old name have changed since its deletion, or it had none, the name may have
+// another owner. Each action then also needs Alter on the cluster.
+const (
+	List    Action = "list"    // shows the topics whose old name the caller may describe
+	Restore Action = "restore" // needs Read on the old name, and the right to create the new one
+	Purge   Action = "purge"   // needs the right to delete the old name
+)
+
+// Request is one action. An ID that is not in the trash is UNKNOWN_TOPIC_ID.
+type Request struct {
+	Action Action           `json:"action"`
+	ID     protocol.TopicID `json:"id,omitzero"`  // of the topic to restore or purge
+	As     string           `json:"as,omitempty"` // the name of the restored topic; empty for its old name
+	// RetentionMs sets the restored topic's retention.ms. Without it, a topic that has spent more than half of its
+	// retention in the trash is refused with POLICY_VIOLATION, because its records would expire on arrival.
+	RetentionMs *int64 `json:"retention_ms,omitempty"`
+}
+
+// Answer is the outcome of a Request.
+type Answer struct {
+	KeepMs   int64    `json:"keep_ms"`            // List: ottla.trash.ms as it is in force; 0 if the trash is off
+	Topics   []Entry  `json:"topics,omitempty"`   // List: oldest first
+	Warnings []string `json:"warnings,omitempty"` // Restore: sentences that the user must see
+}
+
+// Entry is a topic in the trash. Several may have the same name.
+type Entry struct {
+	ID         protocol.TopicID `json:"id"`
+	Name       string           `json:"name"`
+	Partitions int              `json:"partitions"`
+	DeletedMs  int64            `json:"deleted_ms"`
+	ExpiresMs  int64            `json:"expires_ms"`
+}
+
+// The prefix has no '.' or '_', so a hidden name collides with no other name.
+const namePrefix = "ottla-trash-"
+
+// HiddenName returns the name that a topic and its directories have in the trash.
+func HiddenName(id protocol.TopicID) string { return namePrefix + hex.EncodeToString(id[:]) }
+
+// ParseHiddenName is the inverse of HiddenName. It ignores case, as some file systems do.
+func ParseHiddenName(name string) (id protocol.TopicID, ok bool) {
+	if len(name) != len(namePrefix)+2*len(id) || !strings.EqualFold(name[:len(namePrefix)], namePrefix) {
+		return id, false
+	}
+	_, err := hex.Decode(id[:], []byte(name[len(namePrefix):]))
+	return id, err == nil
+}
+
+// IsHiddenName reports whether a name is reserved for the trash.
+func IsHiddenName(name string) bool {
+	_, ok := ParseHiddenName(name)
+	return ok
+}
