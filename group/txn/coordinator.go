@@ -36,13 +36,14 @@ type Options struct {
 	Retired func(protocol.ProducerID) bool
 }
 
-// Coordinator answers for the transactional ids of the partitions of __transaction_state that this broker leads. Its methods are safe for concurrent use and never wait, but for Close.
+// Coordinator answers for the transactional ids of the partitions of __transaction_state that this broker leads. Its methods are safe for concurrent use and never wait, but for Close and AwaitCommits.
 type Coordinator struct {
 	Options
 	runtime *runtime.Runtime[*Shard]
 	shards  shards // the runtime; in tests a bench where time and commits are set by hand
 	markers *markers
 	budget  *budget.Budget // nil without MaxBytes
+	hold    commitHold
 
 	mu     sync.Mutex // held while the runtime is told of a leadership, so that no machine is made with the epoch of another
 	epochs map[int32]protocol.LeaderEpoch

@@ -73,6 +73,7 @@ func (d *decision) on(s *Shard, now time.Time) runtime.Effects {
 		d.fail(err)
 	case err != nil, n == t:
 		return s.answer(d.id, answer)
+	case n.ending() && n.commits() && d.hold.park(d):
 	case n.ending():
 		return s.prepare(d.id, n, answer)
 	default:

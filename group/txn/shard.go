@@ -21,6 +21,8 @@ type Shard struct {
 	bytes   *timeline.Value[int64] // of all; see bytesOf
 	account budget.Account
 
+	committing *timeline.Value[int] // of all; see countCommitting
+
 	shell
 
 	// Soft state: the next coordinator makes its own.
@@ -41,7 +43,8 @@ type shell struct {
 
 func newShard(s Settings, sh shell, t *timeline.Timeline) *Shard {
 	return &Shard{settings: s, timeline: t, all: timeline.NewMap[string, *transaction](t), open: timeline.NewMap[string, struct{}](t), shell: sh, endings: map[string]*ending{},
-		waiting: line{byID: map[string][]*waiter{}}, bytes: timeline.NewValue[int64](t, 0)}
+		waiting: line{byID: map[string][]*waiter{}}, bytes: timeline.NewValue[int64](t, 0),
+		committing: timeline.NewValue(t, 0)}
 }
 
 // Apply replays a record.
@@ -55,6 +58,7 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 	}
 	before, _ := s.all.Get(id)
 	s.bytes.Set(s.bytes.Get() + bytesOf(id, t) - bytesOf(id, before))
+	s.committing.Set(s.committing.Get() + countCommitting(t) - countCommitting(before))
 	if t == nil {
 		s.all.Delete(id)
 	} else {

@@ -1,0 +1,89 @@
+package txn
+
+// This file holds back commits, so that a backup can note where all partitions end while no transaction has only
+// some of its commit markers.
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"ottla/internal/base/async"
+	"ottla/internal/base/retry"
+	"ottla/protocol"
+)
+
+// commitHold parks the decisions to commit. Aborts go on, because a restore aborts what it finds open.
+type commitHold struct {
+	mu      sync.Mutex
+	holders int
+	parked  []*decision
+}
+
+// park reports whether commits are held. If so, d is taken again when the last hold ends.
+func (h *commitHold) park(d *decision) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.holders > 0 {
+		h.parked = append(h.parked, d)
+	}
+	return h.holders > 0
+}
+
+func (h *commitHold) add(holders int) {
+	var resumed []*decision
+	h.mu.Lock()
+	h.holders += holders
+	if h.holders == 0 {
+		resumed, h.parked = h.parked, nil
+	}
+	h.mu.Unlock()
+	for _, d := range resumed {
+		d.try()
+	}
+}
+
+// HoldCommits delays new decisions to commit until release is called or the lease has passed. release reports
+// whether the hold has lasted until that call.
+func (c *Coordinator) HoldCommits(lease time.Duration) (release func() (lasted bool)) {
+	c.hold.add(1)
+	expiry := time.AfterFunc(lease, func() { c.hold.add(-1) })
+	return func() bool {
+		lasted := expiry.Stop()
+		if lasted {
+			c.hold.add(-1)
+		}
+		return lasted
+	}
+}
+
+// AwaitCommits waits until the markers of all decided commits are committed, and returns the number of shards for
+// which that holds. It fails at once if a shard is not loaded.
+func (c *Coordinator) AwaitCommits(ctx context.Context) (shards int, _ error) {
+	backoff := retry.Backoff{First: 500 * time.Microsecond, Max: 4 * time.Millisecond}
+	for {
+		var read, committing int
+		count := func(_ int32, s *Shard, _ protocol.Offset, _ time.Time) {
+			read++
+			committing += s.committing.Get()
+		}
+		if err := async.AwaitError(ctx, func(done func(error)) { c.shards.ReadAll(count, done) }); err != nil {
+			return 0, err
+		}
+		if committing == 0 {
+			return read, nil
+		}
+		if !backoff.Wait(ctx) {
+			return 0, fmt.Errorf("%d committed transactions still lack markers: %w", committing, ctx.Err())
+		}
+	}
+}
+
+// countCommitting is 1 if t is in the state PrepareCommit, and otherwise 0.
+func countCommitting(t *transaction) int {
+	if t != nil && t.ending() && t.commits() {
+		return 1
+	}
+	return 0
+}
