@@ -282,6 +282,9 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 	if err := checkBrokerConfigs(r, after); err != nil {
 		return err
 	}
+	if err := d.checkBackupChange(r.ResourceName, after); err != nil {
+		return err
+	}
 	if err := d.checkStoreChange(r.ResourceName, after); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -56,6 +57,34 @@ func (d *decision) checkStoreChange(broker string, after map[string]string) erro
 	return RequireLevel(d.view, record.LevelOfTiering, "An object store")
 }
 
+// backsUp reports whether the backup is on with these configs of the cluster.
+func (d *decision) backsUp(cluster map[string]string) bool {
+	return config.Values{Static: d.Static, DynamicDefault: cluster}.Bool(marker.BackupEnable)
+}
+
+// needsStore is Image.NeedsStore, and also counts a backup that the controller's static settings switch on.
+func (d *decision) needsStore() bool {
+	return d.view.NeedsStore() || (d.view.StorageID() != "" && d.backsUp(d.view.Config(config.Broker, "")))
+}
+
+// checkBackupChange takes the arguments of checkStoreChange.
+func (d *decision) checkBackupChange(broker string, after map[string]string) error {
+	if broker != "" || !d.backsUp(after) {
+		return nil
+	}
+	if id := d.view.StorageID(); id != "" && after[config.StorageID] != id {
+		return protocol.Errorf(kerr.InvalidRequest, "%s cannot change while %s is true.",
+			config.StorageID, marker.BackupEnable)
+	}
+	if d.backsUp(d.view.Config(config.Broker, "")) {
+		return nil
+	}
+	if err := RequireLevel(d.view, record.LevelOfUndo, "The backup"); err != nil {
+		return err
+	}
+	return d.requireStore()
+}
+
 // admitStoreWriters lets the registered brokers write the store. Later ones are admitted as they register.
 func (d *decision) admitStoreWriters() {
 	var incarnations []protocol.ID
@@ -73,7 +102,7 @@ func (d *decision) checkBrokerStore(req *kmsg.BrokerRegistrationRequest, resp *k
 		resp.UnknownTags.Set(inheritTag, []byte(id))
 		return protocol.Errorf(kerr.InvalidRegistration, "The broker must read the journal in the object store %s.", id)
 	}
-	if string(tagged.Value(&req.UnknownTags, storeTag)) == id || !d.view.NeedsStore() {
+	if string(tagged.Value(&req.UnknownTags, storeTag)) == id || !d.needsStore() {
 		return nil
 	}
 	resp.UnknownTags.Set(storeTag, []byte(id))
@@ -87,7 +116,7 @@ func (d *decision) checkControllerStore(
 ) error {
 	id, seen := d.view.StorageID(), string(tagged.Value(&req.UnknownTags, storeTag))
 	was := d.view.Controller(protocol.BrokerID(req.ControllerID))
-	if seen == "" || seen == id || was != nil && was.RaftID == raftID || !d.view.NeedsStore() {
+	if seen == "" || seen == id || was != nil && was.RaftID == raftID || !d.needsStore() {
 		return nil
 	}
 	resp.UnknownTags.Set(storeTag, []byte(id))

@@ -3,6 +3,7 @@ package image
 import (
 	"slices"
 
+	"ottla/internal/base/marker"
 	"ottla/protocol/config"
 )
 
@@ -23,10 +24,13 @@ func (i *Image) FirstTieredTopic() string {
 }
 
 // NeedsStore reports whether the cluster is bound to its object store: it has a table, a topic that is to get one,
-// or a tiered topic.
+// a tiered topic, or a backup that is switched on dynamically.
 func (i *Image) NeedsStore() bool {
 	if i.StorageID() == "" {
 		return false
+	}
+	if (config.Values{DynamicDefault: i.Config(config.Broker, "")}).Bool(marker.BackupEnable) {
+		return true
 	}
 	return i.TableCount() > 0 || slices.ContainsFunc(i.sortedTopics(), func(t *Topic) bool {
 		overrides := i.Config(config.Topic, t.Name)

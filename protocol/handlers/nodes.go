@@ -76,7 +76,7 @@ func nodeTable() []row {
 		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), onPeers, catalogFrame, later, open(proved),
 			(*Handlers).shareGroups).when(hasShareGroups),
 		relayed(peer.KeyMirror), relayed(peer.KeyTables), relayed(peer.KeySweep), relayed(peer.KeyZones),
-		relayed(peer.KeyRepair),
+		relayed(peer.KeyRepair), relayed(peer.KeyBackup),
 	}
 }
 

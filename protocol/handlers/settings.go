@@ -90,6 +90,9 @@ func (r *request) checkBrokerChange(of configResource, changes map[string]*strin
 	if err := config.CheckDynamic(set, v); err != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "%s", err)
 	}
+	if err := r.checkBackupChange(v); err != nil {
+		return err
+	}
 	touched := slices.Collect(maps.Keys(changes))
 	if replace {
 		touched = slices.AppendSeq(touched, maps.Keys(r.Controller.Image().Config(config.Broker, of.name)))

@@ -85,11 +85,15 @@ type tiering struct {
 	refuse func(resp kmsg.Response, code int16, message *string)
 }
 
-// findStoreUse returns nil if no topic of req needs the object store. feature names what needs it.
+// findStoreUse returns nil if nothing in req needs the object store. feature names what needs it.
 func findStoreUse(req kmsg.Request, disklessByDefault bool) (t *tiering, feature string) {
-	var tiers, tables bool
-	t = findTiering(req, disklessByDefault, func(name string, value *string) bool {
-		if value == nil {
+	var tiers, tables, backup bool
+	t = findTiering(req, disklessByDefault, func(of configResource, name string, value *string) bool {
+		if enablesBackup(of, name, value) {
+			backup = true
+			return true
+		}
+		if value == nil || of.of != kmsg.ConfigResourceTypeTopic {
 			return false
 		}
 		overrides := map[string]string{name: *value}
@@ -99,6 +103,8 @@ func findStoreUse(req kmsg.Request, disklessByDefault bool) (t *tiering, feature
 		return tiered || table
 	})
 	switch {
+	case backup:
+		return t, "The backup"
 	case !tiers && !tables:
 		return t, "Diskless topics (" + config.NewTopicsDiskless + ")"
 	case tiers && tables:
@@ -109,14 +115,16 @@ func findStoreUse(req kmsg.Request, disklessByDefault bool) (t *tiering, feature
 	return t, "Tiered storage"
 }
 
-// findTiering returns nil if enables is false for all topic configs of req, and no topic becomes diskless by default.
-func findTiering(req kmsg.Request, disklessByDefault bool, enables func(name string, value *string) bool) *tiering {
+// findTiering returns nil if enables is false for all configs of req, and no topic becomes diskless by default.
+func findTiering(
+	req kmsg.Request, disklessByDefault bool, enables func(of configResource, name string, value *string) bool,
+) *tiering {
 	switch req := req.(type) {
 	case *kmsg.CreateTopicsRequest:
 		rest := *req
 		return splitTiering(&rest, req.ValidateOnly, &rest.Topics, func(t kmsg.CreateTopicsRequestTopic) bool {
 			return slices.ContainsFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool {
-				return enables(c.Name, c.Value)
+				return enables(configResource{kmsg.ConfigResourceTypeTopic, t.Topic}, c.Name, c.Value)
 			}) || disklessByDefault && takesDisklessDefault(t)
 		}, func(resp *kmsg.CreateTopicsResponse, t kmsg.CreateTopicsRequestTopic, code int16, message *string) {
 			o := kmsg.NewCreateTopicsResponseTopic()
@@ -127,8 +135,9 @@ func findTiering(req kmsg.Request, disklessByDefault bool, enables func(name str
 		type in = kmsg.AlterConfigsRequestResource
 		rest := *req
 		return splitTiering(&rest, req.ValidateOnly, &rest.Resources, func(r in) bool {
-			return r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(r.Configs,
-				func(c kmsg.AlterConfigsRequestResourceConfig) bool { return enables(c.Name, c.Value) })
+			of := configResource{r.ResourceType, r.ResourceName}
+			return slices.ContainsFunc(r.Configs,
+				func(c kmsg.AlterConfigsRequestResourceConfig) bool { return enables(of, c.Name, c.Value) })
 		}, func(resp *kmsg.AlterConfigsResponse, r in, code int16, message *string) {
 			o := kmsg.NewAlterConfigsResponseResource()
 			o.ResourceType, o.ResourceName, o.ErrorCode, o.ErrorMessage = r.ResourceType, r.ResourceName, code, message
@@ -138,8 +147,9 @@ func findTiering(req kmsg.Request, disklessByDefault bool, enables func(name str
 		type in = kmsg.IncrementalAlterConfigsRequestResource
 		rest := *req
 		return splitTiering(&rest, req.ValidateOnly, &rest.Resources, func(r in) bool {
-			return r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(r.Configs,
-				func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool { return enables(c.Name, c.Value) })
+			of := configResource{r.ResourceType, r.ResourceName}
+			return slices.ContainsFunc(r.Configs,
+				func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool { return enables(of, c.Name, c.Value) })
 		}, func(resp *kmsg.IncrementalAlterConfigsResponse, r in, code int16, message *string) {
 			o := kmsg.NewIncrementalAlterConfigsResponseResource()
 			o.ResourceType, o.ResourceName, o.ErrorCode, o.ErrorMessage = r.ResourceType, r.ResourceName, code, message
