@@ -21,7 +21,7 @@ func (m *Manager) Readable(id protocol.TopicID, partition int32) (*Partition, er
 		if err := p.log.Err(); err != nil {
 			return nil, kerr.KafkaStorageError
 		}
-		return p, nil
+		return p.unlessRestoring()
 	}
 	return m.Leader(id, partition)
 }

@@ -148,7 +148,10 @@ func (m *Manager) Newest() *image.Image { return m.newest.Load() }
 // Errors: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
 func (m *Manager) Leader(id protocol.TopicID, partition int32) (*Partition, error) {
 	p, _, err := m.leaderWithEpoch(id, partition)
-	return p, err
+	if err != nil {
+		return nil, err
+	}
+	return p.unlessRestoring()
 }
 
 func (m *Manager) leaderWithEpoch(id protocol.TopicID, partition int32) (*Partition, protocol.LeaderEpoch, error) {

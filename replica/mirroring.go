@@ -15,6 +15,9 @@ func (t *topicSettings) logConfig(partition int32) log.Config {
 	if m := t.mirrored; m.Mirrored() {
 		c.SetMirror(log.Mirror{Name: m.Mirror, Forced: m.Forced, Compacted: m.Compacted[partition]})
 	}
+	if t.restoring {
+		c.SetMirror(log.Mirror{Name: backupMirror})
+	}
 	return c
 }
 

@@ -101,6 +101,8 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 		return d.registerController(r)
 	case *kmsg.EnvelopeRequest:
 		switch string(r.RequestPrincipal) {
+		case topicRestorePrincipal:
+			return d.changeTopicRestore(r)
 		case tablePrincipal:
 			return d.changeTable(r)
 		case storageEpochPrincipal:

@@ -60,6 +60,7 @@ func (d *decision) deleteTopic(topic *image.Topic) {
 	d.records = append(d.records, d.view.TieringActivationRecords(topic.Name, 0)...)
 	d.records = append(d.records, d.view.PointerRecords(topic.Name, false)...)
 	d.records = append(d.records, d.view.ForgetLossRecords(topic.Name)...)
+	d.records = append(d.records, d.view.RestoreRecords(topic.ID, nil, nil)...)
 	d.endClosing(topic.ID)
 }
 

@@ -214,6 +214,12 @@ func StampLogAppendTime(b []byte, ms int64) {
 	setMaxTimestamp(b, ms)
 }
 
+// SetProducerID replaces the producer id and the CRC. b is exactly one batch, whose CRC has been checked.
+func SetProducerID(b []byte, id protocol.ProducerID) {
+	be.PutUint64(b[producerIDAt:], uint64(id))
+	be.PutUint32(b[crcAt:], checksum(b))
+}
+
 func setMaxTimestamp(b []byte, ms int64) {
 	be.PutUint64(b[maxTimestampAt:], uint64(ms))
 	be.PutUint32(b[crcAt:], checksum(b))

@@ -115,7 +115,8 @@ type skippedMarker struct {
 func (h *Handlers) confirmSkipped(markers []skippedMarker) {
 	h.Controller.Submit(protocol.Itself, kmsg.NewPtrIncrementalAlterConfigsRequest(), func(_ kmsg.Response, err error) {
 		for _, m := range markers {
-			if err == nil && h.Controller.Image().MirroredTopic(m.topic).Mirrored() {
+			img := h.Controller.Image()
+			if err == nil && (img.MirroredTopic(m.topic).Mirrored() || img.Restoring(m.topic)) {
 				m.answer(nil)
 			} else {
 				m.answer(kerr.NotLeaderForPartition)
@@ -128,6 +129,10 @@ func (h *Handlers) confirmSkipped(markers []skippedMarker) {
 func (h *Handlers) writeMarker(w *markerWait, topic *image.Topic, out *kmsg.WriteTxnMarkersResponseMarkerTopicPartition, end log.TransactionEnd) {
 	p, err := h.leader(topic, true, out.Partition)
 	switch {
+	case err != nil && w.coordinator && topic != nil && h.Controller.Image().Restoring(topic.ID):
+		// The transaction has no record here, and must not wait for the end of the restore.
+		w.skipped = append(w.skipped, skippedMarker{topic.ID, w.awaitAnswer(out)})
+		return
 	case err != nil:
 	case topic.Name == offsetsTopic && h.Groups != nil:
 		h.Groups.EndTransaction(out.Partition, end, w.awaitAnswer(out))

@@ -15,12 +15,15 @@ package handlers
 // With protocol.ContactTag, a broker also says whether it is in contact with the quorum (contact.go).
 // protocol.RegistryTag carries a request to the schema registry (10008_registry.go).
 // protocol.MirrorStatusTag and protocol.MirrorCommandTag carry requests about mirrors (mirrors.go).
+// topicrestore.Tag restores a topic from the backup (topic_restore.go).
 // standing.Tag asks who the caller is, or compares a password (standing.go).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
+	"ottla/internal/meta/topicrestore"
 	"ottla/protocol"
 )
 
@@ -43,6 +46,9 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 	}
 	if body, command, ok := storageRequest(req); ok && r.Storage != nil {
 		return r.askStorage(body, command, resp)
+	}
+	if body, ok := tagged.Find(&req.UnknownTags, topicrestore.Tag); ok && r.RestoreTopic != nil {
+		return r.askTopicRestore(body, resp)
 	}
 	if err := r.checkEndpointType(req.EndpointType); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)

@@ -11,6 +11,7 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/ingest/intake"
 	"ottla/internal/ingest/produce"
+	"ottla/internal/meta/topicrestore"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/producer"
@@ -190,6 +191,9 @@ type Options struct {
 	Inquiries map[uint32]Inquiry
 	// Storage is the broker's tiered storage; nil: its tagged fields are ignored.
 	Storage Storage
+	// RestoreTopic answers a caller who has the rights on both names. It returns at once, and calls done once.
+	// With nil, topicrestore.Tag is ignored.
+	RestoreTopic func(by topicrestore.Caller, req topicrestore.Request, done func(topicrestore.Response, error))
 	// Mirrors answers the tools about mirrors; nil: their tags are ignored.
 	Mirrors Mirrors
 	// ProduceMirrored takes a batch for a mirrored topic, or says why not; nil: the log refuses the batch.

@@ -55,6 +55,8 @@ type Node struct {
 	HasMirrors bool `json:"has_mirrors,omitempty"`
 	// CutOff says that the broker cannot use the object store although others can, so that those lead in its place.
 	CutOff bool `json:"cut_off,omitempty"`
+	// TopicRestores are the topics that are being restored from the backup. Every broker lists them all.
+	TopicRestores []TopicRestore `json:"topic_restores,omitempty"`
 	// Paused is the work that does not go on until an operator acts.
 	Paused []Pause `json:"paused,omitempty"`
 	// RecoveryNotices say what recoveries have undone or could not check, until an operator dismisses them.
@@ -130,6 +132,16 @@ type DeadLetterFailure struct {
 	Topic      string  `json:"topic"`
 	Partitions []int32 `json:"partitions"`
 	Cause      string  `json:"cause"`
+}
+
+// TopicRestore is a broker's part of a restore, as in topicrestore.Progress.
+type TopicRestore struct {
+	ID      string    `json:"id"`
+	Topic   string    `json:"topic"` // empty if the caller may not describe it
+	Moment  time.Time `json:"moment"`
+	Copied  int64     `json:"copied"`
+	Total   int64     `json:"total"`
+	Problem string    `json:"problem,omitempty"`
 }
 
 // MaxQueueProblems bounds Node.QueueProblems.

@@ -1,0 +1,107 @@
+package decide
+
+import (
+	"cmp"
+	"encoding/json"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/record"
+	"ottla/internal/meta/topicrestore"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+const (
+	// topicRestorePrincipal tells a TopicRestoreRequest from other envelopes.
+	topicRestorePrincipal = "topic-restore"
+	// maxTopicRestores bounds the restores that run at once. Each keeps a moment of the backup in its leaders' memory.
+	maxTopicRestores = 8
+)
+
+// TopicRestoreRequest returns the request that begins or advances the restore of a topic from the backup. A refusal is
+// the error of Submit. As with MirrorRequest, a client cannot make a broker pass one on.
+func TopicRestoreRequest(c topicrestore.Change) (kmsg.Request, error) {
+	data, err := json.Marshal(c)
+	return &kmsg.EnvelopeRequest{RequestPrincipal: []byte(topicRestorePrincipal), RequestData: data}, err
+}
+
+func (d *decision) changeTopicRestore(req *kmsg.EnvelopeRequest) (Outcome, error) {
+	if err := RequireLevel(d.view, record.LevelOfUndo, "Restoring a topic"); err != nil {
+		return Outcome{}, err
+	}
+	var c topicrestore.Change
+	if err := json.Unmarshal(req.RequestData, &c); err != nil || (c.Begin == nil) == (c.Complete == nil) {
+		return Outcome{}, protocol.Errorf(kerr.InvalidRequest, "The change of a topic's restore is malformed.")
+	}
+	if c.Complete != nil {
+		d.completeRestoredPartitions(c.Complete)
+	} else if err := d.beginTopicRestore(c.Begin); err != nil {
+		return Outcome{}, err
+	}
+	return d.outcome(req.ResponseKind(), false)
+}
+
+func (d *decision) beginTopicRestore(b *topicrestore.Begin) error {
+	switch {
+	case len(b.Partitions) > maxPartitions:
+		return errTooManyPartitions
+	case len(d.view.RestoringTopics()) >= maxTopicRestores:
+		return protocol.Errorf(kerr.PolicyViolation, "%d topics are being restored already. Wait until one has "+
+			"finished; `ottla cluster health` lists them.", maxTopicRestores)
+	}
+	if err := cmp.Or(d.checkNewName(b.Name, false, map[string]string{}), d.checkNoQueueAwaits(b.Name)); err != nil {
+		return err
+	}
+	topic := kmsg.CreateTopicsRequestTopic{
+		Topic: b.Name, NumPartitions: int32(len(b.Partitions)), ReplicationFactor: b.ReplicationFactor,
+	}
+	for _, name := range sortedKeys(b.Configs) {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(b.Configs[name])})
+	}
+	d.strict = true
+	var created kmsg.CreateTopicsResponseTopic
+	if err := d.createTopic(&topic, &created); err != nil {
+		return err
+	}
+	d.records = append(d.records, d.view.RestoreRecords(created.TopicID, &b.Origin, b.Partitions)...)
+	return nil
+}
+
+// checkNoQueueAwaits refuses a name that the configs of a queue refer to. That queue would run finished jobs again.
+func (d *decision) checkNoQueueAwaits(topic string) error {
+	for _, group := range d.view.ConfigResources(config.Group) {
+		configs := d.view.Config(config.Group, group)
+		isQueue := config.IsQueue(configs) || configs[config.PushURL] != ""
+		if isQueue && cmp.Or(strings.TrimSpace(configs[config.PushTopic]), group) == topic {
+			return protocol.Errorf(kerr.PolicyViolation, "A queue is set up for the name %s, and would deliver the "+
+				"restored records again. Choose another name with --as, or delete that queue first.", topic)
+		}
+	}
+	return nil
+}
+
+// completeRestoredPartitions ignores a restore that has ended, and what former leaders report.
+func (d *decision) completeRestoredPartitions(c *topicrestore.Complete) {
+	topic, partitions := d.view.TopicByID(c.ID), d.view.RestorePartitions(c.ID)
+	if topic == nil || partitions == nil {
+		return
+	}
+	finished := true
+	for n := range partitions {
+		current := topic.Partitions[n].LeaderEpoch
+		if epoch, reported := c.Epochs[int32(n)]; reported && epoch == current {
+			partitions[n].CompleteIn = epoch
+		}
+		finished = finished && partitions[n].CompleteIn == current
+	}
+	if finished {
+		partitions = nil
+		for n := range topic.Partitions {
+			d.raiseLeaderEpoch(topic, n) // the replicas take their configuration with the new epoch
+		}
+	}
+	d.records = append(d.records, d.view.RestoreRecords(c.ID, d.view.RestoreOrigin(c.ID), partitions)...)
+}

@@ -1,0 +1,73 @@
+package image
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"ottla/controller/record"
+	"ottla/internal/meta/topicrestore"
+	"ottla/protocol"
+)
+
+// These resources have an internal config for each topic that comes from the backup. Its name is the topic's id, and
+// its value is JSON.
+const (
+	restoreOrigins    = "/restore.origins"
+	restorePartitions = "/restore.partitions" // only until the restore has finished
+)
+
+// Restoring reports whether a topic is being restored from the backup, and so lacks records.
+func (i *Image) Restoring(id protocol.TopicID) bool {
+	running := i.Config(internalScope, restorePartitions)
+	return len(running) > 0 && running[id.String()] != ""
+}
+
+// RestoringTopics returns the topics that are Restoring.
+func (i *Image) RestoringTopics() (topics []*Topic) {
+	for _, name := range slices.Sorted(maps.Keys(i.Config(internalScope, restorePartitions))) {
+		id, err := protocol.ParseID(name) // fails for the configs of a group that has the resource's name
+		if t := i.TopicByID(id); err == nil && t != nil {
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+// RestoreOrigin returns nil unless a topic is being restored from the backup, or has been.
+func (i *Image) RestoreOrigin(id protocol.TopicID) (origin *topicrestore.Origin) {
+	i.decodeRestore(restoreOrigins, id, &origin)
+	return origin
+}
+
+// RestorePartitions returns nil unless a topic is Restoring. The caller may change the result.
+func (i *Image) RestorePartitions(id protocol.TopicID) (partitions []topicrestore.Partition) {
+	i.decodeRestore(restorePartitions, id, &partitions)
+	return partitions
+}
+
+// RestoreRecords returns the records that set RestoreOrigin and RestorePartitions. Either may be nil.
+func (i *Image) RestoreRecords(
+	id protocol.TopicID, origin *topicrestore.Origin, partitions []topicrestore.Partition,
+) []*record.Record {
+	return append(i.encodeRestore(restoreOrigins, id, origin), i.encodeRestore(restorePartitions, id, partitions)...)
+}
+
+func (i *Image) decodeRestore(resource string, id protocol.TopicID, into any) {
+	if value := i.Config(internalScope, resource)[id.String()]; value != "" {
+		if err := json.Unmarshal([]byte(value), into); err != nil {
+			panic(err) // only encodeRestore writes it
+		}
+	}
+}
+
+func (i *Image) encodeRestore(resource string, id protocol.TopicID, value any) []*record.Record {
+	encoded, err := json.Marshal(value)
+	if err != nil {
+		panic(err) // the value was decoded from JSON
+	}
+	if string(encoded) == "null" {
+		encoded = nil
+	}
+	return i.ownerRecords(resource, id.String(), string(encoded))
+}

@@ -1,0 +1,55 @@
+package topicrestore
+
+import (
+	"net/netip"
+	"time"
+
+	"ottla/protocol"
+)
+
+// Tag is the tagged field of DescribeCluster that carries a Request and its Response, as JSON.
+const Tag = 10_090
+
+// Request begins a restore, unless the same one has begun already.
+type Request struct {
+	Topic string    `json:"topic"`
+	As    string    `json:"as"`
+	At    time.Time `json:"at,omitzero"` // zero: the newest moment
+	// ID is that of an earlier Response. A request with it only asks for the progress.
+	ID protocol.TopicID `json:"id,omitzero"`
+}
+
+// Caller is the sender of a Request.
+type Caller struct {
+	protocol.Caller
+	Host netip.Addr
+	// Administrator says that the caller may alter the cluster, and thereby the ACLs.
+	Administrator bool
+	// SeesStore says that the caller may describe the cluster. Errors of the object store reveal its settings.
+	SeesStore bool
+}
+
+// Response is the state of a restore, as one broker knows it.
+type Response struct {
+	ID       protocol.TopicID `json:"id"` // of the new topic
+	Origin   Origin           `json:"origin"`
+	Begun    bool             `json:"begun,omitempty"` // by this request
+	Finished bool             `json:"finished,omitempty"`
+	Progress Progress         `json:"progress"`
+}
+
+// Progress counts offsets. Total is that of the topic, and Copied that of the partitions which the broker leads.
+type Progress struct {
+	Copied  int64  `json:"copied"`
+	Total   int64  `json:"total"`
+	Problem string `json:"problem,omitempty"` // why the restore does not advance
+}
+
+// Add includes the progress of another broker.
+func (p *Progress) Add(other Progress) {
+	p.Total = max(p.Total, other.Total)
+	p.Copied = min(p.Copied+other.Copied, p.Total)
+	if p.Problem == "" {
+		p.Problem = other.Problem
+	}
+}
