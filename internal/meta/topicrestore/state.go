@@ -12,7 +12,7 @@ import (
 type Origin struct {
 	Topic  string           `json:"topic"`
 	ID     protocol.TopicID `json:"id"`
-	Moment string           `json:"moment"` // the id of the backup's step
+	Moment int64            `json:"moment"` // the id of the backup's step
 	Time   time.Time        `json:"time"`   // of the moment
 	// Changes has a line for each config that differs from the original's.
 	Changes []string `json:"changes,omitempty"`
