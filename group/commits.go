@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/kind"
-	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/internal/base/async"
 	"ottla/protocol"
@@ -37,7 +36,7 @@ func (c *Coordinator) commit(req *kmsg.OffsetCommitRequest, done func(kmsg.Respo
 			refuse(err)
 			return runtime.Effects{}
 		}
-		records, resp := offsets.Decide(now, req, s.settings.MaxMetadata)
+		records, resp := s.offsets.Decide(now, req, s.settings.MaxMetadata)
 		return runtime.Effects{Records: records, Committed: func() { done(resp) }, Failed: func(err error) { refuse(appendError(err)) }}
 	}, refuse)
 }
@@ -92,8 +91,10 @@ func (c *Coordinator) fetch(req *kmsg.OffsetFetchRequest, done func(kmsg.Respons
 	}
 }
 
-// fetchGroup answers for one group.
-func (c *Coordinator) fetchGroup(version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup)) {
+// readOffsets answers for one group by the metadata that this broker has.
+func (c *Coordinator) readOffsets(
+	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
+) {
 	byID := version >= versionOfTopicIDs
 	for n := range g.Topics {
 		t := &g.Topics[n]

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/group/internal/trashview"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/protocol"
@@ -46,7 +47,8 @@ func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 func (s *Shard) held(tp protocol.TopicPartition, c offsets.Commit) bool {
 	id, ok := s.topics.ID(tp.Topic)
 	if !ok || !c.Meant(id) {
-		return false
+		name, _, _ := trashview.Of(s.shares.Cluster()).Locate(c.TopicID)
+		return name != "" // Topics learns of a restore a moment later
 	}
 	start, end, known := s.topics.Bounds(tp)
 	if !known {

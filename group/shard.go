@@ -9,6 +9,7 @@ import (
 
 	"ottla/group/classic"
 	"ottla/group/consumer"
+	"ottla/group/internal/trashview"
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
@@ -39,6 +40,7 @@ type Shard struct {
 
 	loadedAt  time.Time // zero while the log is replayed
 	nextCheck time.Time // of expired offsets
+	rekeyDue  bool      // offsets.Store.Rekey may have something to write
 	*shardLists
 }
 
@@ -69,6 +71,7 @@ func newShard(o Options, t *timeline.Timeline) *Shard {
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
 	})
+	s.offsets.FollowTrash(func() trashview.View { return trashview.Of(o.Cluster()) })
 	s.addTypes(o, t)
 	return s
 }
@@ -134,6 +137,7 @@ func (s *Shard) ApplyEnd(of protocol.ProducerID, commit bool) { s.offsets.ApplyE
 func (s *Shard) Loaded(now time.Time) runtime.Effects {
 	s.loadedAt, s.nextCheck = now, now.Add(s.settings.RetentionCheck)
 	s.scheduleShareUpkeep(now)
+	s.rekeyDue = len(s.offsets.Rekey()) > 0
 	s.logSkipped()
 	s.findShadowed()
 	var e runtime.Effects
@@ -147,7 +151,7 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 // every turn, so this is also where the shard publishes its size.
 func (s *Shard) Deadline() time.Time {
 	s.publishUsage()
-	if len(s.shadowed) > 0 {
+	if len(s.shadowed) > 0 || s.rekeyDue {
 		return s.loadedAt
 	}
 	next := s.nextCheck
@@ -182,7 +186,11 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 			return translated(e)
 		}
 	}
-	if !now.Before(s.nextCheck) {
+	if s.rekeyDue || !now.Before(s.nextCheck) {
+		e.Records = s.offsets.Rekey()
+		s.rekeyDue = len(e.Records) > 0
+	}
+	if !s.rekeyDue && !now.Before(s.nextCheck) {
 		s.checkIdleShares(now)
 		e.Records = s.expireOffsets(now)
 	}

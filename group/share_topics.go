@@ -13,6 +13,17 @@ import (
 // unless this broker leads the partition and has loaded it.
 func (c *Coordinator) ShareGroupsOf(shard int32, topics []string, done func(map[string][]string, error)) {
 	fail := func(err error) { done(nil, err) }
+	c.afterRestores(shard, topics, func(s *Shard) bool { return s.shares.HasTrashed() }, func(stale bool) {
+		if stale {
+			fail(kerr.CoordinatorNotAvailable)
+			return
+		}
+		c.readShareGroups(shard, topics, done)
+	}, fail)
+}
+
+func (c *Coordinator) readShareGroups(shard int32, topics []string, done func(map[string][]string, error)) {
+	fail := func(err error) { done(nil, err) }
 	c.shards.Write(shard, func(s *Shard, _ time.Time) runtime.Effects {
 		if len(s.shadowed) > 0 {
 			fail(kerr.CoordinatorLoadInProgress)

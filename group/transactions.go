@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/kind"
-	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/log"
 	"ottla/protocol"
@@ -133,7 +132,7 @@ func (c *Coordinator) writeInTransaction(shard int32, t runtime.Transaction, req
 			refuse(err)
 			return runtime.Effects{}
 		}
-		records, answered := offsets.Decide(now, commit, s.settings.MaxMetadata)
+		records, answered := s.offsets.Decide(now, commit, s.settings.MaxMetadata)
 		resp := inTransaction(req, answered)
 		return runtime.Effects{Records: records, Transaction: &t, Committed: func() { done(resp) }, Failed: func(err error) { refuse(appendError(err)) }}
 	}, refuse)

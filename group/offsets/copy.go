@@ -14,7 +14,7 @@ import (
 // the record, and with it the mark.
 const copiedTag = 10_000
 
-// maxCopyBytes is the size of records at which Copy stops.
+// maxCopyBytes is the size of records at which Copy and Rekey stop.
 const maxCopyBytes = 256 << 10
 
 // Positions returns the latest offsets of a group for a mirror. ids is as for FetchAll.
@@ -22,28 +22,24 @@ func (s *Store) Positions(
 	group string, ids func(topic string) (protocol.TopicID, bool),
 ) map[protocol.TopicPartition]position.Stored {
 	all := make(map[protocol.TopicPartition]position.Stored, s.Len(group))
-	add := func(tp protocol.TopicPartition, c Commit) {
+	add := func(key protocol.TopicPartition, c Commit) {
+		tp, visible := s.locate(key, c)
 		origin := position.Own
 		if c.copied {
 			origin = position.Copied
 		}
-		if id, exists := ids(tp.Topic); exists && c.Meant(id) {
+		if id, exists := ids(tp.Topic); visible && exists && c.Meant(id) {
 			p := position.Position{TopicID: id, Offset: c.Offset, Metadata: c.Metadata}
 			all[tp] = position.Stored{Position: p, Origin: origin}
 		}
 	}
-	if of, ok := s.groups.Get(group); ok {
-		for tp, c := range of.All() {
-			add(tp, c)
-		}
-	}
-	s.pending.of(group, add)
+	s.each(group, add)
 	return all
 }
 
 // IsOwn reports whether a group's offset in a partition of the topic with this id was committed in this cluster.
 func (s *Store) IsOwn(group string, tp protocol.TopicPartition, id protocol.TopicID) bool {
-	c, ok := s.at(group, tp)
+	c, ok := s.at(group, s.keyOf(latest, group, tp, id))
 	return ok && !c.copied && c.Meant(id)
 }
 
@@ -53,7 +49,7 @@ func (s *Store) Copy(now time.Time, group string, positions position.Set) (recor
 	e := newEncoder(group, 1)
 	for _, tp := range slices.SortedFunc(maps.Keys(positions), byName) {
 		p := positions[tp]
-		e.commit(tp, Commit{
+		s.put(e, tp, Commit{
 			Offset: p.Offset, LeaderEpoch: protocol.NoLeaderEpoch, Metadata: p.Metadata, TopicID: p.TopicID,
 			CommitMs: now.UnixMilli(), ExpireMs: protocol.NoTimestamp, copied: true,
 		})

@@ -16,6 +16,12 @@ import (
 func (s *Store) Delete(req *kmsg.OffsetDeleteRequest, subscribed func(topic string) bool) ([]runtime.Record, *kmsg.OffsetDeleteResponse) {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	e := newEncoder(req.Group, 1)
+	keys := map[protocol.TopicPartition]protocol.TopicPartition{}
+	s.each(req.Group, func(key protocol.TopicPartition, c Commit) {
+		if tp, visible := s.locate(key, c); visible {
+			keys[tp] = key
+		}
+	})
 	for _, topic := range req.Topics {
 		answer := kmsg.OffsetDeleteResponseTopic{Topic: topic.Topic}
 		kept := subscribed(topic.Topic)
@@ -24,8 +30,8 @@ func (s *Store) Delete(req *kmsg.OffsetDeleteRequest, subscribed func(topic stri
 			tp := protocol.TopicPartition{Topic: topic.Topic, Partition: p.Partition}
 			if kept {
 				a.ErrorCode = kerr.GroupSubscribedToTopic.Code
-			} else if _, ok := s.at(req.Group, tp); ok || s.pending.holds(req.Group, tp) {
-				e.tombstone(tp)
+			} else if key, ok := keys[tp]; ok {
+				e.tombstone(key)
 			}
 			answer.Partitions = append(answer.Partitions, a)
 		}
@@ -43,6 +49,7 @@ func (s *Store) DeleteGroup(group string) []runtime.Record {
 // a transaction is about to write it over, as a tombstone would take both.
 func (s *Store) DeleteTopic(name string, id protocol.TopicID) []runtime.Record {
 	delete(s.topics, name) // offsets that remain keep their copy of the name
+	delete(s.keyNames, id)
 	var records []runtime.Record
 	groups := make([]string, 0, s.groups.Len())
 	for group := range s.groups.All() {
@@ -56,7 +63,10 @@ func (s *Store) DeleteTopic(name string, id protocol.TopicID) []runtime.Record {
 		successors := map[protocol.TopicPartition]bool{}
 		s.pending.of(group, func(tp protocol.TopicPartition, c Commit) { successors[tp] = successors[tp] || !c.Meant(id) })
 		records = append(records, s.deleteIf(group, func(tp protocol.TopicPartition, c Commit) bool {
-			return tp.Topic == name && c.Meant(id) && !successors[tp]
+			owner := s.owner(tp, c)
+			byName := tp.Topic == name && (id.IsZero() || owner.IsZero())
+			byID := !id.IsZero() && owner == id
+			return (byName || byID) && !successors[tp]
 		})...)
 	}
 	return records
@@ -73,9 +83,14 @@ type Expiry struct {
 }
 
 // Expire forgets the offsets of a group that nobody is in, by rule; none in whose place a transaction may put another one.
+// It keeps those of topics in the trash.
 func (s *Store) Expire(group string, rule Expiry) []runtime.Record {
-	return s.deleteIf(group, func(tp protocol.TopicPartition, c Commit) bool {
-		return rule.expired(c) && !s.pending.holds(group, tp) && !rule.Held(tp, c)
+	return s.deleteIf(group, func(key protocol.TopicPartition, c Commit) bool {
+		if !rule.expired(c) || s.pending.holds(group, key) {
+			return false
+		}
+		// The second look finds a topic that the trash has renamed while Held was looking for it.
+		return s.shows(key, c, key) && !rule.Held(key, c) && s.shows(key, c, key)
 	})
 }
 
@@ -99,12 +114,7 @@ func (s *Store) deleteIf(group string, chosen func(protocol.TopicPartition, Comm
 			gone = append(gone, tp)
 		}
 	}
-	if of, ok := s.groups.Get(group); ok {
-		for tp, c := range of.All() {
-			choose(tp, c)
-		}
-	}
-	s.pending.of(group, choose)
+	s.each(group, choose)
 	slices.SortFunc(gone, byName) // the same state gives the same records
 	gone = slices.Compact(gone)
 	e := newEncoder(group, len(gone))

@@ -26,13 +26,14 @@ func (s *Store) Fetch(committed protocol.Offset, req kmsg.OffsetFetchRequestGrou
 		for n, p := range topic.Partitions {
 			answers[n] = missing(p)
 			tp := protocol.TopicPartition{Topic: topic.Topic, Partition: p}
+			key := s.keyOf(committed, req.Group, tp, topic.TopicID)
 			if topic.Topic == "" && topic.TopicID != (protocol.TopicID{}) {
 				answers[n].ErrorCode = kerr.UnknownTopicID.Code
-			} else if stable && s.pending.unstable(committed, req.Group, tp) {
+			} else if stable && s.unstable(committed, req.Group, tp, topic.TopicID) {
 				answers[n].ErrorCode = kerr.UnstableOffsetCommit.Code
 			} else if of == nil {
 				continue
-			} else if c, ok := of.GetAt(int64(committed), tp); ok && c.Meant(topic.TopicID) {
+			} else if c, ok := of.GetAt(int64(committed), key); ok && c.Meant(topic.TopicID) && s.shows(key, c, tp) {
 				answers[n] = answer(p, c)
 			}
 		}
@@ -45,13 +46,11 @@ func (s *Store) Fetch(committed protocol.Offset, req kmsg.OffsetFetchRequestGrou
 // left out. Where topics are told by their ids, so are those that have none, as in Apache Kafka. stable is as for Fetch; partitions for which nothing but a transaction's offset is there are left out.
 func (s *Store) FetchAll(committed protocol.Offset, group string, ids func(topic string) (protocol.TopicID, bool), byID, stable bool) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.OffsetFetchResponseGroup{Group: group, Topics: []kmsg.OffsetFetchResponseGroupTopic{}} // an empty list, not null
-	of, ok := s.groups.GetAt(int64(committed), group)
-	if !ok {
-		return resp
-	}
 	commits := make(map[protocol.TopicPartition]Commit)
-	for tp, c := range of.AllAt(int64(committed)) {
-		commits[tp] = c
+	for tp, c := range s.All(committed, group) {
+		if id, _ := ids(tp.Topic); c.Meant(id) {
+			commits[tp] = c
+		}
 	}
 	for _, tp := range slices.SortedFunc(maps.Keys(commits), byName) {
 		id, known := ids(tp.Topic)
@@ -62,7 +61,7 @@ func (s *Store) FetchAll(committed protocol.Offset, group string, ids func(topic
 			resp.Topics = append(resp.Topics, kmsg.OffsetFetchResponseGroupTopic{Topic: tp.Topic, TopicID: id})
 		}
 		last := &resp.Topics[len(resp.Topics)-1]
-		if stable && s.pending.unstable(committed, group, tp) {
+		if stable && s.unstable(committed, group, tp, id) {
 			unstable := missing(tp.Partition)
 			unstable.ErrorCode = kerr.UnstableOffsetCommit.Code
 			last.Partitions = append(last.Partitions, unstable)
@@ -71,6 +70,16 @@ func (s *Store) FetchAll(committed protocol.Offset, group string, ids func(topic
 		last.Partitions = append(last.Partitions, answer(tp.Partition, commits[tp]))
 	}
 	return resp
+}
+
+// unstable reports whether a transaction waits to commit an offset of a partition, as of committed or since. A record
+// that has just been appended may be committed before the client has its answer.
+func (s *Store) unstable(committed protocol.Offset, group string, tp protocol.TopicPartition, id protocol.TopicID) bool {
+	waits := func(at protocol.Offset) bool {
+		key := s.keyOf(at, group, tp, id)
+		return s.pending.holdsAt(at, group, key, func(c Commit) bool { return s.shows(key, c, tp) })
+	}
+	return waits(latest) || waits(committed)
 }
 
 func missing(partition int32) kmsg.OffsetFetchResponseGroupTopicPartition {

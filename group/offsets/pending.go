@@ -109,16 +109,20 @@ func (p *pending) holds(group string, tp protocol.TopicPartition) bool {
 	return ok
 }
 
-// unstable is holds for readers: as of committed, or since. What was appended a moment ago may be committed before the reader has its answer.
-func (p *pending) unstable(committed protocol.Offset, group string, tp protocol.TopicPartition) bool {
-	if p.holds(group, tp) {
-		return true
+// holdsAt reports whether an offset that passes a test waits under a key, as of an offset of the log.
+func (p *pending) holdsAt(at protocol.Offset, group string, key protocol.TopicPartition, test func(Commit) bool) bool {
+	open, ok := getAt(p.open, at, group)
+	if !ok {
+		return false
 	}
-	open, ok := p.open.GetAt(int64(committed), group)
-	if ok {
-		_, ok = open.GetAt(int64(committed), tp)
+	producers, _ := getAt(open, at, key)
+	for _, id := range producers {
+		t, _ := getAt(p.commits, at, id)
+		if c, _ := getAt(t, at, place{group, key}); test(c) {
+			return true
+		}
 	}
-	return ok
+	return false
 }
 
 // of walks what waits for a group, in no order. A partition comes once for each producer.

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,11 +19,15 @@ const (
 	expiringVersion = 1
 )
 
+// expireTag is a tagged int64 with Commit.ExpireMs, for a value that needs both that and a topic id.
+const expireTag = 10_001
+
 // Commit is what a group committed for a partition.
 type Commit struct {
 	Offset      protocol.Offset
 	LeaderEpoch protocol.LeaderEpoch
 	copied      bool // see copiedTag
+	needsID     bool // its key does not identify its topic; only for the encoder
 	Metadata    string
 	// CommitMs is when it was committed; ExpireMs when it expires, protocol.NoTimestamp if the group's rules say. Milliseconds since 1970.
 	CommitMs, ExpireMs int64
@@ -52,6 +57,9 @@ func (e *encoder) commit(tp protocol.TopicPartition, c Commit) {
 	v := kmsg.OffsetCommitValue{Version: plainVersion, Offset: int64(c.Offset), LeaderEpoch: int32(c.LeaderEpoch), Metadata: c.Metadata,
 		CommitTimestamp: c.CommitMs, ExpireTimestamp: c.ExpireMs, TopicID: c.TopicID}
 	switch {
+	case c.ExpireMs != protocol.NoTimestamp && c.needsID:
+		v.Version = topicIDVersion
+		v.UnknownTags.Set(expireTag, binary.BigEndian.AppendUint64(nil, uint64(c.ExpireMs)))
 	case c.ExpireMs != protocol.NoTimestamp:
 		v.Version = expiringVersion
 	case !c.TopicID.IsZero():
@@ -98,6 +106,13 @@ func decodeCommit(b []byte) (Commit, error) {
 	if v.Version == expiringVersion {
 		c.ExpireMs = v.ExpireTimestamp
 	}
-	v.UnknownTags.Each(func(tag uint32, _ []byte) { c.copied = c.copied || tag == copiedTag })
+	v.UnknownTags.Each(func(tag uint32, field []byte) {
+		switch {
+		case tag == copiedTag:
+			c.copied = true
+		case tag == expireTag && len(field) == 8:
+			c.ExpireMs = int64(binary.BigEndian.Uint64(field))
+		}
+	})
 	return c, nil
 }

@@ -3,10 +3,12 @@ package offsets
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/internal/trashview"
 	"ottla/group/sabotage"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -20,6 +22,9 @@ type Store struct {
 	bytes    *timeline.Value[int64] // of groups; see Bytes
 	// topics has each topic's name once: a million offsets share the names of a few topics.
 	topics map[string]string
+	// keyNames has the names that the keys of each topic's offsets have had; see keyOf.
+	keyNames map[protocol.TopicID][]string
+	trash    func() trashview.View
 }
 
 type partitions = timeline.Map[protocol.TopicPartition, Commit]
@@ -29,6 +34,7 @@ func New(t *timeline.Timeline) *Store {
 	return &Store{
 		timeline: t, groups: timeline.NewMap[string, *partitions](t), pending: newPending(t),
 		bytes: timeline.NewValue[int64](t, 0), topics: map[string]string{},
+		keyNames: map[protocol.TopicID][]string{}, trash: func() trashview.View { return trashview.Of(nil) },
 	}
 }
 
@@ -87,6 +93,9 @@ func (s *Store) decode(at protocol.Offset, key, value []byte) (k kmsg.OffsetComm
 		return k, c, fmt.Errorf("group %q, %s-%d: %w", k.Group, k.Topic, k.Partition, err)
 	}
 	c.At, c.Metadata = at, strings.Clone(c.Metadata)
+	if names := s.keyNames[c.TopicID]; !c.TopicID.IsZero() && !slices.Contains(names, k.Topic) {
+		s.keyNames[c.TopicID] = append(names, s.topic(k.Topic))
+	}
 	return k, c, nil
 }
 
@@ -154,13 +163,29 @@ func (s *Store) Len(group string) int {
 	return 0
 }
 
-// All walks a group's offsets as of committed, in no order.
+// each walks the keys of a group's latest offsets, first the committed ones and then the pending ones.
+func (s *Store) each(group string, visit func(key protocol.TopicPartition, c Commit)) {
+	if of, ok := s.groups.Get(group); ok {
+		for key, c := range of.All() {
+			visit(key, c)
+		}
+	}
+	s.pending.of(group, visit)
+}
+
+// All walks a group's offsets as of committed, in no order. It leaves out the topics in the trash.
 func (s *Store) All(committed protocol.Offset, group string) iter.Seq2[protocol.TopicPartition, Commit] {
 	of, ok := s.groups.GetAt(int64(committed), group)
 	if !ok {
 		return func(func(protocol.TopicPartition, Commit) bool) {}
 	}
-	return of.AllAt(int64(committed))
+	return func(yield func(protocol.TopicPartition, Commit) bool) {
+		for key, c := range of.AllAt(int64(committed)) {
+			if tp, visible := s.locate(key, c); visible && !yield(tp, c) {
+				return
+			}
+		}
+	}
 }
 
 // Visit calls visit for each offset that All yields, and returns their number. Unlike All it
@@ -172,9 +197,11 @@ func (s *Store) Visit(
 	if !ok {
 		return 0
 	}
-	for tp, c := range of.AllAt(int64(committed)) {
-		visit(group, tp, c)
-		visited++
+	for key, c := range of.AllAt(int64(committed)) {
+		if tp, visible := s.locate(key, c); visible {
+			visit(group, tp, c)
+			visited++
+		}
 	}
 	return visited
 }

@@ -5,8 +5,7 @@ package share
 // with that name) is initialized. Any other share group forgets a deleted topic, as in Kafka.
 
 import (
-	"maps"
-
+	"ottla/group/internal/trashview"
 	"ottla/group/kind"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -21,12 +20,13 @@ func followsNames(cluster kind.Cluster, group string) bool {
 
 // awaitsSuccessor reports whether a group keeps a topic that has been deleted.
 func awaitsSuccessor(cluster kind.Cluster, group string, p *partitionStates, deleted protocol.TopicID) bool {
-	if _, consumed := p.initialized[deleted]; !consumed || !followsNames(cluster, group) {
+	entry, consumed := p.initialized[deleted]
+	if !consumed || !followsNames(cluster, group) || entry.name == trashview.Of(cluster).HiddenName(deleted) {
 		return false
 	}
 	others := 0
 	for id := range p.initialized {
-		if _, exists := cluster.TopicByID(id); !exists && id != deleted {
+		if _, exists := storedTopic(cluster, id); !exists && id != deleted {
 			others++
 		}
 	}
@@ -47,19 +47,30 @@ func (c *change) present(id protocol.TopicID) kind.Topic {
 func (c *change) isSuccessor(topic protocol.TopicID) bool {
 	name := c.partitions.initializing[topic].name
 	for id, entry := range c.partitions.initialized {
-		if entry.name == name && id != topic {
+		if _, exists := c.cluster.TopicByID(id); !exists && entry.name == name && id != topic {
 			return followsNames(c.cluster, c.g.id)
 		}
 	}
 	return false
 }
 
-// forgetPredecessors removes the deleted topics whose successor is initialized or being removed.
+// forgetPredecessors removes the deleted topics whose successor is initialized or being removed. One in the trash stays
+// under its hidden name, which has no successor. A restored topic gets its present name.
 func (p *partitionStates) forgetPredecessors(cluster kind.Cluster) {
-	maps.DeleteFunc(p.initialized, func(id protocol.TopicID, entry topicPartitions) bool {
-		t, exists := cluster.Topic(entry.name)
-		_, initialized := p.initialized[t.ID]
-		_, deleting := p.deleting[t.ID]
-		return exists && t.ID != id && (initialized || deleting)
-	})
+	view := trashview.Of(cluster)
+	for id, entry := range p.initialized {
+		successor, exists := cluster.Topic(entry.name)
+		if exists && successor.ID == id {
+			continue
+		}
+		_, initialized := p.initialized[successor.ID]
+		_, deleting := p.deleting[successor.ID]
+		replaced := (exists && (initialized || deleting)) || entry.name == view.HiddenName(id)
+		switch name, _, trashed := view.Locate(id); {
+		case name == "" && replaced:
+			delete(p.initialized, id)
+		case name != "" && (replaced || !trashed):
+			p.initialized[id] = topicPartitions{name, entry.partitions}
+		}
+	}
 }

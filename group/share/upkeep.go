@@ -32,6 +32,7 @@ func (gs *Groups) Upkeep(now time.Time) (e runtime.Effects) {
 		if g.isEmpty() && g.idleSince().IsZero() {
 			c.setTarget(targetInfo{c.info.epoch, now.UnixMilli()})
 		}
+		c.followRestores()
 		if isQueue(c.cluster, id) && c.initializeAdded() {
 			changed = append(changed, id)
 		}
@@ -87,15 +88,15 @@ func (g *group) idleSince() time.Time {
 }
 
 // Idle reports whether a group may expire unless it has unfinished records: it has had no member and no
-// reset since the given time, and is neither a queue nor the position of a queue's redrive. It returns
-// the topics for which the group has state.
+// reset since the given time, and is neither a queue nor the position of a queue's redrive, and has no
+// topic in the trash. It returns the topics for which the group has state.
 func (gs *Groups) Idle(id string, since time.Time) (topics []Topic, idle bool) {
 	g, ok := gs.groups.Get(id)
 	if !ok || g.idleSince().IsZero() || g.idleSince().After(since) {
 		return nil, false
 	}
 	cluster := gs.Cluster()
-	if isQueue(cluster, id) || isQueue(cluster, strings.TrimPrefix(id, redrivePrefix)) {
+	if isQueue(cluster, id) || isQueue(cluster, strings.TrimPrefix(id, redrivePrefix)) || g.hasTrashed(cluster) {
 		return nil, false
 	}
 	return initializedTopics(cluster, g.partitions.Get()), true

@@ -48,7 +48,7 @@ func (gs *Groups) Work(id string) (w Work) {
 	c := gs.begin(g, time.Time{})
 	keys := func(set topicSet) (keys []state.Key) {
 		for _, topic := range sortedIDs(set) {
-			if _, exists := c.cluster.TopicByID(topic); exists {
+			if _, exists := storedTopic(c.cluster, topic); exists {
 				for _, p := range set[topic].partitions {
 					keys = append(keys, state.Key{Group: id, TopicID: topic, Partition: p})
 				}
@@ -57,7 +57,7 @@ func (gs *Groups) Work(id string) (w Work) {
 		return keys
 	}
 	for _, topic := range sortedIDs(c.partitions.deleting) {
-		t, _ := c.cluster.TopicByID(topic)
+		t, _ := storedTopic(c.cluster, topic)
 		for p := range t.Partitions {
 			w.Delete = append(w.Delete, state.Key{Group: id, TopicID: topic, Partition: p})
 		}
@@ -117,7 +117,7 @@ func (gs *Groups) Finish(now time.Time, id string, d Done) runtime.Effects {
 	next.initialized.moveTo(next.initializing, d.Missing)
 	for _, set := range []topicSet{next.initializing, next.deleting} {
 		for topic := range set {
-			if _, exists := c.cluster.TopicByID(topic); !exists {
+			if _, exists := storedTopic(c.cluster, topic); !exists {
 				delete(set, topic)
 			}
 		}

@@ -43,8 +43,9 @@ type portion struct {
 // delivery is a transaction on its way. left is the partitions that have yet to be told; markers.mu guards it.
 type delivery struct {
 	*ending
-	left   int
-	warned atomic.Bool
+	left    int
+	warned  atomic.Bool
+	retries atomic.Int64
 }
 
 const (
@@ -55,7 +56,8 @@ const (
 
 // write has the partitions of a transaction told.
 func (m *markers) write(e *ending) {
-	m.send(&delivery{ending: e, left: len(e.of.partitions)}, e.of.partitions)
+	targets := e.of.markerTargets(m.cluster)
+	m.send(&delivery{ending: e, left: len(targets)}, targets)
 }
 
 // send looks for the leaders of partitions.
@@ -186,7 +188,8 @@ func (m *markers) final(by protocol.BrokerID, d *delivery, tp protocol.TopicPart
 	err := kerr.ErrorForCode(code)
 	ended := err == nil || code == kerr.InvalidProducerEpoch.Code // a later transaction is there, so this one is over
 	if err != nil && !kerr.IsRetriable(err) && !d.warned.Swap(true) {
-		m.logger.Warn("partition leader rejected a transaction marker", "partition", tp.String(), "broker", by,
+		partition, _ := m.describe(tp)
+		m.logger.Warn("partition leader rejected a transaction marker", "partition", partition, "broker", by,
 			"transactional_id", protocol.Printable(d.id), "producer_id", d.of.producer,
 			"producer_epoch", d.of.epoch, "error", err)
 	}
@@ -209,6 +212,7 @@ func (m *markers) delivered(d *delivery, n int) {
 
 // again tries partitions once more, after a pause.
 func (m *markers) again(d *delivery, tps []protocol.TopicPartition) {
+	m.warnOfTrash(d, tps)
 	m.later(func() { m.send(d, tps) })
 }
 

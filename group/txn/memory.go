@@ -30,6 +30,9 @@ func bytesOf(id string, t *transaction) int64 {
 	for _, p := range t.partitions {
 		size += partitionOverhead + len(p.Topic)
 	}
+	for _, topic := range t.topics {
+		size += partitionOverhead + len(topic.name) + len(topic.id)
+	}
 	return int64(size)
 }
 

@@ -11,12 +11,13 @@ import (
 	"ottla/protocol"
 )
 
-// Records of __transaction_state are Kafka's (TransactionLogKey version 0, TransactionLogValue version 1, which Apache Kafka writes from transaction.version 1 on; 0 is read as well), with one
-// tagged field of our own, which others pass over: by it a producer that asks again for the epoch that it got is known after a change of coordinators, too.
+// Records of __transaction_state are Kafka's (TransactionLogKey version 0, TransactionLogValue version 1, which Apache Kafka writes from transaction.version 1 on; 0 is read as well), with
+// tagged fields of our own, which others pass over: by the first a producer that asks again for the epoch that it got is known after a change of coordinators, too.
 const (
 	keyVersion   = 0
 	valueVersion = 1
 	lastEpochTag = 10_000 // an int16, absent for NoProducerEpoch
+	topicsTag    = 10_001 // a compact string and a UUID for each of transaction.topics
 )
 
 // record is what says that a transactional id is t from now on; nil: it is forgotten.
@@ -40,6 +41,9 @@ func record(id string, t *transaction) runtime.Record {
 	})
 	if t.lastEpoch != protocol.NoProducerEpoch {
 		v.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(t.lastEpoch)))
+	}
+	if len(t.topics) > 0 {
+		v.UnknownTags.Set(topicsTag, encodeTopics(t.topics))
 	}
 	r.Value = v.AppendTo(nil)
 	return r
@@ -83,7 +87,12 @@ func parse(r runtime.Record) (id string, t *transaction, ok bool, err error) {
 	if v.State < kmsg.TransactionStateEmpty || v.State > kmsg.TransactionStateCompleteAbort {
 		return "", nil, false, fmt.Errorf("value of %q: invalid transaction state %d", k.TransactionalID, v.State)
 	}
-	return k.TransactionalID, fromValue(&v), true, nil
+	t = fromValue(&v)
+	t.topics, err = decodeTopics(tagged.Value(&v.UnknownTags, topicsTag))
+	if err != nil {
+		return "", nil, false, fmt.Errorf("topic ids of %q: %w", k.TransactionalID, err)
+	}
+	return k.TransactionalID, t, true, nil
 }
 
 func fromValue(v *kmsg.TxnMetadataValue) *transaction {

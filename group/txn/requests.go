@@ -2,6 +2,7 @@ package txn
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -60,7 +61,8 @@ func (c *Coordinator) endTxn(req *kmsg.EndTxnRequest, done func(kmsg.Response)) 
 type addition struct {
 	of         instance
 	partitions []protocol.TopicPartition
-	version    int16 // of transactions, as the client speaks it
+	topics     []namedTopic // of partitions
+	version    int16        // of transactions, as the client speaks it
 }
 
 // check tells whether the transaction may be the producer's.
@@ -82,13 +84,25 @@ func (a *addition) added(t *transaction, _ protocol.ProducerID, now time.Time) (
 	if err := a.check(t); err != nil {
 		return nil, err
 	}
-	if t.open() && t.hasAll(a.partitions) {
+	if t.open() && t.hasAll(a.partitions) && t.knows(a.topics) {
 		return t, nil
 	}
-	return t.with(a.partitions, a.version, now), nil
+	return t.with(a.partitions, a.version, now).withTopics(a.topics), nil
+}
+
+// identified adds only the topics, and begins no transaction.
+func (a *addition) identified(t *transaction, _ protocol.ProducerID, _ time.Time) (*transaction, error) {
+	if err := a.check(t); err != nil {
+		return nil, err
+	}
+	if !t.open() {
+		return t, nil
+	}
+	return t.withTopics(a.topics), nil
 }
 
 func (c *Coordinator) add(id string, a *addition, done func(error)) {
+	a.topics = identify(c.Cluster, a.partitions)
 	c.decide(id, a.added, func(_ *transaction, err error) { done(err) })
 }
 
@@ -154,6 +168,17 @@ func (c *Coordinator) verify(id string, a *addition, done func(code func(protoco
 		t, _ := s.all.GetAt(int64(committed), id)
 		if err := a.check(t); err != nil {
 			failed(err)
+			return
+		}
+		a.topics = identify(c.Cluster, slices.DeleteFunc(slices.Clone(a.partitions), t.lacks))
+		if t.open() && !t.knows(a.topics) { // a name has a new topic, which the producer will not add again
+			c.decide(id, a.identified, func(_ *transaction, err error) {
+				if err != nil {
+					failed(err)
+					return
+				}
+				c.verify(id, a, done)
+			})
 			return
 		}
 		done(func(tp protocol.TopicPartition) int16 {

@@ -21,6 +21,7 @@ type transaction struct {
 	timeoutMs  int32
 	state      kmsg.TransactionState
 	partitions []protocol.TopicPartition // ascending
+	topics     []namedTopic              // of partitions
 	startMs    int64                     // NoTimestamp: there was none yet
 	updatedMs  int64
 	version    int16 // of transactions, as the client speaks it: with 2 each has an epoch of its own (KIP-890)
@@ -52,8 +53,10 @@ func (t *transaction) has(tp protocol.TopicPartition) bool {
 	return found
 }
 
+func (t *transaction) lacks(tp protocol.TopicPartition) bool { return !t.has(tp) }
+
 func (t *transaction) hasAll(tps []protocol.TopicPartition) bool {
-	return !slices.ContainsFunc(tps, func(tp protocol.TopicPartition) bool { return !t.has(tp) })
+	return !slices.ContainsFunc(tps, t.lacks)
 }
 
 func compare(a, b protocol.TopicPartition) int {
@@ -126,7 +129,7 @@ func (t *transaction) completed(now time.Time) *transaction {
 	if t.next != protocol.NoProducerID {
 		n.producer, n.epoch, n.next = t.next, 0, protocol.NoProducerID
 	}
-	n.partitions, n.updatedMs = nil, now.UnixMilli()
+	n.partitions, n.topics, n.updatedMs = nil, nil, now.UnixMilli()
 	return &n
 }
 

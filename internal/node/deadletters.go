@@ -33,7 +33,7 @@ func (n *Node) openDeadLetters() *deadletter.Writer {
 type deadLetterCluster struct{ *feature.Host }
 
 func (c deadLetterCluster) Topic(name string) (deadletter.Topic, bool) {
-	img := c.Image()
+	img := c.Image().Live()
 	t := img.Topic(name)
 	if t == nil {
 		return deadletter.Topic{}, false
@@ -96,7 +96,7 @@ const (
 )
 
 func (l deadLetterLogs) Produce(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
-	t := l.Image().Topic(to.Topic)
+	t := l.Image().Live().Topic(to.Topic)
 	if t == nil || int(to.Partition) >= len(t.Partitions) {
 		return kerr.UnknownTopicOrPartition
 	}

@@ -48,13 +48,18 @@ func (n *Node) openGroups() {
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		cluster.apply(img, d)
 		shards.Apply(img, d)
+		for _, c := range d.Live().Topics {
+			if c.New == nil && c.Old.FromMirror && d.Mirrors {
+				groups.CopyDeleted(c.Old.ID)
+			}
+		}
 		for _, c := range d.Topics {
 			if c.New == nil && c.Old.Name != group.Topic {
-				if c.Old.FromMirror && d.Mirrors {
-					groups.CopyDeleted(c.Old.ID)
-				}
 				groups.TopicDeleted(c.Old.Name, c.Old.ID)
 			}
+		}
+		if slices.ContainsFunc(d.Topics, image.TopicChange.Renamed) {
+			groups.TopicsRenamed()
 		}
 		if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
 			return c.New != nil && (c.Old == nil || len(c.New.Partitions) > len(c.Old.Partitions))
@@ -75,14 +80,14 @@ func (n *Node) openGroups() {
 type groupTopics struct{ host *feature.Host }
 
 func (g groupTopics) ID(name string) (protocol.TopicID, bool) {
-	if t := g.host.Image().Topic(name); t != nil {
+	if t := g.host.Image().Live().Topic(name); t != nil {
 		return t.ID, true
 	}
 	return protocol.TopicID{}, false
 }
 
 func (g groupTopics) Name(id protocol.TopicID) (string, bool) {
-	if t := g.host.Image().TopicByID(id); t != nil {
+	if t := g.host.Image().Live().TopicByID(id); t != nil {
 		return t.Name, true
 	}
 	return "", false

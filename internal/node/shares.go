@@ -39,6 +39,9 @@ func (n *Node) openShares() {
 	}
 	shares := delivery.New(delivery.Options{
 		Leader: func(id protocol.TopicIDPartition) (delivery.Log, error) {
+			if _, _, trashed := cluster.current.Load().Locate(id.ID); trashed {
+				return nil, kerr.UnknownTopicOrPartition
+			}
 			p, err := replicas.Leader(id.ID, id.Partition)
 			if err != nil {
 				return nil, err // not p: an interface that holds a nil pointer is not nil

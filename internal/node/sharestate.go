@@ -74,7 +74,7 @@ func (c shareStateCluster) Enabled() bool {
 }
 
 func (c shareStateCluster) HasPartition(id protocol.TopicID, partition int32) bool {
-	return c.images.Image().Partition(id, partition) != nil
+	return c.images.Image().WithTrash().Partition(id, partition) != nil
 }
 
 func (c shareStateCluster) Locate(key state.Key) (shard int32, leader protocol.BrokerID, exists bool) {
@@ -91,7 +91,7 @@ func (c shareStateCluster) ShardLeader(shard int32) (leader protocol.BrokerID, e
 }
 
 func (c shareStateCluster) LeaderEpoch(id protocol.TopicID, partition int32) protocol.LeaderEpoch {
-	if p := c.images.Image().Partition(id, partition); p != nil {
+	if p := c.images.Image().WithTrash().Partition(id, partition); p != nil {
 		return p.LeaderEpoch
 	}
 	return protocol.NoLeaderEpoch

@@ -75,7 +75,7 @@ func (c *txnCluster) Leader(tp protocol.TopicPartition) (id protocol.BrokerID, e
 }
 
 func leaderOf(img *image.Image, tp protocol.TopicPartition) (id protocol.BrokerID, exists bool) {
-	t := img.Topic(tp.Topic)
+	t := markedTopic(img, tp.Topic)
 	if t == nil || int(tp.Partition) >= len(t.Partitions) {
 		return protocol.NoBroker, false
 	}
@@ -163,7 +163,7 @@ func (t transactions) verifyOffsets(e group.Enlistment, done func(error)) {
 // partition whose leadership has moved or whose log has failed: the next leader will scan it.
 func (c *txnCluster) openTransactions() txn.OpenTransactions {
 	all := txn.OpenTransactions{}
-	img := c.host.Image()
+	img := c.host.Image().WithTrash()
 	for t := range img.Topics() {
 		if img.MirroredTopic(t.ID).Mirrored() {
 			continue // the source's coordinators end these

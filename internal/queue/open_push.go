@@ -43,7 +43,7 @@ type pushCluster struct {
 }
 
 func (c pushCluster) Leaders(id protocol.TopicID) (name string, leaders []protocol.BrokerID) {
-	t := c.Image().TopicByID(id)
+	t := c.Image().Live().TopicByID(id)
 	if t == nil {
 		return "", nil
 	}

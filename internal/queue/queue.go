@@ -64,6 +64,9 @@ func (q *Queues) Open() feature.Feature {
 	}
 }
 
+// Image returns the metadata without the topics in the trash.
+func (q *Queues) Image() *image.Image { return q.Host.Image().Live() }
+
 func (q *Queues) drain(ctx context.Context) error {
 	var sends sync.WaitGroup
 	sends.Go(func() { q.Sender.Drain(ctx) })

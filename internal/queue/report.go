@@ -37,6 +37,7 @@ func (v viewer) masked(f report.DeadLetterFailure) report.DeadLetterFailure {
 }
 
 func (q *Queues) report(to *report.Node, img *image.Image, mayDescribe feature.DescribeCheck) {
+	img = img.Live()
 	v := viewer(mayDescribe)
 	to.DeadLetterFailures = deadLetterFailures(q.DeadLetters.AllStalled(), img, v)
 	to.QueueProblems, to.NarrowedQueues = problems(img, q.Trimmer.Blockages(), v), q.narrowed.report(v)

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/image"
 	"ottla/group"
 	"ottla/internal/base/async"
 	"ottla/internal/feature"
@@ -36,6 +37,8 @@ func (q *Queues) allowed(user audit.Client, op protocol.Operation, on protocol.R
 
 // queueMetadata implements queues.Metadata.
 type queueMetadata struct{ *feature.Host }
+
+func (m queueMetadata) Image() *image.Image { return m.Host.Image().Live() }
 
 func (m queueMetadata) CatchUp(ctx context.Context) error {
 	if m.OutOfContact() > 0 {

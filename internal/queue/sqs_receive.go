@@ -34,7 +34,7 @@ func (q *Queues) openSQSReceiver() {
 	receiver.SetMetadata(queueLeaders{q.Image()})
 	q.Metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		if !d.OnlyTables() {
-			receiver.SetMetadata(queueLeaders{img})
+			receiver.SetMetadata(queueLeaders{img.Live()})
 		}
 	})
 	q.Receiver = receiver

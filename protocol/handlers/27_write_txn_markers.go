@@ -9,6 +9,7 @@ package handlers
 // ClusterAction on the cluster is needed, which nodes of the cluster have, or Alter. The answer comes when every marker is committed, or has failed.
 // UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, REQUEST_TIMED_OUT after 10 s; CLUSTER_AUTHORIZATION_FAILED for all.
 // A mirrored partition takes no marker: a coordinator is told that all is well, an administrator POLICY_VIOLATION.
+// A coordinator addresses a topic by its hidden name, which has its id, whether or not the topic is in the trash.
 // An administrator's zone replica of a diskless partition asks the leader (zones_forward.go).
 // Differs from Apache Kafka: nothing known.
 
@@ -20,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/trash"
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
@@ -69,6 +71,9 @@ func (h *Handlers) writeMarkers(
 		for _, t := range resp.Markers[i].Topics {
 			for n := range t.Partitions {
 				topic, out := img.Topic(t.Topic), &t.Partitions[n]
+				if id, hidden := trash.ParseHiddenName(t.Topic); hidden && w.coordinator {
+					topic = img.WithTrash().TopicByID(id)
+				}
 				if w.coordinator || !h.forwardMarker(w, c, img, topic, out, end) {
 					h.writeMarker(w, topic, out, end)
 				}

@@ -1,0 +1,100 @@
+package group
+
+// This file keeps a broker whose metadata lags behind a restore from saying that a group has no position in the topic.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/group/runtime"
+	"ottla/protocol"
+)
+
+// restorer is an optional part of Topics.
+type restorer interface {
+	// UsesTrash reports whether the feature level allows a trash, and whether that has topics.
+	UsesTrash() (possible, hasTopics bool)
+	// CatchUp calls done once, from any goroutine, when this broker has the active controller's metadata.
+	CatchUp(done func(error))
+}
+
+// afterRestores brings the metadata up to date if a restore could change what a shard says about some topics. Then it
+// calls answer. stale says that this has failed although hasTrashed has found positions in the trash.
+func (c *Coordinator) afterRestores(
+	shard int32, topics []string, hasTrashed func(*Shard) bool, answer func(stale bool), failed func(error),
+) {
+	r, ok := c.Topics.(restorer)
+	if !ok {
+		answer(false)
+		return
+	}
+	possible, hasTopics := r.UsesTrash()
+	unknown := possible && slices.ContainsFunc(topics, func(name string) bool {
+		_, exists := c.Topics.ID(name)
+		return !exists
+	})
+	if !unknown && !hasTopics {
+		answer(false)
+		return
+	}
+	c.shards.Read(shard, func(s *Shard, _ protocol.Offset, _ time.Time) {
+		trashed := hasTopics && hasTrashed(s)
+		switch {
+		case !trashed && !unknown:
+			answer(false)
+		case c.OutOfContact != nil && c.OutOfContact() > 0:
+			answer(trashed)
+		default:
+			r.CatchUp(func(err error) { answer(trashed && err != nil) })
+		}
+	}, failed)
+}
+
+// fetchGroup answers an OffsetFetch for one group.
+func (c *Coordinator) fetchGroup(
+	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
+) {
+	refuse := func(err error) {
+		done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
+	}
+	answer := func(stale bool) {
+		c.readOffsets(version, stable, g, func(resp kmsg.OffsetFetchResponseGroup) {
+			if stale && lacksOffset(resp) {
+				refuse(kerr.CoordinatorLoadInProgress)
+				return
+			}
+			done(resp)
+		})
+	}
+	var topics []string
+	for _, t := range g.Topics {
+		topics = append(topics, t.Topic)
+	}
+	hasTrashed := func(s *Shard) bool { return s.offsets.HasTrashed(g.Group) }
+	c.on(g.Group, refuse, func(shard int32) { c.afterRestores(shard, topics, hasTrashed, answer, refuse) })
+}
+
+func lacksOffset(resp kmsg.OffsetFetchResponseGroup) bool {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 && p.Offset == int64(protocol.NoOffset) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// TopicsRenamed says that topics have moved into or out of the trash. No answer depends on this call.
+func (c *Coordinator) TopicsRenamed() {
+	for shard := range c.Topics.GroupPartitions() {
+		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
+			s.rekeyDue = true
+			s.scheduleShareUpkeep(now)
+			return runtime.Effects{}
+		}, func(error) {}) // the shard's next load or periodic check does the same
+	}
+}

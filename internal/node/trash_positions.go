@@ -1,0 +1,90 @@
+package node
+
+// This file shows the trash to the group and transaction coordinators.
+
+import (
+	"context"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/internal/meta/trash"
+	"ottla/protocol"
+)
+
+// Locate implements trashview.View.
+func (c *groupCluster) Locate(id protocol.TopicID) (name string, partitions int32, trashed bool) {
+	t := c.img.WithTrash().TopicByID(id)
+	if t == nil {
+		return "", 0, false
+	}
+	return t.Name, int32(len(t.Partitions)), t.Trashed != nil
+}
+
+// LastTrashed implements trashview.View.
+func (c *groupCluster) LastTrashed(name string) protocol.TopicID { return c.lastTrashed[name] }
+
+// HiddenName implements trashview.View.
+func (*groupCluster) HiddenName(id protocol.TopicID) string { return trash.HiddenName(id) }
+
+// lastTrashed returns the newest topic in the trash for each former name.
+func lastTrashed(img *image.Image) map[string]protocol.TopicID {
+	ids := map[string]protocol.TopicID{}
+	for _, t := range img.Trash() {
+		ids[t.Trashed.Name] = t.ID
+	}
+	return ids
+}
+
+// UsesTrash implements the group coordinator's restorer.
+func (g groupTopics) UsesTrash() (possible, hasTopics bool) {
+	img := g.host.Image()
+	return img.MetadataLevel() >= record.LevelOfUndo, len(img.Trash()) > 0
+}
+
+// restoreCheckTimeout bounds how long an OffsetFetch waits for the active controller.
+const restoreCheckTimeout = 2 * time.Second
+
+// CatchUp implements the group coordinator's restorer.
+func (g groupTopics) CatchUp(done func(error)) {
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), restoreCheckTimeout)
+		defer cancel()
+		done(g.host.CatchUp(ctx))
+	}()
+}
+
+// Identify implements the transaction coordinator's identifier.
+func (c *txnCluster) Identify(name string) protocol.TopicID {
+	img := c.host.Image()
+	if img.MetadataLevel() < record.LevelOfUndo || img.IsInternal(name) {
+		return protocol.TopicID{}
+	}
+	if t := img.Topic(name); t != nil {
+		return t.ID
+	}
+	return lastTrashed(img)[name]
+}
+
+// MarkerName implements the transaction coordinator's identifier.
+func (*txnCluster) MarkerName(id protocol.TopicID) string { return trash.HiddenName(id) }
+
+// Describe implements the transaction coordinator's identifier.
+func (c *txnCluster) Describe(markerName string) (name string, trashed bool) {
+	switch t := markedTopic(c.host.Image(), markerName); {
+	case t == nil:
+		return markerName, false
+	case t.Trashed != nil:
+		return t.Trashed.Name, true
+	default:
+		return t.Name, false
+	}
+}
+
+// markedTopic finds a topic by its name or its MarkerName.
+func markedTopic(img *image.Image, name string) *image.Topic {
+	if id, ok := trash.ParseHiddenName(name); ok {
+		return img.WithTrash().TopicByID(id)
+	}
+	return img.Topic(name)
+}
