@@ -165,3 +165,14 @@ func (d *decoder) end() error {
 	}
 	return nil
 }
+
+// AppendEntry appends an entry with its ranges, but without its damage.
+func AppendEntry(b []byte, e *Entry) []byte { return putRanges(putHeader(b, e), e.Ranges) }
+
+// ParseEntry is the inverse of AppendEntry. It does not check that the ranges fit the entry.
+func ParseEntry(b []byte) (Entry, error) {
+	d := decoder{b: b}
+	e := d.header()
+	e.Ranges = d.ranges()
+	return e, d.end()
+}

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/frame"
 	"ottla/internal/storage/sabotage"
 	"ottla/protocol"
 )
@@ -246,14 +247,14 @@ func (n inventory) compare(ctx context.Context, b bucket.Bucket, reads *readPass
 		switch {
 		case key == imagesPrefix && len(images) > 0:
 			content.size, err = images[0].Size, readAnyImage(ctx, b, images)
-			found.noImage = unreadable(err)
+			found.noImage = frame.Unreadable(err)
 		case needed && !found.lost[key]:
 			err = content.verify(ctx, b, key)
 		default:
 			continue
 		}
 		reads.credit -= max(content.size, minCheckBytes)
-		if unreadable(err) {
+		if frame.Unreadable(err) {
 			found.add(key, err)
 		} else if err != nil {
 			return found, err
@@ -294,7 +295,7 @@ func (n inventory) newestImages(ctx context.Context, b bucket.Bucket) (newest []
 
 func readAnyImage(ctx context.Context, b bucket.Bucket, uploads []bucket.Info) (err error) {
 	for _, info := range uploads {
-		if _, err = readObject(ctx, b, info); !unreadable(err) {
+		if _, err = frame.Read(ctx, b, info); !frame.Unreadable(err) {
 			break
 		}
 	}

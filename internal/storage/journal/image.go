@@ -18,6 +18,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/frame"
 	"ottla/internal/storage/prefix"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -63,7 +64,7 @@ func (m *Metadata) Unseal(secret string) (*image.Image, error) {
 	if err != nil {
 		return nil, ErrWrongSecret
 	}
-	return applyRecords(m.Image, m.Image.Offset(), &decoder{key: "the secret part of the metadata", b: plain})
+	return applyRecords(m.Image, m.Image.Offset(), &frame.Decoder{Key: "the secret part of the metadata", B: plain})
 }
 
 func newCipher(secret string, salt []byte) (cipher.AEAD, error) {
@@ -90,41 +91,46 @@ func isSecret(r *record.Record) bool {
 }
 
 func encodeRecords(records iter.Seq[*record.Record]) []byte {
-	var e encoder
+	var e frame.Encoder
 	for list := range record.Split(records, listBytes) {
-		e.bytes(record.Encode(list))
+		e.Bytes(record.Encode(list))
 	}
-	return e.b
+	return e.B
 }
 
-func applyRecords(img *image.Image, at protocol.Offset, d *decoder) (_ *image.Image, err error) {
+func applyRecords(img *image.Image, at protocol.Offset, d *frame.Decoder) (_ *image.Image, err error) {
 	defer func() {
 		if misfit := recover(); misfit != nil { // the image trusts its records
-			err = fmt.Errorf("%s is %w: %v", d.key, ErrCorrupt, misfit)
+			err = fmt.Errorf("%s is %w: %v", d.Key, ErrCorrupt, misfit)
 		}
 	}()
-	for d.more() {
-		img, _, err = img.ApplyList(at, 0, d.bytes())
+	for d.More() {
+		img, _, err = img.ApplyList(at, 0, d.Bytes())
 		switch {
 		case errors.Is(err, record.ErrNewer):
-			return nil, fmt.Errorf("%s was %w", d.key, ErrNewer)
+			return nil, fmt.Errorf("%s was %w", d.Key, ErrNewer)
 		case err != nil:
-			return nil, fmt.Errorf("%s is %w: %w", d.key, ErrCorrupt, err)
+			return nil, fmt.Errorf("%s is %w: %w", d.Key, ErrCorrupt, err)
 		}
 	}
 	return img, nil
 }
 
-// imageWriter encodes images. It derives its key once, when it first meets a secret record.
-type imageWriter struct {
+// ImageWriter encodes images. It derives its key once, when it first meets a secret record.
+type ImageWriter struct {
 	secret   string
 	security Security
 	salt     []byte
 	aead     cipher.AEAD
 }
 
-// encode also returns the number of secret records that it has left out, for want of a cluster secret.
-func (w *imageWriter) encode(key string, img *image.Image) (object []byte, omitted int, err error) {
+// NewImageWriter returns a writer that encrypts secret records under the cluster secret.
+func NewImageWriter(secret string, security Security) *ImageWriter {
+	return &ImageWriter{secret: secret, security: security}
+}
+
+// Encode also returns the number of secret records that it has left out, for want of a cluster secret.
+func (w *ImageWriter) Encode(key string, img *image.Image) (object []byte, omitted int, err error) {
 	var secrets []*record.Record
 	public := encodeRecords(func(yield func(*record.Record) bool) {
 		for r := range img.Snapshot() {
@@ -135,14 +141,14 @@ func (w *imageWriter) encode(key string, img *image.Image) (object []byte, omitt
 			}
 		}
 	})
-	e := newObject(key)
-	begin := len(e.b)
-	e.ints(time.Now().UnixMilli(), int64(len(secrets)))
-	e.flag(w.security.Authorizer)
-	e.flag(w.security.Listeners)
-	e.bytes(public)
+	e := frame.New(key)
+	begin := len(e.B)
+	e.Ints(time.Now().UnixMilli(), int64(len(secrets)))
+	e.Flag(w.security.Authorizer)
+	e.Flag(w.security.Listeners)
+	e.Bytes(public)
 	if len(secrets) == 0 || w.secret == "" {
-		return e.finish(), len(secrets), nil
+		return e.Finish(), len(secrets), nil
 	}
 	if w.aead == nil {
 		w.salt = make([]byte, saltSize)
@@ -151,23 +157,28 @@ func (w *imageWriter) encode(key string, img *image.Image) (object []byte, omitt
 			return nil, 0, err
 		}
 	}
-	sealed := w.aead.Seal(nil, nil, encodeRecords(slices.Values(secrets)), e.b[begin:])
-	e.bytes(w.salt)
-	e.bytes(sealed)
-	return e.finish(), 0, nil
+	sealed := w.aead.Seal(nil, nil, encodeRecords(slices.Values(secrets)), e.B[begin:])
+	e.Bytes(w.salt)
+	e.Bytes(sealed)
+	return e.Finish(), 0, nil
 }
 
-func decodeMetadata(id imageID, d *decoder) (*Metadata, error) {
-	body := d.b
-	m := &Metadata{Generation: id.generation, Written: time.UnixMilli(d.int()),
-		Secrets: int(d.int32()), Security: Security{Authorizer: d.flag(), Listeners: d.flag()}}
-	public := d.bytes()
-	if m.authenticated = body[:len(body)-len(d.b)]; d.more() {
-		m.salt, m.sealed = d.bytes(), d.bytes()
+// DecodeMetadata reads what an ImageWriter has made of the image at an offset.
+func DecodeMetadata(g prefix.Generation, offset protocol.Offset, d *frame.Decoder) (*Metadata, error) {
+	return decodeMetadata(imageID{generation: g, offset: offset}, d)
+}
+
+func decodeMetadata(id imageID, d *frame.Decoder) (*Metadata, error) {
+	body := d.B
+	m := &Metadata{Generation: id.generation, Written: time.UnixMilli(d.Int()),
+		Secrets: int(d.Int32()), Security: Security{Authorizer: d.Flag(), Listeners: d.Flag()}}
+	public := d.Bytes()
+	if m.authenticated = body[:len(body)-len(d.B)]; d.More() {
+		m.salt, m.sealed = d.Bytes(), d.Bytes()
 	}
-	err := d.err()
+	err := d.Err()
 	if err == nil {
-		m.Image, err = applyRecords(image.Empty(), id.offset, &decoder{key: d.key, b: public})
+		m.Image, err = applyRecords(image.Empty(), id.offset, &frame.Decoder{Key: d.Key, B: public})
 	}
 	return m, err
 }

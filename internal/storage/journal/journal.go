@@ -149,7 +149,7 @@ func New(o Options) *Journal {
 		o: o, turn: make(chan struct{}, 1), early: make(chan struct{}, 1),
 		beat: heartbeat{StoredImage: int64(protocol.NoOffset)},
 	}
-	j.writer = writer{j: j, objectBytes: defaultObjects, images: imageWriter{secret: o.Secret, security: o.Security}}
+	j.writer = writer{j: j, objectBytes: defaultObjects, images: ImageWriter{secret: o.Secret, security: o.Security}}
 	j.RegisterMetrics(nil)
 	return j
 }

@@ -14,6 +14,7 @@ import (
 	"ottla/controller/record"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/bucket/buckettest"
+	"ottla/internal/storage/frame"
 	"ottla/internal/storage/prefix"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -210,9 +211,9 @@ func TestANewerFormatIsAnError(t *testing.T) {
 	c := newCluster(t)
 	c.round(c.journal(1))
 	key := c.objects()[0]
-	e := newObject(key)
-	binary.BigEndian.PutUint16(e.b[len(magic):], formatVersion+1)
-	c.store.Set(key, e.finish())
+	e := frame.New(key)
+	binary.BigEndian.PutUint16(e.B[len("OTLJ"):], 2)
+	c.store.Set(key, e.Finish())
 	if _, err := Open(t.Context(), c.store); !errors.Is(err, ErrNewer) {
 		t.Fatal(err)
 	}
@@ -341,21 +342,21 @@ func TestWatchTellsARunningClusterFromADeadOne(t *testing.T) {
 }
 
 func FuzzObjects(f *testing.F) {
-	var e encoder
+	var e frame.Encoder
 	(&manifest{chains: map[protocol.TopicIDPartition]chain{orders: {id: 1}}}).encode(&e)
 	chunk{chain: 1, next: 1, batches: []byte("batch")}.encode(&e)
-	f.Add(e.b)
+	f.Add(e.B)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		d := &decoder{b: body}
+		d := &frame.Decoder{B: body}
 		m, chunks := decodeManifest(d), decodeChunks(d)
 		if len(m.chains)+len(m.marks)+len(chunks) > len(body)+2 {
 			t.Fatal("more entries than bytes")
 		}
-		index, err := decodeTailIndex(&decoder{b: body}, 100)
+		index, err := decodeTailIndex(&frame.Decoder{B: body}, 100)
 		if slices.ContainsFunc(index.runs, func(r run) bool { return r.position+r.size > 100 }) {
 			t.Fatalf("a run lies beyond its object: %v", err)
 		}
-		if _, err := decodeMetadata(imageID{}, &decoder{b: body}); err != nil && !errors.Is(err, ErrCorrupt) &&
+		if _, err := decodeMetadata(imageID{}, &frame.Decoder{B: body}); err != nil && !errors.Is(err, ErrCorrupt) &&
 			!errors.Is(err, ErrNewer) {
 			t.Fatal(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"ottla/internal/storage/frame"
 	"ottla/protocol"
 )
 
@@ -52,7 +53,7 @@ func comparePartitions(a, b protocol.TopicIDPartition) int {
 }
 
 // encodePartitions writes a map grouped by topic.
-func encodePartitions[V any](e *encoder, m map[protocol.TopicIDPartition]V, write func(V)) {
+func encodePartitions[V any](e *frame.Encoder, m map[protocol.TopicIDPartition]V, write func(V)) {
 	var topics [][]protocol.TopicIDPartition
 	for _, p := range slices.SortedFunc(maps.Keys(m), comparePartitions) {
 		if len(topics) == 0 || topics[len(topics)-1][0].ID != p.ID {
@@ -60,63 +61,63 @@ func encodePartitions[V any](e *encoder, m map[protocol.TopicIDPartition]V, writ
 		}
 		topics[len(topics)-1] = append(topics[len(topics)-1], p)
 	}
-	e.ints(int64(len(topics)))
+	e.Ints(int64(len(topics)))
 	for _, partitions := range topics {
-		e.bytes(partitions[0].ID[:])
-		e.ints(int64(len(partitions)))
+		e.Bytes(partitions[0].ID[:])
+		e.Ints(int64(len(partitions)))
 		for _, p := range partitions {
-			e.ints(int64(p.Partition))
+			e.Ints(int64(p.Partition))
 			write(m[p])
 		}
 	}
 }
 
-func decodePartitions[V any](d *decoder, read func() V) map[protocol.TopicIDPartition]V {
+func decodePartitions[V any](d *frame.Decoder, read func() V) map[protocol.TopicIDPartition]V {
 	m := map[protocol.TopicIDPartition]V{}
-	d.list(func() {
-		id := d.id()
-		d.list(func() {
-			p := protocol.TopicIDPartition{ID: id, Partition: d.int32()}
+	d.List(func() {
+		id := d.ID()
+		d.List(func() {
+			p := protocol.TopicIDPartition{ID: id, Partition: d.Int32()}
 			m[p] = read()
 		})
 	})
 	return m
 }
 
-func (m *manifest) encode(e *encoder) {
-	e.ints(m.writtenMs, int64(m.metadataOffset), int64(m.storedImage), m.floor)
+func (m *manifest) encode(e *frame.Encoder) {
+	e.Ints(m.writtenMs, int64(m.metadataOffset), int64(m.storedImage), m.floor)
 	encodePartitions(e, m.chains, func(c chain) {
-		e.ints(c.id, int64(c.epoch), c.first, c.last, int64(c.start), int64(c.end))
+		e.Ints(c.id, int64(c.epoch), c.first, c.last, int64(c.start), int64(c.end))
 	})
 	encodePartitions(e, m.marks, func(k mark) {
-		e.ints(int64(k.epoch), int64(k.start), int64(k.end), k.untilMs)
+		e.Ints(int64(k.epoch), int64(k.start), int64(k.end), k.untilMs)
 		encodeTail(e, k.tail)
 	})
 }
 
-func decodeManifest(d *decoder) *manifest {
-	m := &manifest{writtenMs: d.int(), metadataOffset: protocol.Offset(d.int()), storedImage: protocol.Offset(d.int()),
-		floor: d.int()}
+func decodeManifest(d *frame.Decoder) *manifest {
+	m := &manifest{writtenMs: d.Int(), metadataOffset: protocol.Offset(d.Int()), storedImage: protocol.Offset(d.Int()),
+		floor: d.Int()}
 	m.chains = decodePartitions(d, func() chain {
-		return chain{id: d.int(), epoch: protocol.LeaderEpoch(d.int32()), first: d.int(), last: d.int(),
-			start: d.offset(), end: d.offset()}
+		return chain{id: d.Int(), epoch: protocol.LeaderEpoch(d.Int32()), first: d.Int(), last: d.Int(),
+			start: d.Offset(), end: d.Offset()}
 	})
 	m.marks = decodePartitions(d, func() mark {
-		return mark{epoch: protocol.LeaderEpoch(d.int32()), start: d.offset(), end: d.offset(), untilMs: d.int(),
+		return mark{epoch: protocol.LeaderEpoch(d.Int32()), start: d.Offset(), end: d.Offset(), untilMs: d.Int(),
 			tail: decodeTail(d)}
 	})
 	return m
 }
 
-func (c chunk) encode(e *encoder) {
-	e.ints(c.chain, int64(c.from), int64(c.next))
-	e.bytes(c.batches)
+func (c chunk) encode(e *frame.Encoder) {
+	e.Ints(c.chain, int64(c.from), int64(c.next))
+	e.Bytes(c.batches)
 }
 
 // decodeChunks reads what follows the manifest.
-func decodeChunks(d *decoder) (chunks []chunk) {
-	for d.more() {
-		chunks = append(chunks, chunk{chain: d.int(), from: d.offset(), next: d.offset(), batches: d.bytes()})
+func decodeChunks(d *frame.Decoder) (chunks []chunk) {
+	for d.More() {
+		chunks = append(chunks, chunk{chain: d.Int(), from: d.Offset(), next: d.Offset(), batches: d.Bytes()})
 	}
 	return chunks
 }
@@ -135,16 +136,16 @@ type heartbeat struct {
 }
 
 func (h heartbeat) encode(key string) []byte {
-	e := newObject(key)
+	e := frame.New(key)
 	for _, v := range []int64{h.Count, h.PeriodMs, h.Sequence, h.CheckedMs, h.StoredImage, h.CopiedAfter} {
-		e.b = binary.BigEndian.AppendUint64(e.b, uint64(v))
+		e.B = binary.BigEndian.AppendUint64(e.B, uint64(v))
 	}
-	return e.finish()
+	return e.Finish()
 }
 
-func decodeHeartbeat(d *decoder) (h heartbeat, err error) {
-	if _, err := binary.Decode(d.b, binary.BigEndian, &h); err != nil {
-		d.fail()
+func decodeHeartbeat(d *frame.Decoder) (h heartbeat, err error) {
+	if _, err := binary.Decode(d.B, binary.BigEndian, &h); err != nil {
+		d.Fail()
 	}
-	return h, d.err()
+	return h, d.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/frame"
 	"ottla/internal/storage/prefix"
 	"ottla/protocol"
 )
@@ -38,7 +39,7 @@ func (p Progress) Stored(ctx context.Context, b bucket.Bucket) (stored Progress,
 		return stored, false, nil
 	}
 	beat, err := readHeartbeat(ctx, b, beatInfo)
-	if unreadable(err) {
+	if frame.Unreadable(err) {
 		return stored, false, nil
 	}
 	stored.Heartbeats = beat.Count

@@ -8,6 +8,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/storage/frame"
 	"ottla/protocol"
 )
 
@@ -21,12 +22,12 @@ func (w *writer) recordsSettings(img *image.Image) bool {
 }
 
 func settingsChunk(settings map[string]string) chunk {
-	var e encoder
+	var e frame.Encoder
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		e.bytes([]byte(name))
-		e.bytes([]byte(settings[name]))
+		e.Bytes([]byte(name))
+		e.Bytes([]byte(settings[name]))
 	}
-	return chunk{chain: settingsChain, batches: e.b}
+	return chunk{chain: settingsChain, batches: e.B}
 }
 
 // decodeSettings returns nil if the chunks have none.
@@ -36,9 +37,9 @@ func decodeSettings(chunks []chunk) map[string]string {
 			continue
 		}
 		settings := map[string]string{}
-		for d := (&decoder{b: k.batches}); d.more(); {
-			name := string(d.bytes())
-			settings[name] = string(d.bytes())
+		for d := (&frame.Decoder{B: k.batches}); d.More(); {
+			name := string(d.Bytes())
+			settings[name] = string(d.Bytes())
 		}
 		return settings
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/frame"
 	"ottla/internal/storage/prefix"
 	"ottla/log/checkpoint"
 	"ottla/protocol"
@@ -40,23 +41,23 @@ func (t *tail) equal(other *tail) bool {
 		slices.Equal(t.epochs, other.epochs)
 }
 
-func encodeTail(e *encoder, t *tail) {
-	if e.flag(t != nil); t == nil {
+func encodeTail(e *frame.Encoder, t *tail) {
+	if e.Flag(t != nil); t == nil {
 		return
 	}
-	e.ints(int64(t.tiered), int64(t.from), int64(t.to), int64(len(t.epochs)))
+	e.Ints(int64(t.tiered), int64(t.from), int64(t.to), int64(len(t.epochs)))
 	for _, epoch := range t.epochs {
-		e.ints(int64(epoch.Epoch), int64(epoch.Start))
+		e.Ints(int64(epoch.Epoch), int64(epoch.Start))
 	}
 }
 
-func decodeTail(d *decoder) *tail {
-	if !d.flag() {
+func decodeTail(d *frame.Decoder) *tail {
+	if !d.Flag() {
 		return nil
 	}
-	t := &tail{tiered: d.offset(), from: d.offset(), to: d.offset()}
-	d.list(func() {
-		t.epochs = append(t.epochs, checkpoint.Epoch{Epoch: protocol.LeaderEpoch(d.int32()), Start: d.offset()})
+	t := &tail{tiered: d.Offset(), from: d.Offset(), to: d.Offset()}
+	d.List(func() {
+		t.epochs = append(t.epochs, checkpoint.Epoch{Epoch: protocol.LeaderEpoch(d.Int32()), Start: d.Offset()})
 	})
 	return t
 }
@@ -93,32 +94,32 @@ type tailIndex struct {
 
 // encode returns the key and the framed index of an object. The key has the size of the batches, which tells a
 // reader of the listing where the index ends.
-func (x *tailIndex) encode(s sessionID, sequence int64, batchBytes int) (key string, frame []byte) {
+func (x *tailIndex) encode(s sessionID, sequence int64, batchBytes int) (key string, framed []byte) {
 	key = fmt.Sprintf(tailFormat, s.generation, s.broker, s.incarnation[:], sequence, batchBytes)
-	e := newObject(key)
-	e.ints(x.writtenMs, int64(x.metadataOffset))
+	e := frame.New(key)
+	e.Ints(x.writtenMs, int64(x.metadataOffset))
 	for _, r := range x.runs {
-		e.bytes(r.partition.ID[:])
-		e.ints(int64(r.partition.Partition), int64(r.since), int64(r.epoch), int64(r.from), int64(r.next), r.size,
+		e.Bytes(r.partition.ID[:])
+		e.Ints(int64(r.partition.Partition), int64(r.since), int64(r.epoch), int64(r.from), int64(r.next), r.size,
 			int64(r.crc))
 	}
-	return key, e.finish()
+	return key, e.Finish()
 }
 
-func decodeTailIndex(d *decoder, batchBytes int64) (tailIndex, error) {
-	x := tailIndex{writtenMs: d.int(), metadataOffset: protocol.Offset(d.int())}
-	for position := int64(0); d.more(); {
+func decodeTailIndex(d *frame.Decoder, batchBytes int64) (tailIndex, error) {
+	x := tailIndex{writtenMs: d.Int(), metadataOffset: protocol.Offset(d.Int())}
+	for position := int64(0); d.More(); {
 		r := run{
-			partition: protocol.TopicIDPartition{ID: d.id(), Partition: d.int32()},
-			since:     protocol.LeaderEpoch(d.int32()), epoch: protocol.LeaderEpoch(d.int32()),
-			from: d.offset(), next: d.offset(), position: position, size: d.int(), crc: uint32(d.int()),
+			partition: protocol.TopicIDPartition{ID: d.ID(), Partition: d.Int32()},
+			since:     protocol.LeaderEpoch(d.Int32()), epoch: protocol.LeaderEpoch(d.Int32()),
+			from: d.Offset(), next: d.Offset(), position: position, size: d.Int(), crc: uint32(d.Int()),
 		}
 		if r.size < 0 || r.size > batchBytes-position {
-			d.fail()
+			d.Fail()
 		}
 		x.runs, position = append(x.runs, r), position+r.size
 	}
-	if err := d.err(); err != nil {
+	if err := d.Err(); err != nil {
 		return tailIndex{}, err
 	}
 	return x, nil
@@ -136,7 +137,7 @@ func listTails(ctx context.Context, b bucket.Bucket) (all []*tailObject, err err
 	err = bucket.Each(ctx, b, tailsPrefix, func(info bucket.Info) {
 		o := &tailObject{key: info.Key}
 		_, err := fmt.Sscanf(o.key, tailFormat, &o.generation, new(int32), new([]byte), new(int64), &o.batchBytes)
-		if err == nil && o.batchBytes >= 0 && o.batchBytes <= maxObjectBytes {
+		if err == nil && o.batchBytes >= 0 && o.batchBytes <= frame.MaxBytes {
 			o.indexBytes = max(info.Size-o.batchBytes, 0)
 			all = append(all, o)
 		}
@@ -145,7 +146,7 @@ func listTails(ctx context.Context, b bucket.Bucket) (all []*tailObject, err err
 }
 
 func (o *tailObject) readIndex(ctx context.Context, b bucket.Bucket) error {
-	d, err := readObject(ctx, b, bucket.Info{Key: o.key, Size: o.indexBytes})
+	d, err := frame.Read(ctx, b, bucket.Info{Key: o.key, Size: o.indexBytes})
 	if err == nil {
 		o.tailIndex, err = decodeTailIndex(d, o.batchBytes)
 	}

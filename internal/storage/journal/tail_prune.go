@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/controller/image"
+	"ottla/internal/storage/frame"
 	"ottla/internal/storage/prefix"
 	"ottla/protocol"
 )
@@ -44,7 +45,7 @@ func (p *tailPruner) garbage(ctx context.Context, v *View, current prefix.Genera
 	for _, o := range objects {
 		needed := func(r run) bool { return v.needsRun(o, r, current, img) }
 		if o.tailIndex = p.needed[o.key]; !slices.ContainsFunc(o.runs, needed) {
-			if err := o.readIndex(ctx, v.bucket); err != nil && !unreadable(err) {
+			if err := o.readIndex(ctx, v.bucket); err != nil && !frame.Unreadable(err) {
 				return nil, err
 			}
 		}

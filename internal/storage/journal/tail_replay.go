@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"ottla/internal/storage/frame"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -132,7 +133,7 @@ func (t *tailReplay) readIndexes(ctx context.Context) ([]*tailObject, error) {
 
 // note records an error that is about an object, and returns any other.
 func (t *tailReplay) note(err error) error {
-	if !unreadable(err) {
+	if !frame.Unreadable(err) {
 		return err
 	}
 	t.damage = append(t.damage, err)

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/base/retry"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/frame"
 	"ottla/internal/storage/prefix"
 	"ottla/log/batch"
 	"ottla/log/checkpoint"
@@ -67,7 +68,7 @@ func listSessions(ctx context.Context, b bucket.Bucket) (map[sessionID]*session,
 }
 
 func readHeartbeat(ctx context.Context, b bucket.Bucket, info bucket.Info) (heartbeat, error) {
-	d, err := readObject(ctx, b, info)
+	d, err := frame.Read(ctx, b, info)
 	if err != nil {
 		return heartbeat{}, err
 	}
@@ -122,7 +123,7 @@ func OpenUpTo(ctx context.Context, b bucket.Bucket, last prefix.Generation) (*Vi
 
 // note records an error that is about an object, and returns any other.
 func (s *session) note(err error) error {
-	if !unreadable(err) {
+	if !frame.Unreadable(err) {
 		return err
 	}
 	s.problems = append(s.problems, err.Error())
@@ -186,12 +187,12 @@ func choose[V any](best map[protocol.TopicIDPartition]*session, s *session, has 
 }
 
 func (v *View) readJournal(ctx context.Context, info bucket.Info) (*manifest, []chunk, error) {
-	d, err := readObject(ctx, v.bucket, info)
+	d, err := frame.Read(ctx, v.bucket, info)
 	if err != nil {
 		return nil, nil, err
 	}
 	m, chunks := decodeManifest(d), decodeChunks(d)
-	return m, chunks, d.err()
+	return m, chunks, d.Err()
 }
 
 // ErrNoMetadata says that the store has no image that can be read.
@@ -201,7 +202,7 @@ var ErrNoMetadata = errors.New("the store has no copy of a cluster's metadata")
 func (v *View) Metadata(ctx context.Context) (*Metadata, error) {
 	damage := map[imageID]error{}
 	for _, listed := range v.images {
-		d, err := readObject(ctx, v.bucket, listed.info)
+		d, err := frame.Read(ctx, v.bucket, listed.info)
 		var m *Metadata
 		if err == nil {
 			m, err = decodeMetadata(listed.id, d)
@@ -216,7 +217,7 @@ func (v *View) Metadata(ctx context.Context) (*Metadata, error) {
 			v.dropReplaced(m.Image, m.Generation)
 			return m, nil
 		}
-		if !unreadable(err) {
+		if !frame.Unreadable(err) {
 			return nil, err
 		}
 		damage[listed.id] = err
@@ -365,7 +366,7 @@ func (v *View) replaySession(ctx context.Context, s *session, replays []*replay,
 		}
 		_, chunks, err := v.readJournal(ctx, s.objects[n])
 		if err != nil {
-			if !unreadable(err) {
+			if !frame.Unreadable(err) {
 				return err
 			}
 			delete(s.objects, n) // Replay names it if a chain needs it
@@ -466,7 +467,7 @@ func heartbeats(ctx context.Context, b bucket.Bucket, g prefix.Generation) (map[
 		}
 		if read, err := readHeartbeat(ctx, b, s.beatInfo); err == nil {
 			s.beat = read
-		} else if !unreadable(err) {
+		} else if !frame.Unreadable(err) {
 			return nil, err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/storage/frame"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -26,13 +27,13 @@ var errNotReady = errors.New("not ready yet")
 type writer struct {
 	j           *Journal
 	objectBytes int
-	images      imageWriter
+	images      ImageWriter
 
 	session  sessionID
-	sequence int64    // of the object that is being built
-	manifest manifest // of that object
-	chunks   encoder  // of that object
-	changed  bool     // the manifest is not the last one that was encoded
+	sequence int64         // of the object that is being built
+	manifest manifest      // of that object
+	chunks   frame.Encoder // of that object
+	changed  bool          // the manifest is not the last one that was encoded
 	// unsent is an object whose upload has failed. That upload may still land, so the retry has the same bytes.
 	unsent *upload
 	tails  tailBuffer
@@ -210,7 +211,7 @@ func (w *writer) copy(ctx context.Context, l Log, o log.Offsets, c *chain, at *c
 	for pass := 1; c.end < o.HighWatermark; pass++ {
 		before := w.sequence
 		for c.end < o.HighWatermark {
-			if len(w.chunks.b) >= w.objectBytes {
+			if len(w.chunks.B) >= w.objectBytes {
 				if err := w.upload(ctx, floor); err != nil {
 					return uploadError{err}
 				}
@@ -331,16 +332,16 @@ func (w *writer) upload(ctx context.Context, floor int64) error {
 		return err
 	}
 	w.manifest.writtenMs, w.manifest.metadataOffset, w.manifest.floor = w.markedMs, img.Offset(), floor
-	e := newObject(w.session.key(w.sequence))
+	e := frame.New(w.session.key(w.sequence))
 	w.manifest.encode(e)
 	w.hasSettings = w.recordsSettings(img)
 	if w.hasSettings {
 		settingsChunk(w.j.o.Settings).encode(e)
 	}
-	e.b = append(e.b, w.chunks.b...)
-	w.unsent = &upload{sequence: w.sequence, object: e.finish(), chains: maps.Clone(w.manifest.chains)}
+	e.B = append(e.B, w.chunks.B...)
+	w.unsent = &upload{sequence: w.sequence, object: e.Finish(), chains: maps.Clone(w.manifest.chains)}
 	w.sequence++
-	w.chunks, w.changed = encoder{}, false
+	w.chunks, w.changed = frame.Encoder{}, false
 	return w.send(ctx)
 }
 
@@ -385,7 +386,7 @@ func (w *writer) storeImage(ctx context.Context, img *image.Image) error {
 	}
 	if stored < img.Offset() {
 		key := imageID{w.session.generation, img.Offset(), j.o.BrokerID}.key()
-		object, omitted, err := w.images.encode(key, img)
+		object, omitted, err := w.images.Encode(key, img)
 		if err == nil {
 			err = j.put(ctx, key, object)
 		}
