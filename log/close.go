@@ -61,7 +61,9 @@ func (d *directory) close() error {
 			return err
 		}
 	}
-	whole = whole && (d.clean || len(unknown) == 0)
+	for tp := range unknown {
+		whole = whole && d.closedCleanly(tp)
+	}
 	if err := d.closeLogs(logs, work); err != nil {
 		return err
 	}
@@ -86,10 +88,7 @@ func (d *directory) closeLogs(logs map[protocol.TopicPartition]*Log, work []flus
 		if w.err != nil {
 			return w.err
 		}
-		w.l.mu.Lock()
-		w.l.durable.Store(int64(w.end))
-		w.l.pending = pending{}
-		w.l.mu.Unlock()
+		w.finishLast()
 	}
 	d.dirty.Store(true)
 	err := d.writeCheckpoints()
@@ -101,6 +100,14 @@ func (d *directory) closeLogs(logs map[protocol.TopicPartition]*Log, work []flus
 		}
 	}
 	return err
+}
+
+// finishLast notes that the work of collectLast is durable.
+func (w *flush) finishLast() {
+	w.l.mu.Lock()
+	defer w.l.mu.Unlock()
+	w.l.durable.Store(int64(w.end))
+	w.l.pending = pending{}
 }
 
 // untouched tells whether the log is as a clean stop has left it.

@@ -11,11 +11,13 @@ import (
 	"ottla/protocol"
 )
 
-func compareLogs(a, b *Log) int {
-	if c := strings.Compare(a.tp.Topic, b.tp.Topic); c != 0 {
+func compareLogs(a, b *Log) int { return comparePartitions(a.tp, b.tp) }
+
+func comparePartitions(a, b protocol.TopicPartition) int {
+	if c := strings.Compare(a.Topic, b.Topic); c != 0 {
 		return c
 	}
-	return int(a.tp.Partition) - int(b.tp.Partition)
+	return int(a.Partition) - int(b.Partition)
 }
 
 // Delete takes a log out of the store, whatever state it is in, and removes its folder in the background: it is renamed before Delete returns, and durably so. The partition
@@ -51,13 +53,19 @@ func (s *Store) delete(l *Log, setAside bool) error {
 	if err == nil {
 		err = d.deleteFolder(l.tp)
 	}
+	d.unlist(l)
+	return err
+}
+
+// unlist takes a closed log out of the store, so that its partition can be opened again.
+func (d *directory) unlist(l *Log) {
+	s := d.store
 	s.mu.Lock()
 	delete(s.logs, l.tp)
 	s.mu.Unlock()
 	d.mu.Lock()
 	delete(d.logs, l.tp)
 	d.mu.Unlock()
-	return err
 }
 
 // preventGaps syncs the rolled segments of a compacted log that is being deleted, and the deletions of retention.

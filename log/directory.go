@@ -64,7 +64,8 @@ type directory struct {
 	folders map[protocol.TopicPartition]protocol.TopicID // on disk when the directory was opened, or made durable since
 	vouch   map[protocol.TopicPartition]protocol.TopicID // what the manifest says
 	logs    map[protocol.TopicPartition]*Log
-	futures []protocol.TopicPartition // what was on its way here when the last run ended
+	sealed  map[protocol.TopicPartition]bool // overrides clean for the logs that Rename has closed
+	futures []protocol.TopicPartition        // what was on its way here when the last run ended
 	asides  []Aside
 
 	recoveries recoveries
@@ -82,6 +83,7 @@ func newDirectory(s *Store, name string) *directory {
 		logs: map[protocol.TopicPartition]*Log{}, lowered: offsetTable{}, vouch: map[protocol.TopicPartition]protocol.TopicID{},
 	}
 	d.unseated.dir = d
+	d.sealed = map[protocol.TopicPartition]bool{}
 	d.starts = startTables{offsetTable{}, offsetTable{}}
 	d.fullSeals = fullSeals
 	d.flusher = newFlusher(d)
@@ -387,17 +389,24 @@ func (d *directory) remembered(w *flush) bool {
 	return point || start || cleaned
 }
 
-// disown takes a partition off the manifest, durably.
-func (d *directory) disown(tp protocol.TopicPartition) error {
+// disown takes partitions off the manifest, durably.
+func (d *directory) disown(partitions ...protocol.TopicPartition) error {
 	d.manifestTurn <- struct{}{}
 	defer func() { <-d.manifestTurn }()
-	if err := d.manifest.Remove(tp); err != nil {
+	if err := d.manifest.Remove(partitions...); err != nil {
 		return err
 	}
+	d.forgetListed(partitions)
+	return nil
+}
+
+func (d *directory) forgetListed(partitions []protocol.TopicPartition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.vouch, tp)
-	return nil
+	for _, tp := range partitions {
+		delete(d.vouch, tp)
+		delete(d.sealed, tp)
+	}
 }
 
 // changed says that offsets of the checkpoints have moved.

@@ -300,7 +300,7 @@ func (l *Log) loadEmpty(start protocol.Offset) error {
 // loadClean looks whether the log ends where the last clean stop has left it: known tells whether that is written down. An end that cannot be right, or cannot be
 // read, means that the log has to be recovered.
 func (l *Log) loadClean(found []*segment.Segment, point protocol.Offset, known bool) (end protocol.Offset, clean bool, err error) {
-	if !l.dir().clean {
+	if !l.dir().closedCleanly(l.tp) {
 		return 0, false, nil
 	}
 	end, err = found[len(found)-1].NextOffset()

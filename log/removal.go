@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/log/vfs"
@@ -14,6 +15,9 @@ import (
 // removals are paths that go for good when they are due, one after the other, on a goroutine of their own: large ones take a while (see vfs.RemoveGently).
 type removals struct {
 	wake chan struct{} // one token: there is something new
+
+	unfinished   atomic.Int64 // those in queue, and the one in progress
+	hurryUntilMs atomic.Int64 // see Store.Surplus
 
 	mu    sync.Mutex
 	queue []removal // ascending by due
@@ -53,6 +57,7 @@ func (d *directory) removeLater(delayMs int64, paths ...string) {
 		return
 	}
 	r, due := &d.store.removals, time.Now().Add(time.Duration(delayMs)*time.Millisecond)
+	r.unfinished.Add(int64(len(paths)))
 	r.mu.Lock()
 	for _, p := range paths {
 		r.queue = append(r.queue, removal{due, d, p})
@@ -102,6 +107,7 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 		if err := vfs.RemoveGently(s.fs, r.path, gently); err != nil {
 			s.logger.Warn("cannot remove deleted file", slog.String("path", r.path), slog.Any("error", err))
 		}
+		s.removals.unfinished.Add(-1)
 	}
 	return time.Time{}
 }

@@ -96,5 +96,5 @@ func (s *Store) needsSpace() bool {
 			return true
 		}
 	}
-	return s.Full()
+	return s.Full() || nowMs() < s.removals.hurryUntilMs.Load()
 }

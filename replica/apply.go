@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"slices"
 
 	"ottla/controller/image"
@@ -30,6 +31,9 @@ func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings 
 	s.log.Diskless.Pointers = img.HasPointers(t.Name)
 	if img.InheritedGeneration() == image.JournalUnread { // the topic may be tiered, and have another retention
 		s.keepAsTiered()
+	}
+	if t.Trashed != nil { // retention and compaction pause
+		s.log.Delete, s.log.MinCompactionLagMs = false, math.MaxInt64/2
 	}
 	return s
 }
@@ -60,6 +64,8 @@ func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettin
 // Apply makes the partitions here those of img, which is d further than the image before. The first call, with the whole of what is known, also finds the folders
 // that nobody knows any more. It runs on the controller's goroutine.
 func (m *Manager) Apply(img *image.Image, d *image.Delta) {
+	m.applying <- struct{}{}
+	defer func() { <-m.applying }()
 	if len(d.Configs)+len(d.Brokers) > 0 {
 		m.standard = nil
 	}
@@ -69,16 +75,24 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 		m.setRates(img)
 	}
 	if first {
-		m.removeStrays(img)
+		m.findRenames(img)
+		m.removeStrays(img, func(f log.Folder) bool { return m.renames.pending[f.ID] == nil })
 	}
 	for i := range d.Topics {
 		if c := &d.Topics[i]; c.New == nil {
 			m.deleteTopic(c.Old)
+			m.abandonRename(img, c.Old.ID)
+		} else if c.Renamed() {
+			m.beginRename(c.Old)
 		}
+	}
+	waits := func(c image.TopicChange) bool { return c.New != nil && c.New.Trashed == nil && m.renames.blocks(c.New) }
+	if len(m.renames.pending) > 0 && (first || slices.ContainsFunc(d.Topics, waits)) {
+		m.renameNow(img)
 	}
 	for i := range d.Topics {
 		if c := &d.Topics[i]; c.New != nil {
-			m.updateTopic(img, c.Old, c.New)
+			m.updateTopic(img, c.Old, c.New, nil)
 		}
 	}
 	if !first {
@@ -102,7 +116,11 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 }
 
 // updateTopic opens the partitions of t that are new here, closes those that went, and tells the others what they are. was is t before, nil if it is new.
-func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic) {
+// highs are the high watermarks of replicas that were open under another name.
+func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic, highs map[int32]protocol.Offset) {
+	if m.renames.blocks(t) {
+		return
+	}
 	settings := m.topicSettings(img, t)
 	old := m.table.topic(t.ID)
 	next := make([]*Partition, len(t.Partitions))
@@ -113,6 +131,9 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic) {
 		switch p := next[n]; {
 		case here && p == nil:
 			next[n] = m.open(t, int32(n), settings)
+			if next[n] != nil && highs != nil {
+				next[n].high.Store(int64(highs[int32(n)]))
+			}
 		case !here && p != nil:
 			m.delete(p)
 			next[n] = nil
@@ -201,12 +222,17 @@ func (m *Manager) openLog(t *image.Topic, partition int32, settings topicSetting
 	return p, err
 }
 
-func (m *Manager) deleteTopic(t *image.Topic) {
+// takeTopic forgets a topic, and returns its replicas by partition.
+func (m *Manager) takeTopic(t *image.Topic) []*Partition {
 	ps := m.table.topic(t.ID)
 	m.mendings.forget(t)
 	m.topics.forget(t.ID)
 	m.table.set(t.ID, nil)
-	for _, p := range ps {
+	return ps
+}
+
+func (m *Manager) deleteTopic(t *image.Topic) {
+	for _, p := range m.takeTopic(t) {
 		if p != nil {
 			m.delete(p)
 		}

@@ -179,10 +179,10 @@ func (m *Manager) deleteLog(l *log.Log) error {
 
 // removeStrays has the folders deleted that the cluster does not know, or not here: their topic went while this broker was down. img must hold all that was ever
 // committed.
-func (m *Manager) removeStrays(img *image.Image) {
+func (m *Manager) removeStrays(img *image.Image, among func(log.Folder) bool) {
 	for _, f := range m.store.Folders() {
 		tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
-		if f.Topic == protocol.MetadataTopic || m.belongs(img, f) {
+		if f.Topic == protocol.MetadataTopic || !among(f) || m.belongs(img, f) {
 			continue
 		}
 		if err := m.discardStray(img, f); err != nil {

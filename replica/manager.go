@@ -81,6 +81,11 @@ type Manager struct {
 	tiered        tieredLeaders
 	mirrorChanges broadcast
 
+	// applying is held by Apply, and by Step while it opens renamed replicas.
+	applying   chan struct{}
+	renames    renames
+	hasRenames atomic.Bool
+
 	wake   chan struct{} // one token: Step has something new
 	agenda agenda
 }
@@ -102,6 +107,8 @@ func New(o Options) *Manager {
 	m.custodian = o.Custodian
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
+	m.applying = make(chan struct{}, 1)
+	m.renames = renames{pending: map[protocol.TopicID]*rename{}, working: make(chan struct{}, 1)}
 	m.deletions = deletions{
 		wake: m.wake, waiting: map[protocol.TopicPartition]*log.Log{}, held: map[protocol.TopicPartition]*Partition{},
 	}

@@ -13,6 +13,7 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
+	"ottla/internal/meta/trash"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -40,7 +41,7 @@ type moving struct {
 // Errors: REPLICA_NOT_AVAILABLE if there is no replica here; KAFKA_STORAGE_ERROR if its log is offline.
 func (m *Manager) MoveTo(tp protocol.TopicPartition, to protocol.DirectoryID) error {
 	p := m.named(tp)
-	if p == nil {
+	if p == nil || trash.IsHiddenName(tp.Topic) {
 		if m.exists(tp) { // others could be made up without end
 			m.store.Prefer(tp, to)
 		}

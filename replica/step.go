@@ -33,6 +33,9 @@ func (m *Manager) Step(now time.Time) (next time.Time) {
 		}
 		m.propose()
 	}
+	if at := m.stepRenames(now); !at.IsZero() {
+		plan(at)
+	}
 	if m.agenda.checkpoint.IsZero() && m.checkpoint.dirty.Load() {
 		m.agenda.checkpoint = now.Add(m.checkpoint.delay)
 	}

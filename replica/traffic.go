@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/trash"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -160,6 +161,9 @@ func (m *Manager) topicSeries(limit int) (series []topicSeries, omitted int) {
 	defer h.mu.Unlock()
 	topics := make([]topicScrape, 0, len(h.all))
 	for id, t := range h.all {
+		if trash.IsHiddenName(t.name) {
+			continue
+		}
 		s := topicScrape{hostedTopic: t, now: t.traffic()}
 		for _, p := range m.table.topic(id) {
 			if p != nil {

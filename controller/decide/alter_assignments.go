@@ -65,7 +65,7 @@ func (d *decision) postponeBalancing() {
 
 // alterAssignment adds the record of one partition; where the request names it twice, that of the first time becomes nil. decided has their places. fixed says that it has to keep the number of its replicas.
 func (d *decision) alterAssignment(topic string, n int32, target []int32, fixed bool, decided map[*image.Partition]int) error {
-	t := d.view.Topic(topic)
+	t := d.view.Live().Topic(topic)
 	if t == nil {
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
 	}

@@ -183,7 +183,7 @@ func checkResourceName(scope config.Scope, name string) error {
 // checkResource tells whether there is a resource of that name, which checkResourceName has let pass.
 func (d *decision) checkResource(scope config.Scope, name string) error {
 	if scope == config.Topic {
-		if d.view.Topic(name) == nil {
+		if d.view.Live().Topic(name) == nil {
 			return protocol.Errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 		}
 		return nil
@@ -280,6 +280,9 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 		return d.checkTiering(r.ResourceName, after)
 	}
 	if err := checkBrokerConfigs(r, after); err != nil {
+		return err
+	}
+	if err := d.checkTrashChange(r.ResourceName, after); err != nil {
 		return err
 	}
 	if err := d.checkBackupChange(r.ResourceName, after); err != nil {

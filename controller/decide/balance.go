@@ -86,7 +86,7 @@ func SpreadOf(env Env, v *image.Image, rested func(protocol.BrokerID) bool) *Spr
 		loads := d.sessions().Loads(t.ID)
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			copying := d.copying(p)
+			copying := d.copyingOf(t, p)
 			s.moving += copying
 			h := placement.Held{Replicas: p.Replicas}
 			if n < len(loads) {

@@ -44,7 +44,7 @@ func (d *decision) createPartitions(req *kmsg.CreatePartitionsRequest) (Outcome,
 // countAdded is how many partitions the request asks for beyond those that exist.
 func (d *decision) countAdded(topics []kmsg.CreatePartitionsRequestTopic) (count int64) {
 	for n := range topics {
-		if t := d.view.Topic(topics[n].Topic); t != nil {
+		if t := d.view.Live().Topic(topics[n].Topic); t != nil {
 			count += max(0, int64(topics[n].Count)-int64(len(t.Partitions)))
 		}
 	}
@@ -53,7 +53,7 @@ func (d *decision) countAdded(topics []kmsg.CreatePartitionsRequestTopic) (count
 
 // growTopic adds the records of one topic's new partitions. An error means that no record was added.
 func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
-	topic := d.view.Topic(t.Topic)
+	topic := d.view.Live().Topic(t.Topic)
 	if topic == nil {
 		return kerr.UnknownTopicOrPartition
 	}

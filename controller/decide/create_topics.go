@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -66,6 +67,8 @@ func (d *decision) checkNewName(name string, twice bool, alike map[string]string
 		return protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 	case name == protocol.MetadataTopic:
 		return protocol.Errorf(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", protocol.MetadataTopic)
+	case trash.IsHiddenName(name):
+		return protocol.Errorf(kerr.InvalidTopicException, "Names like %s are reserved for the trash.", name)
 	case d.view.Topic(name) != nil:
 		return protocol.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/quota"
@@ -107,6 +108,8 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 			return d.changeTable(r)
 		case storageEpochPrincipal:
 			return d.raiseStorageEpoch(r)
+		case trash.Principal:
+			return d.changeTrash(r)
 		case inheritPrincipal:
 			return d.inherit(r)
 		}

@@ -7,6 +7,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/base/tagged"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/quota"
 )
@@ -26,7 +27,7 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 	for n := range req.TopicNames {
 		list = append(list, kmsg.DeleteTopicsRequestTopic{Topic: &req.TopicNames[n]})
 	}
-	del := newDeletion(d.view, list)
+	del := newDeletion(d.view.Live(), list)
 	for n := range list {
 		t := &list[n]
 		if !del.first(t) {
@@ -46,13 +47,25 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 		}
 		if err == nil {
 			reply.Topic, reply.TopicID = &topic.Name, topic.ID
-			d.deleteTopic(topic)
+			d.discardTopic(topic, &req.UnknownTags, &reply.UnknownTags)
 		}
 		reply.ErrorCode, reply.ErrorMessage = protocol.ErrorCode(err), words(err)
 		resp.Topics = append(resp.Topics, reply)
 	}
 	resp.ThrottleMillis = d.throttleMs()
 	return d.outcome(resp, false)
+}
+
+// discardTopic moves a topic into the trash or deletes it, as the tags of the request ask.
+func (d *decision) discardTopic(topic *image.Topic, asked, reply *kmsg.Tags) {
+	if tagged.Has(asked, trash.PurgeTag) || !d.mayTrash(topic) {
+		d.deleteTopic(topic)
+		return
+	}
+	d.trashTopic(topic)
+	if tagged.Has(asked, trash.KeptTag) {
+		reply.Set(trash.KeptTag, nil)
+	}
 }
 
 func (d *decision) deleteTopic(topic *image.Topic) {

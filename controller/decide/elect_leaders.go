@@ -34,7 +34,7 @@ func (d *decision) electLeaders(req *kmsg.ElectLeadersRequest) (Outcome, error) 
 	}
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	if req.Topics == nil {
-		for t := range d.view.Topics() {
+		for t := range d.view.Live().Topics() {
 			reply := kmsg.ElectLeadersResponseTopic{Topic: t.Name}
 			for n := range t.Partitions {
 				if err := d.electUnnamed(t, int32(n), req.ElectionType); !errors.Is(err, kerr.ElectionNotNeeded) {
@@ -71,7 +71,7 @@ func (d *decision) electUnnamed(t *image.Topic, n int32, kind int8) error {
 }
 
 func (d *decision) electNamed(topic string, n int32, kind int8) error {
-	t := d.view.Topic(topic)
+	t := d.view.Live().Topic(topic)
 	switch {
 	case t == nil:
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)

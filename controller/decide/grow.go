@@ -54,7 +54,7 @@ func (g *growth) count() (copying int) {
 			for _, id := range p.Replicas {
 				g.load[id]++
 			}
-			copying += g.copying(p)
+			copying += g.copyingOf(t, p)
 		}
 	}
 	return copying

@@ -14,6 +14,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/base/tagged"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -170,8 +171,9 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	return d.divisible(resp)
 }
 
-// deleteReplaced repeats the deletion of each topic whose name the old cluster has since given to a tiered one. The
-// rest of the decision sees the metadata without them. Metadata from beyond a gap is another cluster's, whose
+// deleteReplaced repeats the deletion of each topic whose name the old cluster has since given to a tiered one. It
+// also repeats the restores of tiered topics from the trash. The rest of the decision sees the result.
+// Metadata from beyond a gap is another cluster's, whose
 // deletions do not count.
 func (d *decision) deleteReplaced(in *inheritance) {
 	if ahead := in.Offset - d.view.SurvivorOffset(); ahead <= 0 || ahead >= image.OffsetGap/2 {
@@ -180,6 +182,12 @@ func (d *decision) deleteReplaced(in *inheritance) {
 	for _, old := range in.Topics {
 		if t := d.view.Topic(old.Name); t != nil && t.ID != old.ID {
 			d.deleteTopic(t)
+		}
+	}
+	for _, old := range in.Topics { // the trash would purge a topic whose restore the metadata has missed
+		t := d.view.TopicByID(old.ID)
+		if t != nil && t.Trashed != nil && t.Name != old.Name && d.view.Colliding(old.Name) == nil {
+			d.records = append(d.records, record.Of(&record.TopicRename{TopicId: t.ID[:], Name: old.Name}))
 		}
 	}
 	if len(d.records) > 0 {
@@ -197,7 +205,7 @@ func (d *decision) inheritPartitions(old inheritedTopic, broker protocol.BrokerI
 		return false
 	case t != nil:
 		known = len(t.Partitions)
-	case len(old.Partitions) == 0 || d.view.Topic(old.Name) != nil:
+	case len(old.Partitions) == 0 || d.view.Topic(old.Name) != nil || trash.IsHiddenName(old.Name):
 		return false
 	default:
 		d.records = append(d.records, record.Of(&record.Topic{Name: old.Name, Id: old.ID[:]}))

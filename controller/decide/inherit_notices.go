@@ -35,7 +35,7 @@ type subjects = map[string]image.NoticeSubject
 
 func inventoryOf(img *image.Image) *inventory {
 	in := &inventory{subjects{}, subjects{}, subjects{}}
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		in.Topics[t.ID.String()] = image.NoticeSubject{
 			Name: t.Name, Needs: protocol.Resource{Type: protocol.ResourceTopic, Name: t.Name},
 		}

@@ -35,7 +35,7 @@ func (d *decision) checkCallersMirror() error {
 
 // keepsTopic reports whether a topic of that name is left after the deletion of m with its topics.
 func (d *decision) keepsTopic(m *state.Mirror, name string) bool {
-	t := d.view.Topic(name)
+	t := d.view.Live().Topic(name)
 	if t == nil {
 		return false
 	}
@@ -67,7 +67,7 @@ func (d *decision) releaseQueues(m *state.Mirror, withTopics bool) error {
 // access, or a user would gain it.
 func (d *decision) removeCopiedACLs(m *state.Mirror) {
 	var remaining, deleted []string
-	for t := range d.view.Topics() {
+	for t := range d.view.Live().Topics() {
 		if !d.keepsTopic(m, t.Name) {
 			deleted = append(deleted, t.Name)
 		} else if !d.view.IsInternal(t.Name) {

@@ -30,10 +30,10 @@ func PlannedWork(env Env, v *image.Image, pacing Pacing) []protocol.PlannedWork 
 	s := newSurvey(env, v, pacing)
 	for t := range v.Topics() {
 		for n := range t.Partitions {
-			s.copies += s.copying(&t.Partitions[n])
+			s.copies += s.copyingOf(t, &t.Partitions[n])
 		}
 	}
-	for t := range v.Topics() {
+	for t := range v.Live().Topics() {
 		for n := range t.Partitions {
 			s.visit(t, n)
 			s.visitLeader(t, n)
@@ -54,7 +54,7 @@ func AwaitedReplicas(v *image.Image, id protocol.BrokerID) (count int) {
 	if s.drained(id) {
 		return 0
 	}
-	for t := range v.Topics() {
+	for t := range v.Live().Topics() {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if s.grows(t, p) && len(p.Replicas) < s.takers && p.Leader != protocol.NoBroker &&

@@ -20,6 +20,12 @@ func (d *decision) checkTableMode(topic string, overrides map[string]string) err
 	if err := RequireLevel(d.view, record.LevelOfTables, "The topic config "+config.IcebergMode); err != nil {
 		return err
 	}
+	if t := d.view.Topic(topic); t != nil && config.TableMode(overrides) != config.TableDisabled {
+		if table := d.view.Table(t.ID); table != nil && table.Topic != topic {
+			return protocol.Errorf(kerr.InvalidConfig,
+				"Topic %s was restored under a new name. Drop its Iceberg table %s first.", topic, table.Name())
+		}
+	}
 	switch {
 	case !d.addsTable(topic, overrides):
 		return nil
@@ -37,7 +43,7 @@ func (d *decision) checkTableMode(topic string, overrides map[string]string) err
 
 // hasTableMode reports whether t writes to a table. t may be nil.
 func (d *decision) hasTableMode(t *image.Topic) bool {
-	return t != nil && config.TableMode(d.view.Config(config.Topic, t.Name)) != config.TableDisabled
+	return t != nil && t.Trashed == nil && config.TableMode(d.view.Config(config.Topic, t.Name)) != config.TableDisabled
 }
 
 // addsTable reports whether overrides promise a table to a topic that has neither one nor the promise.

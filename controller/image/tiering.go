@@ -10,13 +10,16 @@ import (
 // StorageID is the id of the object store that the cluster uses, or "" if it uses none.
 func (i *Image) StorageID() string { return i.Config(config.Broker, "")[config.StorageID] }
 
-// FirstTieredTopic returns the name of a tiered topic, or "" if there is none.
+// FirstTieredTopic names a tiered topic for a message, or returns "" if there is none.
 func (i *Image) FirstTieredTopic() string {
 	if i.StorageID() == "" {
 		return ""
 	}
 	for t := range i.Topics() {
 		if config.Tiered(i.Config(config.Topic, t.Name)) {
+			if t.Trashed != nil {
+				return t.Trashed.Name + " (in the trash; see `ottla trash purge`)"
+			}
 			return t.Name
 		}
 	}
@@ -34,6 +37,6 @@ func (i *Image) NeedsStore() bool {
 	}
 	return i.TableCount() > 0 || slices.ContainsFunc(i.sortedTopics(), func(t *Topic) bool {
 		overrides := i.Config(config.Topic, t.Name)
-		return config.Tiered(overrides) || config.TableMode(overrides) != config.TableDisabled
+		return config.Tiered(overrides) || (t.Trashed == nil && config.TableMode(overrides) != config.TableDisabled)
 	})
 }

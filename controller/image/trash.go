@@ -107,8 +107,8 @@ func (d *Delta) Live() *Delta {
 
 func (e *editor) renameTopic(k *record.TopicRename) {
 	t := e.writable(k.TopicId)
-	e.requireFreeName(k.Name)
 	e.releaseName(t.Name)
+	e.requireFreeName(k.Name)
 	e.moveConfigs(config.Topic, t.Name, k.Name, func(string) bool { return true })
 	e.moveConfigs(internalScope, t.Name, k.Name, func(name string) bool { // a group of that name keeps its own
 		return name == activationsName || name == pointersName || strings.HasPrefix(name, lossPrefix)

@@ -131,10 +131,14 @@ type replicas struct {
 	missing map[replicaKey]bool
 }
 
-// replicaKey is a partition's directory name and its topic id.
+// replicaKey is a partition's number and its topic id. Its directory may not have followed a rename yet.
 type replicaKey struct {
-	name  string
-	topic protocol.TopicID
+	partition string
+	topic     protocol.TopicID
+}
+
+func keyOf(directory string, topic protocol.TopicID) replicaKey {
+	return replicaKey{directory[strings.LastIndexByte(directory, '-')+1:], topic}
 }
 
 func (n *node) readReplicas() (*replicas, error) {
@@ -151,7 +155,7 @@ func (n *node) readReplicas() (*replicas, error) {
 		topics := map[string]protocol.TopicID{}
 		for _, f := range durable {
 			topics[f.Partition.String()] = f.ID
-			r.missing[replicaKey{f.Partition.String(), f.ID}] = true
+			r.missing[keyOf(f.Partition.String(), f.ID)] = true
 		}
 		entries, err := n.fs.ReadDir(d.path)
 		if err != nil {
@@ -166,7 +170,7 @@ func (n *node) readReplicas() (*replicas, error) {
 				}
 			}
 			if known {
-				r.found[replicaKey{e.Name(), topic}] = d.meta.DirectoryID
+				r.found[keyOf(e.Name(), topic)] = d.meta.DirectoryID
 			}
 		}
 	}

@@ -87,6 +87,7 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 		changes = append(changes, old.RegistryLossRecord(1))
 	}
 	changes = append(changes, decide.UncheckedAccessRecords(old, time.Now())...)
+	changes = append(changes, renewTrash(old, time.Now())...)
 	p.report.UsesStore = old.StorageID() != ""
 	if p.report.UsesStore {
 		changes = append(changes, old.JournalUnreadRecords()...)
@@ -104,18 +105,31 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 	}
 }
 
+// renewTrash starts the time in the trash again, because the lost quorum may have restored those topics.
+func renewTrash(old *image.Image, now time.Time) (records []*record.Record) {
+	for _, t := range old.Trash() {
+		renewed := &record.Trashed{Name: t.Trashed.Name, DeletedMs: now.UnixMilli(), AclDigest: t.Trashed.ACLDigest}
+		records = append(records, record.Of(&record.TopicRename{TopicId: t.ID[:], Name: t.Name, Trashed: renewed}))
+	}
+	return records
+}
+
 // recoverPartition returns a partition as if all its brokers had been fenced: without a leader, and with
 // the replicas that may lead in the ELR. The ordinary election follows when one of them registers.
 func (p *planner) recoverPartition(t *image.Topic, n int32) *image.Partition {
 	was := &t.Partitions[n]
-	key := replicaKey{protocol.TopicPartition{Topic: t.Name, Partition: n}.String(), t.ID}
+	key := keyOf(protocol.TopicPartition{Topic: t.Name, Partition: n}.String(), t.ID)
 	state, eligible := p.stateOf(key, n), slices.Concat(was.ISR, was.ELR)
 	slices.Sort(eligible)
 	other := func(id protocol.BrokerID) bool { return id != p.self }
-	if p.report.Partitions++; state.Served() {
+	reported := t.Trashed == nil
+	if reported {
+		p.report.Partitions++
+	}
+	if reported && state.Served() {
 		p.report.Served++
 	}
-	if state != InSync {
+	if reported && state != InSync {
 		others := slices.DeleteFunc(append([]protocol.BrokerID{}, eligible...),
 			func(id protocol.BrokerID) bool { return id == p.self })
 		p.report.AtRisk = append(p.report.AtRisk, Partition{t.Name, n, state, others})

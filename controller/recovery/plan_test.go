@@ -63,7 +63,7 @@ func TestWhatTheSurvivorHasDecidesWhoMayLead(t *testing.T) {
 			last, _ := committed.Apply(2, 1, []*record.Record{record.Of(c.unconfirmed)})
 			h.images = append(h.images, last)
 		}
-		key := replicaKey{"t-0", topic}
+		key := keyOf("t-0", topic)
 		p := planner{self: 1, home: own, history: h, report: &Report{}, disk: &replicas{
 			online: map[protocol.DirectoryID]bool{own: c.disk != notGiven}, missing: map[replicaKey]bool{key: c.disk == missing},
 		}}

@@ -216,6 +216,8 @@ var Rules = []Rule{
 	{"internal/httpserver", []string{"protocol", "protocol/audit", "protocol/listener/certs", "protocol/sasl",
 		"controller/authz"},
 		"guards the routes that the wiring gives it, and knows no running node"},
+	{"internal/node/purger", []string{"protocol", "controller/image", "internal/feature", "internal/meta/report"},
+		"a feature that only asks the controller to purge"},
 	{"internal/node/safestop", []string{"protocol"}, "a pure decision, which knows no running node"},
 	{"internal/node/keystores", []string{"controller/image", "protocol/config", "protocol/listener",
 		"protocol/listener/certs", "log/checkpoint", "log/vfs"},
@@ -320,7 +322,10 @@ var Waiting = []string{"internal/base/async", "internal/base/retry"}
 
 // Fields are the packages that name or read fields of messages, or create metrics. Every package may import them,
 // whatever Rules says.
-var Fields = []string{"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged"}
+var Fields = []string{
+	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
+	"internal/meta/trash",
+}
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the
 // simulator sets none.

@@ -29,6 +29,9 @@ type Metadata interface {
 // Image implements Images.
 func (h *Host) Image() *image.Image { return h.Metadata.Image() }
 
+// LiveImage is Image without the topics in the trash.
+func (h *Host) LiveImage() *image.Image { return h.Image().Live() }
+
 // GroupConfig returns the configs in force for a group.
 func (h *Host) GroupConfig(group string) config.Values {
 	return h.ConfigIn(h.Image(), config.Group, group)

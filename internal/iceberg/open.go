@@ -132,7 +132,7 @@ func (p *Parts) admitClients(context.Context) error {
 	}
 	store := p.objects
 	p.gateway.Open(rest.New(rest.Options{
-		Image: p.Image, CatchUp: p.CatchUp,
+		Image: p.LiveImage, CatchUp: p.CatchUp,
 		Bucket: store.Bucket, Store: store.Config,
 		CheckOwner: func(ctx context.Context) error {
 			_, err := store.Owner.Generation(ctx)

@@ -94,6 +94,7 @@ func (s *Service) Close() {
 
 // Apply follows the metadata. It does not block.
 func (s *Service) Apply(img *image.Image, d *image.Delta) {
+	img, d = img.Live(), d.Live()
 	s.image.Store(img)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -106,7 +106,7 @@ func (r *Router) Confirm(id protocol.TopicID) error {
 	if r.Storage == nil || !r.Storage.Superseded() {
 		return nil
 	}
-	img := r.Image()
+	img := r.Image().Live()
 	if t := img.TopicByID(id); t != nil {
 		return CheckSuperseded(r.Storage, img, t.Name)
 	}

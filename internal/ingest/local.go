@@ -39,7 +39,7 @@ type Partition struct {
 
 // Open admits a partition.
 func (l *Local) Open(id protocol.TopicIDPartition) (p *Partition, err error) {
-	img := l.Image()
+	img := l.Image().Live()
 	t := img.TopicByID(id.ID)
 	if t == nil {
 		return nil, kerr.UnknownTopicID

@@ -66,7 +66,7 @@ func (p *Parts) freeBytes() (free int64) {
 // NewGroups returns the mirrors' side of the group coordinator. The caller sets its Store.
 func NewGroups(h *feature.Host) *groups.Coordinator {
 	return &groups.Coordinator{
-		Image: h.Image, AlterConfigs: h.AlterGroupConfigs,
+		Image: h.LiveImage, AlterConfigs: h.AlterGroupConfigs,
 		CreateTopic: func(ctx context.Context) error { return async.AwaitError(ctx, h.TopicCreator(group.Topic)) },
 	}
 }

@@ -47,7 +47,7 @@ var errClosed = protocol.Errorf(kerr.BrokerNotAvailable, "The broker is shutting
 func newService(p *Parts) *Service {
 	s := &Service{broker: p, questions: make(chan struct{}, maxQuestions), commands: make(chan struct{}, maxCommands)}
 	s.topicChecks = make(chan struct{}, maxTopicChecks)
-	s.local = survey.Local{Image: p.Image, Configs: p.SettingsIn, FreeBytes: p.freeBytes}
+	s.local = survey.Local{Image: p.LiveImage, Configs: p.SettingsIn, FreeBytes: p.freeBytes}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.view.Store(&view{img: image.Empty(), replaced: make(chan struct{})})
 	return s
@@ -55,6 +55,7 @@ func newService(p *Parts) *Service {
 
 // Apply follows the metadata. It must be called after the replicas have applied the image, and does not block.
 func (s *Service) Apply(img *image.Image, d *image.Delta) {
+	img, d = img.Live(), d.Live()
 	if d.OnlyTables() {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/iceberg"
 	"ottla/internal/ingest"
 	"ottla/internal/mirror"
+	"ottla/internal/node/purger"
 	"ottla/internal/queue"
 	"ottla/internal/registry"
 	"ottla/internal/registry/validation"
@@ -67,6 +68,7 @@ func (n *Node) openBroker() error {
 	}
 	n.addFeature(n.mirrors.Open())
 	n.addFeature(n.registry.Open())
+	n.addFeature(purger.Open(n.host))
 	n.openIngest()
 	return nil
 }

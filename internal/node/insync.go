@@ -25,7 +25,7 @@ func (c *catchUp) obstacle() string {
 		return ""
 	}
 	img, behind := c.images.Image(), 0
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		for i := range t.Partitions {
 			if isCatchingUp(&t.Partitions[i], c.broker) {
 				behind++

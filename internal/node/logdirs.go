@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/meta/trash"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -27,6 +28,9 @@ func (l *logDirs) Repairs() (all []handlers.Repair) {
 		return nil
 	}
 	for _, r := range l.replicas.Repairs() {
+		if trash.IsHiddenName(r.Partition.Topic) {
+			continue
+		}
 		all = append(all, handlers.Repair{
 			Topic: r.Partition.Topic, Partition: r.Partition.Partition, Alone: r.Alone, Why: r.Why, Offline: r.Offline,
 		})

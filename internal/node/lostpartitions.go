@@ -39,7 +39,7 @@ func logLostPartitions(logger *slog.Logger) func(*image.Image, *image.Delta) {
 // lostPartitions lists those partitions by broker.
 func lostPartitions(img *image.Image) map[protocol.BrokerID][]string {
 	lost := map[protocol.BrokerID][]string{}
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		for n := range t.Partitions {
 			if id := t.Partitions[n].LostWith(img); id != protocol.NoBroker {
 				lost[id] = append(lost[id], protocol.TopicPartition{Topic: t.Name, Partition: int32(n)}.String())

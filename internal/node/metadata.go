@@ -7,6 +7,7 @@ import (
 
 	"ottla/controller"
 	"ottla/controller/decide"
+	"ottla/controller/image"
 	"ottla/controller/liveness"
 	"ottla/controller/observer"
 	"ottla/controller/record"
@@ -55,8 +56,9 @@ func (n *Node) openController() error {
 		Log: metadataLog, FS: n.FS, Dir: path.Join(n.dirs[0], QuorumDir), NodeID: n.id, ClusterID: n.clusterID,
 		Join: n.discovery.MustJoin(), Govern: true, Joining: n.member.Peers.Joining,
 		Liveness: liveness.New(n.member.SessionTimeout(), liveness.Self{ID: n.id, Incarnation: n.self.Incarnation()}),
-		Features: decide.Founding(), Founding: append(users, assignment), Defaults: initialDefaults(n.Properties),
-		Send: n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,
+		Features: decide.Founding(), Founding: append(users, assignment, image.TrashMark()),
+		Defaults: initialDefaults(n.Properties),
+		Send:     n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,
 		LeaderChanged: n.member.LeaderChanged, Published: n.member.Published, Sealer: n.sealer,
 		SnapshotBytes: v.Int("metadata.log.max.record.bytes.between.snapshots"),
 		Static:        n.Properties, Logger: n.clusterLogger(), Metrics: n.metrics.controller,

@@ -180,7 +180,7 @@ func (m *metrics) showCopyLag(broker protocol.BrokerID, img func() *image.Image,
 		Name: "ottla_replica_copy_lag_records",
 		Help: "Records that new replicas have yet to copy from the partitions that this broker leads.",
 	}, func() (lag float64) {
-		for t := range img().Topics() {
+		for t := range img().Live().Topics() {
 			for n := range t.Partitions {
 				lag += float64(copyLag(broker, t, int32(n), replicas))
 			}

@@ -13,7 +13,7 @@ import (
 
 func countPartitionStates(img *image.Image) map[string]int {
 	var leaderless, under, reassigning int
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if p.Leader == protocol.NoBroker {

@@ -130,7 +130,7 @@ func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]by
 		feature.ReportLoadFailures(&n, r.metrics.shareState.LoadFailures())
 		for _, f := range r.features {
 			if f.Report != nil {
-				f.Report(&n, r.host.Image(), mayDescribe)
+				f.Report(&n, r.host.Image().Live(), mayDescribe)
 			}
 		}
 		n.GrowingPartitions = countUnfinished(r.host.Image())[protocol.WorkGrowth]

@@ -27,7 +27,7 @@ func (f pauseFinder) find(img *image.Image) []report.Pause {
 	broker := f.host.SettingsIn(img)
 	cleanerOff, copyDisabled := cleanerPause(broker), false
 	uptimeMs := time.Since(f.started).Milliseconds() // neither of the cleaner's settings can be switched off later
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		v := broker
 		v.Override = img.Config(config.Topic, t.Name)
 		copyDisabled = copyDisabled || v.Bool(report.CopyDisabled)

@@ -37,7 +37,7 @@ type seriesKeeper struct {
 }
 
 func (k *seriesKeeper) record(table *report.Table, readings map[report.Key]report.Values, absent report.Values) {
-	img := k.host.Image()
+	img := k.host.Image().Live()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	table.Forget(func(topic [16]byte) bool { return img.TopicByID(topic) == nil })
@@ -114,7 +114,7 @@ func (k *seriesKeeper) answer(q report.SeriesQuery, mayDescribe feature.Describe
 	if len(q.Group) > 0 && !mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: string(q.Group)}) {
 		return a, kerr.GroupAuthorizationFailed
 	}
-	img := k.host.Image()
+	img := k.host.Image().Live()
 	wanted := wantedTopics(img, q.Topics, mayDescribe)
 	k.mu.Lock()
 	defer k.mu.Unlock()

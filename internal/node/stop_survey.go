@@ -69,7 +69,7 @@ func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
 		return err
 	}
 	img := s.host.Image()
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		configured := int(s.host.ConfigIn(img, config.Topic, t.Name).Int("min.insync.replicas"))
 		for _, p := range t.Partitions {
 			if p.Leader != protocol.NoBroker {

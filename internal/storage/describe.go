@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/meta/trash"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/safeguard"
@@ -38,7 +39,7 @@ func (s *Service) describe(topic string) *status.Broker {
 	b.Tables, b.TablePartitions = s.o.Tables.Status(topic)
 	b.ClusterTables, b.ForgottenTables = img.TableCount(), s.o.Tables.Forgotten()
 	for _, p := range s.o.Tier.Status() {
-		if topic != "" && p.Name.Topic != topic {
+		if (topic != "" && p.Name.Topic != topic) || trash.IsHiddenName(p.Name.Topic) {
 			continue
 		}
 		b.Partitions = append(b.Partitions, status.Partition{

@@ -42,7 +42,7 @@ func (r *restoredPartitions) held(img *image.Image) (count int) {
 	for _, s := range r.status() {
 		served[s.Partition] = !s.Held
 	}
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		if !config.Tiered(img.Config(config.Topic, t.Name)) {
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 // release ends the protection of unlisted objects, and makes garbage of those in this broker's shards of the catalog.
 func (s *Service) release(ctx context.Context) error {
 	img := s.o.Cluster.Image()
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		for n, p := range t.Partitions {
 			if p.Leader == protocol.NoBroker && (t == img.Catalog() || config.Tiered(img.Config(config.Topic, t.Name))) {
 				return fmt.Errorf("%s-%d has no leader, and may need them when it gets one", t.Name, n)

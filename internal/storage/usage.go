@@ -23,7 +23,7 @@ func (s *Service) describeUsage(mayDescribe func(protocol.Resource) bool) *statu
 		UploadIntervalMs: v.Int("ottla.storage.upload.interval.ms"), RangeObjectBytes: v.Int("ottla.storage.object.bytes"),
 		JournalIntervalMs: v.Int("ottla.storage.journal.interval.ms"), Brokers: len(img.Brokers()), Racks: len(racks),
 	}
-	for t := range img.Topics() {
+	for t := range img.Live().Topics() {
 		bytes, records, since := s.o.Cluster.Replicas.Appended(t.ID)
 		if bytes == 0 || protocol.IsInternal(t.Name) ||
 			!mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: t.Name}) {

@@ -13,6 +13,7 @@ package handlers
 // Describe but not Delete it gets the same error with the name. A topic that is named twice, or by name and by id, is INVALID_REQUEST.
 // The answer waits until this broker has applied the change. A topic's Iceberg table first gets the records that it
 // lacks, or the answer is POLICY_VIOLATION (table_deletion.go).
+// The topic goes to the trash, unless that is off or the request has trash.PurgeTag.
 // Differs from Apache Kafka: errors come first and in the order of the request, where Kafka shuffles its answer: the error itself tells who is denied from what is absent no more than theirs.
 
 import (
@@ -23,6 +24,8 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/nullable"
+	"ottla/internal/base/tagged"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/quota"
 )
@@ -171,6 +174,11 @@ func byID(topics []kmsg.DeleteTopicsRequestTopic, asked *kmsg.DeleteTopicsReques
 	req.Version, req.TimeoutMillis = req.MaxVersion(), asked.TimeoutMillis
 	if protocol.SkipsTable(&asked.UnknownTags) {
 		req.UnknownTags.Set(protocol.SkipTableTag, nil)
+	}
+	for _, tag := range []uint32{trash.PurgeTag, trash.KeptTag} {
+		if tagged.Has(&asked.UnknownTags, tag) {
+			req.UnknownTags.Set(tag, nil)
+		}
 	}
 	if asked.Version < 5 {
 		req.UnknownTags.Set(quota.PermissiveTag, nil)

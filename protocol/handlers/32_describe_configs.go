@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/marker"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -45,7 +46,7 @@ func describeConfigs(r *request, req *kmsg.DescribeConfigsRequest) kmsg.Response
 		}
 		for _, d := range definitions {
 			if len(in.ConfigNames) == 0 || slices.Contains(in.ConfigNames, d.Name) {
-				out.Configs = append(out.Configs, r.conceal(d, describeConfig(d, values, req, in)))
+				out.Configs = append(out.Configs, r.conceal(d, describeConfig(withTrashDefault(img, d), values, req, in)))
 			}
 		}
 		resp.Resources = append(resp.Resources, out)
@@ -128,6 +129,9 @@ func describeConfig(d *config.Definition, v config.Values, req *kmsg.DescribeCon
 	for _, e := range v.Synonyms(d) {
 		if in.ResourceType == kmsg.ConfigResourceTypeBroker && in.ResourceName == "" && e.Source != config.DynamicDefault {
 			continue // the defaults of all brokers know no broker's own layers
+		}
+		if e.Name == marker.TrashMs && e.Source == config.Default {
+			e.Value = d.Default // see withTrashDefault
 		}
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
 		s.Name, s.Source = e.Name, kmsg.ConfigSource(e.Source)

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/tagged"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 )
 
@@ -62,7 +63,7 @@ func logsOf(partitions []LogDirPartition, wanted func(protocol.TopicPartition) b
 	})
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	for _, p := range partitions {
-		if p.Topic == protocol.MetadataTopic || !wanted(p.TopicPartition) {
+		if p.Topic == protocol.MetadataTopic || trash.IsHiddenName(p.Topic) || !wanted(p.TopicPartition) {
 			continue
 		}
 		if len(topics) == 0 || topics[len(topics)-1].Topic != p.Topic {

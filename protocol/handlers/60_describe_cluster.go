@@ -16,6 +16,7 @@ package handlers
 // protocol.RegistryTag carries a request to the schema registry (10008_registry.go).
 // protocol.MirrorStatusTag and protocol.MirrorCommandTag carry requests about mirrors (mirrors.go).
 // topicrestore.Tag restores a topic from the backup (topic_restore.go).
+// trash.Tag lists, restores and purges deleted topics (trash.go).
 // standing.Tag asks who the caller is, or compares a password (standing.go).
 
 import (
@@ -24,6 +25,7 @@ import (
 
 	"ottla/internal/base/tagged"
 	"ottla/internal/meta/topicrestore"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 )
 
@@ -40,6 +42,9 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 	}
 	if r.askRegistry(req, resp) {
 		return nil
+	}
+	if body, found := tagged.Find(&req.UnknownTags, trash.Tag); found && hasBroker(&r.Options) {
+		return r.askTrash(body, resp)
 	}
 	if tag, body := mirrorRequest(req); tag != 0 && r.Mirrors != nil {
 		return r.askMirrors(tag, body, resp)

@@ -9,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/nullable"
+	"ottla/internal/base/tagged"
 	"ottla/internal/meta/accesskey"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 	"ottla/protocol/config"
@@ -32,6 +34,9 @@ func describeChanges(req kmsg.Request, resp kmsg.Response, add changeFunc) {
 	case *kmsg.DeleteTopicsRequest:
 		for _, t := range resp.(*kmsg.DeleteTopicsResponse).Topics {
 			name := cmp.Or(nullable.OrEmpty(t.Topic), "with id "+protocol.TopicID(t.TopicID).String())
+			if tagged.Has(&req.UnknownTags, trash.PurgeTag) {
+				name += " and purge it"
+			}
 			add("delete topic "+name, t.ErrorCode)
 		}
 	case *kmsg.CreatePartitionsRequest:

@@ -125,7 +125,7 @@ func alive(img *image.Image, id protocol.BrokerID) bool {
 //
 // It goes by the state by which this broker does not lead: in one before that it may still do so, and the client would come again.
 func (h *Handlers) currentLeader(to []wire.NodeEndpoint, topic protocol.TopicID, partition int32, c *server.Call) (wire.CurrentLeader, []wire.NodeEndpoint) {
-	img := h.Partitions.Newest()
+	img := h.Partitions.Newest().Live()
 	if img == nil {
 		return wire.CurrentLeader{}, to
 	}

@@ -41,6 +41,9 @@ func New(o Options) *Handlers {
 	if o.Quotas == nil {
 		o.Quotas = quota.NewKeeper(quota.KafkasWindows)
 	}
+	if o.Controller != nil {
+		o.Controller = liveController{o.Controller}
+	}
 	h := &Handlers{
 		Options: o, index: newIndex(served(append(table(), kafkasNodeTable()...), &o)), nodes: served(nodeTable(), &o),
 	}

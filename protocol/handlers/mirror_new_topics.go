@@ -22,11 +22,15 @@ func (r *request) guardedController(automatic bool) mirrorGuard {
 	return mirrorGuard{r.Controller, sources, automatic}
 }
 
+// copies reports whether a mirror is not promoted yet.
+func (g mirrorGuard) copies() bool {
+	return slices.ContainsFunc(g.Image().Mirrors(), func(m *state.Mirror) bool { return m.Phase != state.Promoted })
+}
+
 func (g mirrorGuard) Submit(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error)) {
 	create, creates := req.(*kmsg.CreateTopicsRequest)
-	copies := func(m *state.Mirror) bool { return m.Phase != state.Promoted }
 	switch {
-	case !creates || !slices.ContainsFunc(g.Image().Mirrors(), copies):
+	case !creates || !g.copies():
 		g.Controller.Submit(by, req, done)
 	case g.mirrors == nil:
 		done(nil, protocol.Errorf(kerr.PolicyViolation,

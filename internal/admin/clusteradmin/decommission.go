@@ -126,6 +126,9 @@ func (r Removal) awaitEmpty(ctx context.Context, cl *kgo.Client, id int32) error
 			return err
 		}
 	}
+	if err := r.awaitTrash(ctx, cl, l, id); err != nil {
+		return err
+	}
 	if err := awaitRelease(ctx, cl, l, id); err != nil {
 		return err
 	}

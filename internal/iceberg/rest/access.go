@@ -33,7 +33,9 @@ func (c *call) mayReadTopic(name string) bool {
 // allow.everyone.if.no.acl.found does not count.
 func (c *call) lacks(t *state.Table) (_ protocol.Operation, _ protocol.Resource, denied bool) {
 	a, user := c.o.Authorizer, c.user.Principal
-	if a != nil && c.img.TopicByID(t.ID) == nil && !a.IsSuperUser(user) &&
+	topic := c.img.TopicByID(t.ID)
+	deleted := topic == nil || topic.Name != t.Topic // the trash can restore it under another name
+	if a != nil && deleted && !a.IsSuperUser(user) &&
 		!a.AllowedByACL(user, c.user.Address.Addr(), protocol.OpAlter, protocol.Cluster) {
 		return protocol.OpAlter, protocol.Cluster, true
 	}

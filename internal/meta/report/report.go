@@ -65,6 +65,7 @@ type Node struct {
 	// UnreadableSecretCount counts them all.
 	UnreadableSecrets     []string `json:"unreadable_secrets,omitempty"`
 	UnreadableSecretCount int      `json:"unreadable_secret_count,omitempty"`
+	Trash                 Trash    `json:"trash,omitzero"`
 	// Risks are properties of the node's set-up that weaken a guarantee.
 	Risks []Risk `json:"risks,omitempty"`
 
@@ -199,4 +200,12 @@ type RecoveryNotice struct {
 type Risk struct {
 	Kind    string `json:"kind"`
 	Message string `json:"message"`
+}
+
+// Trash is what a broker reports about deleted topics.
+type Trash struct {
+	// EarlyPurge says when and why a topic was last purged before its time, if that was within a day.
+	EarlyPurge string `json:"early_purge,omitempty"`
+	// LastCopies counts the partitions that the broker leads, and that are in sync only on decommissioned brokers.
+	LastCopies int `json:"last_copies,omitempty"`
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/meta/trash"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
@@ -97,11 +98,16 @@ func (c *Custodian) Retired(p protocol.TopicIDPartition) *log.Log {
 
 // CountRetired returns how many former replicas are still kept, including those that were set aside.
 func (c *Custodian) CountRetired() int {
-	n := len(c.o.Asides())
+	n := 0
+	for _, a := range c.o.Asides() {
+		if topic, _ := c.o.Topic(a.Partition.ID); !trash.IsHiddenName(topic) {
+			n++
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for l, r := range c.replicas {
-		if r.release != nil && l.Err() == nil {
+		if r.release != nil && l.Err() == nil && !trash.IsHiddenName(l.TopicPartition().Topic) {
 			n++
 		}
 	}
@@ -231,6 +237,7 @@ func (c *Custodian) Status() []status.Kept {
 			Error: r.doubt.Error(), FailingMs: time.Since(r.doubtSince).Milliseconds(),
 		})
 	}
+	kept = slices.DeleteFunc(kept, func(k status.Kept) bool { return trash.IsHiddenName(k.Topic) })
 	slices.SortFunc(kept, func(a, b status.Kept) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})

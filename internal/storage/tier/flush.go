@@ -42,7 +42,7 @@ type flush struct {
 // seconds of the call, or when ctx ends. The results are sorted by topic name and partition.
 func (m *Manager) Flush(ctx context.Context, topic string) []FlushResult {
 	m.mu.Lock()
-	now, partitions := time.Now(), m.led(topic)
+	now, partitions := time.Now(), m.ledLive(topic)
 	flushes := make([]*flush, len(partitions))
 	m.uploads.retryAt = time.Time{}
 	for i, p := range partitions {

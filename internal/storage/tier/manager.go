@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/base/async"
+	"ottla/internal/meta/trash"
 	"ottla/internal/storage/diskless/spool"
 	"ottla/internal/storage/rewrite"
 	"ottla/protocol"
@@ -172,4 +173,9 @@ func (m *Manager) led(topic string) []*Partition {
 		}
 	}
 	return list
+}
+
+// ledLive is led without the topics in the trash, which must not fail an operator's command.
+func (m *Manager) ledLive(topic string) []*Partition {
+	return slices.DeleteFunc(m.led(topic), func(p *Partition) bool { return trash.IsHiddenName(p.name.Topic) })
 }

@@ -90,7 +90,7 @@ func (p *Partition) locate(e *catalog.Entry, f Finding) (_ Finding, ok bool) {
 // The results are sorted by topic name and partition.
 func (m *Manager) Verify(ctx context.Context, r VerifyRequest) []VerifyResult {
 	m.mu.Lock()
-	partitions := m.led(r.Topic)
+	partitions := m.ledLive(r.Topic)
 	m.mu.Unlock()
 	partitions = slices.DeleteFunc(partitions, func(p *Partition) bool { return p.name.Partition < r.Partition })
 	slices.SortFunc(partitions, func(a, b *Partition) int { return compareNames(a.name, b.name) })

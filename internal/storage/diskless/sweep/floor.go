@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/trash"
 	"ottla/internal/storage/sabotage"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -54,7 +55,11 @@ func (s *Sweeper) raiseFloor(ctx context.Context) (failure error) {
 	oldest, longest := map[protocol.TopicIDPartition]batch.StorageEpoch{}, hold{epoch: accepted}
 	for p := range partitionsOf(before, before.HasPointers) {
 		h, err := s.oldestPointer(replicas, p, accepted)
-		oldest[p.id], failure = h.epoch, cmp.Or(failure, err)
+		oldest[p.id] = h.epoch
+		if trash.IsHiddenName(p.name.Topic) {
+			continue // its hold ends with its time in the trash, so no operator has to act
+		}
+		failure = cmp.Or(failure, err)
 		if h.epoch < longest.epoch {
 			longest = h
 		}
@@ -69,7 +74,10 @@ func (s *Sweeper) raiseFloor(ctx context.Context) (failure error) {
 		if !asked { // it is newer than the storage epoch
 			floor = accepted
 		} else if _, err := leaders.answer(p.Leader, p); err != nil {
-			floor, failure = 0, cmp.Or(failure, err)
+			floor = 0
+			if !trash.IsHiddenName(p.name.Topic) {
+				failure = cmp.Or(failure, err)
+			}
 		}
 		floors[p.id] = max(floor, s.floors[p.id])
 		lowest = min(lowest, floors[p.id])

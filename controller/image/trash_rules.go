@@ -1,0 +1,72 @@
+package image
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/controller/record"
+	"ottla/internal/base/marker"
+	"ottla/protocol"
+	"ottla/protocol/acl"
+	"ottla/protocol/config"
+)
+
+// Internal configs of the cluster.
+const (
+	trashMark      = "trash.by.default"
+	earlyPurgeName = "trash.early.purge"
+)
+
+// TrashMark returns the record with which a new cluster gets a trash although ottla.trash.ms is not set.
+func TrashMark() *record.Record { return internalConfig(trashMark, "true") }
+
+// TrashMs returns ottla.trash.ms as it is in force with a node's configs. It is 0 if the trash is off.
+func (i *Image) TrashMs(v config.Values) int64 {
+	chosen := v.IsSet(marker.TrashMs) || i.Config(internalScope, "")[trashMark] != ""
+	if !chosen || i.MetadataLevel() < record.LevelOfUndo {
+		return 0
+	}
+	return v.Int(marker.TrashMs)
+}
+
+// EarlyPurgeRecord returns the record that sets LastEarlyPurge.
+func EarlyPurgeRecord(at time.Time, reason string) *record.Record {
+	return internalConfig(earlyPurgeName, fmt.Sprintf("%d %s", at.UnixNano(), reason))
+}
+
+// LastEarlyPurge returns when and why the cluster last purged a topic before its time. reason is empty if it never has.
+func (i *Image) LastEarlyPurge() (at time.Time, reason string) {
+	number, reason, _ := strings.Cut(i.Config(internalScope, "")[earlyPurgeName], " ")
+	ns, _ := strconv.ParseInt(number, 10, 64) // 0 if it is not set
+	return time.Unix(0, ns), reason
+}
+
+// ACLDigest identifies the ACLs that apply to a topic name. It is empty if none does.
+func (i *Image) ACLDigest(topic string) string {
+	patterns := []acl.Pattern{
+		{Resource: protocol.ResourceTopic, Type: acl.Literal, Name: acl.Wildcard},
+		{Resource: protocol.ResourceTopic, Type: acl.Literal, Name: topic},
+	}
+	for n := range len(topic) {
+		patterns = append(patterns, acl.Pattern{Resource: protocol.ResourceTopic, Type: acl.Prefixed, Name: topic[:n+1]})
+	}
+	var entries []acl.Entry
+	for _, p := range patterns {
+		entries = append(entries, i.acls.Entries(p)...)
+	}
+	if len(entries) == 0 {
+		return ""
+	}
+	slices.SortFunc(entries, acl.CompareEntries)
+	var text []byte
+	for _, e := range entries {
+		text = fmt.Appendf(text, "%q %q %d %d\n", e.Principal, e.Host, e.Operation, e.Permission)
+	}
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:])
+}

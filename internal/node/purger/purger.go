@@ -1,0 +1,119 @@
+// Package purger empties the trash: when a topic's time is over, and before a disk of this broker fills.
+package purger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/controller/image"
+	"ottla/internal/base/async"
+	"ottla/internal/base/retry"
+	"ottla/internal/feature"
+	"ottla/internal/meta/report"
+	"ottla/internal/meta/trash"
+	"ottla/protocol"
+)
+
+const (
+	checkInterval = time.Second
+	failurePause  = 10 * time.Second
+	noticeTime    = 24 * time.Hour // for which health mentions an early purge
+)
+
+type purger struct {
+	host    *feature.Host
+	metrics metrics
+	filled  chan struct{} // signals that the trash is not empty
+
+	lastEarlyPurge time.Time // belongs to follow
+}
+
+// Open returns the feature. It starts no goroutine before the first topic is in the trash.
+func Open(h *feature.Host) feature.Feature {
+	p := &purger{host: h, metrics: newMetrics(h.Metrics), filled: make(chan struct{}, 1)}
+	h.RunOnceUsed("trash", p.run, func(img *image.Image, _ *image.Delta) bool { return len(img.Trash()) > 0 })
+	return feature.Feature{Follow: p.follow, Report: p.report}
+}
+
+func (p *purger) follow(img *image.Image, d *image.Delta) {
+	if len(d.Topics) == 0 {
+		return
+	}
+	at, reason := img.LastEarlyPurge()
+	for _, c := range d.Topics {
+		if c.New == nil && c.Old.Trashed != nil && !at.Equal(p.lastEarlyPurge) {
+			p.metrics.purgedEarly.Inc()
+			p.host.Logger.Warn("purged a deleted topic from the trash before its time",
+				"topic", c.Old.Trashed.Name, "topic_id", c.Old.ID.String(), "reason", reason)
+		}
+	}
+	p.lastEarlyPurge = at
+	p.metrics.topics.Set(float64(len(img.Trash())))
+	if len(img.Trash()) > 0 {
+		async.Signal(p.filled)
+	}
+}
+
+func (p *purger) run(ctx context.Context) error {
+	for retry.Sleep(ctx, checkInterval) {
+		img := p.host.Image()
+		if len(img.Trash()) == 0 {
+			select {
+			case <-ctx.Done():
+			case <-p.filled:
+			}
+		} else if err := p.purge(ctx, img); err != nil && ctx.Err() == nil {
+			p.host.Logger.Warn("cannot purge topics from the trash; retrying", "error", err)
+			retry.Sleep(ctx, failurePause)
+		}
+	}
+	return nil
+}
+
+func (p *purger) purge(ctx context.Context, img *image.Image) error {
+	h, all := p.host, img.Trash()
+	expired := all[0].Trashed.Age(time.Now()).Milliseconds() >= img.TrashMs(h.SettingsIn(img))
+	if (expired || len(all) > trash.MaxTopics) && img.FirstUnfenced() == h.ID {
+		if err := h.Decide(ctx, trash.Change{Request: trash.Request{Action: trash.Expire}}.Envelope()); err != nil {
+			return err
+		}
+	}
+	if h.Replicas.Deleting() {
+		return nil
+	}
+	ids := make([]protocol.TopicID, len(all))
+	for n, t := range all {
+		ids[n] = t.ID
+	}
+	for _, id := range h.Logs.Surplus(ids) {
+		change := trash.Change{
+			Request: trash.Request{Action: trash.Purge, ID: id},
+			Reason:  fmt.Sprintf("a disk of node %d was running out of space", h.ID),
+		}
+		if err := h.Decide(ctx, change.Envelope()); err != nil && !errors.Is(err, kerr.UnknownTopicID) {
+			return err // an unknown id means that another broker was first
+		}
+	}
+	return nil
+}
+
+func (p *purger) report(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
+	if at, reason := img.LastEarlyPurge(); reason != "" && time.Since(at) < noticeTime {
+		to.Trash.EarlyPurge = fmt.Sprintf("at %s, because %s", at.UTC().Format(time.RFC3339), reason)
+	}
+	leaving := p.host.SettingsIn(img).List("ottla.decommissioned")
+	stays := func(id protocol.BrokerID) bool { return !slices.Contains(leaving, strconv.Itoa(int(id))) }
+	for _, t := range img.Trash() {
+		for _, state := range t.Partitions {
+			if state.Leader == p.host.ID && !slices.ContainsFunc(state.ISR, stays) {
+				to.Trash.LastCopies++
+			}
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package handlers
+
+// This file hides the trash from all handlers, and answers the requests about it.
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/internal/base/marker"
+	"ottla/internal/meta/trash"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// liveController is the Controller of every handler. Its images lack the topics in the trash.
+type liveController struct{ Controller }
+
+func (c liveController) Image() *image.Image { return c.Controller.Image().Live() }
+
+// withTrashDefault returns a config's definition with the default that this cluster has.
+func withTrashDefault(img *image.Image, d *config.Definition) *config.Definition {
+	if d.Name != marker.TrashMs || img.TrashMs(config.Values{}) > 0 {
+		return d
+	}
+	off := *d
+	off.Default = "0"
+	return &off
+}
+
+// askTrash answers a DescribeCluster that has trash.Tag.
+func (r *request) askTrash(body []byte, resp *kmsg.DescribeClusterResponse) kmsg.Response {
+	respond := func(answer []byte, err error) kmsg.Response {
+		if err != nil {
+			resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
+		} else {
+			resp.UnknownTags.Set(trash.Tag, answer)
+		}
+		return resp
+	}
+	var req trash.Request
+	if err := json.Unmarshal(body, &req); err != nil {
+		return respond(nil, protocol.Errorf(kerr.InvalidRequest, "The request about the trash is malformed: %v.", err))
+	}
+	img := r.Controller.Image().WithTrash()
+	if req.Action == trash.List {
+		return respond(json.Marshal(r.listTrash(img)))
+	}
+	change, err := r.admitTrashChange(img, &req)
+	if err != nil {
+		return respond(nil, err)
+	}
+	audit, client := r.Audit, auditedClient(r.call)
+	return await(r, defaultTimeout, func(done func([]byte, error)) {
+		r.submitTrashChange(req, func(decided kmsg.Response, err error) {
+			if err != nil {
+				audit.Changed(client, "Trash", change, err.Error())
+				done(nil, err)
+				return
+			}
+			audit.Changed(client, "Trash", change, "")
+			done(decided.(*kmsg.EnvelopeResponse).ResponseData, nil)
+		})
+	}, respond)
+}
+
+func (r *request) listTrash(img *image.Image) trash.Answer {
+	answer := trash.Answer{KeepMs: img.TrashMs(r.Settings())}
+	for _, t := range img.Trash() {
+		if was := t.Trashed; r.mayDescribe(protocol.ResourceTopic, was.Name) && r.nameGrantsAccess(img, was) {
+			answer.Topics = append(answer.Topics, trash.Entry{
+				ID: t.ID, Name: was.Name, Partitions: len(t.Partitions), DeletedMs: was.DeletedMs,
+				ExpiresMs: was.DeletedMs + min(answer.KeepMs, math.MaxInt64-was.DeletedMs),
+			})
+		}
+	}
+	return answer
+}
+
+// nameGrantsAccess reports whether the caller's rights on a deleted topic's name count for that topic. With other
+// ACLs, or none, the name may have a new owner, or be open to everyone. A caller who may alter the cluster could
+// grant itself any right.
+func (r *request) nameGrantsAccess(img *image.Image, t *image.Trashed) bool {
+	return r.requesterOf(r.call).permits(protocol.OpAlter, protocol.Cluster) ||
+		(t.ACLDigest != "" && t.ACLDigest == img.ACLDigest(t.Name))
+}
+
+// admitTrashChange authorizes a restore or a purge, fills in the new name, and returns the words for the audit log.
+func (r *request) admitTrashChange(img *image.Image, req *trash.Request) (change string, err error) {
+	caller, t := r.requesterOf(r.call), img.TopicByID(req.ID)
+	require := func(op protocol.Operation, topic, need string) error {
+		on := protocol.Resource{Type: protocol.ResourceTopic, Name: topic}
+		if caller.permits(op, on) || (op != protocol.OpRead && caller.permits(op, protocol.Cluster)) {
+			return nil
+		}
+		r.auditDenial(r.call, op, on)
+		return protocol.Errorf(kerr.TopicAuthorizationFailed, "To %s a topic, you need %s.", req.Action, need)
+	}
+	switch {
+	case req.Action != trash.Restore && req.Action != trash.Purge:
+		return "", protocol.Errorf(kerr.InvalidRequest, "The trash has no action %.40q.", req.Action)
+	case t == nil || t.Trashed == nil:
+		return "", protocol.Errorf(kerr.UnknownTopicID, "The trash has no topic with the id %s.", req.ID)
+	case !r.nameGrantsAccess(img, t.Trashed):
+		r.auditDenial(r.call, protocol.OpAlter, protocol.Cluster)
+		return "", protocol.Errorf(kerr.ClusterAuthorizationFailed, "The topic had no ACLs when it was deleted, or they "+
+			"have changed since. To %s it, you need Alter on the cluster.", req.Action)
+	}
+	name := t.Trashed.Name
+	change = fmt.Sprintf("%s topic %s with id %s", req.Action, name, t.ID)
+	if req.Action == trash.Purge {
+		return change, require(protocol.OpDelete, name, "Delete on its old name")
+	}
+	req.As = cmp.Or(req.As, name)
+	if protocol.ValidateTopicName(req.As) != nil {
+		return "", unknownTopic(req.As)
+	}
+	change += " as " + req.As
+	err = cmp.Or(require(protocol.OpRead, name, "Read on its old name"),
+		require(protocol.OpCreate, req.As, "Create on its new name"))
+	if err == nil && req.RetentionMs != nil {
+		change += fmt.Sprintf(" with retention.ms=%d", *req.RetentionMs)
+	}
+	return change, err
+}
+
+// submitTrashChange refuses, as CreateTopics does, a name that belongs to a mirror's source.
+func (r *request) submitTrashChange(req trash.Request, done func(kmsg.Response, error)) {
+	guard, by := r.guardedController(false), r.caller()
+	submit := func(refused map[string]error) {
+		if err := refused[req.As]; err != nil {
+			done(nil, err)
+			return
+		}
+		guard.Submit(by, trash.Change{Request: req}.Envelope(), done)
+	}
+	if req.Action == trash.Restore && guard.mirrors != nil && guard.copies() {
+		guard.mirrors.CheckNewTopics([]string{req.As}, false, submit)
+		return
+	}
+	submit(nil)
+}
