@@ -15,7 +15,6 @@ import (
 
 	"ottla/group/runtime"
 	"ottla/internal/storage/bucket"
-	"ottla/internal/storage/object"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/sabotage"
 	"ottla/protocol"
@@ -47,9 +46,11 @@ type CollectorOptions struct {
 	KeepUnlisted func() bool
 	// Loss returns image.CatalogLoss, from such an image too. nil means 0.
 	Loss func() protocol.Offset
+	// Backup keeps garbage in the store. nil keeps none.
+	Backup Backup
 	// SweepInterval separates two searches for orphans. 0 means an hour.
 	SweepInterval time.Duration
-	// Go starts a job, which blocks only in calls of Host, Bucket and Owner. nil means a goroutine.
+	// Go starts a job, which blocks only in calls of Host, Bucket, Owner and Backup. nil means a goroutine.
 	Go     func(func())
 	Logger *slog.Logger
 }
@@ -95,7 +96,10 @@ type progress struct {
 	journaled protocol.Offset
 	delayed   []milestone
 	due       protocol.Offset // garbage below it may be deleted
-	deleted   protocol.Offset // no garbage is left below it
+	deleted   protocol.Offset // no garbage is left below it, except what the backup keeps
+
+	kept     int       // objects that are due, and that the backup needs
+	askAgain time.Time // about those
 }
 
 // milestone says since when the shard is known to be committed and journaled up to an offset.
@@ -225,7 +229,7 @@ func (c *Collector) collect(id int32, j *shardJob) error {
 		held = journaled == protocol.NoOffset
 	}
 	c.report(j, s.garbage)
-	if s.garbage == 0 || held || p.due == p.deleted {
+	if s.garbage == 0 || held || !p.mayDelete(time.Now()) {
 		return nil
 	}
 	return c.deleteDue(id, j, s.garbage)
@@ -275,6 +279,10 @@ func (c *Collector) deleteDue(id int32, j *shardJob, garbage int) error {
 	if err != nil {
 		return fmt.Errorf("read %s-%d: %w", Topic, id, err)
 	}
+	keys, err = c.withoutKept(p, keys)
+	if err != nil {
+		return err
+	}
 	for step := range slices.Chunk(keys, stepSize) {
 		if err := c.deleteObjects(id, step); err != nil {
 			return err
@@ -283,6 +291,7 @@ func (c *Collector) deleteDue(id int32, j *shardJob, garbage int) error {
 		c.report(j, garbage)
 	}
 	p.deleted = due
+	p.askAgain = time.Now().Add(min(max(c.o.Delay(), minAskInterval), maxAskInterval))
 	c.report(j, garbage)
 	return nil
 }
@@ -296,10 +305,7 @@ func (c *Collector) deleteObjects(id int32, keys []objectKey) error {
 	if err != nil {
 		return err
 	}
-	names := make([]string, len(doomed))
-	for i, k := range doomed {
-		names[i] = object.Key(k.partition, k.id, k.base)
-	}
+	names := storeKeys(doomed)
 	if len(names) > 0 {
 		// An object that is kept becomes unlisted, and a later sweep finds it again.
 		if err := c.o.Bucket.Delete(c.ctx, names); errors.Is(err, bucket.ErrKept) {

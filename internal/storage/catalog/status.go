@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // Status describes a collector's work.
@@ -14,7 +15,7 @@ type Status struct {
 // ShardStatus describes the garbage of one shard.
 type ShardStatus struct {
 	Shard   int32
-	Garbage int   // objects that wait for deletion
+	Garbage int   // objects that wait for deletion, without those that the backup keeps
 	Waiting Wait  // what the oldest of them waits for; empty if there is none
 	Err     error // why the latest attempt failed, or nil
 }
@@ -50,13 +51,14 @@ func (c *Collector) Status() Status {
 
 // report publishes the progress of a shard's running job.
 func (c *Collector) report(j *shardJob, garbage int) {
+	garbage = max(garbage-j.progress.kept, 0)
 	waiting := WaitJournal
 	switch p := &j.progress; {
 	case garbage == 0:
 		waiting = ""
-	case p.due > p.deleted:
+	case p.due > p.deleted && p.mayDelete(time.Now()):
 		waiting = WaitStore
-	case len(p.delayed) > 0:
+	case p.due > p.deleted || len(p.delayed) > 0:
 		waiting = WaitDelay
 	}
 	c.mu.Lock()

@@ -40,7 +40,7 @@ func (a *Archive) Newest(ctx context.Context) (*Moment, error) {
 	return a.ByID(ctx, a.Window().NewestID)
 }
 
-// At returns the last moment at or before t. For a time outside the window it returns ErrNoMoment, and names the window.
+// At returns the last moment at or before t. Outside the window it returns ErrNoMoment, and names the window.
 func (a *Archive) At(ctx context.Context, t time.Time) (*Moment, error) {
 	var best stepInfo
 	inWindow := false
@@ -111,7 +111,7 @@ func (m *Moment) Metadata(ctx context.Context) (*journal.Metadata, error) {
 	return metadata, asDamage(err)
 }
 
-// Verify reads the metadata and every batch of the moment, also from range objects, and returns the size of the batches.
+// Verify reads the metadata and every batch of the moment, also from range objects, and returns their size.
 func (m *Moment) Verify(ctx context.Context) (size int64, _ error) {
 	if _, err := m.Metadata(ctx); err != nil {
 		return 0, err

@@ -128,7 +128,8 @@ func (p *pass) checkKeptRanges(ctx context.Context) error {
 	return err
 }
 
-// heal records the damage of the objects that l lists, and makes later steps independent of them. The caller holds turn.
+// heal records the damage of the objects that l lists, and makes later steps independent of them.
+// The caller holds turn.
 func (p *pass) heal(l *ledger) {
 	known := l.damage
 	l.damage = map[string]string{}

@@ -3,16 +3,13 @@ package archive
 // This file keeps the range objects that moments need from the catalog's deletions.
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
-	"ottla/protocol"
 )
 
 // maxRoundTime is far more than passes between a leader's reading of its entry and the step that records it.
@@ -73,10 +70,7 @@ func (k *Keeper) Needed(ctx context.Context, keys []string) ([]bool, error) {
 func (l *ledger) refersTo(key string) bool {
 	partition, id, base, _ := object.ParseKey(key)
 	refs := l.objects[partition]
-	i, _ := slices.BinarySearchFunc(refs, base, func(r reference, base protocol.Offset) int {
-		return cmp.Compare(r.Base, base)
-	})
-	for ; i < len(refs) && refs[i].Base == base; i++ {
+	for i := refs.countBelow(base); i < len(refs) && refs[i].Base == base; i++ {
 		if refs[i].ID == id {
 			return true
 		}

@@ -119,7 +119,9 @@ func (l *ledger) fillEntry(p protocol.TopicIDPartition) {
 
 // upTo returns the steps that make the snapshot after a step: from the latest full one on.
 func (l *ledger) upTo(id StepID) []stepInfo {
-	last, found := slices.BinarySearchFunc(l.steps, id, func(s stepInfo, id StepID) int { return cmp.Compare(s.id, id) })
+	last, found := slices.BinarySearchFunc(l.steps, id, func(s stepInfo, id StepID) int {
+		return cmp.Compare(s.id, id)
+	})
 	if !found {
 		return nil
 	}

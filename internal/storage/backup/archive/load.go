@@ -25,7 +25,7 @@ func load(ctx context.Context, b bucket.Bucket, known *ledger) (_ *ledger, conte
 		}
 		newest := slices.IndexFunc(heads, func(h listedHead) bool { return h.revision > 0 })
 		if newest < 0 {
-			return emptyLedger(), false, nil
+			return emptyLedger(), len(heads) > 0, nil
 		}
 		l := known
 		if l == nil || l.head != heads[newest].head {
@@ -56,7 +56,8 @@ func readCheckpoint(ctx context.Context, b bucket.Bucket, heads []listedHead) (l
 			return l, err
 		}
 	}
-	return nil, fmt.Errorf("%w; put it back, or delete %s from the store to begin a new backup", asDamage(err), KeyPrefix)
+	return nil, fmt.Errorf("%w; put it back, or delete %s from the store to begin a new backup",
+		asDamage(err), KeyPrefix)
 }
 
 // catchUp returns the ledger with the steps that the store has after it, up to the first that is missing or corrupt.

@@ -133,7 +133,9 @@ func (p *pass) nextLedger() *ledger {
 	l.packs = packs
 	for partition, refs := range l.objects {
 		refs = refs.foldMerges(func(r object.Range) bool { return p.readable[object.Key(partition, r.ID, r.Base)] })
-		l.objects[partition] = slices.DeleteFunc(refs, func(r reference) bool { return r.dropped != 0 && r.dropped <= p.baseID })
+		l.objects[partition] = slices.DeleteFunc(refs, func(r reference) bool {
+			return r.dropped != 0 && r.dropped <= p.baseID
+		})
 	}
 	maps.DeleteFunc(l.objects, func(_ protocol.TopicIDPartition, refs references) bool { return len(refs) == 0 })
 	p.heal(l)

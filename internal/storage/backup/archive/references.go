@@ -5,6 +5,7 @@ package archive
 import (
 	"cmp"
 	"slices"
+	"sort"
 
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
@@ -98,20 +99,43 @@ func (refs references) without(drop func(reference) bool) references {
 
 // cover returns accepted objects that have the offsets from from on without a gap, and whether they reach up to next.
 func (refs references) cover(from, next protocol.Offset, accept func(*reference) bool) (ranges []object.Range, _ bool) {
-	for i := 0; i < len(refs) && from < next && refs[i].Base <= from; i++ {
-		if r := &refs[i]; from < r.Next && accept(r) {
-			ranges = append(ranges, r.Range)
-			from = r.Next
+	for from < next {
+		r := refs.find(from, accept)
+		if r == nil {
+			return ranges, false
+		}
+		ranges = append(ranges, r.Range)
+		from = r.Next
+	}
+	return ranges, true
+}
+
+// find returns an accepted object that has an offset, or nil.
+func (refs references) find(offset protocol.Offset, accept func(*reference) bool) *reference {
+	for i := refs.countBelow(offset+1) - 1; i >= 0; i-- {
+		switch r := &refs[i]; {
+		case !accept(r):
+		case offset < r.Next:
+			return r
+		case r.dropped == 0: // only an object that has replaced this one could reach further
+			return nil
 		}
 	}
-	return ranges, from >= next
+	return nil
+}
+
+// countBelow returns how many objects begin below an offset.
+func (refs references) countBelow(offset protocol.Offset) int {
+	return sort.Search(len(refs), func(i int) bool { return refs[i].Base >= offset })
 }
 
 // entryAt returns the entry of a moment: the listed objects that end within the position.
 func (refs references) entryAt(id StepID, position Position) *catalog.Entry {
 	e := *position.Entry
 	end := min(e.End, position.End)
-	e.Ranges = slices.DeleteFunc(refs.listedAt(id), func(r object.Range) bool { return r.Next > end || r.Next <= e.Start })
+	e.Ranges = slices.DeleteFunc(refs.listedAt(id), func(r object.Range) bool {
+		return r.Next <= e.Start || r.Next > end
+	})
 	if n := len(e.Ranges); n > 0 {
 		e.End, e.LastEpoch = e.Ranges[n-1].Next, e.Ranges[n-1].LastEpoch
 	} else if e.Start < e.End || e.End > end {
@@ -138,7 +162,7 @@ func (refs references) foldMerges(readable func(object.Range) bool) references {
 			for _, k := range droppedIn[pending[0]] {
 				source := &refs[k]
 				inside := source.chain == merged.chain && merged.Base <= source.Base && source.Next <= merged.Next
-				if inside && readable(merged.Range) {
+				if k != i && source.pristine && inside && readable(merged.Range) {
 					pending = append(pending, source.added)
 					merged.added = min(merged.added, source.added)
 					*source = reference{}

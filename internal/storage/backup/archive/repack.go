@@ -61,8 +61,9 @@ func (p *pass) liveRuns(ctx context.Context, pack Pack, runs []storedRun) (live 
 	if err := p.tryRanges(ctx, slices.Concat(standIns...)); err != nil {
 		return nil, err
 	}
+	isLost := func(o rangeRead) bool { return !p.readable[o.key()] }
 	for i, r := range runs {
-		if standIns[i] == nil || slices.ContainsFunc(standIns[i], func(o rangeRead) bool { return !p.readable[o.key()] }) {
+		if standIns[i] == nil || slices.ContainsFunc(standIns[i], isLost) {
 			live = append(live, r)
 		}
 	}

@@ -30,7 +30,8 @@ type replay struct {
 func (m *Moment) Replay(ctx context.Context, from map[protocol.TopicIDPartition]protocol.Offset,
 	visit func(protocol.TopicIDPartition, []byte) error,
 ) error {
-	r := replay{Moment: m, ledger: m.archive.ledger, next: map[protocol.TopicIDPartition]protocol.Offset{}, visit: visit}
+	r := replay{Moment: m, ledger: m.archive.ledger, visit: visit}
+	r.next = map[protocol.TopicIDPartition]protocol.Offset{}
 	for p, offset := range from {
 		position, exists := m.Positions[p]
 		if !exists {
@@ -67,9 +68,10 @@ func (r *replay) reach(p protocol.TopicIDPartition, offset protocol.Offset) {
 }
 
 func (r *replay) run(ctx context.Context) error {
+	isListed := func(ref *reference) bool { return ref.isListedAt(r.ID) }
 	var listed []rangeRead
 	for _, p := range slices.SortedFunc(maps.Keys(r.next), comparePartitions) {
-		listed = append(listed, r.cover(p, r.Positions[p].End, func(ref *reference) bool { return ref.isListedAt(r.ID) })...)
+		listed = append(listed, r.cover(p, r.Positions[p].End, isListed)...)
 	}
 	if err := r.readRanges(ctx, listed); err != nil {
 		return err
@@ -90,8 +92,8 @@ func (r *replay) run(ctx context.Context) error {
 func isPristine(r *reference) bool { return r.pristine }
 
 func (r *replay) gap(ctx context.Context, p protocol.TopicIDPartition) error {
-	partition := describe(p)
-	if metadata, err := r.Metadata(ctx); err == nil && metadata.Image.TopicByID(p.ID) != nil { // otherwise the id must do
+	partition := describe(p) // must do if the image is damaged too
+	if metadata, err := r.Metadata(ctx); err == nil && metadata.Image.TopicByID(p.ID) != nil {
 		partition = fmt.Sprintf("%s-%d", metadata.Image.TopicByID(p.ID).Name, p.Partition)
 	}
 	cause := cmp.Or(r.damage, errors.New("no object has it"))
@@ -159,7 +161,7 @@ func (r *replay) deliver(p protocol.TopicIDPartition, batches []byte, upTo proto
 	for ; end < len(batches); end += h.Size() {
 		rest := batches[end:]
 		if batch.ParseHeader(rest, &h) != nil || h.Size() > len(rest) || !batch.CheckCRC(rest[:h.Size()]) {
-			return fmt.Errorf("%w: %s has a corrupt batch between offsets %d and %d", ErrDamaged, describe(p), next, upTo)
+			return fmt.Errorf("%w: %s has a corrupt batch in offsets %d to %d", ErrDamaged, describe(p), next, upTo-1)
 		}
 		if h.NextOffset() > r.Positions[p].End {
 			break

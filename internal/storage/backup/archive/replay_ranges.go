@@ -25,11 +25,12 @@ type blockRead struct {
 }
 
 // cover returns the accepted objects that continue a partition towards an offset.
-func (r *replay) cover(p protocol.TopicIDPartition, to protocol.Offset, accept func(*reference) bool) (all []rangeRead) {
+func (r *replay) cover(p protocol.TopicIDPartition, to protocol.Offset, accept func(*reference) bool) []rangeRead {
 	chain := r.Positions[p].Chain
 	ranges, _ := r.ledger.objects[p].cover(r.next[p], to, func(ref *reference) bool {
 		return ref.chain == chain && accept(ref)
 	})
+	var all []rangeRead
 	for _, found := range ranges {
 		all = append(all, rangeRead{found, p, r.next[p]})
 	}

@@ -91,7 +91,15 @@ func (s *Series) claim(ctx context.Context) (*ledger, error) {
 		return nil, err
 	}
 	l, _, err := load(ctx, s.o.Bucket, known)
-	return l, err
+	if err != nil || l.head.revision > 0 {
+		return l, err
+	}
+	// What is left of a backup without any checkpoint must count as orphans of earlier steps.
+	return l, bucket.Each(ctx, s.o.Bucket, KeyPrefix, func(info bucket.Info) {
+		if n, ok := parseName(info.Key); ok {
+			l.last = max(l.last, n.step)
+		}
+	})
 }
 
 // State returns where the newest step has ended.
