@@ -121,7 +121,8 @@ func newStorageFlush(to *connection) *cobra.Command {
 		Long: `Upload the records of one tiered topic or of all, and then the journal, which holds the metadata,
 the committed offsets and the positions of queues. Afterwards "ottla cluster restore" recovers all
 that these topics held when the command began. Topics that are not tiered are named in a warning.
-At last read the store as a restore would, and fail if that would refuse.
+At last read the store as a restore would, and fail if that would refuse. With ottla.backup.enable,
+the command ends with a new moment of the backup, which has every topic.
 
 Before the journal, commit the Iceberg table of that topic or of all. A table then has every record
 that a read_committed consumer could read when the command began.
@@ -176,6 +177,9 @@ func printFlush(c *cobra.Command, out *output, result *storageadmin.StorageFlush
 	}
 	if len(result.Problems) == 0 {
 		fmt.Fprintf(c.OutOrStdout(), "flushed %s and the journal\n", flushed)
+	}
+	if !result.BackupMoment.IsZero() {
+		fmt.Fprintf(c.OutOrStdout(), "the backup has all topics as of %s\n", admin.FormatMoment(result.BackupMoment))
 	}
 	return nil
 }

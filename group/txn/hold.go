@@ -14,6 +14,9 @@ import (
 	"ottla/protocol"
 )
 
+// stuckAfter is the age of a commit whose markers are not worth holding other commits for.
+const stuckAfter = 2 * time.Second
+
 // commitHold parks the decisions to commit. Aborts go on, because a restore aborts what it finds open.
 type commitHold struct {
 	mu      sync.Mutex
@@ -59,14 +62,18 @@ func (c *Coordinator) HoldCommits(lease time.Duration) (release func() (lasted b
 }
 
 // AwaitCommits waits until the markers of all decided commits are committed, and returns the number of shards for
-// which that holds. It fails at once if a shard is not loaded.
+// which that holds. It fails at once if a shard is not loaded, or a commit has been waiting for stuckAfter.
 func (c *Coordinator) AwaitCommits(ctx context.Context) (shards int, _ error) {
 	backoff := retry.Backoff{First: 500 * time.Microsecond, Max: 4 * time.Millisecond}
 	for {
 		var read, committing int
-		count := func(_ int32, s *Shard, _ protocol.Offset, _ time.Time) {
+		var stuck bool
+		count := func(_ int32, s *Shard, _ protocol.Offset, now time.Time) {
 			read++
 			committing += s.committing.Get()
+			for _, e := range s.endings {
+				stuck = stuck || (e.of.commits() && now.Sub(time.UnixMilli(e.of.updatedMs)) > stuckAfter)
+			}
 		}
 		if err := async.AwaitError(ctx, func(done func(error)) { c.shards.ReadAll(count, done) }); err != nil {
 			return 0, err
@@ -74,8 +81,8 @@ func (c *Coordinator) AwaitCommits(ctx context.Context) (shards int, _ error) {
 		if committing == 0 {
 			return read, nil
 		}
-		if !backoff.Wait(ctx) {
-			return 0, fmt.Errorf("%d committed transactions still lack markers: %w", committing, ctx.Err())
+		if stuck || !backoff.Wait(ctx) {
+			return 0, fmt.Errorf("%d committed transactions still lack markers; `ottla txn list` shows them", committing)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/status"
@@ -203,11 +204,16 @@ func (s *Service) AdoptConfigured(ctx context.Context) error {
 	})
 }
 
+// wantsStore reports whether the settings need a store although no request passes Adopt.
+func wantsStore(v config.Values) bool {
+	return v.Bool(config.NewTopicsDiskless) || v.Bool(marker.BackupEnable)
+}
+
 var errNotYet = errors.New("the metadata is about to change")
 
 // adoptConfigured makes one attempt. current is the newest ottla.storage.id.
 func (s *Service) adoptConfigured(ctx context.Context, current string) error {
-	if s.o.Store.o.Default && !s.o.Settings().Bool(config.NewTopicsDiskless) {
+	if s.o.Store.o.Default && !wantsStore(s.o.Settings()) {
 		if current == "" {
 			s.o.Store.forgetRefusal() // of an attempt while it was set
 		}

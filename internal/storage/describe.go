@@ -22,6 +22,7 @@ func (s *Service) describe(topic string) *status.Broker {
 	b := &status.Broker{URL: s.o.Store.url, InUse: img.StorageID() != "", Store: s.o.Store.describe()}
 	b.Disabled, b.DefaultDirectory = s.checkAllowed() != nil, s.o.Store.o.Default
 	b.DeletionWarning = s.o.Store.o.Config.DeletionWarning()
+	b.Backup = s.o.Backup.Status()
 	if b.InUse {
 		b.Diskless.Writes = s.o.Writer.Status()
 		b.Diskless.Reads = s.o.Shared.Status()

@@ -12,10 +12,12 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/group/txn"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/task"
 	"ottla/internal/feature"
 	"ottla/internal/iceberg"
 	"ottla/internal/meta/report"
+	"ottla/internal/storage/backup"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
@@ -25,7 +27,6 @@ import (
 	"ottla/internal/storage/safeguard"
 	"ottla/internal/storage/tier"
 	"ottla/protocol"
-	"ottla/protocol/config"
 	"ottla/protocol/handlers"
 	"ottla/replica"
 )
@@ -52,10 +53,12 @@ type Parts struct {
 	custody  custodyParts
 	shared   *shared.Cache
 	follower *tier.FollowerReader
+	backup   *backup.Backup
 
 	Uploads  *task.Optional // the uploader and the cache
 	Journal  *task.Optional
 	adoption *task.Optional
+	backups  *task.Optional
 }
 
 // Prepare refuses settings of the store that cannot work. It does no I/O. dial is nil for the system's network.
@@ -121,6 +124,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	})
 	s.Tier.RegisterMetrics(s.Metrics)
 	s.custody.repairs.Tier = s.Tier
+	s.openBackup(j, transactions)
 	leaders := s.openZones(cache)
 	tableService, err := tables.Open(iceberg.Store{
 		Config: s.bucket, Bucket: s.Store.Bucket, Guarded: s.objects, Owner: s.Store,
@@ -130,7 +134,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	}
 	s.Service = NewService(Options{
 		Broker: s.ID, Cluster: cluster, Tables: tableService, Shared: s.shared, Writer: s.Writer,
-		Sweeper: s.openSweeper(j), Logger: s.Logger, Custodian: s.custody.Custodian,
+		Sweeper: s.openSweeper(j), Logger: s.Logger, Custodian: s.custody.Custodian, Backup: s.backup,
 		Store: s.Store, Tier: s.Tier, Journal: j, Collector: objects.collector, Settings: s.Settings,
 	})
 	s.Journal = task.NewOptional("journal", s.Failure, s.journalAndWatch(j, cluster))
@@ -154,7 +158,9 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 			cache.SetLimits(cacheBytes, s.SettingsIn(img).Int("remote.log.manager.fetch.max.bytes.per.second"))
 			s.Uploads.Want()
 			s.Journal.Want()
-		} else if s.SettingsIn(img).Bool(config.NewTopicsDiskless) {
+			s.backups.Want()
+			s.backup.Follow()
+		} else if wantsStore(s.SettingsIn(img)) {
 			s.adoption.Want()
 		}
 	}
@@ -167,6 +173,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 		},
 		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
 			to.HasStore, to.CutOff = namesStore || img.StorageID() != "", img.CutOff(broker)
+			to.HasStore = to.HasStore || s.SettingsIn(img).Bool(marker.BackupEnable)
 			feature.ReportLoadFailures(to, objects.metrics.LoadFailures())
 		},
 	}, nil
@@ -194,7 +201,8 @@ func (s *Parts) lead(l *replica.TieredLeader) replica.Remote {
 // CheckStore implements membership.Options.CheckStore.
 func (s *Parts) CheckStore(ctx context.Context, id string) error {
 	if !s.Static().Bool("remote.log.storage.system.enable") {
-		return errors.New("remote.log.storage.system.enable is false, but the cluster has tiered topics or tables")
+		return errors.New("remote.log.storage.system.enable is false, but the cluster has tiered topics or tables, " +
+			"or a backup")
 	}
 	return s.Store.CheckBeforeRegistering(ctx, id)
 }
@@ -204,6 +212,8 @@ func (s *Parts) CheckStore(ctx context.Context, id string) error {
 func (s *Parts) startJournal(context.Context) error {
 	s.Journal.Allow()
 	s.OnClose(func(context.Context) error { return s.Journal.Stop() })
+	s.backups.Allow()
+	s.OnClose(s.stopBackup)
 	s.OnClose(s.drainWriter)
 	if s.Static().String(URLKey) != "" {
 		s.adoption.Want()

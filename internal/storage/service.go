@@ -14,6 +14,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/iceberg"
+	"ottla/internal/storage/backup"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/custody"
 	"ottla/internal/storage/diskless/shared"
@@ -49,6 +50,7 @@ type Options struct {
 
 	Sweeper   *sweep.Sweeper
 	Custodian *custody.Custodian
+	Backup    *backup.Backup
 }
 
 const (
@@ -193,6 +195,8 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		err = s.o.Tables.Drop(ctx, r.Topic)
 	case status.FlushJournal:
 		err = s.flushJournal(ctx)
+	case status.FlushBackup:
+		resp.Moment, err = s.o.Backup.Flush(ctx)
 	case status.PreviewLoss:
 		resp.Outlooks, err = s.previewLoss(ctx, r.Topic)
 	case status.VerifyJournal:

@@ -254,7 +254,8 @@ func (s *Store) CheckBeforeRegistering(ctx context.Context, id string) error {
 			"the URL that they have had, and follow `ottla cluster health`", s.wrong(errNoID))
 	}
 	if err != nil {
-		return fmt.Errorf("the cluster has tiered topics or tables, so every broker must see its object store: %w", err)
+		return fmt.Errorf("the cluster has tiered topics or tables, or a backup, "+
+			"so every broker must see its object store: %w", err)
 	}
 	s.checkSuperseded(ctx, ownerCheckTimeout)
 	return nil

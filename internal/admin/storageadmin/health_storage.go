@@ -33,12 +33,12 @@ const (
 // StorageKinds are in the order of severity.
 var StorageKinds = []string{
 	KindStoreFailing, KindDisklessFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue,
-	KindJournalDamaged,
+	KindJournalDamaged, KindBackupDamaged, KindBackupStale,
 	KindJournalStale, KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
 	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSweepBehind,
 	KindSecretsOmitted, KindObjectsSpared,
 	KindTableSkipped, KindTableRewound, KindTableForgotten, KindTableRejected, KindTableConflict, KindTableRenamed,
-	KindRecordsLost, KindRecordsKept, KindCheckFailing,
+	KindRecordsLost, KindRecordsKept, KindCheckFailing, KindBackupLocal, KindBackupGap,
 }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.
@@ -92,9 +92,10 @@ func (s storageSurvey) add(c storageCause, node int32, detail string, partitions
 }
 
 // storageFindings returns one finding for each cause, the most severe first.
-func storageFindings(answers []storageAnswer) (findings []admin.Finding) {
+func storageFindings(answers []storageAnswer) []admin.Finding {
 	s := storageSurvey{}
 	s.addOtherCopy(answers)
+	s.addBackup(answers)
 	for _, a := range answers {
 		if a.Broker == nil {
 			continue
@@ -107,6 +108,10 @@ func storageFindings(answers []storageAnswer) (findings []admin.Finding) {
 			s.addPartition(a.node, &a.Broker.Partitions[i], storeFails(a.Broker))
 		}
 	}
+	return append(s.findings(), differingSettings(answers)...)
+}
+
+func (s storageSurvey) findings() (findings []admin.Finding) {
 	for _, c := range slices.SortedFunc(maps.Keys(s), func(a, b storageCause) int {
 		return cmp.Or(cmp.Compare(slices.Index(StorageKinds, a.kind), slices.Index(StorageKinds, b.kind)),
 			cmp.Compare(a.what, b.what))
@@ -128,7 +133,7 @@ func storageFindings(answers []storageAnswer) (findings []admin.Finding) {
 		f.Message += ". " + c.advice
 		findings = append(findings, f)
 	}
-	return append(findings, differingSettings(answers)...)
+	return findings
 }
 
 const checkStoreAdvice = "Run `ottla storage check`"

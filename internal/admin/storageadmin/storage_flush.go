@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -20,6 +21,8 @@ type StorageFlush struct {
 	Partitions     []FlushedPartition `json:"partitions"`
 	Tables         []FlushedTable     `json:"tables"`
 	JournalFlushed bool               `json:"journal_flushed"`
+	// BackupMoment is the moment of the backup that has all that was flushed. It is zero without one.
+	BackupMoment time.Time `json:"backup_moment,omitzero"`
 	// Untiered lists the topics whose records a restore would lack. It is empty if a topic was named.
 	Untiered []string `json:"untiered_topics"`
 	Warnings []string `json:"warnings"`
@@ -84,6 +87,11 @@ func FlushStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageFl
 		}
 		p.Topic, p.Partition, p.Problem = tp.Topic, tp.Partition, r.outcomes[tp].problem
 		result.Partitions = append(result.Partitions, p)
+	}
+	if result.BackupMoment, err = flushBackup(ctx, cl, r.layout.live); err != nil {
+		result.Problems = append(result.Problems, "the backup has no new moment: "+withoutObjectKeys(err.Error()))
+	} else if !result.BackupMoment.IsZero() {
+		result.Untiered = []string{}
 	}
 	if n := len(result.Untiered); n > 0 {
 		result.Warnings = append(result.Warnings, fmt.Sprintf("a restore would have no records of %s without tiering: %s",

@@ -31,6 +31,8 @@ type StorageStatus struct {
 	Missing     []string `json:"missing"` // why the result is incomplete, one line for each cause
 	// Unused says why no store has anything of the cluster or the named topic, and how to begin. It is empty otherwise.
 	Unused []string `json:"unused"`
+	// Backup is nil if the cluster has none, and in the status of one topic.
+	Backup *status.Backup `json:"backup,omitempty"`
 }
 
 // Bytes is the size of the listed partitions, tables and shared objects in the store.
@@ -104,6 +106,9 @@ func DescribeStoredTopic(ctx context.Context, cl *kgo.Client, topic string) (*St
 func mergeStorage(ctx context.Context, cl *kgo.Client, topic string, t *storageLayout,
 	answers []storageAnswer) *StorageStatus {
 	s := &StorageStatus{Partitions: []TieredPartition{}, Warnings: t.downWarnings(), Unused: []string{}}
+	if topic == "" {
+		s.Backup = mergeBackup(answers)
+	}
 	var silent admin.Causes[int32]
 	failures := map[int32]error{}
 	for _, a := range answers {

@@ -3,6 +3,8 @@
 // A reader ignores fields that it does not know.
 package status
 
+import "time"
+
 // Op is the kind of a Request.
 type Op string
 
@@ -40,7 +42,7 @@ const (
 func (op Op) Slow() bool {
 	switch op {
 	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, VerifyJournal, Inspect, Reclaim, Release, PreviewLoss,
-		AcceptLoss:
+		FlushBackup, AcceptLoss:
 		return true
 	}
 	return false
@@ -82,6 +84,8 @@ type Response struct {
 	Repaired string   `json:"repaired,omitempty"` // VerifyJournal: what the broker has found and written again
 	Damage   []string `json:"damage,omitempty"`   // Inspect: why a restore would refuse
 
+	Moment time.Time `json:"moment,omitzero"` // FlushBackup
+
 	LocalStarts []ReplicaStart `json:"local_starts,omitempty"`
 
 	// History answers TellHistory. It is nil if the broker has not read the store yet, or does not know the sender.
@@ -107,6 +111,7 @@ type Broker struct {
 	Partitions []Partition `json:"partitions,omitempty"` // the tiered partitions that it leads
 	Diskless   Diskless    `json:"diskless,omitzero"`
 	Custody    Custody     `json:"custody,omitzero"`
+	Backup     *Backup     `json:"backup,omitempty"`
 
 	Tables          []Table          `json:"tables,omitempty"`           // that it commits
 	ClusterTables   int              `json:"cluster_tables,omitempty"`   // of all topics and committers

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/base/async"
 	"ottla/internal/meta/trash"
+	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/spool"
 	"ottla/internal/storage/rewrite"
 	"ottla/protocol"
@@ -178,4 +179,18 @@ func (m *Manager) led(topic string) []*Partition {
 // ledLive is led without the topics in the trash, which must not fail an operator's command.
 func (m *Manager) ledLive(topic string) []*Partition {
 	return slices.DeleteFunc(m.led(topic), func(p *Partition) bool { return trash.IsHiddenName(p.name.Topic) })
+}
+
+// Entries returns the catalog entries that agree with the logs of this broker's leaders. The caller must not change
+// them. A partition's pointer stays the same until its entry changes.
+func (m *Manager) Entries() map[protocol.TopicIDPartition]*catalog.Entry {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	entries := map[protocol.TopicIDPartition]*catalog.Entry{}
+	for _, p := range m.partitions {
+		if p.reconciled() {
+			entries[p.lead.Partition] = p.entry.Load()
+		}
+	}
+	return entries
 }

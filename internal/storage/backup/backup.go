@@ -1,0 +1,205 @@
+// Package backup takes the continuous backup. One coordinator has the leaders cut their logs at a consistent moment
+// and copy what is new. The package archive keeps the result in the store. DESIGN.md has the invariants.
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/group/txn"
+	"ottla/internal/base/async"
+	"ottla/internal/base/marker"
+	"ottla/internal/storage/backup/archive"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/status"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/replica"
+)
+
+// stopTime bounds how long a stopping broker waits for a last moment.
+const stopTime = 3 * time.Second
+
+// Options are the arguments of New. Only Pinned is optional.
+type Options struct {
+	Broker         protocol.BrokerID
+	Archive        archive.Options
+	InLogDirectory bool // see status.Backup
+	Logger         *slog.Logger
+
+	// Image returns the newest metadata that any part of this broker has acted on.
+	Image func() *image.Image
+	// CatchUp returns once Image has all that was committed before the call.
+	CatchUp    func(context.Context) error
+	SettingsIn func(*image.Image) config.Values
+	Safeguards map[string]string // the static settings that a restore must know
+	// Call runs Serve on another broker.
+	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
+	// Pinned returns the moments that running restores read.
+	Pinned func(*image.Image) []archive.StepID
+
+	Replicas     *replica.Manager
+	Transactions *txn.Router
+	Entries      func() map[protocol.TopicIDPartition]*catalog.Entry // see tier.Manager.Entries
+	Resolver     log.Resolver
+}
+
+// Backup is one broker's part in the backup: a leader, and at times the coordinator.
+type Backup struct {
+	o       Options
+	changed chan struct{}   // has a value if the metadata has changed
+	flushes chan chan error // a coordinator receives them between two rounds
+
+	mu      sync.Mutex
+	session *session      // with the coordinator that has called last
+	known   status.Backup // as that coordinator has told it
+}
+
+// New returns a Backup without goroutines.
+func New(o Options) *Backup {
+	return &Backup{o: o, changed: make(chan struct{}, 1), flushes: make(chan chan error)}
+}
+
+// Follow must be called for each new image. It does not block.
+func (b *Backup) Follow() { async.Signal(b.changed) }
+
+// policy returns this broker's settings.
+func (b *Backup) policy() archive.Policy {
+	v := b.o.SettingsIn(b.o.Image())
+	v.DynamicBroker = nil
+	return archive.Policy{Enabled: v.Bool(marker.BackupEnable), Retention: v.Millis(marker.BackupRetentionMs)}
+}
+
+func (b *Backup) interval() time.Duration {
+	return b.o.SettingsIn(b.o.Image()).Millis("ottla.storage.journal.interval.ms")
+}
+
+// obstacle returns why the cluster can have no backup, or nil.
+func obstacle(img *image.Image) error {
+	if level := img.MetadataLevel(); level < record.LevelOfUndo {
+		return fmt.Errorf("the backup requires level %d of %s, but the cluster is at level %d; "+
+			"upgrade all nodes, then run `ottla cluster finalize`", record.LevelOfUndo, record.Feature, level)
+	}
+	if img.StorageID() == "" {
+		return errors.New("the cluster has no object store that all brokers see; `ottla storage check` names the cause")
+	}
+	return nil
+}
+
+// role is what the metadata asks of this broker.
+type role struct{ coordinates, enabled bool }
+
+func (b *Backup) role() role {
+	img := b.o.Image()
+	return role{coordinates: img.FirstWithStore() == b.o.Broker && obstacle(img) == nil, enabled: b.policy().Enabled}
+}
+
+// Run coordinates the backup whenever that is this broker's job, until ctx ends. It reports failures through Status
+// and the log, and always returns nil.
+func (b *Backup) Run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		current := b.role()
+		term, end := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		if current.coordinates {
+			running.Go(func() { (&coordinator{Backup: b}).run(term) })
+		}
+		for ctx.Err() == nil && b.role() == current {
+			select {
+			case <-b.changed:
+			case <-ctx.Done():
+			}
+		}
+		end()
+		running.Wait()
+	}
+	b.update(func(s *status.Backup) { *s = status.Backup{} }) // the cluster may have given the store up
+	return nil
+}
+
+func (b *Backup) update(change func(*status.Backup)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	change(&b.known)
+}
+
+func (b *Backup) lastKnown() status.Backup {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.known
+}
+
+// Status returns nil if the backup is off, and the store is not known to have one. It does no I/O.
+func (b *Backup) Status() *status.Backup {
+	img, policy, s := b.o.Image(), b.policy(), b.lastKnown()
+	if !policy.Enabled && (s.Window == nil || s.Window.Bytes == 0) {
+		return nil
+	}
+	s.Enabled, s.RetentionMs = policy.Enabled, policy.Retention.Milliseconds()
+	s.Coordinator, s.InLogDirectory = int32(img.FirstWithStore()), b.o.InLogDirectory
+	if s.Window != nil && s.Window.Moments > 0 {
+		s.AgeMs = new(max(0, time.Since(s.Window.Newest).Milliseconds()))
+	}
+	if err := obstacle(img); err != nil {
+		s.Waiting, s.Failing = err.Error(), true
+	}
+	return &s
+}
+
+// Flush returns the time of a moment that has all that was acknowledged before the call. It waits for a copy that
+// takes several rounds, and fails with the first round that meets a fault.
+func (b *Backup) Flush(ctx context.Context) (time.Time, error) {
+	img := b.o.Image()
+	if err := obstacle(img); err != nil {
+		return time.Time{}, err
+	}
+	resp, err := b.call(ctx, img.FirstWithStore(), request{Op: opFlush}, CallTime)
+	return resp.Moment, err
+}
+
+// FlushBeforeStop is a brief Flush, if the backup is on.
+func (b *Backup) FlushBeforeStop(ctx context.Context) {
+	if !b.policy().Enabled {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopTime)
+	defer cancel()
+	if _, err := b.Flush(ctx); err != nil {
+		b.o.Logger.Info("stopping without a last moment in the backup", "error", err)
+	}
+}
+
+// awaitMoment is the coordinator's side of Flush.
+func (b *Backup) awaitMoment(ctx context.Context) (time.Time, error) {
+	flushes, result := b.flushes, make(chan error, 1)
+	for b.role().coordinates && b.Status() != nil {
+		select {
+		case flushes <- result:
+			flushes = nil
+		case <-time.After(time.Second): // to see whether the role has moved
+		case <-ctx.Done():
+			return time.Time{}, fmt.Errorf("wait for the backup's next moment: %w", ctx.Err())
+		case err := <-result:
+			if !errors.Is(err, errCopying) {
+				return b.newestMoment(), err
+			}
+			flushes = b.flushes
+		}
+	}
+	return time.Time{}, fmt.Errorf("broker %d does not coordinate a backup", b.o.Broker)
+}
+
+// newestMoment returns the zero time if none is known.
+func (b *Backup) newestMoment() time.Time {
+	if w := b.lastKnown().Window; w != nil {
+		return w.Newest
+	}
+	return time.Time{}
+}

@@ -1,0 +1,193 @@
+package backup
+
+// This file copies a leader's views into packs.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ottla/internal/base/retry"
+	"ottla/internal/storage/backup/archive"
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+const (
+	// A round ends after copyTime or roundBytes. That bounds the disk space that its views keep from being freed, and
+	// the work that a failure wastes.
+	copyTime, roundBytes = time.Minute, 16 << 30
+	// atOnceTime replaces copyTime for a partition that is copied at once.
+	atOnceTime = CallTime - 2*time.Minute
+	// A copy pauses after every paceBytes, but is not slowed below minRate bytes a second.
+	paceBytes, minRate = 256 << 10, 16 << 20
+	// pointersPerRead lets the cache of shared objects load several at a time.
+	pointersPerRead = 64
+)
+
+var errRoundOver = errors.New("the round is over")
+
+// copier is one leader's copy in one round.
+type copier struct {
+	packs    *archive.PackWriter
+	resolver log.Resolver
+	began    time.Time
+	rate     float64 // bytes a second; 0 is no limit
+
+	read          int64  // bytes of the logs
+	copied, paced int64  // bytes with the pointers resolved: so far, and at the last pause
+	pointers      []byte // that wait to be resolved
+	storeErr      error
+}
+
+func (s *session) copy(ctx context.Context, order copyOrder) (resp response, err error) {
+	defer func() {
+		for _, p := range s.assigned {
+			p.view.Release()
+		}
+	}()
+	var backlog int64
+	s.each(func(p *partition) error {
+		err := p.pin(order, roundBytes-backlog)
+		if err == nil {
+			backlog += p.backlog
+		}
+		return err
+	})
+	s.awaitCommitted(ctx)
+
+	c := copier{packs: archive.NewPackWriter(s.o.Archive.Bucket, order.Step), resolver: s.o.Resolver, began: time.Now()}
+	if order.Spread > 0 {
+		c.rate = max(minRate, float64(backlog)/order.Spread.Seconds())
+	}
+	s.each(func(p *partition) error {
+		defer p.view.Release()
+		err := c.copyPartition(ctx, p)
+		if change, changed := p.finish(); changed { // also after an error, because the packs have its first batches
+			resp.Changed = append(resp.Changed, change)
+		}
+		if p.next.End < p.view.End() {
+			resp.Remaining += max(1, p.backlog)
+		}
+		return err
+	})
+	resp.Copied = c.copied
+	resp.Packs, err = c.packs.Finish(ctx)
+	if err := cmp.Or(c.storeErr, err); err != nil {
+		return response{}, fmt.Errorf("cannot write to the object store: %w", err)
+	}
+	return resp, nil
+}
+
+// copyPartition advances p.next as far as the round allows.
+func (c *copier) copyPartition(ctx context.Context, p *partition) error {
+	deadline := c.began.Add(copyTime)
+	if p.atOnce {
+		deadline = c.began.Add(atOnceTime)
+	}
+	if c.storeErr != nil || time.Now().After(deadline) {
+		return c.storeErr
+	}
+	c.pointers = c.pointers[:0]
+	end, err := p.view.Scan(func(h *batch.Header, whole []byte) error {
+		if err := c.copyBatch(ctx, p, h, whole); err != nil {
+			return err
+		}
+		p.backlog -= int64(len(whole))
+		c.read += int64(len(whole))
+		return c.pace(ctx, deadline)
+	})
+	if err == nil {
+		err = c.resolvePointers(ctx, p)
+	}
+	if err == nil && end > p.next.End { // compaction has removed the last offsets
+		err = c.add(ctx, p, end, nil)
+	}
+	if errors.Is(err, errRoundOver) {
+		return nil
+	}
+	return err
+}
+
+func (c *copier) copyBatch(ctx context.Context, p *partition, h *batch.Header, whole []byte) error {
+	if h.Attributes.Pointer() {
+		c.pointers = append(c.pointers, whole...)
+		if len(c.pointers) < pointersPerRead*batch.PointerSize {
+			return nil
+		}
+		return c.resolvePointers(ctx, p)
+	}
+	if err := c.resolvePointers(ctx, p); err != nil {
+		return err
+	}
+	return c.add(ctx, p, h.NextOffset(), whole)
+}
+
+// resolvePointers adds the batches that the waiting pointers stand for.
+func (c *copier) resolvePointers(ctx context.Context, p *partition) error {
+	for rest := c.pointers; len(rest) > 0; rest = rest[batch.PointerSize:] {
+		var h batch.Header
+		if err := batch.ParseHeader(rest, &h); err != nil {
+			return err
+		}
+		if h.NextOffset() <= p.next.End { // it came with an earlier one
+			continue
+		}
+		r, err := c.resolve(ctx, rest)
+		if err != nil {
+			return err
+		}
+		all, _ := r.Source.Memory()
+		err = c.add(ctx, p, r.Next, all[r.Position:][:r.Size])
+		r.Source.Release()
+		if err != nil {
+			return err
+		}
+	}
+	c.pointers = c.pointers[:0]
+	return nil
+}
+
+func (c *copier) resolve(ctx context.Context, pointers []byte) (log.Range, error) {
+	for {
+		r, err := c.resolver.Resolve(pointers, false)
+		pending, ok := errors.AsType[*log.PendingError](err)
+		if !ok {
+			return r, err
+		}
+		select {
+		case <-pending.Ready:
+		case <-ctx.Done():
+			return log.Range{}, ctx.Err()
+		}
+	}
+}
+
+// add appends the batches that stand for the offsets from p.next.End up to next.
+func (c *copier) add(ctx context.Context, p *partition, next protocol.Offset, batches []byte) error {
+	run := archive.Run{Partition: p.Partition, Chain: p.next.Chain, From: p.next.End, Next: next, Tail: p.entry != nil}
+	c.storeErr = c.packs.Add(ctx, run, batches)
+	p.next.End = next
+	p.next.Bytes += int64(len(batches))
+	c.copied += int64(len(batches))
+	return c.storeErr
+}
+
+// pace spreads the reading, so that it does not compete with the producers in one burst.
+func (c *copier) pace(ctx context.Context, deadline time.Time) error {
+	if c.copied-c.paced < paceBytes {
+		return nil
+	}
+	c.paced = c.copied
+	if c.rate > 0 {
+		due := c.began.Add(time.Duration(float64(c.read) / c.rate * float64(time.Second)))
+		retry.Sleep(ctx, time.Until(due))
+	}
+	if time.Now().After(deadline) {
+		return errRoundOver
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,41 @@
+package status
+
+import "time"
+
+// FlushBackup has the backup's coordinator take a moment. Any broker passes it on.
+const FlushBackup Op = "flush-backup"
+
+// Backup is what a broker knows about the continuous backup. The coordinator tells all brokers after each round.
+type Backup struct {
+	Enabled     bool  `json:"enabled"`
+	RetentionMs int64 `json:"retention_ms"`
+	Coordinator int32 `json:"coordinator"`
+	// Window is nil until a coordinator has read the store.
+	Window *BackupWindow `json:"window"`
+	// AgeMs is the age of the newest moment, or nil if none is known.
+	AgeMs *int64 `json:"age_ms"`
+	// Waiting says why the latest round has not ended with a moment.
+	Waiting string `json:"waiting,omitempty"`
+	// Failing says that the cause is a fault, and not a copy that takes several rounds.
+	Failing bool `json:"failing,omitempty"`
+	// CopiedBytes and RemainingBytes are the progress of such a copy, since this coordinator has taken over.
+	CopiedBytes    int64  `json:"copied_bytes,omitempty"`
+	RemainingBytes int64  `json:"remaining_bytes,omitempty"`
+	ExpiryError    string `json:"expiry_error,omitempty"`
+	// InLogDirectory says that the store lies inside a log directory of the broker.
+	InLogDirectory bool `json:"in_log_directory,omitempty"`
+}
+
+// BackupWindow describes the moments that can be restored.
+type BackupWindow struct {
+	Moments int       `json:"moments"`
+	Oldest  time.Time `json:"oldest,omitzero"`
+	Newest  time.Time `json:"newest,omitzero"`
+	// GapFrom and GapTo are the two consecutive moments that lie furthest apart.
+	GapFrom time.Time `json:"longest_gap_from,omitzero"`
+	GapTo   time.Time `json:"longest_gap_to,omitzero"`
+	Bytes   int64     `json:"bytes"`
+	// KeptBytes is the size of the objects of tiered topics that only the backup still needs.
+	KeptBytes int64    `json:"kept_bytes"`
+	Damage    []string `json:"damage,omitempty"`
+}
