@@ -123,7 +123,7 @@ func dynamicLayers(d *config.Definition) []config.Source {
 func ofTieredTopics(d *config.Definition) bool {
 	name := strings.TrimPrefix(d.Name, "log.")
 	return strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.") ||
-		strings.HasPrefix(name, "ottla.storage.")
+		strings.HasPrefix(name, "ottla.storage.") || strings.HasPrefix(name, "ottla.backup.")
 }
 
 // These configs are read only while a topic is tiered.

@@ -12,8 +12,8 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
+	"ottla/internal/storage/backup"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
@@ -206,7 +206,7 @@ func (s *Service) AdoptConfigured(ctx context.Context) error {
 
 // wantsStore reports whether the settings need a store although no request passes Adopt.
 func wantsStore(v config.Values) bool {
-	return v.Bool(config.NewTopicsDiskless) || v.Bool(marker.BackupEnable)
+	return v.Bool(config.NewTopicsDiskless) || backup.Enabled(v)
 }
 
 var errNotYet = errors.New("the metadata is about to change")

@@ -12,7 +12,6 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/group/txn"
-	"ottla/internal/base/marker"
 	"ottla/internal/base/task"
 	"ottla/internal/feature"
 	"ottla/internal/iceberg"
@@ -173,7 +172,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 		},
 		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
 			to.HasStore, to.CutOff = namesStore || img.StorageID() != "", img.CutOff(broker)
-			to.HasStore = to.HasStore || s.SettingsIn(img).Bool(marker.BackupEnable)
+			to.HasStore = to.HasStore || backup.Enabled(s.SettingsIn(img))
 			feature.ReportLoadFailures(to, objects.metrics.LoadFailures())
 		},
 	}, nil

@@ -27,7 +27,7 @@ import (
 // stopTime bounds how long a stopping broker waits for a last moment.
 const stopTime = 3 * time.Second
 
-// Options are the arguments of New. Only Pinned is optional.
+// Options are the arguments of New. All are required.
 type Options struct {
 	Broker         protocol.BrokerID
 	Archive        archive.Options
@@ -42,8 +42,6 @@ type Options struct {
 	Safeguards map[string]string // the static settings that a restore must know
 	// Call runs Serve on another broker.
 	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
-	// Pinned returns the moments that running restores read.
-	Pinned func(*image.Image) []archive.StepID
 
 	Replicas     *replica.Manager
 	Transactions *txn.Router
@@ -70,11 +68,17 @@ func New(o Options) *Backup {
 // Follow must be called for each new image. It does not block.
 func (b *Backup) Follow() { async.Signal(b.changed) }
 
+// Enabled returns ottla.backup.enable, for which a dynamic value of one broker does not count.
+func Enabled(v config.Values) bool {
+	v.DynamicBroker = nil
+	return v.Bool(marker.BackupEnable)
+}
+
 // policy returns this broker's settings.
 func (b *Backup) policy() archive.Policy {
 	v := b.o.SettingsIn(b.o.Image())
 	v.DynamicBroker = nil
-	return archive.Policy{Enabled: v.Bool(marker.BackupEnable), Retention: v.Millis(marker.BackupRetentionMs)}
+	return archive.Policy{Enabled: Enabled(v), Retention: v.Millis(marker.BackupRetentionMs)}
 }
 
 func (b *Backup) interval() time.Duration {

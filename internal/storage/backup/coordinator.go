@@ -114,14 +114,19 @@ func (c *coordinator) attempt(ctx context.Context, hurried bool) error {
 		}
 		c.series.Store(series)
 		c.leaders = map[protocol.BrokerID]*leader{}
-		c.noteWindow(series.Window())
 		img = c.o.Image()
 	}
+	c.noteWindow(series.Window())
 	if !c.policy().Enabled {
 		if policy, _ := c.announce(ctx); !policy.Enabled { // the expiry reports a silent broker
 			return errOff
 		}
 	}
+	return c.addStep(ctx, series, img, hurried)
+}
+
+// addStep runs a round, and stores what it has achieved.
+func (c *coordinator) addStep(ctx context.Context, series *archive.Series, img *image.Image, hurried bool) error {
 	r := &round{coordinator: c, image: img, state: series.State()}
 	window := series.Window()
 	order := copyOrder{Step: r.state.Next, Oldest: window.OldestID, Newest: window.Newest}
@@ -136,7 +141,11 @@ func (c *coordinator) attempt(ctx context.Context, hurried bool) error {
 			return fmt.Errorf("cannot write to the object store: %w", err)
 		}
 	}
-	c.noteWindow(series.Window())
+	window = series.Window()
+	if window.NewestID != order.Step {
+		r.void(errors.New("damaged partitions have to be copied again"))
+	}
+	c.noteWindow(window)
 	c.update(func(s *status.Backup) { s.CopiedBytes, s.RemainingBytes = s.CopiedBytes+r.copied, r.remaining })
 	return r.flaw
 }
@@ -235,7 +244,6 @@ func (c *coordinator) expireUntilGone(ctx context.Context) {
 			c.o.Logger.Warn("cannot check the backup or delete its expired parts; retrying", "error", err)
 		}
 		c.dropIfSuperseded(series, err)
-		c.noteWindow(series.Window())
 		c.update(func(s *status.Backup) { s.ExpiryError = errorText(err) })
 	}
 }
@@ -251,8 +259,9 @@ func (c *coordinator) expire(ctx context.Context, series *archive.Series) (gone 
 		c.o.Logger.Debug("the expiry of the backup waits", "error", err)
 		return false, nil
 	}
-	if c.o.Pinned != nil {
-		policy.Pinned = c.o.Pinned(c.o.Image())
+	img := c.o.Image()
+	for _, t := range img.RestoringTopics() {
+		policy.Pinned = append(policy.Pinned, archive.StepID(img.RestoreOrigin(t.ID).Moment))
 	}
 	return series.Maintain(ctx, policy)
 }

@@ -3,7 +3,6 @@ package backup
 // This file copies a leader's views into packs.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +23,8 @@ const (
 	atOnceTime = CallTime - 2*time.Minute
 	// A copy pauses after every paceBytes, but is not slowed below minRate bytes a second.
 	paceBytes, minRate = 256 << 10, 16 << 20
+	// runBytes is the size up to which small batches are joined, since each run takes a line in the index of a pack.
+	runBytes = 128 << 10
 	// pointersPerRead lets the cache of shared objects load several at a time.
 	pointersPerRead = 64
 )
@@ -37,13 +38,15 @@ type copier struct {
 	began    time.Time
 	rate     float64 // bytes a second; 0 is no limit
 
-	read          int64  // bytes of the logs
-	copied, paced int64  // bytes with the pointers resolved: so far, and at the last pause
-	pointers      []byte // that wait to be resolved
+	read          int64       // bytes of the logs
+	copied, paced int64       // bytes with the pointers resolved: so far, and at the last pause
+	pointers      []byte      // that wait to be resolved
+	run           archive.Run // that waits to be added to a pack
+	batches       []byte      // of run
 	storeErr      error
 }
 
-func (s *session) copy(ctx context.Context, order copyOrder) (resp response, err error) {
+func (s *session) copy(ctx context.Context, order copyOrder) (resp response, _ error) {
 	defer func() {
 		for _, p := range s.assigned {
 			p.view.Release()
@@ -75,9 +78,11 @@ func (s *session) copy(ctx context.Context, order copyOrder) (resp response, err
 		return err
 	})
 	resp.Copied = c.copied
-	resp.Packs, err = c.packs.Finish(ctx)
-	if err := cmp.Or(c.storeErr, err); err != nil {
-		return response{}, fmt.Errorf("cannot write to the object store: %w", err)
+	if c.storeErr == nil {
+		resp.Packs, c.storeErr = c.packs.Finish(ctx)
+	}
+	if c.storeErr != nil {
+		return response{}, fmt.Errorf("cannot write to the object store: %w", c.storeErr)
 	}
 	return resp, nil
 }
@@ -92,6 +97,8 @@ func (c *copier) copyPartition(ctx context.Context, p *partition) error {
 		return c.storeErr
 	}
 	c.pointers = c.pointers[:0]
+	c.run = archive.Run{Partition: p.Partition, Chain: p.next.Chain, From: p.next.End, Tail: p.entry != nil}
+	defer func() { c.endRun(ctx, c.batches) }()
 	end, err := p.view.Scan(func(h *batch.Header, whole []byte) error {
 		if err := c.copyBatch(ctx, p, h, whole); err != nil {
 			return err
@@ -168,12 +175,24 @@ func (c *copier) resolve(ctx context.Context, pointers []byte) (log.Range, error
 
 // add appends the batches that stand for the offsets from p.next.End up to next.
 func (c *copier) add(ctx context.Context, p *partition, next protocol.Offset, batches []byte) error {
-	run := archive.Run{Partition: p.Partition, Chain: p.next.Chain, From: p.next.End, Next: next, Tail: p.entry != nil}
-	c.storeErr = c.packs.Add(ctx, run, batches)
-	p.next.End = next
+	c.run.Next, p.next.End = next, next
 	p.next.Bytes += int64(len(batches))
 	c.copied += int64(len(batches))
+	if len(c.batches) > 0 || len(batches) < runBytes {
+		c.batches = append(c.batches, batches...)
+		batches = c.batches
+	}
+	if len(batches) >= runBytes {
+		c.endRun(ctx, batches)
+	}
 	return c.storeErr
+}
+
+func (c *copier) endRun(ctx context.Context, batches []byte) {
+	if c.run.From < c.run.Next {
+		c.storeErr = c.packs.Add(ctx, c.run, batches)
+	}
+	c.run.From, c.batches = c.run.Next, c.batches[:0]
 }
 
 // pace spreads the reading, so that it does not compete with the producers in one burst.

@@ -124,7 +124,8 @@ func (r *round) assign() {
 		if img.IsInternal(t.Name) {
 			pass = internalPasses[t.Name]
 		}
-		if pass != "" || t.Name == txn.Topic {
+		isCopied := pass != "" && !img.Restoring(t.ID)
+		if isCopied || t.Name == txn.Topic {
 			r.assignTopic(t, pass)
 		}
 	}
@@ -240,7 +241,7 @@ func compareLayouts(before, after *image.Image) error {
 	sameEpoch := func(a, b image.Partition) bool { return a.LeaderEpoch == b.LeaderEpoch && a.Leader == b.Leader }
 	for t := range after.Topics() {
 		switch old := before.TopicByID(t.ID); {
-		case old == nil:
+		case old == nil, before.Restoring(t.ID) != after.Restoring(t.ID):
 			return errors.New("a topic was created during the round")
 		case old != t && !slices.EqualFunc(old.Partitions, t.Partitions, sameEpoch):
 			return fmt.Errorf("the leaders of %s changed during the round", t.Name)

@@ -1,0 +1,146 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin/storageadmin"
+	"ottla/internal/base/marker"
+	"ottla/internal/storage/backup/archive"
+	"ottla/internal/storage/bucket"
+	"ottla/log/batch"
+	"ottla/protocol/config"
+)
+
+func (r *disklessRig) openBackup() *archive.Archive {
+	r.t.Helper()
+	all, err := archive.Open(r.t.Context(), r.store().Bucket)
+	r.check(err)
+	return all
+}
+
+// flushBackup runs `ottla storage flush`, and returns its moment.
+func (r *disklessRig) flushBackup() *archive.Moment {
+	r.t.Helper()
+	result, err := storageadmin.FlushStorage(r.t.Context(), r.all.client(r.t, kgo.RequestTimeoutOverhead(time.Minute)), "")
+	r.check(err)
+	if result.BackupMoment.IsZero() || len(result.Untiered) > 0 {
+		r.t.Fatalf("the flush has no moment: %+v", result)
+	}
+	m, err := r.openBackup().At(r.t.Context(), result.BackupMoment)
+	r.check(err)
+	return m
+}
+
+func (r *disklessRig) backupStatus() *storageadmin.BackupStatus {
+	r.t.Helper()
+	s, err := storageadmin.DescribeBackup(r.t.Context(), r.all.client(r.t))
+	r.check(err)
+	return s
+}
+
+// expectClusterChange sets a config of the cluster, or unsets it if value is empty. refusal is empty for a success.
+func expectClusterChange(t *testing.T, via *node, name, value, refusal string) {
+	t.Helper()
+	change := kadm.AlterConfig{Name: name, Value: &value}
+	if value == "" {
+		change = kadm.AlterConfig{Name: name, Op: kadm.DeleteConfig}
+	}
+	resp, err := via.admin(t).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{change})
+	if err != nil || (resp[0].Err == nil) != (refusal == "") || !strings.Contains(resp[0].ErrMessage, refusal) {
+		t.Fatalf("%s=%s: %+v, %v; want the refusal %q", name, value, resp, err, refusal)
+	}
+}
+
+func TestTheBackupNeedsAStoreThatAllBrokersSee(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2)
+		c.start(0, c.config(0))
+		expectClusterChange(t, c.nodes[0], marker.BackupEnable, "true", "")
+		c.awaitHealth(0, "the backup lies inside a log directory")
+		expectClusterChange(t, c.nodes[0], config.StorageID, "", "while ottla.backup.enable is true")
+		expectClusterChange(t, c.nodes[0], marker.BackupEnable, "", "")
+		expectClusterChange(t, c.nodes[0], config.StorageID, "", "")
+		c.start(1, c.config(1, c.address(0)))
+		expectClusterChange(t, c.nodes[0], marker.BackupEnable, "true", "needs a store that they share")
+	})
+}
+
+func TestTheBackupsStatusIsTrueThroughOutages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3)
+		r.createTopic("t", 1)
+		expectClusterChange(t, r.all, marker.BackupEnable, "true", "")
+		r.writeValues("t", 0, "a")
+		last := r.flushBackup().Time
+
+		r.faults.Set(storeIsDown)
+		r.writeValues("t", 0, "b")
+		r.restart(0)
+		time.Sleep(2 * time.Minute)
+		if s := r.backupStatus(); !s.Window.Newest.Equal(last) || len(s.Problems) != 1 {
+			t.Fatalf("after a restart of the coordinator: %+v", s)
+		}
+		r.awaitHealth(1, "the backup's newest moment is 2")
+		r.restart(0, 1, 2)
+		r.awaitHealth(1, "no moment of the backup is known: cannot")
+
+		r.faults.Set()
+		time.Sleep(time.Minute)
+		if s := r.backupStatus(); !s.Window.GapFrom.Equal(last) || len(s.Problems) > 0 {
+			t.Fatalf("after the outage: %+v", s)
+		}
+		expectClusterChange(t, r.all, marker.BackupEnable, "false", "")
+		time.Sleep(20 * time.Second)
+		if s := r.backupStatus(); s.Enabled || s.Window.Moments == 0 {
+			t.Fatalf("after switching off: %+v", s)
+		}
+		expectClusterChange(t, r.all, marker.BackupRetentionMs, "1000", "")
+		time.Sleep(20 * time.Second)
+		left, err := bucket.ListAll(t.Context(), r.store().Bucket, "backup/")
+		if s := r.backupStatus(); err != nil || len(left) > 0 || s.Window != nil {
+			t.Fatalf("after the window: %+v, %v, %v", s, left, err)
+		}
+	})
+}
+
+func TestACleanStopEndsWithAMoment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true")
+		r.createTopic("t", 1)
+		r.writeValues("t", 0, "a", "b")
+		closeNode(t, r.nodes[0].Node)
+		m, err := r.openBackup().Newest(t.Context())
+		r.check(err)
+		if p := r.readMoment(m, "t"); len(p.records) != 2 {
+			t.Fatalf("the last moment has %+v", p)
+		}
+	})
+}
+
+func TestAKeyThatIsDeletedDuringAnOutageStaysDeletedInTheBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true", "log.cleaner.backoff.ms", "500")
+		r.createTopic("t", 1, "cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "1000",
+			"min.cleanable.dirty.ratio", "0.01")
+		r.write(&kgo.Record{Topic: "t", Key: []byte("deleted"), Value: []byte("v")})
+		r.flushBackup()
+		r.faults.Set(storeIsDown)
+		r.write(&kgo.Record{Topic: "t", Key: []byte("deleted")})
+		for range 10 {
+			time.Sleep(2 * time.Second)
+			r.write(&kgo.Record{Topic: "t", Key: []byte("kept"), Value: []byte("v")})
+		}
+		r.faults.Set()
+		records := r.readMoment(r.flushBackup(), "t").records
+		if len(records) == 0 || slices.ContainsFunc(records, func(r batch.Record) bool { return string(r.Key) != "kept" }) {
+			t.Fatalf("the backup has %+v", records)
+		}
+	})
+}
