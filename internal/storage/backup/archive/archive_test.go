@@ -8,10 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"ottla/controller/image"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/frame"
 	"ottla/internal/storage/object"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -227,6 +229,44 @@ func TestAppendGoesOnDuringAPass(t *testing.T) {
 		if m := w.newest(); !m.Time.Equal(time.Now()) {
 			w.Errorf("the newest moment is of %v", m.Time)
 		}
+		w.checkAll()
+	})
+}
+
+func TestAFailedPassIsReportedUntilOneSucceeds(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		w.store.Fail(errInjected, bucket.OpDelete)
+		for range 2 {
+			if err := w.maintain(w.series); !errors.Is(err, errInjected) {
+				w.Fatal(err)
+			}
+		}
+		w.store.Fail(nil)
+		time.Sleep(time.Minute)
+		w.must(w.maintain(w.series))
+	})
+}
+
+func TestRunsKeepTheirOrderAcrossFullPacks(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		packs, positions, want := NewPackWriter(w.store, 1), Positions{}, contents{}
+		b := batch.NewBuilder()
+		b.Add(0, nil, make([]byte, maxPackBytes/4))
+		large := b.Build(nil)
+		for offset := range protocol.Offset(3) {
+			batch.Place(large, offset, 0)
+			for _, p := range []protocol.TopicIDPartition{{Partition: 1}, {Partition: 0}} {
+				w.must(packs.Add(w.Context(), Run{Partition: p, Chain: 1, From: offset, Next: offset + 1}, large))
+				positions[p] = Position{Chain: 1, End: offset + 1}
+				want[p] = append(want[p], large...)
+			}
+		}
+		stored, err := packs.Finish(w.Context())
+		w.must(err)
+		w.wantKeys(packsPrefix, 2)
+		step := Step{Time: time.Now(), IsMoment: true, Image: image.Empty(), Packs: stored, Changed: positions}
+		w.must(w.series.Append(w.Context(), step))
+		w.moments[step.Time.UnixMilli()] = want
 		w.checkAll()
 	})
 }

@@ -19,6 +19,7 @@ const (
 	// A pass is due after this fraction of the retention, and at the latest after maxPassInterval.
 	passesPerRetention = 16
 	maxPassInterval    = 10 * time.Minute
+	failurePause       = 30 * time.Second
 	passesPerCheck     = 6
 	keysPerDelete      = 1000
 )
@@ -26,8 +27,10 @@ const (
 // upkeep is what Maintain remembers between its passes. A new Series does without it.
 type upkeep struct {
 	lastPass   time.Time
-	untilCheck int // passes
-	checked    int // where the check goes on reading
+	failure    error         // of that pass
+	pause      time.Duration // the longest until the next one
+	untilCheck int           // passes
+	checked    int           // where the check goes on reading
 	verdicts   map[Pack]verdict
 	topics     map[protocol.TopicID]bool // of the previous pass's base
 }
@@ -49,9 +52,9 @@ type pass struct {
 	committed *ledger
 }
 
-// Maintain expires moments, repacks, deletes what no moment needs, and checks the objects. It does nothing until a
-// pass is due, so the coordinator can call it after every round, and as often while the backup is off. gone says that
-// the backup is off and has left the store; the Series is then of no further use.
+// Maintain expires moments, repacks, deletes what no moment needs, and checks the objects. Until a pass is due it
+// only returns the error of the last one, so the coordinator can call it after every round, and as often while the
+// backup is off. gone says that the backup is off and has left the store; the Series is then of no further use.
 func (s *Series) Maintain(ctx context.Context, policy Policy) (gone bool, _ error) {
 	l := s.ledger.Load()
 	hasExpired := len(l.steps) == 0 || s.clock()-l.steps[len(l.steps)-1].clock >= policy.Retention
@@ -59,15 +62,20 @@ func (s *Series) Maintain(ctx context.Context, policy Policy) (gone bool, _ erro
 		err := s.locked(ctx, func() error { return s.erase(ctx) })
 		return err == nil, err
 	}
-	if time.Since(s.upkeep.lastPass) < min(policy.Retention/passesPerRetention, maxPassInterval) {
-		return false, nil
+	if time.Since(s.upkeep.lastPass) < min(policy.Retention/passesPerRetention, s.upkeep.pause) {
+		return false, s.upkeep.failure
 	}
 	s.upkeep.lastPass = time.Now()
 	p := pass{
 		Series: s, policy: policy, view: l, baseID: l.base(s.clock(), policy),
 		replaced: map[Pack][]Pack{}, readable: map[string]bool{}, damage: maps.Clone(l.damage),
 	}
-	return false, p.run(ctx)
+	s.upkeep.failure = p.run(ctx)
+	s.upkeep.pause = maxPassInterval
+	if p.committed == nil { // otherwise a store that refuses deletions would fill with checkpoints
+		s.upkeep.pause = failurePause
+	}
+	return false, s.upkeep.failure
 }
 
 // base returns the last moment that is as old as the retention, or an earlier one that is pinned, or else the oldest.
@@ -106,11 +114,20 @@ func (p *pass) run(ctx context.Context) error {
 	if err := p.tryMerged(ctx); err != nil {
 		return err
 	}
-	if err := p.locked(ctx, func() error { return p.checkpoint(ctx, p.nextLedger()) }); err != nil {
+	if err := p.locked(ctx, func() error { return p.commit(ctx) }); err != nil {
 		return err
 	}
 	p.upkeep.untilCheck = (p.upkeep.untilCheck + passesPerCheck - 1) % passesPerCheck
 	return p.deleteUnlisted(ctx)
+}
+
+func (p *pass) commit(ctx context.Context) error {
+	l := p.nextLedger()
+	if err := p.checkpoint(ctx, l); err != nil {
+		return err
+	}
+	p.committed = l
+	return nil
 }
 
 // nextLedger applies the plan to the newest ledger. The caller holds turn.
@@ -139,7 +156,6 @@ func (p *pass) nextLedger() *ledger {
 	}
 	maps.DeleteFunc(l.objects, func(_ protocol.TopicIDPartition, refs references) bool { return len(refs) == 0 })
 	p.heal(l)
-	p.committed = l
 	return l
 }
 
