@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 
@@ -81,7 +82,6 @@ func (s *Store) closeForRename(names map[protocol.TopicID]string) error {
 // next load. The caller holds their turns.
 func (d *directory) sealLogs(logs []*Log) error {
 	var work []flush
-	var errs []error
 	hasFiles := false
 	for _, l := range logs {
 		if !l.loaded.Load() || (l.active() == nil && !d.knows(l.tp)) {
@@ -96,11 +96,11 @@ func (d *directory) sealLogs(logs []*Log) error {
 		work = append(work, flush{})
 		if err := l.collectLast(&work[len(work)-1], len(logs) > d.fullSeals); err != nil {
 			work = work[:len(work)-1]
-			errs = append(errs, d.deletionFailed(err))
+			d.warnUnsealed(l, err)
 		}
 	}
 	if !hasFiles || d.err() != nil {
-		return errors.Join(errs...)
+		return nil
 	}
 	d.syncAll(work)
 	d.addFolders(work)
@@ -110,19 +110,31 @@ func (d *directory) sealLogs(logs []*Log) error {
 		if w.err == nil {
 			w.finishLast()
 			d.noteSealed(w.l, true)
-		} else if !w.retry {
+			continue
+		}
+		d.warnUnsealed(w.l, w.err)
+		// A topic may be deleted because its own directory is broken, which is no fault of the log directory.
+		harmless := w.retry || gone(w.err) || errors.Is(w.err, fs.ErrPermission)
+		if w.lost || !harmless {
 			d.failed(w.err) // a failed sync is never repeated
 		}
-		errs = append(errs, w.err)
 	}
 	d.dirty.Store(true)
-	return errors.Join(append(errs, d.writeCheckpoints())...)
+	return d.writeCheckpoints()
+}
+
+func (d *directory) warnUnsealed(l *Log, err error) {
+	d.logger().Warn("cannot close a log cleanly for its rename; its next load recovers it",
+		"partition", l.tp.String(), "error", err)
 }
 
 func (d *directory) noteSealed(l *Log, sealed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.sealed[l.tp], d.folders[l.tp] = sealed, l.id
+	d.sealed[l.tp] = sealed
+	if l.active() != nil {
+		d.folders[l.tp] = l.id // its first flush may not have listed it
+	}
 }
 
 // closedCleanly reports whether a log that is not loaded needs no recovery.

@@ -93,7 +93,10 @@ func (m *Manager) abandonRename(img *image.Image, id protocol.TopicID) {
 	m.renames.working <- struct{}{}
 	defer func() { <-m.renames.working }()
 	open := m.store.LogsOf(id)
-	m.removeStrays(img, func(f log.Folder) bool { return f.ID == id && len(open) == 0 })
+	m.removeStrays(img, func(f log.Folder) bool {
+		tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
+		return f.ID == id && !slices.ContainsFunc(open, func(l *log.Log) bool { return l.TopicPartition() == tp })
+	})
 	for _, l := range open {
 		m.deletions.add(l)
 	}

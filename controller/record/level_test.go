@@ -30,6 +30,7 @@ func TestLevelIsThatOfTheNewestPart(t *testing.T) {
 			"access_key", "access_key_removal", "mirror", "mirror_property", "mirror_removal", "mirror_topic",
 			"mirror_partition", "mirror_end", "topic", "access_control_entry", "table", "table_removal",
 		},
+		8: {"topic_rename", "topic"},
 	}
 	if !maps.EqualFunc(later, want, slices.Equal) {
 		t.Errorf("later levels: %v", later)

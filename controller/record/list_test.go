@@ -110,6 +110,8 @@ func every() []*Record {
 			Skipped: 4, Dropped: true,
 		}),
 		Of(&TableRemoval{TopicId: bytesOf(2, 16)}),
+		Of(&TopicRename{TopicId: bytesOf(2, 16), Name: "h", Trashed: &Trashed{Name: "t", DeletedMs: 5, AclDigest: "d"}}),
+		Of(&Topic{Name: "h", Id: bytesOf(2, 16), Trashed: &Trashed{Name: "t"}}),
 	}
 }
 

@@ -36,7 +36,7 @@ func kills(r *rig) {
 		r.must(l.waitAcked(200), "after the last kill")
 		l.halt()
 		r.judge(l.history())
-		n.deleteTopic(topic)
+		n.purgeTopic(topic)
 	}
 	n.stop()
 	n.verify()

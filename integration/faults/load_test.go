@@ -12,9 +12,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/integration/faults/history"
+	"ottla/internal/meta/trash"
 )
 
 // mode is how a producer of the load asks for acknowledgement.
@@ -97,6 +100,21 @@ func (n *node) createTopic(name string, partitions int32, configs ...string) err
 	defer cancel()
 	_, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, m, name)
 	return err
+}
+
+// purgeTopic frees a topic's disk space at once.
+func (n *node) purgeTopic(name string) {
+	n.rig.Helper()
+	cl := n.client()
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}
+	req.UnknownTags.Set(trash.PurgeTag, nil)
+	resp, err := req.RequestWith(ctx, cl)
+	n.rig.must(err, "purge %s", name)
+	n.rig.must(kerr.ErrorForCode(resp.Topics[0].ErrorCode), "purge %s", name)
 }
 
 func (n *node) deleteTopic(name string) {

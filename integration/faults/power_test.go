@@ -37,7 +37,7 @@ func powerCuts(r *rig) {
 		r.must(l.waitAcked(200), "after the last cut")
 		l.halt()
 		r.judge(l.history())
-		n.deleteTopic(topic)
+		n.purgeTopic(topic)
 	}
 	n.stop()
 	n.verify()
@@ -70,7 +70,7 @@ func memoryCuts(r *rig) {
 		if lost > 0 && !n.reportsLoss(topic) {
 			r.Errorf("unreported: %d acknowledged records of %s are lost, and neither the log nor the metrics say that any may be\n%s", lost, topic, n.tail())
 		}
-		n.deleteTopic(topic)
+		n.purgeTopic(topic)
 	}
 	n.stop()
 	n.verify()

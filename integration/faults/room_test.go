@@ -99,7 +99,7 @@ func fullRestart(r *rig) {
 		r.slowest("back_ms", time.Since(began))
 		l.halt()
 		r.judge(l.history())
-		n.deleteTopic(topic)
+		n.purgeTopic(topic)
 		r.must(os.Remove(ballast), "make room")
 	}
 	n.stop()

@@ -70,7 +70,7 @@ func refuseWritesInAnOutage(t *testing.T, c *cluster, begin func()) {
 
 	c.proxy.Resume()
 	end := l.finish(t)
-	c.Ottla("topic", "delete", "flooded") // its unanswered requests may still be appended
+	c.Ottla("topic", "delete", "flooded", "--purge") // its unanswered requests may still be appended
 	c.AwaitHealth()
 	c.Ottla("storage", "flush")
 	c.awaitNoObjects(shared.KeyPrefix)

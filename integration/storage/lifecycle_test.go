@@ -123,6 +123,7 @@ func deletionEmptiesTheStore(t *testing.T, c *cluster) {
 	c.deleteRecords("trimmed", 100)
 	_, err := c.admin().DeleteTopic(patient(t), "deleted")
 	need(t, err)
+	c.Ottla("config", "set", "cluster", "ottla.trash.ms=1000")
 	for _, topic := range topics[:4] {
 		c.awaitNoObjects(prefixes[topic])
 	}

@@ -323,8 +323,7 @@ func restoreBesideTheOldCluster(t *testing.T, old *cluster) {
 	old.Ottla(restored.restoreCommand("--force")...)
 	records := old.objects(object.KeyPrefix)
 	old.deleteRecords("trimmed", 100)
-	_, err := old.admin().DeleteTopic(patient(t), "deleted")
-	need(t, err)
+	old.Ottla("topic", "delete", "deleted", "--purge")
 	await(t, func() error {
 		var status storageadmin.StorageStatus
 		old.Decode(&status, "storage", "status")

@@ -1,0 +1,66 @@
+package decide
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/internal/base/marker"
+	"ottla/internal/meta/trash"
+	"ottla/protocol"
+)
+
+func TestWhichDeletionsGoToTheTrash(t *testing.T) {
+	for name, c := range map[string]struct {
+		level                     int32
+		bootstrapped, purge, kept bool
+		static, topic             string
+	}{
+		"new cluster":      {level: 8, bootstrapped: true, topic: "t", kept: true},
+		"turned off":       {level: 8, bootstrapped: true, topic: "t", static: "0"},
+		"purged":           {level: 8, bootstrapped: true, topic: "t", purge: true},
+		"internal":         {level: 8, bootstrapped: true, topic: "__consumer_offsets"},
+		"upgraded":         {level: 8, topic: "t"},
+		"upgraded and set": {level: 8, topic: "t", static: "1000", kept: true},
+		"not finalized":    {level: 7, topic: "t", static: "1000"},
+	} {
+		v, env := threeBrokers()
+		apply := func(rs ...*record.Record) { v, _ = v.Apply(v.Offset()+1, 1, rs) }
+		decide := func(req kmsg.Request) error {
+			out, err := Decide(env, v, time.Unix(1, 0), protocol.Itself, req)
+			apply(out.Records...)
+			return err
+		}
+		apply(record.Of(&record.FeatureLevel{Name: record.Feature, Level: c.level}))
+		if c.bootstrapped {
+			apply(image.TrashMark())
+		}
+		if c.static != "" {
+			env.Static = map[string]string{marker.TrashMs: c.static}
+		}
+		topics := []kmsg.CreateTopicsRequestTopic{{Topic: c.topic, NumPartitions: 1, ReplicationFactor: 1}}
+		if err := decide(&kmsg.CreateTopicsRequest{Topics: topics}); err != nil || v.TopicCount() != 1 {
+			t.Fatalf("%s: no topic: %v", name, err)
+		}
+		deletion := &kmsg.DeleteTopicsRequest{TopicNames: []string{c.topic}}
+		if c.purge {
+			deletion.UnknownTags.Set(trash.PurgeTag, nil)
+		}
+		err := decide(deletion)
+		v, _ = image.Empty().Apply(v.Offset(), 1, slices.Collect(v.Snapshot()))
+		if err != nil || v.Live().PartitionCount() != 0 || (len(v.Trash()) == 1) != c.kept {
+			t.Errorf("%s: the trash has %v: %v", name, v.Trash(), err)
+		}
+		for _, kept := range v.Trash() {
+			for _, as := range []string{"a/b", kept.Name, protocol.RegistryTopic, protocol.MetadataTopic} {
+				if decide(trash.Change{Request: trash.Request{Action: trash.Restore, ID: kept.ID, As: as}}.Envelope()) == nil {
+					t.Errorf("%s: restored as %s", name, as)
+				}
+			}
+		}
+	}
+}
