@@ -23,11 +23,11 @@ func newTopic() *cobra.Command {
 	var to connection
 	c := &cobra.Command{
 		Use:   "topic",
-		Short: "Create, list, describe, alter, trim and delete topics",
+		Short: "Create, list, describe, alter, trim, delete and restore topics",
 	}
 	to.flag(c)
 	c.AddCommand(newTopicCreate(&to), newTopicList(&to), newTopicDescribe(&to), newTopicAlter(&to), newTopicDelete(&to))
-	c.AddCommand(newTopicTrim(&to), newTopicAcceptLoss(&to))
+	c.AddCommand(newTopicTrim(&to), newTopicAcceptLoss(&to), newTopicRestore(&to))
 	return c
 }
 

@@ -47,6 +47,10 @@ func (d *decision) checkStoreChange(broker string, after map[string]string) erro
 		return protocol.Errorf(kerr.InvalidRequest, "%s cannot change while topics are tiered, such as %s.",
 			config.StorageID, topic)
 	}
+	if topics := d.view.RestoringTopics(); len(topics) > 0 {
+		return protocol.Errorf(kerr.InvalidRequest, "%s cannot change while topic %s is being restored from the backup.",
+			config.StorageID, topics[0].Name)
+	}
 	if d.tableCount() > 0 {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"%s cannot change while the cluster has Iceberg tables. `ottla storage status` lists them.", config.StorageID)

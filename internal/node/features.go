@@ -14,6 +14,7 @@ import (
 	"ottla/internal/registry"
 	"ottla/internal/registry/validation"
 	"ottla/internal/storage"
+	"ottla/internal/storage/backup/restorer"
 	"ottla/log/purgatory"
 	"ottla/protocol"
 )
@@ -59,6 +60,7 @@ func (n *Node) openBroker() error {
 		return err
 	}
 	n.addFeature(tiered)
+	n.addFeature(restorer.Open(n.host, n.storage.Store.Bucket, n.storage.Writer.Store))
 	n.addFeature(n.tables.Feature())
 	n.addFeature(q.Open())
 	n.mirrors.Dial, n.mirrors.Upload = n.DialFunc, n.storage.Writer.Store

@@ -266,7 +266,7 @@ func diagnoseHealth(findings []admin.Finding, err error, nodes []examined) (all 
 			status = StatusNotice
 		case slices.Contains([]string{
 			admin.KindVotersChanging, admin.KindJoining, admin.KindRepairing, admin.KindCatchingUp, admin.KindDrained,
-			admin.KindDecommissioned,
+			admin.KindDecommissioned, storageadmin.KindTopicRestoring,
 			admin.KindUncompacted, admin.KindGrowing, admin.KindWaiting,
 		}, f.Kind):
 			status = StatusWarning

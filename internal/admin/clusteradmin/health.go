@@ -70,7 +70,7 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		mirrorHealth(ctx, via.client, reports), l.stoppedOldNodes(), recoveryNotices(reports), riskNotices(reports),
 		trashNotices(reports),
-		l.leftoverMarks(), upgrade,
+		storageadmin.TopicRestoreHealth(reports), l.leftoverMarks(), upgrade,
 	), withReportedGrowth(work, reports)), ctx.Err()
 }
 

@@ -1,0 +1,113 @@
+package storageadmin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/base/async"
+	"ottla/internal/base/retry"
+	"ottla/internal/meta/report"
+	"ottla/internal/meta/topicrestore"
+)
+
+// KindTopicRestoring is the finding that a topic is being restored from the backup.
+const KindTopicRestoring = "topic_restoring"
+
+func topicRestoreCall(timeout time.Duration) admin.TaggedCall[topicrestore.Response] {
+	return admin.TaggedCall[topicrestore.Response]{
+		Tag: topicrestore.Tag, Timeout: timeout, Ignored: errors.New("the broker's version cannot restore topics"),
+	}
+}
+
+// BeginTopicRestore has the brokers restore a topic from the backup, unless they have begun to. The client needs
+// admin.StorageCommandTimeout.
+func BeginTopicRestore(ctx context.Context, cl *kgo.Client, req topicrestore.Request) (topicrestore.Response, error) {
+	return topicRestoreCall(admin.StorageCommandTimeout).Send(ctx, cl, req)
+}
+
+// AwaitTopicRestore returns when the restore of req.ID has finished or was cancelled. It outlasts outages, and passes
+// them to show as the progress's problem.
+func AwaitTopicRestore(
+	ctx context.Context, cl *kgo.Client, req topicrestore.Request, show func(topicrestore.Progress),
+) error {
+	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: time.Second}
+	for backoff.Wait(ctx) {
+		sum, err := pollTopicRestore(ctx, cl, req)
+		if err != nil || sum.Finished {
+			return err
+		}
+		if ctx.Err() == nil {
+			show(sum.Progress)
+		}
+	}
+	return ctx.Err()
+}
+
+func pollTopicRestore(ctx context.Context, cl *kgo.Client, req topicrestore.Request) (topicrestore.Response, error) {
+	var sum topicrestore.Response
+	described, err := admin.DescribeEndpoints(ctx, cl, admin.BrokerEndpoints)
+	if err != nil {
+		sum.Progress.Problem = admin.Plain(err).Error()
+		return sum, nil
+	}
+	nodes := admin.NodesToAsk(described.Brokers)
+	nodes = slices.DeleteFunc(nodes, func(n admin.NodeReport) bool { return n.Err != nil }) // fenced
+	answers := make([]topicrestore.Response, len(nodes))
+	async.Times(len(nodes), func(i int) {
+		answers[i], nodes[i].Err = topicRestoreCall(admin.ReportTimeout).Send(ctx, cl.Broker(int(nodes[i].ID)), req)
+	})
+	for i, n := range nodes {
+		if errors.Is(n.Err, kerr.UnknownTopicID) || errors.Is(n.Err, kerr.TopicAuthorizationFailed) {
+			return sum, n.Err
+		}
+		if n.Err != nil {
+			answers[i].Progress.Problem = fmt.Sprintf("node %d: %v", n.ID, n.Err)
+		}
+		sum.Finished = sum.Finished || answers[i].Finished
+		sum.Progress.Add(answers[i].Progress)
+	}
+	return sum, nil
+}
+
+// DescribeRestoreProgress returns a clause about how far a restore is, and why it waits.
+func DescribeRestoreProgress(p topicrestore.Progress) string {
+	text := fmt.Sprintf("%d of %d offsets are copied", p.Copied, p.Total)
+	if p.Problem != "" {
+		text += ", and the restore waits: " + p.Problem
+	}
+	return text
+}
+
+// TopicRestoreHealth returns a finding for each topic that is being restored.
+func TopicRestoreHealth(nodes []admin.NodeReport) (findings []admin.Finding) {
+	byID := map[string][]report.TopicRestore{}
+	for _, n := range nodes {
+		if n.Report == nil {
+			continue
+		}
+		for _, r := range n.Report.TopicRestores {
+			byID[r.ID] = append(byID[r.ID], r)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		var sum topicrestore.Progress
+		for _, r := range byID[id] {
+			sum.Add(topicrestore.Progress{Copied: r.Copied, Total: r.Total, Problem: r.Problem})
+		}
+		first := byID[id][0]
+		findings = append(findings, admin.Finding{Kind: KindTopicRestoring, Node: -1, Message: fmt.Sprintf(
+			"topic %s is being restored from the backup of %s, and serves no client yet: %s. Deleting the topic "+
+				"cancels the restore",
+			cmp.Or(first.Topic, "(hidden)"), admin.FormatMoment(first.Moment), DescribeRestoreProgress(sum))})
+	}
+	return findings
+}

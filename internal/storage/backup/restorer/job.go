@@ -1,0 +1,171 @@
+package restorer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ottla/controller/decide"
+	"ottla/controller/image"
+	"ottla/internal/base/async"
+	"ottla/internal/base/mem"
+	"ottla/internal/base/retry"
+	"ottla/internal/meta/topicrestore"
+	"ottla/internal/storage/backup/archive"
+	"ottla/protocol"
+)
+
+const (
+	// maxPendingBytes is how much a job gathers before it appends. A diskless topic waits for one upload each time.
+	maxPendingBytes = 8 << 20
+	// patience is how long attempts may fail before that is reported. A new leadership takes a moment to begin.
+	patience = 3 * time.Second
+)
+
+// job copies the partitions of one topic that this broker leads.
+type job struct {
+	s       *service
+	id      protocol.TopicID
+	cancel  context.CancelFunc
+	image   atomic.Pointer[image.Image] // the newest in which the topic is being restored
+	changed chan struct{}
+	failure atomic.Pointer[failure] // nil while the copy advances
+}
+
+type failure struct {
+	err   error
+	since time.Time
+}
+
+func (j *job) problem() string {
+	if f := j.failure.Load(); f != nil && time.Since(f.since) >= patience {
+		return fmt.Sprintf("node %d: %v", j.s.ID, f.err)
+	}
+	return ""
+}
+
+func (j *job) run(ctx context.Context) {
+	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: 30 * time.Second}
+	for ctx.Err() == nil {
+		img := j.image.Load()
+		if err := j.attempt(ctx, img); err != nil && ctx.Err() == nil {
+			f := &failure{err, time.Now()}
+			if earlier := j.failure.Load(); earlier != nil {
+				f.since = earlier.since
+			} else {
+				backoff.Reset()
+			}
+			j.failure.Store(f)
+			if j.problem() != "" {
+				j.s.Logger.Warn("cannot go on restoring a topic from the backup; retrying",
+					slog.String("topic", img.TopicByID(j.id).Name), slog.Any("error", err))
+			}
+			backoff.Wait(ctx)
+			continue
+		}
+		j.failure.Store(nil)
+		select {
+		case <-j.changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// attempt completes the partitions that this broker leads in img, and tells the controller.
+func (j *job) attempt(ctx context.Context, img *image.Image) error {
+	var led []*partition
+	complete := topicrestore.Complete{ID: j.id, Epochs: map[int32]protocol.LeaderEpoch{}}
+	for n, state := range img.RestorePartitions(j.id) {
+		id := protocol.TopicIDPartition{ID: j.id, Partition: int32(n)}
+		current := img.Partition(id.ID, id.Partition)
+		if current.Leader != j.s.ID || current.LeaderEpoch == state.CompleteIn {
+			continue
+		}
+		leader, err := j.s.Replicas.Mirrored(id.ID, id.Partition)
+		if err != nil {
+			return fmt.Errorf("partition %d is not ready: %w", n, err)
+		}
+		if start := leader.Offsets().LogStart; start > state.Start {
+			return fmt.Errorf("partition %d has lost its records below offset %d; delete the topic, and restore it again",
+				n, start)
+		}
+		led = append(led, &partition{Partition: state, id: id, leader: leader})
+		complete.Epochs[id.Partition] = current.LeaderEpoch
+	}
+	if len(led) == 0 {
+		return nil
+	}
+	if err := j.copy(ctx, img.RestoreOrigin(j.id), led); err != nil {
+		return err
+	}
+	if err := cmp.Or(async.Map(led, func(p *partition) error { return p.finish(ctx) })...); err != nil {
+		return err
+	}
+	req, err := decide.TopicRestoreRequest(topicrestore.Change{Complete: &complete})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
+	defer cancel()
+	if err := j.s.Decide(ctx, req); err != nil {
+		return fmt.Errorf("cannot tell the active controller that the records are copied: %w", err)
+	}
+	return nil
+}
+
+// copy appends the batches that the logs lack. It reads all partitions in one pass, because they share packs.
+func (j *job) copy(ctx context.Context, origin *topicrestore.Origin, led []*partition) error {
+	from := map[protocol.TopicIDPartition]protocol.Offset{}
+	byIndex := map[int32]*partition{}
+	for _, p := range led {
+		if next := max(p.leader.Offsets().LogEnd, p.Start); next < p.End {
+			from[protocol.TopicIDPartition{ID: origin.ID, Partition: p.id.Partition}] = next
+			byIndex[p.id.Partition] = p
+		}
+	}
+	if len(from) == 0 {
+		return nil
+	}
+	backup, err := archive.Open(ctx, j.s.store)
+	if err != nil {
+		return fmt.Errorf("cannot open the backup: %w", err)
+	}
+	moment, err := backup.ByID(ctx, archive.StepID(origin.Moment))
+	if err != nil {
+		return fmt.Errorf("cannot read the backup: %w", err)
+	}
+	if !moment.Time.Equal(origin.Time) {
+		return fmt.Errorf("%w: the store holds another backup now", archive.ErrNoMoment)
+	}
+	var pendingBytes int64
+	err = moment.Replay(ctx, from, func(id protocol.TopicIDPartition, batches []byte) error {
+		if err := byIndex[id.Partition].add(batches); err != nil {
+			return err
+		}
+		pendingBytes += int64(len(batches))
+		if pendingBytes < mem.Share(128, maxPendingBytes) {
+			return nil
+		}
+		pendingBytes = 0
+		return j.flush(ctx, led)
+	})
+	if err != nil {
+		return err
+	}
+	return j.flush(ctx, led)
+}
+
+func (j *job) flush(ctx context.Context, led []*partition) error {
+	due := slices.DeleteFunc(slices.Clone(led), func(p *partition) bool { return len(p.pending) == 0 })
+	if err := cmp.Or(async.Map(due, func(p *partition) error { return p.flush(ctx, j.s.upload) })...); err != nil {
+		return fmt.Errorf("cannot write the copy: %w", err)
+	}
+	if len(due) > 0 {
+		j.failure.Store(nil)
+	}
+	return nil
+}

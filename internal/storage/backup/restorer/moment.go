@@ -1,0 +1,109 @@
+package restorer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/controller/image"
+	"ottla/internal/base/marker"
+	"ottla/internal/storage/backup/archive"
+	"ottla/protocol"
+)
+
+// searchTimeout bounds the search for a moment that has a topic. Its result only improves an error message.
+const searchTimeout = 20 * time.Second
+
+// moment is a moment of the backup with its metadata.
+type moment struct {
+	*archive.Moment
+	image *image.Image
+}
+
+// topic returns nil unless the moment has the whole topic.
+func (m *moment) topic(name string) *image.Topic {
+	if t := m.image.Topic(name); t != nil && !m.image.Restoring(t.ID) {
+		return t
+	}
+	return nil
+}
+
+// formatTime prints a time so that --at takes it for the same moment.
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+
+// openMoment returns the last moment at or before a time, or the newest for the zero time.
+func (s *service) openMoment(ctx context.Context, at time.Time) (*archive.Archive, *moment, error) {
+	if s.Image().StorageID() == "" {
+		return nil, nil, protocol.Errorf(kerr.InvalidRequest, "The cluster has no backup, because %s has not been set. "+
+			"A deleted topic may still be in `ottla trash list`.", marker.BackupEnable)
+	}
+	backup, err := archive.Open(ctx, s.store)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := readMoment(ctx, backup, at)
+	return backup, m, err
+}
+
+func readMoment(ctx context.Context, backup *archive.Archive, at time.Time) (_ *moment, err error) {
+	var m *archive.Moment
+	if at.IsZero() {
+		m, err = backup.Newest(ctx)
+	} else {
+		m, err = backup.At(ctx, at)
+	}
+	if err != nil {
+		return nil, err
+	}
+	metadata, err := m.Metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &moment{m, metadata.Image.Live()}, nil
+}
+
+// explainAbsence returns the error for a topic that a moment lacks.
+func (s *service) explainAbsence(ctx context.Context, backup *archive.Archive, m *moment, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	earlier, err := lastMomentWith(ctx, backup, topic, m.Time)
+	advice := "Check the name, and choose a time at which the topic existed with --at"
+	switch {
+	case err != nil && !errors.Is(err, context.DeadlineExceeded):
+		return err
+	case !earlier.IsZero():
+		advice = fmt.Sprintf("It had been deleted by then. Use --at %s", formatTime(earlier))
+	case s.Image().Topic(topic) != nil:
+		advice = "It was created after that. Choose a later time, or wait for the next moment"
+	}
+	return protocol.Errorf(kerr.UnknownTopicOrPartition, "Topic %s did not exist at the moment %s. %s (%s).",
+		topic, formatTime(m.Time), advice, backup.Window())
+}
+
+// lastMomentWith returns the time of the last moment before absent that has a topic, or the zero time. It goes back
+// in doubling steps, which can miss a short-lived topic, and then bisects.
+func lastMomentWith(ctx context.Context, backup *archive.Archive, topic string, absent time.Time) (time.Time, error) {
+	var found time.Time
+	low := backup.Window().Oldest
+	step := time.Second
+	for absent.Sub(low) > time.Millisecond {
+		probe := low.Add(absent.Sub(low) / 2)
+		if found.IsZero() {
+			probe = absent.Add(-min(step, absent.Sub(low)))
+			step *= 2
+		}
+		m, err := readMoment(ctx, backup, probe)
+		if err != nil {
+			return time.Time{}, err
+		}
+		if m.topic(topic) != nil {
+			found, low = m.Time, probe
+		} else {
+			absent = m.Time
+		}
+	}
+	return found, nil
+}

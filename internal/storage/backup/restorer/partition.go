@@ -1,0 +1,115 @@
+package restorer
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"ottla/internal/base/retry"
+	"ottla/internal/meta/topicrestore"
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/protocol"
+	"ottla/replica"
+)
+
+const (
+	// restoredProducerBit is set in the producer ids of restored batches. No cluster hands out such an id. The original
+	// producers may still be running: with their own ids in the copy, the leader would refuse their next batch as out
+	// of order, or drop it as a duplicate.
+	restoredProducerBit protocol.ProducerID = 1 << 62
+
+	// commitTimeout is how long the followers may take before the operator is told.
+	commitTimeout = 30 * time.Second
+)
+
+// partition is a partition of the copy during one attempt. Its log end offset is all the progress that is kept.
+type partition struct {
+	topicrestore.Partition
+	id      protocol.TopicIDPartition
+	leader  *replica.MirroredLeader
+	pending []byte          // batches that are not appended yet
+	base    protocol.Offset // of the first pending batch
+}
+
+// add copies whole batches to pending. The archive has checked their CRCs.
+func (p *partition) add(batches []byte) error {
+	var h batch.Header
+	for ; len(batches) > 0; batches = batches[h.Size():] {
+		if err := batch.ParseHeader(batches, &h); err != nil {
+			return err
+		}
+		at := len(p.pending)
+		if at == 0 {
+			p.base = h.BaseOffset
+		}
+		p.pending = append(p.pending, batches[:h.Size()]...)
+		if h.HasProducer() {
+			batch.SetProducerID(p.pending[at:], h.ProducerID|restoredProducerBit)
+		}
+	}
+	return nil
+}
+
+// flush appends the pending batches. It first waits for the earlier ones, so that the followers stay in sync.
+func (p *partition) flush(ctx context.Context, upload Upload) error {
+	batches := p.pending
+	p.pending = nil
+	if err := p.awaitCommit(ctx); err != nil {
+		return err
+	}
+	if !retry.Sleep(ctx, p.leader.Pause()) {
+		return ctx.Err()
+	}
+	if err := p.leader.FollowLogStart(min(p.Start, p.base)); err != nil { // Start may lie inside the first batch
+		return err
+	}
+	if !p.leader.Diskless() {
+		return p.leader.Append(batches, true)
+	}
+	pointers, err := upload(ctx, p.id, batches)
+	if err != nil {
+		return err
+	}
+	return p.leader.AppendPointers(pointers, true)
+}
+
+// finish follows the last batch. It aborts the open transactions, and returns when all is committed.
+func (p *partition) finish(ctx context.Context) error {
+	if err := p.leader.FollowLogStart(p.Start); err != nil {
+		return err
+	}
+	if err := p.leader.SkipTo(p.End); err != nil { // compaction may have removed the last batches
+		return err
+	}
+	open, err := p.leader.OpenTransactions()
+	if err != nil {
+		return err
+	}
+	end := p.leader.Offsets().LogEnd
+	if err := p.leader.Append(log.Padding(end, end+protocol.Offset(len(open)), open), false); err != nil {
+		return err
+	}
+	if err := p.awaitCommit(ctx); err != nil {
+		return err
+	}
+	return p.leader.FollowLogStart(p.Start) // it could not pass the high watermark before
+}
+
+func (p *partition) awaitCommit(ctx context.Context) error {
+	backoff := retry.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond}
+	deadline := time.Now().Add(commitTimeout)
+	for {
+		switch at := p.leader.Offsets(); {
+		case at.Epoch == protocol.NoLeaderEpoch:
+			return fmt.Errorf("the leader of partition %d has changed", p.id.Partition)
+		case at.HighWatermark >= at.LogEnd:
+			return nil
+		case time.Now().After(deadline):
+			return fmt.Errorf("the followers of partition %d do not take its records; they may be down or lack disk "+
+				"space", p.id.Partition)
+		case !backoff.Wait(ctx):
+			return ctx.Err()
+		}
+	}
+}
