@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -120,22 +118,8 @@ func (f *recoverFlags) confirm(c *cobra.Command, r *recovery.Report) (bool, erro
 	if f.dryRun || f.yes {
 		return !f.dryRun, nil
 	}
-	fmt.Fprint(c.OutOrStdout(), "\nThis cannot be undone. Type yes to go on: ")
-	answers := make(chan string, 1)
-	go func() { // an interrupt must not wait for the terminal
-		lines := bufio.NewScanner(c.InOrStdin())
-		lines.Scan() // without a line the answer is empty, which declines
-		answers <- strings.ToLower(strings.TrimSpace(lines.Text()))
-	}()
-	select {
-	case answer := <-answers:
-		if answer == "yes" || answer == "y" {
-			return true, nil
-		}
-	case <-c.Context().Done():
-	}
-	fmt.Fprintln(c.OutOrStdout())
-	return false, errors.New("not confirmed, and nothing was changed; answer yes, or pass --yes")
+	err := askForYes(c, c.OutOrStdout(), "\nThis cannot be undone. Type yes to go on: ")
+	return err == nil, err
 }
 
 // partitionRisks gives the columns "this node" and "after the recovery" for each state.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol/config"
@@ -30,7 +31,7 @@ func newConfig() *cobra.Command {
   client-metrics/NAME  one client metrics subscription`,
 	}
 	to.flag(c)
-	c.AddCommand(newConfigList(&to), newConfigGet(&to), newConfigSet(&to), newConfigUnset(&to))
+	c.AddCommand(newConfigList(&to), newConfigGet(&to), withYes(newConfigSet(&to)), withYes(newConfigUnset(&to)))
 	return c
 }
 
@@ -40,6 +41,7 @@ type target struct {
 	topic  string
 	broker *int32
 	named  *namedTarget
+	client *kgo.Client // set once the command has connected
 }
 
 func parseTarget(s string) (target, error) {
@@ -138,6 +140,7 @@ func withTarget(c *cobra.Command, to *connection, name string, do func(ctx conte
 		return err
 	}
 	defer cl.Close()
+	t.client = cl
 	if t.named != nil {
 		t.named.client = cl
 	}
@@ -257,6 +260,9 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 				changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
 			}
 			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error {
+				if err := confirmLoss(c, t.forecast(ctx, changes)...); err != nil {
+					return err
+				}
 				first := t.named != nil && t.named.isFirstSubscription(ctx)
 				if err := t.alter(ctx, adm, changes); err != nil {
 					return err
@@ -314,6 +320,9 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 			}
 			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error {
 				if err := t.checkUnset(c, adm, args[1:], true); err != nil {
+					return err
+				}
+				if err := confirmLoss(c, t.forecast(ctx, changes)...); err != nil {
 					return err
 				}
 				return t.alter(ctx, adm, changes)

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/accessadmin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/loss"
 	"ottla/protocol/config"
 )
 
@@ -55,6 +56,17 @@ func (t target) scope() (config.Scope, kmsg.ConfigSource) {
 		return config.Broker, kmsg.ConfigSourceDynamicBrokerConfig
 	}
 	return config.Broker, kmsg.ConfigSourceDynamicDefaultBrokerConfig
+}
+
+// forecast says which records the changes would delete at once.
+func (t target) forecast(ctx context.Context, changes []kadm.AlterConfig) []string {
+	edits := loss.Edits{}
+	for _, change := range changes {
+		edits[change.Name] = change.Value
+	}
+	scope, _ := t.scope()
+	_, name, _ := strings.Cut(t.String(), "/")
+	return loss.Forecast(ctx, t.client, scope, name, edits)
 }
 
 // checkUnset examines keys that are about to be unset. It fails if none of them is a config and they

@@ -78,7 +78,7 @@ func checkFlags(c *cobra.Command) {
 // emptyIsChecked lists the flags whose command gives an empty value a meaning, or refuses it.
 var emptyIsChecked = []string{"create --filter", "explain --key", "unblock --key", "import --config",
 	"reset-offsets --topic", "reset-offsets --to", "consume --exec", "create --retention",
-	"alter --topics", "alter --exclude-topics", "alter --groups"}
+	"alter --topics", "alter --exclude-topics", "alter --groups", "purge --id"}
 
 func warnIfIgnored(c *cobra.Command, f *pflag.Flag) {
 	single, _ := f.Value.(*singleValue)

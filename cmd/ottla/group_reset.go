@@ -1,15 +1,18 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/loss"
 )
 
 // resetFlags is where to move a group's offsets.
@@ -17,6 +20,7 @@ type resetFlags struct {
 	to     *connection
 	topics []string
 	where  string
+	exact  []string
 	dryRun bool
 	out    output
 }
@@ -24,10 +28,12 @@ type resetFlags struct {
 func newGroupResetOffsets(to *connection) *cobra.Command {
 	f := resetFlags{to: to}
 	c := &cobra.Command{
-		Use:   "reset-offsets NAME",
-		Short: "Reset the committed offsets of a group",
+		Use:     "reset-offsets NAME",
+		Aliases: []string{"reset"},
+		Short:   "Reset the committed offsets of a group",
 		Long: `Reset the committed offsets of a group, and print them before and after. Stop the group's
-consumers first. The change is made at once unless --dry-run is given.`,
+consumers first. The change is made at once unless --dry-run is given. The command that undoes it
+is printed to standard error.`,
 		Example: `  ottla group reset-offsets billing --to start --dry-run
   ottla group reset-offsets billing --topic orders --to @2026-01-02T15:04:05Z`,
 		Args:              cobra.ExactArgs(1),
@@ -37,28 +43,36 @@ consumers first. The change is made at once unless --dry-run is given.`,
 	c.Flags().StringSliceVarP(&f.topics, "topic", "t", nil,
 		"reset only these `TOPICS` (default: every topic for which the group has offsets)")
 	c.Flags().StringVar(&f.where, "to", "",
-		"new `POSITION` (required): start, end, an offset, -N (N before the end of each partition) or @TIME (RFC "+
+		"new `POSITION`: start, end, an offset, -N (N before the end of each partition) or @TIME (RFC "+
 			"3339, or Unix milliseconds)")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the new offsets without committing them")
+	c.Flags().StringArrayVar(&f.exact, "offsets", nil,
+		"instead of --to, a `LIST` of one topic's partitions and offsets, such as orders:0=15,1=none; repeatable")
+	c.MarkFlagsMutuallyExclusive("offsets", "to")
+	c.MarkFlagsMutuallyExclusive("offsets", "topic")
 	f.out.flag(c)
-	return c
+	return withYes(c)
 }
 
 func (f *resetFlags) run(c *cobra.Command, group string) error {
-	if f.where == "" {
+	exact, err := groupadmin.ParseOffsets(f.exact)
+	if err != nil {
+		return usageErrorf(c, "--offsets: %w", err)
+	}
+	if f.where == "" && len(exact) == 0 {
 		return usageErrorf(c, "missing flag --to: use start, end, an offset, -N or @TIME")
 	}
 	if c.Flags().Changed("topic") && len(f.topics) == 0 {
 		warnf(c, "--topic is empty, which means every topic for which the group has offsets")
 	}
 	return f.to.use(c, func(cl *kgo.Client) error {
-		plan, err := groupadmin.PlanReset(c.Context(), cl, group, f.topics, admin.Position{Text: f.where, Name: "--to"})
+		plan, err := f.plan(c.Context(), cl, group, exact)
 		if errors.Is(err, groupadmin.ErrNoOffsets) {
 			return fmt.Errorf("group %s does not exist or has no committed offsets: check the name with "+
 				`"ottla group list", or name the topics with --topic`, group)
 		}
 		if err == nil && !f.dryRun {
-			err = groupadmin.ApplyReset(c.Context(), cl, group, plan.After)
+			err = applyReset(c, cl, group, plan)
 		}
 		if err != nil {
 			return err
@@ -71,8 +85,41 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 			warnf(c, "SQS workers or push use queue %s; after a reset they cannot finish the records that they hold",
 				cell(group))
 		}
-		return f.out.print(c, resetTable(plan.Before, plan.After))
+		if len(plan.OutOfRange) > 0 {
+			warnf(c, "the new offset is outside the log of %s", admin.Abbreviate(plan.OutOfRange))
+		}
+		err = f.out.print(c, resetTable(plan.Before, plan.After))
+		if !f.dryRun {
+			printUndo(c, "To undo the reset", group, plan)
+		}
+		return err
 	})
+}
+
+func (f *resetFlags) plan(ctx context.Context, cl *kgo.Client, group string,
+	exact kadm.Offsets) (groupadmin.ResetPlan, error) {
+	if len(exact) > 0 {
+		return groupadmin.PlanExactReset(ctx, cl, group, exact)
+	}
+	return groupadmin.PlanReset(ctx, cl, group, f.topics, admin.Position{Text: f.where, Name: "--to"})
+}
+
+func applyReset(c *cobra.Command, cl *kgo.Client, group string, plan groupadmin.ResetPlan) error {
+	if err := confirmLoss(c, loss.ForecastReset(c.Context(), cl, plan)...); err != nil {
+		return err
+	}
+	err := groupadmin.ApplyReset(c.Context(), cl, group, plan.After)
+	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) {
+		printUndo(c, "Some offsets may have changed. To put them back", group, plan)
+	}
+	return err
+}
+
+func printUndo(c *cobra.Command, purpose, group string, plan groupadmin.ResetPlan) {
+	fmt.Fprintf(c.ErrOrStderr(), "%s, run:\n%s\n", purpose, plan.UndoCommand(group, connectionFlags(c)...))
+	if caveat := plan.UndoCaveat(); caveat != "" {
+		fmt.Fprintln(c.ErrOrStderr(), caveat)
+	}
 }
 
 func resetTable(before kadm.OffsetResponses, after kadm.Offsets) table {
@@ -80,7 +127,7 @@ func resetTable(before kadm.OffsetResponses, after kadm.Offsets) table {
 	for _, o := range after.Sorted() {
 		b, ok := before.Lookup(o.Topic, o.Partition)
 		was := knownIf(ok && b.At >= 0, b.At)
-		t.rows = append(t.rows, []any{o.Topic, o.Partition, was, o.At})
+		t.rows = append(t.rows, []any{o.Topic, o.Partition, was, knownIf(o.At >= 0, o.At)})
 	}
 	return t
 }

@@ -195,6 +195,9 @@ var outageCommands = map[string][2]string{
 	"topic delete":         {"orders", notDone},
 	"topic describe":       {"orders", `orders .* 0 +1\n(?s:.*)incomplete`},
 	"topic list":           {"", "orders"},
+	"trash list":           {"", "NAME +ID"},
+	"trash restore":        {"orders", "the trash has no topic orders"},
+	"trash purge":          {"orders", "the trash has no topic orders"},
 	"txn abort":            {"unused", "does not exist|" + anyOutcome}, // the survivor may be its coordinator
 	"txn list":             {"", "TXN +Ongoing(?s:.*)incomplete"},
 	"txn describe":         {"TXN", "TXN +Ongoing(?s:.*)incomplete"},
@@ -229,6 +232,8 @@ var outagePages = map[string]string{
 	"GET /console/quotas":               "alice",
 	"POST /console/topics/new":          notDone,
 	"POST /console/topic/delete":        notDone,
+	"POST /console/trash/restore":       "trash has no topic orders",
+	"POST /console/trash/purge":         "trash has no topic orders",
 	"POST /console/queue/unblock":       "No such record|" + notDone, // the survivor may be the leader
 	"POST /console/balance/stop":        "not started",
 }

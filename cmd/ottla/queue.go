@@ -318,7 +318,8 @@ func newQueueDelete(to *connection) *cobra.Command {
 		Use:   "delete NAME",
 		Short: "Delete a queue's share group and configs, and keep its topics",
 		Long: `Delete a queue's share group, which must have no members, with its configs and all knowledge of
-which records were acknowledged or sent back. "ottla topic delete" deletes the topics.
+which records were acknowledged or sent back. This cannot be undone: the trash holds only topics.
+"ottla topic delete" deletes the topics.
 SQS workers and push are not members, and cause only a warning.`,
 		Example:           "  ottla queue delete jobs",
 		Args:              cobra.ExactArgs(1),
@@ -328,6 +329,10 @@ SQS workers and push are not members, and cause only a warning.`,
 			err := groupadmin.DeleteQueue(c.Context(), cl, args[0])
 			if err == nil && served {
 				warnf(c, "SQS workers or push were using queue %s, and get no more records", cell(args[0]))
+			}
+			if err == nil {
+				fmt.Fprintf(c.ErrOrStderr(), "Deleted the position and configs of queue %s, which cannot be undone. "+
+					"Its topics stay.\n", cell(args[0]))
 			}
 			return err
 		}),

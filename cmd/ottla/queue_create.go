@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/loss"
 )
 
 // queueFlag is a flag of "queue create" that sets one group config.
@@ -102,7 +103,7 @@ Run the command again to change a queue: it keeps its position and the settings 
 	}
 	push.flag(c)
 	out.flag(c)
-	return c
+	return withYes(c)
 }
 
 // queueConfigs returns the group configs that the command line sets.
@@ -185,6 +186,9 @@ func createQueue(c *cobra.Command, cl *kgo.Client, spec groupadmin.QueueSpec, pu
 	}
 	retention, err := queueRetention(c)
 	if err != nil {
+		return err
+	}
+	if err := confirmLoss(c, loss.ForecastQueue(c.Context(), cl, spec, retention)...); err != nil {
 		return err
 	}
 	q, err := retention.CreateQueue(c.Context(), cl, spec)

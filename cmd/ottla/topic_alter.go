@@ -49,7 +49,7 @@ nodes, other followers. If the command is interrupted, the change continues in t
 		"instead of naming topics, apply --replication-factor to every topic, including the internal ones")
 	c.Flags().StringArrayVar(&f.set, "set", nil, "set a topic config, as `KEY=VALUE`; repeatable")
 	c.Flags().StringArrayVar(&f.unset, "unset", nil, "reset the topic config `KEY` to its default; repeatable")
-	return c
+	return withYes(c)
 }
 
 func (f *alterFlags) check(c *cobra.Command, names []string) error {
@@ -102,6 +102,13 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 		}
 	}
 	if len(changes) > 0 {
+		var forecast []string
+		for _, name := range names {
+			forecast = append(forecast, target{topic: name, client: cl}.forecast(c.Context(), changes)...)
+		}
+		if err := confirmLoss(c, forecast...); err != nil {
+			return err
+		}
 		if err := alterConfigs(c.Context(), adm, changes, names); err != nil {
 			return err
 		}

@@ -1,22 +1,28 @@
 package main
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/admin/trashadmin"
+	"ottla/internal/meta/trash"
 )
 
 func newTopicDelete(to *connection) *cobra.Command {
 	var tables tableGuard
+	var purge bool
 	c := &cobra.Command{
 		Use:     "delete NAME...",
 		Aliases: []string{"rm"},
 		Short:   "Delete topics and all their records",
-		Long: `Delete topics and all their records. The command does not ask for confirmation.
+		Long: `Delete topics and all their records. The command does not ask for confirmation. If the trash is on,
+"ottla trash restore" brings a topic back, and the topic uses its disk space until it leaves the trash.
 
 A topic's Iceberg table stays. The brokers first commit the records that the table lacks, and keep
 the topic if that fails.`,
@@ -27,18 +33,50 @@ the topic if that fails.`,
 			if err := tables.check(c, cl, nil, names...); err != nil {
 				return err
 			}
-			results, err := storageadmin.DeleteTopics(c.Context(), cl, tables.force, names...)
+			listed, listErr := trashadmin.List(c.Context(), cl)
+			options := storageadmin.DeleteOptions{SkipTables: tables.force, Purge: purge}
+			results, err := storageadmin.DeleteTopics(c.Context(), cl, options, names...)
 			if err != nil {
 				return err
 			}
 			return joinEach(slices.Sorted(maps.Keys(results)), func(topic string) error {
-				if results[topic] == nil {
+				if results[topic].Err == nil {
+					explainDeletion(c, topic, results[topic], listed, listErr)
 					tables.remark(c, topic)
 				}
-				return tables.explain(results[topic])
+				return tables.explain(results[topic].Err)
 			})
 		}),
 	}
+	c.Flags().BoolVar(&purge, "purge", false, "erase the topics now, without keeping them in the trash")
 	tables.flag(c)
 	return c
+}
+
+// explainDeletion says whether and how a deletion can be undone. before and listErr are from a listing of the trash.
+func explainDeletion(c *cobra.Command, topic string, d storageadmin.Deletion, before trash.Answer, listErr error) {
+	w := c.ErrOrStderr()
+	hasNamesake := slices.ContainsFunc(before.Topics, func(e trash.Entry) bool { return e.Name == topic })
+	outlook := trashadmin.Outlook(before, listErr)
+	switch {
+	case d.InTrash && before.KeepMs == 0:
+		outlook = "it is in the trash"
+	case !d.InTrash && before.KeepMs > 0:
+		outlook = trashadmin.NotKept
+	}
+	fmt.Fprintf(w, "Deleted topic %s; %s.\n", topic, outlook)
+	if !d.InTrash {
+		if hasNamesake {
+			warnf(c, `the trash still has an earlier topic %[1]s; "ottla trash purge %[1]s" erases it`, topic)
+		}
+		return
+	}
+	words := connectionFlags(c)
+	if hasNamesake {
+		words = append(words, "--id="+d.ID.String())
+	}
+	if strings.HasPrefix(topic, "-") {
+		words = append(words, "--")
+	}
+	fmt.Fprintln(w, "To undo that, run: ottla trash restore", strings.Join(append(words, topic), " "))
 }

@@ -29,7 +29,7 @@ func newTopicTrim(to *connection) *cobra.Command {
 		Use:   "trim NAME",
 		Short: "Delete the oldest records of a topic, or all of them",
 		Long: `Delete the records before an offset or a time, or all records, by moving the start offset of each
-partition. This cannot be undone; --dry-run shows what would be deleted.
+partition. Only a backup can bring them back; --dry-run shows what would be deleted.
 
 The topic, its configs and the offsets of its groups stay. Its Iceberg table keeps its rows, and
 first gets the records that it lacks.
@@ -54,7 +54,7 @@ object that may still have a copy, such as on a broker that is down.`,
 		"also trim a compacted topic, an unavailable tiered partition, or records that can still be saved")
 	o.tables.flag(c)
 	o.out.flag(c)
-	return c
+	return withYes(c)
 }
 
 // position returns the first record to keep.
@@ -111,6 +111,8 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 	}
 	if o.dryRun {
 		fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing is deleted")
+	} else if err = confirmTrim(c, topic, trims); err != nil {
+		return err
 	} else if err = o.tables.check(c, cl, trims, topic); err != nil {
 		return err
 	} else {
@@ -127,4 +129,17 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 		rows.rows = append(rows.rows, []any{topic, p.Partition, p.NewStart, p.End, p.Deleted()})
 	}
 	return errors.Join(err, o.out.print(c, rows))
+}
+
+func confirmTrim(c *cobra.Command, topic string, plan []storageadmin.PartitionTrim) error {
+	var deleted, kept int64
+	for _, p := range plan {
+		deleted += p.Deleted()
+		kept += p.Kept()
+	}
+	if deleted == 0 {
+		return nil
+	}
+	return confirmLoss(c, fmt.Sprintf("the trim deletes up to %d of %s in %s of topic %s",
+		deleted, count(deleted+kept, "record"), count(int64(len(plan)), "partition"), topic))
 }

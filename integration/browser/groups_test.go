@@ -115,6 +115,10 @@ func TestAResetCommitsExactlyItsPreview(t *testing.T) {
 		if got := committed(t, cl, "rewinder", "rewind"); got != 10 {
 			t.Errorf("committed %d, but the preview said 10", got)
 		}
+		b.see("ottla group reset-offsets rewinder --offsets rewind:0=4")
+		b.screenshot("group-reset-undo")
+		b.press("Undo the reset")
+		b.see("rewind 0 4 15 11")
 	})
 }
 

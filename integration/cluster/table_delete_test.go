@@ -139,8 +139,8 @@ func TestAStalledTableRefusesDeletionsUnlessTheyAreForced(t *testing.T) {
 		_, err = storageadmin.TrimWith(t.Context(), cl, "t", plan, protocol.DeleteOverrides{SkipTable: true})
 		r.check(err)
 		r.all.expectKeptFrom(t, 1)
-		results, err := storageadmin.DeleteTopics(t.Context(), cl, true, "t")
-		r.check(errors.Join(err, results["t"]))
+		results, err := storageadmin.DeleteTopics(t.Context(), cl, storageadmin.DeleteOptions{SkipTables: true}, "t")
+		r.check(errors.Join(err, results["t"].Err))
 	})
 }
 

@@ -46,3 +46,15 @@ func ConfigValue(name, value string) string {
 	}
 	return strconv.FormatInt(int64(d/unit), 10)
 }
+
+// FormatMillis writes milliseconds in the largest unit of ParseDuration that divides them, such as 7d or 7ms.
+func FormatMillis(ms int64) string {
+	units := []string{"ms", "s", "m", "h", "d"}
+	for _, factor := range []int64{1000, 60, 60, 24} {
+		if ms == 0 || ms%factor != 0 {
+			break
+		}
+		ms, units = ms/factor, units[1:]
+	}
+	return strconv.FormatInt(ms, 10) + units[0]
+}

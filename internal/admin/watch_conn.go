@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"net"
 	"slices"
@@ -12,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/retry"
+	"ottla/internal/base/tagged"
 	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/trash"
 	"ottla/internal/registry/client"
 	"ottla/protocol"
 )
@@ -150,7 +153,7 @@ func requestKey(request []byte) kmsg.Key {
 
 func (c *watchedConn) Write(request []byte) (int, error) {
 	key := requestKey(request)
-	if needsQuorum(key) || isMirrorCommand(request) {
+	if needsQuorum(key) || isMirrorCommand(request) || isTrashCommand(request) {
 		if err := c.watch.awaitQuorum(); err != nil {
 			return 0, err
 		}
@@ -242,7 +245,8 @@ func anyBrokerAnswers(request []byte) bool {
 		_, ok := parseRequest(request, req)
 		_, forRegistry := client.RequestIn(req)
 		forMirrors, _ := mirrorTagsOf(req)
-		return ok && (forRegistry || forMirrors || req.UnknownTags.Len() == 0)
+		forTrash := tagged.Has(&req.UnknownTags, trash.Tag)
+		return ok && (forRegistry || forMirrors || forTrash || req.UnknownTags.Len() == 0)
 	case kmsg.DescribeConfigs:
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		_, ok := parseRequest(request, req)
@@ -292,9 +296,17 @@ func isChange(request []byte) bool {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		_, ok := parseRequest(request, req)
 		carried, forRegistry := client.RequestIn(req)
-		return ok && forRegistry && client.IsChange(carried) || isMirrorCommand(request)
+		return ok && forRegistry && client.IsChange(carried) || isMirrorCommand(request) || isTrashCommand(request)
 	}
 	return !slices.Contains(anyBrokerReads, key) && !slices.Contains(ownReads, key)
+}
+
+func isTrashCommand(request []byte) bool {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	_, ok := parseRequest(request, req)
+	body, found := tagged.Find(&req.UnknownTags, trash.Tag)
+	var carried trash.Request
+	return ok && found && json.Unmarshal(body, &carried) == nil && carried.Action != trash.List
 }
 
 func isMirrorCommand(request []byte) bool {

@@ -23,6 +23,7 @@ var adviceRules = []adviceRule{
 	{`‹cluster health›`, "[the health page]", "health"},
 	{`‹cluster describe›`, "[the Nodes page]", "nodes"},
 	{`‹topic list›`, "[the Topics page]", "topics"},
+	{`‹trash list›`, "[the Trash page]", "trash"},
 	{`‹group list›`, "[the Groups page]", "groups"},
 	{`‹queue list›`, "[the Queues page]", "queues"},
 	{`Run ‹txn list›`, "Open [the Transactions page]", "transactions"},

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/loss"
 	"ottla/protocol/config"
 )
 
@@ -177,7 +178,8 @@ func changeBrokerConfig(r *request) error {
 			text += " What the new value does not keep is deleted for good, unless a topic has a value of its own."
 		}
 		question := confirmation{Section: "configs", Title: action + "?", Text: text, Button: "Change config", Cancel: back}
-		if err := r.confirm(question); err != nil {
+		err := r.confirmConfigs(question, config.Broker, layer.resource, loss.Edits{name: change.Value})
+		if err != nil {
 			return err
 		}
 	}

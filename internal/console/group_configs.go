@@ -50,6 +50,10 @@ func (s groupSection) saveConfigs(r *request) error {
 	if len(changes) == 0 {
 		return r.done(r.linkWith(), "Nothing was changed.")
 	}
+	question := confirmation{Section: s.name, Title: "Save the configs?", Button: "Save", Cancel: r.linkWith()}
+	if err := r.confirmConfigs(question, config.Group, r.arg("name"), changes); err != nil {
+		return err
+	}
 	if err := groupadmin.SetGroupConfigs(r.ctx, r.client, r.arg("name"), changes); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/loss"
 )
 
 type resetRow struct {
@@ -131,21 +132,54 @@ func (r *request) checkPreviewedTopics() error {
 	return err
 }
 
-func applyReset(r *request, g groupadmin.ListedGroup) error {
+// postedOffsets reads the form of a preview, or that of an undo.
+func (r *request) postedOffsets() (kadm.Offsets, error) {
+	if lists := r.http.PostForm["undo"]; len(lists) > 0 {
+		offsets, err := groupadmin.ParseOffsets(lists)
+		return offsets, refusal(err)
+	}
 	var offsets kadm.OffsetsList
 	for entry := range strings.SplitSeq(r.field("offsets"), ",") {
 		o := kadm.Offset{LeaderEpoch: -1}
 		if _, err := fmt.Sscanf(entry, "%s %d %d", &o.Topic, &o.Partition, &o.At); err != nil || o.At < 0 {
-			return badInput("The form holds no valid preview. Preview the reset again.")
+			return nil, badInput("The form holds no valid preview. Preview the reset again.")
 		}
 		offsets = append(offsets, o)
+	}
+	return offsets.Offsets(), nil
+}
+
+// resetUndo is the way back from a reset.
+type resetUndo struct {
+	groupadmin.ResetPlan
+	TopicIDs []string // as in resetPreview
+}
+
+// applyReset answers with the group's page, because the old offsets can be too many for a redirect.
+func applyReset(r *request, g groupadmin.ListedGroup) error {
+	offsets, err := r.postedOffsets()
+	if err != nil {
+		return err
 	}
 	if err := r.checkPreviewedTopics(); err != nil {
 		return err
 	}
-	if err := groupadmin.ApplyReset(r.ctx, r.client, g.Group, offsets.Offsets()); err != nil {
+	plan, err := groupadmin.PlanExactReset(r.ctx, r.client, g.Group, offsets)
+	if err != nil {
 		return refusal(err)
 	}
-	return r.done(link("/console/group", "name", g.Group), "Reset the offsets of %s.",
-		plural(int64(len(offsets)), "partition"))
+	question := confirmation{Section: "groups", Title: "Skip these records?", Button: "Reset", Cancel: r.linkWith()}
+	if err := r.confirmLoss(question, func() []string { return loss.ForecastReset(r.ctx, r.client, plan) }); err != nil {
+		return err
+	}
+	if err := groupadmin.ApplyReset(r.ctx, r.client, g.Group, offsets); err != nil {
+		return refusal(err)
+	}
+	r.notice = fmt.Sprintf("Reset the offsets of %s.", plural(int64(len(offsets.Sorted())), "partition"))
+	if len(plan.OutOfRange) > 0 {
+		r.notice += " The new offset is outside the log of " + admin.Abbreviate(plan.OutOfRange) + "."
+	}
+	r.http = r.http.Clone(r.ctx)
+	r.http.URL.Path = groupsSection.path // for the links of the page
+	return showGroupWithUndo(r, g, &resetUndo{plan, r.http.PostForm["topic-id"]})
 }

@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/loss"
 	"ottla/internal/base/async"
 	"ottla/protocol"
 	"ottla/protocol/sharestatus"
@@ -236,6 +237,11 @@ func createQueue(r *request) error {
 	} else if !errors.Is(err, kerr.GroupIDNotFound) && !denied(err) {
 		return admin.Cannot("check that no group is named "+protocol.Printable(spec.Name), err, "")
 	}
+	question := confirmation{Section: "queues", Title: "Create the queue?", Button: "Create queue", Cancel: r.linkWith()}
+	err := r.confirmLoss(question, func() []string { return loss.ForecastQueue(r.ctx, r.client, spec, nil) })
+	if err != nil {
+		return err
+	}
 	created, err := groupadmin.CreateQueue(r.ctx, r.client, spec)
 	if err != nil {
 		return refusal(err)
@@ -248,8 +254,9 @@ func deleteQueue(r *request) error {
 	name := protocol.Printable(r.arg("name"))
 	err := r.confirm(confirmation{
 		Section: "queues", Title: fmt.Sprintf("Delete queue %s?", name), Button: "Delete queue",
-		Text: "Its configs are deleted, and it forgets which records are finished. Its topic and its dead-letter " +
-			"topic stay. A queue with members cannot be deleted, but one that SQS workers or push use can.",
+		Text: "Its configs are deleted, and it forgets which records are finished. This cannot be undone. " +
+			"Its topic and its dead-letter topic stay. " +
+			"A queue with members cannot be deleted, but one that SQS workers or push use can.",
 		Cancel: link("/console/queue", "name", r.arg("name")),
 	})
 	if err != nil {

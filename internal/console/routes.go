@@ -70,7 +70,7 @@ func routes() []route {
 		groupRoutes(), queueRoutes(), transactionRoutes(),
 		nodeRoutes(), reassignmentRoutes(), mirrorRoutes(), storageRoutes(), brokerConfigRoutes(), clientRoutes(),
 		userRoutes(), aclRoutes(), quotaRoutes(),
-		topicRoutes(),
+		topicRoutes(), trashRoutes(),
 		schemaRoutes(),
 	)
 }

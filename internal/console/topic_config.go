@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/loss"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -95,15 +96,13 @@ func changeTopicConfig(r *request) error {
 		change, result = kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}, name+" to the default"
 	}
 	back := link(topicPath+"/config", "name", topic)
+	question := confirmation{Section: "topics", Title: "Set " + result + "?", Button: "Change config", Cancel: back}
 	if decidesRetention(name) {
-		err := r.confirm(confirmation{
-			Section: "topics", Title: "Set " + result + "?", Button: "Change config", Cancel: back,
-			Text: "Records of topic " + protocol.Printable(topic) +
-				" that the new value does not keep are deleted for good.",
-		})
-		if err != nil {
-			return err
-		}
+		question.Text = "Records of topic " + protocol.Printable(topic) +
+			" that the new value does not keep are deleted for good."
+	}
+	if err := r.confirmConfigs(question, config.Topic, topic, loss.Edits{name: change.Value}); err != nil {
+		return err
 	}
 	altered, err := r.adm.AlterTopicConfigs(r.ctx, []kadm.AlterConfig{change}, topic)
 	outcome, missing := altered.On(topic, nil)

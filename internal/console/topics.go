@@ -9,6 +9,8 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/mirroradmin"
+	"ottla/internal/admin/storageadmin"
+	"ottla/internal/admin/trashadmin"
 	"ottla/protocol"
 )
 
@@ -150,16 +152,30 @@ func addPartitions(r *request, t *topicLayout) error {
 }
 
 func deleteTopic(r *request, t *topicLayout) error {
-	err := r.confirmDeletion(t, nil, confirmation{
+	listed, err := trashadmin.List(r.ctx, r.client)
+	outlook, isKept := trashadmin.Outlook(listed, err), listed.KeepMs > 0
+	if t.Internal || len(mirroradmin.MirroredAmong(r.ctx, r.client, []string{t.Name})) > 0 {
+		outlook, isKept = "the trash takes no mirrored or internal topic, so this cannot be undone", false
+	}
+	question := confirmation{
 		Section: "topics", Title: "Delete topic " + t.Name + "?", Button: "Delete topic", Type: t.Name,
-		Text:   "All its records and the offsets that groups have committed for it are deleted. This cannot be undone.",
+		Text: "The topic is deleted with all its records and the offsets that groups have committed for it. " +
+			asSentence(outlook) + ".",
 		Cancel: link(topicPath, "name", t.Name),
-	})
-	if err != nil {
+	}
+	if isKept {
+		question.Option = "Skip the trash, and erase it now"
+	}
+	if err := r.confirmDeletion(t, nil, question); err != nil {
 		return err
 	}
-	if deleted, err := r.adm.DeleteTopic(r.ctx, t.Name); err != nil {
-		return admin.Cannot("delete topic "+t.Name, err, deleted.ErrMessage)
+	options := storageadmin.DeleteOptions{Purge: r.field("option") != ""}
+	results, err := storageadmin.DeleteTopics(r.ctx, r.client, options, t.Name)
+	if err := cmp.Or(err, results[t.Name].Err); err != nil {
+		return err
 	}
-	return r.done(topicsPath, "Deleted topic %s.", t.Name)
+	if results[t.Name].InTrash {
+		return r.done(topicsPath, "Deleted topic %s. You can restore it from the trash.", t.Name)
+	}
+	return r.done(topicsPath, "Deleted topic %s; %s.", t.Name, trashadmin.NotKept)
 }

@@ -188,7 +188,7 @@ func (c *cluster) checkSeesAllTopics(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	caller, err := standingCall.Send(ctx, c.client, standing.Question{})
+	caller, err := accessadmin.StandingCall.Send(ctx, c.client, standing.Question{})
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/accessadmin"
 	"ottla/internal/base/local"
 	"ottla/internal/base/marker"
@@ -72,11 +73,11 @@ func isApplied(file, last digest, applied []string) bool {
 // readApplied asks the seeds in turn, because an earlier release does not describe the config.
 func (c *cluster) readApplied(ctx context.Context) ([]string, error) {
 	for _, seed := range c.client.SeedBrokers() {
-		live, err := readConfigsAt(ctx, seed, config.Broker, "")
+		live, err := admin.ReadLiveConfigs(ctx, seed, config.Broker, "")
 		if err != nil {
 			return nil, err
 		}
-		if listed := live.layers.DynamicDefault[marker.AppliedFiles]; listed != "" {
+		if listed := live[""].Layers.DynamicDefault[marker.AppliedFiles]; listed != "" {
 			return strings.Split(listed, ","), nil
 		}
 	}

@@ -2,18 +2,17 @@ package apply
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
@@ -39,11 +38,6 @@ type liveTopic struct {
 	mayDelete  bool
 }
 
-var standingCall = admin.TaggedCall[standing.Answer]{
-	Tag: standing.Tag, Timeout: 30 * time.Second,
-	Ignored: errors.New("the broker is an older ottla or another product; upgrade all brokers first"),
-}
-
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // isInternal includes the topics of tools that follow Kafka's naming of its own.
@@ -62,7 +56,7 @@ func readCluster(ctx context.Context, cl *kgo.Client, administrator bool) (*clus
 		return c, nil
 	}
 	var err error
-	if c.caller, err = standingCall.Send(ctx, cl, standing.Question{}); err != nil {
+	if c.caller, err = accessadmin.StandingCall.Send(ctx, cl, standing.Question{}); err != nil {
 		return nil, admin.Cannot("describe the cluster", err, "")
 	}
 	described, err := mirroradmin.AskMirror(ctx, cl, api.Request{Op: api.Describe})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -14,7 +13,6 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/base/marker"
-	"ottla/internal/base/nullable"
 	"ottla/protocol/config"
 )
 
@@ -156,15 +154,7 @@ func (e edits) keep(name string) {
 }
 
 func (e edits) applyTo(before map[string]string) map[string]string {
-	after := map[string]string{}
-	maps.Copy(after, before)
-	for name, value := range e {
-		delete(after, name)
-		if value != nil {
-			after[name] = *value
-		}
-	}
-	return after
+	return admin.EditConfigs(before, e)
 }
 
 func (e edits) describe(before map[string]string) string {
@@ -182,60 +172,12 @@ func (e edits) describe(before map[string]string) string {
 	return strings.Join(parts, ", ")
 }
 
-// liveConfigs are the configs of a topic, of a broker, or of the cluster.
-type liveConfigs struct {
-	layers    config.Values
-	effective map[string]string
-}
-
-func resourceName(scope config.Scope, name string) string {
-	if name == "" {
-		return "cluster"
-	}
-	return map[config.Scope]string{config.Topic: "topic/", config.Broker: "broker/"}[scope] + name
-}
-
-func (c *cluster) readConfigs(ctx context.Context, scope config.Scope, name string) (liveConfigs, error) {
-	return readConfigsAt(ctx, c.client, scope, name)
-}
-
-func readConfigsAt(ctx context.Context, broker kmsg.Requestor, scope config.Scope, name string) (liveConfigs, error) {
-	operation := "describe the configs of " + resourceName(scope, name)
-	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceType(scope), ResourceName: name},
-	}}
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return liveConfigs{}, admin.Cannot(operation, err, "")
-	}
-	effective := map[string]string{}
-	layers := map[config.Source]map[string]string{
-		config.TopicOverride: {}, config.DynamicBroker: {}, config.DynamicDefault: {}, config.StaticBroker: {},
-	}
-	put := func(source kmsg.ConfigSource, name string, value *string) {
-		if layer := layers[config.Source(source)]; layer != nil {
-			layer[name] = nullable.OrEmpty(value)
-		}
-	}
-	for _, r := range resp.Resources {
-		err = cmp.Or(err, admin.CannotCode(operation, r.ErrorCode, r.ErrorMessage))
-		for _, entry := range r.Configs {
-			effective[entry.Name] = nullable.OrEmpty(entry.Value)
-			if scope == config.Topic || name == "" { // a broker's entry may have the source of a synonym
-				put(entry.Source, entry.Name, entry.Value)
-			}
-			for _, synonym := range entry.ConfigSynonyms {
-				put(synonym.Source, synonym.Name, synonym.Value)
-			}
-		}
-	}
-	return liveConfigs{effective: effective, layers: config.Values{
-		Override: layers[config.TopicOverride], DynamicBroker: layers[config.DynamicBroker],
-		DynamicDefault: layers[config.DynamicDefault], Static: layers[config.StaticBroker],
-	}}, err
+func (c *cluster) readConfigs(ctx context.Context, scope config.Scope, name string) (admin.LiveConfigs, error) {
+	live, err := admin.ReadLiveConfigs(ctx, c.client, scope, name)
+	return live[name], err
 }
 
 func (c *cluster) alterConfigs(ctx context.Context, scope config.Scope, name string, e edits, validateOnly bool) error {
 	err := groupadmin.AlterConfigs(ctx, c.client, kmsg.ConfigResourceType(scope), name, e, validateOnly)
-	return admin.Cannot("change the configs of "+resourceName(scope, name), err, "")
+	return admin.Cannot("change the configs of "+admin.ConfigTarget(scope, name), err, "")
 }

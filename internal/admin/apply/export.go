@@ -67,7 +67,7 @@ func (e *exporter) managed(scope config.Scope, owner string, configs map[string]
 
 func (e *exporter) exportCluster(ctx context.Context) error {
 	live, err := e.readConfigs(ctx, config.Broker, "")
-	e.file.Cluster = e.managed(config.Broker, "the cluster", live.layers.DynamicDefault)
+	e.file.Cluster = e.managed(config.Broker, "the cluster", live.Layers.DynamicDefault)
 	return err
 }
 
@@ -81,12 +81,12 @@ func (e *exporter) exportTopics(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if e.file.Cluster[config.NewTopicsDiskless].value == "true" && !config.Diskless(live.layers.Override) {
-			live.layers.Override[config.DisklessEnable] = "false" // or it would be diskless in a new cluster
+		if e.file.Cluster[config.NewTopicsDiskless].value == "true" && !config.Diskless(live.Layers.Override) {
+			live.Layers.Override[config.DisklessEnable] = "false" // or it would be diskless in a new cluster
 		}
 		e.file.Topics = append(e.file.Topics, &topic{
 			Name: name, Partitions: e.topics[name].partitions, Replicas: e.topics[name].replicas,
-			Configs: e.managed(config.Topic, "topic "+name, live.layers.Override),
+			Configs: e.managed(config.Topic, "topic "+name, live.Layers.Override),
 		})
 	}
 	return nil

@@ -51,6 +51,7 @@ type Change struct {
 	Name   string `json:"name"`
 	Detail string `json:"detail,omitempty"`
 	Loss   string `json:"loss,omitempty"` // why it can lose records
+	Undo   string `json:"undo,omitempty"` // whether and how a deletion can be undone
 
 	line  int
 	phase phase
@@ -64,6 +65,9 @@ func (c *Change) String() string {
 	}
 	if c.Loss != "" {
 		text += " (can lose records: " + c.Loss + ")"
+	}
+	if c.Undo != "" {
+		text += " (" + c.Undo + ")"
 	}
 	return text
 }

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/loss"
 	"ottla/protocol/config"
 )
 
@@ -111,7 +112,9 @@ func (p *planner) planQueues(ctx context.Context) error {
 		case len(q.Members) > 0:
 			p.failf(0, "cannot delete queue %q: it has active members; stop its consumers first", name)
 		default:
-			p.add(deleteQueues, 0, Change{Action: "delete", Kind: "queue", Name: name, Loss: "its backlog is forgotten"},
+			change := Change{Action: "delete", Kind: "queue", Name: name, Loss: "its backlog is forgotten"}
+			change.Undo = "this cannot be undone"
+			p.add(deleteQueues, 0, change,
 				func(ctx context.Context) error { return groupadmin.DeleteQueue(ctx, p.client, name) })
 		}
 	}
@@ -199,14 +202,14 @@ func (p *planner) planQueue(ctx context.Context, q *queue, live *groupadmin.Queu
 	c := Change{Action: "create", Kind: "queue", Name: q.Name, Detail: shown.describe(live.Configs)}
 	if live.Name != "" {
 		c.Action = "change"
-		c.Loss = queueLoss(config.Values{Override: live.Configs}, config.Values{Override: e.applyTo(live.Configs)})
+		c.Loss = loss.OfQueue(config.Values{Override: live.Configs}, config.Values{Override: e.applyTo(live.Configs)})
 	}
 	for _, topic := range added {
-		loss, err := p.firstQueueLoss(ctx, topic, config.Values{Override: e.applyTo(live.Configs)})
+		reason, err := p.firstQueueLoss(ctx, topic, config.Values{Override: e.applyTo(live.Configs)})
 		if err != nil {
 			return err
 		}
-		c.Loss = cmp.Or(c.Loss, loss)
+		c.Loss = cmp.Or(c.Loss, reason)
 	}
 	p.add(setQueues, q.line, c, func(ctx context.Context) error {
 		if err := groupadmin.SetGroupConfigs(ctx, p.client, q.Name, e); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/accessadmin"
 	"ottla/internal/meta/standing"
 )
 
@@ -52,7 +53,7 @@ func (f *File) readSalts(ctx context.Context, cl *kgo.Client) (map[string]string
 			continue
 		}
 		for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
-			answer, err := standingCall.Send(ctx, cl, standing.Question{User: u.Name, Mechanism: int8(m)})
+			answer, err := accessadmin.StandingCall.Send(ctx, cl, standing.Question{User: u.Name, Mechanism: int8(m)})
 			if err != nil {
 				return nil, admin.Cannot("describe user "+u.Name, err, "")
 			}

@@ -8,8 +8,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/loss"
+	"ottla/internal/admin/trashadmin"
+	"ottla/internal/base/marker"
 	"ottla/protocol/config"
 )
 
@@ -27,7 +31,7 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 		if err != nil {
 			return err
 		}
-		before = live.layers.DynamicDefault
+		before = live.Layers.DynamicDefault
 		c.defaults = diffConfigs(config.Broker, before, p.file.Cluster.values(), p.Prune)
 		c.defaults.keep("min.insync.replicas") // the controller refuses to remove it
 	}
@@ -37,12 +41,12 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 		if wanted[name] == nil && len(c.defaults) == 0 {
 			continue
 		}
-		loss, err := c.planTopic(ctx, cmp.Or(wanted[name], &topic{Name: name, implied: true}))
+		reason, err := c.planTopic(ctx, cmp.Or(wanted[name], &topic{Name: name, implied: true}))
 		if err != nil {
 			return err
 		}
-		if loss != "" {
-			losing, why = append(losing, name), loss
+		if reason != "" {
+			losing, why = append(losing, name), reason
 		}
 	}
 	if len(c.defaults) == 0 {
@@ -51,10 +55,13 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 	change := Change{Action: "change", Kind: "cluster", Name: "configs", Detail: c.defaults.describe(before)}
 	if why != "" {
 		change.Loss = why + " in " + admin.Abbreviate(losing)
-	} else if loss, _, err := c.judge(ctx, liveConfigs{}, nil); err != nil {
+	} else if reason, _, err := c.judge(ctx, admin.LiveConfigs{}, nil); err != nil {
 		return err
-	} else if loss != "" && p.checkSeesAllTopics(ctx) != nil {
-		change.Loss = loss + " in any topics that you may not see"
+	} else if reason != "" && p.checkSeesAllTopics(ctx) != nil {
+		change.Loss = reason + " in any topics that you may not see"
+	}
+	if reason := c.undoLoss(ctx); reason != "" {
+		change.Loss = strings.TrimPrefix(change.Loss+"; "+reason, "; ")
 	}
 	line := p.file.Cluster[sortedKeys(c.defaults)[0]].line
 	err := p.alterConfigs(ctx, config.Broker, "", c.defaults, true)
@@ -64,13 +71,32 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 	return nil
 }
 
+// undoLoss says why the new defaults let less be restored. A new cluster has nothing to restore.
+func (c *configPlanner) undoLoss(ctx context.Context) (reason string) {
+	holdsRecords := len(c.topics) > 0
+	for _, before := range c.brokerLayers {
+		after := before
+		after.DynamicDefault = c.defaults.applyTo(before.DynamicDefault)
+		reason = cmp.Or(reason, loss.OfUndo(before, after))
+		holdsRecords = holdsRecords || before.Bool(marker.BackupEnable)
+	}
+	if reason == "" || holdsRecords {
+		return reason
+	}
+	listed, err := trashadmin.List(ctx, c.client)
+	if err == nil && len(listed.Topics) == 0 && c.checkSeesAllTopics(ctx) == nil {
+		return ""
+	}
+	return reason
+}
+
 // planTopic returns the loss of a topic that does not change itself.
 func (c *configPlanner) planTopic(ctx context.Context, t *topic) (inheritedLoss string, _ error) {
 	live, err := c.readConfigs(ctx, config.Topic, t.Name)
 	if err != nil {
 		return "", err
 	}
-	own := live.layers.Override
+	own := live.Layers.Override
 	e := diffConfigs(config.Topic, own, t.Configs.values(), c.Prune && !t.implied)
 	if c.usedTopics[t.Name] || c.queueTopics[t.Name] != nil {
 		e.keep(takesRedrives)
@@ -82,9 +108,9 @@ func (c *configPlanner) planTopic(ctx context.Context, t *topic) (inheritedLoss 
 	} else if t.Configs[config.DisklessEnable].value == "false" {
 		delete(e, config.DisklessEnable)
 	}
-	loss, when, err := c.judge(ctx, live, e)
+	reason, when, err := c.judge(ctx, live, e)
 	if err != nil || len(e) == 0 {
-		return loss, err
+		return reason, err
 	}
 	if e[config.Retention] != nil && config.UntilFinished(e.applyTo(own)) && when == alterTopics {
 		when = retainUntilFinished
@@ -92,35 +118,35 @@ func (c *configPlanner) planTopic(ctx context.Context, t *topic) (inheritedLoss 
 	line := cmp.Or(t.Configs[sortedKeys(e)[0]].line, t.line)
 	err = c.alterConfigs(ctx, config.Topic, t.Name, c.withNewDefaults(own, e), true)
 	c.check(t.Configs.blame(err, line), err)
-	c.add(when, line, Change{Action: "change", Kind: "topic", Name: t.Name, Detail: e.describe(own), Loss: loss},
+	c.add(when, line, Change{Action: "change", Kind: "topic", Name: t.Name, Detail: e.describe(own), Loss: reason},
 		func(ctx context.Context) error { return c.alterConfigs(ctx, config.Topic, t.Name, e, false) })
 	return "", nil
 }
 
 // judge finds what a topic loses on any broker, at the end or on the way. The topic changes before the cluster if
 // the new defaults alone would cost it records.
-func (c *configPlanner) judge(ctx context.Context, live liveConfigs, e edits) (loss string, _ phase, _ error) {
+func (c *configPlanner) judge(ctx context.Context, live admin.LiveConfigs, e edits) (string, phase, error) {
 	removes := slices.Contains(slices.Collect(maps.Values(e)), nil)
 	if len(c.defaults) == 0 && !removes { // this needs no right on the cluster
-		before, after := config.Values{Override: live.effective}, config.Values{Override: e.applyTo(live.effective)}
-		return topicLoss(before, after), alterTopics, nil
+		before, after := config.Values{Override: live.Effective}, config.Values{Override: e.applyTo(live.Effective)}
+		return loss.OfTopic(before, after), alterTopics, nil
 	}
 	for _, b := range c.brokers[len(c.brokerLayers):] {
 		broker, err := c.readConfigs(ctx, config.Broker, fmt.Sprint(b.NodeID))
 		if err != nil {
 			return "", 0, err
 		}
-		c.brokerLayers = append(c.brokerLayers, broker.layers)
+		c.brokerLayers = append(c.brokerLayers, broker.Layers)
 	}
-	lossAfter := func(ofTopic, ofCluster edits) (loss string) {
+	lossAfter := func(ofTopic, ofCluster edits) (reason string) {
 		for _, before := range c.brokerLayers {
-			before.Override = live.layers.Override
+			before.Override = live.Layers.Override
 			after := before
 			after.Override = ofTopic.applyTo(before.Override)
 			after.DynamicDefault = ofCluster.applyTo(before.DynamicDefault)
-			loss = cmp.Or(loss, topicLoss(before, after))
+			reason = cmp.Or(reason, loss.OfTopic(before, after))
 		}
-		return loss
+		return reason
 	}
 	if lossAfter(nil, c.defaults) == "" {
 		return lossAfter(e, c.defaults), alterTopics, nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +14,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/admin/trashadmin"
 	"ottla/protocol/config"
 )
 
@@ -75,10 +77,17 @@ func (p *planner) planTopics(ctx context.Context) error {
 			p.planReplicas(ctx, t, live)
 		}
 	}
+	outlook := sync.OnceValue(func() string {
+		listed, err := trashadmin.List(ctx, p.client)
+		if listed.KeepMs > 0 {
+			return keptInTrash
+		}
+		return trashadmin.Outlook(listed, err)
+	})
 	for _, name := range sortedKeys(p.topics) {
 		stays := wanted[name] != nil || p.usedTopics[name] || p.mirrored[name] != ""
 		if p.Prune && len(p.file.Topics) > 0 && !stays {
-			p.planTopicDeletion(name)
+			p.planTopicDeletion(name, outlook())
 		}
 	}
 	return p.planConfigs(ctx, wanted)
@@ -154,13 +163,21 @@ func (p *planner) planReplicas(ctx context.Context, t *topic, live liveTopic) {
 	})
 }
 
-func (p *planner) planTopicDeletion(name string) {
+// keptInTrash names no time, because the same file may change ottla.trash.ms.
+const keptInTrash = `"ottla trash restore" brings it back within ottla.trash.ms`
+
+func (p *planner) planTopicDeletion(name, undo string) {
 	if !p.topics[name].mayDelete {
 		p.check(0, admin.Cannot("delete topic "+name, kerr.TopicAuthorizationFailed, ""))
 	}
-	p.add(deleteTopics, 0, Change{Action: "delete", Kind: "topic", Name: name, Loss: "all that it holds"},
-		func(ctx context.Context) error {
-			results, err := storageadmin.DeleteTopics(ctx, p.client, false, name)
-			return cmp.Or(err, results[name])
-		})
+	p.add(deleteTopics, 0, Change{Action: "delete", Kind: "topic", Name: name, Loss: "all that it holds", Undo: undo}, nil)
+	change := p.changes[len(p.changes)-1]
+	change.run = func(ctx context.Context) error {
+		results, err := storageadmin.DeleteTopics(ctx, p.client, storageadmin.DeleteOptions{}, name)
+		change.Undo = trashadmin.NotKept
+		if results[name].InTrash {
+			change.Undo = keptInTrash
+		}
+		return cmp.Or(err, results[name].Err)
+	}
 }

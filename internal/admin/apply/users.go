@@ -91,7 +91,7 @@ func (p *planner) planUsers(ctx context.Context) error {
 		if !p.Prune || len(unlisted[name]) == 0 { // a file cannot hold a user who has only access keys
 			continue
 		}
-		about, err := standingCall.Send(ctx, p.client, standing.Question{User: name})
+		about, err := accessadmin.StandingCall.Send(ctx, p.client, standing.Question{User: name})
 		if err != nil {
 			return admin.Cannot("alter user "+name, err, "")
 		}
@@ -155,7 +155,7 @@ func (p *planner) passwordDiffers(ctx context.Context, u *user, info kadm.CredIn
 		return false, nil
 	}
 	question := standing.Question{User: u.Name, Mechanism: int8(info.Mechanism)}
-	answer, err := standingCall.Send(ctx, p.client, question)
+	answer, err := accessadmin.StandingCall.Send(ctx, p.client, question)
 	if err != nil {
 		return false, err
 	}
@@ -167,7 +167,7 @@ func (p *planner) passwordDiffers(ctx context.Context, u *user, info kadm.CredIn
 	digest := sha256.Sum256(mechanism.Credential(salted, answer.Salt, iterations).StoredKey)
 	question.Digest = digest[:]
 	for range 100 {
-		answer, err = standingCall.Send(ctx, p.client, question)
+		answer, err = accessadmin.StandingCall.Send(ctx, p.client, question)
 		if !errors.Is(err, kerr.ThrottlingQuotaExceeded) || !retry.Sleep(ctx, 100*time.Millisecond) {
 			break
 		}

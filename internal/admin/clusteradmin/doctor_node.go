@@ -73,7 +73,7 @@ func (s subject) diagnoseMemory(m report.Memory) Diagnosis {
 }
 
 func (s subject) diagnoseDisk(d report.Disk, clustered bool) Diagnosis {
-	const makeSpace = "Grow the volume, lower retention or delete a topic"
+	const makeSpace = "Grow the volume, lower retention or delete a topic with `ottla topic delete --purge`"
 	where := fmt.Sprintf("%s on %s", d.Path, s)
 	free := fmt.Sprintf("%s has %s free of %s", where, admin.RoundedSize(d.FreeBytes), admin.RoundedSize(d.TotalBytes))
 	low := d.TotalBytes / lowSpaceShare

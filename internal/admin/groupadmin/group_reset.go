@@ -17,8 +17,11 @@ import (
 
 // ResetPlan is a group's committed offsets before and after a reset.
 type ResetPlan struct {
-	Before kadm.OffsetResponses
-	After  kadm.Offsets
+	Before  kadm.OffsetResponses
+	After   kadm.Offsets // -1 removes an offset
+	IsQueue bool
+	// OutOfRange names the partitions whose logs do not hold the new offset.
+	OutOfRange []string
 	// ServesLeases says that SQS workers or push use the group, which does not prevent a reset.
 	ServesLeases bool
 }
@@ -31,6 +34,52 @@ var ErrNoOffsets = errors.New("the group does not exist or has no committed offs
 func PlanReset(
 	ctx context.Context, cl *kgo.Client, group string, topics []string, to admin.Position, partitions ...int32,
 ) (ResetPlan, error) {
+	plan, err := beginPlan(ctx, cl, group)
+	if err != nil {
+		return ResetPlan{}, err
+	}
+	if len(topics) == 0 {
+		topics = slices.Sorted(maps.Keys(plan.Before))
+	}
+	if len(topics) == 0 {
+		return ResetPlan{}, ErrNoOffsets
+	}
+	for _, topic := range topics {
+		spans, err := to.Resolve(ctx, kadm.NewClient(cl), topic, partitions)
+		if err != nil {
+			return ResetPlan{}, err
+		}
+		for partition, s := range spans {
+			plan.After.Add(kadm.Offset{Topic: topic, Partition: partition, At: s.Next, LeaderEpoch: -1})
+		}
+	}
+	return plan, nil
+}
+
+// PlanExactReset is PlanReset for given offsets. It takes those outside the log too, since a group can have had them.
+func PlanExactReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) (ResetPlan, error) {
+	plan, err := beginPlan(ctx, cl, group)
+	if err != nil {
+		return ResetPlan{}, err
+	}
+	plan.After = offsets
+	for _, topic := range slices.Sorted(maps.Keys(offsets)) {
+		partitions := slices.Sorted(maps.Keys(offsets[topic]))
+		logs, err := admin.Position{Text: "start"}.Resolve(ctx, kadm.NewClient(cl), topic, partitions)
+		if err != nil {
+			return ResetPlan{}, err
+		}
+		for _, p := range partitions {
+			if at := offsets[topic][p].At; at >= 0 && (at < logs[p].Next || at > logs[p].End) {
+				plan.OutOfRange = append(plan.OutOfRange, admin.PartitionName(topic, p))
+			}
+		}
+	}
+	return plan, nil
+}
+
+// beginPlan returns a plan without new offsets.
+func beginPlan(ctx context.Context, cl *kgo.Client, group string) (ResetPlan, error) {
 	share, err := checkNoMembers(ctx, cl, group)
 	if err != nil {
 		return ResetPlan{}, err
@@ -47,23 +96,7 @@ func PlanReset(
 	if err := cmp.Or(err, before.Error()); err != nil {
 		return ResetPlan{}, admin.Cannot("fetch the offsets of group "+group, err, "")
 	}
-	if len(topics) == 0 {
-		topics = slices.Sorted(maps.Keys(before))
-	}
-	if len(topics) == 0 {
-		return ResetPlan{}, ErrNoOffsets
-	}
-	after := kadm.Offsets{}
-	for _, topic := range topics {
-		spans, err := to.Resolve(ctx, adm, topic, partitions)
-		if err != nil {
-			return ResetPlan{}, err
-		}
-		for partition, s := range spans {
-			after.Add(kadm.Offset{Topic: topic, Partition: partition, At: s.Next, LeaderEpoch: -1})
-		}
-	}
-	return ResetPlan{before, after, share && QueueServesLeases(ctx, cl, group)}, nil
+	return ResetPlan{Before: before, IsQueue: share, ServesLeases: share && QueueServesLeases(ctx, cl, group)}, nil
 }
 
 // ApplyReset commits exactly the given offsets, unless the group has members by now.
@@ -72,13 +105,48 @@ func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.
 	if err != nil {
 		return err
 	}
-	topics := slices.Sorted(maps.Keys(offsets))
 	if share {
-		return admin.Needs(setShareOffsets(ctx, cl, group, offsets), "read", "topic", topics...)
+		err = setShareOffsets(ctx, cl, group, offsets)
+	} else {
+		committed, failure := kadm.NewClient(cl).CommitOffsets(ctx, group, offsets)
+		err = admin.Cannot("commit the offsets of group "+group, cmp.Or(failure, committed.Error()), "")
 	}
-	committed, err := kadm.NewClient(cl).CommitOffsets(ctx, group, offsets)
-	err = admin.Cannot("commit the offsets of group "+group, cmp.Or(err, committed.Error()), "")
-	return admin.Needs(err, "read", "topic", topics...)
+	if err != nil {
+		return admin.Needs(err, "read", "topic", slices.Sorted(maps.Keys(offsets))...)
+	}
+	err = deleteUnset(ctx, cl, group, share, offsets)
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return nil // a reset does not need Delete on the group, and consumers take -1 for no offset
+	}
+	return admin.Cannot("delete offsets of group "+group, err, "")
+}
+
+// deleteUnset removes the offsets that were set to -1. A share group can only give up whole topics.
+func deleteUnset(ctx context.Context, cl *kgo.Client, group string, share bool, offsets kadm.Offsets) error {
+	var unset kadm.TopicsSet
+	offsets.Each(func(o kadm.Offset) {
+		if o.At < 0 {
+			unset.Add(o.Topic, o.Partition)
+		}
+	})
+	if len(unset) == 0 {
+		return nil
+	}
+	if !share {
+		deleted, err := kadm.NewClient(cl).DeleteOffsets(ctx, group, unset)
+		return cmp.Or(err, deleted.Error())
+	}
+	starts, err := shareOffsets(ctx, cl, group)
+	asCommits(starts).Each(func(o kadm.OffsetResponse) {
+		if o.At >= 0 || o.Err != nil {
+			delete(unset, o.Topic)
+		}
+	})
+	if err != nil || len(unset) == 0 {
+		return err
+	}
+	deleted, err := kadm.NewClient(cl).DeleteShareGroupOffsets(ctx, group, unset.Topics()...)
+	return cmp.Or(err, deleted.Error())
 }
 
 // checkNoMembers passes a group that is empty or does not exist, and reports if it is a share group.

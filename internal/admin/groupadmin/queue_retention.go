@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
 )
@@ -242,4 +244,23 @@ func (q *Queue) wordRetention(reason, group string) (why, advice string) {
 		return "because none of its share groups is a queue", `"ottla queue create" makes a share group a queue.`
 	}
 	return "because the leader cannot find out what is finished", `If that lasts, run "ottla cluster health".`
+}
+
+// FirstUnfinished returns, for each partition that a share group consumes, the lowest start offset of those groups.
+func FirstUnfinished(ctx context.Context, cl *kgo.Client) (map[protocol.TopicPartition]int64, error) {
+	if !seesAllGroups(ctx, cl) {
+		return nil, admin.Cannot("list all queues", kerr.ClusterAuthorizationFailed, "")
+	}
+	queues, err := ListQueues(ctx, cl)
+	first := map[protocol.TopicPartition]int64{}
+	for _, g := range DescribeGroups(ctx, cl, queues...) {
+		err = cmp.Or(err, g.Error())
+		for _, row := range g.Lag.Sorted() {
+			p := protocol.TopicPartition{Topic: row.Topic, Partition: row.Partition}
+			if lowest, found := first[p]; !found || row.Commit.At < lowest {
+				first[p] = row.Commit.At
+			}
+		}
+	}
+	return first, err
 }

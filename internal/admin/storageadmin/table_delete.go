@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/tagged"
+	"ottla/internal/meta/trash"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -36,24 +38,45 @@ func TableModes(ctx context.Context, cl *kgo.Client, topics ...string) (map[stri
 // deleteTimeout includes the wait for the topics' tables.
 const deleteTimeout = 20 * time.Second
 
-// DeleteTopics returns an error, or nil, for each topic. skipTables gives up the records that their tables lack.
-func DeleteTopics(ctx context.Context, cl *kgo.Client, skipTables bool, topics ...string) (map[string]error, error) {
+// DeleteOptions say what the deletion of a topic gives up.
+type DeleteOptions struct {
+	SkipTables bool // the records that its table lacks
+	Purge      bool // its time in the trash
+}
+
+// Deletion is the outcome for one topic.
+type Deletion struct {
+	Err     error
+	InTrash bool
+	ID      protocol.TopicID
+}
+
+// DeleteTopics returns the outcome for each topic.
+func DeleteTopics(ctx context.Context, cl *kgo.Client, o DeleteOptions, topics ...string) (map[string]Deletion, error) {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TimeoutMillis, req.TopicNames = int32(deleteTimeout.Milliseconds()), topics
 	for _, topic := range topics {
 		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &topic})
 	}
-	if skipTables {
+	req.UnknownTags.Set(trash.KeptTag, []byte{})
+	if o.Purge {
+		req.UnknownTags.Set(trash.PurgeTag, []byte{})
+	}
+	if o.SkipTables {
 		req.UnknownTags.Set(protocol.SkipTableTag, []byte{})
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return nil, admin.Cannot("delete topic "+strings.Join(topics, ", "), err, "")
 	}
-	results := map[string]error{}
+	results := map[string]Deletion{}
 	for _, t := range resp.Topics {
 		if t.Topic != nil {
-			results[*t.Topic] = admin.CannotCode("delete topic "+*t.Topic, t.ErrorCode, t.ErrorMessage)
+			results[*t.Topic] = Deletion{
+				Err:     admin.CannotCode("delete topic "+*t.Topic, t.ErrorCode, t.ErrorMessage),
+				ID:      t.TopicID,
+				InTrash: tagged.Has(&t.UnknownTags, trash.KeptTag),
+			}
 		}
 	}
 	return results, nil

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/admin/trashadmin"
+	"ottla/internal/meta/trash"
+)
+
+func newTrash() *cobra.Command {
+	var to connection
+	c := &cobra.Command{
+		Use:   "trash",
+		Short: "List, restore and purge deleted topics",
+		Long: `A deleted topic stays in the trash for ottla.trash.ms, or until the cluster needs its space. Clients
+do not see it there, and its name is free.`,
+	}
+	to.flag(c)
+	c.AddCommand(newTrashList(&to), newTrashRestore(&to), newTrashPurge(&to))
+	return c
+}
+
+func trashTable(entries []trash.Entry) table {
+	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+	t := table{columns: []string{"name", "id", "partitions", "deleted", "expires"}}
+	for _, e := range entries {
+		t.rows = append(t.rows, []any{e.Name, e.ID.String(), e.Partitions, at(e.DeletedMs), at(e.ExpiresMs)})
+	}
+	return t
+}
+
+func newTrashList(to *connection) *cobra.Command {
+	var out output
+	c := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the deleted topics that can be restored",
+		Example: "  ottla trash list",
+		Args:    cobra.NoArgs,
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
+			listed, err := trashadmin.List(c.Context(), cl)
+			if err != nil {
+				return err
+			}
+			if listed.KeepMs == 0 {
+				fmt.Fprintln(c.ErrOrStderr(), trashadmin.OffHint)
+			}
+			return out.print(c, trashTable(listed.Topics))
+		}),
+	}
+	out.flag(c)
+	return c
+}
+
+func newTrashRestore(to *connection) *cobra.Command {
+	var id, as, retention string
+	c := &cobra.Command{
+		Use:     "restore TOPIC",
+		Short:   "Bring a deleted topic back, with its records, configs and the positions of its groups",
+		Example: "  ottla trash restore orders\n  ottla trash restore orders --as orders-old",
+		Args:    cobra.ExactArgs(1),
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			found, err := trashadmin.Find(c.Context(), cl, args[0], id)
+			if err != nil {
+				return err
+			}
+			if len(found) > 1 {
+				fmt.Fprint(c.ErrOrStderr(), trashTable(found))
+				return fmt.Errorf("the trash has %d topics named %s: choose one with --id", len(found), args[0])
+			}
+			name := cmp.Or(as, args[0])
+			warnings, err := trashadmin.Restore(c.Context(), cl, found[0], name, retention)
+			switch {
+			case errors.Is(err, kerr.TopicAlreadyExists):
+				return fmt.Errorf("%w\nChoose another name with --as, or delete that topic first", err)
+			case errors.Is(err, kerr.PolicyViolation) && strings.Contains(err.Error(), "retention"):
+				return fmt.Errorf("%w\nAdd --retention with a time, or -1 for no limit", err)
+			case err != nil:
+				return err
+			}
+			warnEach(c, warnings)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "Restored topic %s.\n", name)
+			return err
+		}),
+	}
+	c.Flags().StringVar(&id, "id", "", "the topic's `ID`, if the trash has several topics of this name")
+	c.Flags().StringVar(&as, "as", "", "restore the topic under this `NAME`")
+	c.Flags().StringVar(&retention, "retention", "",
+		"set retention.ms to this `TIME`, or -1 for no limit, so that old records do not expire at once")
+	return c
+}
+
+func newTrashPurge(to *connection) *cobra.Command {
+	var id string
+	var all bool
+	c := &cobra.Command{
+		Use:   "purge [TOPIC]",
+		Short: "Erase deleted topics now",
+		Long: `Erase every topic of this name in the trash, or with --all every topic that "ottla trash list" shows.
+This cannot be undone. A backup and an Iceberg table keep their own copies of the records.`,
+		Example: "  ottla trash purge orders\n  ottla trash purge --all",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if all == (len(args) == 1) {
+				return usageErrorf(c, "give either a topic's name or --all")
+			}
+			if c.Flags().Changed("id") && id == "" {
+				return usageErrorf(c, "--id must not be empty")
+			}
+			return to.use(c, func(cl *kgo.Client) (err error) {
+				var chosen trash.Answer
+				if all {
+					chosen, err = trashadmin.List(c.Context(), cl)
+				} else {
+					chosen.Topics, err = trashadmin.Find(c.Context(), cl, args[0], id)
+				}
+				if err != nil {
+					return err
+				}
+				return purgeTopics(c, cl, chosen.Topics)
+			})
+		},
+	}
+	c.Flags().StringVar(&id, "id", "", "only the topic with this `ID`")
+	c.Flags().BoolVar(&all, "all", false, "empty the trash")
+	c.MarkFlagsMutuallyExclusive("id", "all")
+	return withYes(c)
+}
+
+func purgeTopics(c *cobra.Command, cl *kgo.Client, entries []trash.Entry) error {
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.Name)
+	}
+	if len(names) == 0 {
+		warnf(c, "the trash has no topic that you may see")
+		return nil
+	}
+	forecast := fmt.Sprintf("the purge erases %s: %s", admin.Quantity(len(names), "topic"), admin.Abbreviate(names))
+	if err := confirmLoss(c, forecast); err != nil {
+		return err
+	}
+	return joinEach(entries, func(e trash.Entry) error {
+		err := trashadmin.Purge(c.Context(), cl, e)
+		if err == nil {
+			fmt.Fprintf(c.OutOrStdout(), "Purged topic %s (%s).\n", e.Name, e.ID)
+		}
+		return err
+	})
+}

@@ -1,0 +1,91 @@
+// Package trashadmin lists, restores and purges deleted topics.
+package trashadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/base/marker"
+	"ottla/internal/meta/trash"
+	"ottla/protocol"
+)
+
+// ErrNoTrash means that the broker does not know the trash's requests.
+var ErrNoTrash = errors.New("the broker is an older ottla or another product, which has no trash")
+
+// OffHint explains a KeepMs of 0.
+const OffHint = `The trash is off. Turn it on with "ottla config set cluster ` + marker.TrashMs + `=1d".`
+
+var call = admin.TaggedCall[trash.Answer]{Tag: trash.Tag, Timeout: 30 * time.Second, Ignored: ErrNoTrash}
+
+// List returns the deleted topics that the caller may see, oldest first.
+func List(ctx context.Context, cl *kgo.Client) (trash.Answer, error) {
+	answer, err := call.Send(ctx, cl, trash.Request{Action: trash.List})
+	return answer, admin.Cannot("list the trash", err, "")
+}
+
+// Find returns at least one deleted topic of a name. If id is not empty, it returns only the topic with that id.
+func Find(ctx context.Context, cl *kgo.Client, name, id string) (found []trash.Entry, _ error) {
+	listed, err := List(ctx, cl)
+	for _, e := range listed.Topics {
+		if e.Name == name && (id == "" || id == e.ID.String()) {
+			found = append(found, e)
+		}
+	}
+	if err != nil || len(found) > 0 {
+		return found, err
+	}
+	wanted := protocol.Printable(name)
+	if id != "" {
+		wanted += " with the id " + protocol.Printable(id)
+	}
+	if listed.KeepMs == 0 {
+		return nil, fmt.Errorf("the trash has no topic %s, because it is off (%s)", wanted, marker.TrashMs)
+	}
+	return nil, fmt.Errorf(`the trash has no topic %s that you may see; "ottla trash list" shows what it has`, wanted)
+}
+
+// Restore brings a topic back under a name. retention is a value for retention.ms, or empty to keep the topic's own.
+func Restore(ctx context.Context, cl *kgo.Client, e trash.Entry, name, retention string) (warnings []string, _ error) {
+	request := trash.Request{Action: trash.Restore, ID: e.ID, As: name}
+	if retention == "-1" {
+		request.RetentionMs = new(int64(-1))
+	} else if retention != "" {
+		d, err := admin.ParseDuration(retention)
+		if err != nil || d < time.Millisecond {
+			return nil, fmt.Errorf("invalid retention %q: use a duration such as 7d, or -1 for no limit", retention)
+		}
+		request.RetentionMs = new(d.Milliseconds())
+	}
+	answer, err := call.Send(ctx, cl, request)
+	err = admin.Cannot("restore topic "+e.Name, err, "")
+	return answer.Warnings, admin.Needs(err, "read,create", "topic", slices.Compact([]string{e.Name, name})...)
+}
+
+// Purge erases a deleted topic.
+func Purge(ctx context.Context, cl *kgo.Client, e trash.Entry) error {
+	_, err := call.Send(ctx, cl, trash.Request{Action: trash.Purge, ID: e.ID})
+	return admin.Needs(admin.Cannot("purge topic "+e.Name, err, ""), "delete", "topic", e.Name)
+}
+
+// Outlook says in a clause whether a topic that is deleted now can be restored. It takes the results of List.
+func Outlook(listed trash.Answer, err error) string {
+	switch {
+	case errors.Is(err, ErrNoTrash):
+		return "the broker has no trash, so this cannot be undone"
+	case err != nil:
+		return fmt.Sprintf("the deletion may be final (%v)", err)
+	case listed.KeepMs == 0:
+		return "the trash is off (" + marker.TrashMs + "), so only a backup can bring it back"
+	}
+	return "the trash keeps it for up to " + admin.FormatMillis(listed.KeepMs)
+}
+
+// NotKept is the clause for a deleted topic that did not go to the trash.
+const NotKept = "it is not in the trash, so only a backup can bring it back"

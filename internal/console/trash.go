@@ -1,0 +1,89 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/admin/trashadmin"
+	"ottla/internal/meta/trash"
+)
+
+const trashPath = Prefix + "trash"
+
+func trashRoutes() []route {
+	withTrashed := resolving((*request).findTrashed)
+	return []route{
+		get(trashPath, listTrash),
+		get(trashPath+"/restore", withTrashed(showRestore)),
+		post(trashPath+"/restore", withTrashed(restoreTopic), withTrashed(showRestore)),
+		post(trashPath+"/purge", withTrashed(purgeTopic), nil),
+	}
+}
+
+type trashRow struct{ trash.Entry }
+
+func (t trashRow) Deleted() string { return formatTime(time.UnixMilli(t.DeletedMs)) }
+func (t trashRow) Expires() string { return formatTime(time.UnixMilli(t.ExpiresMs)) }
+
+func listTrash(r *request) error {
+	listed, err := trashadmin.List(r.ctx, r.client)
+	if err != nil {
+		return err
+	}
+	var rows []trashRow
+	for _, e := range slices.Backward(listed.Topics) {
+		if r.matches(e.Name) {
+			rows = append(rows, trashRow{e})
+		}
+	}
+	subtitle := trashadmin.OffHint
+	if listed.KeepMs > 0 {
+		subtitle = "Deleted topics stay here until they expire, or the cluster needs their space."
+	}
+	return r.render(page{Template: "trash", Section: "topics", Title: "Trash", Subtitle: subtitle,
+		Crumbs: []crumb{{"Topics", topicsPath}}, Data: paged(r, rows)})
+}
+
+// findTrashed returns the deleted topic that the parameters "name" and "id" name.
+func (r *request) findTrashed() (trashRow, error) {
+	if r.arg("id") == "" {
+		return trashRow{}, badInput("Choose a topic in the trash.")
+	}
+	found, err := trashadmin.Find(r.ctx, r.client, r.arg("name"), r.arg("id"))
+	if err != nil {
+		return trashRow{}, refusal(err)
+	}
+	return trashRow{found[0]}, nil
+}
+
+func showRestore(r *request, t trashRow) error {
+	return r.render(page{Template: "trash_restore", Section: "topics", Title: "Restore " + t.Name, Data: t,
+		Subtitle: "Deleted at " + t.Deleted() + ". Its records, configs and the positions of its groups come back.",
+		Crumbs:   []crumb{{"Topics", topicsPath}, {"Trash", trashPath}}})
+}
+
+func restoreTopic(r *request, t trashRow) error {
+	name := cmp.Or(strings.TrimSpace(r.field("as")), t.Name)
+	warnings, err := trashadmin.Restore(r.ctx, r.client, t.Entry, name, strings.TrimSpace(r.field("retention")))
+	if err != nil {
+		return refusal(err)
+	}
+	return r.done(link(topicPath, "name", name), "Restored topic %s. %s", name, strings.Join(warnings, " "))
+}
+
+func purgeTopic(r *request, t trashRow) error {
+	err := r.confirm(confirmation{
+		Section: "topics", Title: "Purge topic " + t.Name + "?", Button: "Purge topic", Type: t.Name, Cancel: trashPath,
+		Text: "The topic that was deleted at " + t.Deleted() + " is erased. This cannot be undone. " +
+			"A backup and an Iceberg table keep their own copies of the records.",
+	})
+	if err != nil {
+		return err
+	}
+	if err := trashadmin.Purge(r.ctx, r.client, t.Entry); err != nil {
+		return err
+	}
+	return r.done(trashPath, "Purged topic %s.", t.Name)
+}
