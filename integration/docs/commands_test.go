@@ -86,6 +86,12 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 }
 
+func TestUndo(t *testing.T) {
+	runSections(t, newShell(t), gettingStarted+" docs/operate/undo.md", "Start a node", "Produce and consume",
+		"Find a group's lag", "Restore a deleted topic", "Free space or erase records", "Changes that delete records",
+		"Undo a reset")
+}
+
 // snippet saves the getting-started page's code in a language as a file in the shell's directory.
 func snippet(t *testing.T, s *shell, language, name string) string {
 	t.Helper()
