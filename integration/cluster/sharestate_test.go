@@ -140,6 +140,8 @@ func TestShareStateIsPrunedAndSurvivesAPowerCut(t *testing.T) {
 		if _, err := n.admin(t).DeleteTopic(t.Context(), "jobs"); err != nil {
 			t.Fatal(err)
 		}
+		expectRecords(1) // the topic is in the trash
+		n.setResourceConfigs(t, kmsg.ConfigResourceTypeBroker, "", "ottla.trash.ms", "0")
 		expectRecords(0)
 	})
 }
