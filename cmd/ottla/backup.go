@@ -81,7 +81,7 @@ func printBackup(w io.Writer, s *storageadmin.BackupStatus) {
 		if gap := window.GapTo.Sub(window.GapFrom); gap > 0 {
 			line("longest gap", "%s, after %s", admin.RoundedDuration(gap), admin.FormatMoment(window.GapFrom))
 		}
-		line("size", "%s", admin.RoundedSize(window.Bytes+window.KeptBytes))
+		line("size", "%s", admin.RoundedSize(window.Size()))
 	}
 	if s.Waiting != "" {
 		line("waiting", "%s", storageadmin.BackupWait(&s.Backup))

@@ -370,6 +370,18 @@ tests:
         eval_time: 45m
         exp_samples: [{labels: '{alertname="OttlaJournalStale"}', value: 1}]
 
+  # The broker that knows the newest moment counts, unless it has the backup off.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_backup_age_seconds{job="ottla", instance="a"}', values: 0+60x60}
+      - {series: 'ottla_backup_age_seconds{job="ottla", instance="b"}', values: 0x60}
+      - {series: 'ottla_backup_age_seconds{job="ottla-well", instance="c"}', values: 0+60x60}
+      - {series: 'ottla_backup_age_seconds{job="ottla-well", instance="d"}', values: 9x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaBackupStale"}', value: 1}]
+
   # Only stopped partitions count.
   - interval: 1m
     input_series:

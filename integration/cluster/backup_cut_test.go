@@ -123,10 +123,12 @@ func (s copyStage) check(r *disklessRig, m *archive.Moment) (copied int) {
 		r.check(err)
 		return n
 	}
-	copied = len(r.readMoment(m, s.outputs[0]).records) // that topic keeps all
 	for _, topic := range s.outputs {
 		output := r.readMoment(m, topic)
 		records := output.records
+		if topic == s.outputs[0] { // it keeps all
+			copied = len(records)
+		}
 		if topic == "compacted" {
 			records = records[max(0, len(records)-cutKeys):]
 		}

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/bucket"
 	"ottla/log/batch"
+	"ottla/log/vfs"
 	"ottla/protocol/config"
 )
 
@@ -141,6 +142,66 @@ func TestAKeyThatIsDeletedDuringAnOutageStaysDeletedInTheBackup(t *testing.T) {
 		records := r.readMoment(r.flushBackup(), "t").records
 		if len(records) == 0 || slices.ContainsFunc(records, func(r batch.Record) bool { return string(r.Key) != "kept" }) {
 			t.Fatalf("the backup has %+v", records)
+		}
+	})
+}
+
+func TestTheBackupFollowsATopicThatSwitchesTiering(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true")
+		r.createTopic("t", 1, "remote.log.delete.on.disable", "true")
+		var moments []*archive.Moment
+		for _, tiered := range []string{"false", "true", "false", "true"} {
+			change := []kadm.AlterConfig{{Name: "remote.storage.enable", Value: &tiered}}
+			resp, err := r.all.admin(t).AlterTopicConfigs(t.Context(), change, "t")
+			r.check(err)
+			r.check(resp[0].Err)
+			r.writeValues("t", 0, "v")
+			moments = append(moments, r.flushBackup())
+		}
+		for i, m := range moments {
+			if p := r.readMoment(m, "t"); len(p.records) != i+1 || (p.Entry != nil) != (i%2 == 1) {
+				t.Errorf("moment %d has %+v", i, p)
+			}
+		}
+	})
+}
+
+func TestTheBackupHasMirroredTopics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMirrorRig(t, 1, 1)
+		m.source.createTopic("t", 1)
+		m.create()
+		expectClusterChange(t, m.target.all, marker.BackupEnable, "true", "")
+		r := &disklessRig{tableRig: &tableRig{mirrorSide: m.target}}
+		store, err := bucket.Open(bucket.Config{URL: r.backupStatus().Store, FS: m.target.disks[0]})
+		r.check(err)
+		for round := 1; round <= 2; round++ {
+			m.source.writeBatches("t", 0, 3, 200_000)
+			time.Sleep(15 * time.Second)
+			all, err := archive.Open(t.Context(), store)
+			r.check(err)
+			newest, err := all.Newest(t.Context())
+			r.check(err)
+			if got := len(r.readMoment(newest, "t").records); got != 3*round {
+				t.Fatalf("round %d: the backup has %d records", round, got)
+			}
+		}
+	})
+}
+
+func TestTheBackupCatchesUpWithASlowStoreOverSeveralRounds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1)
+		r.createTopic("t", 1)
+		r.writeBatches("t", 0, 40, 1_000_000)
+		r.faults.Set(vfs.Rule{Ops: vfs.OpRename, Path: "/store/backup/packs", Before: func() { time.Sleep(25 * time.Second) }})
+		expectClusterChange(t, r.all, marker.BackupEnable, "true", "")
+		time.Sleep(105 * time.Second)
+		r.awaitHealth(0, "no moment to restore yet: the leaders are still copying (2")
+		r.faults.Set()
+		if p := r.readMoment(r.flushBackup(), "t"); len(p.records) != 40 || p.Chain != 1 {
+			t.Fatalf("the backup has %d records in chain %d", len(p.records), p.Chain)
 		}
 	})
 }

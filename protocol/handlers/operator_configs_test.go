@@ -38,6 +38,8 @@ func TestConfigsThatOperateNodesNeedAlterOnTheCluster(t *testing.T) {
 		"name an address":    {change(kmsg.IncrementalAlterConfigOpSet, config.LostNodes, "9@other.invalid:1"), true},
 		"allow a push":       {change(kmsg.IncrementalAlterConfigOpAppend, config.PushAllow, "other.invalid"), true},
 		"dismiss a recovery": {change(kmsg.IncrementalAlterConfigOpDelete, config.RecoveryIncomplete, ""), true},
+		"shorten the backup": {change(kmsg.IncrementalAlterConfigOpSet, "ottla.backup.retention.ms", "1000"), true},
+		"extend the backup":  {change(kmsg.IncrementalAlterConfigOpSet, "ottla.backup.retention.ms", "999999999"), false},
 		"replace, repeating": {replace("ottla.drained", "2", "log.retention.ms", "5"), false},
 		"replace, omitting":  {replace("log.retention.ms", "5"), true},
 		"replace, adding":    {replace("ottla.drained", "2", "ottla.finalize.after.ms", "0"), true},

@@ -71,7 +71,7 @@ func (s storageSurvey) addStaleBackup(b *status.Backup) {
 	case b.AgeMs != nil:
 		c.notice = false
 		c.what = fmt.Sprintf("the backup's newest moment is %s old, so a restore would lack all later changes",
-			admin.RoundedDuration(time.Duration(*b.AgeMs)*time.Millisecond))
+			admin.RoundedDuration(b.Age()))
 	case b.Window == nil:
 		c.what = "no moment of the backup is known"
 	}

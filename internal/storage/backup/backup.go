@@ -110,6 +110,9 @@ func (b *Backup) role() role {
 func (b *Backup) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		current := b.role()
+		if !current.enabled {
+			b.endSession()
+		}
 		term, end := context.WithCancel(ctx)
 		var running sync.WaitGroup
 		if current.coordinates {

@@ -181,3 +181,6 @@ func (b *Backup) sessionFor(r request) *session {
 	}
 	return b.session
 }
+
+// endSession stops a running copy, and frees what the session remembers.
+func (b *Backup) endSession() { b.sessionFor(request{Opens: true}) }

@@ -19,7 +19,7 @@ func (b *Backup) RegisterMetrics(r prometheus.Registerer) {
 		case s.AgeMs == nil:
 			return math.Inf(1)
 		default:
-			return float64(*s.AgeMs) / 1000
+			return float64(max(1, *s.AgeMs)) / 1000
 		}
 	})
 }

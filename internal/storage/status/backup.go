@@ -26,6 +26,9 @@ type Backup struct {
 	InLogDirectory bool `json:"in_log_directory,omitempty"`
 }
 
+// Age returns AgeMs, which must not be nil.
+func (b *Backup) Age() time.Duration { return time.Duration(*b.AgeMs) * time.Millisecond }
+
 // BackupWindow describes the moments that can be restored.
 type BackupWindow struct {
 	Moments int       `json:"moments"`
@@ -39,3 +42,6 @@ type BackupWindow struct {
 	KeptBytes int64    `json:"kept_bytes"`
 	Damage    []string `json:"damage,omitempty"`
 }
+
+// Size returns the bytes that the backup adds to the store.
+func (w *BackupWindow) Size() int64 { return w.Bytes + w.KeptBytes }

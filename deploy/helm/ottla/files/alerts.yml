@@ -338,6 +338,17 @@ groups:
           summary: "The journal of {{ $labels.instance }} in the object store is {{ with $value }}{{ . | humanizeDuration }} old{{ else }}stale{{ end }}."
           runbook_url: docs/troubleshooting.md#ottlajournalstale
 
+      - alert: OttlaBackupStale
+        expr: |
+          min by (job) (ottla_backup_age_seconds > 0) > 300
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaBackupStale"}
+        for: 5m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ $labels.job }} has no recent moment."
+          runbook_url: docs/troubleshooting.md#ottlabackupstale
+
       - alert: OttlaDisklessWritesFailing
         expr: |
           ottla_diskless_write_failing_seconds > 0
