@@ -58,12 +58,15 @@ func printBackup(w io.Writer, s *storageadmin.BackupStatus) {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(w, "%-15s%s\n", name, protocol.Printable(fmt.Sprintf(format, args...)))
 	}
-	duration := func(ms int64) string { return admin.RoundedDuration(time.Duration(ms) * time.Millisecond) }
+	retention := admin.RoundedDuration(time.Duration(s.RetentionMs) * time.Millisecond)
+	if dayMs := (24 * time.Hour).Milliseconds(); s.RetentionMs%dayMs == 0 {
+		retention = count(s.RetentionMs/dayMs, "day")
+	}
 	switch {
 	case s.Enabled:
-		line("backup", "on, and keeps %s", duration(s.RetentionMs))
+		line("backup", "on, and keeps %s", retention)
 	case s.Window != nil:
-		line("backup", "off; it is deleted %s after its newest moment", duration(s.RetentionMs))
+		line("backup", "off; it is deleted %s after its newest moment", retention)
 	default:
 		fmt.Fprintf(w, "the backup is off; switch it on with \"ottla config set cluster %s=true\"\n", marker.BackupEnable)
 		return
@@ -76,7 +79,7 @@ func printBackup(w io.Writer, s *storageadmin.BackupStatus) {
 		line("moments", "%d", window.Moments)
 		if s.AgeMs != nil {
 			line("oldest moment", "%s", admin.FormatMoment(window.Oldest))
-			line("newest moment", "%s, %s ago", admin.FormatMoment(window.Newest), duration(*s.AgeMs))
+			line("newest moment", "%s, %s ago", admin.FormatMoment(window.Newest), admin.RoundedDuration(s.Age()))
 		}
 		if gap := window.GapTo.Sub(window.GapFrom); gap > 0 {
 			line("longest gap", "%s, after %s", admin.RoundedDuration(gap), admin.FormatMoment(window.GapFrom))

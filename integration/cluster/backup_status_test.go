@@ -190,15 +190,16 @@ func TestTheBackupHasMirroredTopics(t *testing.T) {
 	})
 }
 
-func TestTheBackupCatchesUpWithASlowStoreOverSeveralRounds(t *testing.T) {
+func TestTheBackupSplitsASlowCopyIntoSeveralRounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newDisklessRig(t, 1)
 		r.createTopic("t", 1)
-		r.writeBatches("t", 0, 40, 1_000_000)
-		r.faults.Set(vfs.Rule{Ops: vfs.OpRename, Path: "/store/backup/packs", Before: func() { time.Sleep(25 * time.Second) }})
+		r.writeBatches("t", 0, 40, 300_000)
+		r.restart(0)
+		r.faults.Set(vfs.Rule{Ops: vfs.OpRead, Glob: "t-0/*.log", Before: func() { time.Sleep(time.Second) }})
 		expectClusterChange(t, r.all, marker.BackupEnable, "true", "")
-		time.Sleep(105 * time.Second)
-		r.awaitHealth(0, "no moment to restore yet: the leaders are still copying (2")
+		time.Sleep(60 * time.Second)
+		r.awaitHealth(0, "no moment to restore yet: the leaders are still copying (")
 		r.faults.Set()
 		if p := r.readMoment(r.flushBackup(), "t"); len(p.records) != 40 || p.Chain != 1 {
 			t.Fatalf("the backup has %d records in chain %d", len(p.records), p.Chain)

@@ -56,6 +56,7 @@ var All = []Safeguard{
 	{Name: "ottla.storage.keep.unlisted", laxer: unless("true")},
 	{Name: "ottla.iceberg.snapshot.retention.ms", laxer: lower},
 	{Name: "ottla.iceberg.snapshots.max", laxer: lower},
+	{Name: "ottla.backup.retention.ms", laxer: lower},
 	{Name: "unclean.leader.election.enable", laxer: unless("false")},
 
 	{Name: OffsetsRetention, Kind: Required, laxer: lower},

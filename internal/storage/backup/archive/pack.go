@@ -48,13 +48,13 @@ func comparePartitions(a, b protocol.TopicIDPartition) int {
 	return cmp.Or(bytes.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
-// PackWriter gathers the runs of many partitions into few packs. It holds the bytes of at most three packs. It is not
+// PackWriter gathers the runs of many partitions into few packs. It holds the bytes of at most six packs. It is not
 // safe for concurrent use, and of no use after an error.
 type PackWriter struct {
 	bucket      bucket.Bucket
 	step        StepID
 	plain, tail openPack
-	object      []byte // reused for each upload
+	uploads     []chan error // that are running, oldest first
 	packs       []Pack
 }
 
@@ -83,6 +83,12 @@ func (w *PackWriter) Add(ctx context.Context, r Run, batches []byte) error {
 			return err
 		}
 	}
+	if p.data == nil {
+		p.data = *packBuffers.Get().(*[]byte)
+	}
+	if int64(len(p.data)) > packBytes()/16 { // growing in steps would copy it several times
+		p.data = slices.Grow(p.data, max(0, int(packBytes())-len(p.data)))
+	}
 	p.runs = append(p.runs, storedRun{
 		Run: r, position: int64(len(p.data)), size: int64(len(batches)), crc: crc32.Checksum(batches, castagnoli),
 	})
@@ -96,6 +102,9 @@ func (w *PackWriter) Finish(ctx context.Context) ([]Pack, error) {
 		if err := w.upload(ctx, p); err != nil {
 			return nil, err
 		}
+	}
+	if err := w.awaitUploads(0); err != nil {
+		return nil, err
 	}
 	return w.packs, nil
 }
@@ -116,15 +125,16 @@ func (w *PackWriter) upload(ctx context.Context, p *openPack) error {
 	}
 	index := e.Finish()
 	pack.IndexBytes = int64(len(index))
-	w.object = append(slices.Grow(w.object[:0], int(pack.size())), index...)
+	var body packBody
+	body.add(index)
 	for _, r := range p.runs {
-		w.object = append(w.object, p.data[r.position:][:r.size]...)
+		body.add(p.data[r.position:][:r.size])
 	}
-	if err := put(ctx, w.bucket, pack.name().key(), w.object); err != nil {
+	if err := w.startUpload(ctx, pack.name().key(), &body, p.data); err != nil {
 		return err
 	}
 	w.packs = append(w.packs, pack)
-	p.runs, p.data = p.runs[:0], p.data[:0]
+	p.runs, p.data = p.runs[:0], nil
 	return nil
 }
 
