@@ -20,7 +20,7 @@ func newBackup() *cobra.Command {
 	var to connection
 	c := &cobra.Command{Use: "backup", Short: "Show and verify the continuous backup"}
 	to.flag(c)
-	c.AddCommand(newBackupStatus(&to))
+	c.AddCommand(newBackupStatus(&to), newBackupVerify(&to))
 	return c
 }
 

@@ -27,8 +27,12 @@ import (
 
 const restoreHelp = `Build the data directory of one node from the object store of a cluster whose disks are lost.
 The node gets the topics, configs, users, ACLs, quotas, and the positions of groups and queues.
-Tiered topics have what was uploaded, diskless topics all but the last journal interval, and other
-topics are empty. The records stay in the store. The node is both a broker and a controller.
+It is both a broker and a controller. The records of tiered topics stay in the store.
+
+If the backup was on, the node gets all topics as of one consistent moment: the newest, or that of
+--at. After a wrong guess, stop the new cluster and restore another moment into another directory.
+Otherwise the command restores the journal: tiered topics have what was uploaded, diskless topics all
+but the last journal interval, and other topics are empty. If the backup lags, choose with --source.
 
 The new cluster has a new id, and takes the store over. The command refuses while the old cluster
 is writing to it, or if part of its journal or an object with records is missing. A store inside
@@ -36,7 +40,8 @@ the old data directory must be moved out of it first, for example to DIR/ottla.o
 
 The old brokers' static retention becomes cluster-wide configs, where it kept more than the defaults.
 The node does not start with other settings that keep less, or admit more, than theirs.
-If the command is interrupted, run it again. To rehearse, use --dry-run or a copy of the store.
+If the command is interrupted, run it again. To rehearse, use --dry-run, "ottla backup verify" or a
+copy of the store.
 
 The store's endpoint and credentials come from --config and the environment, as for ottla serve.
 Users, access keys, tokens and password configs are encrypted, and need the old cluster's secret.`
@@ -47,10 +52,11 @@ var errOneRole = errors.New("process.roles names one role, but the restored node
 
 type restoreFlags struct {
 	from, data string
+	at, source string
 	serve      serveFlags // reads --config and --secret-file
 	out        output
 
-	dryRun, force, acceptDamage, withoutSecret bool
+	dryRun, force, acceptDamage, withoutSecret, acceptOldAccess bool
 }
 
 func newClusterRestore() *cobra.Command {
@@ -60,6 +66,7 @@ func newClusterRestore() *cobra.Command {
 		Short: "Build a node's data directory from the object store of a lost cluster",
 		Long:  restoreHelp,
 		Example: "  ottla cluster restore --from /backup/ottla.objects --data /var/lib/ottla --dry-run\n" +
+			"  ottla cluster restore --from /backup/ottla.objects --data /var/lib/ottla --at 2026-01-02T15:04:05Z\n" +
 			"  ottla cluster restore --from s3://kafka/prod --data /var/lib/ottla --config server.properties " +
 			"--secret-file cluster.secret",
 		Args: cobra.NoArgs,
@@ -72,11 +79,16 @@ func newClusterRestore() *cobra.Command {
 		"the new node's server.properties `FILE`, for the ottla.storage.* settings and node.id")
 	c.Flags().StringVar(&f.serve.secretFile, "secret-file", "",
 		"`FILE` with the old cluster's secret, which the new one keeps (default: the secret in $OTTLA_SECRET)")
+	c.Flags().StringVar(&f.at, "at", "", "restore the backup's last moment up to `TIME`: "+admin.MomentForms)
+	c.Flags().StringVar(&f.source, "source", "",
+		"the `SOURCE` to restore: backup or journal (default: backup if it was on)")
+	c.Flags().BoolVar(&f.acceptOldAccess, "accept-old-access", false,
+		"restore a moment although it has credentials or ACLs that were revoked later")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "list what would be restored and lost, and change nothing")
 	c.Flags().BoolVar(&f.force, "force", false,
 		"take the store over although the old cluster is writing to it, and wait until that has stopped")
 	c.Flags().BoolVar(&f.acceptDamage, "accept-damage", false,
-		"restore although objects of the journal or of topics are missing or corrupt")
+		"restore although objects of the backup, the journal or topics are missing or corrupt")
 	c.Flags().BoolVar(&f.withoutSecret, "without-secret", false,
 		"restore without the old cluster's secret, and lose users, tokens and password configs")
 	f.out.flag(c)
@@ -84,13 +96,20 @@ func newClusterRestore() *cobra.Command {
 }
 
 func (f *restoreFlags) run(c *cobra.Command) error {
-	switch {
+	at, err := f.moment(c)
+	switch source := restore.Source(f.source); {
+	case err != nil:
+		return err
+	case source != "" && source != restore.Backup && source != restore.Journal:
+		return usageErrorf(c, "invalid --source %q: use backup or journal", f.source)
+	case source == restore.Journal && !at.IsZero():
+		return usageErrorf(c, "--at needs the backup: the journal has only the latest state")
 	case f.from == "":
 		return usageErrorf(c, "--from is required: name the old cluster's store")
 	case f.data == "":
 		return usageErrorf(c, "--data is required: name an empty directory for the new node")
 	}
-	o, err := f.options(c)
+	o, err := f.options(c, at)
 	var report *restore.Report
 	if err == nil {
 		report, err = restore.Run(c.Context(), o)
@@ -108,11 +127,41 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 	return nil
 }
 
-func (f *restoreFlags) options(c *cobra.Command) (o restore.Options, err error) {
+// moment returns the time of --at, or zero without that flag.
+func (f *restoreFlags) moment(c *cobra.Command) (time.Time, error) {
+	if !c.Flags().Changed("at") {
+		return time.Time{}, nil
+	}
+	at, err := admin.ParseMoment(f.at, time.Now())
+	if err != nil {
+		return at, usageErrorf(c, "%w", err)
+	}
+	return at, nil
+}
+
+// readProgress prints whole lines, because a restore often runs as a job without a terminal.
+func readProgress(w io.Writer) func(done, total int64) {
+	const period = 5 * time.Second
+	printed := time.Now()
+	return func(done, total int64) {
+		if time.Since(printed) < period {
+			return
+		}
+		printed = time.Now()
+		if done <= total && total > 0 {
+			fmt.Fprintf(w, "Read %d of %d MiB.\n", done>>20, total>>20)
+		} else {
+			fmt.Fprintf(w, "Read %d MiB.\n", done>>20)
+		}
+	}
+}
+
+func (f *restoreFlags) options(c *cobra.Command, at time.Time) (o restore.Options, err error) {
 	stderr := c.ErrOrStderr()
 	o = restore.Options{
 		URL: f.from, FS: vfs.OS{}, NodeID: 1, DryRun: f.dryRun, Force: f.force,
-		AcceptDamage: f.acceptDamage, WithoutSecret: f.withoutSecret,
+		AcceptDamage: f.acceptDamage, WithoutSecret: f.withoutSecret, AcceptOldAccess: f.acceptOldAccess,
+		At: at, Source: restore.Source(f.source), Progress: readProgress(stderr),
 		Logger: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Waiting: func(d time.Duration) {
 			fmt.Fprintf(stderr, "Watching the store for %s, to see whether the old cluster is still writing.\n",
@@ -177,7 +226,7 @@ func (f *restoreFlags) settings() (config.Values, error) {
 		}
 	}
 	roles := strings.ToLower(properties["process.roles"])
-	if strings.Contains(roles, "broker") != strings.Contains(roles, "controller") {
+	if f.data != "" && strings.Contains(roles, "broker") != strings.Contains(roles, "controller") {
 		return config.Values{}, errOneRole
 	}
 	delete(properties, "process.roles") // it is valid only with the listeners
@@ -187,8 +236,12 @@ func (f *restoreFlags) settings() (config.Values, error) {
 
 func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 	w := c.OutOrStdout()
-	fmt.Fprintf(w, "Cluster %s, as of its last change of metadata at %s:\n%s, %s, %s and %s.\n\n", r.OldClusterID,
-		r.MetadataTime.UTC().Format(time.RFC3339), count(int64(r.Topics), "topic"), count(int64(r.Groups), "group"),
+	state := "its last change of metadata at " + r.MetadataTime.UTC().Format(time.RFC3339)
+	if r.Moment != nil {
+		state = "the backup's moment " + admin.FormatMoment(*r.Moment)
+	}
+	fmt.Fprintf(w, "Cluster %s, as of %s:\n%s, %s, %s and %s.\n\n", r.OldClusterID,
+		state, count(int64(r.Topics), "topic"), count(int64(r.Groups), "group"),
 		count(int64(r.Users), "user"), count(int64(r.ACLs), "ACL"))
 	partitions := table{columns: []string{"partition", "tiered", "start", "end", "lost offsets", "as of"}}
 	for _, p := range r.Partitions {
@@ -210,10 +263,14 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 	if err := f.out.print(c, partitions); err != nil {
 		return err
 	}
-	fmt.Fprintln(w, "\nRecords, commits, topics and other changes after these times are lost too.")
-	fmt.Fprintln(w, "If a cluster that was started from a backup or disk snapshot has written to this store, the\n"+
-		"original cluster's records and commits since that backup are lost as well, and are not listed above.")
-	if r.TransactionsMaySplit {
+	if r.Moment != nil {
+		printMoment(w, r)
+	} else {
+		fmt.Fprintln(w, "\nRecords, commits, topics and other changes after these times are lost too.")
+		fmt.Fprintln(w, "If a cluster that was started from a backup or disk snapshot has written to this store, the\n"+
+			"original cluster's records and commits since that backup are lost as well, and are not listed above.")
+	}
+	if r.TransactionsMaySplit && r.Moment == nil {
 		fmt.Fprintf(w, "Unless the store was flushed with the clients stopped,\n%s.\n", splitTransactions)
 	}
 	if r.Aborted > 0 {
@@ -258,6 +315,29 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 	return nil
 }
 
+func printMoment(w io.Writer, r *restore.Report) {
+	fmt.Fprintf(w, "\nThe new cluster has nothing from after the moment, and uses the later offsets again.\n"+
+		"The download is %s.\n", admin.RoundedSize(r.DownloadBytes))
+	if r.TransactionsMaySplit {
+		fmt.Fprintf(w, "Because the backup is damaged,\n%s.\n", splitTransactions)
+	}
+	if r.AbortedPartitions > 0 {
+		fmt.Fprintf(w, "Open transactions are aborted, with %s after the ends above.\n",
+			count(int64(r.AbortedPartitions), "marker"))
+	}
+	if len(r.Extended) > 0 {
+		fmt.Fprintln(w, "\nTime limits are raised by the time that has passed, so that nothing expires at the start.\n"+
+			"The disks hold more until you set them back, once the consumers have caught up:")
+	}
+	for _, e := range r.Extended {
+		if e.Resource == restore.Static {
+			fmt.Fprintf(w, "  delete the file ottla.restored, and restart the nodes with %s=%d\n", e.Name, e.From)
+		} else {
+			fmt.Fprintf(w, "  ottla config set %s %s=%d\n", admin.ShellQuote(e.Resource), e.Name, e.From)
+		}
+	}
+}
+
 func (f *restoreFlags) printNextSteps(w io.Writer, o restore.Options, r *restore.Report) {
 	if !r.Done {
 		fmt.Fprintln(w, "\nDry run: nothing was changed.")
@@ -286,6 +366,9 @@ func (f *restoreFlags) printNextSteps(w io.Writer, o restore.Options, r *restore
 	if len(r.LostNodes) > 0 {
 		fmt.Fprintln(w, "Then start empty nodes with --join and the same store and settings. They are filled\n"+
 			"automatically; until then, writes are acknowledged with fewer copies than min.insync.replicas.")
+	}
+	if r.Moment != nil {
+		fmt.Fprintln(w, "Delete the local state of Kafka Streams applications: it is newer than the moment.")
 	}
 	fmt.Fprintln(w, "Restart the clients: transactional and idempotent producers may fail until then.")
 }

@@ -216,7 +216,7 @@ object of diskless topics is checked too, and counted for the first partition th
 Also check the current snapshot of each Iceberg table and side table, including those of deleted
 topics: that it points to this store, its metadata, the sizes of its data files, and with --deep their
 checksums. Each broker reads its journal and writes again what is missing or corrupt, and one then
-reads all of it as a restore would.
+reads all of it as a restore would. The backup is not read: "ottla backup verify" does that.
 
 The exit code is 1 if an object is missing or corrupt, or something could not be checked. The
 command needs Describe and Alter on the cluster, and DescribeConfigs on the topics.`,

@@ -18,6 +18,7 @@ const OffsetGap = 10_000_000
 const (
 	inheritedName      = "recovery.generation"
 	survivorOffsetName = "recovery.offset"
+	rewoundName        = "restore.generation"
 )
 
 // JournalUnread is the InheritedGeneration from a recovery until a broker has read the old cluster's journal.
@@ -73,4 +74,13 @@ func (i *Image) InheritedGenerationRecords(g int32) []*record.Record {
 		return i.ownerRecords("", inheritedName, "")
 	}
 	return i.ownerRecords("", inheritedName, strconv.Itoa(int(g)))
+}
+
+// RewoundGeneration is the generation of the object store in which the cluster, or a predecessor, was last restored
+// to a moment of the backup, or 0. Of the earlier generations' objects only those that its catalog lists are its own.
+func (i *Image) RewoundGeneration() int32 { return int32(i.recoveryNumber(rewoundName)) }
+
+// RewoundGenerationRecords returns the records that set RewoundGeneration.
+func (i *Image) RewoundGenerationRecords(g int32) []*record.Record {
+	return i.ownerRecords("", rewoundName, strconv.Itoa(int(g)))
 }

@@ -19,7 +19,7 @@ import (
 
 const (
 	// stateProperty, in the main table, has the state.Table of its version, without Main.
-	stateProperty = "ottla.state"
+	stateProperty = table.StateProperty
 	// historyProperty, also in the main table, has its history.
 	historyProperty = "ottla.history"
 	// controllerTimeout bounds each wait for the active controller.

@@ -86,6 +86,7 @@ func (l *Losses) Evidence(
 	// A cluster before the entry's has had its offsets used again, and one after the leader's is another's.
 	minEpoch := max(e.LeaderEpoch-image.EpochGap/2, 0)
 	ev.MaxEpoch = epoch + image.EpochGap/2
+	ev.Rewound = l.store.o.Image().RewoundGeneration()
 	for _, j := range journals {
 		if other, ok := j.entries[p]; ok && minEpoch <= other.LeaderEpoch && other.LeaderEpoch <= ev.MaxEpoch {
 			ev.Copies = append(ev.Copies, other)
@@ -130,9 +131,18 @@ func (l *Losses) readJournals(ctx context.Context) ([]journaled, error) {
 	return journals, nil
 }
 
+// ownJournal opens the journal up to a generation, without the history that a restore has abandoned.
+func (s *Store) ownJournal(ctx context.Context, last prefix.Generation) (*journal.View, error) {
+	v, err := journal.OpenUpTo(ctx, s.Bucket, last)
+	if err == nil {
+		v.IgnoreAbandoned(s.o.Image())
+	}
+	return v, err
+}
+
 // readJournal takes what a damaged journal still has. The objects themselves tell the rest.
 func (l *Losses) readJournal(ctx context.Context, last prefix.Generation) (j journaled, err error) {
-	if j.view, err = journal.OpenUpTo(ctx, l.store.Bucket, last); err != nil {
+	if j.view, err = l.store.ownJournal(ctx, last); err != nil {
 		return j, err
 	}
 	shards, err := replayCatalog(ctx, j.view)

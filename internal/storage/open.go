@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"net"
 	"path"
@@ -111,7 +112,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	s.Writer = s.openWriter(transactions)
 	s.Tier = tier.New(tier.Options{
 		Bucket: s.Store.Bucket, Owner: s.Store, Catalog: s.Catalog, Cache: cache, Shared: s.shared.Copy,
-		Journal:    func(ctx context.Context) (*journal.View, error) { return journal.Open(ctx, s.Store.Bucket) },
+		Journal:    func(ctx context.Context) (*journal.View, error) { return s.Store.ownJournal(ctx, math.MaxInt32) },
 		Losses:     NewLosses(s.Store),
 		Settings:   func() tier.Settings { return TierSettings(s.Settings()) },
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return Activation(newestImage(), id) },
@@ -134,7 +135,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	s.Service = NewService(Options{
 		Broker: s.ID, Cluster: cluster, Tables: tableService, Shared: s.shared, Writer: s.Writer,
 		Sweeper: s.openSweeper(j), Logger: s.Logger, Custodian: s.custody.Custodian, Backup: s.backup,
-		Store: s.Store, Tier: s.Tier, Journal: j, Collector: objects.collector, Settings: s.Settings,
+		Store: s.Store, Tier: s.Tier, Journal: j, Collector: objects.collector, Settings: s.Settings, Secret: s.Secret,
 	})
 	s.Journal = task.NewOptional("journal", s.Failure, s.journalAndWatch(j, cluster))
 	s.Uploads = task.NewOptional("tiered storage", s.Failure, func(ctx context.Context) error {

@@ -38,6 +38,7 @@ type Cluster interface {
 type Options struct {
 	Broker    protocol.BrokerID
 	Cluster   hostCluster
+	Secret    string // of the cluster
 	Store     *Store
 	Shared    *shared.Cache
 	Writer    *write.Writer
@@ -72,9 +73,10 @@ type Service struct {
 	adopting chan struct{} // a semaphore for one adoption
 	looking  atomic.Bool   // see lookThen
 
-	mu       sync.Mutex
-	commands int
-	running  sync.WaitGroup
+	mu        sync.Mutex
+	commands  int
+	rehearsal *rehearsal // the latest
+	running   sync.WaitGroup
 }
 
 // NewService returns a service, which the caller must close.
@@ -201,6 +203,8 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		resp.Outlooks, err = s.previewLoss(ctx, r.Topic)
 	case status.VerifyJournal:
 		resp.Repaired, err = s.verifyJournal(ctx)
+	case status.VerifyBackup:
+		resp.BackupVerification, err = s.verifyBackup(ctx, r)
 	case status.Inspect:
 		resp.Damage, err = s.inspect(ctx, r.Deep)
 	case status.Verify:

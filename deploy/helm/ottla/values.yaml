@@ -52,7 +52,7 @@ serviceAccount:
 # Runs a job in place of the nodes, which restores a lost cluster from objectStore into the volume of pod 0.
 restore:
   enabled: false
-  flags: [] # of `ottla cluster restore`, such as --dry-run
+  flags: [] # of `ottla cluster restore`, such as --dry-run or --at=2026-01-02T15:04:05Z
 
 resources:
   requests: {cpu: 250m, memory: 512Mi}

@@ -49,7 +49,8 @@ func corruptReplicaMessage(tp protocol.TopicPartition, node int32, r handlers.Re
 			"unclean for the partition, and start the node again", node)
 	case tp.Topic == protocol.CatalogTopic: // the controller refuses to delete it
 		return message + "It has no other replica, and lists the objects of tiered topics: restore a backup, or build a " +
-			"new cluster with `ottla cluster restore`, in which topics that are not tiered are empty"
+			"new cluster with `ottla cluster restore`, in which topics that are not tiered are empty unless " +
+			"ottla.backup.enable is on"
 	case tp.Topic == protocol.RegistryTopic: // likewise
 		return message + "It has no other replica, and holds the schema registry: restore a backup. If the cluster has " +
 			"an object store, `ottla cluster restore` builds a new one with the schemas and the tiered topics' records"

@@ -20,6 +20,9 @@ const maxObjectBytes = 1 << 30
 // ErrCorrupt says that a file does not have the content that was written.
 var ErrCorrupt = errors.New("the file is corrupt")
 
+// StateProperty is the property of a main table that has its state.Table as JSON.
+const StateProperty = "ottla.state"
+
 // Store is where tables are kept.
 type Store struct {
 	Bucket bucket.Bucket

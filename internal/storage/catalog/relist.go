@@ -26,6 +26,13 @@ type Evidence struct {
 	// MaxEpoch is above all leader epochs of this cluster and its predecessors, and below those of a
 	// cluster that was restored from it.
 	MaxEpoch protocol.LeaderEpoch
+	Rewound  int32 // image.RewoundGeneration
+}
+
+// abandoned reports whether an object that the entry lacks may have records from after a restored moment.
+func (ev *Evidence) abandoned(info bucket.Info) bool {
+	_, id, _, _ := object.ParseKey(info.Key)
+	return id.Generation < ev.Rewound && !slices.ContainsFunc(ev.Copies, func(e Entry) bool { return !e.Lacks(info) })
 }
 
 // Log describes the partition's log, as its leader has it or as the journal has last seen it.
@@ -159,7 +166,7 @@ func (l *relisting) pieces(ctx context.Context, ev *Evidence) (all []*piece, _ e
 	for _, info := range ev.Objects {
 		if p := byKey[info.Key]; p != nil {
 			p.missing = false
-		} else {
+		} else if !ev.abandoned(info) {
 			unlisted = append(unlisted, info)
 		}
 	}

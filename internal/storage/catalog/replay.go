@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"ottla/group/runtime"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/object"
 	"ottla/log/batch"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -51,6 +53,17 @@ func (r *Replay) Do(_ context.Context, request Request) (Entry, error) {
 		err = cmp.Or(err, r.m.Apply(r.m.end.Get(), record))
 	}
 	return e, err
+}
+
+// Put adds an entry from a backup, and makes garbage of those given objects that the entry lacks.
+func (r *Replay) Put(p protocol.TopicIDPartition, e Entry, objects []bucket.Info) {
+	r.finish()
+	r.m.entries.Set(p, state{Entry: e})
+	for _, info := range objects {
+		if _, id, base, ok := object.ParseKey(info.Key); ok && e.Lacks(info) {
+			r.m.addGarbage(objectKey{p, id, base})
+		}
+	}
 }
 
 // Entries returns the entries. It fails if records are missing.

@@ -36,6 +36,7 @@ func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, i
 	if err != nil {
 		return err
 	}
+	v.IgnoreAbandoned(img)
 	v.dropReplaced(img, generation)
 	if len(v.Problems) > 0 { // what looks superseded may be all that is left
 		p.superseded = nil

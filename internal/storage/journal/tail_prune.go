@@ -79,6 +79,9 @@ func (p *tailPruner) catalogJournaledSince(v *View, current prefix.Generation, i
 
 // needsRun reports whether a restore may use r, if its catalog has the tiered ends of the view's marks.
 func (v *View) needsRun(o *tailObject, r run, current prefix.Generation, img *image.Image) bool {
+	if o.generation < v.first {
+		return false
+	}
 	if img.Partition(r.partition.ID, r.partition.Partition) == nil { // deleted, unless the image is too old
 		return cmp.Or(cmp.Compare(o.generation, current), cmp.Compare(o.metadataOffset, img.Offset())) > 0
 	}

@@ -109,6 +109,7 @@ func (t *tailReplay) readIndexes(ctx context.Context) ([]*tailObject, error) {
 	if err != nil {
 		return nil, err
 	}
+	objects = slices.DeleteFunc(objects, func(o *tailObject) bool { return o.generation < t.view.first })
 	for _, o := range objects {
 		if err := t.note(o.readIndex(ctx, t.view.bucket)); err != nil {
 			return nil, err

@@ -40,6 +40,7 @@ type View struct {
 	Problems []string
 
 	bucket   bucket.Bucket
+	first    prefix.Generation // see IgnoreAbandoned
 	sessions []*session
 	images   []listedImage
 	chains   map[protocol.TopicIDPartition]*session
@@ -145,10 +146,7 @@ func (v *View) readManifest(ctx context.Context, s *session) error {
 		m, chunks, err := v.readJournal(ctx, s.objects[n])
 		if err == nil {
 			s.manifest, s.manifestN, s.settings = m, n, decodeSettings(chunks)
-			choose(v.chains, s, m.chains, func(s *session, p protocol.TopicIDPartition) protocol.LeaderEpoch {
-				return s.manifest.chains[p].epoch
-			})
-			v.chooseMarks(s)
+			v.chooseFrom(s)
 			return nil
 		}
 		if s.note(err) != nil {
@@ -158,7 +156,11 @@ func (v *View) readManifest(ctx context.Context, s *session) error {
 	return nil
 }
 
-func (v *View) chooseMarks(s *session) {
+// chooseFrom takes those chains and marks of a session that are the newest so far.
+func (v *View) chooseFrom(s *session) {
+	choose(v.chains, s, s.manifest.chains, func(s *session, p protocol.TopicIDPartition) protocol.LeaderEpoch {
+		return s.manifest.chains[p].epoch
+	})
 	exact := map[protocol.TopicIDPartition]mark{}
 	for p, k := range s.manifest.marks {
 		if !k.estimated() {
@@ -214,6 +216,7 @@ func (v *View) Metadata(ctx context.Context) (*Metadata, error) {
 			})
 			v.noteImages(damage)
 			v.checkNewest(m)
+			v.IgnoreAbandoned(m.Image)
 			v.dropReplaced(m.Image, m.Generation)
 			return m, nil
 		}
@@ -253,6 +256,17 @@ func (v *View) checkNewest(m *Metadata) {
 				"generation %d is used", stored, s.id.generation, imagesPrefix, used, m.Generation)
 		}
 	}
+}
+
+// Written returns when a broker last found its journal up to date.
+func (v *View) Written() time.Time {
+	var ms int64
+	for _, s := range v.sessions {
+		if s.manifest != nil {
+			ms = max(ms, s.manifest.writtenMs, s.beat.CheckedMs)
+		}
+	}
+	return time.UnixMilli(ms)
 }
 
 // Position is where a partition last stood, as far as the journal knows.

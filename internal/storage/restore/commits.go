@@ -139,8 +139,8 @@ func (p *plan) fitCommit(key commitKey, c commit) (_ runtime.Record, changed boo
 		return runtime.Record{}, false, err
 	}
 	move := Move{Group: key.group, Topic: key.topic, Partition: key.partition, From: protocol.Offset(v.Offset)}
-	t := p.image.Topic(key.topic)
-	if t == nil || int(key.partition) >= len(t.Partitions) { // it would apply to the partition if that came again
+	t := cmp.Or(p.image.TopicByID(v.TopicID), p.image.Topic(key.topic)) // the key may predate a rename by the trash
+	if t == nil || int(key.partition) >= len(t.Partitions) {            // it would apply to the partition if that came again
 		move.To = protocol.NoOffset
 		p.report.Moved = append(p.report.Moved, move)
 		return runtime.Record{Key: c.key}, true, nil

@@ -66,7 +66,7 @@ func (c *lostCluster) expectTail(o Options, topic string, start, end protocol.Of
 	store, err := log.OpenStore(log.StoreOptions{FS: o.FS, Dirs: []string{dataDir}, Logger: quiet})
 	check(c.t, err)
 	defer func() { check(c.t, store.Close()) }()
-	settings := (&tail{plan: &plan{image: c.img}}).logConfig()
+	settings := (&tail{plan: &plan{image: c.img}, name: protocol.TopicPartition{Topic: topic}}).logConfig()
 	l, err := store.Open(protocol.TopicPartition{Topic: topic}, topicIDs[topic], settings, log.NopObserver{})
 	check(c.t, err)
 	if l.LogStartOffset() != start || l.LogEndOffset() != end+protocol.Offset(aborted) {

@@ -35,7 +35,7 @@ func Inspect(ctx context.Context, b bucket.Bucket, url string, g prefix.Generati
 		depth = journalAndObjects
 	}
 	for attempt := 1; ; attempt++ {
-		damage, err = inspect(ctx, Options{Bucket: b, URL: url}, g, depth)
+		damage, err = inspect(ctx, Options{Bucket: b, URL: url, Source: Journal}, g, depth)
 		if err != nil || len(damage) == 0 || attempt == inspectionAttempts {
 			return damage, err
 		}

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -26,8 +27,9 @@ var nodeConfigs = []string{
 
 func (p *plan) checkEpochs() error {
 	for t := range p.image.Topics() {
-		for n, state := range t.Partitions {
-			if max(int64(state.LeaderEpoch), int64(state.PartitionEpoch))+(p.gaps+1)*image.EpochGap > math.MaxInt32 {
+		for n := range int32(len(t.Partitions)) {
+			leader, partition := p.epochs(t.ID, n)
+			if max(leader, partition)+image.EpochGap > math.MaxInt32 {
 				return fmt.Errorf("%s-%d has run out of leader epochs, after too many restores and recoveries", t.Name, n)
 			}
 		}
@@ -35,9 +37,17 @@ func (p *plan) checkEpochs() error {
 	return nil
 }
 
+// epochs returns the leader epoch and the partition epoch with which a partition begins.
+func (p *plan) epochs(topic protocol.TopicID, n int32) (leader, partition int64) {
+	in := func(img *image.Image) *image.Partition { return cmp.Or(img.Partition(topic, n), new(image.Partition)) }
+	return p.beyond(image.EpochGap, func(img *image.Image) int64 { return int64(in(img).LeaderEpoch) }),
+		p.beyond(image.EpochGap, func(img *image.Image) int64 { return int64(in(img).PartitionEpoch) })
+}
+
 // restoreEpoch is the leader epoch of the records that the restore adds to a partition.
 func (p *plan) restoreEpoch(id protocol.TopicIDPartition) protocol.LeaderEpoch {
-	return p.image.Partition(id.ID, id.Partition).LeaderEpoch + protocol.LeaderEpoch(p.gaps*image.EpochGap) - 1
+	leader, _ := p.epochs(id.ID, id.Partition)
+	return protocol.LeaderEpoch(leader - 1)
 }
 
 // replicas returns a partition's replicas with this node among them. A reassignment counts as complete.
@@ -72,8 +82,8 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 			record.Of(&record.Cluster{Id: clusterID}), image.RestoredMark(),
 			record.Of(&record.NodeAssignment{NodeId: int32(p.o.NodeID), DirectoryId: dir[:]}),
 			record.Of(&record.ProducerIDs{
-				Next: int64(p.image.NextProducerID()) + p.gaps*producerIDGap, BrokerId: int32(protocol.NoBroker),
-				BrokerEpoch: -1,
+				Next:     p.beyond(producerIDGap, func(img *image.Image) int64 { return int64(img.NextProducerID()) }),
+				BrokerId: int32(protocol.NoBroker), BrokerEpoch: -1,
 			}),
 		}
 		// The controller hands the replicas of lost nodes to those that join. The list has no addresses: the
@@ -99,9 +109,10 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 			}
 		}
 		// These are last, because they replace the old cluster's values.
-		last := slices.Concat(p.pushStopRecords(), p.unforwardRecords(), p.safeguards.records,
+		last := slices.Concat(p.pushStopRecords(), p.unforwardRecords(), p.safeguards.records, p.rewindRecords(),
 			p.image.InheritedGenerationRecords(0), p.image.CatalogLossRecords(0))
-		for _, r := range append(last, p.image.RegistryLossRecord(int32(p.gaps))) {
+		losses := p.beyond(1, func(img *image.Image) int64 { return int64(img.RegistryLosses()) })
+		for _, r := range append(last, p.image.RegistryLossRecord(int32(losses)-p.image.RegistryLosses())) {
 			if !yield(r) {
 				return
 			}
@@ -123,10 +134,11 @@ func aboutOldNodes(r *record.Record) bool {
 // partitionRecord makes this node the leader. The other replicas are copies that have yet to catch up, so
 // they cannot lead, and min.insync.replicas does not count them.
 func (p *plan) partitionRecord(old *record.Partition, dir protocol.DirectoryID) *record.Partition {
-	self, gap := int32(p.o.NodeID), int32(p.gaps*image.EpochGap)
+	self := int32(p.o.NodeID)
+	leaderEpoch, partitionEpoch := p.epochs(protocol.TopicID(old.TopicId), old.Partition)
 	k := &record.Partition{
 		TopicId: old.TopicId, Partition: old.Partition, Isr: []int32{self}, Leader: self,
-		LeaderEpoch: old.LeaderEpoch + gap, PartitionEpoch: old.PartitionEpoch + gap,
+		LeaderEpoch: int32(leaderEpoch), PartitionEpoch: int32(partitionEpoch),
 	}
 	for _, id := range p.replicas(p.image.Partition(protocol.TopicID(old.TopicId), old.Partition)) {
 		in := image.Copying

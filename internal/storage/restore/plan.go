@@ -15,6 +15,7 @@ import (
 	"ottla/group/runtime"
 	"ottla/group/share/state"
 	"ottla/group/txn"
+	"ottla/internal/meta/trash"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/journal"
@@ -27,11 +28,12 @@ import (
 // maxDecompressed bounds what one batch of an internal topic may inflate to, as in the coordinators.
 const maxDecompressed = 256 << 20
 
-// plan is one reading of the journal.
+// plan is one reading of the journal, or of a moment of the backup.
 type plan struct {
 	o        Options
 	target   *target // nil: nothing is written
 	view     *journal.View
+	backup   *backup // nil if the journal is restored
 	metadata *journal.Metadata
 	image    *image.Image
 	gaps     int64 // see metadata.go
@@ -52,6 +54,7 @@ type plan struct {
 	inspection inspection
 
 	oldestCommitAge time.Duration
+	bytesRead       int64 // of the moment
 }
 
 // readPlan reads the journal for the cluster of the given generation, and writes its logs to t, if any.
@@ -75,15 +78,24 @@ func newPlan(o Options, generation prefix.Generation, t *target) *plan {
 }
 
 func (p *plan) read(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{
-		p.readMetadata, p.checkStore, p.unseal, p.replay, p.relist, p.placePartitions, p.checkObjects,
-		p.fitCommits, p.fitShares,
-	} {
+	if err := p.readMetadata(ctx); err != nil {
+		return err
+	}
+	steps := []func(context.Context) error{p.checkStore, p.unseal, p.dropUnfinished}
+	if p.backup == nil {
+		steps = append(steps, p.replay, p.relist, p.placePartitions)
+	} else {
+		steps = append(steps, p.reviewMoment, p.fitTables, p.buildCatalog, p.placePartitions, p.countLaterOffsets)
+	}
+	for _, step := range append(steps, p.checkObjects, p.fitCommits, p.fitShares) {
 		if err := cmp.Or(ctx.Err(), step(ctx)); err != nil {
 			return err
 		}
 	}
 	p.inheritSafeguards()
+	if p.backup != nil {
+		p.extendConfigs()
+	}
 	p.summarize()
 	return nil
 }
@@ -96,22 +108,27 @@ func (p *plan) warn(format string, args ...any) {
 	p.report.Warnings = append(p.report.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (p *plan) readMetadata(ctx context.Context) (err error) {
-	if p.view, err = journal.Open(ctx, p.o.Bucket); err != nil {
-		return err
-	}
-	if p.metadata, err = p.view.Metadata(ctx); err != nil {
+func (p *plan) readMetadata(ctx context.Context) error {
+	if err := p.chooseSource(ctx); err != nil {
 		return fmt.Errorf("%s: %w", p.o.URL, err)
 	}
 	p.image, p.gaps = p.metadata.Image, int64(p.report.Generation-p.metadata.Generation)
 	if level := p.image.MetadataLevel(); level > record.MaxLevel {
 		return fmt.Errorf("the metadata has level %d of %s: it was %w", level, record.Feature, journal.ErrNewer)
 	}
-	if p.gaps < 1 {
+	if p.lastGeneration() >= p.report.Generation {
 		return fmt.Errorf("%s has metadata of generation %d, but no claim of that generation: it is an incomplete "+
-			"copy of the store, or another restore is under way", p.o.URL, p.metadata.Generation)
+			"copy of the store, or another restore is under way", p.o.URL, p.lastGeneration())
 	}
 	return p.checkEpochs()
+}
+
+// lastGeneration returns the last generation whose metadata the store has.
+func (p *plan) lastGeneration() prefix.Generation {
+	if p.backup != nil {
+		return p.backup.last.Generation
+	}
+	return p.metadata.Generation
 }
 
 // checkStore makes sure that the restored broker will be allowed to register.
@@ -165,15 +182,7 @@ func (p *plan) replay(ctx context.Context) error {
 				continue
 			}
 			names[id] = fmt.Sprintf("%s-%d", t.Name, n)
-			switch {
-			case t.Name == catalog.Topic:
-				p.catalogs[id] = catalog.NewReplay()
-			case p.inspection != noInspection: // one broker has no memory for the groups of all
-			case t.Name == offsetsTopic:
-				p.offsets[id] = newCommits()
-			case t.Name == state.Topic:
-				p.shares[id] = state.NewReplay()
-			}
+			p.follow(t.Name, id)
 		}
 		if uncopied > 0 {
 			p.incomplete = p.incomplete || t.Name == catalog.Topic
@@ -182,16 +191,7 @@ func (p *plan) replay(ctx context.Context) error {
 		}
 	}
 	return p.view.Replay(ctx, names, func(id protocol.TopicIDPartition, h *batch.Header, b []byte) (err error) {
-		switch {
-		case p.offsets[id] != nil:
-			err = p.offsets[id].apply(h, b)
-		case p.shares[id] != nil:
-			err = eachRecord(b, func(r *batch.Record) error {
-				return p.shares[id].Apply(r.Offset, runtime.Record{Key: r.Key, Value: r.Value})
-			})
-		case p.catalogs[id] != nil:
-			err = p.catalogs[id].ApplyBatch(b)
-		}
+		err = p.observe(id, h, b)
 		if err == nil && p.target != nil && p.catalogs[id] == nil {
 			err = p.target.copyBatch(p.image, id, h, b)
 		}
@@ -200,6 +200,34 @@ func (p *plan) replay(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// follow prepares observe for an internal partition.
+func (p *plan) follow(topic string, id protocol.TopicIDPartition) {
+	switch {
+	case topic == catalog.Topic:
+		p.catalogs[id] = catalog.NewReplay()
+	case p.inspection != noInspection: // one broker has no memory for the groups of all
+	case topic == offsetsTopic:
+		p.offsets[id] = newCommits()
+	case topic == state.Topic:
+		p.shares[id] = state.NewReplay()
+	}
+}
+
+// observe applies a batch to the state of its partition, if the plan follows that.
+func (p *plan) observe(id protocol.TopicIDPartition, h *batch.Header, b []byte) error {
+	switch {
+	case p.offsets[id] != nil:
+		return p.offsets[id].apply(h, b)
+	case p.shares[id] != nil:
+		return eachRecord(b, func(r *batch.Record) error {
+			return p.shares[id].Apply(r.Offset, runtime.Record{Key: r.Key, Value: r.Value})
+		})
+	case p.catalogs[id] != nil:
+		return p.catalogs[id].ApplyBatch(b)
+	}
+	return nil
 }
 
 func eachRecord(b []byte, visit func(*batch.Record) error) (err error) {
@@ -239,7 +267,8 @@ func (p *plan) readCatalog() (map[protocol.TopicIDPartition]catalog.Entry, error
 		for partition := range entries {
 			// The metadata may be too old to know the topic, or that it is tiered.
 			t := p.image.TopicByID(partition.ID)
-			if len(p.view.Problems) > 0 && (t == nil || !config.Tiered(p.image.Config(config.Topic, t.Name))) {
+			isDamaged := p.backup == nil && len(p.view.Problems) > 0
+			if isDamaged && (t == nil || !config.Tiered(p.image.Config(config.Topic, t.Name))) {
 				p.catalogs[id].Forget(partition)
 			}
 		}
@@ -257,7 +286,11 @@ func (p *plan) placePartitions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	tails, err := p.rebuildTails(ctx, entries)
+	rebuild := p.rebuildTails
+	if p.backup != nil {
+		rebuild = p.download
+	}
+	tails, err := rebuild(ctx, entries)
 	if err != nil {
 		return err
 	}
@@ -270,7 +303,7 @@ func (p *plan) placePartitions(ctx context.Context) error {
 		m := p.image.MirroredTopic(t.ID)
 		for n := range int32(len(t.Partitions)) {
 			id := protocol.TopicIDPartition{ID: t.ID, Partition: n}
-			last, known := p.view.Position(id)
+			last, known := p.position(id)
 			e := entries[id]
 			if e.Activation < p.image.TieringActivations(t.Name) {
 				e.Ranges = nil // tiering was off since, so the first leader's claim drops them
@@ -281,7 +314,7 @@ func (p *plan) placePartitions(ctx context.Context) error {
 				part.Start, part.End, part.LostFrom, logStart = tail.start, tail.end, tail.end, 0
 				part.LostTo = last.HighWatermark
 			}
-			if part.Start == part.End && m.Mirrored() && !m.Forced && m.Stopped[n] == "" {
+			if p.backup == nil && part.Start == part.End && m.Mirrored() && !m.Forced && m.Stopped[n] == "" {
 				// At its old end, the copy would seem complete without its records.
 				if logStart = 0; tiered && e.Activation >= p.image.TieringActivations(t.Name) {
 					logStart = e.End
@@ -362,24 +395,41 @@ func (p *plan) summarize() {
 	r.NeedsAuthorizer, r.NeedsSecuredListener = p.metadata.Security.Authorizer, p.metadata.Security.Listeners
 	r.LostNodes = p.lostNodes()
 	r.TransactionsMaySplit = p.image.Topic(txn.Topic) != nil || r.Aborted+r.AbortedDiskless > 0
+	if p.backup == nil {
+		p.summarizeJournal()
+	} else if !p.incomplete {
+		r.TransactionsMaySplit = false
+	}
+	p.warnOfStoppedPush()
+	p.warnOfMirrors()
+	if p.report.Generation > p.lastGeneration()+1 {
+		p.warn("an earlier restore or recovery has claimed the store, but has not written to it. Do not start its " +
+			"data directory after this restore: it can no longer use the store")
+	}
+	r.Moved = slices.DeleteFunc(r.Moved, func(m Move) bool { return trash.IsHiddenName(m.Topic) })
+	slices.SortFunc(r.Moved, func(a, b Move) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+func (p *plan) summarizeJournal() {
 	for _, problem := range p.view.Problems {
 		p.object(damageFlag, "%s", problem)
 	}
-	if p.incomplete = p.incomplete || len(p.view.Problems) > 0; p.incomplete {
+	p.incomplete = p.incomplete || len(p.view.Problems) > 0
+	if p.incomplete {
 		p.warn("the journal is incomplete, so the objects of tiered topics are listed from the store. The new cluster " +
 			"keeps those that fit no partition until you run `ottla storage release`. If objects are lost too, the " +
 			"newest ones may be missed, and compacted topics may get old values of deleted keys back")
 	}
-	p.warnOfLostState()
-	p.warnOfStoppedPush()
-	p.warnOfMirrors()
-	if p.gaps > 1 {
-		p.warn("an earlier restore or recovery has claimed the store, but has not written to it. Do not start its " +
-			"data directory after this restore: it can no longer use the store")
+	for _, t := range p.image.Trash() {
+		p.warn("topic %s stays in the trash, with only its tiered and diskless records", t.Trashed.Name)
+		p.report.Topics--
 	}
-	slices.SortFunc(r.Moved, func(a, b Move) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	p.report.Partitions = slices.DeleteFunc(p.report.Partitions, func(k Partition) bool {
+		return trash.IsHiddenName(k.Topic)
 	})
+	p.warnOfLostState()
 }
 
 // warnOfLostState names the changelog topics of Kafka Streams that come back empty. Their applications

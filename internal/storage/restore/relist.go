@@ -22,13 +22,7 @@ func (p *plan) relist(ctx context.Context) error {
 	if topic == nil || p.inspection == journalOnly {
 		return nil
 	}
-	p.objects = map[protocol.TopicIDPartition][]bucket.Info{}
-	err := bucket.Each(ctx, p.o.Bucket, object.KeyPrefix, func(info bucket.Info) {
-		if id, _, _, ok := object.ParseKey(info.Key); ok {
-			p.objects[id] = append(p.objects[id], info)
-		}
-	})
-	if err != nil {
+	if err := p.listObjects(ctx); err != nil {
 		return err
 	}
 	for t := range p.image.Topics() {
@@ -49,6 +43,15 @@ func (p *plan) relist(ctx context.Context) error {
 	return nil
 }
 
+func (p *plan) listObjects(ctx context.Context) error {
+	p.objects = map[protocol.TopicIDPartition][]bucket.Info{}
+	return bucket.Each(ctx, p.o.Bucket, object.KeyPrefix, func(info bucket.Info) {
+		if id, _, _, ok := object.ParseKey(info.Key); ok {
+			p.objects[id] = append(p.objects[id], info)
+		}
+	})
+}
+
 func (p *plan) relistPartition(ctx context.Context, shard, id protocol.TopicIDPartition, objects []bucket.Info) error {
 	replay := p.catalogs[shard]
 	if replay == nil {
@@ -63,7 +66,7 @@ func (p *plan) relistPartition(ctx context.Context, shard, id protocol.TopicIDPa
 	}
 	p.catalogs[shard], p.incomplete = replay, p.incomplete || err != nil
 	epoch := p.image.Partition(id.ID, id.Partition).LeaderEpoch
-	ev := catalog.Evidence{Objects: objects, MaxEpoch: epoch + image.EpochGap/2}
+	ev := catalog.Evidence{Objects: objects, MaxEpoch: epoch + image.EpochGap/2, Rewound: p.image.RewoundGeneration()}
 	if last, known := p.view.Position(id); known && last.LeaderEpoch <= ev.MaxEpoch {
 		ev.Logs = []catalog.Log{{End: last.HighWatermark, Epochs: last.Epochs, DeletedBelow: last.LogStart}}
 	}

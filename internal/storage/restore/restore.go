@@ -1,5 +1,5 @@
 // Package restore implements `ottla cluster restore`: it builds the data directory of one node from the
-// journal in an object store. DESIGN.md says what the new cluster gets, and why.
+// journal or the backup in an object store. DESIGN.md says what the new cluster gets, and why.
 package restore
 
 import (
@@ -29,9 +29,13 @@ type Options struct {
 	NodeID protocol.BrokerID
 	Secret string // the old cluster's secret, which the new one keeps
 	DryRun bool   // write nothing, and return the report even if it has objections
-	// Each of these overrides one kind of objection: a cluster that is still writing, a journal with missing
-	// or corrupt objects, and a missing secret.
-	Force, AcceptDamage, WithoutSecret bool
+	// At selects the backup's last moment up to that time. Without At and Source, Run takes the newest moment if the
+	// backup was on, and otherwise the journal.
+	At     time.Time
+	Source Source
+	// Each of these overrides one kind of objection: a cluster that is still writing, missing or corrupt objects,
+	// a missing secret, and access that was revoked after the moment.
+	Force, AcceptDamage, WithoutSecret, AcceptOldAccess bool
 
 	Logger *slog.Logger
 	// Waiting is told how long at most Run is about to watch for the old cluster's signs of life.
@@ -39,6 +43,8 @@ type Options struct {
 	// Fencing, unless it is nil, is told how long at most Run is about to wait for the old cluster to stop
 	// acknowledging records.
 	Fencing func(time.Duration)
+	// Progress, unless it is nil, is told often how many bytes of a moment are read. total is Report.DownloadBytes.
+	Progress func(done, total int64)
 }
 
 // Report describes a restore. Its JSON form is the output of `ottla cluster restore`.
@@ -49,6 +55,14 @@ type Report struct {
 	ClusterID    string            `json:"cluster_id"` // empty after a dry run
 	Generation   prefix.Generation `json:"generation"` // that the new cluster claims
 	MetadataTime time.Time         `json:"metadata_time"`
+
+	Source Source `json:"source"`
+	// The other fields of this group are set only if the source is the backup.
+	Moment        *time.Time  `json:"moment,omitempty"`
+	DownloadBytes int64       `json:"download_bytes,omitempty"`
+	Extended      []Extension `json:"extended_limits,omitempty"`
+	// AbortedPartitions counts the open transactions, once for each of their partitions. A dry run does not find them.
+	AbortedPartitions int `json:"aborted_transactions,omitempty"`
 
 	Topics int `json:"topics"`
 	Users  int `json:"users"` // with a SCRAM credential or an access key
@@ -86,11 +100,12 @@ type Objection struct {
 
 func (o Objection) String() string { return o.Problem + ". " + o.Flag + " restores all the same" }
 
-// The flags of Options.Force, AcceptDamage and WithoutSecret.
+// The flags of Options.Force, AcceptDamage, WithoutSecret and AcceptOldAccess.
 const (
 	forceFlag  = "--force"
 	damageFlag = "--accept-damage"
 	secretFlag = "--without-secret"
+	accessFlag = "--accept-old-access"
 )
 
 // Partition says what a partition has after the restore, and what it has lost.
@@ -164,11 +179,16 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := refuse(o, p.report); err != nil {
 		return nil, err
 	}
-	return write(ctx, o, latest, p.metadata.Generation)
+	if p.backup != nil {
+		o.Source = Backup // the wait for a handover must not make the moment look too old
+	}
+	return write(ctx, o, latest, p.lastGeneration())
 }
 
 func refuse(o Options, r *Report) error {
-	given := map[string]bool{forceFlag: o.Force, damageFlag: o.AcceptDamage, secretFlag: o.WithoutSecret}
+	given := map[string]bool{
+		forceFlag: o.Force, damageFlag: o.AcceptDamage, secretFlag: o.WithoutSecret, accessFlag: o.AcceptOldAccess,
+	}
 	var standing []string
 	for _, objection := range r.Objections {
 		if !given[objection.Flag] {
@@ -239,7 +259,7 @@ func write(ctx context.Context, o Options, latest, journaled prefix.Generation) 
 	if err := refuse(o, p.report); err != nil {
 		return nil, err
 	}
-	if p.incomplete {
+	if p.incomplete || (p.backup != nil && p.backup.behind != "") {
 		if err := prefix.Spare(ctx, o.Bucket, generation); err != nil {
 			return nil, err
 		}

@@ -30,7 +30,11 @@ func (p *plan) inheritSafeguards() {
 	if sabotage.On(sabotage.RestoreForgetsRetention) {
 		return
 	}
-	brokers := safeguard.OfBrokers(p.image, p.view.Settings(p.metadata))
+	settings := p.view.Settings(p.metadata)
+	if p.backup != nil {
+		settings = p.backup.moment.Settings
+	}
+	brokers := safeguard.OfBrokers(p.image, settings)
 	if len(brokers) == 0 {
 		p.keepAllInDoubt()
 		return
@@ -43,11 +47,12 @@ func (p *plan) inheritSafeguards() {
 			continue
 		}
 		old, fallback := values[0], s.In(defaults)
+		extended := false
 		if s.Kind != safeguard.Entrance {
-			old = s.Strictest(values)
+			old, extended = p.extendSafeguard(s.Name, s.Strictest(values))
 			values = []string{old}
 		}
-		lost := s.Settable() && s.LaxerThanAll(fallback, values)
+		lost := extended || (s.Settable() && s.LaxerThanAll(fallback, values))
 		if s.Kind == safeguard.Inherited {
 			p.dropLaxerOverrides(s, old)
 		}

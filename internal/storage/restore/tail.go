@@ -16,7 +16,8 @@ import (
 	"ottla/protocol"
 )
 
-// tail rebuilds the log of one diskless partition. Tails work concurrently, and only read the plan.
+// tail rebuilds the log of one partition from its tiered end on, which is the whole log if it is not tiered. Tails work
+// concurrently, and change only their own partition's part of the plan.
 type tail struct {
 	plan   *plan
 	id     protocol.TopicIDPartition
@@ -27,7 +28,7 @@ type tail struct {
 	start, end protocol.Offset // of the partition
 	begun      bool            // it has a batch
 	localStart protocol.Offset
-	producers  producer.State // as of end
+	producers  producer.State // the transactional ones, as of end
 	log        *log.Log       // nil if nothing is written
 
 	missing   string // the key of the shared object before which the partition ends
@@ -52,10 +53,8 @@ func (t *tail) extend(ctx context.Context, batches []byte, objects shared.Listin
 				break
 			}
 		}
-		if !t.begun {
-			if err := t.begin(ctx, min(t.end, h.BaseOffset)); err != nil { // the log may start within a batch
-				return err
-			}
+		if err := t.ensureBegun(ctx, min(t.end, h.BaseOffset)); err != nil { // the log may start within a batch
+			return err
 		}
 		if err := t.append(&h, b); err != nil {
 			return fmt.Errorf("offset %d: %w", h.BaseOffset, err)
@@ -64,8 +63,11 @@ func (t *tail) extend(ctx context.Context, batches []byte, objects shared.Listin
 	return nil
 }
 
-// begin makes an empty log that ends at an offset.
-func (t *tail) begin(ctx context.Context, at protocol.Offset) (err error) {
+// ensureBegun makes an empty log that ends at an offset, unless the tail has begun.
+func (t *tail) ensureBegun(ctx context.Context, at protocol.Offset) (err error) {
+	if t.begun {
+		return nil
+	}
 	t.begun, t.localStart = true, at
 	r := log.Restart{LogStart: min(t.start, at), Offset: at, Epochs: t.epochs}
 	if ranges := t.entry.Ranges; len(ranges) > 0 && at == t.entry.End {
@@ -95,8 +97,9 @@ func (t *tail) begin(ctx context.Context, at protocol.Offset) (err error) {
 // logConfig accepts what the lost log had, and deletes nothing.
 func (t *tail) logConfig() log.Config {
 	c := log.DefaultConfig()
-	c.RetentionMs, c.Diskless.Pointers = -1, true
-	c.Tiering = log.Tiering{Enabled: true, LocalRetentionMs: -1, LocalRetentionBytes: -1}
+	c.RetentionMs, c.Diskless.Pointers = -1, t.plan.image.HasPointers(t.name.Topic)
+	isTiered := c.Diskless.Pointers || len(t.entry.Ranges) > 0
+	c.Tiering = log.Tiering{Enabled: isTiered, LocalRetentionMs: -1, LocalRetentionBytes: -1}
 	if m := t.plan.image.MirroredTopic(t.id.ID); m.Mirrored() {
 		c.SetMirror(log.Mirror{Name: m.Mirror})
 	}
@@ -105,16 +108,19 @@ func (t *tail) logConfig() log.Config {
 
 func (t *tail) append(h *batch.Header, b []byte) error {
 	nowMs := t.plan.now.UnixMilli()
-	if t.end = h.NextOffset(); !h.Attributes.Control() {
-		t.producers.Applied(h, nowMs)
+	t.end = h.NextOffset()
+	if !h.Attributes.Control() {
+		if h.Attributes.Transactional() {
+			t.producers.Applied(h, nowMs)
+		}
 	} else if m, ok, err := batch.ParseMarker(b, maxDecompressed); err != nil {
 		return err
 	} else if ok {
 		t.producers.AppliedMarker(h, m, nowMs)
 		t.producers.Committed(t.end)
 	}
-	if t.log == nil {
-		return nil
+	if err := t.plan.observe(t.id, h, b); err != nil || t.log == nil {
+		return err
 	}
 	return t.log.Append(b, log.AppendOptions{Origin: log.Replica}, new(log.AppendInfo))
 }

@@ -39,6 +39,7 @@ const (
 const (
 	snapshotChunkBytes = 1 << 20
 	batchBytes         = 256 << 10 // of the batches that the restore makes; followers fetch them whole
+	idleFiles          = 256       // that stay open, whatever the number of partitions
 	snapshotTerm       = 2         // above that of the bootstrap
 )
 
@@ -129,7 +130,7 @@ func openTarget(o Options, clusterID string) (_ *target, err error) {
 	}
 	if err = t.clear(); err == nil {
 		t.store, err = log.OpenStore(log.StoreOptions{
-			FS: o.FS, Dirs: []string{o.Data}, Logger: o.Logger, CleanerOff: true, Staging: true,
+			FS: o.FS, Dirs: []string{o.Data}, Logger: o.Logger, CleanerOff: true, Staging: true, OpenFiles: idleFiles,
 		})
 	}
 	if err == nil {
@@ -286,8 +287,9 @@ func (t *target) writeQuorum(p *plan) error {
 	if err := storage.Bootstrap(t.clusterID); err != nil {
 		return errors.Join(err, storage.Close())
 	}
+	index := p.beyond(image.OffsetGap, func(img *image.Image) int64 { return int64(img.Offset()) })
 	snapshot := &pb.SnapshotMetadata{
-		Index: new(uint64(p.image.Offset()) + uint64(p.gaps*image.OffsetGap)), Term: new(uint64(snapshotTerm)),
+		Index: new(uint64(index)), Term: new(uint64(snapshotTerm)),
 		ConfState: pb.EnsureConfState(&pb.ConfState{Voters: []uint64{storage.RaftID()}}),
 	}
 	if err := storage.Close(); err != nil {

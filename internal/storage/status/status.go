@@ -61,6 +61,8 @@ type Request struct {
 	Offset    int64 `json:"offset,omitempty"`
 	// VerifyTables leaves out the files up to the key After.
 	After string `json:"after,omitempty"`
+	// VerifyBackup reads the last moment up to At, or the newest.
+	At time.Time `json:"at,omitzero"`
 	// Incarnation is that of the broker process that sends TellHistory.
 	Incarnation string `json:"incarnation,omitempty"`
 
@@ -85,6 +87,8 @@ type Response struct {
 	Damage   []string `json:"damage,omitempty"`   // Inspect: why a restore would refuse
 
 	Moment time.Time `json:"moment,omitzero"` // FlushBackup
+
+	BackupVerification *BackupVerification `json:"backup_verification,omitempty"`
 
 	LocalStarts []ReplicaStart `json:"local_starts,omitempty"`
 

@@ -19,9 +19,10 @@ type replay struct {
 	*Moment
 	ledger  *ledger
 	next    map[protocol.TopicIDPartition]protocol.Offset // of the partitions that are not complete
-	visit   func(protocol.TopicIDPartition, []byte) error
-	refused bool  // visit has failed
-	damage  error // it is a problem only if batches turn out to be missing
+	visit   func(protocol.TopicIDPartition, []byte) error // nil for Size
+	size    int64                                         // that Size has counted
+	refused bool                                          // visit has failed
+	damage  error                                         // it is a problem only if batches turn out to be missing
 }
 
 // Replay passes the batches of some partitions to visit, each from the given offset or its Start up to its End. The
@@ -30,8 +31,13 @@ type replay struct {
 func (m *Moment) Replay(ctx context.Context, from map[protocol.TopicIDPartition]protocol.Offset,
 	visit func(protocol.TopicIDPartition, []byte) error,
 ) error {
-	r := replay{Moment: m, ledger: m.archive.ledger, visit: visit}
-	r.next = map[protocol.TopicIDPartition]protocol.Offset{}
+	r := replay{Moment: m, visit: visit}
+	return r.complete(ctx, from)
+}
+
+func (r *replay) complete(ctx context.Context, from map[protocol.TopicIDPartition]protocol.Offset) error {
+	m := r.Moment
+	r.ledger, r.next = m.archive.ledger, map[protocol.TopicIDPartition]protocol.Offset{}
 	for p, offset := range from {
 		position, exists := m.Positions[p]
 		if !exists {
@@ -97,7 +103,8 @@ func (r *replay) gap(ctx context.Context, p protocol.TopicIDPartition) error {
 		partition = fmt.Sprintf("%s-%d", metadata.Image.TopicByID(p.ID).Name, p.Partition)
 	}
 	cause := cmp.Or(r.damage, errors.New("no object has it"))
-	return fmt.Errorf("%w: %s lacks offset %d: %w", ErrDamaged, partition, r.next[p], cause)
+	err := fmt.Errorf("%w: %s lacks offset %d: %w", ErrDamaged, partition, r.next[p], cause)
+	return &gapError{err, p, r.Positions[p].Chain, r.next[p]}
 }
 
 func (r *replay) readPacks(ctx context.Context) error {
@@ -111,11 +118,16 @@ func (r *replay) readPacks(ctx context.Context) error {
 	packs := slices.DeleteFunc(slices.Clone(r.ledger.packs), func(p Pack) bool {
 		return p.Step < firstChain || p.Step > r.ID || p.Topics&topics == 0
 	})
+	isWanted := func(run Run) bool {
+		offset, wanted := from[run.Partition]
+		return wanted && run.Next > offset && run.Chain == r.Positions[run.Partition].Chain
+	}
 	fetch := func(ctx context.Context, p Pack) ([]storedRun, error) {
-		return p.read(ctx, r.archive.bucket, func(run Run) bool {
-			offset, wanted := from[run.Partition]
-			return wanted && run.Next > offset && run.Chain == r.Positions[run.Partition].Chain
-		})
+		if r.visit == nil {
+			runs, err := p.readIndex(ctx, r.archive.bucket)
+			return slices.DeleteFunc(runs, func(run storedRun) bool { return !isWanted(run.Run) }), err
+		}
+		return p.read(ctx, r.archive.bucket, isWanted)
 	}
 	size := func(p Pack) int64 { return p.IndexBytes*decodedFactor + p.DataBytes }
 	return prefetch(ctx, packs, size, fetch, func(_ Pack, runs []storedRun, err error) error {
@@ -146,6 +158,10 @@ func (r *replay) takeRun(ctx context.Context, run storedRun) error {
 	}
 	if behind() {
 		return r.gap(ctx, p)
+	}
+	if r.visit == nil {
+		r.count(p, run.size, run.From, run.Next)
+		return nil
 	}
 	return r.deliver(p, run.batches, run.Next)
 }

@@ -50,6 +50,12 @@ func readFooters(
 }
 
 func (r *replay) readRanges(ctx context.Context, all []rangeRead) error {
+	if r.visit == nil {
+		for _, o := range all {
+			r.count(o.partition, o.DataSize, o.Base, o.Next)
+		}
+		return nil
+	}
 	for some := range slices.Chunk(all, prefetchRequests) {
 		var blocks []blockRead
 		err := readFooters(ctx, r.archive.bucket, some, func(o rangeRead, f *object.Footer, err error) error {

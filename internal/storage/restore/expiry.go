@@ -1,0 +1,87 @@
+package restore
+
+// Time limits count from timestamps, so a cluster that starts from an old moment would at once delete what it was
+// restored for. This file extends them by the moment's age.
+
+import (
+	"strconv"
+	"time"
+
+	"ottla/controller/record"
+	"ottla/internal/base/marker"
+	"ottla/internal/storage/safeguard"
+	"ottla/protocol/config"
+)
+
+// A limit stays as it is if the age is below minExtendedAge, or below this fraction of the limit.
+const (
+	minExtendedAge     = 5 * time.Minute
+	negligibleFraction = 10
+)
+
+// Static is the Resource of a setting that each node has to be started with.
+const Static = "static"
+
+// Extension is a time limit that the restore has raised.
+type Extension struct {
+	Resource string `json:"resource"` // as `ottla config` names it, or Static
+	Name     string `json:"name"`
+	From     int64  `json:"from"`
+	To       int64  `json:"to"`
+}
+
+// extend returns a limit plus the moment's age, rounded up to whole hours, and reports the change.
+func (p *plan) extend(resource, name, limit string, unit time.Duration) (_ string, extended bool) {
+	from, err := strconv.ParseInt(limit, 10, 64) // fails for a config that is not set
+	age := p.now.Sub(p.backup.moment.Time)
+	if err != nil || from <= 0 || age < minExtendedAge || int64(age/unit) < from/negligibleFraction {
+		return limit, false
+	}
+	to := from + int64((age.Truncate(time.Hour)+time.Hour)/unit)
+	p.report.Extended = append(p.report.Extended, Extension{resource, name, from, to})
+	return strconv.FormatInt(to, 10), true
+}
+
+// extendSafeguard is extend for the brokers' settings.
+func (p *plan) extendSafeguard(name, limit string) (_ string, extended bool) {
+	switch {
+	case p.backup == nil:
+	case name == safeguard.RetentionMs:
+		return p.extend("cluster", name, limit, time.Millisecond)
+	case name == safeguard.OffsetsRetention:
+		// Each node needs this setting, so it is required only if an offset may expire within the hour.
+		minutes, err := strconv.ParseFloat(limit, 64)
+		if err == nil && p.oldestCommitAge > 0 && (p.oldestCommitAge+time.Hour).Minutes() > minutes {
+			return p.extend(Static, name, limit, time.Minute)
+		}
+	}
+	return limit, false
+}
+
+// extendConfigs is extend for the limits of topics, of queues, and of the backup.
+func (p *plan) extendConfigs() {
+	extend := func(scope config.Scope, kind, resource, name string) {
+		limit := p.image.Config(scope, resource)[name]
+		if value, extended := p.extend(kind+"/"+resource, name, limit, time.Millisecond); extended {
+			p.safeguards.records = append(p.safeguards.records,
+				record.Of(&record.Config{ResourceType: int32(scope), ResourceName: resource, Name: name, Value: &value}))
+		}
+	}
+	for t := range p.image.Topics() {
+		if !p.image.IsInternal(t.Name) {
+			extend(config.Topic, "topic", t.Name, "retention.ms")
+		}
+	}
+	for _, group := range p.image.ConfigResources(config.Group) {
+		extend(config.Group, "group", group, "ottla.share.ttl.ms")
+		if p.image.Config(config.Group, group)["ottla.share.ttl.enable"] == "true" {
+			p.warn("the jobs of queue %s that have their own time to live expire as if the cluster had kept running",
+				group)
+		}
+	}
+	// The new cluster expires the old backup, which must outlast a wrong guess of the time.
+	last := clusterConfig(p.backup.last.Image).Int(marker.BackupRetentionMs)
+	if last > clusterConfig(p.image).Int(marker.BackupRetentionMs) {
+		p.inherit(marker.BackupRetentionMs, strconv.FormatInt(last, 10))
+	}
+}

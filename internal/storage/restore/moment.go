@@ -1,0 +1,123 @@
+package restore
+
+// This file has the steps in which the restore of a moment differs from that of the journal.
+
+import (
+	"context"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/journal"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// edit changes the metadata that is restored.
+func (p *plan) edit(records ...*record.Record) {
+	p.image, _ = p.image.Apply(p.image.Offset(), 0, records)
+}
+
+// dropUnfinished removes the topics that `ottla topic restore` was still filling, from either source.
+func (p *plan) dropUnfinished(context.Context) error {
+	for _, t := range p.image.RestoringTopics() {
+		origin := p.image.RestoreOrigin(t.ID)
+		p.warn("topic %s was still being restored, and is left out. Run "+
+			"`ottla topic restore %s --at %s --as %[1]s` again", t.Name, origin.Topic, formatTime(origin.Time))
+		p.deleteTopic(t.ID)
+	}
+	return nil
+}
+
+func (p *plan) deleteTopic(id protocol.TopicID) {
+	p.edit(append(p.image.RestoreRecords(id, nil, nil), record.Of(&record.TopicDeletion{TopicId: id[:]}))...)
+}
+
+// reviewMoment removes the topics whose records the moment lacks, and reports how it differs from what was asked for.
+func (p *plan) reviewMoment(context.Context) error {
+	p.report.Warnings = append(p.report.Warnings, p.backup.ageWarnings(p.o.At)...)
+	for _, t := range p.image.Trash() {
+		p.warn("topic %s was in the trash, and is not restored. `ottla topic restore %[1]s --at %s` brings it "+
+			"back while the backup reaches that far",
+			t.Trashed.Name, formatTime(time.UnixMilli(t.Trashed.DeletedMs-1)))
+		p.deleteTopic(t.ID)
+	}
+	p.checkAccess()
+	return nil
+}
+
+// buildCatalog gives each tiered partition its entry of the moment. Its other objects become garbage, which the new
+// cluster deletes once no moment needs them. If the backup is behind, they may be the only copy of records, and stay.
+func (p *plan) buildCatalog(ctx context.Context) error {
+	topic := p.image.Catalog()
+	if topic == nil {
+		return nil
+	}
+	if err := p.listObjects(ctx); err != nil {
+		return err
+	}
+	for id, at := range p.backup.moment.Positions {
+		t := p.image.TopicByID(id.ID)
+		if t == nil || !config.Tiered(p.image.Config(config.Topic, t.Name)) {
+			continue
+		}
+		e := catalog.Entry{LastEpoch: protocol.NoLeaderEpoch, Activation: p.image.TieringActivations(t.Name)}
+		if at.Entry != nil && at.Entry.Activation == e.Activation && max(at.Start, at.Entry.Start) < at.Entry.End {
+			e = *at.Entry
+		}
+		objects := p.objects[id]
+		if p.backup.behind != "" || p.o.AcceptDamage {
+			objects = nil
+		}
+		shard := protocol.TopicIDPartition{ID: topic.ID, Partition: catalog.ShardOf(t.ID, len(topic.Partitions))}
+		if p.catalogs[shard] == nil {
+			p.catalogs[shard] = catalog.NewReplay()
+		}
+		p.catalogs[shard].Put(id, e, objects)
+	}
+	return nil
+}
+
+// position returns where a partition stood in the source.
+func (p *plan) position(id protocol.TopicIDPartition) (_ journal.Position, known bool) {
+	if p.backup == nil {
+		return p.view.Position(id)
+	}
+	at := p.backup.moment.Positions[id]
+	return journal.Position{LogStart: at.Start, HighWatermark: at.End, At: p.backup.moment.Time}, true
+}
+
+// countLaterOffsets reports as lost what the same cluster has written after the moment, as far as its journal knows.
+func (p *plan) countLaterOffsets(context.Context) error {
+	if p.backup.last.Generation != p.metadata.Generation {
+		return nil
+	}
+	for n := range p.report.Partitions {
+		part := &p.report.Partitions[n]
+		id := protocol.TopicIDPartition{ID: p.image.Topic(part.Topic).ID, Partition: part.Partition}
+		if last, known := p.view.Position(id); known && last.HighWatermark > part.LostTo {
+			part.LostFrom, part.LostTo, part.AsOf = part.End, last.HighWatermark, &last.At
+		}
+	}
+	return nil
+}
+
+// beyond returns a value of a counter that no earlier cluster has reached. It skips one gap for each generation since
+// the restored metadata, and since the last metadata, which may be days newer.
+func (p *plan) beyond(gap int64, counter func(*image.Image) int64) int64 {
+	value := counter(p.image) + p.gaps*gap
+	if b := p.backup; b != nil {
+		value = max(value, counter(b.last.Image)+int64(p.report.Generation-b.last.Generation)*gap)
+	}
+	return value
+}
+
+// rewindRecords make the new cluster ignore the history after the moment, and let it sweep all old shared objects.
+func (p *plan) rewindRecords() []*record.Record {
+	if p.backup == nil {
+		return nil
+	}
+	return append(p.image.RewoundGenerationRecords(int32(p.report.Generation)),
+		p.image.StorageEpochRecords(p.backup.last.Image.StorageEpoch())...)
+}

@@ -1,0 +1,78 @@
+package restore
+
+import (
+	"context"
+	"errors"
+
+	"ottla/internal/storage/backup/archive"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/object"
+	"ottla/internal/storage/prefix"
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+)
+
+// Verify rehearses the restore of the moment at o.At: it reads and checks all that the new cluster would have, and
+// writes nothing. It also uses o.Bucket, URL, Secret and Progress. Without a secret it skips the encrypted records.
+func Verify(ctx context.Context, o Options) (*status.BackupVerification, error) {
+	latest, _, err := prefix.Latest(ctx, o.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	o.Source = Backup
+	p := newPlan(o, latest+1, nil)
+	p.inspection = journalAndObjects
+	if err := p.read(ctx); err != nil {
+		return nil, err
+	}
+	if err := p.verifyRanges(ctx); err != nil {
+		return nil, err
+	}
+	r := p.report
+	v := &status.BackupVerification{
+		Moment: *r.Moment, Topics: r.Topics, Partitions: len(r.Partitions), Bytes: p.bytesRead,
+		DownloadBytes: r.DownloadBytes, Warnings: p.backup.ageWarnings(o.At), Problems: []string{},
+	}
+	for _, objection := range r.Objections {
+		if objection.Flag == damageFlag {
+			v.Problems = append(v.Problems, objection.Problem)
+		} else {
+			v.Warnings = append(v.Warnings, objection.Problem)
+		}
+	}
+	return v, nil
+}
+
+// verifyRanges reads the range objects, which a restore leaves in the store.
+func (p *plan) verifyRanges(ctx context.Context) error {
+	for id, part := range p.partitions {
+		if part.MissingOffsets > 0 { // checkObjects has objected
+			continue
+		}
+		if err := p.verifyPartition(ctx, id, part); object.Damaged(err) || errors.Is(err, archive.ErrDamaged) {
+			p.object(damageFlag, "%s-%d: %v", part.Topic, part.Partition, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *plan) verifyPartition(ctx context.Context, id protocol.TopicIDPartition, part Partition) error {
+	for _, r := range neededRanges(p.entries[id], part) {
+		failure := object.Verify(ctx, p.o.Bucket, id, r)
+		if errors.Is(failure, bucket.ErrNotFound) {
+			// A running cluster may have merged the object into another one meanwhile, which Replay then finds.
+			rest := map[protocol.TopicIDPartition]protocol.Offset{id: r.Base}
+			return p.backup.moment.Replay(ctx, rest, func(_ protocol.TopicIDPartition, b []byte) error {
+				p.advance(int64(len(b)))
+				return nil
+			})
+		}
+		if failure != nil {
+			return failure
+		}
+		p.advance(r.Size())
+	}
+	return nil
+}
