@@ -64,6 +64,9 @@ func Restore(ctx context.Context, cl *kgo.Client, e trash.Entry, name, retention
 		request.RetentionMs = new(d.Milliseconds())
 	}
 	answer, err := call.Send(ctx, cl, request)
+	if err == nil {
+		awaitBrokers(ctx, cl, e.ID)
+	}
 	err = admin.Cannot("restore topic "+e.Name, err, "")
 	return answer.Warnings, admin.Needs(err, "read,create", "topic", slices.Compact([]string{e.Name, name})...)
 }
