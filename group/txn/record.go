@@ -11,8 +11,9 @@ import (
 	"ottla/protocol"
 )
 
-// Records of __transaction_state are Kafka's (TransactionLogKey version 0, TransactionLogValue version 1, which Apache Kafka writes from transaction.version 1 on; 0 is read as well), with
-// tagged fields of our own, which others pass over: by the first a producer that asks again for the epoch that it got is known after a change of coordinators, too.
+// Records of __transaction_state are Kafka's: TransactionLogKey version 0, and TransactionLogValue version 1 (0 is
+// read as well). Kafka skips our tagged fields. With lastEpochTag, a new coordinator recognizes a producer that asks
+// again for the epoch that it got.
 const (
 	keyVersion   = 0
 	valueVersion = 1
