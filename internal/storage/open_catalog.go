@@ -53,6 +53,7 @@ func (s *Parts) openCatalog(j *journal.Journal) objectCatalog {
 		Loss:      func() protocol.Offset { return protocol.Offset(loss.Load()) },
 	})
 	c.collector.RegisterMetrics(s.Metrics)
+	s.RunOnceUsed("catalog creation", s.ensureCatalog, isRewoundWithoutCatalog)
 
 	lifetime, stop := context.WithCancel(context.Background())
 	var start sync.Once

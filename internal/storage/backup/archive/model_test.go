@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,19 +25,25 @@ var (
 )
 
 // history changes a world at random. Writes and listings fail, take effect late, or let a rival take over in between.
-// Reads are concurrent, so faults in them would make a seed unrepeatable.
+// Reads and the uploads of packs are concurrent, so they must not draw random numbers.
 type history struct {
 	*world
 	rival  *Series // an earlier coordinator, which goes on
 	late   []func()
 	faulty bool
+	// packsFail makes the uploads of packs lose their responses.
+	packsFail bool
 }
 
 func (h *history) oneIn(n int) bool { return h.faulty && h.random.IntN(n) == 0 }
 
+func putsPack(call buckettest.Call) bool {
+	return call.Op == bucket.OpPut && strings.HasPrefix(call.Key, packsPrefix)
+}
+
 func (h *history) before(_ context.Context, call buckettest.Call) error {
 	switch {
-	case call.Op == bucket.OpGet:
+	case call.Op == bucket.OpGet || putsPack(call):
 	case h.oneIn(80):
 		if call.Op == bucket.OpDelete {
 			h.late = append(h.late, func() { h.store.Remove(call.Key) })
@@ -49,7 +56,10 @@ func (h *history) before(_ context.Context, call buckettest.Call) error {
 }
 
 func (h *history) after(_ context.Context, call buckettest.Call) error {
-	if call.Op != bucket.OpPut || !h.oneIn(25) {
+	if putsPack(call) && h.packsFail {
+		return errInjected
+	}
+	if call.Op != bucket.OpPut || putsPack(call) || !h.oneIn(25) {
 		return nil
 	}
 	if data := h.store.Bytes(call.Key); h.oneIn(2) {
@@ -109,6 +119,7 @@ func (h *history) step() {
 		h.late[0]()
 		h.late = h.late[1:]
 	}
+	h.packsFail = h.oneIn(20)
 	s := h.series
 	if h.rival != nil && h.oneIn(4) {
 		s = h.rival
@@ -136,7 +147,7 @@ func TestEveryMomentReplaysExactlyAndNothingLeaks(t *testing.T) {
 					for range 8 {
 						h.step()
 					}
-					h.faulty = false
+					h.faulty, h.packsFail = false, false
 					w.checkAll()
 					if window := w.open().Window(); window.Moments == 0 || len(window.Damage) > 0 {
 						w.Fatalf("%#v", window)
