@@ -5,7 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/controller/record"
 	"ottla/internal/base/tagged"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
@@ -69,11 +68,7 @@ func (d *decision) discardTopic(topic *image.Topic, asked, reply *kmsg.Tags) {
 }
 
 func (d *decision) deleteTopic(topic *image.Topic) {
-	d.records = append(d.records, record.Of(&record.TopicDeletion{TopicId: topic.ID[:]}))
-	d.records = append(d.records, d.view.TieringActivationRecords(topic.Name, 0)...)
-	d.records = append(d.records, d.view.PointerRecords(topic.Name, false)...)
-	d.records = append(d.records, d.view.ForgetLossRecords(topic.Name)...)
-	d.records = append(d.records, d.view.RestoreRecords(topic.ID, nil, nil)...)
+	d.records = append(d.records, d.view.DeletionRecords(topic)...)
 	d.endClosing(topic.ID)
 }
 

@@ -70,3 +70,10 @@ func (i *Image) ACLDigest(topic string) string {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }
+
+// DeletionRecords returns the records that delete a topic for good, with its internal configs.
+func (i *Image) DeletionRecords(t *Topic) []*record.Record {
+	return slices.Concat([]*record.Record{record.Of(&record.TopicDeletion{TopicId: t.ID[:]})},
+		i.TieringActivationRecords(t.Name, 0), i.PointerRecords(t.Name, false), i.ForgetLossRecords(t.Name),
+		i.RestoreRecords(t.ID, nil, nil))
+}

@@ -261,3 +261,37 @@ func TestTrashLeavesADecommissionedNodeAndDoesNotHoldItUp(t *testing.T) {
 		r.expectRecords("single", "a")
 	})
 }
+
+func TestTrashAfterARestoreFromTheJournalHasOnlyTopicsWithRecords(t *testing.T) {
+	withTrash(t, 1, func(r trashRig) {
+		r.createDiskless("live", 1)
+		r.createDiskless("diskless", 1)
+		r.createTopic("plain", 1)
+		for _, topic := range []string{"live", "diskless", "plain"} {
+			r.put(topic, "a")
+		}
+		r.remove("plain", "diskless")
+		r.flushStore()
+		r.loseDisks(1)
+		r.expectTrash("diskless")
+		r.restoreOldest("")
+		r.expectRecords("diskless", "a")
+		r.expectNoHiddenDirectory()
+	})
+}
+
+func TestTrashSurvivesARecovery(t *testing.T) {
+	withTrash(t, 3, func(r trashRig) {
+		r.createDiskless("t", 1)
+		r.put("t", "a")
+		r.remove("t")
+		r.flushStore()
+		r.crashAll()
+		r.recoverFromFirst()
+		r.start(0, r.nodeConfig(0))
+		r.start(1, r.nodeConfig(1))
+		r.expectTrash("t")
+		r.restoreOldest("")
+		r.expectRecords("t", "a")
+	})
+}

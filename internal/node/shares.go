@@ -40,7 +40,7 @@ func (n *Node) openShares() {
 	shares := delivery.New(delivery.Options{
 		Leader: func(id protocol.TopicIDPartition) (delivery.Log, error) {
 			if _, _, trashed := cluster.current.Load().Locate(id.ID); trashed {
-				return nil, kerr.UnknownTopicOrPartition
+				return nil, kerr.UnknownTopicID
 			}
 			p, err := replicas.Leader(id.ID, id.Partition)
 			if err != nil {

@@ -165,6 +165,14 @@ func TestClientsMayOnlyUnsetTheStorageIDAndNeedAlter(t *testing.T) {
 	})
 }
 
+// turnTrashOff returns when the trash is empty.
+func (c storageTestCluster) turnTrashOff(admin *kadm.Client) {
+	resp, err := admin.AlterBrokerConfigs(c.Context(), []kadm.AlterConfig{{Name: "ottla.trash.ms", Value: new("0")}})
+	c.check(err)
+	c.check(resp[0].Err)
+	time.Sleep(2 * time.Second)
+}
+
 func TestAClusterThatOutgrowsTheDefaultDirectoryCanGiveItUp(t *testing.T) {
 	inStorageCluster(t, func(c storageTestCluster) {
 		first := c.start(0, "")
@@ -176,6 +184,9 @@ func TestAClusterThatOutgrowsTheDefaultDirectoryCanGiveItUp(t *testing.T) {
 		c.wantCause(err, "copy the directory to a bucket")
 		_, err = kadm.NewClient(c.client()).DeleteTopic(c.Context(), "t")
 		c.check(err)
+		_, err = c.try(1, "")
+		c.wantCause(err, "ottla trash list")
+		c.turnTrashOff(kadm.NewClient(c.client()))
 		second := c.start(1, "")
 		time.Sleep(5 * time.Second)
 		c.wantCause(c.ask(second, status.Describe).Broker.Store.Error, "ottla config unset cluster ottla.storage.id")
@@ -195,6 +206,7 @@ func TestAClusterThatOutgrowsTheDefaultDirectoryCanGiveItUp(t *testing.T) {
 func TestTheJournalResumesWithTheNextTieredTopic(t *testing.T) {
 	inStorageCluster(t, func(c storageTestCluster) {
 		n := c.start(0, "")
+		c.turnTrashOff(kadm.NewClient(c.client()))
 		for range 2 {
 			if refusal := c.createTiered(); refusal != "" {
 				c.Fatal(refusal)

@@ -49,6 +49,7 @@ func TestDroppedObjectsLeaveTheStoreAfterARestartWithoutClients(t *testing.T) {
 		}},
 		"topic deletion": {change: func(c storageTestCluster, admin *kadm.Client) error {
 			_, err := admin.DeleteTopic(c.Context(), "t")
+			c.turnTrashOff(admin)
 			return err
 		}},
 		"compaction": {left: 1, change: func(c storageTestCluster, admin *kadm.Client) error {

@@ -255,7 +255,7 @@ func (s *Store) CheckBeforeRegistering(ctx context.Context, id string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("the cluster has tiered topics or tables, or a backup, "+
-			"so every broker must see its object store: %w", err)
+			"so every broker must see its object store: %w. Tiered topics in `ottla trash list` count too", err)
 	}
 	s.checkSuperseded(ctx, ownerCheckTimeout)
 	return nil

@@ -206,6 +206,7 @@ type Risk struct {
 type Trash struct {
 	// EarlyPurge says when and why a topic was last purged before its time, if that was within a day.
 	EarlyPurge string `json:"early_purge,omitempty"`
-	// LastCopies counts the partitions that the broker leads, and that are in sync only on decommissioned brokers.
+	// LastCopies counts the partitions that are in sync on this broker, and on none that is to stay. Until the
+	// broker has learned of its decommission, it counts all that are in sync on it.
 	LastCopies int `json:"last_copies,omitempty"`
 }

@@ -109,9 +109,11 @@ func (p *purger) report(to *report.Node, img *image.Image, _ feature.DescribeChe
 	}
 	leaving := p.host.SettingsIn(img).List("ottla.decommissioned")
 	stays := func(id protocol.BrokerID) bool { return !slices.Contains(leaving, strconv.Itoa(int(id))) }
+	marked := !stays(p.host.ID)
 	for _, t := range img.Trash() {
 		for _, state := range t.Partitions {
-			if state.Leader == p.host.ID && !slices.ContainsFunc(state.ISR, stays) {
+			safe := marked && slices.ContainsFunc(state.ISR, stays)
+			if !safe && slices.Contains(state.ISR, p.host.ID) {
 				to.Trash.LastCopies++
 			}
 		}

@@ -31,7 +31,7 @@ func (p *plan) dropUnfinished(context.Context) error {
 }
 
 func (p *plan) deleteTopic(id protocol.TopicID) {
-	p.edit(append(p.image.RestoreRecords(id, nil, nil), record.Of(&record.TopicDeletion{TopicId: id[:]}))...)
+	p.edit(p.image.DeletionRecords(p.image.TopicByID(id))...)
 }
 
 // reviewMoment removes the topics whose records the moment lacks, and reports how it differs from what was asked for.

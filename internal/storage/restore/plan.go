@@ -423,7 +423,11 @@ func (p *plan) summarizeJournal() {
 			"newest ones may be missed, and compacted topics may get old values of deleted keys back")
 	}
 	for _, t := range p.image.Trash() {
-		p.warn("topic %s stays in the trash, with only its tiered and diskless records", t.Trashed.Name)
+		if p.hasRecords(t) {
+			p.warn("topic %s stays in the trash, with only its tiered and diskless records", t.Trashed.Name)
+		} else {
+			p.warn("topic %s was in the trash, and is purged: the store has none of its records", t.Trashed.Name)
+		}
 		p.report.Topics--
 	}
 	p.report.Partitions = slices.DeleteFunc(p.report.Partitions, func(k Partition) bool {
