@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/limits"
 	"ottla/internal/storage"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
@@ -171,6 +172,11 @@ func (f *restoreFlags) options(c *cobra.Command, at time.Time) (o restore.Option
 			fmt.Fprintf(stderr, "The store is claimed. Waiting up to %s for the old cluster to notice that, so that it "+
 				"acknowledges\nno record that the new one lacks.\n", d.Round(time.Second))
 		},
+	}
+	if limit, err := limits.CgroupMemory(os.DirFS("/")); err != nil {
+		o.Logger.Warn("cannot read the memory limit, so the download does not adapt to it", "error", err)
+	} else if limit > 0 {
+		limits.LimitRuntime(limit)
 	}
 	if o.Data, err = filepath.Abs(f.data); err != nil {
 		return o, err

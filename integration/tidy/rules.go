@@ -268,7 +268,7 @@ var Rules = []Rule{
 		"the backup in the store; it knows no running node"},
 	{"internal/storage/safeguard", []string{"protocol", "protocol/config", "protocol/listener", "controller/image"},
 		"compares settings, and does no I/O"},
-	{"internal/storage/restore", []string{"internal/meta/mirror/state", "internal/meta/trash",
+	{"internal/storage/restore", []string{"internal/base/limits", "internal/meta/mirror/state", "internal/meta/trash",
 		"protocol", "protocol/...", "log", "log/...", "controller", "controller/...",
 		"group/...", "internal/storage/...", "internal/iceberg/table", "internal/meta/iceberg/state"},
 		"an offline tool: it writes a data directory, and knows no running node"},

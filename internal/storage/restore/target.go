@@ -17,6 +17,7 @@ import (
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
 	"ottla/group/runtime"
+	"ottla/internal/base/limits"
 	"ottla/internal/storage/bucket"
 	"ottla/log"
 	"ottla/log/batch"
@@ -39,7 +40,6 @@ const (
 const (
 	snapshotChunkBytes = 1 << 20
 	batchBytes         = 256 << 10 // of the batches that the restore makes; followers fetch them whole
-	idleFiles          = 256       // that stay open, whatever the number of partitions
 	snapshotTerm       = 2         // above that of the bootstrap
 )
 
@@ -119,6 +119,10 @@ func openTarget(o Options, clusterID string) (_ *target, err error) {
 	if _, err := leftovers(o); err != nil { // reading the journal may have taken long
 		return nil, err
 	}
+	openFiles, err := limits.OpenFiles()
+	if err != nil {
+		return nil, err
+	}
 	staging := path.Join(o.Data, stagingDir)
 	if err := o.FS.MkdirAll(staging); err != nil {
 		return nil, fmt.Errorf("cannot use --data: %w", err)
@@ -130,7 +134,8 @@ func openTarget(o Options, clusterID string) (_ *target, err error) {
 	}
 	if err = t.clear(); err == nil {
 		t.store, err = log.OpenStore(log.StoreOptions{
-			FS: o.FS, Dirs: []string{o.Data}, Logger: o.Logger, CleanerOff: true, Staging: true, OpenFiles: idleFiles,
+			FS: o.FS, Dirs: []string{o.Data}, Logger: o.Logger, CleanerOff: true, Staging: true,
+			MaxOpenFiles: limits.SplitDescriptors(openFiles).Files,
 		})
 	}
 	if err == nil {
