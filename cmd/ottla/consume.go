@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/storageadmin"
 )
 
 // consumeFlags is what to read and how to print it.
@@ -130,7 +131,7 @@ func (f *consumeFlags) run(ctx context.Context, w io.Writer, topic string) error
 		return err
 	}
 	defer inspector.Close()
-	spans, err := f.spans(ctx, kadm.NewClient(inspector), topic)
+	spans, err := f.spans(ctx, inspector, topic)
 	if err != nil {
 		return err
 	}
@@ -243,7 +244,11 @@ func (f *consumeFlags) passed(fetches kgo.Fetches, spans map[int32]*span) bool {
 }
 
 // spans resolves --offset and --partition to where each partition starts and where it ends now.
-func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string) (map[int32]*span, error) {
+func (f *consumeFlags) spans(ctx context.Context, cl *kgo.Client, topic string) (map[int32]*span, error) {
+	if err := storageadmin.CheckNotRestoring(ctx, cl, topic); err != nil {
+		return nil, err
+	}
+	adm := kadm.NewClient(cl)
 	resolved, err := admin.Position{Text: f.offset, Name: "--offset"}.Resolve(ctx, adm, topic, f.partitions)
 	spans := map[int32]*span{}
 	for p, s := range resolved {

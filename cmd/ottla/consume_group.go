@@ -146,7 +146,7 @@ func (f *consumeFlags) groupSpans(c *cobra.Command, topic string) (map[int32]*sp
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	spans, err := f.spans(ctx, adm, topic)
+	spans, err := f.spans(ctx, cl, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +181,7 @@ func (f *consumeFlags) pollGroup(
 	var printed int64
 	stalls := newStallReporter(os.Stderr)
 	diagnose := func(ctx context.Context) error {
-		resets, _ := f.spans(ctx, kadm.NewClient(cl), topic) // for partitions without a committed offset
+		resets, _ := f.spans(ctx, cl, topic) // for partitions without a committed offset
 		positions := positionsOf(resets)
 		committed, err := kadm.NewClient(cl).FetchOffsets(ctx, f.group)
 		if err != nil {

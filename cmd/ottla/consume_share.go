@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -46,7 +45,7 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 		return err
 	}
 	defer s.inspector.Close()
-	if _, err := f.spans(ctx, kadm.NewClient(s.inspector), topic); err != nil { // the topic must exist
+	if _, err := f.spans(ctx, s.inspector, topic); err != nil { // the topic must exist
 		return err
 	}
 	if f.exec != "" {

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/mirroradmin"
+	"ottla/internal/admin/storageadmin"
 )
 
 // produceFlags is how lines become records.
@@ -228,6 +229,9 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 		return err
 	}
 	defer cl.Close()
+	if err := storageadmin.CheckNotRestoring(ctx, cl, p.topic); err != nil {
+		return err
+	}
 	persist := sync.OnceFunc(watchOf(ctx).persist)
 	answered := func(size int64, err error) {
 		if err == nil {

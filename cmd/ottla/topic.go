@@ -216,6 +216,9 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 	if err := joinEach(topics.Sorted(), describeError); err != nil {
 		return t, err
 	}
+	if err := storageadmin.CheckNotRestoring(ctx, cl, names...); err != nil {
+		return t, err
+	}
 	leaders := map[protocol.TopicPartition]int32{}
 	topics.EachPartition(func(p kadm.PartitionDetail) {
 		leaders[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p.Leader

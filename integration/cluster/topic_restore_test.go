@@ -19,6 +19,7 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/marker"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/storage/status"
@@ -157,6 +158,9 @@ func TestTopicRestoreOutlastsFaultsAndServesNoPartialTopic(t *testing.T) {
 			if _, err := n.fetchBatches(t, "t", 0, 0); !errors.Is(err, kerr.NotLeaderForPartition) {
 				t.Errorf("a fetch of the partial topic: %v", err)
 			}
+		}
+		if storageadmin.CheckNotRestoring(t.Context(), r.all.client(t), "t") == nil {
+			t.Error("the tools cannot tell that the topic is being restored")
 		}
 		var producing sync.WaitGroup
 		early := &kgo.Record{Topic: "t", Value: []byte("early")}

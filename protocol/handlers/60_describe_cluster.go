@@ -37,7 +37,7 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 	if r.tellReport(req, resp) || r.answerInquiry(req, resp) || r.tellStanding(req, resp) {
 		return resp
 	}
-	if r.tellTieredTopics(req, resp) || r.tellMirroredTopics(req, resp) {
+	if r.tellTieredTopics(req, resp) || r.tellMirroredTopics(req, resp) || r.tellRestoringTopics(req, resp) {
 		return resp
 	}
 	if r.askRegistry(req, resp) {

@@ -9,9 +9,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
 	"ottla/internal/meta/topicrestore"
 	"ottla/protocol"
 )
+
+// tellRestoringTopics answers a request that has topicrestore.ListTag, and reports whether req is one.
+func (r *request) tellRestoringTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) bool {
+	if !tagged.Has(&req.UnknownTags, topicrestore.ListTag) {
+		return false
+	}
+	var names []string
+	for _, t := range r.Controller.Image().RestoringTopics() {
+		if r.mayDescribe(protocol.ResourceTopic, t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	encoded, _ := json.Marshal(names) // strings always encode
+	resp.UnknownTags.Set(topicrestore.ListTag, encoded)
+	return true
+}
 
 // askTopicRestore answers the value of topicrestore.Tag.
 func (r *request) askTopicRestore(body []byte, resp *kmsg.DescribeClusterResponse) kmsg.Response {

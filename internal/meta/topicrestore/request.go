@@ -10,6 +10,9 @@ import (
 // Tag is the tagged field of DescribeCluster that carries a Request and its Response, as JSON.
 const Tag = 10_090
 
+// ListTag asks for the names of the topics that are being restored, and that the caller may describe.
+const ListTag = 10_091
+
 // Request begins a restore, unless the same one has begun already.
 type Request struct {
 	Topic string    `json:"topic"`
