@@ -162,13 +162,6 @@ func TestTopicRestoreOutlastsFaultsAndServesNoPartialTopic(t *testing.T) {
 		if storageadmin.CheckNotRestoring(t.Context(), r.all.client(t), "t") == nil {
 			t.Error("the tools cannot tell that the topic is being restored")
 		}
-		var producing sync.WaitGroup
-		early := &kgo.Record{Topic: "t", Value: []byte("early")}
-		producing.Go(func() {
-			if err := r.all.client(t).ProduceSync(t.Context(), early).FirstErr(); err != nil || early.Offset != 11 {
-				t.Errorf("a record that was sent during the restore has offset %d: %v", early.Offset, err)
-			}
-		})
 		r.remove("cancelled")
 		if err := r.await(cancelled); !errors.Is(err, kerr.UnknownTopicID) {
 			t.Errorf("the wait for a deleted topic: %v", err)
@@ -179,10 +172,22 @@ func TestTopicRestoreOutlastsFaultsAndServesNoPartialTopic(t *testing.T) {
 			t.Error("the repeated request has begun another restore")
 		}
 		r.stopAll(int(r.partition(r.all, "t").Leader - 1))
+		var producing sync.WaitGroup
+		early := &kgo.Record{Topic: "t", Value: []byte("early")}
+		producing.Go(func() {
+			if err := r.all.client(t).ProduceSync(t.Context(), early).FirstErr(); err != nil || early.Offset != 11 {
+				t.Errorf("a record that was sent during the restore has offset %d: %v", early.Offset, err)
+			}
+		})
+		time.Sleep(5 * time.Second)
 		r.faults.Set()
 		r.check(r.await(req))
 		producing.Wait()
-		want[0].batches = append(want[0].batches, r.batches("t", 0)[11])
+		got := r.batches("t", 0)
+		if len(got) != 12 {
+			t.Fatalf("the topic has %d batches, want the 11 restored ones and the early one", len(got))
+		}
+		want[0].batches = append(want[0].batches, got[11])
 		r.expectContent("t", want)
 	})
 }
