@@ -121,7 +121,7 @@ type wordCheck struct {
 	total  int
 }
 
-func newWordCheck(ctx context.Context, t *testing.T, seeds []string) *wordCheck {
+func wordClient(t *testing.T, seeds []string) *kgo.Client {
 	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.MetadataMinAge(200*time.Millisecond), kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
@@ -129,6 +129,11 @@ func newWordCheck(ctx context.Context, t *testing.T, seeds []string) *wordCheck 
 		t.Fatal(err)
 	}
 	t.Cleanup(client.Close)
+	return client
+}
+
+func newWordCheck(ctx context.Context, t *testing.T, seeds []string) *wordCheck {
+	client := wordClient(t, seeds)
 	for _, topic := range []string{"words", "counts"} {
 		if _, err := kadm.NewClient(client).CreateTopic(ctx, 4, 3, nil, topic); err != nil {
 			t.Fatal(err)
