@@ -123,20 +123,30 @@ func (r *racks) trafficSoFar(ctx context.Context, f *fleet) (traffic, error) {
 		requests + `"put"`: &sum.puts, requests + `"list"`: &sum.puts, requests + `"get"`: &sum.gets,
 	}
 	for _, n := range r.nodes {
-		page, err := n.look(ctx, "/metrics")
-		if err != nil {
+		if err := n.addMetrics(ctx, series); err != nil {
 			return traffic{}, err
-		}
-		for line := range strings.SplitSeq(string(page), "\n") {
-			name, number, _ := strings.Cut(line, " ")
-			if name, _, _ = strings.Cut(name, ","); series[name] != nil {
-				v, err := strconv.ParseFloat(number, 64)
-				if err != nil {
-					return traffic{}, fmt.Errorf("read the metric %s: %w", line, err)
-				}
-				*series[name] += v
-			}
 		}
 	}
 	return sum, nil
+}
+
+// addMetrics adds the node's values to sums. A key is the text of a series up to its second label.
+func (n *node) addMetrics(ctx context.Context, sums map[string]*float64) error {
+	page, err := n.look(ctx, "/metrics")
+	if err != nil {
+		return err
+	}
+	for line := range strings.SplitSeq(string(page), "\n") {
+		name, number, _ := strings.Cut(line, " ")
+		name, _, _ = strings.Cut(name, ",")
+		if sums[name] == nil {
+			continue
+		}
+		v, err := strconv.ParseFloat(number, 64)
+		if err != nil {
+			return fmt.Errorf("read the metric %s: %w", line, err)
+		}
+		*sums[name] += v
+	}
+	return nil
 }

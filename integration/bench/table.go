@@ -10,6 +10,7 @@ var workloads = slices.Concat(
 	recordWorkloads, costWorkloads, securityWorkloads, queueWorkloads, topicAndGroupWorkloads,
 	ownClusterWorkloads, replicatedWorkloads,
 	consoleWorkloads, registryWorkloads, sqsWorkloads, tieredWorkloads, mirrorWorkloads, icebergWorkloads,
+	backupWorkloads,
 	disklessWorkloads,
 )
 
