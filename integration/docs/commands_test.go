@@ -77,13 +77,18 @@ func TestBackupAndRestore(t *testing.T) {
 	const start = "ottla serve --data data > node.log 2>&1 & node=$!; ottla cluster health --wait 60s > /dev/null\n"
 	const stop = "kill $node; wait $node\n"
 	s.run(t, start+"seq 100 | ottla produce orders; ottla consume orders --group billing --count 40\n"+stop)
-	runSections(t, s, "docs/operate/backup-and-upgrade.md", "Back up a stopped node")
+	runSections(t, s, "docs/operate/backup.md", "Without an object store")
 	must(t, os.WriteFile(filepath.Join(s.dir, "data", "orders-0", "00000000000000000000.log"), nil, 0o600))
-	runSections(t, s, "docs/operate/restore-backup.md", "1. Unpack the backup")
+	runSections(t, s, "docs/operate/backup.md", "Unpack the copies")
 	got := strings.Fields(s.run(t, start+"ottla consume orders --group billing --exit-at-end 2> consume.log\n"+stop))
 	if len(got) != 60 || got[0] != "41" {
 		t.Errorf("after the restore the group reads %v, want 41 to 100", got)
 	}
+}
+
+func TestContinuousBackup(t *testing.T) {
+	runSections(t, newShell(t), gettingStarted+" docs/operate/backup.md", "Start a node", "Produce and consume",
+		"Find a group's lag", "Switch it on", "Restore a topic")
 }
 
 func TestUndo(t *testing.T) {
