@@ -145,11 +145,11 @@ func (p program) serve(ctx context.Context, data, address, http string, more ...
 }
 
 // launch starts ottla and waits until address is open. Groups do not wait for more members before
-// their first rebalance, and Apache Kafka has the same setting.
+// their first rebalance, and Apache Kafka has the same setting. A trash would keep the topics of all rounds.
 func (p program) launch(ctx context.Context, data, address, http string, more ...string) (broker, error) {
 	n := &process.Node{
 		Binary: string(p), Data: data, Address: address, HTTP: http, OwnListeners: true,
-		Args: process.Set("group.initial.rebalance.delay.ms=0", "ottla.pprof=true"),
+		Args: process.Set("group.initial.rebalance.delay.ms=0", "ottla.pprof=true", "ottla.trash.ms=0"),
 	}
 	err := n.Start(ctx, more...)
 	return broker{Process: n.Process, address: address, dir: data, program: p}, err
