@@ -16,10 +16,8 @@ func TestRangeObjectsStayExactlyAsLongAsAMomentNeedsThem(t *testing.T) {
 	for _, loss := range []string{"trim", "restore", "restore without a catalog"} {
 		t.Run(loss, func(t *testing.T) {
 			withMomentRig(t, func(t *testing.T, r *momentRig) {
-				window := []kadm.AlterConfig{{Name: marker.BackupRetentionMs, Value: new("360000")}}
-				altered, err := r.nodes[0].admin(t).AlterBrokerConfigs(t.Context(), window)
-				r.check(err)
-				r.check(altered[0].Err)
+				expectClusterChange(t, r.nodes[0], marker.BackupRetentionMs, "3600000", "")
+				expectClusterChange(t, r.nodes[0], marker.BackupRetentionMs, "360000", "")
 				early := r.moment()
 				r.createTopic("tiered", 1, "remote.storage.enable", "true")
 				if loss == "restore" {

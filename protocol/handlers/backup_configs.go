@@ -9,23 +9,47 @@ import (
 	"ottla/protocol/config"
 )
 
+// shortBackupMs is an hour. A retention below it is most likely a month or less in the wrong unit.
+const shortBackupMs = 3_600_000
+
 // checkBackupChange checks the settings that a change of the cluster's configs would put in force. Switching the
-// backup off or shortening it deletes moments, and so needs Alter on the cluster.
-func (r *request) checkBackupChange(after config.Values) error {
+// backup off or shortening it deletes moments, and so needs Alter on the cluster. named has the request's configs.
+func (r *request) checkBackupChange(after config.Values, named map[string]*string) error {
 	before := r.Settings()
 	before.DynamicBroker, after.DynamicBroker = nil, nil
-	on := after.Bool(marker.BackupEnable)
-	if on && !before.Bool(marker.BackupEnable) && !after.Bool("remote.log.storage.system.enable") {
+	wasOn, on := before.Bool(marker.BackupEnable), after.Bool(marker.BackupEnable)
+	if on && !wasOn && !after.Bool("remote.log.storage.system.enable") {
 		return protocol.Errorf(kerr.InvalidConfig,
 			"The backup cannot be enabled: broker %d has remote.log.storage.system.enable=false.", r.Broker)
 	}
-	if before.Bool(marker.BackupEnable) && !on {
-		return r.requireAlter(marker.BackupEnable)
+	if wasOn && !on {
+		if err := r.checkBackupLoss(marker.BackupEnable, named); err != nil {
+			return err
+		}
 	}
-	if after.Int(marker.BackupRetentionMs) < before.Int(marker.BackupRetentionMs) {
-		return r.requireAlter(marker.BackupRetentionMs)
+	fromMs, toMs := before.Int(marker.BackupRetentionMs), after.Int(marker.BackupRetentionMs)
+	if toMs >= fromMs {
+		return nil
+	}
+	if err := r.checkBackupLoss(marker.BackupRetentionMs, named); err != nil {
+		return err
+	}
+	if wasOn && fromMs > shortBackupMs && toMs < shortBackupMs {
+		return protocol.Errorf(kerr.InvalidConfig, "%s is in milliseconds, so %d would delete all but the last %v of "+
+			"the backup. If you mean that, set it to %d first.",
+			marker.BackupRetentionMs, toMs, after.Millis(marker.BackupRetentionMs), shortBackupMs)
 	}
 	return nil
+}
+
+// checkBackupLoss checks a change of one setting that costs moments.
+func (r *request) checkBackupLoss(name string, named map[string]*string) error {
+	_, isNamed := named[name]
+	if err := r.requireAlter(name); err != nil || isNamed {
+		return err
+	}
+	return protocol.Errorf(kerr.InvalidConfig, "AlterConfigs resets what it leaves out, and without %s it would stop "+
+		"or shorten the backup. Give that setting a value, or use IncrementalAlterConfigs.", name)
 }
 
 // enablesBackup reports whether a config of a resource switches the backup on.
