@@ -9,8 +9,8 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/group/runtime"
-	names "ottla/internal/base/marker"
 	"ottla/internal/feature"
+	"ottla/internal/storage/backup"
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/journal"
@@ -49,7 +49,7 @@ func (s *Parts) openCatalog(j *journal.Journal) objectCatalog {
 		Journaled: func(shard int32) protocol.Offset { return j.Journaled(catalog.Topic, shard) },
 		Metadata:  func() catalog.Metadata { return catalogImage{s.Image()} },
 		Delay:     func() time.Duration { return s.Settings().Millis("ottla.storage.delete.delay.ms") },
-		Backup:    archive.NewKeeper(s.objects, func() bool { return s.Settings().Bool(names.BackupEnable) }),
+		Backup:    archive.NewKeeper(s.objects, func() bool { return backup.Enabled(s.Settings()) }),
 		Loss:      func() protocol.Offset { return protocol.Offset(loss.Load()) },
 	})
 	c.collector.RegisterMetrics(s.Metrics)

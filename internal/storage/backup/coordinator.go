@@ -112,6 +112,9 @@ func (c *coordinator) attempt(ctx context.Context, hurried bool) error {
 		if series, err = archive.Resume(ctx, c.o.Archive); err != nil {
 			return fmt.Errorf("cannot read the backup in the object store: %w", err)
 		}
+		if newest := c.newestMoment(); !newest.IsZero() && series.Window().Moments == 0 {
+			c.o.Logger.Warn("the backup is gone from the object store; beginning a new one", "newest_moment", newest)
+		}
 		c.series.Store(series)
 		c.leaders = map[protocol.BrokerID]*leader{}
 		img = c.o.Image()
@@ -135,7 +138,11 @@ func (c *coordinator) addStep(ctx context.Context, series *archive.Series, img *
 	}
 	step := r.run(ctx, order)
 	if step.IsMoment || len(step.Changed)+len(step.Removed) > 0 {
-		if err := series.Append(ctx, step); err != nil {
+		err := series.Append(ctx, step)
+		if err == nil && hurried { // a flush promises that its moment can be restored
+			err = series.Confirm(ctx)
+		}
+		if err != nil {
 			clear(c.leaders)
 			c.dropIfSuperseded(series, err)
 			return fmt.Errorf("cannot write to the object store: %w", err)

@@ -46,14 +46,16 @@ func (s *Series) Append(ctx context.Context, step Step) error {
 	})
 }
 
+// prepare confirms the session and writes a checkpoint, each if it is due.
 func (s *Series) prepare(ctx context.Context) error {
-	if s.stepsLeft == 0 {
-		return s.checkpoint(ctx, s.ledger.Load().clone())
+	err := s.checkOwner(ctx, s.o.Owner.Generation)
+	if err == nil && time.Since(s.confirmed) >= confirmInterval {
+		err = s.confirm(ctx)
 	}
-	if err := s.checkOwner(ctx, s.o.Owner.Generation); err != nil || time.Since(s.confirmed) < confirmInterval {
-		return err
+	if err == nil && s.stepsLeft == 0 {
+		err = s.checkpoint(ctx, s.ledger.Load().clone())
 	}
-	return s.confirm(ctx)
+	return err
 }
 
 func (l *ledger) validate(step *Step) error {

@@ -189,14 +189,87 @@ func TestOneCopyOfTheCheckpointSufficesAndNoneStopsAllDeletions(t *testing.T) {
 	})
 }
 
-func TestABackupWithoutHeadsBeginsAgainAndLeavesNothingBehind(t *testing.T) {
+func TestABackupWithoutHeadsIsRefusedUntilItsStepsAreDeleted(t *testing.T) {
 	inWorld(t, 0, func(w *world) {
 		w.run(time.Minute, w.create(false))
 		w.must(w.store.Delete(w.Context(), w.store.Keys(headsPrefix)))
+		before := w.store.Keys("")
+		_, openErr := Open(w.Context(), w.store)
+		_, keeperErr := NewKeeper(w.store, func() bool { return false }).Needed(w.Context(), nil)
+		for _, err := range []error{openErr, keeperErr, w.resume()} {
+			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), headsPrefix) {
+				w.Fatal(err)
+			}
+		}
+		w.wantKeys("", len(before))
+
+		w.must(w.store.Delete(w.Context(), w.store.Keys(stepsPrefix)))
+		if err := w.series.Confirm(w.Context()); !errors.Is(err, ErrSuperseded) {
+			w.Fatal(err)
+		}
 		w.must(w.resume())
 		w.run(time.Second)
 		w.wantKeys(packsPrefix, 1)
 		w.checkMoment(w.newest())
+	})
+}
+
+func TestARunningCoordinatorWritesLostHeadsAgain(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		w.run(time.Minute, w.create(false))
+		w.must(w.store.Delete(w.Context(), w.store.Keys(headsPrefix)))
+		if err := w.series.Confirm(w.Context()); err == nil || errors.Is(err, ErrSuperseded) {
+			w.Fatal(err)
+		}
+		w.must(w.round(w.series, true))
+		if window := w.open().Window(); window.Moments != 7 {
+			w.Fatalf("%#v", window)
+		}
+		w.checkAll()
+	})
+}
+
+func TestAStepThatANewCoordinatorLacksIsReportedForTheWindow(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		p := w.create(false)
+		for range 5 {
+			w.produce(p)
+			w.must(w.round(w.series, true))
+		}
+		w.lose(w.open().ledger.steps[2].name().key())
+		w.must(w.resume())
+		w.run(testRetention/2, p)
+		if found := w.open().Window().Damage; len(found) != 1 || !strings.Contains(found[0], "up to 3 moments") {
+			w.Fatal(found)
+		}
+		w.checkAll()
+		w.run(testRetention, p)
+		if found := w.open().Window().Damage; len(found) > 0 {
+			w.Fatal(found)
+		}
+	})
+}
+
+func TestASupersededCoordinatorCannotConfirmItsStep(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		old := w.series
+		w.must(w.resume())
+		w.must(w.round(old, true))
+		if err := old.Confirm(w.Context()); !errors.Is(err, ErrSuperseded) {
+			w.Fatal(err)
+		}
+	})
+}
+
+func TestMomentsExpireAlthoughEachHasANewCoordinator(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		for range 100 {
+			w.must(w.resume())
+			w.run(time.Second)
+		}
+		if window := w.open().Window(); window.Newest.Sub(window.Oldest) != testRetention {
+			w.Fatal(window)
+		}
 	})
 }
 

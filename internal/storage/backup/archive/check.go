@@ -141,7 +141,9 @@ func (p *pass) heal(l *ledger) {
 		listed[n.key()] = size
 	}
 	for key, finding := range p.damage {
-		if listed[key] == 0 {
+		n, _ := parseName(key)
+		isLostStep := n.directory == stepsPrefix && n.step >= p.baseID // see catchUp
+		if listed[key] == 0 && !isLostStep {
 			continue
 		}
 		l.damage[key] = finding

@@ -80,7 +80,7 @@ func decodeStrings(d *frame.Decoder) map[string]string {
 }
 
 func encodePosition(e *frame.Encoder, p Position) {
-	e.Ints(int64(p.Chain), int64(p.Start), int64(p.End), int64(p.LastEpoch), p.Bytes, p.FullBytes)
+	e.Ints(int64(p.Chain), int64(p.Start), int64(p.End), int64(p.LastEpoch), p.Bytes)
 	e.Flag(p.Broken)
 	e.Flag(p.Entry != nil)
 	if p.Entry != nil {
@@ -93,7 +93,7 @@ func encodePosition(e *frame.Encoder, p Position) {
 func decodePosition(d *frame.Decoder) Position {
 	p := Position{
 		Chain: StepID(d.Int()), Start: d.Offset(), End: d.Offset(), LastEpoch: protocol.LeaderEpoch(d.Int32()),
-		Bytes: d.Int(), FullBytes: d.Int(), Broken: d.Flag(),
+		Bytes: d.Int(), Broken: d.Flag(),
 	}
 	if d.Flag() {
 		entry, err := catalog.ParseEntry(d.Bytes())

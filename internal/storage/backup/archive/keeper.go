@@ -46,13 +46,19 @@ func (k *Keeper) Needed(ctx context.Context, keys []string) ([]bool, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	enabled := k.enabled()
+	needed := make([]bool, len(keys))
+	if !enabled { // one listing must do for a cluster without a backup
+		if exists, err := Exists(ctx, k.bucket); err == nil && !exists {
+			k.ledger = nil
+			return needed, nil
+		}
+	}
 	l, contested, err := load(ctx, k.bucket, k.ledger)
 	if err != nil {
 		return nil, fmt.Errorf("find the objects that the backup needs: %w", err)
 	}
 	k.ledger = l
-	enabled := k.enabled()
-	needed := make([]bool, len(keys))
 	for i, key := range keys {
 		if contested || l.refersTo(key) {
 			needed[i] = true

@@ -92,9 +92,11 @@ func listHeads(ctx context.Context, b bucket.Bucket) (all []listedHead, _ error)
 }
 
 // Exists reports whether the store has a backup, or what is left of one.
-func Exists(ctx context.Context, b bucket.Bucket) (bool, error) {
+func Exists(ctx context.Context, b bucket.Bucket) (bool, error) { return hasKeys(ctx, b, KeyPrefix) }
+
+func hasKeys(ctx context.Context, b bucket.Bucket, keyPrefix string) (bool, error) {
 	found := errors.New("found")
-	err := b.List(ctx, KeyPrefix, func(bucket.Info) error { return found })
+	err := b.List(ctx, keyPrefix, func(bucket.Info) error { return found })
 	if errors.Is(err, found) {
 		return true, nil
 	}

@@ -5,6 +5,7 @@ package archive
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"ottla/internal/storage/bucket"
@@ -18,6 +19,7 @@ const decodedFactor = 8
 // contested says that a session has claimed the backup, and may yet continue an older checkpoint.
 func load(ctx context.Context, b bucket.Bucket, known *ledger) (_ *ledger, contested bool, _ error) {
 	var tried head
+	var hasSteps bool
 	for {
 		heads, err := listHeads(ctx, b)
 		if err != nil {
@@ -25,7 +27,15 @@ func load(ctx context.Context, b bucket.Bucket, known *ledger) (_ *ledger, conte
 		}
 		newest := slices.IndexFunc(heads, func(h listedHead) bool { return h.revision > 0 })
 		if newest < 0 {
-			return emptyLedger(), len(heads) > 0, nil
+			if hasSteps {
+				return nil, false, withoutCheckpoint(fmt.Errorf("%w: it has steps, but %s has no checkpoint",
+					ErrDamaged, headsPrefix))
+			}
+			hasSteps, err = hasKeys(ctx, b, stepsPrefix)
+			if !hasSteps {
+				return emptyLedger(), len(heads) > 0, err
+			}
+			continue // the backup may just have begun
 		}
 		l := known
 		if l == nil || l.head != heads[newest].head {
@@ -56,8 +66,11 @@ func readCheckpoint(ctx context.Context, b bucket.Bucket, heads []listedHead) (l
 			return l, err
 		}
 	}
-	return nil, fmt.Errorf("%w; put it back, or delete %s from the store to begin a new backup",
-		asDamage(err), KeyPrefix)
+	return nil, withoutCheckpoint(asDamage(err))
+}
+
+func withoutCheckpoint(cause error) error {
+	return fmt.Errorf("%w; put it back, or delete %s from the store to begin a new backup", cause, KeyPrefix)
 }
 
 // catchUp returns the ledger with the steps that the store has after it, up to the first that is missing or corrupt.
@@ -80,7 +93,8 @@ func (l *ledger) catchUp(ctx context.Context, b bucket.Bucket) (*ledger, error) 
 	err = readSteps(ctx, b, steps, next.apply)
 	if isDamage(err) {
 		key := name{stepsPrefix, l.nonce, next.last + 1}.key()
-		next.damage[key] = key + " is missing or corrupt, so the backup ends before it"
+		next.damage[key] = fmt.Sprintf("%s is missing or corrupt, which has cost up to %d moments after %s",
+			key, slices.Max(slices.Collect(maps.Keys(sizes)))-next.last, formatTime(next.window().Newest))
 		return next, nil
 	}
 	return next, err

@@ -192,8 +192,9 @@ func (p *pass) tryRanges(ctx context.Context, all []rangeRead) error {
 // deleteUnlisted deletes the orphans, what the pass has dropped from the ledger, and the earlier heads.
 func (p *pass) deleteUnlisted(ctx context.Context) error {
 	keys := p.orphans
-	listed := maps.Collect(p.committed.contents)
-	for n := range p.view.contents {
+	candidates := ledger{steps: p.view.steps, packs: slices.Collect(maps.Keys(p.replaced))}
+	listed := maps.Collect((&ledger{steps: p.committed.steps}).contents) // the packs can be millions
+	for n := range candidates.contents {
 		if _, stays := listed[n]; !stays {
 			keys = append(keys, n.key())
 		}

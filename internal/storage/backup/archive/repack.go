@@ -169,7 +169,7 @@ func (p *pass) judge(ctx context.Context, pack Pack, runs []storedRun) error {
 	return nil
 }
 
-// groups divides the remaining packs into those that could become one. Only neighbours join, which keeps each chain in
+// groups divides small and wasteful packs into those that could become one. Only neighbours join, to keep each chain in
 // order. A group takes in an older pack only if that at most triples it, so a byte is copied only a few times.
 func (p *pass) groups() (groups [][]Pack) {
 	var size int64 // of the latest group; 0 if no pack may join it
@@ -184,7 +184,9 @@ func (p *pass) groups() (groups [][]Pack) {
 			size += pack.size()
 			continue
 		}
-		groups = append(groups, []Pack{pack})
+		if isSmall || v.wasteful {
+			groups = append(groups, []Pack{pack})
+		}
 		size = 0
 		if isSmall {
 			size = pack.size()

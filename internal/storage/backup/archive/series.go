@@ -3,6 +3,7 @@ package archive
 // This file claims the backup for a coordinator, and writes its checkpoints.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -86,15 +87,14 @@ func (s *Series) claim(ctx context.Context) (*ledger, error) {
 		}
 		s.session.term = heads[0].term + 1
 	}
-	key := head{session: s.session}.key(0)
-	if err := put(ctx, s.o.Bucket, key, frame.New(key).Finish()); err != nil {
+	if err := s.putClaim(ctx); err != nil {
 		return nil, err
 	}
 	l, _, err := load(ctx, s.o.Bucket, known)
 	if err != nil || l.head.revision > 0 {
 		return l, err
 	}
-	// What is left of a backup without any checkpoint must count as orphans of earlier steps.
+	// Packs that have landed after a backup was erased must count as orphans of earlier steps.
 	return l, bucket.Each(ctx, s.o.Bucket, KeyPrefix, func(info bucket.Info) {
 		if n, ok := parseName(info.Key); ok {
 			l.last = max(l.last, n.step)
@@ -102,14 +102,15 @@ func (s *Series) claim(ctx context.Context) (*ledger, error) {
 	})
 }
 
+func (s *Series) putClaim(ctx context.Context) error {
+	key := head{session: s.session}.key(0)
+	return put(ctx, s.o.Bucket, key, frame.New(key).Finish())
+}
+
 // State returns where the newest step has ended.
 func (s *Series) State() State {
 	l := s.ledger.Load()
-	state := State{Next: l.last + 1, Positions: l.positions, Settings: l.settings}
-	if n := len(l.steps); n > 0 {
-		state.Time = l.steps[n-1].time()
-	}
-	return state
+	return State{Next: l.last + 1, Positions: l.positions, Settings: l.settings}
 }
 
 // Window describes the moments.
@@ -136,18 +137,48 @@ func (s *Series) checkOwner(ctx context.Context, ask func(context.Context) (pref
 	return err
 }
 
-// confirm fails unless the session is the highest in the store. The caller holds turn.
+// Confirm returns nil if readers and later coordinators will follow the steps that Append has stored so far.
+func (s *Series) Confirm(ctx context.Context) error {
+	return s.locked(ctx, func() error {
+		s.confirmed = time.Time{}
+		return s.prepare(ctx)
+	})
+}
+
+// confirm fails unless the session is the highest in the store. If the store lacks the session's checkpoint, it makes
+// the next one due. The caller holds turn.
 func (s *Series) confirm(ctx context.Context) error {
 	s.confirmed = time.Time{}
 	heads, err := listHeads(ctx, s.o.Bucket)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	if len(heads) == 0 || heads[0].session != s.session {
+	case len(heads) == 0:
+		return s.claimAgain(ctx)
+	case heads[0].session != s.session:
 		return ErrSuperseded
+	case heads[0].head != s.ledger.Load().head:
+		s.stepsLeft = 0
 	}
 	s.confirmed = time.Now()
 	return nil
+}
+
+// claimAgain keeps a backup that has lost its heads, since this session has the only ledger. It does not bring back one
+// that was erased. It always fails, so that the next attempt looks for other claims.
+func (s *Series) claimAgain(ctx context.Context) error {
+	steps := s.ledger.Load().steps
+	if len(steps) == 0 {
+		return ErrSuperseded
+	}
+	err := readSteps(ctx, s.o.Bucket, steps[:1], func(*storedStep) {})
+	if isDamage(err) {
+		return ErrSuperseded
+	}
+	if err == nil {
+		err = s.putClaim(ctx)
+	}
+	return cmp.Or(err, fmt.Errorf("the store has lost %s, which is being written again", headsPrefix))
 }
 
 // checkpoint makes l the ledger and stores it. Once that has succeeded, no session will use an object that l has

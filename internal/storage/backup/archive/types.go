@@ -1,7 +1,7 @@
 // Package archive keeps the continuous backup in the store. See DESIGN.md.
 //
 // Leaders copy batches with a PackWriter (NewPackWriter, Add, Finish). The coordinator owns the Series (Exists,
-// Resume, State, Append, Window, Maintain). A restore opens an Archive (Open, Window, At, Newest, ByID), and reads one
+// Resume, State, Append, Confirm, Window, Maintain). A restore opens an Archive (Open, Window, At, Newest, ByID), and reads one
 // Moment (Metadata, Replay, Verify). A Keeper tells the catalog which range objects the moments need.
 package archive
 
@@ -25,8 +25,7 @@ type Position struct {
 	// The backup has the offsets from Start up to End. End is a batch boundary.
 	Start, End protocol.Offset
 	LastEpoch  protocol.LeaderEpoch // of the record before End
-	// Bytes and FullBytes are the writer's counts: all that the chain has copied, and its full copy alone.
-	Bytes, FullBytes int64
+	Bytes      int64                // that the chain has copied
 	// Entry is nil unless the partition is tiered and its initial upload is complete. The offsets below Entry.End
 	// need no run. In a Step it may end beyond End; in a Moment it never does. Nobody changes it.
 	Entry *catalog.Entry
@@ -76,7 +75,6 @@ type Step struct {
 // State is where the newest step has ended. Its maps never change, and the caller must not change them.
 type State struct {
 	Next      StepID    // the step that Append writes next
-	Time      time.Time // of the newest step
 	Positions Positions // empty in a new generation of the store
 	Settings  Settings
 }

@@ -196,10 +196,10 @@ func (w *world) round(s *Series, isMoment bool) error {
 	for p, l := range w.logs {
 		want[p] = l.read(l.start, l.end)
 		old, exists := state.Positions[p]
-		// FullBytes tells the histories of a log apart, as leader epochs do.
-		next := Position{Chain: old.Chain, Start: l.start, End: l.end, Entry: l.entry, FullBytes: l.history}
+		// Bytes tells the histories of a log apart, as leader epochs do.
+		next := Position{Chain: old.Chain, Start: l.start, End: l.end, Entry: l.entry, Bytes: l.history}
 		from := max(old.End, next.firstInPacks())
-		if !exists || old.Broken || old.FullBytes != l.history {
+		if !exists || old.Broken || old.Bytes != l.history {
 			next.Chain, from = state.Next, next.firstInPacks()
 		}
 		if from < l.end {
