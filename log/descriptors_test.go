@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -11,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/log/batch"
 	"ottla/log/segment"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -119,6 +121,29 @@ func TestMorePartitionsThanDescriptors(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Errorf("durable %v: %v", durable, err)
 		}
+	}
+}
+
+func TestMoreViewsThanDescriptors(t *testing.T) {
+	s := openRationed(t, ration(vfs.NewMem(), fewFiles))
+	var views []View
+	for _, l := range openLogs(t, s, 5*fewFiles, DefaultConfig()) {
+		mustAppend(t, l, records(nowMs(), "a"), 0)
+		s.Pass()
+		v := l.View()
+		if _, err := v.Pin(0, 1<<20); err != nil {
+			t.Fatal(err)
+		}
+		views = append(views, v)
+	}
+	for i, v := range slices.Backward(views) {
+		if end, err := v.Scan(func(*batch.Header, []byte) error { return nil }); end != 1 || err != nil {
+			t.Fatalf("view %d ends at %d: %v", i, end, err)
+		}
+		v.Release()
+	}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -26,7 +26,7 @@ type View struct {
 
 type pinnedSegment struct {
 	segment *segment.Segment
-	file    *segment.Handle
+	file    *segment.Handle // nil if descriptors were short
 	from    segment.Boundary
 	size    int64
 	limits  segment.Limits
@@ -81,8 +81,13 @@ func (p *pinnedSegment) open(from protocol.Offset, corrupt ranges) (err error) {
 		}
 	}
 	file, err := p.segment.Acquire()
-	p.file = file.ForReply()
-	return err
+	if err != nil {
+		return err
+	}
+	if held := file.ForReply(); held == file { // a cursor cannot read a detached handle
+		p.file = held
+	}
+	return nil
 }
 
 // Scan calls visit for each pinned batch in order, until visit returns an error. Each batch has passed its checksum,
@@ -100,6 +105,14 @@ func (v *View) Scan(visit func(h *batch.Header, whole []byte) error) (next proto
 }
 
 func (v *View) scanSegment(p pinnedSegment, visit func(*batch.Header, []byte) error) error {
+	if p.file == nil {
+		file, err := p.segment.Acquire()
+		if err != nil {
+			return v.failure(p.segment, err)
+		}
+		defer file.Release()
+		p.file = file
+	}
 	c := takeCheckedCursor()
 	defer freeCheckedCursor(c)
 	c.Start(p.segment, p.file, p.from, p.size, p.limits)
@@ -132,7 +145,9 @@ func (v *View) failure(s *segment.Segment, err error) error {
 // Release gives up the pinned segments.
 func (v *View) Release() {
 	for _, p := range v.pinned {
-		p.file.Release()
+		if p.file != nil {
+			p.file.Release()
+		}
 	}
 	v.pinned = nil
 }
