@@ -24,7 +24,7 @@ func (s *Parts) openBackup(j *journal.Journal, transactions *txn.Router) {
 		Archive: archive.Options{Bucket: s.objects, Owner: s.Store, Secret: s.Secret, Security: journalSecurity(s.Host)},
 		Image:   journalBroker{s.Replicas, s.Metadata}.Image, CatchUp: s.CatchUp,
 		SettingsIn: s.SettingsIn, Safeguards: j.Settings(),
-		Replicas: s.Replicas, Transactions: transactions, Entries: s.Tier.Entries, Resolver: s.shared,
+		Replicas: s.Replicas, Transactions: transactions, Entries: s.Tier.Entries, Shared: s.shared,
 		Call: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
 			return calls.Call(ctx, to, request)
 		},

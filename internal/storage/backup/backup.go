@@ -18,7 +18,6 @@ import (
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/status"
-	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/replica"
@@ -46,7 +45,7 @@ type Options struct {
 	Replicas     *replica.Manager
 	Transactions *txn.Router
 	Entries      func() map[protocol.TopicIDPartition]*catalog.Entry // see tier.Manager.Entries
-	Resolver     log.Resolver
+	Shared       SharedCache
 }
 
 // Backup is one broker's part in the backup: a leader, and at times the coordinator.

@@ -3,14 +3,15 @@ package backup
 // This file copies a leader's views into packs.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/internal/base/retry"
 	"ottla/internal/storage/backup/archive"
-	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -25,8 +26,6 @@ const (
 	paceBytes, minRate = 256 << 10, 16 << 20
 	// runBytes is the size up to which small batches are joined, since each run takes a line in the index of a pack.
 	runBytes = 128 << 10
-	// pointersPerRead lets the cache of shared objects load several at a time.
-	pointersPerRead = 64
 )
 
 var errRoundOver = errors.New("the round is over")
@@ -34,13 +33,14 @@ var errRoundOver = errors.New("the round is over")
 // copier is one leader's copy in one round.
 type copier struct {
 	packs    *archive.PackWriter
-	resolver log.Resolver
+	session  *session
 	began    time.Time
-	rate     float64 // bytes a second; 0 is no limit
+	deadline time.Time // for the partition that is being read
+	rate     float64   // bytes a second; 0 is no limit
 
-	read          int64       // bytes of the logs
-	copied, paced int64       // bytes with the pointers resolved: so far, and at the last pause
-	pointers      []byte      // that wait to be resolved
+	read          int64 // bytes of the logs
+	copied, paced int64 // bytes with the pointers resolved: so far, and at the last pause
+	queue         pointerQueue
 	run           archive.Run // that waits to be added to a pack
 	batches       []byte      // of run
 	storeErr      error
@@ -62,21 +62,23 @@ func (s *session) copy(ctx context.Context, order copyOrder) (resp response, _ e
 	})
 	s.awaitCommitted(ctx)
 
-	c := copier{packs: archive.NewPackWriter(s.o.Archive.Bucket, order.Step), resolver: s.o.Resolver, began: time.Now()}
+	c := copier{packs: archive.NewPackWriter(s.o.Archive.Bucket, order.Step), session: s, began: time.Now()}
 	if order.Spread > 0 {
 		c.rate = max(minRate, float64(backlog)/order.Spread.Seconds())
 	}
-	s.each(func(p *partition) error {
-		defer p.view.Release()
-		err := c.copyPartition(ctx, p)
-		if change, changed := p.finish(); changed { // also after an error, because the packs have its first batches
+	pinned := slices.Clone(s.ready)
+	s.each(func(p *partition) error { return unlessOver(c.copyPartition(ctx, p)) })
+	err := unlessOver(c.resolveQueue(ctx))
+	s.problem = cmp.Or(s.problem, err)
+	c.endRun(ctx, c.batches)
+	for _, p := range pinned { // also those that have failed, because the packs have their first batches
+		if change, changed := p.finish(); changed {
 			resp.Changed = append(resp.Changed, change)
 		}
 		if p.next.End < p.view.End() {
 			resp.Remaining += max(1, p.backlog)
 		}
-		return err
-	})
+	}
 	resp.Copied = c.copied
 	if c.storeErr == nil {
 		resp.Packs, c.storeErr = c.packs.Finish(ctx)
@@ -87,94 +89,58 @@ func (s *session) copy(ctx context.Context, order copyOrder) (resp response, _ e
 	return resp, nil
 }
 
-// copyPartition advances p.next as far as the round allows.
-func (c *copier) copyPartition(ctx context.Context, p *partition) error {
-	deadline := c.began.Add(copyTime)
-	if p.atOnce {
-		deadline = c.began.Add(atOnceTime)
-	}
-	if c.storeErr != nil || time.Now().After(deadline) {
-		return c.storeErr
-	}
-	c.pointers = c.pointers[:0]
-	c.run = archive.Run{Partition: p.Partition, Chain: p.next.Chain, From: p.next.End, Tail: p.entry != nil}
-	defer func() { c.endRun(ctx, c.batches) }()
-	end, err := p.view.Scan(func(h *batch.Header, whole []byte) error {
-		if err := c.copyBatch(ctx, p, h, whole); err != nil {
-			return err
-		}
-		p.backlog -= int64(len(whole))
-		c.read += int64(len(whole))
-		return c.pace(ctx, deadline)
-	})
-	if err == nil {
-		err = c.resolvePointers(ctx, p)
-	}
-	if err == nil && end > p.next.End { // compaction has removed the last offsets
-		err = c.add(ctx, p, end, nil)
-	}
+func unlessOver(err error) error {
 	if errors.Is(err, errRoundOver) {
 		return nil
 	}
 	return err
 }
 
-func (c *copier) copyBatch(ctx context.Context, p *partition, h *batch.Header, whole []byte) error {
-	if h.Attributes.Pointer() {
-		c.pointers = append(c.pointers, whole...)
-		if len(c.pointers) < pointersPerRead*batch.PointerSize {
-			return nil
-		}
-		return c.resolvePointers(ctx, p)
+// copyPartition advances p.next as far as the round allows, but may leave the last batches in the queue.
+func (c *copier) copyPartition(ctx context.Context, p *partition) error {
+	defer p.view.Release()
+	c.deadline = c.began.Add(copyTime)
+	if p.atOnce {
+		c.deadline = c.began.Add(atOnceTime)
 	}
-	if err := c.resolvePointers(ctx, p); err != nil {
+	if c.storeErr != nil || time.Now().After(c.deadline) {
+		return c.storeErr
+	}
+	next := p.next.End
+	end, err := p.view.Scan(func(h *batch.Header, whole []byte) error {
+		if err := c.copyBatch(ctx, p, h, whole); err != nil {
+			return err
+		}
+		next = h.NextOffset()
+		p.backlog -= int64(len(whole))
+		c.read += int64(len(whole))
+		return c.pace(ctx)
+	})
+	if err == nil && c.queue.endsWith(p) && (p.atOnce || end > next) {
+		err = c.resolveQueue(ctx)
+	}
+	if err == nil && end > next { // compaction has removed the last offsets
+		err = c.add(ctx, p, end, nil)
+	}
+	return err
+}
+
+func (c *copier) copyBatch(ctx context.Context, p *partition, h *batch.Header, whole []byte) error {
+	if !h.Attributes.Pointer() && !c.queue.endsWith(p) {
+		return c.add(ctx, p, h.NextOffset(), whole)
+	}
+	if err := c.queue.add(p, h, whole); err != nil || !c.queue.isFull() {
 		return err
 	}
-	return c.add(ctx, p, h.NextOffset(), whole)
-}
-
-// resolvePointers adds the batches that the waiting pointers stand for.
-func (c *copier) resolvePointers(ctx context.Context, p *partition) error {
-	for rest := c.pointers; len(rest) > 0; rest = rest[batch.PointerSize:] {
-		var h batch.Header
-		if err := batch.ParseHeader(rest, &h); err != nil {
-			return err
-		}
-		if h.NextOffset() <= p.next.End { // it came with an earlier one
-			continue
-		}
-		r, err := c.resolve(ctx, rest)
-		if err != nil {
-			return err
-		}
-		all, _ := r.Source.Memory()
-		err = c.add(ctx, p, r.Next, all[r.Position:][:r.Size])
-		r.Source.Release()
-		if err != nil {
-			return err
-		}
-	}
-	c.pointers = c.pointers[:0]
-	return nil
-}
-
-func (c *copier) resolve(ctx context.Context, pointers []byte) (log.Range, error) {
-	for {
-		r, err := c.resolver.Resolve(pointers, false)
-		pending, ok := errors.AsType[*log.PendingError](err)
-		if !ok {
-			return r, err
-		}
-		select {
-		case <-pending.Ready:
-		case <-ctx.Done():
-			return log.Range{}, ctx.Err()
-		}
-	}
+	return c.resolveQueue(ctx)
 }
 
 // add appends the batches that stand for the offsets from p.next.End up to next.
 func (c *copier) add(ctx context.Context, p *partition, next protocol.Offset, batches []byte) error {
+	if c.run.Partition != p.Partition {
+		c.endRun(ctx, c.batches)
+		c.run = archive.Run{Partition: p.Partition, Chain: p.next.Chain, From: p.next.End, Tail: p.entry != nil}
+	}
 	c.run.Next, p.next.End = next, next
 	p.next.Bytes += int64(len(batches))
 	c.copied += int64(len(batches))
@@ -189,14 +155,14 @@ func (c *copier) add(ctx context.Context, p *partition, next protocol.Offset, ba
 }
 
 func (c *copier) endRun(ctx context.Context, batches []byte) {
-	if c.run.From < c.run.Next {
+	if c.run.From < c.run.Next && c.storeErr == nil {
 		c.storeErr = c.packs.Add(ctx, c.run, batches)
 	}
 	c.run.From, c.batches = c.run.Next, c.batches[:0]
 }
 
 // pace spreads the reading, so that it does not compete with the producers in one burst.
-func (c *copier) pace(ctx context.Context, deadline time.Time) error {
+func (c *copier) pace(ctx context.Context) error {
 	if c.copied-c.paced < paceBytes {
 		return nil
 	}
@@ -205,7 +171,7 @@ func (c *copier) pace(ctx context.Context, deadline time.Time) error {
 		due := c.began.Add(time.Duration(float64(c.read) / c.rate * float64(time.Second)))
 		retry.Sleep(ctx, time.Until(due))
 	}
-	if time.Now().After(deadline) {
+	if time.Now().After(c.deadline) {
 		return errRoundOver
 	}
 	return ctx.Err()

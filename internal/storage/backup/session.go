@@ -87,23 +87,31 @@ func (s *session) assign(changes []assignment) {
 func (s *session) each(do func(*partition) error) {
 	s.ready = slices.DeleteFunc(s.ready, func(p *partition) bool {
 		err := do(p)
-		if err != nil && s.problem == nil {
-			name := "a deleted topic"
-			if t := s.o.Image().Live().TopicByID(p.Partition.ID); t != nil {
-				name = fmt.Sprintf("%s-%d", t.Name, p.Partition.Partition)
-			}
-			s.problem = fmt.Errorf("%s: %w", name, err)
-		}
+		s.noteProblem(p, err)
 		return err != nil
 	})
 }
 
+func (s *session) noteProblem(p *partition, err error) {
+	if err == nil || s.problem != nil {
+		return
+	}
+	name := "a deleted topic"
+	if t := s.o.Image().Live().TopicByID(p.Partition.ID); t != nil {
+		name = fmt.Sprintf("%s-%d", t.Name, p.Partition.Partition)
+	}
+	s.problem = fmt.Errorf("%s: %w", name, err)
+}
+
 // prepare does all that may take long, so that the hold is short. It also finds most reasons why the cut would fail.
 func (s *session) prepare(ctx context.Context) error {
+	s.ready = s.ready[:0]
+	if len(s.assigned) == 0 { // a drained broker needs no store
+		return nil
+	}
 	if _, err := s.o.Archive.Owner.Generation(ctx); err != nil {
 		return fmt.Errorf("cannot use the object store: %w", err)
 	}
-	s.ready = s.ready[:0]
 	for _, p := range s.assigned {
 		s.ready = append(s.ready, p)
 	}
