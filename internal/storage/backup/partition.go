@@ -42,8 +42,8 @@ type partition struct {
 
 // open loads the log, once for each leadership: the checkpoint of an unused log may lack acknowledged records.
 func (p *partition) open(ctx context.Context, replicas *replica.Manager) (err error) {
-	if err := ctx.Err(); err != nil {
-		return err
+	if ctx.Err() != nil {
+		return errors.New("its leader is still loading its logs")
 	}
 	if p.leadership, err = replicas.Leadership(p.Partition.ID, p.Partition.Partition, p.Epoch); err != nil {
 		return err
