@@ -12,6 +12,7 @@ import (
 	"ottla/internal/base/marker"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 func TestWhichDeletionsGoToTheTrash(t *testing.T) {
@@ -62,5 +63,48 @@ func TestWhichDeletionsGoToTheTrash(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// trashOf returns a cluster with topics in the trash, which were deleted a millisecond apart.
+func trashOf(topics int) (*image.Image, Env) {
+	v, env := threeBrokers()
+	level := &record.FeatureLevel{Name: record.Feature, Level: int32(record.LevelOfUndo)}
+	records := []*record.Record{record.Of(level), image.TrashMark()}
+	for n := range topics {
+		id := protocol.TopicID{1, byte(n >> 8), byte(n)}
+		records = append(records, record.Of(&record.Topic{
+			Name: trash.HiddenName(id), Id: id[:], Trashed: &record.Trashed{Name: "t", DeletedMs: int64(n)},
+		}))
+	}
+	v, _ = v.Apply(v.Offset()+1, 1, records)
+	return v, env
+}
+
+func TestTheTrashKeepsItsNewestTopics(t *testing.T) {
+	v, env := trashOf(trash.MaxTopics + 2)
+	expire := trash.Change{Request: trash.Request{Action: trash.Expire}}
+	out, err := Decide(env, v, time.Unix(60, 0), protocol.Itself, expire.Envelope())
+	v, _ = v.Apply(v.Offset()+1, 1, out.Records)
+	_, reason := v.LastEarlyPurge()
+	if err != nil || reason == "" || len(v.Trash()) != trash.MaxTopics || v.Trash()[0].Trashed.DeletedMs != 2 {
+		t.Errorf("%d topics are left, for the reason %q: %v", len(v.Trash()), reason, err)
+	}
+}
+
+func TestAReservedNameHidesNothingOutsideTheTrash(t *testing.T) {
+	v, _ := trashOf(1)
+	id, owner := protocol.TopicID{2}, protocol.Principal{Type: "User", Name: "ann"}
+	topic, group := trash.HiddenName(id), v.Trash()[0].Name
+	v, _ = v.Apply(v.Offset()+1, 1, append(v.QueueOwnerRecords(group, &owner),
+		record.Of(&record.Topic{Name: topic, Id: id[:]}),
+		record.Of(&record.Config{
+			ResourceType: int32(config.Topic), ResourceName: topic, Name: "retention.ms", Value: new("-1"),
+		})))
+	if got, _ := v.Live().QueueOwner(group); got != owner {
+		t.Errorf("the queue belongs to %v", got)
+	}
+	if len(v.Live().Config(config.Topic, topic)) != 1 {
+		t.Error("a topic from an earlier release has lost its configs")
 	}
 }

@@ -40,8 +40,8 @@ func (t *Trashed) record() *record.Trashed {
 // Trash returns the topics in the trash, oldest first, also for a Live view. Not to be modified.
 func (i *Image) Trash() []*Topic { return i.trash }
 
-// Live returns the image as clients see it: the topics in the trash and their configs do not exist, for any
-// accessor and for Snapshot. It allocates nothing, and returns the same pointer each time. Nil stays nil.
+// Live returns the image as clients see it: the topics in the trash and their configs do not exist.
+// It allocates nothing, and returns the same pointer each time. Nil stays nil.
 func (i *Image) Live() *Image {
 	if i == nil || i.live == nil {
 		return i
@@ -72,8 +72,9 @@ func liveTopic(t *Topic) *Topic {
 	return t
 }
 
+// hidesConfigs leaves the internal configs alone: a group may have a topic's hidden name, and its owners are there.
 func (i *Image) hidesConfigs(r resource) bool {
-	return i.full != nil && (r.scope == config.Topic || r.scope == internalScope) && trash.IsHiddenName(r.name)
+	return i.full != nil && r.scope == config.Topic && trash.IsHiddenName(r.name) && i.Topic(r.name) == nil
 }
 
 // Renamed reports whether the topic went into the trash or came out of it. Between images that are far apart it

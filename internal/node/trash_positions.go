@@ -81,9 +81,9 @@ func (c *txnCluster) Describe(markerName string) (name string, trashed bool) {
 	}
 }
 
-// markedTopic finds a topic by its name or its MarkerName.
+// markedTopic finds a topic by its name or its MarkerName. A topic from an earlier release may have any name.
 func markedTopic(img *image.Image, name string) *image.Topic {
-	if id, ok := trash.ParseHiddenName(name); ok {
+	if id, ok := trash.ParseHiddenName(name); ok && img.Topic(name) == nil {
 		return img.WithTrash().TopicByID(id)
 	}
 	return img.Topic(name)

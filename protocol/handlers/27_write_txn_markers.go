@@ -71,7 +71,7 @@ func (h *Handlers) writeMarkers(
 		for _, t := range resp.Markers[i].Topics {
 			for n := range t.Partitions {
 				topic, out := img.Topic(t.Topic), &t.Partitions[n]
-				if id, hidden := trash.ParseHiddenName(t.Topic); hidden && w.coordinator {
+				if id, hidden := trash.ParseHiddenName(t.Topic); hidden && w.coordinator && topic == nil {
 					topic = img.WithTrash().TopicByID(id)
 				}
 				if w.coordinator || !h.forwardMarker(w, c, img, topic, out, end) {
