@@ -11,64 +11,92 @@ const (
 	// expendableFactor gives the free space that expendable topics must leave above RoomOptions.FreeMin, as a
 	// multiple of that setting's default. It has to last until their files are gone.
 	expendableFactor = 2
+	// spareShare is the part of the space that is left for writes which small topics may keep even so. A disk that is
+	// always nearly full would otherwise have no trash, and gain nothing by that.
+	spareShare = 10
+	// emptyLogBytes is about what a partition's directory and its small files take.
+	emptyLogBytes = 32 << 10
 	// hurryFor is how long removals take no pauses after a disk was found short of that space.
 	hurryFor = 10 * time.Second
 )
 
-// Surplus returns the first of the expendable topics, as many as must be deleted to keep the disks from refusing
+// Surplus returns the first of the expendable topics, as many as must be deleted to keep a disk from refusing
 // writes. While deleted files are still being removed, it hurries that and returns none. It may load logs.
-func (s *Store) Surplus(expendable []protocol.TopicID) (surplus []protocol.TopicID) {
-	lacking := map[*directory]int64{}
+func (s *Store) Surplus(expendable []protocol.TopicID) []protocol.TopicID {
 	for _, d := range s.dirs {
-		if n := d.room.lacking(); n > 0 {
-			lacking[d] = n
-		}
-	}
-	if len(lacking) == 0 {
-		return nil
-	}
-	s.removals.hurryUntilMs.Store(nowMs() + hurryFor.Milliseconds())
-	if s.removals.unfinished.Load() > 0 {
-		s.removals.stir()
-		return nil
-	}
-	folders := map[protocol.TopicID][]Folder{}
-	for _, f := range s.Folders() {
-		folders[f.ID] = append(folders[f.ID], f)
-	}
-	for _, id := range expendable {
-		helps := false
-		for d, n := range lacking {
-			helps = helps || (n > 0 && slices.ContainsFunc(folders[id], func(f Folder) bool { return f.Directory == d.path }))
-		}
-		if !helps {
+		lacking, writable := d.room.shortage()
+		if lacking <= 0 {
 			continue
 		}
-		surplus = append(surplus, id)
-		logs := s.LogsOf(id)
-		if len(logs) == 0 {
-			break // it is being renamed, so its size is unknown
+		s.removals.hurryUntilMs.Store(nowMs() + hurryFor.Milliseconds())
+		if s.removals.unfinished.Load() > 0 {
+			s.removals.stir()
+			return nil
 		}
-		for _, l := range logs {
-			lacking[l.dir()] -= l.Size()
+		if surplus := d.surplus(expendable, lacking, writable); len(surplus) > 0 {
+			return surplus
+		}
+	}
+	return nil
+}
+
+// surplus passes over the last topics that fit into the spareShare.
+func (d *directory) surplus(
+	expendable []protocol.TopicID, lackingBytes, writableBytes int64,
+) (surplus []protocol.TopicID) {
+	sizes := map[protocol.TopicID]int64{}
+	for _, id := range expendable {
+		sizes[id] = 0
+	}
+	for _, l := range d.store.logsWhere(func(l *Log) bool {
+		_, wanted := sizes[l.id]
+		return wanted && l.dir() == d
+	}) {
+		sizes[l.id] += l.Size() + emptyLogBytes
+	}
+	spareBytes := writableBytes / spareShare
+	for _, id := range slices.Backward(expendable) {
+		if size := sizes[id]; size > 0 && size <= spareBytes {
+			spareBytes -= size
+			delete(sizes, id)
+		}
+	}
+	present := map[protocol.TopicID]bool{}
+	d.mu.Lock()
+	for _, id := range d.folders {
+		present[id] = true
+	}
+	d.mu.Unlock()
+	for _, id := range expendable {
+		switch size, large := sizes[id]; {
+		case !large || !present[id] || lackingBytes <= 0:
+		case size > 0:
+			surplus = append(surplus, id)
+			lackingBytes -= size
+		case writableBytes == 0: // its size is unknown until it is renamed, which a full disk may prevent
+			return append(surplus, id)
 		}
 	}
 	return surplus
 }
 
-// lacking returns how many bytes expendable topics must give up.
-func (r *room) lacking() int64 {
+// shortage returns how many bytes expendable topics must give up, and if any, how many can still be written.
+func (r *room) shortage() (lacking, writable int64) {
 	total := r.total.Load()
-	wanted := r.freeMin(total) + expendableFactor*DefaultFreeMin(total)
+	floor := r.freeMin(total)
 	if r.mirrorWaits() {
-		wanted += r.reserve.Load()
+		floor += r.reserve.Load()
 	}
+	wanted := floor + expendableFactor*DefaultFreeMin(total)
 	if r.dir.err() != nil || total == 0 || r.free.Load() >= wanted {
-		return 0
+		return 0, 0
 	}
 	space, err := r.dir.fs.Space(r.dir.path) // the last look may be older than the last removal
 	if err != nil {
-		return 0 // the next look reports it
+		return 0, 0 // the next look reports it
 	}
-	return wanted - space.Free
+	if r.refusal.Load() == nil {
+		writable = max(0, space.Free-floor)
+	}
+	return wanted - space.Free, writable
 }
