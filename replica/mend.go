@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/trash"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -65,13 +66,9 @@ func (q *mendings) found(l *log.Log) {
 	if e := q.all[id]; e == nil || e.state == copied {
 		q.all[id] = &mending{id: id, name: l.TopicPartition(), since: time.Now()}
 	}
-	q.count()
 	q.mu.Unlock()
 	q.manager.proposals.stir()
 }
-
-// count is called under mu.
-func (q *mendings) count() { q.manager.metrics.damaged.Set(float64(len(q.all))) }
 
 // follow takes what the image says of a partition. It runs on the controller's goroutine, for every partition that changes.
 func (q *mendings) follow(t *image.Topic, n int32) {
@@ -106,7 +103,6 @@ func (q *mendings) follow(t *image.Topic, n int32) {
 		q.manager.logger.Info("replica is repaired and back in the ISR",
 			append(said, slog.Duration("took", time.Since(e.since)))...)
 	}
-	q.count()
 	q.manager.proposals.stir()
 }
 
@@ -119,7 +115,7 @@ func (q *mendings) forget(t *image.Topic) {
 			delete(q.all, protocol.TopicIDPartition{ID: t.ID, Partition: int32(n)})
 		}
 	}
-	q.count()
+	q.manager.proposals.stir()
 }
 
 // mend asks the controller for the next step of what is not whole, and tells when there is more to ask; the zero time: never, unless something happens.
@@ -135,11 +131,16 @@ func (m *Manager) mend(now time.Time) (next time.Time) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	corrupt := 0
 	for _, e := range q.all {
+		if !trash.IsHiddenName(e.name.Topic) { // as in health, so that deleting a corrupt topic ends its alert
+			corrupt++
+		}
 		if !q.flying && e.state != copied && !e.at.IsZero() && (next.IsZero() || e.at.Before(next)) {
 			next = e.at
 		}
 	}
+	m.metrics.damaged.Set(float64(corrupt))
 	return next
 }
 
@@ -183,7 +184,6 @@ func (q *mendings) due(now time.Time) (to protocol.DirectoryID, due []*mending) 
 		e.at = now.Add(mendAgain)
 	}
 	q.flying = len(due) > 0
-	q.count()
 	return to, due
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/meta/trash"
@@ -80,5 +82,31 @@ func TestATopicWhoseDirectoryIsGoneFreesItsName(t *testing.T) {
 		b.apply(trashing("a"), trashing("b"))
 		b.apply(untrashing("b", "a"))
 		b.expectRenamed(t, "b", "a", 2)
+	})
+}
+
+func TestACorruptReplicaInTheTrashRaisesNoAlert(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := onThree(t)
+		b, registry := f.brokers[1], prometheus.NewRegistry()
+		registry.MustRegister(b.metrics.damaged)
+		expectCorrupt := func(want float64) {
+			t.Helper()
+			b.turn()
+			rawAt(t, f.part(1).log, 0) // the scrubber reads only loaded logs
+			b.store.Scrub()
+			b.turn()
+			got, err := registry.Gather()
+			if err != nil || len(b.Repairs()) != 1 || got[0].Metric[0].GetGauge().GetValue() != want {
+				t.Fatalf("metric %v, want %v, for %v: %v", got, want, b.Repairs(), err)
+			}
+		}
+		f.insync(1)
+		b.flip(t, b.segments(t)[1], 100)
+		expectCorrupt(1)
+		f.apply(trashing("t"))
+		expectCorrupt(0)
+		f.apply(untrashing("t", "t"))
+		expectCorrupt(1)
 	})
 }
