@@ -21,6 +21,8 @@ type markers struct {
 	metrics *Metrics
 	told    func(*ending) // called once a transaction, from any goroutine
 
+	lastTrashWait atomic.Pointer[trashWait]
+
 	mu     sync.Mutex
 	out    map[protocol.BrokerID]*outgoing
 	retry  []func()
@@ -43,9 +45,8 @@ type portion struct {
 // delivery is a transaction on its way. left is the partitions that have yet to be told; markers.mu guards it.
 type delivery struct {
 	*ending
-	left    int
-	warned  atomic.Bool
-	retries atomic.Int64
+	left   int
+	warned atomic.Bool
 }
 
 const (
@@ -189,7 +190,7 @@ func (m *markers) final(by protocol.BrokerID, d *delivery, tp protocol.TopicPart
 	ended := err == nil || code == kerr.InvalidProducerEpoch.Code // a later transaction is there, so this one is over
 	if err != nil && !kerr.IsRetriable(err) && !d.warned.Swap(true) {
 		partition, _ := m.describe(tp)
-		m.logger.Warn("partition leader rejected a transaction marker", "partition", partition, "broker", by,
+		m.logger.Warn("partition leader rejected a transaction marker", "partition", partition.String(), "broker", by,
 			"transactional_id", protocol.Printable(d.id), "producer_id", d.of.producer,
 			"producer_epoch", d.of.epoch, "error", err)
 	}
@@ -212,7 +213,7 @@ func (m *markers) delivered(d *delivery, n int) {
 
 // again tries partitions once more, after a pause.
 func (m *markers) again(d *delivery, tps []protocol.TopicPartition) {
-	m.warnOfTrash(d, tps)
+	m.noteTrashWait(d, tps)
 	m.later(func() { m.send(d, tps) })
 }
 

@@ -5,6 +5,7 @@ package txn
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
@@ -94,26 +95,46 @@ func decodeTopics(b []byte) (topics []namedTopic, err error) {
 }
 
 // describe returns a marker's partition as users know it, and whether it is in the trash.
-func (m *markers) describe(tp protocol.TopicPartition) (partition string, trashed bool) {
+func (m *markers) describe(tp protocol.TopicPartition) (partition protocol.TopicPartition, trashed bool) {
 	if c, ok := m.cluster.(identifier); ok {
 		tp.Topic, trashed = c.Describe(tp.Topic)
 	}
-	return tp.String(), trashed
+	return tp, trashed
 }
 
-// retriesPerWarning makes about a minute for a partition without a leader.
-const retriesPerWarning = 1200
+// trashPatience outlasts a rename and an election.
+const trashPatience = 20 * time.Second
 
-// warnOfTrash explains a transaction that waits for a partition which the cluster's health does not report.
-func (m *markers) warnOfTrash(d *delivery, tps []protocol.TopicPartition) {
-	if d.retries.Add(1)%retriesPerWarning != 0 {
+// trashWait is a transaction whose marker a partition in the trash has not taken within trashPatience.
+type trashWait struct {
+	*delivery
+	target protocol.TopicPartition
+}
+
+func (m *markers) noteTrashWait(d *delivery, failed []protocol.TopicPartition) {
+	if time.Since(time.UnixMilli(d.of.updatedMs)) < trashPatience {
 		return
 	}
-	for _, tp := range tps {
-		if partition, trashed := m.describe(tp); trashed {
-			m.logger.Warn("a transaction waits for an unavailable partition in the trash: start its replicas, or run "+
-				"`ottla trash purge`", "partition", partition, "transactional_id", protocol.Printable(d.id))
+	for _, tp := range failed {
+		if _, trashed := m.describe(tp); trashed {
+			m.lastTrashWait.Store(&trashWait{d, tp})
 			return
 		}
 	}
+}
+
+// AwaitedInTrash returns the former name of a topic in the trash that keeps a transaction from ending, or "".
+func (c *Coordinator) AwaitedInTrash() string {
+	m := c.markers
+	w := m.lastTrashWait.Load()
+	if w == nil || w.stopped.Load() {
+		return ""
+	}
+	partition, trashed := m.describe(w.target)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !trashed || w.left == 0 {
+		return ""
+	}
+	return partition.Topic
 }

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
 	"ottla/internal/meta/trash"
@@ -141,7 +142,8 @@ func TestTrashSwapsNamesWhileTheOnlyReplicaIsDown(t *testing.T) {
 		closeNode(r.t, r.nodes[2].Node)
 		time.Sleep(5 * time.Second)
 		r.remove(topics...)
-		same(r.t, "warns", strings.Contains(r.restoreOldest("b"), "offline"), true)
+		warnings := r.restoreOldest("b")
+		same(r.t, "warns", strings.Contains(warnings, "offline") && strings.Contains(warnings, "Another topic"), true)
 		r.restoreOldest("a")
 		r.restoreOldest("purged")
 		_, err := r.request(trash.Request{Action: trash.Purge, ID: r.entries()[0].ID})
@@ -293,5 +295,68 @@ func TestTrashSurvivesARecovery(t *testing.T) {
 		r.expectTrash("t")
 		r.restoreOldest("")
 		r.expectRecords("t", "a")
+	})
+}
+
+func TestTrashKeepsSmallTopicsOnANearlyFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := trashRig{prepareDisklessRig(t, 1)}
+		r.disk.SetCapacity(128 << 20)
+		r.startVoters()
+		for _, topic := range []string{"small", "big", "live"} {
+			r.createTopic(topic, 1)
+			r.put(topic, "a")
+		}
+		r.check(r.produceBlocks("big", 6))
+		space, err := r.disk.Space("/data0")
+		r.check(err)
+		r.check(r.produceBlocks("live", int((space.Free-13<<20)>>18)))
+		r.remove("small", "big")
+		time.Sleep(20 * time.Second)
+		r.expectTrash("small")
+		same(t, "the disk fills", r.produceBlocks("live", 100) != nil, true)
+		time.Sleep(5 * time.Second)
+		r.expectTrash()
+	})
+}
+
+func TestTrashThatBlocksATransactionIsReported(t *testing.T) {
+	withTrash(t, 3, func(r trashRig) {
+		cl := r.all.client(r.t, kgo.TransactionalID("x"))
+		_, _, err := cl.ProducerID(r.t.Context())
+		r.check(err)
+		transact := func(topic string, meanwhile func()) {
+			r.check(cl.BeginTransaction())
+			r.check(cl.ProduceSync(r.t.Context(), &kgo.Record{Topic: topic}).FirstErr())
+			meanwhile()
+			r.check(cl.EndTransaction(r.t.Context(), kgo.TryCommit))
+		}
+		r.placedTopic("offline", 3)
+		r.placedTopic("other", 1)
+		transact("offline", func() { r.stopAll(2) })
+		r.remove("offline")
+		time.Sleep(20 * time.Second)
+		r.awaitHealth(0, "the deleted topic offline has an unavailable partition")
+		_, err = r.request(trash.Request{Action: trash.Purge, ID: r.entries()[0].ID})
+		r.check(err)
+		transact("other", func() {})
+		same(r.t, "findings", r.countFindings(0, clusteradmin.KindTrashBlocking), 0)
+	})
+}
+
+func TestTrashWarnsThatADeletedQueueHasLostItsPosition(t *testing.T) {
+	withTrash(t, 1, func(r trashRig) {
+		warns := func(topic string) bool {
+			r.remove(topic)
+			return strings.Contains(r.restoreOldest(""), "finished jobs")
+		}
+		r.createTopic("sqs", 1, "ottla.sqs.owned", "true")
+		same(r.t, "a topic of the SQS API", warns("sqs"), true)
+		r.createTopic("jobs", 1)
+		same(r.t, "a plain topic", warns("jobs"), false)
+		r.all.createQueue(r.t, groupadmin.QueueSpec{Name: "jobs"})
+		same(r.t, "with its queue", warns("jobs"), false)
+		r.check(groupadmin.DeleteQueue(r.t.Context(), r.all.client(r.t), "jobs"))
+		same(r.t, "without its queue", warns("jobs"), true)
 	})
 }

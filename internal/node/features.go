@@ -70,7 +70,7 @@ func (n *Node) openBroker() error {
 	}
 	n.addFeature(n.mirrors.Open())
 	n.addFeature(n.registry.Open())
-	n.addFeature(purger.Open(n.host))
+	n.addFeature(purger.Open(n.host, n.transactions.Local.AwaitedInTrash))
 	n.openIngest()
 	return nil
 }

@@ -69,7 +69,7 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 		storageadmin.StorageHealth(storageadmin.DescribeStores(ctx, via.client, reports)),
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		mirrorHealth(ctx, via.client, reports), l.stoppedOldNodes(), recoveryNotices(reports), riskNotices(reports),
-		trashNotices(reports),
+		blockingTrash(reports), trashNotices(reports),
 		storageadmin.TopicRestoreHealth(reports), l.leftoverMarks(), upgrade,
 	), withReportedGrowth(work, reports)), ctx.Err()
 }

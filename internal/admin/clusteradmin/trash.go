@@ -3,6 +3,7 @@ package clusteradmin
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -11,6 +12,20 @@ import (
 
 // KindTrashPurged is a notice: within the last day, the cluster has purged a deleted topic before its time.
 const KindTrashPurged = "trash_purged"
+
+// KindTrashBlocking says that a transaction waits for an unavailable partition in the trash.
+const KindTrashBlocking = "trash_blocking"
+
+func blockingTrash(nodes []admin.NodeReport) (findings []admin.Finding) {
+	for _, n := range nodes {
+		if n.Report != nil && n.Report.Trash.Awaited != "" {
+			findings = append(findings, admin.Finding{Kind: KindTrashBlocking, Node: n.ID, Message: fmt.Sprintf(
+				"a transaction cannot end, and blocks its producer, because the deleted topic %s has an unavailable "+
+					"partition. Start its replicas, or purge it: see `ottla trash list`", n.Report.Trash.Awaited)})
+		}
+	}
+	return findings
+}
 
 func trashNotices(nodes []admin.NodeReport) []admin.Finding {
 	for _, n := range nodes {

@@ -206,6 +206,8 @@ type Risk struct {
 type Trash struct {
 	// EarlyPurge says when and why a topic was last purged before its time, if that was within a day.
 	EarlyPurge string `json:"early_purge,omitempty"`
+	// Awaited is the former name of a topic that keeps a transaction of this coordinator from ending.
+	Awaited string `json:"awaited,omitempty"`
 	// LastCopies counts the partitions that are in sync on this broker, and on none that is to stay. Until the
 	// broker has learned of its decommission, it counts all that are in sync on it.
 	LastCopies int `json:"last_copies,omitempty"`

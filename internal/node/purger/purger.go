@@ -1,4 +1,4 @@
-// Package purger empties the trash: when a topic's time is over, and before a disk of this broker fills.
+// Package purger empties the trash: when a topic's time is over, and before it fills a disk or the memory.
 package purger
 
 import (
@@ -24,10 +24,14 @@ const (
 	checkInterval = time.Second
 	failurePause  = 10 * time.Second
 	noticeTime    = 24 * time.Hour // for which health mentions an early purge
+
+	// memoryPerReplica gives the trash about an eighth of a memory limit, since an idle replica takes up to 8 KiB.
+	memoryPerReplica = 64 << 10
 )
 
 type purger struct {
 	host    *feature.Host
+	awaited func() string
 	metrics metrics
 	filled  chan struct{} // signals that the trash is not empty
 
@@ -35,8 +39,9 @@ type purger struct {
 }
 
 // Open returns the feature. It starts no goroutine before the first topic is in the trash.
-func Open(h *feature.Host) feature.Feature {
-	p := &purger{host: h, metrics: newMetrics(h.Metrics), filled: make(chan struct{}, 1)}
+// awaited names a topic in the trash that a transaction waits for, if there is one.
+func Open(h *feature.Host, awaited func() string) feature.Feature {
+	p := &purger{host: h, awaited: awaited, metrics: newMetrics(h.Metrics), filled: make(chan struct{}, 1)}
 	h.RunOnceUsed("trash", p.run, func(img *image.Image, _ *image.Delta) bool { return len(img.Trash()) > 0 })
 	return feature.Feature{Follow: p.follow, Report: p.report}
 }
@@ -84,6 +89,9 @@ func (p *purger) purge(ctx context.Context, img *image.Image) error {
 			return err
 		}
 	}
+	if ids := beyondMemory(all, h.ID, h.Budgets.Memory.Limit); len(ids) > 0 {
+		return p.purgeEarly(ctx, ids, fmt.Sprintf("the trash had too many partitions for the memory of node %d", h.ID))
+	}
 	if h.Replicas.Deleting() {
 		return nil
 	}
@@ -91,19 +99,46 @@ func (p *purger) purge(ctx context.Context, img *image.Image) error {
 	for n, t := range all {
 		ids[n] = t.ID
 	}
-	for _, id := range h.Logs.Surplus(ids) {
-		change := trash.Change{
-			Request: trash.Request{Action: trash.Purge, ID: id},
-			Reason:  fmt.Sprintf("a disk of node %d was running out of space", h.ID),
+	return p.purgeEarly(ctx, h.Logs.Surplus(ids), fmt.Sprintf("a disk of node %d was running out of space", h.ID))
+}
+
+// beyondMemory returns the topics on a broker for which newer ones have left no memory, oldest first. The newest topic
+// stays whatever its size, because it has fitted before its deletion. A limit of 0 is none.
+func beyondMemory(all []*image.Topic, broker protocol.BrokerID, limitBytes int64) (ids []protocol.TopicID) {
+	if limitBytes == 0 {
+		return nil
+	}
+	left := limitBytes / memoryPerReplica
+	for _, t := range slices.Backward(all) {
+		before := left
+		for n := range t.Partitions {
+			if slices.Contains(t.Partitions[n].Replicas, broker) {
+				left--
+			}
 		}
-		if err := h.Decide(ctx, change.Envelope()); err != nil && !errors.Is(err, kerr.UnknownTopicID) {
+		if before <= 0 && left < before {
+			ids = append(ids, t.ID)
+		}
+	}
+	slices.Reverse(ids)
+	return ids
+}
+
+func (p *purger) purgeEarly(ctx context.Context, ids []protocol.TopicID, reason string) error {
+	for _, id := range ids {
+		change := trash.Change{Request: trash.Request{Action: trash.Purge, ID: id}, Reason: reason}
+		if err := p.host.Decide(ctx, change.Envelope()); err != nil && !errors.Is(err, kerr.UnknownTopicID) {
 			return err // an unknown id means that another broker was first
 		}
 	}
 	return nil
 }
 
-func (p *purger) report(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
+func (p *purger) report(to *report.Node, img *image.Image, mayDescribe feature.DescribeCheck) {
+	to.Trash.Awaited = p.awaited()
+	if name := to.Trash.Awaited; name != "" && !mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: name}) {
+		to.Trash.Awaited = "(hidden)"
+	}
 	if at, reason := img.LastEarlyPurge(); reason != "" && time.Since(at) < noticeTime {
 		to.Trash.EarlyPurge = fmt.Sprintf("at %s, because %s", at.UTC().Format(time.RFC3339), reason)
 	}
