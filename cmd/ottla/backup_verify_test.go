@@ -29,7 +29,9 @@ func TestAVerifiedMomentIsRestoredByItsPrintedTime(t *testing.T) {
 		{restore + " --at=", "invalid --at"},
 		{restore + " --source disk", "use backup or journal"},
 		{restore + " --source journal --at 1h", "--at needs the backup"},
-		{restore + " --at " + at, "t-0 false 0 1 1-1"},
+		{restore + " --dry-run", "t-0 false 0 2 any from 2"},
+		{restore + " --dry-run --at " + at, "--at " + at + " selects this moment again"},
+		{restore + " --at " + at, "t-0 false 0 1 1-1 and any later"},
 	} {
 		out, err := run(t.Context(), nil, strings.Fields(step[0])...)
 		if err != nil {

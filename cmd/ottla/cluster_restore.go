@@ -169,8 +169,8 @@ func (f *restoreFlags) options(c *cobra.Command, at time.Time) (o restore.Option
 				d.Round(time.Second))
 		},
 		Fencing: func(d time.Duration) {
-			fmt.Fprintf(stderr, "The store is claimed. Waiting up to %s for the old cluster to notice that, so that it "+
-				"acknowledges\nno record that the new one lacks.\n", d.Round(time.Second))
+			fmt.Fprintf(stderr, "The store is claimed. Waiting up to %s for the old cluster to notice that, and to\n"+
+				"stop acknowledging records of tiered and diskless topics.\n", d.Round(time.Second))
 		},
 	}
 	if limit, err := limits.CgroupMemory(os.DirFS("/")); err != nil {
@@ -251,18 +251,11 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 		count(int64(r.Users), "user"), count(int64(r.ACLs), "ACL"))
 	partitions := table{columns: []string{"partition", "tiered", "start", "end", "lost offsets", "as of"}}
 	for _, p := range r.Partitions {
-		lost, asOf := "none", any(nil)
-		if p.AsOf == nil {
-			lost = "unknown"
-		} else {
+		var asOf any
+		if p.AsOf != nil {
 			asOf = p.AsOf.UTC().Format(time.RFC3339)
 		}
-		if p.LostFrom < p.LostTo {
-			lost = fmt.Sprintf("%d-%d", p.LostFrom, p.LostTo-1)
-		}
-		if p.MissingOffsets > 0 {
-			lost = strings.TrimPrefix(lost+", ", "none, ") + fmt.Sprint(p.MissingOffsets, " in missing objects")
-		}
+		lost := lostOffsets(p, r.Source)
 		partitions.rows = append(partitions.rows,
 			[]any{fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Tiered, p.Start, p.End, lost, asOf})
 	}
@@ -321,6 +314,25 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 	return nil
 }
 
+// lostOffsets never says "none" for a moment, after which the old cluster may have run for days.
+func lostOffsets(p restore.Partition, source restore.Source) string {
+	var parts []string
+	switch isMoment := source == restore.Backup; {
+	case p.LostFrom < p.LostTo && isMoment:
+		parts = append(parts, fmt.Sprintf("%d-%d and any later", p.LostFrom, p.LostTo-1))
+	case p.LostFrom < p.LostTo:
+		parts = append(parts, fmt.Sprintf("%d-%d", p.LostFrom, p.LostTo-1))
+	case isMoment:
+		parts = append(parts, fmt.Sprint("any from ", p.End))
+	case p.AsOf == nil:
+		parts = append(parts, "unknown")
+	}
+	if p.MissingOffsets > 0 {
+		parts = append(parts, fmt.Sprint(p.MissingOffsets, " in missing objects"))
+	}
+	return cmp.Or(strings.Join(parts, ", "), "none")
+}
+
 func printMoment(w io.Writer, r *restore.Report) {
 	fmt.Fprintf(w, "\nThe new cluster has nothing from after the moment, and uses the later offsets again.\n"+
 		"The download is %s.\n", admin.RoundedSize(r.DownloadBytes))
@@ -332,8 +344,8 @@ func printMoment(w io.Writer, r *restore.Report) {
 			count(int64(r.AbortedPartitions), "marker"))
 	}
 	if len(r.Extended) > 0 {
-		fmt.Fprintln(w, "\nTime limits are raised by the time that has passed, so that nothing expires at the start.\n"+
-			"The disks hold more until you set them back, once the consumers have caught up:")
+		fmt.Fprintln(w, "\nTime limits are raised, so that no record and no moment expires at the start.\n"+
+			"That takes space. Set them back once the moment has proved right, and the consumers have caught up:")
 	}
 	for _, e := range r.Extended {
 		if e.Resource == restore.Static {
@@ -347,6 +359,10 @@ func printMoment(w io.Writer, r *restore.Report) {
 func (f *restoreFlags) printNextSteps(w io.Writer, o restore.Options, r *restore.Report) {
 	if !r.Done {
 		fmt.Fprintln(w, "\nDry run: nothing was changed.")
+		if r.Moment != nil {
+			fmt.Fprintf(w, "--at %s selects this moment again, also for `ottla backup verify --from`,\n"+
+				"which checks its records.\n", admin.FormatMoment(*r.Moment))
+		}
 		flags := map[string]bool{}
 		for _, objection := range r.Objections {
 			flags[objection.Flag] = true
@@ -372,9 +388,6 @@ func (f *restoreFlags) printNextSteps(w io.Writer, o restore.Options, r *restore
 	if len(r.LostNodes) > 0 {
 		fmt.Fprintln(w, "Then start empty nodes with --join and the same store and settings. They are filled\n"+
 			"automatically; until then, writes are acknowledged with fewer copies than min.insync.replicas.")
-	}
-	if r.Moment != nil {
-		fmt.Fprintln(w, "Delete the local state of Kafka Streams applications: it is newer than the moment.")
 	}
 	fmt.Fprintln(w, "Restart the clients: transactional and idempotent producers may fail until then.")
 }

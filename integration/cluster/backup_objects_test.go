@@ -33,6 +33,7 @@ func TestRangeObjectsStayExactlyAsLongAsAMomentNeedsThem(t *testing.T) {
 				} else {
 					r.crash()
 					r.restore(restore.Options{At: early})
+					expectClusterChange(t, r.nodes[0], marker.BackupRetentionMs, "360000", "") // as the restore advises
 				}
 
 				time.Sleep(4 * time.Minute)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/marker"
 	"ottla/internal/storage/bucket"
@@ -22,7 +23,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// momentRig is one node with the backup on, which each restore replaces.
+// momentRig is a cluster with the backup on. Each restore replaces its first node.
 type momentRig struct {
 	*tableRig
 	restores int
@@ -61,7 +62,9 @@ func (r *momentRig) flushStore() {
 func (r *momentRig) crash() {
 	synctest.Wait()
 	r.disk = r.disk.CrashClone(nil, 0)
-	closeNode(r.t, r.nodes[0].Node)
+	for _, n := range r.nodes {
+		closeNode(r.t, n.Node)
+	}
 }
 
 func (r *momentRig) run(o restore.Options) (*restore.Report, error) {
@@ -231,19 +234,23 @@ func TestAnOldMomentDoesNotExpireAtTheStart(t *testing.T) {
 	withMomentRig(t, func(t *testing.T, r *momentRig) {
 		r.createTopic("own", 1, "retention.ms", "3600000")
 		r.createTopic("default", 1)
-		r.advance(0, 3, "own", "default")
+		r.createTopic("t", 1)
+		r.nodes[0].createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"}, "ottla.share.ttl.ms=3600000")
+		r.advance(0, 3, "own", "default", "t")
 		r.flushStore()
 		r.crash()
 		time.Sleep(2 * time.Hour)
-		if report := r.restore(restore.Options{}); len(report.Extended) != 3 {
+		if report := r.restore(restore.Options{}); len(report.Extended) != 4 {
 			t.Errorf("the extended limits are %+v", report.Extended)
 		}
 		time.Sleep(11 * time.Minute)
 		r.expectExactly(3, "own", "default")
+		r.nodes[0].finishJobs(t, "q", 3, kgo.AckAccept)
 		if at := r.nodes[0].committed(t, "g", "own", 0); at != 3 {
 			t.Errorf("the group is at %d", at)
 		}
-	}, "log.retention.hours", "1", "offsets.retention.minutes", "60")
+	}, "log.retention.hours", "1", "offsets.retention.minutes", "60",
+		"share.coordinator.state.topic.num.partitions", "1")
 }
 
 type nearlyFullDisk struct{ vfs.FS }

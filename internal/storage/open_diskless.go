@@ -10,9 +10,11 @@ import (
 	"ottla/group/txn"
 	"ottla/internal/base/relay"
 	"ottla/internal/feature"
+	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/diskless/sweep"
 	"ottla/internal/storage/diskless/write"
 	"ottla/internal/storage/journal"
+	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/remote"
 	"ottla/internal/storage/tier"
 	"ottla/log"
@@ -86,6 +88,10 @@ func (s *Parts) openSweeper(j *journal.Journal) *sweep.Sweeper {
 		Broker: s.ID, Incarnation: s.Self.Incarnation(), Bucket: s.objects, Owner: s.Store, Logger: s.Logger,
 		Image: s.Image, Newest: s.Replicas.Newest, Settings: s.Settings,
 		OldestPointer: s.Replicas.OldestPointer, FlushJournal: j.Flush,
+		BackupPredates: func(ctx context.Context, g prefix.Generation) (bool, error) {
+			all, err := archive.Open(ctx, s.objects)
+			return err == nil && all.Predates(g), err
+		},
 		RaiseEpoch: func(ctx context.Context, to int32) error {
 			return s.Decide(ctx, decide.StorageEpochRequest(to))
 		},

@@ -12,12 +12,13 @@ import (
 
 	"ottla/controller/image"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // checkAccess objects to a moment that admits what the old cluster has refused in the end.
 func (p *plan) checkAccess() {
 	last := p.backup.last
-	if p.inspection != noInspection || last.Image.Offset() <= p.image.Offset() {
+	if p.inspection != noInspection {
 		return
 	}
 	img := last.Image
@@ -28,11 +29,12 @@ func (p *plan) checkAccess() {
 			img = unsealed
 		}
 	}
-	if lost := onlyAdmittedBy(img, p.image); lost != "" {
+	if lost := onlyAdmittedBy(img, p.image, false); lost != "" {
 		p.warn("access that was granted after the moment is lost: %s", lost)
 	}
 	const problem = "access that was revoked after the moment comes back, until you revoke it again: %s"
-	switch revived := onlyAdmittedBy(p.image, img); {
+	isOpen := func(v config.Values) bool { return v.Static[config.AllowIfNoACL] == "true" }
+	switch revived := onlyAdmittedBy(p.image, img, slices.ContainsFunc(p.lastBrokers, isOpen)); {
 	case revived == "":
 	case p.o.At.IsZero() && p.backup.behind == "": // every restore loses the last seconds
 		p.warn(problem, revived)
@@ -41,8 +43,9 @@ func (p *plan) checkAccess() {
 	}
 }
 
-// onlyAdmittedBy names the credentials and ACLs by which img admits more than other.
-func onlyAdmittedBy(img, other *image.Image) string {
+// onlyAdmittedBy names the credentials and ACLs by which img admits more than other. If a resource without ACLs is
+// open to all, an allow rule also shuts the other users out.
+func onlyAdmittedBy(img, other *image.Image, openWithoutACLs bool) string {
 	var names []string
 	for _, c := range img.ScramCredentials() {
 		if o := other.ScramCredential(c.User, c.Mechanism); o == nil || !bytes.Equal(o.StoredKey, c.StoredKey) {
@@ -63,7 +66,8 @@ func onlyAdmittedBy(img, other *image.Image) string {
 		}
 	}
 	for a := range other.ACLs().All() {
-		if kmsg.ACLPermissionType(a.Permission) == kmsg.ACLPermissionTypeDeny && !img.ACLs().Contains(a) {
+		restricts := openWithoutACLs || kmsg.ACLPermissionType(a.Permission) == kmsg.ACLPermissionTypeDeny
+		if restricts && !img.ACLs().Contains(a) {
 			names = append(names, "the absence of "+protocol.Printable(a.String()))
 		}
 	}

@@ -139,6 +139,12 @@ func (p *plan) fitCommit(key commitKey, c commit) (_ runtime.Record, changed boo
 		return runtime.Record{}, false, err
 	}
 	move := Move{Group: key.group, Topic: key.topic, Partition: key.partition, From: protocol.Offset(v.Offset)}
+	if trashed := p.trashedOwner(key.topic, v.TopicID); trashed != nil {
+		if !p.hasRecords(trashed) { // it is purged, and the offset must not pass to the next topic of that name
+			return runtime.Record{Key: c.key}, true, nil
+		}
+		v.TopicID = trashed.ID
+	}
 	t := cmp.Or(p.image.TopicByID(v.TopicID), p.image.Topic(key.topic)) // the key may predate a rename by the trash
 	if t == nil || int(key.partition) >= len(t.Partitions) {            // it would apply to the partition if that came again
 		move.To = protocol.NoOffset

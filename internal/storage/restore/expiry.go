@@ -19,6 +19,8 @@ const (
 	negligibleFraction = 10
 )
 
+const maxGuessTime = 24 * time.Hour
+
 // Static is the Resource of a setting that each node has to be started with.
 const Static = "static"
 
@@ -38,8 +40,12 @@ func (p *plan) extend(resource, name, limit string, unit time.Duration) (_ strin
 		return limit, false
 	}
 	to := from + int64((age.Truncate(time.Hour)+time.Hour)/unit)
-	p.report.Extended = append(p.report.Extended, Extension{resource, name, from, to})
-	return strconv.FormatInt(to, 10), true
+	return p.raise(Extension{resource, name, from, to}), true
+}
+
+func (p *plan) raise(e Extension) string {
+	p.report.Extended = append(p.report.Extended, e)
+	return strconv.FormatInt(e.To, 10)
 }
 
 // extendSafeguard is extend for the brokers' settings.
@@ -48,6 +54,8 @@ func (p *plan) extendSafeguard(name, limit string) (_ string, extended bool) {
 	case p.backup == nil:
 	case name == safeguard.RetentionMs:
 		return p.extend("cluster", name, limit, time.Millisecond)
+	case name == marker.BackupRetentionMs && !p.o.At.IsZero():
+		return p.extendBackup(limit)
 	case name == safeguard.OffsetsRetention:
 		// Each node needs this setting, so it is required only if an offset may expire within the hour.
 		minutes, err := strconv.ParseFloat(limit, 64)
@@ -58,7 +66,7 @@ func (p *plan) extendSafeguard(name, limit string) (_ string, extended bool) {
 	return limit, false
 }
 
-// extendConfigs is extend for the limits of topics, of queues, and of the backup.
+// extendConfigs is extend for the limits of topics and queues.
 func (p *plan) extendConfigs() {
 	extend := func(scope config.Scope, kind, resource, name string) {
 		limit := p.image.Config(scope, resource)[name]
@@ -79,9 +87,16 @@ func (p *plan) extendConfigs() {
 				group)
 		}
 	}
-	// The new cluster expires the old backup, which must outlast a wrong guess of the time.
-	last := clusterConfig(p.backup.last.Image).Int(marker.BackupRetentionMs)
-	if last > clusterConfig(p.image).Int(marker.BackupRetentionMs) {
-		p.inherit(marker.BackupRetentionMs, strconv.FormatInt(last, 10))
+}
+
+// extendBackup gives the operator time for another guess at the moment, because the new cluster goes on expiring the
+// oldest ones. That time is the retention, up to maxGuessTime.
+func (p *plan) extendBackup(limit string) (_ string, extended bool) {
+	from, err := strconv.ParseInt(limit, 10, 64)
+	graceMs := min(from, maxGuessTime.Milliseconds())
+	reach := p.backup.window.Newest.Sub(p.backup.window.Oldest)
+	if err != nil || reach.Milliseconds()+graceMs <= from {
+		return limit, false
 	}
+	return p.raise(Extension{"cluster", marker.BackupRetentionMs, from, from + graceMs}), true
 }

@@ -31,6 +31,11 @@ func (p *plan) warnOfMirrors() {
 		if slices.ContainsFunc(p.image.MirrorTopics(m.Name), (*state.Topic).Mirrored) {
 			p.warn("mirror %s copies what the store lacks from %v again, and does not forward. The store may have "+
 				"missed a promotion: see `ottla mirror status %[1]s` before clients connect", m.Name, m.Source)
+			if p.backup != nil {
+				p.warn("mirror %s also deletes what its source has deleted since the moment. Until it has caught "+
+					"up, a transaction of the source may be committed in only some partitions, and "+
+					"`ottla mirror promote --force` would leave it so", m.Name)
+			}
 		}
 	}
 }

@@ -4,6 +4,8 @@ package restore
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	"ottla/controller/image"
@@ -43,8 +45,29 @@ func (p *plan) reviewMoment(context.Context) error {
 			t.Trashed.Name, formatTime(time.UnixMilli(t.Trashed.DeletedMs-1)))
 		p.deleteTopic(t.ID)
 	}
+	last := p.backup.last.Image
+	if last.Offset() <= p.image.Offset() {
+		return nil
+	}
+	if names := topicsOnlyIn(last, p.image); names != "" {
+		p.warn("these later topics are not restored, but `ottla topic restore TOPIC --at %s` can bring those back "+
+			"that the backup has: %s", formatTime(p.backup.window.Newest), names)
+	}
+	if names := topicsOnlyIn(p.image, last); names != "" {
+		p.warn("these topics were deleted after the moment, and come back: %s", names)
+	}
 	p.checkAccess()
 	return nil
+}
+
+func topicsOnlyIn(img, other *image.Image) string {
+	var names []string
+	for t := range img.Live().Topics() {
+		if !img.IsInternal(t.Name) && !img.Restoring(t.ID) && other.Live().TopicByID(t.ID) == nil {
+			names = append(names, t.Name)
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 // buildCatalog gives each tiered partition its entry of the moment. Its other objects become garbage, which the new
@@ -93,12 +116,20 @@ func (p *plan) countLaterOffsets(context.Context) error {
 	if p.backup.last.Generation != p.metadata.Generation {
 		return nil
 	}
+	var diskless []string
 	for n := range p.report.Partitions {
 		part := &p.report.Partitions[n]
 		id := protocol.TopicIDPartition{ID: p.image.Topic(part.Topic).ID, Partition: part.Partition}
 		if last, known := p.view.Position(id); known && last.HighWatermark > part.LostTo {
 			part.LostFrom, part.LostTo, part.AsOf = part.End, last.HighWatermark, &last.At
+			if p.image.HasPointers(part.Topic) {
+				diskless = append(diskless, part.Topic)
+			}
 		}
+	}
+	if len(diskless) > 0 && p.o.At.IsZero() {
+		p.warn("the journal has later records of the diskless topics %s. Until the new cluster starts, %s",
+			strings.Join(slices.Compact(diskless), ", "), journalChoice)
 	}
 	return nil
 }
@@ -106,11 +137,8 @@ func (p *plan) countLaterOffsets(context.Context) error {
 // beyond returns a value of a counter that no earlier cluster has reached. It skips one gap for each generation since
 // the restored metadata, and since the last metadata, which may be days newer.
 func (p *plan) beyond(gap int64, counter func(*image.Image) int64) int64 {
-	value := counter(p.image) + p.gaps*gap
-	if b := p.backup; b != nil {
-		value = max(value, counter(b.last.Image)+int64(p.report.Generation-b.last.Generation)*gap)
-	}
-	return value
+	from := func(m *journal.Metadata) int64 { return counter(m.Image) + int64(p.report.Generation-m.Generation)*gap }
+	return max(from(p.metadata), from(p.last()))
 }
 
 // rewindRecords make the new cluster ignore the history after the moment, and let it sweep all old shared objects.

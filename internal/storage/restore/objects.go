@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 	"ottla/protocol"
@@ -17,7 +18,7 @@ const maxNamedPartitions = 5
 
 // checkObjects objects to the range objects that are missing or have the wrong size. They stay in the catalog, so
 // that they can be put back.
-func (p *plan) checkObjects(context.Context) error {
+func (p *plan) checkObjects(ctx context.Context) error {
 	if p.inspection == journalOnly {
 		return nil
 	}
@@ -33,7 +34,7 @@ func (p *plan) checkObjects(context.Context) error {
 		}
 	}
 	if len(absent) > 0 {
-		p.objectToAbsent(absent)
+		p.objectToAbsent(ctx, absent)
 	}
 	return nil
 }
@@ -50,7 +51,7 @@ func neededRanges(e catalog.Entry, part Partition) []object.Range {
 	return ranges
 }
 
-func (p *plan) objectToAbsent(absent map[string]int64) {
+func (p *plan) objectToAbsent(ctx context.Context, absent map[string]int64) {
 	var named []string
 	var offsets, partitions int64
 	for n := range p.report.Partitions {
@@ -66,11 +67,18 @@ func (p *plan) objectToAbsent(absent map[string]int64) {
 				named = append(named, fmt.Sprintf("%s-%d at offset %d (%s)", part.Topic, part.Partition, from, key))
 			}
 			part.MissingOffsets += int64(r.Next - from)
+			if p.backup != nil {
+				p.backup.lost[id] = append(p.backup.lost[id], r)
+			}
 		}
 		offsets += part.MissingOffsets
 	}
 	p.incomplete = true // a newer catalog may have listed their replacements
-	p.object(damageFlag, "range objects are missing or have the wrong size (objects: %d, offsets: %d, partitions: %d), "+
+	err := fmt.Errorf("range objects are missing or have the wrong size (objects: %d, offsets: %d, partitions: %d), "+
 		"so consumers stop at them until they are put back, or deleted with `ottla topic trim`: %s",
 		len(absent), offsets, partitions, strings.Join(named[:min(len(named), maxNamedPartitions)], ", "))
+	if p.backup != nil {
+		err = p.backup.explain(ctx, fmt.Errorf("%w: %w", archive.ErrDamaged, err))
+	}
+	p.object(damageFlag, "%v", err)
 }

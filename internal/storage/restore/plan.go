@@ -36,8 +36,9 @@ type plan struct {
 	backup   *backup // nil if the journal is restored
 	metadata *journal.Metadata
 	image    *image.Image
-	gaps     int64 // see metadata.go
 	now      time.Time
+
+	lastBrokers []config.Values // their settings according to the journal
 
 	offsets  map[protocol.TopicIDPartition]*commits
 	shares   map[protocol.TopicIDPartition]*state.Replay
@@ -112,23 +113,23 @@ func (p *plan) readMetadata(ctx context.Context) error {
 	if err := p.chooseSource(ctx); err != nil {
 		return fmt.Errorf("%s: %w", p.o.URL, err)
 	}
-	p.image, p.gaps = p.metadata.Image, int64(p.report.Generation-p.metadata.Generation)
+	p.image = p.metadata.Image
 	if level := p.image.MetadataLevel(); level > record.MaxLevel {
 		return fmt.Errorf("the metadata has level %d of %s: it was %w", level, record.Feature, journal.ErrNewer)
 	}
-	if p.lastGeneration() >= p.report.Generation {
+	if p.last().Generation >= p.report.Generation {
 		return fmt.Errorf("%s has metadata of generation %d, but no claim of that generation: it is an incomplete "+
-			"copy of the store, or another restore is under way", p.o.URL, p.lastGeneration())
+			"copy of the store, or another restore is under way", p.o.URL, p.last().Generation)
 	}
 	return p.checkEpochs()
 }
 
-// lastGeneration returns the last generation whose metadata the store has.
-func (p *plan) lastGeneration() prefix.Generation {
+// last returns the latest metadata that the store has.
+func (p *plan) last() *journal.Metadata {
 	if p.backup != nil {
-		return p.backup.last.Generation
+		return p.backup.last
 	}
-	return p.metadata.Generation
+	return p.metadata
 }
 
 // checkStore makes sure that the restored broker will be allowed to register.
@@ -392,7 +393,8 @@ func (p *plan) summarize() {
 	}
 	r.OldClusterID, r.MetadataTime = p.image.ClusterID(), p.metadata.Written
 	r.Users, r.ACLs, r.Groups = len(users), p.image.ACLs().Len(), len(p.groups)
-	r.NeedsAuthorizer, r.NeedsSecuredListener = p.metadata.Security.Authorizer, p.metadata.Security.Listeners
+	r.NeedsAuthorizer = p.metadata.Security.Authorizer || p.last().Security.Authorizer
+	r.NeedsSecuredListener = p.metadata.Security.Listeners || p.last().Security.Listeners
 	r.LostNodes = p.lostNodes()
 	r.TransactionsMaySplit = p.image.Topic(txn.Topic) != nil || r.Aborted+r.AbortedDiskless > 0
 	if p.backup == nil {
@@ -400,9 +402,10 @@ func (p *plan) summarize() {
 	} else if !p.incomplete {
 		r.TransactionsMaySplit = false
 	}
+	p.warnOfStreamsState()
 	p.warnOfStoppedPush()
 	p.warnOfMirrors()
-	if p.report.Generation > p.lastGeneration()+1 {
+	if p.report.Generation > p.last().Generation+1 {
 		p.warn("an earlier restore or recovery has claimed the store, but has not written to it. Do not start its " +
 			"data directory after this restore: it can no longer use the store")
 	}
@@ -433,20 +436,25 @@ func (p *plan) summarizeJournal() {
 	p.report.Partitions = slices.DeleteFunc(p.report.Partitions, func(k Partition) bool {
 		return trash.IsHiddenName(k.Topic)
 	})
-	p.warnOfLostState()
 }
 
-// warnOfLostState names the changelog topics of Kafka Streams that come back empty. Their applications
-// create them without tiering, and would go on from their positions with empty state, and no error.
-func (p *plan) warnOfLostState() {
+// warnOfStreamsState names the changelog topics whose Kafka Streams applications would go on with wrong state, and no
+// error. The journal has none of their records, unless they were tiered. A moment is older than their local state.
+func (p *plan) warnOfStreamsState() {
 	var topics []string
 	for _, part := range p.report.Partitions {
-		if !part.Tiered && part.End > 0 && strings.HasSuffix(part.Topic, "-changelog") {
+		isAffected := p.backup != nil || (!part.Tiered && part.End > 0)
+		if isAffected && strings.HasSuffix(part.Topic, "-changelog") {
 			topics = append(topics, part.Topic)
 		}
 	}
-	if topics = slices.Compact(topics); len(topics) > 0 {
+	switch names := strings.Join(slices.Compact(topics), ", "); {
+	case names == "":
+	case p.backup != nil:
+		p.warn("delete the state.dir of every instance of the Kafka Streams applications with these changelog topics. "+
+			"It is newer than the moment, so they could count records twice: %s", names)
+	default:
 		p.warn("these changelog topics were not tiered, so their Kafka Streams applications would go on with empty "+
-			"state: %s. Reset those applications before they start", strings.Join(topics, ", "))
+			"state: %s. Reset those applications before they start", names)
 	}
 }

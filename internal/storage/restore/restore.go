@@ -163,10 +163,13 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 			return nil, err
 		}
 	}
-	if o.DryRun || !o.Force {
+	if o.DryRun || !o.Force || p.wouldLoseHandover() {
 		broker, alive, err := journal.Watch(ctx, o.Bucket, latest, o.Waiting)
 		if err != nil {
 			return nil, err
+		}
+		if alive && o.Force && p.wouldLoseHandover() {
+			return nil, errHandover
 		}
 		if alive {
 			p.object(forceFlag, "cluster %s is still running: its node %d has just written to the store. Stop it; "+
@@ -182,7 +185,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if p.backup != nil {
 		o.Source = Backup // the wait for a handover must not make the moment look too old
 	}
-	return write(ctx, o, latest, p.lastGeneration())
+	return write(ctx, o, latest, p.last().Generation)
 }
 
 func refuse(o Options, r *Report) error {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/controller/record"
+	"ottla/internal/base/marker"
 	"ottla/internal/storage/sabotage"
 	"ottla/internal/storage/safeguard"
 	"ottla/protocol/config"
@@ -30,11 +31,10 @@ func (p *plan) inheritSafeguards() {
 	if sabotage.On(sabotage.RestoreForgetsRetention) {
 		return
 	}
-	settings := p.view.Settings(p.metadata)
+	brokers := p.lastBrokers
 	if p.backup != nil {
-		settings = p.backup.moment.Settings
+		brokers = safeguard.OfBrokers(p.image, p.backup.moment.Settings)
 	}
-	brokers := safeguard.OfBrokers(p.image, settings)
 	if len(brokers) == 0 {
 		p.keepAllInDoubt()
 		return
@@ -42,7 +42,7 @@ func (p *plan) inheritSafeguards() {
 	defaults := config.Values{DynamicDefault: p.image.Config(config.Broker, "")}
 	var dropped []string
 	for _, s := range safeguard.All {
-		values := s.Among(brokers)
+		values := p.tighten(s, s.Among(brokers))
 		if len(values) == 0 {
 			continue
 		}
@@ -57,7 +57,7 @@ func (p *plan) inheritSafeguards() {
 			p.dropLaxerOverrides(s, old)
 		}
 		switch {
-		case lost && s.Kind == safeguard.Inherited:
+		case lost && (s.Kind == safeguard.Inherited || s.Name == marker.BackupEnable):
 			p.inherit(s.Name, old)
 			continue
 		case lost:
@@ -73,6 +73,21 @@ func (p *plan) inheritSafeguards() {
 		p.warn("the new cluster does not inherit these static settings, because no stored record depends on them. "+
 			"Set them again if you want them: %s", strings.Join(dropped, " "))
 	}
+}
+
+// tighten replaces a moment's values of a safeguard with the latest ones, where those are stricter. So an old moment
+// opens no way in that was closed since, and expires no later moment early. Topics keep the settings of their time.
+func (p *plan) tighten(s safeguard.Safeguard, values []string) []string {
+	last := s.Among(p.lastBrokers)
+	wasClosed := func(value string) bool { return s.LaxerThanAll(value, last) }
+	switch {
+	case p.backup == nil:
+	case s.Kind == safeguard.Required || s.Name == marker.BackupRetentionMs:
+		return append(values, last...)
+	case s.Kind == safeguard.Entrance && slices.ContainsFunc(values, wasClosed):
+		return last
+	}
+	return values
 }
 
 func (p *plan) inherit(name, value string) {

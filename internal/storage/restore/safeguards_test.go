@@ -121,6 +121,7 @@ func TestAJournalWithoutSettingsKeepsCompactedTopicsAndOldCommits(t *testing.T) 
 		id := protocol.TopicIDPartition{ID: topicIDs["tiered"]}
 		p := newPlan(c.options(vfs.NewMem()), 2, nil)
 		p.image, p.safeguards.accepted = c.img, map[string][]string{}
+		p.metadata = &journal.Metadata{Image: c.img}
 		p.partitions[id] = Partition{Topic: "tiered", End: 100}
 		p.keepAllInDoubt()
 		if len(p.report.InheritedConfigs)+len(p.report.RequiredSettings) > 0 {

@@ -7,12 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/controller/image"
 	"ottla/internal/base/marker"
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/journal"
+	"ottla/internal/storage/safeguard"
 	"ottla/protocol/config"
 )
 
@@ -47,6 +49,9 @@ func (p *plan) chooseSource(ctx context.Context) (err error) {
 		return journalErr
 	}
 	p.metadata, p.report.Source = last, Journal
+	if last != nil {
+		p.lastBrokers = safeguard.OfBrokers(last.Image, p.view.Settings(last))
+	}
 	if p.o.Source == Journal {
 		return journalErr
 	}
@@ -70,7 +75,11 @@ func (p *plan) chooseSource(ctx context.Context) (err error) {
 // lacks. b is the newest moment, unless openErr is set. plan.metadata is the journal's, if that has any.
 func (p *plan) prefersBackup(b *backup, openErr error) (bool, error) {
 	last := p.metadata
-	enabled := last != nil && clusterConfig(last.Image).Bool(marker.BackupEnable)
+	isOn := func(v config.Values) bool {
+		v.DynamicBroker = nil // does not count for the backup
+		return v.Bool(marker.BackupEnable)
+	}
+	enabled := last != nil && (isOn(clusterConfig(last.Image)) || slices.ContainsFunc(p.lastBrokers, isOn))
 	switch {
 	case errors.Is(openErr, archive.ErrNoMoment) && !enabled:
 		return false, nil
@@ -78,20 +87,35 @@ func (p *plan) prefersBackup(b *backup, openErr error) (bool, error) {
 		return false, fmt.Errorf("cannot use the backup: %w. %s", openErr, journalChoice)
 	case last == nil:
 		return true, openErr
-	}
-	isStatic := !clusterConfig(last.Image).IsSet(marker.BackupEnable) &&
-		!clusterConfig(b.metadata.Image).IsSet(marker.BackupEnable)
-	if !enabled && !isStatic {
+	case !enabled && len(p.lastBrokers) > 0: // otherwise a static setting may have had it on
 		p.warn("this restores the journal, because the backup was switched off. For the records of all topics, use "+
 			"--at or --source backup: %v", b.window)
 		return false, nil
-	}
-	if b.behind != "" {
+	case b.behind != "":
 		return false, fmt.Errorf("%s, so choose what to restore:\n  --source backup restores all topics as of %s\n"+
 			"  --at restores another moment: %v\n  %s", b.behind, formatTime(b.moment.Time), b.window, journalChoice)
 	}
 	return true, nil
 }
+
+// wouldLoseHandover reports whether the restore has chosen a moment by itself, although a running cluster hands the
+// last diskless records over only in its journal.
+func (p *plan) wouldLoseHandover() bool {
+	if p.backup == nil || p.o.Source != "" || !p.o.At.IsZero() {
+		return false
+	}
+	last := p.last().Image
+	for t := range last.Live().Topics() {
+		if last.HasPointers(t.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+var errHandover = errors.New("the old cluster is still running, and no moment will have the diskless records that it " +
+	"acknowledges from now on. Stop its clients, run `ottla storage flush` and stop it, or choose what to restore:\n" +
+	"  --source backup restores all topics as of the newest moment\n  " + journalChoice)
 
 // backup is the moment that a plan restores.
 type backup struct {
@@ -103,11 +127,12 @@ type backup struct {
 	last     *journal.Metadata // the journal's, or else the moment's
 	behind   string            // why even the newest moment lacks much that the journal has; empty if it does not
 	maxLag   time.Duration     // between the moments of a working backup
+	lost     archive.LostRanges
 }
 
 // openBackup finds the moment of o.At. last is the journal's metadata, or nil.
 func openBackup(ctx context.Context, o Options, view *journal.View, last *journal.Metadata) (_ *backup, err error) {
-	b := &backup{last: last}
+	b := &backup{last: last, lost: archive.LostRanges{}}
 	if b.archive, err = archive.Open(ctx, o.Bucket); err != nil {
 		return nil, err
 	}
@@ -155,7 +180,7 @@ func (b *backup) explain(ctx context.Context, cause error) error {
 	if !errors.Is(cause, archive.ErrDamaged) {
 		return cause
 	}
-	intact, err := b.archive.IntactBefore(ctx, b.wanted, cause)
+	intact, err := b.archive.IntactBefore(ctx, b.wanted, cause, b.lost)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w. Cannot look for an intact moment: %w", cause, err)

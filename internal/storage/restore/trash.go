@@ -16,6 +16,17 @@ func (p *plan) hasRecords(t *image.Topic) bool {
 	return false
 }
 
+// trashedOwner returns the topic in the trash that a committed offset belongs to, or nil. As in the group coordinator,
+// an offset without a topic id belongs to the newest such topic of its name.
+func (p *plan) trashedOwner(name string, id protocol.TopicID) (owner *image.Topic) {
+	for _, t := range p.metadata.Image.Trash() {
+		if t.ID == id || (id.IsZero() && t.Trashed.Name == name) {
+			owner = t
+		}
+	}
+	return owner
+}
+
 // purgeRecords purges the topics in the trash that come back empty, so that nobody takes them for restorable.
 func (p *plan) purgeRecords() (records []*record.Record) {
 	for _, t := range p.image.Trash() {

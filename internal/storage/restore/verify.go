@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/bucket"
@@ -45,15 +46,20 @@ func Verify(ctx context.Context, o Options) (*status.BackupVerification, error) 
 
 // verifyRanges reads the range objects, which a restore leaves in the store.
 func (p *plan) verifyRanges(ctx context.Context) error {
+	var damage []error
 	for id, part := range p.partitions {
 		if part.MissingOffsets > 0 { // checkObjects has objected
 			continue
 		}
 		if err := p.verifyPartition(ctx, id, part); object.Damaged(err) || errors.Is(err, archive.ErrDamaged) {
-			p.object(damageFlag, "%s-%d: %v", part.Topic, part.Partition, err)
+			damage = append(damage, fmt.Errorf("%s-%d: %w", part.Topic, part.Partition, err))
 		} else if err != nil {
 			return err
 		}
+	}
+	if len(damage) > 0 {
+		err := fmt.Errorf("%w: %w", archive.ErrDamaged, errors.Join(damage...))
+		p.object(damageFlag, "%v", p.backup.explain(ctx, err))
 	}
 	return nil
 }
@@ -70,6 +76,7 @@ func (p *plan) verifyPartition(ctx context.Context, id protocol.TopicIDPartition
 			})
 		}
 		if failure != nil {
+			p.backup.lost[id] = append(p.backup.lost[id], r)
 			return failure
 		}
 		p.advance(r.Size())

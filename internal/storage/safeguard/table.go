@@ -85,6 +85,7 @@ var All = []Safeguard{
 
 	{Name: "log.local.retention.ms", Kind: Reported, laxer: never},
 	{Name: "log.local.retention.bytes", Kind: Reported, laxer: never},
+	{Name: "ottla.backup.enable", Kind: Reported, laxer: unless("true")}, // inherited by a cluster, not by one node
 	{Name: "min.insync.replicas", Kind: Reported, laxer: never},
 }
 

@@ -60,7 +60,7 @@ func (r *replay) readRanges(ctx context.Context, all []rangeRead) error {
 		var blocks []blockRead
 		err := readFooters(ctx, r.archive.bucket, some, func(o rangeRead, f *object.Footer, err error) error {
 			if err != nil {
-				return err
+				return r.asGap(ctx, o.partition, err)
 			}
 			f.Producers, f.Aborted = nil, nil // they can be large
 			for i, block := range f.Blocks {
@@ -81,6 +81,15 @@ func (r *replay) readRanges(ctx context.Context, all []rangeRead) error {
 	return nil
 }
 
+// asGap names the partition and the offset in an error about a damaged object.
+func (r *replay) asGap(ctx context.Context, p protocol.TopicIDPartition, err error) error {
+	if !isDamage(err) {
+		return err
+	}
+	r.damage = err
+	return r.gap(ctx, p)
+}
+
 func (b blockRead) block() object.Block {
 	if b.index == len(b.footer.Blocks) {
 		return object.Block{Next: b.footer.Next}
@@ -98,7 +107,7 @@ func (r *replay) readBlocks(ctx context.Context, blocks []blockRead) error {
 	}
 	return prefetch(ctx, blocks, size, fetch, func(b blockRead, batches []byte, err error) error {
 		if err != nil {
-			return err
+			return r.asGap(ctx, b.footer.Partition, err)
 		}
 		return r.deliver(b.footer.Partition, batches, b.block().Next)
 	})

@@ -49,6 +49,9 @@ type Options struct {
 	RaiseEpoch func(ctx context.Context, to int32) error
 	// Call runs Serve on another broker, once that one's metadata is as new as the caller's.
 	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
+	// BackupPredates reports whether the backup has a moment from before a generation. It is called only in a cluster
+	// that was restored from the backup.
+	BackupPredates func(context.Context, prefix.Generation) (bool, error)
 	// Go starts a round, which blocks only in the functions above. nil means a goroutine.
 	Go     func(func())
 	Logger *slog.Logger
@@ -63,7 +66,9 @@ type Sweeper struct {
 	// A floor is a storage epoch below which no object will ever be needed. The running round owns these.
 	floors map[protocol.TopicIDPartition]batch.StorageEpoch
 	floor  batch.StorageEpoch // of the cluster
-	absent absences
+	// released is a generation from before which the backup has no moment.
+	released prefix.Generation
+	absent   absences
 
 	mu           sync.Mutex
 	running      bool
@@ -229,6 +234,10 @@ func (s *Sweeper) list(ctx context.Context, generation prefix.Generation, due ba
 			return found, err
 		}
 	}
+	abandonedBefore, err := s.abandonedBefore(ctx)
+	if err != nil {
+		return found, err
+	}
 	listed := &status.Sweep{}
 	err = s.o.Bucket.List(ctx, shared.KeyPrefix, func(info bucket.Info) error {
 		object, ok := shared.ParseKey(info.Key)
@@ -240,6 +249,7 @@ func (s *Sweeper) list(ctx context.Context, generation prefix.Generation, due ba
 		case object.Generation > int32(generation):
 		case object.Generation < int32(sparedBefore):
 			listed.Spared++
+		case object.Generation < int32(abandonedBefore):
 		default:
 			found.needed = found.needed || object.Epoch >= s.floor
 			if object.Epoch >= due {
@@ -259,6 +269,21 @@ func (s *Sweeper) list(ctx context.Context, generation prefix.Generation, due ba
 	defer s.mu.Unlock()
 	s.listed = listed
 	return found, nil
+}
+
+// abandonedBefore returns the generation in which a moment was restored, until the earlier moments have expired. This
+// cluster has no pointer into the earlier objects, but the old one needs them if it reclaims the store.
+func (s *Sweeper) abandonedBefore(ctx context.Context) (prefix.Generation, error) {
+	rewound := prefix.Generation(s.o.Image().RewoundGeneration())
+	if rewound <= s.released {
+		return 0, nil
+	}
+	isKept, err := s.o.BackupPredates(ctx, rewound)
+	if err != nil || isKept {
+		return rewound, err
+	}
+	s.released = rewound
+	return 0, nil
 }
 
 func (s *Sweeper) delete(ctx context.Context, garbage []listedObject) error {
