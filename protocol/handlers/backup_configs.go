@@ -13,8 +13,9 @@ import (
 const shortBackupMs = 3_600_000
 
 // checkBackupChange checks the settings that a change of the cluster's configs would put in force. Switching the
-// backup off or shortening it deletes moments, and so needs Alter on the cluster. named has the request's configs.
-func (r *request) checkBackupChange(after config.Values, named map[string]*string) error {
+// backup off or shortening it deletes moments, and so needs Alter on the cluster.
+// omits reports whether an AlterConfigs request resets a setting by leaving it out.
+func (r *request) checkBackupChange(after config.Values, omits func(name string) bool) error {
 	before := r.Settings()
 	before.DynamicBroker, after.DynamicBroker = nil, nil
 	wasOn, on := before.Bool(marker.BackupEnable), after.Bool(marker.BackupEnable)
@@ -23,7 +24,7 @@ func (r *request) checkBackupChange(after config.Values, named map[string]*strin
 			"The backup cannot be enabled: broker %d has remote.log.storage.system.enable=false.", r.Broker)
 	}
 	if wasOn && !on {
-		if err := r.checkBackupLoss(marker.BackupEnable, named); err != nil {
+		if err := r.checkBackupLoss(marker.BackupEnable, omits); err != nil {
 			return err
 		}
 	}
@@ -31,7 +32,7 @@ func (r *request) checkBackupChange(after config.Values, named map[string]*strin
 	if toMs >= fromMs {
 		return nil
 	}
-	if err := r.checkBackupLoss(marker.BackupRetentionMs, named); err != nil {
+	if err := r.checkBackupLoss(marker.BackupRetentionMs, omits); err != nil {
 		return err
 	}
 	if wasOn && fromMs > shortBackupMs && toMs < shortBackupMs {
@@ -43,9 +44,8 @@ func (r *request) checkBackupChange(after config.Values, named map[string]*strin
 }
 
 // checkBackupLoss checks a change of one setting that costs moments.
-func (r *request) checkBackupLoss(name string, named map[string]*string) error {
-	_, isNamed := named[name]
-	if err := r.requireAlter(name); err != nil || isNamed {
+func (r *request) checkBackupLoss(name string, omits func(name string) bool) error {
+	if err := r.requireAlter(name); err != nil || !omits(name) {
 		return err
 	}
 	return protocol.Errorf(kerr.InvalidConfig, "AlterConfigs resets what it leaves out, and without %s it would stop "+

@@ -90,7 +90,8 @@ func (r *request) checkBrokerChange(of configResource, changes map[string]*strin
 	if err := config.CheckDynamic(set, v); err != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "%s", err)
 	}
-	if err := r.checkBackupChange(v, changes); err != nil {
+	omits := func(name string) bool { return replace && changes[name] == nil }
+	if err := r.checkBackupChange(v, omits); err != nil {
 		return err
 	}
 	touched := slices.Collect(maps.Keys(changes))

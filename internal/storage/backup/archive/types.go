@@ -1,8 +1,8 @@
 // Package archive keeps the continuous backup in the store. See DESIGN.md.
 //
 // Leaders copy batches with a PackWriter (NewPackWriter, Add, Finish). The coordinator owns the Series (Exists,
-// Resume, State, Append, Confirm, Window, Maintain). A restore opens an Archive (Open, Window, At, Newest, ByID), and reads one
-// Moment (Metadata, Replay, Verify). A Keeper tells the catalog which range objects the moments need.
+// Resume, State, Append, Confirm, Window, Maintain). A restore opens an Archive (Open, Window, At, Newest, ByID), and
+// reads one Moment (Metadata, Replay, Verify). A Keeper tells the catalog which range objects the moments need.
 package archive
 
 import (
