@@ -156,5 +156,9 @@ func (h *history) giveUpDamaged() {
 }
 
 func (h *history) topic(name string) *topic {
-	return h.topics[slices.IndexFunc(h.topics, func(t *topic) bool { return t.name == name })]
+	i := slices.IndexFunc(h.topics, func(t *topic) bool { return t.name == name })
+	if i < 0 {
+		h.fail(reportsAreTrue, "a report names the topic %s, which does not exist", name)
+	}
+	return h.topics[i]
 }

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/storage/restore"
 )
 
 type invariant string
@@ -33,6 +34,10 @@ const (
 	positionsMove invariant = "PositionsMove"
 	// A table has each record of its topic once, also if the records or the topic are deleted.
 	tablesAreWhole invariant = "TablesAreWhole"
+	// The trash, the backup and the undo of a reset give back what was there: records, offsets, configs and positions.
+	undoIsExact invariant = "UndoIsExact"
+	// No directory and no object of a deleted topic outlasts the windows of the trash and the backup.
+	nothingLeaks invariant = "NothingLeaks"
 	// The set-up succeeds, and so does what a history does to the files.
 	rigWorks invariant = "RigWorks"
 )
@@ -149,6 +154,10 @@ func (h *history) compare(t *topic, v view) (unreadable string) {
 	t.stranded = false
 	for offset, value := range v.values {
 		h.claimOffset(t, offset, value)
+		isSent := func(r *record) bool { return r.value == value && (r.offset == offset || r.offset < 0) }
+		if h.undo && !slices.ContainsFunc(t.records, isSent) {
+			h.fail(undoIsExact, "%s has %s at offset %d, which is from another topic, offset or time", t.name, value, offset)
+		}
 	}
 	for _, r := range t.records {
 		switch {
@@ -185,6 +194,9 @@ func (h *history) checkGivenUp(t *topic, base, next int64) {
 // finish repairs the cluster, and then proves that neither a cache nor one replica was hiding a loss.
 func (h *history) finish() {
 	h.say("# the end")
+	if hasTrash(h) {
+		h.restoreFromTrash(nil)
+	}
 	h.audit()
 	h.repair()
 	if len(h.machines) > 1 {
@@ -200,8 +212,20 @@ func (h *history) finish() {
 	}
 	h.objectsLost, h.markersLost = false, false
 	h.deleteFormerStore()
+	if !h.undo || h.chance(70) {
+		h.checkRestorable()
+	}
+	if h.undo {
+		h.checkLeaks()
+	}
+}
+
+func (h *history) checkRestorable() {
+	if h.undo {
+		h.eventually(nothingLeaks, noticeWithin, h.leakedDirectory)
+	}
 	h.crash(h.machines...)
-	h.restore(1, false)
+	h.restore(1, restore.Options{})
 	for deadline := time.Now().Add(time.Minute); !h.allReadable(); time.Sleep(time.Second) {
 		if time.Now().After(deadline) {
 			h.fail(reportsAreTrue, "a flush and a verification have passed, but a restored cluster cannot be read")

@@ -36,6 +36,8 @@ var pace = map[string]string{
 	"ottla.storage.delete.delay.ms":     "2000",
 	"ottla.storage.journal.interval.ms": "2000",
 	"replica.lag.time.max.ms":           "10000",
+
+	"share.coordinator.state.topic.num.partitions": "1",
 }
 
 // newMachine returns an empty machine at an address that no other has had.
@@ -106,7 +108,7 @@ func (h *history) stop(machines ...*machine) {
 	for _, m := range machines {
 		if n := m.node; n != nil {
 			h.say("node %d: stop", m.id)
-			m.node = nil
+			m.node, m.downSince = nil, time.Now()
 			stopping.Go(func() {
 				if err := n.Close(ctx); err != nil {
 					h.note("node %d: %v", m.id, err)
@@ -135,7 +137,7 @@ func (h *history) crash(machines ...*machine) {
 	var ending sync.WaitGroup
 	for _, m := range machines {
 		n := m.node
-		m.node = nil
+		m.node, m.downSince = nil, time.Now()
 		ending.Go(func() { _ = n.Close(ctx) }) // only ends its goroutines
 	}
 	ending.Wait()

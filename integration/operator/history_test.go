@@ -24,6 +24,7 @@ type plan struct {
 	forever bool        // log.retention.ms=-1 is a static setting, and some records are 30 days old
 	steps   []step      // a subset of the table, so that its members meet often
 	without []string    // the names of steps that are left out
+	undo    bool        // the steps include undoSteps
 }
 
 func newPlan(seed uint64, without ...string) plan {
@@ -86,6 +87,7 @@ func play(p plan, tr *trace) *violation {
 			last = h.nextStep(last)
 			tr.count(last.name)
 			last.run(h, h.someTopic())
+			h.remember()
 			time.Sleep(pick(h, 0, 0, time.Second, 3*time.Second))
 		}
 		h.rng = rand.New(rand.NewPCG(p.seed, 100))
@@ -130,9 +132,11 @@ func (h *history) setUp() {
 	}
 	for i, kind := range h.kinds {
 		t := &topic{name: string(rune('a' + i)), kind: kind}
-		h.topics = append(h.topics, t)
 		h.must(h.create(t))
 		h.produce(t)
+	}
+	if h.undo {
+		h.setUpUndo()
 	}
 	h.flush()
 }
@@ -242,6 +246,21 @@ func (h *history) fail(i invariant, format string, args ...any) {
 func (h *history) must(err error) {
 	if err != nil {
 		h.fail(rigWorks, "%v", err)
+	}
+}
+
+// eventually fails the history unless f succeeds within a time.
+func (h *history) eventually(i invariant, within time.Duration, f func() error) {
+	deadline := time.Now().Add(within)
+	for pause := 500 * time.Millisecond; ; pause = min(2*pause, patience) {
+		err := f()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			h.fail(i, "after %s: %v", within, err)
+		}
+		time.Sleep(pause)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"ottla"
 	"ottla/log/vfs"
@@ -32,9 +33,13 @@ type machine struct {
 	node    *ottla.Node // nil while it is down
 	process *process
 	failure error // why its last start has failed
+
+	downSince time.Time
 }
 
 func (m *machine) address() string { return m.host + ":9092" }
+
+func (m *machine) hasReplica(t *topic) bool { return len(files(m.disk, dataDir+"/"+t.name+"-0")) > 0 }
 
 // process is what one run of a node reaches: its own disk, the stores below storesDir, and the network.
 // After kill, nothing that the node does has an effect on the last two.

@@ -107,9 +107,6 @@ func (m *migration) nextStep() migrationStep {
 
 func (m *migration) setUp() {
 	m.say("# a migration from node 11")
-	for _, h := range []*history{m.source, m.history} {
-		h.properties["share.coordinator.state.topic.num.partitions"] = "1"
-	}
 	m.must(m.source.addNode(11).failure)
 	for id := range int32(m.nodes) {
 		m.must(m.addNode(id + 1).failure)
@@ -143,21 +140,6 @@ func (m *migration) stream(name string) *stream {
 func (m *migration) awaitWhole() {
 	if !m.awaitReplicas() {
 		m.fail(adviceWorks, "the cluster does not become healthy")
-	}
-}
-
-// eventually fails the history unless f succeeds within a time.
-func (m *migration) eventually(i invariant, within time.Duration, f func() error) {
-	deadline := time.Now().Add(within)
-	for pause := 500 * time.Millisecond; ; pause = min(2*pause, patience) {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			m.fail(i, "after %s: %v", within, err)
-		}
-		time.Sleep(pause)
 	}
 }
 

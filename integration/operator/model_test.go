@@ -9,19 +9,33 @@ import (
 	"slices"
 	"strings"
 	"testing/synctest"
+	"time"
 
 	"ottla/log/vfs"
+	"ottla/protocol"
 )
 
 // model is what the operator has been told, and what the history has done to the cluster.
 type model struct {
-	topics []*topic
-	values int // how many records have been sent
+	topics     []*topic // that clients see
+	everyTopic []*topic // also the deleted ones
+	namesGiven int
+	values     int // how many records have been sent
 
 	// What has vanished from the store since a flush and a verification have both last passed.
 	objectsLost, markersLost bool
 	// journalLost also ends with a flush, or when the background check has had its time.
 	journalLost bool
+	// momentsDamaged says that a range object has ever vanished. No repair brings it back for earlier moments.
+	momentsDamaged bool
+	// maySpare says that a recovery or an incomplete restore has given the cluster a reason to keep unlisted objects.
+	maySpare bool
+
+	trashTime, backupRetention time.Duration
+	backupOn                   bool
+	moments                    []time.Time // that a command has reported and the backup must still have, oldest first
+	flushedAt                  time.Time
+	flushedMoment              time.Time // of the latest flush of this cluster, if the backup has been on since
 }
 
 type topicKind int
@@ -35,13 +49,21 @@ const (
 
 // topic has one partition. Its configs change, so steps ask the cluster for them.
 type topic struct {
-	name    string
+	id      protocol.TopicID
+	name    string    // see rename
 	kind    topicKind // when it was created
 	records []*record // in the order in which they were sent
 	expires bool      // it has been given a retention that its old records exceed
 	// stranded says that the history has destroyed every replica that was in sync, and that the partition
 	// has not been served since.
 	stranded bool
+
+	names       timeline[string]
+	positions   timeline[positions]
+	past        timeline[snapshot]
+	deletedAt   time.Time
+	restoredAt  time.Time // when `ottla topic restore` had filled it
+	mayBePurged bool      // its time in the trash is over, or a recovery has missed that it was purged
 }
 
 // record has a value that no other has, and that is stored as it is. So a search of the files finds
@@ -52,6 +74,9 @@ type record struct {
 	offset     int64 // -1 unless it was acknowledged
 	old        bool
 	superseded bool // compaction may remove it
+
+	sentAt, ackedAt time.Time
+	trimmedAt       time.Time // zero unless a trim has removed it, and no loss of disks can have undone that
 
 	// released names the command or the vanished object because of which the record may be gone. Its
 	// offset stays taken.
@@ -84,6 +109,14 @@ func (t *topic) release(below int64, why string) {
 		if r.offset < below {
 			r.released = why
 		}
+	}
+}
+
+// forgetProgress is for a loss of disks, after which positions and the log start offset may be earlier ones.
+func (t *topic) forgetProgress() {
+	t.positions.set(nil)
+	for _, r := range t.records {
+		r.trimmedAt = time.Time{}
 	}
 }
 
@@ -144,7 +177,7 @@ func (h *history) copies() map[string]bool {
 	synctest.Wait()
 	found := valuesIn(h.stores, h.objects("objects", "shared"))
 	for _, m := range h.machines {
-		for _, t := range h.topics {
+		for _, t := range h.keptTopics() {
 			segments := slices.DeleteFunc(files(m.disk, path.Join(dataDir, t.name+"-0")), func(name string) bool {
 				return !strings.HasSuffix(name, ".log")
 			})
@@ -172,7 +205,7 @@ func (h *history) destroy(why string, f func()) {
 	before := h.keptValues()
 	f()
 	after := h.keptValues()
-	for _, t := range h.topics {
+	for _, t := range h.keptTopics() {
 		for _, r := range t.records {
 			if r.wounded && before[r.value] && !after[r.value] {
 				r.released = why

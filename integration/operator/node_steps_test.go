@@ -83,6 +83,11 @@ func (h *history) wipe(t *topic) {
 	for _, t := range h.topics {
 		t.stranded = t.stranded || slices.Equal(h.describe(t).ISR, []int32{m.id})
 	}
+	for _, t := range h.trashed() { // no command shows their replicas
+		t.stranded = t.stranded || !slices.ContainsFunc(h.machines, func(other *machine) bool {
+			return other != m && other.hasReplica(t)
+		})
+	}
 	h.crash(m)
 	h.emptyDisk(m)
 	h.forfeitStranded()
@@ -91,11 +96,14 @@ func (h *history) wipe(t *topic) {
 
 // forfeitStranded excuses the loss of the records that are neither on a replica nor in the store.
 func (h *history) forfeitStranded() {
-	if !slices.ContainsFunc(h.topics, func(t *topic) bool { return t.stranded }) {
+	if !slices.ContainsFunc(h.keptTopics(), func(t *topic) bool { return t.stranded }) {
 		return
 	}
 	inStore := h.restorable()
-	for _, t := range h.topics {
+	for _, t := range h.keptTopics() {
+		if t.stranded {
+			t.forgetProgress()
+		}
 		for _, r := range t.records {
 			if t.stranded && !inStore(r) {
 				r.forfeit("its replicas were lost before it was in the store")
@@ -150,11 +158,19 @@ func (h *history) recoverQuorum(t *topic) {
 	for _, m := range others {
 		h.emptyDisk(m)
 	}
+	if h.undo {
+		h.maySpare = true
+		h.remember()
+		h.rewindNames(func(t *topic) string { return t.names.at(survivor.downSince) })
+	}
 	h.forfeitAfterRecovery(survivor, report)
 	h.start(first...)
 	if survivor.node != nil {
 		time.Sleep(pick(h, 0, 5*time.Second))
 		h.start(others...)
+	}
+	if h.undo {
+		h.resume()
 	}
 }
 
@@ -164,8 +180,8 @@ func (h *history) forfeitAfterRecovery(survivor *machine, report *recovery.Repor
 		return slices.ContainsFunc(report.AtRisk, func(p recovery.Partition) bool { return p.Topic == name })
 	}
 	inStore := h.restorable()
-	for _, t := range h.topics {
-		t.stranded = t.stranded || atRisk(t.name)
+	for _, t := range h.keptTopics() {
+		t.stranded = t.stranded || atRisk(t.name) || (!isLive(t.name) && !survivor.hasReplica(t))
 		for _, r := range t.records {
 			// The survivor's replica may begin at a tiered end, and then needs a list of the objects.
 			listed := !h.journalLost || (!atRisk(protocol.CatalogTopic) && !h.missedAny(survivor))
@@ -178,7 +194,7 @@ func (h *history) forfeitAfterRecovery(survivor *machine, report *recovery.Repor
 }
 
 func (h *history) missedAny(m *machine) bool {
-	return slices.ContainsFunc(h.topics, func(t *topic) bool {
+	return slices.ContainsFunc(h.keptTopics(), func(t *topic) bool {
 		return slices.ContainsFunc(t.records, func(r *record) bool { return slices.Contains(r.missed, m) })
 	})
 }

@@ -106,7 +106,7 @@ func (h *history) produce(t *topic) bool {
 	outcomes := make(chan outcome, n)
 	for range n {
 		h.values++
-		r := &record{topic: t, offset: -1, old: old}
+		r := &record{topic: t, offset: -1, old: old, sentAt: time.Now()}
 		r.key, r.value = fmt.Sprint(h.rng.IntN(keys)), fmt.Sprintf("<r%d>", h.values)
 		for _, earlier := range t.records {
 			earlier.superseded = earlier.superseded || (t.kind == compacted && earlier.key == r.key)
@@ -131,7 +131,7 @@ func (h *history) produce(t *topic) bool {
 		o := <-outcomes
 		if failure = cmp.Or(failure, o.err); o.err == nil {
 			h.claimOffset(t, o.offset, o.record.value)
-			o.record.offset, o.record.missed = o.offset, h.stopped()
+			o.record.offset, o.record.missed, o.record.ackedAt = o.offset, h.stopped(), time.Now()
 			offsets = append(offsets, o.offset)
 		}
 	}

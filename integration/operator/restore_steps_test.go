@@ -1,18 +1,25 @@
 package operator
 
 import (
+	"cmp"
 	"context"
+	"regexp"
 	"slices"
 	"time"
 
+	"ottla/internal/meta/trash"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/journal"
 	"ottla/internal/storage/restore"
 	"ottla/log/vfs"
 )
 
 const damageFlag = "--accept-damage"
 
-func (h *history) runRestore(o restore.Options) (*restore.Report, error) {
+// sparingWarning matches the warnings of a restore after which the new cluster keeps unlisted objects.
+var sparingWarning = regexp.MustCompile("the backup's newest moment is|ottla storage release")
+
+func (h *history) runRestore(o restore.Options) (*restored, error) {
 	o.URL, o.Data, o.NodeID, o.Secret = "file://"+h.store, dataDir, 1, secret
 	o.Logger, o.Waiting = h.logger(1, nil), func(time.Duration) {}
 	var err error
@@ -20,18 +27,65 @@ func (h *history) runRestore(o restore.Options) (*restore.Report, error) {
 	h.must(err)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	return restore.Run(ctx, o)
+	report, err := restore.Run(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	r := &restored{Report: report, names: map[*topic]string{}}
+	for _, t := range h.everyTopic {
+		r.names[t] = t.names.at(*cmp.Or(report.Moment, new(time.Now())))
+	}
+	if h.undo && report.Moment == nil {
+		h.readJournaledNames(ctx, o.Bucket, r.names)
+	}
+	for t, name := range r.names {
+		_, isListed := restoredPartition(r, t)
+		wasFilling := !cmp.Or(report.Moment, &report.MetadataTime).After(t.restoredAt)
+		if isLive(name) && !isListed && wasFilling {
+			r.names[t] = ""
+		}
+	}
+	return r, nil
 }
 
-func restoredPartition(report *restore.Report, t *topic) (p restore.Partition, found bool) {
-	i := slices.IndexFunc(report.Partitions, func(p restore.Partition) bool { return p.Topic == t.name })
+// restored adds to a report the name that each topic has in the restored metadata, or "".
+type restored struct {
+	*restore.Report
+	names map[*topic]string
+}
+
+// readJournaledNames requires that the journal has each change of a name that a flush has followed.
+func (h *history) readJournaledNames(ctx context.Context, b bucket.Bucket, names map[*topic]string) {
+	view, err := journal.Open(ctx, b)
+	h.must(err)
+	metadata, err := view.Metadata(ctx)
+	h.must(err)
+	for t := range names {
+		names[t] = ""
+		if found := metadata.Image.TopicByID(t.id); found != nil {
+			names[t] = found.Name
+		}
+		isFlushed := t.names[len(t.names)-1].since.Before(h.flushedAt) && !h.journalLost
+		if isFlushed && isLive(t.name) && names[t] != t.name {
+			h.fail(reportsAreTrue, "after a flush the journal has the topic %s as %q", t.name, names[t])
+		}
+	}
+}
+
+func isDamaged(report *restored) bool {
+	return slices.ContainsFunc(report.Objections, func(o restore.Objection) bool { return o.Flag == damageFlag })
+}
+
+func restoredPartition(report *restored, t *topic) (p restore.Partition, found bool) {
+	name := report.names[t]
+	i := slices.IndexFunc(report.Partitions, func(p restore.Partition) bool { return p.Topic == name })
 	if i < 0 {
 		return p, false
 	}
 	return report.Partitions[i], true
 }
 
-func reportedRestored(report *restore.Report, r *record) bool {
+func reportedRestored(report *restored, r *record) bool {
 	p, _ := restoredPartition(report, r.topic)
 	return int64(p.Start) <= r.offset && r.offset < int64(p.End)
 }
@@ -40,7 +94,7 @@ func reportedRestored(report *restore.Report, r *record) bool {
 // those that the dry run of a restore finds.
 func (h *history) restorable() func(*record) bool {
 	stored := valuesIn(h.stores, h.objects("objects", "shared", "journal"))
-	report, err := h.runRestore(restore.Options{FS: vfs.NewMem(), DryRun: true})
+	report, err := h.runRestore(restore.Options{FS: vfs.NewMem(), DryRun: true, Source: restore.Journal})
 	return func(r *record) bool {
 		if r.flushed && !h.journalLost && !h.objectsLost {
 			return true
@@ -57,41 +111,91 @@ func (h *history) loseCluster(force bool) {
 	if !force {
 		h.halt(h.machines...)
 	}
-	h.restore(h.nodes, force)
+	h.restore(h.nodes, restore.Options{Force: force})
+}
+
+// tryRestore follows the command's advice. It returns nil if the restore fails for a reason that the history has given.
+func (h *history) tryRestore(o restore.Options) *restored {
+	var report *restored
+	var err error
+	attempt := func() {
+		h.say("ottla cluster restore --from %s --at %s --source=%s --force=%t --accept-damage=%t",
+			h.store, h.clock(cmp.Or(o.At, time.Now())), o.Source, o.Force, o.AcceptDamage)
+		if report, err = h.runRestore(o); err != nil {
+			h.note("%v", err)
+		}
+	}
+	attempt()
+	if advises(err, "--source journal") && h.undo {
+		h.trace.count("advice: --source")
+		o.Source = restore.Journal
+		if advises(err, "--source backup") && h.chance(50) {
+			o.Source = restore.Backup
+		}
+		attempt()
+	}
+	isOldMoment := !o.At.IsZero() || o.Source == restore.Backup
+	mayBeDamaged := h.storeDamaged() || (isOldMoment && h.momentsDamaged)
+	if advises(err, damageFlag) && mayBeDamaged && h.chance(75) {
+		h.trace.count("advice: --accept-damage")
+		o.AcceptDamage = true
+		attempt()
+	}
+	h.maySpare = h.maySpare || o.AcceptDamage
+	declined := advises(err, damageFlag) && !o.AcceptDamage && mayBeDamaged
+	expired := !o.At.IsZero() && !h.reaches(o.At)
+	switch {
+	case err != nil && !declined && !expired && (!h.journalLost || isOldMoment):
+		h.fail(reportsAreTrue, "the store is complete or was reported to be, but a restore fails: %v", err)
+	case err != nil:
+		return nil
+	case report.Moment != nil:
+		h.checkMoment(*report.Moment, cmp.Or(o.At, time.Now()))
+	case o.Source == "" && !h.flushedMoment.IsZero() && !h.journalLost:
+		h.fail(undoIsExact, "the backup is on, but the restore has taken the journal")
+	}
+	return report
 }
 
 // restore builds a new cluster. If the store is too damaged for that, the operator returns to the old one.
-func (h *history) restore(nodes int, force bool) {
+func (h *history) restore(nodes int, o restore.Options) {
 	m := h.newMachine(1)
-	o := restore.Options{FS: m.disk, Force: force}
-	h.say("ottla cluster restore --from %s --force=%t", h.store, force)
-	report, err := h.runRestore(o)
-	if advises(err, damageFlag) && h.storeDamaged() && h.chance(75) {
-		h.note("%v", err)
-		h.say("ottla cluster restore --from %s --force=%t --accept-damage", h.store, force)
-		h.trace.count("advice: --accept-damage")
-		o.AcceptDamage = true
-		report, err = h.runRestore(o)
-	}
-	if err != nil {
-		h.note("%v", err)
-		declined := advises(err, damageFlag) && !o.AcceptDamage && h.storeDamaged()
-		if !declined && !h.journalLost {
-			h.fail(reportsAreTrue, "the journal is complete or was reported to be, but a restore fails: %v", err)
-		}
+	o.FS = m.disk
+	report := h.tryRestore(o)
+	if report == nil {
 		h.start(h.stopped()...)
 		return
 	}
-	h.acceptReport(report)
+	h.remember()
+	h.maySpare = h.maySpare || slices.ContainsFunc(report.Warnings, sparingWarning.MatchString)
+	if report.Moment == nil {
+		h.acceptReport(report)
+	}
 	if len(h.running()) > 0 {
 		h.trace.count("restores beside a running cluster")
 		h.writeToOldCluster(report)
 		h.crash(h.machines...)
 	}
+	if report.Moment != nil {
+		h.rewind(report)
+	} else if h.undo {
+		h.note("the metadata is of %s", h.clock(report.MetadataTime))
+		h.rewindNames(func(t *topic) string { return report.names[t] })
+		for _, t := range h.trashed() {
+			t.mayBePurged = t.mayBePurged || len(t.owed()) == 0 // the restore purges those that come back empty
+		}
+	}
 	h.destroy("its last disk was given up for a restore", func() { h.machines, h.leaving = []*machine{m}, nil })
 	h.startRestored(m)
 	for id := 2; id <= nodes; id++ {
 		h.addNode(int32(id))
+	}
+	if h.undo {
+		h.resume()
+		if report.Moment != nil {
+			h.checkRewound(*report.Moment, o)
+		}
+		return
 	}
 	for _, t := range h.topics {
 		if _, found := restoredPartition(report, t); !found && h.create(t) != nil {
@@ -101,10 +205,11 @@ func (h *history) restore(nodes int, force bool) {
 }
 
 // acceptReport checks what a restore says against the store, and excuses the losses that it names.
-func (h *history) acceptReport(report *restore.Report) {
+func (h *history) acceptReport(report *restored) {
 	stored := valuesIn(h.stores, h.objects("objects", "shared", "journal"))
-	damaged := slices.ContainsFunc(report.Objections, func(o restore.Objection) bool { return o.Flag == damageFlag })
-	for _, t := range h.topics {
+	damaged := isDamaged(report)
+	h.passTime()
+	for _, t := range h.keptTopics() {
 		p, _ := restoredPartition(report, t)
 		h.note("%s has the offsets from %d up to %d", t.name, p.Start, p.End)
 		t.stranded = false
@@ -114,6 +219,10 @@ func (h *history) acceptReport(report *restore.Report) {
 			case restored && r.owed() && !stored[r.value] && !damaged:
 				h.fail(reportsAreTrue, "the restore reports %s, which the store does not have", r)
 			case restored:
+			case !t.mayBePurged && r.flushed && !r.wounded && !h.journalLost && trash.IsHiddenName(report.names[t]):
+				// The report has no offsets for the trash, so the record stays owed.
+			case t.mayBePurged || (r.wounded && !isLive(report.names[t])):
+				r.forfeit("it was purged or has vanished in the trash")
 			case r.owed() && r.flushed && !h.journalLost && !(h.objectsLost && damaged):
 				h.fail(recordsStay, "the restore lacks %s, which a flush has reported to be in the store", r)
 			default:
@@ -124,7 +233,7 @@ func (h *history) acceptReport(report *restore.Report) {
 }
 
 // writeToOldCluster tries the tiered topics. The new cluster owes what the old one acknowledges.
-func (h *history) writeToOldCluster(report *restore.Report) {
+func (h *history) writeToOldCluster(report *restored) {
 	for _, t := range h.topics {
 		if p, _ := restoredPartition(report, t); p.Tiered && h.configs(t)[tieringConfig] == "true" {
 			before := len(t.records)

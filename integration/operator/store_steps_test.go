@@ -84,9 +84,15 @@ func (h *history) lose(onlyOne bool, dirs ...string) bool {
 	}
 	h.destroy("its last object has vanished", func() {
 		values := valuesIn(h.stores, names)
-		for _, t := range h.topics {
+		for _, t := range h.everyTopic {
 			for _, r := range t.records {
 				r.wounded = r.wounded || (values[r.value] && !strings.HasPrefix(dirs[0], "journal"))
+			}
+			for _, s := range t.past {
+				for i := range s.value.records {
+					r := &s.value.records[i]
+					r.wounded = r.wounded || (values[r.value] && dirs[0] == "objects")
+				}
 			}
 		}
 		for _, name := range names {
@@ -103,6 +109,7 @@ func (h *history) lose(onlyOne bool, dirs ...string) bool {
 func (h *history) loseRecordObjects(dir string) {
 	if h.lose(h.chance(60), dir) {
 		h.objectsLost = true
+		h.momentsDamaged = h.momentsDamaged || dir == "objects"
 		h.forfeitStranded()
 		if h.chance(40) { // before another command comes across the loss
 			h.awaitBackgroundCheck()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/protocol"
 )
 
 const (
@@ -30,7 +32,8 @@ func (h *history) create(t *topic) error {
 	if t.kind != plain && h.chance(35) {
 		settings = append(settings, "local.retention.ms="+pick(h, "1000", "20000"))
 	}
-	factor := pick(h, 1, len(h.running()))
+	staying := slices.DeleteFunc(h.running(), func(m *machine) bool { return m == h.leaving })
+	factor := pick(h, 1, max(1, len(staying)))
 	if factor == 3 && h.chance(50) {
 		settings = append(settings, "min.insync.replicas=2")
 	}
@@ -41,7 +44,12 @@ func (h *history) create(t *topic) error {
 	}
 	line := fmt.Sprintf("ottla topic create %s -r %d %s", t.name, factor, strings.Join(settings, " "))
 	return h.command(line, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		_, err := kadm.NewClient(cl).CreateTopic(ctx, 1, int16(factor), configs, t.name)
+		created, err := kadm.NewClient(cl).CreateTopic(ctx, 1, int16(factor), configs, t.name)
+		if err == nil {
+			t.id = protocol.TopicID(created.ID)
+			t.positions.set(positions{readers: noPosition, workers: noPosition})
+			h.rename(t, t.name)
+		}
 		return err
 	})
 }
@@ -157,6 +165,11 @@ func (h *history) trim(t *topic, below int64, acceptLoss bool) {
 		}
 		t.release(plan[0].NewStart, "a trim") // even if it fails, because its outcome is then not known
 		_, err = trim(ctx, cl, t.name, plan)
+		for _, r := range t.records {
+			if err == nil && r.offset < plan[0].NewStart && r.trimmedAt.IsZero() {
+				r.trimmedAt = time.Now()
+			}
+		}
 		return err
 	})
 }
@@ -192,6 +205,7 @@ func (h *history) changeReplication(t *topic) {
 // flush reports whether the store has all that the topics' settings allow.
 func (h *history) flush() bool {
 	return nil == h.command("ottla storage flush", commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
+		began := time.Now()
 		result, err := storageadmin.FlushStorage(ctx, cl, "")
 		if err != nil {
 			return err
@@ -202,6 +216,7 @@ func (h *history) flush() bool {
 			}
 		}
 		h.journalLost = false
+		h.noteFlushedMoment(result.BackupMoment, began)
 		for _, p := range result.Partitions {
 			for _, r := range h.topic(p.Topic).owed() {
 				r.flushed = r.flushed || (p.Problem == "" && r.offset < p.HighWatermark)
