@@ -81,6 +81,10 @@ func (p *plan) newTail(topic *image.Topic, id protocol.TopicIDPartition, e catal
 func (p *plan) objectToTails(tails []*tail) {
 	ended := map[string][]*tail{}
 	for _, t := range tails {
+		isDamaged := t.footerErr != nil || t.missing != ""
+		if isDamaged && p.warnIfTrashed(t.id.ID) {
+			continue
+		}
 		if t.footerErr != nil {
 			p.object(damageFlag, "%s would lack the state of its producers: %v", t.name, t.footerErr)
 		}

@@ -5,6 +5,7 @@ package restore
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 
 	"ottla/internal/storage/backup/archive"
@@ -24,13 +25,17 @@ func (p *plan) checkObjects(ctx context.Context) error {
 	}
 	absent := map[string]int64{} // the sizes of the needed objects that the listing does not show
 	for id, part := range p.partitions {
+		needed := map[string]int64{}
 		for _, r := range neededRanges(p.entries[id], part) {
-			absent[object.Key(id, r.ID, r.Base)] = r.Size()
+			needed[object.Key(id, r.ID, r.Base)] = r.Size()
 		}
 		for _, info := range p.objects[id] {
-			if absent[info.Key] == info.Size {
-				delete(absent, info.Key)
+			if needed[info.Key] == info.Size {
+				delete(needed, info.Key)
 			}
+		}
+		if len(needed) > 0 && !p.warnIfTrashed(id.ID) {
+			maps.Copy(absent, needed)
 		}
 	}
 	if len(absent) > 0 {

@@ -1,10 +1,27 @@
 package restore
 
 import (
+	"slices"
+
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/protocol"
 )
+
+// warnIfTrashed takes a topic that has lost an object, and reports whether it is in the trash. That is no objection:
+// no command can repair the topic there, and deleting it is a remedy for the loss.
+func (p *plan) warnIfTrashed(id protocol.TopicID) bool {
+	t := p.image.TopicByID(id)
+	if t.Trashed == nil {
+		return false
+	}
+	p.incomplete = true
+	warning := "topic " + t.Trashed.Name + " in the trash lacks records, because objects are missing or corrupt"
+	if !slices.Contains(p.report.Warnings, warning) {
+		p.warn("%s", warning)
+	}
+	return true
+}
 
 // hasRecords reports whether the restore brings back any record of a topic.
 func (p *plan) hasRecords(t *image.Topic) bool {
