@@ -14,7 +14,6 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
-	"ottla/internal/admin/storageadmin"
 )
 
 // consumeFlags is what to read and how to print it.
@@ -245,7 +244,7 @@ func (f *consumeFlags) passed(fetches kgo.Fetches, spans map[int32]*span) bool {
 
 // spans resolves --offset and --partition to where each partition starts and where it ends now.
 func (f *consumeFlags) spans(ctx context.Context, cl *kgo.Client, topic string) (map[int32]*span, error) {
-	if err := storageadmin.CheckNotRestoring(ctx, cl, topic); err != nil {
+	if err := admin.CheckNotRestoring(ctx, cl, topic); err != nil {
 		return nil, err
 	}
 	adm := kadm.NewClient(cl)

@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/mirroradmin"
-	"ottla/internal/admin/storageadmin"
 )
 
 // produceFlags is how lines become records.
@@ -229,7 +229,7 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 		return err
 	}
 	defer cl.Close()
-	if err := storageadmin.CheckNotRestoring(ctx, cl, p.topic); err != nil {
+	if err := admin.CheckNotRestoring(ctx, cl, p.topic); err != nil {
 		return err
 	}
 	persist := sync.OnceFunc(watchOf(ctx).persist)

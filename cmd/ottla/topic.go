@@ -216,7 +216,7 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 	if err := joinEach(topics.Sorted(), describeError); err != nil {
 		return t, err
 	}
-	if err := storageadmin.CheckNotRestoring(ctx, cl, names...); err != nil {
+	if err := admin.CheckNotRestoring(ctx, cl, names...); err != nil {
 		return t, err
 	}
 	leaders := map[protocol.TopicPartition]int32{}

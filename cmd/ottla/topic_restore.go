@@ -43,7 +43,7 @@ waits for it again. Deleting the new topic cancels the restore.`,
 		},
 	}
 	c.Flags().StringVar(&at, "at", "",
-		"take the last moment at or before `TIME`: "+admin.MomentForms+" (default: the newest)")
+		"take the last moment at or before `TIME`: "+admin.MomentForms+" (default: the last with the topic)")
 	c.Flags().StringVar(&as, "as", "", "the `NAME` of the new topic (default: the old name)")
 	out.flag(c)
 	return c

@@ -72,6 +72,18 @@ func (r topicRestoreRig) expectRefused(req topicrestore.Request, want string, op
 	return err.Error()
 }
 
+// expectNote runs a restore to its end.
+func (r topicRestoreRig) expectNote(req topicrestore.Request, want string) {
+	r.t.Helper()
+	resp, err := r.try(req)
+	r.check(err)
+	if notes := strings.Join(resp.Origin.Changes, "\n"); !strings.Contains(notes, want) {
+		r.t.Errorf("the restore notes %q, want %q", notes, want)
+	}
+	req.ID = resp.ID
+	r.check(r.await(req))
+}
+
 func (r topicRestoreRig) remove(topic string) {
 	r.t.Helper()
 	_, err := r.all.admin(r.t).DeleteTopic(r.t.Context(), topic)

@@ -19,7 +19,6 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
-	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/marker"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/storage/status"
@@ -159,7 +158,7 @@ func TestTopicRestoreOutlastsFaultsAndServesNoPartialTopic(t *testing.T) {
 				t.Errorf("a fetch of the partial topic: %v", err)
 			}
 		}
-		if storageadmin.CheckNotRestoring(t.Context(), r.all.client(t), "t") == nil {
+		if admin.CheckNotRestoring(t.Context(), r.all.client(t), "t") == nil {
 			t.Error("the tools cannot tell that the topic is being restored")
 		}
 		r.remove("cancelled")
@@ -200,6 +199,7 @@ func TestTopicRestoreExplainsItsRefusals(t *testing.T) {
 		empty := r.moment()
 		r.createTopic("t", 1)
 		r.moment()
+		r.expectNote(request{Topic: "t", As: "empty"}, "had no records")
 		r.writeValues("t", 0, "last")
 		want := r.content("t")
 		r.moment()
@@ -214,7 +214,9 @@ func TestTopicRestoreExplainsItsRefusals(t *testing.T) {
 
 		r.remove("t")
 		time.Sleep(20 * time.Second)
-		advice := r.expectRefused(request{Topic: "t", As: "t"}, "It had been deleted by then")
+		r.expectNote(request{Topic: "t", As: "latest"}, "the original is in the trash")
+		r.expectContent("latest", want)
+		advice := r.expectRefused(request{Topic: "t", As: "t", At: time.Now()}, "It had been deleted by then")
 		at, err := admin.ParseMoment(regexp.MustCompile(`--at (\S+)`).FindStringSubmatch(advice)[1], time.Now())
 		r.check(err)
 		r.check(r.await(r.begin("t", "t", at)))

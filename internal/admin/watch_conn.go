@@ -15,6 +15,7 @@ import (
 	"ottla/internal/base/retry"
 	"ottla/internal/base/tagged"
 	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 	"ottla/internal/registry/client"
 	"ottla/protocol"
@@ -245,8 +246,8 @@ func anyBrokerAnswers(request []byte) bool {
 		_, ok := parseRequest(request, req)
 		_, forRegistry := client.RequestIn(req)
 		forMirrors, _ := mirrorTagsOf(req)
-		forTrash := tagged.Has(&req.UnknownTags, trash.Tag)
-		return ok && (forRegistry || forMirrors || forTrash || req.UnknownTags.Len() == 0)
+		forUndo := tagged.Has(&req.UnknownTags, trash.Tag) || tagged.Has(&req.UnknownTags, topicrestore.ListTag)
+		return ok && (forRegistry || forMirrors || forUndo || req.UnknownTags.Len() == 0)
 	case kmsg.DescribeConfigs:
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		_, ok := parseRequest(request, req)

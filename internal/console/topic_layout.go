@@ -31,6 +31,7 @@ type topicLayout struct {
 	Name       string
 	ID         [16]byte
 	Internal   bool
+	Restoring  bool               // from the backup
 	Partitions []*partitionLayout // by index
 	Tiered     bool               // a leader has said so to readRemoteSizes
 	Diskless   bool               // likewise
@@ -58,10 +59,11 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 	if err != nil {
 		return nil, admin.Cannot("read the cluster's metadata", err, "")
 	}
+	restoring := admin.RestoringTopics(r.ctx, r.client)
 	topics := make([]*topicLayout, 0, len(resp.Topics))
 	for _, described := range resp.Topics {
 		t := &topicLayout{Name: *described.Topic, ID: described.TopicID, Internal: described.IsInternal,
-			Rates: byteRates{-1, -1}, outage: r.outage}
+			Rates: byteRates{-1, -1}, outage: r.outage, Restoring: slices.Contains(restoring, *described.Topic)}
 		err := kerr.ErrorForCode(described.ErrorCode)
 		if err == kerr.UnknownTopicOrPartition || err == kerr.InvalidTopicException {
 			return nil, notFound("There is no topic %q.", t.Name)
@@ -115,12 +117,13 @@ type topicTotals struct {
 	Records, Size, RemoteSize          int64
 	Unreachable                        int // partitions whose leader counts as live and does not answer
 	Damaged                            int // partitions
-	Stale                              bool
+	Stale, Restoring                   bool
 }
 
 func (t *topicLayout) Totals() (sum topicTotals) {
 	outage := t.outage()
 	sum.Stale = outage.Stale()
+	sum.Restoring = t.Restoring
 	for _, p := range t.Partitions {
 		sum.Replicas = max(sum.Replicas, len(p.Replicas))
 		if p.Leader < 0 {

@@ -156,6 +156,8 @@ func deleteTopic(r *request, t *topicLayout) error {
 	outlook, isKept := trashadmin.Outlook(listed, err), listed.KeepMs > 0
 	if t.Internal || len(mirroradmin.MirroredAmong(r.ctx, r.client, []string{t.Name})) > 0 {
 		outlook, isKept = "the trash takes no mirrored or internal topic, so this cannot be undone", false
+	} else if t.Restoring {
+		outlook, isKept = "this cancels its restore from the backup", false
 	}
 	question := confirmation{
 		Section: "topics", Title: "Delete topic " + t.Name + "?", Button: "Delete topic", Type: t.Name,

@@ -44,6 +44,9 @@ func PlanReset(
 	if len(topics) == 0 {
 		return ResetPlan{}, ErrNoOffsets
 	}
+	if err := admin.CheckNotRestoring(ctx, cl, topics...); err != nil {
+		return ResetPlan{}, err
+	}
 	for _, topic := range topics {
 		spans, err := to.Resolve(ctx, kadm.NewClient(cl), topic, partitions)
 		if err != nil {
@@ -57,20 +60,30 @@ func PlanReset(
 }
 
 // PlanExactReset is PlanReset for given offsets. It takes those outside the log too, since a group can have had them.
+// A queue cannot have been past the end.
 func PlanExactReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) (ResetPlan, error) {
 	plan, err := beginPlan(ctx, cl, group)
 	if err != nil {
 		return ResetPlan{}, err
 	}
 	plan.After = offsets
-	for _, topic := range slices.Sorted(maps.Keys(offsets)) {
+	topics := slices.Sorted(maps.Keys(offsets))
+	if err := admin.CheckNotRestoring(ctx, cl, topics...); err != nil {
+		return ResetPlan{}, err
+	}
+	for _, topic := range topics {
 		partitions := slices.Sorted(maps.Keys(offsets[topic]))
 		logs, err := admin.Position{Text: "start"}.Resolve(ctx, kadm.NewClient(cl), topic, partitions)
 		if err != nil {
 			return ResetPlan{}, err
 		}
 		for _, p := range partitions {
-			if at := offsets[topic][p].At; at >= 0 && (at < logs[p].Next || at > logs[p].End) {
+			at := offsets[topic][p].At
+			if plan.IsQueue && at > logs[p].End {
+				return ResetPlan{}, fmt.Errorf("offset %d is past the end of partition %s, whose end offset is %d",
+					at, admin.PartitionName(topic, p), logs[p].End)
+			}
+			if at >= 0 && (at < logs[p].Next || at > logs[p].End) {
 				plan.OutOfRange = append(plan.OutOfRange, admin.PartitionName(topic, p))
 			}
 		}

@@ -122,6 +122,9 @@ func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	}
 	c := &CreatedQueue{Name: spec.Name, Topic: cmp.Or(spec.Topic, spec.Name), NewTopics: []string{},
 		Configs: map[string]string{offsetResetConfig: "earliest"}}
+	if err := admin.CheckNotRestoring(ctx, cl, c.Topic); err != nil {
+		return nil, err
+	}
 	if spec.Topic == "" && existing.State != "" {
 		// No response names a deleted topic, so the queue's name is only a guess.
 		c.Warnings = append(c.Warnings, fmt.Sprintf("queue %[1]s had no topic left and takes the topic %[1]s; if it "+

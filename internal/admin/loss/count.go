@@ -25,6 +25,10 @@ func keepsNothing(_ protocol.TopicPartition, _, end int64) int64 { return end }
 func (f *forecast) report(ctx context.Context, c cause, topics []string) {
 	slices.Sort(topics)
 	topics = slices.Compact(topics)
+	if err := admin.CheckNotRestoring(ctx, f.client, topics...); err != nil {
+		f.sayf("the change may delete records of %s: %s; %v", nameTopics(topics), c.explain(), err)
+		return
+	}
 	starts, startErr := f.adm.ListStartOffsets(ctx, topics...)
 	ends, endErr := f.adm.ListEndOffsets(ctx, topics...)
 	if err := cmp.Or(startErr, endErr, starts.Error(), ends.Error()); err != nil {

@@ -78,20 +78,6 @@ func pollTopicRestore(ctx context.Context, cl *kgo.Client, req topicrestore.Requ
 	return sum, nil
 }
 
-// CheckNotRestoring returns an error if one of the topics is known to be in the middle of a restore. A request for its
-// offsets would be retried until it times out, and not say why.
-func CheckNotRestoring(ctx context.Context, cl *kgo.Client, topics ...string) error {
-	call := admin.TaggedCall[[]string]{Tag: topicrestore.ListTag, Timeout: time.Second}
-	restoring, _ := call.Send(ctx, cl, nil) // the caller's own requests report an outage
-	for _, name := range restoring {
-		if slices.Contains(topics, name) {
-			return fmt.Errorf("topic %s is being restored from the backup, and serves no client until that has finished; "+
-				"`ottla cluster health` shows the progress", name)
-		}
-	}
-	return nil
-}
-
 // DescribeRestoreProgress returns a clause about how far a restore is, and why it waits.
 func DescribeRestoreProgress(p topicrestore.Progress) string {
 	text := fmt.Sprintf("%d of %d offsets are copied", p.Copied, p.Total)

@@ -69,6 +69,9 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 			}
 		}
 	}
+	if err := admin.CheckNotRestoring(ctx, cl, topic); err != nil {
+		return nil, err
+	}
 	adm := kadm.NewClient(cl)
 	starts, err := admin.Position{Text: "start"}.Resolve(ctx, adm, topic, partitions)
 	switch {

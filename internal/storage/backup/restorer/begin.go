@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -93,12 +94,9 @@ func (s *service) checkRepetition(ctx context.Context, img *image.Image, req top
 }
 
 func (s *service) create(ctx context.Context, by topicrestore.Caller, req topicrestore.Request) error {
-	backup, moment, err := s.openMoment(ctx, req.At)
+	moment, err := s.chooseMoment(ctx, req)
 	if err != nil {
 		return err
-	}
-	if moment.topic(req.Topic) == nil {
-		return s.explainAbsence(ctx, backup, moment, req.Topic)
 	}
 	if err := s.checkPastRight(by, moment, req.Topic); err != nil {
 		return err
@@ -164,6 +162,7 @@ func (s *service) plan(m *moment, req topicrestore.Request) (*topicrestore.Begin
 		Override:       m.image.Config(config.Topic, old.Name),
 	}
 	plan.Configs, plan.Origin.Changes = restoredConfigs(then, s.Settings())
+	plan.Origin.Changes = append(plan.Origin.Changes, s.caveats(plan)...)
 
 	factor := len(first.Replicas)
 	if first.Reassignment != nil {
@@ -178,4 +177,16 @@ func (s *service) plan(m *moment, req topicrestore.Request) (*topicrestore.Begin
 			"the replication factor is the default instead of %d, because the cluster has fewer brokers", factor))
 	}
 	return plan, nil
+}
+
+// caveats says why the copy may not be what the caller wants. Producers often create a deleted topic again.
+func (s *service) caveats(plan *topicrestore.Begin) (lines []string) {
+	if !slices.ContainsFunc(plan.Partitions, func(p topicrestore.Partition) bool { return p.Start < p.End }) {
+		lines = append(lines, "the topic had no records at that moment; --at chooses an earlier one")
+	}
+	if t := s.Image().WithTrash().TopicByID(plan.Origin.ID); t != nil && t.Trashed != nil {
+		lines = append(lines, "the original is in the trash; `ottla trash restore` brings it back with its latest "+
+			"records and the positions of its groups")
+	}
+	return lines
 }

@@ -3,6 +3,7 @@ package restorer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/storage/backup/archive"
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -42,10 +44,16 @@ type failure struct {
 }
 
 func (j *job) problem() string {
-	if f := j.failure.Load(); f != nil && time.Since(f.since) >= patience {
-		return fmt.Sprintf("node %d: %v", j.s.ID, f.err)
+	f := j.failure.Load()
+	switch {
+	case f == nil || time.Since(f.since) < patience:
+		return ""
+	case errors.Is(f.err, log.ErrMirrorPaused):
+		return fmt.Sprintf("node %d needs more disk space, and keeps the rest for its other topics", j.s.ID)
+	case errors.Is(f.err, archive.ErrNoMoment): // it can expire before the coordinator has learned of the restore
+		return fmt.Sprintf("node %d: %v; delete the topic, and restore it from another moment", j.s.ID, f.err)
 	}
-	return ""
+	return fmt.Sprintf("node %d: %v", j.s.ID, f.err)
 }
 
 func (j *job) run(ctx context.Context) {
@@ -60,9 +68,9 @@ func (j *job) run(ctx context.Context) {
 				backoff.Reset()
 			}
 			j.failure.Store(f)
-			if j.problem() != "" {
+			if problem := j.problem(); problem != "" {
 				j.s.Logger.Warn("cannot go on restoring a topic from the backup; retrying",
-					slog.String("topic", img.TopicByID(j.id).Name), slog.Any("error", err))
+					slog.String("topic", img.TopicByID(j.id).Name), slog.String("error", problem))
 			}
 			backoff.Wait(ctx)
 			continue

@@ -10,11 +10,12 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/marker"
+	"ottla/internal/meta/topicrestore"
 	"ottla/internal/storage/backup/archive"
 	"ottla/protocol"
 )
 
-// searchTimeout bounds the search for a moment that has a topic. Its result only improves an error message.
+// searchTimeout bounds the search for a moment that has a topic.
 const searchTimeout = 20 * time.Second
 
 // moment is a moment of the backup with its metadata.
@@ -65,42 +66,49 @@ func readMoment(ctx context.Context, backup *archive.Archive, at time.Time) (_ *
 	return &moment{m, metadata.Image.Live()}, nil
 }
 
-// explainAbsence returns the error for a topic that a moment lacks.
-func (s *service) explainAbsence(ctx context.Context, backup *archive.Archive, m *moment, topic string) error {
+// chooseMoment returns a moment that has the request's topic. Without a time that is the last one.
+func (s *service) chooseMoment(ctx context.Context, req topicrestore.Request) (*moment, error) {
+	backup, m, err := s.openMoment(ctx, req.At)
+	if err != nil || m.topic(req.Topic) != nil {
+		return m, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	earlier, err := lastMomentWith(ctx, backup, topic, m.Time)
+	earlier, err := lastMomentWith(ctx, backup, req.Topic, m.Time)
+	exists := s.Image().Topic(req.Topic) != nil
 	advice := "Check the name, and choose a time at which the topic existed with --at"
 	switch {
 	case err != nil && !errors.Is(err, context.DeadlineExceeded):
-		return err
-	case !earlier.IsZero():
-		advice = fmt.Sprintf("It had been deleted by then. Use --at %s", formatTime(earlier))
-	case s.Image().Topic(topic) != nil:
+		return nil, err
+	case earlier != nil && req.At.IsZero() && !exists:
+		return earlier, nil
+	case earlier != nil:
+		advice = fmt.Sprintf("It had been deleted by then. Use --at %s", formatTime(earlier.Time))
+	case exists:
 		advice = "It was created after that. Choose a later time, or wait for the next moment"
 	}
-	return protocol.Errorf(kerr.UnknownTopicOrPartition, "Topic %s did not exist at the moment %s. %s (%s).",
-		topic, formatTime(m.Time), advice, backup.Window())
+	return nil, protocol.Errorf(kerr.UnknownTopicOrPartition, "Topic %s did not exist at the moment %s. %s (%s).",
+		req.Topic, formatTime(m.Time), advice, backup.Window())
 }
 
-// lastMomentWith returns the time of the last moment before absent that has a topic, or the zero time. It goes back
-// in doubling steps, which can miss a short-lived topic, and then bisects.
-func lastMomentWith(ctx context.Context, backup *archive.Archive, topic string, absent time.Time) (time.Time, error) {
-	var found time.Time
+// lastMomentWith returns the last moment before absent that has a topic, or nil. It goes back in doubling steps,
+// which can miss a short-lived topic, and then bisects.
+func lastMomentWith(ctx context.Context, backup *archive.Archive, topic string, absent time.Time) (*moment, error) {
+	var found *moment
 	low := backup.Window().Oldest
 	step := time.Second
 	for absent.Sub(low) > time.Millisecond {
 		probe := low.Add(absent.Sub(low) / 2)
-		if found.IsZero() {
+		if found == nil {
 			probe = absent.Add(-min(step, absent.Sub(low)))
 			step *= 2
 		}
 		m, err := readMoment(ctx, backup, probe)
 		if err != nil {
-			return time.Time{}, err
+			return nil, err
 		}
 		if m.topic(topic) != nil {
-			found, low = m.Time, probe
+			found, low = m, probe
 		} else {
 			absent = m.Time
 		}
