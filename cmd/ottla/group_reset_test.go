@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/http"
 	"os/exec"
 	"reflect"
 	"regexp"
@@ -60,6 +61,7 @@ func TestThePrintedCommandUndoesAReset(t *testing.T) {
 	if after := b.says(t, "", "group reset jobs --to end --dry-run"); after != before {
 		t.Errorf("the queue had\n%sand has\n%s", before, after)
 	}
+	b.failsWith(t, "group reset jobs --offsets jobs:0=11", "past the end")
 
 	for list, want := range map[string]string{
 		"orders": "invalid offset", "orders:0=-2": "invalid offset", "orders:0=1,0=2": "more than one",
@@ -76,4 +78,26 @@ func TestUndoingAResetNeedsNoMoreRightsThanTheReset(t *testing.T) {
 	u.says("group reset billing --topic orders --to end", "--offsets orders:0=none")
 	u.says("group reset billing --offsets orders:0=none", "--offsets orders:0=1")
 	u.says("consume orders --group billing --exit-at-end", "hello")
+}
+
+func TestTheConsoleRedirectsToTheUndoOfAReset(t *testing.T) {
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	b.produceAged(t, "orders")
+	b.says(t, "", "group reset billing --topic orders --to 4")
+	const reset = "/console/group/reset?name=billing"
+	_, preview := n.browse(t, reset+"&to=end", nil)
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	resp, err := client.PostForm("http://"+n.HTTPAddr().String()+reset, hiddenFields(preview))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	_, reloaded := n.browse(t, resp.Request.URL.RequestURI(), nil)
+	b.says(t, "", "group reset billing --to start --dry-run", "orders 0 10 0")
+	if status, page := n.browse(t, reset, hiddenFields(reloaded)); status != http.StatusSeeOther {
+		t.Errorf("status %d: %s", status, page)
+	}
+	b.says(t, "", "group reset billing --to start --dry-run", "orders 0 4 0")
 }

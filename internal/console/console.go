@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"ottla/internal/base/lru"
 	"ottla/internal/registry/client"
 	"ottla/protocol"
 )
@@ -59,6 +60,7 @@ type Console struct {
 	origins  http.CrossOriginProtection
 	sessions sessions
 	jobs     jobs
+	undos    *lru.Cache[undoKey, *resetUndo]
 	requests chan struct{} // one element for each request that has a Kafka client
 	scans    chan struct{} // one element for each of those that reads records
 	exports  chan struct{} // one element for each download of a list of records
@@ -74,7 +76,7 @@ func New(o Options) *Console {
 	c := &Console{
 		Options: o, mux: http.NewServeMux(),
 		requests: make(chan struct{}, maxRequests), scans: make(chan struct{}, maxScans),
-		exports: make(chan struct{}, maxExports),
+		exports: make(chan struct{}, maxExports), undos: lru.New[undoKey, *resetUndo](maxUndoBytes),
 	}
 	for _, route := range routes() {
 		c.handle(route.method+" "+route.path, func(r *request) error { return r.serve(route) })

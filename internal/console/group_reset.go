@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/loss"
+	"ottla/protocol"
 )
 
 type resetRow struct {
@@ -149,13 +151,36 @@ func (r *request) postedOffsets() (kadm.Offsets, error) {
 	return offsets.Offsets(), nil
 }
 
+// maxUndoBytes bounds the undos that a node remembers. The old offsets can be too many for a URL or a cookie.
+const maxUndoBytes = 4 << 20
+
 // resetUndo is the way back from a reset.
 type resetUndo struct {
-	groupadmin.ResetPlan
-	TopicIDs []string // as in resetPreview
+	Command, Caveat string
+	Lists           []string // for groupadmin.ParseOffsets
+	TopicIDs        []string // as in resetPreview
 }
 
-// applyReset answers with the group's page, because the old offsets can be too many for a redirect.
+// undoKey shows an undo only to its user, and only on the page that follows the reset.
+type undoKey struct {
+	user         protocol.Principal
+	group, token string
+}
+
+// rememberUndo returns the URL of the page that shows the undo.
+func (r *request) rememberUndo(group string, plan groupadmin.ResetPlan) string {
+	undo := &resetUndo{Command: plan.UndoCommand(group), Caveat: plan.UndoCaveat(), Lists: plan.Undo()}
+	const overhead = 256
+	size := overhead + 2*len(undo.Command)
+	for _, id := range r.http.PostForm["topic-id"] {
+		undo.TopicIDs = append(undo.TopicIDs, strings.Clone(id)) // or it keeps the whole form
+		size += overhead + len(id)
+	}
+	key := undoKey{r.caller.Principal, group, rand.Text()}
+	r.console.undos.Put(key, undo, size)
+	return link("/console/group", "name", group, "undo", key.token)
+}
+
 func applyReset(r *request, g groupadmin.ListedGroup) error {
 	offsets, err := r.postedOffsets()
 	if err != nil {
@@ -175,11 +200,9 @@ func applyReset(r *request, g groupadmin.ListedGroup) error {
 	if err := groupadmin.ApplyReset(r.ctx, r.client, g.Group, offsets); err != nil {
 		return refusal(err)
 	}
-	r.notice = fmt.Sprintf("Reset the offsets of %s.", plural(int64(len(offsets.Sorted())), "partition"))
+	notice := fmt.Sprintf("Reset the offsets of %s.", plural(int64(len(offsets.Sorted())), "partition"))
 	if len(plan.OutOfRange) > 0 {
-		r.notice += " The new offset is outside the log of " + admin.Abbreviate(plan.OutOfRange) + "."
+		notice += " The new offset is outside the log of " + admin.Abbreviate(plan.OutOfRange) + "."
 	}
-	r.http = r.http.Clone(r.ctx)
-	r.http.URL.Path = groupsSection.path // for the links of the page
-	return showGroupWithUndo(r, g, &resetUndo{plan, r.http.PostForm["topic-id"]})
+	return r.done(r.rememberUndo(g.Group, plan), "%s", notice)
 }

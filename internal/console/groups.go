@@ -129,18 +129,14 @@ type groupOffsets struct {
 	Undo         *resetUndo // only right after a reset
 }
 
-func showGroup(r *request, listed groupadmin.ListedGroup) error {
-	return showGroupWithUndo(r, listed, nil)
-}
-
-func showGroupWithUndo(r *request, listed groupadmin.ListedGroup, undo *resetUndo) (err error) {
+func showGroup(r *request, listed groupadmin.ListedGroup) (err error) {
 	g := groupadmin.DescribeGroups(r.ctx, r.client, listed)[0]
 	if err := g.Error(); err != nil {
 		return admin.Cannot("describe group "+protocol.Printable(g.Group), err, "")
 	}
 	rows, unread := r.lagRows(g.Lag.Sorted())
 	body := groupOffsets{groupRow: newGroupRow(g, unread), Assignor: g.Protocol, Rows: rows.Rows, Pager: rows.Pager}
-	body.Undo = undo
+	body.Undo, _ = r.console.undos.Get(undoKey{r.caller.Principal, g.Group, r.arg("undo")})
 	if groupadmin.HasOtherProtocol(g.ProtocolType) {
 		body.ProtocolType, body.Workers = g.ProtocolType, g.Members[:min(len(g.Members), pageSize)]
 		for i := range body.Workers {
