@@ -6,14 +6,20 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
+	"golang.org/x/sys/unix"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 )
+
+// cancelTime is how long a person has to stop a command that cannot ask.
+const cancelTime = 10 * time.Second
 
 // withYes adds the flag that confirmLoss reads.
 func withYes(c *cobra.Command) *cobra.Command {
@@ -23,22 +29,51 @@ func withYes(c *cobra.Command) *cobra.Command {
 
 // confirmLoss prints what a change would delete, if anything. It asks a person, and lets a script go ahead.
 func confirmLoss(c *cobra.Command, forecast ...string) error {
-	warnEach(c, forecast)
-	if len(forecast) == 0 || c.Flag("yes").Value.String() == "true" || !isInteractive(c) {
+	if len(forecast) == 0 || printsJSON(c) {
 		return nil
 	}
-	return askForYes(c, c.ErrOrStderr(), "Type yes to go on: ")
+	warnEach(c, forecast)
+	if c.Flag("yes").Value.String() == "true" || !leadsTerminal(c) {
+		return nil
+	}
+	if !hasOwnTerminal() {
+		return askForYes(c, c.ErrOrStderr(), "Type yes to go on: ")
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "Press Ctrl-C within %v to cancel. --yes skips this pause.\n", cancelTime)
+	if !retry.Sleep(c.Context(), cancelTime) {
+		return &interruptedError{"nothing was changed"}
+	}
+	return nil
 }
 
-// isInteractive needs all three streams, because a script that redirects one still inherits the others.
-func isInteractive(c *cobra.Command) bool {
+// printsJSON reports whether a program reads the output. It may read standard error together with it.
+func printsJSON(c *cobra.Command) bool {
+	format := c.Flag("output")
+	return format != nil && format.Value.String() == "json"
+}
+
+// leadsTerminal reports whether all streams are a terminal whose foreground process group this process leads. An
+// interactive shell makes a group for each command. The commands of a script stay in the script's group.
+func leadsTerminal(c *cobra.Command) bool {
 	for _, stream := range []any{c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()} {
-		if file, ok := stream.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
+		file, ok := stream.(*os.File)
+		if !ok {
+			return false
+		}
+		group, err := unix.IoctlGetInt(int(file.Fd()), unix.TIOCGPGRP)
+		if err != nil || group != os.Getpid() {
 			return false
 		}
 	}
-	format := c.Flag("output")
-	return format == nil || format.Value.String() != "json"
+	return true
+}
+
+// hasOwnTerminal reports whether the terminal was made for this command, as by "docker exec -t", "ssh -t" or sudo.
+// Nothing then tells a person from a script.
+func hasOwnTerminal() bool {
+	session, err := unix.Getsid(0)
+	sudoProgram, _, _ := strings.Cut(os.Getenv("SUDO_COMMAND"), " ")
+	return err != nil || session == os.Getpid() || filepath.Base(sudoProgram) == filepath.Base(os.Args[0])
 }
 
 // askForYes returns an error unless the next line of standard input agrees.

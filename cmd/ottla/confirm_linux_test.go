@@ -1,16 +1,36 @@
 package main
 
 import (
+	"bufio"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 )
 
-// onTerminal runs a command on a pseudo-terminal, into which the answer has been typed.
-func (b broker) onTerminal(t *testing.T, answer, line string) error {
+// These shell programs start the command "$@".
+const (
+	typedAtAShell = `set -m; "$@"; exit $?`
+	inAScript     = `set -m; sh -c '"$@"; exit $?' sh "$@"; exit $?`
+	throughSSH    = `exec "$@"`
+	throughSudo   = `set -m; SUDO_COMMAND="$*" "$@"; exit $?`
+)
+
+// TestTerminalChild is the process that onTerminal starts.
+func TestTerminalChild(*testing.T) {
+	if line := os.Getenv("TERMINAL_CHILD"); line != "" {
+		os.Args = append(os.Args[:1], strings.Fields(line)...)
+		main()
+	}
+}
+
+// onTerminal runs a command on a pseudo-terminal, into which the answer has been typed. It presses Ctrl-C if the
+// command offers that. The error has the terminal's text.
+func (b broker) onTerminal(t *testing.T, shell, answer, line string) error {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -28,14 +48,25 @@ func (b broker) onTerminal(t *testing.T, answer, line string) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer terminal.Close()
 	fmt.Fprintln(keyboard, answer)
-	c := newRoot()
-	c.SetArgs(append(strings.Fields(line), "-b", b.address))
-	c.SetIn(terminal)
-	c.SetOut(terminal)
-	c.SetErr(terminal)
-	return c.ExecuteContext(t.Context())
+	c := exec.CommandContext(t.Context(), "bash", "-c", shell, "bash", os.Args[0], "-test.run=^TestTerminalChild$")
+	c.Env = append(os.Environ(), "TERMINAL_CHILD="+line+" -b "+b.address)
+	c.Stdin, c.Stdout, c.Stderr = terminal, terminal, terminal
+	c.SysProcAttr = &unix.SysProcAttr{Setsid: true, Setctty: true}
+	if err := errors.Join(c.Start(), terminal.Close()); err != nil {
+		t.Fatal(err)
+	}
+	var screen []string
+	for lines := bufio.NewScanner(keyboard); lines.Scan(); { // reading fails once the command has ended
+		screen = append(screen, lines.Text())
+		if strings.Contains(lines.Text(), "Press Ctrl-C") {
+			fmt.Fprint(keyboard, "\x03")
+		}
+	}
+	if err := c.Wait(); err != nil {
+		return fmt.Errorf("%w: %q", err, screen)
+	}
+	return nil
 }
 
 func TestATerminalIsAskedBeforeRecordsAreDeleted(t *testing.T) {
@@ -44,7 +75,8 @@ func TestATerminalIsAskedBeforeRecordsAreDeleted(t *testing.T) {
 	b.says(t, "", "topic create kept -c retention.ms=-1")
 	b.produceAged(t, "kept")
 	decline := func(line string) {
-		if err := b.onTerminal(t, "no", line); err == nil || !strings.Contains(err.Error(), "not confirmed") {
+		err := b.onTerminal(t, typedAtAShell, "no", line)
+		if err == nil || !strings.Contains(err.Error(), "not confirmed") {
 			t.Errorf("ottla %s: %v", line, err)
 		}
 	}
@@ -61,9 +93,24 @@ func TestATerminalIsAskedBeforeRecordsAreDeleted(t *testing.T) {
 		{"no", "topic trim orders --before-offset 4 -o json"},
 		{"no", "config set cluster log.retention.ms=1h"}, // the old records are gone
 	} {
-		if err := b.onTerminal(t, step[0], step[1]); err != nil {
+		if err := b.onTerminal(t, typedAtAShell, step[0], step[1]); err != nil {
 			t.Errorf("ottla %s: %v", step[1], err)
 		}
 	}
 	decline("config unset topic/kept retention.ms")
+}
+
+func TestAScriptOnATerminalIsNotAsked(t *testing.T) {
+	b := startBroker(t)
+	b.produceAged(t, "orders")
+	for _, shell := range []string{throughSSH, throughSudo} {
+		err := b.onTerminal(t, shell, "yes", "topic trim orders --all")
+		if err == nil || !strings.Contains(err.Error(), "interrupted: nothing was changed") {
+			t.Errorf("%s: %v", shell, err)
+		}
+	}
+	if err := b.onTerminal(t, inAScript, "no", "topic trim orders --before-offset 3"); err != nil {
+		t.Error(err)
+	}
+	b.says(t, "", "topic trim orders --all --dry-run", "orders 0 10 10 7")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/url"
 	"strings"
@@ -57,7 +58,9 @@ func TestAScriptIsToldWhatAChangeDeletes(t *testing.T) {
 		{"config set broker/1 log.retention.ms=1d", "records in topics"},
 		{"config set cluster log.retention.ms=1h", ""}, // the broker has its own
 		{"config unset broker/1 log.retention.ms", "(1h)"},
+		{"config set cluster ottla.backup.enable=true ottla.backup.retention.ms=2d", ""},
 		{"config set cluster ottla.backup.retention.ms=1h", "a backup holds from more than 1h ago"},
+		{"storage flush; config unset cluster ottla.backup.enable; config set cluster ottla.backup.retention.ms=9m", "9m"},
 	} {
 		named := strings.NewReplacer("T", fmt.Sprint("t", i)).Replace
 		b.produceAged(t, named("T"))
@@ -105,4 +108,17 @@ func TestTheConsoleCountsWhatAChangeDeletes(t *testing.T) {
 		}
 	}
 	b.says(t, "", "config get topic/orders retention.ms", "604800000")
+}
+
+func TestMergedStreamsStayJSON(t *testing.T) {
+	b := startBroker(t)
+	b.produceAged(t, "orders")
+	b.says(t, "", "queue create orders --retention until-finished")
+	for _, line := range []string{
+		"topic trim orders --before-offset 1", "group reset orders --to 3", "queue create orders --filter a='b'",
+	} {
+		if out := b.says(t, "", line+" -o json"); !json.Valid([]byte(out)) {
+			t.Errorf("ottla %s: %s", line, out)
+		}
+	}
 }

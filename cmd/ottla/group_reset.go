@@ -33,7 +33,7 @@ func newGroupResetOffsets(to *connection) *cobra.Command {
 		Short:   "Reset the committed offsets of a group",
 		Long: `Reset the committed offsets of a group, and print them before and after. Stop the group's
 consumers first. The change is made at once unless --dry-run is given. The command that undoes it
-is printed to standard error.`,
+is printed to standard error, except with --output json.`,
 		Example: `  ottla group reset-offsets billing --to start --dry-run
   ottla group reset-offsets billing --topic orders --to @2026-01-02T15:04:05Z`,
 		Args:              cobra.ExactArgs(1),
@@ -89,7 +89,7 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 			warnf(c, "the new offset is outside the log of %s", admin.Abbreviate(plan.OutOfRange))
 		}
 		err = f.out.print(c, resetTable(plan.Before, plan.After))
-		if !f.dryRun {
+		if !f.dryRun && !f.out.json() {
 			printUndo(c, "To undo the reset", group, plan)
 		}
 		return err

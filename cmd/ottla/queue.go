@@ -330,10 +330,6 @@ SQS workers and push are not members, and cause only a warning.`,
 			if err == nil && served {
 				warnf(c, "SQS workers or push were using queue %s, and get no more records", cell(args[0]))
 			}
-			if err == nil {
-				fmt.Fprintf(c.ErrOrStderr(), "Deleted the position and configs of queue %s, which cannot be undone. "+
-					"Its topics stay.\n", cell(args[0]))
-			}
 			return err
 		}),
 	}

@@ -39,6 +39,7 @@ func TestShorteningTheTrashIsALoss(t *testing.T) {
 	b.says(t, "", "topic create a b")
 	b.says(t, "", applying(t, "topics: [{name: a}]")+" --prune --allow-data-loss", "ottla trash restore")
 	b.failsWith(t, applying(t, "cluster: {ottla.trash.ms: 1h}"), "ottla.trash.ms keeps less")
+	b.says(t, "", applying(t, "cluster: {ottla.backup.enable: true, ottla.backup.retention.ms: 2d}"))
 	b.failsWith(t, applying(t, "cluster: {ottla.backup.retention.ms: 1h}"), "ottla.backup.retention.ms keeps less")
 	b.says(t, "", "config set cluster ottla.trash.ms=0", "erases 1 topic in the trash (b)")
 	b.says(t, "", "topic delete a", "the trash is off")

@@ -13,7 +13,6 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/loss"
 	"ottla/internal/admin/trashadmin"
-	"ottla/internal/base/marker"
 	"ottla/protocol/config"
 )
 
@@ -73,14 +72,15 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 
 // undoLoss says why the new defaults let less be restored. A new cluster has nothing to restore.
 func (c *configPlanner) undoLoss(ctx context.Context) (reason string) {
-	holdsRecords := len(c.topics) > 0
 	for _, before := range c.brokerLayers {
 		after := before
 		after.DynamicDefault = c.defaults.applyTo(before.DynamicDefault)
-		reason = cmp.Or(reason, loss.OfUndo(before, after))
-		holdsRecords = holdsRecords || before.Bool(marker.BackupEnable)
+		if ofBackup := loss.OfBackup(ctx, c.client, before, after); ofBackup != "" {
+			return ofBackup
+		}
+		reason = cmp.Or(reason, loss.OfTrash(before, after))
 	}
-	if reason == "" || holdsRecords {
+	if reason == "" || len(c.topics) > 0 {
 		return reason
 	}
 	listed, err := trashadmin.List(ctx, c.client)

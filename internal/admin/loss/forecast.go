@@ -171,7 +171,7 @@ func (f *forecast) examineDefaults(ctx context.Context, id string, e Edits) erro
 	if id == "" {
 		f.examineUndo(ctx, first, changed(first))
 	}
-	reason := cmp.Or(OfTopic(first, changed(first)), OfUndo(first, changed(first)))
+	reason := cmp.Or(OfTopic(first, changed(first)), OfTrash(first, changed(first)))
 	if reason != "" && first.String("authorizer.class.name") != "" {
 		caller, err := accessadmin.StandingCall.Send(ctx, f.client, standing.Question{})
 		if err != nil || !caller.SuperUser {

@@ -87,12 +87,10 @@ func retentionLimit(v config.Values, name string) int64 {
 	return v.Int(name)
 }
 
-// OfUndo says why less can be restored after a change of a broker's configs, or returns "".
-func OfUndo(before, after config.Values) string {
-	for _, name := range []string{marker.TrashMs, marker.BackupRetentionMs} {
-		if isLowered(name, before, after) {
-			return name + keepsLess
-		}
+// OfTrash says why the trash keeps less after a change of a broker's configs, or returns "".
+func OfTrash(before, after config.Values) string {
+	if isLowered(marker.TrashMs, before, after) {
+		return marker.TrashMs + keepsLess
 	}
 	return ""
 }

@@ -5,17 +5,34 @@ import (
 	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/admin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/base/marker"
 	"ottla/protocol/config"
 )
 
+// OfBackup is OfTrash for the backup. A backup that is off may still be in the store, so it asks the brokers.
+func OfBackup(ctx context.Context, cl *kgo.Client, before, after config.Values) string {
+	if !isLowered(marker.BackupRetentionMs, before, after) {
+		return ""
+	}
+	if !before.Bool(marker.BackupEnable) {
+		s, err := storageadmin.DescribeBackup(ctx, cl)
+		if err == nil && s.Coordinator < 0 && s.Window == nil && len(s.Problems) == 0 {
+			return ""
+		}
+	}
+	return marker.BackupRetentionMs + keepsLess
+}
+
 // examineUndo finds what the trash and the backup give up after a change of the cluster's configs.
 func (f *forecast) examineUndo(ctx context.Context, before, after config.Values) {
-	if isLowered(marker.BackupRetentionMs, before, after) {
+	if reason := OfBackup(ctx, f.client, before, after); reason != "" {
 		f.sayf("the change deletes all that a backup holds from more than %s ago: %s",
-			admin.FormatMillis(after.Int(marker.BackupRetentionMs)), marker.BackupRetentionMs+keepsLess)
+			admin.FormatMillis(after.Int(marker.BackupRetentionMs)), reason)
 	}
 	if !isLowered(marker.TrashMs, before, after) {
 		return
