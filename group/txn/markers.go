@@ -194,6 +194,9 @@ func (m *markers) final(by protocol.BrokerID, d *delivery, tp protocol.TopicPart
 			"transactional_id", protocol.Printable(d.id), "producer_id", d.of.producer,
 			"producer_epoch", d.of.epoch, "error", err)
 	}
+	if w := m.lastTrashWait.Load(); ended && w != nil && w.delivery == d && w.target == tp {
+		m.lastTrashWait.CompareAndSwap(w, nil)
+	}
 	return ended
 }
 

@@ -344,6 +344,24 @@ func TestTrashThatBlocksATransactionIsReported(t *testing.T) {
 	})
 }
 
+func TestTrashIsNotBlamedOnceItHasItsMarker(t *testing.T) {
+	withTrash(t, 5, func(r trashRig) {
+		cl := r.all.client(r.t, kgo.TransactionalID("x"))
+		r.placedTopic("deleted", 4)
+		r.placedTopic("live", 5)
+		r.check(cl.BeginTransaction())
+		r.check(cl.ProduceSync(r.t.Context(), &kgo.Record{Topic: "deleted"}, &kgo.Record{Topic: "live"}).FirstErr())
+		r.stopAll(3, 4)
+		r.check(cl.EndTransaction(r.t.Context(), kgo.TryCommit))
+		r.remove("deleted")
+		time.Sleep(20 * time.Second)
+		r.awaitHealth(0, "the deleted topic deleted has an unavailable partition")
+		r.start(3, r.nodeConfig(3))
+		time.Sleep(10 * time.Second)
+		same(r.t, "findings", r.countFindings(0, clusteradmin.KindTrashBlocking), 0)
+	})
+}
+
 func TestTrashWarnsThatADeletedQueueHasLostItsPosition(t *testing.T) {
 	withTrash(t, 1, func(r trashRig) {
 		warns := func(topic string) bool {
