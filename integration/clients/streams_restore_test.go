@@ -32,12 +32,12 @@ func TestStreamsApplicationCountsExactlyOnceAfterARestore(t *testing.T) {
 		m.await(t, "8 active")
 		return m
 	}
-	ottla := func(args ...string) {
+	ottla := func(args ...string) string {
 		r := process.Run(exec.CommandContext(ctx, process.Binary, args...))
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		t.Log(r.Stdout)
+		return r.Stdout
 	}
 
 	cluster := formStreamsCluster(t, "--storage", store)
@@ -62,9 +62,13 @@ func TestStreamsApplicationCountsExactlyOnceAfterARestore(t *testing.T) {
 	<-produced
 
 	data := filepath.Join(t.TempDir(), "restored")
-	ottla("cluster", "restore", "--from", store, "--data", data)
+	t.Log(ottla("cluster", "restore", "--from", store, "--data", data))
 	node := serveOttla(t, data, "--storage", store, "--set", "group.streams.min.session.timeout.ms=6000",
 		"--set", "group.streams.session.timeout.ms=6000")
+	health := process.Run(exec.CommandContext(ctx, process.Binary, "cluster", "health", "--brokers", node.address))
+	if !strings.Contains(health.Stdout, "state.dir") {
+		t.Errorf("health does not warn of the application's local state: %s", health)
+	}
 	want, total := wordsOf(ctx, t, node.address)
 	t.Logf("%d records were counted before the loss, and %d are restored", before.total, total)
 	if total == 0 {

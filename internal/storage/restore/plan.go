@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"ottla/controller/image"
@@ -436,25 +435,4 @@ func (p *plan) summarizeJournal() {
 	p.report.Partitions = slices.DeleteFunc(p.report.Partitions, func(k Partition) bool {
 		return trash.IsHiddenName(k.Topic)
 	})
-}
-
-// warnOfStreamsState names the changelog topics whose Kafka Streams applications would go on with wrong state, and no
-// error. The journal has none of their records, unless they were tiered. A moment is older than their local state.
-func (p *plan) warnOfStreamsState() {
-	var topics []string
-	for _, part := range p.report.Partitions {
-		isAffected := p.backup != nil || (!part.Tiered && part.End > 0)
-		if isAffected && strings.HasSuffix(part.Topic, "-changelog") {
-			topics = append(topics, part.Topic)
-		}
-	}
-	switch names := strings.Join(slices.Compact(topics), ", "); {
-	case names == "":
-	case p.backup != nil:
-		p.warn("delete the state.dir of every instance of the Kafka Streams applications with these changelog topics. "+
-			"It is newer than the moment, so they could count records twice: %s", names)
-	default:
-		p.warn("these changelog topics were not tiered, so their Kafka Streams applications would go on with empty "+
-			"state: %s. Reset those applications before they start", names)
-	}
 }

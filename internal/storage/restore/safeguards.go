@@ -82,6 +82,8 @@ func (p *plan) tighten(s safeguard.Safeguard, values []string) []string {
 	wasClosed := func(value string) bool { return s.LaxerThanAll(value, last) }
 	switch {
 	case p.backup == nil:
+	case s.Name == marker.BackupRetentionMs && s.IsSet(clusterConfig(p.last().Image)):
+		return append(values, s.In(clusterConfig(p.last().Image))) // the journal may have lost lastBrokers
 	case s.Kind == safeguard.Required || s.Name == marker.BackupRetentionMs:
 		return append(values, last...)
 	case s.Kind == safeguard.Entrance && slices.ContainsFunc(values, wasClosed):
