@@ -44,7 +44,15 @@ func TestASlipInTheSettingsDoesNotCostTheBackup(t *testing.T) {
 		month := kadm.AlterConfig{Name: marker.BackupRetentionMs, Value: new("2592000000")}
 		expectClusterChange(t, r.all, on.Name, *on.Value, "")
 		expectClusterChange(t, r.all, month.Name, *month.Value, "")
-		expectClusterChange(t, r.all, month.Name, "7000", "all but the last 7s")
+		r.flushBackup()
+		closeNode(t, r.nodes[0].Node)
+		time.Sleep(2 * time.Hour)
+		r.start(0, r.nodeConfig(0))
+		for _, enable := range []string{"false", "true"} {
+			expectClusterChange(t, r.all, on.Name, enable, "")
+			time.Sleep(20 * time.Second)
+			expectClusterChange(t, r.all, month.Name, "7000", "all but the last 7s")
+		}
 		for omitted, configs := range map[string][]kadm.AlterConfig{on.Name: {month}, month.Name: {on}, "": {on, month}} {
 			configs = append(configs, kadm.AlterConfig{Name: "min.insync.replicas", Value: new("1")})
 			resp, err := r.all.admin(t).AlterBrokerConfigsState(t.Context(), configs)

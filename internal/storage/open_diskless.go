@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -90,6 +91,9 @@ func (s *Parts) openSweeper(j *journal.Journal) *sweep.Sweeper {
 		OldestPointer: s.Replicas.OldestPointer, FlushJournal: j.Flush,
 		BackupPredates: func(ctx context.Context, g prefix.Generation) (bool, error) {
 			all, err := archive.Open(ctx, s.objects)
+			if errors.Is(err, archive.ErrDamaged) { // the backup reports it, and newer objects must not pile up
+				return true, nil
+			}
 			return err == nil && all.Predates(g), err
 		},
 		RaiseEpoch: func(ctx context.Context, to int32) error {

@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -35,12 +37,22 @@ func (r *request) checkBackupChange(after config.Values, omits func(name string)
 	if err := r.checkBackupLoss(marker.BackupRetentionMs, omits); err != nil {
 		return err
 	}
-	if wasOn && fromMs > shortBackupMs && toMs < shortBackupMs {
+	if fromMs > shortBackupMs && toMs < shortBackupMs && r.hasLongBackup() {
 		return protocol.Errorf(kerr.InvalidConfig, "%s is in milliseconds, so %d would delete all but the last %v of "+
 			"the backup. If you mean that, set it to %d first.",
 			marker.BackupRetentionMs, toMs, after.Millis(marker.BackupRetentionMs), shortBackupMs)
 	}
 	return nil
+}
+
+// backupReach is an optional part of Options.Storage.
+type backupReach interface {
+	BackupMayPredate(time.Time) bool
+}
+
+func (r *request) hasLongBackup() bool {
+	backup, ok := r.Storage.(backupReach)
+	return ok && backup.BackupMayPredate(time.Now().Add(-shortBackupMs*time.Millisecond))
 }
 
 // checkBackupLoss checks a change of one setting that costs moments.

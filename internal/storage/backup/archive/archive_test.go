@@ -229,6 +229,23 @@ func TestARunningCoordinatorWritesLostHeadsAgain(t *testing.T) {
 	})
 }
 
+func TestAMomentAfterLostHeadsNeedsNoEarlierObject(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		w.run(time.Minute, w.create(false))
+		doomed := w.store.Keys(KeyPrefix)
+		w.must(w.store.Delete(w.Context(), w.store.Keys(headsPrefix)))
+		if err := w.series.Confirm(w.Context()); err == nil {
+			w.Fatal("the loss went unnoticed")
+		}
+		doomed = slices.DeleteFunc(doomed, func(key string) bool { return strings.HasPrefix(key, headsPrefix) })
+		w.must(w.store.Delete(w.Context(), doomed))
+		w.must(w.round(w.series, true))
+		m, err := w.open().Newest(w.Context())
+		w.must(err)
+		w.checkMoment(m)
+	})
+}
+
 func TestAStepThatANewCoordinatorLacksIsReportedForTheWindow(t *testing.T) {
 	inWorld(t, 0, func(w *world) {
 		p := w.create(false)

@@ -176,9 +176,22 @@ func (s *Series) claimAgain(ctx context.Context) error {
 		return ErrSuperseded
 	}
 	if err == nil {
+		s.endChains()
 		err = s.putClaim(ctx)
 	}
 	return cmp.Or(err, fmt.Errorf("the store has lost %s, which is being written again", headsPrefix))
+}
+
+// endChains makes later moments independent of all stored objects, because whatever has deleted the heads may be
+// deleting the rest. The caller holds turn.
+func (s *Series) endChains() {
+	l := s.ledger.Load().clone()
+	for partition, position := range l.positions {
+		position.Broken = true
+		l.positions[partition] = position
+	}
+	s.ledger.Store(l)
+	s.continues, s.image = false, imageInfo{}
 }
 
 // checkpoint makes l the ledger and stores it. Once that has succeeded, no session will use an object that l has
