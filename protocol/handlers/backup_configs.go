@@ -69,5 +69,5 @@ func enablesBackup(of configResource, name string, value *string) bool {
 	if of != (configResource{of: kmsg.ConfigResourceTypeBroker}) || name != marker.BackupEnable || value == nil {
 		return false
 	}
-	return config.Values{DynamicDefault: map[string]string{name: *value}}.Bool(name)
+	return config.Values{DynamicDefault: map[string]string{name: *value}}.Bool(marker.BackupEnable)
 }

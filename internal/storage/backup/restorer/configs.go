@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
 	"ottla/protocol/config"
 )
@@ -31,8 +30,8 @@ func restoredConfigs(then, now config.Values) (configs map[string]string, change
 		}
 	}
 	now.Override = configs
-	set := func(name, value, purpose string) {
-		changes = append(changes, fmt.Sprintf("%s is %s instead of %s, %s", name, value, now.String(name), purpose))
+	set := func(name, old, value, purpose string) {
+		changes = append(changes, fmt.Sprintf("%s is %s instead of %s, %s", name, value, old, purpose))
 		configs[name] = value
 	}
 	if now.Bool(config.NewTopicsDiskless) && !config.Diskless(configs) {
@@ -42,22 +41,23 @@ func restoredConfigs(then, now config.Values) (configs map[string]string, change
 	if config.UntilFinished(then.Override) {
 		policy = "delete" // which overruled the default
 	}
-	if policy != now.String("cleanup.policy") {
-		set("cleanup.policy", policy, "as it was for the original")
+	if current := now.String("cleanup.policy"); policy != current {
+		set("cleanup.policy", current, policy, "as it was for the original")
 	}
 	if !slices.Contains(now.List("cleanup.policy"), "delete") {
 		return configs, changes
 	}
-	for _, name := range []string{"retention.ms", "retention.bytes"} {
+	lift := func(name string, limit, localLimit int64) {
 		const likeTotal = -2
-		limit := now.Int(name)
 		if limit < 0 {
-			continue
+			return
 		}
-		set(name, "-1", "so that the restored records do not expire")
-		if config.Tiered(configs) && now.Int("local."+name) == likeTotal {
-			set("local."+name, strconv.FormatInt(limit, 10), "so that the local disks keep no more than before")
+		set(name, fmt.Sprint(limit), "-1", "so that the restored records do not expire")
+		if config.Tiered(configs) && localLimit == likeTotal {
+			set("local."+name, fmt.Sprint(likeTotal), fmt.Sprint(limit), "so that the local disks keep no more than before")
 		}
 	}
+	lift("retention.ms", now.Int("retention.ms"), now.Int("local.retention.ms"))
+	lift("retention.bytes", now.Int("retention.bytes"), now.Int("local.retention.bytes"))
 	return configs, changes
 }
