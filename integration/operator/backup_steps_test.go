@@ -199,7 +199,7 @@ func withChanges(configs map[string]string, notes []string) map[string]string {
 		words := strings.Fields(note) // "NAME=VALUE is left out", or "NAME is VALUE instead of"
 		if name, _, isLeftOut := strings.Cut(words[0], "="); isLeftOut {
 			delete(configs, name)
-		} else if configs != nil {
+		} else if configs != nil && strings.Contains(name, ".") { // other notes name no config
 			configs[name] = words[2]
 		}
 	}
