@@ -156,7 +156,7 @@ func (h *history) compare(t *topic, v view) (unreadable string) {
 		h.claimOffset(t, offset, value)
 		isSent := func(r *record) bool { return r.value == value && (r.offset == offset || r.offset < 0) }
 		if h.undo && !slices.ContainsFunc(t.records, isSent) {
-			h.fail(undoIsExact, "%s has %s at offset %d, which is from another topic, offset or time", t.name, value, offset)
+			h.fail(undoIsExact, "%s has %s at offset %d, from another topic, offset or time", t.name, value, offset)
 		}
 	}
 	for _, r := range t.records {

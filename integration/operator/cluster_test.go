@@ -124,6 +124,7 @@ func (h *history) stop(machines ...*machine) {
 func (h *history) crash(machines ...*machine) {
 	machines = slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return m.node == nil })
 	synctest.Wait()
+	h.forgetRecentTrims()
 	for _, m := range machines {
 		h.say("node %d: power cut", m.id)
 		m.disk = m.disk.CrashClone(nil, 0)

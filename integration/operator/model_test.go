@@ -120,6 +120,18 @@ func (t *topic) forgetProgress() {
 	}
 }
 
+// forgetRecentTrims is for a power cut. A log start offset is durable only after the next checkpoint.
+func (h *history) forgetRecentTrims() {
+	const checkpointInterval = 5 * time.Second
+	for _, t := range h.everyTopic {
+		for _, r := range t.records {
+			if time.Since(r.trimmedAt) <= checkpointInterval {
+				r.trimmedAt = time.Time{}
+			}
+		}
+	}
+}
+
 func (r *record) forfeit(why string) { r.forfeited, r.flushed = why, false }
 
 // claimOffset checks that no other record has the offset at which a value was acknowledged or read.
