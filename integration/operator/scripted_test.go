@@ -6,33 +6,59 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ottla/internal/storage/restore"
 	"ottla/log/vfs"
 )
 
-func TestADamagedTopicInTheTrashBlocksNoFlushAndNoRestore(t *testing.T) {
+// playScript begins with one node, whose first topic is tiered and flushed.
+func playScript(t *testing.T, script func(*history)) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHistory(plan{nodes: 1, kinds: []topicKind{tiered, plain}, undo: true}, &trace{counts: map[string]int{}})
+		h.properties["log.retention.check.interval.ms"] = "300000"
 		v := h.guard(func() {
 			h.setUp()
-			h.switchBackup(false)
-			h.flush()
-			h.checkRestorable() // so that no disk has the records
-			h.lose(false, "objects")
-			h.deleteTopic(h.topics[0], false)
-			if !h.flush() {
-				h.fail(adviceWorks, "the flush fails")
-			}
-			h.stop(h.machines...)
-			report, err := h.runRestore(restore.Options{FS: vfs.NewMem()})
-			h.must(err)
-			if !strings.Contains(strings.Join(report.Warnings, "\n"), "topic a in the trash lacks records") {
-				h.fail(reportsAreTrue, "the warnings are %q", report.Warnings)
-			}
+			script(h)
 		})
 		if v != nil {
 			t.Error(v.report)
 		}
 	})
+}
+
+func TestADamagedTopicInTheTrashBlocksNoFlushAndNoRestore(t *testing.T) {
+	playScript(t, func(h *history) {
+		h.switchBackup(false)
+		h.flush()
+		h.checkRestorable() // so that no disk has the records
+		h.lose(false, "objects")
+		h.deleteTopic(h.topics[0], false)
+		if !h.flush() {
+			h.fail(adviceWorks, "the flush fails")
+		}
+		h.stop(h.machines...)
+		report, err := h.runRestore(restore.Options{FS: vfs.NewMem()})
+		h.must(err)
+		if !strings.Contains(strings.Join(report.Warnings, "\n"), "topic a in the trash lacks records") {
+			h.fail(reportsAreTrue, "the warnings are %q", report.Warnings)
+		}
+	})
+}
+
+func TestARestoreKeepsATrimThatTheCatalogLacks(t *testing.T) {
+	for _, source := range []restore.Source{restore.Backup, restore.Journal} {
+		playScript(t, func(h *history) {
+			h.switchBackup(true)
+			h.flush()
+			h.trim(h.topics[0], 1, false)
+			time.Sleep(2100 * time.Millisecond) // for one round of the journal and of the backup
+			h.crash(h.machines...)
+			h.restore(1, restore.Options{Source: source})
+			h.repair()
+			if start, _, err := h.bounds(h.topics[0]); start != 1 {
+				h.fail(undoIsExact, "the log from the %s starts at %d: %v", source, start, err)
+			}
+		})
+	}
 }

@@ -329,7 +329,11 @@ func (p *plan) placePartitions(ctx context.Context) error {
 				part.AsOf = &last.At
 			}
 			p.partitions[id], p.report.Partitions = part, append(p.report.Partitions, part)
-			if p.target != nil && logStart > 0 {
+			if logStart > 0 && logStart < part.End {
+				if err := p.startWithinObjects(ctx, id, part); err != nil {
+					return err
+				}
+			} else if p.target != nil && logStart > 0 {
 				if err := cmp.Or(ctx.Err(), p.target.startAt(p.image, id, logStart)); err != nil {
 					return err
 				}
@@ -340,7 +344,7 @@ func (p *plan) placePartitions(ctx context.Context) error {
 }
 
 // place also returns the offset at which the partition's empty log starts. Where the store has records,
-// that is below their end, and the first leader restarts the log there. Any other partition continues
+// that is below their end, or 0 if the catalog has the start. Any other partition continues
 // at the highest offset that it is known to have reached.
 func place(tiered bool, e catalog.Entry, last journal.Position) (_ Partition, logStart protocol.Offset) {
 	part := Partition{Tiered: tiered}

@@ -94,6 +94,26 @@ func (t *tail) ensureBegun(ctx context.Context, at protocol.Offset) (err error) 
 	return t.log.RestartAt(r)
 }
 
+// startWithinObjects writes the empty log of a partition whose start the catalog lacks. The log needs the objects'
+// leader epochs: without them its first leader would distrust the start, and serve the deleted records again.
+func (p *plan) startWithinObjects(ctx context.Context, id protocol.TopicIDPartition, part Partition) error {
+	if p.inspection != noInspection {
+		return nil
+	}
+	t := &tail{
+		plan: p, id: id, name: protocol.TopicPartition{Topic: part.Topic, Partition: part.Partition},
+		entry: p.entries[id], start: part.Start, end: part.End,
+	}
+	if err := t.ensureBegun(ctx, t.end); err != nil {
+		return fmt.Errorf("rebuild %s: %w", t.name, err)
+	}
+	p.objectToTails([]*tail{t})
+	if t.log != nil {
+		p.target.logs[id] = t.log
+	}
+	return t.finish()
+}
+
 // logConfig accepts what the lost log had, and deletes nothing.
 func (t *tail) logConfig() log.Config {
 	c := log.DefaultConfig()
