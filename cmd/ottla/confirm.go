@@ -55,13 +55,17 @@ func printsJSON(c *cobra.Command) bool {
 // leadsTerminal reports whether all streams are a terminal whose foreground process group this process leads. An
 // interactive shell makes a group for each command. The commands of a script stay in the script's group.
 func leadsTerminal(c *cobra.Command) bool {
+	leader := os.Getpid()
+	if isRunBySudo() { // without use_pty, sudo stays the leader
+		leader = unix.Getpgrp()
+	}
 	for _, stream := range []any{c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()} {
 		file, ok := stream.(*os.File)
 		if !ok {
 			return false
 		}
 		group, err := unix.IoctlGetInt(int(file.Fd()), unix.TIOCGPGRP)
-		if err != nil || group != os.Getpid() {
+		if err != nil || group != leader {
 			return false
 		}
 	}
@@ -72,8 +76,12 @@ func leadsTerminal(c *cobra.Command) bool {
 // Nothing then tells a person from a script.
 func hasOwnTerminal() bool {
 	session, err := unix.Getsid(0)
-	sudoProgram, _, _ := strings.Cut(os.Getenv("SUDO_COMMAND"), " ")
-	return err != nil || session == os.Getpid() || filepath.Base(sudoProgram) == filepath.Base(os.Args[0])
+	return err != nil || session == os.Getpid() || isRunBySudo()
+}
+
+func isRunBySudo() bool {
+	program, _, _ := strings.Cut(os.Getenv("SUDO_COMMAND"), " ")
+	return filepath.Base(program) == filepath.Base(os.Args[0])
 }
 
 // askForYes returns an error unless the next line of standard input agrees.

@@ -18,6 +18,7 @@ const (
 	inAScript     = `set -m; sh -c '"$@"; exit $?' sh "$@"; exit $?`
 	throughSSH    = `exec "$@"`
 	throughSudo   = `set -m; SUDO_COMMAND="$*" "$@"; exit $?`
+	belowSudo     = `export SUDO_COMMAND="$*"; ` + inAScript // sudo without use_pty
 )
 
 // TestTerminalChild is the process that onTerminal starts.
@@ -103,7 +104,7 @@ func TestATerminalIsAskedBeforeRecordsAreDeleted(t *testing.T) {
 func TestAScriptOnATerminalIsNotAsked(t *testing.T) {
 	b := startBroker(t)
 	b.produceAged(t, "orders")
-	for _, shell := range []string{throughSSH, throughSudo} {
+	for _, shell := range []string{throughSSH, throughSudo, belowSudo} {
 		err := b.onTerminal(t, shell, "yes", "topic trim orders --all")
 		if err == nil || !strings.Contains(err.Error(), "interrupted: nothing was changed") {
 			t.Errorf("%s: %v", shell, err)

@@ -88,7 +88,7 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		if len(plan.OutOfRange) > 0 {
 			warnf(c, "the new offset is outside the log of %s", admin.Abbreviate(plan.OutOfRange))
 		}
-		err = f.out.print(c, resetTable(plan.Before, plan.After))
+		err = f.out.print(c, resetTable(plan.Before, plan.After, f.out.json()))
 		if !f.dryRun && !f.out.json() {
 			printUndo(c, "To undo the reset", group, plan)
 		}
@@ -122,12 +122,16 @@ func printUndo(c *cobra.Command, purpose, group string, plan groupadmin.ResetPla
 	}
 }
 
-func resetTable(before kadm.OffsetResponses, after kadm.Offsets) table {
+func resetTable(before kadm.OffsetResponses, after kadm.Offsets, withMetadata bool) table {
 	t := table{columns: []string{"topic", "partition", "before", "after"}}
+	if withMetadata {
+		t.columns = append(t.columns, "before metadata")
+	}
 	for _, o := range after.Sorted() {
 		b, ok := before.Lookup(o.Topic, o.Partition)
 		was := knownIf(ok && b.At >= 0, b.At)
-		t.rows = append(t.rows, []any{o.Topic, o.Partition, was, knownIf(o.At >= 0, o.At)})
+		row := []any{o.Topic, o.Partition, was, knownIf(o.At >= 0, o.At), b.Metadata}
+		t.rows = append(t.rows, row[:len(t.columns)])
 	}
 	return t
 }

@@ -149,7 +149,15 @@ func TestResetTable(t *testing.T) {
 	after := kadm.Offsets{}
 	after.Add(kadm.Offset{Topic: "t", Partition: 1, At: 0})
 	after.Add(kadm.Offset{Topic: "t", Partition: 0, At: 9})
-	if got, want := resetTable(before, after).rows, [][]any{{"t", int32(0), nil, int64(9)}, {"t", int32(1), int64(5), int64(0)}}; !reflect.DeepEqual(got, want) {
+	if got, want := resetTable(before, after, false).rows, [][]any{{"t", int32(0), nil, int64(9)}, {"t", int32(1), int64(5), int64(0)}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
+	}
+}
+
+func TestAResetsJSONHasTheOldMetadata(t *testing.T) {
+	before := kadm.OffsetResponses{"t": {0: {Offset: kadm.Offset{Topic: "t", At: 5, Metadata: "old"}}}}
+	got := resetTable(before, kadm.Offsets{"t": {0: {Topic: "t"}}}, true)
+	if got.columns[4] != "before metadata" || got.rows[0][4] != "old" {
+		t.Error(got)
 	}
 }
