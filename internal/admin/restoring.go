@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,13 +19,16 @@ func RestoringTopics(ctx context.Context, cl *kgo.Client) []string {
 	return names
 }
 
-// CheckNotRestoring returns an error if one of the topics is among RestoringTopics. A request for its offsets would
+// ErrRestoring passes once the restore has finished.
+var ErrRestoring = errors.New("being restored from the backup")
+
+// CheckNotRestoring returns ErrRestoring if one of the topics is among RestoringTopics. A request for its offsets would
 // be retried until it times out, and not say why.
 func CheckNotRestoring(ctx context.Context, cl *kgo.Client, topics ...string) error {
 	for _, name := range RestoringTopics(ctx, cl) {
 		if slices.Contains(topics, name) {
-			return fmt.Errorf("topic %s is being restored from the backup, and serves no client until that has finished; "+
-				"`ottla cluster health` shows the progress", name)
+			return fmt.Errorf("topic %s is %w, and serves no client until that has finished; "+
+				"`ottla cluster health` shows the progress", name, ErrRestoring)
 		}
 	}
 	return nil

@@ -71,7 +71,8 @@ func lacksBrokers(err error) bool {
 
 func isTemporary(err error) bool {
 	return lacksBrokers(err) || admin.Unavailable(err) || kerr.IsRetriable(err) || api.CodeOf(err) >= api.StoreError ||
-		errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, context.DeadlineExceeded)
+		errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, admin.ErrRestoring)
 }
 
 // applyIfChanged skips a file that any node has applied. Otherwise a restart or a new node would bring back a
