@@ -50,7 +50,6 @@ func TestASlipInTheSettingsDoesNotCostTheBackup(t *testing.T) {
 		r.start(0, r.nodeConfig(0))
 		for _, enable := range []string{"false", "true"} {
 			expectClusterChange(t, r.all, on.Name, enable, "")
-			time.Sleep(20 * time.Second)
 			expectClusterChange(t, r.all, month.Name, "7000", "all but the last 7s")
 		}
 		for omitted, configs := range map[string][]kadm.AlterConfig{on.Name: {month}, month.Name: {on}, "": {on, month}} {

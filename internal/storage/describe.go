@@ -134,14 +134,7 @@ func msSince(t time.Time) int64 {
 	return time.Since(t).Milliseconds()
 }
 
-// BackupMayPredate reports whether the backup, on or off, has a moment before t, or its window cannot be read.
-func (s *Service) BackupMayPredate(t time.Time) bool {
-	switch b := s.o.Backup.Status(); {
-	case b == nil:
-		return false
-	case b.Window == nil:
-		return b.Failing
-	default:
-		return b.Window.Moments > 0 && b.Window.Oldest.Before(t)
-	}
+// BackupMayPredate is backup.Backup.MayPredate.
+func (s *Service) BackupMayPredate(ctx context.Context, t time.Time) bool {
+	return s.o.Backup.MayPredate(ctx, t)
 }

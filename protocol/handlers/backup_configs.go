@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -47,12 +48,14 @@ func (r *request) checkBackupChange(after config.Values, omits func(name string)
 
 // backupReach is an optional part of Options.Storage.
 type backupReach interface {
-	BackupMayPredate(time.Time) bool
+	BackupMayPredate(context.Context, time.Time) bool
 }
 
 func (r *request) hasLongBackup() bool {
+	ctx, cancel := r.contextFor(defaultTimeout)
+	defer cancel()
 	backup, ok := r.Storage.(backupReach)
-	return ok && backup.BackupMayPredate(time.Now().Add(-shortBackupMs*time.Millisecond))
+	return ok && backup.BackupMayPredate(ctx, time.Now().Add(-shortBackupMs*time.Millisecond))
 }
 
 // checkBackupLoss checks a change of one setting that costs moments.

@@ -159,6 +159,26 @@ func (b *Backup) Status() *status.Backup {
 	return &s
 }
 
+// MayPredate reports whether the backup, on or off, has a moment before t, or cannot be read. It waits briefly
+// for the store if this broker does not know the window, as after its start.
+func (b *Backup) MayPredate(ctx context.Context, t time.Time) bool {
+	if obstacle(b.o.Image()) != nil {
+		return false
+	}
+	if known := b.lastKnown().Window; known != nil {
+		return known.Moments > 0 && known.Oldest.Before(t)
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	stored, err := archive.Open(ctx, b.o.Archive.Bucket)
+	if err != nil {
+		b.o.Logger.Warn("cannot read how far the backup reaches", "error", err)
+		return true
+	}
+	window := stored.Window()
+	return window.Moments > 0 && window.Oldest.Before(t)
+}
+
 // Flush returns the time of a moment that has all that was acknowledged before the call. It waits for a copy that
 // takes several rounds, and fails with the first round that meets a fault.
 func (b *Backup) Flush(ctx context.Context) (time.Time, error) {

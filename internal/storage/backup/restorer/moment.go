@@ -80,6 +80,11 @@ func (s *service) chooseMoment(ctx context.Context, req topicrestore.Request) (*
 	switch {
 	case err != nil && !errors.Is(err, context.DeadlineExceeded):
 		return nil, err
+	case err != nil && earlier != nil:
+		advice = fmt.Sprintf("The search for its last moment timed out. It existed at %s, so use --at with that or "+
+			"a later time", formatTime(earlier.Time))
+	case err != nil:
+		advice = "The search for an earlier moment timed out. Choose a time at which the topic existed with --at"
 	case earlier != nil && req.At.IsZero() && !exists:
 		return earlier, nil
 	case earlier != nil:
@@ -92,7 +97,7 @@ func (s *service) chooseMoment(ctx context.Context, req topicrestore.Request) (*
 }
 
 // lastMomentWith returns the last moment before absent that has a topic, or nil. It goes back in doubling steps,
-// which can miss a short-lived topic, and then bisects.
+// which can miss a short-lived topic, and then bisects. With an error it returns the latest that it has found.
 func lastMomentWith(ctx context.Context, backup *archive.Archive, topic string, absent time.Time) (*moment, error) {
 	var found *moment
 	low := backup.Window().Oldest
@@ -105,7 +110,7 @@ func lastMomentWith(ctx context.Context, backup *archive.Archive, topic string, 
 		}
 		m, err := readMoment(ctx, backup, probe)
 		if err != nil {
-			return nil, err
+			return found, err
 		}
 		if m.topic(topic) != nil {
 			found, low = m, probe
