@@ -6,14 +6,14 @@ import "hash/crc32"
 // when the batches had just been checked, so a store that verifies it also finds corruption of the buffer.
 func objectCRC(blocks []Block, footer []byte) (crc uint32) {
 	for _, k := range blocks {
-		crc = concatCRC(crc, k.CRC, int64(k.Size))
+		crc = ConcatCRC(crc, k.CRC, int64(k.Size))
 	}
 	return crc32.Update(crc, castagnoli, footer)
 }
 
-// concatCRC returns the CRC32C of two runs of bytes, one after the other, from the CRC of each. That is
+// ConcatCRC returns the CRC32C of two runs of bytes, one after the other, from the CRC of each. That is
 // first * x^(8*secondSize) + second, in polynomials over GF(2).
-func concatCRC(first, second uint32, secondSize int64) uint32 {
+func ConcatCRC(first, second uint32, secondSize int64) uint32 {
 	const x8 = 1 << (31 - 8)
 	for power := uint32(x8); secondSize > 0; power, secondSize = multiplyCRC(power, power), secondSize>>1 {
 		if secondSize&1 != 0 {

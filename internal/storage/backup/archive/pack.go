@@ -126,9 +126,9 @@ func (w *PackWriter) upload(ctx context.Context, p *openPack) error {
 	index := e.Finish()
 	pack.IndexBytes = int64(len(index))
 	var body packBody
-	body.add(index)
+	body.add(index, crc32.Checksum(index, castagnoli))
 	for _, r := range p.runs {
-		body.add(p.data[r.position:][:r.size])
+		body.add(p.data[r.position:][:r.size], r.crc)
 	}
 	if err := w.startUpload(ctx, pack.name().key(), &body, p.data); err != nil {
 		return err

@@ -24,12 +24,17 @@ type packBody struct {
 	parts [][]byte
 	ends  []int64 // of each part in the object
 	size  int64
+	crc   uint32
 }
 
-func (b *packBody) add(part []byte) {
+func (b *packBody) add(part []byte, crc uint32) {
+	b.crc = object.ConcatCRC(b.crc, crc, int64(len(part)))
 	b.size += int64(len(part))
 	b.parts, b.ends = append(b.parts, part), append(b.ends, b.size)
 }
+
+// CRC32C implements bucket.Checksummed.
+func (b *packBody) CRC32C(size int64) (uint32, bool) { return b.crc, size == b.size }
 
 func (b *packBody) ReadAt(p []byte, at int64) (n int, _ error) {
 	for i, _ := slices.BinarySearch(b.ends, at); n < len(p); i++ {
