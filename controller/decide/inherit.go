@@ -4,8 +4,10 @@ package decide
 // off. So the first broker must bring what the old cluster's journal says about its topics before it can register.
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +32,7 @@ type inheritance struct {
 	Offset     protocol.Offset   // of the journal's metadata
 	Defaults   map[string]string // its retentionDefaults
 	Topics     []inheritedTopic
+	Trash      []protocol.TopicID
 	Inventory  *inventory // nil without a journal
 	Gaps       JournalGaps
 
@@ -99,6 +102,9 @@ func InheritRequestFrom(
 	}
 	in.Generation, in.Offset, in.Defaults = generation, old.Offset(), retentionDefaults(old)
 	in.Inventory, in.Gaps = inventoryOf(old), gaps
+	for _, t := range old.Trash() {
+		in.Trash = append(in.Trash, t.ID)
+	}
 	for t := range old.Topics() {
 		configs := storageConfigs(old, t.Name)
 		if !config.Tiered(configs) {
@@ -171,27 +177,43 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	return d.divisible(resp)
 }
 
-// deleteReplaced repeats the deletion of each topic whose name the old cluster has since given to a tiered one. It
-// also repeats the restores of tiered topics from the trash. The rest of the decision sees the result.
-// Metadata from beyond a gap is another cluster's, whose
+// deleteReplaced repeats the deletion of each topic whose name the old cluster has since given to a tiered one. Such a
+// topic goes to the trash if the old cluster still had it. It also repeats the restores of these and of tiered topics
+// from the trash. The rest of the decision sees the result. Metadata from beyond a gap is another cluster's, whose
 // deletions do not count.
 func (d *decision) deleteReplaced(in *inheritance) {
 	if ahead := in.Offset - d.view.SurvivorOffset(); ahead <= 0 || ahead >= image.OffsetGap/2 {
 		return
 	}
+	restored := slices.Clone(in.Topics)
 	for _, old := range in.Topics {
-		if t := d.view.Topic(old.Name); t != nil && t.ID != old.ID {
+		t := d.view.Topic(old.Name)
+		if t == nil || t.ID == old.ID {
+			continue
+		}
+		later, isLive := cmp.Or(in.Inventory, &inventory{}).Topics[t.ID.String()]
+		if isLive {
+			restored = append(restored, inheritedTopic{ID: t.ID, Name: later.Name})
+		}
+		if (isLive || slices.Contains(in.Trash, t.ID)) && d.mayTrash(t) {
+			d.trashTopic(t)
+		} else {
 			d.deleteTopic(t)
 		}
 	}
-	for _, old := range in.Topics { // the trash would purge a topic whose restore the metadata has missed
+	before := d.view
+	apply := func() {
+		if len(d.records) > 0 {
+			d.view, _ = before.Apply(d.At, before.Term(), d.records)
+		}
+	}
+	apply()
+	for _, old := range restored { // the trash would purge a topic whose restore the metadata has missed
 		t := d.view.TopicByID(old.ID)
 		if t != nil && t.Trashed != nil && t.Name != old.Name && d.view.Colliding(old.Name) == nil {
 			d.records = append(d.records, record.Of(&record.TopicRename{TopicId: t.ID[:], Name: old.Name}))
+			apply()
 		}
-	}
-	if len(d.records) > 0 {
-		d.view, _ = d.view.Apply(d.At, d.view.Term(), d.records)
 	}
 }
 

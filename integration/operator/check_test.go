@@ -199,7 +199,7 @@ func (h *history) finish() {
 	}
 	h.audit()
 	h.repair()
-	if len(h.machines) > 1 {
+	if len(h.machines) > 1 && (!h.undo || h.chance(30)) {
 		h.restart(h.victim(h.topics[0]))
 		h.repair()
 	}

@@ -28,7 +28,7 @@ type model struct {
 	journalLost bool
 	// momentsDamaged says that a range object has ever vanished. No repair brings it back for earlier moments.
 	momentsDamaged bool
-	// maySpare says that a recovery or an incomplete restore has given the cluster a reason to keep unlisted objects.
+	// maySpare says that a recovery, an incomplete restore or a lost claim is a reason to keep unlisted objects.
 	maySpare bool
 
 	trashTime, backupRetention time.Duration

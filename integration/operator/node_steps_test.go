@@ -130,6 +130,11 @@ func (h *history) recoverQuorum(t *topic) {
 		h.flush()
 		time.Sleep(pick(h, 0, 10*time.Second))
 	}
+	h.recoverFrom(survivor)
+}
+
+func (h *history) recoverFrom(survivor *machine) {
+	stale := survivor.node == nil
 	h.crash(h.machines...)
 	o := recovery.Options{
 		FS: survivor.disk, Dirs: []string{dataDir}, Logger: h.logger(survivor.id, nil), Dial: h.network.Dial,
@@ -170,6 +175,9 @@ func (h *history) recoverQuorum(t *topic) {
 		h.start(others...)
 	}
 	if h.undo {
+		if stale {
+			h.acceptInherited()
+		}
 		h.resume()
 	}
 }
@@ -180,7 +188,7 @@ func (h *history) forfeitAfterRecovery(survivor *machine, report *recovery.Repor
 		return slices.ContainsFunc(report.AtRisk, func(p recovery.Partition) bool { return p.Topic == name })
 	}
 	inStore := h.restorable()
-	for _, t := range h.keptTopics() {
+	for _, t := range h.everyTopic {
 		t.stranded = t.stranded || atRisk(t.name) || (!isLive(t.name) && !survivor.hasReplica(t))
 		for _, r := range t.records {
 			// The survivor's replica may begin at a tiered end, and then needs a list of the objects.

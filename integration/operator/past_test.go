@@ -3,6 +3,7 @@ package operator
 // This file has the model's past, to which restores and recoveries go back.
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -13,8 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/trashadmin"
 	"ottla/internal/base/marker"
 	"ottla/internal/meta/trash"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -154,6 +157,35 @@ func (h *history) rewindNames(nameThen func(*topic) string) {
 		h.rename(t, nameThen(t))
 		t.forgetProgress()
 	}
+}
+
+// acceptInherited is for a recovery from a stale node, which takes some later changes of topics from the journal. So
+// a topic may have any of its names. It may be gone only if it was purged.
+func (h *history) acceptInherited() {
+	h.awaitController()
+	names := map[protocol.TopicID]string{}
+	h.insist(func(ctx context.Context, cl *kgo.Client) error {
+		live, liveErr := kadm.NewClient(cl).ListTopics(ctx)
+		for name, t := range live {
+			names[protocol.TopicID(t.ID)] = name
+		}
+		deleted, err := trashadmin.List(ctx, cl)
+		for _, e := range deleted.Topics {
+			names[e.ID] = trash.HiddenName(e.ID)
+		}
+		return cmp.Or(liveErr, err)
+	})
+	for _, t := range h.everyTopic {
+		name := names[t.id]
+		if name != t.name && ((name == "" && t.mayBePurged) || (name != "" && t.hasHadName(name))) {
+			t.deletedAt = t.names[len(t.names)-1].since // the recovery
+			h.rename(t, name)
+		}
+	}
+}
+
+func (t *topic) hasHadName(name string) bool {
+	return slices.ContainsFunc(t.names, func(d dated[string]) bool { return d.value == name })
 }
 
 // resume checks which topics a recovered or restored cluster has, and repeats the deletions that it has missed.

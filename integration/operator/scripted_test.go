@@ -12,10 +12,11 @@ import (
 	"ottla/log/vfs"
 )
 
-// playScript begins with one node, whose first topic is tiered and flushed.
-func playScript(t *testing.T, script func(*history)) {
+// playScript begins with a cluster whose first topic is tiered and flushed.
+func playScript(t *testing.T, nodes int, script func(*history)) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHistory(plan{nodes: 1, kinds: []topicKind{tiered, plain}, undo: true}, &trace{counts: map[string]int{}})
+		p := plan{nodes: nodes, kinds: []topicKind{tiered, plain}, undo: true}
+		h := newHistory(p, &trace{counts: map[string]int{}})
 		h.properties["log.retention.check.interval.ms"] = "300000"
 		v := h.guard(func() {
 			h.setUp()
@@ -28,7 +29,7 @@ func playScript(t *testing.T, script func(*history)) {
 }
 
 func TestADamagedTopicInTheTrashBlocksNoFlushAndNoRestore(t *testing.T) {
-	playScript(t, func(h *history) {
+	playScript(t, 1, func(h *history) {
 		h.switchBackup(false)
 		h.flush()
 		h.checkRestorable() // so that no disk has the records
@@ -48,7 +49,7 @@ func TestADamagedTopicInTheTrashBlocksNoFlushAndNoRestore(t *testing.T) {
 
 func TestARestoreKeepsATrimThatTheCatalogLacks(t *testing.T) {
 	for _, source := range []restore.Source{restore.Backup, restore.Journal} {
-		playScript(t, func(h *history) {
+		playScript(t, 1, func(h *history) {
 			h.switchBackup(true)
 			h.flush()
 			h.trim(h.topics[0], 1, false)
@@ -59,6 +60,28 @@ func TestARestoreKeepsATrimThatTheCatalogLacks(t *testing.T) {
 			if start, _, err := h.bounds(h.topics[0]); start != 1 {
 				h.fail(undoIsExact, "the log from the %s starts at %d: %v", source, start, err)
 			}
+		})
+	}
+}
+
+func TestAStaleRecoveryKeepsADeletedTopicWhoseNameIsUsedAgain(t *testing.T) {
+	for _, isRestored := range []bool{false, true} {
+		playScript(t, 3, func(h *history) {
+			first, survivor := h.topics[0], h.machines[2]
+			h.stop(survivor)
+			h.awaitController()
+			h.deleteTopic(first, false)
+			h.must(h.create(&topic{name: "a", kind: tiered}))
+			if isRestored {
+				h.restoreFromTrash(nil)
+			}
+			time.Sleep(10 * time.Second) // for the journal
+			want := first.name
+			h.recoverFrom(survivor)
+			if first.name != want {
+				h.fail(undoIsExact, "the topic %s has become %q", want, first.name)
+			}
+			h.finish()
 		})
 	}
 }

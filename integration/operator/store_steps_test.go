@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"testing/synctest"
 	"time"
@@ -127,4 +128,5 @@ func (h *history) loseJournal(*topic) {
 func (h *history) loseMarkers(*topic) {
 	dirs := pick(h, []string{"id"}, []string{"generations"}, []string{"id", "generations"})
 	h.markersLost = h.lose(false, dirs...) || h.markersLost
+	h.maySpare = h.maySpare || slices.Contains(dirs, "generations")
 }

@@ -153,7 +153,7 @@ func (h *history) restoreFromTrash(*topic) {
 	if t == nil {
 		return
 	}
-	if !slices.ContainsFunc(t.names, func(d dated[string]) bool { return d.value == entry.Name }) {
+	if !t.hasHadName(entry.Name) {
 		h.fail(reportsAreTrue, "the trash lists the topic %s as %s", t.name, entry.Name)
 	}
 	name, outcome := entry.Name, "trash restore"

@@ -57,7 +57,7 @@ var undoOutcomes = []string{
 	"records compared", "configs compared", "positions compared", "no leak",
 }
 
-const coverageSeeds = 100
+const coverageSeeds = 300
 
 func (h *history) achieved(outcome string) { h.trace.count("undo: " + outcome) }
 
