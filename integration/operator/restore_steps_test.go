@@ -126,6 +126,9 @@ func (h *history) tryRestore(o restore.Options) *restored {
 		}
 	}
 	attempt()
+	if o.Force && h.maySpare && advises(err, "has claimed the store meanwhile") { // it has just been recovered
+		return nil
+	}
 	if advises(err, "--source journal") && h.undo {
 		h.trace.count("advice: --source")
 		o.Source = restore.Journal
