@@ -195,7 +195,7 @@ func (d *decision) deleteReplaced(in *inheritance) {
 		if isLive {
 			restored = append(restored, inheritedTopic{ID: t.ID, Name: later.Name})
 		}
-		if (isLive || slices.Contains(in.Trash, t.ID)) && d.mayTrash(t) {
+		if (isLive || slices.Contains(in.Trash, t.ID)) && d.fitsTrash(t) {
 			d.trashTopic(t)
 		} else {
 			d.deleteTopic(t)

@@ -20,8 +20,13 @@ import (
 // mayTrash reports whether a deleted topic goes to the trash. A mirror's copy does not: only a promotion makes its
 // log fit for producers. Nor does a topic that the backup has not filled yet.
 func (d *decision) mayTrash(t *image.Topic) bool {
-	return d.view.TrashMs(d.broker()) > 0 && !protocol.IsInternal(t.Name) && !d.view.MirroredTopic(t.ID).Mirrored() &&
-		!d.view.Restoring(t.ID) &&
+	return d.view.TrashMs(d.broker()) > 0 && d.fitsTrash(t)
+}
+
+// fitsTrash is mayTrash, whether the trash is on or off.
+func (d *decision) fitsTrash(t *image.Topic) bool {
+	return d.view.MetadataLevel() >= record.LevelOfUndo && !protocol.IsInternal(t.Name) &&
+		!d.view.MirroredTopic(t.ID).Mirrored() && !d.view.Restoring(t.ID) &&
 		d.view.Topic(trash.HiddenName(t.ID)) == nil // earlier releases did not reserve the name
 }
 

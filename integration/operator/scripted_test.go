@@ -68,8 +68,12 @@ func TestAStaleRecoveryKeepsADeletedTopicWhoseNameIsUsedAgain(t *testing.T) {
 	for _, isRestored := range []bool{false, true} {
 		playScript(t, 3, func(h *history) {
 			first, survivor := h.topics[0], h.machines[2]
+			if isRestored { // the survivor does not even know that the trash is on
+				h.setTrashTime(0)
+			}
 			h.stop(survivor)
 			h.awaitController()
+			h.setTrashTime(24 * time.Hour)
 			h.deleteTopic(first, false)
 			h.must(h.create(&topic{name: "a", kind: tiered}))
 			if isRestored {
