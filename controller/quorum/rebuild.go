@@ -3,6 +3,7 @@ package quorum
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"ottla/controller/decide"
@@ -42,12 +43,20 @@ func (q *Machine) noteOutages(d *image.Delta) {
 		case c.New == nil && c.Old == nil:
 		case c.New == nil:
 			q.rebuilding.noteDown(c.Old.ID, q.now)
+			if q.isDecommissioned(c.Old.ID) { // it will not return, but may have replicas in the trash
+				q.rebuilding.downSince[c.Old.ID] = q.now.Add(-longestRebuildWait)
+			}
 		case c.New.Fenced:
 			q.rebuilding.noteDown(c.New.ID, q.now)
 		default:
 			delete(q.rebuilding.downSince, c.New.ID)
 		}
 	}
+}
+
+func (q *Machine) isDecommissioned(id protocol.BrokerID) bool {
+	settings := config.Values{DynamicDefault: q.committed.Config(config.Broker, "")}
+	return slices.Contains(settings.List("ottla.decommissioned"), strconv.Itoa(int(id)))
 }
 
 func (r *rebuilding) noteDown(id protocol.BrokerID, now time.Time) {

@@ -264,6 +264,22 @@ func TestTrashLeavesADecommissionedNodeAndDoesNotHoldItUp(t *testing.T) {
 	})
 }
 
+func TestTrashIsRebuiltAtOnceWhenItsBrokerIsRemoved(t *testing.T) {
+	withTrash(t, 4, func(r trashRig) {
+		r.placedTopic("t", 1, 4)
+		r.put("t", "a")
+		r.remove("t")
+		r.stopAll(3)
+		r.check(clusteradmin.Decommission(r.t.Context(), r.nodes[0].client(r.t), 4,
+			func(clusteradmin.DecommissionProgress) {}))
+		r.restoreOldest("")
+		time.Sleep(time.Minute)
+		topics, err := r.nodes[0].admin(r.t).ListTopics(r.t.Context(), "t")
+		r.check(err)
+		same(r.t, "replicas in sync", len(topics["t"].Partitions[0].ISR), 2)
+	})
+}
+
 func TestTrashAfterARestoreFromTheJournalHasOnlyTopicsWithRecords(t *testing.T) {
 	withTrash(t, 1, func(r trashRig) {
 		r.createDiskless("live", 1)
