@@ -4,10 +4,8 @@ package decide
 // off. So the first broker must bring what the old cluster's journal says about its topics before it can register.
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -175,46 +173,6 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	d.records = append(d.records, d.view.CatalogLossRecords(loss)...)
 	resp.ResponseData = []byte(strings.Join(changed, ","))
 	return d.divisible(resp)
-}
-
-// deleteReplaced repeats the deletion of each topic whose name the old cluster has since given to a tiered one. Such a
-// topic goes to the trash if the old cluster still had it. It also repeats the restores of these and of tiered topics
-// from the trash. The rest of the decision sees the result. Metadata from beyond a gap is another cluster's, whose
-// deletions do not count.
-func (d *decision) deleteReplaced(in *inheritance) {
-	if ahead := in.Offset - d.view.SurvivorOffset(); ahead <= 0 || ahead >= image.OffsetGap/2 {
-		return
-	}
-	restored := slices.Clone(in.Topics)
-	for _, old := range in.Topics {
-		t := d.view.Topic(old.Name)
-		if t == nil || t.ID == old.ID {
-			continue
-		}
-		later, isLive := cmp.Or(in.Inventory, &inventory{}).Topics[t.ID.String()]
-		if isLive {
-			restored = append(restored, inheritedTopic{ID: t.ID, Name: later.Name})
-		}
-		if (isLive || slices.Contains(in.Trash, t.ID)) && d.fitsTrash(t) {
-			d.trashTopic(t)
-		} else {
-			d.deleteTopic(t)
-		}
-	}
-	before := d.view
-	apply := func() {
-		if len(d.records) > 0 {
-			d.view, _ = before.Apply(d.At, before.Term(), d.records)
-		}
-	}
-	apply()
-	for _, old := range restored { // the trash would purge a topic whose restore the metadata has missed
-		t := d.view.TopicByID(old.ID)
-		if t != nil && t.Trashed != nil && t.Name != old.Name && d.view.Colliding(old.Name) == nil {
-			d.records = append(d.records, record.Of(&record.TopicRename{TopicId: t.ID[:], Name: old.Name}))
-			apply()
-		}
-	}
 }
 
 // inheritPartitions creates the topic and the partitions that the metadata has missed, and reports whether there

@@ -71,7 +71,7 @@ func (d *decision) changeTrash(req *kmsg.EnvelopeRequest) (Outcome, error) {
 
 func (d *decision) expireTrash() {
 	const mostAtOnce = 1000
-	all, keepMs := d.view.Trash(), d.view.TrashMs(d.broker())
+	all, keepMs := d.view.PurgeableTrash(), d.view.TrashMs(d.broker())
 	for n, t := range all[:min(len(all), mostAtOnce)] {
 		if t.Trashed.Age(d.now).Milliseconds() >= keepMs {
 			d.deleteTopic(t)
@@ -98,7 +98,7 @@ func (d *decision) purgeForPartitions(excess int64) {
 			purged[protocol.TopicID(k.TopicId)] = true
 		}
 	}
-	for _, t := range d.view.Trash() {
+	for _, t := range d.view.PurgeableTrash() {
 		if excess > 0 && !purged[t.ID] {
 			d.purgeEarly(t, "new partitions would have exceeded ottla.partitions.max")
 		}

@@ -34,6 +34,30 @@ func (i *Image) TrashMs(v config.Values) int64 {
 	return v.Int(marker.TrashMs)
 }
 
+// trashHoldText identifies the notice in the stored metadata, so it must not change.
+const trashHoldText = "the cluster was recovered from one node, which may have missed restores from the trash. " +
+	"Check `ottla trash list`, and restore what you need, with its --retention. Topics that were deleted earlier " +
+	"stay until you dismiss this notice, and may then be purged at once"
+
+// TrashHoldRecords returns the recovery notice that takes the topics deleted so far out of PurgeableTrash.
+func (i *Image) TrashHoldRecords(now time.Time) []*record.Record {
+	return i.RecoveryNoticeRecords(Notice{Text: trashHoldText}, now)
+}
+
+// PurgeableTrash is the part of Trash that the cluster may purge by itself. It leaves out the topics that a lost
+// quorum may have restored.
+func (i *Image) PurgeableTrash() []*Topic {
+	for _, n := range i.RecoveryNotices() {
+		if n.Text != trashHoldText {
+			continue
+		}
+		at, err := time.Parse(time.RFC3339, n.At) // in whole seconds
+		isHeld := func(t *Topic) bool { return err != nil || t.Trashed.DeletedMs/1000 <= at.Unix() }
+		return slices.DeleteFunc(slices.Clone(i.Trash()), isHeld)
+	}
+	return i.Trash()
+}
+
 // EarlyPurgeRecord returns the record that sets LastEarlyPurge.
 func EarlyPurgeRecord(at time.Time, reason string) *record.Record {
 	return internalConfig(earlyPurgeName, fmt.Sprintf("%d %s", at.UnixNano(), reason))

@@ -87,7 +87,9 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 		changes = append(changes, old.RegistryLossRecord(1))
 	}
 	changes = append(changes, decide.UncheckedAccessRecords(old, time.Now())...)
-	changes = append(changes, renewTrash(old, time.Now())...)
+	if len(old.Trash()) > 0 {
+		changes = append(changes, old.TrashHoldRecords(time.Now())...)
+	}
 	p.report.UsesStore = old.StorageID() != ""
 	if p.report.UsesStore {
 		changes = append(changes, old.JournalUnreadRecords()...)
@@ -103,15 +105,6 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 			}
 		}
 	}
-}
-
-// renewTrash starts the time in the trash again, because the lost quorum may have restored those topics.
-func renewTrash(old *image.Image, now time.Time) (records []*record.Record) {
-	for _, t := range old.Trash() {
-		renewed := &record.Trashed{Name: t.Trashed.Name, DeletedMs: now.UnixMilli(), AclDigest: t.Trashed.ACLDigest}
-		records = append(records, record.Of(&record.TopicRename{TopicId: t.ID[:], Name: t.Name, Trashed: renewed}))
-	}
-	return records
 }
 
 // recoverPartition returns a partition as if all its brokers had been fenced: without a leader, and with

@@ -3,11 +3,15 @@ package operator
 // This file has fixed histories, for cases that few seeds meet.
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin/trashadmin"
 	"ottla/internal/storage/restore"
 	"ottla/log/vfs"
 )
@@ -88,4 +92,27 @@ func TestAStaleRecoveryKeepsADeletedTopicWhoseNameIsUsedAgain(t *testing.T) {
 			h.finish()
 		})
 	}
+}
+
+func TestAStaleRecoveryKeepsATopicThatWasRestoredUnderATakenName(t *testing.T) {
+	playScript(t, 3, func(h *history) {
+		purged, restored, survivor := h.topics[0], h.topics[1], h.machines[2]
+		taken := purged.name
+		h.stop(survivor)
+		h.awaitController()
+		h.deleteTopic(purged, true)
+		h.deleteTopic(restored, false)
+		entry := h.listTrash()[restored.id]
+		h.must(h.create(&topic{name: entry.Name, kind: tiered}))
+		h.rename(restored, taken)
+		h.succeed("ottla trash restore b --as "+taken, func(ctx context.Context, cl *kgo.Client) error {
+			_, err := trashadmin.Restore(ctx, cl, entry, taken, "")
+			return err
+		})
+		time.Sleep(10 * time.Second) // for the journal
+		h.recoverFrom(survivor)
+		if _, isKept := h.listTrash()[restored.id]; !isKept {
+			h.fail(undoIsExact, "the topic has become %q", restored.name)
+		}
+	})
 }

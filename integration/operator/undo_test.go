@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -20,6 +21,7 @@ import (
 	"ottla/internal/admin/loss"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/marker"
+	"ottla/protocol/config"
 )
 
 const (
@@ -144,6 +146,9 @@ func (h *history) checkLeaks() {
 	for len(h.topics) > 0 {
 		h.deleteTopic(h.topics[0], h.chance(30))
 	}
+	if h.maySpare {
+		h.dismissRecovery()
+	}
 	h.setTrashTime(time.Second)
 	h.setBackupRetention(2 * time.Second)
 	if h.backupOn && h.chance(50) {
@@ -206,4 +211,16 @@ func (h *history) leakedObjects(dir string) error {
 		return fmt.Errorf("the store still has %d objects, such as %v", len(left), left[:min(len(left), 3)])
 	}
 	return nil
+}
+
+// dismissRecovery follows the notice that keeps the trash from expiring after a recovery.
+func (h *history) dismissRecovery() {
+	h.succeed("ottla config unset cluster "+config.RecoveryIncomplete, func(ctx context.Context, cl *kgo.Client) error {
+		unset := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: config.RecoveryIncomplete}}
+		responses, err := kadm.NewClient(cl).AlterBrokerConfigs(ctx, unset)
+		if err != nil {
+			return err
+		}
+		return responses[0].Err
+	})
 }

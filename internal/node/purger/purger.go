@@ -82,7 +82,10 @@ func (p *purger) run(ctx context.Context) error {
 }
 
 func (p *purger) purge(ctx context.Context, img *image.Image) error {
-	h, all := p.host, img.Trash()
+	h, all := p.host, img.PurgeableTrash()
+	if len(all) == 0 {
+		return nil
+	}
 	expired := all[0].Trashed.Age(time.Now()).Milliseconds() >= img.TrashMs(h.SettingsIn(img))
 	if (expired || len(all) > trash.MaxTopics) && img.FirstUnfenced() == h.ID {
 		if err := h.Decide(ctx, trash.Change{Request: trash.Request{Action: trash.Expire}}.Envelope()); err != nil {
