@@ -32,10 +32,7 @@ func (c *Coordinator) afterRestores(
 		return
 	}
 	possible, hasTopics := r.UsesTrash()
-	unknown := possible && slices.ContainsFunc(topics, func(name string) bool {
-		_, exists := c.Topics.ID(name)
-		return !exists
-	})
+	unknown := possible && slices.ContainsFunc(topics, c.isUnknown)
 	if !unknown && !hasTopics {
 		answer(false)
 		return
@@ -57,6 +54,10 @@ func (c *Coordinator) afterRestores(
 func (c *Coordinator) fetchGroup(
 	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
 ) {
+	if !c.mayMissRestore(g) { // spares the usual request the closures below
+		c.readOffsets(version, stable, g, done)
+		return
+	}
 	refuse := func(err error) {
 		done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
 	}
@@ -75,6 +76,21 @@ func (c *Coordinator) fetchGroup(
 	}
 	hasTrashed := func(s *Shard) bool { return s.offsets.HasTrashed(g.Group) }
 	c.on(g.Group, refuse, func(shard int32) { c.afterRestores(shard, topics, hasTrashed, answer, refuse) })
+}
+
+func (c *Coordinator) mayMissRestore(g kmsg.OffsetFetchRequestGroup) bool {
+	r, ok := c.Topics.(restorer)
+	if !ok {
+		return false
+	}
+	_, hasTopics := r.UsesTrash()
+	isUnknown := func(t kmsg.OffsetFetchRequestGroupTopic) bool { return c.isUnknown(t.Topic) }
+	return hasTopics || slices.ContainsFunc(g.Topics, isUnknown)
+}
+
+func (c *Coordinator) isUnknown(topic string) bool {
+	_, exists := c.Topics.ID(topic)
+	return !exists
 }
 
 func lacksOffset(resp kmsg.OffsetFetchResponseGroup) bool {

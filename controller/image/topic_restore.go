@@ -25,7 +25,11 @@ func (i *Image) Restoring(id protocol.TopicID) bool {
 
 // RestoringTopics returns the topics that are Restoring.
 func (i *Image) RestoringTopics() (topics []*Topic) {
-	for _, name := range slices.Sorted(maps.Keys(i.Config(internalScope, restorePartitions))) {
+	running := i.Config(internalScope, restorePartitions)
+	if len(running) == 0 { // each change of the metadata asks, and sorting allocates
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(running)) {
 		id, err := protocol.ParseID(name) // fails for the configs of a group that has the resource's name
 		if t := i.TopicByID(id); err == nil && t != nil {
 			topics = append(topics, t)

@@ -29,6 +29,9 @@ func (*groupCluster) HiddenName(id protocol.TopicID) string { return trash.Hidde
 
 // lastTrashed returns the newest topic in the trash for each former name.
 func lastTrashed(img *image.Image) map[string]protocol.TopicID {
+	if len(img.Trash()) == 0 {
+		return nil
+	}
 	ids := map[string]protocol.TopicID{}
 	for _, t := range img.Trash() {
 		ids[t.Trashed.Name] = t.ID
