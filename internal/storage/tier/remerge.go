@@ -12,6 +12,7 @@ import (
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/rewrite"
+	"ottla/log/checkpoint"
 	"ottla/protocol"
 )
 
@@ -45,7 +46,7 @@ func (p *Partition) mergeAgain(ctx context.Context, r Rebuild) (Rebuilt, error) 
 }
 
 // findSources returns the readable objects of the leader's history that lie within a lost one.
-func (p *Partition) findSources(ctx context.Context, lost object.Range) (sources []object.Range, _ error) {
+func (p *Partition) findSources(ctx context.Context, lost object.Range) ([]object.Range, error) {
 	var candidates []bucket.Info
 	err := p.m.o.Bucket.List(ctx, object.PartitionPrefix(p.lead.Partition), func(info bucket.Info) error {
 		_, id, base, ok := object.ParseKey(info.Key)
@@ -57,7 +58,7 @@ func (p *Partition) findSources(ctx context.Context, lost object.Range) (sources
 	if err != nil {
 		return nil, err
 	}
-	epochs := p.lead.Leader.Log().LeaderEpochs()
+	var footers []*object.Footer
 	for _, info := range candidates {
 		f, err := object.Discover(ctx, p.m.o.Bucket, info)
 		if object.Damaged(err) {
@@ -66,12 +67,30 @@ func (p *Partition) findSources(ctx context.Context, lost object.Range) (sources
 		if err != nil {
 			return nil, err
 		}
-		epoch := epochBefore(epochs, f.Next) // unknown below the log start offset, where no record is served
-		if f.Next <= lost.Next && (epoch == f.LastEpoch || epoch == protocol.NoLeaderEpoch) {
+		footers = append(footers, &object.Footer{Range: f.Range, Epochs: f.Epochs})
+	}
+	return ofHistory(footers, lost, p.lead.Leader.Log().LeaderEpochs()), nil
+}
+
+// ofHistory returns the objects that have the records of a lost one. The backup keeps objects of other histories with
+// the same offsets, and a log that has restarted without the lost footer has no epochs to tell them apart.
+func ofHistory(footers []*object.Footer, lost object.Range, logEpochs []checkpoint.Epoch) (sources []object.Range) {
+	last := slices.IndexFunc(footers, func(f *object.Footer) bool {
+		return f.Next == lost.Next && f.LastEpoch == lost.LastEpoch
+	})
+	if last < 0 {
+		return nil
+	}
+	for _, f := range footers {
+		fits := func(epochs []checkpoint.Epoch) bool {
+			epoch := epochBefore(epochs, f.Next) // unknown below the log start offset, where no record is served
+			return epoch == f.LastEpoch || epoch == protocol.NoLeaderEpoch
+		}
+		if f.Next <= lost.Next && fits(logEpochs) && fits(footers[last].Epochs) {
 			sources = append(sources, f.Range)
 		}
 	}
-	return sources, nil
+	return sources
 }
 
 // chainOf returns contiguous objects that stand for the offsets from base up to next, or nil.
