@@ -30,6 +30,16 @@ var remedies = []struct {
 	{regexp.MustCompile("`ottla topic accept-loss (\\w+)"), func(h *history, _ admin.Finding, match []string) {
 		h.acceptLoss(match[1])
 	}},
+	{regexp.MustCompile(`start an empty node under each of the ids \[([\d ]+)`),
+		func(h *history, _ admin.Finding, match []string) {
+			for word := range strings.FieldsSeq(match[1]) {
+				id, err := strconv.Atoi(word)
+				h.must(err)
+				if !slices.ContainsFunc(h.machines, func(m *machine) bool { return m.id == int32(id) }) {
+					h.addNode(int32(id))
+				}
+			}
+		}},
 	{regexp.MustCompile(`unclean.leader.election.enable=true|--election-type unclean`),
 		func(h *history, f admin.Finding, _ []string) { h.electUnclean(f.Partitions) }},
 	{regexp.MustCompile("`ottla cluster decommission"), func(h *history, _ admin.Finding, _ []string) {

@@ -129,20 +129,24 @@ func (h *history) tryRestore(o restore.Options) *restored {
 	if o.Force && h.maySpare && advises(err, "has claimed the store meanwhile") { // it has just been recovered
 		return nil
 	}
-	if advises(err, "--source journal") && h.undo {
-		h.trace.count("advice: --source")
-		o.Source = restore.Journal
-		if advises(err, "--source backup") && h.chance(50) {
-			o.Source = restore.Backup
+	chooseSource := func() {
+		if advises(err, "--source journal") && h.undo {
+			h.trace.count("advice: --source")
+			o.Source = restore.Journal
+			if advises(err, "--source backup") && h.chance(50) {
+				o.Source = restore.Backup
+			}
+			attempt()
 		}
-		attempt()
 	}
+	chooseSource()
 	isOldMoment := !o.At.IsZero() || o.Source == restore.Backup
 	mayBeDamaged := h.storeDamaged() || (isOldMoment && h.momentsDamaged)
 	if advises(err, damageFlag) && mayBeDamaged && h.chance(75) {
 		h.trace.count("advice: --accept-damage")
 		o.AcceptDamage = true
 		attempt()
+		chooseSource() // the command looks for a running cluster last
 	}
 	h.maySpare = h.maySpare || o.AcceptDamage
 	declined := advises(err, damageFlag) && !o.AcceptDamage && mayBeDamaged

@@ -1,6 +1,7 @@
 package clusteradmin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -111,7 +112,7 @@ func (l *layout) offlinePartitions() (findings []admin.Finding) {
 			Kind: admin.KindUnavailable, Node: -1, Partitions: []string{p.String()},
 			Message: fmt.Sprintf("%s is offline: it has no leader, so it cannot be written or read. "+
 				"Bring back a replica that has all its records, on %s", p, admin.AnyOfNodes(candidates)) +
-				l.offlineSinceRecovery(p),
+				cmp.Or(l.offlineSinceRecovery(p), l.offlineSinceRemoval(p)),
 		})
 	}
 	return findings

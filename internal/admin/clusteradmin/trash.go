@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -51,4 +52,15 @@ func (r Removal) awaitTrash(ctx context.Context, cl *kgo.Client, l *layout, id i
 		l, err = nextDecommissionLayout(ctx, cl, id)
 	}
 	return err
+}
+
+// offlineSinceRemoval returns the advice for a partition whose nodes were all removed, as a decommission can do while
+// its topic is offline in the trash. For any other partition it returns "".
+func (l *layout) offlineSinceRemoval(p *partitionState) string {
+	isRegistered := func(id int32) bool { return l.broker(id) != nil }
+	if len(p.replicas) == 0 || slices.ContainsFunc(p.replicas, isRegistered) {
+		return ""
+	}
+	return fmt.Sprintf(". Its nodes were removed. If their disks are gone, start an empty node under each of the ids "+
+		"%v, and health names the next step", p.replicas)
 }
