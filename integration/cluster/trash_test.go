@@ -365,6 +365,7 @@ func TestTrashThatBlocksATransactionIsReported(t *testing.T) {
 
 func TestTrashIsNotBlamedOnceItHasItsMarker(t *testing.T) {
 	withTrash(t, 5, func(r trashRig) {
+		r.placedTopic("__transaction_state", 1, 2, 3) // the coordinator must survive the loss of brokers 4 and 5
 		cl := r.all.client(r.t, kgo.TransactionalID("x"))
 		r.placedTopic("deleted", 4)
 		r.placedTopic("live", 5)
