@@ -2,11 +2,11 @@ package decide
 
 import (
 	"slices"
-	"strconv"
 
 	"ottla/controller/image"
 	"ottla/controller/placement"
 	"ottla/controller/record"
+	"ottla/internal/meta/drain"
 	"ottla/protocol"
 )
 
@@ -19,18 +19,9 @@ type drains struct {
 func (d *decision) drains() *drains {
 	if d.drain == nil {
 		v := d.broker()
-		d.drain = &drains{nodes(v.List("ottla.drained")), nodes(v.List("ottla.decommissioned"))}
+		d.drain = &drains{drain.Drained(v), drain.Decommissioned(v)}
 	}
 	return d.drain
-}
-
-func nodes(list []string) (ids []protocol.BrokerID) {
-	for _, element := range list {
-		if id, err := strconv.ParseInt(element, 10, 32); err == nil {
-			ids = append(ids, protocol.BrokerID(id))
-		}
-	}
-	return ids
 }
 
 // drained tells whether a broker is to lead nothing.

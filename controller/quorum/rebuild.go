@@ -3,11 +3,11 @@ package quorum
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/internal/meta/drain"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -56,7 +56,7 @@ func (q *Machine) noteOutages(d *image.Delta) {
 
 func (q *Machine) isDecommissioned(id protocol.BrokerID) bool {
 	settings := config.Values{DynamicDefault: q.committed.Config(config.Broker, "")}
-	return slices.Contains(settings.List("ottla.decommissioned"), strconv.Itoa(int(id)))
+	return slices.Contains(drain.Decommissioned(settings), id)
 }
 
 func (r *rebuilding) noteDown(id protocol.BrokerID, now time.Time) {

@@ -3,10 +3,10 @@ package quorum
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/drain"
 	"ottla/protocol/config"
 )
 
@@ -27,10 +27,9 @@ func (q *Machine) newRoster(controllers []*image.Controller) *roster {
 	g := &roster{Status: q.Status(), controllers: controllers, sites: map[uint64]site{}}
 	g.quiet = q.ticks-max(q.heard.start, q.review.registeredAt) >= spreadAfterTicks
 	values := config.Values{DynamicDefault: q.committed.Config(config.Broker, "")}
-	drained, decommissioned := values.List("ottla.drained"), values.List("ottla.decommissioned")
+	drained, decommissioned := drain.Drained(values), drain.Decommissioned(values)
 	for _, c := range controllers {
-		id := strconv.Itoa(int(c.ID))
-		s := site{drained: slices.Contains(drained, id), decommissioned: slices.Contains(decommissioned, id)}
+		s := site{drained: slices.Contains(drained, c.ID), decommissioned: slices.Contains(decommissioned, c.ID)}
 		if b := q.committed.Broker(c.ID); b != nil {
 			s.stopping = b.Fenced || b.InControlledShutdown
 			if b.Rack != nil {

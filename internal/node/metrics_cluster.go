@@ -2,10 +2,10 @@ package node
 
 import (
 	"slices"
-	"strconv"
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/internal/meta/drain"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/replica"
@@ -42,9 +42,9 @@ func countUnfinished(img *image.Image) map[string]int {
 		}
 		counts[w.Kind] += w.Count
 	}
-	marked := config.Values{DynamicDefault: img.Config(config.Broker, "")}.List("ottla.decommissioned")
+	marked := drain.Decommissioned(config.Values{DynamicDefault: img.Config(config.Broker, "")})
 	for _, b := range img.Brokers() {
-		if slices.Contains(marked, strconv.Itoa(int(b.ID))) {
+		if slices.Contains(marked, b.ID) {
 			counts[protocol.WorkDecommission] = max(counts[protocol.WorkDecommission], 1)
 		}
 	}

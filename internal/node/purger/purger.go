@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +14,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/internal/feature"
+	"ottla/internal/meta/drain"
 	"ottla/internal/meta/report"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
@@ -139,14 +139,15 @@ func (p *purger) purgeEarly(ctx context.Context, ids []protocol.TopicID, reason 
 
 func (p *purger) report(to *report.Node, img *image.Image, mayDescribe feature.DescribeCheck) {
 	to.Trash.Awaited = p.awaited()
-	if name := to.Trash.Awaited; name != "" && !mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: name}) {
+	awaited := protocol.Resource{Type: protocol.ResourceTopic, Name: to.Trash.Awaited}
+	if awaited.Name != "" && !mayDescribe(awaited) {
 		to.Trash.Awaited = "(hidden)"
 	}
 	if at, reason := img.LastEarlyPurge(); reason != "" && time.Since(at) < noticeTime {
 		to.Trash.EarlyPurge = fmt.Sprintf("at %s, because %s", at.UTC().Format(time.RFC3339), reason)
 	}
-	leaving := p.host.SettingsIn(img).List("ottla.decommissioned")
-	stays := func(id protocol.BrokerID) bool { return !slices.Contains(leaving, strconv.Itoa(int(id))) }
+	leaving := drain.Decommissioned(p.host.SettingsIn(img))
+	stays := func(id protocol.BrokerID) bool { return !slices.Contains(leaving, id) }
 	marked := !stays(p.host.ID)
 	for _, t := range img.Trash() {
 		for _, state := range t.Partitions {
