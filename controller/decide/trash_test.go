@@ -58,7 +58,8 @@ func TestWhichDeletionsGoToTheTrash(t *testing.T) {
 		}
 		for _, kept := range v.Trash() {
 			for _, as := range []string{"a/b", kept.Name, protocol.RegistryTopic, protocol.MetadataTopic} {
-				if decide(trash.Change{Request: trash.Request{Action: trash.Restore, ID: kept.ID, As: as}}.Envelope()) == nil {
+				restore := trash.Request{Action: trash.Restore, ID: kept.ID, As: as}
+				if decide(trash.Change{Request: restore}.Envelope()) == nil {
 					t.Errorf("%s: restored as %s", name, as)
 				}
 			}
@@ -89,6 +90,14 @@ func TestTheTrashKeepsItsNewestTopics(t *testing.T) {
 	_, reason := v.LastEarlyPurge()
 	if err != nil || reason == "" || len(v.Trash()) != trash.MaxTopics || v.Trash()[0].Trashed.DeletedMs != 2 {
 		t.Errorf("%d topics are left, for the reason %q: %v", len(v.Trash()), reason, err)
+	}
+}
+
+func TestARecoveryHoldsTheTrashAlthoughItsClockIsBehind(t *testing.T) {
+	v, _ := trashOf(2)
+	v, _ = v.Apply(v.Offset()+1, 1, v.TrashHoldRecords(time.Unix(-60, 0)))
+	if n := len(v.PurgeableTrash()); n > 0 {
+		t.Errorf("%d topics may be purged", n)
 	}
 }
 

@@ -22,7 +22,7 @@ type Image struct {
 	live *Image // see Live; nil if the trash is empty, and in that view
 	full *Image // nil unless this is a Live view
 
-	// byName is made by the first reader who wants it: a cache, no state.
+	// byName is a cache, which its first reader fills.
 	byName atomic.Pointer[[]*Topic]
 }
 

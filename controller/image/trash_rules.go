@@ -41,6 +41,9 @@ const trashHoldText = "the cluster was recovered from one node, which may have m
 
 // TrashHoldRecords returns the recovery notice that takes the topics deleted so far out of PurgeableTrash.
 func (i *Image) TrashHoldRecords(now time.Time) []*record.Record {
+	if all := i.Trash(); len(all) > 0 { // a lost controller's clock may have been ahead of this one
+		now = time.UnixMilli(max(now.UnixMilli(), all[len(all)-1].Trashed.DeletedMs))
+	}
 	return i.RecoveryNoticeRecords(Notice{Text: trashHoldText}, now)
 }
 
