@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,8 +13,13 @@ import (
 // names. It calls done once, from any goroutine, when all that the answer rests on is committed. It fails
 // unless this broker leads the partition and has loaded it.
 func (c *Coordinator) ShareGroupsOf(shard int32, topics []string, done func(map[string][]string, error)) {
+	risk := c.restoreRisk(slices.ContainsFunc(topics, c.isUnknown))
+	if risk == (restoreRisk{}) {
+		c.readShareGroups(shard, topics, done)
+		return
+	}
 	fail := func(err error) { done(nil, err) }
-	c.afterRestores(shard, topics, func(s *Shard) bool { return s.shares.HasTrashed() }, func(stale bool) {
+	c.afterRestores(shard, risk, func(s *Shard) bool { return s.shares.HasTrashed() }, func(stale bool) {
 		if stale {
 			fail(kerr.CoordinatorNotAvailable)
 			return

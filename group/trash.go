@@ -21,31 +21,35 @@ type restorer interface {
 	CatchUp(done func(error))
 }
 
-// afterRestores brings the metadata up to date if a restore could change what a shard says about some topics. Then it
-// calls answer. stale says that this has failed although hasTrashed has found positions in the trash.
-func (c *Coordinator) afterRestores(
-	shard int32, topics []string, hasTrashed func(*Shard) bool, answer func(stale bool), failed func(error),
-) {
+// restoreRisk says how a restore that this broker has missed could change an answer. The zero value is no risk.
+type restoreRisk struct {
+	unknownTopic   bool // the request names a topic that this broker does not know
+	trashHasTopics bool
+}
+
+func (c *Coordinator) restoreRisk(unknownTopic bool) restoreRisk {
 	r, ok := c.Topics.(restorer)
 	if !ok {
-		answer(false)
-		return
+		return restoreRisk{}
 	}
 	possible, hasTopics := r.UsesTrash()
-	unknown := possible && slices.ContainsFunc(topics, c.isUnknown)
-	if !unknown && !hasTopics {
-		answer(false)
-		return
-	}
+	return restoreRisk{unknownTopic: possible && unknownTopic, trashHasTopics: hasTopics}
+}
+
+// afterRestores brings the metadata up to date if the risk applies to a shard. Then it calls answer. stale says that
+// this has failed although hasTrashed has found positions in the trash.
+func (c *Coordinator) afterRestores(
+	shard int32, risk restoreRisk, hasTrashed func(*Shard) bool, answer func(stale bool), failed func(error),
+) {
 	c.shards.Read(shard, func(s *Shard, _ protocol.Offset, _ time.Time) {
-		trashed := hasTopics && hasTrashed(s)
+		trashed := risk.trashHasTopics && hasTrashed(s)
 		switch {
-		case !trashed && !unknown:
+		case !trashed && !risk.unknownTopic:
 			answer(false)
 		case c.OutOfContact != nil && c.OutOfContact() > 0:
 			answer(trashed)
 		default:
-			r.CatchUp(func(err error) { answer(trashed && err != nil) })
+			c.Topics.(restorer).CatchUp(func(err error) { answer(trashed && err != nil) })
 		}
 	}, failed)
 }
@@ -54,7 +58,9 @@ func (c *Coordinator) afterRestores(
 func (c *Coordinator) fetchGroup(
 	version int16, stable bool, g kmsg.OffsetFetchRequestGroup, done func(kmsg.OffsetFetchResponseGroup),
 ) {
-	if !c.mayMissRestore(g) { // spares the usual request the closures below
+	isUnknown := func(t kmsg.OffsetFetchRequestGroupTopic) bool { return c.isUnknown(t.Topic) }
+	risk := c.restoreRisk(slices.ContainsFunc(g.Topics, isUnknown))
+	if risk == (restoreRisk{}) { // spares the usual request the closures below
 		c.readOffsets(version, stable, g, done)
 		return
 	}
@@ -70,22 +76,8 @@ func (c *Coordinator) fetchGroup(
 			done(resp)
 		})
 	}
-	var topics []string
-	for _, t := range g.Topics {
-		topics = append(topics, t.Topic)
-	}
 	hasTrashed := func(s *Shard) bool { return s.offsets.HasTrashed(g.Group) }
-	c.on(g.Group, refuse, func(shard int32) { c.afterRestores(shard, topics, hasTrashed, answer, refuse) })
-}
-
-func (c *Coordinator) mayMissRestore(g kmsg.OffsetFetchRequestGroup) bool {
-	r, ok := c.Topics.(restorer)
-	if !ok {
-		return false
-	}
-	_, hasTopics := r.UsesTrash()
-	isUnknown := func(t kmsg.OffsetFetchRequestGroupTopic) bool { return c.isUnknown(t.Topic) }
-	return hasTopics || slices.ContainsFunc(g.Topics, isUnknown)
+	c.on(g.Group, refuse, func(shard int32) { c.afterRestores(shard, risk, hasTrashed, answer, refuse) })
 }
 
 func (c *Coordinator) isUnknown(topic string) bool {
