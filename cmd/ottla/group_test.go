@@ -149,7 +149,8 @@ func TestResetTable(t *testing.T) {
 	after := kadm.Offsets{}
 	after.Add(kadm.Offset{Topic: "t", Partition: 1, At: 0})
 	after.Add(kadm.Offset{Topic: "t", Partition: 0, At: 9})
-	if got, want := resetTable(before, after, false).rows, [][]any{{"t", int32(0), nil, int64(9)}, {"t", int32(1), int64(5), int64(0)}}; !reflect.DeepEqual(got, want) {
+	want := [][]any{{"t", int32(0), nil, int64(9)}, {"t", int32(1), int64(5), int64(0)}}
+	if got := resetTable(before, after, false).rows; !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }

@@ -59,7 +59,8 @@ func (d *decision) beginTopicRestore(b *topicrestore.Begin) error {
 		Topic: b.Name, NumPartitions: int32(len(b.Partitions)), ReplicationFactor: b.ReplicationFactor,
 	}
 	for _, name := range sortedKeys(b.Configs) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(b.Configs[name])})
+		topic.Configs = append(topic.Configs,
+			kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(b.Configs[name])})
 	}
 	d.strict = true
 	var created kmsg.CreateTopicsResponseTopic

@@ -74,7 +74,9 @@ func (s *Store) FetchAll(committed protocol.Offset, group string, ids func(topic
 
 // unstable reports whether a transaction waits to commit an offset of a partition, as of committed or since. A record
 // that has just been appended may be committed before the client has its answer.
-func (s *Store) unstable(committed protocol.Offset, group string, tp protocol.TopicPartition, id protocol.TopicID) bool {
+func (s *Store) unstable(
+	committed protocol.Offset, group string, tp protocol.TopicPartition, id protocol.TopicID,
+) bool {
 	waits := func(at protocol.Offset) bool {
 		key := s.keyOf(at, group, tp, id)
 		return s.pending.holdsAt(at, group, key, func(c Commit) bool { return s.shows(key, c, tp) })

@@ -77,7 +77,8 @@ func found(s *Store, at protocol.Offset) meaning {
 		}
 		for _, topic := range modelTopics {
 			for p := range int32(2) {
-				if tp := (protocol.TopicPartition{Topic: topic, Partition: p}); s.unstable(at, group, tp, protocol.TopicID{}) {
+				tp := protocol.TopicPartition{Topic: topic, Partition: p}
+				if s.unstable(at, group, tp, protocol.TopicID{}) {
 					m.waits[fmt.Sprint(group, " ", tp)] = true
 				}
 			}

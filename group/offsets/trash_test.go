@@ -33,7 +33,7 @@ func (r renamedTopics) id(name string) protocol.TopicID {
 	return protocol.TopicID{}
 }
 
-// renamingHistory is a store that is never told of a rename, and a model of its group "g".
+// renamingHistory is a store that gets no notification of renames, and a model of its group "g".
 type renamingHistory struct {
 	t             *testing.T
 	store         *Store

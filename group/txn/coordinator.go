@@ -36,7 +36,8 @@ type Options struct {
 	Retired func(protocol.ProducerID) bool
 }
 
-// Coordinator answers for the transactional ids of the partitions of __transaction_state that this broker leads. Its methods are safe for concurrent use and never wait, but for Close and AwaitCommits.
+// Coordinator answers for the transactional ids of the partitions of __transaction_state that this broker leads.
+// Its methods are safe for concurrent use and never wait, but for Close and AwaitCommits.
 type Coordinator struct {
 	Options
 	runtime *runtime.Runtime[*Shard]

@@ -46,7 +46,8 @@ var Rules = []Rule{
 	{"protocol/handlers", []string{"internal/meta/accesskey", "internal/ingest", "internal/ingest/intake",
 		"internal/meta/standing",
 		"internal/ingest/produce", "internal/meta/mirror/api", "internal/meta/mirror/state",
-		"protocol", "protocol/...", "log", "log/...", "controller/image", "controller/record", "internal/meta/topicrestore"},
+		"protocol", "protocol/...", "log", "log/...", "controller/image", "controller/record",
+		"internal/meta/topicrestore"},
 		"handlers meet the controller, the replicas and the groups through interfaces that they own; only internal/node knows the concrete types"},
 	{"log", []string{"protocol", "protocol/config", "log/..."}, "a partition's log knows neither requests nor leadership"},
 	{"log/sabotage", nil, "planted bugs know nothing: one line where the right thing is done asks whether to do it"},
@@ -401,8 +402,11 @@ var ThirdParty = []Rule{
 		"protobuf for metadata records, raft's own messages, and the schema registry"},
 	{"github.com/bufbuild/protocompile", []string{"internal/registry/protobuf", "integration/clients"},
 		"the parser of .proto text"},
-	{"golang.org/x/sys/unix", []string{"log/vfs", "log/batch#turn_linux.go", "protocol/server", "internal/node#dial_linux.go", "cmd/ottla#threads_linux.go",
-		"cmd/ottla#confirm.go", "integration/..."}, "system calls behind two seams: the disk and the socket; the wiring sets socket options, threads that inflate large batches lower their priority, the binary tunes its threads and inspects its terminal, and suites for what a process is"},
+	{"golang.org/x/sys/unix", []string{"log/vfs", "log/batch#turn_linux.go", "protocol/server",
+		"internal/node#dial_linux.go", "cmd/ottla#threads_linux.go", "cmd/ottla#confirm.go", "integration/..."},
+		"system calls behind two seams: the disk and the socket; the wiring sets socket options, threads that " +
+			"inflate large batches lower their priority, the binary tunes its threads and inspects its " +
+			"terminal, and suites for what a process is"},
 	{"golang.org/x/crypto/x509roots", []string{"deploy/dist"}, "the image's public certificate authorities"},
 	{"golang.org/x/crypto", []string{"protocol/listener/certs"}, "ASN.1, for key stores and distinguished names"},
 	{"golang.org/x/term", []string{"cmd/..."}, "the password prompt"},

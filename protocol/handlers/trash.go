@@ -83,7 +83,7 @@ func (r *request) listTrash(img *image.Image) trash.Answer {
 }
 
 // nameGrantsAccess reports whether the caller's rights on a deleted topic's name count for that topic. With other
-// ACLs, or none, the name may have a new owner, or be open to everyone. A caller who may alter the cluster could
+// ACLs, or none, the name may have a new owner, or be open to everyone. A caller with Alter on the cluster could
 // grant itself any right.
 func (r *request) nameGrantsAccess(img *image.Image, t *image.Trashed) bool {
 	return r.requesterOf(r.call).permits(protocol.OpAlter, protocol.Cluster) ||
@@ -108,8 +108,8 @@ func (r *request) admitTrashChange(img *image.Image, req *trash.Request) (change
 		return "", protocol.Errorf(kerr.UnknownTopicID, "The trash has no topic with the id %s.", req.ID)
 	case !r.nameGrantsAccess(img, t.Trashed):
 		r.auditDenial(r.call, protocol.OpAlter, protocol.Cluster)
-		return "", protocol.Errorf(kerr.ClusterAuthorizationFailed, "The topic had no ACLs when it was deleted, or they "+
-			"have changed since. To %s it, you need Alter on the cluster.", req.Action)
+		return "", protocol.Errorf(kerr.ClusterAuthorizationFailed, "The topic had no ACLs when it was deleted, "+
+			"or they have changed since. To %s it, you need Alter on the cluster.", req.Action)
 	}
 	name := t.Trashed.Name
 	change = fmt.Sprintf("%s topic %s with id %s", req.Action, name, t.ID)
