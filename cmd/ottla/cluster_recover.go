@@ -12,6 +12,7 @@ import (
 
 	"ottla/controller/membership"
 	"ottla/controller/recovery"
+	"ottla/internal/admin"
 	"ottla/log/vfs"
 )
 
@@ -130,6 +131,11 @@ var partitionRisks = map[recovery.State][2]string{
 	recovery.NoReplica:   {"no replica here", "offline"},
 }
 
+const recoveryWithTrash = `- Restores from the trash. This node has %s there, which may have been in use again: %s.
+  The cluster holds the trash until you dismiss the notice in "ottla cluster health". Before that, check
+  "ottla trash list", and restore what you need. The partition counts leave out the trash.
+`
+
 const recoveryWithStore = `
 Tiered and diskless topics get back what the object store has, once they and __ottla_objects have leaders.
 Unless the store's journal is lost, that includes such topics and partitions that this node does not know.
@@ -189,6 +195,9 @@ What may be lost:
 - Of %s, this node serves %d; %d stay offline.
 `, r.MetadataTerm, r.MetadataOffset, r.Unconfirmed, count(int64(r.Partitions), "partition"), r.Served,
 		r.Partitions-r.Served)
+	if len(r.Trash) > 0 {
+		fmt.Fprintf(w, recoveryWithTrash, count(int64(len(r.Trash)), "topic"), admin.Abbreviate(r.Trash))
+	}
 	if r.UsesStore {
 		fmt.Fprint(w, recoveryWithStore)
 	} else {

@@ -19,14 +19,17 @@ func TestARecoverySaysWhatItMayUndoBeforeItIsConfirmed(t *testing.T) {
 		if err := c.Flags().Set("output", format); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := f.confirm(c, &recovery.Report{Action: recovery.ActionRecover, UsesStore: true}); err != nil {
+		report := &recovery.Report{Action: recovery.ActionRecover, UsesStore: true, Trash: []string{"orders"}}
+		if _, err := f.confirm(c, report); err != nil {
 			t.Fatal(err)
 		}
 		said := stdout.String()
 		if format == "json" {
 			said = stderr.String()
 		}
-		for _, want := range []string{"deleted topics come back", "revoked ACLs", "no longer be atomic", "old values"} {
+		for _, want := range []string{
+			"deleted topics come back", "revoked ACLs", "no longer be atomic", "old values", "in use again: orders",
+		} {
 			if !strings.Contains(said, want) {
 				t.Errorf("%s: the output lacks %q:\n%s", format, want, said)
 			}

@@ -87,6 +87,9 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 		changes = append(changes, old.RegistryLossRecord(1))
 	}
 	changes = append(changes, decide.UncheckedAccessRecords(old, time.Now())...)
+	for _, t := range old.Trash() {
+		p.report.Trash = append(p.report.Trash, t.Trashed.Name)
+	}
 	if len(old.Trash()) > 0 {
 		changes = append(changes, old.TrashHoldRecords(time.Now())...)
 	}

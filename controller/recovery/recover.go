@@ -68,12 +68,15 @@ type Report struct {
 	AtRisk     []Partition `json:"at_risk"` // all partitions that are not InSync
 	// UsesStore says that the node knows of an object store, from which the cluster completes its tiered topics.
 	UsesStore bool `json:"uses_store"`
+	// Trash has the former names of the topics in the trash, oldest first. The lost quorum may have restored them, so
+	// the cluster holds them until the recovery's notice is dismissed. The fields above omit their partitions.
+	Trash []string `json:"trash"`
 }
 
 func newReport(n *node) *Report {
 	return &Report{
 		Action: ActionNone, Node: n.id(), OldClusterID: n.clusterID(), MetadataOffset: -1,
-		LostNodes: []LostNode{}, AtRisk: []Partition{},
+		LostNodes: []LostNode{}, AtRisk: []Partition{}, Trash: []string{},
 	}
 }
 
