@@ -33,7 +33,11 @@ func trashTable(entries []trash.Entry) table {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
 	t := table{columns: []string{"name", "id", "partitions", "deleted", "expires"}}
 	for _, e := range entries {
-		t.rows = append(t.rows, []any{e.Name, e.ID.String(), e.Partitions, at(e.DeletedMs), at(e.ExpiresMs)})
+		expires := at(e.ExpiresMs)
+		if e.Held {
+			expires = "held"
+		}
+		t.rows = append(t.rows, []any{e.Name, e.ID.String(), e.Partitions, at(e.DeletedMs), expires})
 	}
 	return t
 }
@@ -51,8 +55,8 @@ func newTrashList(to *connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if listed.KeepMs == 0 {
-				fmt.Fprintln(c.ErrOrStderr(), trashadmin.OffHint)
+			if hint := trashadmin.Hint(listed); hint != "" {
+				fmt.Fprintln(c.ErrOrStderr(), hint)
 			}
 			return out.print(c, trashTable(listed.Topics))
 		}),

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"ottla/internal/meta/trash"
 )
 
 func TestDeletedTopicsOfOneNameAreRestoredAndPurged(t *testing.T) {
@@ -44,4 +46,21 @@ func TestShorteningTheTrashIsALoss(t *testing.T) {
 	b.says(t, "", "config set cluster ottla.trash.ms=0", "erases 1 topic in the trash (b)")
 	b.says(t, "", "topic delete a", "the trash is off")
 	b.failsWith(t, "trash restore a", "it is off")
+}
+
+func TestARestoreWarnsThatADeletedQueueHasLostItsPosition(t *testing.T) {
+	b := startBroker(t)
+	for queue, topic := range map[string]string{"jobs": "jobs", "workers": "orders"} {
+		b.says(t, "", "queue create "+queue+" --topic "+topic)
+		b.says(t, "", "queue delete "+queue)
+		b.says(t, "", "topic delete "+topic)
+		b.says(t, "", "trash restore "+topic, "repeat finished jobs")
+	}
+}
+
+func TestAHeldTopicIsListedWithoutAnExpiryTime(t *testing.T) {
+	rows := trashTable([]trash.Entry{{Held: true}, {}}).rows
+	if rows[0][4] != "held" || rows[1][4] != "1970-01-01T00:00:00Z" {
+		t.Error(rows)
+	}
 }

@@ -34,7 +34,7 @@ func (d *decision) restoreTopic(t *image.Topic, req trash.Request) (warnings []s
 	if err != nil {
 		return nil, err
 	}
-	warnings = slices.Concat(expiry, d.restoreTableMode(t, name), d.warnOfDeletedQueue(t))
+	warnings = slices.Concat(expiry, d.restoreTableMode(t, name))
 	if d.view.ACLDigest(name) != t.Trashed.ACLDigest {
 		warnings = append(warnings, fmt.Sprintf(
 			"Other ACLs apply to %s than to the topic when it was deleted. Check them with `ottla acl list`.", name))
@@ -80,21 +80,6 @@ func (d *decision) restoreRetention(t *image.Topic, name string, chosenMs *int64
 	}
 	return []string{fmt.Sprintf("Retention applies again: records older than retention.ms=%d are deleted, "+
 		"and the %v in the trash count.", retentionMs, age)}, nil
-}
-
-// warnOfDeletedQueue warns if a topic has held jobs, and its queue may be gone. Only the group coordinators know which
-// queues have a position in it, so this goes by configs and default names.
-func (d *decision) warnOfDeletedQueue(t *image.Topic) (warnings []string) {
-	v, name := d.broker(), t.Trashed.Name
-	deadLetters := v.String("errors.deadletterqueue.topic.name.prefix") + name
-	v.Override = d.view.Config(config.Topic, t.Name)
-	heldJobs := config.UntilFinished(v.Override) || (deadLetters != name && d.view.Topic(deadLetters) != nil)
-	queueIsGone := heldJobs && !config.IsQueue(d.view.Config(config.Group, name))
-	if !queueIsGone && !v.Bool("ottla.sqs.owned") { // an SQS queue of that name may be a new one
-		return nil
-	}
-	return []string{"If the topic's queue was deleted too, as SQS's DeleteQueue does, its position is lost. " +
-		"A new queue then delivers the finished jobs again, unless you reset it before its workers start."}
 }
 
 // restoreTableMode switches a topic's Iceberg table off, unless the table is still there under the topic's name.

@@ -16,7 +16,6 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
-	"ottla/internal/admin/groupadmin"
 	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
 	"ottla/internal/meta/trash"
@@ -379,22 +378,5 @@ func TestTrashIsNotBlamedOnceItHasItsMarker(t *testing.T) {
 		r.start(3, r.nodeConfig(3))
 		time.Sleep(10 * time.Second)
 		same(r.t, "findings", r.countFindings(0, clusteradmin.KindTrashBlocking), 0)
-	})
-}
-
-func TestTrashWarnsThatADeletedQueueHasLostItsPosition(t *testing.T) {
-	withTrash(t, 1, func(r trashRig) {
-		warns := func(topic string) bool {
-			r.remove(topic)
-			return strings.Contains(r.restoreOldest(""), "finished jobs")
-		}
-		r.createTopic("sqs", 1, "ottla.sqs.owned", "true")
-		same(r.t, "a topic of the SQS API", warns("sqs"), true)
-		r.createTopic("jobs", 1)
-		same(r.t, "a plain topic", warns("jobs"), false)
-		r.all.createQueue(r.t, groupadmin.QueueSpec{Name: "jobs"})
-		same(r.t, "with its queue", warns("jobs"), false)
-		r.check(groupadmin.DeleteQueue(r.t.Context(), r.all.client(r.t), "jobs"))
-		same(r.t, "without its queue", warns("jobs"), true)
 	})
 }

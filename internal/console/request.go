@@ -187,7 +187,8 @@ func (r *request) linkWith(pairs ...any) string {
 	return withQuery(r.http.URL.Path, r.http.URL.Query(), pairs)
 }
 
-const maxNoticeBytes = 600
+// maxNoticeBytes fits a cookie of 4 KiB although escaping can triple the size.
+const maxNoticeBytes = 1300
 
 // done ends an action: the browser goes to the page at target, which shows the message once.
 func (r *request) done(target, format string, args ...any) error {

@@ -38,10 +38,8 @@ func listTrash(r *request) error {
 			rows = append(rows, trashRow{e})
 		}
 	}
-	subtitle := trashadmin.OffHint
-	if listed.KeepMs > 0 {
-		subtitle = "Deleted topics stay here until they expire, or the cluster needs their space."
-	}
+	subtitle := cmp.Or(trashadmin.Hint(listed),
+		"Deleted topics stay here until they expire, or the cluster needs their space.")
 	return r.render(page{Template: "trash", Section: "topics", Title: "Trash", Subtitle: subtitle,
 		Crumbs: []crumb{{"Topics", topicsPath}}, Data: paged(r, rows)})
 }
@@ -60,8 +58,9 @@ func (r *request) findTrashed() (trashRow, error) {
 
 func showRestore(r *request, t trashRow) error {
 	return r.render(page{Template: "trash_restore", Section: "topics", Title: "Restore " + t.Name, Data: t,
-		Subtitle: "Deleted at " + t.Deleted() + ". Its records, configs and the positions of its groups come back.",
-		Crumbs:   []crumb{{"Topics", topicsPath}, {"Trash", trashPath}}})
+		Subtitle: "Deleted at " + t.Deleted() + ". Its records, configs and the positions of its groups come back. " +
+			trashadmin.DeletedQueueWarning,
+		Crumbs: []crumb{{"Topics", topicsPath}, {"Trash", trashPath}}})
 }
 
 func restoreTopic(r *request, t trashRow) error {

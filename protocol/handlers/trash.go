@@ -71,11 +71,12 @@ func (r *request) askTrash(body []byte, resp *kmsg.DescribeClusterResponse) kmsg
 
 func (r *request) listTrash(img *image.Image) trash.Answer {
 	answer := trash.Answer{KeepMs: img.TrashMs(r.Settings())}
-	for _, t := range img.Trash() {
+	held := len(img.Trash()) - len(img.PurgeableTrash()) // a hold covers the oldest topics
+	for n, t := range img.Trash() {
 		if was := t.Trashed; r.mayDescribe(protocol.ResourceTopic, was.Name) && r.nameGrantsAccess(img, was) {
 			answer.Topics = append(answer.Topics, trash.Entry{
 				ID: t.ID, Name: was.Name, Partitions: len(t.Partitions), DeletedMs: was.DeletedMs,
-				ExpiresMs: was.DeletedMs + min(answer.KeepMs, math.MaxInt64-was.DeletedMs),
+				ExpiresMs: was.DeletedMs + min(answer.KeepMs, math.MaxInt64-was.DeletedMs), Held: n < held,
 			})
 		}
 	}

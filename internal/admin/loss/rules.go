@@ -74,7 +74,8 @@ func topicCauses(before, after config.Values) (causes []cause) {
 // mayMatter is true for every topic or broker config that the rules read. Other changes need no request.
 func mayMatter(name string) bool {
 	parts := []string{"retention", "cleanup.policy", "compaction.lag", "remote.storage.enable", "iceberg.mode", "trash"}
-	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
+	return name == config.RecoveryIncomplete ||
+		slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
 }
 
 func hasTable(v config.Values) bool { return v.String("ottla.iceberg.mode") != "disabled" }

@@ -34,22 +34,28 @@ func (f *forecast) examineUndo(ctx context.Context, before, after config.Values)
 		f.sayf("the change deletes all that a backup holds from more than %s ago: %s",
 			admin.FormatMillis(after.Int(marker.BackupRetentionMs)), reason)
 	}
-	if !isLowered(marker.TrashMs, before, after) {
+	lowers := isLowered(marker.TrashMs, before, after)
+	endsHold := before.IsSet(config.RecoveryIncomplete) && !after.IsSet(config.RecoveryIncomplete)
+	if !lowers && !endsHold {
 		return
 	}
 	listed, err := trashadmin.List(ctx, f.client)
 	if err != nil && !errors.Is(err, trashadmin.ErrNoTrash) {
 		f.sayf("the change may erase topics in the trash: %v", err)
 	}
-	keepMs := after.Int(marker.TrashMs)
+	keepMs, reason := listed.KeepMs, "only the recovery's notice holds them beyond "+marker.TrashMs
+	if lowers {
+		keepMs, reason = after.Int(marker.TrashMs), marker.TrashMs+keepsLess
+	}
 	var names []string
 	for _, e := range listed.Topics {
-		if max(time.Now().UnixMilli()-e.DeletedMs, 0) >= keepMs {
+		isDue := max(time.Now().UnixMilli()-e.DeletedMs, 0) >= keepMs
+		if isDue && (endsHold || !e.Held) {
 			names = append(names, e.Name)
 		}
 	}
 	if len(names) > 0 {
 		f.sayf("the change erases %s in the trash (%s): %s (%s)", admin.Quantity(len(names), "topic"),
-			admin.Abbreviate(names), marker.TrashMs+keepsLess, admin.FormatMillis(keepMs))
+			admin.Abbreviate(names), reason, admin.FormatMillis(keepMs))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,8 +20,16 @@ import (
 // ErrNoTrash means that the broker does not know the trash's requests.
 var ErrNoTrash = errors.New("the broker is an older ottla or another product, which has no trash")
 
-// OffHint explains a KeepMs of 0.
-const OffHint = `The trash is off. Turn it on with "ottla config set cluster ` + marker.TrashMs + `=1d".`
+// offHint explains a KeepMs of 0.
+const offHint = `The trash is off. Turn it on with "ottla config set cluster ` + marker.TrashMs + `=1d".`
+
+// heldHint explains an entry that is Held.
+const heldHint = `Held topics may have been in use when the quorum was lost. They do not expire until you dismiss ` +
+	`the recovery's notice in "ottla cluster health".`
+
+// DeletedQueueWarning goes with every restore, because a deleted queue leaves no trace of the topics that it read.
+const DeletedQueueWarning = "A deleted queue or group does not get its position back. If you create it again, " +
+	"reset it before its consumers start, or they may repeat finished jobs."
 
 var call = admin.TaggedCall[trash.Answer]{Tag: trash.Tag, Timeout: 30 * time.Second, Ignored: ErrNoTrash}
 
@@ -28,6 +37,18 @@ var call = admin.TaggedCall[trash.Answer]{Tag: trash.Tag, Timeout: 30 * time.Sec
 func List(ctx context.Context, cl *kgo.Client) (trash.Answer, error) {
 	answer, err := call.Send(ctx, cl, trash.Request{Action: trash.List})
 	return answer, admin.Cannot("list the trash", err, "")
+}
+
+// Hint returns what a reader of the list must know about expiry. It is empty if the topics expire as usual.
+func Hint(listed trash.Answer) string {
+	var hints []string
+	if listed.KeepMs == 0 {
+		hints = append(hints, offHint)
+	}
+	if slices.ContainsFunc(listed.Topics, func(e trash.Entry) bool { return e.Held }) {
+		hints = append(hints, heldHint)
+	}
+	return strings.Join(hints, " ")
 }
 
 // Find returns at least one deleted topic of a name. If id is not empty, it returns only the topic with that id.
@@ -66,9 +87,10 @@ func Restore(ctx context.Context, cl *kgo.Client, e trash.Entry, name, retention
 	answer, err := call.Send(ctx, cl, request)
 	if err == nil {
 		awaitBrokers(ctx, cl, e.ID)
+		warnings = append([]string{DeletedQueueWarning}, answer.Warnings...)
 	}
 	err = admin.Cannot("restore topic "+e.Name, err, "")
-	return answer.Warnings, admin.Needs(err, "read,create", "topic", slices.Compact([]string{e.Name, name})...)
+	return warnings, admin.Needs(err, "read,create", "topic", slices.Compact([]string{e.Name, name})...)
 }
 
 // Purge erases a deleted topic.

@@ -55,6 +55,8 @@ type Entry struct {
 	Partitions int              `json:"partitions"`
 	DeletedMs  int64            `json:"deleted_ms"`
 	ExpiresMs  int64            `json:"expires_ms"`
+	// Held says that the topic does not expire before the notice of a quorum recovery is dismissed.
+	Held bool `json:"held,omitempty"`
 }
 
 // The prefix has no '.' or '_', so a hidden name collides with no other name.
