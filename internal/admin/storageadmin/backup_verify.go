@@ -12,7 +12,7 @@ import (
 )
 
 // VerifyBackup has one broker rehearse the restore of the last moment up to at, or of the newest if at is zero.
-// progress is told every few seconds how many bytes the broker has read.
+// It calls progress every few seconds with the bytes that the broker has read.
 func VerifyBackup(ctx context.Context, cl *kgo.Client, at time.Time, progress func(bytes int64)) (
 	*status.BackupVerification, error,
 ) {

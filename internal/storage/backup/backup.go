@@ -56,7 +56,7 @@ type Backup struct {
 
 	mu      sync.Mutex
 	session *session      // with the coordinator that has called last
-	known   status.Backup // as that coordinator has told it
+	known   status.Backup // the last status that a coordinator has sent
 }
 
 // New returns a Backup without goroutines.

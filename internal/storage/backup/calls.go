@@ -24,11 +24,11 @@ const CallTime = 10 * time.Minute
 type op string
 
 const (
-	opStatus op = "status" // tells the coordinator's status, and asks for the broker's settings
+	opStatus op = "status" // carries the coordinator's status, and asks for the broker's settings
 	opFlush  op = "flush"  // asks the coordinator for a moment
 
 	// The passes of a round, in their order.
-	opAssign    op = "assign"    // tells which partitions to copy, and from where
+	opAssign    op = "assign"    // lists which partitions to copy, and from where
 	opPrepare   op = "prepare"   // notes the log start offsets
 	opHold      op = "hold"      // holds commits back
 	opPositions op = "positions" // cuts the topics that hold the positions of groups and queues

@@ -1,6 +1,6 @@
 package backup
 
-// This file decides when rounds and expiry run, and tells all brokers the outcome.
+// This file decides when rounds and expiry run, and sends the outcome to all brokers.
 
 import (
 	"context"
@@ -213,7 +213,7 @@ func (c *coordinator) report(ctx context.Context, err error) {
 	_, _ = c.announce(ctx) // a broker that misses it reports an older moment
 }
 
-// announce tells the brokers in service the status. Of their settings it returns those that keep the most, so that
+// announce sends the status to the brokers in service. Of their settings it returns those that keep the most, so that
 // one broker without a static setting cannot delete the backup.
 func (c *coordinator) announce(ctx context.Context) (archive.Policy, error) {
 	known, brokers := c.lastKnown(), c.o.Image().Brokers()

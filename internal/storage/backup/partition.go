@@ -6,10 +6,10 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"time"
 
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/object"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/checkpoint"
@@ -115,7 +115,7 @@ func (p *partition) continuesChain() bool {
 	case stored.Tier.Listed && !sameObjects:
 		return false
 	}
-	return stored.End == p.start || epochBefore(p.epochs, stored.End) == stored.LastEpoch
+	return stored.End == p.start || object.EpochBefore(p.epochs, stored.End) == stored.LastEpoch
 }
 
 // outgrown reports whether a chain has too many records that compaction has removed, or has had them for too long.
@@ -156,7 +156,7 @@ func (p *partition) mayLackTombstones(order copyOrder) (bool, error) {
 func (p *partition) finish() (c change, changed bool) {
 	newChain := p.next.Chain != p.Stored.Chain
 	if newChain || p.next.End != p.Stored.End {
-		p.next.LastEpoch = epochBefore(p.epochs, p.next.End)
+		p.next.LastEpoch = object.EpochBefore(p.epochs, p.next.End)
 	}
 	if newChain || p.next.End == p.view.End() {
 		p.currentAt = p.cutAt
@@ -167,14 +167,4 @@ func (p *partition) finish() (c change, changed bool) {
 	}
 	p.sentEntry = p.entry
 	return c, p.next != p.Stored || c.Entry != nil
-}
-
-// epochBefore returns the leader epoch of the record before an offset, or -1.
-func epochBefore(epochs []checkpoint.Epoch, next protocol.Offset) protocol.LeaderEpoch {
-	for _, e := range slices.Backward(epochs) {
-		if e.Start < next {
-			return e.Epoch
-		}
-	}
-	return protocol.NoLeaderEpoch
 }

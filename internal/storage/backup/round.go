@@ -99,7 +99,7 @@ func (r *round) run(ctx context.Context, order copyOrder) archive.Step {
 	return step
 }
 
-// assign works out what each broker in service has to be told.
+// assign works out the assignments to send to each broker in service.
 func (r *round) assign() {
 	img := r.image.Live()
 	maps.DeleteFunc(r.leaders, func(id protocol.BrokerID, _ *leader) bool {

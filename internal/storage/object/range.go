@@ -6,6 +6,7 @@ import (
 	"ottla/log/checkpoint"
 	"ottla/log/segment"
 	"ottla/protocol"
+	"slices"
 )
 
 // ID tells the objects of one partition apart. No ID is used for two different contents.
@@ -72,4 +73,14 @@ type Block struct {
 	CRC          uint32          // CRC-32C of all its bytes, including the fields that a batch's CRC omits
 	Next         protocol.Offset // the offset after its last batch
 	MaxTimestamp int64
+}
+
+// EpochBefore returns the leader epoch of the record before an offset, or -1. It gives the LastEpoch for a Next.
+func EpochBefore(epochs []checkpoint.Epoch, next protocol.Offset) protocol.LeaderEpoch {
+	for _, e := range slices.Backward(epochs) {
+		if e.Start < next {
+			return e.Epoch
+		}
+	}
+	return protocol.NoLeaderEpoch
 }

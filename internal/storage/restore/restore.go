@@ -43,7 +43,7 @@ type Options struct {
 	// Fencing, unless it is nil, is told how long at most Run is about to wait for the old cluster to stop
 	// acknowledging records.
 	Fencing func(time.Duration)
-	// Progress, unless it is nil, is told often how many bytes of a moment are read. total is Report.DownloadBytes.
+	// Progress, unless it is nil, is called often with the bytes read of a moment. total is Report.DownloadBytes.
 	Progress func(done, total int64)
 }
 

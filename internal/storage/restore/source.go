@@ -71,7 +71,7 @@ func (p *plan) chooseSource(ctx context.Context) (err error) {
 	return nil
 }
 
-// prefersBackup decides for an operator who has named no source, and fails if each source has records that the other
+// prefersBackup chooses the source if the options name none, and fails if each source has records that the other
 // lacks. b is the newest moment, unless openErr is set. plan.metadata is the journal's, if that has any.
 func (p *plan) prefersBackup(b *backup, openErr error) (bool, error) {
 	last := p.metadata
@@ -162,7 +162,7 @@ func openBackup(ctx context.Context, o Options, view *journal.View, last *journa
 	return b, nil
 }
 
-// ageWarnings says if the moment is older than an operator expects who has asked for the time at.
+// ageWarnings warns if the moment is much older than the requested time at.
 func (b *backup) ageWarnings(at time.Time) []string {
 	warnings := []string{}
 	if gap := at.Sub(b.moment.Time); gap > b.maxLag {

@@ -44,7 +44,7 @@ func (p *plan) trashedOwner(name string, id protocol.TopicID) (owner *image.Topi
 	return owner
 }
 
-// purgeRecords purges the topics in the trash that come back empty, so that nobody takes them for restorable.
+// purgeRecords purges the topics in the trash that come back empty, so that they are not listed as restorable.
 func (p *plan) purgeRecords() (records []*record.Record) {
 	for _, t := range p.image.Trash() {
 		if !p.hasRecords(t) {

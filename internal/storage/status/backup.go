@@ -5,7 +5,7 @@ import "time"
 // FlushBackup has the backup's coordinator take a moment. Any broker passes it on.
 const FlushBackup Op = "flush-backup"
 
-// Backup is what a broker knows about the continuous backup. The coordinator tells all brokers after each round.
+// Backup is what a broker knows about the continuous backup. The coordinator sends it to all brokers after each round.
 type Backup struct {
 	Enabled     bool  `json:"enabled"`
 	RetentionMs int64 `json:"retention_ms"`

@@ -3,7 +3,7 @@ package status
 import "time"
 
 // VerifyBackup begins the rehearsal of a restore that Request.Probe names, or waits a few seconds for it. A broker
-// runs one at a time, and ends one that nobody asks about.
+// runs one at a time, and ends one that no client polls.
 const VerifyBackup Op = "verify-backup"
 
 // BackupVerification is the JSON output of `ottla backup verify`. It has only Bytes until the rehearsal has ended.

@@ -91,7 +91,7 @@ func hasHistory(l *log.Log, r Rebuild) (bool, error) {
 		return false, err
 	}
 	undecided := slices.ContainsFunc(open, func(p producer.Info) bool { return p.TxnFirst < max(r.Lost.Next, r.Cleaned) })
-	sameEpoch := epochBefore(l.LeaderEpochs(), r.Lost.Next) == r.Lost.LastEpoch
+	sameEpoch := object.EpochBefore(l.LeaderEpochs(), r.Lost.Next) == r.Lost.LastEpoch
 	hasCompacted := !r.compacted() || l.TierState().End >= r.Cleaned // a tiered end is announced only to a log that agrees
 	return l.LogEndOffset() >= r.Lost.Next && sameEpoch && hasCompacted && !undecided, nil
 }

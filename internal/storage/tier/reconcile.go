@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
 	"ottla/log"
 	"ottla/log/checkpoint"
@@ -88,7 +89,7 @@ func disagreement(l *log.Log, e *catalog.Entry) error {
 		return nil
 	}
 	epochs := l.LeaderEpochs()
-	last := epochBefore(epochs, e.End)
+	last := object.EpochBefore(epochs, e.End)
 	if last >= 0 && last != e.LastEpoch {
 		return fmt.Errorf("offset %d has leader epoch %d in the log, and %d in tiered storage",
 			e.End-1, last, e.LastEpoch)
@@ -100,16 +101,6 @@ func disagreement(l *log.Log, e *catalog.Entry) error {
 			epochs[0].Start, epochs[0].Epoch, e.End, e.LastEpoch)
 	}
 	return nil
-}
-
-// epochBefore returns the leader epoch of the record before an offset, or -1.
-func epochBefore(epochs []checkpoint.Epoch, next protocol.Offset) protocol.LeaderEpoch {
-	for _, e := range slices.Backward(epochs) {
-		if e.Start < next {
-			return e.Epoch
-		}
-	}
-	return protocol.NoLeaderEpoch
 }
 
 // agreedStart returns the lowest log start offset that the entry allows. It passes records that are
@@ -130,8 +121,8 @@ func restartedStart(l *log.Log, e *catalog.Entry, t *tail) protocol.Offset {
 		return e.Start
 	}
 	// An empty log has kept the epoch of the record before its start.
-	own := epochBefore(l.LeaderEpochs(), start+1)
-	if own >= 0 && (own == epochBefore(t.epochs, start) || own == epochBefore(t.epochs, start+1)) {
+	own := object.EpochBefore(l.LeaderEpochs(), start+1)
+	if own >= 0 && (own == object.EpochBefore(t.epochs, start) || own == object.EpochBefore(t.epochs, start+1)) {
 		return start
 	}
 	return e.Start

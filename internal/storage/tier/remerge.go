@@ -67,7 +67,7 @@ func (p *Partition) findSources(ctx context.Context, lost object.Range) ([]objec
 		if err != nil {
 			return nil, err
 		}
-		footers = append(footers, &object.Footer{Range: f.Range, Epochs: f.Epochs})
+		footers = append(footers, &object.Footer{Range: f.Range, Epochs: f.Epochs}) // the rest can be large
 	}
 	return ofHistory(footers, lost, p.lead.Leader.Log().LeaderEpochs()), nil
 }
@@ -83,7 +83,7 @@ func ofHistory(footers []*object.Footer, lost object.Range, logEpochs []checkpoi
 	}
 	for _, f := range footers {
 		fits := func(epochs []checkpoint.Epoch) bool {
-			epoch := epochBefore(epochs, f.Next) // unknown below the log start offset, where no record is served
+			epoch := object.EpochBefore(epochs, f.Next) // unknown below the log start offset, which is not served
 			return epoch == f.LastEpoch || epoch == protocol.NoLeaderEpoch
 		}
 		if f.Next <= lost.Next && fits(logEpochs) && fits(footers[last].Epochs) {

@@ -68,7 +68,7 @@ func (k *Keeper) Needed(ctx context.Context, keys []string) ([]bool, error) {
 		}
 		delete(k.asked, key)
 	}
-	// Nobody asks again about the objects of a shard that has moved.
+	// The collector does not ask again about the objects of a shard that has moved.
 	maps.DeleteFunc(k.asked, func(_ string, q question) bool { return time.Since(q.time) > 24*time.Hour })
 	return needed, nil
 }

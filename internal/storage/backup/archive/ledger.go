@@ -72,7 +72,7 @@ func emptyLedger() *ledger {
 	}
 }
 
-// clone shares the slices. Only the successor of a ledger appends to them, and nobody changes their elements.
+// clone shares the slices. Only the successor of a ledger appends to them, and their elements never change.
 func (l *ledger) clone() *ledger {
 	c := *l
 	c.positions, c.objects, c.damage = maps.Clone(l.positions), maps.Clone(l.objects), maps.Clone(l.damage)

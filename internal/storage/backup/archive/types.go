@@ -27,7 +27,7 @@ type Position struct {
 	LastEpoch  protocol.LeaderEpoch // of the record before End
 	Bytes      int64                // that the chain has copied
 	// Entry is nil unless the partition is tiered and its initial upload is complete. The offsets below Entry.End
-	// need no run. In a Step it may end beyond End; in a Moment it never does. Nobody changes it.
+	// need no run. In a Step it may end beyond End; in a Moment it never does. It is read-only.
 	Entry *catalog.Entry
 	// Broken is set by the Series if the chain cannot be read or continued. No step is a moment until the writer
 	// has begun a new chain, also if the partition is idle.

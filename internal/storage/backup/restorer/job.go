@@ -83,7 +83,7 @@ func (j *job) run(ctx context.Context) {
 	}
 }
 
-// attempt completes the partitions that this broker leads in img, and tells the controller.
+// attempt completes the partitions that this broker leads in img, and reports them to the controller.
 func (j *job) attempt(ctx context.Context, img *image.Image) error {
 	var led []*partition
 	complete := topicrestore.Complete{ID: j.id, Epochs: map[int32]protocol.LeaderEpoch{}}

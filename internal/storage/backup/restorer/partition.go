@@ -19,7 +19,7 @@ const (
 	// of order, or drop it as a duplicate.
 	restoredProducerBit protocol.ProducerID = 1 << 62
 
-	// commitTimeout is how long the followers may take before the operator is told.
+	// commitTimeout is how long the followers may take before health reports the wait.
 	commitTimeout = 30 * time.Second
 )
 
