@@ -62,6 +62,36 @@ func TestASlipInTheSettingsDoesNotCostTheBackup(t *testing.T) {
 	})
 }
 
+func TestANodeRefusesAStaticBackupRetentionInTheWrongUnit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true")
+		expectClusterChange(t, r.all, marker.BackupRetentionMs, "604800000", "") // hides the static value for now
+		closeNode(t, r.nodes[0].Node)
+		for _, value := range []string{"7", "604800", "31536000"} {
+			node := r.nodeConfig(0)
+			node.Properties[marker.BackupRetentionMs] = value
+			matches(t, value, r.refusedStart(node).Error(), marker.BackupRetentionMs)
+		}
+	})
+}
+
+func TestTheCheckOfABackupsRetentionDoesNotWaitForTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true")
+		r.flushBackup()
+		closeNode(t, r.nodes[0].Node)
+		answers := make(chan struct{})
+		defer close(answers)
+		r.faults.Set(vfs.Rule{Ops: vfs.OpRead, Path: "backup/heads", Before: func() { <-answers }})
+		r.start(0, r.nodeConfig(0))
+		began := time.Now()
+		expectClusterChange(t, r.all, marker.BackupRetentionMs, "7000", "all but the last 7s")
+		if waited := time.Since(began); waited > time.Second {
+			t.Errorf("the refusal took %v of simulated time", waited)
+		}
+	})
+}
+
 func TestHealthReportsWhatTheBackupHasLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newDisklessRig(t, 1, marker.BackupEnable, "true")
@@ -107,8 +137,8 @@ func TestTheBackupFollowsAnUncleanElection(t *testing.T) {
 
 func TestAnOverwrittenValueLeavesTheBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newDisklessRig(t, 1, marker.BackupEnable, "true", marker.BackupRetentionMs, "60000",
-			"log.cleaner.backoff.ms", "500")
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true", "log.cleaner.backoff.ms", "500")
+		shortenBackup(t, r.all, "60000")
 		r.createTopic("t", 1, "cleanup.policy", "compact", "segment.ms", "1000", "min.cleanable.dirty.ratio", "0.01")
 		for _, record := range []string{"1a", "1b", "2c"} {
 			r.write(&kgo.Record{Topic: "t", Key: []byte(record[:1]), Value: []byte(record[1:])})
@@ -167,7 +197,8 @@ func TestABrokerWithoutTheStoreStopsTheBackupUntilItIsDrained(t *testing.T) {
 
 func TestTheBackupDropsItsCopyOfTieredRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newDisklessRig(t, 1, marker.BackupEnable, "true", marker.BackupRetentionMs, "900000")
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true")
+		shortenBackup(t, r.all, "900000")
 		r.createTopic("t", 1, "remote.storage.enable", "true")
 		r.writeBatches("t", 0, 10, 100_000)
 		time.Sleep(15 * time.Second)

@@ -16,7 +16,7 @@ func TestRangeObjectsStayExactlyAsLongAsAMomentNeedsThem(t *testing.T) {
 	for _, loss := range []string{"trim", "restore", "restore without a catalog"} {
 		t.Run(loss, func(t *testing.T) {
 			withMomentRig(t, func(t *testing.T, r *momentRig) {
-				expectClusterChange(t, r.nodes[0], marker.BackupRetentionMs, "360000", "")
+				shortenBackup(t, r.nodes[0], "360000")
 				early := r.moment()
 				r.createTopic("tiered", 1, "remote.storage.enable", "true")
 				if loss == "restore" {

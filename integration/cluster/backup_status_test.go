@@ -59,6 +59,15 @@ func expectClusterChange(t *testing.T, via *node, name, value, refusal string) {
 	}
 }
 
+// shortenBackup sets a retention of less than an hour, which takes two changes.
+func shortenBackup(t *testing.T, via *node, retentionMs string) {
+	t.Helper()
+	for _, value := range []string{"3600000", retentionMs} {
+		expectClusterChange(t, via, marker.BackupRetentionMs, value, "")
+		time.Sleep(time.Second) // until all brokers have it
+	}
+}
+
 func TestTheBackupNeedsAStoreThatAllBrokersSee(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2)

@@ -99,6 +99,7 @@ func TestAMomentOfThreeNodesIsReplicatedAndRecovered(t *testing.T) {
 
 func TestTheOldClusterReclaimsItsStoreAfterTheRestoreOfAMoment(t *testing.T) {
 	withMomentRig(t, func(t *testing.T, r *momentRig) {
+		shortenBackup(t, r.nodes[0], "240000")
 		topics := r.createEachKind()
 		r.advance(0, 3, topics...)
 		at := r.moment()
@@ -124,17 +125,18 @@ func TestTheOldClusterReclaimsItsStoreAfterTheRestoreOfAMoment(t *testing.T) {
 		r.restore(restore.Options{})
 		time.Sleep(6 * time.Minute)
 		same(t, "the shared objects after the window", len(r.list(shared.KeyPrefix)), len(sparedByReclaim))
-	}, "ottla.diskless.sweep.interval.ms", "3000", marker.BackupRetentionMs, "240000")
+	}, "ottla.diskless.sweep.interval.ms", "3000")
 }
 
 func TestARestoredClusterKeepsItsBackupAndTheOldestMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &momentRig{tableRig: newTableRig(t, 1)}
-		r.restartWith(marker.BackupEnable, "true", marker.BackupRetentionMs, "60000")
+		r.restartWith(marker.BackupEnable, "true")
+		shortenBackup(t, r.nodes[0], "60000")
 		r.createTopic("t", 1)
 		r.advance(0, 3, "t")
 		at := r.moment()
-		r.restartWith(marker.BackupEnable, "true", marker.BackupRetentionMs, "180000")
+		expectClusterChange(t, r.nodes[0], marker.BackupRetentionMs, "180000", "")
 		r.advance(3, 5, "t")
 		time.Sleep(150 * time.Second)
 		r.crash()
@@ -145,6 +147,18 @@ func TestARestoredClusterKeepsItsBackupAndTheOldestMoment(t *testing.T) {
 		r.crash()
 		r.restore(restore.Options{At: at})
 		r.expectExactly(3, "t")
+	})
+}
+
+func TestARestoredClusterInheritsTheLatestStaticRetentionOfTheBackup(t *testing.T) {
+	withMomentRig(t, func(t *testing.T, r *momentRig) {
+		r.restartWith(marker.BackupRetentionMs, "86400000")
+		at := r.moment()
+		r.restartWith(marker.BackupRetentionMs, "2592000000")
+		r.moment()
+		r.crash()
+		inherited := r.restore(restore.Options{At: at}).InheritedConfigs
+		same(t, "the retention", inherited[marker.BackupRetentionMs], "2592000000")
 	})
 }
 
@@ -190,6 +204,7 @@ func TestAForcedRestoreAsksBeforeItLosesDisklessRecords(t *testing.T) {
 
 func TestALostRangeObjectNamesAnIntactMoment(t *testing.T) {
 	withMomentRig(t, func(t *testing.T, r *momentRig) {
+		shortenBackup(t, r.nodes[0], "600000")
 		r.createTopic("t", 1, "remote.storage.enable", "true")
 		r.advance(0, 3, "t")
 		r.flushStore()
@@ -215,7 +230,7 @@ func TestALostRangeObjectNamesAnIntactMoment(t *testing.T) {
 		}
 		r.removeAllBut(object.KeyPrefix, old)
 		r.refuse(restore.Options{}, "range objects are missing", advice)
-	}, marker.BackupRetentionMs, "600000")
+	})
 }
 
 func TestAMomentLeavesOutAnUnfinishedTopicRestore(t *testing.T) {

@@ -19,7 +19,6 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
-	"ottla/internal/base/marker"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/storage/status"
 	"ottla/log/vfs"
@@ -131,8 +130,9 @@ func TestTopicRestoreAbortsOpenTransactionsAndSuitsLiveProducers(t *testing.T) {
 
 func TestTopicRestoreOutlastsFaultsAndServesNoPartialTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := prepareTopicRestoreRig(t, 3, marker.BackupRetentionMs, "60000")
+		r := prepareTopicRestoreRig(t, 3)
 		r.startVoters()
+		shortenBackup(t, r.all, "60000")
 		r.createTopic("t", 1)
 		producer := r.all.client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
 		for range 10 { // more than a leader appends at once

@@ -135,6 +135,4 @@ func msSince(t time.Time) int64 {
 }
 
 // BackupMayPredate is backup.Backup.MayPredate.
-func (s *Service) BackupMayPredate(ctx context.Context, t time.Time) bool {
-	return s.o.Backup.MayPredate(ctx, t)
-}
+func (s *Service) BackupMayPredate(t time.Time) bool { return s.o.Backup.MayPredate(t) }

@@ -64,6 +64,9 @@ type Parts struct {
 // Prepare refuses settings of the store that cannot work. It does no I/O. dial is nil for the system's network.
 func Prepare(h *feature.Host, dial func(context.Context, string, string) (net.Conn, error)) (s *Parts, err error) {
 	s = &Parts{Host: h}
+	if err := backup.CheckStatic(s.Static()); err != nil {
+		return nil, err
+	}
 	c := BucketConfig(s.Static())
 	if c.URL == "" {
 		if c.URL, err = DefaultURL(s.Dirs[0]); err != nil {

@@ -1,7 +1,6 @@
 package handlers
 
 import (
-	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,7 +37,7 @@ func (r *request) checkBackupChange(after config.Values, omits func(name string)
 	if err := r.checkBackupLoss(marker.BackupRetentionMs, omits); err != nil {
 		return err
 	}
-	if fromMs > shortBackupMs && toMs < shortBackupMs && r.hasLongBackup() {
+	if fromMs > shortBackupMs && toMs < shortBackupMs && r.mayHaveLongBackup() {
 		return protocol.Errorf(kerr.InvalidConfig, "%s is in milliseconds, so %d would delete all but the last %v of "+
 			"the backup. If you mean that, set it to %d first.",
 			marker.BackupRetentionMs, toMs, after.Millis(marker.BackupRetentionMs), shortBackupMs)
@@ -48,14 +47,12 @@ func (r *request) checkBackupChange(after config.Values, omits func(name string)
 
 // backupReach is an optional part of Options.Storage.
 type backupReach interface {
-	BackupMayPredate(context.Context, time.Time) bool
+	BackupMayPredate(time.Time) bool
 }
 
-func (r *request) hasLongBackup() bool {
-	ctx, cancel := r.contextFor(defaultTimeout)
-	defer cancel()
+func (r *request) mayHaveLongBackup() bool {
 	backup, ok := r.Storage.(backupReach)
-	return ok && backup.BackupMayPredate(ctx, time.Now().Add(-shortBackupMs*time.Millisecond))
+	return ok && backup.BackupMayPredate(time.Now().Add(-shortBackupMs*time.Millisecond))
 }
 
 // checkBackupLoss checks a change of one setting that costs moments.

@@ -26,6 +26,9 @@ import (
 // stopTime bounds how long a stopping broker waits for a last moment.
 const stopTime = 3 * time.Second
 
+// minStaticRetention exceeds any retention of less than 1,000 days that was given in seconds.
+const minStaticRetention = 24 * time.Hour
+
 // Options are the arguments of New. All are required.
 type Options struct {
 	Broker         protocol.BrokerID
@@ -71,6 +74,18 @@ func (b *Backup) Follow() { async.Signal(b.changed) }
 func Enabled(v config.Values) bool {
 	v.DynamicBroker = nil
 	return v.Bool(marker.BackupEnable)
+}
+
+// CheckStatic refuses a static retention that is most likely in the wrong unit. Unlike a dynamic one, it would expire
+// the moments without a warning: at the next start, or when the dynamic value is deleted.
+func CheckStatic(static config.Values) error {
+	retention := static.Millis(marker.BackupRetentionMs)
+	if retention >= minStaticRetention {
+		return nil
+	}
+	return fmt.Errorf("%[1]s is in milliseconds, so %[2]d would delete all but the last %[3]v of a backup. A static "+
+		"value must be at least %[4]d (a day). For less, remove it and run `ottla config set cluster %[1]s=TIME`",
+		marker.BackupRetentionMs, retention.Milliseconds(), retention, minStaticRetention.Milliseconds())
 }
 
 // policy returns this broker's settings.
@@ -159,24 +174,14 @@ func (b *Backup) Status() *status.Backup {
 	return &s
 }
 
-// MayPredate reports whether the backup, on or off, has a moment before t, or cannot be read. It waits briefly
-// for the store if this broker does not know the window, as after its start.
-func (b *Backup) MayPredate(ctx context.Context, t time.Time) bool {
+// MayPredate reports whether the backup, on or off, may have a moment before t. It does no I/O, and returns true
+// while this broker does not know the window, as after its start.
+func (b *Backup) MayPredate(t time.Time) bool {
 	if obstacle(b.o.Image()) != nil {
 		return false
 	}
-	if known := b.lastKnown().Window; known != nil {
-		return known.Moments > 0 && known.Oldest.Before(t)
-	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	stored, err := archive.Open(ctx, b.o.Archive.Bucket)
-	if err != nil {
-		b.o.Logger.Warn("cannot read how far the backup reaches", "error", err)
-		return true
-	}
-	window := stored.Window()
-	return window.Moments > 0 && window.Oldest.Before(t)
+	window := b.lastKnown().Window
+	return window == nil || (window.Moments > 0 && window.Oldest.Before(t))
 }
 
 // Flush returns the time of a moment that has all that was acknowledged before the call. It waits for a copy that
