@@ -113,7 +113,22 @@ func TestHealthReportsWhatTheBackupHasLost(t *testing.T) {
 		lose("backup/heads/", 0)
 		r.awaitHealth(0, "backup/heads/ has no checkpoint; put it back, or delete backup/")
 		lose("backup/", 0)
+		r.awaitHealth(0, "the whole backup was deleted from the store")
 		r.expectBackedUp("ab")
+	})
+}
+
+func TestHealthReportsABackupThatIsDeletedWhileTheClusterRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true")
+		r.createTopic("t", 1)
+		r.writeValues("t", 0, "a")
+		time.Sleep(25 * time.Second)
+		keys, _ := r.storedUnder("backup/")
+		r.check(r.store().Bucket.Delete(t.Context(), keys))
+		time.Sleep(4 * time.Minute)
+		r.awaitHealth(0, "the whole backup was deleted from the store")
+		r.expectBackedUp("a")
 	})
 }
 

@@ -214,6 +214,34 @@ func TestABackupWithoutHeadsIsRefusedUntilItsStepsAreDeleted(t *testing.T) {
 	})
 }
 
+func TestADeletedBackupIsReportedForOneRetention(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		resumeAndExpect := func(when string, findings int) {
+			w.must(w.resume())
+			w.run(time.Second)
+			if found := w.open().Window().Damage; len(found) != findings {
+				w.Fatalf("%s: %q", when, found)
+			}
+		}
+		resumeAndExpect("at first", 0)
+		w.generation++
+		resumeAndExpect("after a restore", 0)
+
+		w.must(w.store.Delete(w.Context(), w.store.Keys(KeyPrefix)))
+		resumeAndExpect("after the deletion", 1)
+		w.run(testRetention / 2)
+		resumeAndExpect("within the retention", 1)
+		w.run(testRetention / 2)
+		resumeAndExpect("after the retention", 0)
+
+		w.policy.Enabled = false
+		time.Sleep(testRetention)
+		w.must(w.maintain(w.series))
+		w.policy.Enabled = true
+		resumeAndExpect("after the backup has expired", 0)
+	})
+}
+
 func TestARunningCoordinatorWritesLostHeadsAgain(t *testing.T) {
 	inWorld(t, 0, func(w *world) {
 		w.run(time.Minute, w.create(false))

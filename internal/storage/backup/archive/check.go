@@ -142,8 +142,9 @@ func (p *pass) heal(l *ledger) {
 	}
 	for key, finding := range p.damage {
 		n, _ := parseName(key)
-		isLostStep := n.directory == stepsPrefix && n.step >= p.baseID // see catchUp
-		if listed[key] == 0 && !isLostStep {
+		isLostStep := n.directory == stepsPrefix && n.step >= p.baseID     // see catchUp
+		isLostBackup := key == KeyPrefix && p.clock() < p.policy.Retention // see begin
+		if listed[key] == 0 && !isLostStep && !isLostBackup {
 			continue
 		}
 		l.damage[key] = finding

@@ -241,6 +241,10 @@ func (s *Series) erase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	err = bucket.Each(ctx, s.o.Bucket, markerPrefix, func(info bucket.Info) { keys = append(keys, info.Key) })
+	if err != nil {
+		return err
+	}
 	l := emptyLedger()
 	l.head = s.ledger.Load().head
 	l.last = s.ledger.Load().last + 1 // a round that is under way loses its packs, so its step must fail

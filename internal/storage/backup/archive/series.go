@@ -57,9 +57,8 @@ func Resume(ctx context.Context, o Options) (*Series, error) {
 			l.objects[p] = refs.with(refs.changesTo(Position{}, l.last+1))
 		}
 	}
-	l.head = head{session: s.session}
 	s.origin = time.Now().Add(-l.clock)
-	if err := s.checkpoint(ctx, l); err != nil {
+	if err := s.begin(ctx, l); err != nil {
 		return nil, err
 	}
 	return s, nil
