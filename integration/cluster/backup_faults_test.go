@@ -165,6 +165,30 @@ func TestAnOverwrittenValueLeavesTheBackup(t *testing.T) {
 	})
 }
 
+func TestACompactedPartitionIsCopiedAgainAtFourTimesItsSize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1, marker.BackupEnable, "true", "log.cleaner.backoff.ms", "500",
+			"ottla.storage.journal.interval.ms", "60000")
+		r.createTopic("t", 1, "cleanup.policy", "compact", "segment.ms", "1000", "min.cleanable.dirty.ratio", "0.01")
+		producer := r.all.client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+		// overwrite leaves one value in the log, and returns how many the backup has.
+		const valueBytes = 900 << 10
+		overwrite := func(times int) int64 {
+			for range times {
+				record := &kgo.Record{Topic: "t", Key: []byte("large"), Value: make([]byte, valueBytes)}
+				r.check(producer.ProduceSync(t.Context(), record).FirstErr())
+			}
+			r.flushBackup()
+			time.Sleep(2 * time.Second)
+			r.write(&kgo.Record{Topic: "t", Key: []byte("rolls the segment"), Value: []byte("v")})
+			time.Sleep(10 * time.Second)
+			return r.readMoment(r.flushBackup(), "t").Bytes / valueBytes
+		}
+		same(t, "the values up to 4 times the log and 16 MiB", overwrite(22), int64(22))
+		same(t, "the values beyond that", overwrite(1), int64(1))
+	})
+}
+
 func TestTheBackupDoesNotCopyACorruptBatch(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
