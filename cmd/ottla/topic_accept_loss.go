@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
 	"ottla/protocol"
 )
 
@@ -54,8 +56,10 @@ Without --yes the command lists what each partition would keep and lose, and cha
 			for _, l := range lost {
 				partitions = append(partitions, l.Partition)
 			}
+			advice := backupAdvice(c.Context(), cl, topic) // moments after the election lack the records
 			if !yes {
 				printLosses(c.OutOrStdout(), lost, clusteradmin.Loss.Forecast)
+				fmt.Fprint(c.OutOrStdout(), advice)
 				return fmt.Errorf("nothing was changed: add --yes to accept this loss in partitions %v of topic %s "+
 					"for good", partitions, topic)
 			}
@@ -63,6 +67,7 @@ Without --yes the command lists what each partition would keep and lose, and cha
 			lost = slices.DeleteFunc(lost, func(l clusteradmin.Loss) bool { return !slices.Contains(elected, l.Partition) })
 			clusteradmin.AwaitOnline(c.Context(), cl, lost)
 			printLosses(c.OutOrStdout(), lost, clusteradmin.Loss.Result)
+			fmt.Fprint(c.OutOrStdout(), advice)
 			return err
 		},
 	}
@@ -78,4 +83,24 @@ func printLosses(w io.Writer, lost []clusteradmin.Loss, describe func(clusteradm
 	if len(lost) > 0 && lost[0].Topic != protocol.CatalogTopic {
 		fmt.Fprintf(w, "Warning: %s.\n", splitTransactions)
 	}
+}
+
+// backupAdvice returns the lines that lead to an offline topic's records in the backup, or "" without a backup.
+// The backup takes no moment while a partition is offline, so its newest one precedes the loss.
+func backupAdvice(ctx context.Context, cl *kgo.Client, topic string) string {
+	if protocol.IsInternal(topic) {
+		return ""
+	}
+	s, err := storageadmin.DescribeBackup(ctx, cl)
+	at := "TIME_BEFORE_THE_LOSS"
+	switch {
+	case err != nil:
+		return fmt.Sprintf("If the cluster has a backup, `ottla topic restore` may still have the records (%v).\n", err)
+	case s.Window != nil && s.Window.Moments > 0:
+		at = admin.FormatMoment(s.Window.Newest)
+	case s.Window != nil || !s.Enabled:
+		return ""
+	}
+	return fmt.Sprintf("The backup may still have the lost records:\n"+
+		"  ottla topic restore %[1]s --as %[1]s-restored --at %[2]s\n", topic, at)
 }

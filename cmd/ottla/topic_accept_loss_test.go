@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
@@ -23,4 +25,25 @@ func TestAcceptLossWarnsOfSplitTransactionsOnlyAfterALoss(t *testing.T) {
 			t.Errorf("%s: %q", name, out.String())
 		}
 	}
+}
+
+func TestAcceptLossNamesTheCommandThatRestoresFromTheBackup(t *testing.T) {
+	b := startBroker(t)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	b.says(t, "", "topic create orders")
+	if advice := backupAdvice(t.Context(), cl, "orders"); advice != "" {
+		t.Errorf("without a backup: %q", advice)
+	}
+	b.says(t, "", "config set cluster ottla.backup.enable=true")
+	b.says(t, "", "storage flush")
+	advice := backupAdvice(t.Context(), cl, "orders")
+	_, command, _ := strings.Cut(advice, "ottla ")
+	if !strings.HasPrefix(command, "topic restore orders --as orders-restored --at ") {
+		t.Fatalf("with a backup: %q", advice)
+	}
+	b.says(t, "", strings.TrimSpace(command))
 }
