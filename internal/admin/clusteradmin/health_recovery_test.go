@@ -18,3 +18,22 @@ func TestAPartitionWithOnlyLostReplicasNeedNotBeDeleted(t *testing.T) {
 		}
 	}
 }
+
+func TestAPartitionThatWaitsOnlyForRemovedNodesGetsAdvice(t *testing.T) {
+	const live, down, removed = 1, 2, 3
+	l := &layout{brokers: []brokerState{{id: live, live: true}, {id: down}}}
+	for _, test := range []struct {
+		replicas []int32
+		want     bool
+	}{
+		{[]int32{removed}, true},
+		{[]int32{live, removed}, true},
+		{[]int32{down, removed}, false},
+		{[]int32{live}, false},
+	} {
+		got := l.offlineSinceRemoval(&partitionState{replicas: test.replicas})
+		if (got != "") != test.want || (test.want && !strings.Contains(got, "ids [3]")) {
+			t.Errorf("the advice for %v is %q", test.replicas, got)
+		}
+	}
+}

@@ -54,13 +54,14 @@ func (r Removal) awaitTrash(ctx context.Context, cl *kgo.Client, l *layout, id i
 	return err
 }
 
-// offlineSinceRemoval returns the advice for a partition whose nodes were all removed, as a decommission can do while
-// its topic is offline in the trash. For any other partition it returns "".
+// offlineSinceRemoval returns the advice for a partition that waits only for removed nodes, which a decommission can
+// leave while the topic is offline in the trash. For any other partition it returns "".
 func (l *layout) offlineSinceRemoval(p *partitionState) string {
+	absent := slices.DeleteFunc(slices.Clone(p.replicas), l.isLive)
 	isRegistered := func(id int32) bool { return l.broker(id) != nil }
-	if len(p.replicas) == 0 || slices.ContainsFunc(p.replicas, isRegistered) {
+	if len(absent) == 0 || slices.ContainsFunc(absent, isRegistered) {
 		return ""
 	}
-	return fmt.Sprintf(". Its nodes were removed. If their disks are gone, start an empty node under each of the ids "+
-		"%v, and health names the next step", p.replicas)
+	return fmt.Sprintf(". It waits for nodes that were removed. If their disks are gone, start an empty node under "+
+		"each of the ids %v, and health names the next step", absent)
 }
