@@ -3,10 +3,11 @@
 package object
 
 import (
+	"slices"
+
 	"ottla/log/checkpoint"
 	"ottla/log/segment"
 	"ottla/protocol"
-	"slices"
 )
 
 // ID tells the objects of one partition apart. No ID is used for two different contents.

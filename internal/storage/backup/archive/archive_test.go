@@ -214,6 +214,21 @@ func TestABackupWithoutHeadsIsRefusedUntilItsStepsAreDeleted(t *testing.T) {
 	})
 }
 
+func TestACoordinatorKeepsItsLateStepsBesideOlderOnes(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		w.run(2*time.Minute, w.create(false))
+		w.must(w.series.Confirm(w.Context()))
+		w.must(w.store.Delete(w.Context(), w.store.Keys(headsPrefix)))
+		w.lose(w.series.ledger.Load().steps[0].name().key())
+		w.must(w.round(w.series, true))
+		before := w.store.Keys("")
+		if err := w.series.Confirm(w.Context()); !errors.Is(err, ErrSuperseded) {
+			w.Fatal(err)
+		}
+		w.wantKeys("", len(before))
+	})
+}
+
 func TestADeletedBackupIsReportedForOneRetention(t *testing.T) {
 	inWorld(t, 0, func(w *world) {
 		resumeAndExpect := func(when string, findings int) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -34,12 +35,13 @@ type Series struct {
 
 	// turn is held while the ledger changes, and guards the fields below. It is a channel, because its holder waits
 	// for the store.
-	turn      chan struct{}
-	stepsLeft int  // until the next checkpoint; 0 after a PUT whose outcome is unknown
-	continues bool // the next step may build on the earlier ones, and need not be full
-	image     imageInfo
-	images    *journal.ImageWriter
-	confirmed time.Time
+	turn          chan struct{}
+	stepsLeft     int  // until the next checkpoint; 0 after a PUT whose outcome is unknown
+	continues     bool // the next step may build on the earlier ones, and need not be full
+	image         imageInfo
+	images        *journal.ImageWriter
+	confirmed     time.Time
+	confirmedStep StepID // the newest step when the store last had the session's heads
 
 	upkeep upkeep // owned by Maintain
 }
@@ -159,7 +161,7 @@ func (s *Series) confirm(ctx context.Context) error {
 	case heads[0].head != s.ledger.Load().head:
 		s.stepsLeft = 0
 	}
-	s.confirmed = time.Now()
+	s.confirmed, s.confirmedStep = time.Now(), s.ledger.Load().last
 	return nil
 }
 
@@ -172,13 +174,33 @@ func (s *Series) claimAgain(ctx context.Context) error {
 	}
 	err := readSteps(ctx, s.o.Bucket, steps[:1], func(*storedStep) {})
 	if isDamage(err) {
-		return ErrSuperseded
+		return cmp.Or(s.deleteLateSteps(ctx), ErrSuperseded)
 	}
 	if err == nil {
 		s.endChains()
 		err = s.putClaim(ctx)
 	}
 	return cmp.Or(err, fmt.Errorf("the store has lost %s, which is being written again", headsPrefix))
+}
+
+// deleteLateSteps removes the steps that this session has written since the backup was deleted, because steps without
+// a checkpoint keep a new backup from beginning. It deletes nothing if the store has any other step.
+// The caller holds turn.
+func (s *Series) deleteLateSteps(ctx context.Context) error {
+	var late []string
+	for _, step := range s.ledger.Load().steps {
+		if step.id > s.confirmedStep {
+			late = append(late, step.name().key())
+		}
+	}
+	hasOthers := false
+	err := bucket.Each(ctx, s.o.Bucket, stepsPrefix, func(info bucket.Info) {
+		hasOthers = hasOthers || !slices.Contains(late, info.Key)
+	})
+	if err != nil || hasOthers {
+		return err
+	}
+	return s.delete(ctx, late)
 }
 
 // endChains makes later moments independent of all stored objects, because whatever has deleted the heads may be
