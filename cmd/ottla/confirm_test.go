@@ -15,7 +15,7 @@ import (
 func (b broker) produceAged(t *testing.T, topic string) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.AllowAutoTopicCreation(),
-		kgo.MetadataMinAge(10*time.Millisecond))
+		kgo.MetadataMinAge(10*time.Millisecond), kgo.UnknownTopicRetries(1000))
 	if err != nil {
 		t.Fatal(err)
 	}
