@@ -78,11 +78,16 @@ type copyStage struct {
 func (s copyStage) run(ctx context.Context, r *disklessRig) error {
 	session, err := kgo.NewGroupTransactSession(append(slices.Clone(r.all.opts),
 		kgo.TransactionalID(s.input), kgo.ConsumerGroup(s.input), kgo.ConsumeTopics(s.input),
+		kgo.InstanceID(s.input), // replaces an earlier run that could not leave the group
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
+	// This aborts what an earlier run has left open, whose pending offsets would block the group until they time out.
+	if _, _, err := session.Client().ProducerID(ctx); err != nil {
+		return err
+	}
 	for n := 1; ctx.Err() == nil; n++ {
 		records := session.PollRecords(ctx, 20).Records()
 		if len(records) == 0 {
