@@ -15,7 +15,7 @@ import (
 )
 
 // Rename gives each topic's partition directories the name in names, durably. It closes the logs that are open under
-// another name, without calling their observers. Nobody may open a log of these topics until it has succeeded: after an
+// another name, without calling their observers. No log of these topics may be opened until it has succeeded: after an
 // error or a crash a directory has either name, and the next call goes on from there.
 func (s *Store) Rename(names map[protocol.TopicID]string) error {
 	defer s.mustOpen()()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/base/marker"
@@ -71,6 +72,26 @@ func TestANodeRefusesAStaticBackupRetentionInTheWrongUnit(t *testing.T) {
 			node := r.nodeConfig(0)
 			node.Properties[marker.BackupRetentionMs] = value
 			matches(t, value, r.refusedStart(node).Error(), marker.BackupRetentionMs)
+		}
+	})
+}
+
+func TestEveryBrokerAcceptsAShortRetentionBeforeTheFirstBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3)
+		r.createTopic("tiered", 1, "remote.storage.enable", "true") // claims the store
+		time.Sleep(5 * time.Second)
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.ValidateOnly = true
+		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: marker.BackupRetentionMs, Value: new("60000")},
+			},
+		}}
+		for _, n := range r.nodes {
+			resp := n.ask(t, req, 1).(*kmsg.IncrementalAlterConfigsResponse)
+			same(t, "the error code", resp.Resources[0].ErrorCode, int16(0))
 		}
 	})
 }

@@ -10,5 +10,6 @@ var undoRows = []row{
 	{marker.BackupEnable, Boolean, "false", ClusterWide, applied, nil,
 		"Continuously copies every topic and the cluster's state to the object store."},
 	{marker.BackupRetentionMs, Long, "604800000", ClusterWide, applied, atLeast(1000),
-		"How far back the backup reaches, also for deleted topics and records. Milliseconds."},
+		"How far back the backup reaches, also for deleted topics and records. Milliseconds. " +
+			"A static value must be at least a day."},
 }

@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"ottla/controller/record"
 	"ottla/group/txn"
 	"ottla/internal/base/async"
+	"ottla/internal/base/retry"
 	"ottla/internal/base/marker"
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/catalog"
@@ -112,11 +114,13 @@ func obstacle(img *image.Image) error {
 }
 
 // role is what the metadata asks of this broker.
-type role struct{ coordinates, enabled bool }
+type role struct{ hasStore, coordinates, enabled bool }
 
 func (b *Backup) role() role {
 	img := b.o.Image()
-	return role{coordinates: img.FirstWithStore() == b.o.Broker && obstacle(img) == nil, enabled: b.policy().Enabled}
+	r := role{hasStore: obstacle(img) == nil, enabled: b.policy().Enabled}
+	r.coordinates = r.hasStore && img.FirstWithStore() == b.o.Broker
+	return r
 }
 
 // Run coordinates the backup whenever that is this broker's job, until ctx ends. It reports failures through Status
@@ -129,8 +133,13 @@ func (b *Backup) Run(ctx context.Context) error {
 		}
 		term, end := context.WithCancel(ctx)
 		var running sync.WaitGroup
-		if current.coordinates {
-			running.Go(func() { (&coordinator{Backup: b}).run(term) })
+		if current.hasStore {
+			running.Go(func() {
+				inUse := current.enabled || b.exists(term)
+				if inUse && current.coordinates {
+					(&coordinator{Backup: b}).run(term)
+				}
+			})
 		}
 		for ctx.Err() == nil && b.role() == current {
 			select {
@@ -143,6 +152,24 @@ func (b *Backup) Run(ctx context.Context) error {
 	}
 	b.update(func(s *status.Backup) { *s = status.Backup{} }) // the cluster may have given the store up
 	return nil
+}
+
+// exists waits until the store says whether it has a backup. If it has none, no coordinator sends a status, so this
+// broker notes the empty window itself.
+func (b *Backup) exists(ctx context.Context) bool {
+	for {
+		found, err := archive.Exists(ctx, b.o.Archive.Bucket)
+		if err == nil && !found {
+			b.update(func(s *status.Backup) { s.Window = cmp.Or(s.Window, &status.BackupWindow{}) })
+		}
+		if err == nil {
+			return found
+		}
+		b.o.Logger.Debug("cannot look for a backup in the object store", "error", err)
+		if !retry.Sleep(ctx, b.interval()) {
+			return false
+		}
+	}
 }
 
 func (b *Backup) update(change func(*status.Backup)) {

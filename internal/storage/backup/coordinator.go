@@ -45,9 +45,6 @@ type coordinator struct {
 
 // run returns when ctx ends, or when the backup is off and nothing is left of it.
 func (c *coordinator) run(ctx context.Context) {
-	if !c.policy().Enabled && !c.exists(ctx) {
-		return
-	}
 	ctx, end := context.WithCancel(ctx)
 	var expiry sync.WaitGroup
 	defer expiry.Wait()
@@ -74,20 +71,6 @@ func (c *coordinator) run(ctx context.Context) {
 	}
 	if flush != nil {
 		flush <- ctx.Err()
-	}
-}
-
-// exists waits until the store says whether it has a backup.
-func (c *coordinator) exists(ctx context.Context) bool {
-	for {
-		found, err := archive.Exists(ctx, c.o.Archive.Bucket)
-		if err == nil {
-			return found
-		}
-		c.o.Logger.Debug("cannot look for a backup in the object store", "error", err)
-		if !retry.Sleep(ctx, c.interval()) {
-			return false
-		}
 	}
 }
 
