@@ -172,6 +172,9 @@ func (f *forecast) examineDefaults(ctx context.Context, id string, e Edits) erro
 		f.examineUndo(ctx, first, changed(first))
 	}
 	reason := cmp.Or(OfTopic(first, changed(first)), OfTrash(first, changed(first)))
+	if reason == "" && dismissesRecovery(first, changed(first)) {
+		reason = "the recovery's notice may hold topics in the trash"
+	}
 	if reason != "" && first.String("authorizer.class.name") != "" {
 		caller, err := accessadmin.StandingCall.Send(ctx, f.client, standing.Question{})
 		if err != nil || !caller.SuperUser {

@@ -96,6 +96,10 @@ func OfTrash(before, after config.Values) string {
 	return ""
 }
 
+func dismissesRecovery(before, after config.Values) bool {
+	return before.IsSet(config.RecoveryIncomplete) && !after.IsSet(config.RecoveryIncomplete)
+}
+
 func isLowered(name string, before, after config.Values) bool {
 	return after.Int(name) < before.Int(name)
 }

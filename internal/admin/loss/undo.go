@@ -35,7 +35,7 @@ func (f *forecast) examineUndo(ctx context.Context, before, after config.Values)
 			admin.FormatMillis(after.Int(marker.BackupRetentionMs)), reason)
 	}
 	lowers := isLowered(marker.TrashMs, before, after)
-	endsHold := before.IsSet(config.RecoveryIncomplete) && !after.IsSet(config.RecoveryIncomplete)
+	endsHold := dismissesRecovery(before, after)
 	if !lowers && !endsHold {
 		return
 	}
