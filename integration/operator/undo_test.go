@@ -201,6 +201,9 @@ func (h *history) leakedObjects(dir string) error {
 		return fmt.Errorf("the trash keeps %s beyond %s", trashed[0].name, marker.TrashMs)
 	}
 	left := h.objects("objects", "shared")
+	if !h.backupOn {
+		left = append(left, h.objects("had-backup")...)
+	}
 	for _, name := range h.objects(dir) {
 		isUnused := !h.backupOn && dir == "backup"
 		if isUnused || len(valuesIn(h.stores, []string{name})) > 0 {

@@ -208,7 +208,7 @@ func TestABackupWithoutHeadsIsRefusedUntilItsStepsAreDeleted(t *testing.T) {
 			w.Fatal(err)
 		}
 		w.must(w.resume())
-		w.run(time.Second)
+		w.run(2 * testRetention) // the old packs stay for one retention, in case the rest is put back
 		w.wantKeys(packsPrefix, 1)
 		w.checkMoment(w.newest())
 	})
@@ -254,6 +254,40 @@ func TestADeletedBackupIsReportedForOneRetention(t *testing.T) {
 		w.must(w.maintain(w.series))
 		w.policy.Enabled = true
 		resumeAndExpect("after the backup has expired", 0)
+	})
+}
+
+func TestADeletedBackupThatIsPutBackTakesOver(t *testing.T) {
+	inWorld(t, 0, func(w *world) {
+		p := w.create(false)
+		w.run(time.Minute, p)
+		oldest, saved := w.open().Window().Oldest, map[string][]byte{}
+		for _, key := range w.store.Keys(KeyPrefix) {
+			saved[key] = w.store.Bytes(key)
+			w.lose(key)
+		}
+		putBack := func(heads bool) {
+			for key, data := range saved {
+				if strings.HasPrefix(key, headsPrefix) == heads {
+					w.store.Set(key, data)
+				}
+			}
+		}
+		w.must(w.resume())
+		w.run(2*time.Minute, p)
+		putBack(false)
+		w.must(w.resume()) // a new session looks for orphans at once
+		w.run(time.Second, p)
+		putBack(true)
+		if err := w.series.Confirm(w.Context()); !errors.Is(err, ErrSuperseded) {
+			w.Fatal(err)
+		}
+		w.must(w.resume())
+		w.run(time.Minute, p)
+		if window := w.open().Window(); !window.Oldest.Equal(oldest) || len(window.Damage) > 0 {
+			w.Fatalf("%+v does not reach back to %v", window, oldest)
+		}
+		w.checkAll()
 	})
 }
 

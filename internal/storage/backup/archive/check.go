@@ -43,6 +43,7 @@ func (p *pass) check(ctx context.Context) error {
 		case !ok:
 		case listed && size == info.Size && p.damage[info.Key] == "":
 			unseen[n] = 0
+		case p.view.replacesDeleted():
 		case !listed && n.step <= p.view.last: // an object of a later step may yet be listed
 			p.orphans = append(p.orphans, info.Key)
 		}

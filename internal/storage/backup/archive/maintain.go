@@ -203,6 +203,9 @@ func (p *pass) deleteUnlisted(ctx context.Context) error {
 		return err
 	}
 	return p.deleteHeads(ctx, func(h head) bool {
+		if p.committed.replacesDeleted() && h.term > p.session.term { // put back after a restore of the cluster
+			return false
+		}
 		return h.compare(p.committed.head) < 0 && h != head{session: p.session}
 	})
 }

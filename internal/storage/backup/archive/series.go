@@ -49,7 +49,11 @@ type Series struct {
 // Resume takes the backup over from any other coordinator, or begins one.
 func Resume(ctx context.Context, o Options) (*Series, error) {
 	s := &Series{o: o, turn: make(chan struct{}, 1), images: journal.NewImageWriter(o.Secret, o.Security)}
-	l, err := s.claim(ctx)
+	marked, err := hasKeys(ctx, o.Bucket, markerPrefix)
+	if err != nil {
+		return nil, err
+	}
+	l, err := s.claim(ctx, firstTerm(marked))
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +64,7 @@ func Resume(ctx context.Context, o Options) (*Series, error) {
 		}
 	}
 	s.origin = time.Now().Add(-l.clock)
-	if err := s.begin(ctx, l); err != nil {
+	if err := s.begin(ctx, l, marked); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -68,7 +72,7 @@ func Resume(ctx context.Context, o Options) (*Series, error) {
 
 // claim puts the session's claim, and then reads the ledger. An earlier session puts its checkpoint, and then looks
 // for claims before it deletes. So either it deletes nothing, or this session continues that checkpoint.
-func (s *Series) claim(ctx context.Context) (*ledger, error) {
+func (s *Series) claim(ctx context.Context, firstTerm int64) (*ledger, error) {
 	generation, err := s.o.Owner.Generation(ctx)
 	if err != nil {
 		return nil, err
@@ -81,7 +85,7 @@ func (s *Series) claim(ctx context.Context) (*ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.session = session{generation: generation, term: 1, nonce: rand.Int64()}
+	s.session = session{generation: generation, term: firstTerm, nonce: rand.Int64()}
 	if len(heads) > 0 {
 		if heads[0].generation > generation {
 			return nil, fmt.Errorf("%w: it belongs to generation %d of the store", ErrSuperseded, heads[0].generation)
