@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +16,7 @@ import (
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
+	"ottla/internal/base/retry"
 	"ottla/protocol/config"
 )
 
@@ -151,8 +153,7 @@ func (p *planner) planReplicas(ctx context.Context, t *topic, live liveTopic) {
 		c.Loss = "replicas are deleted"
 	}
 	p.add(changeReplicas, line, c, func(ctx context.Context) error {
-		// The topic may have gained partitions since the trial.
-		change, err := clusteradmin.PlanReplicationChange(ctx, p.client, []string{t.Name}, int(t.Replicas))
+		change, err := p.replanReplicas(ctx, t)
 		if err != nil {
 			return err
 		}
@@ -161,6 +162,22 @@ func (p *planner) planReplicas(ctx context.Context, t *topic, live liveTopic) {
 		}
 		return change.Wait(ctx, p.client, func(int, int) {})
 	})
+}
+
+// replanReplicas plans again, because the topic may have gained partitions since the trial. It waits for a broker
+// that knows them.
+func (p *planner) replanReplicas(ctx context.Context, t *topic) (*clusteradmin.ReplicationChange, error) {
+	const attempts, pause = 100, 100 * time.Millisecond
+	for range attempts {
+		change, err := clusteradmin.PlanReplicationChange(ctx, p.client, []string{t.Name}, int(t.Replicas))
+		if err != nil || change.Partitions(t.Name) >= int(t.Partitions) {
+			return change, err
+		}
+		if !retry.Sleep(ctx, pause) {
+			return nil, ctx.Err()
+		}
+	}
+	return nil, fmt.Errorf("topic %s does not have its %d partitions yet; run the command again", t.Name, t.Partitions)
 }
 
 // keptInTrash names no time, because the same file may change ottla.trash.ms.

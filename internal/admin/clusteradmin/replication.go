@@ -55,6 +55,16 @@ func PlanReplicationChange(ctx context.Context, cl *kgo.Client, topics []string,
 	return c, err
 }
 
+// Partitions returns how many partitions of a topic the plan knows.
+func (c *ReplicationChange) Partitions(topic string) (count int) {
+	for _, p := range c.before.partitions {
+		if p.Topic == topic {
+			count++
+		}
+	}
+	return count
+}
+
 // Reassignments returns the partitions that change, sorted, with From and To.
 func (c *ReplicationChange) Reassignments() (all []Reassignment) {
 	for _, p := range c.before.partitions {
