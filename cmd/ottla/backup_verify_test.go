@@ -21,6 +21,7 @@ func TestAVerifiedMomentIsRestoredByItsPrintedTime(t *testing.T) {
 	old.says(t, "rubbish\n", "produce t")
 	old.refuses(t, "backup verify --at 2d", "the backup reaches from")
 	old.refuses(t, "backup verify --secret-file x", "need --from")
+	old.says(t, "", "storage flush")
 	stop()
 
 	restore := "cluster restore --from " + store + " --data " + data
