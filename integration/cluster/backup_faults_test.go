@@ -132,23 +132,30 @@ func TestHealthReportsWhatTheBackupHasLost(t *testing.T) {
 		r.expectBackedUp("ab")
 
 		lose("backup/heads/", 0)
-		r.awaitHealth(0, "backup/heads/ has no checkpoint; put it back, or delete backup/")
+		r.awaitHealth(0, "backup/heads/ has no checkpoint; put it back")
 		lose("backup/", 0)
-		r.awaitHealth(0, "the whole backup was deleted from the store")
+		r.awaitHealth(0, "backup/ was deleted")
+		lose("had-backup/", 0)
 		r.expectBackedUp("ab")
 	})
 }
 
 func TestHealthReportsABackupThatIsDeletedWhileTheClusterRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newDisklessRig(t, 1, marker.BackupEnable, "true")
+		r := newDisklessRig(t, 3, marker.BackupEnable, "true")
+		lose := func(prefix string) {
+			keys, _ := r.storedUnder(prefix)
+			r.check(r.store().Bucket.Delete(t.Context(), keys))
+		}
 		r.createTopic("t", 1)
 		r.writeValues("t", 0, "a")
 		time.Sleep(25 * time.Second)
-		keys, _ := r.storedUnder("backup/")
-		r.check(r.store().Bucket.Delete(t.Context(), keys))
-		time.Sleep(4 * time.Minute)
-		r.awaitHealth(0, "the whole backup was deleted from the store")
+		lose("backup/")
+		time.Sleep(90 * time.Second)
+		r.awaitHealth(1, "the backup has no moment to restore")
+		r.awaitHealth(1, "or delete backup/ and had-backup/ from the store")
+		lose("backup/")
+		lose("had-backup/")
 		r.expectBackedUp("a")
 	})
 }

@@ -92,7 +92,11 @@ func (c *coordinator) attempt(ctx context.Context, hurried bool) error {
 	}
 	series := c.series.Load()
 	if series == nil {
-		if series, err = archive.Resume(ctx, c.o.Archive); err != nil {
+		series, err = archive.Resume(ctx, c.o.Archive)
+		if errors.Is(err, archive.ErrDamaged) { // no moment can be restored
+			c.noteWindow(archive.Window{})
+		}
+		if err != nil {
 			return fmt.Errorf("cannot read the backup in the object store: %w", err)
 		}
 		if newest := c.newestMoment(); !newest.IsZero() && series.Window().Moments == 0 {

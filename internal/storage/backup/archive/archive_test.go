@@ -203,61 +203,18 @@ func TestABackupWithoutHeadsIsRefusedUntilItsStepsAreDeleted(t *testing.T) {
 		}
 		w.wantKeys("", len(before))
 
-		w.must(w.store.Delete(w.Context(), w.store.Keys(stepsPrefix)))
+		w.must(w.store.Delete(w.Context(), append(w.store.Keys(stepsPrefix), w.store.Keys(markerPrefix)...)))
 		if err := w.series.Confirm(w.Context()); !errors.Is(err, ErrSuperseded) {
 			w.Fatal(err)
 		}
 		w.must(w.resume())
-		w.run(2 * testRetention) // the old packs stay for one retention, in case the rest is put back
+		w.run(time.Second)
 		w.wantKeys(packsPrefix, 1)
 		w.checkMoment(w.newest())
 	})
 }
 
-func TestACoordinatorKeepsItsLateStepsBesideOlderOnes(t *testing.T) {
-	inWorld(t, 0, func(w *world) {
-		w.run(2*time.Minute, w.create(false))
-		w.must(w.series.Confirm(w.Context()))
-		w.must(w.store.Delete(w.Context(), w.store.Keys(headsPrefix)))
-		w.lose(w.series.ledger.Load().steps[0].name().key())
-		w.must(w.round(w.series, true))
-		before := w.store.Keys("")
-		if err := w.series.Confirm(w.Context()); !errors.Is(err, ErrSuperseded) {
-			w.Fatal(err)
-		}
-		w.wantKeys("", len(before))
-	})
-}
-
-func TestADeletedBackupIsReportedForOneRetention(t *testing.T) {
-	inWorld(t, 0, func(w *world) {
-		resumeAndExpect := func(when string, findings int) {
-			w.must(w.resume())
-			w.run(time.Second)
-			if found := w.open().Window().Damage; len(found) != findings {
-				w.Fatalf("%s: %q", when, found)
-			}
-		}
-		resumeAndExpect("at first", 0)
-		w.generation++
-		resumeAndExpect("after a restore", 0)
-
-		w.must(w.store.Delete(w.Context(), w.store.Keys(KeyPrefix)))
-		resumeAndExpect("after the deletion", 1)
-		w.run(testRetention / 2)
-		resumeAndExpect("within the retention", 1)
-		w.run(testRetention / 2)
-		resumeAndExpect("after the retention", 0)
-
-		w.policy.Enabled = false
-		time.Sleep(testRetention)
-		w.must(w.maintain(w.series))
-		w.policy.Enabled = true
-		resumeAndExpect("after the backup has expired", 0)
-	})
-}
-
-func TestADeletedBackupThatIsPutBackTakesOver(t *testing.T) {
+func TestADeletedBackupIsRefusedUntilItIsPutBack(t *testing.T) {
 	inWorld(t, 0, func(w *world) {
 		p := w.create(false)
 		w.run(time.Minute, p)
@@ -266,21 +223,18 @@ func TestADeletedBackupThatIsPutBackTakesOver(t *testing.T) {
 			saved[key] = w.store.Bytes(key)
 			w.lose(key)
 		}
-		putBack := func(heads bool) {
+		for _, directory := range []string{packsPrefix, imagesPrefix, stepsPrefix, headsPrefix} {
+			_, keeperErr := w.keeper.Needed(w.Context(), nil)
+			for _, err := range []error{keeperErr, w.resume()} {
+				if !errors.Is(err, ErrDamaged) {
+					w.Fatalf("without %s: %v", directory, err)
+				}
+			}
 			for key, data := range saved {
-				if strings.HasPrefix(key, headsPrefix) == heads {
+				if strings.HasPrefix(key, directory) {
 					w.store.Set(key, data)
 				}
 			}
-		}
-		w.must(w.resume())
-		w.run(2*time.Minute, p)
-		putBack(false)
-		w.must(w.resume()) // a new session looks for orphans at once
-		w.run(time.Second, p)
-		putBack(true)
-		if err := w.series.Confirm(w.Context()); !errors.Is(err, ErrSuperseded) {
-			w.Fatal(err)
 		}
 		w.must(w.resume())
 		w.run(time.Minute, p)
@@ -288,6 +242,11 @@ func TestADeletedBackupThatIsPutBackTakesOver(t *testing.T) {
 			w.Fatalf("%+v does not reach back to %v", window, oldest)
 		}
 		w.checkAll()
+
+		w.policy.Enabled = false
+		time.Sleep(testRetention)
+		w.must(w.maintain(w.series))
+		w.wantKeys(markerPrefix, 0)
 	})
 }
 

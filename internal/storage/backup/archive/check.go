@@ -43,7 +43,6 @@ func (p *pass) check(ctx context.Context) error {
 		case !ok:
 		case listed && size == info.Size && p.damage[info.Key] == "":
 			unseen[n] = 0
-		case p.view.replacesDeleted():
 		case !listed && n.step <= p.view.last: // an object of a later step may yet be listed
 			p.orphans = append(p.orphans, info.Key)
 		}
@@ -143,9 +142,8 @@ func (p *pass) heal(l *ledger) {
 	}
 	for key, finding := range p.damage {
 		n, _ := parseName(key)
-		isLostStep := n.directory == stepsPrefix && n.step >= p.baseID     // see catchUp
-		isLostBackup := key == KeyPrefix && p.clock() < p.policy.Retention // see begin
-		if listed[key] == 0 && !isLostStep && !isLostBackup {
+		isLostStep := n.directory == stepsPrefix && n.step >= p.baseID // see catchUp
+		if listed[key] == 0 && !isLostStep {
 			continue
 		}
 		l.damage[key] = finding

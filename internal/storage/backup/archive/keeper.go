@@ -54,7 +54,7 @@ func (k *Keeper) Needed(ctx context.Context, keys []string) ([]bool, error) {
 			return needed, nil
 		}
 	}
-	l, contested, err := load(ctx, k.bucket, k.ledger)
+	l, contested, err := loadUnlessDeleted(ctx, k.bucket, k.ledger)
 	if err != nil {
 		return nil, fmt.Errorf("find the objects that the backup needs: %w", err)
 	}

@@ -92,12 +92,7 @@ func listHeads(ctx context.Context, b bucket.Bucket) (all []listedHead, _ error)
 }
 
 // Exists reports whether the store has a backup, or what is left of one.
-func Exists(ctx context.Context, b bucket.Bucket) (bool, error) {
-	if found, err := hasKeys(ctx, b, KeyPrefix); found || err != nil {
-		return found, err
-	}
-	return hasKeys(ctx, b, markerPrefix)
-}
+func Exists(ctx context.Context, b bucket.Bucket) (bool, error) { return hasKeys(ctx, b, KeyPrefix) }
 
 func hasKeys(ctx context.Context, b bucket.Bucket, keyPrefix string) (bool, error) {
 	found := errors.New("found")

@@ -70,7 +70,8 @@ func readCheckpoint(ctx context.Context, b bucket.Bucket, heads []listedHead) (l
 }
 
 func withoutCheckpoint(cause error) error {
-	return fmt.Errorf("%w; put it back, or delete %s from the store to begin a new backup", cause, KeyPrefix)
+	return fmt.Errorf("%w; put it back (%s last), or delete %s and %s from the store to begin a new backup",
+		cause, headsPrefix, KeyPrefix, markerPrefix)
 }
 
 // catchUp returns the ledger with the steps that the store has after it, up to the first that is missing or corrupt.

@@ -118,7 +118,7 @@ func (p *pass) run(ctx context.Context) error {
 		return err
 	}
 	p.upkeep.untilCheck = (p.upkeep.untilCheck + passesPerCheck - 1) % passesPerCheck
-	return p.deleteUnlisted(ctx)
+	return cmp.Or(p.mark(ctx), p.deleteUnlisted(ctx))
 }
 
 func (p *pass) commit(ctx context.Context) error {
@@ -203,9 +203,6 @@ func (p *pass) deleteUnlisted(ctx context.Context) error {
 		return err
 	}
 	return p.deleteHeads(ctx, func(h head) bool {
-		if p.committed.replacesDeleted() && h.term > p.session.term { // put back after a restore of the cluster
-			return false
-		}
 		return h.compare(p.committed.head) < 0 && h != head{session: p.session}
 	})
 }

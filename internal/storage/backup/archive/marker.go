@@ -5,37 +5,33 @@ package archive
 import (
 	"context"
 	"fmt"
-	"time"
 
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/frame"
 )
 
-// markerPrefix has an object from a backup's first checkpoint until erase removes the backup.
+// markerPrefix has an object from a backup's first pass until erase removes the backup.
 const markerPrefix = "had-backup/"
 
-// firstTerm returns the term with which a backup begins. One that replaces a deleted backup stays below all of that
-// one's terms, so the deleted backup takes over again if the operator puts it back.
-func firstTerm(marked bool) int64 {
-	if marked {
-		return -time.Now().UnixMilli()
-	}
-	return 1
-}
-
-// replacesDeleted reports whether objects that l does not list may belong to a backup that is being put back.
-func (l *ledger) replacesDeleted() bool { return l.damage[KeyPrefix] != "" }
-
-// begin stores l as the session's first checkpoint, and then the marker. If the store has a marker and had no
-// checkpoint, l records that as damage under KeyPrefix.
-func (s *Series) begin(ctx context.Context, l *ledger, marked bool) error {
-	if marked && l.head.revision == 0 {
-		l.damage[KeyPrefix] = fmt.Sprintf("the whole backup was deleted from the store, with all moments before %s",
-			formatTime(time.Now()))
-	}
-	l.head = head{session: s.session}
-	if err := s.checkpoint(ctx, l); err != nil || marked {
+// mark puts the marker, unless the store has one. It must follow a checkpoint.
+func (s *Series) mark(ctx context.Context) error {
+	if marked, err := hasKeys(ctx, s.o.Bucket, markerPrefix); marked || err != nil {
 		return err
 	}
 	key := fmt.Sprintf("%s%016x", markerPrefix, s.session.nonce)
 	return put(ctx, s.o.Bucket, key, frame.New(key).Finish())
+}
+
+// loadUnlessDeleted is load for callers that delete what the ledger lacks. It refuses a deleted backup, which the
+// operator may yet put back.
+func loadUnlessDeleted(ctx context.Context, b bucket.Bucket, known *ledger) (_ *ledger, contested bool, _ error) {
+	l, contested, err := load(ctx, b, known)
+	if err != nil || l.head.revision > 0 {
+		return l, contested, err
+	}
+	marked, err := hasKeys(ctx, b, markerPrefix)
+	if marked {
+		err = withoutCheckpoint(fmt.Errorf("%w: %s was deleted", ErrDamaged, KeyPrefix))
+	}
+	return l, contested, err
 }

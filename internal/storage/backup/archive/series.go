@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -35,13 +34,12 @@ type Series struct {
 
 	// turn is held while the ledger changes, and guards the fields below. It is a channel, because its holder waits
 	// for the store.
-	turn          chan struct{}
-	stepsLeft     int  // until the next checkpoint; 0 after a PUT whose outcome is unknown
-	continues     bool // the next step may build on the earlier ones, and need not be full
-	image         imageInfo
-	images        *journal.ImageWriter
-	confirmed     time.Time
-	confirmedStep StepID // the newest step when the store last had the session's heads
+	turn      chan struct{}
+	stepsLeft int  // until the next checkpoint; 0 after a PUT whose outcome is unknown
+	continues bool // the next step may build on the earlier ones, and need not be full
+	image     imageInfo
+	images    *journal.ImageWriter
+	confirmed time.Time
 
 	upkeep upkeep // owned by Maintain
 }
@@ -49,11 +47,7 @@ type Series struct {
 // Resume takes the backup over from any other coordinator, or begins one.
 func Resume(ctx context.Context, o Options) (*Series, error) {
 	s := &Series{o: o, turn: make(chan struct{}, 1), images: journal.NewImageWriter(o.Secret, o.Security)}
-	marked, err := hasKeys(ctx, o.Bucket, markerPrefix)
-	if err != nil {
-		return nil, err
-	}
-	l, err := s.claim(ctx, firstTerm(marked))
+	l, err := s.claim(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -63,8 +57,9 @@ func Resume(ctx context.Context, o Options) (*Series, error) {
 			l.objects[p] = refs.with(refs.changesTo(Position{}, l.last+1))
 		}
 	}
+	l.head = head{session: s.session}
 	s.origin = time.Now().Add(-l.clock)
-	if err := s.begin(ctx, l, marked); err != nil {
+	if err := s.checkpoint(ctx, l); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -72,12 +67,12 @@ func Resume(ctx context.Context, o Options) (*Series, error) {
 
 // claim puts the session's claim, and then reads the ledger. An earlier session puts its checkpoint, and then looks
 // for claims before it deletes. So either it deletes nothing, or this session continues that checkpoint.
-func (s *Series) claim(ctx context.Context, firstTerm int64) (*ledger, error) {
+func (s *Series) claim(ctx context.Context) (*ledger, error) {
 	generation, err := s.o.Owner.Generation(ctx)
 	if err != nil {
 		return nil, err
 	}
-	known, _, err := load(ctx, s.o.Bucket, nil) // attempts at an unreadable backup must not pile up claims
+	known, _, err := loadUnlessDeleted(ctx, s.o.Bucket, nil) // attempts at an unreadable backup must not pile up claims
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +80,7 @@ func (s *Series) claim(ctx context.Context, firstTerm int64) (*ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.session = session{generation: generation, term: firstTerm, nonce: rand.Int64()}
+	s.session = session{generation: generation, term: 1, nonce: rand.Int64()}
 	if len(heads) > 0 {
 		if heads[0].generation > generation {
 			return nil, fmt.Errorf("%w: it belongs to generation %d of the store", ErrSuperseded, heads[0].generation)
@@ -165,7 +160,7 @@ func (s *Series) confirm(ctx context.Context) error {
 	case heads[0].head != s.ledger.Load().head:
 		s.stepsLeft = 0
 	}
-	s.confirmed, s.confirmedStep = time.Now(), s.ledger.Load().last
+	s.confirmed = time.Now()
 	return nil
 }
 
@@ -178,33 +173,13 @@ func (s *Series) claimAgain(ctx context.Context) error {
 	}
 	err := readSteps(ctx, s.o.Bucket, steps[:1], func(*storedStep) {})
 	if isDamage(err) {
-		return cmp.Or(s.deleteLateSteps(ctx), ErrSuperseded)
+		return ErrSuperseded
 	}
 	if err == nil {
 		s.endChains()
 		err = s.putClaim(ctx)
 	}
 	return cmp.Or(err, fmt.Errorf("the store has lost %s, which is being written again", headsPrefix))
-}
-
-// deleteLateSteps removes the steps that this session has written since the backup was deleted, because steps without
-// a checkpoint keep a new backup from beginning. It deletes nothing if the store has any other step.
-// The caller holds turn.
-func (s *Series) deleteLateSteps(ctx context.Context) error {
-	var late []string
-	for _, step := range s.ledger.Load().steps {
-		if step.id > s.confirmedStep {
-			late = append(late, step.name().key())
-		}
-	}
-	hasOthers := false
-	err := bucket.Each(ctx, s.o.Bucket, stepsPrefix, func(info bucket.Info) {
-		hasOthers = hasOthers || !slices.Contains(late, info.Key)
-	})
-	if err != nil || hasOthers {
-		return err
-	}
-	return s.delete(ctx, late)
 }
 
 // endChains makes later moments independent of all stored objects, because whatever has deleted the heads may be
