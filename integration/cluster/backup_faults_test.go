@@ -154,6 +154,7 @@ func TestHealthReportsABackupThatIsDeletedWhileTheClusterRuns(t *testing.T) {
 		time.Sleep(90 * time.Second)
 		r.awaitHealth(1, "the backup has no moment to restore")
 		r.awaitHealth(1, "or delete backup/ and had-backup/ from the store")
+		expectClusterChange(t, r.all, marker.BackupRetentionMs, "7000", "all but the last 7s")
 		lose("backup/")
 		lose("had-backup/")
 		r.expectBackedUp("a")

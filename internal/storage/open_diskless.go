@@ -11,6 +11,7 @@ import (
 	"ottla/group/txn"
 	"ottla/internal/base/relay"
 	"ottla/internal/feature"
+	"ottla/internal/storage/backup"
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/diskless/sweep"
 	"ottla/internal/storage/diskless/write"
@@ -94,7 +95,11 @@ func (s *Parts) openSweeper(j *journal.Journal) *sweep.Sweeper {
 			if errors.Is(err, archive.ErrDamaged) { // the backup reports it, and newer objects must not pile up
 				return true, nil
 			}
-			return err == nil && all.Predates(g), err
+			if err != nil {
+				return false, err
+			}
+			mayBePutBack := backup.Enabled(s.Settings()) && all.Window().Moments == 0
+			return mayBePutBack || all.Predates(g), nil
 		},
 		RaiseEpoch: func(ctx context.Context, to int32) error {
 			return s.Decide(ctx, decide.StorageEpochRequest(to))

@@ -207,8 +207,14 @@ func (b *Backup) MayPredate(t time.Time) bool {
 	if obstacle(b.o.Image()) != nil {
 		return false
 	}
-	window := b.lastKnown().Window
-	return window == nil || (window.Moments > 0 && window.Oldest.Before(t))
+	known := b.lastKnown()
+	switch {
+	case known.Window == nil:
+		return true
+	case known.Window.Moments == 0:
+		return known.Failing // the operator may put a deleted backup back
+	}
+	return known.Window.Oldest.Before(t)
 }
 
 // Flush returns the time of a moment that has all that was acknowledged before the call. It waits for a copy that

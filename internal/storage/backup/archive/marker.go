@@ -14,12 +14,15 @@ import (
 const markerPrefix = "had-backup/"
 
 // mark puts the marker, unless the store has one. It must follow a checkpoint.
-func (s *Series) mark(ctx context.Context) error {
-	if marked, err := hasKeys(ctx, s.o.Bucket, markerPrefix); marked || err != nil {
+func (p *pass) mark(ctx context.Context) error {
+	if !p.policy.Enabled { // another coordinator may just have erased the backup
+		return nil
+	}
+	if marked, err := hasKeys(ctx, p.o.Bucket, markerPrefix); marked || err != nil {
 		return err
 	}
-	key := fmt.Sprintf("%s%016x", markerPrefix, s.session.nonce)
-	return put(ctx, s.o.Bucket, key, frame.New(key).Finish())
+	key := fmt.Sprintf("%s%016x", markerPrefix, p.session.nonce)
+	return put(ctx, p.o.Bucket, key, frame.New(key).Finish())
 }
 
 // loadUnlessDeleted is load for callers that delete what the ledger lacks. It refuses a deleted backup, which the
