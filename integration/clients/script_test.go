@@ -33,6 +33,9 @@ type step struct {
 	crashes  int      // the node that ends without a warning; as above
 	starts   int      // the node that comes back
 	joins    bool     // one more node does
+
+	// deviation takes a documented difference out of ottla's output, so that the rest is still compared.
+	deviation func(output string) string
 }
 
 // invokes tells whether s says something of its own.

@@ -4,6 +4,8 @@ package clients
 
 import (
 	"fmt"
+	"regexp"
+	"strconv"
 
 	"ottla/protocol"
 )
@@ -36,10 +38,24 @@ func librdkafkaSteps() []step {
 		return step{name: "librdkafka: dump of " + what, tool: "org.apache.kafka.tools.DumpLogSegments", only: "payload",
 			args: fmt.Sprintf("--%s-decoder --files $L1/%s-%d/%020d.log", what, topic, protocol.Shard(key, 50), 0)}
 	}
+	transactionLog := dump("transaction-log", "__transaction_state", "rd")
+	transactionLog.deviation = withoutTopicID
 	return []step{
 		{name: "librdkafka: topic", tool: topics, args: "--bootstrap-server $B --create --topic rt"},
 		{name: "librdkafka: transactions", tool: librdkafka, args: "$B rt rd-group"},
-		dump("transaction-log", "__transaction_state", "rd"),
+		transactionLog,
 		dump("offsets", "__consumer_offsets", "rd-group"),
 	}
+}
+
+var recordWithTopic = regexp.MustCompile(`valueSize: (\d{1,9})( .*"topic":"rt")`)
+
+// withoutTopicID subtracts the tagged field with the id of topic rt from the sizes in a dump of __transaction_state.
+func withoutTopicID(dump string) string {
+	const fieldBytes = 2 + 1 + 3 + 16 // tag, length, name, id
+	return recordWithTopic.ReplaceAllStringFunc(dump, func(record string) string {
+		parts := recordWithTopic.FindStringSubmatch(record)
+		size, _ := strconv.Atoi(parts[1]) // the pattern admits only a number
+		return fmt.Sprintf("valueSize: %d%s", size-fieldBytes, parts[2])
+	})
 }

@@ -71,6 +71,9 @@ func sayTheSame(t *testing.T, libs kafka.Libs, peer, own nodes, steps []step, al
 		if s.invokes() {
 			names = append(names, s.name)
 		}
+		if s.deviation != nil {
+			ours[s.name] = s.deviation(ours[s.name])
+		}
 	}
 	judge(t, names, theirs, ours, allowed)
 	if *rawMinutes != "" {
