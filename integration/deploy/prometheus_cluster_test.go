@@ -71,13 +71,13 @@ func (c *monitoredCluster) startMirror(t *testing.T, binary string) {
 func (c *monitoredCluster) startLoad(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
 	client := func(opts ...kgo.Opt) *kgo.Client {
 		cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Addresses()...), kgo.WithContext(ctx))...)
 		noError(t, err)
 		t.Cleanup(func() {
 			stop()
-			running.Wait()
-			cl.Close()
+			cl.Close() // the end of ctx alone leaves ProduceSync waiting for its buffered records
 		})
 		return cl
 	}
