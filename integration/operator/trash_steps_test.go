@@ -196,13 +196,17 @@ func (h *history) setTrashTime(limit time.Duration) {
 	doomed := slices.DeleteFunc(h.trashed(), func(t *topic) bool { return t.mayBePurged || limit > 0 })
 	warning := h.forecast(config.Broker, "", marker.TrashMs, limit.Milliseconds())
 	h.passTime()
-	if warning == "" && slices.ContainsFunc(doomed, func(t *topic) bool { return !t.mayBePurged }) {
-		h.fail(reportsAreTrue, "switching the trash off erases topics without a warning")
-	}
+	unwarned := slices.DeleteFunc(doomed, func(t *topic) bool { return t.mayBePurged || warning != "" })
 	if strings.Contains(warning, "the change erases") {
 		h.achieved("trash warning")
 	}
 	h.setCluster(marker.TrashMs, limit.Milliseconds())
 	h.passTime()
 	h.trashTime = limit
+	for _, t := range unwarned { // a recovery's notice must be holding it
+		time.Sleep(propagation)
+		if !h.listTrash()[t.id].Held {
+			h.fail(reportsAreTrue, "switching the trash off erases topics without a warning")
+		}
+	}
 }
