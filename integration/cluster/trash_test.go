@@ -28,12 +28,16 @@ func withTrash(t *testing.T, nodes int, test func(trashRig), properties ...strin
 	synctest.Test(t, func(t *testing.T) { test(trashRig{newDisklessRig(t, nodes, properties...)}) })
 }
 
-func (r trashRig) request(request trash.Request) (answer trash.Answer, err error) {
+func (r trashRig) request(request trash.Request) (trash.Answer, error) {
+	return r.requestAt(0, request)
+}
+
+func (r trashRig) requestAt(node int, request trash.Request) (answer trash.Answer, err error) {
 	body, err := json.Marshal(request)
 	r.check(err)
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(trash.Tag, body)
-	resp := r.nodes[0].ask(r.t, req, 1).(*kmsg.DescribeClusterResponse)
+	resp := r.nodes[node].ask(r.t, req, 1).(*kmsg.DescribeClusterResponse)
 	if resp.ErrorCode == 0 {
 		r.check(json.Unmarshal(tagged.Value(&resp.UnknownTags, trash.Tag), &answer))
 	}
@@ -335,6 +339,18 @@ func TestTrashKeepsSmallTopicsOnANearlyFullDisk(t *testing.T) {
 		same(t, "the disk fills", r.produceBlocks("live", 100) != nil, true)
 		time.Sleep(5 * time.Second)
 		r.expectTrash()
+	})
+}
+
+func TestEveryBrokerListsADeletionAtOnce(t *testing.T) {
+	withTrash(t, 3, func(r trashRig) {
+		r.createTopic("t", 1)
+		r.isolate(2)
+		r.remove("t")
+		r.heal()
+		answer, err := r.requestAt(2, trash.Request{Action: trash.List})
+		r.check(err)
+		same(r.t, "topics in the trash", len(answer.Topics), 1)
 	})
 }
 

@@ -19,7 +19,7 @@ import (
 	"ottla/protocol/server"
 )
 
-// catchUpTimeout bounds ActAs.CatchUp. Without a quorum the node goes on with the metadata that it has.
+// catchUpTimeout bounds a quorumBarrier. Without a quorum the node goes on with the metadata that it has.
 const catchUpTimeout = time.Second
 
 var (

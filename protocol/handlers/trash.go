@@ -47,11 +47,16 @@ func (r *request) askTrash(body []byte, resp *kmsg.DescribeClusterResponse) kmsg
 	if err := json.Unmarshal(body, &req); err != nil {
 		return respond(nil, protocol.Errorf(kerr.InvalidRequest, "The request about the trash is malformed: %v.", err))
 	}
-	img := r.Controller.Image().WithTrash()
 	if req.Action == trash.List {
-		return respond(json.Marshal(r.listTrash(img)))
+		// A restore or a purge by name must see a deletion that another broker has just answered. Without a quorum
+		// neither can follow, so the list then has what this node knows.
+		return await(r, catchUpTimeout, func(done func(kmsg.Response, error)) {
+			r.Controller.Submit(protocol.Itself, quorumBarrier(), done)
+		}, func(kmsg.Response, error) kmsg.Response {
+			return respond(json.Marshal(r.listTrash(r.Controller.Image().WithTrash())))
+		})
 	}
-	change, err := r.admitTrashChange(img, &req)
+	change, err := r.admitTrashChange(r.Controller.Image().WithTrash(), &req)
 	if err != nil {
 		return respond(nil, err)
 	}
