@@ -22,6 +22,10 @@ func awaitRelease(ctx context.Context, cl *kgo.Client, l *layout, id int32) erro
 		case errors.Is(err, storageadmin.ErrNoTiering), custody != nil && custody.Retired == 0:
 			return nil
 		case err != nil && !silent:
+			now, unread := nextDecommissionLayout(ctx, cl, id)
+			if unread == nil && !now.isLive(id) { // it has stopped since l was read
+				return nil
+			}
 			return fmt.Errorf("cannot ask node %d whether it still keeps tiered records: %w", id, err)
 		case custody != nil:
 			if err := longKept(id, custody.Kept); err != nil {
