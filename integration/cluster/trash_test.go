@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/trashadmin"
 	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
 	"ottla/internal/meta/trash"
@@ -351,6 +352,18 @@ func TestEveryBrokerListsADeletionAtOnce(t *testing.T) {
 		answer, err := r.requestAt(2, trash.Request{Action: trash.List})
 		r.check(err)
 		same(r.t, "topics in the trash", len(answer.Topics), 1)
+	})
+}
+
+func TestAnOutdatedListOfTheTrashChoosesNoTopicByName(t *testing.T) {
+	withTrash(t, 3, func(r trashRig) {
+		r.createTopic("t", 1)
+		r.remove("t")
+		r.isolate(0)
+		r.isolate(1)
+		_, err := trashadmin.Find(r.t.Context(), r.all.client(r.t), "t", "")
+		matches(r.t, "without a quorum", fmt.Sprint(err), "may have a newer topic t")
+		r.heal()
 	})
 }
 

@@ -48,12 +48,13 @@ func (r *request) askTrash(body []byte, resp *kmsg.DescribeClusterResponse) kmsg
 		return respond(nil, protocol.Errorf(kerr.InvalidRequest, "The request about the trash is malformed: %v.", err))
 	}
 	if req.Action == trash.List {
-		// A restore or a purge by name must see a deletion that another broker has just answered. Without a quorum
-		// neither can follow, so the list then has what this node knows.
+		// A restore or a purge by name must see a deletion that another broker has just answered.
 		return await(r, catchUpTimeout, func(done func(kmsg.Response, error)) {
 			r.Controller.Submit(protocol.Itself, quorumBarrier(), done)
-		}, func(kmsg.Response, error) kmsg.Response {
-			return respond(json.Marshal(r.listTrash(r.Controller.Image().WithTrash())))
+		}, func(_ kmsg.Response, err error) kmsg.Response {
+			answer := r.listTrash(r.Controller.Image().WithTrash())
+			answer.Stale = err != nil
+			return respond(json.Marshal(answer))
 		})
 	}
 	change, err := r.admitTrashChange(r.Controller.Image().WithTrash(), &req)

@@ -52,15 +52,30 @@ func Hint(listed trash.Answer) string {
 }
 
 // Find returns at least one deleted topic of a name. If id is not empty, it returns only the topic with that id.
-func Find(ctx context.Context, cl *kgo.Client, name, id string) (found []trash.Entry, _ error) {
-	listed, err := List(ctx, cl)
+func Find(ctx context.Context, cl *kgo.Client, name, id string) ([]trash.Entry, error) {
+	const attempts = 10 // a broker waits up to a second for the quorum
+	for range attempts {
+		listed, err := List(ctx, cl)
+		if err != nil {
+			return nil, err
+		}
+		found, err := findIn(listed, name, id)
+		if err != nil || id != "" || !listed.Stale {
+			return found, err
+		}
+	}
+	return nil, fmt.Errorf("the metadata quorum does not answer, so the trash may have a newer topic %s; "+
+		`see "ottla cluster health"`, name)
+}
+
+func findIn(listed trash.Answer, name, id string) (found []trash.Entry, _ error) {
 	for _, e := range listed.Topics {
 		if e.Name == name && (id == "" || id == e.ID.String()) {
 			found = append(found, e)
 		}
 	}
-	if err != nil || len(found) > 0 {
-		return found, err
+	if len(found) > 0 {
+		return found, nil
 	}
 	wanted := protocol.Printable(name)
 	if id != "" {

@@ -45,6 +45,7 @@ type Request struct {
 type Answer struct {
 	KeepMs   int64    `json:"keep_ms"`            // List: ottla.trash.ms as it is in force; 0 if the trash is off
 	Topics   []Entry  `json:"topics,omitempty"`   // List: oldest first
+	Stale    bool     `json:"stale,omitempty"`    // List: the quorum has not answered, so Topics may be outdated
 	Warnings []string `json:"warnings,omitempty"` // Restore: sentences that the user must see
 }
 
