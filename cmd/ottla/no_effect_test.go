@@ -238,6 +238,12 @@ func TestMembersOfOtherProtocolsAreShown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// A group is described once its first record is committed. SyncGroup waits for that, and JoinGroup does not.
+		assign := &kmsg.SyncGroupRequest{Group: protocolType, Generation: joined.Generation, MemberID: joined.MemberID,
+			InstanceID: join.InstanceID, ProtocolType: joined.ProtocolType, Protocol: joined.Protocol}
+		if resp, err := assign.RequestWith(t.Context(), cl); err != nil || resp.ErrorCode != 0 {
+			t.Fatal(resp, err)
+		}
 		b.says(t, "", "group describe "+protocolType, joined.MemberID+" worker-1")
 		for _, target := range []string{"/console/group?name=", "/console/group/members?name="} {
 			if _, page := n.browse(t, target+protocolType, nil); !strings.Contains(page, joined.MemberID) {
