@@ -196,9 +196,9 @@ var outageCommands = map[string][2]string{
 	"topic delete":         {"orders", notDone},
 	"topic describe":       {"orders", `orders .* 0 +1\n(?s:.*)incomplete`},
 	"topic list":           {"", "orders"},
-	"trash list":           {"", "NAME +ID"},
-	"trash restore":        {"orders", "the trash has no topic orders"},
-	"trash purge":          {"orders", "the trash has no topic orders"},
+	"trash list":           {"", "NAME +ID(?s:.*)may be outdated"},
+	"trash restore":        {"orders", "cannot list the trash: .*quorum"},
+	"trash purge":          {"--all", "cannot list the trash: .*quorum"},
 	"txn abort":            {"unused", "does not exist|" + anyOutcome}, // the survivor may be its coordinator
 	"txn list":             {"", "TXN +Ongoing(?s:.*)incomplete"},
 	"txn describe":         {"TXN", "TXN +Ongoing(?s:.*)incomplete"},
@@ -229,12 +229,13 @@ var outagePages = map[string]string{
 	"GET /console/transactions/hanging": "None on the brokers that answer",
 	"GET /console/nodes":                "Node DEAD No answer",
 	"GET /console/node":                 "Node DEAD No answer",
+	"GET /console/trash":                "may be outdated",
 	"GET /console/users":                "alice",
 	"GET /console/quotas":               "alice",
 	"POST /console/topics/new":          notDone,
 	"POST /console/topic/delete":        notDone,
-	"POST /console/trash/restore":       "trash has no topic orders",
-	"POST /console/trash/purge":         "trash has no topic orders",
+	"POST /console/trash/restore":       "annot list the trash: .*quorum",
+	"POST /console/trash/purge":         "annot list the trash: .*quorum",
 	"POST /console/queue/unblock":       "No such record|" + notDone, // the survivor may be the leader
 	"POST /console/balance/stop":        "not started",
 }

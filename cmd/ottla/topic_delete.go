@@ -59,20 +59,22 @@ func explainDeletion(c *cobra.Command, topic string, d storageadmin.Deletion, be
 	hasNamesake := slices.ContainsFunc(before.Topics, func(e trash.Entry) bool { return e.Name == topic })
 	outlook := trashadmin.Outlook(before, listErr)
 	switch {
-	case d.InTrash && before.KeepMs == 0:
+	case d.InTrash && (before.KeepMs == 0 || before.Stale):
 		outlook = "it is in the trash"
-	case !d.InTrash && before.KeepMs > 0:
+	case !d.InTrash && (before.KeepMs > 0 || before.Stale):
 		outlook = trashadmin.NotKept
 	}
 	fmt.Fprintf(w, "Deleted topic %s; %s.\n", topic, outlook)
 	if !d.InTrash {
-		if hasNamesake {
+		if before.Stale {
+			warnf(c, `the trash may have an earlier topic %s; see "ottla trash list"`, topic)
+		} else if hasNamesake {
 			warnf(c, `the trash still has an earlier topic %[1]s; "ottla trash purge %[1]s" erases it`, topic)
 		}
 		return
 	}
 	words := connectionFlags(c)
-	if hasNamesake {
+	if hasNamesake || before.Stale {
 		words = append(words, "--id="+d.ID.String())
 	}
 	if strings.HasPrefix(topic, "-") {

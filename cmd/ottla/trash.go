@@ -123,7 +123,7 @@ This cannot be undone. A backup and an Iceberg table keep their own copies of th
 			return to.use(c, func(cl *kgo.Client) (err error) {
 				var chosen trash.Answer
 				if all {
-					chosen, err = trashadmin.List(c.Context(), cl)
+					chosen, err = trashadmin.ListCurrent(c.Context(), cl)
 				} else {
 					chosen.Topics, err = trashadmin.Find(c.Context(), cl, args[0], id)
 				}

@@ -361,8 +361,10 @@ func TestAnOutdatedListOfTheTrashChoosesNoTopicByName(t *testing.T) {
 		r.remove("t")
 		r.isolate(0)
 		r.isolate(1)
-		_, err := trashadmin.Find(r.t.Context(), r.all.client(r.t), "t", "")
-		matches(r.t, "without a quorum", fmt.Sprint(err), "may have a newer topic t")
+		for _, name := range []string{"t", "deleted-later"} {
+			_, err := trashadmin.Find(r.t.Context(), r.all.client(r.t), name, "")
+			matches(r.t, "finding "+name, fmt.Sprint(err), "cannot list the trash: the metadata quorum does not answer")
+		}
 		r.heal()
 	})
 }

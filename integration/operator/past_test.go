@@ -169,7 +169,7 @@ func (h *history) acceptInherited() {
 		for name, t := range live {
 			names[protocol.TopicID(t.ID)] = name
 		}
-		deleted, err := trashadmin.List(ctx, cl)
+		deleted, err := trashadmin.ListCurrent(ctx, cl)
 		for _, e := range deleted.Topics {
 			names[e.ID] = trash.HiddenName(e.ID)
 		}

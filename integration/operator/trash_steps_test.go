@@ -90,7 +90,7 @@ func (h *history) deleteTopic(t *topic, purge bool) {
 func (h *history) listTrash() map[protocol.TopicID]trash.Entry {
 	entries := map[protocol.TopicID]trash.Entry{}
 	h.insist(func(ctx context.Context, cl *kgo.Client) error {
-		listed, err := trashadmin.List(ctx, cl)
+		listed, err := trashadmin.ListCurrent(ctx, cl)
 		for _, e := range listed.Topics {
 			entries[e.ID] = e
 		}

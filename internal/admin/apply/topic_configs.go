@@ -83,7 +83,7 @@ func (c *configPlanner) undoLoss(ctx context.Context) (reason string) {
 	if reason == "" || len(c.topics) > 0 {
 		return reason
 	}
-	listed, err := trashadmin.List(ctx, c.client)
+	listed, err := trashadmin.ListCurrent(ctx, c.client)
 	if err == nil && len(listed.Topics) == 0 && c.checkSeesAllTopics(ctx) == nil {
 		return ""
 	}

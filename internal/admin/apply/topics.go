@@ -80,7 +80,7 @@ func (p *planner) planTopics(ctx context.Context) error {
 		}
 	}
 	outlook := sync.OnceValue(func() string {
-		listed, err := trashadmin.List(ctx, p.client)
+		listed, err := trashadmin.ListCurrent(ctx, p.client)
 		if listed.KeepMs > 0 {
 			return keptInTrash
 		}

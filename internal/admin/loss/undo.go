@@ -39,7 +39,7 @@ func (f *forecast) examineUndo(ctx context.Context, before, after config.Values)
 	if !lowers && !endsHold {
 		return
 	}
-	listed, err := trashadmin.List(ctx, f.client)
+	listed, err := trashadmin.ListCurrent(ctx, f.client)
 	if err != nil && !errors.Is(err, trashadmin.ErrNoTrash) {
 		f.sayf("the change may erase topics in the trash: %v", err)
 	}

@@ -9,16 +9,24 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/base/marker"
+	"ottla/internal/base/retry"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
 )
 
 // ErrNoTrash means that the broker does not know the trash's requests.
 var ErrNoTrash = errors.New("the broker is an older ottla or another product, which has no trash")
+
+// errStale means that the broker could not confirm with the metadata quorum that its list is current.
+var errStale = &admin.BrokerError{Code: kerr.RequestTimedOut, Text: "the metadata quorum does not answer"}
+
+// staleHint explains an answer that is Stale.
+const staleHint = "The metadata quorum does not answer, so this list may be outdated."
 
 // offHint explains a KeepMs of 0.
 const offHint = `The trash is off. Turn it on with "ottla config set cluster ` + marker.TrashMs + `=1d".`
@@ -33,16 +41,33 @@ const DeletedQueueWarning = "A deleted queue or group does not get its position 
 
 var call = admin.TaggedCall[trash.Answer]{Tag: trash.Tag, Timeout: 30 * time.Second, Ignored: ErrNoTrash}
 
-// List returns the deleted topics that the caller may see, oldest first.
+// List returns the deleted topics that the caller may see, oldest first. The answer may be Stale, which Hint and
+// Outlook report. A caller that acts on the list uses ListCurrent.
 func List(ctx context.Context, cl *kgo.Client) (trash.Answer, error) {
 	answer, err := call.Send(ctx, cl, trash.Request{Action: trash.List})
 	return answer, admin.Cannot("list the trash", err, "")
 }
 
-// Hint returns what a reader of the list must know about expiry. It is empty if the topics expire as usual.
+// ListCurrent is List without Stale answers. It waits a few seconds for an election, and then fails.
+func ListCurrent(ctx context.Context, cl *kgo.Client) (trash.Answer, error) {
+	const attempts, pause = 5, 500 * time.Millisecond // in each attempt, the broker waits up to a second
+	for attempt := 1; ; attempt++ {
+		listed, err := List(ctx, cl)
+		if err != nil || !listed.Stale {
+			return listed, err
+		}
+		if attempt == attempts || !retry.Sleep(ctx, pause) {
+			return trash.Answer{}, admin.Cannot("list the trash", errStale, "")
+		}
+	}
+}
+
+// Hint returns what a reader of the list must know. It is empty if the list is current and its topics expire as usual.
 func Hint(listed trash.Answer) string {
 	var hints []string
-	if listed.KeepMs == 0 {
+	if listed.Stale {
+		hints = append(hints, staleHint)
+	} else if listed.KeepMs == 0 {
 		hints = append(hints, offHint)
 	}
 	if slices.ContainsFunc(listed.Topics, func(e trash.Entry) bool { return e.Held }) {
@@ -52,23 +77,11 @@ func Hint(listed trash.Answer) string {
 }
 
 // Find returns at least one deleted topic of a name. If id is not empty, it returns only the topic with that id.
-func Find(ctx context.Context, cl *kgo.Client, name, id string) ([]trash.Entry, error) {
-	const attempts = 10 // a broker waits up to a second for the quorum
-	for range attempts {
-		listed, err := List(ctx, cl)
-		if err != nil {
-			return nil, err
-		}
-		found, err := findIn(listed, name, id)
-		if err != nil || id != "" || !listed.Stale {
-			return found, err
-		}
+func Find(ctx context.Context, cl *kgo.Client, name, id string) (found []trash.Entry, _ error) {
+	listed, err := ListCurrent(ctx, cl)
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("the metadata quorum does not answer, so the trash may have a newer topic %s; "+
-		`see "ottla cluster health"`, name)
-}
-
-func findIn(listed trash.Answer, name, id string) (found []trash.Entry, _ error) {
 	for _, e := range listed.Topics {
 		if e.Name == name && (id == "" || id == e.ID.String()) {
 			found = append(found, e)
@@ -121,6 +134,8 @@ func Outlook(listed trash.Answer, err error) string {
 		return "the broker has no trash, so this cannot be undone"
 	case err != nil:
 		return fmt.Sprintf("the deletion may be final (%v)", err)
+	case listed.Stale:
+		return fmt.Sprintf("the deletion may be final (%v)", errStale)
 	case listed.KeepMs == 0:
 		return "the trash is off (" + marker.TrashMs + "), so only a backup can bring it back"
 	}
