@@ -128,6 +128,34 @@ func TestTheOldClusterReclaimsItsStoreAfterTheRestoreOfAMoment(t *testing.T) {
 	}, "ottla.diskless.sweep.interval.ms", "3000")
 }
 
+func TestTheSweepKeepsTheOldClustersObjectsWhileADeletedBackupMayBePutBack(t *testing.T) {
+	withMomentRig(t, func(t *testing.T, r *momentRig) {
+		r.createTopic("diskless", 1, config.DisklessEnable, "true")
+		r.advance(0, 3, "diskless")
+		r.moment()
+		r.crash()
+		old := len(r.list(shared.KeyPrefix))
+		if old == 0 {
+			t.Fatal("the old cluster left no shared object")
+		}
+		r.restore(restore.Options{})
+		r.moment()
+		r.crash() // a running node would write more steps, and the backup would be damaged instead of empty
+		for _, info := range r.list("backup/") {
+			r.check(r.store().Bucket.Delete(t.Context(), []string{info.Key}))
+		}
+		restored := r.nodeConfig(0)
+		restored.Data = "/restored0"
+		r.start(0, restored)
+		time.Sleep(6 * time.Minute)
+		same(t, "the shared objects while the backup is on", len(r.list(shared.KeyPrefix)), old)
+
+		r.switchBackup("false")
+		time.Sleep(6 * time.Minute)
+		same(t, "the shared objects once it is off", len(r.list(shared.KeyPrefix)), 0)
+	}, "ottla.diskless.sweep.interval.ms", "3000")
+}
+
 func TestARestoredClusterKeepsItsBackupAndTheOldestMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &momentRig{tableRig: newTableRig(t, 1)}
