@@ -132,7 +132,7 @@ func TestHealthReportsWhatTheBackupHasLost(t *testing.T) {
 		r.expectBackedUp("ab")
 
 		lose("backup/heads/", 0)
-		r.awaitHealth(0, "backup/heads/ has no checkpoint; put it back")
+		r.awaitHealth(0, "backup/heads/ has no checkpoint; put back all")
 		lose("backup/", 0)
 		r.awaitHealth(0, "backup/ was deleted")
 		lose("had-backup/", 0)
@@ -153,6 +153,7 @@ func TestHealthReportsABackupThatIsDeletedWhileTheClusterRuns(t *testing.T) {
 		lose("backup/")
 		time.Sleep(90 * time.Second)
 		r.awaitHealth(1, "the backup has no moment to restore")
+		r.awaitHealth(1, "put back all that backup/ has lost")
 		r.awaitHealth(1, "or delete backup/ and had-backup/ from the store")
 		expectClusterChange(t, r.all, marker.BackupRetentionMs, "7000", "all but the last 7s")
 		lose("backup/")

@@ -70,8 +70,8 @@ func readCheckpoint(ctx context.Context, b bucket.Bucket, heads []listedHead) (l
 }
 
 func withoutCheckpoint(cause error) error {
-	return fmt.Errorf("%w; put it back (of %s only the newest objects, and those last), "+
-		"or delete %s and %s from the store to begin a new backup", cause, headsPrefix, KeyPrefix, markerPrefix)
+	return fmt.Errorf("%w; put back all that %s has lost (of %s only the newest objects, and those last), "+
+		"or delete %s and %s from the store to begin a new backup", cause, KeyPrefix, headsPrefix, KeyPrefix, markerPrefix)
 }
 
 // catchUp returns the ledger with the steps that the store has after it, up to the first that is missing or corrupt.
