@@ -133,8 +133,8 @@ func (h *history) listedWithoutCopy() *record {
 		}
 		return err
 	})
-	copies := h.copies()
 	for _, p := range partitions {
+		copies := h.copies(h.topic(p.Topic))
 		for _, r := range h.topic(p.Topic).records {
 			listed := p.LogStart <= r.offset && r.offset < p.HighWatermark && r.forfeited == "" && !r.superseded
 			if listed && r.wounded && !copies[r.value] {
@@ -179,7 +179,7 @@ func (h *history) compare(t *topic, v view) (unreadable string) {
 // checkGivenUp runs before the operator gives up offsets that a verification calls lost. Otherwise
 // following the advice would excuse any loss.
 func (h *history) checkGivenUp(t *topic, base, next int64) {
-	copies := h.keptValues()
+	copies := h.keptValues(t)
 	for _, r := range t.owed() {
 		switch {
 		case r.offset < base || r.offset >= next:

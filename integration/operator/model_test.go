@@ -184,27 +184,26 @@ func (h *history) objects(dirs ...string) (all []string) {
 	return all
 }
 
-// copies returns the values that are in a range object, a shared object, or a segment of a replica.
-func (h *history) copies() map[string]bool {
+// copies returns the values that are in a shared object, or in a range object or a segment of t. A topic that was
+// restored under another name has the same values, but is no copy: it compacts and expires by itself.
+func (h *history) copies(t *topic) map[string]bool {
 	synctest.Wait()
-	found := valuesIn(h.stores, h.objects("objects", "shared"))
+	found := valuesIn(h.stores, h.objects(fmt.Sprintf("objects/%x", t.id[:]), "shared"))
 	for _, m := range h.machines {
-		for _, t := range h.keptTopics() {
-			segments := slices.DeleteFunc(files(m.disk, path.Join(dataDir, t.name+"-0")), func(name string) bool {
-				return !strings.HasSuffix(name, ".log")
-			})
-			maps.Copy(found, valuesIn(m.disk, segments))
-		}
+		segments := slices.DeleteFunc(files(m.disk, path.Join(dataDir, t.name+"-0")), func(name string) bool {
+			return !strings.HasSuffix(name, ".log")
+		})
+		maps.Copy(found, valuesIn(m.disk, segments))
 	}
 	return found
 }
 
 // keptValues adds to copies the values in segments that were set aside, which only an operator can read.
-func (h *history) keptValues() map[string]bool {
-	found := h.copies()
+func (h *history) keptValues(t *topic) map[string]bool {
+	found, prefix := h.copies(t), path.Join(dataDir, "ottla.aside."+t.id.String())
 	for _, m := range h.machines {
 		aside := slices.DeleteFunc(files(m.disk, dataDir), func(name string) bool {
-			return !strings.HasPrefix(name, path.Join(dataDir, "ottla.aside.")) || !strings.HasSuffix(name, ".log")
+			return !strings.HasPrefix(name, prefix) || !strings.HasSuffix(name, ".log")
 		})
 		maps.Copy(found, valuesIn(m.disk, aside))
 	}
@@ -214,12 +213,15 @@ func (h *history) keptValues() map[string]bool {
 // destroy runs something that takes objects or disks away. It releases the records that have lost an object,
 // and whose last copy it has taken.
 func (h *history) destroy(why string, f func()) {
-	before := h.keptValues()
-	f()
-	after := h.keptValues()
+	before := map[*topic]map[string]bool{}
 	for _, t := range h.keptTopics() {
+		before[t] = h.keptValues(t)
+	}
+	f()
+	for _, t := range h.keptTopics() {
+		after := h.keptValues(t)
 		for _, r := range t.records {
-			if r.wounded && before[r.value] && !after[r.value] {
+			if r.wounded && before[t][r.value] && !after[r.value] {
 				r.released = why
 				h.trace.count("last copies destroyed")
 			}
