@@ -1,0 +1,354 @@
+package log
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/log/checkpoint"
+	"ottla/log/sabotage"
+	"ottla/log/segment"
+	"ottla/protocol"
+)
+
+// flush is what one log has to sync, taken under its mutex.
+type flush struct {
+	l         *Log
+	end       protocol.Offset
+	active    *segment.Segment  // nil before the first append
+	size      int64             // of the active one, at end
+	recorded  bool              // all of the active segment is durable, here or in the redo log: its file need not be synced now
+	files     []*segment.Handle // unsynced .log files, pinned
+	sealed    []*segment.Segment
+	snapshots []snapshot
+	newEpochs bool // their checkpoint is to be written
+	lapEpochs bool // that is left to the end of the redo log's lap
+	folder    bool
+	names     bool
+	synced    bool  // the files are, but not what is beside them
+	lost      bool  // a sync of records has failed: err is final, also for a log that is offline
+	unwritten error // records of the active segment are in memory still, and here is why
+	err       error
+	retry     bool // err passes, and has lost nothing
+}
+
+// collect notes what there is to do for l, but for the active segment's file: see takeActive. Its token is taken.
+func (l *Log) collect(w *flush) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w.l, w.end = l, protocol.Offset(l.end.Load())
+	// The manifest lists a log only once its first segment is durable: see dropHeadless.
+	w.folder, w.names = l.pending.folder && l.active() != nil, l.pending.names
+	w.sealed, w.snapshots = slices.Clone(l.pending.sealed), l.pending.snapshots
+	l.pending.names, l.pending.snapshots = false, nil
+	l.appends = 0
+	for _, s := range w.sealed {
+		w.take(s)
+	}
+	if w.active = l.active(); w.active != nil {
+		w.size = w.active.Size()
+		w.newEpochs = l.epochs.changed && (int64(w.end) > l.durable.Load() || !w.plain()) // an epoch without records is nobody's loss
+	}
+}
+
+// newBytes is how many bytes of the active segment are not durable yet.
+func (w *flush) newBytes() int64 {
+	if w.active == nil {
+		return 0
+	}
+	return w.size - max(w.active.Durable(), 0)
+}
+
+// plain tells whether there is nothing to do but for records of the active segment, and their epochs.
+func (w *flush) plain() bool {
+	return !w.folder && !w.names && len(w.sealed) == 0 && len(w.snapshots) == 0
+}
+
+// takeActive has the active segment's file synced as well, unless the redo log has what was written to it.
+func (w *flush) takeActive() {
+	if w.active == nil || w.recorded || w.unwritten != nil {
+		return
+	}
+	w.l.mu.Lock()
+	defer w.l.mu.Unlock()
+	if w.unwritten = w.active.WriteOutTo(w.size); w.unwritten != nil {
+		return
+	}
+	if w.active.Written() == w.active.Size() {
+		w.take(w.active)
+	} else if h := w.active.PinDirty(); h != nil { // later appends wait in memory, and keep the file pinned
+		w.files = append(w.files, h)
+	}
+}
+
+func (w *flush) take(s *segment.Segment) {
+	if h := s.TakeDirty(); h != nil {
+		w.files = append(w.files, h)
+	}
+}
+
+// flush syncs, tells the observers and gives the tokens back.
+func (d *directory) flush(work []flush) {
+	if len(work) == 0 {
+		return
+	}
+	began := time.Now()
+	if sabotage.On(sabotage.AckEarly) {
+		for i := range work {
+			work[i].l.durable.Store(int64(work[i].end))
+			work[i].l.observer.Durable(work[i].l, work[i].end)
+		}
+	}
+	d.syncAll(work)
+	d.addFolders(work)
+	d.checkJournal(work)
+	for i := range work {
+		work[i].finish()
+	}
+	d.metrics().flushed(time.Since(began))
+}
+
+// syncAll does each log's own part, side by side.
+func (d *directory) syncAll(work []flush) {
+	if len(work) <= d.flusher.parallel {
+		d.flusher.forEach(work, (*flush).writeAndSync)
+		return
+	}
+	// In stages, so that the disk gets all records at once.
+	d.writeDirect(work)
+	for i := range work {
+		work[i].takeActive()
+	}
+	if d.mount != nil {
+		d.syncMany(work)
+	}
+	if d.flusher.parallel > 1 {
+		startSyncs(work)
+	}
+	d.flusher.forEach(work, (*flush).sync)
+}
+
+func (w *flush) writeAndSync() {
+	w.writeDirect()
+	w.takeActive()
+	w.sync()
+}
+
+// forEach starts no goroutine for a single log, or if the redo log has left nothing to sync.
+func (f *flusher) forEach(work []flush, do func(*flush)) {
+	if len(work) > 1 && slices.ContainsFunc(work, func(w flush) bool { return !w.recorded || w.newEpochs }) {
+		f.inParallel(len(work), func(i int) { do(&work[i]) })
+		return
+	}
+	for i := range work {
+		do(&work[i])
+	}
+}
+
+// inParallel calls do for 0 to n-1, f.parallel calls at a time, and waits for all of them.
+func (f *flusher) inParallel(n int, do func(i int)) {
+	var taken atomic.Int64 // not a channel, whose sender would have to wait for a processor that no sync holds
+	work := func() {
+		for i := taken.Add(1); int(i) <= n; i = taken.Add(1) {
+			do(int(i - 1))
+		}
+	}
+	var wg sync.WaitGroup
+	for range min(f.parallel, n) - 1 {
+		wg.Go(work)
+	}
+	work()
+	wg.Wait()
+}
+
+// startSyncs has the disk begin with the records of all logs at once, as those that are synced last would wait for their turn: that saves a fifth of the CPU of each sync.
+func startSyncs(work []flush) {
+	for i := range work {
+		for _, h := range work[i].files {
+			if !work[i].synced && !sabotage.On(sabotage.SkipFsync) {
+				h.StartSync()
+			}
+		}
+	}
+}
+
+// sync makes the log's files durable, in the order that recovery relies on: records, what belongs to sealed segments, epochs, names.
+func (w *flush) sync() {
+	w.syncRecords() // also if the log is offline: the redo log may have what was vouched for, and forgets it
+	if w.err != nil {
+		return
+	}
+	if w.unwritten != nil {
+		w.err, w.retry = w.unwritten, passing(w.unwritten)
+		return
+	}
+	if w.err = w.l.Err(); w.err != nil { // deleted, perhaps: then nothing may vouch for its folder
+		return
+	}
+	if w.err = w.syncBeside(); w.err != nil {
+		w.retry = passing(w.err)
+		return
+	}
+	if !w.plain() && !sabotage.On(sabotage.SkipDirSync) {
+		w.err = w.l.dir().fs.SyncDir(w.l.path())
+		w.retry = passing(w.err) // unlike pages, names stay in memory until a sync succeeds
+	}
+}
+
+// syncBeside writes the files beside the records. All of it can be done again.
+func (w *flush) syncBeside() error {
+	for _, s := range w.sealed {
+		if err := s.SyncIndexes(); err != nil {
+			return err
+		}
+	}
+	if err := w.l.writeSnapshots(w.snapshots); err != nil {
+		return err
+	}
+	if w.folder {
+		if err := checkpoint.WritePartition(w.l.dir().fs, w.l.path(), w.l.id); err != nil {
+			return err
+		}
+	}
+	if w.newEpochs {
+		return w.l.saveEpochs()
+	}
+	return nil
+}
+
+// syncRecords syncs the files that were taken, unless that is done or something has failed, and lets go of them.
+func (w *flush) syncRecords() {
+	for _, h := range w.files {
+		if w.err == nil && !w.synced && !sabotage.On(sabotage.SkipFsync) {
+			w.err = h.SyncData()
+			w.lost = w.err != nil
+		}
+		h.Release()
+	}
+}
+
+// addFolders makes the folders of new partitions durable: names first, then the manifest that vouches for them.
+func (d *directory) addFolders(work []flush) {
+	var added []*flush
+	for i := range work {
+		if work[i].folder && work[i].err == nil {
+			added = append(added, &work[i])
+		}
+	}
+	if len(added) == 0 {
+		return
+	}
+	err := d.fs.SyncDir(d.path)
+	if err == nil {
+		err = d.record(added)
+	}
+	for _, w := range added {
+		w.err, w.retry = err, err != nil && passing(err)
+	}
+}
+
+// retryDelay is how long a flush waits that has met a full disk, or no descriptor left.
+const retryDelay = time.Second
+
+// finish moves the durable end on, gives the token back and tells the observer: without the token, because an observer may wait for a lock whose holder waits for the token.
+// A failed sync is never repeated: what it left unwritten may be gone from the page cache, so the directory is done.
+func (w *flush) finish() {
+	l := w.l
+	switch {
+	case l.Err() != nil && !w.lost:
+		<-l.turn
+		return
+	case w.retry:
+		w.putBack()
+		<-l.turn
+		l.dir().flusher.touch(l, l.dir().flusher.after(retryDelay))
+		return
+	case w.err != nil:
+		d := l.dir()    // with the token: it cannot move yet
+		d.failed(w.err) // before another flush of the log finds nothing left to sync
+		<-l.turn
+		d.report()
+		return
+	}
+	l.mu.Lock()
+	l.pending.folder = l.pending.folder && !w.folder
+	l.pending.sealed = slices.Delete(l.pending.sealed, 0, len(w.sealed))
+	if w.active != nil {
+		w.active.SetDurable(w.size)
+	}
+	if w.lapEpochs && !l.pending.epochs {
+		l.pending.epochs, l.pending.epochsFrom = true, protocol.Offset(l.durable.Load())
+	}
+	moved := int64(w.end) > l.durable.Load()
+	if moved {
+		l.durable.Store(int64(w.end))
+	}
+	l.mu.Unlock()
+	l.endTurn()
+	if moved {
+		l.dir().changed()
+		l.observer.Durable(l, w.end)
+	}
+	if w.active != nil && !w.recorded {
+		l.uncache(w.active, w.size)
+	}
+}
+
+// putBack makes what collect took pending again.
+func (w *flush) putBack() {
+	l := w.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pending.names = l.pending.names || w.names
+	l.pending.snapshots = append(w.snapshots, l.pending.snapshots...)
+}
+
+// tryTurn takes Log.turn if it is free. If not, the holder sees flushing.skipped, which is set first.
+func (l *Log) tryTurn() bool {
+	l.flushing.skipped.Store(true)
+	select {
+	case l.turn <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// takeTurn waits for the token.
+func (l *Log) takeTurn() { l.turn <- struct{}{} }
+
+// endTurn gives it back, and calls the flusher if it has passed by meanwhile, or if something came up.
+func (l *Log) endTurn() {
+	<-l.turn
+	if l.flushing.skipped.Swap(false) {
+		l.dir().flusher.touch(l, urgent)
+	} else if l.unsynced() {
+		l.dir().flusher.touch(l, l.dir().flusher.after(flushDelay))
+	}
+}
+
+// unsynced tells whether a flush of l is due by itself: a durable log's records, or what a roll has left.
+func (l *Log) unsynced() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.Err() != nil {
+		return false
+	}
+	return l.config.Load().Durable && l.durable.Load() < l.end.Load() || len(l.pending.sealed) > 0
+}
+
+// Flush makes everything that is in the log durable before it returns nil. Observer.Durable is called from here.
+func (l *Log) Flush() error {
+	if err := l.ensure(); err != nil {
+		return err
+	}
+	l.takeTurn()
+	work := make([]flush, 1)
+	l.collect(&work[0])
+	l.dir().flush(work)
+	if err := work[0].err; err != nil {
+		return storageError(err)
+	}
+	return nil
+}
