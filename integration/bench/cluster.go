@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/process"
 )
@@ -25,6 +25,7 @@ const clusterSize = 3
 type cluster struct {
 	dir   string
 	nodes []*node
+	login []kgo.Opt // what a client needs to connect
 }
 
 // node is one of a cluster: a process over a folder, with addresses that stay.
@@ -44,8 +45,15 @@ func (p program) startCluster(ctx context.Context, args ...string) (*cluster, er
 }
 
 // startClusterWith gives each node arguments of its own.
-func (p program) startClusterWith(ctx context.Context, args func(node int) []string) (_ *cluster, err error) {
-	c := &cluster{}
+func (p program) startClusterWith(ctx context.Context, args func(node int) []string) (*cluster, error) {
+	return p.formCluster(ctx, nil, func(node int, _ string) []string { return args(node) })
+}
+
+// formCluster is startClusterWith for nodes whose arguments secure their address.
+func (p program) formCluster(
+	ctx context.Context, login []kgo.Opt, args func(node int, address string) []string,
+) (_ *cluster, err error) {
+	c := &cluster{login: login}
 	if c.dir, err = os.MkdirTemp("", "ottla-bench"); err != nil {
 		return nil, err
 	}
@@ -55,13 +63,14 @@ func (p program) startClusterWith(ctx context.Context, args func(node int) []str
 		}
 	}()
 	for i := range clusterSize {
-		n := &node{broker: broker{program: p}, data: filepath.Join(c.dir, fmt.Sprint(i)), args: args(i)}
+		n := &node{broker: broker{program: p}, data: filepath.Join(c.dir, fmt.Sprint(i))}
 		if n.address, err = process.FreeAddress(); err != nil {
 			return nil, err
 		}
 		if n.http, err = process.FreeAddress(); err != nil {
 			return nil, err
 		}
+		n.args = args(i, n.address)
 		if i > 0 {
 			n.join = process.JoinArgs(c.nodes[0].address, c.nodes[0].data)
 		}
@@ -134,17 +143,17 @@ func (n *node) number(ctx context.Context, path, name string) (value float64, er
 
 // awaitVoters waits until every node is a voter, as its leader has it.
 func (c *cluster) awaitVoters(ctx context.Context) error {
-	conn, err := call(ctx, c.nodes[0].address)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.nodes[0].address)}, c.login...)...)
 	if err != nil {
 		return err
 	}
-	defer conn.conn.Close()
+	defer client.Close()
 	for ctx.Err() == nil {
-		answer, err := conn.ask(describeQuorum())
+		answer, err := describeQuorum().RequestWith(ctx, client.SeedBrokers()[0])
 		if err != nil {
 			return err
 		}
-		if topics := answer.(*kmsg.DescribeQuorumResponse).Topics; len(topics) == 1 && len(topics[0].Partitions[0].CurrentVoters) == clusterSize {
+		if topics := answer.Topics; len(topics) == 1 && len(topics[0].Partitions[0].CurrentVoters) == clusterSize {
 			return nil
 		}
 		time.Sleep(lookEvery)

@@ -116,9 +116,9 @@ func fillForConsole(ctx context.Context, cl *kgo.Client, names []string) error {
 	return nil
 }
 
-func measureConsoleMemory(ctx context.Context, _ broker, _ string) (work, error) {
-	on, errOn := idleMemory(ctx, "on")
-	off, errOff := idleMemory(ctx, "off")
+func measureConsoleMemory(ctx context.Context, like broker, _ string) (work, error) {
+	on, errOn := like.program.idleMemory(ctx, "on")
+	off, errOff := like.program.idleMemory(ctx, "off")
 	return work{figures: []figure{{idleNodeMemory, on}, {"off, MB", off}, {"difference, MB", on - off}}},
 		errors.Join(errOn, errOff)
 }
@@ -127,8 +127,8 @@ func measureConsoleMemory(ctx context.Context, _ broker, _ string) (work, error)
 const idleNodeMemory = "unused, MB"
 
 // idleMemory returns the resident memory of a new node with a value of ottla.console.
-func idleMemory(ctx context.Context, mode string) (_ float64, err error) {
-	n := &node{broker: broker{program: programOf(ottla)}, join: []string{"--set", "ottla.console=" + mode}}
+func (p program) idleMemory(ctx context.Context, mode string) (_ float64, err error) {
+	n := &node{broker: broker{program: p}, join: []string{"--set", "ottla.console=" + mode}}
 	var errs [3]error
 	n.address, errs[0] = process.FreeAddress()
 	n.http, errs[1] = process.FreeAddress()

@@ -3,16 +3,12 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 )
-
-var cpuProfile = flag.String("profile", "", "write a node's CPU profile during an extra run of diskless-cpu with "+
-	"16 KiB batches to this file")
 
 const overKafka = ": CPU, ottla / kafka"
 
@@ -29,7 +25,7 @@ type writeCost struct{ cpuPerGB, rewritePerGB, mbPerS, rssMB float64 }
 func (d disklessCPU) load(ctx context.Context, s *objectStore) (_ tieredRound, err error) {
 	var peer *testbed
 	if !*alone {
-		if peer, err = startTestbed(ctx, apacheKafka); err != nil {
+		if peer, err = startTestbed(ctx, kafkaDefault, false); err != nil {
 			return nil, err
 		}
 		s.onStop(peer.stop)

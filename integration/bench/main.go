@@ -42,6 +42,7 @@ var (
 	patience  = flag.Duration("steady", 0, "go on warming a JVM up until its cost is steady, for at most this long")
 	earlier   = flag.String("before", "", "path of an earlier ottla binary, which takes turns with the others")
 	defaults  = flag.Bool("defaults", false, "leave out the variants that change the durability")
+	fixedRate = flag.Float64("rate", 0, "records a second in production (default: half of Apache Kafka's highest rate)")
 	manual    = flag.String("docs", "", "the docs directory: rewrite its performance.md, and the benchmark's README.md")
 )
 
@@ -77,6 +78,8 @@ func compare(ctx context.Context) (err error) {
 		return errors.New("-rounds must be at least 1")
 	case !(*scale > 0):
 		return errors.New("-scale must be greater than 0")
+	case !(*fixedRate >= 0 && *fixedRate <= 1e7):
+		return errors.New("-rate must be between 0 and 10,000,000")
 	case *manual != "" && (*only != "headline" || *alone):
 		return errors.New("-docs needs -run headline, and Apache Kafka")
 	}
@@ -115,6 +118,7 @@ func compare(ctx context.Context) (err error) {
 type brokers struct {
 	single   *peers
 	testbeds map[brokerKind]*testbed
+	secured  bool // of the testbeds
 }
 
 func (b *brokers) runWorkload(ctx context.Context, w workload, counted *report) error {
@@ -130,6 +134,11 @@ func (b *brokers) runWorkload(ctx context.Context, w workload, counted *report) 
 	if err := b.prepare(ctx, w); err != nil {
 		return fmt.Errorf("start the brokers for %s: %w", w.name, err)
 	}
+	if w.secured {
+		if err := b.prepareProduction(ctx, w, counted); err != nil {
+			return err
+		}
+	}
 	return b.runRounds(ctx, w, counted)
 }
 
@@ -138,7 +147,7 @@ func (b *brokers) prepare(ctx context.Context, w workload) (err error) {
 	if w.replicated == nil && b.single != nil {
 		return b.single.prepare(ctx, w)
 	}
-	if w.replicated != nil && b.testbeds != nil {
+	if w.replicated != nil && b.testbeds != nil && b.secured == w.secured {
 		return b.startTestbeds(ctx, w)
 	}
 	if err := b.stop(); err != nil {
@@ -150,7 +159,7 @@ func (b *brokers) prepare(ctx context.Context, w workload) (err error) {
 		}
 		return b.single.prepare(ctx, w)
 	}
-	b.testbeds = map[brokerKind]*testbed{}
+	b.testbeds, b.secured = map[brokerKind]*testbed{}, w.secured
 	return b.startTestbeds(ctx, w)
 }
 
@@ -159,7 +168,7 @@ func (b *brokers) startTestbeds(ctx context.Context, w workload) error {
 		if b.testbeds[v.broker] != nil {
 			continue
 		}
-		t, err := startTestbed(ctx, v.broker)
+		t, err := startTestbed(ctx, v, w.secured)
 		if err != nil {
 			return fmt.Errorf("%s: %w", v.name, err)
 		}
@@ -249,6 +258,10 @@ func choose(names string) ([]workload, error) {
 		i := slices.IndexFunc(workloads, func(w workload) bool { return w.name == name })
 		if i < 0 {
 			return nil, fmt.Errorf("unknown workload %q; -list shows the workloads", name)
+		}
+		if name == productionName && *fixedRate == 0 && times[rateSearchName] == 0 {
+			chosen = append(chosen, productionWorkloads[0]) // finds the rate
+			times[rateSearchName]++
 		}
 		w := workloads[i]
 		if times[name]++; times[name] > 1 {

@@ -63,7 +63,7 @@ func (p *peers) start(ctx context.Context, kind brokerKind) (broker, error) {
 		return broker{}, err
 	}
 	var secured *tlsListener
-	if kind == ottlaWithTLS || kind == kafkaWithTLS {
+	if kind == ottlaWithTLS || kind == earlierWithTLS || kind == kafkaWithTLS {
 		if secured, err = newTLSListener(dir); err != nil {
 			return broker{}, err
 		}
@@ -83,7 +83,9 @@ func (p *peers) start(ctx context.Context, kind brokerKind) (broker, error) {
 	case err != nil:
 		return broker{}, err
 	case kind == ottlaWithTLS:
-		return serveTLS(ctx, dir, address, secured)
+		return programOf(kind).serveTLS(ctx, dir, address, *operators, secured)
+	case kind == earlierWithTLS:
+		return programOf(kind).serveTLS(ctx, dir, address, "127.0.0.1:0", secured)
 	case kind == ottlaWithACLs:
 		return serveWithACLs(ctx, dir, address)
 	}
@@ -129,7 +131,7 @@ func serveKafka(ctx context.Context, dir string, secured *tlsListener) (broker, 
 type program string
 
 func programOf(kind brokerKind) program {
-	if kind == ottlaEarlier {
+	if kind == ottlaEarlier || kind == earlierWithTLS {
 		return program(*earlier)
 	}
 	return program(*server)

@@ -81,6 +81,10 @@ func (r *report) printWorkload(to io.Writer, w workload) {
 		if *alone && (c.ours.broker.isPeer() || c.theirs.broker.isPeer()) {
 			continue
 		}
+		if middle(c.theirs, of) == 0 {
+			fmt.Fprintf(to, "  %s / %s (%s): no ratio, because the latter is 0\n", c.ours.name, c.theirs.name, name)
+			continue
+		}
 		ratio := middle(c.ours, of) / middle(c.theirs, of)
 		fmt.Fprintf(to, "  %s / %s (%s): %.3f%s\n", c.ours.name, c.theirs.name, name, ratio, verdict(ratio, c.goal))
 	}

@@ -43,9 +43,9 @@ var securityWorkloads = []workload{
 		run: produce16k.run,
 	},
 	{
-		name: "tls-fetch", what: "fetch-cached over TLS",
+		name: "tls-fetch", what: "read fresh records four times over TLS; ottla's first pass is from disk",
 		unit: "GB", partitions: 1, fill: 256e6, variants: []variant{kafkaTLS, ottlaTLS},
-		comparisons: []comparison{{ottlaTLS, kafkaTLS, 0.5}},
+		comparisons: []comparison{{ottlaTLS, kafkaTLS, 0.3}},
 		run:         fetch{passes: 4}.run,
 	},
 	{
@@ -61,6 +61,7 @@ type tlsListener struct {
 	address    string
 	client     *tls.Config
 	properties []string
+	authority  []byte // the certificate that client trusts, as PEM
 }
 
 func newTLSListener(dir string) (*tlsListener, error) {
@@ -82,7 +83,8 @@ func newTLSListener(dir string) (*tlsListener, error) {
 	}
 	store := filepath.Join(dir, "keystore.pem")
 	return &tlsListener{
-		address: address,
+		address:   address,
+		authority: ca.Certificate,
 		// Java and OpenSSL clients send full records from the start.
 		client:     &tls.Config{RootCAs: ca.Pool(), ServerName: host, DynamicRecordSizingDisabled: true},
 		properties: []string{"ssl.keystore.type=PEM", "ssl.keystore.location=" + store},
@@ -98,12 +100,12 @@ func (b broker) connect(ctx context.Context) (net.Conn, error) {
 }
 
 // serveTLS starts ottla with a plaintext and a TLS listener.
-func serveTLS(ctx context.Context, dir, address string, l *tlsListener) (broker, error) {
+func (p program) serveTLS(ctx context.Context, dir, address, http string, l *tlsListener) (broker, error) {
 	var args []string
 	for _, property := range append(l.properties, "listeners=PLAINTEXT://"+address+",SSL://"+l.address) {
 		args = append(args, "--set", property)
 	}
-	b, err := programOf(ottla).launch(ctx, filepath.Join(dir, "data"), address, *operators, args...)
+	b, err := p.launch(ctx, filepath.Join(dir, "data"), address, http, args...)
 	b.tls = l
 	return b, err
 }

@@ -7,7 +7,7 @@ import (
 
 // workloads are all workloads, in the order in which they run by default.
 var workloads = slices.Concat(
-	recordWorkloads, costWorkloads, securityWorkloads, queueWorkloads, topicAndGroupWorkloads,
+	recordWorkloads, costWorkloads, securityWorkloads, productionWorkloads, queueWorkloads, topicAndGroupWorkloads,
 	ownClusterWorkloads, replicatedWorkloads,
 	consoleWorkloads, registryWorkloads, sqsWorkloads, tieredWorkloads, mirrorWorkloads, icebergWorkloads,
 	backupWorkloads,

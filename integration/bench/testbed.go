@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,29 +29,42 @@ const (
 // testbed is a three-node cluster of ottla or of Apache Kafka, in which every node is a broker and
 // a controller. It serves many runs, so that Apache Kafka's JVMs can warm up.
 type testbed struct {
+	name   string // of its variant
+	login  *login // nil: plaintext
 	nodes  []*testbedNode
 	admin  *kadm.Client
-	caller *kgo.Client // the client of admin
-	remove func() error
+	caller *kgo.Client  // the client of admin
+	remove func() error // nil until the nodes run
+
+	// The production workloads keep these between their runs.
+	warmupCosts []float64 // CPU s/GB
+	highest     float64   // records a second that the last search has found
+	rate        float64   // records a second of a run at a fixed rate
 }
 
 type testbedNode struct {
 	broker
-	start func(context.Context) (broker, error) // over the same data directory and address
+	start func(context.Context) (broker, error)                  // over the same data directory and address
+	look  func(ctx context.Context, path string) ([]byte, error) // see node.look; nil for Apache Kafka
 }
 
 // startTestbed starts a cluster over empty directories and waits until all brokers are unfenced.
-func startTestbed(ctx context.Context, kind brokerKind) (_ *testbed, err error) {
+func startTestbed(ctx context.Context, v variant, secured bool) (_ *testbed, err error) {
 	ctx, cancel := context.WithTimeout(ctx, testbedTimeout)
 	defer cancel()
-	t := &testbed{}
-	if kind == apacheKafka {
+	t := &testbed{name: v.name}
+	if secured {
+		if t.login, err = newLogin(); err != nil {
+			return nil, err
+		}
+	}
+	if v.broker == apacheKafka {
 		err = t.startKafka(ctx)
 	} else {
-		err = t.startOttla(ctx, programOf(kind))
+		err = t.startOttla(ctx, programOf(v.broker))
 	}
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, t.stop())
 	}
 	if t.caller, err = t.client(); err == nil {
 		t.admin = kadm.NewClient(t.caller)
@@ -61,8 +76,13 @@ func startTestbed(ctx context.Context, kind brokerKind) (_ *testbed, err error) 
 	return t, nil
 }
 
-func (t *testbed) startOttla(ctx context.Context, p program) error {
-	c, err := p.startCluster(ctx)
+func (t *testbed) startOttla(ctx context.Context, p program) (err error) {
+	var c *cluster
+	if t.login != nil {
+		c, err = t.login.startCluster(ctx, p)
+	} else {
+		c, err = p.startCluster(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -71,7 +91,7 @@ func (t *testbed) startOttla(ctx context.Context, p program) error {
 			err := n.start(ctx)
 			return n.broker, err
 		}
-		t.nodes = append(t.nodes, &testbedNode{broker: n.broker, start: start})
+		t.nodes = append(t.nodes, &testbedNode{broker: n.broker, start: start, look: n.look})
 	}
 	t.remove = c.stop
 	return nil
@@ -86,16 +106,25 @@ func (t *testbed) startKafka(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c, err := libs.Start(ctx, dir, kafka.Options{Nodes: clusterSize, Replicated: true})
+	o := kafka.Options{Nodes: clusterSize, Replicated: true}
+	if t.login != nil {
+		o.Secured = func(address string) string { return address }
+		o.SCRAM = scramCredential
+		o.Properties = append(o.Properties, t.login.properties...)
+		o.Properties = append(o.Properties,
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL")
+	}
+	c, err := libs.Start(ctx, dir, o)
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
 	for _, b := range c.Brokers {
+		address := cmp.Or(b.Secured, b.Address)
 		start := func(ctx context.Context) (broker, error) {
 			err := b.Restart(ctx)
-			return broker{Process: b.Process, address: b.Address}, err
+			return broker{Process: b.Process, address: address}, err
 		}
-		running := broker{Process: b.Process, address: b.Address}
+		running := broker{Process: b.Process, address: address}
 		t.nodes = append(t.nodes, &testbedNode{broker: running, start: start})
 	}
 	t.remove = func() error {
@@ -106,11 +135,17 @@ func (t *testbed) startKafka(ctx context.Context) error {
 }
 
 // stop ends the nodes and removes their data.
-func (t *testbed) stop() error {
+func (t *testbed) stop() (err error) {
 	if t.caller != nil {
 		t.caller.Close()
 	}
-	return t.remove()
+	if t.remove != nil {
+		err = t.remove()
+	}
+	if t.login != nil {
+		err = errors.Join(err, os.RemoveAll(t.login.dir))
+	}
+	return err
 }
 
 // client returns a franz-go client that sends at once and retries quickly, so that the figures
@@ -119,6 +154,9 @@ func (t *testbed) client(more ...kgo.Opt) (*kgo.Client, error) {
 	var seeds []string
 	for _, n := range t.nodes {
 		seeds = append(seeds, n.address)
+	}
+	if t.login != nil {
+		more = slices.Concat(t.login.client, more)
 	}
 	return kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
@@ -192,7 +230,7 @@ func (t *testbed) leadersIn(md kadm.Metadata, topic string) (map[int32]leadershi
 		}
 	}
 	leaders := map[int32]leadership{}
-	for partition := range int32(testbedPartitions) {
+	for partition := range int32(max(len(md.Topics[topic].Partitions), testbedPartitions)) {
 		p := md.Topics[topic].Partitions[partition]
 		if nodes[p.Leader] == nil || len(p.ISR) < clusterSize {
 			return nil, fmt.Errorf("partition %d has leader %d and ISR %v", partition, p.Leader, p.ISR)
@@ -257,17 +295,22 @@ func (t *testbed) spent(f func() error) (span, error) {
 
 // measure runs w once, on a new topic that is deleted afterwards.
 func (t *testbed) measure(ctx context.Context, w workload) (measured, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(float64(testbedTimeout)*max(*scale, 1)))
+	timeout := testbedTimeout
+	if w.secured {
+		timeout = 2*testbedTimeout + *patience // a warm-up or a search is one run
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(float64(timeout)*max(*scale, 1)))
 	defer cancel()
 	topic := fmt.Sprintf("bench-%d", time.Now().UnixNano())
 	config := map[string]*string{"min.insync.replicas": value("2")}
-	if _, err := t.admin.CreateTopic(ctx, testbedPartitions, clusterSize, config, topic); err != nil {
+	partitions := cmp.Or(w.partitions, testbedPartitions)
+	if _, err := t.admin.CreateTopic(ctx, partitions, clusterSize, config, topic); err != nil {
 		return measured{}, fmt.Errorf("create the topic: %w", err)
 	}
 	if _, err := t.awaitLeaders(ctx, topic); err != nil {
 		return measured{}, err
 	}
-	if err := writeToAll(ctx, t.caller, topic); err != nil { // proves that the followers are fetching
+	if err := writeToFirst(ctx, t.caller, topic, partitions); err != nil { // proves that the followers are fetching
 		return measured{}, err
 	}
 	flushPageCache() // so that this run does not pay for what the previous one left unwritten

@@ -24,6 +24,9 @@ type span struct {
 	seconds float64
 }
 
+// cores is how many cores were busy on average.
+func (s span) cores() float64 { return s.cpuS / s.seconds }
+
 // spent runs f and returns what b used meanwhile.
 func spent(b broker, f func() error) (span, error) {
 	return spentBy(func() (usage, error) { return usageOf(b) }, f)

@@ -20,8 +20,9 @@ const (
 	kafkaWithTLS
 	ottlaWithACLs
 	ottlaEarlier // the binary of -before
-	natsCached   // NATS with its default of an fsync every two minutes
-	natsSynced   // NATS with an fsync after every write
+	earlierWithTLS
+	natsCached // NATS with its default of an fsync every two minutes
+	natsSynced // NATS with an fsync after every write
 	ottlaOverSQS
 	elasticMQ
 )
@@ -49,7 +50,6 @@ func value(s string) *string { return &s }
 var (
 	ottlaDefault = variant{"ottla", ottla, nil, anything}
 	ottlaMemory  = variant{"ottla in memory", ottla, map[string]*string{"ottla.durability": value("memory")}, anything}
-	ottlaBefore  = variant{"ottla before", ottlaEarlier, nil, anything}
 	kafkaDefault = variant{"kafka", apacheKafka, nil, anything}
 	kafkaDurable = variant{"kafka durable", apacheKafka, map[string]*string{"flush.messages": value("1")}, anything}
 )
@@ -75,6 +75,8 @@ type workload struct {
 	run func(ctx context.Context, b broker, topic string) (work, error)
 	// replicated replaces run in a workload for three-node clusters of both brokers.
 	replicated func(ctx context.Context, t *testbed, topic string) (work, error)
+	// secured clusters need TLS and SCRAM, also between their nodes.
+	secured bool
 	// tiered replaces run in a workload of tiered storage. It loads the data that all rounds share.
 	tiered func(ctx context.Context, s *objectStore) (tieredRound, error)
 	// sandboxed is like tiered, for a workload that needs no object store.
@@ -85,7 +87,7 @@ type workload struct {
 	compared string
 	// produces is for variants that differ in the kind of their producers: run is made of it.
 	produces produce
-	// partitions is how many the topic has; 0: no topic is made.
+	// partitions is how many the topic has; 0: no topic is made, or one of testbedPartitions on three nodes.
 	partitions int32
 	// fill is how many bytes are produced before the cost is counted.
 	fill int
@@ -121,6 +123,20 @@ func (w workload) defaultsOnly() workload {
 	return w
 }
 
+// tolerance is the factor by which a cost may exceed that of the binary of -before.
+const tolerance = 1.1
+
+// before is v with the binary of -before.
+func (v variant) before() variant {
+	v.name += " before"
+	if v.broker == ottlaWithTLS {
+		v.broker = earlierWithTLS
+	} else {
+		v.broker = ottlaEarlier
+	}
+	return v
+}
+
 // withEarlier adds the binary of -before to a workload that measures ottla with its defaults.
 func (w workload) withEarlier() workload {
 	isDefault := func(v variant) bool { return v.name == ottlaDefault.name && v.broker != ottlaOverSQS }
@@ -128,9 +144,17 @@ func (w workload) withEarlier() workload {
 		return w
 	}
 	w = w.defaultsOnly()
-	w.variants = append(w.variants, ottlaBefore)
+	for _, v := range w.variants {
+		if isDefault(v) || v.name == ottlaHeaderOnly.name {
+			w.variants = append(w.variants, v.before())
+		}
+	}
 	if len(w.comparisons) > 0 {
-		w.comparisons = append(w.comparisons, comparison{ottlaDefault, ottlaBefore, 1.1})
+		goal := tolerance
+		if w.compared == highestRate {
+			goal = 0 // a goal is an upper limit
+		}
+		w.comparisons = append(w.comparisons, comparison{ottlaDefault, ottlaDefault.before(), goal})
 	}
 	return w
 }

@@ -27,6 +27,8 @@ type Options struct {
 	// Secured gives each node a SASL_SSL listener, which Properties must configure. It gets the listener's
 	// address, and returns the one to advertise.
 	Secured func(address string) string
+	// SCRAM is a credential that exists from the start, such as "SCRAM-SHA-256=[name=a,password=b]".
+	SCRAM string
 	// Properties are more lines for each node's server.properties.
 	Properties []string
 }
@@ -150,7 +152,11 @@ func (b *Broker) format(ctx context.Context, quorum ...string) error {
 	if err := os.WriteFile(b.properties, []byte(b.settings()), 0o644); err != nil {
 		return err
 	}
-	tool := b.cluster.libs.Tool(ctx, "256m", "kafka.tools.StorageTool", append([]string{"format", "-t", clusterID, "-c", b.properties}, quorum...)...)
+	args := append([]string{"format", "-t", clusterID, "-c", b.properties}, quorum...)
+	if b.cluster.o.SCRAM != "" {
+		args = append(args, "--add-scram", b.cluster.o.SCRAM)
+	}
+	tool := b.cluster.libs.Tool(ctx, "256m", "kafka.tools.StorageTool", args...)
 	if out, err := tool.CombinedOutput(); err != nil {
 		return fmt.Errorf("format: %w\n%s", err, out)
 	}
