@@ -52,7 +52,7 @@ func (r *report) comparisonChart() []byte {
 	for _, h := range headline {
 		ratio := ratioOf(r.middle(h.workload, ottlaDefault, h.of), r.middle(h.workload, kafkaDefault, h.of))
 		switch {
-		case slices.Contains(r.unsteady, h.workload):
+		case ratio == 0 || slices.Contains(r.unsteady, h.workload):
 		case h.charted:
 			label, _, _ := strings.Cut(h.label, ", CPU")
 			cpu = append(cpu, share{label, ratio})

@@ -28,17 +28,17 @@ var costWorkloads = []workload{
 	},
 	{
 		name: "produce-16k-wide", what: "produce-16k over 500 partitions",
-		unit: "GB", partitions: 500, variants: bothDefaults, comparisons: atDefaults(0), run: produceToExistingLogs,
+		unit: "GB", partitions: 500, variants: bothDefaults, comparisons: atDefaults(0.3), run: produceToExistingLogs,
 	},
 	{
 		name: "produce-zstd", what: "produce-128k with zstd, per compressed GB",
 		unit: "GB", partitions: 1, variants: []variant{kafkaDefault, ottlaDefault, ottlaHeaderOnly},
-		comparisons: atDefaults(0.5),
+		comparisons: atDefaults(0),
 		run:         produce{batch: 128 << 10, conns: 1, depth: inFlight, bytes: 128e6, codec: batch.Zstd}.run,
 	},
 	{
 		name: "fetch-behind", what: "read 512 MB once, seconds after they were written",
-		unit: "GB", partitions: 1, fill: 512e6, variants: bothDefaults, comparisons: atDefaults(0),
+		unit: "GB", partitions: 1, fill: 512e6, variants: bothDefaults, comparisons: atDefaults(1),
 		run: fetch{passes: 1}.run,
 	},
 	{

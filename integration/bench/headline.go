@@ -19,49 +19,59 @@ type row struct {
 	label    string
 	workload string
 	of       func(measured) float64
-	// ratio is the target for ottla's figure over Apache Kafka's, and most that for the figure itself. 0 is none.
-	ratio, most float64
-	leastRatio  float64 // replaces ratio for a rate
-	charted     bool    // the CPU part of the chart has the row
-	rateLabel   string  // the row's label in the throughput part of the chart, if it is there
-	headerOnly  bool    // the figure is that of ottlaHeaderOnly
+	// ratio is the target for ottla's figure over Apache Kafka's. 0 is none.
+	ratio      float64
+	leastRatio float64 // replaces ratio for a rate
+	rising     bool    // more is better, as in every row with a rateLabel
+	charted    bool    // the CPU part of the chart has the row
+	rateLabel  string  // the row's label in the throughput part of the chart, if it is there
+	headerOnly bool    // the figure is that of ottlaHeaderOnly
 }
 
 // headline is in the order in which its workloads run.
 var headline = []row{
-	{label: "produce, 128 KiB batches, CPU s/GB", workload: "produce-128k", of: cpuOf, ratio: 0.25, charted: true},
-	{label: "the same, MB/s", workload: "produce-128k", of: rateOf, rateLabel: "produce, 128 KiB batches"},
-	{label: "produce, 16 KiB batches, CPU s/GB", workload: "produce-16k", of: cpuOf, ratio: 0.2, charted: true},
-	{label: "the same over 500 partitions, not 16", workload: "produce-16k-wide", of: cpuOf},
-	{label: "produce, 1 KB batches, CPU s/GB", workload: "produce-1k", of: cpuOf, ratio: 0.2, charted: true},
-	{label: "produce, zstd, CPU s per compressed GB", workload: "produce-zstd", of: cpuOf, ratio: 0.5, charted: true},
+	{label: "production, highest rate with a p99 under 50 ms, records/s", workload: rateSearchName,
+		of: figureNamed(highestRate), leastRatio: 2, rateLabel: "production, highest rate"},
+	{label: "production, CPU s/GB at half of Kafka's highest rate", workload: productionName, of: cpuOf,
+		ratio: 0.25, charted: true},
+	{label: "the same, end-to-end p99, ms", workload: productionName, of: figureNamed(latencyP99), ratio: 0.5},
+	{label: "produce, 128 KiB batches, CPU s/GB", workload: "produce-128k", of: cpuOf, charted: true},
+	{label: "the same, MB/s", workload: "produce-128k", of: rateOf, leastRatio: 1.1,
+		rateLabel: "produce, 128 KiB batches"},
+	{label: "produce, 16 KiB batches, CPU s/GB", workload: "produce-16k", of: cpuOf, charted: true},
+	{label: "the same, over 500 partitions instead of 16, CPU s/GB", workload: "produce-16k-wide", of: cpuOf,
+		ratio: 0.3},
+	{label: "produce, 1 KB batches, CPU s/GB", workload: "produce-1k", of: cpuOf, charted: true},
+	{label: "produce, zstd, CPU s per compressed GB", workload: "produce-zstd", of: cpuOf, charted: true},
 	{label: "the same with `ottla.validation=header`", workload: "produce-zstd", of: cpuOf, headerOnly: true},
-	{label: "fetch from the page cache, CPU s/GB", workload: "fetch-cached", of: cpuOf, ratio: 0.5, charted: true},
-	{label: "a new consumer reads what was written seconds ago, CPU s/GB", workload: "fetch-behind", of: cpuOf},
+	{label: "fetch from the page cache, CPU s/GB", workload: "fetch-cached", of: cpuOf, charted: true},
+	{label: "a new consumer reads what was written seconds ago, CPU s/GB", workload: "fetch-behind", of: cpuOf,
+		ratio: 1},
+	{label: "fetch over TLS, one such read and three from the page cache, CPU s/GB", workload: "tls-fetch", of: cpuOf,
+		ratio: 0.3},
 	{label: "produce beside a live consumer, CPU s/GB", workload: "fetch-tail", of: cpuOf},
 	{label: "the same beside a consumer that is 512 MB behind", workload: "fetch-lagging", of: cpuOf},
-	{label: "that consumer's rate over the producer's", workload: "fetch-lagging", of: figureNamed(keptUp)},
+	{label: "that consumer's rate over the producer's", workload: "fetch-lagging", of: figureNamed(keptUp), rising: true},
 	{label: "kafka-producer-perf-test, CPU s/GB", workload: "producer-perf-test", of: cpuOf, charted: true},
-	{label: "the same, MB/s", workload: "producer-perf-test", of: figureNamed(toolRate),
-		leastRatio: 1.1, rateLabel: "kafka-producer-perf-test"},
+	{label: "the same, MB/s", workload: "producer-perf-test", of: figureNamed(toolRate), rateLabel: "kafka-producer-perf-test"},
 	{label: "kafka-consumer-perf-test, CPU s/GB", workload: "consumer-perf-test", of: cpuOf, charted: true},
 	{label: "the same, MB/s", workload: "consumer-perf-test", of: figureNamed(toolRate),
 		rateLabel: "kafka-consumer-perf-test"},
-	{label: "p99 at 1,000 records/s, ms", workload: "latency-curve", of: figureNamed(curveFigure(990, 1000)), ratio: 1},
-	{label: "the same at 10,000", workload: "latency-curve", of: figureNamed(curveFigure(990, 10_000)), ratio: 1},
-	{label: "the same at 40,000", workload: "latency-curve", of: figureNamed(curveFigure(990, 40_000)), ratio: 0.8},
+	{label: "p99 at 1,000 records/s, ms", workload: "latency-curve", of: figureNamed(curveFigure(990, 1000))},
+	{label: "the same at 10,000", workload: "latency-curve", of: figureNamed(curveFigure(990, 10_000))},
+	{label: "the same at 40,000", workload: "latency-curve", of: figureNamed(curveFigure(990, 40_000))},
 	{label: "memory after producing 128 KiB batches, MB", workload: "produce-128k", of: memoryOf},
 	{label: "backfill from disk, MB/s", workload: "backfill", of: figureNamed(backfillRate),
 		rateLabel: "backfill from disk"},
-	{label: "a producer's p99 meanwhile, ms", workload: "backfill", of: figureNamed(backfillP99), ratio: 0.7},
+	{label: "a producer's p99 meanwhile, ms", workload: "backfill", of: figureNamed(backfillP99)},
 	{label: "memory of an idle node, MB", workload: "console-memory", of: figureNamed(idleNodeMemory)},
-	{label: "memory per written partition, KB", workload: "partition-memory", of: figureNamed(memoryPerPartition), most: 4},
-	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf, ratio: 0.15,
+	{label: "memory per written partition, KB", workload: "partition-memory", of: figureNamed(memoryPerPartition)},
+	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf,
 		charted: true},
 	{label: "three nodes, 1 MB batches, CPU s/GB", workload: "cluster-produce-1m", of: cpuOf, charted: true},
-	{label: "three nodes, 1,000 records/s, CPU ms each", workload: "cluster-latency", of: cpuOf, ratio: 0.3, charted: true},
+	{label: "three nodes, 1,000 records/s, CPU ms each", workload: "cluster-latency", of: cpuOf, charted: true},
 	{label: "the same, end-to-end p50, ms", workload: "cluster-latency", of: figureNamed("end-to-end p50, ms")},
-	{label: "the same, end-to-end p99, ms", workload: "cluster-latency", of: figureNamed(latencyP99), ratio: 0.15},
+	{label: "the same, end-to-end p99, ms", workload: "cluster-latency", of: figureNamed(latencyP99)},
 }
 
 // headlineWorkloads are the limits and the workloads of the table, with each broker at its defaults.
@@ -117,6 +127,8 @@ func ratioOf(ours, theirs float64) float64 {
 	return ours / theirs
 }
 
+const clusterMemoryLabel = "three nodes, highest memory of these workloads, MB"
+
 // clusterMemory is the most memory, in MB, that three nodes use together in a workload of the table.
 func (r *report) clusterMemory(v variant) (most float64) {
 	for _, h := range headline {
@@ -129,11 +141,40 @@ func (r *report) clusterMemory(v variant) (most float64) {
 
 // medians returns a row's figures for ottla and for Apache Kafka.
 func (r *report) medians(h row) (ours, theirs float64) {
-	v := ottlaDefault
+	return r.middle(h.workload, h.variant(), h.of), r.middle(h.workload, kafkaDefault, h.of)
+}
+
+func (h row) variant() variant {
 	if h.headerOnly {
-		v = ottlaHeaderOnly
+		return ottlaHeaderOnly
 	}
-	return r.middle(h.workload, v, h.of), r.middle(h.workload, kafkaDefault, h.of)
+	return ottlaDefault
+}
+
+// changesTable compares each headline figure with that of the binary of -before.
+func (r *report) changesTable() string {
+	var b strings.Builder
+	b.WriteString("| workload | before | after | after / before |\n|---|---|---|---|\n")
+	add := func(label string, before, after float64, rising bool) {
+		worse := after > tolerance*before
+		if rising {
+			worse = after < (2-tolerance)*before
+		}
+		change := "none"
+		if before != 0 {
+			change = fmt.Sprintf("%.2f", after/before)
+		}
+		if worse {
+			change = "**" + change + ", over 10 % worse**"
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", label, number(before), number(after), change)
+	}
+	for _, h := range headline {
+		after, _ := r.medians(h)
+		add(h.label, r.middle(h.workload, h.variant().before(), h.of), after, h.rising || h.rateLabel != "")
+	}
+	add(clusterMemoryLabel, r.clusterMemory(ottlaDefault.before()), r.clusterMemory(ottlaDefault), false)
+	return b.String()
 }
 
 func (r *report) headlineTable() string {
@@ -144,8 +185,14 @@ func (r *report) headlineTable() string {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", h.label, number(ours), number(theirs), number(ratioOf(ours, theirs)))
 	}
 	ours, theirs := r.clusterMemory(ottlaDefault), r.clusterMemory(kafkaDefault)
-	fmt.Fprintf(&b, "| three nodes, highest memory of these workloads, MB | %s | %s | %s |\n",
-		number(ours), number(theirs), number(ratioOf(ours, theirs)))
+	fmt.Fprintf(&b, "| %s | %s | %s | %s |\n",
+		clusterMemoryLabel, number(ours), number(theirs), number(ratioOf(ours, theirs)))
+	for _, v := range bothDefaults {
+		if r.middle(rateSearchName, v, figureNamed(highestRate)) == 0 {
+			fmt.Fprintf(&b, "\nIn `production`, %s had no p99 under 50 ms at any rate down to %d records/s.\n"+
+				"The other two figures are for %.0f records/s.\n", v.name, lowestRate, r.productionRate())
+		}
+	}
 	if len(r.unsteady) > 0 {
 		fmt.Fprintf(&b, "\nApache Kafka's warm-up ended before its cost was steady in these workloads, which "+
 			"favours ottla:\n`%s`. The chart leaves them out.\n", strings.Join(r.unsteady, "`, `"))
@@ -162,27 +209,15 @@ func (r *report) targetsTable() string {
 		result, goal := ratioOf(ours, theirs), ""
 		switch {
 		case h.ratio > 0:
-			goal = target(fmt.Sprint("ratio ", h.ratio), result <= h.ratio)
+			goal = target(fmt.Sprint("ratio ", h.ratio), result > 0 && result <= h.ratio)
 		case h.leastRatio > 0:
 			goal = target(fmt.Sprint("ratio ", h.leastRatio, " or more"), result >= h.leastRatio)
-		case h.most > 0:
-			result = ours
-			goal = target(fmt.Sprint(h.most), result <= h.most)
 		default:
 			continue
 		}
 		label := strings.TrimPrefix(h.label, "the same, ") // the row that it refers to may have no target
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", h.workload, label, number(result), goal)
 	}
-	wide := r.middle("produce-16k-wide", ottlaDefault, cpuOf) / r.middle("produce-16k", ottlaDefault, cpuOf)
-	disk := 0.0
-	for _, l := range limits[:3] { // those with as many bytes in flight as the workload has
-		disk = max(disk, r.middle("limits", ottlaDefault, figureNamed(l.rateFigure())))
-	}
-	share := 100 * r.middle("produce-128k", ottlaDefault, rateOf) / disk
-	fmt.Fprintf(&b, "\n500 partitions cost ottla %.1f times as much as 16 (%s). With 128 KiB batches it\n"+
-		"reaches %.0f %% of the disk's synced rate (%s).\n",
-		wide, target("target 1.3", wide <= 1.3), share, target("target 90 %", share >= 90))
 	return b.String()
 }
 
@@ -210,7 +245,7 @@ func describeRun() (string, error) {
 	model, _, _ = strings.Cut(model, "\n")
 	release, _, _ := strings.Cut(strings.Fields(string(version))[2], "+")
 	return fmt.Sprintf("ottla %s and Apache Kafka %s on %d cores of %s.\n"+
-		"Median of %d rounds at scale %g, after at most %v of warm-up for each workload.\n",
+		"Median of %d rounds at scale %g, after at most %v of warm-up for each workload but `production`.\n",
 		release, kafka.Version, runtime.NumCPU(), cmp.Or(model, runtime.GOARCH),
 		*rounds, *scale, *patience), nil
 }

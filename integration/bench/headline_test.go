@@ -25,7 +25,7 @@ func TestKafkaIsWarmOnceItStopsGettingCheaper(t *testing.T) {
 
 func TestAReportHasRatiosSeparateTargetsAndValidCharts(t *testing.T) {
 	names := []string{toolRate, backfillRate, backfillP99, memoryPerPartition, latencyP99, "end-to-end p50, ms",
-		idleNodeMemory, keptUp}
+		idleNodeMemory, keptUp, highestRate}
 	for _, l := range limits {
 		names = append(names, l.rateFigure(), l.costFigure())
 	}
@@ -34,8 +34,11 @@ func TestAReportHasRatiosSeparateTargetsAndValidCharts(t *testing.T) {
 	}
 	r := newReport()
 	for _, w := range headlineWorkloads() {
+		w = w.withEarlier()
 		for _, v := range w.measured() {
-			value := map[brokerKind]float64{ottla: 3, apacheKafka: 10}[v.broker]
+			value := map[brokerKind]float64{
+				ottla: 3, ottlaWithTLS: 3, apacheKafka: 10, kafkaWithTLS: 10, ottlaEarlier: 4, earlierWithTLS: 2,
+			}[v.broker]
 			m := measured{CPUPerUnit: value, MBPerS: value, RSSMB: value}
 			for _, name := range names {
 				m.Figures = append(m.Figures, figure{name, value})
@@ -53,14 +56,22 @@ func TestAReportHasRatiosSeparateTargetsAndValidCharts(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"| `produce-128k` | produce, 128 KiB batches, CPU s/GB | 0.30 | **ratio 0.25, missed** |",
-		"| `producer-perf-test` | MB/s | 0.30 | **ratio 1.1 or more, missed** |",
-		"| fetch from the page cache, CPU s/GB | 0.30 | ratio 0.5 |",
-		"| memory per written partition, KB | 3.0 | 4 |",
-		"reaches 100 % of the disk's synced rate (target 90 %)",
+		"| `production` | end-to-end p99, ms | 0.30 | ratio 0.5 |",
+		"at half of Kafka's highest rate | 0.30 | **ratio 0.25, missed** |",
+		"| `produce-128k` | MB/s | 0.30 | **ratio 1.1 or more, missed** |",
+		"three from the page cache, CPU s/GB | 0.30 | ratio 0.3 |",
 	} {
 		if table := r.targetsTable(); !strings.Contains(table, want) {
 			t.Errorf("want %q in:\n%s", want, table)
+		}
+	}
+	for _, want := range []string{
+		"| produce, 128 KiB batches, CPU s/GB | 4.0 | 3.0 | 0.75 |",
+		"| the same, MB/s | 4.0 | 3.0 | **0.75, over 10 % worse** |",
+		"three from the page cache, CPU s/GB | 2.0 | 3.0 | **1.50, over 10 % worse** |",
+	} {
+		if table := r.changesTable(); !strings.Contains(table, want) || strings.Contains(table, "none") {
+			t.Errorf("want %q, and a ratio in every row of:\n%s", want, table)
 		}
 	}
 	r.unsteady = []string{"cluster-produce-128k"}

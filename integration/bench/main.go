@@ -80,6 +80,8 @@ func compare(ctx context.Context) (err error) {
 		return errors.New("-scale must be greater than 0")
 	case !(*fixedRate >= 0 && *fixedRate <= 1e7):
 		return errors.New("-rate must be between 0 and 10,000,000")
+	case *manual != "" && *fixedRate > 0:
+		return errors.New("-docs reports production at half of Apache Kafka's highest rate: leave -rate out")
 	case *manual != "" && (*only != "headline" || *alone):
 		return errors.New("-docs needs -run headline, and Apache Kafka")
 	}
@@ -106,6 +108,9 @@ func compare(ctx context.Context) (err error) {
 				return err
 			}
 		}
+	}
+	if *only == "headline" && *earlier != "" {
+		fmt.Print("\n", report.changesTable())
 	}
 	if *manual != "" {
 		return report.writeManual(*manual)

@@ -7,6 +7,9 @@ import (
 	"os"
 	"runtime/debug"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -40,13 +43,14 @@ func (b *brokers) prepareProduction(ctx context.Context, w workload, counted *re
 	if t == nil {
 		return nil
 	}
-	if t.warmupCosts == nil {
+	if !t.warmed {
+		t.warmed = true
 		w.replicated, w.unit = warmProduction, ""
 		if _, err := t.measure(ctx, w); err != nil {
 			return fmt.Errorf("warm Apache Kafka up for %s: %w", w.name, err)
 		}
 	}
-	if !isSteady(t.warmupCosts) {
+	if !t.steady {
 		counted.unsteady = append(counted.unsteady, w.name)
 	}
 	return nil
@@ -63,26 +67,6 @@ func (r *report) productionRate() float64 {
 		reference = ottlaDefault
 	}
 	return max(r.middle(rateSearchName, reference, figureNamed(highestRate)), lowestRate) / 2
-}
-
-// warmProduction loads a cluster until its cost is steady. Three JVMs that share the cores with their load
-// compile slowly, so they get more time than -steady may give.
-func warmProduction(ctx context.Context, t *testbed, topic string) (work, error) {
-	least, longest := scaled(2*time.Minute), max(scaled(5*time.Minute), *patience)
-	return work{}, withApplications(ctx, t, topic, 3, func(ctx context.Context, a *applications) error {
-		for began := time.Now(); time.Since(began) < longest; {
-			o, err := a.trial(ctx, firstRate, scaled(trialLength), always)
-			if err != nil {
-				return err
-			}
-			fmt.Printf("warm-up of %s: %v\n", t.name, o)
-			t.warmupCosts = append(t.warmupCosts, o.cpuPerGB())
-			if time.Since(began) >= least && isSteady(t.warmupCosts) {
-				break
-			}
-		}
-		return nil
-	})
 }
 
 func always() bool { return true }
@@ -139,9 +123,24 @@ func (l *lateGroup) finish(ctx context.Context, a *applications) error {
 	return err
 }
 
-// connect sends enough uncounted records for nearly every producer to have logged in to every node.
+// connect does what a trial should not pay for. Untracked records with keys make each producer log in to
+// each node, and the clusters get up to 20 s to finish creating and deleting topics.
 func (a *applications) connect(ctx context.Context) error {
-	_, err := a.trial(ctx, 20_000, 1500*time.Millisecond, always)
+	var producers errgroup.Group
+	for _, producer := range a.producers {
+		var records []*kgo.Record
+		for key := range byte(30) {
+			records = append(records, &kgo.Record{Topic: a.topic, Key: []byte{key}, Value: make([]byte, idBytes)})
+		}
+		producers.Go(func() error { return producer.ProduceSync(ctx, records...).FirstErr() })
+	}
+	err := producers.Wait()
+	for idle, began := 0.0, time.Now(); err == nil && idle < 0.7 && time.Since(began) < scaled(20*time.Second); {
+		idle, err = idleShare(func() error { return pause(ctx, 500*time.Millisecond) })
+	}
+	if err == nil {
+		_, err = a.trial(ctx, lowestRate, 500*time.Millisecond, always) // proves that the groups read
+	}
 	return err
 }
 

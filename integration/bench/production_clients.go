@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -222,9 +223,11 @@ func (a *applications) startGroup(ctx context.Context) (*readingGroup, error) {
 		a.polling.Go(func() {
 			for ctx.Err() == nil {
 				fetches := consumer.PollFetches(ctx)
-				if err := fetches.Err(); err != nil {
-					a.fail(fmt.Errorf("consume in group %s: %w", g.name, err))
-				}
+				fetches.EachError(func(_ string, _ int32, err error) {
+					if !kerr.IsRetriable(err) { // a new cluster has no coordinator at first, and the client joins again
+						a.fail(fmt.Errorf("consume in group %s: %w", g.name, err))
+					}
+				})
 				g.note(fetches, time.Since(a.began))
 			}
 		})

@@ -14,7 +14,7 @@ const (
 	latencyLimit = 50 * time.Millisecond
 	trialLength  = 10 * time.Second // two generations of ottla's redo log
 	// In records a second.
-	firstRate, lowestRate = 4000, 250
+	firstRate, lowestRate = 1000, 125
 )
 
 // searchRate finds the highest rate at which the p99 is under latencyLimit. A delay counts from when its

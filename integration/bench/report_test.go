@@ -11,6 +11,7 @@ func TestReportComparesMediansAndNamesMissedTargets(t *testing.T) {
 		t.Fatal(err)
 	}
 	w, r := chosen[0], newReport()
+	w.comparisons = atDefaults(0.15)
 	for _, p99 := range [][2]float64{{4, 50}, {90, 20}, {10, 40}} {
 		r.add(w, ottlaDefault, measured{CPUPerUnit: 1, Figures: []figure{{latencyP99, p99[0]}}})
 		r.add(w, kafkaDefault, measured{CPUPerUnit: 100, Figures: []figure{{latencyP99, p99[1]}}})

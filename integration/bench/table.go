@@ -29,17 +29,17 @@ func atDefaults(goal float64) []comparison { return []comparison{{ottlaDefault, 
 var recordWorkloads = []workload{
 	{
 		name: "produce-128k", what: "128 KiB batches, 1 connection, 5 in flight, acks=all",
-		unit: "GB", partitions: 1, variants: bothDurabilities, comparisons: atBothDurabilities(0.25),
+		unit: "GB", partitions: 1, variants: bothDurabilities, comparisons: atBothDurabilities(0),
 		run: produce128k.run,
 	},
 	{
 		name: "produce-16k", what: "16 KiB batches, 4 connections, 5 in flight, 16 partitions, acks=all",
-		unit: "GB", partitions: 16, variants: bothDurabilities, comparisons: atBothDurabilities(0.2),
+		unit: "GB", partitions: 16, variants: bothDurabilities, comparisons: atBothDurabilities(0),
 		run: produce16k.run,
 	},
 	{
 		name: "produce-1k", what: "1 KB batches, 10 connections, 5 in flight, 10 partitions, acks=all",
-		unit: "GB", partitions: 10, variants: bothDurabilities, comparisons: atBothDurabilities(0.2),
+		unit: "GB", partitions: 10, variants: bothDurabilities, comparisons: atBothDurabilities(0),
 		run: produce{batch: 1000, conns: 10, depth: inFlight, bytes: 16e6}.run,
 	},
 	{
@@ -55,7 +55,7 @@ var recordWorkloads = []workload{
 	},
 	{
 		name: "fetch-cached", what: "read 256 MB 4 times from the page cache, 1 connection",
-		unit: "GB", partitions: 1, fill: 256e6, variants: bothDefaults, comparisons: atDefaults(0.5),
+		unit: "GB", partitions: 1, fill: 256e6, variants: bothDefaults, comparisons: atDefaults(0),
 		run: fetchCached,
 	},
 }
@@ -181,7 +181,7 @@ var replicatedWorkloads = []workload{
 	{
 		name: "cluster-produce-128k",
 		what: "three nodes, 128 KiB batches of 1 KB records, 5 in flight per leader, acks=all",
-		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.15), goalMB: 400,
+		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0), goalMB: 400,
 		replicated: replicatedProduce{batch: 128 << 10, record: recordBytes, bytes: 192e6}.run,
 	},
 	{
@@ -198,7 +198,7 @@ var replicatedWorkloads = []workload{
 	},
 	{
 		name: "cluster-latency", what: "three nodes, 1,000 records/s of 1 KB from a producer to a consumer, acks=all",
-		unit: "1,000 records", per: 1000, variants: bothDefaults, compared: latencyP99, comparisons: atDefaults(0.15),
+		unit: "1,000 records", per: 1000, variants: bothDefaults, compared: latencyP99, comparisons: atDefaults(0),
 		replicated: endToEnd{records: 6000}.run,
 	},
 	{

@@ -37,9 +37,9 @@ type testbed struct {
 	remove func() error // nil until the nodes run
 
 	// The production workloads keep these between their runs.
-	warmupCosts []float64 // CPU s/GB
-	highest     float64   // records a second that the last search has found
-	rate        float64   // records a second of a run at a fixed rate
+	warmed, steady bool    // the JVMs have had their warm-up; it was long enough
+	highest        float64 // records a second that the last search has found
+	rate           float64 // records a second of a run at a fixed rate
 }
 
 type testbedNode struct {
@@ -112,6 +112,7 @@ func (t *testbed) startKafka(ctx context.Context) error {
 		o.SCRAM = scramCredential
 		o.Properties = append(o.Properties, t.login.properties...)
 		o.Properties = append(o.Properties,
+			"log.segment.delete.delay.ms=1000", // or the files of one run are removed during the next
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL")
 	}
 	c, err := libs.Start(ctx, dir, o)
@@ -163,6 +164,7 @@ func (t *testbed) client(more ...kgo.Opt) (*kgo.Client, error) {
 		kgo.MetadataMinAge(pollInterval),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.UnknownTopicRetries(-1), // Apache Kafka names a leader seconds before that has made hundreds of logs
 		kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 	}, more...)...)

@@ -60,24 +60,34 @@ func idleShare(f func() error) (float64, error) {
 	return s.cpuS / s.seconds / float64(runtime.NumCPU()), err
 }
 
+// readStat returns the name and the CPU time of a process or a thread.
+func readStat(path string) (name string, cpuS float64, err error) {
+	stat, err := os.ReadFile(path)
+	if err != nil {
+		return "", 0, err
+	}
+	// The name, in parentheses, may hold anything. utime and stime are the 12th and 13th field after it.
+	_, rest, _ := strings.Cut(string(stat), "(")
+	end := strings.LastIndexByte(rest, ')')
+	for _, field := range strings.Fields(rest[end+1:])[11:13] {
+		ticks, err := strconv.ParseFloat(field, 64)
+		if err != nil {
+			return "", 0, err
+		}
+		cpuS += ticks / ticksPerSecond
+	}
+	return rest[:end], cpuS, nil
+}
+
 func usageOf(b broker) (usage, error) { return usageOfProcess(b.ID()) }
 
 func usageOfProcess(pid int) (usage, error) {
 	dir := fmt.Sprintf("/proc/%d/", pid)
-	stat, err := os.ReadFile(dir + "stat")
+	_, cpuS, err := readStat(dir + "stat")
 	if err != nil {
 		return usage{}, err
 	}
-	// The name in parentheses may hold anything: fields are counted behind it. utime and stime are the 14th and 15th of the line.
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+2:]))
-	var u usage
-	for _, i := range []int{11, 12} {
-		ticks, err := strconv.ParseFloat(fields[i], 64)
-		if err != nil {
-			return usage{}, err
-		}
-		u.cpuS += ticks / ticksPerSecond
-	}
+	u := usage{cpuS: cpuS}
 	status, err := os.ReadFile(dir + "status")
 	if err != nil {
 		return usage{}, err
