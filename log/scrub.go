@@ -24,6 +24,9 @@ const (
 	scrubDelay = time.Minute // before the first round: a start has better things to do
 	scrubPause = time.Hour   // between two looks for what is due
 	scrubBreak = time.Second // the least of both: a period may be a millisecond
+	// A round rests for scrubRest after every scrubBatch logs, because even an empty log costs system calls.
+	scrubBatch = 50
+	scrubRest  = time.Second
 	// suspectRate is the least rate at which a segment is read where damage was met: somebody waits.
 	suspectRate = 64 << 20
 	unpaced     = 0
@@ -59,8 +62,8 @@ func (s *scrubber) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
-			s.checkDue(ctx)
-			timer.Reset(s.store.options.Scrub.within(scrubPause))
+			rested := s.checkDue(ctx)
+			timer.Reset(s.store.options.Scrub.within(scrubPause) - rested)
 		case <-s.wake:
 			s.checkSuspects(ctx)
 		}
@@ -68,10 +71,23 @@ func (s *scrubber) run(ctx context.Context) {
 }
 
 // checkDue checks that the loaded logs have their files, and reads the logs that are due.
-func (s *scrubber) checkDue(ctx context.Context) {
-	for _, l := range s.store.all() {
+// Its rests take at most half of the pause between two rounds.
+func (s *scrubber) checkDue(ctx context.Context) (rested time.Duration) {
+	logs := s.store.all()
+	batches := time.Duration(len(logs)/scrubBatch + 1)
+	rest := min(scrubRest, s.store.options.Scrub.within(scrubPause)/2/batches)
+	for i, l := range logs {
+		if i > 0 && i%scrubBatch == 0 {
+			rested += rest
+			select {
+			case <-ctx.Done():
+			case <-time.After(rest):
+			case <-s.wake:
+				s.checkSuspects(ctx)
+			}
+		}
 		if ctx.Err() != nil {
-			return
+			break
 		}
 		if l.loaded.Load() && l.Err() == nil {
 			logScrub{log: l}.checkFiles()
@@ -86,6 +102,7 @@ func (s *scrubber) checkDue(ctx context.Context) {
 		default:
 		}
 	}
+	return rested
 }
 
 // checkSuspects reads the segments in which readers have met corruption.
