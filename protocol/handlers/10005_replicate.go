@@ -85,14 +85,21 @@ func (r *replicateCall) answer(c *server.Call, now bool) bool {
 			c.Reply.Range(found.Source.ForReply(), found.Position, found.Size)
 		}
 	}
-	for n := 0; (any || now) && n < maxWatermarks && r.sub.Watermark(&p); n++ {
+	limit := maxIdleWatermarks
+	if any {
+		limit = maxWatermarks
+	}
+	for n := 0; (any || now) && n < limit && r.sub.Watermark(&p); n++ {
 		c.Reply.SetBuf(w.Portion(c.Reply.Buf(), &p))
 	}
 	return any || now
 }
 
-// maxWatermarks is how many a reply tells beside records.
-const maxWatermarks = 1000
+// The most high watermarks in a response with records, and in one without.
+const (
+	maxWatermarks     = 1000
+	maxIdleWatermarks = 16_000
+)
 
 // Finish answers with what there is now, whatever woke it.
 func (r *replicateCall) Finish(c *server.Call) {
