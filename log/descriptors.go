@@ -3,6 +3,8 @@ package log
 import (
 	"context"
 	"path"
+	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -46,7 +48,19 @@ func (s *Store) limitDescriptors(opener *vfs.Opener) {
 
 // segmentDescriptors is what MaxOpenFiles leaves for segments.
 func (o *StoreOptions) segmentDescriptors() int {
-	return max(MinSegmentDescriptors, o.MaxOpenFiles-DescriptorsPerDirectory*len(o.Dirs))
+	perDirectory := DescriptorsPerDirectory + o.syncWorkers() - parallelSyncs
+	return max(MinSegmentDescriptors, o.MaxOpenFiles-perDirectory*len(o.Dirs))
+}
+
+// syncWorkers is how many logs of a directory are synced at a time. It grows with the cores, unless
+// descriptors are scarce: each worker may need one.
+func (o *StoreOptions) syncWorkers() int {
+	const most, budgetPerWorker = 32, 64
+	workers := min(runtime.GOMAXPROCS(0), most)
+	if o.MaxOpenFiles > 0 {
+		workers = min(workers, o.MaxOpenFiles/budgetPerWorker/max(len(o.Dirs), 1))
+	}
+	return max(workers, parallelSyncs)
 }
 
 // directFiles is how many segments may write directly at a time. Each takes a second descriptor.
@@ -105,10 +119,10 @@ func (s *Store) flushPinned(ctx context.Context) {
 			return
 		case <-s.descriptors.crowded:
 		}
-		for _, l := range s.all() {
-			if l.loaded.Load() && l.pinsFile() {
-				l.dir().flusher.touch(l, urgent)
-			}
+		// Queued only after the search, so that one flush pass gets all of them.
+		pinning := slices.DeleteFunc(s.unsorted(), func(l *Log) bool { return !l.loaded.Load() || !l.pinsFile() })
+		for _, l := range pinning {
+			l.dir().flusher.touch(l, urgent)
 		}
 		if !retry.Sleep(ctx, pause) {
 			return

@@ -25,19 +25,6 @@ func (w *flush) writeDirect() {
 	}
 }
 
-// writeDirect does the direct writes of a pass side by side.
-func (d *directory) writeDirect(work []flush) {
-	var direct []*flush
-	for i := range work {
-		if work[i].waitsForDirect() {
-			direct = append(direct, &work[i])
-		}
-	}
-	if len(direct) > 0 {
-		d.flusher.inParallel(len(direct), func(i int) { direct[i].writeDirect() })
-	}
-}
-
 // writeBlocks writes the active segment's whole blocks directly. It does not sync them, and appends go on meanwhile.
 func (l *Log) writeBlocks() {
 	l.mu.Lock()

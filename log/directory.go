@@ -40,6 +40,7 @@ type directory struct {
 	redo       *redoLog
 	pieces     pieceWriter
 	prefetcher *prefetcher
+	barriers   barriers
 	mount      vfs.Mount   // nil: files are synced one by one
 	journal    vfs.Journal // nil: syncs can be believed
 
@@ -50,6 +51,9 @@ type directory struct {
 
 	checkpointTurn chan struct{} // the token of who writes the checkpoints
 	startsWritten  bool          // belongs to who has it: the table of log starts was written in this run
+
+	checkpointsBegun atomic.Int64
+	lastCheckpoint   int64 // the number of the last one that succeeded; guarded by checkpointTurn
 
 	failure  atomic.Pointer[error]
 	reported atomic.Bool
@@ -67,6 +71,9 @@ type directory struct {
 	sealed  map[protocol.TopicPartition]bool // overrides clean for the logs that Rename has closed
 	futures []protocol.TopicPartition        // what was on its way here when the last run ended
 	asides  []Aside
+
+	// unlisted are the logs that the last checkpoint has recorded before they were in the manifest.
+	unlisted map[*Log]bool
 
 	recoveries recoveries
 }
@@ -86,7 +93,9 @@ func newDirectory(s *Store, name string) *directory {
 	d.sealed = map[protocol.TopicPartition]bool{}
 	d.starts = startTables{offsetTable{}, offsetTable{}}
 	d.fullSeals = fullSeals
+	d.barriers = barriers{dir: d, leastSyncs: burstSyncs}
 	d.flusher = newFlusher(d)
+	d.flusher.parallel = s.options.syncWorkers()
 	d.redo = newRedoLog(d)
 	d.pieces = pieceWriter{dir: d, wake: make(chan struct{}, 1)}
 	d.room = newRoom(d)
@@ -386,7 +395,7 @@ func (d *directory) remembered(w *flush) bool {
 	_, point := d.points[w.l.tp]
 	_, _, start := d.starts.of(w.l.tp)
 	_, cleaned := d.cleans[w.l.tp]
-	return point || start || cleaned
+	return (point || start) && !d.unlisted[w.l] || cleaned
 }
 
 // disown takes partitions off the manifest, durably.
@@ -424,14 +433,16 @@ func (d *directory) checkpoint() error {
 	return d.writeCheckpoints()
 }
 
-// writeCheckpoints writes both offset files, if something changed.
+// writeCheckpoints writes the offset files, if something has changed. Callers that wait together share one write.
 func (d *directory) writeCheckpoints() error {
+	earlier := d.checkpointsBegun.Load()
 	d.checkpointTurn <- struct{}{}
 	defer func() { <-d.checkpointTurn }()
-	if !d.dirty.Swap(false) || d.err() != nil {
+	if d.lastCheckpoint > earlier || !d.dirty.Swap(false) || d.err() != nil {
 		return d.err()
 	}
-	points, starts := d.offsets()
+	number := d.checkpointsBegun.Add(1)
+	points, starts, unlisted := d.offsets()
 	// A lowered high watermark goes first: above a lowered recovery point it would make a gap look like damage.
 	err := d.writeLowered()
 	if err == nil {
@@ -459,15 +470,18 @@ func (d *directory) writeCheckpoints() error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.points = points
+	d.points, d.unlisted = points, unlisted
+	d.lastCheckpoint = number
 	return nil
 }
 
 // offsets are the checkpoints' contents: what the logs say, and what was read for those that were not loaded.
-func (d *directory) offsets() (points offsetTable, starts startTables) {
+func (d *directory) offsets() (points offsetTable, starts startTables, unlisted map[*Log]bool) {
+	unlisted = map[*Log]bool{}
 	d.mu.Lock()
 	logs := maps.Clone(d.logs)
-	points, starts = offsetTable{}, startTables{offsetTable{}, offsetTable{}}
+	points = make(offsetTable, len(d.folders))
+	starts = startTables{log: make(offsetTable, len(d.folders)), local: offsetTable{}}
 	for tp := range d.folders {
 		if o, ok := d.points[tp]; ok {
 			points[tp] = o
@@ -493,8 +507,11 @@ func (d *directory) offsets() (points offsetTable, starts startTables) {
 		d.lowerHigh(l)
 		points[tp] = point
 		starts.put(tp, log, local)
+		if point == 0 && !d.vouched(tp) {
+			unlisted[l] = true
+		}
 	}
-	return points, starts
+	return points, starts, unlisted
 }
 
 // recoveryPoint is the offset from which on a crash would make the log look at its files: the durable end, the first segment whose indexes are not synced, or the first record whose epoch may not be written down.

@@ -23,22 +23,34 @@ func (l *Log) loadEpochs() {
 	l.epochs.entries = entries
 }
 
-// saveEpochs writes the history of leader epochs down. The caller has the log's token.
+// saveEpochs writes the leader epoch checkpoint and syncs the partition's directory. The caller holds turn.
 func (l *Log) saveEpochs() error {
+	entries := l.epochsToSave()
+	if err := checkpoint.WriteEpochs(l.dir().fs, l.path(), entries); err != nil {
+		return err
+	}
+	l.savedEpochs(entries)
+	return nil
+}
+
+// epochsToSave returns the contents of the next checkpoint. The file counts as outdated until savedEpochs.
+func (l *Log) epochsToSave() []checkpoint.Epoch {
 	l.mu.Lock()
-	entries := slices.Clone(l.epochs.entries)
-	l.epochs.changed = false
-	l.mu.Unlock()
-	err := checkpoint.WriteEpochs(l.dir().fs, l.path(), entries)
+	defer l.mu.Unlock()
+	l.epochs.changed = true
+	return slices.Clone(l.epochs.entries)
+}
+
+// savedEpochs notes that a checkpoint is durable. The caller has held turn since epochsToSave.
+func (l *Log) savedEpochs(entries []checkpoint.Epoch) {
 	l.mu.Lock()
-	l.epochs.changed = l.epochs.changed || err != nil
-	held := l.pending.epochs
-	l.pending.epochs = held && err != nil
+	l.epochs.changed = !slices.Equal(entries, l.epochs.entries)
+	deferred := l.pending.epochs
+	l.pending.epochs = false
 	l.mu.Unlock()
-	if held && err == nil {
+	if deferred {
 		l.dir().changed() // the recovery point moves on
 	}
-	return err
 }
 
 // epochsToCheck is how many of the newest epochs are compared with the batches when a log is loaded: nobody asks for old ones.

@@ -29,6 +29,13 @@ func (s *Store) ShortLaps(bytes int64, logs int) {
 	}
 }
 
+// SmallBursts lets a barrier replace as few as two syncs.
+func (s *Store) SmallBursts() {
+	for _, d := range s.dirs {
+		d.barriers.leastSyncs = 2
+	}
+}
+
 // WritePieces is a step of the pieceWriter.
 func (s *Store) WritePieces() {
 	for _, d := range s.dirs {

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ type flush struct {
 	folder    bool
 	names     bool
 	synced    bool  // the files are, but not what is beside them
+	complete  bool  // a burst has synced what is beside them too, and the names
 	lost      bool  // a sync of records has failed: err is final, also for a log that is offline
 	unwritten error // records of the active segment are in memory still, and here is why
 	err       error
@@ -88,7 +90,7 @@ func (w *flush) take(s *segment.Segment) {
 	}
 }
 
-// flush syncs, tells the observers and gives the tokens back.
+// flush makes the logs durable, releases each Log.turn and tells the observers. It reorders work.
 func (d *directory) flush(work []flush) {
 	if len(work) == 0 {
 		return
@@ -100,27 +102,44 @@ func (d *directory) flush(work []flush) {
 			work[i].l.observer.Durable(work[i].l, work[i].end)
 		}
 	}
+	durable := 0 // logs that need no sync go first, and do not wait for the others
+	for i := range work {
+		if !work[i].needsSync() {
+			if i != durable {
+				work[durable], work[i] = work[i], work[durable]
+			}
+			durable++
+		}
+	}
+	d.syncAndFinish(work[:durable])
+	d.syncAndFinish(work[durable:])
+	d.metrics().flushed(time.Since(began))
+}
+
+// needsSync tells whether the redo log has left something to sync.
+func (w *flush) needsSync() bool { return !w.recorded || w.newEpochs || !w.plain() }
+
+func (d *directory) syncAndFinish(work []flush) {
+	if len(work) == 0 {
+		return
+	}
 	d.syncAll(work)
 	d.addFolders(work)
 	d.checkJournal(work)
 	for i := range work {
 		work[i].finish()
 	}
-	d.metrics().flushed(time.Since(began))
 }
 
-// syncAll does each log's own part, side by side.
+// syncAll syncs each log's own files, several logs at a time.
 func (d *directory) syncAll(work []flush) {
 	if len(work) <= d.flusher.parallel {
 		d.flusher.forEach(work, (*flush).writeAndSync)
 		return
 	}
 	// In stages, so that the disk gets all records at once.
-	d.writeDirect(work)
-	for i := range work {
-		work[i].takeActive()
-	}
-	if d.mount != nil {
+	d.flusher.forEach(work, (*flush).write)
+	if !d.syncBurst(work) && d.mount != nil {
 		d.syncMany(work)
 	}
 	if d.flusher.parallel > 1 {
@@ -129,15 +148,19 @@ func (d *directory) syncAll(work []flush) {
 	d.flusher.forEach(work, (*flush).sync)
 }
 
-func (w *flush) writeAndSync() {
+func (w *flush) write() {
 	w.writeDirect()
 	w.takeActive()
+}
+
+func (w *flush) writeAndSync() {
+	w.write()
 	w.sync()
 }
 
 // forEach starts no goroutine for a single log, or if the redo log has left nothing to sync.
 func (f *flusher) forEach(work []flush, do func(*flush)) {
-	if len(work) > 1 && slices.ContainsFunc(work, func(w flush) bool { return !w.recorded || w.newEpochs }) {
+	if len(work) > 1 && slices.ContainsFunc(work, func(w flush) bool { return w.needsSync() }) {
 		f.inParallel(len(work), func(i int) { do(&work[i]) })
 		return
 	}
@@ -147,7 +170,14 @@ func (f *flusher) forEach(work []flush, do func(*flush)) {
 }
 
 // inParallel calls do for 0 to n-1, f.parallel calls at a time, and waits for all of them.
-func (f *flusher) inParallel(n int, do func(i int)) {
+func (f *flusher) inParallel(n int, do func(i int)) { runWorkers(f.parallel, n, do) }
+
+// onCores is inParallel for calls that do not wait for the disk.
+func (f *flusher) onCores(n int, do func(i int)) {
+	runWorkers(min(f.parallel, runtime.GOMAXPROCS(0)), n, do)
+}
+
+func runWorkers(workers, n int, do func(i int)) {
 	var taken atomic.Int64 // not a channel, whose sender would have to wait for a processor that no sync holds
 	work := func() {
 		for i := taken.Add(1); int(i) <= n; i = taken.Add(1) {
@@ -155,7 +185,7 @@ func (f *flusher) inParallel(n int, do func(i int)) {
 		}
 	}
 	var wg sync.WaitGroup
-	for range min(f.parallel, n) - 1 {
+	for range min(workers, n) - 1 {
 		wg.Go(work)
 	}
 	work()
@@ -186,17 +216,14 @@ func (w *flush) sync() {
 	if w.err = w.l.Err(); w.err != nil { // deleted, perhaps: then nothing may vouch for its folder
 		return
 	}
-	if w.err = w.syncBeside(); w.err != nil {
-		w.retry = passing(w.err)
-		return
-	}
-	if !w.plain() && !sabotage.On(sabotage.SkipDirSync) {
-		w.err = w.l.dir().fs.SyncDir(w.l.path())
-		w.retry = passing(w.err) // unlike pages, names stay in memory until a sync succeeds
+	if !w.complete {
+		w.err = w.syncBeside()
+		w.retry = w.err != nil && passing(w.err)
 	}
 }
 
-// syncBeside writes the files beside the records. All of it can be done again.
+// syncBeside writes the files beside the records, and syncs the names. All of it can be done again: unlike
+// pages, names stay in memory until a sync succeeds.
 func (w *flush) syncBeside() error {
 	for _, s := range w.sealed {
 		if err := s.SyncIndexes(); err != nil {
@@ -207,14 +234,17 @@ func (w *flush) syncBeside() error {
 		return err
 	}
 	if w.folder {
-		if err := checkpoint.WritePartition(w.l.dir().fs, w.l.path(), w.l.id); err != nil {
+		if err := checkpoint.DraftPartition(w.l.path(), w.l.id).Install(w.l.dir().fs); err != nil {
 			return err
 		}
 	}
 	if w.newEpochs {
-		return w.l.saveEpochs()
+		return w.l.saveEpochs() // which syncs the names
 	}
-	return nil
+	if w.plain() || sabotage.On(sabotage.SkipDirSync) {
+		return nil
+	}
+	return w.l.syncDir()
 }
 
 // syncRecords syncs the files that were taken, unless that is done or something has failed, and lets go of them.

@@ -48,7 +48,7 @@ type flushState struct {
 // urgent is the deadline that is always over.
 const urgent = 1
 
-// parallelSyncs is how many logs one pass syncs at a time: enough for the disk to merge, few enough not to drown it.
+// parallelSyncs is how many logs one pass syncs at a time on a small machine: see StoreOptions.syncWorkers.
 const parallelSyncs = 8
 
 func newFlusher(d *directory) *flusher {

@@ -68,11 +68,12 @@ func (d *directory) lowerHigh(l *Log) bool {
 // writeLowered writes down what lowerHigh has found. The caller has the token of the checkpoints.
 func (d *directory) writeLowered() error {
 	d.mu.Lock()
-	none, table := len(d.lowered) == 0, maps.Clone(d.highs)
-	d.mu.Unlock()
-	if none {
+	if len(d.lowered) == 0 {
+		d.mu.Unlock()
 		return nil
 	}
+	table := maps.Clone(d.highs)
+	d.mu.Unlock()
 	return d.replaceHighs(table)
 }
 
@@ -104,8 +105,8 @@ func (h HighWatermark) bound() protocol.Offset {
 func (d *directory) writeHighs(all []HighWatermark) error {
 	d.checkpointTurn <- struct{}{}
 	defer func() { <-d.checkpointTurn }()
-	table := offsetTable{}
 	d.mu.Lock()
+	table := make(offsetTable, len(d.highs))
 	for _, h := range all {
 		if h.Log.dir() == d && d.logs[h.Log.tp] == h.Log {
 			if o := h.bound(); o > 0 {
@@ -121,17 +122,16 @@ func (d *directory) writeHighs(all []HighWatermark) error {
 func (d *directory) dropHighs(added []*flush) error {
 	d.checkpointTurn <- struct{}{}
 	defer func() { <-d.checkpointTurn }()
-	table := offsetTable{}
+	var table offsetTable // copied only if it changes, which is rare
 	d.mu.Lock()
-	for tp, o := range d.highs {
-		table[tp] = o
-	}
-	d.mu.Unlock()
-	known := len(table)
 	for _, w := range added {
+		if _, known := d.highs[w.l.tp]; known && table == nil {
+			table = maps.Clone(d.highs)
+		}
 		delete(table, w.l.tp)
 	}
-	if len(table) == known {
+	d.mu.Unlock()
+	if table == nil {
 		return nil
 	}
 	return d.replaceHighs(table)

@@ -77,7 +77,7 @@ func (h *history) check(disk *vfs.Mem, names []protocol.TopicPartition, quorum b
 	for _, tp := range names {
 		l, err := r.open(h.parts[tp])
 		if err == nil {
-			err = h.compare(h.parts[tp], l)
+			err = errors.Join(h.compare(h.parts[tp], l), r.checkTopicID(h.parts[tp]))
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", tp, err)

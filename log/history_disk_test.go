@@ -15,7 +15,8 @@ import (
 // cutDisk is a disk whose power may fail at every sync: cut is called before and after each of them.
 type cutDisk struct {
 	*vfs.Mem
-	cut func(done bool)
+	cut      func(done bool)
+	barriers int
 }
 
 type cutFile struct {

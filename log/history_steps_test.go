@@ -49,6 +49,8 @@ func (h *history) step() {
 		h.stepTiering(p, l)
 	case k < 2:
 		h.switchTiering(p, l)
+	case k < 12 && h.bursts:
+		h.burst()
 	case k < 44:
 		h.touch(p.tp)
 		for range 1 + h.rng.IntN(4) {

@@ -120,6 +120,7 @@ type history struct {
 	values  int
 	ids     byte
 	boots   int  // of the machine
+	bursts  bool // a few syncs are enough for a barrier
 	serving bool // cuts are taken
 
 	points  int      // syncs, before and after, of this step
@@ -134,7 +135,7 @@ type history struct {
 func newHistory(seed uint64, base *starting) *history {
 	h := &history{
 		rng: rand.New(rand.NewPCG(seed, 1)), dice: rand.New(rand.NewPCG(seed, 2)),
-		world: base.world.clone(), ids: 100,
+		world: base.world.clone(), ids: 100, bursts: seed%3 == 0,
 	}
 	h.disk = &cutDisk{Mem: h.after(base.disk, 1), cut: h.cut}
 	if err := noteBoot(h.disk.Mem, h.boots); err != nil {
@@ -287,6 +288,9 @@ func (h *history) open() {
 	}
 	store.Serial()
 	store.ShortLaps(1000, 5)
+	if h.bursts {
+		store.SmallBursts()
+	}
 	h.store, h.logs = store, map[protocol.TopicPartition]*log.Log{}
 	store.Begin()
 	for _, tp := range h.names() {

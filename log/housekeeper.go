@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -155,14 +156,16 @@ func (l *Log) rest() {
 	}
 }
 
-// all lists the open logs.
+// all lists the open logs in partition order.
 func (s *Store) all() []*Log {
+	logs := s.unsorted()
+	slices.SortFunc(logs, compareLogs)
+	return logs
+}
+
+// unsorted lists the open logs.
+func (s *Store) unsorted() []*Log {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := make([]*Log, 0, len(s.logs))
-	for _, l := range s.logs {
-		out = append(out, l)
-	}
-	slices.SortFunc(out, compareLogs)
-	return out
+	return slices.AppendSeq(make([]*Log, 0, len(s.logs)), maps.Values(s.logs))
 }

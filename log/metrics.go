@@ -17,7 +17,7 @@ type Metrics struct {
 	recoveries, recoveredBytes, recoverySeconds, cuts, cutBytes prometheus.Counter
 	damages, scrubbedBytes, badRanges, losses                   prometheus.Counter
 	cleanings, cleanedRead, cleanedWritten, cleanFailures       prometheus.Counter
-	directBytes, prefetchedBytes                                prometheus.Counter
+	directBytes, prefetchedBytes, syncfs                        prometheus.Counter
 	quarantined                                                 prometheus.Gauge
 
 	flush, fsync prometheus.Histogram
@@ -55,6 +55,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		badRanges: counter("damaged_ranges_total",
 			"Corrupt or missing offset ranges found. The rest of each partition is still served."),
 
+		syncfs:      counter("syncfs_total", "Syncs of a whole file system, each in place of many syncs of files."),
 		directBytes: counter("direct_write_bytes_total", "Bytes of records written past the page cache."),
 		prefetchedBytes: counter("prefetched_bytes_total",
 			"Bytes of old records read from the disk for consumers and followers."),
@@ -183,6 +184,12 @@ func (m *Metrics) appended(bytes int) {
 	if m != nil {
 		m.appends.Inc()
 		m.bytes.Add(float64(bytes))
+	}
+}
+
+func (m *Metrics) syncedFileSystem() {
+	if m != nil {
+		m.syncfs.Inc()
 	}
 }
 

@@ -68,6 +68,7 @@ func (d *directory) syncMany(work []flush) {
 		return
 	}
 	err := d.mount.SyncAll(descriptors)
+	d.metrics().syncedFileSystem()
 	if d.mayBeForeign(err) {
 		return // each log syncs its own files, which reports their errors
 	}

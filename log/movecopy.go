@@ -241,7 +241,7 @@ func (d *directory) adopt(l *Log) error {
 	d.points[l.tp] = point
 	delete(d.lowered, l.tp)
 	d.mu.Unlock()
-	points, starts := d.offsets()
+	points, starts, _ := d.offsets()
 	if err := d.writeLowered(); err != nil { // before the recovery points, as in checkpoint
 		return err
 	}

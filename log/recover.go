@@ -55,6 +55,7 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 	began := time.Now()
 	r := recovery{l: l, c: c, point: point, whole: l.dir().wholeCache(l.tp), epoch: l.epochs.latest(), gapless: l.gapless()}
 	r.setFloor()
+	checkpointed := slices.Clone(l.epochs.entries)
 	first := max(0, segmentAt(found, point-1))
 	r.rules = segment.Rules{Next: found[first].Base(), Epoch: protocol.NoLeaderEpoch, Contiguous: l.contiguous(c)}
 	for i := first; i < len(found); i++ {
@@ -82,6 +83,9 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 	}
 	if err := r.checkPoint(found); err != nil {
 		return nil, 0, err
+	}
+	if slices.Equal(checkpointed, l.epochs.entries) {
+		l.epochs.changed = false // the file was synced before it got its name, and the next flush syncs that
 	}
 	l.pending.names = true
 	l.durable.Store(int64(point))

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,8 +14,8 @@ import (
 	"ottla/log/vfs"
 )
 
-// replay puts back what a crash may have taken from the logs' own files, before anybody looks at them, and ends the redo log that did so. If only the process died the files have
-// everything, and are synced.
+// replay restores the bytes that a crash may have taken from the segments, syncs them and removes the redo
+// log. It runs before any log is loaded.
 func (d *directory) replay() error {
 	files := map[string]struct{}{}
 	var bytes int64
@@ -33,10 +34,11 @@ func (d *directory) replay() error {
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if err := d.change(name, vfs.File.SyncData); err != nil {
-			return err
-		}
+	names := slices.Sorted(maps.Keys(files))
+	errs := make([]error, len(names))
+	d.flusher.inParallel(len(names), func(i int) { errs[i] = d.change(names[i], vfs.File.SyncData) })
+	if err := cmp.Or(errs...); err != nil {
+		return err
 	}
 	if len(files) > 0 {
 		d.logger().Info("replayed the redo log", slog.String("directory", d.path), slog.Int("files", len(files)),

@@ -4,12 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"ottla/log/redo"
 	"ottla/log/sabotage"
+	"ottla/log/segment"
+	"ottla/log/vfs"
 )
 
-// retire makes the records of the last lap durable in the logs' own files, so that it may be overwritten. If there was none, this lap is the last from now on.
+// retireGroup is how many logs are synced together at the end of a generation, unless a barrier syncs all.
+// They share a commit of the file system's journal. More of them would delay the syncs of producers.
+const retireGroup = 32
+
+// retire makes the records of the previous generation durable in the logs' own files, so that it may be
+// overwritten. If there is none, it ends the current generation first.
 func (r *redoLog) retire() {
 	if r.dir.err() != nil {
 		return // the redo log may have what the files' own syncs have lost
@@ -26,27 +34,9 @@ func (r *redoLog) retire() {
 	if sabotage.On(sabotage.EndLapEarly) {
 		past = nil
 	}
-	for _, l := range past {
-		l.writeBlocks()
-		l.takeTurn()
-		err := l.syncFiles()
-		if err == nil {
-			err = l.saveLapEpochs()
-		}
-		d := l.dir() // with the token: it cannot move yet
-		if waits(err) {
-			l.endTurn()
-			r.alarm.Reset(lapTime) // until then passes do without
-			return
-		}
-		if err != nil {
-			d.failed(err) // before another flush of the log finds nothing left to sync
-		}
-		l.endTurn()
-		d.report()
-		if r.dir.err() != nil {
-			return
-		}
+	if !r.syncLogs(past) {
+		r.alarm.Reset(lapTime) // until then passes do without
+		return
 	}
 	if err := forget(); err != nil {
 		if passing(err) {
@@ -62,6 +52,119 @@ func (r *redoLog) retire() {
 	if len(r.now) > 0 {
 		r.alarm.Reset(lapTime)
 	}
+}
+
+// syncLogs tells whether it has made the logs' records and leader epochs durable in their own files.
+func (r *redoLog) syncLogs(logs []*Log) bool {
+	if b := r.dir.barriers.open(len(logs)); b != nil {
+		defer closeBarrier(b)
+		return r.syncGroup(logs, b)
+	}
+	for group := range slices.Chunk(logs, retireGroup) {
+		if !r.syncGroup(group, nil) {
+			return false
+		}
+	}
+	return true
+}
+
+// syncGroup is syncLogs for logs that are synced together. b may be nil.
+func (r *redoLog) syncGroup(logs []*Log, b vfs.Barrier) bool {
+	f := r.dir.flusher
+	work := make([]flush, len(logs))
+	dirs := make([]*directory, len(logs))
+	f.inParallel(len(logs), func(i int) { dirs[i] = logs[i].beginRetire(&work[i]) })
+	if b != nil && (sabotage.On(sabotage.SkipRetireBarrier) || r.dir.barriers.sync(b, len(logs))) {
+		f.onCores(len(work), func(i int) { work[i].confirmRecords(b) })
+	}
+	for group := range slices.Chunk(work, retireGroup) {
+		startSyncs(group)
+		f.inParallel(len(group), func(i int) { group[i].syncRecords() })
+	}
+	done := true
+	for i := range work {
+		// A log may have moved, so its directory need not be r.dir.
+		if i == 0 || dirs[i] != dirs[i-1] {
+			dirs[i].failIfJournalAborted()
+		}
+		done = work[i].endRetire(dirs[i]) && done
+		dirs[i].report()
+	}
+	return done && r.dir.err() == nil
+}
+
+func (d *directory) failIfJournalAborted() {
+	if d.journal == nil {
+		return
+	}
+	if err := d.journal.Check(); err != nil {
+		d.failed(err)
+	}
+}
+
+// beginRetire pins the log's unsynced files in w, and returns their directory. Log.turn ensures that no flush
+// is still syncing a file that it has taken. The files stay marked as unsynced, so flush passes can go on
+// during the sync, and a file's handle repeats a failure to them.
+func (l *Log) beginRetire(w *flush) *directory {
+	l.writeBlocks()
+	l.takeTurn()
+	defer l.endTurn()
+	w.err = l.collectFiles(w, (*segment.Segment).PinDirty)
+	return l.dir()
+}
+
+// endRetire notes that the files of w, which are in d, are synced, and saves the deferred leader epochs.
+// It returns false if the log is to be tried again.
+func (w *flush) endRetire(d *directory) bool {
+	l := w.l
+	l.takeTurn()
+	defer l.endTurn()
+	if w.err == nil && d.err() == nil && l.dir() == d { // a move syncs its copy
+		w.markSynced()
+		w.err = l.saveLapEpochs()
+	}
+	if w.err != nil && !waits(w.err) {
+		d.failed(w.err)
+	}
+	return !waits(w.err)
+}
+
+// collectFiles writes the records that wait in memory, and pins the unsynced files in w.
+func (l *Log) collectFiles(w *flush, pin func(*segment.Segment) *segment.Handle) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w.l, w.active = l, l.active()
+	if w.active != nil {
+		w.size = w.active.Size()
+		if err := w.active.WriteOut(); err != nil {
+			return fmt.Errorf("%w: %w", errUnwritten, err)
+		}
+	}
+	for _, s := range *l.segments.Load() {
+		if h := pin(s); h != nil {
+			w.files = append(w.files, h)
+		}
+	}
+	return nil
+}
+
+// markSynced notes that the file of w.active is durable up to w.size, and lets it close unless it has grown.
+// A segment that was rolled or replaced meanwhile is left alone. The caller holds Log.turn.
+func (w *flush) markSynced() {
+	l := w.l
+	l.mu.Lock()
+	if w.active == nil || w.active != l.active() {
+		l.mu.Unlock()
+		return
+	}
+	w.active.SetDurable(w.size)
+	if w.active.Size() == w.size {
+		if h := w.active.TakeDirty(); h != nil {
+			h.Release()
+		}
+	}
+	l.mu.Unlock()
+	l.uncache(w.active, w.size)
 }
 
 // saveLapEpochs writes the checkpoint of epochs, if passes have left that to the end of the lap. Token and errors are as for syncFiles.
@@ -87,30 +190,15 @@ func waits(err error) bool { return errors.Is(err, errUnwritten) && passing(err)
 // syncFiles makes all that was appended so far durable in the log's own files. The caller has the log's token, and tries again after an error that waits: any other is final.
 func (l *Log) syncFiles() error {
 	var w flush
-	l.mu.Lock()
-	if w.active = l.active(); w.active != nil {
-		w.size = w.active.Size()
-		if err := w.active.WriteOut(); err != nil {
-			l.mu.Unlock()
-			return fmt.Errorf("%w: %w", errUnwritten, err)
-		}
-	}
-	for _, s := range *l.segments.Load() {
-		w.take(s)
-	}
-	l.mu.Unlock()
+	w.err = l.collectFiles(&w, (*segment.Segment).TakeDirty)
 	w.syncRecords()
 	if w.err == nil && len(w.files) > 0 && l.dir().journal != nil {
 		w.err = l.dir().journal.Check()
 	}
-	if w.err != nil || w.active == nil {
-		return w.err
+	if w.err == nil {
+		w.markSynced()
 	}
-	l.mu.Lock()
-	w.active.SetDurable(w.size)
-	l.mu.Unlock()
-	l.uncache(w.active, w.size)
-	return nil
+	return w.err
 }
 
 // leaveRedo comes before files of the log are replaced: what the redo log has of them is made durable here, and must not be put back there any more. The caller has the log's token.

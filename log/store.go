@@ -290,6 +290,16 @@ func (s *Store) Unsettled() bool {
 // Settle flushes what Log.WantFlush was called for, on the caller's goroutine if the disks are quick and idle.
 // Otherwise, and while a flush waits for more appends (see commitWindow), it leaves that to a later call or to Run.
 func (s *Store) Settle() {
+	// The caller takes the first directory. The flushers of the others start meanwhile.
+	first := true
+	for _, d := range s.dirs {
+		if len(s.dirs) > 1 && d.flusher.mustSettle() {
+			if !first {
+				d.flusher.stir()
+			}
+			first = false
+		}
+	}
 	for _, d := range s.dirs {
 		d.flusher.settle()
 	}

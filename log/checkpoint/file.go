@@ -35,33 +35,13 @@ func read(fsys vfs.FS, dir, name string, limit int64) ([]byte, error) {
 
 // replace makes data the durable content of dir/name.
 func replace(fsys vfs.FS, dir, name string, data []byte) error {
-	if err := replaceFile(fsys, dir, name, data); err != nil {
-		return fmt.Errorf("write %s: %w", path.Join(dir, name), err)
+	draft := Draft{path.Join(dir, name), data}
+	err := draft.Install(fsys)
+	if err == nil {
+		err = fsys.SyncDir(dir)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", draft.target, err)
 	}
 	return nil
-}
-
-func replaceFile(fsys vfs.FS, dir, name string, data []byte) error {
-	target := path.Join(dir, name)
-	if err := fsys.RemoveAll(target + temporary); err != nil { // of a writer that was interrupted
-		return err
-	}
-	f, err := fsys.Create(target + temporary)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(data, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return err
-	}
-	if err := fsys.Rename(target+temporary, target); err != nil {
-		return err
-	}
-	return fsys.SyncDir(dir)
 }

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -69,18 +70,23 @@ func WriteOffsets(fsys vfs.FS, dir, name string, offsets map[protocol.TopicParti
 
 // appendOffsets writes the lines in order, so that equal tables are equal files.
 func appendOffsets(b []byte, offsets map[protocol.TopicPartition]protocol.Offset) []byte {
-	partitions := make([]protocol.TopicPartition, 0, len(offsets))
-	for tp := range offsets {
-		partitions = append(partitions, tp)
+	type line struct {
+		partition int32
+		offset    protocol.Offset
 	}
-	slices.SortFunc(partitions, func(a, b protocol.TopicPartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	b = appendTableHead(b, len(partitions))
-	for _, tp := range partitions {
-		b = append(append(b, tp.Topic...), ' ')
-		b = append(strconv.AppendInt(b, int64(tp.Partition), 10), ' ')
-		b = append(strconv.AppendInt(b, int64(offsets[tp]), 10), '\n')
+	topics := map[string][]line{} // sorting by topic first saves most comparisons of names
+	for tp, offset := range offsets {
+		topics[tp.Topic] = append(topics[tp.Topic], line{tp.Partition, offset})
+	}
+	b = appendTableHead(b, len(offsets))
+	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+		lines := topics[topic]
+		slices.SortFunc(lines, func(a, b line) int { return cmp.Compare(a.partition, b.partition) })
+		for _, l := range lines {
+			b = append(append(b, topic...), ' ')
+			b = append(strconv.AppendInt(b, int64(l.partition), 10), ' ')
+			b = append(strconv.AppendInt(b, int64(l.offset), 10), '\n')
+		}
 	}
 	return b
 }

@@ -14,6 +14,12 @@ const (
 	AckEarly Bug = "ack-early"
 	// SkipDirSync: a flush does not sync the folders whose names are new.
 	SkipDirSync Bug = "skip-dir-sync"
+	// SkipContentBarrier: a burst renames its files, and acknowledges its records, without having synced them.
+	SkipContentBarrier Bug = "skip-content-barrier"
+	// SkipNameBarrier: a burst does not sync the names that it has given to its files.
+	SkipNameBarrier Bug = "skip-name-barrier"
+	// SkipRetireBarrier: a generation of the redo log with many logs ends without a sync of their files.
+	SkipRetireBarrier Bug = "skip-retire-barrier"
 	// TrustIndex: recovery leaves the indexes as the crash has left them.
 	TrustIndex Bug = "trust-index"
 	// AcceptTorn: recovery takes a batch whose CRC is wrong.
@@ -51,7 +57,7 @@ const ForgetAtFailover Bug = "forget-at-failover"
 // Bugs lists all that a log alone can be caught at.
 var Bugs = []Bug{
 	SkipFsync, AckEarly, SkipDirSync, TrustIndex, AcceptTorn, KeepRedo, EndLapEarly, ForgetProducers, LoseAborted,
-	ReadOpen, ForgetLocalStart, RestartEarly,
+	ReadOpen, ForgetLocalStart, RestartEarly, SkipContentBarrier, SkipNameBarrier, SkipRetireBarrier,
 }
 
 // Compaction lists those of the cleaner.

@@ -30,8 +30,7 @@ func (f *Files) above(eighths int64) bool {
 	if f.count.Load() <= threshold {
 		return false
 	}
-	const steps = 64 // files that were pinned a moment ago may be idle; a full scan per call is too slow
-	f.shrink(f.limit, steps)
+	f.shrink(f.limit, scanSteps) // files that were pinned a moment ago may be idle
 	return f.count.Load() > threshold
 }
 

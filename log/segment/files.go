@@ -2,6 +2,7 @@ package segment
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -21,6 +22,9 @@ type Files struct {
 	open []*Handle // those that the cache holds a pin on, in no order
 	hand int       // of the clock: the next candidate for closing
 }
+
+// scanSteps bounds the search for idle files on the path of an append, where thousands may be pinned.
+const scanSteps = 64
 
 // NewFiles returns a cache of at most limit idle files on fs.
 func NewFiles(fs vfs.FS, limit int) *Files {
@@ -58,7 +62,7 @@ func (f *Files) add(s *slot, file vfs.File) (*Handle, error) {
 	s.handle.Store(h)
 	f.open = append(f.open, h)
 	f.count.Add(1)
-	steps := 2 * len(f.open) // twice around: the first visit may only clear the used mark
+	steps := min(2*len(f.open), scanSteps) // twice around: the first visit may only clear the used mark
 	f.mu.Unlock()
 	f.shrink(f.limit, steps)
 	return h, nil
@@ -143,16 +147,15 @@ func (f *Files) Open() int {
 func (f *Files) forget(s *slot) {
 	f.mu.Lock()
 	h := s.handle.Swap(nil)
-	found := false
-	for i, o := range f.open {
-		if h != nil && o == h {
-			f.remove(i)
-			found = true
-			break
-		}
+	at := -1
+	if h != nil {
+		at = slices.Index(f.open, h)
+	}
+	if at >= 0 {
+		f.remove(at)
 	}
 	f.mu.Unlock()
-	if found { // else it was evicted at this moment, and its pin is gone already
+	if at >= 0 { // else it was evicted at this moment, and its pin is gone already
 		h.Release()
 	}
 }

@@ -148,5 +148,18 @@ func (h *Handle) SyncData() error {
 	return h.syncErr
 }
 
+// Confirm stands for SyncData of a .log file after b has synced. It shares its failures with SyncData.
+func (h *Handle) Confirm(b vfs.Barrier) error {
+	h.syncing.Lock()
+	defer h.syncing.Unlock()
+	if h.syncErr != nil {
+		return h.syncErr
+	}
+	if err := b.Confirm(h.behind.File); err != nil {
+		h.syncErr = fmt.Errorf("sync %s: %w", h.slot.path(), err)
+	}
+	return h.syncErr
+}
+
 // StartSync says that SyncData follows; see vfs.File.
 func (h *Handle) StartSync() { h.file.StartSync() }

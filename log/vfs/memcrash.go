@@ -63,6 +63,27 @@ func (m *Mem) SyncDir(dir string) error {
 	return nil
 }
 
+// SyncEverything makes all names durable, and the bytes of all files that have a name, as Barrier.Sync does.
+func (m *Mem) SyncEverything() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.pending = nil
+	m.root.syncTree()
+}
+
+func (n *inode) syncTree() {
+	if n.dir == nil {
+		if n.data.dirty() {
+			n.data.sync()
+		}
+		return
+	}
+	n.dir.durable = maps.Clone(n.dir.names)
+	for _, child := range n.dir.names {
+		child.syncTree()
+	}
+}
+
 func (op *dirOp) touches(dir *memDir) bool {
 	return slices.ContainsFunc(op.changes, func(c nameChange) bool { return c.dir == dir })
 }

@@ -14,11 +14,7 @@ import (
 // Mount supports ext4 and XFS, whose syncfs is known to wait for the disk. It needs Linux 5.17,
 // because syncfs drops journal errors in earlier kernels.
 func (OS) Mount(dir string) Mount {
-	var kind unix.Statfs_t
-	if !syncfsTells() || !isFileSystemRoot(dir) || unix.Statfs(dir, &kind) != nil {
-		return nil
-	}
-	if kind.Type != unix.EXT4_SUPER_MAGIC && kind.Type != unix.XFS_SUPER_MAGIC {
+	if !isFileSystemRoot(dir) || !hasReliableSyncfs(dir) {
 		return nil
 	}
 	f, err := os.Open(dir)
@@ -26,6 +22,14 @@ func (OS) Mount(dir string) Mount {
 		return nil
 	}
 	return &osMount{dir: f}
+}
+
+func hasReliableSyncfs(name string) bool {
+	var kind unix.Statfs_t
+	if !syncfsTells() || unix.Statfs(name, &kind) != nil {
+		return false
+	}
+	return kind.Type == unix.EXT4_SUPER_MAGIC || kind.Type == unix.XFS_SUPER_MAGIC
 }
 
 // isFileSystemRoot tells whether dir is the top directory of its file system. Being a mount point is
@@ -92,9 +96,8 @@ func (m *osMount) SyncAll(descriptors []uintptr) error {
 	if err := retry(func() error { return unix.Syncfs(int(m.dir.Fd())) }); err != nil {
 		return fail("syncfs", err)
 	}
-	const all = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
 	for i, fd := range descriptors {
-		if err := retry(func() error { return unix.SyncFileRange(int(fd), 0, 0, all) }); err != nil {
+		if err := awaitWriteback(fd); err != nil {
 			return fail("sync_file_range", err)
 		}
 		if i > 0 {
@@ -105,6 +108,12 @@ func (m *osMount) SyncAll(descriptors []uintptr) error {
 		}
 	}
 	return nil
+}
+
+// awaitWriteback writes a file's dirty pages, and returns the errors that its descriptor has not reported yet.
+func awaitWriteback(fd uintptr) error {
+	const all = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
+	return retry(func() error { return unix.SyncFileRange(int(fd), 0, 0, all) })
 }
 
 func (m *osMount) Close() error { return m.dir.Close() }

@@ -36,11 +36,24 @@ func (OS) Open(name string) (File, error) { return openOS(name, os.O_RDWR) }
 func (OS) OpenReadOnly(name string) (File, error) { return openOS(name, os.O_RDONLY) }
 
 func openOS(name string, flag int) (File, error) {
-	f, err := os.OpenFile(name, flag, fileMode)
+	f, err := openFile(name, flag)
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{File: f, fd: int(f.Fd())}, nil
+	return f, nil
+}
+
+// openFile avoids os.OpenFile, which spends several system calls on offering each file to the poller.
+func openFile(name string, flag int) (*osFile, error) {
+	var fd int
+	err := retry(func() (err error) {
+		fd, err = unix.Open(name, flag|unix.O_CLOEXEC, fileMode)
+		return err
+	})
+	if err != nil {
+		return nil, pathError("open", name, err)
+	}
+	return &osFile{File: os.NewFile(uintptr(fd), name), fd: fd}, nil
 }
 
 func (OS) Remove(name string) error    { return os.Remove(name) }
@@ -58,16 +71,22 @@ func (OS) Rename(oldName, newName string) error {
 	return nil
 }
 
-func (OS) MkdirAll(dir string) error                 { return os.MkdirAll(dir, dirMode) }
+func (OS) MkdirAll(dir string) error {
+	if os.Mkdir(dir, dirMode) == nil { // the usual case needs no stat
+		return nil
+	}
+	return os.MkdirAll(dir, dirMode)
+}
+
 func (OS) ReadDir(dir string) ([]fs.DirEntry, error) { return os.ReadDir(dir) }
 func (OS) Stat(name string) (fs.FileInfo, error)     { return os.Stat(name) }
 
 func (OS) SyncDir(dir string) error {
-	d, err := os.Open(dir)
+	d, err := openFile(dir, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
-	return errors.Join(dirSyncError(syncFile(d)), d.Close())
+	return errors.Join(dirSyncError(d.Sync()), d.Close())
 }
 
 // dirSyncError drops the error of a file system that has no fsync for directories (SMB, vboxsf,
