@@ -20,6 +20,8 @@ type Session struct {
 	id      uint64
 	begun   bool
 	body    []byte
+
+	truncations truncations
 }
 
 // Follow begins a session with a leader. Run does that by itself, for every leader that there is; this is for who brings the bytes from one to the other in another way.
@@ -96,8 +98,9 @@ func (s *Session) Take(body []byte) error {
 	s.link.awaited = nil
 	var o peer.Portion
 	for portions.Next(&o) {
-		s.link.take(&o)
+		s.truncations.take(s.link, &o)
 	}
+	s.truncations.wait()
 	return portions.Err()
 }
 

@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"sync"
+
+	"ottla/protocol"
+	"ottla/protocol/peer"
+)
+
+// A truncation waits for a checkpoint of all logs in its directory, and concurrent truncations share one.
+// So a link runs more of them at a time the more partitions it follows.
+const (
+	followsPerTruncator = 100
+	maxTruncators       = 16
+)
+
+// truncations are those of one response that run in the background.
+type truncations struct {
+	started map[protocol.TopicIDPartition]bool
+	running sync.WaitGroup
+}
+
+// take is link.take, but may leave a truncation running. The entries of one partition keep their order.
+func (t *truncations) take(l *link, o *peer.Portion) {
+	if t.started[o.TopicIDPartition] {
+		t.wait()
+	}
+	limit := min(int(l.follows.Load())/followsPerTruncator, maxTruncators)
+	onlyTruncates := o.DivergingEpoch >= 0 && o.ErrorCode == 0 && o.Restart == nil && len(o.Records) == 0
+	if !onlyTruncates || limit < 2 {
+		l.take(o)
+		return
+	}
+	if t.started == nil {
+		t.started = map[protocol.TopicIDPartition]bool{}
+	}
+	t.started[o.TopicIDPartition] = true
+	own := *o
+	t.running.Go(func() { l.take(&own) })
+	if len(t.started) >= limit {
+		t.wait()
+	}
+}
+
+func (t *truncations) wait() {
+	t.running.Wait()
+	t.started = nil
+}
