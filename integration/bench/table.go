@@ -158,6 +158,13 @@ var ownClusterWorkloads = []workload{
 		run: manyTopics{topics: 10_000, partitions: 10, each: 500, then: comeBack}.run,
 	},
 	{
+		name: "cluster-partitions",
+		what: "10,000 partitions with three replicas: a first and a further record in each, idle CPU, " +
+			"and a killed node's return",
+		variants: ottlaOnly, cold: true,
+		run: manyPartitions{topics: 100, partitions: 100}.run,
+	},
+	{
 		name: "catch-up",
 		what: "one of three nodes returns and fetches 5 GB beside a producer; " +
 			"targets: 150 MB/s or 80 % of the disk's write rate, and at most twice the producer's usual p99",
