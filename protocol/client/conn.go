@@ -53,9 +53,10 @@ type Conn struct {
 	done    chan struct{} // closed at the end
 	running sync.WaitGroup
 
-	// mu guards all that follows. Nothing that can block is done under it, and no callback is called.
+	// mu guards all that follows. No callback is called under it, and nothing blocks but writeDrained, briefly.
 	mu       sync.Mutex
 	nextID   int32
+	drained  bool // the newest frame is answered, so the socket has nothing left to send
 	pending  map[int32]*call
 	queue    [][]byte
 	queued   int64         // bytes of the queue, and of what is being written
@@ -151,7 +152,9 @@ func (c *Conn) start(ctx context.Context, key, version int16, body []byte, done 
 func (c *Conn) enqueue(key, version int16, body []byte) int32 {
 	c.nextID = max(c.nextID+1, 0) // never negative
 	frame := appendFrame(key, version, c.nextID, c.o.ClientID, body)
-	if frame = c.writeNow(frame); len(frame) == 0 {
+	frame = c.writeNow(frame)
+	c.drained = false
+	if len(frame) == 0 {
 		return c.nextID
 	}
 	c.queue = append(c.queue, frame)
@@ -163,25 +166,43 @@ func (c *Conn) enqueue(key, version int16, body []byte) int32 {
 // maxWriteNow is the largest frame that its sender writes itself.
 const maxWriteNow = 4 << 10
 
-// writeNow writes as much of a small frame as an idle plaintext socket takes without waiting, and
-// returns the rest. That saves waking the writer's goroutine. The caller holds mu.
+// writeNow writes as much of a small frame as an idle socket takes without waiting, and returns the rest. That
+// saves waking the writer's goroutine. The caller holds mu.
 func (c *Conn) writeNow(frame []byte) []byte {
-	if c.raw == nil || c.queued > 0 || len(frame) > maxWriteNow {
+	if c.queued > 0 || len(frame) > maxWriteNow {
 		return frame
 	}
 	var written int
 	var err error
+	if c.raw != nil {
+		written, err = c.writeRaw(frame)
+	} else if _, isTCP := c.socket.(*net.TCPConn); isTCP && c.drained {
+		written, err = c.writeDrained(frame)
+	}
+	if err != nil {
+		go c.fail(fmt.Errorf("write to %s: %w", c.target.Address, err)) // it takes mu, and calls callbacks
+		return nil
+	}
+	return frame[written:]
+}
+
+func (c *Conn) writeRaw(frame []byte) (written int, err error) {
 	if closed := c.raw.Control(func(fd uintptr) { written, err = syscall.Write(int(fd), frame) }); closed != nil {
-		err = closed
+		return 0, closed
 	}
-	switch {
-	case err == nil:
-		return frame[written:]
-	case errors.Is(err, syscall.EAGAIN), errors.Is(err, syscall.EINTR):
-		return frame
+	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EINTR) {
+		return 0, nil
 	}
-	go c.fail(fmt.Errorf("write to %s: %w", c.target.Address, err)) // it takes mu, and calls callbacks
-	return nil
+	return written, err
+}
+
+// writeDrained is for TLS, which cannot write a part of a frame. An empty socket takes a small one at once. The
+// deadline is for a peer that answers requests without reading them.
+func (c *Conn) writeDrained(frame []byte) (int, error) {
+	if err := c.nc.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
+		return 0, err
+	}
+	return c.nc.Write(frame)
 }
 
 // giveUp answers a call whose context has ended.
@@ -257,6 +278,7 @@ func (c *Conn) reply(id int32, body []byte) error {
 	c.mu.Lock()
 	p, known := c.pending[id]
 	delete(c.pending, id)
+	c.drained = c.drained || id == c.nextID
 	finished := c.finished
 	var done func([]byte, error)
 	if known {

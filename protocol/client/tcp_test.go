@@ -51,3 +51,38 @@ func TestOverTCP(t *testing.T) {
 		t.Error("a process that is gone does not refuse")
 	}
 }
+
+func TestACallerWritesToAnEncryptedStreamOnlyWhenAllItsFramesAreAnswered(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	socket, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	stream := struct{ net.Conn }{socket}
+	c := &Conn{o: Options{}.withDefaults(), socket: socket, nc: stream, pending: map[int32]*call{}}
+	isQueued := func(bytes int) bool {
+		c.Go(context.Background(), peer.KeyForward, 0, make([]byte, bytes), func([]byte, error) {})
+		_, size := c.take()
+		c.wrote(size)
+		return size > 0
+	}
+	for i, step := range []struct {
+		answered int32
+		bytes    int
+		queued   bool
+	}{{0, 1, true}, {1, 1, false}, {0, 1, true}, {2, 1, true}, {4, maxWriteNow, true}, {5, 1, false}} {
+		if step.answered > 0 {
+			if err := c.reply(step.answered, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := isQueued(step.bytes); got != step.queued {
+			t.Errorf("call %d was queued: %t", i+1, got)
+		}
+	}
+}

@@ -49,7 +49,7 @@ type Conn struct {
 	late *time.Timer // the reader's: runs settlesLate; nil until needed
 	out  output      // of whoever has the writer's role
 
-	// writeLoopFn is (*Conn).writeFinished as a stored value: starting the goroutine allocates nothing.
+	// writeLoopFn is (*Conn).runWriter as a stored value: starting the goroutine allocates nothing.
 	writeLoopFn func()
 
 	// mu guards all that follows, and the guarded fields of the calls in the ring. Nothing slow is done under it.
@@ -86,7 +86,7 @@ func newConn(s *Server, nc net.Conn, listener string) *Conn {
 	c.traffic.opened, c.traffic.lastRequest = c.in.lastUsed, c.in.lastUsed
 	c.change.L = &c.mu
 	c.ring.limit = s.o.MaxInFlight
-	c.writeLoopFn = c.writeFinished
+	c.writeLoopFn = c.runWriter
 	c.out.nc, c.out.socket, c.out.writeTimeout, c.out.metrics = nc, nc, s.o.WriteTimeout, s.o.Metrics
 	resetOnClose(nc, true)
 	if tcp, ok := nc.(*net.TCPConn); ok {

@@ -15,10 +15,22 @@ func (c *Conn) pass() error {
 		if err == nil {
 			err = c.keep(used)
 		}
-		if err != nil || left <= 0 || !c.more() {
+		if err != nil || left <= 0 || !c.hasWorkToShare() || !c.more() {
 			return err
 		}
 	}
+}
+
+// hasWorkToShare reports whether the end of the pass would flush or send, which further requests could share.
+// Otherwise a read ahead of the reader's next one would only cost a system call.
+func (c *Conn) hasWorkToShare() bool {
+	if s := c.server.o.Settler; s != nil && s.Unsettled() {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	oldest := c.ring.oldest()
+	return oldest != nil && oldest.ready()
 }
 
 // more reads what the socket has, without waiting. An error is met again by whoever waits.
@@ -83,6 +95,6 @@ func (c *Conn) settlesLate() {
 	start := c.takeRole()
 	c.mu.Unlock()
 	if start {
-		c.writeLoopFn()
+		c.writeFinished()
 	}
 }

@@ -178,7 +178,7 @@ func (c *Conn) wake(call *Call) {
 func (c *Conn) startWriter() {
 	if _, patient := c.out.socket.(*patientSocket); patient {
 		c.server.lobby.post.write(c)
-	} else {
+	} else if !c.server.writers.offer(c) {
 		go c.writeLoopFn()
 	}
 }

@@ -101,6 +101,7 @@ type Server struct {
 	clients share      // the memory of clients' connections
 	peers   share      // and that of other nodes
 	nextID  atomic.Uint64
+	writers spareWriters
 	stop    chan struct{} // closed when Shutdown begins
 	running sync.WaitGroup
 	lobby   lobby

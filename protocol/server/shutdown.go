@@ -18,6 +18,7 @@ const drainTime = 5 * time.Second
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stopAccepting()
 	defer s.lobby.close()
+	defer s.writers.stop()
 	done := make(chan struct{})
 	go func() { s.running.Wait(); close(done) }()
 	s.eachConn((*Conn).stopReading)
