@@ -41,6 +41,9 @@ func (p *Partition) appendIn(epoch protocol.LeaderEpoch, records []byte, acks in
 	}
 	p.countAppended(info)
 	p.appended(info)
+	if acks != acksAll {
+		p.waiters.Touch() // a fetch that finds the records asks for their flush
+	}
 	if acks == acksAll || p.awaited() {
 		p.flush(o.Settles)
 	}
@@ -116,6 +119,7 @@ func (p *Partition) DeleteRecordsWith(
 		if err := p.log.AdvanceLogStart(before); err != nil {
 			return 0, err
 		}
+		p.waiters.Touch()
 		if p.log.Config().UntilFinished { // no caller awaits the followers, and no more records may come
 			p.urge()
 		}

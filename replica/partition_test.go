@@ -228,6 +228,25 @@ func TestPromisedRecords(t *testing.T) {
 	})
 }
 
+func TestFetchesLearnOfUnflushedAndDeletedRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := launch(t, vfs.NewMem(), topic("t", 1)...)
+		p := b.leader(t, "t", 0)
+		p.mustAppend(t, 1, acksAll)
+		synctest.Wait()
+		before := p.Waiters().Changes()
+		if _, err := p.DeleteRecords(1); err != nil || p.Waiters().Changes() == before {
+			t.Errorf("a new log start offset is not counted as a change: %v", err)
+		}
+		before = p.Waiters().Changes()
+		p.mustAppend(t, 1, 1)
+		if p.Waiters().Changes() == before {
+			t.Error("an append with acks=1 is not counted as a change")
+		}
+		b.stop(t)
+	})
+}
+
 func TestDeleteRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := launch(t, vfs.NewMem(), append(topic("t", 2), topic("c", 1)...)...)

@@ -11,7 +11,8 @@ import (
 type List struct {
 	mu     sync.Mutex
 	offset protocol.Offset
-	failed bool // by Fail, until the next Advance
+	// changes has failedBit, and above it the count of Changes. They share a word because every partition has a list.
+	changes atomic.Uint32
 	// segment is the low bits of the base offset given to EnterSegment. Read without mu, changed under it.
 	segment atomic.Uint32
 	// offsets is sorted by the offset awaited, so an Advance looks only at those that it satisfies; every reader in bytes is told of every Advance.
@@ -22,14 +23,20 @@ type List struct {
 	offsetsWaiting, bytesWaiting atomic.Int32
 }
 
+// failedBit is set by Fail until the next Advance. It changes under List.mu.
+const failedBit = 1
+
+func (l *List) failed() bool { return l.changes.Load()&failedBit != 0 }
+
 // Advance says that the partition reached the offset to (lower ones change nothing) and that bytes more bytes became visible to readers. It never blocks and
 // calls wakers after its lock was released. It ends the state that Fail began, and then takes over any offset.
 func (l *List) Advance(to protocol.Offset, bytes int64) {
 	l.mu.Lock()
-	if l.failed || to > l.offset {
+	l.Touch()
+	if l.failed() || to > l.offset {
 		l.offset = to
 	}
-	l.failed = false
+	l.changes.And(^uint32(failedBit))
 	var fired *wakes
 	for n := l.offsets.head; n != nil && n.at <= l.offset; n = l.offsets.head {
 		l.drop(n, Reached)
@@ -54,6 +61,7 @@ func (l *List) Advance(to protocol.Offset, bytes int64) {
 func (l *List) Rewind(to protocol.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.Touch()
 	l.offset = min(l.offset, to)
 }
 
@@ -91,7 +99,8 @@ func (l *List) Mark() Mark { return Mark{l.visible.Load(), l.segment.Load()} }
 // leadership's offset is what counts: whoever answers compares leader epochs.)
 func (l *List) Fail() {
 	l.mu.Lock()
-	l.failed = true
+	l.Touch()
+	l.changes.Or(failedBit)
 	var fired *wakes
 	for n := l.offsets.head; n != nil; n = l.offsets.head {
 		l.drop(n, Failed)
@@ -109,6 +118,13 @@ func (l *List) Fail() {
 	l.mu.Unlock()
 	fired.call()
 }
+
+// Changes counts the calls of Advance, Rewind, Fail and Touch. A reader that has found nothing need not read again
+// while the count is the same as before its read. It takes its Mark first.
+func (l *List) Changes() uint32 { return l.changes.Load() >> 1 }
+
+// Touch counts a change that the next read must see, but that wakes no waiter. It follows that change.
+func (l *List) Touch() { l.changes.Add(failedBit << 1) }
 
 // Visible is how many bytes became visible here since the list began. Note it before a read, and give it to Waiter.Bytes.
 func (l *List) Visible() int64 { return l.visible.Load() }

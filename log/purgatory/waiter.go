@@ -76,7 +76,7 @@ func (w *Waiter) Offset(l *List, at protocol.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.failed:
+	case l.failed():
 		n.outcome = Failed
 		w.hurt.Store(true)
 	case l.offset >= at:
@@ -100,7 +100,7 @@ func (w *Waiter) BytesSince(l *List, since Mark, most int64) {
 	n.bytes, n.countable = true, max(0, most)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.failed {
+	if l.failed() {
 		n.outcome = Failed
 		w.complete(Failed)
 		return

@@ -83,6 +83,7 @@ type fetchCall struct {
 	maxBytes  int
 
 	reads     []fetchRead
+	idle      idlePass
 	out       log.ReadResult // here because a Partition is an interface: a local one would be allocated
 	bytes     int            // of all reads
 	available int64          // bytes that count towards minBytes
@@ -107,6 +108,9 @@ type fetchRead struct {
 	from      log.Range
 	omitted   []segment.Span // of from
 	inline    []byte         // the records, if from has no source any more
+	changes   uint32         // of waiters, before the read
+	atEnd     bool           // the fetcher has every record of the log, and waiters hears of the next one
+	unchanged bool           // the partition was not read, and only waiters and seen are set
 	included  bool
 	staysHere bool // the client must not be sent to a closer replica
 	stalled   bool // the read is pending, or its source has failed
@@ -191,6 +195,7 @@ func (f *fetchCall) begin() error {
 	f.maxBytes = max(0, min(int(f.scanner.MaxBytes), f.h.limitsOf(f.img).fetchMaxBytes))
 	f.maxBytes = f.h.mostBytes(f.c, f.img, f.maxBytes)
 	f.minBytes = min(int(f.scanner.MinBytes), f.maxBytes)
+	f.idle.image = int64(f.img.Offset())
 	f.firstPass()
 	f.short = f.wantsMore() && f.holdReads()
 	if !f.short && (len(f.prefetches) == 0 || !f.holdReads()) {
@@ -207,7 +212,7 @@ func (f *fetchCall) wantsMore() bool {
 }
 
 // fetchCost is about what one partition of a fetch takes in memory, in bytes: its read, its place in the session's request and in the purgatory.
-const fetchCost = 384
+const fetchCost = 512
 
 // keepPostponed is how many bytes of a postponed request a pooled call keeps room for.
 const keepPostponed = 4 << 10
@@ -285,6 +290,7 @@ func (f *fetchCall) read(prefetch bool) {
 	f.reads, f.leaders = f.reads[:0], f.leaders[:0]
 	f.bytes, f.available, f.found, f.urgent = 0, 0, false, false
 	f.beginPass()
+	f.beginIdlePass()
 	name, allowed := "", false
 	f.session.Each(func(p *session.Partition) {
 		if p.Topic != name {
@@ -292,6 +298,11 @@ func (f *fetchCall) read(prefetch bool) {
 		}
 		f.reads = append(f.reads, fetchRead{asked: p})
 		r := &f.reads[len(f.reads)-1]
+		if allowed && f.idle.skip(r) {
+			f.found = true
+			return
+		}
+		p.Idle = session.Idle{}
 		topic, err := f.resolve(p, allowed)
 		if err == nil {
 			r.part, err = f.findSource(r, topic)
@@ -339,7 +350,7 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	if f.scanner.Isolation == readCommitted {
 		r.waiters = r.part.StableWaiters()
 	}
-	r.seen = r.waiters.Mark()
+	r.seen, r.changes = r.waiters.Mark(), r.waiters.Changes()
 	p := r.asked
 	if f.rack != "" && !r.staysHere {
 		if closest := r.part.Closest(f.rack, p.FetchOffset); closest != protocol.NoBroker &&
@@ -377,6 +388,8 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 			r.result.Aborted = noAborted
 		}
 	}
+	hasAll := p.FetchOffset == out.Offsets.LogEnd && p.FetchOffset == out.Offsets.LastStable
+	r.atEnd = hasAll && !out.Diverging.Found && r.waiters == r.part.Waiters()
 	if d := out.Diverging; d.Found {
 		f.urgent = true
 		r.result.DivergingEpoch = wire.EpochEnd{Epoch: d.Epoch, EndOffset: d.EndOffset, Told: true}
@@ -564,6 +577,10 @@ func (f *fetchCall) include() (topics int) {
 	var last *session.Partition
 	for i := range f.reads {
 		r := &f.reads[i]
+		if r.unchanged {
+			continue
+		}
+		f.idle.note(r)
 		if r.included = f.session.Include(r.asked, &r.result); !r.included {
 			continue
 		}

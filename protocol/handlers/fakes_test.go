@@ -94,6 +94,7 @@ type fakePartition struct {
 	err      error // of Append and Read
 	refused  []log.RecordError
 	appends  int
+	reads    int
 	acks     int16
 	deleted  protocol.Offset
 	guard    log.Guard // of every transactional batch
@@ -168,6 +169,7 @@ func (p *fakePartition) commit() {
 func (p *fakePartition) Read(o log.ReadOptions, out *log.ReadResult) error {
 	fakes.Lock()
 	defer fakes.Unlock()
+	p.reads++
 	*out = log.ReadResult{Offsets: p.offsets}
 	if p.err != nil {
 		return p.err

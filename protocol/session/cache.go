@@ -19,7 +19,7 @@ import (
 type Options struct {
 	// Slots is how many sessions there may be (max.incremental.fetch.session.cache.slots); 0 is none: every fetch is then answered without one.
 	Slots int
-	// MaxPartitions bounds the partitions of all sessions together, at some 200 bytes each. Followers are exempt. Kafka has no such bound.
+	// MaxPartitions bounds the partitions of all sessions together, at some 225 bytes each. Followers are exempt. Kafka has no such bound.
 	MaxPartitions int
 	// MinEviction is how long a session is safe from a larger one, and after how long unused it gives way to any (min.incremental.fetch.session.eviction.ms).
 	MinEviction time.Duration
@@ -29,7 +29,7 @@ type Options struct {
 }
 
 const (
-	// DefaultMaxPartitions keeps sessions below some 200 MB whatever clients do.
+	// DefaultMaxPartitions keeps sessions below some 225 MB whatever clients do.
 	DefaultMaxPartitions = 1_000_000
 	// DefaultMinEviction is Kafka's.
 	DefaultMinEviction = 2 * time.Minute
@@ -45,6 +45,7 @@ type Cache struct {
 	ranks      [ranks]rank
 	partitions int // of all sessions, as of their size
 	evictions  uint64
+	swept      time.Time // see dropIdleNotes
 }
 
 // session is what one fetcher's requests share. The request that has it in use owns partitions and resolved; the rest is guarded by Cache.mu.
@@ -54,7 +55,8 @@ type session struct {
 	epoch      int32              // expected of the next request
 	privileged bool               // a follower's
 	inUse      bool
-	size       int // partitions
+	swept      bool // no partition has an Idle note
+	size       int  // partitions
 	created    time.Time
 	used       time.Time
 	element    *list.Element // nil: no longer in the cache
@@ -107,12 +109,33 @@ func (c *Cache) claim(by protocol.Principal, id, epoch int32, byID bool, now tim
 	case s.partitions.byID != byID: // byID never changes, so it may be read while another request has the session
 		return nil, kerr.FetchSessionTopicIDError
 	}
-	s.inUse = true
+	s.inUse, s.swept = true, false
+	c.dropIdleNotes(now)
 	s.epoch = nextEpoch(epoch)
 	s.used = now
 	c.lastUsed.MoveToBack(s.element)
 	c.rank(s)
 	return s, nil
+}
+
+// sweepInterval is how often dropIdleNotes works, and how long a session must be unused for it.
+const sweepInterval = time.Minute
+
+// dropIdleNotes keeps abandoned sessions from holding deleted partitions in memory. The caller holds mu.
+func (c *Cache) dropIdleNotes(now time.Time) {
+	if now.Sub(c.swept) < sweepInterval {
+		return
+	}
+	c.swept = now
+	for _, s := range c.sessions {
+		if s.swept || s.inUse || now.Sub(s.used) < sweepInterval {
+			continue
+		}
+		s.swept = true
+		for i := range s.partitions.slots {
+			s.partitions.slots[i].Idle = Idle{}
+		}
+	}
 }
 
 // nextEpoch wraps to 1: 0 and -1 have meanings of their own.
@@ -202,6 +225,7 @@ func (c *Cache) fits(privileged bool, size int) bool {
 func (c *Cache) room(privileged bool, size int, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.dropIdleNotes(now)
 	if c.o.Slots <= 0 || !privileged && size > c.o.MaxPartitions {
 		return false
 	}

@@ -154,7 +154,10 @@ func (x *Context) resolve(r Resolver) {
 		return
 	}
 	x.session.resolved = version
-	x.Each(func(p *Partition) { p.resolve(x.byID, r) })
+	x.Each(func(p *Partition) {
+		p.Idle = Idle{}
+		p.resolve(x.byID, r)
+	})
 }
 
 // SessionID is what the answer carries: 0 without a session.

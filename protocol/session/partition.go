@@ -21,12 +21,23 @@ type Partition struct {
 	FetchOffset        protocol.Offset
 	LogStartOffset     protocol.Offset // a follower's own
 
+	// Idle is cleared when the fetcher names the partition in a request, and when the metadata changes.
+	Idle Idle
+
 	highWatermark protocol.Offset // as last sent; -1: send again
 	logStart      protocol.Offset
 	prev, next    int32 // in the session's order
 }
 
+// Idle is the handler's note that the fetcher has everything of a partition. The zero value is no note.
+type Idle struct {
+	Source  any    // counts the partition's changes
+	Changes uint32 // that count before the last read
+	Second  uint32 // of that read, in Unix time
+}
+
 func (p *Partition) want(w *wire.FetchPartition) {
+	p.Idle = Idle{}
 	p.MaxBytes = w.MaxBytes
 	p.CurrentLeaderEpoch, p.LastFetchedEpoch = w.CurrentLeaderEpoch, w.LastFetchedEpoch
 	p.FetchOffset, p.LogStartOffset = w.FetchOffset, w.LogStartOffset

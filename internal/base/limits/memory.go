@@ -30,7 +30,7 @@ const (
 	minShare             = 1 << 20 // the lowest value of ottla.memory.budget.bytes
 	maxWriteBehind       = 16 << 20
 	maxDirect            = 128 << 20
-	sessionPartitionCost = 200 // bytes, roughly
+	sessionPartitionCost = 225 // bytes, roughly
 	maxProducers         = 4_000_000
 	producerCost         = 150 // bytes, roughly
 )
