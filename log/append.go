@@ -324,10 +324,12 @@ func (l *Log) unflushed() int64 {
 	return l.appends
 }
 
-// RequestFlush says that a reply or a consumer waits for what was appended: the flusher goes at once.
+// RequestFlush says that a reply or a consumer waits for what was appended. The flush begins at once, or at the end
+// of an open commit window: followers and consumers would otherwise close every window.
 func (l *Log) RequestFlush() {
 	if l.loaded.Load() && l.durable.Load() < l.end.Load() {
-		l.dir().flusher.touch(l, urgent)
+		f := l.dir().flusher
+		f.touch(l, f.window.deadline(f.after(0)))
 	}
 }
 

@@ -112,9 +112,12 @@ func (f *flusher) put(l *Log, deadline int64) (earliest bool) {
 	if f.next != 0 && f.next <= deadline {
 		return false
 	}
+	previous := f.next
 	f.next = deadline
 	if deadline != urgent {
 		f.setAlarm()
+	} else if previous == 0 || previous > f.after(flushDelay) {
+		f.alarm.Reset(flushDelay) // in case the caller is held up before it settles
 	}
 	return true
 }
@@ -220,6 +223,8 @@ func (f *flusher) take() {
 	f.queue = kept
 	if f.next != 0 {
 		f.setAlarm()
+	} else {
+		f.alarm.Stop() // it would wake the flusher in vain
 	}
 }
 

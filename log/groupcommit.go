@@ -77,10 +77,16 @@ func (w *commitWindow) open(now int64) {
 }
 
 // holds tells whether the appends so far are to wait for more.
-func (w *commitWindow) holds(now int64) bool {
+func (w *commitWindow) holds(now int64) bool { return w.deadline(now) != urgent }
+
+// deadline returns when the open window's flush begins at the latest, or urgent if no window is open.
+func (w *commitWindow) deadline(now int64) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.end != 0 && now < w.end+int64(windowGrace)
+	if last := w.end + int64(windowGrace); w.end != 0 && now < last {
+		return last
+	}
+	return urgent
 }
 
 // flushBegins closes the window. A probe sets the target, and a window that waited in vain lowers it. It

@@ -127,3 +127,43 @@ func TestATimerClosesACommitWindowThatNoAppendCloses(t *testing.T) {
 		}
 	})
 }
+
+func TestAWaitingConsumerLeavesACommitWindowOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openStore(t, vfs.NewMem())
+		l, other := openLog(t, s, DefaultConfig(), NopObserver{}), openOther(t, s, 0)
+		defer run(s)()
+		synctest.Wait()
+		f := l.dir().flusher
+		f.window.flushed(maxWindow, f.after(0))
+		mustAppend(t, l, records(0, "a"), 0)
+		l.WantFlush()
+		mustAppend(t, other, records(0, "b"), 0)
+		other.RequestFlush()
+		synctest.Wait()
+		if l.DurableEndOffset() != 0 {
+			t.Fatal("the request has closed the window")
+		}
+		time.Sleep(maxWindow + windowGrace)
+		synctest.Wait()
+		if l.DurableEndOffset() != 1 || other.DurableEndOffset() != 2 {
+			t.Error("an append still waits after the window")
+		}
+	})
+}
+
+func TestAnAppenderThatNeverSettlesDoesNotStopOtherFlushes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openStore(t, vfs.NewMem())
+		l, other := openLog(t, s, DefaultConfig(), NopObserver{}), openOther(t, s, 0)
+		defer run(s)()
+		time.Sleep(2 * flushDelay)
+		l.dir().flusher.put(other, urgent) // a want whose append the last pass has taken
+		mustAppend(t, l, records(0, "a"), 0)
+		time.Sleep(flushDelay)
+		synctest.Wait()
+		if l.DurableEndOffset() != 1 {
+			t.Error("the append waits, and no alarm is set")
+		}
+	})
+}

@@ -25,8 +25,10 @@ const (
 	lapBytesPerLog = 256 << 10
 	longestLap     = 128 << 20
 	lapGrowth      = 8 << 20
-	// passBytes is how much it takes of all logs in a pass, more or less.
-	passBytes = 1 << 20
+	// The files always have space for a pass of passBytes. A pass takes up to maxPassBytes if the disk has space:
+	// each log beyond the limit syncs its own file, and the slower pass makes the next one larger still.
+	passBytes    = 1 << 20
+	maxPassBytes = 16 << 20
 	// lapLogs is how many logs a lap is for, more or less, and a pass at most: the files of all of them stay open until it is over.
 	lapLogs = 2048
 	// lapTime is how long records may be in the redo log without being durable in their own file.
@@ -89,14 +91,7 @@ func (r *redoLog) record(work []flush) {
 	if sabotage.On(sabotage.SkipFsync) {
 		return
 	}
-	var taken []*flush
-	bytes := int64(0)
-	for i := range work {
-		if w := &work[i]; bytes < passBytes && len(taken) < r.logs && w.little() {
-			taken = append(taken, w)
-			bytes += w.newBytes()
-		}
-	}
+	taken, bytes := r.choose(work, max(passBytes, r.longest/(longestLap/maxPassBytes)))
 	if len(taken) == 0 {
 		return
 	}
@@ -104,6 +99,9 @@ func (r *redoLog) record(work []flush) {
 	defer func() { <-r.turn }()
 	if r.dir.err() != nil || !r.ready() {
 		return
+	}
+	if bytes > passBytes+redoBytes && !r.reserve(r.file.Size()+bytes) {
+		taken, _ = r.choose(work, passBytes)
 	}
 	before := r.file.Size()
 	taken, err := r.write(taken)
@@ -128,6 +126,17 @@ func (r *redoLog) record(work []flush) {
 		r.waits = true
 		r.late.Reset(writeTime)
 	}
+}
+
+// choose returns the flushes that the redo log can stand for, until their new bytes reach a limit.
+func (r *redoLog) choose(work []flush, limit int64) (taken []*flush, bytes int64) {
+	for i := range work {
+		if w := &work[i]; bytes < limit && len(taken) < r.logs && w.little() {
+			taken = append(taken, w)
+			bytes += w.newBytes()
+		}
+	}
+	return taken, bytes
 }
 
 // writeOut has the logs' own files take what they have in memory, and the disk begin with one of them, in turns: the syncs at the end of a lap hold everybody up for as long as there is left to write.
@@ -206,13 +215,16 @@ func (r *redoLog) ready() bool {
 }
 
 // lengthen tells whether a generation that has reached the usual size may go on, and reserves disk space
-// for that. It leaves the last space of a disk to the records.
+// for that.
 func (r *redoLog) lengthen() bool {
 	size := r.file.Size()
-	if size >= min(int64(len(r.now))*lapBytesPerLog, r.longest) || r.dir.room.left.Load() < r.longest {
-		return false
-	}
-	return r.file.Grow((size/lapGrowth+1)*lapGrowth+2*passBytes) == nil // without the space the generation ends
+	return size < min(int64(len(r.now))*lapBytesPerLog, r.longest) && r.reserve(size)
+}
+
+// reserve makes the generation's file large enough for size bytes and a further pass. It leaves the last space of a
+// disk to the records.
+func (r *redoLog) reserve(size int64) bool {
+	return r.dir.room.left.Load() >= r.longest && r.file.Grow((size/lapGrowth+1)*lapGrowth+2*passBytes) == nil
 }
 
 // next begins a lap. That before the last is over, and nobody needs it.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -334,5 +335,35 @@ func TestAGenerationOfManyLogsIsLongerWhileTheDiskHasSpace(t *testing.T) {
 				t.Errorf("after a power loss the log ends at %d, want 9", end)
 			}
 		})
+	}
+}
+
+func TestALargePassSyncsOnlyTheRedoLogWhileTheDiskHasSpace(t *testing.T) {
+	const logs, logBytes = 30, 100_000
+	for spare, ownSyncs := range map[int64]int64{1 << 40: 0, 1000: logs - passBytes/logBytes - 1} {
+		mem := vfs.NewMem()
+		disk := vfs.NewFaulty(mem)
+		s := openStore(t, disk)
+		var all []*Log
+		for i := range logs - 1 {
+			all = append(all, openOther(t, s, i))
+		}
+		last := openLog(t, s, DefaultConfig(), NopObserver{})
+		recorded(t, s, last, "first")
+		recorded(t, s, last, "second")
+		for _, l := range append(all, last) {
+			mustAppend(t, l, records(nowMs(), strings.Repeat("v", logBytes)), 0)
+		}
+		var syncs atomic.Int64
+		disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: ".log", Before: func() { syncs.Add(1) }})
+		last.dir().room.left.Store(spare)
+		last.RequestFlush()
+		s.Pass()
+		if syncs.Load() != ownSyncs {
+			t.Errorf("with %d spare bytes, %d logs have synced their own file, want %d", spare, syncs.Load(), ownSyncs)
+		}
+		if end := restarted(t, mem.CrashClone(nil, 0)); end != 3 {
+			t.Errorf("with %d spare bytes, the log ends at %d after a power loss, want 3", spare, end)
+		}
 	}
 }

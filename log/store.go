@@ -113,7 +113,7 @@ type Store struct {
 
 const (
 	// behindChunk is the unit in which logs take memory of StoreOptions.WriteBehindBytes.
-	behindChunk = 64 << 10
+	behindChunk = 16 << 10
 	// behindPiece is what a write is worth waiting for: bytes that begin and end on such a boundary get large folios in the page cache, which cost a third of what single pages do.
 	behindPiece = 512 << 10
 )

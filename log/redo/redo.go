@@ -66,10 +66,11 @@ type Log struct {
 	block int64       // writes begin and end on multiples of it: 1, or vfs.DirectBlock
 
 	lap    uint64
-	number uint32 // of the next frame
-	at     int64  // where it goes
-	blocks []byte // the file from the beginning of that block on
-	frame  []byte // under way, in blocks; its header is written last
+	number uint32  // of the next frame
+	at     int64   // where it goes
+	blocks []byte  // the file from the beginning of that block on
+	huge   *[]byte // owns blocks once a sync has needed several frames
+	frame  []byte  // under way, in blocks; its header is written last
 }
 
 // New is the redo log of a directory that has none: Replay and Remove come before. For each of its files room bytes are allocated before it is used, so that a full disk does not keep a lap from
@@ -86,8 +87,11 @@ func (l *Log) Lap() uint64 { return l.lap }
 // Size is how many bytes this lap has so far.
 func (l *Log) Size() int64 { return l.at }
 
-// Grow extends the space of the current generation's file to room bytes. The file must be open.
+// Grow extends the space of the current generation's file to room bytes. It fails before the first write.
 func (l *Log) Grow(room int64) error {
+	if l.files[0] == nil {
+		return fs.ErrClosed
+	}
 	i := l.lap % 2
 	if room <= l.room[i] {
 		return nil
@@ -105,6 +109,7 @@ func (l *Log) Add(folder string, base protocol.Offset, position int64, n int, re
 		if err := l.write(); err != nil {
 			return err
 		}
+		l.useHugePage()
 	}
 	l.begin()
 	before := len(l.frame)
@@ -125,6 +130,14 @@ func (l *Log) Add(folder string, base protocol.Offset, position int64, n int, re
 // Void says that nothing that was noted of the folder so far is to be done again: its files are about to be replaced or removed. It counts after Sync.
 func (l *Log) Void(folder string) error {
 	return l.Add(folder, void, 0, 0, func([]byte) error { return nil })
+}
+
+// useHugePage makes large direct writes cheaper. It is called between frames.
+func (l *Log) useHugePage() {
+	if l.huge == nil && l.block == vfs.DirectBlock {
+		l.huge = vfs.HugeBuffer()
+		l.blocks, l.frame = append((*l.huge)[:0], l.blocks...), nil
+	}
 }
 
 func (l *Log) begin() {

@@ -122,3 +122,7 @@ func alignedBuffer(size int) *[]byte {
 	b := Aligned(size)
 	return &b
 }
+
+// HugeBuffer returns HugePage bytes for direct writes, which the kernel and the device handle in one piece where
+// huge pages exist. The bytes are valid while the pointer is reachable.
+func HugeBuffer() *[]byte { return directBuffer(HugePage) }

@@ -66,7 +66,7 @@ func (w *WriteBehind) unlock() {
 }
 
 // WriteLater is WriteAt for p at the end of the file, but it writes only up to the last boundary that p
-// reaches. That is a piece's, or a chunk's if p is longer than a chunk, because copying costs more then.
+// reaches. That is a piece's, or that of an eighth of a piece if p is longer, because copying costs more then.
 // The rest waits in memory, unless none is left or the disk does not promise space for it. After an error
 // a part of p may be in the file, and none is in memory.
 func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) {
@@ -80,8 +80,8 @@ func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) {
 		m.reset(pool, off, 1)
 	}
 	unit := int64(w.behind.piece)
-	if len(p) > pool.size {
-		unit = int64(pool.size)
+	if large := max(w.behind.piece/8, pool.size); len(p) > large {
+		unit = int64(large)
 	}
 	now := int(max((off+int64(len(p)))/unit*unit-off, 0))
 	if !w.reserve(off, int64(len(p)), reserveAhead) {
