@@ -84,8 +84,8 @@ func TestMemoryLimitLowersDefaultsAndKeepsSettings(t *testing.T) {
 			requestsName: requests, cleanerName: "16777216",
 			"ottla.groups.max.bytes": "67108864", "ottla.group.members.max.bytes": "33554432",
 			"ottla.share.groups.max.bytes": "16777216", "ottla.transactional.ids.max.bytes": "33554432",
-			"ottla.storage.cache.bytes": "33554432", "ottla.storage.object.bytes": "8388608",
-			"ottla.registry.max.bytes": "33554432", "ottla.registry.cache.bytes": "8388608",
+			"ottla.storage.cache.bytes": "33554432", "ottla.storage.object.bytes": "7456508",
+			"ottla.registry.max.bytes": "33554432", "ottla.registry.cache.bytes": "7456508",
 			"socket.request.max.bytes": "67108864",
 		}
 	}
@@ -96,9 +96,9 @@ func TestMemoryLimitLowersDefaultsAndKeepsSettings(t *testing.T) {
 		{nil, nil, Memory{0, requests, cleaner, 16 * mib, 128 * mib, 1_000_000, 4_000_000}},
 		{nil, nil, Memory{64 << 30, requests, cleaner, 16 * mib, 128 * mib, 1_000_000, 4_000_000}},
 		{nil, lowered("33554432"),
-			Memory{256 * mib, 32 * mib, 16 * mib, 8 * mib, 8 * mib, 83_886, 111_848}},
+			Memory{256 * mib, 32 * mib, 16 * mib, 8 * mib, 8 * mib, 74_565, 111_848}},
 		{map[string]string{requestsName: "268435456"}, lowered("268435456"),
-			Memory{256 * mib, 256 * mib, 16 * mib, 8 * mib, 8 * mib, 83_886, 111_848}},
+			Memory{256 * mib, 256 * mib, 16 * mib, 8 * mib, 8 * mib, 74_565, 111_848}},
 	} {
 		got := SplitMemory(c.want.Limit, config.Values{Static: c.static})
 		if applied := got.Apply(c.static); got != c.want || !maps.Equal(applied, c.applied) {
