@@ -111,6 +111,13 @@ func tell(changes []Change) string {
 // register says that a node is a controller, as the node itself does.
 func (c *cluster) register(n *node) {
 	c.t.Helper()
+	req := controllerRegistration(n)
+	if r := c.request(req).(*kmsg.ControllerRegistrationResponse); r.ErrorCode != 0 {
+		c.t.Fatalf("node %d is not registered: %d", n.id, r.ErrorCode)
+	}
+}
+
+func controllerRegistration(n *node) *kmsg.ControllerRegistrationRequest {
 	req := kmsg.NewPtrControllerRegistrationRequest()
 	req.ControllerID = int32(n.id)
 	for name, r := range decide.Supported() {
@@ -119,9 +126,7 @@ func (c *cluster) register(n *node) {
 		req.Features = append(req.Features, f)
 	}
 	decide.SetMember(req, n.raftID, n.directory())
-	if r := c.request(req).(*kmsg.ControllerRegistrationResponse); r.ErrorCode != 0 {
-		c.t.Fatalf("node %d is not registered: %d", n.id, r.ErrorCode)
-	}
+	return req
 }
 
 // directory is bound to the raft id.

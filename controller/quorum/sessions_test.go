@@ -19,21 +19,26 @@ func (c *cluster) registerBroker(n *node) protocol.BrokerEpoch {
 // registerProcess registers one process of a broker; they count from 1.
 func (c *cluster) registerProcess(n *node, process byte) protocol.BrokerEpoch {
 	c.t.Helper()
-	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.Version, req.BrokerID, req.ClusterID, req.IncarnationID = 4, int32(n.id), "the-cluster", [16]byte{process, byte(n.id)}
-	l := kmsg.NewBrokerRegistrationRequestListener()
-	l.Name, l.Host, l.Port = "PLAINTEXT", "localhost", 9092
-	req.Listeners, req.LogDirs = append(req.Listeners, l), append(req.LogDirs, [16]byte{2, byte(n.id)})
-	for name, r := range decide.Supported() {
-		f := kmsg.NewBrokerRegistrationRequestFeature()
-		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
-		req.Features = append(req.Features, f)
-	}
+	req := brokerRegistration(n.id, process)
 	r := c.request(req).(*kmsg.BrokerRegistrationResponse)
 	if r.ErrorCode != 0 {
 		c.t.Fatalf("broker %d is not registered: %d", n.id, r.ErrorCode)
 	}
 	return protocol.BrokerEpoch(r.BrokerEpoch)
+}
+
+func brokerRegistration(id protocol.BrokerID, process byte) *kmsg.BrokerRegistrationRequest {
+	req := kmsg.NewPtrBrokerRegistrationRequest()
+	req.Version, req.BrokerID, req.ClusterID, req.IncarnationID = 4, int32(id), "the-cluster", [16]byte{process, byte(id)}
+	l := kmsg.NewBrokerRegistrationRequestListener()
+	l.Name, l.Host, l.Port = "PLAINTEXT", "localhost", 9092
+	req.Listeners, req.LogDirs = append(req.Listeners, l), append(req.LogDirs, [16]byte{2, byte(id)})
+	for name, r := range decide.Supported() {
+		f := kmsg.NewBrokerRegistrationRequestFeature()
+		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
+		req.Features = append(req.Features, f)
+	}
+	return req
 }
 
 func (c *cluster) beat(n *node, epoch protocol.BrokerEpoch) {
