@@ -132,7 +132,7 @@ func (l *Log) writeOutForAside(segs []*segment.Segment) {
 // SetAside is Delete for a tiered log whose records are not known to be in tiered storage. Its directory becomes
 // an Aside. After an error the directory may still be the partition's, and the call can be repeated until the
 // partition is opened again.
-func (s *Store) SetAside(l *Log) error { return s.delete(l, s.options.SetAside) }
+func (s *Store) SetAside(l *Log) error { return s.delete([]*Log{l}, s.options.SetAside) }
 
 // setDirectoryAside durably renames the directory of a log that is being deleted. segs is empty unless it was loaded.
 func (l *Log) setDirectoryAside(segs []*segment.Segment) error {

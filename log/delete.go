@@ -1,9 +1,11 @@
 package log
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"ottla/log/segment"
@@ -22,14 +24,52 @@ func comparePartitions(a, b protocol.TopicPartition) int {
 
 // Delete takes a log out of the store, whatever state it is in, and removes its folder in the background: it is renamed before Delete returns, and durably so. The partition
 // may then be opened anew. The observer is not called.
-func (s *Store) Delete(l *Log) error { return s.delete(l, false) }
+func (s *Store) Delete(l *Log) error { return s.delete([]*Log{l}, false) }
 
-func (s *Store) delete(l *Log, setAside bool) error {
-	l.takeTurn() // a load, a flush or a move that was under way is over, and none comes any more
-	defer func() { <-l.turn }()
-	d := l.dir()
+// DeleteAll is Delete for several distinct logs, which share its syncs.
+func (s *Store) DeleteAll(logs []*Log) error { return s.delete(logs, false) }
+
+func (s *Store) delete(logs []*Log, setAside bool) (err error) {
+	byDirectory := map[*directory][]*Log{}
+	for _, l := range slices.SortedFunc(slices.Values(logs), compareLogs) {
+		l.takeTurn() // a load, a flush or a move that was under way is over, and none comes any more
+		defer func() { <-l.turn }()
+		byDirectory[l.dir()] = append(byDirectory[l.dir()], l)
+	}
+	for _, d := range s.dirs {
+		if here := byDirectory[d]; here != nil {
+			err = cmp.Or(err, d.deleteLogs(here, setAside))
+		}
+	}
+	return err
+}
+
+// deleteLogs returns the first error. The caller holds the logs' turns.
+func (d *directory) deleteLogs(logs []*Log, setAside bool) (first error) {
 	d.start()
 	defer d.report()
+	var closed []*Log
+	var partitions []protocol.TopicPartition
+	for _, l := range logs {
+		defer d.unlist(l)
+		if err := d.closeForDeletion(l, setAside); err != nil {
+			first = cmp.Or(first, err)
+			continue
+		}
+		closed, partitions = append(closed, l), append(partitions, l.tp)
+	}
+	// The manifest lets go first, then the redo log. A crash in between leaves directories that nothing refers to.
+	err := d.disownListed(partitions)
+	if err == nil {
+		err = d.redo.void(closed...)
+	}
+	if err != nil {
+		return cmp.Or(first, d.deletionFailed(err))
+	}
+	return cmp.Or(first, d.deleteFolder(partitions...))
+}
+
+func (d *directory) closeForDeletion(l *Log, setAside bool) error {
 	closed := error(ErrClosed)
 	inUse := l.offline.CompareAndSwap(nil, &closed) && l.loaded.Load()
 	l.mu.Lock() // an append that was under way is over
@@ -47,13 +87,6 @@ func (s *Store) delete(l *Log, setAside bool) error {
 	if err == nil && setAside {
 		err = l.setDirectoryAside(segs)
 	}
-	if err == nil {
-		err = d.forget(l)
-	}
-	if err == nil {
-		err = d.deleteFolder(l.tp)
-	}
-	d.unlist(l)
 	return err
 }
 
@@ -94,51 +127,49 @@ func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment, inUse bool)
 	return nil
 }
 
-// forget comes before the folder of a log is removed: the manifest lets go of it, then the redo log. A crash in between leaves a folder that nobody misses.
-func (d *directory) forget(l *Log) error {
-	var err error
-	if d.vouched(l.tp) {
-		err = d.disown(l.tp)
-	}
-	if err == nil {
-		err = d.redo.void(l)
-	}
-	if err != nil {
-		return d.deletionFailed(err)
-	}
-	return nil
-}
-
-// deleteFolder renames the partition's folder away. The manifest forgets it first: a crash in between leaves a folder that nobody misses.
-func (d *directory) deleteFolder(tp protocol.TopicPartition) error {
-	if d.vouched(tp) {
-		if err := d.disown(tp); err != nil {
-			return d.deletionFailed(err)
-		}
-	}
-	to := d.join(deletedFolder(tp, protocol.NewID()))
-	err := d.fs.Rename(d.join(tp.String()), to)
-	if gone(err) { // never written to, or somebody has taken it
-		d.mu.Lock()
-		delete(d.folders, tp)
-		d.mu.Unlock()
+func (d *directory) disownListed(partitions []protocol.TopicPartition) error {
+	if !slices.ContainsFunc(partitions, d.vouched) {
 		return nil
 	}
-	if vfs.DiskFull(err) {
-		err = d.removeInPlace(d.join(tp.String()))
-	}
-	if err == nil {
-		err = d.syncIfSpace(d.path)
-	}
-	if err != nil {
+	return d.disown(partitions...)
+}
+
+// deleteFolder takes each partition out of the manifest, and then renames its directory away.
+func (d *directory) deleteFolder(partitions ...protocol.TopicPartition) (first error) {
+	if err := d.disownListed(partitions); err != nil {
 		return d.deletionFailed(err)
 	}
+	var deleted []protocol.TopicPartition
+	var renamed []string
+	for _, tp := range partitions {
+		from, to := d.join(tp.String()), d.join(deletedFolder(tp, protocol.NewID()))
+		err := d.fs.Rename(from, to)
+		if gone(err) { // never written to, or set aside
+			deleted = append(deleted, tp)
+			continue
+		}
+		if vfs.DiskFull(err) {
+			err = d.removeInPlace(from)
+		}
+		if err != nil {
+			first = cmp.Or(first, d.deletionFailed(err))
+			continue
+		}
+		deleted, renamed = append(deleted, tp), append(renamed, to)
+	}
+	if len(renamed) > 0 {
+		if err := d.syncIfSpace(d.path); err != nil {
+			return d.deletionFailed(err)
+		}
+		defer d.changed()
+	}
 	d.mu.Lock()
-	delete(d.folders, tp)
+	for _, tp := range deleted {
+		delete(d.folders, tp)
+	}
 	d.mu.Unlock()
-	d.changed()
-	d.removeLater(0, to)
-	return nil
+	d.removeLater(0, renamed...)
+	return first
 }
 
 // removeInPlace removes a partition's directory that a full disk cannot rename. By the order of the names, the

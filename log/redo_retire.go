@@ -229,24 +229,28 @@ func (r *redoLog) has(l *Log) bool {
 // holds tells whether a lap can be read still.
 func (r *redoLog) holds(lap uint64) bool { return lap > 0 && lap+1 >= r.file.Lap() }
 
-// void makes that nothing of the log is put back any more; it has no records there then. The caller has the log's token.
-func (r *redoLog) void(l *Log) error {
+// void keeps a replay from restoring any record of these logs. The caller holds their turns.
+func (r *redoLog) void(logs ...*Log) (err error) {
 	r.turn <- struct{}{}
 	defer func() { <-r.turn }()
-	lap := l.lap
-	l.lap = 0 // the next records may be another directory's
-	if !r.holds(lap) || r.dir.err() != nil || sabotage.On(sabotage.KeepRedo) {
-		return nil
+	added := false
+	for _, l := range logs {
+		if err == nil && r.holds(l.lap) && r.dir.err() == nil && !sabotage.On(sabotage.KeepRedo) {
+			err = r.file.Void(path.Base(l.path()))
+			added = true
+		}
 	}
-	err := r.file.Void(path.Base(l.path()))
-	if err == nil {
+	if added && err == nil {
 		err = r.file.Sync()
 	}
 	if err != nil {
 		r.file.Drop()
-		l.lap = lap
+		return err
 	}
-	return err
+	for _, l := range logs {
+		l.lap = 0 // the next records may be another directory's
+	}
+	return nil
 }
 
 // remove ends the redo log for good: all logs are durable in their own files.

@@ -121,6 +121,9 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic, highs map[i
 	if m.renames.blocks(t) {
 		return
 	}
+	if was == nil {
+		m.vacateTopic(t)
+	}
 	settings := m.topicSettings(img, t)
 	old := m.table.topic(t.ID)
 	next := make([]*Partition, len(t.Partitions))

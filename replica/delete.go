@@ -164,6 +164,25 @@ func (m *Manager) vacate(tp protocol.TopicPartition) {
 	}
 }
 
+// vacateTopic deletes the waiting logs whose names a new topic needs here. They share their syncs: one by one,
+// thousands of them would hold up the metadata for seconds. Whatever it leaves is for vacate.
+func (m *Manager) vacateTopic(t *image.Topic) {
+	var logs []*log.Log
+	d := &m.deletions
+	d.mu.Lock()
+	for n := range t.Partitions {
+		tp := protocol.TopicPartition{Topic: t.Name, Partition: int32(n)}
+		if l := d.waiting[tp]; l != nil && hosts(&t.Partitions[n], m.broker) && !m.isUnconfirmed(l) {
+			delete(d.waiting, tp)
+			logs = append(logs, l)
+		}
+	}
+	d.mu.Unlock()
+	if err := m.store.DeleteAll(logs); err != nil { // the store then replaces the old directories
+		m.logger.Error("cannot delete the replicas of a deleted topic", "topic", t.Name, "error", err)
+	}
+}
+
 func (m *Manager) deleteLog(l *log.Log) error {
 	remove := m.store.Delete
 	if m.isUnconfirmed(l) {

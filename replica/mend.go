@@ -79,10 +79,11 @@ func (q *mendings) follow(t *image.Topic, n int32) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.all[id]
+	if e == nil && !isLost {
+		return
+	}
 	said := []any{slog.String("partition", protocol.TopicPartition{Topic: t.Name, Partition: n}.String()), slog.Int("leader", int(p.Leader))}
 	switch {
-	case e == nil && !isLost:
-		return
 	case isLost:
 		if e == nil { // an earlier process has given it up
 			e = &mending{id: id, name: protocol.TopicPartition{Topic: t.Name, Partition: n}, since: time.Now()}
