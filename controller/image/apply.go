@@ -55,6 +55,9 @@ func (e *editor) end() (*Image, *Delta) {
 	if e.topics.owned == nil { // no topic has changed, so the next reader need not sort them again
 		e.next.byName.Store(e.old.byName.Load())
 	}
+	if !e.nameReleased && e.next.topics.count == e.old.topics.count {
+		e.next.names.Store(e.old.names.Load())
+	}
 	if e.acls != nil {
 		e.next.acls = e.acls.finish()
 	}
@@ -95,6 +98,7 @@ type editor struct {
 	touchedBrokers     map[protocol.BrokerID]struct{}
 	touchedControllers map[protocol.BrokerID]struct{}
 	last               *Topic // the topic of the record before: partitions come in runs
+	nameReleased       bool   // a topic was deleted or renamed
 }
 
 // apply keeps nothing of r but strings and pointers to scalars: it may be used again (record.Each).
@@ -237,6 +241,7 @@ func (e *editor) requireFreeName(name string) {
 }
 
 func (e *editor) releaseName(name string) {
+	e.nameReleased = true
 	e.topics.remove(maphash.String(seed, name), name)
 	if key, ok := AlikeName(name); ok {
 		e.alike.remove(maphash.String(seed, key), key)
@@ -272,7 +277,7 @@ func (e *editor) writable(id []byte) *Topic {
 		e.bug("no topic has the id %v", key)
 	}
 	copied := *t
-	copied.Partitions = slices.Clone(t.Partitions)
+	copied.Partitions = slices.Clip(slices.Clone(t.Partitions)) // with spare capacity, delta would copy them again
 	e.own(&copied)
 	return &copied
 }

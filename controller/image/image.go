@@ -24,6 +24,8 @@ type Image struct {
 
 	// byName is a cache, which its first reader fills.
 	byName atomic.Pointer[[]*Topic]
+	// names is a cache of the sorted names of all topics. Later images inherit it until a name comes or goes.
+	names atomic.Pointer[[]string]
 }
 
 // contents is what an image shares with its Live view.
@@ -152,10 +154,24 @@ func (i *Image) sortedTopics() []*Topic {
 	if s := i.byName.Load(); s != nil {
 		return *s
 	}
-	s := i.topics.sorted(func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
-	s = slices.DeleteFunc(s, func(t *Topic) bool { return i.shown(t) == nil })
+	s := make([]*Topic, 0, i.topics.count)
+	for _, name := range i.WithTrash().sortedNames() {
+		if t := i.Topic(name); t != nil {
+			s = append(s, t)
+		}
+	}
 	i.byName.Store(&s) // two readers at once make the same slice twice: harmless
 	return s
+}
+
+func (i *Image) sortedNames() []string {
+	if names := i.names.Load(); names != nil {
+		return *names
+	}
+	names := slices.AppendSeq(make([]string, 0, i.topics.count), i.topics.keys())
+	slices.Sort(names)
+	i.names.Store(&names)
+	return names
 }
 
 // TopicCount is how many topics there are.
