@@ -2,6 +2,7 @@ package decide
 
 import (
 	"slices"
+	"sync"
 
 	"ottla/controller/image"
 	"ottla/controller/placement"
@@ -21,7 +22,7 @@ func Grow(env Env, v *image.Image, most int, rested func(protocol.BrokerID) bool
 		}
 	}
 	want := min(standardFactor, len(g.brokers), g.mostReplicas())
-	most -= g.count()
+	copying := sync.OnceValue(g.count) // only if a partition must grow
 	for t := range v.Topics() {
 		if !t.ReplicationChosen {
 			continue
@@ -29,7 +30,7 @@ func Grow(env Env, v *image.Image, most int, rested func(protocol.BrokerID) bool
 		g.secure(t)
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			if most > 0 && len(p.Replicas) < want && p.Reassignment == nil && g.whole(p) && g.add(t, n) {
+			if len(p.Replicas) < want && most > copying() && p.Reassignment == nil && g.whole(p) && g.add(t, n) {
 				most--
 			}
 		}

@@ -28,7 +28,12 @@ type Outage struct {
 func Outages(env Env, v *image.Image, now time.Time) (outages []Outage, many bool) {
 	d := &decision{Env: env, view: v}
 	up, takers := map[protocol.BrokerID]bool{}, map[protocol.BrokerID]bool{}
+	var lowUp [2048]bool // spares the usual ids a map lookup for each replica
+	isLow := func(id protocol.BrokerID) bool { return uint(id) < uint(len(lowUp)) }
 	for _, b := range v.Brokers() {
+		if isLow(b.ID) {
+			lowUp[b.ID] = !b.Fenced
+		}
 		if !b.Fenced {
 			up[b.ID] = true
 		}
@@ -41,7 +46,7 @@ func Outages(env Env, v *image.Image, now time.Time) (outages []Outage, many boo
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			for _, id := range p.Replicas {
-				if up[id] || slices.Contains(d.drains().replicas, id) {
+				if (isLow(id) && lowUp[id]) || up[id] || slices.Contains(d.drains().replicas, id) {
 					continue
 				}
 				if down[id] == nil {

@@ -54,6 +54,9 @@ const (
 // Every move for load lowers the sum of the squares of all brokers' loads, so balancing ends, and
 // unchanged loads never make a move be undone. No such move reduces the number of a partition's racks.
 func Balance(holders []Holder, held []Held, begun bool, most int) (moves []Move) {
+	if most <= 0 {
+		return nil
+	}
 	b := newBalance(holders, held)
 	for len(moves) < most {
 		m, ok := b.vacate()
@@ -75,14 +78,14 @@ func Balance(holders []Holder, held []Held, begun bool, most int) (moves []Move)
 	return moves
 }
 
-// balance is one Balance at work. There may be a hundred thousand partitions, and whoever plans has other things to do as well: so brokers are places in the list of holders, -1 for others, and each knows its partitions.
+// balance is one Balance at work. It names a broker by its position in holders.
 type balance struct {
 	holders []Holder // by id
 	held    []Held
-	weights []load    // of one replica of each partition
-	mean    load      // of the holders that take replicas
-	places  [][]int32 // of the replicas of each partition
-	has     [][]int32 // the partitions of each holder, as they were
+	share   load // the unit of all loads
+	mean    load // of the holders that take replicas
+	at      positions
+	has     [][]int32 // see partitionsOf; nil until a move is searched for
 	loads   []load    // of each holder
 	racks   []int32   // the same
 	moved   []bool    // partitions
@@ -92,13 +95,13 @@ type balance struct {
 func newBalance(holders []Holder, held []Held) *balance {
 	b := &balance{
 		holders: slices.Clone(holders), held: held,
-		has: make([][]int32, len(holders)), loads: make([]load, len(holders)), racks: make([]int32, len(holders)),
-		places: make([][]int32, len(held)), moved: make([]bool, len(held)),
+		loads: make([]load, len(holders)), racks: make([]int32, len(holders)),
+		moved: make([]bool, len(held)),
 	}
 	slices.SortFunc(b.holders, func(x, y Holder) int { return cmp.Compare(x.ID, y.ID) })
-	takers, at, racks := 0, make(map[protocol.BrokerID]int32, len(holders)), map[string]int32{}
+	b.at = positionsOf(b.holders)
+	takers, racks := 0, map[string]int32{}
 	for i, h := range b.holders {
-		at[h.ID] = int32(i)
 		if _, known := racks[h.Rack]; !known {
 			racks[h.Rack] = int32(len(racks))
 		}
@@ -106,27 +109,38 @@ func newBalance(holders []Holder, held []Held) *balance {
 			takers++
 		}
 	}
-	b.weights, b.mean = weigh(held, takers)
-	replicas := 0
+	b.share, b.mean = weigh(held, takers)
 	for n := range held {
-		replicas += len(held[n].Replicas)
-	}
-	all := make([]int32, 0, replicas)
-	for n := range held {
-		first := len(all)
+		w := b.weight(n)
 		for _, id := range held[n].Replicas {
-			i, known := at[id]
-			if !known {
-				i = -1
-			} else {
-				b.loads[i] = b.loads[i].plus(b.weights[n])
-				b.has[i] = append(b.has[i], int32(n))
+			if i := b.at.of(id); i >= 0 {
+				b.loads[i] = b.loads[i].plus(w)
 			}
-			all = append(all, i)
 		}
-		b.places[n] = all[first:]
 	}
 	return b
+}
+
+// weight is the load of one replica of a partition.
+func (b *balance) weight(n int) load { return b.held[n].amounts().per(b.share) }
+
+// partitionsOf lists the partitions that a holder had before any move.
+func (b *balance) partitionsOf(holder int) []int32 {
+	if b.has != nil {
+		return b.has[holder]
+	}
+	b.has = make([][]int32, len(b.holders))
+	for i, l := range b.loads {
+		b.has[i] = make([]int32, 0, int(l.replicas*b.share.replicas)+1)
+	}
+	for n := range b.held {
+		for _, id := range b.held[n].Replicas {
+			if i := b.at.of(id); i >= 0 {
+				b.has[i] = append(b.has[i], int32(n))
+			}
+		}
+	}
+	return b.has[holder]
 }
 
 func (h *Holder) takes() bool { return !h.Fenced && !h.Leaving }
@@ -137,7 +151,7 @@ func (b *balance) vacate() (m Move, ok bool) {
 		if !b.holders[from].Leaving {
 			continue
 		}
-		for _, n := range b.has[from] {
+		for _, n := range b.partitionsOf(from) {
 			if b.held[n].Fixed || b.moved[n] {
 				continue
 			}
@@ -157,7 +171,7 @@ func (b *balance) taker(n, from int) int {
 			continue
 		}
 		alone := !b.inRack(n, from, b.racks[to])
-		lighter := best >= 0 && b.weights[n].dot(b.loads[to]) < b.weights[n].dot(b.loads[best])
+		lighter := best >= 0 && b.weight(n).dot(b.loads[to]) < b.weight(n).dot(b.loads[best])
 		if best < 0 || alone && !apart || alone == apart && lighter {
 			best, apart = to, alone
 		}
@@ -168,13 +182,13 @@ func (b *balance) taker(n, from int) int {
 // fits tells whether a broker can take a replica of a partition: it has none, and its disk is not nearly full then.
 func (b *balance) fits(n, to int) bool {
 	free := b.holders[to].Free
-	return !slices.Contains(b.places[n], int32(to)) && (free < 0 || b.held[n].Size <= free/2)
+	return !slices.Contains(b.held[n].Replicas, b.holders[to].ID) && (free < 0 || b.held[n].Size <= free/2)
 }
 
 // inRack tells whether a partition has a replica in a rack besides that of one broker.
 func (b *balance) inRack(n, besides int, rack int32) bool {
-	for _, i := range b.places[n] {
-		if i >= 0 && int(i) != besides && b.racks[i] == rack {
+	for _, id := range b.held[n].Replicas {
+		if i := b.at.of(id); i >= 0 && int(i) != besides && b.racks[i] == rack {
 			return true
 		}
 	}
@@ -260,7 +274,7 @@ func (b *balance) ranked(key func(load) float64) (list []int) {
 func (b *balance) between(from, to int, tolerance float64) (best int, open bool) {
 	best, widest := -1, 0.0
 	gap, rack := b.loads[from].minus(b.loads[to]), b.racks[to]
-	for _, n := range b.has[from] {
+	for _, n := range b.partitionsOf(from) {
 		b.looks++
 		p := &b.held[n]
 		if p.Fixed || p.Moving || b.moved[n] || slices.Contains(p.Arrived, b.holders[from].ID) {
@@ -271,7 +285,7 @@ func (b *balance) between(from, to int, tolerance float64) (best int, open bool)
 			continue
 		}
 		open = true
-		width := narrows(b.weights[n], gap, tolerance)
+		width := narrows(b.weight(int(n)), gap, tolerance)
 		if (width > widest || width == widest && best >= 0 && scatter(int(n)) < scatter(best)) && b.fits(int(n), to) {
 			best, widest = int(n), width
 		}
@@ -286,14 +300,13 @@ func scatter(n int) uint32 { return uint32(n) * 2654435769 }
 
 // apply records a move, so that later ones take it into account. Each partition moves once per Balance.
 func (b *balance) apply(n, from, to int) Move {
-	w := b.weights[n]
+	w := b.weight(n)
 	amount := reason(w, b.loads[from].minus(b.loads[to]))
 	m := Move{
 		Partition: n, From: b.holders[from].ID, To: b.holders[to].ID,
 		FromShare: amount(b.loads[from]) / amount(b.mean), ToShare: amount(b.loads[to]) / amount(b.mean),
 	}
 	b.moved[n] = true
-	b.places[n][slices.Index(b.places[n], int32(from))] = int32(to)
 	b.loads[from], b.loads[to] = b.loads[from].minus(w), b.loads[to].plus(w)
 	if h := &b.holders[to]; h.Free >= 0 {
 		h.Free -= b.held[n].Size

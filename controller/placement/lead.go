@@ -26,15 +26,18 @@ func Leaders(holders []Holder, held []Held, most int) (leads []Lead) {
 		takes, idle bool
 		count       int
 	}
-	states := make(map[protocol.BrokerID]*state, len(holders))
+	states, position := make([]state, 1+len(holders)), positionsOf(holders) // the first is for unknown brokers
+	stateOf := func(id protocol.BrokerID) *state { return &states[1+position.of(id)] }
 	takers, total := 0, 0
 	for _, h := range holders {
-		if states[h.ID] = (&state{takes: h.takes() && !h.Idle, idle: h.Idle || h.Leaving}); states[h.ID].takes {
+		s := stateOf(h.ID)
+		s.takes, s.idle = h.takes() && !h.Idle, h.Idle || h.Leaving
+		if s.takes {
 			takers++
 		}
 	}
 	for n := range held {
-		if first := states[held[n].Replicas[0]]; first != nil && first.takes {
+		if first := stateOf(held[n].Replicas[0]); first.takes {
 			first.count++
 			total++
 		}
@@ -48,14 +51,14 @@ func Leaders(holders []Holder, held []Held, most int) (leads []Lead) {
 			break
 		}
 		p := &held[n]
-		from := states[p.Replicas[0]]
-		if p.Fixed || p.Moving || from == nil || !from.takes && !from.idle {
+		from := stateOf(p.Replicas[0])
+		if p.Fixed || p.Moving || !from.takes && !from.idle {
 			continue
 		}
 		var to *state
 		at := 0
 		for i, id := range p.Replicas[1:] {
-			if s := states[id]; s != nil && s.takes && (to == nil || s.count < to.count) {
+			if s := stateOf(id); s.takes && (to == nil || s.count < to.count) {
 				to, at = s, i+1
 			}
 		}

@@ -41,21 +41,21 @@ func (l load) length() float64    { return math.Sqrt(l.dot(l)) }
 // excessOver is how much more l is than m, counting only the dimensions in which it is more.
 func (l load) excessOver(m load) float64 { return l.minus(m).atLeast(load{}).length() }
 
-// weigh returns the load of one replica of each partition, and the mean load of that many brokers.
+// amounts is what one replica counts, in replicas, bytes and bytes per second.
+func (h *Held) amounts() load {
+	return load{replicas: 1, bytes: float64(h.Size), rate: float64(h.Rate)}
+}
+
+// weigh returns the amounts of an equal share among that many brokers, and their mean load.
 // The mean is 1 in each dimension that reaches minShare.
-func weigh(held []Held, brokers int) (weights []load, mean load) {
-	weights = make([]load, len(held))
+func weigh(held []Held, brokers int) (share, mean load) {
 	var total load
 	for n := range held {
-		weights[n] = load{replicas: 1, bytes: float64(held[n].Size), rate: float64(held[n].Rate)}
-		total = total.plus(weights[n].times(float64(len(held[n].Replicas))))
+		total = total.plus(held[n].amounts().times(float64(len(held[n].Replicas))))
 	}
 	perBroker := total.times(1 / float64(max(1, brokers)))
-	share := perBroker.atLeast(minShare)
-	for n := range weights {
-		weights[n] = weights[n].per(share)
-	}
-	return weights, perBroker.per(share)
+	share = perBroker.atLeast(minShare)
+	return share, perBroker.per(share)
 }
 
 // narrows returns the width of the gap between two brokers that moving a replica of load w would

@@ -11,11 +11,13 @@ func Step(amount int64) byte {
 }
 
 // Amount is what a step stands for.
-func Amount(step byte) int64 {
-	if step == 0 {
-		return 0
+func Amount(step byte) int64 { return amounts[min(step, maxStep)] }
+
+var amounts = func() (table [maxStep + 1]int64) {
+	for step := 1; step <= maxStep; step++ {
+		table[step] = int64(math.Exp2(float64(step-1) / 2))
 	}
-	return int64(math.Exp2(float64(min(step, maxStep)-1) / 2))
-}
+	return table
+}()
 
 const maxStep = 2*62 + 1
