@@ -19,7 +19,8 @@ type submission struct {
 	here    bool // it is not passed on to the leader
 }
 
-// maxMessageBytes is what messages of other members may hold that wait for the driver. More are dropped, as raft expects of a network; one alone may be larger: a snapshot.
+// maxMessageBytes bounds the messages of other members that wait for the driver. More are dropped, as Raft expects of
+// a network. One snapshot may wait beside them: it can be larger, and is expensive to send again.
 const maxMessageBytes = 64 << 20
 
 // queue hands work from any goroutine to the driver.
@@ -30,7 +31,8 @@ type queue struct {
 
 	mu       sync.Mutex
 	work     work
-	messages int // bytes that they hold
+	messages int  // bytes that they hold
+	snapshot bool // one is waiting, and does not count in messages
 	closed   bool
 }
 
@@ -77,7 +79,10 @@ func (q *queue) call(f func(*quorum.Machine)) bool {
 func (q *queue) receive(m *quorum.Message) {
 	size := quorum.MessageSize(m)
 	q.mu.Lock()
-	taken := !q.closed && (q.messages == 0 || q.messages+size <= maxMessageBytes)
+	if m.GetSnapshot() != nil && !q.snapshot {
+		q.snapshot, size = true, 0
+	}
+	taken := !q.closed && (size == 0 || q.messages == 0 || q.messages+size <= maxMessageBytes)
 	if taken {
 		q.messages += size
 		q.work.calls = append(q.work.calls, func(machine *quorum.Machine) {
@@ -100,7 +105,7 @@ func (q *queue) take(spare work) work {
 	defer q.mu.Unlock()
 	taken := q.work
 	q.work = work{spare.submissions[:0], spare.calls[:0]}
-	q.messages = 0
+	q.messages, q.snapshot = 0, false
 	return taken
 }
 
