@@ -178,6 +178,7 @@ func (c *Controller) run(ctx context.Context) error {
 			return nil
 		case <-c.queue.filled:
 		case <-expired:
+			c.handOver() // heartbeats that have arrived during a long turn keep their sessions alive
 			c.machine.Expire(time.Now())
 		case w := <-c.written:
 			c.writing = false
@@ -190,6 +191,12 @@ func (c *Controller) run(ctx context.Context) error {
 
 // turn hands over what came, and does what comes of it.
 func (c *Controller) turn() error {
+	c.handOver()
+	return c.ready()
+}
+
+// handOver empties the queue into the machine.
+func (c *Controller) handOver() {
 	taken := c.queue.take(c.spare)
 	for _, call := range taken.calls {
 		call(c.machine)
@@ -200,7 +207,6 @@ func (c *Controller) turn() error {
 	clear(taken.calls)
 	clear(taken.submissions)
 	c.spare = taken
-	return c.ready()
 }
 
 // ready does what the machine wants done.

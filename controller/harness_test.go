@@ -116,9 +116,14 @@ func ask[T kmsg.Response](t testing.TB, n *node, req kmsg.Request) T {
 
 func (n *node) register(t testing.TB) protocol.BrokerEpoch {
 	t.Helper()
+	return n.registerBroker(t, 1)
+}
+
+func (n *node) registerBroker(t testing.TB, id byte) protocol.BrokerEpoch {
+	t.Helper()
 	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.Version, req.BrokerID, req.ClusterID, req.IncarnationID = 2, 1, "the-cluster", protocol.NewID()
-	req.LogDirs = [][16]byte{{0: 1, 15: 200}}
+	req.Version, req.BrokerID, req.ClusterID, req.IncarnationID = 2, int32(id), "the-cluster", protocol.NewID()
+	req.LogDirs = [][16]byte{{0: id, 15: 200}}
 	listener := kmsg.NewBrokerRegistrationRequestListener()
 	listener.Name, listener.Host, listener.Port = "PLAINTEXT", "localhost", 9092
 	req.Listeners = append(req.Listeners, listener)

@@ -38,6 +38,8 @@ type Env struct {
 	// MayCompact is false for a broker that has said that its own properties do not make compaction
 	// the default; nil: all have said so.
 	MayCompact func(protocol.BrokerID) bool
+	// MetadataFull says that a snapshot is nearly too large to be sent to other nodes.
+	MetadataFull bool
 }
 
 // Outcome is a decision: what to write, none if nothing changes, and what to answer once it is committed.

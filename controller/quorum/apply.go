@@ -43,6 +43,7 @@ func (q *Machine) apply(e *pb.Entry) error {
 	}
 	q.snapshot.bytes += int64(len(e.GetData()))
 	q.turn.bytes += len(e.GetData())
+	q.snapshot.noteGrowth(delta)
 	q.noteOutdatedSecrets()
 	q.noteRegistered(delta)
 	q.noteArranged(delta)

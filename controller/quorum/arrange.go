@@ -142,7 +142,7 @@ func (q *Machine) arrangeAt() time.Time {
 // What comes first keeps the rest waiting.
 func (q *Machine) arrange() {
 	a := &q.arrangement
-	if at := q.arrangeAt(); at.IsZero() || q.now.Before(at) {
+	if at := q.arrangeAt(); at.IsZero() || q.now.Before(at) || q.tired() {
 		return
 	}
 	if !q.mayPropose() {
@@ -168,6 +168,10 @@ func (q *Machine) arrange() {
 		most := leadersAStep + q.speculative.PartitionCount()/100
 		q.rearrange(decide.GiveBack(q.env(), q.speculative, most, q.rested, !settled.After(q.now)))
 	}
+	if q.tired() {
+		return // the step has scheduled the next check
+	}
+	q.chargeWalk()
 	gone := q.overdueBrokers()
 	if q.rearrange(decide.Grow(q.env(), q.speculative, copies, q.takesReplicas)) || len(q.speculative.Brokers()) < 2 {
 		return

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 )
@@ -61,4 +62,19 @@ func (q *Machine) dropConfirmations() {
 		dropped[i].pending.err = ErrNotController
 		dropped[i].pending.answer()
 	}
+}
+
+// admitHeartbeat reports whether a Raft heartbeat is to be sent. Raft sends one to every member for each confirmation,
+// and so for each broker's heartbeat. A learner's response confirms nothing, so it gets one of those in each interval.
+func (q *Machine) admitHeartbeat(m *Message) bool {
+	to := m.GetTo()
+	votes := slices.Contains(q.conf.GetVoters(), to) || slices.Contains(q.conf.GetVotersOutgoing(), to)
+	if votes || !q.leads {
+		return true
+	}
+	if len(m.GetContext()) > 0 && q.ticks < q.heard.heartbeatDue[to] {
+		return false
+	}
+	q.heard.heartbeatDue[to] = q.ticks + heartbeatTicks
+	return true
 }

@@ -193,7 +193,7 @@ func (q *Machine) Step(m *pb.Message) {
 	if err := q.node.Step(m); err != nil {
 		q.o.Logger.Debug("raft message ignored", "type", m.GetType().String(), "error", err)
 	}
-	q.hear(m.GetFrom())
+	q.hear(m)
 }
 
 // checkAcknowledged fails the machine if the leader counts on entries that are not here: its heartbeats speak of what was acknowledged to it. Raft would panic. What else the folder has forgotten, as
@@ -214,10 +214,13 @@ func (q *Machine) checkAcknowledged(m *pb.Message) {
 // Ready does what has become possible: it writes what raft demands, waits for the disk, applies what is committed, decides what waits, answers, and returns what is to be
 // sent. If that is too much for once (turnBytes), the rest is due at once: Deadline says so. An error is final: the machine, and the node, are at their end. The driver calls it after every other call.
 func (q *Machine) Ready(now time.Time) (Ready, error) {
-	q.now, q.turn = now, turn{}
+	q.beginTurn(now)
 	for {
 		if err := q.drain(); err != nil {
 			return Ready{}, err
+		}
+		if q.turn.brief {
+			q.turn.other += turnBytes
 		}
 		if err := q.campaign(); err != nil {
 			return Ready{}, err
@@ -238,7 +241,8 @@ func (q *Machine) Ready(now time.Time) (Ready, error) {
 			break
 		}
 	}
-	q.turn.rest = q.tired() && (q.node.HasReady() || len(q.waiting) > 0)
+	q.turn.rest = q.tired()
+	q.releaseShipped()
 	q.maybeSnapshot()
 	q.time()
 	rd := Ready{Messages: q.messages, Snapshot: q.snapshot.due}
@@ -339,13 +343,15 @@ func (q *Machine) handle(rd raft.Ready) error {
 func (q *Machine) send(messages []*pb.Message) {
 	for _, m := range messages {
 		switch {
+		case m.GetType() == pb.MsgHeartbeat && !q.admitHeartbeat(m):
+			continue
 		case m.GetType() == pb.MsgSnap:
 			q.shipped[m.GetTo()] = q.ticks
 		case m.GetType() == pb.MsgPreVoteResp && m.GetReject():
 			q.succession.ticks = 0 // a successor that lacks what our log has: we can win, and it cannot
 		}
+		q.messages = append(q.messages, m)
 	}
-	q.messages = append(q.messages, messages...)
 }
 
 // campaign makes a sole voter the leader: there is nobody to wait for.
@@ -429,10 +435,17 @@ func (q *Machine) decideWaiting() {
 		return
 	}
 	n := 0
-	for ; n < len(q.waiting) && q.mayPropose() && !q.tired(); n++ {
+	for n < len(q.waiting) && q.mayPropose() && !q.tired() {
+		if _, ok := q.waiting[n].request.(*kmsg.AlterPartitionRequest); ok {
+			left := q.decideISRChanges(q.waiting[n:])
+			q.waiting = q.waiting[:n+len(left)]
+			continue
+		}
 		q.decideOne(&q.waiting[n])
+		n++
 	}
 	q.waiting = slices.Delete(q.waiting, 0, n)
+	q.decideRoutineHeartbeats()
 }
 
 func (q *Machine) refuseWaiting() {

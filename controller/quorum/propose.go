@@ -49,6 +49,7 @@ func (q *Machine) decideOne(s *submission) {
 		return
 	}
 	if _, ok := s.request.(*kmsg.DescribeQuorumRequest); ok {
+		q.chargeWalk()
 		q.park(pending{reply: q.describe(), done: s.done})
 		return
 	}
@@ -75,7 +76,7 @@ func (q *Machine) decideOne(s *submission) {
 func (q *Machine) env() decide.Env {
 	env := decide.Env{
 		At: protocol.Offset(q.lastIndex + 1), Static: q.o.Static, Rand: q.o.Rand, NewTopicID: q.o.NewTopicID,
-		Voter: q.isVoter, Responds: q.responds, Mutations: q.mutations,
+		Voter: q.isVoter, Responds: q.responds, Mutations: q.mutations, MetadataFull: q.snapshot.full(),
 	}
 	if q.o.Liveness != nil {
 		env.Sessions, env.StaticUnclean = q.o.Liveness, q.o.Liveness.StaticUnclean
@@ -153,6 +154,9 @@ func (q *Machine) propose(p pending, rs []*record.Record) error {
 	p.before, p.proposed = q.speculative, q.now
 	p.after, p.delta = q.speculative.Apply(protocol.Offset(p.index), protocol.Term(q.term), rs)
 	q.speculative = p.after
+	if len(p.delta.Brokers) > 0 {
+		q.chargeWalk() // the decision has searched for the broker's replicas
+	}
 	q.pending = append(q.pending, p)
 	q.o.Metrics.proposals.Inc()
 	return nil

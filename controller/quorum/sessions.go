@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,11 +40,39 @@ func (q *Machine) sessionsEnd() time.Time {
 	return q.o.Liveness.Deadline()
 }
 
-// expireSessions gathers the brokers whose sessions are over.
+// expireSessions gathers the brokers whose sessions are over. A heartbeat that waits to be decided renews its session:
+// the delay is the controller's.
 func (q *Machine) expireSessions(now time.Time) {
-	if at := q.sessionsEnd(); !at.IsZero() && !now.Before(at) {
-		q.sessions.fence = append(q.sessions.fence, q.o.Liveness.Expire(now)...)
+	if at := q.sessionsEnd(); at.IsZero() || now.Before(at) {
+		return
 	}
+	for _, s := range q.waiting {
+		if h, ok := s.request.(*kmsg.BrokerHeartbeatRequest); ok {
+			q.o.Liveness.Heard(now, senderOf(h), protocol.NoOffset)
+		}
+	}
+	q.sessions.fence = append(q.sessions.fence, q.o.Liveness.Expire(now)...)
+}
+
+func senderOf(h *kmsg.BrokerHeartbeatRequest) liveness.Broker {
+	return liveness.Broker{ID: protocol.BrokerID(h.BrokerID), Epoch: protocol.BrokerEpoch(h.BrokerEpoch)}
+}
+
+// decideRoutineHeartbeats lets the heartbeats of brokers that stay in service pass the other waiting requests.
+// Fencing a rack can take longer than brokers wait for a response.
+func (q *Machine) decideRoutineHeartbeats() {
+	q.waiting = slices.DeleteFunc(q.waiting, func(s submission) bool {
+		h, ok := s.request.(*kmsg.BrokerHeartbeatRequest)
+		if !ok || h.WantShutdown || h.WantFence || !q.mayPropose() {
+			return false
+		}
+		b := q.speculative.Broker(protocol.BrokerID(h.BrokerID))
+		if b == nil || b.Fenced || slices.Contains(q.sessions.fence, senderOf(h)) {
+			return false
+		}
+		q.decideOne(&s)
+		return true
+	})
 }
 
 // Lost says that the process of a broker's incarnation is known to be gone, not only silent: nobody listens at its address any more. The leader takes it out of service at once; others do nothing.
@@ -56,7 +85,7 @@ func (q *Machine) Lost(now time.Time, id protocol.BrokerID, epoch protocol.Broke
 // fenceExpired proposes what expireSessions has gathered. A proposal that is dropped is asked for again by the machine of sessions.
 func (q *Machine) fenceExpired() {
 	s := &q.sessions
-	for len(s.fence) > 0 && q.mayDecide() && s.term == q.term && q.mayPropose() {
+	for len(s.fence) > 0 && q.mayDecide() && s.term == q.term && q.mayPropose() && !q.tired() {
 		b := s.fence[0]
 		s.fence = s.fence[1:]
 		rs := decide.Fence(q.env(), q.speculative, b.ID, b.Epoch)

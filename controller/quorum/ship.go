@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"ottla/controller/raftlog"
 )
@@ -28,12 +29,23 @@ func (s raftStorage) Snapshot() (*pb.Snapshot, error) {
 		s.q.snapshot.wanted = true
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	snapshot, err := s.Storage.Snapshot()
-	if err != nil {
-		s.q.failed = err // raft would panic
-		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	state := &s.q.snapshot
+	if state.shipping.GetMetadata().GetIndex() != s.SnapshotMetadata().GetIndex() {
+		snapshot, err := s.Storage.Snapshot()
+		if err != nil {
+			s.q.failed = err // raft would panic
+			return nil, raft.ErrSnapshotTemporarilyUnavailable
+		}
+		state.shipping = snapshot
 	}
-	return snapshot, nil
+	return &pb.Snapshot{Data: state.shipping.GetData(), Metadata: proto.CloneOf(s.SnapshotMetadata())}, nil
+}
+
+// releaseShipped frees the snapshot's bytes after the last transfer.
+func (q *Machine) releaseShipped() {
+	if len(q.shipped) == 0 {
+		q.snapshot.shipping = nil
+	}
 }
 
 // covers tells whether every member of now is one of then.

@@ -18,12 +18,14 @@ import (
 // snapshotState is when the next snapshot is due, and the one being written.
 type snapshotState struct {
 	index   uint64 // of the newest one
-	size    int64  // of the last one that was written
+	size    int64  // of the last one that was written or restored
 	bytes   int64  // of entries applied since
 	notYet  uint64 // none before this index: the disk was full
-	wanted  bool   // by raft, for another node
+	wanted  bool   // for another node, or for its size
 	writing bool
 	due     *SnapshotWork // to be handed out by Ready
+
+	shipping *pb.Snapshot // read once for all members that need it at the same time
 }
 
 // SnapshotWork is a snapshot that is to be written.
@@ -47,7 +49,9 @@ func (q *Machine) restore() error {
 		return nil
 	}
 	restored, was := image.EmptyWith(q.o.Sealer), q.committed
+	var size int64
 	err := q.storage.ReadSnapshot(func(chunk []byte) (err error) {
+		size += int64(len(chunk))
 		restored, _, err = restored.ApplyList(protocol.Offset(m.GetIndex()), protocol.Term(m.GetTerm()), chunk)
 		return err
 	})
@@ -59,6 +63,7 @@ func (q *Machine) restore() error {
 		return err
 	}
 	q.snapshot.index, q.snapshot.bytes = m.GetIndex(), 0
+	q.noteSnapshotSize(size)
 	q.noteOutdatedSecrets()
 	q.rebuilding.countFrom(q.now, restored)
 	q.dropSpeculation()
@@ -130,7 +135,7 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 		compact = min(compact, q.snapshot.index)
 	}
 	q.snapshot.index = max(q.snapshot.index, w.metadata.GetIndex())
-	q.snapshot.size = w.size
+	q.noteSnapshotSize(w.size)
 	q.o.Metrics.snapshotSize.Set(float64(w.size))
 	q.o.Logger.Info("wrote metadata snapshot", "index", w.metadata.GetIndex(), "bytes", w.size)
 	if w.erases {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 )
 
@@ -96,6 +96,8 @@ func (q *Machine) fill(m *Member, p tracker.Progress) {
 type hearing struct {
 	members map[uint64]heardOf
 	start   uint64 // of the leadership: nobody was silent before
+
+	heartbeatDue map[uint64]uint64 // the tick, by learner; see admitHeartbeat
 }
 
 // heardOf is the last sign of life of one member, and when it was last caught up.
@@ -103,28 +105,27 @@ type heardOf struct {
 	at, end  uint64 // the tick, and our last index then
 	caughtAt uint64 // the tick
 	caught   bool
+	match    uint64 // the last index that it has acknowledged; Raft tells that only for all members at once
 }
 
 func (h *hearing) restart(ticks uint64) {
-	*h = hearing{start: ticks, members: make(map[uint64]heardOf)}
+	*h = hearing{start: ticks, members: make(map[uint64]heardOf), heartbeatDue: make(map[uint64]uint64)}
 }
 
 // hear notes a sign of life of a member, after raft has taken it.
-func (q *Machine) hear(id uint64) {
+func (q *Machine) hear(m *Message) {
+	id := m.GetFrom()
 	if !q.leads || !q.member(id) {
 		return
 	}
-	match := uint64(0)
-	q.node.WithProgress(func(other uint64, _ raft.ProgressType, p tracker.Progress) {
-		if other == id {
-			match = p.Match
-		}
-	})
 	h, before := q.heard.members[id]
+	if m.GetType() == pb.MsgAppResp && !m.GetReject() && m.GetTerm() == q.term {
+		h.match = max(h.match, m.GetIndex())
+	}
 	switch {
-	case match >= q.lastIndex:
+	case h.match >= q.lastIndex:
 		h.caught, h.caughtAt = true, q.ticks
-	case before && match >= h.end:
+	case before && h.match >= h.end:
 		h.caught, h.caughtAt = true, h.at
 	}
 	h.at, h.end = q.ticks, q.lastIndex

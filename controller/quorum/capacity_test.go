@@ -1,0 +1,58 @@
+package quorum
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestFullMetadataRefusesPartitionsUntilATopicIsDeleted(t *testing.T) {
+	c := of(t, 1, 1)
+	l := c.leader()
+	c.registerBroker(l)
+	create := func(name string, want int16) {
+		t.Helper()
+		topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 1}
+		resp := c.request(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}})
+		if got := resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; got != want {
+			t.Fatalf("create %s: error %d, want %d", name, got, want)
+		}
+	}
+	l.snapshot.size, l.snapshot.bytes = fullSnapshotBytes-1, remeasureBytes
+	create("a", 0)
+	if l.snapshot.index != l.applied {
+		t.Error("metadata that may have become full was not measured")
+	}
+	l.snapshot.size = fullSnapshotBytes
+	create("b", kerr.PolicyViolation.Code)
+	c.request(&kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("a")}}})
+	create("b", 0)
+
+	l.kill()
+	l.start()
+	if l.snapshot.size == 0 {
+		t.Error("a restart has forgotten the size")
+	}
+}
+
+func TestMembersShareTheBytesOfASnapshot(t *testing.T) {
+	l := of(t, 1, 3).leader()
+	l.snapshot.wanted = true
+	l.turn()
+	read := func() *byte {
+		snapshot, err := raftStorage{l.storage, l.Machine}.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &snapshot.GetData()[0]
+	}
+	first := read()
+	if read() != first {
+		t.Error("the snapshot was read twice")
+	}
+	l.turn()
+	if read() == first {
+		t.Error("the snapshot was kept without a transfer")
+	}
+}
