@@ -84,8 +84,8 @@ func TestMemoryLimitLowersDefaultsAndKeepsSettings(t *testing.T) {
 			requestsName: requests, cleanerName: "16777216",
 			"ottla.groups.max.bytes": "67108864", "ottla.group.members.max.bytes": "33554432",
 			"ottla.share.groups.max.bytes": "16777216", "ottla.transactional.ids.max.bytes": "33554432",
-			"ottla.storage.cache.bytes": "33554432", "ottla.storage.object.bytes": "7456508",
-			"ottla.registry.max.bytes": "33554432", "ottla.registry.cache.bytes": "7456508",
+			"ottla.storage.cache.bytes": "33554432", "ottla.storage.object.bytes": "8388608",
+			"ottla.registry.max.bytes": "33554432", "ottla.registry.cache.bytes": "8388608",
 			"socket.request.max.bytes": "67108864",
 		}
 	}
