@@ -46,6 +46,7 @@ func (n *Node) listenHTTP(ctx context.Context) (*httpServer, error) {
 	if n.static().Bool("ottla.pprof") {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/mutex", httpserver.ContentionProfile)
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
