@@ -36,7 +36,7 @@ type barriers struct {
 
 // open returns a barrier to replace so many syncs, or nil if they are better done one by one.
 func (p *barriers) open(syncs int) vfs.Barrier {
-	if syncs < p.leastSyncs || p.dir.flusher.after(0) < p.notBefore.Load() || sabotage.On(sabotage.SkipFsync) {
+	if syncs < p.leastSyncs || p.isPaused() || sabotage.On(sabotage.SkipFsync) {
 		return nil
 	}
 	b := p.dir.store.watch.OpenBarrier(p.dir.join(lockName))
@@ -47,23 +47,33 @@ func (p *barriers) open(syncs int) vfs.Barrier {
 	return b
 }
 
+func (p *barriers) isPaused() bool { return p.dir.flusher.after(0) < p.notBefore.Load() }
+
+// pause never shortens an earlier pause.
+func (p *barriers) pause(d time.Duration) {
+	until := p.dir.flusher.after(d)
+	for old := p.notBefore.Load(); old < until; old = p.notBefore.Load() {
+		p.notBefore.CompareAndSwap(old, until)
+	}
+}
+
 func isCheap(b vfs.Barrier, syncs int) bool { return b.Unwritten() <= int64(syncs)*bytesPerSync }
 
 func closeBarrier(b vfs.Barrier) { _ = b.Close() } // nothing is written through it
 
 // sync tells whether it has synced the file system. An error fails nothing, as it may be another program's.
 func (p *barriers) sync(b vfs.Barrier, syncs int) bool {
-	if !isCheap(b, 2*syncs) { // the burst has added dirty pages of its own
+	if p.isPaused() || !isCheap(b, 2*syncs) { // the burst has added dirty pages of its own
 		return false
 	}
 	began := time.Now()
 	err := b.Sync()
 	p.dir.metrics().syncedFileSystem()
 	if excess := time.Since(began) - slowBarrier - time.Duration(syncs)*slowPerSync; excess > 0 {
-		p.notBefore.Store(p.dir.flusher.after(barrierRest * excess))
+		p.pause(barrierRest * excess)
 	}
 	if err != nil {
-		p.notBefore.Store(p.dir.flusher.after(time.Minute))
+		p.pause(time.Minute)
 		p.dir.logger().Warn("cannot sync the file system as a whole: syncing files one by one",
 			slog.String("directory", p.dir.path), slog.Any("error", err))
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/log/checkpoint"
+	"ottla/log/segment"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -213,7 +214,7 @@ func TestLogsChangeWhileAGenerationEnds(t *testing.T) {
 				r.writeToAll()
 				var w flush
 				d := r.logs[0].beginRetire(&w)
-				w.syncRecords()
+				w.syncUnlocked((*segment.Handle).SyncData)
 				if err := change(r.logs[0]); err != nil {
 					t.Fatal(err)
 				}
@@ -226,6 +227,45 @@ func TestLogsChangeWhileAGenerationEnds(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTruncationDoesNotWaitForTheEndOfAGeneration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newBurstRig(t, burstSyncs)
+		r.writeToAll()
+		r.writeToAll()
+		r.before = func(int) error { return r.logs[0].Truncate(1) }
+		began := time.Now()
+		r.store.Retire()
+		if end := r.logs[0].LogEndOffset(); end != 1 || time.Since(began) > 0 {
+			t.Errorf("the log ends at %d after %v", end, time.Since(began))
+		}
+		r.survives()
+	})
+}
+
+func TestFailedSyncAtTheEndOfAGenerationFailsTheDirectoryAtOnce(t *testing.T) {
+	r := newBurstRig(t, 1)
+	r.writeToAll()
+	r.writeToAll()
+	var w flush
+	r.logs[0].beginRetire(&w)
+	w.syncUnlocked(func(*segment.Handle) error { return syscall.EIO })
+	if err := r.logs[0].Truncate(1); !errors.Is(err, syscall.EIO) {
+		t.Errorf("a truncation before the generation has ended: %v", err)
+	}
+}
+
+func TestSlowBarrierEndsItsBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newBurstRig(t, burstSyncs)
+		r.before = func(int) error { time.Sleep(time.Second); return nil }
+		r.writeToAll()
+		r.survives()
+		if r.barriers != 1 {
+			t.Errorf("%d barriers, want 1", r.barriers)
+		}
+	})
 }
 
 func TestEndOfAGenerationDoesNotDelayAcknowledgements(t *testing.T) {

@@ -438,7 +438,11 @@ func (d *directory) writeCheckpoints() error {
 	earlier := d.checkpointsBegun.Load()
 	d.checkpointTurn <- struct{}{}
 	defer func() { <-d.checkpointTurn }()
-	if d.lastCheckpoint > earlier || !d.dirty.Swap(false) || d.err() != nil {
+	if d.lastCheckpoint > earlier {
+		d.store.stir() // the caller may have set dirty after that write cleared it, and changed wakes nothing then
+		return d.err()
+	}
+	if !d.dirty.Swap(false) || d.err() != nil {
 		return d.err()
 	}
 	number := d.checkpointsBegun.Add(1)

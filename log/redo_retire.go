@@ -75,11 +75,15 @@ func (r *redoLog) syncGroup(logs []*Log, b vfs.Barrier) bool {
 	dirs := make([]*directory, len(logs))
 	f.inParallel(len(logs), func(i int) { dirs[i] = logs[i].beginRetire(&work[i]) })
 	if b != nil && (sabotage.On(sabotage.SkipRetireBarrier) || r.dir.barriers.sync(b, len(logs))) {
-		f.onCores(len(work), func(i int) { work[i].confirmRecords(b) })
-	}
-	for group := range slices.Chunk(work, retireGroup) {
-		startSyncs(group)
-		f.inParallel(len(group), func(i int) { group[i].syncRecords() })
+		confirm := func(h *segment.Handle) error { return h.Confirm(b) }
+		f.onCores(len(logs), func(i int) { work[i].syncUnlocked(confirm) })
+	} else {
+		for group := range slices.Chunk(work, retireGroup) {
+			for i := range group {
+				group[i].l.startSync()
+			}
+			f.inParallel(len(group), func(i int) { group[i].syncUnlocked((*segment.Handle).SyncData) })
+		}
 	}
 	done := true
 	for i := range work {
@@ -102,15 +106,38 @@ func (d *directory) failIfJournalAborted() {
 	}
 }
 
-// beginRetire pins the log's unsynced files in w, and returns their directory. Log.turn ensures that no flush
-// is still syncing a file that it has taken. The files stay marked as unsynced, so flush passes can go on
-// during the sync, and a file's handle repeats a failure to them.
+// beginRetire puts the log's records into its files, notes their size in w, and returns their directory. It pins
+// nothing, because a truncation would wait for that pin until the whole group is synced.
 func (l *Log) beginRetire(w *flush) *directory {
 	l.writeBlocks()
 	l.takeTurn()
 	defer l.endTurn()
-	w.err = l.collectFiles(w, (*segment.Segment).PinDirty)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w.err = l.writeActive(w)
 	return l.dir()
+}
+
+// syncUnlocked calls sync for the log's unsynced files, while flush passes go on. The files stay marked as
+// unsynced, and a file's handle repeats a failure to those passes. A failure takes the directory offline before the
+// file is unpinned: a truncation then opens a new descriptor, which would not report it.
+func (w *flush) syncUnlocked(sync func(*segment.Handle) error) {
+	if w.err != nil {
+		return
+	}
+	l := w.l
+	l.takeTurn() // no flush is still syncing a file that it has taken
+	l.mu.Lock()
+	d, files := l.dir(), l.pinFiles((*segment.Segment).PinDirty)
+	l.mu.Unlock()
+	l.endTurn()
+	for _, h := range files {
+		if err := sync(h); err != nil {
+			d.failed(err)
+		}
+		h.Release()
+	}
+	d.report()
 }
 
 // endRetire notes that the files of w, which are in d, are synced, and saves the deferred leader epochs.
@@ -129,23 +156,27 @@ func (w *flush) endRetire(d *directory) bool {
 	return !waits(w.err)
 }
 
-// collectFiles writes the records that wait in memory, and pins the unsynced files in w.
-func (l *Log) collectFiles(w *flush, pin func(*segment.Segment) *segment.Handle) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// writeActive writes the records that wait in memory, and notes the active segment in w. The caller holds mu.
+func (l *Log) writeActive(w *flush) error {
 	w.l, w.active = l, l.active()
-	if w.active != nil {
-		w.size = w.active.Size()
-		if err := w.active.WriteOut(); err != nil {
-			return fmt.Errorf("%w: %w", errUnwritten, err)
-		}
+	if w.active == nil {
+		return nil
 	}
-	for _, s := range *l.segments.Load() {
-		if h := pin(s); h != nil {
-			w.files = append(w.files, h)
-		}
+	w.size = w.active.Size()
+	if err := w.active.WriteOut(); err != nil {
+		return fmt.Errorf("%w: %w", errUnwritten, err)
 	}
 	return nil
+}
+
+// pinFiles returns the unsynced files. The caller holds mu.
+func (l *Log) pinFiles(pin func(*segment.Segment) *segment.Handle) (files []*segment.Handle) {
+	for _, s := range *l.segments.Load() {
+		if h := pin(s); h != nil {
+			files = append(files, h)
+		}
+	}
+	return files
 }
 
 // markSynced notes that the file of w.active is durable up to w.size, and lets it close unless it has grown.
@@ -190,7 +221,12 @@ func waits(err error) bool { return errors.Is(err, errUnwritten) && passing(err)
 // syncFiles makes all that was appended so far durable in the log's own files. The caller has the log's token, and tries again after an error that waits: any other is final.
 func (l *Log) syncFiles() error {
 	var w flush
-	w.err = l.collectFiles(&w, (*segment.Segment).TakeDirty)
+	l.mu.Lock()
+	w.err = l.writeActive(&w)
+	if w.err == nil {
+		w.files = l.pinFiles((*segment.Segment).TakeDirty)
+	}
+	l.mu.Unlock()
 	w.syncRecords()
 	if w.err == nil && len(w.files) > 0 && l.dir().journal != nil {
 		w.err = l.dir().journal.Check()
