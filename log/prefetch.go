@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/log/segment"
+	"ottla/log/vfs"
 )
 
 const (
@@ -23,8 +24,10 @@ const (
 	maxPrefetches = 256
 
 	// A worker reads one piece at a time. A producer's flush may have to wait for a piece, so pieces are
-	// smaller while producers use the disk, and the workers rest for half as long as they read.
-	smallPiece, largePiece = 1 << 20, 2 << 20
+	// smaller while producers use a slow disk. Beside producers, the workers rest for half as long as they read.
+	smallPiece, largePiece = 1 << 20, vfs.LargestFolio
+	// fastRead is the time for a large piece beyond which a disk counts as slow.
+	fastRead = 5 * time.Millisecond
 )
 
 // prefetch starts to read r, the range found, if the page cache lacks it, and then as much again for the
@@ -87,6 +90,16 @@ type prefetch struct {
 	done    chan struct{} // nil for read-ahead, which no fetch waits for
 }
 
+// pieceAt returns the piece that begins at a position, and ends by the next multiple of size. A large piece
+// that begins at such a multiple is whole even if the span ends inside it, so that it can be one huge page.
+func (j prefetch) pieceAt(at, size int64) segment.Span {
+	end := at - at%size + size
+	if end-at < largePiece || end > j.segment.Size() {
+		end = min(end, j.span.To)
+	}
+	return segment.Span{From: at, To: end}
+}
+
 // prefetcher reads old records of one directory into the page cache, so that no connection waits for
 // the disk and a backfill keeps the disk's queue short. Its workers exist only while there is something
 // to read.
@@ -94,6 +107,7 @@ type prefetcher struct {
 	flusher *flusher
 	owed    atomic.Int64 // nanoseconds that the workers are still to rest for
 	inVain  atomic.Int32 // pieces in a row that were not in the page cache after they had been read
+	fast    atomic.Bool  // the last piece was read at the rate of fastRead or more
 
 	mu      sync.Mutex
 	queue   []prefetch
@@ -176,12 +190,14 @@ func (p *prefetcher) read(job prefetch) {
 	f := p.flusher
 	for at := job.span.From; at < job.span.To; {
 		size, busy := int64(largePiece), f.latency.busy(f.after(0))
-		if busy {
+		if busy && !p.fast.Load() {
 			size = smallPiece
+		}
+		if busy {
 			p.rest()
 		}
 		began := time.Now()
-		piece := segment.Span{From: at, To: min(at+size, job.span.To)}
+		piece := job.pieceAt(at, size)
 		missed, err := job.segment.Prefetch(piece)
 		if errors.Is(err, errors.ErrUnsupported) {
 			p.inVain.Add(1)
@@ -191,8 +207,10 @@ func (p *prefetcher) read(job prefetch) {
 		}
 		if missed {
 			p.inVain.Store(0)
+			took := time.Since(began)
+			p.fast.Store(took <= fastRead*time.Duration(piece.Size())/largePiece)
 			if busy {
-				p.owed.Add(int64(min(time.Since(began)/2, longestRest)))
+				p.owed.Add(int64(min(took/2, longestRest)))
 			}
 			f.dir.metrics().prefetched(piece.Size())
 		}
