@@ -34,6 +34,8 @@ type session struct {
 	heard bool      // since then
 	full  bool      // the broker has no room for what clients send
 	free  int64     // bytes on its disks, as far as it has told; 0: it has not
+	// extended says that Resumed has extended the session since the last heartbeat.
+	extended bool
 	// unclean says that the broker's properties have unclean.leader.election.enable=true.
 	unclean bool
 	// noCompaction says that the log.cleanup.policy of the broker's properties is known to lack compact.
@@ -104,7 +106,20 @@ func (m *Machine) Heard(now time.Time, b Broker, applied protocol.Offset) {
 		return
 	}
 	s.until, s.over, s.heard = now.Add(m.session), false, true
+	s.extended = false
 	s.applied = max(s.applied, applied)
+}
+
+// Resumed follows a pause of this process, after which heartbeats may still be unread. Sessions that have just ended,
+// or are about to, last another quarter of a session. That happens once, so repeated pauses protect no dead broker.
+func (m *Machine) Resumed(now time.Time) {
+	until := now.Add(m.session / unheard)
+	for _, s := range m.sessions {
+		leftToExpire := now.Sub(s.until) > m.session/2 // which grants a full session
+		if !s.over && !s.extended && !leftToExpire && s.until.Before(until) {
+			s.until, s.extended = until, true
+		}
+	}
 }
 
 // Lost says that the process of an incarnation is known to be gone, not only silent: connections to it are refused. It expires at once, but no more than once in a session: one that is only

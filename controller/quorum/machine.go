@@ -214,6 +214,7 @@ func (q *Machine) checkAcknowledged(m *pb.Message) {
 // Ready does what has become possible: it writes what raft demands, waits for the disk, applies what is committed, decides what waits, answers, and returns what is to be
 // sent. If that is too much for once (turnBytes), the rest is due at once: Deadline says so. An error is final: the machine, and the node, are at their end. The driver calls it after every other call.
 func (q *Machine) Ready(now time.Time) (Ready, error) {
+	q.notePause(now)
 	q.beginTurn(now)
 	for {
 		if err := q.drain(); err != nil {
@@ -266,6 +267,7 @@ func (q *Machine) Deadline() (first time.Time) {
 // Expire tells raft, and who keeps the sessions of brokers, that time has passed. Ticks that were missed, because the process slept or the disk did, are not made up for: who was away too
 // long has no say in who is to lead.
 func (q *Machine) Expire(now time.Time) {
+	q.notePause(now)
 	q.expireSessions(now)
 	if q.tick.IsZero() || now.Before(q.tick) {
 		return

@@ -40,6 +40,13 @@ func (q *Machine) sessionsEnd() time.Time {
 	return q.o.Liveness.Deadline()
 }
 
+// notePause extends sessions if the driver is overdue, and began its last turn over half a session ago.
+func (q *Machine) notePause(now time.Time) {
+	if l := q.o.Liveness; l != nil && now.Sub(q.now) > l.SessionTimeout()/2 && now.After(q.Deadline()) {
+		l.Resumed(now)
+	}
+}
+
 // expireSessions gathers the brokers whose sessions are over. A heartbeat that waits to be decided renews its session:
 // the delay is the controller's.
 func (q *Machine) expireSessions(now time.Time) {

@@ -127,3 +127,56 @@ func TestASoleVoterWatchesBrokers(t *testing.T) {
 		t.Fatal("who is fenced is waited for")
 	}
 }
+
+// soleVoterWithBrokers has brokers 2, 3 and 4 in service. They are not members of the quorum.
+func soleVoterWithBrokers(t *testing.T) (n *node, heartbeat func(protocol.BrokerID)) {
+	c := newCluster(t, 13)
+	c.session = 2 * time.Second
+	n = c.add(false)
+	heartbeat = func(id protocol.BrokerID) {
+		epoch := int64(n.shown.Broker(id).Epoch)
+		n.ask(&kmsg.BrokerHeartbeatRequest{BrokerID: int32(id), BrokerEpoch: epoch, CurrentMetadataOffset: epoch})
+	}
+	for _, id := range []protocol.BrokerID{2, 3, 4} {
+		c.registerBroker(&node{id: id})
+		heartbeat(id)
+	}
+	return n, heartbeat
+}
+
+// After a pause of the whole process, the driver can run before the heartbeats are read from their sockets.
+func TestAPausedProcessFencesOnlySilentBrokers(t *testing.T) {
+	for pause := 2 * time.Second; pause < 3200*time.Millisecond; pause += 70 * time.Millisecond {
+		for _, timerFirst := range []bool{true, false} {
+			n, heartbeat := soleVoterWithBrokers(t)
+			n.c.now = n.c.now.Add(pause)
+			if timerFirst {
+				n.Expire(n.c.now)
+			}
+			for range 9 {
+				heartbeat(2)
+				n.c.run(10)
+				if n.shown.Broker(2).Fenced || n.shown.Broker(3).Fenced {
+					t.Fatalf("a pause of %v has fenced a live broker", pause)
+				}
+				heartbeat(3)
+			}
+			if !n.shown.Broker(4).Fenced {
+				t.Fatalf("a silent broker is in service a session after a pause of %v", pause)
+			}
+		}
+	}
+}
+
+func TestRepeatedPausesKeepNoDeadBrokerInService(t *testing.T) {
+	for _, pause := range []time.Duration{1100 * time.Millisecond, 2500 * time.Millisecond} {
+		n, _ := soleVoterWithBrokers(t)
+		for range 6 {
+			n.c.now = n.c.now.Add(pause - Tick)
+			n.c.run(1)
+		}
+		if !n.shown.Broker(2).Fenced {
+			t.Errorf("pauses of %v keep a dead broker in service", pause)
+		}
+	}
+}
