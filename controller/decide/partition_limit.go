@@ -9,6 +9,10 @@ import (
 // admitPartitions counts the new partitions of a topic against ottla.partitions.max and then against the
 // caller's quota. Internal topics may exceed the limit, so that a full cluster still gets its coordinators.
 func (d *decision) admitPartitions(topic string, count int) error {
+	if d.MetadataFull && !protocol.IsInternal(topic) {
+		return protocol.Errorf(kerr.PolicyViolation,
+			"The cluster metadata is close to its limit of 256 MiB. Delete and purge unused topics.")
+	}
 	if err := d.checkPartitionLimit(topic, count); err != nil {
 		return err
 	}
@@ -22,10 +26,6 @@ func (d *decision) admitPartitions(topic string, count int) error {
 
 // checkPartitionLimit does not count the trash, which gives way.
 func (d *decision) checkPartitionLimit(topic string, count int) error {
-	if d.MetadataFull && !protocol.IsInternal(topic) {
-		return protocol.Errorf(kerr.PolicyViolation,
-			"The cluster metadata is close to its limit of 256 MiB. Delete and purge unused topics.")
-	}
 	existing := d.view.Live().PartitionCount() + d.newPartitions
 	if limit := d.broker().Int("ottla.partitions.max"); int64(existing+count) > limit && !protocol.IsInternal(topic) {
 		return protocol.Errorf(kerr.PolicyViolation, "The cluster has %d partitions and the request needs %d more, "+

@@ -82,6 +82,17 @@ func trashOf(topics int) (*image.Image, Env) {
 	return v, env
 }
 
+func TestFullMetadataAllowsARestoreFromTheTrash(t *testing.T) {
+	v, env := trashOf(1)
+	env.MetadataFull = true
+	restore := trash.Change{Request: trash.Request{Action: trash.Restore, ID: v.Trash()[0].ID, As: "t"}}
+	out, err := Decide(env, v, time.Unix(60, 0), protocol.Itself, restore.Envelope())
+	v, _ = v.Apply(v.Offset()+1, 1, out.Records)
+	if err != nil || v.Topic("t") == nil {
+		t.Errorf("the topic is not restored: %v", err)
+	}
+}
+
 func TestTheTrashKeepsItsNewestTopics(t *testing.T) {
 	v, env := trashOf(trash.MaxTopics + 2)
 	expire := trash.Change{Request: trash.Request{Action: trash.Expire}}

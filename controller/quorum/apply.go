@@ -37,13 +37,14 @@ func (q *Machine) apply(e *pb.Entry) error {
 		return err
 	}
 	kept := sabotage.On(sabotage.KeepSpeculation) && q.speculative != q.committed
+	aclsChanged := next.ACLs() != q.committed.ACLs()
 	q.committed, q.applied = next, e.GetIndex()
 	if len(q.pending) == 0 && !kept {
 		q.speculative = next
 	}
 	q.snapshot.bytes += int64(len(e.GetData()))
 	q.turn.bytes += len(e.GetData())
-	q.snapshot.noteGrowth(delta)
+	q.snapshot.noteGrowth(delta, aclsChanged)
 	q.noteOutdatedSecrets()
 	q.noteRegistered(delta)
 	q.noteArranged(delta)

@@ -18,10 +18,11 @@ const (
 
 func (s *snapshotState) full() bool { return s.size >= fullSnapshotBytes }
 
-// noteGrowth asks for a snapshot if the metadata may have become full, or may be full no longer.
-func (s *snapshotState) noteGrowth(d *image.Delta) {
+// noteGrowth asks for a snapshot if the metadata may have become full, or is full and has changed in size.
+func (s *snapshotState) noteGrowth(d *image.Delta, aclsChanged bool) {
 	if s.full() {
-		s.wanted = s.wanted || slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool { return c.New == nil })
+		purged := slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool { return c.New == nil })
+		s.wanted = s.wanted || purged || len(d.Configs) > 0 || aclsChanged
 	} else if s.bytes >= max(fullSnapshotBytes-s.size, remeasureBytes) {
 		s.wanted = true
 	}
@@ -29,8 +30,9 @@ func (s *snapshotState) noteGrowth(d *image.Delta) {
 
 func (q *Machine) noteSnapshotSize(size int64) {
 	q.snapshot.size = size
+	q.o.Metrics.snapshotSize.Set(float64(size))
 	if q.snapshot.full() {
 		q.o.Logger.Error("the cluster metadata is nearly too large: new partitions are refused, and beyond 256 MiB "+
-			"nodes cannot fetch it; delete and purge unused topics", "bytes", size)
+			"nodes cannot fetch it; delete and purge unused topics, or delete configs and ACLs", "bytes", size)
 	}
 }

@@ -1,10 +1,13 @@
 package quorum
 
 import (
+	"encoding/binary"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/base/marker"
 )
 
 func TestFullMetadataRefusesPartitionsUntilATopicIsDeleted(t *testing.T) {
@@ -36,6 +39,31 @@ func TestFullMetadataRefusesPartitionsUntilATopicIsDeleted(t *testing.T) {
 	}
 }
 
+func TestFullMetadataIsReportedAndMeasuredAfterConfigsAndACLsChange(t *testing.T) {
+	c := of(t, 1, 1)
+	reported := func() (size uint64) {
+		c.leader().describe().UnknownTags.Each(func(tag uint32, value []byte) {
+			if tag == marker.MetadataFullTag {
+				size, _ = binary.Uvarint(value)
+			}
+		})
+		return size
+	}
+	acl := &kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "t", Principal: "User:a", Host: "*",
+		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Operation:           kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
+	}}}
+	for _, req := range []kmsg.Request{propertyOf(1), acl} {
+		c.leader().snapshot.size = fullSnapshotBytes
+		before := reported()
+		resp := c.request(req)
+		if after := reported(); before != fullSnapshotBytes || after != 0 {
+			t.Errorf("%d bytes are reported before and %d after %+v", before, after, resp)
+		}
+	}
+}
+
 func TestMembersShareTheBytesOfASnapshot(t *testing.T) {
 	l := of(t, 1, 3).leader()
 	l.snapshot.wanted = true
@@ -54,5 +82,11 @@ func TestMembersShareTheBytesOfASnapshot(t *testing.T) {
 	l.turn()
 	if read() == first {
 		t.Error("the snapshot was kept without a transfer")
+	}
+	first = read()
+	again := &SnapshotWork{storage: l.storage, metadata: l.storage.SnapshotMetadata(), state: l.State()}
+	again.Write()
+	if err := l.Wrote(again); err != nil || read() == first {
+		t.Errorf("a snapshot that was written again at its index was not read again (%v)", err)
 	}
 }

@@ -44,6 +44,9 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 	if q.o.Joining != nil && q.o.Joining() > 0 {
 		resp.UnknownTags.Set(protocol.JoiningTag, nil)
 	}
+	if q.snapshot.full() {
+		resp.UnknownTags.Set(marker.MetadataFullTag, binary.AppendUvarint(nil, uint64(q.snapshot.size)))
+	}
 	q.describeUpgrade(resp)
 	rebuilds := q.describeRebuilds()
 	if len(rebuilds) > 0 {

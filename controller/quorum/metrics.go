@@ -39,7 +39,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Buckets: prometheus.ExponentialBuckets(0.000125, 2, 16),
 		}),
 		snapshotSize: metric.Gauge(r, "ottla_raft_snapshot_bytes",
-			"Size of the latest metadata snapshot that this node wrote."),
+			"Size of the latest metadata snapshot that this node wrote or loaded."),
 		hasLeader: metric.Gauge(r, "ottla_raft_has_leader",
 			"1 while this node is in contact with a leader of the metadata quorum, "+
 				"0 when a majority of the voters has been down or unreachable for several seconds."),

@@ -136,7 +136,7 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 	}
 	q.snapshot.index = max(q.snapshot.index, w.metadata.GetIndex())
 	q.noteSnapshotSize(w.size)
-	q.o.Metrics.snapshotSize.Set(float64(w.size))
+	q.snapshot.shipping = nil // an erasure can replace a snapshot at the same index
 	q.o.Logger.Info("wrote metadata snapshot", "index", w.metadata.GetIndex(), "bytes", w.size)
 	if w.erases {
 		if w.metadata.GetIndex() >= q.oldKeyUpTo {

@@ -65,7 +65,7 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 	return withPlannedWork(slices.Concat(
 		quorum.findings, l.bootstrappedTwice(), l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
-		joiningNodes(quorum.state),
+		joiningNodes(quorum.state), fullMetadata(quorum.state),
 		l.unreachableBrokers(), l.corruptReplicas(), failingServices(reports), groupadmin.QueueProblems(reports),
 		storageadmin.StorageHealth(storageadmin.DescribeStores(ctx, via.client, reports)),
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),

@@ -278,3 +278,15 @@ func joiningNodes(q *Quorum) []admin.Finding {
 	return []admin.Finding{{Kind: admin.KindJoining, Node: -1, Message: "a node is joining the cluster and has not registered " +
 		"yet. That takes a few seconds; if the node does not appear, its log has the reason"}}
 }
+
+// KindMetadataFull is the Finding that the metadata is close to, or beyond, the size that nodes can fetch.
+const KindMetadataFull = "metadata_full"
+
+func fullMetadata(q *Quorum) []admin.Finding {
+	if q == nil || q.fullBytes == 0 {
+		return nil
+	}
+	return []admin.Finding{{Kind: KindMetadataFull, Node: -1, Message: fmt.Sprintf(
+		"the cluster metadata takes %d MiB, so new partitions are refused. Beyond 256 MiB, a node that is new or far "+
+			"behind cannot fetch it. Delete and purge unused topics, or delete configs and ACLs", q.fullBytes>>20)}}
+}

@@ -34,6 +34,7 @@ type Quorum struct {
 	upgrade   []byte // the value of protocol.UpgradeTag; nil without one
 
 	successors []int32 // from marker.SuccessorsTag; nil without one
+	fullBytes  uint64  // from marker.MetadataFullTag; 0 without one
 }
 
 // QuorumReplica is one node's copy of the metadata log.
@@ -78,6 +79,8 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 			for i := range q.successors {
 				q.successors[i] = int32(binary.BigEndian.Uint32(value[4*i:]))
 			}
+		case marker.MetadataFullTag:
+			q.fullBytes, _ = binary.Uvarint(value)
 		case protocol.JoiningTag:
 			q.joining = true
 		case protocol.UpgradeTag:

@@ -12,3 +12,7 @@ const UnknownUser = "unknown user"
 // the node ids (int32 each) of the controllers without a vote that are not being decommissioned.
 // A leader that sends it replaces a removed voter only with one of them.
 const SuccessorsTag = 10_012
+
+// MetadataFullTag is ottla's tagged field in a DescribeQuorum response while the metadata is too large for new
+// partitions. Its value is the size of the newest snapshot in bytes, as an unsigned varint.
+const MetadataFullTag = 10_013
