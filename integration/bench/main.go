@@ -208,7 +208,12 @@ func (b *brokers) runRounds(ctx context.Context, w workload, counted *report) er
 		if err := b.runRound(ctx, w, variants, counted); err != nil {
 			return err
 		}
-		slices.Reverse(variants) // no broker always runs after the same other one
+		// No broker always runs after the same other one. The middle one of three would keep its neighbors.
+		if len(variants) == 3 {
+			slices.Reverse(variants[1:])
+		} else {
+			slices.Reverse(variants)
+		}
 	}
 	return nil
 }

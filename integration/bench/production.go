@@ -51,6 +51,7 @@ func (b *brokers) prepareProduction(ctx context.Context, w workload, counted *re
 		}
 	}
 	if !t.steady {
+		fmt.Printf("%s: the warm-up of Apache Kafka ended before it was steady, which favours ottla\n", w.name)
 		counted.unsteady = append(counted.unsteady, w.name)
 	}
 	return nil
@@ -84,6 +85,7 @@ func runProduction(ctx context.Context, t *testbed, topic string) (did work, err
 			o, err = a.trial(ctx, t.rate, length, func() bool { return late.step(ctx, a) }, late.finish)
 			return err
 		})
+		fmt.Printf("%s: %v\n", t.name, o)
 		did = o.work(figure{"the late group catches up, s", late.caughtUp.Seconds()})
 		return err
 	})
@@ -135,8 +137,8 @@ func (a *applications) connect(ctx context.Context) error {
 		producers.Go(func() error { return producer.ProduceSync(ctx, records...).FirstErr() })
 	}
 	err := producers.Wait()
-	for idle, began := 0.0, time.Now(); err == nil && idle < 0.7 && time.Since(began) < scaled(20*time.Second); {
-		idle, err = idleShare(func() error { return pause(ctx, 500*time.Millisecond) })
+	for idle, began := 0.0, time.Now(); err == nil && idle < 0.75 && time.Since(began) < scaled(20*time.Second); {
+		idle, err = idleShare(func() error { return pause(ctx, scaled(2*time.Second)) })
 	}
 	if err == nil {
 		_, err = a.trial(ctx, lowestRate, 500*time.Millisecond, always) // proves that the groups read

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -224,7 +225,8 @@ func (a *applications) startGroup(ctx context.Context) (*readingGroup, error) {
 			for ctx.Err() == nil {
 				fetches := consumer.PollFetches(ctx)
 				fetches.EachError(func(_ string, _ int32, err error) {
-					if !kerr.IsRetriable(err) { // a new cluster has no coordinator at first, and the client joins again
+					_, rejoins := errors.AsType[*kgo.ErrGroupSession](err) // a new cluster has no coordinator at first
+					if !rejoins && !kerr.IsRetriable(err) {
 						a.fail(fmt.Errorf("consume in group %s: %w", g.name, err))
 					}
 				})

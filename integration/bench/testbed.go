@@ -68,6 +68,7 @@ func startTestbed(ctx context.Context, v variant, secured bool) (_ *testbed, err
 	}
 	if t.caller, err = t.client(); err == nil {
 		t.admin = kadm.NewClient(t.caller)
+		t.admin.SetTimeoutMillis(120_000) // for hundreds of partitions on cold JVMs
 		err = t.awaitBrokers(ctx)
 	}
 	if err != nil {
