@@ -142,8 +142,8 @@ func (d *directory) syncAll(work []flush) {
 	if !d.syncBurst(work) && d.mount != nil {
 		d.syncMany(work)
 	}
-	if d.flusher.parallel > 1 {
-		startSyncs(work)
+	if d.flusher.parallel > 1 && slices.ContainsFunc(work, func(w flush) bool { return w.needsSync() }) {
+		d.flusher.onCores(len(work), func(i int) { work[i].startSync() })
 	}
 	d.flusher.forEach(work, (*flush).sync)
 }
@@ -192,13 +192,12 @@ func runWorkers(workers, n int, do func(i int)) {
 	wg.Wait()
 }
 
-// startSyncs has the disk begin with the records of all logs at once, as those that are synced last would wait for their turn: that saves a fifth of the CPU of each sync.
-func startSyncs(work []flush) {
-	for i := range work {
-		for _, h := range work[i].files {
-			if !work[i].synced && !sabotage.On(sabotage.SkipFsync) {
-				h.StartSync()
-			}
+// startSync starts the write-back of the log's records. Doing that for all logs before the first sync saves a fifth
+// of the CPU time of each sync.
+func (w *flush) startSync() {
+	for _, h := range w.files {
+		if !w.synced && !sabotage.On(sabotage.SkipFsync) {
+			h.StartSync()
 		}
 	}
 }
