@@ -91,10 +91,11 @@ type prefetch struct {
 }
 
 // pieceAt returns the piece that begins at a position, and ends by the next multiple of size. A large piece
-// that begins at such a multiple is whole even if the span ends inside it, so that it can be one huge page.
+// that begins at such a multiple is whole even if a long span ends inside it, so that it can be one huge page.
 func (j prefetch) pieceAt(at, size int64) segment.Span {
 	end := at - at%size + size
-	if end-at < largePiece || end > j.segment.Size() {
+	isShort := j.span.Size() < largePiece/4
+	if isShort || end-at < largePiece || end > j.segment.Size() {
 		end = min(end, j.span.To)
 	}
 	return segment.Span{From: at, To: end}
@@ -208,7 +209,9 @@ func (p *prefetcher) read(job prefetch) {
 		if missed {
 			p.inVain.Store(0)
 			took := time.Since(began)
-			p.fast.Store(took <= fastRead*time.Duration(piece.Size())/largePiece)
+			if piece.Size() >= smallPiece {
+				p.fast.Store(took <= fastRead*time.Duration(piece.Size())/largePiece)
+			}
 			if busy {
 				p.owed.Add(int64(min(took/2, longestRest)))
 			}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -17,10 +19,22 @@ import (
 // smallPage is the page size with which a huge page has LargestFolio bytes.
 const smallPage = 4 << 10
 
+// populateEnds tells whether MADV_POPULATE_READ gives up after a read error. Some earlier kernels retry for ever.
+var populateEnds = sync.OnceValue(func() bool { return kernelAtLeast(6, 9) })
+
+// failedFault is when a fault last failed, in Unix nanoseconds. The kernel repeats a failed read under a lock
+// that the whole process needs to map memory, so a failing disk must not get many faults.
+var failedFault atomic.Int64
+
+const pauseAfterFailedFault = time.Hour
+
 // readFolio tries to read the LargestFolio bytes at off into one huge page of the page cache. prefetch
 // allocates 512 small pages for them, at ten times the CPU time. Errors do not matter here, because the
 // caller reads what is still missing.
 func readFolio(fd int, off int64) {
+	if !populateEnds() || time.Since(time.Unix(0, failedFault.Load())) < pauseAfterFailedFault {
+		return
+	}
 	const pages = LargestFolio / smallPage
 	missing, known := missingPages(fd, off, off+LargestFolio)
 	if !known || missing < pages*3/4 || unix.Getpagesize() != smallPage {
@@ -39,11 +53,13 @@ func readFolio(fd int, off int64) {
 	if missing < pages {
 		evict(fd, off, LargestFolio) // the pages between direct writes are in the way
 	}
-	if faultHugePage(own, off) == nil {
-		// The page has a mark that starts read-ahead. A read this far from its end only clears the mark.
-		var first [1]byte
-		_, _ = unix.Pread(fd, first[:], off)
+	if faultHugePage(own, off) != nil {
+		failedFault.Store(time.Now().UnixNano())
+		return
 	}
+	// The page has a mark that starts read-ahead. A read this far from its end only clears the mark.
+	var first [1]byte
+	_, _ = unix.Pread(fd, first[:], off)
 }
 
 // faultHugePage asks for a huge page in the only way that Linux has, by a fault in a mapping. The kernel

@@ -57,7 +57,9 @@ func mountsWholeFileSystem(mountinfo string, mountID uint64) bool {
 }
 
 // syncfsTells tells whether the kernel is 5.17 or newer.
-func syncfsTells() bool {
+func syncfsTells() bool { return kernelAtLeast(5, 17) }
+
+func kernelAtLeast(wantMajor, wantMinor int) bool {
 	var u unix.Utsname
 	if unix.Uname(&u) != nil {
 		return false
@@ -69,7 +71,7 @@ func syncfsTells() bool {
 		return false
 	}
 	b, err := strconv.Atoi(minor)
-	return err == nil && (a > 5 || a == 5 && b >= 17)
+	return err == nil && (a > wantMajor || (a == wantMajor && b >= wantMinor))
 }
 
 type osMount struct {
