@@ -160,7 +160,7 @@ func (r *redoLog) writeOut() {
 func (l *Log) startSync() {
 	var h *segment.Handle
 	l.mu.Lock()
-	if s := l.active(); s != nil {
+	if s := l.stableActive(); s != nil { // a truncation changes its segment without mu
 		h = s.PinDirty()
 	}
 	l.mu.Unlock()
