@@ -59,7 +59,7 @@ func unwrittenBytes(meminfo string) int64 {
 // Sync ends with an fdatasync, which finds a file system that has shut down. It also flushes the disk's
 // cache, which syncfs does too early on ext4 without a journal, and omits on XFS if the journal is clean.
 func (b *osBarrier) Sync() error {
-	if err := retry(func() error { return unix.Syncfs(b.file.fd) }); err != nil {
+	if err := syncfs(b.file.fd); err != nil {
 		return pathError("syncfs", b.file.Name(), err)
 	}
 	return b.file.SyncData()

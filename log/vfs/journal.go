@@ -47,20 +47,25 @@ func (OS) Journal(name string) Journal {
 		_ = f.Close() // nothing was written
 		return nil
 	}
-	return &osJournal{file: f, fallocate: allocate}
+	j := &osJournal{file: f, fallocate: allocate}
+	if counter, err := ext4ErrorCounter(name); err == nil && counter != "" { // without sysfs, syncfs is not used
+		j.errors.open(counter)
+	}
+	return j
 }
 
 type osJournal struct {
 	file        *os.File
 	fallocate   func(fd int, off, n int64) error
 	noFallocate atomic.Bool // ext3, ext4 without extents, and the portable build
+	errors      ext4Errors
 }
 
 // Check starts a journal transaction that changes nothing.
 func (j *osJournal) Check() error {
 	err := retry(j.startTransaction)
 	if err == nil || DiskFull(err) { // a full disk is found inside the transaction
-		return nil
+		return j.errors.check()
 	}
 	return &fs.PathError{Op: "check the file system journal at", Path: j.file.Name(), Err: err}
 }
@@ -78,7 +83,12 @@ func (j *osJournal) startTransaction() error {
 	return unix.Ftruncate(fd, 0)
 }
 
-func (j *osJournal) Close() error { return j.file.Close() }
+func (j *osJournal) Close() error {
+	if j.errors.counter != nil {
+		_ = j.errors.counter.Close() // it was only read
+	}
+	return j.file.Close()
+}
 
 // Journal implements Journaler.
 func (w *Watch) Journal(name string) Journal { return journalOf(w.FS, name) }

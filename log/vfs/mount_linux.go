@@ -3,6 +3,7 @@
 package vfs
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"strconv"
@@ -29,7 +30,17 @@ func hasReliableSyncfs(name string) bool {
 	if !syncfsTells() || unix.Statfs(name, &kind) != nil {
 		return false
 	}
-	return kind.Type == unix.EXT4_SUPER_MAGIC || kind.Type == unix.XFS_SUPER_MAGIC
+	if kind.Type == unix.EXT4_SUPER_MAGIC {
+		_, err := ext4ErrorCounter(name)
+		return err == nil
+	}
+	return kind.Type == unix.XFS_SUPER_MAGIC
+}
+
+// syncfs also touches fd, because ext4 counts a failed write of metadata only at the next change: see ext4Errors.
+func syncfs(fd int) error {
+	err := retry(func() error { return unix.Syncfs(fd) })
+	return cmp.Or(err, retry(func() error { return unix.Futimes(fd, nil) }))
 }
 
 // isFileSystemRoot tells whether dir is the top directory of its file system. Being a mount point is
@@ -95,7 +106,7 @@ type osMount struct {
 // leaves each file's own error for its next sync to report.
 func (m *osMount) SyncAll(descriptors []uintptr) error {
 	fail := func(call string, err error) error { return &fs.PathError{Op: call, Path: m.dir.Name(), Err: err} }
-	if err := retry(func() error { return unix.Syncfs(int(m.dir.Fd())) }); err != nil {
+	if err := syncfs(int(m.dir.Fd())); err != nil {
 		return fail("syncfs", err)
 	}
 	for i, fd := range descriptors {
