@@ -85,14 +85,6 @@ func TestHistories(t *testing.T) {
 	t.Logf("%d histories, seeds %d to %d: %+v in %s", n, *log.HistorySeed, *log.HistorySeed+n-1, total, time.Since(began).Round(time.Millisecond))
 }
 
-// A crash during a partition's deletion brings back a segment that retention has deleted, which must
-// still have its transaction index.
-func TestASegmentThatReturnsAfterACrashKnowsItsAbortedTransactions(t *testing.T) {
-	if _, err := playHistory(t, 1070, *historySteps); err != nil {
-		t.Error(err)
-	}
-}
-
 // playHistory plays one in a bubble of virtual time; the error ends with its steps.
 func playHistory(t *testing.T, seed uint64, steps int) (done tally, err error) {
 	base := template(t, seed%templates)

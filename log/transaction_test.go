@@ -58,3 +58,33 @@ func TestAMissingTransactionIndex(t *testing.T) {
 		t.Errorf("aborted are %v, %v", aborted, err)
 	}
 }
+
+// A crash can bring back a segment that retention has deleted. Without its transaction index, its aborted
+// records would pass for committed ones.
+func TestTransactionIndexStaysUntilItsSegmentIsDurablyDeleted(t *testing.T) {
+	mem := vfs.NewMem()
+	disk := vfs.NewFaulty(mem)
+	s := openStore(t, disk)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	b := batch.NewBuilder()
+	b.Transactional, b.ProducerID, b.ProducerEpoch, b.BaseSequence = true, 7, 0, 0
+	b.Add(nowMs(), nil, []byte("x"))
+	var info AppendInfo
+	err := errors.Join(l.Append(b.Build(nil), AppendOptions{Unverified: true}, &info),
+		l.EndTransaction(TransactionEnd{ProducerID: 7}, 0, &info), l.Roll(), l.Flush(), l.AdvanceLogStart(2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const first = "d/t-0/00000000000000000000"
+	deleted := false
+	disk.Set(vfs.Rule{Ops: vfs.OpRename | vfs.OpRemove, Path: first + ".txnindex", Before: func() {
+		deleted = true
+		if _, err := mem.CrashClone(nil, 0).Stat(first + ".log"); !gone(err) {
+			t.Errorf("the index is deleted while a crash would bring the segment back (%v)", err)
+		}
+	}})
+	s.Retain()
+	if !deleted {
+		t.Error("retention has kept the index")
+	}
+}

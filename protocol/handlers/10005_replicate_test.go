@@ -1,0 +1,58 @@
+package handlers
+
+import (
+	"testing"
+
+	"ottla/log"
+	"ottla/protocol/peer"
+	"ottla/protocol/server"
+)
+
+// pendingWatermarks is a subscription with so many partitions to answer, and so many new high watermarks.
+type pendingWatermarks struct {
+	Subscription
+	answers, watermarks int
+}
+
+func (s *pendingWatermarks) Next(_ int, _ bool, p *peer.Portion, _ *log.Range) bool {
+	return takePending(&s.answers, p)
+}
+
+func (s *pendingWatermarks) Watermark(p *peer.Portion) bool { return takePending(&s.watermarks, p) }
+
+func takePending(left *int, p *peer.Portion) bool {
+	if *left == 0 {
+		return false
+	}
+	*left--
+	*p = peer.Portion{HighWatermark: 1, DivergingEpoch: -1}
+	p.Partition = int32(*left)
+	return true
+}
+
+func TestReplicateLimitsTheHighWatermarksOfAResponse(t *testing.T) {
+	const pending = 20_000
+	for name, c := range map[string]struct {
+		answers, want int
+		waitIsOver    bool
+	}{
+		"still waiting":    {},
+		"nothing else":     {waitIsOver: true, want: 16_000},
+		"beside an answer": {waitIsOver: true, answers: 1, want: 1000},
+	} {
+		for version := range int16(peer.PackedReplicateVersion + 1) {
+			sub := &pendingWatermarks{answers: c.answers, watermarks: pending}
+			call := &server.Call{Version: version}
+			(&replicateCall{sub: sub, most: 1}).answer(call, c.waitIsOver)
+			response, err := peer.ScanReplicated(call.Reply.Buf(), version)
+			sent := -c.answers
+			for p := new(peer.Portion); response.Next(p); {
+				sent++
+			}
+			if err != nil || response.Err() != nil || sent != c.want || sub.watermarks != pending-sent {
+				t.Errorf("%s, version %d: sent %d and kept %d, want %d sent; errors: %v, %v",
+					name, version, sent, sub.watermarks, c.want, err, response.Err())
+			}
+		}
+	}
+}
