@@ -112,7 +112,7 @@ func (s *Store) mustUnpin() bool {
 // flushPinned has the flushers sync every log with unsynced writes whenever descriptors get short,
 // until ctx ends. Without it a topic with ottla.durability=memory pins its files until they idle.
 func (s *Store) flushPinned(ctx context.Context) {
-	const pause = 100 * time.Millisecond // between two passes over all logs
+	const pause = 100 * time.Millisecond // between two searches
 	for {
 		select {
 		case <-ctx.Done():
@@ -120,7 +120,7 @@ func (s *Store) flushPinned(ctx context.Context) {
 		case <-s.descriptors.crowded:
 		}
 		// Queued only after the search, so that one flush pass gets all of them.
-		pinning := slices.DeleteFunc(s.unsorted(), func(l *Log) bool { return !l.loaded.Load() || !l.pinsFile() })
+		pinning := slices.DeleteFunc(s.logsWithPins(), func(l *Log) bool { return !l.loaded.Load() || !l.pinsFile() })
 		for _, l := range pinning {
 			l.dir().flusher.touch(l, urgent)
 		}
@@ -128,6 +128,20 @@ func (s *Store) flushPinned(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// logsWithPins returns the log of each pinned segment. Its cost grows with the open files, not with the logs.
+func (s *Store) logsWithPins() (logs []*Log) {
+	for _, name := range s.files.PinnedLogFiles() {
+		tp, ok := parseFolder(path.Base(path.Dir(name)))
+		s.mu.Lock()
+		l := s.logs[tp]
+		s.mu.Unlock()
+		if ok && l != nil {
+			logs = append(logs, l)
+		}
+	}
+	return logs
 }
 
 // pinsFile tells whether the active segment has writes that its file has not been synced for.

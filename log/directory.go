@@ -480,32 +480,30 @@ func (d *directory) writeCheckpoints() error {
 }
 
 // offsets are the checkpoints' contents: what the logs say, and what was read for those that were not loaded.
+// The caller holds checkpointTurn, so d.points and d.starts do not change.
 func (d *directory) offsets() (points offsetTable, starts startTables, unlisted map[*Log]bool) {
 	unlisted = map[*Log]bool{}
 	d.mu.Lock()
-	logs := maps.Clone(d.logs)
-	points = make(offsetTable, len(d.folders))
-	starts = startTables{log: make(offsetTable, len(d.folders)), local: offsetTable{}}
-	for tp := range d.folders {
-		if o, ok := d.points[tp]; ok {
-			points[tp] = o
-		}
-		if log, local, ok := d.starts.of(tp); ok {
-			starts.put(tp, log, local)
-		}
-	}
+	logs := slices.AppendSeq(make([]*Log, 0, len(d.logs)), maps.Values(d.logs))
+	unchanged := maps.Clone(d.folders) // in the end, the partitions that keep their entries
 	d.mu.Unlock()
-	for tp, l := range logs {
+	points = make(offsetTable, len(unchanged))
+	starts = startTables{log: make(offsetTable, len(unchanged)), local: offsetTable{}}
+	for _, l := range logs {
 		if !l.loaded.Load() || l.offline.Load() != nil {
 			continue
 		}
+		tp := l.tp
+		previous := d.starts.local[tp]
+		if _, exists := unchanged[tp]; !exists || (previous > 0 && previous <= d.starts.log[tp]) {
+			previous = 0
+		}
+		delete(unchanged, tp)
 		// An empty log that the manifest lists keeps its recovery point: see dropHeadless.
 		if l.end.Load() == 0 && len(*l.segments.Load()) == 0 && !d.vouched(tp) {
-			delete(points, tp)
-			starts.remove(tp)
 			continue
 		}
-		point, log, local := l.checkpointOffsets(starts.local[tp])
+		point, log, local := l.checkpointOffsets(previous)
 		// Whichever checkpoint first sees a truncation lowers the high watermark with the recovery point. It holds
 		// checkpointTurn, so no higher one is being written meanwhile.
 		d.lowerHigh(l)
@@ -513,6 +511,14 @@ func (d *directory) offsets() (points offsetTable, starts startTables, unlisted 
 		starts.put(tp, log, local)
 		if point == 0 && !d.vouched(tp) {
 			unlisted[l] = true
+		}
+	}
+	for tp := range unchanged {
+		if o, ok := d.points[tp]; ok {
+			points[tp] = o
+		}
+		if log, local, ok := d.starts.of(tp); ok {
+			starts.put(tp, log, local)
 		}
 	}
 	return points, starts, unlisted

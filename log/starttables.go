@@ -35,11 +35,6 @@ func (t startTables) put(tp protocol.TopicPartition, log, local protocol.Offset)
 	}
 }
 
-func (t startTables) remove(tp protocol.TopicPartition) {
-	delete(t.log, tp)
-	delete(t.local, tp)
-}
-
 // checkpointOffsets returns what the checkpoints are to say about a loaded log. previous is the local
 // start offset that they have.
 //

@@ -143,6 +143,18 @@ func (f *Files) Open() int {
 	return len(f.open)
 }
 
+// PinnedLogFiles returns the names of the open .log files that a reader or a writer has pinned.
+func (f *Files) PinnedLogFiles() (names []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, h := range f.open {
+		if h.behind != nil && h.refs.Load() > 1 {
+			names = append(names, h.slot.name)
+		}
+	}
+	return names
+}
+
 // forget closes the file of s as soon as its last reader is done.
 func (f *Files) forget(s *slot) {
 	f.mu.Lock()

@@ -362,6 +362,8 @@ func (s *Segment) Unsaved() bool { return s.offsets.unsaved() || s.times.unsaved
 
 // Renamed says that the folder has another name now. Nobody else knows the segment yet.
 func (s *Segment) Renamed(dir string) {
+	s.log.files.mu.Lock() // for PinnedLogFiles
+	defer s.log.files.mu.Unlock()
 	s.dir = dir
 	for _, slot := range []*slot{&s.log, &s.offsets.slot, &s.times.slot, &s.aborted.slot} {
 		slot.name = path.Join(dir, path.Base(slot.name))
