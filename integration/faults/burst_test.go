@@ -13,7 +13,7 @@ import (
 
 // burstCases cut the power while a node syncs many partitions with syncfs, on a file system that it shares.
 func burstCases() (cases []fault) {
-	for _, kind := range []string{"ext4", "xfs"} {
+	for _, kind := range []string{"ext4", "xfs", "nojournal"} {
 		cases = append(cases, fault{
 			id: "burst-" + kind, name: "power cut while hundreds of partitions get their first records; " + kind,
 			needs: []need{loops, tool(fileSystems[kind].mkfs[0])}, runs: 3,

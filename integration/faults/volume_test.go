@@ -15,17 +15,19 @@ import (
 
 // volume is a file system of its own, on a loop device over an image, that faults can be done to without touching the machine's.
 type volume struct {
-	rig     *rig
-	image   string
-	dir     string // where it is mounted
-	options string // of mount
+	rig       *rig
+	image     string
+	dir       string // where it is mounted
+	options   string // of mount
+	needsFsck bool
 }
 
 // fileSystem says how a volume is made and mounted.
 type fileSystem struct {
-	mkfs     []string // the command, without the image
-	options  string   // of mount
-	leastMiB int
+	mkfs      []string // the command, without the image
+	options   string   // of mount
+	leastMiB  int
+	needsFsck bool // after a power cut
 }
 
 // fileSystems are the values of FAULTS_FS. The journal of ext4 is committed every second, so that cuts
@@ -35,6 +37,9 @@ var fileSystems = map[string]fileSystem{
 	"xfs":  {mkfs: []string{"mkfs.xfs", "-q", "-f"}, options: "rw", leastMiB: 300},
 	// With data=journal, ext4 has no direct I/O.
 	"buffered": {mkfs: mkfsExt4, options: "errors=remount-ro,commit=1,data=journal"},
+	"nojournal": {
+		mkfs: slices.Concat(mkfsExt4, []string{"-O", "^has_journal"}), options: "errors=continue", needsFsck: true,
+	},
 }
 
 var mkfsExt4 = []string{"mkfs.ext4", "-q", "-F", "-m", "0"}
@@ -54,6 +59,7 @@ func (r *rig) volumeOf(kind string, mib int, mkfs ...string) *volume {
 	}
 	name := r.name("volume")
 	v := &volume{rig: r, image: filepath.Join(r.dir, name+".img"), dir: filepath.Join(r.dir, name), options: fs.options}
+	v.needsFsck = fs.needsFsck
 	f, err := os.Create(v.image)
 	if err == nil {
 		err = errors.Join(f.Truncate(int64(max(mib, fs.leastMiB))<<20), f.Close(), os.Mkdir(v.dir, 0o755))
@@ -123,11 +129,29 @@ func shutDown(dir string) error {
 // powerCut cuts the power under a running node and gives it back: the node is down, the disk has what had reached it, and the machine's boot id is another.
 func (v *volume) powerCut(n *node) {
 	v.rig.Helper()
-	v.cut()
-	n.kill()
-	v.unmount()
+	if v.needsFsck {
+		v.cutAndRepair(n)
+	} else {
+		v.cut()
+		n.kill()
+		v.unmount()
+	}
 	v.mount()
 	n.newBoot()
+}
+
+// cutAndRepair is a power cut of ext4 without a journal. Unmounting that writes its metadata even after a
+// shutdown, so the image is copied first.
+func (v *volume) cutAndRepair(n *node) {
+	v.rig.Helper()
+	v.cut()
+	n.kill()
+	_, err := shell("cp", "--sparse=always", v.image, v.image+".cut")
+	v.rig.must(err, "copy the image")
+	v.unmount()
+	v.rig.must(os.Rename(v.image+".cut", v.image), "replace the image")
+	_, err = shell("sh", "-c", `e2fsck -fy "$0"; [ $? -le 1 ]`, v.image) // 1: it has repaired something
+	v.rig.must(err, "e2fsck")
 }
 
 // freeze stalls every write to the volume until thaw.
