@@ -133,7 +133,7 @@ func (m *Machine) Lost(now time.Time, b Broker) {
 		return
 	}
 	m.fast[b.ID] = now
-	s.until = now
+	s.until, s.extended = now, true // Resumed must not give it more time
 }
 
 // Deadline is when Expire wants to be called; zero for never.

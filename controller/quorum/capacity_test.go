@@ -90,3 +90,26 @@ func TestMembersShareTheBytesOfASnapshot(t *testing.T) {
 		t.Errorf("a snapshot that was written again at its index was not read again (%v)", err)
 	}
 }
+
+func TestFrequentSnapshotsOfFullMetadataKeepTheRecentLog(t *testing.T) {
+	c := of(t, 1, 3)
+	l := c.leader()
+	l.o.SnapshotEntries = 1000
+	before, _ := l.storage.FirstIndex()
+	for i := range 3 {
+		l.snapshot.size = 0
+		c.request(propertyOf(i + 1))
+		l.snapshot.wanted = true
+		l.maybeSnapshot()
+		w := l.snapshot.due
+		l.snapshot.due = nil
+		w.Write()
+		w.size = fullSnapshotBytes
+		if err := l.Wrote(w); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if first, err := l.storage.FirstIndex(); first != before || err != nil {
+		t.Errorf("the log starts at %d, want %d (%v)", first, before, err)
+	}
+}

@@ -256,7 +256,7 @@ func (q *Machine) Deadline() (first time.Time) {
 	if q.turn.rest {
 		return q.now
 	}
-	for _, at := range []time.Time{q.tick, q.sessionsEnd(), q.arrangeAt(), q.finalizeAt, q.erasure.rollAt} {
+	for _, at := range []time.Time{q.tick, q.sessionsCheck(), q.arrangeAt(), q.finalizeAt, q.erasure.rollAt} {
 		if first.IsZero() || !at.IsZero() && at.Before(first) {
 			first = at
 		}

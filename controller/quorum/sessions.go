@@ -40,6 +40,16 @@ func (q *Machine) sessionsEnd() time.Time {
 	return q.o.Liveness.Deadline()
 }
 
+// sessionsCheck is sessionsEnd, but at most a quarter of a session away. A sole voter has no ticks, and notePause
+// would take its idle time for a pause.
+func (q *Machine) sessionsCheck() time.Time {
+	end := q.sessionsEnd()
+	if end.IsZero() {
+		return end
+	}
+	return q.now.Add(min(end.Sub(q.now), q.o.Liveness.SessionTimeout()/4))
+}
+
 // notePause extends sessions if the driver is overdue, and began its last turn over half a session ago.
 func (q *Machine) notePause(now time.Time) {
 	if l := q.o.Liveness; l != nil && now.Sub(q.now) > l.SessionTimeout()/2 && now.After(q.Deadline()) {

@@ -119,6 +119,11 @@ func TestASoleVoterWatchesBrokers(t *testing.T) {
 	if at.IsZero() || at.After(c.now.Add(c.session)) {
 		t.Fatalf("deadline %v, now is %v", at, c.now)
 	}
+	for end := c.now.Add(c.session); !at.IsZero() && at.Before(end); at = n.Deadline() {
+		c.now = at
+		n.Expire(at)
+		n.turn()
+	}
 	n.Expire(at)
 	if len(n.sessions.fence) != 0 {
 		t.Fatal("who was never in service is fenced")
@@ -178,5 +183,28 @@ func TestRepeatedPausesKeepNoDeadBrokerInService(t *testing.T) {
 		if !n.shown.Broker(2).Fenced {
 			t.Errorf("pauses of %v keep a dead broker in service", pause)
 		}
+	}
+}
+
+func TestAnIdleSoleVoterFencesAfterOneSession(t *testing.T) {
+	n, _ := soleVoterWithBrokers(t)
+	for began := n.c.now; !n.shown.Broker(2).Fenced; {
+		n.c.now = n.Deadline().Add(time.Millisecond)
+		if waited := n.c.now.Sub(began); waited > n.c.session+Tick {
+			t.Fatalf("a silent broker is in service after %v", waited)
+		}
+		n.Expire(n.c.now)
+		n.turn()
+		n.c.deliver()
+	}
+}
+
+func TestAPauseGivesALostBrokerNoMoreTime(t *testing.T) {
+	n, _ := soleVoterWithBrokers(t)
+	n.c.now = n.c.now.Add(1100 * time.Millisecond)
+	n.Lost(n.c.now, 2, n.shown.Broker(2).Epoch)
+	n.c.run(1)
+	if !n.shown.Broker(2).Fenced {
+		t.Error("the lost broker is in service")
 	}
 }
