@@ -209,8 +209,9 @@ func (p *prefetcher) read(job prefetch) {
 		if missed {
 			p.inVain.Store(0)
 			took := time.Since(began)
-			if piece.Size() >= smallPiece {
-				p.fast.Store(took <= fastRead*time.Duration(piece.Size())/largePiece)
+			isFast := took <= fastRead*time.Duration(piece.Size())/largePiece
+			if isFast || piece.Size() >= smallPiece { // a small piece is slow on any disk
+				p.fast.Store(isFast)
 			}
 			if busy {
 				p.owed.Add(int64(min(took/2, longestRest)))

@@ -91,7 +91,8 @@ func (r *redoLog) record(work []flush) {
 	if sabotage.On(sabotage.SkipFsync) {
 		return
 	}
-	taken, bytes := r.choose(work, max(passBytes, r.longest/(longestLap/maxPassBytes)))
+	var few [16]*flush // a small pass allocates nothing
+	taken, bytes := r.choose(few[:0], work, max(passBytes, r.longest/(longestLap/maxPassBytes)))
 	if len(taken) == 0 {
 		return
 	}
@@ -101,7 +102,7 @@ func (r *redoLog) record(work []flush) {
 		return
 	}
 	if bytes > passBytes+redoBytes && !r.reserve(r.file.Size()+bytes) {
-		taken, _ = r.choose(work, passBytes)
+		taken, _ = r.choose(taken[:0], work, passBytes)
 	}
 	before := r.file.Size()
 	taken, err := r.write(taken)
@@ -128,8 +129,8 @@ func (r *redoLog) record(work []flush) {
 	}
 }
 
-// choose returns the flushes that the redo log can stand for, until their new bytes reach a limit.
-func (r *redoLog) choose(work []flush, limit int64) (taken []*flush, bytes int64) {
+// choose appends to taken the flushes that the redo log can stand for, until their new bytes reach a limit.
+func (r *redoLog) choose(taken []*flush, work []flush, limit int64) (_ []*flush, bytes int64) {
 	for i := range work {
 		if w := &work[i]; bytes < limit && len(taken) < r.logs && w.little() {
 			taken = append(taken, w)
@@ -235,10 +236,11 @@ func (r *redoLog) next() {
 
 // write leaves out logs whose records cannot be read: their own files are synced.
 func (r *redoLog) write(taken []*flush) (written []*flush, err error) {
-	for i, w := range taken {
+	written = taken[:0]
+	for _, w := range taken {
 		readable, err := r.add(w)
 		if err != nil {
-			return taken[:i+1], err
+			return append(written, w), err
 		}
 		if readable {
 			written = append(written, w)

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,6 +17,26 @@ type ext4Errors struct {
 	counter *os.File // nil if there is nothing to watch
 	atOpen  [16]byte
 	err     error // of open
+
+	seenCalls atomic.Uint64             // of syncfsCalls
+	seenAt    atomic.Pointer[time.Time] // set before seenCalls
+}
+
+// syncfsCalls counts the calls of syncfs that have returned in this process.
+var syncfsCalls atomic.Uint64
+
+// watchTime is how long the checks read the counter, from the first check after a syncfs on.
+const watchTime = time.Minute
+
+// followsSyncfs tells whether a sync may depend on the counter. Other flushes do not pay for reading it.
+func (e *ext4Errors) followsSyncfs() bool {
+	if calls := syncfsCalls.Load(); calls != e.seenCalls.Load() {
+		e.seenAt.Store(new(time.Now()))
+		e.seenCalls.Store(calls)
+		return true
+	}
+	at := e.seenAt.Load()
+	return at != nil && time.Since(*at) < watchTime
 }
 
 // ext4ErrorCounter returns the counter's name in sysfs for a file on ext4, or "" if there is a journal.
@@ -33,7 +55,9 @@ func ext4ErrorCounter(name string) (string, error) {
 	if err != nil || !strings.HasPrefix(string(task), "<none>") {
 		return "", err
 	}
-	return path.Join(dir, "errors_count"), nil
+	counter := path.Join(dir, "errors_count")
+	_, err = os.ReadFile(counter) // a security policy may deny it
+	return counter, err
 }
 
 func (e *ext4Errors) open(counter string) {
@@ -53,6 +77,9 @@ func (e *ext4Errors) read() ([16]byte, error) {
 func (e *ext4Errors) check() error {
 	if e.counter == nil || e.err != nil {
 		return e.err
+	}
+	if !e.followsSyncfs() {
+		return nil
 	}
 	now, err := e.read()
 	if err == nil && now != e.atOpen {

@@ -16,6 +16,7 @@ func TestOnlyANewErrorOfExt4FailsTheJournalCheck(t *testing.T) {
 	j := &osJournal{file: lock, fallocate: allocate}
 	j.errors.open(counter)
 	defer func() { must(t, j.Close()) }()
+	syncfsCalls.Add(1)
 	must(t, j.Check())
 	must(t, os.WriteFile(counter, []byte("4\n"), 0o600))
 	for range 2 {

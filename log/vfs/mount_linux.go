@@ -39,6 +39,7 @@ func hasReliableSyncfs(name string) bool {
 
 // syncfs also touches fd, because ext4 counts a failed write of metadata only at the next change: see ext4Errors.
 func syncfs(fd int) error {
+	defer syncfsCalls.Add(1)
 	err := retry(func() error { return unix.Syncfs(fd) })
 	return cmp.Or(err, retry(func() error { return unix.Futimes(fd, nil) }))
 }
