@@ -136,7 +136,7 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 	}
 	q.snapshot.index = max(q.snapshot.index, w.metadata.GetIndex())
 	q.noteSnapshotSize(w.size)
-	if q.snapshot.full() { // snapshots are frequent then, and a member that needs one may be unable to fetch it
+	if q.snapshot.full() && !q.Alone() { // snapshots are frequent then, and may be too large for a member to fetch
 		compact = min(compact, q.applied-min(q.applied, q.o.SnapshotEntries))
 	}
 	q.snapshot.shipping = nil // an erasure can replace a snapshot at the same index
