@@ -55,6 +55,7 @@ func newBurstRig(t *testing.T, logs int) *burstRig {
 	mem := vfs.NewMem()
 	r := &burstRig{t: t, burstDisk: &burstDisk{Faulty: vfs.NewFaulty(mem), mem: mem}}
 	r.store = openStore(t, r.burstDisk)
+	r.store.dirs[0].flusher.parallel = parallelSyncs // on any number of cores
 	r.store.Begin()
 	for i := range logs {
 		r.logs = append(r.logs, r.open(r.store, i))
@@ -132,19 +133,24 @@ func TestSyncsOfNewPartitions(t *testing.T) {
 		"foreign error in the second barrier": {many, 2, 3, failing(2)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newBurstRig(t, c.logs)
-			c.prepare(r.burstDisk)
-			syncs := r.count(vfs.OpSync|vfs.OpSyncDir, "d/t-")
-			r.writeToAll()
-			if r.barriers != c.barriers || int(syncs.Load()) != c.syncsEach*c.logs {
-				t.Errorf("%d barriers and %d syncs, want %d and %d", r.barriers, syncs.Load(), c.barriers, c.syncsEach*c.logs)
-			}
-			r.survives()
+			synctest.Test(t, func(t *testing.T) { // no barrier is slow
+				r := newBurstRig(t, c.logs)
+				c.prepare(r.burstDisk)
+				syncs := r.count(vfs.OpSync|vfs.OpSyncDir, "d/t-")
+				r.writeToAll()
+				if r.barriers != c.barriers || int(syncs.Load()) != c.syncsEach*c.logs {
+					t.Errorf("%d barriers and %d syncs, want %d and %d", r.barriers, syncs.Load(),
+						c.barriers, c.syncsEach*c.logs)
+				}
+				r.survives()
+			})
 		})
 	}
 }
 
-func TestBurstIsRetriedWithoutSpaceOrDescriptors(t *testing.T) {
+func TestBurstIsRetriedWithoutSpaceOrDescriptors(t *testing.T) { synctest.Test(t, burstIsRetried) }
+
+func burstIsRetried(t *testing.T) {
 	for _, op := range []vfs.Op{vfs.OpCreate, vfs.OpWrite, vfs.OpRename} {
 		for _, err := range []error{syscall.ENOSPC, syscall.EMFILE} {
 			for _, file := range []string{checkpoint.PartitionName, checkpoint.EpochsName} {

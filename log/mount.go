@@ -28,14 +28,14 @@ func isOwnEntry(name string) bool {
 		}, name)
 }
 
-// leaveSharedMount stops the use of syncfs, and returns true, if entries include one of another program.
-// syncfs would wait for that program's files and report their errors.
+// leaveSharedMount stops the use of syncfs outside bursts, and returns true, if entries include one of another
+// program. syncfs would wait for that program's files and report their errors.
 func (d *directory) leaveSharedMount(entries []fs.DirEntry) bool {
 	foreign := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !isOwnEntry(e.Name()) })
 	if d.mount == nil || foreign < 0 {
 		return false
 	}
-	d.logger().Info("log directory shares its file system with other files: syncing files one by one",
+	d.logger().Info("log directory shares its file system with other files: using syncfs only for bursts",
 		slog.String("directory", d.path), slog.String("entry", entries[foreign].Name()))
 	_ = d.mount.Close() // nothing is written through it
 	d.mount = nil
@@ -43,7 +43,7 @@ func (d *directory) leaveSharedMount(entries []fs.DirEntry) bool {
 }
 
 // mayBeForeign tells whether an error of SyncAll may be that of a file which another program has put on
-// the file system since the directory was opened. If so, the directory has stopped using syncfs.
+// the file system since the directory was opened. If so, the directory uses syncfs only for bursts.
 func (d *directory) mayBeForeign(err error) bool {
 	if failed, ok := errors.AsType[*fs.PathError](err); !ok || failed.Op != "syncfs" {
 		return false

@@ -210,7 +210,7 @@ func (p *prefetcher) read(job prefetch) {
 			p.inVain.Store(0)
 			took := time.Since(began)
 			isFast := took <= fastRead*time.Duration(piece.Size())/largePiece
-			if isFast || piece.Size() >= smallPiece { // a small piece is slow on any disk
+			if isFast || piece.Size() >= smallPiece { // a shorter piece may be slow on any disk
 				p.fast.Store(isFast)
 			}
 			if busy {

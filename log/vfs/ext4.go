@@ -73,7 +73,7 @@ func (e *ext4Errors) read() ([16]byte, error) {
 	return text, os.NewSyscallError("read ext4's error counter", err)
 }
 
-// check fails if the counter has changed since it was opened.
+// check fails if the counter has changed since it was opened. It looks only for watchTime after a syncfs.
 func (e *ext4Errors) check() error {
 	if e.counter == nil || e.err != nil {
 		return e.err

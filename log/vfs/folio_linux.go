@@ -29,7 +29,7 @@ var failedFault atomic.Int64
 const pauseAfterFailedFault = time.Hour
 
 // readFolio tries to read the LargestFolio bytes at off into one huge page of the page cache. prefetch
-// allocates 512 small pages for them, at ten times the CPU time. Errors do not matter here, because the
+// allocates 512 small pages for them, at seven times the CPU time. Errors do not matter here, because the
 // caller reads what is still missing.
 func readFolio(fd int, off int64) {
 	if !populateEnds() || time.Since(time.Unix(0, failedFault.Load())) < pauseAfterFailedFault {
