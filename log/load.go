@@ -213,7 +213,8 @@ func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 
 // leftover tells whether a file in a partition directory is left from an interrupted operation.
 func leftover(name string) bool {
-	return segment.Leftover(name) || name == restartName+".tmp" || strings.HasSuffix(name, segment.SnapshotSuffix+".tmp")
+	return segment.Leftover(name) || name == restartName+".tmp" ||
+		strings.HasSuffix(name, segment.SnapshotSuffix+".tmp") || strings.HasSuffix(name, segment.TxnIndexSuffix+".tmp")
 }
 
 // swapFailed tells damage, which is of records that were durable, from a disk that fails.

@@ -155,26 +155,12 @@ func (x *abortedIndex) write() (*Handle, error) {
 	x.mu.Lock()
 	filed, more, tail := x.filed, x.more, x.tail
 	x.mu.Unlock()
-	open := x.acquire
-	if filed == 0 {
-		open = x.create
-	}
-	h, err := open()
-	if err != nil {
-		return nil, err
-	}
 	b := make([]byte, 0, len(tail)*AbortedEntrySize)
 	for i := range tail {
 		b = tail[i].appendTo(b)
 	}
-	if more && filed > 0 {
-		err = h.file.Truncate(int64(filed) * AbortedEntrySize)
-	}
-	if err == nil && len(b) > 0 {
-		_, err = h.file.WriteAt(b, int64(filed)*AbortedEntrySize)
-	}
+	h, err := x.writeAfter(filed, more, b)
 	if err != nil {
-		h.Release()
 		return nil, err
 	}
 	x.mu.Lock()
@@ -182,6 +168,57 @@ func (x *abortedIndex) write() (*Handle, error) {
 	x.filed, x.more = filed+len(tail), false
 	x.tail = append([]Aborted(nil), x.tail[len(tail):]...)
 	return h, nil
+}
+
+// writeAfter makes the file its first kept entries followed by b, and pins it. more says that it may have others.
+func (x *abortedIndex) writeAfter(kept int, more bool, b []byte) (*Handle, error) {
+	if kept == 0 && more && len(b) > 0 {
+		return x.replace(b)
+	}
+	open := x.acquire
+	if kept == 0 {
+		open = x.create
+	}
+	h, err := open()
+	if err != nil {
+		return nil, err
+	}
+	if more && kept > 0 {
+		err = h.file.Truncate(int64(kept) * AbortedEntrySize)
+	}
+	if err == nil && len(b) > 0 {
+		_, err = h.file.WriteAt(b, int64(kept)*AbortedEntrySize)
+	}
+	if err != nil {
+		h.Release()
+		return nil, err
+	}
+	return h, nil
+}
+
+// replace gives the file new contents by a rename, and pins it. A crash must leave the old entries or the new ones,
+// because a start does not replay the markers before the newest producer snapshot.
+func (x *abortedIndex) replace(b []byte) (*Handle, error) {
+	fsys, temporary := x.files.fs, x.path()+".tmp"
+	if err := fsys.Remove(temporary); err != nil && !notExist(err) {
+		return nil, err
+	}
+	f, err := fsys.Create(temporary)
+	if err != nil {
+		return nil, err
+	}
+	_, err = f.WriteAt(b, 0)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	if err := fsys.Rename(temporary, x.path()); err != nil {
+		return nil, err
+	}
+	x.files.forget(&x.slot)
+	return x.acquire()
 }
 
 // cut forgets the entries whose markers are at offset or behind it.
