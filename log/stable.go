@@ -103,7 +103,7 @@ func (l *Log) syncAborted() error {
 		if err != nil {
 			return err
 		}
-		names = names || created
+		names = names || created || s.HasAborted() // an append or a failed flush may have created the file
 	}
 	if names {
 		return l.dir().fs.SyncDir(l.path()) // one name may survive a crash without the other
