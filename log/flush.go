@@ -19,12 +19,12 @@ type flush struct {
 	end       protocol.Offset
 	active    *segment.Segment  // nil before the first append
 	size      int64             // of the active one, at end
-	recorded  bool              // all of the active segment is durable, here or in the redo log: its file need not be synced now
+	recorded  bool              // the active segment is durable, in its file or in the redo log
 	files     []*segment.Handle // unsynced .log files, pinned
 	sealed    []*segment.Segment
 	snapshots []snapshot
 	newEpochs bool // their checkpoint is to be written
-	lapEpochs bool // that is left to the end of the redo log's lap
+	lapEpochs bool // that is left to the end of the redo generation
 	folder    bool
 	names     bool
 	synced    bool  // the files are, but not what is beside them
@@ -35,7 +35,7 @@ type flush struct {
 	retry     bool // err passes, and has lost nothing
 }
 
-// collect notes what there is to do for l, but for the active segment's file: see takeActive. Its token is taken.
+// collect notes the work for l, except for the active segment's file: see takeActive. The caller holds Log.turn.
 func (l *Log) collect(w *flush) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +50,7 @@ func (l *Log) collect(w *flush) {
 	}
 	if w.active = l.active(); w.active != nil {
 		w.size = w.active.Size()
-		w.newEpochs = l.epochs.changed && (int64(w.end) > l.durable.Load() || !w.plain()) // an epoch without records is nobody's loss
+		w.newEpochs = l.epochs.changed && (int64(w.end) > l.durable.Load() || !w.plain()) // only epochs with records
 	}
 }
 
@@ -202,9 +202,10 @@ func (w *flush) startSync() {
 	}
 }
 
-// sync makes the log's files durable, in the order that recovery relies on: records, what belongs to sealed segments, epochs, names.
+// sync makes the log's files durable, in the order that recovery relies on: records, the files of rolled segments,
+// epochs, names.
 func (w *flush) sync() {
-	w.syncRecords() // also if the log is offline: the redo log may have what was vouched for, and forgets it
+	w.syncRecords() // also if the log is offline, because the redo log drops its acknowledged records later
 	if w.err != nil {
 		return
 	}
@@ -212,7 +213,7 @@ func (w *flush) sync() {
 		w.err, w.retry = w.unwritten, passing(w.unwritten)
 		return
 	}
-	if w.err = w.l.Err(); w.err != nil { // deleted, perhaps: then nothing may vouch for its folder
+	if w.err = w.l.Err(); w.err != nil { // a deleted partition must not enter the manifest
 		return
 	}
 	if !w.complete {
@@ -257,7 +258,7 @@ func (w *flush) syncRecords() {
 	}
 }
 
-// addFolders makes the folders of new partitions durable: names first, then the manifest that vouches for them.
+// addFolders makes the directories of new partitions durable: first their names, then their manifest entries.
 func (d *directory) addFolders(work []flush) {
 	var added []*flush
 	for i := range work {
@@ -280,7 +281,8 @@ func (d *directory) addFolders(work []flush) {
 // retryDelay is how long a flush waits that has met a full disk, or no descriptor left.
 const retryDelay = time.Second
 
-// finish moves the durable end on, gives the token back and tells the observer: without the token, because an observer may wait for a lock whose holder waits for the token.
+// finish advances the durable end, releases Log.turn and then tells the observer, which may need a lock whose holder
+// waits for Log.turn.
 // A failed sync is never repeated: what it left unwritten may be gone from the page cache, so the directory is done.
 func (w *flush) finish() {
 	l := w.l
@@ -294,7 +296,7 @@ func (w *flush) finish() {
 		l.dir().flusher.touch(l, l.dir().flusher.after(retryDelay))
 		return
 	case w.err != nil:
-		d := l.dir()    // with the token: it cannot move yet
+		d := l.dir()    // the log cannot move while Log.turn is held
 		d.failed(w.err) // before another flush of the log finds nothing left to sync
 		<-l.turn
 		d.report()
@@ -344,7 +346,7 @@ func (l *Log) tryTurn() bool {
 	}
 }
 
-// takeTurn waits for the token.
+// takeTurn waits for Log.turn.
 func (l *Log) takeTurn() { l.turn <- struct{}{} }
 
 // endTurn gives it back, and calls the flusher if it has passed by meanwhile, or if something came up.

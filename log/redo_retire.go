@@ -198,7 +198,8 @@ func (w *flush) markSynced() {
 	l.uncache(w.active, w.size)
 }
 
-// saveLapEpochs writes the checkpoint of epochs, if passes have left that to the end of the lap. Token and errors are as for syncFiles.
+// saveLapEpochs writes the leader epoch checkpoint, if passes have deferred it to the end of the generation. Locking
+// and errors are as for syncFiles.
 func (l *Log) saveLapEpochs() error {
 	l.mu.Lock()
 	due := l.pending.epochs
@@ -218,7 +219,8 @@ var errUnwritten = errors.New("cannot write the partition's files")
 // waits tells whether syncFiles has failed for want of what comes back, and has lost nothing.
 func waits(err error) bool { return errors.Is(err, errUnwritten) && passing(err) }
 
-// syncFiles makes all that was appended so far durable in the log's own files. The caller has the log's token, and tries again after an error that waits: any other is final.
+// syncFiles makes all appends so far durable in the log's own files. The caller holds Log.turn. It retries an error
+// for which waits is true, and any other is final.
 func (l *Log) syncFiles() error {
 	var w flush
 	l.mu.Lock()
@@ -237,7 +239,8 @@ func (l *Log) syncFiles() error {
 	return w.err
 }
 
-// leaveRedo comes before files of the log are replaced: what the redo log has of them is made durable here, and must not be put back there any more. The caller has the log's token.
+// leaveRedo is called before the log's files are replaced. It syncs them, and voids their entries in the redo log.
+// The caller holds Log.turn.
 func (l *Log) leaveRedo() error {
 	if !l.dir().redo.has(l) {
 		return nil
@@ -262,7 +265,7 @@ func (r *redoLog) has(l *Log) bool {
 	return r.holds(l.lap)
 }
 
-// holds tells whether a lap can be read still.
+// holds tells whether a generation can still be replayed.
 func (r *redoLog) holds(lap uint64) bool { return lap > 0 && lap+1 >= r.file.Lap() }
 
 // void keeps a replay from restoring any record of these logs. The caller holds their turns.

@@ -19,7 +19,8 @@ import (
 type Options struct {
 	// Slots is how many sessions there may be (max.incremental.fetch.session.cache.slots); 0 is none: every fetch is then answered without one.
 	Slots int
-	// MaxPartitions bounds the partitions of all sessions together, at some 225 bytes each. Followers are exempt. Kafka has no such bound.
+	// MaxPartitions bounds the partitions of all sessions together, at some 225 bytes each. Followers are exempt.
+	// Kafka has no such bound.
 	MaxPartitions int
 	// MinEviction is how long a session is safe from a larger one, and after how long unused it gives way to any (min.incremental.fetch.session.eviction.ms).
 	MinEviction time.Duration
