@@ -167,6 +167,11 @@ func (l *Log) relearnAborted(s *segment.Segment) error {
 	if !l.has(s) {
 		return nil // it was replaced: the caller looks at its successor
 	}
+	return l.rebuildAborted(s)
+}
+
+// rebuildAborted is relearnAborted for a caller that holds turn.
+func (l *Log) rebuildAborted(s *segment.Segment) error {
 	l.warnOfAbortedIndex(s)
 	replay, err := l.prepareAbortedReplay(s)
 	if err != nil {

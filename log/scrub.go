@@ -206,7 +206,8 @@ func (c logScrub) checkSegment(ctx context.Context, s *segment.Segment, next pro
 }
 
 // findCorrupt returns the corrupt and missing ranges in the first size bytes of s, which end before the
-// offset next. It ignores the errors of a segment that has left the log meanwhile.
+// offset next. It ignores the errors of a segment that has left the log meanwhile. If the records are
+// intact, it checks the transaction index against them.
 func (c logScrub) findCorrupt(
 	ctx context.Context, s *segment.Segment, size int64, next protocol.Offset,
 ) (found []segment.Extent, err error) {
@@ -233,10 +234,11 @@ func (c logScrub) findCorrupt(
 		}
 		return nil
 	}
+	var markers abortSum
 	err = s.Scrub(segment.ScrubOptions{
-		End: size, Next: next, Pace: pace, Visit: visit,
+		End: size, Next: next, Pace: pace, Visit: visit, Control: markers.addMarker,
 		Bad:   func(e segment.Extent) { found = append(found, e) },
-		Again: func() { found, reached = nil, s.Base() },
+		Again: func() { found, reached, markers = nil, s.Base(), 0 },
 	})
 	if len(found) > 0 {
 		reached = max(reached, found[len(found)-1].To)
@@ -247,6 +249,9 @@ func (c logScrub) findCorrupt(
 			From: reached, To: next, Position: size, End: size,
 			Damage: &segment.DamageError{Name: s.Name(), Position: size, Offset: reached, Err: missing},
 		})
+	}
+	if err == nil && len(found) == 0 {
+		c.checkAbortedIndex(s, next, markers)
 	}
 	if err == nil || !l.has(s) || errors.Is(err, segment.ErrGone) {
 		return found, nil

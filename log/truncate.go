@@ -123,7 +123,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	if err := vfs.AwaitSpace(l.checkpointNewEnd, func() error { return l.discard(dropped) }); err != nil {
 		return err
 	}
-	cut, err := kept[i].Shorten(position, l.config.Load().IndexIntervalBytes, now)
+	cut, err := l.shorten(kept[i], position, now)
 	if err != nil {
 		return err
 	}
@@ -155,6 +155,18 @@ func (l *Log) truncate(to protocol.Offset) error {
 	l.dir().changed()
 	l.dir().logger().Info("log truncated", slog.String("partition", l.tp.String()), slog.Int64("offset", int64(end)))
 	return nil
+}
+
+// shorten is Segment.Shorten, but rebuilds a transaction index that cannot be read.
+func (l *Log) shorten(s *segment.Segment, size, nowMs int64) (*segment.Segment, error) {
+	err := s.EachAborted(s.Base(), func(segment.Aborted) bool { return true })
+	if damagedIndex(err) {
+		err = l.rebuildAborted(s)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.Shorten(size, l.config.Load().IndexIntervalBytes, nowMs)
 }
 
 func (l *Log) syncDir() error { return l.dir().fs.SyncDir(l.path()) }

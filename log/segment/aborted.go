@@ -59,7 +59,7 @@ type abortedIndex struct {
 	tail  []Aborted
 	dirty bool // not all is durable
 
-	absent  bool            // the segment was found on disk without the file
+	absent  bool            // the segment was found on disk without the file, or with an empty one
 	checked *checkedAborted // nil until CheckAborted is called
 }
 
@@ -93,6 +93,7 @@ func (x *abortedIndex) learn() error {
 	defer x.mu.Unlock()
 	if !x.known {
 		x.known, x.filed, x.last = true, filed, last
+		x.absent = filed == 0
 	}
 	return nil
 }

@@ -26,6 +26,8 @@ type ScrubOptions struct {
 	Bad   func(Extent)                                // what is damaged, in order
 	Visit func(position int64, h *batch.Header) error // every sound batch; an error ends the walk
 	Again func()                                      // the walk begins anew: what the others were told is void
+	// Control gets the bytes of every intact control batch. They are valid only during the call.
+	Control func(h *batch.Header, b []byte)
 }
 
 // Scrub reads the batches and checks all that can be checked. Behind damage it goes on at the next batch that is sound: the following one if only the CRC is wrong, else the next one
@@ -113,6 +115,9 @@ func (w *scrubber) next() error {
 		if !w.followed(&head) {
 			return err
 		}
+	}
+	if err == nil && w.o.Control != nil && head.Attributes.Control() {
+		w.o.Control(&head, b[:head.Size()])
 	}
 	if err == nil && w.o.Visit != nil {
 		if err := w.o.Visit(w.at, &head); err != nil {

@@ -34,6 +34,9 @@ func (s *Segment) takeIndexes(from *Segment, size, first, interval int64) error 
 	if err := from.EachAborted(s.base, func(a Aborted) bool { s.AddAborted(a); return true }); err != nil {
 		return err
 	}
+	from.aborted.mu.Lock()
+	s.aborted.absent = from.aborted.absent
+	from.aborted.mu.Unlock()
 	if err := from.seclude(); err != nil {
 		return err
 	}

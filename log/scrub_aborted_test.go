@@ -1,0 +1,94 @@
+package log
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"ottla/log/batch"
+	"ottla/log/segment"
+	"ottla/log/vfs"
+	"ottla/protocol"
+)
+
+// withChangedTransactionIndex opens a log in which producers 0 to 3 have each aborted one record.
+// change returns the new contents of its transaction index, or nil to remove it.
+func withChangedTransactionIndex(t *testing.T, change func([]byte) []byte) (*vfs.Mem, *Log) {
+	t.Helper()
+	const name = "d/t-0/00000000000000000000.txnindex"
+	mem := vfs.NewMem()
+	s := openStore(t, mem)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	for id := range protocol.ProducerID(4) {
+		b := batch.NewBuilder()
+		b.Transactional, b.ProducerID, b.ProducerEpoch, b.BaseSequence = true, id, 0, 0
+		b.Add(nowMs(), nil, []byte("x"))
+		var info AppendInfo
+		err := l.Append(b.Build(nil), AppendOptions{Unverified: true}, &info)
+		if err := errors.Join(err, l.EndTransaction(TransactionEnd{ProducerID: id}, 0, &info)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err := s.Close()
+	if changed := change(bytesOf(t, mem, name)); changed == nil {
+		err = errors.Join(err, mem.Remove(name))
+	} else {
+		err = errors.Join(err, writeFile(mem, name, changed))
+	}
+	if err := errors.Join(err, mem.SyncDir("d/t-0")); err != nil {
+		t.Fatal(err)
+	}
+	return mem, openLog(t, openStore(t, mem), DefaultConfig(), NopObserver{})
+}
+
+// wantAbortedProducers asks l, and the log that a power cut leaves.
+func wantAbortedProducers(t *testing.T, mem *vfs.Mem, l *Log, want ...protocol.ProducerID) {
+	t.Helper()
+	restarted := openLog(t, openStore(t, mem.CrashClone(nil, 0)), DefaultConfig(), NopObserver{})
+	for when, l := range map[string]*Log{"before": l, "after": restarted} {
+		var r Range
+		aborted, err := l.ReadCommitted(0, l.LogEndOffset(), mib, true, &r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Source.Release()
+		var got []protocol.ProducerID
+		for _, a := range aborted {
+			got = append(got, a.ProducerID)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s a power cut, the aborted producers are %v, want %v", when, got, want)
+		}
+	}
+}
+
+func zeroFirstEntry(b []byte) []byte {
+	clear(b[:segment.AbortedEntrySize])
+	return b
+}
+
+func TestTheScrubberRepairsATransactionIndex(t *testing.T) {
+	for name, change := range map[string]func([]byte) []byte{
+		"missing":         func([]byte) []byte { return nil },
+		"empty":           func(b []byte) []byte { return b[:0] },
+		"lacks its start": func(b []byte) []byte { return b[segment.AbortedEntrySize:] },
+		"invalid entry":   zeroFirstEntry,
+		"wrong producer":  func(b []byte) []byte { b[9] ^= 8; return b },
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem, l := withChangedTransactionIndex(t, change)
+			if err := (logScrub{l, unpaced}).run(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			wantAbortedProducers(t, mem, l, 0, 1, 2, 3)
+		})
+	}
+}
+
+func TestATruncationRebuildsACorruptTransactionIndex(t *testing.T) {
+	mem, l := withChangedTransactionIndex(t, zeroFirstEntry)
+	if err := l.Truncate(6); err != nil {
+		t.Fatal(err)
+	}
+	wantAbortedProducers(t, mem, l, 0, 1, 2)
+}
