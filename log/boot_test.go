@@ -17,7 +17,7 @@ func setBoot(t testing.TB, mem *vfs.Mem, id string) {
 	if err := mem.MkdirAll("/proc/sys/kernel/random"); err != nil {
 		t.Fatal(err)
 	}
-	if err := writeFile(mem, "/proc/sys/kernel/random/boot_id", []byte(id+"\n")); err != nil {
+	if err := vfs.WriteFile(mem, "/proc/sys/kernel/random/boot_id", []byte(id+"\n")); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -51,7 +51,7 @@ func TestBootID(t *testing.T) {
 		}
 	}
 	damaged := mem.CrashClone(nil, 1)
-	if err := writeFile(damaged, "d/ottla.boot", []byte("00000000\nA\n")); err != nil {
+	if err := vfs.WriteFile(damaged, "d/ottla.boot", []byte("00000000\nA\n")); err != nil {
 		t.Fatal(err)
 	}
 	setBoot(t, damaged, "A")

@@ -37,7 +37,7 @@ func filled(t testing.TB, n int, c Config, flushedAt int) (*vfs.Mem, []string) {
 
 func replaceBytes(t testing.TB, mem *vfs.Mem, name string, b []byte) {
 	t.Helper()
-	if err := writeFile(mem, name, b); err != nil {
+	if err := vfs.WriteFile(mem, name, b); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -85,7 +85,7 @@ func zero(t *testing.T, mem *vfs.Mem, from int) {
 		t.Fatal(err)
 	}
 	clear(data[from:])
-	if err := writeFile(mem, firstSegment, data); err != nil {
+	if err := vfs.WriteFile(mem, firstSegment, data); err != nil {
 		t.Fatal(err)
 	}
 }

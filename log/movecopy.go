@@ -220,7 +220,7 @@ func copySmall(from vfs.FS, name string, to vfs.FS, target string) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(to, target, b)
+	return vfs.WriteFile(to, target, b)
 }
 
 // adopt vouches for a log that is about to come: a crash from now on may find it here, and what is known of it has to be as well. While its folder is missing here and there is one elsewhere, that one counts (home.go). The log's token is taken.

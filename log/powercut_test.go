@@ -169,7 +169,7 @@ func TestProducersOfDeletedSegments(t *testing.T) {
 		t.Fatal(err)
 	}
 	left := mem.CrashClone(nil, 0)
-	if err := errors.Join(left.Remove(l.snapshotName(base)), writeFile(left, l.snapshotName(1), older)); err != nil {
+	if err := errors.Join(left.Remove(l.snapshotName(base)), vfs.WriteFile(left, l.snapshotName(1), older)); err != nil {
 		t.Fatal(err)
 	}
 	l = openLog(t, openStore(t, left), c, NopObserver{})

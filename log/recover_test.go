@@ -23,7 +23,7 @@ func laid(t testing.TB, content []byte, point protocol.Offset) *vfs.Mem {
 	mem := vfs.NewMem()
 	for _, err := range []error{
 		mem.MkdirAll("d/t-0"),
-		writeFile(mem, segmentZero, content),
+		vfs.WriteFile(mem, segmentZero, content),
 		checkpoint.WriteOffsets(mem, "d", checkpoint.RecoveryPoints, map[protocol.TopicPartition]protocol.Offset{tp0: point}),
 		mem.SyncDir("d/t-0"), mem.SyncDir("d"), mem.SyncDir("."),
 	} {

@@ -236,7 +236,7 @@ func TestARedoLogOfBeforeACleanStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, b := range old {
-		if err := writeFile(left, "d/"+name, b); err != nil {
+		if err := vfs.WriteFile(left, "d/"+name, b); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -302,7 +302,7 @@ func (r *restarter) writeIntent() error {
 	if err := fsys.MkdirAll(l.path()); err != nil {
 		return err
 	}
-	if err := replaceFile(fsys, name, b); err != nil || sabotage.On(sabotage.RestartEarly) {
+	if err := vfs.ReplaceFile(fsys, name, b); err != nil || sabotage.On(sabotage.RestartEarly) {
 		return err
 	}
 	return fsys.SyncDir(l.path())

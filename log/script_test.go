@@ -502,7 +502,7 @@ func (s *scriptRun) change(name string, edit func([]byte) []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := writeFile(s.mem, name, edit(b)); err != nil {
+	if err := vfs.WriteFile(s.mem, name, edit(b)); err != nil {
 		return err
 	}
 	return s.mem.SyncDir(path.Dir(name))

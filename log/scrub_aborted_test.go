@@ -33,7 +33,7 @@ func withChangedTransactionIndex(t *testing.T, change func([]byte) []byte) (*vfs
 	if changed := change(bytesOf(t, mem, name)); changed == nil {
 		err = errors.Join(err, mem.Remove(name))
 	} else {
-		err = errors.Join(err, writeFile(mem, name, changed))
+		err = errors.Join(err, vfs.WriteFile(mem, name, changed))
 	}
 	if err := errors.Join(err, mem.SyncDir("d/t-0")); err != nil {
 		t.Fatal(err)

@@ -53,9 +53,9 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 		}
 	}
 	for _, s := range all {
-		write := writeFile
+		write := vfs.WriteFile
 		if l.config.Load().Tiering.Enabled && (s.offset == l.newestSnapshot || l.onlySnapshot(s.offset)) {
-			write = replaceFile // the records that it stands for may be in tiered storage only
+			write = vfs.ReplaceFile // the records that it stands for may be in tiered storage only
 		}
 		if err := write(l.dir().fs, l.snapshotName(s.offset), s.bytes); err != nil {
 			return err
@@ -75,33 +75,6 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 func (l *Log) onlySnapshot(offset protocol.Offset) bool {
 	segs := *l.segments.Load()
 	return len(segs) > 0 && offset == segs[0].Base() && l.start.log() < offset
-}
-
-// replaceFile is writeFile in one step: a crash leaves the old contents or the new. The caller syncs the
-// directory.
-func replaceFile(fsys vfs.FS, name string, b []byte) error {
-	if err := writeFile(fsys, name+".tmp", b); err != nil {
-		return err
-	}
-	return fsys.Rename(name+".tmp", name)
-}
-
-// writeFile makes or replaces a small file.
-func writeFile(fsys vfs.FS, name string, b []byte) error {
-	f, err := fsys.Create(name)
-	if errors.Is(err, fs.ErrExist) {
-		if err = fsys.Remove(name); err == nil {
-			f, err = fsys.Create(name)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(b, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
 }
 
 // snapshotOffsets lists the snapshots on disk, ascending.

@@ -299,7 +299,7 @@ func TestACorruptProducerSnapshotIsReportedIfItCannotBeRebuilt(t *testing.T) {
 		mem := vfs.NewMem()
 		s := openStore(t, mem)
 		l, c := partlyTiered(t, s)
-		noError(t, errors.Join(s.Close(), writeFile(mem, l.snapshotName(offset), []byte("junk"))))
+		noError(t, errors.Join(s.Close(), vfs.WriteFile(mem, l.snapshotName(offset), []byte("junk"))))
 		m := &mender{}
 		l = openLog(t, openStore(t, mem), c, m)
 		noError(t, l.Truncate(offset))

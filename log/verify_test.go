@@ -72,7 +72,7 @@ func TestVerify(t *testing.T) {
 	}
 	newest := "d/t-0/" + segment.Name(lastBase(t, clean), segment.LogSuffix)
 	edit := func(name string, f func(b []byte) []byte) func(*vfs.Mem) error {
-		return func(mem *vfs.Mem) error { return writeFile(mem, name, f(bytesOf(t, mem, name))) }
+		return func(mem *vfs.Mem) error { return vfs.WriteFile(mem, name, f(bytesOf(t, mem, name))) }
 	}
 	flip := func(name string, at int) func(*vfs.Mem) error {
 		return edit(name, func(b []byte) []byte { b[(at+len(b))%len(b)] ^= 1; return b })

@@ -41,7 +41,7 @@ func TestVerifyTransactionIndex(t *testing.T) {
 		{slices.Concat(whole[:34], whole[:34]), []string{string(Damage) + " " + bad}},
 		{make([]byte, len(whole)), []string{string(Rebuilt) + " " + bad}},
 	} {
-		if err := writeFile(mem, name, c.b); err != nil {
+		if err := vfs.WriteFile(mem, name, c.b); err != nil {
 			t.Fatal(err)
 		}
 		if _, got := verified(t, mem, "d"); !slices.Equal(got, c.want) {

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"sync"
 
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -200,22 +201,7 @@ func (x *abortedIndex) writeAfter(kept int, more bool, b []byte) (*Handle, error
 // replace gives the file new contents by a rename, and pins it. A crash must leave the old entries or the new ones,
 // because a start does not replay the markers before the newest producer snapshot.
 func (x *abortedIndex) replace(b []byte) (*Handle, error) {
-	fsys, temporary := x.files.fs, x.path()+".tmp"
-	if err := fsys.Remove(temporary); err != nil && !notExist(err) {
-		return nil, err
-	}
-	f, err := fsys.Create(temporary)
-	if err != nil {
-		return nil, err
-	}
-	_, err = f.WriteAt(b, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return nil, err
-	}
-	if err := fsys.Rename(temporary, x.path()); err != nil {
+	if err := vfs.ReplaceFile(x.files.fs, x.path(), b); err != nil {
 		return nil, err
 	}
 	x.files.forget(&x.slot)
