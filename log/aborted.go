@@ -131,7 +131,8 @@ func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
 		if err != nil {
 			return nil, err
 		}
-		return replay()
+		derived, err := replay()
+		return derived, l.corruption.corruptIn(l.corruption.segmentOf(err), err)
 	})
 	if err != nil || !differs {
 		return err
@@ -143,16 +144,9 @@ func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
 		if l.cleaned.Load() == neverCleaned {
 			l.warnOfAbortedIndex(s)
 		}
-		// Transactions that were aborted since may have been written to the file that is replaced.
-		err = s.EachAborted(s.Base(), func(a segment.Aborted) bool {
-			if len(right) == 0 || a.Last > right[len(right)-1].Last {
-				right = append(right, a)
-			}
-			return true
-		})
 		s.ReplaceAborted(right)
 	}
-	return err
+	return nil
 }
 
 func (l *Log) warnOfAbortedIndex(s *segment.Segment) {
@@ -167,10 +161,11 @@ func (l *Log) relearnAborted(s *segment.Segment) error {
 	if !l.has(s) {
 		return nil // it was replaced: the caller looks at its successor
 	}
-	return l.rebuildAborted(s)
+	err := l.rebuildAborted(s)
+	return l.corruption.corruptIn(l.corruption.segmentOf(err), err)
 }
 
-// rebuildAborted is relearnAborted for a caller that holds turn.
+// rebuildAborted is relearnAborted for a caller that holds turn, and handles a segment.DamageError.
 func (l *Log) rebuildAborted(s *segment.Segment) error {
 	l.warnOfAbortedIndex(s)
 	replay, err := l.prepareAbortedReplay(s)
@@ -218,7 +213,7 @@ func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborte
 	}
 	return func() ([]segment.Aborted, error) {
 		err := r.run(from)
-		return learnt, l.corruption.corruptIn(l.corruption.segmentOf(err), err)
+		return learnt, err
 	}, nil
 }
 

@@ -89,7 +89,7 @@ func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
 	if h.HasProducer() {
 		r.previous[h.ProducerID] = *h
 	}
-	return true, nil
+	return r.toLogEnd || r.next != r.end, nil // a truncation may be about to remove a corrupt batch at end
 }
 
 // outOfOrder reports whether the base offset of the cursor's batch, which no CRC covers, must be wrong.

@@ -35,8 +35,12 @@ func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, ma
 		}
 		return true
 	})
-	if damagedIndex(err) || (err == nil && indexed != markers) {
-		err = c.repairAbortedIndex(s)
+	suspect := damagedIndex(err) || (err == nil && indexed != markers)
+	if suspect {
+		err = l.checkAborted(s, true)
+	}
+	if err == nil && (suspect || markers != 0) {
+		err = c.saveAbortedIndex(s)
 	}
 	if err != nil && l.Err() == nil && l.has(s) {
 		l.dir().logger().Warn("cannot check the transaction index", slog.String("partition", l.tp.String()),
@@ -44,20 +48,18 @@ func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, ma
 	}
 }
 
-// repairAbortedIndex makes the repair durable, because an idle log writes no snapshot that would.
-func (c logScrub) repairAbortedIndex(s *segment.Segment) error {
+// saveAbortedIndex makes a repair durable, also a reader's, because an idle log writes no snapshot that would.
+func (c logScrub) saveAbortedIndex(s *segment.Segment) error {
 	l := c.log
-	if err := l.checkAborted(s, true); err != nil {
-		return err
-	}
 	l.takeTurn()
 	defer l.endTurn()
 	if l.Err() != nil || !l.has(s) {
 		return nil
 	}
-	replaced, err := s.SyncAborted()
-	if err != nil || !replaced {
-		return err
+	created, err := s.SyncAborted()
+	if err == nil && created {
+		err = l.syncDir()
 	}
-	return l.syncDir()
+	l.cleanBroke(err)
+	return err
 }

@@ -92,3 +92,39 @@ func TestATruncationRebuildsACorruptTransactionIndex(t *testing.T) {
 	}
 	wantAbortedProducers(t, mem, l, 0, 1, 2)
 }
+
+func TestATruncationDoesNotHideAWrongTransactionIndexFromTheScrubber(t *testing.T) {
+	mem, l := withChangedTransactionIndex(t, func(b []byte) []byte { return b[segment.AbortedEntrySize:] })
+	if err := errors.Join(l.Truncate(6), logScrub{l, unpaced}.run(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	wantAbortedProducers(t, mem, l, 0, 1, 2)
+}
+
+func TestTheScrubberSavesAReadersRepairOfATransactionIndex(t *testing.T) {
+	mem, l := withChangedTransactionIndex(t, func(b []byte) []byte { return b[:0] })
+	if aborted, err := l.AbortedBetween(0, 8); err != nil || len(aborted) != 4 {
+		t.Fatalf("aborted are %v, %v", aborted, err)
+	}
+	if err := (logScrub{l, unpaced}).run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	wantAbortedProducers(t, mem, l, 0, 1, 2, 3)
+}
+
+func TestATransactionIndexThatCannotBeRebuiltFailsOnlyItsLog(t *testing.T) {
+	mem, l := withChangedTransactionIndex(t, zeroFirstEntry)
+	if l.LogEndOffset() != 8 {
+		t.Fatal(l.Err())
+	}
+	f, err := mem.Open(segmentZero)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.WriteAt([]byte{0xff}, batch.HeaderSize+1); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.Truncate(6); err == nil || !errors.Is(l.Err(), ErrDamaged) || l.dir().err() != nil {
+		t.Errorf("the truncation's error is %v, the log's %v and the directory's %v", err, l.Err(), l.dir().err())
+	}
+}

@@ -163,6 +163,9 @@ func (l *Log) shorten(s *segment.Segment, size, nowMs int64) (*segment.Segment, 
 	if damagedIndex(err) {
 		err = l.rebuildAborted(s)
 	}
+	if err != nil && l.offline.Load() != nil {
+		return nil, errWentOffline
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -61,6 +61,7 @@ type abortedIndex struct {
 	dirty bool // not all is durable
 
 	absent  bool            // the segment was found on disk without the file, or with an empty one
+	copied  bool            // the tail began as a copy of a file, so it is no more reliable than that
 	checked *checkedAborted // nil until CheckAborted is called
 }
 
@@ -324,6 +325,20 @@ func (x *abortedIndex) eachFiled(filed int, from protocol.Offset, visit func(Abo
 // AddAborted notes a transaction that a marker in this segment has aborted.
 func (s *Segment) AddAborted(a Aborted) { s.aborted.add(a) }
 
+// copyAborted gives s, which is not published yet, the entries of the segment that it replaces.
+func (s *Segment) copyAborted(from *Segment) error {
+	s.aborted.forget()
+	if err := from.EachAborted(s.base, func(a Aborted) bool { s.AddAborted(a); return true }); err != nil {
+		return err
+	}
+	old := &from.aborted
+	old.mu.Lock()
+	defer old.mu.Unlock()
+	s.aborted.absent = old.absent
+	s.aborted.copied = old.copied || old.filed > 0
+	return nil
+}
+
 // CutAborted forgets the transactions whose markers are at offset or behind it. ErrAborted: the index is of no use, and everything has to be forgotten.
 func (s *Segment) CutAborted(offset protocol.Offset) error {
 	if offset <= s.base {
@@ -341,13 +356,19 @@ func (s *Segment) CutAborted(offset protocol.Offset) error {
 // ReplaceAborted puts what was learnt from the batches in the place of a damaged index. What was added since stays.
 func (s *Segment) ReplaceAborted(all []Aborted) {
 	x := &s.aborted
+	x.writing.Lock() // an append may be writing the old entries
+	defer x.writing.Unlock()
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	newer := x.tail
+	if x.checked != nil && x.checked.complete {
+		newer = x.checked.entries // also those that were written to the file meanwhile
+	}
 	last := protocol.NoOffset
 	if n := len(all); n > 0 {
 		last = all[n-1].Last
 	}
-	for _, a := range x.tail {
+	for _, a := range newer {
 		if a.Last > last {
 			all, last = append(all, a), a.Last
 		}

@@ -28,7 +28,7 @@ func (s *Segment) CheckAborted(
 	x := &s.aborted
 	x.mu.Lock()
 	if x.checked == nil {
-		inMemory := x.known && x.filed == 0
+		inMemory := x.known && x.filed == 0 && !x.copied
 		if inMemory && x.absent && !doubtAbsence {
 			x.mu.Unlock()
 			return nil, false, nil

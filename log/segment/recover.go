@@ -248,8 +248,7 @@ func (s *Segment) Prefix(size, interval, nowMs int64) (*Segment, error) {
 
 	next := newSegment(s.log.files, s.dir, s.base)
 	next.modified = nowMs
-	next.aborted.forget()
-	if err := s.EachAborted(s.base, func(a Aborted) bool { next.AddAborted(a); return true }); err != nil {
+	if err := next.copyAborted(s); err != nil {
 		return nil, err
 	}
 	if err := s.seclude(); err != nil {

@@ -30,13 +30,9 @@ func (s *Segment) Shorten(size, interval, nowMs int64) (*Segment, error) {
 
 // takeIndexes makes the indexes those of the first size bytes of s: its entries, and what the batches behind the last one add.
 func (s *Segment) takeIndexes(from *Segment, size, first, interval int64) error {
-	s.aborted.forget()
-	if err := from.EachAborted(s.base, func(a Aborted) bool { s.AddAborted(a); return true }); err != nil {
+	if err := s.copyAborted(from); err != nil {
 		return err
 	}
-	from.aborted.mu.Lock()
-	s.aborted.absent = from.aborted.absent
-	from.aborted.mu.Unlock()
 	if err := from.seclude(); err != nil {
 		return err
 	}
