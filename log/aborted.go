@@ -184,6 +184,7 @@ func (l *Log) rebuildAborted(s *segment.Segment) error {
 func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborted, error), error) {
 	l.mu.Lock()
 	segs, end := *l.segments.Load(), protocol.Offset(l.end.Load())
+	truncating := l.reshaping
 	l.mu.Unlock()
 	i := slices.Index(segs, s)
 	if i < 0 || l.Err() != nil {
@@ -204,7 +205,10 @@ func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborte
 	if err != nil {
 		return nil, err
 	}
-	r := replayer{l: l, state: &state, segs: segs[:i+1], end: end, contiguous: l.gapFree()}
+	if from < segs[0].Base() {
+		state.Decided(segs[0].Base()) // as in restoreProducers
+	}
+	r := replayer{l: l, state: &state, segs: segs[:i+1], end: end, contiguous: l.gapFree(), truncating: truncating}
 	r.in = func(o protocol.Offset) abortions {
 		if o < s.Base() {
 			return nil // of an earlier segment

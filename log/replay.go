@@ -48,6 +48,7 @@ type replayer struct {
 	checkAll   bool
 	contiguous bool // offsets have no gaps
 	toLogEnd   bool // no batch follows end
+	truncating bool // what follows end is being removed, and may be corrupt
 
 	// previous has the header of each producer's last batch that was applied.
 	previous map[protocol.ProducerID]batch.Header
@@ -89,7 +90,7 @@ func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
 	if h.HasProducer() {
 		r.previous[h.ProducerID] = *h
 	}
-	return r.toLogEnd || r.next != r.end, nil // a truncation may be about to remove a corrupt batch at end
+	return !r.truncating || r.next != r.end, nil
 }
 
 // outOfOrder reports whether the base offset of the cursor's batch, which no CRC covers, must be wrong.

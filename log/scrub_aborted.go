@@ -35,11 +35,10 @@ func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, ma
 		}
 		return true
 	})
-	suspect := damagedIndex(err) || (err == nil && indexed != markers)
-	if suspect {
+	if damagedIndex(err) || (err == nil && indexed != markers) {
 		err = l.checkAborted(s, true)
 	}
-	if err == nil && (suspect || markers != 0) {
+	if err == nil && s.HasAborted() {
 		err = c.saveAbortedIndex(s)
 	}
 	if err != nil && l.Err() == nil && l.has(s) {

@@ -414,6 +414,10 @@ func (s *Segment) SyncAborted() (created bool, err error) {
 	if err == nil {
 		err = h.SyncData()
 		h.Release()
+		if vfs.DiskFull(err) {
+			// The cause is not wrapped, or the caller would retry. A second sync may succeed without the entries.
+			err = fmt.Errorf("the transaction index may have lost entries: %s", err.Error())
+		}
 	}
 	if err != nil {
 		x.mu.Lock()
