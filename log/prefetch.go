@@ -30,8 +30,8 @@ const (
 	fastRead = 5 * time.Millisecond
 )
 
-// prefetch starts to read r, the range found, if the page cache lacks it, and then as much again for the
-// consumer's next fetch. The result is ReadResult.Prefetched.
+// prefetch starts to read r, the range found, if the page cache lacks it, and then twice as much for the
+// consumer's next fetches. The result is ReadResult.Prefetched.
 func (q *logReader) prefetch(r *Range) <-chan struct{} {
 	s := q.segment
 	p := q.log.dir().prefetcher
@@ -43,8 +43,8 @@ func (q *logReader) prefetch(r *Range) <-chan struct{} {
 	}
 	wanted := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
 	// The margin holds the batch header that the next fetch reads to find its end.
-	next := segment.Span{From: wanted.To, To: wanted.To + min(wanted.Size(), maxReadAheadBytes) + leastPrefetchBytes}
-	next.To = min(next.To, s.Size())
+	ahead := min(2*wanted.Size(), maxReadAheadBytes) + leastPrefetchBytes
+	next := segment.Span{From: wanted.To, To: min(wanted.To+ahead, s.Size())}
 	if s.Cached(r.Source, segment.Span{From: wanted.From, To: next.To}) {
 		return nil
 	}
