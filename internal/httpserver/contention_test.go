@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/synctest"
 )
@@ -27,4 +28,12 @@ func TestLocksAreSampledOnlyDuringOneProfile(t *testing.T) {
 			t.Errorf("the sampling rate was %d during the profile, and %d after it", during, after)
 		}
 	})
+}
+
+func TestAMutexProfileWithoutADurationSaysThatSamplingIsOff(t *testing.T) {
+	w := httptest.NewRecorder()
+	ContentionProfile(w, httptest.NewRequest(http.MethodGet, "/debug/pprof/mutex?debug=1", nil))
+	if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "sampling period=0\n") {
+		t.Errorf("the request got %d: %s", w.Code, w.Body)
+	}
 }
