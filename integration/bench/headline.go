@@ -206,6 +206,10 @@ func (r *report) targetsTable() string {
 	b.WriteString("| workload | figure | result | target |\n|---|---|---|---|\n")
 	for _, h := range headline {
 		ours, theirs := r.medians(h)
+		bound := ""
+		if h.workload == rateSearchName && theirs == 0 && ours > 0 {
+			theirs, bound = lowestRate, "over " // Apache Kafka failed at the lowest rate that is tried
+		}
 		result, goal := ratioOf(ours, theirs), ""
 		switch {
 		case h.ratio > 0:
@@ -216,7 +220,7 @@ func (r *report) targetsTable() string {
 			continue
 		}
 		label := strings.TrimPrefix(h.label, "the same, ") // the row that it refers to may have no target
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", h.workload, label, number(result), goal)
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", h.workload, label, bound+number(result), goal)
 	}
 	return b.String()
 }

@@ -101,3 +101,12 @@ func TestBothPagesHaveAGeneratedPart(t *testing.T) {
 		}
 	}
 }
+
+func TestTheHighestRateHasALowerBoundIfKafkaPassesAtNoRate(t *testing.T) {
+	r, w := newReport(), workload{name: rateSearchName}
+	r.add(w, ottlaDefault, measured{Figures: []figure{{highestRate, 4 * lowestRate}}})
+	r.add(w, kafkaDefault, measured{Figures: []figure{{highestRate, 0}}})
+	if table, want := r.targetsTable(), "| over 4.0 | ratio 2 or more |"; !strings.Contains(table, want) {
+		t.Errorf("want %q in:\n%s", want, table)
+	}
+}

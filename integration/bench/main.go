@@ -92,6 +92,11 @@ func compare(ctx context.Context) (err error) {
 	running := &brokers{}
 	defer func() { err = errors.Join(err, running.stop()) }()
 	report := newReport()
+	if *resume {
+		if err := report.readJSON(*out); err != nil {
+			return fmt.Errorf("-resume needs the -json file of the interrupted run: %w", err)
+		}
+	}
 	for _, w := range chosen {
 		if *defaults {
 			w = w.defaultsOnly()
@@ -99,8 +104,10 @@ func compare(ctx context.Context) (err error) {
 		if *earlier != "" {
 			w = w.withEarlier()
 		}
-		if err := running.runWorkload(ctx, w, report); err != nil {
-			return err
+		if !report.reuse(w) {
+			if err := running.runWorkload(ctx, w, report); err != nil {
+				return err
+			}
 		}
 		report.printWorkload(os.Stdout, w)
 		if *out != "" {

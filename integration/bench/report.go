@@ -22,6 +22,7 @@ func (r *report) add(w workload, v variant, m measured) {
 	if r.runs[w.name] == nil {
 		r.runs[w.name] = map[string][]measured{}
 	}
+	m.Unsteady = slices.Contains(r.unsteady, w.name)
 	r.runs[w.name][v.name] = append(r.runs[w.name][v.name], m)
 }
 

@@ -207,6 +207,7 @@ type measured struct {
 	MBPerS     float64  `json:"mbPerSecond,omitempty"`
 	RSSMB      float64  `json:"rssMB"`
 	Figures    []figure `json:"figures,omitempty"`
+	Unsteady   bool     `json:"unsteady,omitempty"` // the workload is in report.unsteady
 }
 
 // measure runs w once on b, over a topic of its own that is gone afterwards.
@@ -234,6 +235,10 @@ func measure(ctx context.Context, b broker, w workload, v variant) (_ measured, 
 	}
 	if w.partitions > 0 {
 		if _, err := admin.CreateTopic(ctx, w.partitions, 1, v.config, topic); err != nil {
+			return measured{}, err
+		}
+		// Apache Kafka answers CreateTopics before its broker knows the topic, and raw requests are not retried.
+		if _, err := partitionsOf(ctx, b, topic); err != nil {
 			return measured{}, err
 		}
 	}
