@@ -224,18 +224,21 @@ func endOffset(ctx context.Context, b broker, topic string) (int64, error) {
 
 // partitionsOf waits until the leader of every partition answers for it, and gives how many there are.
 func partitionsOf(ctx context.Context, b broker, topic string) (int32, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.address))
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.MetadataMinAge(pollInterval))
 	if err != nil {
 		return 0, err
 	}
 	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
 	for {
 		ends, err := kadm.NewClient(client).ListEndOffsets(ctx, topic)
-		switch {
-		case ctx.Err() != nil:
-			return 0, ctx.Err()
-		case err == nil && ends.Error() == nil && len(ends[topic]) > 0:
+		err = errors.Join(err, ends.Error())
+		if err == nil && len(ends[topic]) > 0 {
 			return int32(len(ends[topic])), nil
+		}
+		if ended := pause(ctx, pollInterval); ended != nil {
+			return 0, fmt.Errorf("wait for the leaders of %s: %w", topic, errors.Join(ended, err))
 		}
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 )
 
@@ -14,7 +15,17 @@ func (r *report) readJSON(path string) error {
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(b, &r.runs)
+	if err := json.Unmarshal(b, &r.runs); err != nil {
+		return err
+	}
+	for name, variants := range r.runs {
+		for _, runs := range variants {
+			if len(runs) != *rounds {
+				return fmt.Errorf("%s has %d rounds of %s, but -rounds is %d", path, len(runs), name, *rounds)
+			}
+		}
+	}
+	return nil
 }
 
 // reuse tells whether the report has every round of every variant of w. Otherwise it drops those that it has,
