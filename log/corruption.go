@@ -21,7 +21,8 @@ type corruption struct {
 	log        *Log
 	known      atomic.Pointer[ranges] // replaced by the holder of Log.turn
 	suspect    atomic.Int64           // one more than an offset that the scrubber is to check at once; 0: none
-	readError  atomic.Pointer[error]  // why records or producer state could not be read; nil: all could
+	readError  atomic.Pointer[error]  // why records could not be read; nil: all could
+	stateError atomic.Pointer[error]  // why producer state is lost, which no scrub can disprove; nil: none is
 	scrubbedMs atomic.Int64           // when the scrubber last finished the log; 0: not since the start
 }
 
@@ -107,7 +108,7 @@ func (c *corruption) unreadable(err error) {
 func (c *corruption) lostProducers(offset protocol.Offset, cause error) {
 	err := fmt.Errorf("%w: the producer snapshot at offset %d, whose records are in tiered storage only: %s",
 		ErrDamaged, offset, cause)
-	c.readError.CompareAndSwap(nil, &err)
+	c.stateError.CompareAndSwap(nil, &err)
 	c.log.dir().logger().Error("cannot restore producer state", slog.String("partition", c.log.tp.String()),
 		slog.Any("error", err))
 	c.notifyOwner()

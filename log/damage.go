@@ -72,6 +72,9 @@ func (l *Log) Damage() error {
 			return fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrDamaged)
 		}
 	}
+	if p := l.corruption.stateError.Load(); p != nil {
+		return *p
+	}
 	if p := l.corruption.readError.Load(); p != nil {
 		return *p
 	}

@@ -304,6 +304,7 @@ func TestACorruptProducerSnapshotIsReportedIfItCannotBeRebuilt(t *testing.T) {
 		l = openLog(t, openStore(t, mem), c, m)
 		noError(t, l.Truncate(offset))
 		wantOffsets(t, l, 0, 10, offset)
+		noError(t, logScrub{l, unpaced}.run(t.Context())) // intact records do not bring the state back
 		if errors.Is(l.Damage(), ErrDamaged) != want || m.told.Load() > 0 != want {
 			t.Errorf("snapshot %d: the owner was told %d times, damage: %v", offset, m.told.Load(), l.Damage())
 		}
