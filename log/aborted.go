@@ -205,9 +205,6 @@ func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborte
 	if err != nil {
 		return nil, err
 	}
-	if from < segs[0].Base() {
-		state.Decided(segs[0].Base()) // as in restoreProducers
-	}
 	r := replayer{l: l, state: &state, segs: segs[:i+1], end: end, contiguous: l.gapFree(), truncating: truncating}
 	r.in = func(o protocol.Offset) abortions {
 		if o < s.Base() {
@@ -236,7 +233,11 @@ func (l *Log) stateBefore(
 		if at > offset {
 			continue
 		}
-		if found, err := l.loadSnapshot(at, state); found || err != nil {
+		found, err := l.loadSnapshot(at, state)
+		if found && at < segs[0].Base() {
+			state.Decided(segs[0].Base()) // retention may have deleted the markers of its open transactions
+		}
+		if found || err != nil {
 			return at, err
 		}
 	}

@@ -251,7 +251,7 @@ func (c logScrub) findCorrupt(
 		})
 	}
 	if err == nil && len(found) == 0 {
-		c.checkAbortedIndex(s, next, markers)
+		err = c.checkAbortedIndex(s, next, markers)
 	}
 	if err == nil || !l.has(s) || errors.Is(err, segment.ErrGone) {
 		return found, nil

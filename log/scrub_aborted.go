@@ -1,7 +1,10 @@
 package log
 
 import (
+	"errors"
 	"log/slog"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/batch"
 	"ottla/log/segment"
@@ -25,8 +28,8 @@ func (sum *abortSum) addMarker(h *batch.Header, b []byte) {
 
 // checkAbortedIndex has the transaction index of s derived from the batches, unless it lists exactly the
 // abort markers before next. A difference alone proves nothing: a transaction without records has no entry.
-// A failure is only logged, so that the scrubber goes on with the other segments.
-func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, markers abortSum) {
+// It returns an error if the batches cannot be read.
+func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, markers abortSum) error {
 	l := c.log
 	var indexed abortSum
 	err := s.EachAborted(s.Base(), func(a segment.Aborted) bool {
@@ -35,30 +38,37 @@ func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, ma
 		}
 		return true
 	})
-	if damagedIndex(err) || (err == nil && indexed != markers) {
+	if noDescriptor(err) {
+		return err // the index may be intact
+	}
+	if err != nil || indexed != markers {
 		err = l.checkAborted(s, true)
 	}
+	if gone(err) || errors.Is(err, kerr.KafkaStorageError) {
+		return nil // the log has changed meanwhile, or the replay has met corruption and reported it
+	}
 	if err == nil && s.HasAborted() {
-		err = c.saveAbortedIndex(s)
+		c.saveAbortedIndex(s)
 	}
-	if err != nil && l.Err() == nil && l.has(s) {
-		l.dir().logger().Warn("cannot check the transaction index", slog.String("partition", l.tp.String()),
-			slog.Int64("base_offset", int64(s.Base())), slog.Any("error", err))
-	}
+	return err
 }
 
 // saveAbortedIndex makes a repair durable, also a reader's, because an idle log writes no snapshot that would.
-func (c logScrub) saveAbortedIndex(s *segment.Segment) error {
+// On a full disk the repair stays in memory, where readers use it.
+func (c logScrub) saveAbortedIndex(s *segment.Segment) {
 	l := c.log
 	l.takeTurn()
 	defer l.endTurn()
 	if l.Err() != nil || !l.has(s) {
-		return nil
+		return
 	}
 	created, err := s.SyncAborted()
 	if err == nil && created {
 		err = l.syncDir()
 	}
+	if err != nil {
+		l.dir().logger().Warn("cannot save the transaction index", slog.String("partition", l.tp.String()),
+			slog.Int64("base_offset", int64(s.Base())), slog.Any("error", err))
+	}
 	l.cleanBroke(err)
-	return err
 }

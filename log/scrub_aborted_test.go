@@ -1,9 +1,12 @@
 package log
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"ottla/log/batch"
 	"ottla/log/segment"
@@ -127,4 +130,40 @@ func TestATransactionIndexThatCannotBeRebuiltFailsOnlyItsLog(t *testing.T) {
 	if err := l.Truncate(6); err == nil || !errors.Is(l.Err(), ErrDamaged) || l.dir().err() != nil {
 		t.Errorf("the truncation's error is %v, the log's %v and the directory's %v", err, l.Err(), l.dir().err())
 	}
+}
+
+func TestTheFirstScrubAfterAStartRepairsATransactionIndex(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem, _ := withChangedTransactionIndex(t, func(b []byte) []byte { return b[:0] })
+		mem = mem.CrashClone(nil, 0)
+		s, err := OpenStore(StoreOptions{FS: mem, Dirs: []string{"d"}, Logger: quiet, Scrub: Scrub{BytesPerSecond: mib}})
+		noError(t, err)
+		l := openLog(t, s, DefaultConfig(), NopObserver{})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*scrubDelay)
+		defer cancel()
+		s.scrubber.run(ctx)
+		wantAbortedProducers(t, mem, l, 0, 1, 2, 3)
+		noError(t, s.Close())
+	})
+}
+
+func TestTheScrubberReportsATransactionIndexUntilItCanBeRebuilt(t *testing.T) {
+	mem, _ := withChangedTransactionIndex(t, func(b []byte) []byte { return b })
+	mem = mem.CrashClone(nil, 0)
+	disk := vfs.NewFaulty(mem)
+	l := openLog(t, openStore(t, disk), DefaultConfig(), NopObserver{})
+	noError(t, l.ensure())
+
+	badIndex := vfs.Rule{Ops: vfs.OpRead, Glob: "*.txnindex", Err: syscall.EIO}
+	thenBadDisk := badIndex
+	thenBadDisk.Before = func() { disk.Set(vfs.Rule{Ops: vfs.OpRead, Err: syscall.EIO}) }
+	disk.Set(thenBadDisk)
+	err := logScrub{l, unpaced}.run(t.Context())
+	if !errors.Is(err, syscall.EIO) || !errors.Is(l.Damage(), syscall.EIO) {
+		t.Errorf("the scrub's error is %v, and the log reports %v", err, l.Damage())
+	}
+	disk.Set(badIndex)
+	noError(t, logScrub{l, unpaced}.run(t.Context()))
+	noError(t, l.Damage())
+	wantAbortedProducers(t, mem, l, 0, 1, 2, 3)
 }
