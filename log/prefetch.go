@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ottla/log/segment"
-	"ottla/log/vfs"
 )
 
 const (
@@ -24,10 +23,8 @@ const (
 	maxPrefetches = 256
 
 	// A worker reads one piece at a time. A producer's flush may have to wait for a piece, so pieces are
-	// smaller while producers use a slow disk. Beside producers, the workers rest for half as long as they read.
-	smallPiece, largePiece = 1 << 20, vfs.LargestFolio
-	// fastRead is the time for a large piece beyond which a disk counts as slow.
-	fastRead = 5 * time.Millisecond
+	// smaller while producers use the disk, and the workers rest for half as long as they read.
+	smallPiece, largePiece = 1 << 20, 2 << 20
 )
 
 // prefetch starts to read r, the range found, if the page cache lacks it, and then twice as much for the
@@ -91,7 +88,7 @@ type prefetch struct {
 }
 
 // pieceAt returns the piece that begins at a position, and ends by the next multiple of size. A large piece
-// that begins at such a multiple is whole even if a long span ends inside it, so that it can be one huge page.
+// that begins at such a multiple is whole even if a long span ends inside it, so that one read serves two fetches.
 func (j prefetch) pieceAt(at, size int64) segment.Span {
 	end := at - at%size + size
 	isShort := j.span.Size() < largePiece/4
@@ -108,7 +105,6 @@ type prefetcher struct {
 	flusher *flusher
 	owed    atomic.Int64 // nanoseconds that the workers are still to rest for
 	inVain  atomic.Int32 // pieces in a row that were not in the page cache after they had been read
-	fast    atomic.Bool  // the last piece was read at the rate of fastRead or more
 
 	mu      sync.Mutex
 	queue   []prefetch
@@ -191,10 +187,8 @@ func (p *prefetcher) read(job prefetch) {
 	f := p.flusher
 	for at := job.span.From; at < job.span.To; {
 		size, busy := int64(largePiece), f.latency.busy(f.after(0))
-		if busy && !p.fast.Load() {
-			size = smallPiece
-		}
 		if busy {
+			size = smallPiece
 			p.rest()
 		}
 		began := time.Now()
@@ -208,13 +202,8 @@ func (p *prefetcher) read(job prefetch) {
 		}
 		if missed {
 			p.inVain.Store(0)
-			took := time.Since(began)
-			isFast := took <= fastRead*time.Duration(piece.Size())/largePiece
-			if isFast || piece.Size() >= smallPiece { // a shorter piece may be slow on any disk
-				p.fast.Store(isFast)
-			}
 			if busy {
-				p.owed.Add(int64(min(took/2, longestRest)))
+				p.owed.Add(int64(min(time.Since(began)/2, longestRest)))
 			}
 			f.dir.metrics().prefetched(piece.Size())
 		}

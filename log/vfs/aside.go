@@ -52,8 +52,7 @@ func CachedRange(f File, from, to int64) bool {
 }
 
 // Prefetch reads the bytes from one position up to another into the page cache, and waits for them.
-// Unlike a read it does not make the kernel read further ahead. A range that is exactly one aligned
-// LargestFolio costs the least CPU time.
+// Unlike a read it does not make the kernel read further ahead.
 //
 // It returns errors.ErrUnsupported if the page cache lacks the bytes afterwards, as on a file system with a
 // cache of its own (ZFS).
@@ -61,9 +60,6 @@ func Prefetch(f File, from, to int64) error {
 	fd, ok := f.FD()
 	if !ok || from >= to {
 		return nil
-	}
-	if from%LargestFolio == 0 && to-from == LargestFolio {
-		readFolio(int(fd), from)
 	}
 	// The kernel cuts a request short at the device's limit, which may be this low.
 	const leastLimit = 128 << 10

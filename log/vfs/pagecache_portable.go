@@ -11,6 +11,5 @@ func resident(int, int64) bool             { return true }
 func bypassCache(uintptr) bool             { return false }
 func residentRange(int, int64, int64) bool { return true }
 func fullyCached(int, int64, int64) bool   { return true }
-func readFolio(int, int64)                 {}
 func directBuffer(size int) *[]byte        { return alignedBuffer(size) }
 func discardBuffer(*[]byte)                {}

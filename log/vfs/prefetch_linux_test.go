@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestPrefetchOfAWholeFolioReadsItsBytesAndNoOthers(t *testing.T) {
+func TestPrefetchOfAPartlyCachedRangeReadsItsBytesAndNoOthers(t *testing.T) {
 	f := mustCreate(t, OS{}, filepath.Join(t.TempDir(), "f"))
 	defer f.Close()
 	const from, to, end = LargestFolio, 2 * LargestFolio, 4 * LargestFolio
@@ -21,7 +21,7 @@ func TestPrefetchOfAWholeFolioReadsItsBytesAndNoOthers(t *testing.T) {
 	_, err = f.WriteAt(want, 0)
 	must(t, errors.Join(err, f.Sync()))
 	Uncache(f, 0, end)
-	if Cached(f, from) || Cached(f, to) || Prefetch(f, from+smallPage, from+smallPage+1) != nil {
+	if Cached(f, from) || Cached(f, to) || Prefetch(f, from+pageSize, from+pageSize+1) != nil {
 		t.Skip("this file system keeps nothing in the page cache, or everything")
 	}
 
@@ -37,7 +37,7 @@ func TestPrefetchOfAWholeFolioReadsItsBytesAndNoOthers(t *testing.T) {
 	}
 }
 
-func TestPrefetchOfATruncatedFolioIsAnErrorAndNoSignal(t *testing.T) {
+func TestPrefetchPastTheEndIsAnError(t *testing.T) {
 	f := mustCreate(t, OS{}, filepath.Join(t.TempDir(), "f"))
 	defer f.Close()
 	if err := Prefetch(f, 0, LargestFolio); !errors.Is(err, io.EOF) {
