@@ -240,7 +240,7 @@ microbench:
 	$(GO) test -run '^$$' -bench . -benchmem ./log/... ./protocol/...
 
 # Measures the main workloads beside Apache Kafka, and rewrites their table and charts in docs/performance.md (needs
-# Linux, Java, Maven, 15 GB of disk and about 70 minutes). BENCH=-list names all workloads, and BENCH='-run failover'
+# Linux, Java, Maven, 15 GB of disk and about 75 minutes). BENCH=-list names all workloads, and BENCH='-run failover'
 # runs some without touching the docs. integration/bench/README.md has the targets.
 BENCH ?= -run headline -rounds 3 -steady 90s -docs docs
 bench: build
