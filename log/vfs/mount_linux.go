@@ -69,9 +69,7 @@ func mountsWholeFileSystem(mountinfo string, mountID uint64) bool {
 }
 
 // syncfsTells tells whether the kernel is 5.17 or newer.
-func syncfsTells() bool { return kernelAtLeast(5, 17) }
-
-func kernelAtLeast(wantMajor, wantMinor int) bool {
+func syncfsTells() bool {
 	var u unix.Utsname
 	if unix.Uname(&u) != nil {
 		return false
@@ -83,7 +81,7 @@ func kernelAtLeast(wantMajor, wantMinor int) bool {
 		return false
 	}
 	b, err := strconv.Atoi(minor)
-	return err == nil && (a > wantMajor || (a == wantMajor && b >= wantMinor))
+	return err == nil && (a > 5 || (a == 5 && b >= 17))
 }
 
 type osMount struct {

@@ -33,28 +33,28 @@ func resident(fd int, off int64) bool {
 // reading them. Without cachestat, which Linux has from 6.5 and a sandbox may deny, it goes by the
 // last byte.
 func residentRange(fd int, from, to int64) bool {
-	missing, known := missingPages(fd, from, to)
+	cached, known := allPagesCached(fd, from, to)
 	if !known {
 		return resident(fd, to-1)
 	}
-	return missing == 0
+	return cached
 }
 
 // fullyCached is like residentRange, but false without cachestat.
 func fullyCached(fd int, from, to int64) bool {
-	missing, known := missingPages(fd, from, to)
-	return known && missing == 0
+	cached, _ := allPagesCached(fd, from, to)
+	return cached
 }
 
-// missingPages counts the pages of a range that the page cache neither has nor is reading.
-func missingPages(fd int, from, to int64) (missing int64, known bool) {
+// allPagesCached reports whether the page cache has, or is reading, every page of a range.
+func allPagesCached(fd int, from, to int64) (cached, known bool) {
 	var stat unix.Cachestat_t
 	span := unix.CachestatRange{Off: uint64(from), Len: uint64(to - from)}
 	if unix.Cachestat(uint(fd), &span, &stat, 0) != nil {
-		return 0, false
+		return false, false
 	}
 	page := int64(unix.Getpagesize())
-	return max(0, (to-1)/page-from/page+1-int64(stat.Cache)), true
+	return int64(stat.Cache) > (to-1)/page-from/page, true
 }
 
 // bypassCache sets O_DIRECT if the kernel reports that multiples of DirectBlock are aligned.
