@@ -30,12 +30,7 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 		if err := q.run(out); err != nil || out.Source == nil {
 			return nil, err
 		}
-		var check func(*segment.Segment) error
-		if q.checked {
-			// Doubting the absence of every later index would mean reading the rest of the log.
-			check = func(s *segment.Segment) error { return l.checkAborted(s, s == q.segment) }
-		}
-		all, bad, err := abortedIn(*segs, q.from, out.Next, check)
+		all, bad, err := q.listAborted(segs, out)
 		// Compaction removes what was aborted, and forgets it: records of before it and a list of after it do not go together.
 		if l.segments.Load() == segs && err == nil {
 			for _, a := range all {
@@ -45,13 +40,28 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 		}
 		out.Source.Release()
 		*out = Range{}
-		if damagedIndex(err) && try < lookAgain {
+		if bad != nil && damagedIndex(err) && try < lookAgain {
 			err = l.relearnAborted(bad)
 		}
 		if err != nil && (try >= lookAgain || !gone(err)) {
 			return nil, storageError(err)
 		}
 	}
+}
+
+// listAborted is abortedIn for r, the range that q has found. bad is nil unless the error is that of an index.
+func (q *logReader) listAborted(
+	segs *[]*segment.Segment, r *Range,
+) (all []segment.Aborted, bad *segment.Segment, err error) {
+	if bad, err := q.confirmAborted(segs, r); err != nil {
+		return nil, bad, err
+	}
+	var check func(*segment.Segment) error
+	if q.checked {
+		// Doubting the absence of every later index would mean reading the rest of the log.
+		check = func(s *segment.Segment) error { return q.log.checkAborted(s, s == q.segment) }
+	}
+	return abortedIn(*segs, q.from, r.Next, check)
 }
 
 // AbortedBetween lists the aborted transactions that overlap the offsets [from, to), by first offset. The

@@ -22,8 +22,9 @@ type corruption struct {
 	known      atomic.Pointer[ranges] // replaced by the holder of Log.turn
 	suspect    atomic.Int64           // one more than an offset that the scrubber is to check at once; 0: none
 	readError  atomic.Pointer[error]  // why records could not be read; nil: all could
-	stateError atomic.Pointer[error]  // why producer state is lost, which no scrub can disprove; nil: none is
 	scrubbedMs atomic.Int64           // when the scrubber last finished the log; 0: not since the start
+
+	lostProducersMs atomic.Int64 // when producer state was lost, which no scrub can disprove; 0: never
 }
 
 func (c *corruption) ranges() ranges {
@@ -47,7 +48,7 @@ func (c *corruption) load() {
 	})
 	slices.SortFunc(all, func(a, b checkpoint.Damage) int { return int(min(1, max(-1, a.From-b.From))) })
 	c.known.Store((*ranges)(&all))
-	if len(all) > 0 {
+	if len(all) > 0 || c.producerStateError() != nil {
 		c.notifyOwner()
 	}
 }
@@ -101,17 +102,6 @@ func (c *corruption) unreadable(err error) {
 			slog.Any("error", err))
 		c.notifyOwner()
 	}
-}
-
-// lostProducers reports that the state of the producers below offset is lost, so that a retry could be
-// stored twice. The log is served until its owner replaces it, or else reports this until the next start.
-func (c *corruption) lostProducers(offset protocol.Offset, cause error) {
-	err := fmt.Errorf("%w: the producer snapshot at offset %d, whose records are in tiered storage only: %s",
-		ErrDamaged, offset, cause)
-	c.stateError.CompareAndSwap(nil, &err)
-	c.log.dir().logger().Error("cannot restore producer state", slog.String("partition", c.log.tp.String()),
-		slog.Any("error", err))
-	c.notifyOwner()
 }
 
 // setRanges durably replaces the corrupt ranges of one segment. The caller holds Log.turn.

@@ -72,13 +72,10 @@ func (l *Log) Damage() error {
 			return fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrDamaged)
 		}
 	}
-	if p := l.corruption.stateError.Load(); p != nil {
-		return *p
-	}
 	if p := l.corruption.readError.Load(); p != nil {
 		return *p
 	}
-	return nil
+	return l.corruption.producerStateError()
 }
 
 // Doubt has the scrub look at once at the records around an offset: somebody could not use them.

@@ -2,6 +2,7 @@ package log
 
 import (
 	"flag"
+	"fmt"
 
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -67,3 +68,25 @@ func (l *Log) Bases() []protocol.Offset {
 
 // SnapshotOffsets are where producer snapshots stand on disk.
 func (l *Log) SnapshotOffsets() ([]protocol.Offset, error) { return l.snapshotOffsets() }
+
+// TrustTransactionIndexes keeps fetches from repairing the indexes, which would hide a fault in writing them. It
+// fails if a fetch below stable would have begun a repair.
+func (l *Log) TrustTransactionIndexes(stable protocol.Offset) error {
+	if err := l.ensure(); err != nil {
+		return err
+	}
+	l.unconfirmed.reset(offsetSpan{})
+	segs, from := *l.segments.Load(), l.LocalStartOffset()
+	if from >= stable {
+		return nil
+	}
+	scan := markerScan{span: offsetSpan{from, stable}, limit: stable}
+	if err := l.headers(segs, from, scan.visit); err != nil {
+		return err
+	}
+	listed, _, err := abortedIn(segs, from, stable, nil)
+	if err == nil && !(scan.agrees(listed) && searchable(listed)) {
+		return fmt.Errorf("the transaction indexes list %v, and the markers say %v", listed, scan.ended)
+	}
+	return nil // the fetch meets an unreadable index
+}

@@ -18,7 +18,7 @@ import (
 func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) error {
 	q := logReader{
 		log: l, from: o.From, limit: limit, maxBytes: o.MaxBytes, atLeastOne: o.AtLeastOne,
-		omitEmpty: o.OmitEmpty && !o.Checked, checked: o.Checked, unserved: o.Unserved,
+		omitEmpty: o.OmitEmpty && !o.Checked, checked: o.Checked, unserved: o.Unserved, mayPrefetch: o.Prefetch,
 	}
 	for try := 1; ; try++ {
 		err := q.fetch(&o, out)

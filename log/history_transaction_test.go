@@ -85,6 +85,9 @@ func (h *history) compareTransactions(l *log.Log, all []written, start, end prot
 			under = nil
 		}
 	}
+	if err := l.TrustTransactionIndexes(stable); err != nil {
+		return err
+	}
 	for at := start; at < stable; {
 		var r log.Range
 		list, err := l.ReadCommitted(at, stable, 1+h.dice.IntN(3000), true, &r)

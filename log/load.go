@@ -172,6 +172,12 @@ func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 			note = &n
 			continue
 		}
+		if e.Name() == lostProducersName {
+			if err := l.corruption.loadLostProducers(e); err != nil {
+				return nil, false, err
+			}
+			continue
+		}
 		if leftover(e.Name()) {
 			if err := l.dir().fs.Remove(path.Join(l.path(), e.Name())); err != nil {
 				return nil, false, err
@@ -342,6 +348,7 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 		r := restarter{log: l, Restart: Restart{LogStart: logStart, Offset: logStart}}
 		return r.reset()
 	}
+	l.unconfirmed.reset(offsetSpan{start, end})
 	l.corruption.load()
 	if err := l.checkEpochs(c); err != nil {
 		return err

@@ -39,10 +39,11 @@ type Log struct {
 	// It changes only under turn.
 	undeleted atomic.Pointer[[]*segment.Segment]
 
-	corruption corruption
-	cleaning   cleanerState
-	flushing   flushState
-	cache      cacheState
+	corruption  corruption
+	unconfirmed unconfirmedOffsets
+	cleaning    cleanerState
+	flushing    flushState
+	cache       cacheState
 
 	unstable  atomic.Pointer[unstable] // see stable.go; nil: no transaction holds the last stable offset back
 	committed atomic.Int64             // the high watermark that LastStable was last asked for, while one does

@@ -32,6 +32,7 @@ type logReader struct {
 	omitEmpty   bool // see Fetch
 	checked     bool // see ReadOptions.Checked
 	unserved    bool // see ReadOptions.Unserved
+	mayPrefetch bool // see ReadOptions.Prefetch
 
 	skipped   protocol.Offset // in the last empty batch that was skipped; NoOffset if none was
 	omitted   []segment.Span  // see ReadResult for these three

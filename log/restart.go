@@ -162,12 +162,12 @@ func (r *restarter) replaceFiles(old []*segment.Segment) error {
 	)
 }
 
-// forgetOldState removes the corrupt ranges and the start note. The ranges may be on disk only: a load that
-// completes a restart has not read them.
+// forgetOldState removes what is known of corruption, and the start note. The ranges may be on disk only: a load
+// that completes a restart has not read them.
 func (r *restarter) forgetOldState() error {
 	l := r.log
 	return errors.Join(l.corruption.keepRanges(0, 0), checkpoint.WriteDamage(l.dir().fs, l.path(), nil),
-		l.removeStartNote())
+		l.corruption.forgetLostProducers(), l.removeStartNote())
 }
 
 func (r *restarter) deleteSegments(old []*segment.Segment) error {

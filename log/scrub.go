@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,16 +129,24 @@ type logScrub struct {
 	rate int64 // bytes a second, or unpaced
 }
 
-// run checks the whole log.
+// run checks the whole log. A segment that cannot be checked keeps the log due, and does not stop the others.
 func (c logScrub) run(ctx context.Context) error {
 	l := c.log
 	if err := l.ensure(); err != nil {
 		return err
 	}
+	var failed error
 	for _, s := range *l.segments.Load() {
-		if err := c.checkAt(ctx, s.Base()); err != nil {
-			return err
+		failed = cmp.Or(failed, c.checkAt(ctx, s.Base()))
+		if failed != nil && (ctx.Err() != nil || l.Err() != nil) {
+			break
 		}
+	}
+	if failed != nil {
+		return failed
+	}
+	if len(l.corruption.ranges()) == 0 && !slices.ContainsFunc(*l.segments.Load(), (*segment.Segment).HasAborted) {
+		l.unconfirmed.reset(offsetSpan{}) // nothing was aborted
 	}
 	l.corruption.readError.Store(nil) // all of it was read now
 	l.corruption.scrubbedMs.Store(nowMs())
@@ -252,6 +261,9 @@ func (c logScrub) findCorrupt(
 	}
 	if err == nil && len(found) == 0 {
 		err = c.checkAbortedIndex(s, next, markers)
+	}
+	if errors.Is(err, errIndexUnchecked) && l.has(s) {
+		return nil, err
 	}
 	if err == nil || !l.has(s) || errors.Is(err, segment.ErrGone) {
 		return found, nil

@@ -2,6 +2,7 @@ package log
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,6 +11,8 @@ import (
 	"ottla/log/segment"
 	"ottla/protocol"
 )
+
+var errIndexUnchecked = errors.New("cannot check the transaction index")
 
 // abortSum is a checksum of a sequence of abort markers.
 type abortSum uint64
@@ -44,8 +47,12 @@ func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, ma
 	if err != nil || indexed != markers {
 		err = l.checkAborted(s, true)
 	}
+	if errors.Is(err, ErrDamaged) && len(l.corruption.ranges()) > 0 {
+		return nil // the log is reported as corrupt, and another replay would get no further
+	}
 	if gone(err) || errors.Is(err, kerr.KafkaStorageError) {
-		return nil // the log has changed meanwhile, or the replay has met corruption and reported it
+		// The log has changed meanwhile, or the replay has met corruption and reported it.
+		return fmt.Errorf("%w: %w", errIndexUnchecked, err)
 	}
 	if err == nil && s.HasAborted() {
 		c.saveAbortedIndex(s)

@@ -49,6 +49,7 @@ func wantAbortedProducers(t *testing.T, mem *vfs.Mem, l *Log, want ...protocol.P
 	t.Helper()
 	restarted := openLog(t, openStore(t, mem.CrashClone(nil, 0)), DefaultConfig(), NopObserver{})
 	for when, l := range map[string]*Log{"before": l, "after": restarted} {
+		noError(t, l.TrustTransactionIndexes(l.LogEndOffset()))
 		var r Range
 		aborted, err := l.ReadCommitted(0, l.LogEndOffset(), mib, true, &r)
 		if err != nil {
@@ -166,4 +167,24 @@ func TestTheScrubberReportsATransactionIndexUntilItCanBeRebuilt(t *testing.T) {
 	noError(t, logScrub{l, unpaced}.run(t.Context()))
 	noError(t, l.Damage())
 	wantAbortedProducers(t, mem, l, 0, 1, 2, 3)
+}
+
+func TestASegmentThatCannotBeReadDoesNotKeepTheScrubberFromTheOthers(t *testing.T) {
+	mem, c, _ := interleavedTransactions(t, 1)
+	indexes := transactionIndexes(t, mem)
+	last := indexes[len(indexes)-1]
+	want := bytesOf(t, mem, last)
+	noError(t, mem.Remove(last))
+	disk := vfs.NewFaulty(mem)
+	l := openLog(t, openStore(t, disk), c, NopObserver{})
+	noError(t, l.ensure())
+
+	disk.Set(vfs.Rule{Ops: vfs.OpRead, Glob: segment.Name(0, segment.LogSuffix), Err: syscall.EIO})
+	err := logScrub{l, unpaced}.run(t.Context())
+	if !errors.Is(err, syscall.EIO) || l.Damage() == nil || l.corruption.scrubbedMs.Load() != 0 {
+		t.Errorf("the scrub's error is %v, the log reports %v, and it must stay due", err, l.Damage())
+	}
+	if !slices.Equal(bytesOf(t, mem, last), want) {
+		t.Error("the last index was not repaired")
+	}
 }

@@ -202,7 +202,9 @@ func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) (found 
 	case err == nil:
 		return true, nil
 	case l.onlySnapshot(offset):
-		l.corruption.lostProducers(offset, err)
+		if l.corruption.lostProducers(offset, err) != nil {
+			return false, nil // the file stays, as the only evidence
+		}
 	default:
 		l.dir().logger().Warn("cannot load producer snapshot; rebuilding producer state from the log",
 			slog.String("partition", l.tp.String()), slog.Int64("offset", int64(offset)), slog.Any("error", err))

@@ -305,10 +305,41 @@ func TestACorruptProducerSnapshotIsReportedIfItCannotBeRebuilt(t *testing.T) {
 		noError(t, l.Truncate(offset))
 		wantOffsets(t, l, 0, 10, offset)
 		noError(t, logScrub{l, unpaced}.run(t.Context())) // intact records do not bring the state back
-		if errors.Is(l.Damage(), ErrDamaged) != want || m.told.Load() > 0 != want {
+		if errors.Is(l.Damage(), ErrProducerStateLost) != want || m.told.Load() > 0 != want {
 			t.Errorf("snapshot %d: the owner was told %d times, damage: %v", offset, m.told.Load(), l.Damage())
 		}
 	}
+}
+
+func TestLostProducerStateIsReportedUntilItWouldHaveExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		s := openStore(t, mem)
+		l, c := partlyTiered(t, s)
+		noError(t, errors.Join(s.Close(), vfs.WriteFile(mem, l.snapshotName(10), []byte("junk"))))
+		l = openLog(t, openStore(t, mem), c, NopObserver{})
+		noError(t, l.Truncate(10))
+		restart := func(mem *vfs.Mem, wantReport bool) (*vfs.Mem, *Log) {
+			t.Helper()
+			mem, owner := mem.CrashClone(nil, 0), &mender{}
+			l := openLog(t, openStore(t, mem), c, owner)
+			noError(t, l.ensure())
+			if errors.Is(l.Damage(), ErrProducerStateLost) != wantReport || (owner.told.Load() > 0) != wantReport {
+				t.Errorf("the owner was told %d times, damage: %v", owner.told.Load(), l.Damage())
+			}
+			return mem, l
+		}
+
+		time.Sleep(23 * time.Hour)
+		clone, replaced := restart(mem, true)
+		noError(t, replaced.RestartAt(Restart{Offset: 20}))
+		noError(t, replaced.Damage())
+		restart(clone, false)
+
+		time.Sleep(2 * time.Hour)
+		noError(t, l.Damage())
+		restart(mem, false)
+	})
 }
 
 func TestMaxTimestampIgnoresRecordsBelowTheLocalStart(t *testing.T) {

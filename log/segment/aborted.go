@@ -61,7 +61,7 @@ type abortedIndex struct {
 	dirty bool // not all is durable
 
 	absent  bool            // the segment was found on disk without the file, or with an empty one
-	copied  bool            // the tail began as a copy of a file, so it is no more reliable than that
+	copied  bool            // the entries were copied or truncated from a file, and are no more reliable than that
 	checked *checkedAborted // nil until CheckAborted is called
 }
 
@@ -241,6 +241,7 @@ func (x *abortedIndex) cut(offset protocol.Offset) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.more, x.checked = x.more || filed < x.filed, nil
+	x.copied = x.copied || x.filed > 0 // a corrupt offset may have made the search drop every entry
 	x.filed, x.dirty = filed, true
 	x.tail = slices.DeleteFunc(slices.Clone(x.tail), func(a Aborted) bool { return a.Last >= offset }) // readers may have the old one
 	if n := len(x.tail); n > 0 {

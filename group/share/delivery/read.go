@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"bytes"
+	"errors"
 	"time"
 
 	"ottla/log"
@@ -63,7 +64,7 @@ func (r *reader) next() (bool, error) {
 // corrupt or unavailable in tiered storage, or to wait for memory.
 func (p *partition) logError() string {
 	if l, ok := p.log.(interface{ Corruption() error }); ok {
-		if err := l.Corruption(); err != nil {
+		if err := l.Corruption(); err != nil && !errors.Is(err, log.ErrProducerStateLost) {
 			return err.Error()
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
@@ -39,5 +40,15 @@ func TestACorruptCatalogIsRestoredRatherThanDeleted(t *testing.T) {
 		handlers.Repair{Offline: true}, false)
 	if !strings.Contains(got, "ottla cluster restore") || strings.Contains(got, "delete") {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestLostProducerStateIsNoReasonToDeleteRecords(t *testing.T) {
+	repair := handlers.Repair{Alone: true, Why: log.ErrProducerStateLost.Error() + " until tomorrow"}
+	for _, replicated := range []bool{false, true} {
+		got := corruptReplicaMessage(protocol.TopicPartition{Topic: "t"}, 1, repair, replicated)
+		if !strings.Contains(got, "records are intact") || strings.Contains(got, "trim") || strings.Contains(got, "unclean") {
+			t.Error(got)
+		}
 	}
 }

@@ -1,0 +1,212 @@
+package log
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"ottla/log/batch"
+	"ottla/log/segment"
+	"ottla/log/vfs"
+	"ottla/protocol"
+)
+
+func appendInTransaction(t *testing.T, l *Log, id protocol.ProducerID, sequence protocol.Sequence) protocol.Offset {
+	t.Helper()
+	b := batch.NewBuilder()
+	b.Transactional, b.ProducerID, b.ProducerEpoch, b.BaseSequence = true, id, 0, sequence
+	b.Add(nowMs(), nil, []byte("x"))
+	var info AppendInfo
+	noError(t, l.Append(b.Build(nil), AppendOptions{Unverified: true}, &info))
+	return info.NextOffset - 1
+}
+
+// interleavedTransactions writes a closed log of several segments, and returns the offsets of its committed records.
+func interleavedTransactions(t *testing.T, seed uint64) (mem *vfs.Mem, c Config, committed []protocol.Offset) {
+	t.Helper()
+	mem, c = vfs.NewMem(), DefaultConfig()
+	c.SegmentBytes = 1200
+	s := openStore(t, mem)
+	l, rng := openLog(t, s, c, NopObserver{}), rand.New(rand.NewPCG(seed, 0))
+	var (
+		open      [3][]protocol.Offset
+		sequences [3]protocol.Sequence
+	)
+	end := func(id protocol.ProducerID, commit bool) {
+		noError(t, l.EndTransaction(TransactionEnd{ProducerID: id, Commit: commit}, 0, &AppendInfo{}))
+		if commit {
+			committed = append(committed, open[id]...)
+		}
+		open[id] = nil
+	}
+	for range 50 {
+		id := protocol.ProducerID(rng.IntN(len(open)))
+		if rng.IntN(3) == 0 {
+			end(id, rng.IntN(2) == 0)
+			continue
+		}
+		open[id] = append(open[id], appendInTransaction(t, l, id, sequences[id]))
+		sequences[id]++
+	}
+	for id := range protocol.ProducerID(len(open)) {
+		end(id, false)
+	}
+	noError(t, s.Close())
+	slices.Sort(committed)
+	return mem, c, committed
+}
+
+func transactionIndexes(t *testing.T, mem *vfs.Mem) (names []string) {
+	t.Helper()
+	entries, err := mem.ReadDir("d/t-0")
+	noError(t, err)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), segment.TxnIndexSuffix) {
+			names = append(names, "d/t-0/"+e.Name())
+		}
+	}
+	if len(names) == 0 {
+		t.Fatal("the log has no transaction index")
+	}
+	slices.Sort(names)
+	return names
+}
+
+// consumeCommitted returns the offsets in [from, to) that a Kafka consumer keeps.
+func consumeCommitted(t *testing.T, l *Log, from, to protocol.Offset, maxBytes int) (kept []protocol.Offset) {
+	t.Helper()
+	for from < to {
+		var r Range
+		aborted, err := l.ReadCommitted(from, to, maxBytes, true, &r)
+		noError(t, err)
+		b := make([]byte, r.Size)
+		_, err = r.Source.ReadAt(b, r.Position)
+		r.Source.Release()
+		noError(t, err)
+		dropping := map[protocol.ProducerID]bool{}
+		for len(b) > 0 {
+			var h batch.Header
+			noError(t, batch.ParseHeader(b, &h))
+			for ; len(aborted) > 0 && aborted[0].FirstOffset <= h.LastOffset(); aborted = aborted[1:] {
+				dropping[aborted[0].ProducerID] = true
+			}
+			if h.Attributes.Control() {
+				m, _, err := batch.ParseMarker(b[:h.Size()], mib)
+				noError(t, err)
+				dropping[h.ProducerID] = dropping[h.ProducerID] && m.Type != batch.MarkerAbort
+			} else if !dropping[h.ProducerID] {
+				kept = append(kept, h.BaseOffset)
+			}
+			from, b = h.NextOffset(), b[h.Size():]
+		}
+	}
+	return kept
+}
+
+func TestAConsumerGetsTheCommittedRecordsWhateverHappenedToATransactionIndex(t *testing.T) {
+	for seed := range uint64(13) {
+		mem, c, committed := interleavedTransactions(t, seed)
+		rng := rand.New(rand.NewPCG(seed, 1))
+		for _, name := range transactionIndexes(t, mem) {
+			intact := bytesOf(t, mem, name)
+			changes := [][]byte{nil, {}, intact[segment.AbortedEntrySize:], intact[:len(intact)-1]}
+			for at := range intact {
+				if isLowByte := at%segment.AbortedEntrySize%8 == 1; isLowByte {
+					for bit := range 7 {
+						flipped := slices.Clone(intact)
+						flipped[at] ^= 1 << bit
+						changes = append(changes, flipped)
+					}
+				}
+			}
+			for i, contents := range changes {
+				changed := mem.CrashClone(nil, 0)
+				noError(t, changed.Remove(name))
+				if contents != nil {
+					noError(t, vfs.WriteFile(changed, name, contents))
+				}
+				l := openLog(t, openStore(t, changed), c, NopObserver{})
+				for _, from := range []protocol.Offset{protocol.Offset(rng.Int64N(53)), 0} {
+					skipped, _ := slices.BinarySearch(committed, from)
+					got := consumeCommitted(t, l, from, 53, rng.IntN(1200))
+					if want := committed[skipped:]; !slices.Equal(got, want) {
+						t.Fatalf("seed %d, %s, change %d, from %d: got %v, want %v", seed, name, i, from, got, want)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestAConsumerReadsAheadOnceForALongTransaction(t *testing.T) {
+	const batches = 200
+	mem := vfs.NewMem()
+	s := openStore(t, mem)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	for i := range protocol.Sequence(batches) {
+		appendInTransaction(t, l, 1, i)
+	}
+	noError(t, l.EndTransaction(TransactionEnd{ProducerID: 1, Commit: true}, 0, &AppendInfo{}))
+	mustAppend(t, l, records(nowMs(), "later"), 0)
+	noError(t, s.Close())
+
+	l = openLog(t, openStore(t, mem), DefaultConfig(), NopObserver{})
+	var r Range
+	_, err := l.ReadCommitted(5, batches+2, 1, true, &r)
+	noError(t, err)
+	r.Source.Release()
+	left, want := *l.unconfirmed.spans.Load(), []offsetSpan{{0, 5}, {batches + 1, batches + 2}}
+	if !slices.Equal(left, want) {
+		t.Errorf("the unconfirmed offsets are %v, want %v", left, want)
+	}
+}
+
+func TestAnUnreadableMarkerLeavesAConsumerWithTheIndex(t *testing.T) {
+	mem, c, committed := interleavedTransactions(t, 1)
+	disk := vfs.NewFaulty(mem)
+	l := openLog(t, openStore(t, disk), c, NopObserver{})
+	noError(t, l.ensure())
+	second := l.Bases()[1]
+	disk.Set(vfs.Rule{Ops: vfs.OpRead, Glob: segment.Name(second, segment.LogSuffix), Err: syscall.EIO})
+	n, _ := slices.BinarySearch(committed, second)
+	if got := consumeCommitted(t, l, 0, second, 1); !slices.Equal(got, committed[:n]) {
+		t.Errorf("got %v, want %v", got, committed[:n])
+	}
+	l.dir().store.scrubber.checkSuspects(t.Context())
+	if l.Damage() == nil {
+		t.Error("the unreadable segment is not reported")
+	}
+}
+
+func TestConsumersThatSeekLeaveFewUnconfirmedSpans(t *testing.T) {
+	var u unconfirmedOffsets
+	u.reset(offsetSpan{0, 1000})
+	for at := protocol.Offset(1); at < 999; at += 2 {
+		u.remove(offsetSpan{at, at + 1})
+		if u.overlaps(offsetSpan{at, at + 1}) || len(*u.spans.Load()) > maxUnconfirmedSpans {
+			t.Fatalf("after offset %d the spans are %v", at, *u.spans.Load())
+		}
+	}
+	for at := protocol.Offset(0); at < 1000; at += 2 {
+		if !u.overlaps(offsetSpan{at, at + 1}) {
+			t.Fatalf("offset %d counts as confirmed", at)
+		}
+	}
+}
+
+func TestAScrubConfirmsALogWithoutAbortedTransactions(t *testing.T) {
+	plain := vfs.NewMem()
+	s := openStore(t, plain)
+	mustAppend(t, openLog(t, s, DefaultConfig(), NopObserver{}), records(nowMs(), "v"), 0)
+	noError(t, s.Close())
+	transactional, c, _ := interleavedTransactions(t, 1)
+	for mem, want := range map[*vfs.Mem]bool{plain: false, transactional: true} {
+		l := openLog(t, openStore(t, mem), c, NopObserver{})
+		noError(t, logScrub{l, unpaced}.run(t.Context()))
+		if got := l.unconfirmed.overlaps(offsetSpan{0, 1}); got != want {
+			t.Errorf("the first record is unconfirmed: %v, want %v", got, want)
+		}
+	}
+}
