@@ -30,7 +30,7 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 		if err := q.run(out); err != nil || out.Source == nil {
 			return nil, err
 		}
-		all, bad, err := q.listAborted(segs, out)
+		all, bad, err := q.listAborted(*segs, out)
 		// Compaction removes what was aborted, and forgets it: records of before it and a list of after it do not go together.
 		if l.segments.Load() == segs && err == nil {
 			for _, a := range all {
@@ -51,7 +51,7 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 
 // listAborted is abortedIn for r, the range that q has found. bad is nil unless the error is that of an index.
 func (q *logReader) listAborted(
-	segs *[]*segment.Segment, r *Range,
+	segs []*segment.Segment, r *Range,
 ) (all []segment.Aborted, bad *segment.Segment, err error) {
 	if bad, err := q.confirmAborted(segs, r); err != nil {
 		return nil, bad, err
@@ -61,7 +61,7 @@ func (q *logReader) listAborted(
 		// Doubting the absence of every later index would mean reading the rest of the log.
 		check = func(s *segment.Segment) error { return q.log.checkAborted(s, s == q.segment) }
 	}
-	return abortedIn(*segs, q.from, r.Next, check)
+	return abortedIn(segs, q.from, r.Next, check)
 }
 
 // AbortedBetween lists the aborted transactions that overlap the offsets [from, to), by first offset. The
@@ -126,14 +126,14 @@ func abortedIn(
 
 // checkAborted makes sure that s lists the transactions that its markers have aborted, and no others.
 // The first call for a segment with an index file reads the segment's batches. With doubtAbsence, so does
-// the first call for a segment that was loaded without one and has not been compacted.
+// the first call for a segment that was loaded without one and has not been compacted to its end.
 func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
 	for _, bad := range l.corruption.ranges() {
 		if bad.Base == s.Base() && bad.To <= l.start.local() {
 			return nil // the operator has given up these corrupt records, and no replay can pass them
 		}
 	}
-	doubtAbsence = doubtAbsence && int64(s.Base()) >= l.cleaned.Load()
+	doubtAbsence = doubtAbsence && !l.whollyCleaned(s)
 	right, differs, err := s.CheckAborted(doubtAbsence, func() ([]segment.Aborted, error) {
 		l.takeTurn()
 		replay, err := l.prepareAbortedReplay(s)
@@ -157,6 +157,15 @@ func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
 		s.ReplaceAborted(right)
 	}
 	return nil
+}
+
+func (l *Log) whollyCleaned(s *segment.Segment) bool {
+	segs := *l.segments.Load()
+	next := segmentAt(segs, s.Base()) + 1
+	if next < len(segs) {
+		return int64(segs[next].Base()) <= l.cleaned.Load()
+	}
+	return l.end.Load() <= l.cleaned.Load()
 }
 
 func (l *Log) warnOfAbortedIndex(s *segment.Segment) {

@@ -56,7 +56,7 @@ func (u *unconfirmedOffsets) remove(s offsetSpan) {
 
 // confirmAborted repairs the transaction indexes if they would make a consumer of r keep an aborted record or
 // drop a committed one. bad is nil unless the error is that of a segment's index.
-func (q *logReader) confirmAborted(segs *[]*segment.Segment, r *Range) (bad *segment.Segment, err error) {
+func (q *logReader) confirmAborted(segs []*segment.Segment, r *Range) (bad *segment.Segment, err error) {
 	l := q.log
 	span := offsetSpan{q.from, r.Next}
 	if !l.unconfirmed.overlaps(span) {
@@ -69,8 +69,8 @@ func (q *logReader) confirmAborted(segs *[]*segment.Segment, r *Range) (bad *seg
 		}
 	}
 	scan := markerScan{span: span, limit: q.limit}
-	err = l.headers(*segs, span.from, scan.visit)
-	if l.segments.Load() != segs {
+	err = l.headers(segs, span.from, scan.visit)
+	if !l.onlyRolledSince(segs) {
 		return nil, nil // the caller reads again
 	}
 	if noDescriptor(err) || errors.Is(err, segment.ErrGone) {
@@ -84,20 +84,31 @@ func (q *logReader) confirmAborted(segs *[]*segment.Segment, r *Range) (bad *seg
 		scan.span.to = max(span.to, min(scan.reached, q.limit)) // another scan would get no further
 	}
 	scanned := max(span.to, scan.reached)
-	listed, bad, err := abortedIn(*segs, span.from, scanned, nil)
+	listed, bad, err := abortedIn(segs, span.from, scanned, nil)
 	agrees := scan.agrees(listed)
 	if len(listed) > 0 && listed[0].First < span.from {
 		// The scan cannot confirm that first offset, and the scans of earlier records may not list the entry.
-		listed, bad, err = abortedIn(*segs, listed[0].First, scanned, nil)
+		listed, bad, err = abortedIn(segs, listed[0].First, scanned, nil)
 	}
 	if err == nil && !(agrees && searchable(listed)) {
 		check := func(s *segment.Segment) error { return l.checkAborted(s, s.Base() < scanned) }
-		_, bad, err = abortedIn(*segs, span.from, scanned, check)
+		_, bad, err = abortedIn(segs, span.from, scanned, check)
 	}
-	if err == nil && l.segments.Load() == segs {
+	if err == nil && l.onlyRolledSince(segs) {
 		l.unconfirmed.remove(scan.span)
 	}
 	return bad, err
+}
+
+// onlyRolledSince reports whether the log still has the newest of segs, and has replaced none of the others.
+// Retention may have deleted some.
+func (l *Log) onlyRolledSince(segs []*segment.Segment) bool {
+	now := *l.segments.Load()
+	if len(now) == 0 {
+		return false
+	}
+	kept := segs[max(0, slices.Index(segs, now[0])):]
+	return len(kept) > 0 && len(kept) <= len(now) && slices.Equal(kept, now[:len(kept)])
 }
 
 // reportFailedScan has the scrubber check the batch at offset, which a scan could not read.

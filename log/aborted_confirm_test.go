@@ -210,3 +210,38 @@ func TestAScrubConfirmsALogWithoutAbortedTransactions(t *testing.T) {
 		}
 	}
 }
+
+func TestAScrubThatPassesOverASegmentConfirmsNothing(t *testing.T) {
+	_, l := withChangedTransactionIndex(t, func([]byte) []byte { return nil })
+	mustAppend(t, l, records(nowMs(), "not durable"), 0)
+	l.mu.Lock()
+	_, err := l.roll(9, l.config.Load(), nowMs())
+	l.mu.Unlock()
+	noError(t, err)
+	l.dir().store.Scrub()
+	if got := consumeCommitted(t, l, 0, 8, mib); len(got) > 0 || l.corruption.scrubbedMs.Load() != 0 {
+		t.Errorf("a consumer gets the aborted records %v, or the log is no longer due", got)
+	}
+}
+
+func TestTheMissingIndexOfAPartlyCompactedSegmentIsRebuilt(t *testing.T) {
+	_, l := withChangedTransactionIndex(t, func([]byte) []byte { return nil })
+	noError(t, l.ensure())
+	l.cleaned.Store(2)
+	if got := consumeCommitted(t, l, 2, 8, mib); len(got) > 0 {
+		t.Errorf("a consumer gets the aborted records %v", got)
+	}
+}
+
+func TestARollDuringAScanDoesNotDiscardIt(t *testing.T) {
+	mem, c, _ := interleavedTransactions(t, 1)
+	l := openLog(t, openStore(t, mem), c, NopObserver{})
+	noError(t, l.ensure())
+	before := *l.segments.Load()
+	mustAppend(t, l, records(nowMs(), strings.Repeat("x", 1000)), 0)
+	q := logReader{log: l, limit: 53}
+	_, err := q.confirmAborted(before, &Range{Next: 53})
+	if err != nil || len(l.Bases()) == len(before) || l.unconfirmed.overlaps(offsetSpan{0, 53}) {
+		t.Errorf("segments at %v, unconfirmed %v: %v", l.Bases(), *l.unconfirmed.spans.Load(), err)
+	}
+}

@@ -117,11 +117,14 @@ func (s *scrubber) checkSuspects(ctx context.Context) {
 }
 
 func (s *scrubber) report(ctx context.Context, l *Log, err error) {
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errJustRolled) {
 		s.store.logger.Warn("cannot finish scrubbing the partition", slog.String("partition", l.tp.String()),
 			slog.Any("error", err))
 	}
 }
+
+// errJustRolled postpones the check of a segment to the next round.
+var errJustRolled = errors.New("the segment is not durable yet")
 
 // logScrub checks the records of one log.
 type logScrub struct {
@@ -163,7 +166,7 @@ func (c logScrub) checkAt(ctx context.Context, at protocol.Offset) error {
 	case i == len(segs)-1:
 		return c.checkActive(ctx, segs[i])
 	case int64(segs[i+1].Base()) > c.log.durable.Load():
-		return nil // what a crash may still take is not known to be damaged
+		return errJustRolled // what a crash may still take is not known to be corrupt
 	}
 	return c.checkSegment(ctx, segs[i], segs[i+1].Base())
 }
@@ -176,7 +179,10 @@ func (c logScrub) checkActive(ctx context.Context, s *segment.Segment) error {
 	size, end := s.Size(), protocol.Offset(l.end.Load())
 	current := l.active() == s
 	l.mu.Unlock()
-	if !current || size == 0 {
+	if !current {
+		return errJustRolled
+	}
+	if size == 0 {
 		return nil
 	}
 	found, err := c.findCorrupt(ctx, s, size, end)
