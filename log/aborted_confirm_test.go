@@ -211,13 +211,27 @@ func TestAScrubConfirmsALogWithoutAbortedTransactions(t *testing.T) {
 	}
 }
 
-func TestAScrubThatPassesOverASegmentConfirmsNothing(t *testing.T) {
-	_, l := withChangedTransactionIndex(t, func([]byte) []byte { return nil })
+// justRolled opens a log whose first segment lacks its transaction index, and is closed but not durable.
+func justRolled(t *testing.T) (*vfs.Mem, *Log) {
+	t.Helper()
+	mem, l := withChangedTransactionIndex(t, func([]byte) []byte { return nil })
 	mustAppend(t, l, records(nowMs(), "not durable"), 0)
 	l.mu.Lock()
 	_, err := l.roll(9, l.config.Load(), nowMs())
 	l.mu.Unlock()
 	noError(t, err)
+	return mem, l
+}
+
+func TestASuspectOffsetIsCheckedRightAfterARoll(t *testing.T) {
+	mem, l := justRolled(t)
+	l.Doubt(0)
+	l.dir().store.scrubber.checkSuspects(t.Context())
+	wantAbortedProducers(t, mem, l, 0, 1, 2, 3)
+}
+
+func TestAScrubThatPassesOverASegmentConfirmsNothing(t *testing.T) {
+	_, l := justRolled(t)
 	l.dir().store.Scrub()
 	if got := consumeCommitted(t, l, 0, 8, mib); len(got) > 0 || l.corruption.scrubbedMs.Load() != 0 {
 		t.Errorf("a consumer gets the aborted records %v, or the log is no longer due", got)

@@ -1,7 +1,6 @@
 package log
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +110,7 @@ func (s *scrubber) checkSuspects(ctx context.Context) {
 	for _, l := range s.store.all() {
 		if at := l.corruption.suspect.Swap(0); at > 0 && l.Err() == nil && ctx.Err() == nil {
 			scrub := logScrub{l, max(suspectRate, s.store.options.Scrub.BytesPerSecond)}
-			s.report(ctx, l, scrub.checkAt(ctx, protocol.Offset(at-1)))
+			s.report(ctx, l, scrub.checkSuspect(ctx, protocol.Offset(at-1)))
 		}
 	}
 }
@@ -140,7 +139,9 @@ func (c logScrub) run(ctx context.Context) error {
 	}
 	var failed error
 	for _, s := range *l.segments.Load() {
-		failed = cmp.Or(failed, c.checkAt(ctx, s.Base()))
+		if err := c.checkAt(ctx, s.Base()); err != nil && (failed == nil || errors.Is(failed, errJustRolled)) {
+			failed = err
+		}
 		if failed != nil && (ctx.Err() != nil || l.Err() != nil) {
 			break
 		}
@@ -154,6 +155,17 @@ func (c logScrub) run(ctx context.Context) error {
 	l.corruption.readError.Store(nil) // all of it was read now
 	l.corruption.scrubbedMs.Store(nowMs())
 	return nil
+}
+
+// checkSuspect is checkAt for an offset that cannot wait for the next round.
+func (c logScrub) checkSuspect(ctx context.Context, at protocol.Offset) error {
+	if err := c.checkAt(ctx, at); !errors.Is(err, errJustRolled) {
+		return err
+	}
+	if err := c.log.Flush(); err != nil {
+		return err
+	}
+	return c.checkAt(ctx, at)
 }
 
 // checkAt checks the segment that holds an offset.
