@@ -30,6 +30,14 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 		if err := q.run(out); err != nil || out.Source == nil {
 			return nil, err
 		}
+		if q.mayPrefetch && l.unconfirmed.overlaps(offsetSpan{q.from, out.Next}) {
+			// The scan for markers would wait for the disk, so the caller waits instead and reads again.
+			if q.prefetched = q.prefetch(out); q.prefetched != nil {
+				out.Source.Release()
+				*out, q.omitted = Range{}, nil
+				return nil, nil
+			}
+		}
 		all, bad, err := q.listAborted(*segs, out)
 		// Compaction removes what was aborted, and forgets it: records of before it and a list of after it do not go together.
 		if l.segments.Load() == segs && err == nil {
@@ -53,7 +61,7 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 func (q *logReader) listAborted(
 	segs []*segment.Segment, r *Range,
 ) (all []segment.Aborted, bad *segment.Segment, err error) {
-	if bad, err := q.confirmAborted(segs, r); err != nil {
+	if bad, err := q.log.confirmAborted(segs, offsetSpan{q.from, r.Next}, q.limit); err != nil {
 		return nil, bad, err
 	}
 	var check func(*segment.Segment) error
@@ -77,12 +85,16 @@ func (l *Log) AbortedBetween(from, to protocol.Offset) ([]segment.Aborted, error
 		if end := protocol.Offset(l.end.Load()); from < l.storedStart() || from > end {
 			return nil, l.start.notLocal(from, end)
 		}
-		check := func(s *segment.Segment) error { return l.checkAborted(s, s.Base() < to) }
-		all, bad, err := abortedIn(*segs, from, to, check)
+		var all []segment.Aborted
+		bad, err := l.confirmAborted(*segs, offsetSpan{from, to}, to) // a marker may lie in a later segment
+		if err == nil {
+			check := func(s *segment.Segment) error { return l.checkAborted(s, s.Base() < to) }
+			all, bad, err = abortedIn(*segs, from, to, check)
+		}
 		if err == nil && l.segments.Load() == segs {
 			return all, nil
 		}
-		if damagedIndex(err) && try < lookAgain {
+		if bad != nil && damagedIndex(err) && try < lookAgain {
 			err = l.relearnAborted(bad)
 		}
 		if err != nil && (try >= lookAgain || !gone(err)) {

@@ -54,21 +54,16 @@ func (u *unconfirmedOffsets) remove(s offsetSpan) {
 	u.spans.Store(&left)
 }
 
-// confirmAborted repairs the transaction indexes if they would make a consumer of r keep an aborted record or
-// drop a committed one. bad is nil unless the error is that of a segment's index.
-func (q *logReader) confirmAborted(segs []*segment.Segment, r *Range) (bad *segment.Segment, err error) {
-	l := q.log
-	span := offsetSpan{q.from, r.Next}
+// confirmAborted repairs the transaction indexes if they would make a reader of span keep an aborted record or
+// drop a committed one. limit is at most the last stable offset. bad is nil unless the error is that of a
+// segment's index.
+func (l *Log) confirmAborted(
+	segs []*segment.Segment, span offsetSpan, limit protocol.Offset,
+) (bad *segment.Segment, err error) {
 	if !l.unconfirmed.overlaps(span) {
 		return nil, nil
 	}
-	if q.mayPrefetch {
-		// The scan would wait for the disk too, but the prefetcher gives way to producers and reads ahead.
-		if done := q.prefetch(r); done != nil {
-			<-done
-		}
-	}
-	scan := markerScan{span: span, limit: q.limit}
+	scan := markerScan{span: span, limit: limit}
 	err = l.headers(segs, span.from, scan.visit)
 	if !l.onlyRolledSince(segs) {
 		return nil, nil // the caller reads again
@@ -81,7 +76,7 @@ func (q *logReader) confirmAborted(segs []*segment.Segment, r *Range) (bad *segm
 		l.reportFailedScan(max(span.from, scan.reached))
 	}
 	if err != nil || scan.awaited > 0 {
-		scan.span.to = max(span.to, min(scan.reached, q.limit)) // another scan would get no further
+		scan.span.to = max(span.to, min(scan.reached, limit)) // another scan would get no further
 	}
 	scanned := max(span.to, scan.reached)
 	listed, bad, err := abortedIn(segs, span.from, scanned, nil)

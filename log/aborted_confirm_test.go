@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"ottla/log/batch"
 	"ottla/log/segment"
@@ -216,11 +217,17 @@ func justRolled(t *testing.T) (*vfs.Mem, *Log) {
 	t.Helper()
 	mem, l := withChangedTransactionIndex(t, func([]byte) []byte { return nil })
 	mustAppend(t, l, records(nowMs(), "not durable"), 0)
-	l.mu.Lock()
-	_, err := l.roll(9, l.config.Load(), nowMs())
-	l.mu.Unlock()
-	noError(t, err)
+	rollAtEnd(t, l)
 	return mem, l
+}
+
+func rollAtEnd(t *testing.T, l *Log) {
+	t.Helper()
+	end := l.LogEndOffset()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, err := l.roll(end, l.config.Load(), nowMs())
+	noError(t, err)
 }
 
 func TestASuspectOffsetIsCheckedRightAfterARoll(t *testing.T) {
@@ -253,9 +260,103 @@ func TestARollDuringAScanDoesNotDiscardIt(t *testing.T) {
 	noError(t, l.ensure())
 	before := *l.segments.Load()
 	mustAppend(t, l, records(nowMs(), strings.Repeat("x", 1000)), 0)
-	q := logReader{log: l, limit: 53}
-	_, err := q.confirmAborted(before, &Range{Next: 53})
+	_, err := l.confirmAborted(before, offsetSpan{0, 53}, 53)
 	if err != nil || len(l.Bases()) == len(before) || l.unconfirmed.overlaps(offsetSpan{0, 53}) {
 		t.Errorf("segments at %v, unconfirmed %v: %v", l.Bases(), *l.unconfirmed.spans.Load(), err)
 	}
+}
+
+func TestAnUploadLearnsOfAnAbortFromALaterSegmentWithoutAnIndex(t *testing.T) {
+	mem := vfs.NewMem()
+	s := openStore(t, mem)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	appendInTransaction(t, l, 1, 0)
+	rollAtEnd(t, l)
+	noError(t, l.EndTransaction(TransactionEnd{ProducerID: 1}, 0, &AppendInfo{}))
+	noError(t, s.Close())
+	noError(t, mem.Remove("d/t-0/"+segment.Name(1, segment.TxnIndexSuffix)))
+
+	got, err := openLog(t, openStore(t, mem), DefaultConfig(), NopObserver{}).AbortedBetween(0, 1)
+	if want := []segment.Aborted{{ProducerID: 1, First: 0, Last: 1, LastStable: 2}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v: %v", got, want, err)
+	}
+}
+
+func TestAChangedIndexHidesNoRecordThatIsCommittedLater(t *testing.T) {
+	for at := range 4 * segment.AbortedEntrySize {
+		_, l := withChangedTransactionIndex(t, func(b []byte) []byte {
+			b[at] ^= 0x10
+			return b
+		})
+		committed := appendInTransaction(t, l, 3, 1)
+		noError(t, l.EndTransaction(TransactionEnd{ProducerID: 3, Commit: true}, 0, &AppendInfo{}))
+		appendInTransaction(t, l, 9, 0)
+		noError(t, l.EndTransaction(TransactionEnd{ProducerID: 9}, 0, &AppendInfo{}))
+		got := consumeCommitted(t, l, committed, l.LogEndOffset(), mib)
+		if !slices.Equal(got, []protocol.Offset{committed}) {
+			t.Errorf("with byte %d changed a consumer gets %v, want %d", at, got, committed)
+		}
+	}
+}
+
+func TestAScrubChecksASegmentThatMovesToAnotherDirectoryMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		s := twoDirectories(t, mem)
+		l := openLog(t, s, DefaultConfig(), NopObserver{})
+		appendInTransaction(t, l, 1, 0)
+		noError(t, l.EndTransaction(TransactionEnd{ProducerID: 1}, 0, &AppendInfo{}))
+		rollAtEnd(t, l)
+		mustAppend(t, l, records(nowMs(), "v"), 0)
+		noError(t, s.Close())
+		noError(t, mem.Remove(l.path()+"/"+segment.Name(0, segment.TxnIndexSuffix)))
+
+		s = openStore(t, mem, "first", "second")
+		defer closeStore(t, s)
+		l = openLog(t, s, DefaultConfig(), NopObserver{})
+		scrubbed := make(chan error)
+		go func() { scrubbed <- logScrub{l, 1}.run(t.Context()) }()
+		synctest.Wait()
+		others := slices.DeleteFunc(s.Directories(), func(id protocol.DirectoryID) bool { return id == l.DirectoryID() })
+		mustMove(t, s, l, others[0])
+		noError(t, <-scrubbed)
+		if got := consumeCommitted(t, l, 0, 2, mib); len(got) > 0 {
+			t.Errorf("a consumer gets the aborted records %v", got)
+		}
+	})
+}
+
+func TestAFetchLeavesTheWaitForUnconfirmedRecordsToItsCaller(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := openMeasuredLog(t, vfs.OS{}, dir)
+		defer closeStore(t, l.dir().store)
+		for range 16 {
+			mustAppend(t, l, records(nowMs(), strings.Repeat("v", 500_000)), 0)
+		}
+		mustFlush(t, l)
+		l.unconfirmed.reset(offsetSpan{0, 16})
+		s := l.active()
+		file, err := vfs.OS{}.OpenReadOnly(s.Name())
+		noError(t, err)
+		defer file.Close()
+		if s.Uncache(s.Size()); vfs.Cached(file, 0) {
+			t.Skip("this build or file system does not evict files from the page cache")
+		}
+
+		var cold, warm ReadResult
+		o := ReadOptions{MaxBytes: mib, Isolation: 1, Prefetch: true}
+		noError(t, l.Fetch(o, 16, &cold))
+		if cold.Prefetched == nil || cold.Range.Source != nil || cold.Available == 0 {
+			t.Fatalf("the fetch of evicted records gives %+v", cold)
+		}
+		<-cold.Prefetched
+		o.Prefetch = false
+		noError(t, l.Fetch(o, 16, &warm))
+		defer warm.Range.Source.Release()
+		if warm.Range.Next != 2 || l.unconfirmed.overlaps(offsetSpan{0, 2}) {
+			t.Errorf("the second fetch ends at %d, and %v is unconfirmed", warm.Range.Next, *l.unconfirmed.spans.Load())
+		}
+		synctest.Wait()
+	})
 }

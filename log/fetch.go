@@ -36,7 +36,7 @@ func (q *logReader) fetch(o *ReadOptions, out *ReadResult) (err error) {
 		err = q.run(&out.Range)
 	}
 	out.Omitted, out.Available, out.Partial = q.omitted, q.available, q.partial
-	out.start = q.start
+	out.start, out.Prefetched = q.start, q.prefetched
 	file := out.Range.Source
 	if file == nil {
 		return err

@@ -348,7 +348,7 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 		r := restarter{log: l, Restart: Restart{LogStart: logStart, Offset: logStart}}
 		return r.reset()
 	}
-	l.unconfirmed.reset(offsetSpan{start, end})
+	l.unconfirmed.reset(offsetSpan{found[0].Base(), end})
 	l.corruption.load()
 	if err := l.checkEpochs(c); err != nil {
 		return err

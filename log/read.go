@@ -34,13 +34,14 @@ type logReader struct {
 	unserved    bool // see ReadOptions.Unserved
 	mayPrefetch bool // see ReadOptions.Prefetch
 
-	skipped   protocol.Offset // in the last empty batch that was skipped; NoOffset if none was
-	omitted   []segment.Span  // see ReadResult for these three
-	available int64
-	partial   bool
-	segment   *segment.Segment // of the range
-	view      segmentView      // what the read has looked at
-	start     checkedStart     // of the range, if checked is set
+	skipped    protocol.Offset // in the last empty batch that was skipped; NoOffset if none was
+	omitted    []segment.Span  // see ReadResult for these four
+	available  int64
+	partial    bool
+	prefetched <-chan struct{}
+	segment    *segment.Segment // of the range
+	view       segmentView      // what the read has looked at
+	start      checkedStart     // of the range, if checked is set
 }
 
 // run executes q, and retries if the segments change meanwhile.

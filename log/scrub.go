@@ -168,13 +168,31 @@ func (c logScrub) checkSuspect(ctx context.Context, at protocol.Offset) error {
 	return c.checkAt(ctx, at)
 }
 
-// checkAt checks the segment that holds an offset.
+// checkAt checks the segment that holds an offset, and any that replaces it meanwhile.
 func (c logScrub) checkAt(ctx context.Context, at protocol.Offset) error {
-	segs := *c.log.segments.Load()
-	i := max(0, segmentAt(segs, at))
+	for range lookAgain {
+		segs := *c.log.segments.Load()
+		if len(segs) == 0 {
+			return nil
+		}
+		i := max(0, segmentAt(segs, at))
+		if err := c.checkOneOf(ctx, segs, i); err != nil || !c.log.replaced(segs[i]) {
+			return err
+		}
+	}
+	return errJustRolled
+}
+
+// replaced reports whether another segment holds the offsets of s: after compaction, a truncation or a move to
+// another directory.
+func (l *Log) replaced(s *segment.Segment) bool {
+	segs := *l.segments.Load()
+	i := segmentAt(segs, s.Base())
+	return i >= 0 && segs[i] != s
+}
+
+func (c logScrub) checkOneOf(ctx context.Context, segs []*segment.Segment, i int) error {
 	switch {
-	case i >= len(segs):
-		return nil
 	case i == len(segs)-1:
 		return c.checkActive(ctx, segs[i])
 	case int64(segs[i+1].Base()) > c.log.durable.Load():

@@ -304,6 +304,7 @@ func (x *abortedIndex) eachFiled(filed int, from protocol.Offset, visit func(Abo
 	b := takeBuffer()
 	defer b.free()
 	const perBlock = bufferSize / AbortedEntrySize
+	previous := protocol.NoOffset
 	for i < filed {
 		n := min(perBlock, filed-i)
 		if err := readFull(h, b[:n*AbortedEntrySize], int64(i)*AbortedEntrySize); err != nil {
@@ -311,9 +312,10 @@ func (x *abortedIndex) eachFiled(filed int, from protocol.Offset, visit func(Abo
 		}
 		for at := range n {
 			a, ok := ParseAborted(b[at*AbortedEntrySize:])
-			if !ok {
+			if !ok || a.Last <= previous { // a marker offset that is too high also misleads the search
 				return false, fmt.Errorf("%s: entry %d: %w", x.path(), i+at, ErrAborted)
 			}
+			previous = a.Last
 			if !visit(a) {
 				return false, nil
 			}
