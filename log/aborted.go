@@ -30,14 +30,6 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 		if err := q.run(out); err != nil || out.Source == nil {
 			return nil, err
 		}
-		if q.mayPrefetch && l.unconfirmed.overlaps(offsetSpan{q.from, out.Next}) {
-			// The scan for markers would wait for the disk, so the caller waits instead and reads again.
-			if q.prefetched = q.prefetch(out); q.prefetched != nil {
-				out.Source.Release()
-				*out, q.omitted = Range{}, nil
-				return nil, nil
-			}
-		}
 		all, bad, err := q.listAborted(*segs, out)
 		// Compaction removes what was aborted, and forgets it: records of before it and a list of after it do not go together.
 		if l.segments.Load() == segs && err == nil {
@@ -61,8 +53,15 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 func (q *logReader) listAborted(
 	segs []*segment.Segment, r *Range,
 ) (all []segment.Aborted, bad *segment.Segment, err error) {
-	if bad, err := q.log.confirmAborted(segs, offsetSpan{q.from, r.Next}, q.limit); err != nil {
-		return nil, bad, err
+	span := offsetSpan{q.from, r.Next}
+	q.prefetched = nil
+	if q.mayPrefetch && q.log.unconfirmed.overlaps(span) {
+		q.prefetched = q.prefetch(r)
+	}
+	if q.prefetched == nil { // otherwise the scan would wait for the disk, and the caller reads again
+		if bad, err := q.log.confirmAborted(segs, span, q.limit); err != nil {
+			return nil, bad, err
+		}
 	}
 	var check func(*segment.Segment) error
 	if q.checked {
@@ -140,11 +139,25 @@ func abortedIn(
 // The first call for a segment with an index file reads the segment's batches. With doubtAbsence, so does
 // the first call for a segment that was loaded without one and has not been compacted to its end.
 func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
+	if l.trimmedCorruptionEnd(s) > 0 {
+		return nil // the index knows more than a replay would, unless confirmAborted finds it wrong
+	}
+	return l.deriveAborted(s, doubtAbsence)
+}
+
+// trimmedCorruptionEnd returns the end of the last corrupt range of s that lies below the local start, or 0. The
+// operator has given up those records, and a replay can only begin after them.
+func (l *Log) trimmedCorruptionEnd(s *segment.Segment) (end protocol.Offset) {
 	for _, bad := range l.corruption.ranges() {
 		if bad.Base == s.Base() && bad.To <= l.start.local() {
-			return nil // the operator has given up these corrupt records, and no replay can pass them
+			end = bad.To
 		}
 	}
+	return end
+}
+
+// deriveAborted is checkAborted, also for a segment with corrupt records that were trimmed.
+func (l *Log) deriveAborted(s *segment.Segment, doubtAbsence bool) error {
 	doubtAbsence = doubtAbsence && !l.whollyCleaned(s)
 	right, differs, err := s.CheckAborted(doubtAbsence, func() ([]segment.Aborted, error) {
 		l.takeTurn()
@@ -232,9 +245,11 @@ func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborte
 		state  producer.State
 		learnt abortedList
 	)
-	from, err := l.stateBefore(snapshots, segs, s.Base(), &state)
-	if err != nil {
-		return nil, err
+	from := l.trimmedCorruptionEnd(s) // a transaction that is open there begins with its next batch
+	if from == 0 {
+		if from, err = l.stateBefore(snapshots, segs, s.Base(), &state); err != nil {
+			return nil, err
+		}
 	}
 	r := replayer{l: l, state: &state, segs: segs[:i+1], end: end, contiguous: l.gapFree(), truncating: truncating}
 	r.in = func(o protocol.Offset) abortions {

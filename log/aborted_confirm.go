@@ -86,7 +86,7 @@ func (l *Log) confirmAborted(
 		listed, bad, err = abortedIn(segs, listed[0].First, scanned, nil)
 	}
 	if err == nil && !(agrees && searchable(listed)) {
-		check := func(s *segment.Segment) error { return l.checkAborted(s, s.Base() < scanned) }
+		check := func(s *segment.Segment) error { return l.deriveAborted(s, s.Base() < scanned) }
 		_, bad, err = abortedIn(segs, span.from, scanned, check)
 	}
 	if err == nil && l.onlyRolledSince(segs) {

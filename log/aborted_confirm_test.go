@@ -347,8 +347,9 @@ func TestAFetchLeavesTheWaitForUnconfirmedRecordsToItsCaller(t *testing.T) {
 		var cold, warm ReadResult
 		o := ReadOptions{MaxBytes: mib, Isolation: 1, Prefetch: true}
 		noError(t, l.Fetch(o, 16, &cold))
-		if cold.Prefetched == nil || cold.Range.Source != nil || cold.Available == 0 {
-			t.Fatalf("the fetch of evicted records gives %+v", cold)
+		defer cold.Range.Source.Release()
+		if cold.Prefetched == nil || !l.unconfirmed.overlaps(offsetSpan{0, 1}) {
+			t.Fatal("the fetch of evicted records has waited for the disk itself")
 		}
 		<-cold.Prefetched
 		o.Prefetch = false
@@ -359,4 +360,32 @@ func TestAFetchLeavesTheWaitForUnconfirmedRecordsToItsCaller(t *testing.T) {
 		}
 		synctest.Wait()
 	})
+}
+
+func TestAWrongIndexIsRebuiltAfterTheCorruptRecordsOfItsSegmentAreTrimmed(t *testing.T) {
+	for seed := range uint64(5) {
+		mem, c, committed := interleavedTransactions(t, seed)
+		index := transactionIndexes(t, mem)[0]
+		name := strings.TrimSuffix(index, segment.TxnIndexSuffix) + segment.LogSuffix
+		intact := bytesOf(t, mem, name)
+		for at := 0; at < len(intact); {
+			var h batch.Header
+			noError(t, batch.ParseHeader(intact[at:], &h))
+			at += h.Size()
+			for _, contents := range [][]byte{{}, []byte(strings.Repeat("junk", 20)), bytesOf(t, mem, index)} {
+				changed, corrupt := mem.CrashClone(nil, 0), slices.Clone(intact)
+				corrupt[at-1] ^= 1
+				noError(t, vfs.WriteFile(changed, name, corrupt))
+				noError(t, vfs.WriteFile(changed, index, contents))
+				l := openLog(t, openStore(t, changed), c, NopObserver{})
+				noError(t, logScrub{l, unpaced}.run(t.Context()))
+				noError(t, l.AdvanceLogStart(h.NextOffset()))
+				skipped, _ := slices.BinarySearch(committed, h.NextOffset())
+				got := consumeCommitted(t, l, h.NextOffset(), 53, 300)
+				if want := committed[skipped:]; !slices.Equal(got, want) {
+					t.Fatalf("seed %d, offset %d, index %x: got %v, want %v", seed, h.BaseOffset, contents, got, want)
+				}
+			}
+		}
+	}
 }

@@ -48,7 +48,7 @@ func (q *logReader) fetch(o *ReadOptions, out *ReadResult) (err error) {
 			return err
 		}
 	}
-	if o.Prefetch && out.Range.Source == file {
+	if o.Prefetch && out.Prefetched == nil && out.Range.Source == file {
 		out.Prefetched = q.prefetch(&out.Range)
 	}
 	return nil

@@ -69,8 +69,8 @@ type ReadResult struct {
 	// Resolved says that Range comes from the Resolver.
 	Resolved bool
 	// Prefetched is nil unless ReadOptions.Prefetch is set and Range is being read from the disk. It is
-	// closed when that is over. Range can be sent before, but the sender would wait for the disk. Range is
-	// empty if Aborted cannot be known without those records: read again then.
+	// closed when that is over. Range can be sent before, but the sender would wait for the disk. Aborted has
+	// not been compared with the markers then: for that, read again without Prefetch.
 	Prefetched <-chan struct{}
 
 	start checkedStart // set by a read with ReadOptions.Checked

@@ -198,10 +198,16 @@ func (f *fetchCall) begin() error {
 	f.idle.image = int64(f.img.Offset())
 	f.firstPass()
 	f.short = f.wantsMore() && f.holdReads()
-	if !f.short && (len(f.prefetches) == 0 || !f.holdReads()) {
-		f.prefetches = nil
-		f.answer()
+	if f.short || (len(f.prefetches) > 0 && f.holdReads()) {
+		return nil
 	}
+	if len(f.prefetches) > 0 && f.scanner.Isolation == readCommitted {
+		// The call cannot wait, and the aborted transactions of records on disk are not confirmed.
+		f.release()
+		f.read(false)
+	}
+	f.prefetches = nil
+	f.answer()
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/protocol/memnet"
+	"ottla/protocol/server"
 )
 
 // asked is one partition of a Fetch request.
@@ -272,6 +273,30 @@ func TestAFetchThatWaitsForTheDiskDoesNotHoldUpItsConnection(t *testing.T) {
 			t.Errorf("got %d bytes, want %d", len(got.RecordBatches), len(stored))
 		}
 	})
+}
+
+func TestACommittedFetchThatCannotWaitForTheDiskReadsAgainAtOnce(t *testing.T) {
+	for isolation, wantReads := range map[int8]int{0: 1, readCommitted: 2} {
+		b := newBroker(t)
+		stored := b.p0.fill(t, 2)
+		b.p0.disk = make(chan struct{})
+		c := b.dialWith(t, server.Options{MemoryBudget: 64 << 10})
+		partitions := []asked{fetchOf("t", 0, 0)}
+		for i := range int32(100) { // too many to hold in that budget
+			partitions = append(partitions, fetchOf("t", 1000+i, 0))
+		}
+		req := fetchRequest(12, partitions...)
+		req.IsolationLevel = isolation
+		c.send(12, req)
+		got := answerTo[*kmsg.FetchResponse](c, 12, req).Topics[0].Partitions[0]
+		fakes.Lock()
+		reads := b.p0.reads
+		fakes.Unlock()
+		if !bytes.Equal(got.RecordBatches, stored) || reads != wantReads {
+			t.Errorf("isolation %d: got %d of %d bytes after %d reads, want %d reads",
+				isolation, len(got.RecordBatches), len(stored), reads, wantReads)
+		}
+	}
 }
 
 func TestFetchWaitEnds(t *testing.T) { synctest.Test(t, fetchWaitEnds) }
