@@ -236,6 +236,8 @@ func (m *Manager) Repairs() (all []Repair) {
 			if why := p.log.Damage(); why != nil {
 				// The request that asks may itself have loaded the log, so e.alone may not be set yet.
 				r.Why, r.Offline, r.Alone = why.Error(), p.log.Err() != nil, r.Alone || !q.replaceable(p)
+			} else if r.Alone {
+				continue // the corrupt records were deleted, and the next look at the queue drops the entry
 			}
 		}
 		all = append(all, r)

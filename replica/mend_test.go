@@ -179,6 +179,23 @@ func TestTheLastSoundReplicaStays(t *testing.T) {
 	})
 }
 
+func TestRepairsOmitsAnOnlyReplicaOnceItsCorruptRecordsAreDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := onThree(t)
+		b := f.brokers[1]
+		f.insync(1)
+		b.flip(t, b.segments(t)[1], 100)
+		b.store.Scrub()
+		b.wants(t, "alone")
+		if err := f.part(1).log.AdvanceLogStart(10); err != nil {
+			t.Fatal(err)
+		}
+		if all := b.Repairs(); len(all) != 0 {
+			t.Errorf("the repairs are %+v", all)
+		}
+	})
+}
+
 // TestDamageDoesNotSpread: a follower that has to catch up is not given a batch whose base offset has changed, which no CRC covers.
 func TestDamageDoesNotSpread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
