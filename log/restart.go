@@ -167,7 +167,7 @@ func (r *restarter) replaceFiles(old []*segment.Segment) error {
 func (r *restarter) forgetOldState() error {
 	l := r.log
 	return errors.Join(l.corruption.keepRanges(0, 0), checkpoint.WriteDamage(l.dir().fs, l.path(), nil),
-		l.corruption.forgetLostProducers(), l.removeStartNote())
+		l.corruption.forgetLostProducers(), l.forgetTieredProducers(), l.removeStartNote())
 }
 
 func (r *restarter) deleteSegments(old []*segment.Segment) error {
@@ -195,7 +195,11 @@ func (r *restarter) writeProducers() error {
 	if len(r.Producers) == 0 {
 		return nil
 	}
-	return r.log.writeSnapshots([]snapshot{{r.Offset, r.Producers}})
+	if err := r.log.writeSnapshots([]snapshot{{r.Offset, r.Producers}}); err != nil {
+		return err
+	}
+	r.log.noteTieredProducers()
+	return nil
 }
 
 // complete does everything on disk that the intent file calls for, and removes that file. It sets the old

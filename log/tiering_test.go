@@ -311,6 +311,36 @@ func TestACorruptProducerSnapshotIsReportedIfItCannotBeRebuilt(t *testing.T) {
 	}
 }
 
+func TestARemovedProducerSnapshotIsReportedIfItStoodForTieredRecords(t *testing.T) {
+	restartWith := func(producers []byte) func(*Log) error {
+		return func(l *Log) error { return l.RestartAt(Restart{Offset: 20, Producers: producers}) }
+	}
+	for name, test := range map[string]struct {
+		change func(*Log) error
+		want   bool
+	}{
+		"after local retention":          {func(*Log) error { return nil }, true},
+		"after a restart with producers": {restartWith(new(producer.State).AppendSnapshot(nil)), true},
+		"after a restart without any":    {restartWith(nil), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			s := openStore(t, mem)
+			l, c := partlyTiered(t, s)
+			noError(t, errors.Join(test.change(l), s.Close(), l.dropAllSnapshots()))
+			for range 2 {
+				s = openStore(t, mem)
+				l = openLog(t, s, c, NopObserver{})
+				noError(t, l.ensure())
+				if errors.Is(l.Damage(), ErrProducerStateLost) != test.want {
+					t.Errorf("damage: %v", l.Damage())
+				}
+				noError(t, s.Close())
+			}
+		})
+	}
+}
+
 func TestLostProducerStateIsReportedUntilItWouldHaveExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
