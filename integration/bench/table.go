@@ -165,6 +165,11 @@ var ownClusterWorkloads = []workload{
 		run: manyPartitions{topics: 100, partitions: 100}.run,
 	},
 	{
+		name: "partition-limits", what: "the file operations of cluster-partitions, without a broker",
+		variants: ottlaOnly, cold: true,
+		run: manyPartitions{topics: 100, partitions: 100}.limits,
+	},
+	{
 		name: "catch-up",
 		what: "one of three nodes returns and fetches 5 GB beside a producer; " +
 			"targets: 150 MB/s or 80 % of the disk's write rate, and at most twice the producer's usual p99",
