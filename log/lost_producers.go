@@ -19,31 +19,33 @@ var ErrProducerStateLost = errors.New("a producer snapshot is lost, so a retried
 // lostProducersName is an empty file, whose modification time says when the log lost producer state.
 const lostProducersName = "ottla-lost-producers"
 
-// tieredProducersName is an empty file. It says that the snapshot at the first segment's base stands for records in
-// tiered storage. Without it a load could not tell a removed snapshot from a log that began there without producers.
+// tieredProducersName holds the offset of the producer snapshot that stands for the records in tiered storage.
+// Without it a load could not tell a removed snapshot from a log that began at that offset without producers.
 const tieredProducersName = "ottla-tiered-producers"
 
-// noteTieredProducers creates or removes that file, according to the snapshots on disk. It need not be durable,
-// because each load calls this again. The caller holds turn.
+// noteTieredProducers writes that file if the log has such a snapshot. Its name need not be durable, because each
+// load calls this again. The caller holds turn.
 func (l *Log) noteTieredProducers() {
 	segs := *l.segments.Load()
-	if len(segs) == 0 || !l.onlySnapshot(segs[0].Base()) {
+	if len(segs) == 0 || !l.onlySnapshot(segs[0].Base()) || l.hadTieredProducers(segs[0].Base()) {
 		return
 	}
-	fsys, name := l.dir().fs, path.Join(l.path(), tieredProducersName)
-	_, err := fsys.Stat(l.snapshotName(segs[0].Base()))
-	if errors.Is(err, fs.ErrNotExist) {
-		err = l.forgetTieredProducers()
-	} else if err == nil {
-		var f vfs.File
-		if f, err = fsys.Create(name); err == nil {
-			err = f.Close()
-		}
+	fsys, base := l.dir().fs, segs[0].Base()
+	_, err := fsys.Stat(l.snapshotName(base))
+	if err == nil {
+		err = vfs.WriteFile(fsys, path.Join(l.path(), tieredProducersName), fmt.Appendln(nil, int64(base)))
 	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		l.dir().logger().Warn("cannot record whether the partition has a producer snapshot of its tiered records",
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		l.dir().logger().Warn("cannot record that the partition has a producer snapshot of its tiered records",
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
+}
+
+// hadTieredProducers reports whether that file can be read and holds base.
+func (l *Log) hadTieredProducers(base protocol.Offset) bool {
+	const maxBytes = 32
+	noted, err := vfs.ReadFile(l.dir().fs, path.Join(l.path(), tieredProducersName), maxBytes)
+	return err == nil && string(noted) == fmt.Sprintln(int64(base))
 }
 
 func (l *Log) forgetTieredProducers() error {
@@ -55,14 +57,18 @@ func (l *Log) forgetTieredProducers() error {
 
 // checkTieredProducers reports lost producer state if the snapshot at base, the first segment's, was removed and
 // no later one was found. The caller holds turn.
-func (l *Log) checkTieredProducers(base protocol.Offset, foundSnapshot bool) {
-	if !foundSnapshot && l.onlySnapshot(base) && l.corruption.producerStateError() == nil {
-		_, err := l.dir().fs.Stat(path.Join(l.path(), tieredProducersName))
-		if err == nil && l.corruption.lostProducers(base, errMissing) != nil {
-			return // the file stays, as the only evidence
-		}
+func (l *Log) checkTieredProducers(base protocol.Offset, foundSnapshot bool) error {
+	if foundSnapshot {
+		l.noteTieredProducers()
+		return nil
 	}
-	l.noteTieredProducers()
+	if !l.onlySnapshot(base) || !l.hadTieredProducers(base) {
+		return nil
+	}
+	if l.corruption.producerStateError() == nil && l.corruption.lostProducers(base, errMissing) != nil {
+		return nil // the file stays, as the only evidence
+	}
+	return l.forgetTieredProducers()
 }
 
 // lostProducers reports that the state of the producers below offset is lost, so that a retry could be stored

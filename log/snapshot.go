@@ -147,7 +147,9 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 		}
 	}
 	if len(segs) > 0 {
-		l.checkTieredProducers(segs[0].Base(), found)
+		if err := l.checkTieredProducers(segs[0].Base(), found); err != nil {
+			return err
+		}
 	}
 	if len(segs) > 0 && from < segs[0].Base() {
 		// The markers may have been deleted that ended what the snapshot has open. A transaction that goes on begins anew with its next batch.

@@ -322,6 +322,9 @@ func TestARemovedProducerSnapshotIsReportedIfItStoodForTieredRecords(t *testing.
 		"after local retention":          {func(*Log) error { return nil }, true},
 		"after a restart with producers": {restartWith(new(producer.State).AppendSnapshot(nil)), true},
 		"after a restart without any":    {restartWith(nil), false},
+		"after such a restart by an older release": {func(l *Log) error {
+			return errors.Join(restartWith(nil)(l), vfs.WriteFile(l.dir().fs, "d/t-0/"+tieredProducersName, []byte("10\n")))
+		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := vfs.NewMem()
@@ -338,6 +341,18 @@ func TestARemovedProducerSnapshotIsReportedIfItStoodForTieredRecords(t *testing.
 				noError(t, s.Close())
 			}
 		})
+	}
+}
+
+func TestARemovedProducerSnapshotIsReportedOnceATruncationNeedsIt(t *testing.T) {
+	mem := vfs.NewMem()
+	s := openStore(t, mem)
+	l, c := partlyTiered(t, s)
+	noError(t, errors.Join(s.Close(), mem.Remove(l.snapshotName(10))))
+	l = openLog(t, openStore(t, mem), c, NopObserver{})
+	noError(t, errors.Join(l.ensure(), l.Damage(), l.Truncate(10)))
+	if !errors.Is(l.Damage(), ErrProducerStateLost) {
+		t.Errorf("damage: %v", l.Damage())
 	}
 }
 

@@ -204,6 +204,7 @@ func (f *fetchCall) begin() error {
 	if len(f.prefetches) > 0 && f.scanner.Isolation == readCommitted {
 		// The call cannot wait, and the aborted transactions of records on disk are not confirmed.
 		f.release()
+		f.zone.checks = nil // the leaders have not answered yet
 		f.read(false)
 	}
 	f.prefetches = nil
