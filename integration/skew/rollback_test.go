@@ -97,7 +97,8 @@ func startLoad(t *testing.T, nodes []*node) *load {
 		seeds = append(seeds, n.Address)
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(loadTopic),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond))
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.AlwaysRetryEOF()) // otherwise a stop during a connection's first request counts as a missing login
 	if err != nil {
 		t.Fatal(err)
 	}
