@@ -203,9 +203,7 @@ func (f *fetchCall) begin() error {
 	}
 	if len(f.prefetches) > 0 && f.scanner.Isolation == readCommitted {
 		// The call cannot wait, and the aborted transactions of records on disk are not confirmed.
-		f.release()
-		f.zone.checks = nil // the leaders have not answered yet
-		f.read(false)
+		f.repeatFirstPass()
 	}
 	f.prefetches = nil
 	f.answer()

@@ -58,6 +58,13 @@ func (f *fetchCall) firstPass() {
 	}
 }
 
+// repeatFirstPass reads again at once, for a call that cannot wait for what firstPass has started.
+func (f *fetchCall) repeatFirstPass() {
+	f.release()
+	f.zone.checks = nil // the leaders have not answered yet
+	f.read(false)
+}
+
 // findSource returns the local replica that serves a read.
 func (f *fetchCall) findSource(r *fetchRead, topic *image.Topic) (Partition, error) {
 	if f.zone.tagged {
