@@ -215,6 +215,7 @@ func TestRecordsStayForAQueueWhoseGroupIsLost(t *testing.T) {
 		time.Sleep(30 * time.Second)
 
 		closeNode(t, c.nodes[2].Node)
+		time.Sleep(5 * time.Second) // until the metadata omits that broker, which a new client might otherwise ask
 		n.createQueue(t, groupadmin.QueueSpec{Name: "b", Topic: "t", NoDeadLetters: true})
 		n.produce(t, "t", 0, 3)
 		n.finishJobs(t, "a", 3, kgo.AckAccept)
