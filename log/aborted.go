@@ -90,6 +90,9 @@ func (l *Log) AbortedBetween(from, to protocol.Offset) ([]segment.Aborted, error
 			check := func(s *segment.Segment) error { return l.checkAborted(s, s.Base() < to) }
 			all, bad, err = abortedIn(*segs, from, to, check)
 		}
+		if err == nil {
+			err = l.confirmBelowCorruption(*segs, offsetSpan{from, to}, all)
+		}
 		if err == nil && l.segments.Load() == segs {
 			return all, nil
 		}

@@ -7,6 +7,7 @@ package log
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -93,6 +94,29 @@ func (l *Log) confirmAborted(
 		l.unconfirmed.remove(scan.span)
 	}
 	return bad, err
+}
+
+// confirmBelowCorruption checks listed, the aborted transactions of span, if span begins before corrupt records
+// that lie below the local start. An index that is rebuilt after those records lacks the entries before them, and
+// no file says whether that has happened. So the markers must prove listed, without a corrupt batch in between.
+func (l *Log) confirmBelowCorruption(segs []*segment.Segment, span offsetSpan, listed []segment.Aborted) error {
+	for _, bad := range l.corruption.ranges() {
+		if bad.To <= span.from || bad.To > l.start.local() {
+			continue
+		}
+		scan := markerScan{span: span, limit: span.to}
+		err := l.headers(segs, span.from, scan.visit)
+		_, metCorruption := errors.AsType[*segment.DamageError](err)
+		if err != nil && !metCorruption {
+			return err
+		}
+		if metCorruption || scan.awaited > 0 || scan.reached > bad.From || !scan.agrees(listed) {
+			return fmt.Errorf("%w: the corrupt records at offset %d hide which transactions before them were aborted",
+				ErrDamaged, bad.From)
+		}
+		break // the ranges ascend
+	}
+	return nil
 }
 
 // onlyRolledSince reports whether the log still has the newest of segs, and has replaced none of the others.

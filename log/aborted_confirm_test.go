@@ -1,6 +1,7 @@
 package log
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -387,5 +388,45 @@ func TestAWrongIndexIsRebuiltAfterTheCorruptRecordsOfItsSegmentAreTrimmed(t *tes
 				}
 			}
 		}
+	}
+}
+
+func TestTransactionsBelowCorruptTieredRecordsAreListedCorrectlyOrNotAtAll(t *testing.T) {
+	var listed, refused int
+	for seed := range uint64(3) {
+		mem, c, _ := interleavedTransactions(t, seed)
+		c = tiered(c, -1)
+		reference := openLog(t, openStore(t, mem.CrashClone(nil, 0)), c, NopObserver{})
+		index := transactionIndexes(t, mem)[0]
+		name := strings.TrimSuffix(index, segment.TxnIndexSuffix) + segment.LogSuffix
+		intact := bytesOf(t, mem, name)
+		for at := 0; at < len(intact); {
+			var h batch.Header
+			noError(t, batch.ParseHeader(intact[at:], &h))
+			at += h.Size()
+			changed, corrupt := mem.CrashClone(nil, 0), slices.Clone(intact)
+			corrupt[at-1] ^= 1
+			noError(t, errors.Join(vfs.WriteFile(changed, name, corrupt), vfs.WriteFile(changed, index, nil)))
+			l := openLog(t, openStore(t, changed), c, NopObserver{})
+			noError(t, logScrub{l, unpaced}.run(t.Context()))
+			noError(t, l.SetTierState(TierState{End: h.NextOffset(), Cleaned: h.NextOffset()}))
+			for to := protocol.Offset(1); to <= h.BaseOffset; to++ {
+				want, err := reference.AbortedBetween(0, to)
+				noError(t, err)
+				got, err := l.AbortedBetween(0, to)
+				if errors.Is(err, ErrDamaged) {
+					refused++
+					continue
+				}
+				listed++
+				if err != nil || !slices.Equal(got, want) {
+					t.Fatalf("seed %d, corrupt offset %d, up to %d: got %v, %v, want %v",
+						seed, h.BaseOffset, to, got, err, want)
+				}
+			}
+		}
+	}
+	if listed == 0 || refused == 0 {
+		t.Errorf("%d ranges were listed and %d refused, want some of each", listed, refused)
 	}
 }
