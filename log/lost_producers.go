@@ -8,6 +8,8 @@ import (
 	"path"
 	"time"
 
+	"ottla/log/producer"
+	"ottla/log/segment"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -19,56 +21,36 @@ var ErrProducerStateLost = errors.New("a producer snapshot is lost, so a retried
 // lostProducersName is an empty file, whose modification time says when the log lost producer state.
 const lostProducersName = "ottla-lost-producers"
 
-// tieredProducersName holds the offset of the producer snapshot that stands for the records in tiered storage.
-// Without it a load could not tell a removed snapshot from a log that began at that offset without producers.
-const tieredProducersName = "ottla-tiered-producers"
-
-// noteTieredProducers writes that file if the log has such a snapshot. Its name need not be durable, because each
-// load calls this again. The caller holds turn.
-func (l *Log) noteTieredProducers() {
-	segs := *l.segments.Load()
-	if len(segs) == 0 || !l.onlySnapshot(segs[0].Base()) || l.hadTieredProducers(segs[0].Base()) {
+// missingTieredProducers handles the absence of the snapshot at the base of first, the oldest local segment of a
+// tiered log. Every roll and restart writes that snapshot, so it was removed. Only a restart without producers by
+// a release of metadata level 7 wrote none, which cannot be told from a removal. The caller holds turn.
+func (l *Log) missingTieredProducers(first *segment.Segment) {
+	expired := nowMs()-first.ModifiedMs() > l.dir().store.producerExpirationMs(l)
+	if expired { // those producers last wrote before the segment began
+		l.writeEmptySnapshot(first.Base())
 		return
 	}
-	fsys, base := l.dir().fs, segs[0].Base()
-	_, err := fsys.Stat(l.snapshotName(base))
-	if err == nil {
-		err = vfs.WriteFile(fsys, path.Join(l.path(), tieredProducersName), fmt.Appendln(nil, int64(base)))
+	l.giveUpSnapshot(first.Base(), errMissing)
+}
+
+// giveUpSnapshot reports the loss of a snapshot that cannot be rebuilt. Until that report is durable, the missing
+// or corrupt file is the only evidence, and stays as it is.
+func (l *Log) giveUpSnapshot(offset protocol.Offset, cause error) {
+	if l.corruption.lostProducers(offset, cause) == nil {
+		l.writeEmptySnapshot(offset)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.dir().logger().Warn("cannot record that the partition has a producer snapshot of its tiered records",
+}
+
+// writeEmptySnapshot replaces a lost snapshot, so that later loads do not report it again.
+func (l *Log) writeEmptySnapshot(offset protocol.Offset) {
+	err := vfs.ReplaceFile(l.dir().fs, l.snapshotName(offset), new(producer.State).AppendSnapshot(nil))
+	if err == nil {
+		err = l.syncDir()
+	}
+	if err != nil {
+		l.dir().logger().Warn("cannot replace a lost producer snapshot; the next start may report it again",
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
-}
-
-// hadTieredProducers reports whether that file can be read and holds base.
-func (l *Log) hadTieredProducers(base protocol.Offset) bool {
-	const maxBytes = 32
-	noted, err := vfs.ReadFile(l.dir().fs, path.Join(l.path(), tieredProducersName), maxBytes)
-	return err == nil && string(noted) == fmt.Sprintln(int64(base))
-}
-
-func (l *Log) forgetTieredProducers() error {
-	if err := l.dir().fs.Remove(path.Join(l.path(), tieredProducersName)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// checkTieredProducers reports lost producer state if the snapshot at base, the first segment's, was removed and
-// no later one was found. The caller holds turn.
-func (l *Log) checkTieredProducers(base protocol.Offset, foundSnapshot bool) error {
-	if foundSnapshot {
-		l.noteTieredProducers()
-		return nil
-	}
-	if !l.onlySnapshot(base) || !l.hadTieredProducers(base) {
-		return nil
-	}
-	if l.corruption.producerStateError() == nil && l.corruption.lostProducers(base, errMissing) != nil {
-		return nil // the file stays, as the only evidence
-	}
-	return l.forgetTieredProducers()
 }
 
 // lostProducers reports that the state of the producers below offset is lost, so that a retry could be stored

@@ -195,7 +195,7 @@ func (m *move) beside() (aborted map[protocol.Offset]bool, err error) {
 		base, suffix, ok := segment.ParseName(e.Name())
 		at := slices.IndexFunc(m.copies, func(c *copied) bool { return c.source.Base() == base })
 		switch {
-		case e.Name() == checkpoint.DamageName, e.Name() == tieredProducersName, ok && suffix == segment.SnapshotSuffix:
+		case e.Name() == checkpoint.DamageName, ok && suffix == segment.SnapshotSuffix:
 		case e.Name() == lostProducersName && m.l.corruption.producerStateError() != nil:
 		case !ok || at < 0:
 			continue

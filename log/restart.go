@@ -167,7 +167,7 @@ func (r *restarter) replaceFiles(old []*segment.Segment) error {
 func (r *restarter) forgetOldState() error {
 	l := r.log
 	return errors.Join(l.corruption.keepRanges(0, 0), checkpoint.WriteDamage(l.dir().fs, l.path(), nil),
-		l.corruption.forgetLostProducers(), l.forgetTieredProducers(), l.removeStartNote())
+		l.corruption.forgetLostProducers(), l.removeStartNote())
 }
 
 func (r *restarter) deleteSegments(old []*segment.Segment) error {
@@ -191,15 +191,16 @@ func (r *restarter) addSegment() error {
 	return err
 }
 
+// writeProducers writes an empty snapshot too if it stands for tiered records: a load takes its absence for a loss.
 func (r *restarter) writeProducers() error {
-	if len(r.Producers) == 0 {
-		return nil
+	s := snapshot{r.Offset, r.Producers}
+	if len(s.bytes) == 0 {
+		if r.LogStart == r.Offset {
+			return nil
+		}
+		s.bytes = new(producer.State).AppendSnapshot(nil)
 	}
-	if err := r.log.writeSnapshots([]snapshot{{r.Offset, r.Producers}}); err != nil {
-		return err
-	}
-	r.log.noteTieredProducers()
-	return nil
+	return r.log.writeSnapshots([]snapshot{s})
 }
 
 // complete does everything on disk that the intent file calls for, and removes that file. It sets the old

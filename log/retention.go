@@ -335,7 +335,6 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 		return
 	}
 	if l.start.split() { // frequent, and no record is lost
-		l.noteTieredProducers()
 		l.dir().logger().Debug("tiered segments deleted from the local log", slog.String("partition", l.tp.String()),
 			slog.Int("count", n), slog.Int64("local_start_offset", int64(l.start.local())))
 		return

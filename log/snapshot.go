@@ -146,19 +146,21 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 			return err
 		}
 	}
-	if len(segs) > 0 {
-		if err := l.checkTieredProducers(segs[0].Base(), found); err != nil {
-			return err
-		}
-	}
 	if len(segs) > 0 && from < segs[0].Base() {
 		// The markers may have been deleted that ended what the snapshot has open. A transaction that goes on begins anew with its next batch.
 		state.Decided(segs[0].Base())
 	}
+	unsaved := l.tieredBasesAfter(segs, from)
 	if from, err = l.readyAborted(segs, all, from, end, &state); err != nil {
 		return err
 	}
-	if err := l.replay(&state, segs, from, end); err != nil {
+	if len(segs) > 0 {
+		base := segs[0].Base()
+		if from <= base && l.onlySnapshot(base) && !slices.Contains(all, base) {
+			l.missingTieredProducers(segs[0])
+		}
+	}
+	if err := l.replay(&state, segs, from, end, unsaved); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -168,6 +170,20 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 		l.pending.snapshots = append(l.pending.snapshots, snapshot{end, l.producers.AppendSnapshot(nil)})
 	}
 	return nil
+}
+
+// tieredBasesAfter returns the base offsets above offset if the log is tiered. Each needs a snapshot, because local
+// retention may make its segment the first.
+func (l *Log) tieredBasesAfter(segs []*segment.Segment, offset protocol.Offset) (bases []protocol.Offset) {
+	if !l.config.Load().Tiering.Enabled || len(segs) == 0 {
+		return nil
+	}
+	for _, s := range segs[1:] {
+		if s.Base() > offset {
+			bases = append(bases, s.Base())
+		}
+	}
+	return bases
 }
 
 // readyAborted readies the transaction indexes for a replay of what follows from, where state stands. If one is damaged the replay has to begin before its segment: it returns where, with the state there.
@@ -193,7 +209,7 @@ func isBase(segs []*segment.Segment, offset protocol.Offset) bool {
 	return i >= 0 && segs[i].Base() == offset
 }
 
-// loadSnapshot reads a snapshot, and removes it if it is invalid. It fails only for lack of a descriptor:
+// loadSnapshot reads a snapshot, and discards it if it is invalid. It fails only for lack of a descriptor:
 // the file may be intact then, and a tiered log has no other source of the state.
 func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) (found bool, err error) {
 	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
@@ -203,17 +219,15 @@ func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) (found 
 	if err == nil {
 		err = into.Load(b)
 	}
-	switch {
-	case err == nil:
+	if err == nil {
 		return true, nil
-	case l.onlySnapshot(offset):
-		if l.corruption.lostProducers(offset, err) != nil {
-			return false, nil // the file stays, as the only evidence
-		}
-	default:
-		l.dir().logger().Warn("cannot load producer snapshot; rebuilding producer state from the log",
-			slog.String("partition", l.tp.String()), slog.Int64("offset", int64(offset)), slog.Any("error", err))
 	}
+	if l.onlySnapshot(offset) {
+		l.giveUpSnapshot(offset, err)
+		return false, nil
+	}
+	l.dir().logger().Warn("cannot load producer snapshot; rebuilding producer state from the log",
+		slog.String("partition", l.tp.String()), slog.Int64("offset", int64(offset)), slog.Any("error", err))
 	_ = l.dir().fs.Remove(l.snapshotName(offset)) // it will be met again otherwise: no more than that
 	return false, nil
 }
