@@ -123,10 +123,7 @@ func (r localRetention) tooOld(sinceMs int64) bool {
 // the records below it are in files of their own then.
 func (r localRetention) flush() error {
 	l := r.log
-	l.mu.Lock()
-	unsaved := slices.ContainsFunc(l.pending.snapshots, func(s snapshot) bool { return s.offset <= l.start.local() })
-	l.mu.Unlock()
-	if !unsaved && l.recoveryPoint() >= l.start.local() {
+	if l.recoveryPoint() >= l.start.local() {
 		return nil
 	}
 	if err := l.Flush(); err != nil || l.recoveryPoint() >= l.start.local() {

@@ -94,23 +94,37 @@ func TestARemovedProducerSnapshotIsReportedOnceACorruptTransactionIndexNeedsIt(t
 	wantLostProducers(t, mem, c, true)
 }
 
-func TestATieredLogRebuildsTheSnapshotOfEachSegment(t *testing.T) {
-	mem, c := vfs.NewMem(), tiered(DefaultConfig(), -1)
-	c.SegmentBytes, c.Tiering.LocalRetentionBytes = 200, 0
-	s := openStore(t, mem)
-	l := openLog(t, s, c, NopObserver{})
-	for sequence := range protocol.Sequence(4) {
-		mustAppend(t, l, idempotent(sequence), 0)
-	}
-	noError(t, errors.Join(s.Close(), l.dropAllSnapshots()))
+func TestLocalRetentionRebuildsTheSnapshotOfTheRecordsThatItDeletes(t *testing.T) {
+	for name, lose := range map[string]func(*vfs.Mem, *Log) error{
+		"all are missing": func(_ *vfs.Mem, l *Log) error { return l.dropAllSnapshots() },
+		"one is missing":  func(mem *vfs.Mem, l *Log) error { return mem.Remove(l.snapshotName(2)) },
+		"one is torn":     func(mem *vfs.Mem, l *Log) error { return vfs.WriteFile(mem, l.snapshotName(2), nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem, c := vfs.NewMem(), DefaultConfig()
+			c.SegmentBytes = 200
+			s := openStore(t, mem)
+			l := openLog(t, s, c, NopObserver{})
+			for sequence := range protocol.Sequence(4) {
+				mustAppend(t, l, idempotent(sequence), 0)
+			}
+			noError(t, errors.Join(s.Close(), lose(mem, l)))
 
-	s = openStore(t, mem)
-	l = openLog(t, s, c, NopObserver{})
-	noError(t, l.SetTierState(TierState{End: 2}))
-	s.retain()
-	noError(t, errors.Join(l.Truncate(2), l.Damage()))
-	mustAppend(t, l, idempotent(1), 0) // a retry
-	wantOffsets(t, l, 0, 2, 2)
+			c = tiered(c, -1)
+			c.Tiering.LocalRetentionBytes = 0
+			s = openStore(t, mem)
+			noError(t, openLog(t, s, c, NopObserver{}).SetTierState(TierState{End: 2}))
+			s.retain()
+
+			l = openLog(t, openStore(t, mem.CrashClone(nil, 1)), c, NopObserver{})
+			noError(t, errors.Join(l.Truncate(2), l.Damage()))
+			mustAppend(t, l, idempotent(1), 0) // a retry
+			wantOffsets(t, l, 0, 2, 2)
+			if first := l.Bases()[0]; first != 2 {
+				t.Errorf("the first segment begins at offset %d, want 2", first)
+			}
+		})
+	}
 }
 
 func TestARemovedProducerSnapshotIsReportedOnceATruncationNeedsIt(t *testing.T) {

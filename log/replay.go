@@ -16,12 +16,9 @@ var (
 )
 
 // replay applies the batches of [from, end) to state and makes it the log's. Until then the last
-// stable offset stays as it was. The next flush writes a snapshot at each offset of snapshotAt, which ascends.
-func (l *Log) replay(
-	state *producer.State, segs []*segment.Segment, from, end protocol.Offset, snapshotAt []protocol.Offset,
-) error {
+// stable offset stays as it was.
+func (l *Log) replay(state *producer.State, segs []*segment.Segment, from, end protocol.Offset) error {
 	r := replayer{l: l, state: state, segs: segs, end: end, toLogEnd: true, contiguous: l.contiguous(l.config.Load())}
-	r.snapshotAt = snapshotAt
 	r.in = func(o protocol.Offset) abortions { return segs[segmentAt(segs, o)] }
 	if !l.loaded.Load() && l.asFound {
 		// The shutdown may have omitted the snapshot, and no recovery has checked these batches.
@@ -31,10 +28,8 @@ func (l *Log) replay(
 	if err := r.run(from); err != nil {
 		return err
 	}
-	r.takeSnapshots(end)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pending.snapshots = append(l.pending.snapshots, r.snapshots...)
 	l.producers, l.sinceSnapshot = *state, r.bytes
 	l.usedTxn = l.usedTxn || r.usedTxn
 	l.noteUnstable()
@@ -54,9 +49,6 @@ type replayer struct {
 	contiguous bool // offsets have no gaps
 	toLogEnd   bool // no batch follows end
 	truncating bool // what follows end is being removed, and may be corrupt
-
-	snapshotAt []protocol.Offset // where a snapshot is still to be taken, ascending
-	snapshots  []snapshot
 
 	// previous has the header of each producer's last batch that was applied.
 	previous map[protocol.ProducerID]batch.Header
@@ -84,7 +76,6 @@ func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
 	if h.BaseOffset >= r.end {
 		return false, nil
 	}
-	r.takeSnapshots(h.BaseOffset)
 	r.bytes += int64(h.Size())
 	if r.checkAll || !r.continues(h) {
 		if r.buf, err = c.Batch(r.buf); err != nil {
@@ -100,14 +91,6 @@ func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
 		r.previous[h.ProducerID] = *h
 	}
 	return !r.truncating || r.next != r.end, nil
-}
-
-// takeSnapshots takes those that are due once every batch below offset has been applied.
-func (r *replayer) takeSnapshots(offset protocol.Offset) {
-	for len(r.snapshotAt) > 0 && r.snapshotAt[0] <= offset {
-		r.snapshots = append(r.snapshots, snapshot{r.snapshotAt[0], r.state.AppendSnapshot(nil)})
-		r.snapshotAt = r.snapshotAt[1:]
-	}
 }
 
 // outOfOrder reports whether the base offset of the cursor's batch, which no CRC covers, must be wrong.

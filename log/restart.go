@@ -191,11 +191,11 @@ func (r *restarter) addSegment() error {
 	return err
 }
 
-// writeProducers writes an empty snapshot too if it stands for tiered records: a load takes its absence for a loss.
+// writeProducers gives a tiered log a snapshot even without producers, because a load takes its absence for a loss.
 func (r *restarter) writeProducers() error {
 	s := snapshot{r.Offset, r.Producers}
 	if len(s.bytes) == 0 {
-		if r.LogStart == r.Offset {
+		if r.Offset == 0 || !r.log.config.Load().Tiering.Enabled {
 			return nil
 		}
 		s.bytes = new(producer.State).AppendSnapshot(nil)

@@ -305,6 +305,11 @@ func (r retention) mayDropEarly() bool {
 // still have those.
 func (r retention) drop(old []*segment.Segment, early bool) {
 	l := r.log
+	if err := l.ensureSnapshotAfter(old); err != nil && !gone(err) {
+		// Keeping the segments could fill the disk. A load or truncation that needs the snapshot reports its loss.
+		l.dir().logger().Warn("cannot rebuild a producer snapshot before its segments are deleted",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+	}
 	l.takeTurn()
 	defer l.endTurn()
 	l.mu.Lock()

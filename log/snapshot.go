@@ -150,17 +150,13 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 		// The markers may have been deleted that ended what the snapshot has open. A transaction that goes on begins anew with its next batch.
 		state.Decided(segs[0].Base())
 	}
-	unsaved := l.tieredBasesAfter(segs, from)
 	if from, err = l.readyAborted(segs, all, from, end, &state); err != nil {
 		return err
 	}
-	if len(segs) > 0 {
-		base := segs[0].Base()
-		if from <= base && l.onlySnapshot(base) && !slices.Contains(all, base) {
-			l.missingTieredProducers(segs[0])
-		}
+	if l.lacksTieredProducers(segs, all, from) {
+		l.missingTieredProducers(segs[0])
 	}
-	if err := l.replay(&state, segs, from, end, unsaved); err != nil {
+	if err := l.replay(&state, segs, from, end); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -170,20 +166,6 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 		l.pending.snapshots = append(l.pending.snapshots, snapshot{end, l.producers.AppendSnapshot(nil)})
 	}
 	return nil
-}
-
-// tieredBasesAfter returns the base offsets above offset if the log is tiered. Each needs a snapshot, because local
-// retention may make its segment the first.
-func (l *Log) tieredBasesAfter(segs []*segment.Segment, offset protocol.Offset) (bases []protocol.Offset) {
-	if !l.config.Load().Tiering.Enabled || len(segs) == 0 {
-		return nil
-	}
-	for _, s := range segs[1:] {
-		if s.Base() > offset {
-			bases = append(bases, s.Base())
-		}
-	}
-	return bases
 }
 
 // readyAborted readies the transaction indexes for a replay of what follows from, where state stands. If one is damaged the replay has to begin before its segment: it returns where, with the state there.
