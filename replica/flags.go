@@ -12,6 +12,8 @@ const (
 	inISR flagBit = 1 << iota
 	// belowMinISR: the ISR is smaller than min.insync.replicas.
 	belowMinISR
+	// neededInISR: without this replica, the ISR is smaller than min.insync.replicas.
+	neededInISR
 	// pacedCopy: a throttle applies to the copying of this replica.
 	pacedCopy
 	// ownRate: the throttle of this copy is the cluster's own, not an administrator's.

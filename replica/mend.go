@@ -172,7 +172,7 @@ func (q *mendings) due(now time.Time) (to protocol.DirectoryID, due []*mending) 
 		case q.replaceable(p):
 			given = append(given, e)
 		default:
-			e.at = now.Add(mendAgain)
+			e.at = q.nextLook(p, now)
 			q.tellAlone(e, p.log.Damage())
 		}
 	}
@@ -203,18 +203,36 @@ func (q *mendings) replaceable(p *Partition) bool {
 	switch {
 	case state == nil:
 		return false
+	case p.flags.has(neededInISR) && errors.Is(p.log.Damage(), log.ErrProducerStateLost):
+		return false // its records are intact, and acks=all writes would stop without it
 	case state.Leader != me && state.Leader != protocol.NoBroker:
 		return true
 	}
 	return slices.ContainsFunc(state.ISR, up) || p.log.Err() != nil && slices.ContainsFunc(state.ELR, up)
 }
 
-func (q *mendings) tellAlone(e *mending, why error) {
-	if !e.alone {
-		e.alone = true
-		q.manager.logger.Error("cannot repair corrupt replica: no other replica is in sync",
-			slog.String("partition", e.name.String()), slog.Any("error", why))
+// nextLook returns when a replica that cannot be replaced is considered again. All replicas of a partition may have
+// lost their producer state. Each then gets its own second of a cycle, so that two do not leave the ISR at once.
+func (q *mendings) nextLook(p *Partition, now time.Time) time.Time {
+	state := q.manager.image.Load().Partition(p.log.TopicID(), p.log.TopicPartition().Partition)
+	if state == nil || !errors.Is(p.log.Damage(), log.ErrProducerStateLost) {
+		return now.Add(mendAgain)
 	}
+	slot := time.Duration(max(0, slices.Index(state.Replicas, q.manager.broker))) * time.Second
+	sinceSlot := (time.Duration(now.UnixNano()) - slot) % mendAgain
+	return now.Add(mendAgain - sinceSlot)
+}
+
+func (q *mendings) tellAlone(e *mending, why error) {
+	if e.alone {
+		return
+	}
+	e.alone = true
+	message := "cannot repair corrupt replica: no other replica is in sync"
+	if errors.Is(why, log.ErrProducerStateLost) {
+		message = "keeping a replica without its producer state: too few other replicas are in sync"
+	}
+	q.manager.logger.Error(message, slog.String("partition", e.name.String()), slog.Any("error", why))
 }
 
 // Repair is a replica of this broker that is not whole.

@@ -278,3 +278,39 @@ func TestATruncationIsNoDamage(t *testing.T) {
 		}
 	})
 }
+
+func TestReplicasWithoutProducerStateAreReplacedOnlyWhileTheOthersMeetMinISR(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		f.static = map[string]string{"min.insync.replicas": "2"}
+		f.apply(topicOn("t", 1, []int32{1, 2, 3}, []int32{1, 2, 3}, 1)...)
+		f.produce(1, 1)
+		f.catchUp(1, 2, 3)
+		f.insync(1)
+		time.Sleep(time.Until(time.Now().Truncate(mendAgain).Add(mendAgain))) // until a cycle begins
+		for _, id := range []protocol.BrokerID{2, 3} {
+			disk := f.brokers[id].disk.CrashClone(nil, 1)
+			f.must(vfs.WriteFile(disk, "data/t-0/ottla-lost-producers", nil))
+			f.restart(id, disk)
+			f.part(id).log.LogEndOffset() // loads the log
+			f.brokers[id].wants(t, "only the leader is in sync")
+		}
+		second, third := f.brokers[2], f.brokers[3]
+		f.insync(1, 2, 3)
+
+		time.Sleep(time.Second)
+		second.wants(t, "in its slot", image.Lost)
+		third.wants(t, "in another replica's slot")
+		f.assign(2, image.Lost, 1, 1, 3)
+
+		time.Sleep(time.Second)
+		third.wants(t, "needed in the ISR")
+		if repairs := third.Repairs(); len(repairs) != 1 || !repairs[0].Alone {
+			t.Errorf("health is told %+v", repairs)
+		}
+
+		f.assign(2, protocol.DirectoryID{}, 1, 1, 2, 3)
+		time.Sleep(mendAgain)
+		third.wants(t, "the other replica is back", image.Lost)
+	})
+}
