@@ -12,7 +12,7 @@ const (
 	inISR flagBit = 1 << iota
 	// belowMinISR: the ISR is smaller than min.insync.replicas.
 	belowMinISR
-	// neededInISR: without this replica, the ISR is smaller than min.insync.replicas.
+	// neededInISR: this replica is in the ISR, which would be smaller than min.insync.replicas without it.
 	neededInISR
 	// pacedCopy: a throttle applies to the copying of this replica.
 	pacedCopy

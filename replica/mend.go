@@ -172,7 +172,7 @@ func (q *mendings) due(now time.Time) (to protocol.DirectoryID, due []*mending) 
 		case q.replaceable(p):
 			given = append(given, e)
 		default:
-			e.at = q.nextLook(p, now)
+			e.at = now.Add(mendAgain)
 			q.tellAlone(e, p.log.Damage())
 		}
 	}
@@ -209,18 +209,6 @@ func (q *mendings) replaceable(p *Partition) bool {
 		return true
 	}
 	return slices.ContainsFunc(state.ISR, up) || p.log.Err() != nil && slices.ContainsFunc(state.ELR, up)
-}
-
-// nextLook returns when a replica that cannot be replaced is considered again. All replicas of a partition may have
-// lost their producer state. Each then gets its own second of a cycle, so that two do not leave the ISR at once.
-func (q *mendings) nextLook(p *Partition, now time.Time) time.Time {
-	state := q.manager.image.Load().Partition(p.log.TopicID(), p.log.TopicPartition().Partition)
-	if state == nil || !errors.Is(p.log.Damage(), log.ErrProducerStateLost) {
-		return now.Add(mendAgain)
-	}
-	slot := time.Duration(max(0, slices.Index(state.Replicas, q.manager.broker))) * time.Second
-	sinceSlot := (time.Duration(now.UnixNano()) - slot) % mendAgain
-	return now.Add(mendAgain - sinceSlot)
 }
 
 func (q *mendings) tellAlone(e *mending, why error) {

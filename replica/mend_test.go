@@ -279,7 +279,7 @@ func TestATruncationIsNoDamage(t *testing.T) {
 	})
 }
 
-func TestReplicasWithoutProducerStateAreReplacedOnlyWhileTheOthersMeetMinISR(t *testing.T) {
+func TestAReplicaWithoutProducerStateStaysOnlyWhileMinISRNeedsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		f.static = map[string]string{"min.insync.replicas": "2"}
@@ -287,30 +287,29 @@ func TestReplicasWithoutProducerStateAreReplacedOnlyWhileTheOthersMeetMinISR(t *
 		f.produce(1, 1)
 		f.catchUp(1, 2, 3)
 		f.insync(1)
-		time.Sleep(time.Until(time.Now().Truncate(mendAgain).Add(mendAgain))) // until a cycle begins
-		for _, id := range []protocol.BrokerID{2, 3} {
+		loseProducerState := func(id protocol.BrokerID) *station {
 			disk := f.brokers[id].disk.CrashClone(nil, 1)
 			f.must(vfs.WriteFile(disk, "data/t-0/ottla-lost-producers", nil))
 			f.restart(id, disk)
 			f.part(id).log.LogEndOffset() // loads the log
-			f.brokers[id].wants(t, "only the leader is in sync")
+			return f.brokers[id]
 		}
-		second, third := f.brokers[2], f.brokers[3]
-		f.insync(1, 2, 3)
-
-		time.Sleep(time.Second)
-		second.wants(t, "in its slot", image.Lost)
-		third.wants(t, "in another replica's slot")
+		loseProducerState(2).wants(t, "outside the ISR, which it may not join", image.Lost)
 		f.assign(2, image.Lost, 1, 1, 3)
 
-		time.Sleep(time.Second)
-		third.wants(t, "needed in the ISR")
-		if repairs := third.Repairs(); len(repairs) != 1 || !repairs[0].Alone {
+		needed := loseProducerState(3)
+		needed.wants(t, "needed in the ISR")
+		if repairs := needed.Repairs(); len(repairs) != 1 || !repairs[0].Alone {
 			t.Errorf("health is told %+v", repairs)
+		}
+		f.produce(1, 1)
+		f.catchUp(1, 3)
+		if end := f.part(3).log.LogEndOffset(); end != 2 {
+			t.Errorf("the replica has fetched up to offset %d, want 2", end)
 		}
 
 		f.assign(2, protocol.DirectoryID{}, 1, 1, 2, 3)
 		time.Sleep(mendAgain)
-		third.wants(t, "the other replica is back", image.Lost)
+		needed.wants(t, "the other replica is back", image.Lost)
 	})
 }
