@@ -12,8 +12,6 @@ const (
 	inISR flagBit = 1 << iota
 	// belowMinISR: the ISR is smaller than min.insync.replicas.
 	belowMinISR
-	// neededInISR: this replica is in the ISR, which would be smaller than min.insync.replicas without it.
-	neededInISR
 	// pacedCopy: a throttle applies to the copying of this replica.
 	pacedCopy
 	// ownRate: the throttle of this copy is the cluster's own, not an administrator's.

@@ -203,8 +203,6 @@ func (q *mendings) replaceable(p *Partition) bool {
 	switch {
 	case state == nil:
 		return false
-	case p.flags.has(neededInISR) && errors.Is(p.log.Damage(), log.ErrProducerStateLost):
-		return false // its records are intact, and acks=all writes would stop without it
 	case state.Leader != me && state.Leader != protocol.NoBroker:
 		return true
 	}
@@ -212,15 +210,11 @@ func (q *mendings) replaceable(p *Partition) bool {
 }
 
 func (q *mendings) tellAlone(e *mending, why error) {
-	if e.alone {
-		return
+	if !e.alone {
+		e.alone = true
+		q.manager.logger.Error("cannot repair corrupt replica: no other replica is in sync",
+			slog.String("partition", e.name.String()), slog.Any("error", why))
 	}
-	e.alone = true
-	message := "cannot repair corrupt replica: no other replica is in sync"
-	if errors.Is(why, log.ErrProducerStateLost) {
-		message = "keeping a replica without its producer state: too few other replicas are in sync"
-	}
-	q.manager.logger.Error(message, slog.String("partition", e.name.String()), slog.Any("error", why))
 }
 
 // Repair is a replica of this broker that is not whole.

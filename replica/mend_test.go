@@ -278,38 +278,3 @@ func TestATruncationIsNoDamage(t *testing.T) {
 		}
 	})
 }
-
-func TestAReplicaWithoutProducerStateStaysOnlyWhileMinISRNeedsIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		f.static = map[string]string{"min.insync.replicas": "2"}
-		f.apply(topicOn("t", 1, []int32{1, 2, 3}, []int32{1, 2, 3}, 1)...)
-		f.produce(1, 1)
-		f.catchUp(1, 2, 3)
-		f.insync(1)
-		loseProducerState := func(id protocol.BrokerID) *station {
-			disk := f.brokers[id].disk.CrashClone(nil, 1)
-			f.must(vfs.WriteFile(disk, "data/t-0/ottla-lost-producers", nil))
-			f.restart(id, disk)
-			f.part(id).log.LogEndOffset() // loads the log
-			return f.brokers[id]
-		}
-		loseProducerState(2).wants(t, "outside the ISR, which it may not join", image.Lost)
-		f.assign(2, image.Lost, 1, 1, 3)
-
-		needed := loseProducerState(3)
-		needed.wants(t, "needed in the ISR")
-		if repairs := needed.Repairs(); len(repairs) != 1 || !repairs[0].Alone {
-			t.Errorf("health is told %+v", repairs)
-		}
-		f.produce(1, 1)
-		f.catchUp(1, 3)
-		if end := f.part(3).log.LogEndOffset(); end != 2 {
-			t.Errorf("the replica has fetched up to offset %d, want 2", end)
-		}
-
-		f.assign(2, protocol.DirectoryID{}, 1, 1, 2, 3)
-		time.Sleep(mendAgain)
-		needed.wants(t, "the other replica is back", image.Lost)
-	})
-}

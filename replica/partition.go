@@ -142,9 +142,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	if renewed {
 		p.sync.calm(time.Now()) // followers tell again where they are
 	}
-	surplus := len(state.ISR) - state.MinISR(int(t.minInSync))
-	p.flags.set(belowMinISR, surplus < 0)
-	p.flags.set(neededInISR, surplus <= 0 && p.flags.has(inISR))
+	p.flags.set(belowMinISR, len(state.ISR) < state.MinISR(int(t.minInSync)))
 	ended, begun := p.changeTiering(epoch, goesOn, t.log.Tiering.Enabled)
 	p.epoch.Store(int32(epoch))
 	watch := p.begun.Load() && p.attend() // who has caught up while another change was decided may join now

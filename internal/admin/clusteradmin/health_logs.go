@@ -40,7 +40,7 @@ func (l *layout) corruptReplicas() (findings []admin.Finding) {
 func corruptReplicaMessage(tp protocol.TopicPartition, node int32, r handlers.Repair, replicated bool) string {
 	if strings.HasPrefix(r.Why, log.ErrProducerStateLost.Error()) {
 		return fmt.Sprintf("%s on node %d: %s. Its records are intact. This report ends at that time, or when "+
-			"this replica is replaced, which needs min.insync.replicas others in sync", tp, node, r.Why)
+			"another replica is in sync to replace this one", tp, node, r.Why)
 	}
 	message := fmt.Sprintf("%s is corrupt on node %d, and no other replica is in sync to repair it from: %s. Its intact "+
 		"records stay readable and it accepts writes, but queues stop at the corrupt ones. ", tp, node, r.Why)
