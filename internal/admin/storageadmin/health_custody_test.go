@@ -22,3 +22,12 @@ func TestEachDirectoryThatIsSetAsideForALostObjectFailsHealthAtOnce(t *testing.T
 		}
 	}
 }
+
+func TestAFindingNamesAPartitionOnceForAllItsReplicas(t *testing.T) {
+	kept := status.Custody{Kept: []status.Kept{{Topic: "t"}}}
+	response := status.Response{Broker: &status.Broker{InUse: true, Custody: kept}}
+	findings := storageFindings([]storageAnswer{{Response: response, node: 1}, {Response: response, node: 2}})
+	if len(findings) != 1 || !strings.HasPrefix(findings[0].Message, "t-0 on nodes 1 and 2:") {
+		t.Errorf("the findings are %+v", findings)
+	}
+}

@@ -118,6 +118,7 @@ func (s storageSurvey) findings() (findings []admin.Finding) {
 	}) {
 		e := s[c]
 		slices.Sort(e.partitions)
+		e.partitions = slices.Compact(e.partitions) // several replicas may report one partition
 		f := admin.Finding{Kind: c.kind, Notice: c.notice, Node: -1, Partitions: e.partitions, Message: admin.NodeList(e.nodes)}
 		if len(e.nodes) == 1 {
 			f.Node = e.nodes[0]
