@@ -17,6 +17,8 @@ func BuildFrom(dir, path string, flags ...string) error {
 	args := slices.Concat([]string{"build", "-trimpath", "-o", path}, flags, []string{"ottla/cmd/ottla"})
 	cmd := exec.Command("go", args...)
 	cmd.Dir = dir
+	// The binary is static. Under the race detector cgo is on, and nearly every package would be compiled again.
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", path, err, out)
 	}
