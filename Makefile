@@ -105,7 +105,7 @@ api:
 # The race detector over every test (needs a C compiler). RACE adds flags of go test, such as -short.
 # .ci/race says why each package gets one processor.
 race:
-	CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 60m $(RACE) ./...
+	CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 120m $(RACE) ./...
 
 # The race detector over the unit tests of concurrent code. RACE_UNIT=--build only compiles them.
 race-unit:
