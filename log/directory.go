@@ -51,6 +51,7 @@ type directory struct {
 
 	checkpointTurn chan struct{} // the token of who writes the checkpoints
 	startsWritten  bool          // belongs to who has it: the table of log starts was written in this run
+	lacksSnapshots bool          // see completeSnapshots; constant once a log is loaded
 
 	checkpointsBegun atomic.Int64
 	lastCheckpoint   int64 // the number of the last one that succeeded; guarded by checkpointTurn
@@ -156,7 +157,7 @@ func (d *directory) read() (err error) {
 	if d.starts.log, err = d.readOffsets(checkpoint.LogStarts); err != nil {
 		return err
 	}
-	if d.starts.local, err = d.readOffsets(localStartsName); err != nil {
+	if err := d.readLocalStarts(); err != nil {
 		return err
 	}
 	if err := d.readHighs(); err != nil {
@@ -269,6 +270,7 @@ func (d *directory) prepare() error {
 			return err
 		}
 	}
+	d.completeSnapshots()
 	return d.removeDeleted()
 }
 

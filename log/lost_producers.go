@@ -25,10 +25,13 @@ const lostProducersName = "ottla-lost-producers"
 // ensureSnapshotAfter derives the producer snapshot that follows old, the oldest segments, if it is missing or
 // corrupt and is about to stand for tiered records. A crash right after a roll leaves a segment without one.
 func (l *Log) ensureSnapshotAfter(old []*segment.Segment) error {
+	if !l.config.Load().Tiering.Enabled {
+		return nil
+	}
 	l.takeTurn()
 	defer l.endTurn()
 	segs, n := *l.segments.Load(), len(old)
-	if l.Err() != nil || n >= len(segs) || segs[n-1] != old[n-1] || segs[n].Base() <= l.start.log() {
+	if l.Err() != nil || !l.holds(old) || segs[n].Base() <= l.start.log() {
 		return nil
 	}
 	snapshots, err := l.snapshotOffsets()
@@ -80,11 +83,11 @@ func (l *Log) lacksTieredProducers(segs []*segment.Segment, snapshots []protocol
 }
 
 // missingTieredProducers takes the absent snapshot at the base of first, the oldest local segment, for lost. The
-// level 7 release may have written none for lack of producers, but no file tells that from a removal. The caller
-// holds turn.
+// caller holds turn.
 func (l *Log) missingTieredProducers(first *segment.Segment) {
+	// Those producers last wrote before the segment began.
 	expired := nowMs()-first.ModifiedMs() > l.dir().store.producerExpirationMs(l)
-	if expired { // those producers last wrote before the segment began
+	if expired || l.dir().lacksSnapshots {
 		l.writeEmptySnapshot(first.Base())
 		return
 	}

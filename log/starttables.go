@@ -4,11 +4,9 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"path"
 
 	"ottla/log/checkpoint"
 	"ottla/log/sabotage"
-	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -78,7 +76,7 @@ func (d *directory) writeStarts(starts startTables) error {
 	if maps.Equal(starts.local, d.starts.local) && !replaceMalformed || sabotage.On(sabotage.ForgetLocalStart) {
 		return nil
 	}
-	if err := writeLocalStarts(d.fs, d.path, starts.local); err != nil {
+	if err := d.writeLocalStarts(starts.local); err != nil {
 		return err
 	}
 	d.mu.Lock()
@@ -101,13 +99,17 @@ func (d *directory) writeLogStarts(starts offsetTable) error {
 	return nil
 }
 
-func writeLocalStarts(fsys vfs.FS, dir string, table offsetTable) error {
+func (d *directory) writeLocalStarts(table offsetTable) error {
 	if len(table) > 0 {
-		return checkpoint.WriteOffsets(fsys, dir, localStartsName, table)
+		if !d.lacksSnapshots {
+			table = maps.Clone(table)
+			table[snapshotsComplete] = 0
+		}
+		return checkpoint.WriteOffsets(d.fs, d.path, localStartsName, table)
 	}
 	// The directory is synced in any case, because an earlier attempt may have failed at that.
-	if err := fsys.Remove(path.Join(dir, localStartsName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := d.fs.Remove(d.join(localStartsName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return fsys.SyncDir(dir)
+	return d.fs.SyncDir(d.path)
 }
