@@ -32,7 +32,7 @@ type stopSurvey struct {
 	host       *feature.Host
 	controller *controller.Controller // nil on a broker-only node
 
-	stale, deserted streak
+	stale, deserted, dispensable streak
 }
 
 // streak measures how long a condition has held without a break.
@@ -59,6 +59,7 @@ func (s *stopSurvey) view(ctx context.Context) safestop.View {
 	}
 	v.WithoutQuorum = max(s.stale.observe(v.Stale), s.host.OutOfContact())
 	v.Deserted = s.deserted.observe(!v.Peers.AnyStays())
+	v.Dispensable = s.dispensable.observe(!v.Stale && !v.HoldsMinISR())
 	return v
 }
 

@@ -53,6 +53,16 @@ type View struct {
 	Stale bool
 	// WithoutQuorum is how long the views have been stale. Deserted is how long Peers.AnyStays has been false.
 	WithoutQuorum, Deserted time.Duration
+	// Dispensable is how long HoldsMinISR has been false.
+	Dispensable time.Duration
+}
+
+// HoldsMinISR reports whether the node is in the ISR of a partition that cannot spare it.
+func (v View) HoldsMinISR() bool {
+	awaited := map[protocol.BrokerID]bool{}
+	return slices.ContainsFunc(v.Partitions, func(p Partition) bool {
+		return v.isNeeded(p.Replicas, p.ISR, max(p.MinISR, 1), awaited)
+	})
 }
 
 // Decide returns whether the node may stop. why is empty if the stop is safe. Otherwise it says why the node
@@ -83,7 +93,11 @@ func (v View) cost() string {
 	}
 	partitions := 0
 	for _, p := range v.Partitions {
-		if v.isNeeded(p.Replicas, p.ISR, max(p.MinISR, 1), awaited) {
+		isr := p.ISR
+		if v.Dispensable < Patience && !slices.Contains(isr, v.Self) && slices.Contains(p.Replicas, v.Self) {
+			isr = append(slices.Clone(isr), v.Self) // a node that was fenced for a moment is about to return
+		}
+		if v.isNeeded(p.Replicas, isr, max(p.MinISR, 1), awaited) {
 			partitions++
 		}
 	}

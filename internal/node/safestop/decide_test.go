@@ -15,6 +15,8 @@ func TestDecide(t *testing.T) {
 		return View{Peers: third(s), Partitions: []Partition{{replicas, isr, minISR}}}
 	}
 	healthy, deserted := third(Running), Peers{2: Waiting, 3: Unreachable}
+	staysOut := holds(Running, three, ids{2}, 2)
+	staysOut.Dispensable = Patience
 	for name, c := range map[string]struct {
 		view View
 		stop bool
@@ -35,7 +37,10 @@ func TestDecide(t *testing.T) {
 		"up but behind":   {holds(Running, three, ids{1, 2}, 2), false, "node 3 is not in sync"},
 		"one is enough":   {holds(Unreachable, three, ids{1, 2}, 1), true, ""},
 		"last in sync":    {holds(Running, three, ids{1}, 1), false, "node 2 is not in sync and node 3"},
-		"not in sync":     {holds(Running, three, ids{2}, 2), true, ""},
+		"about to return": {holds(Running, three, ids{2}, 2), false, "node 3 is not in sync"},
+		"does not return": {staysOut, true, ""},
+		"out, and spared": {holds(Running, three, ids{2, 3}, 2), true, ""},
+		"no replica":      {holds(Running, ids{2, 3}, ids{2}, 2), true, ""},
 		"one replica":     {holds(Unreachable, ids{1}, ids{1}, 1), true, ""},
 		"no spare":        {holds(Running, three, three, 3), true, ""},
 		"no spare, lag":   {holds(Running, three, ids{1, 2}, 3), false, "node 3"},
