@@ -59,7 +59,9 @@ func (s *stopSurvey) view(ctx context.Context) safestop.View {
 	}
 	v.WithoutQuorum = max(s.stale.observe(v.Stale), s.host.OutOfContact())
 	v.Deserted = s.deserted.observe(!v.Peers.AnyStays())
-	v.Dispensable = s.dispensable.observe(!v.Stale && !v.HoldsMinISR())
+	if !v.Stale {
+		v.Dispensable = s.dispensable.observe(!v.HoldsMinISR())
+	}
 	return v
 }
 
@@ -73,10 +75,11 @@ func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
 	for t := range img.Live().Topics() {
 		configured := int(s.host.ConfigIn(img, config.Topic, t.Name).Int("min.insync.replicas"))
 		for _, p := range t.Partitions {
+			partition := safestop.Partition{Replicas: p.Replicas, MinISR: p.MinISR(configured)}
 			if p.Leader != protocol.NoBroker {
-				v.Partitions = append(v.Partitions,
-					safestop.Partition{Replicas: p.Replicas, ISR: p.ISR, MinISR: p.MinISR(configured)})
+				partition.ISR = p.ISR
 			}
+			v.Partitions = append(v.Partitions, partition)
 		}
 	}
 	if s.controller == nil {

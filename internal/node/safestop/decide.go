@@ -35,7 +35,7 @@ func (p Peers) AnyStays() bool { return p.has(Running) || p.has(Unready) }
 
 func (p Peers) has(s State) bool { return slices.Contains(slices.Collect(maps.Values(p)), s) }
 
-// Partition is a partition that has a leader.
+// Partition is a partition. Its ISR is empty if it has no leader.
 type Partition struct {
 	Replicas, ISR []protocol.BrokerID
 	MinISR        int

@@ -38,6 +38,7 @@ func TestDecide(t *testing.T) {
 		"one is enough":   {holds(Unreachable, three, ids{1, 2}, 1), true, ""},
 		"last in sync":    {holds(Running, three, ids{1}, 1), false, "node 2 is not in sync and node 3"},
 		"about to return": {holds(Running, three, ids{2}, 2), false, "node 3 is not in sync"},
+		"about to lead":   {holds(Unreachable, three, nil, 1), false, "of 1 partition"},
 		"does not return": {staysOut, true, ""},
 		"out, and spared": {holds(Running, three, ids{2, 3}, 2), true, ""},
 		"no replica":      {holds(Running, ids{2, 3}, ids{2}, 2), true, ""},
