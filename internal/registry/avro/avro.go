@@ -14,6 +14,7 @@ type parsed struct {
 	root       *node
 	referenced []name // the top-level types of the dependencies, which the text only names
 	text       string
+	typeNames  []string
 }
 
 // Parse parses an Avro schema.
@@ -34,7 +35,7 @@ func Parse(source schema.Source) (schema.Schema, error) {
 		return nil, err
 	}
 	p := newPrinter(canonical, s.referenced)
-	s.text = p.print(s.root)
+	s.text, s.typeNames = p.print(s.root), typeNames(s.root)
 	if p.tooDeep {
 		return nil, errTooDeep
 	}

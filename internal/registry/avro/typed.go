@@ -74,12 +74,25 @@ func (b *planner) plan(n *node, depth int) *plan {
 		p.setBinaryForm(n.logical.binary)
 		b.expansion.Count(len(p.column.Fields))
 	case n.kind == kindInt, n.kind == kindLong:
-		if name := (&value{items: n.properties}).stringMember("connect.name"); name != nil {
-			p.column.Unit = typed.ConnectUnit(name.text)
-			p.note = string(p.column.Unit)
+		p.column.Unit = typed.ConnectUnit(textOf(n.properties, "connect.name"))
+		p.note = string(p.column.Unit)
+	}
+	if name := textOf(n.properties, "connect.name"); name != "" && p.form != formJSON {
+		p.column.Connect = &typed.ConnectType{Name: name}
+		if parameters := (&value{items: n.properties}).member("connect.parameters"); parameters != nil {
+			p.column.Connect.Precision = textOf(parameters.items, "connect.decimal.precision")
+			p.column.Connect.Scale = textOf(parameters.items, "scale")
 		}
 	}
 	return p
+}
+
+// textOf returns the member with a key if it is a string, or "".
+func textOf(members []*value, key string) string {
+	if m := (&value{items: members}).stringMember(key); m != nil {
+		return m.text
+	}
+	return ""
 }
 
 // columnKinds has the kinds of types without a logical type. What can only be null is a string.

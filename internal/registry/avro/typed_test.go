@@ -127,7 +127,7 @@ func TestADecimalColumnHoldsExactlyItsPrecision(t *testing.T) {
 		for _, digits := range []string{"1", strings.Repeat("9", precision), beyond, beyond + "000"} {
 			for _, negative := range []bool{false, true} {
 				number := scaled{negative: negative, digits: digits}
-				if _, err := r.Read(number.twosComplement(20), nil); (err == nil) != (len(digits) <= precision) {
+				if _, err := r.Read(number.twosComplement(20), new(typed.Arena)); (err == nil) != (len(digits) <= precision) {
 					t.Errorf("%+v with the precision %d: %v", number, precision, err)
 				}
 			}

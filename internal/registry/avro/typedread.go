@@ -50,7 +50,7 @@ func (c *converter) convert(p *plan, v *typed.Value) {
 		v.Int = int64(c.take(1)[0])
 	case kindInt, kindLong:
 		if v.Int = c.long(); p.form == formMillis {
-			v.Int = c.micros(v.Int)
+			*v = c.micros(v.Int)
 		}
 	case kindFloat:
 		v.SetFloat(float64(math.Float32frombits(binary.LittleEndian.Uint32(c.take(4)))))
@@ -94,11 +94,19 @@ func (c *converter) counted(text []byte) []byte {
 	return text
 }
 
-func (c *converter) micros(millis int64) int64 {
+func (c *converter) micros(millis int64) typed.Value {
 	if millis > math.MaxInt64/1000 || millis < math.MinInt64/1000 {
-		c.failf("%d milliseconds are out of range for a table's timestamp", millis)
+		return c.misfit("%d milliseconds are out of range for a table's timestamp", millis)
 	}
-	return millis * 1000
+	return typed.OfInt(millis * 1000)
+}
+
+// misfit returns null for a value that its column cannot hold.
+func (c *converter) misfit(format string, args ...any) typed.Value {
+	if !c.arena.Lenient {
+		c.failf(format, args...)
+	}
+	return typed.Value{}
 }
 
 func (c *converter) fromBytes(p *plan, b []byte) typed.Value {
@@ -116,7 +124,7 @@ func (c *converter) fromBytes(p *plan, b []byte) typed.Value {
 	case formDecimal:
 		b = typed.TrimSign(b)
 		if len(b) == 0 || !p.holdsDecimal(b) {
-			c.failf("the bytes 0x%.20x are not a decimal of at most %d digits", b, p.column.Precision)
+			return c.misfit("the bytes 0x%.20x are not a decimal of at most %d digits", b, p.column.Precision)
 		}
 	}
 	return typed.OfBytes(b)

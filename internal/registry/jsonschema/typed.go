@@ -16,6 +16,8 @@ type column struct {
 	expects jsonType // nullType for a column that takes any value as JSON text
 	element *column  // of a list or a map
 
+	namesInfinity bool // see fromInfinite
+
 	properties []*column      // of a struct
 	slots      map[string]int // the indexes of the properties
 	open       bool           // the field _extra follows the properties
@@ -54,7 +56,7 @@ func (p *planner) column(n *node) *column {
 		return o.hint.refine(scalarColumn(stringType, typed.String))
 	case 1 << arrayType, 1 << objectType:
 		if !slices.ContainsFunc(p.path, func(outer *outline) bool { return slices.Equal(outer.origin, o.origin) }) {
-			return p.nested(o, types == 1<<arrayType)
+			return o.hint.named(p.nested(o, types == 1<<arrayType))
 		}
 	}
 	return textColumn()
@@ -116,6 +118,7 @@ func (p *planner) structColumn(o objectOutline, open bool) *column {
 type hint struct {
 	name, precision, scale string
 	unit                   typed.Unit
+	debezium               string // the name of one of its logical types
 }
 
 func hintOf(source *value) hint {
@@ -128,7 +131,19 @@ func hintOf(source *value) hint {
 	case source.textOf("format") == "date", source.textOf("format") == "date-time":
 		return hint{name: source.textOf("format")}
 	}
-	return hint{name: source.textOf("connect.type"), unit: typed.ConnectUnit(source.textOf("title"))}
+	title := source.textOf("title")
+	h := hint{name: source.textOf("connect.type"), unit: typed.ConnectUnit(title)}
+	if strings.HasPrefix(title, "io.debezium.") {
+		h.debezium = title
+	}
+	return h
+}
+
+func (h hint) named(c *column) *column {
+	if h.debezium != "" && c.expects != nullType {
+		c.typ.Connect = &typed.ConnectType{Name: h.debezium}
+	}
+	return c
 }
 
 func (h hint) refine(c *column) *column {
@@ -143,12 +158,14 @@ func (h hint) refine(c *column) *column {
 	case "long int8", "long int16", "long int32":
 		c.typ.Kind = typed.Int
 	case "double float32":
-		c.typ.Kind = typed.Float
+		c.typ.Kind, c.namesInfinity = typed.Float, true
+	case "double float64":
+		c.namesInfinity = true
 	case "double Decimal":
 		var ok bool
 		if c.typ, ok = typed.ParseDecimal(h.precision, h.scale); !ok {
 			return textColumn()
 		}
 	}
-	return c
+	return h.named(c)
 }

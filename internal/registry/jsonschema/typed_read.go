@@ -61,7 +61,8 @@ func (r *rowReader) peek() jsonType {
 
 func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
 	found := r.peek()
-	switch start := r.at; {
+	start := r.at
+	switch {
 	case found == nullType:
 		*v, err = typed.Value{}, r.skip(depth)
 	case c.expects == nullType:
@@ -69,6 +70,8 @@ func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
 		*v = typed.OfBytes(r.payload[start:r.at])
 	case found == stringType && c.typ.Kind == typed.Decimal:
 		*v, err = r.fromUnscaled(&c.typ)
+	case found == stringType && c.namesInfinity:
+		*v, err = r.fromInfinite()
 	case found != c.expects:
 		err = cmp.Or(r.skip(depth), fmt.Errorf("expected %s, found %s", c.expects, found))
 	case found == booleanType:
@@ -83,6 +86,10 @@ func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
 		*v, err = r.entries(c.element, depth+1)
 	default:
 		*v, err = r.fields(c, depth+1)
+	}
+	if err != nil && r.arena.Lenient && depth > 0 {
+		r.at, *v = start, typed.Value{}
+		return r.skip(depth)
 	}
 	return err
 }

@@ -100,6 +100,20 @@ func timeValue(written string) (typed.Value, error) {
 	return typed.Value{}, fmt.Errorf("expected a time such as 2024-12-31T23:59:59Z, found %.50q", written)
 }
 
+// fromInfinite reads the strings that Kafka Connect writes for the numbers that JSON lacks.
+func (r *rowReader) fromInfinite() (typed.Value, error) {
+	b, _, err := r.unquote()
+	switch view(b) {
+	case "NaN":
+		return typed.OfFloat(math.NaN()), err
+	case "Infinity":
+		return typed.OfFloat(math.Inf(1)), err
+	case "-Infinity":
+		return typed.OfFloat(math.Inf(-1)), err
+	}
+	return typed.Value{}, errors.New("expected number, found string")
+}
+
 // fromUnscaled reads a decimal in base64, which Kafka Connect writes by default although its schema says number.
 func (r *rowReader) fromUnscaled(t *typed.Type) (typed.Value, error) {
 	const maxBytes = 16

@@ -53,7 +53,16 @@ var validators = sync.Pool{New: func() any { return new(validator) }}
 // with the number of producers. More checks than processors would finish no sooner.
 var largeRecords = make(chan struct{}, runtime.GOMAXPROCS(0))
 
-func validate(root *node, payload []byte) (err error) {
+func validate(root *node, payload []byte) error {
+	_, err := firstValid(payload, root)
+	return err
+}
+
+// firstValid returns the index of the first schema that a record matches, or -1 and why it fails the last.
+func firstValid(payload []byte, schemas ...*node) (index int, err error) {
+	if len(schemas) == 0 {
+		return -1, nil
+	}
 	if len(payload) > largeRecordBytes {
 		largeRecords <- struct{}{}
 		defer func() { <-largeRecords }()
@@ -62,17 +71,18 @@ func validate(root *node, payload []byte) (err error) {
 	v := validators.Get().(*validator)
 	r := reader{text: text, stack: v.stack}
 	if v.record, err = r.record(); err != nil {
-		return err
+		return -1, err
 	}
 	v.budget = budget{limit: min(baseRecordSteps+recordStepsPerByte*len(text), maxRecordSteps)}
-	if !v.check(root, &v.record, nil) {
+	index = slices.IndexFunc(schemas, func(n *node) bool { return v.check(n, &v.record, nil) })
+	if index < 0 {
 		err = v.explain()
 	}
 	if cap(r.stack) <= maxPooledValues {
 		*v = validator{matcher: v.matcher, stack: r.stack, scope: v.scope}
 		validators.Put(v)
 	}
-	return err
+	return index, err
 }
 
 func (v *validator) explain() error {

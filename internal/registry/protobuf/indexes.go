@@ -96,6 +96,14 @@ func (s *parsed) messageOf(payload []byte, indexes []int) (best *message, fewest
 	return best, fewest, nil
 }
 
+func (s *parsed) TypeName(payload []byte, indexes []int) string {
+	m, _, err := s.messageOf(payload, indexes)
+	if err != nil {
+		return ""
+	}
+	return m.fullName
+}
+
 // Message takes a name with or without the package.
 func (s *parsed) Message(name string) ([]int, error) {
 	top := &s.indexed().top

@@ -64,7 +64,9 @@ func (r *rowReader) message(l *layout, b []byte) ([]typed.Value, error) {
 	}
 	for i := range l.columns {
 		if c := &l.columns[i]; slots[i].Valid || c.always {
-			if err := r.convert(c, &slots[i]); err != nil {
+			if err := r.convert(c, &slots[i]); err != nil && r.arena.Lenient {
+				slots[i] = typed.Value{}
+			} else if err != nil {
 				return nil, within(c.field.key, err)
 			}
 		}

@@ -98,6 +98,9 @@ type Codec interface {
 	// Message returns the indexes of a Protobuf message by its name, or of the first one for "". The other
 	// formats return nil for "", and an error for a name.
 	Message(name string) ([]int, error)
+	// TypeName tells a valid payload from those of the schema's other types: it names the Avro record, the
+	// Protobuf message, or the branch of a top-level union. It is empty for a JSON Schema without a title.
+	TypeName(payload []byte, message []int) string
 	// Typed returns a reader of the payloads as the values of a table.
 	Typed(message []int) (typed.Reader, error)
 }

@@ -15,6 +15,9 @@ var ErrTooManyValues = errors.New("the record has too many values for a table's 
 
 // Arena holds the values of one record at a time. The zero Arena is ready for use.
 type Arena struct {
+	// Lenient has a Reader take a value that its type cannot hold for null. The payload must be valid.
+	Lenient bool
+
 	block []Value
 	used  int // in all blocks since Reset
 	bytes []byte
@@ -91,5 +94,6 @@ func (a *Arena) Distinct(items []Value) []Value {
 // Reset frees the values for the next record.
 func (a *Arena) Reset() {
 	clear(a.block)
+	a.Lenient = false
 	a.block, a.used, a.bytes = a.block[:0], 0, a.bytes[:0]
 }

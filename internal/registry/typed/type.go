@@ -34,10 +34,11 @@ func (k Kind) Nested() bool { return k >= Struct }
 
 // Type is a finite tree. It never changes once it is shared.
 type Type struct {
-	Kind      Kind `json:"kind"`
-	Precision int  `json:"precision,omitempty"` // of a decimal: at most 38 digits
-	Scale     int  `json:"scale,omitempty"`
-	Unit      Unit `json:"-"` // only in the type of a Reader
+	Kind      Kind         `json:"kind"`
+	Precision int          `json:"precision,omitempty"` // of a decimal: at most 38 digits
+	Scale     int          `json:"scale,omitempty"`
+	Unit      Unit         `json:"-"` // only in the type of a Reader
+	Connect   *ConnectType `json:"-"` // likewise; nil for most
 	// Fields has at least one field for a struct, "element" for a list, and "key" and "value" for a map.
 	Fields []Field `json:"fields,omitempty"`
 }

@@ -1,0 +1,201 @@
+package connect
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/registry/typed"
+)
+
+const (
+	decimalName = "org.apache.kafka.connect.data.Decimal"
+
+	// PostgreSQL's infinity is beyond these, and every finite time of a database within them.
+	maxDays, maxMicros = 100_000_000, 9e18
+	// maxDecimalBytes and maxScale bound the text that a few bytes can stand for.
+	maxDecimalBytes, maxScale = 1024, 1024
+)
+
+// conversion changes a value that is not null, in place.
+type conversion func(v *typed.Value, arena *typed.Arena) error
+
+// WithLogicalTypes returns a reader that gives dates, timestamps and decimals their own kinds. Times of day stay
+// integers, because Spark cannot read a table with Iceberg's type for them.
+func WithLogicalTypes(r typed.Reader) typed.Reader {
+	t, convert := plan(r.Type())
+	if convert == nil {
+		return r
+	}
+	return &logicalReader{r, t, convert}
+}
+
+type logicalReader struct {
+	inner   typed.Reader
+	typ     typed.Type
+	convert conversion
+}
+
+func (r *logicalReader) Type() typed.Type { return r.typ }
+
+func (r *logicalReader) Read(payload []byte, arena *typed.Arena) (typed.Value, error) {
+	root, err := arena.Values(1)
+	if err != nil {
+		return typed.Value{}, err
+	}
+	if root[0], err = r.inner.Read(payload, arena); err == nil && root[0].Valid {
+		err = r.convert(&root[0], arena)
+	}
+	return root[0], err
+}
+
+// plan returns a nil conversion if the type stays as it is.
+func plan(t typed.Type) (typed.Type, conversion) {
+	if logical, convert := logicalType(t); convert != nil {
+		return logical, convert
+	}
+	t.Fields = slices.Clone(t.Fields)
+	parts, changed := make([]conversion, len(t.Fields)), false
+	for i := range t.Fields {
+		f := &t.Fields[i]
+		unit := string(f.Type.Unit)
+		f.Type, parts[i] = plan(f.Type)
+		if parts[i] != nil && f.Doc == unit {
+			f.Doc = ""
+		}
+		changed = changed || parts[i] != nil
+	}
+	if !changed {
+		return t, nil
+	}
+	return t, func(v *typed.Value, arena *typed.Arena) error {
+		for i := range v.Items {
+			at, item := i%len(parts), &v.Items[i]
+			if parts[at] == nil || !item.Valid {
+				continue
+			}
+			if err := parts[at](item, arena); err != nil && arena.Lenient {
+				*item = typed.Value{}
+			} else if err != nil {
+				return fmt.Errorf("%s: %w", t.Fields[at].Name, err)
+			}
+		}
+		return nil
+	}
+}
+
+func logicalType(t typed.Type) (typed.Type, conversion) {
+	if t.Connect == nil {
+		return t, nil
+	}
+	stored := t.Kind.String()
+	if t.Kind == typed.Int {
+		stored = "long"
+	}
+	switch stored + " " + t.Connect.Name {
+	case "long io.debezium.time.Date", "long org.apache.kafka.connect.data.Date":
+		return typed.Type{Kind: typed.Date}, scaled(1, maxDays)
+	case "long io.debezium.time.Timestamp":
+		return typed.Type{Kind: typed.Timestamp}, scaled(1000, maxMicros)
+	case "long org.apache.kafka.connect.data.Timestamp":
+		return typed.Type{Kind: typed.TimestampTZ}, scaled(1000, maxMicros)
+	case "long io.debezium.time.MicroTimestamp":
+		return typed.Type{Kind: typed.Timestamp}, scaled(1, maxMicros)
+	case "long io.debezium.time.NanoTimestamp":
+		return typed.Type{Kind: typed.Timestamp}, fromNanos
+	case "string io.debezium.time.ZonedTimestamp":
+		return typed.Type{Kind: typed.TimestampTZ}, fromText(time.RFC3339, time.Microsecond)
+	case "string io.debezium.time.IsoTimestamp":
+		return typed.Type{Kind: typed.Timestamp}, fromText(time.RFC3339, time.Microsecond)
+	case "string io.debezium.time.IsoDate":
+		return typed.Type{Kind: typed.Date}, fromText("2006-01-02Z", 24*time.Hour)
+	case "binary " + decimalName, "string " + decimalName:
+		return decimalType(t)
+	case "struct io.debezium.data.VariableScaleDecimal":
+		return typed.Type{Kind: typed.String}, fromVariableScale(t)
+	}
+	return t, nil
+}
+
+func scaled(factor, limit int64) conversion {
+	return func(v *typed.Value, _ *typed.Arena) error {
+		if v.Int > limit/factor || v.Int < -limit/factor {
+			return fmt.Errorf("the time %d is infinite or out of range", v.Int)
+		}
+		v.Int *= factor
+		return nil
+	}
+}
+
+func fromNanos(v *typed.Value, _ *typed.Arena) error {
+	v.Int = time.Unix(0, v.Int).UnixMicro()
+	return nil
+}
+
+func fromText(layout string, unit time.Duration) conversion {
+	return func(v *typed.Value, _ *typed.Arena) error {
+		t, err := time.Parse(layout, string(v.Bytes))
+		if err != nil {
+			return fmt.Errorf("the time %.50q is infinite or malformed", v.Bytes)
+		}
+		*v = typed.OfInt(t.UnixMicro() / unit.Microseconds())
+		return nil
+	}
+}
+
+var errLongDecimal = errors.New("the decimal has too many digits")
+
+// decimalType is for Avro. Confluent's converter gives 64 digits to a decimal without a precision, so that is text.
+func decimalType(t typed.Type) (typed.Type, conversion) {
+	decimal, ok := typed.ParseDecimal(t.Connect.Precision, t.Connect.Scale)
+	if !ok {
+		return t, nil
+	}
+	return decimal, func(v *typed.Value, arena *typed.Arena) (err error) {
+		if len(v.Bytes) > maxDecimalBytes {
+			return errLongDecimal
+		}
+		if t.Kind == typed.Binary {
+			*v, err = arena.Decimal(&decimal, string(typed.AppendDigits(nil, v.Bytes)), -decimal.Scale)
+			return err
+		}
+		whole, fraction, _ := strings.Cut(string(v.Bytes), ".")
+		if strings.Trim(strings.TrimPrefix(whole, "-")+fraction, "0123456789") != "" {
+			return fmt.Errorf("%.50q is not a decimal", v.Bytes)
+		}
+		*v, err = arena.Decimal(&decimal, whole+fraction, -len(fraction))
+		return err
+	}
+}
+
+// fromVariableScale gives text such as 12.50, because each of Iceberg's decimal columns has one scale.
+func fromVariableScale(t typed.Type) conversion {
+	scaleAt := slices.IndexFunc(t.Fields, func(f typed.Field) bool { return f.Name == "scale" })
+	valueAt := slices.IndexFunc(t.Fields, func(f typed.Field) bool { return f.Type.Kind == typed.Binary })
+	if scaleAt < 0 || valueAt < 0 {
+		return nil
+	}
+	return func(v *typed.Value, _ *typed.Arena) error {
+		scale, unscaled := v.Items[scaleAt].Int, v.Items[valueAt].Bytes
+		if !v.Items[scaleAt].Valid || len(unscaled) == 0 {
+			return errors.New("the decimal lacks its scale or its value")
+		}
+		if len(unscaled) > maxDecimalBytes || scale > maxScale || scale < -maxScale {
+			return errLongDecimal
+		}
+		digits, negative := strings.CutPrefix(string(typed.AppendDigits(nil, unscaled)), "-")
+		if scale <= 0 {
+			digits += strings.Repeat("0", int(-scale))
+		} else {
+			digits = strings.Repeat("0", max(0, int(scale)+1-len(digits))) + digits
+			digits = digits[:len(digits)-int(scale)] + "." + digits[len(digits)-int(scale):]
+		}
+		if negative {
+			digits = "-" + digits
+		}
+		*v = typed.OfBytes([]byte(digits))
+		return nil
+	}
+}
