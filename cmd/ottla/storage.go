@@ -23,7 +23,7 @@ func newStorage() *cobra.Command {
 	}
 	to.flag(c)
 	c.AddCommand(newStorageCheck(&to), newStorageStatus(&to), newStorageFlush(&to), newStorageVerify(&to),
-		newStorageReclaim(&to), newStorageRelease(&to), newStorageDropTable(&to))
+		newStorageReclaim(&to), newStorageRelease(&to), newStorageDropTable(&to), newStorageRetryTable(&to))
 	return c
 }
 

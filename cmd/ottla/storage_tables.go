@@ -48,6 +48,41 @@ func dropTable(c *cobra.Command, cl *kgo.Client, name string) error {
 	return nil
 }
 
+func newStorageRetryTable(to *connection) *cobra.Command {
+	var out output
+	c := &cobra.Command{
+		Use:   "retry-table TOPIC",
+		Short: "Try the records in an Iceberg side table again",
+		Long: `Decode the rejected records of a topic again, after you have registered or corrected a schema, and
+then flush its table. Those that decode move from the side table to the table, even if the topic no
+longer has them. The others stay, with their current reason. In an upsert table, a record whose key
+has changed since is dropped.
+
+The brokers go on if you interrupt the command, and it is safe to repeat. It needs Describe and Alter
+on the cluster, and DescribeConfigs on the topic.`,
+		Example:           "  ottla storage retry-table orders",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: to.completeTopics,
+		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, topic string) error {
+			t, err := storageadmin.RetryTable(c.Context(), cl, topic)
+			if err != nil {
+				return err
+			}
+			if t.Rejected > 0 {
+				warnf(c, "some records are still rejected; the column reason of ottla_errors.%s says why", topic)
+			}
+			if out.json() {
+				return out.value(c, t)
+			}
+			return out.print(c, table{
+				columns: []string{"table", "rows", "rejected"}, rows: [][]any{{t.Topic, t.Rows, t.Rejected}},
+			})
+		}),
+	}
+	out.flag(c)
+	return c
+}
+
 // printTables prints the Iceberg tables of `ottla storage status`, if there are any.
 func printTables(w io.Writer, tables []storageadmin.TableStatus) {
 	if len(tables) == 0 {
@@ -64,6 +99,9 @@ func printTables(w io.Writer, tables []storageadmin.TableStatus) {
 		t := &tables[i]
 		if t.ExternalName != "" && t.ExternalName != t.Name {
 			fmt.Fprintf(w, "table %s is %s in the external catalog\n", t.Name, t.ExternalName)
+		}
+		if t.Upsert {
+			fmt.Fprintf(w, "table %s has one row for each key, and is at %d %% of its limit\n", t.Name, t.LimitPercent)
 		}
 		for _, conflict := range t.Conflicts {
 			fmt.Fprintf(w, "schema conflict in %s: %s\n", t.Name, cell(conflict))

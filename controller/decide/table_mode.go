@@ -5,6 +5,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tableconfig"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -14,6 +15,9 @@ const maxTables = 2000
 
 // checkTableMode checks ottla.iceberg.mode among the overrides that a topic is to have.
 func (d *decision) checkTableMode(topic string, overrides map[string]string) error {
+	if err := d.checkTableSettings(topic, overrides); err != nil {
+		return err
+	}
 	if _, set := overrides[config.IcebergMode]; !set {
 		return nil
 	}
@@ -39,6 +43,35 @@ func (d *decision) checkTableMode(topic string, overrides map[string]string) err
 			"those of deleted topics. Drop the ones that you no longer need.", maxTables)
 	}
 	return d.requireStore()
+}
+
+// checkTableSettings checks that the other configs of a table fit each other, and the table that the topic has.
+func (d *decision) checkTableSettings(topic string, overrides map[string]string) error {
+	for _, name := range tableconfig.Names {
+		if _, set := overrides[name]; !set {
+			continue
+		}
+		if err := RequireLevel(d.view, record.LevelOfCustody, "The topic config "+name); err != nil {
+			return err
+		}
+		t, changes := d.view.Topic(topic), overrides[name] != d.view.Config(config.Topic, topic)[name]
+		hasTable := config.TableMode(overrides) != config.TableDisabled || (t != nil && d.view.Table(t.ID) != nil)
+		isDefault := tableconfig.Of(map[string]string{name: overrides[name]}) == tableconfig.Of(nil)
+		if changes && !hasTable && !isDefault {
+			return protocol.Errorf(kerr.InvalidConfig, "%s needs a table, so also set %s.", name, config.IcebergMode)
+		}
+	}
+	mode := config.TableMode(overrides)
+	err := tableconfig.Check(overrides)
+	if t := d.view.Topic(topic); err == nil && t != nil && mode != config.TableDisabled {
+		if table := d.view.Table(t.ID); table != nil && !table.Dropped {
+			err = table.CheckUpsertMode(tableconfig.Of(overrides).UpsertMode(mode))
+		}
+	}
+	if err != nil {
+		return protocol.Errorf(kerr.InvalidConfig, "The configs do not fit the Iceberg table: %v.", err)
+	}
+	return nil
 }
 
 // hasTableMode reports whether t writes to a table. t may be nil.

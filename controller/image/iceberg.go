@@ -36,7 +36,7 @@ func TableRecord(t *state.Table) *record.Record {
 	k := &record.Table{
 		TopicId: t.ID[:], Topic: t.Topic, Renamed: t.Renamed, Directory: t.Directory, CreatedMs: t.CreatedMs,
 		Version: t.Version, MainKey: t.Main.Key, MainSize: t.Main.Size, SideKey: t.Side.Key, SideSize: t.Side.Size,
-		Skipped: t.Skipped, Dropped: t.Dropped,
+		Skipped: t.Skipped, Dropped: t.Dropped, UpsertMode: t.UpsertMode,
 	}
 	for _, p := range t.Positions {
 		k.Offsets, k.Epochs = append(k.Offsets, int64(p.Offset)), append(k.Epochs, int32(p.Epoch))
@@ -54,7 +54,7 @@ func (i *Image) tableRecords() (rs []*record.Record) {
 func (e *editor) setTable(k *record.Table) {
 	t := &state.Table{
 		ID: protocol.TopicID(k.TopicId), Topic: k.Topic, Renamed: k.Renamed, Directory: k.Directory,
-		CreatedMs: k.CreatedMs, Version: k.Version, Skipped: k.Skipped, Dropped: k.Dropped,
+		CreatedMs: k.CreatedMs, Version: k.Version, Skipped: k.Skipped, Dropped: k.Dropped, UpsertMode: k.UpsertMode,
 		Main: state.Object{Key: k.MainKey, Size: k.MainSize}, Side: state.Object{Key: k.SideKey, Size: k.SideSize},
 	}
 	if len(k.Offsets) > 0 {

@@ -72,7 +72,12 @@ func Level(r *Record) int16 {
 	case *Record_Mirror, *Record_MirrorProperty, *Record_MirrorRemoval,
 		*Record_MirrorTopic, *Record_MirrorPartition, *Record_MirrorEnd:
 		return LevelOfMirrors
-	case *Record_Table, *Record_TableRemoval:
+	case *Record_Table:
+		if k.Table.UpsertMode != "" {
+			return LevelOfCustody
+		}
+		return LevelOfTables
+	case *Record_TableRemoval:
 		return LevelOfTables
 	case *Record_TopicRename:
 		return LevelOfUndo

@@ -3025,10 +3025,11 @@ type Table struct {
 	MainSize      int64                  `protobuf:"varint,8,opt,name=main_size,json=mainSize,proto3" json:"main_size,omitempty"`
 	SideKey       string                 `protobuf:"bytes,9,opt,name=side_key,json=sideKey,proto3" json:"side_key,omitempty"` // the side table's metadata file; empty: there is no side table
 	SideSize      int64                  `protobuf:"varint,10,opt,name=side_size,json=sideSize,proto3" json:"side_size,omitempty"`
-	Offsets       []int64                `protobuf:"zigzag64,11,rep,packed,name=offsets,proto3" json:"offsets,omitempty"` // by partition: the table has the records below it; -1: not begun
-	Epochs        []int32                `protobuf:"zigzag32,12,rep,packed,name=epochs,proto3" json:"epochs,omitempty"`   // for each offset, the leader epoch of the last batch read, or -1
-	Skipped       int64                  `protobuf:"varint,13,opt,name=skipped,proto3" json:"skipped,omitempty"`          // offsets that were deleted before the table had them
-	Dropped       bool                   `protobuf:"varint,14,opt,name=dropped,proto3" json:"dropped,omitempty"`          // its files are being deleted
+	Offsets       []int64                `protobuf:"zigzag64,11,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`               // by partition: the table has the records below it; -1: not begun
+	Epochs        []int32                `protobuf:"zigzag32,12,rep,packed,name=epochs,proto3" json:"epochs,omitempty"`                 // for each offset, the leader epoch of the last batch read, or -1
+	Skipped       int64                  `protobuf:"varint,13,opt,name=skipped,proto3" json:"skipped,omitempty"`                        // offsets that were deleted before the table had them
+	Dropped       bool                   `protobuf:"varint,14,opt,name=dropped,proto3" json:"dropped,omitempty"`                        // its files are being deleted
+	UpsertMode    string                 `protobuf:"bytes,15,opt,name=upsert_mode,json=upsertMode,proto3" json:"upsert_mode,omitempty"` // the mode of a table with one row for each key. From level 8 on.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3159,6 +3160,13 @@ func (x *Table) GetDropped() bool {
 		return x.Dropped
 	}
 	return false
+}
+
+func (x *Table) GetUpsertMode() string {
+	if x != nil {
+		return x.UpsertMode
+	}
+	return ""
 }
 
 // TableRemoval forgets a dropped table, whose files are gone. From level 7 on.
@@ -3579,7 +3587,7 @@ const file_metadata_proto_rawDesc = "" +
 	"source_end\x18\x04 \x01(\x03R\tsourceEnd\x12\x1d\n" +
 	"\n" +
 	"contact_ms\x18\x05 \x01(\x03R\tcontactMs\x12\x18\n" +
-	"\aaborted\x18\x06 \x01(\x05R\aaborted\"\xff\x02\n" +
+	"\aaborted\x18\x06 \x01(\x05R\aaborted\"\xa0\x03\n" +
 	"\x05Table\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x18\n" +
@@ -3596,7 +3604,9 @@ const file_metadata_proto_rawDesc = "" +
 	"\aoffsets\x18\v \x03(\x12R\aoffsets\x12\x16\n" +
 	"\x06epochs\x18\f \x03(\x11R\x06epochs\x12\x18\n" +
 	"\askipped\x18\r \x01(\x03R\askipped\x12\x18\n" +
-	"\adropped\x18\x0e \x01(\bR\adropped\")\n" +
+	"\adropped\x18\x0e \x01(\bR\adropped\x12\x1f\n" +
+	"\vupsert_mode\x18\x0f \x01(\tR\n" +
+	"upsertMode\")\n" +
 	"\fTableRemoval\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\"o\n" +
 	"\vTopicRename\x12\x19\n" +

@@ -33,23 +33,14 @@ const debeziumVersion = "3.7.1.Final"
 // Debezium's PostgreSQL connector runs in a distributed Kafka Connect worker, which keeps its configs,
 // offsets and status on the node. It publishes a snapshot, and then each change in order.
 func TestDebeziumCapturesPostgresChanges(t *testing.T) {
-	libs := fetchArtifacts(t, "debezium-"+debeziumVersion+"-"+kafka.Version,
-		"io.debezium:debezium-connector-postgres:"+debeziumVersion,
-		"org.apache.kafka:connect-runtime:"+kafka.Version, kafka.Logger)
+	libs := debeziumLibs(t)
 	address := startOttla(t, "--set", "group.initial.rebalance.delay.ms=0").address
 	db := startPostgres(t)
 	db.execute(t, `CREATE TABLE items (id int PRIMARY KEY, name text); ALTER TABLE items REPLICA IDENTITY FULL;
 		INSERT INTO items VALUES (1, 'anchor'), (2, 'buoy')`)
-	worker, url := startConnect(t, libs, address)
-	createConnector(t, url, map[string]string{
-		"connector.class":   "io.debezium.connector.postgresql.PostgresConnector",
-		"plugin.name":       "pgoutput",
-		"database.hostname": "127.0.0.1", "database.port": db.port,
-		"database.user": "postgres", "database.dbname": "postgres",
-		"topic.prefix":                              "shop",
-		"topic.creation.default.partitions":         "1",
-		"topic.creation.default.replication.factor": "1",
-	})
+	worker, url := startConnect(t, libs, address,
+		"key.converter.schemas.enable=false\nvalue.converter.schemas.enable=false\n")
+	createConnector(t, url, db.connector())
 	events := newTopicReader(t, address, "shop.public.items", kgo.ReadCommitted())
 	events.readUntil(worker, func() bool { return len(events.records) >= 2 })
 
@@ -73,6 +64,24 @@ func TestDebeziumCapturesPostgresChanges(t *testing.T) {
 	}
 }
 
+func debeziumLibs(t *testing.T) kafka.Libs {
+	return fetchArtifacts(t, "debezium-"+debeziumVersion+"-"+kafka.Version,
+		"io.debezium:debezium-connector-postgres:"+debeziumVersion,
+		"org.apache.kafka:connect-runtime:"+kafka.Version, kafka.Logger)
+}
+
+func (db *postgres) connector() map[string]string {
+	return map[string]string{
+		"connector.class":   "io.debezium.connector.postgresql.PostgresConnector",
+		"plugin.name":       "pgoutput",
+		"database.hostname": "127.0.0.1", "database.port": db.port,
+		"database.user": "postgres", "database.dbname": "postgres",
+		"topic.prefix":                              "shop",
+		"topic.creation.default.partitions":         "1",
+		"topic.creation.default.replication.factor": "1",
+	}
+}
+
 // describeChange returns the key, the operation, and the row before and after it.
 func describeChange(t *testing.T, r *kgo.Record) string {
 	t.Helper()
@@ -89,8 +98,8 @@ func describeChange(t *testing.T, r *kgo.Record) string {
 	return fmt.Sprintf("%s %s %s %s", r.Key, change.Op, change.Before, change.After)
 }
 
-// startConnect starts a worker, and returns it with the URL of its REST API once it is healthy.
-func startConnect(t *testing.T, libs kafka.Libs, broker string) (worker *member, url string) {
+// startConnect starts a worker with more properties, and returns it with the URL of its REST API once it is healthy.
+func startConnect(t *testing.T, libs kafka.Libs, broker, more string) (worker *member, url string) {
 	t.Helper()
 	address, err := process.FreeAddress()
 	if err != nil {
@@ -103,12 +112,10 @@ session.timeout.ms=120000
 rebalance.timeout.ms=120000
 plugin.discovery=service_load
 key.converter=org.apache.kafka.connect.json.JsonConverter
-key.converter.schemas.enable=false
 value.converter=org.apache.kafka.connect.json.JsonConverter
-value.converter.schemas.enable=false
-`
+` + more
 	for _, store := range []string{"config", "offset", "status"} {
-		properties += fmt.Sprintf("%s.storage.topic=connect-%[1]s\n%[1]s.storage.replication.factor=1\n", store)
+		properties += fmt.Sprintf("%s.storage.topic=connect-%[1]s\n%[1]s.storage.replication.factor=-1\n", store)
 	}
 	file := filepath.Join(dir, "worker.properties")
 	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
@@ -235,11 +242,13 @@ func postgresDirectory(t *testing.T) (string, *syscall.Credential) {
 	return dir, &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 }
 
-func (db *postgres) execute(t *testing.T, sql string) {
+func (db *postgres) execute(t *testing.T, sql string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(db.bin, "psql"), "--no-psqlrc", "--host=127.0.0.1",
-		"--port="+db.port, "--username=postgres", "--dbname=postgres", "--command="+sql)
-	if out, err := cmd.CombinedOutput(); err != nil {
+		"--port="+db.port, "--username=postgres", "--dbname=postgres", "--tuples-only", "--no-align", "--command="+sql)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		t.Fatalf("psql: %v\n%s", err, out)
 	}
+	return string(out)
 }

@@ -19,12 +19,17 @@ def properties(query):
     } | query.get("catalog", {})
 
 
+def quoted(table: str) -> str:
+    """Returns NAMESPACE.NAME for SQL. The name may have dots."""
+    return '{}."{}"'.format(*table.split(".", 1))
+
+
 def read_pyiceberg(query):
     from pyiceberg.catalog.rest import RestCatalog
     from pyiceberg.table import StaticTable
 
     if "catalog" in query:
-        table = RestCatalog("lake", **properties(query)).load_table(query["table"])
+        table = RestCatalog("lake", **properties(query)).load_table(tuple(query["table"].split(".", 1)))
     else:
         table = StaticTable.from_metadata(query["table"], properties(query))
     scan = table.scan(row_filter=query.get("filter", "true"), snapshot_id=query.get("snapshot"))
@@ -46,7 +51,7 @@ def read_duckdb(query):
         if catalog := query.get("catalog"):
             db.sql(f"""ATTACH '{catalog.get("warehouse", "")}' AS lake
                 (TYPE iceberg, ENDPOINT '{catalog["uri"]}', {duckdb_login(catalog)})""")
-            source = "lake." + query["table"] + (f" AT (VERSION => {snapshot})" if snapshot else "")
+            source = "lake." + quoted(query["table"]) + (f" AT (VERSION => {snapshot})" if snapshot else "")
         else:
             source = f"iceberg_scan('{query['table']}'" + (f", snapshot_from_id = {snapshot})" if snapshot else ")")
         return db.sql(f"SELECT * FROM {source} WHERE {query.get('filter', 'true')}").to_arrow_table(), {}
@@ -109,7 +114,7 @@ def read_spark(query):
     if "snapshot" in query:
         read = read.option("versionAsOf", query["snapshot"])
     if "catalog" in query:
-        frame = read.table(spark_catalog(**properties(query)) + "." + query["table"])
+        frame = read.table(spark_catalog(**properties(query)) + "." + quoted(query["table"]))
     else:
         frame = read.format("iceberg").load(query["table"])
     if frame.isStreaming:

@@ -3,7 +3,10 @@
 package skew
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -60,4 +63,55 @@ func TestATableIsContinuedThroughAnUpgradeAndARollback(t *testing.T) {
 		write(h.now)
 		n.ottla(h.now, 0, "none is missing or corrupt", "storage", "verify", "--deep")
 	})
+}
+
+func TestATypedTableKeepsItsColumnsAfterAnUpgrade(t *testing.T) {
+	forEachReleaseWithAStore(t, func(h *storeHistory, old build) {
+		if old.level >= record.LevelOfCustody {
+			return
+		}
+		n := h.newNode()
+		n.start(old)
+		n.ottla(old, 0, "", "topic", "create", "people", "--iceberg=schema")
+		for _, subject := range []string{"people-key", "people-value"} {
+			n.pipe(old, `{"type": "record", "name": "R", "fields": [
+				{"name": "born", "type": {"type": "int", "connect.name": "io.debezium.time.Date"}}]}`,
+				"schema", "register", subject, "-", "--type", "avro")
+		}
+		write := func(b build, rows int) (schemas string) {
+			n.pipe(b, `{"born": 1}|{"born": 1}`+"\n",
+				"produce", "people", "-K", "|", "--key-schema", "people-key", "--schema", "people-value")
+			n.ottla(b, 0, fmt.Sprintf(`people +%d +0 `, rows), "storage", "flush", "people")
+			return currentColumns(h.t, strings.TrimPrefix(h.url, "file://"))
+		}
+		want := write(old, 1)
+		n.stop()
+		n.start(h.now)
+		write(h.now, 2)
+		n.ottla(h.now, 1, "finalize", "topic", "alter", "people", "--set", "ottla.iceberg.partition.by=hour")
+		n.awaitClock()
+		n.ottla(h.now, 0, "the upgrade is finalized", "cluster", "finalize")
+		n.ottla(h.now, 0, "", "topic", "alter", "people", "--set", "ottla.iceberg.partition.by=hour")
+		if got := write(h.now, 3); got != want || !strings.Contains(got, "born") {
+			h.t.Errorf("the columns were %s, and are %s", want, got)
+		}
+	})
+}
+
+// currentColumns returns the fields of the only table in a store.
+func currentColumns(t *testing.T, store string) string {
+	t.Helper()
+	hints, err := filepath.Glob(store + "/tables/*/metadata/version-hint.text")
+	if err != nil || len(hints) != 1 {
+		t.Fatalf("the store has the tables %v: %v", hints, err)
+	}
+	version, hintErr := os.ReadFile(hints[0])
+	content, readErr := os.ReadFile(fmt.Sprintf("%s/v%s.metadata.json", filepath.Dir(hints[0]), version))
+	var m struct {
+		Schemas []struct{ Fields json.RawMessage }
+	}
+	if err := errors.Join(hintErr, readErr, json.Unmarshal(content, &m)); err != nil {
+		t.Fatal(err)
+	}
+	return string(m.Schemas[len(m.Schemas)-1].Fields)
 }

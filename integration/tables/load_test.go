@@ -124,7 +124,7 @@ func (l *load) committedRecords() (rows []lake.Row, rejected []*kgo.Record) {
 		if string(r.Value) == unframed {
 			rejected = append(rejected, r)
 		} else {
-			rows = append(rows, typedRowOf(r, l.schemaID, lake.Row{"payload": string(r.Key)}))
+			rows = append(rows, typedRowOf(r, l.schemaID, lake.Row{"record_type": "string", "payload": string(r.Key)}))
 		}
 	}
 	return rows, rejected

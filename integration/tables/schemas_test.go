@@ -40,7 +40,7 @@ type history struct {
 func (c *cluster) newHistory(format, topic string) *history {
 	h := &history{cluster: c, format: format, topic: topic, columns: map[string]string{
 		"partition": "int", "offset": "long", "timestamp": "timestamptz", "key": "binary", "schema_id": "int",
-		"headers": "list<struct<key:string,value:binary>>",
+		"headers": "list<struct<key:string,value:binary>>", "record_type": "string",
 	}}
 	need(c.t, c.formats.Call(map[string]any{"format": format, "history": topic}, &h.versions))
 	c.create(topic, 2, schemaMode, keepForever)
@@ -67,6 +67,9 @@ func (h *history) showEveryType() {
 	var bad []*kgo.Record
 	for _, value := range [][]byte{{}, []byte(unframed), whole[:3], whole[:len(whole)-1], framed(999, v.Payloads[0])} {
 		bad = append(bad, &kgo.Record{Topic: h.topic, Key: []byte(badKey), Value: value, Timestamp: day(0)})
+	}
+	if h.format == "PROTOBUF" {
+		bad = bad[1:] // no bytes are a valid message without an id
 	}
 	tombstone := &kgo.Record{Topic: h.topic, Key: []byte("gone")}
 	h.produce(h.client(), append(slices.Clip(bad), tombstone, &kgo.Record{Topic: h.topic, Value: whole})...)
@@ -127,6 +130,7 @@ func (h *history) send(version int, partition int32) {
 func (h *history) expectDecoded() (rows []lake.Row) {
 	h.t.Helper()
 	h.flush(h.topic)
+	recordTypes := map[string]string{"AVRO": "Event", "PROTOBUF": "shop.Event", "JSON": h.topic + "-value"}
 	for _, r := range h.consume(h.topic) {
 		if r.Value == nil {
 			rows = append(rows, rowOf(r))
@@ -136,6 +140,7 @@ func (h *history) expectDecoded() (rows []lake.Row) {
 			need(h.t, h.formats.Call(map[string]any{
 				"format": h.format, "history": h.topic, "version": slices.Index(h.ids, id), "payload": r.Value[5:],
 			}, &fields))
+			fields["record_type"] = recordTypes[h.format]
 			rows = append(rows, typedRowOf(r, id, fields))
 		}
 	}

@@ -48,6 +48,8 @@ func TestTables(t *testing.T) {
 		{"backfill", both, backfillReadsTheBucket},
 		{"no-catalog", both, readWithoutACatalog},
 		{"clickhouse", both, clickHouseReadsATable},
+		{"partitions", []string{inDirectory}, filtersHoldAcrossPartitionSpecs},
+		{"upsert", both, readersApplyTheDeletesOfUpserts},
 		{"stream", []string{inDirectory}, aStreamSkipsMerges},
 		{"verify", []string{inS3}, verifyFindsDamageWithABrokerDown},
 		{"login", []string{inDirectory}, readWithALogin},

@@ -47,7 +47,7 @@ func TestReadersUnderstandEachKindOfVersion(t *testing.T) {
 	b.expect("the first version", lake.Query{}, 0, 0)
 
 	for range 9 {
-		b.commit(nil, 0, 20000, datafile.NoDay)
+		b.commit(nil, 0, 20000, datafile.Null)
 	}
 	b.expect("appends", lake.Query{}, 27, 27)
 	b.commit(nil)
@@ -97,7 +97,7 @@ func (b *bareTable) open(dir string) {
 }
 
 // commit adds a row on each of the days. It leaves a gap between versions.
-func (b *bareTable) commit(schema *typed.Type, days ...datafile.Day) {
+func (b *bareTable) commit(schema *typed.Type, days ...int64) {
 	c := table.Change{Version: b.table.Version() + 2, Now: time.Unix(1.75e9, 0), Schema: schema,
 		Policy: table.Policy{Retention: time.Hour, MaxSnapshots: 100, FileBytes: 1 << 20}}
 	for _, day := range days {
@@ -111,17 +111,17 @@ func (b *bareTable) commit(schema *typed.Type, days ...datafile.Day) {
 	b.check(b.table.Announce(b.Context()))
 }
 
-func (b *bareTable) write(version int64, day datafile.Day) datafile.File {
+func (b *bareTable) write(version int64, day int64) datafile.File {
 	schema, id := b.table.Schema()
 	w := parquet.NewWriter(schema)
 	defer w.Close()
 	n := typed.OfInt(int64(b.rows))
 	b.rows++
-	w.Append([]typed.Value{typed.OfInt(0), n, {Valid: day != datafile.NoDay, Int: int64(day) * 86400e6}, n})
+	w.Append([]typed.Value{typed.OfInt(0), n, {Valid: day != datafile.Null, Int: day * 86400e6}, n})
 	body, stats := w.Finish()
 	key := datafile.Target{Directory: bareDirectory, Version: version, SchemaID: id}.NewKey()
 	b.check(b.store.Bucket.Put(b.Context(), key, body, stats.Size))
-	return datafile.File{Key: key, Day: day, Stats: stats}
+	return datafile.File{Key: key, Partition: datafile.Partition{Number: day}, Stats: stats}
 }
 
 func (b *bareTable) expect(what string, q lake.Query, rows, files int) {

@@ -196,6 +196,7 @@ var Rules = []Rule{
 	{"internal/base/typo", nil, "compares strings"},
 	{"internal/base/marker", nil, "constants"},
 	{"internal/base/metric", nil, "constructors"},
+	{"internal/base/tableconfig", nil, "parses topic configs"},
 	{"internal/base/nullable", nil, "conversions"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
 	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
@@ -338,6 +339,7 @@ var Waiting = []string{"internal/base/async", "internal/base/retry"}
 // whatever Rules says.
 var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
+	"internal/base/tableconfig",
 	"internal/meta/trash",
 }
 
@@ -356,6 +358,7 @@ var Pure = []string{
 	"group/share", "group/share/queue", "group/share/scan", "group/share/state", "group/streams",
 	"internal/base/bootstrap", "internal/base/lru", "internal/meta/...", "internal/queue/sqs/sigv4",
 	"internal/storage/safeguard", "internal/base/nullable", "internal/base/tagged", "internal/base/marker",
+	"internal/base/tableconfig",
 }
 
 // ThirdParty says which of our packages may import a module that is not ours and not the standard library. A file pattern after "#" narrows it to files of that name.

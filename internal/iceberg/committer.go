@@ -22,15 +22,18 @@ type committer struct {
 	stop   context.CancelFunc
 	woken  chan struct{}
 
+	hurried atomic.Int64 // counts the calls of hurry
+
 	closingSince protocol.Offset // of the last state.Closing that it has taken on; guarded by Service.mu
 
 	loaded atomic.Pointer[version] // a committed one, or nil
 	faults struct{ commit, merge, sweep, check, catalog fault }
 
-	lock      semaphore // held during a round; it guards the remaining fields
-	directory string    // for the table, while that has not been created
-	dropping  time.Time // of the first attempt to purge the table
-	hasLegacy bool      // files with legacy names may be left
+	lock      semaphore  // held during a round; it guards the remaining fields
+	directory string     // for the table, while that has not been created
+	dropping  time.Time  // of the first attempt to purge the table
+	hasLegacy bool       // files with legacy names may be left
+	retry     *sideRetry // nil unless one is in progress
 	told      told
 	sweeper   sweeper
 }
@@ -55,6 +58,12 @@ func (c *committer) wake() {
 	async.Signal(c.woken)
 }
 
+// hurry has the committer begin a round.
+func (c *committer) hurry() {
+	c.hurried.Add(1)
+	c.wake()
+}
+
 func (c *committer) run() {
 	defer func() {
 		c.lock <- struct{}{} // for good, so that no flush starts another sweep
@@ -70,15 +79,15 @@ func (c *committer) run() {
 
 // task is what the operator wants of the table. A change takes effect at once.
 type task struct {
-	mode        string
-	drop        bool
-	legacyNames bool
+	layout
+	drop    bool
+	hurried int64
 }
 
 func (c *committer) task() task {
 	img := c.s.image.Load()
 	t := img.Table(c.id)
-	return task{modeOf(img, c.id), t != nil && t.Dropped, img.TablesKeepLegacyNames()}
+	return task{layoutOf(img, c.id), t != nil && t.Dropped, c.hurried.Load()}
 }
 
 // rest waits until the next round is due.

@@ -18,23 +18,41 @@ import (
 // flushPatience is how long a flush goes on while rounds fail. It covers a leader change.
 const flushPatience = 15 * time.Second
 
+var errSwitchedOff = errors.New("the topic was deleted, or its table was switched off")
+
 // Flush commits all records that were committed before the call, to the tables that this broker is in charge of.
 // An empty topic stands for all.
 func (s *Service) Flush(ctx context.Context, topic string) ([]status.FlushedTable, error) {
+	return s.forEachTable(ctx, topic, func(ctx context.Context, c *committer) error {
+		_, err := c.catchUp(ctx)
+		return err
+	})
+}
+
+// forEachTable runs a command on the committers of those tables at once.
+func (s *Service) forEachTable(
+	ctx context.Context, topic string, command func(context.Context, *committer) error,
+) ([]status.FlushedTable, error) {
 	if err := s.refresh(ctx); err != nil {
 		return nil, err
 	}
 	committers := slices.DeleteFunc(s.committersOf(topic), func(c *committer) bool {
 		return c.task().mode == config.TableDisabled
 	})
-	results := async.Map(committers, func(c *committer) status.FlushedTable { return c.flush(ctx) })
-	return results, nil
+	return async.Map(committers, func(c *committer) status.FlushedTable {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(c.ctx, cancel)()
+		return c.flushed(ctx, command(ctx, c))
+	}), nil
 }
 
-func (c *committer) flush(ctx context.Context) status.FlushedTable {
-	_, err := c.catchUp(ctx)
+func (c *committer) flushed(ctx context.Context, err error) status.FlushedTable {
 	now := c.describe()
 	result := status.FlushedTable{Topic: c.topic, Rows: now.Rows, Rejected: now.Rejected}
+	if v := c.loaded.Load(); v != nil {
+		result.Version = v.Version
+	}
 	switch {
 	case err == nil && now.Catalog.Error != "":
 		result.Error = "the records are committed, but the external catalog lacks them: " + now.Catalog.Error
@@ -73,7 +91,7 @@ func (c *committer) catchUp(ctx context.Context) (held bool, _ error) {
 		case done && result.err == nil:
 			return slices.ContainsFunc(result.partitions, func(p export.Progress) bool { return p.Held }), nil
 		case c.task().mode == config.TableDisabled:
-			return false, errors.New("the topic was deleted, or its table was switched off")
+			return false, errSwitchedOff
 		case result.again:
 			progressed = time.Now()
 		case result.err != nil && time.Since(progressed) > flushPatience:

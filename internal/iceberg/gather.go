@@ -12,8 +12,8 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/retry"
-	"ottla/internal/iceberg/datafile"
 	"ottla/internal/iceberg/export"
+	"ottla/internal/iceberg/upsert"
 	"ottla/protocol"
 )
 
@@ -25,20 +25,17 @@ const parallelRequests = 16
 
 // gather has all leaders write the files of the version after base, and joins their responses. Of several
 // proposals one wins, and the other leaders propose again.
-func (c *committer) gather(ctx context.Context, topic *image.Topic, mode string, base *version) (all export.Response) {
-	schema, mainSchemaID := base.main.Schema()
-	_, sideSchemaID := base.side.Schema()
-	common := export.Request{
-		TopicID: c.id, Topic: c.topic, Mode: mode, Schema: schema,
-		Main: datafile.Target{Directory: base.Directory, Version: base.Version + 1, SchemaID: mainSchemaID},
-		Side: datafile.Target{Directory: base.SideDirectory(), Version: base.Version + 1, SchemaID: sideSchemaID},
-	}
+func (c *committer) gather(ctx context.Context, topic *image.Topic, l layout, base *version) (all export.Response) {
+	common := l.request(base)
 	byLeader := map[protocol.BrokerID][]export.Partition{}
 	for _, i := range rand.Perm(len(topic.Partitions)) { // so that no partition's backlog starves another
 		leader, partition := topic.Partitions[i].Leader, int32(i)
 		byLeader[leader] = append(byLeader[leader], export.Partition{
 			Partition: partition, From: base.Position(partition), Epochs: base.history.Epochs[partition],
 		})
+	}
+	if l.Upsert {
+		common.MaxRows = max(c.s.o.FileBytes/upsert.BytesPerRow/int64(len(byLeader)), 1)
 	}
 	responses := make(chan export.Response)
 	for leader, partitions := range byLeader {

@@ -38,7 +38,7 @@ func NewMetrics(s *Service) *Metrics {
 	m.holding = define(gauge, "ottla_table_retention_waiting_partitions",
 		"Partitions whose retention has waited for the table for longer than the commit interval.")
 	m.rejected = define(counter, "ottla_table_rejected_records_total",
-		"Rows of the side table. Only the broker that commits the table reports it.")
+		"Records that went to the side table. Only the broker that commits the table reports it.")
 	m.skipped = define(counter, "ottla_table_skipped_offsets_total",
 		"Offsets that were deleted before the table had them. Only the broker that commits the table reports it.")
 	m.conflicts = define(gauge, "ottla_table_schema_conflicts", "Schema changes that Iceberg could not express.")
@@ -85,7 +85,7 @@ func (m *Metrics) measure(tables []status.Table, partitions []status.TablePartit
 		longest(series{m.failing, t.Topic, "maintenance"}, t.Maintenance.FailingMs)
 		longest(series{m.failing, t.Topic, "catalog"}, t.Catalog.FailingMs)
 		if t.Loaded && !t.TopicDeleted {
-			add(m.rejected, t.Topic, t.Rejected)
+			add(m.rejected, t.Topic, t.Rejected+t.Cleared)
 			add(m.skipped, t.Topic, t.Skipped)
 			add(m.conflicts, t.Topic, int64(len(t.Conflicts)))
 		}

@@ -3,7 +3,6 @@ package iceberg
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,11 +14,9 @@ import (
 	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
+	"ottla/internal/storage/bucket"
 	"ottla/protocol/config"
 )
-
-// mergeWait is how long a commit waits for the merges of other tables, before it goes without its own.
-const mergeWait = 5 * time.Second
 
 // outcome is the result of a round.
 type outcome struct {
@@ -62,41 +59,77 @@ func (c *committer) round(ctx context.Context) outcome {
 	return result
 }
 
+// draft is the version after base while a round plans it. next has the tables of base so far.
+type draft struct {
+	base, next *version
+	main, side table.Change
+	partitions []export.Progress
+	moved      bool // next differs from base, even without a change to its tables
+	retries    bool // the round belongs to a retry
+}
+
+// discard deletes the data files of a draft that no swap has named.
+func (d *draft) discard(ctx context.Context, b bucket.Bucket) {
+	for _, c := range []*table.Change{&d.main, &d.side} {
+		datafile.Discard(ctx, b, c.Files, c.Merged.Files, c.Overwrite.Added)
+	}
+}
+
 // advance commits the version after base, unless nothing would change.
 func (c *committer) advance(ctx context.Context, img *image.Image, base *version) outcome {
-	next := *base
-	next.Version++
-	var got export.Response
-	if mode := modeOf(img, c.id); mode != config.TableDisabled {
-		schema, _ := base.main.Schema()
-		if wanted, changed := columns.ForMode(schema, mode); changed {
-			got.Proposal = &wanted
-		} else {
-			c.s.rounds.without(func() { got = c.gather(ctx, img.TopicByID(c.id), mode, base) })
-		}
+	d := &draft{base: base, next: new(*base)}
+	d.next.Version++
+	l := layoutOf(img, c.id)
+	err := c.collect(ctx, img, l, d)
+	if err == nil {
+		err = c.upsert(ctx, d)
 	}
-	moved := next.move(got.Partitions)
-	main, mainErr := c.plan(ctx, base.main, next.Version, got.Main)
-	side, sideErr := c.plan(ctx, base.side, next.Version, got.Side)
-	if !c.faults.merge.backingOff() {
-		c.faults.merge.record(ctx, errors.Join(mainErr, sideErr))
-	}
-	main.Schema = got.Proposal
-	if !changes(base.side, side) {
-		side = nil
-	} else if base.Side.Key == "" {
-		side.Schema = new(columns.Side())
-	}
-	result := outcome{partitions: got.Partitions, err: firstError(got.Partitions)}
-	if !moved && side == nil && !changes(base.main, main) {
-		return result
-	}
-	if err := c.commit(ctx, base, &next, main, side); err != nil {
+	if err != nil {
+		d.discard(ctx, c.s.o.Bucket)
 		return outcome{err: err}
 	}
-	c.logCommit(base, &next, got)
-	result.again = got.Proposal != nil || slices.ContainsFunc(got.Partitions, export.Progress.Unfinished)
+	for _, change := range []*table.Change{&d.main, &d.side} {
+		change.Version, change.Now, change.Policy = d.next.Version, time.Now(), c.s.policy()
+	}
+	err = c.upkeepBoth(ctx, l, d)
+	if !c.faults.merge.backingOff() {
+		c.faults.merge.record(ctx, err)
+	}
+	result := outcome{partitions: d.partitions, err: firstError(d.partitions), again: d.retries || c.retry != nil}
+	if !d.moved && !changes(base.side, &d.side) && !changes(base.main, &d.main) {
+		unchanged := *base
+		unchanged.oldest = d.next.oldest
+		c.loaded.CompareAndSwap(base, &unchanged)
+		return result
+	}
+	if err := c.commit(ctx, d); err != nil {
+		return outcome{err: err}
+	}
+	c.logCommit(d)
+	prepared := d.main.Schema != nil || (d.moved && len(d.partitions) == 0)
+	result.again = result.again || prepared || d.expiresMore(l) ||
+		slices.ContainsFunc(d.partitions, export.Progress.Unfinished)
 	return result
+}
+
+// collect gives a draft the changes that its layout needs, or else rows.
+func (c *committer) collect(ctx context.Context, img *image.Image, l layout, d *draft) (err error) {
+	if l.mode == config.TableDisabled {
+		c.endRetry(errSwitchedOff)
+		return nil
+	}
+	if d.moved, err = l.prepare(d.base, d.next, &d.main); d.moved || err != nil {
+		return err
+	}
+	if c.takesRetryTurn(d.base) {
+		c.planRetry(ctx, l, d)
+		return nil
+	}
+	var got export.Response
+	c.s.rounds.without(func() { got = c.gather(ctx, img.TopicByID(c.id), l, d.base) })
+	d.main.Schema, d.main.Files, d.side.Files = got.Proposal, got.Main, got.Side
+	d.partitions, d.moved = got.Partitions, d.next.move(got.Partitions)
+	return nil
 }
 
 // move takes the new positions, and reports whether any has changed.
@@ -116,45 +149,29 @@ func (v *version) move(partitions []export.Progress) (moved bool) {
 	return moved
 }
 
-// plan returns a change that adds files, and merges small ones. It is usable even if merging fails.
-func (c *committer) plan(
-	ctx context.Context, t *table.Table, version int64, files []datafile.File,
-) (change *table.Change, err error) {
-	change = &table.Change{Version: version, Now: time.Now(), Files: files, Policy: c.s.policy()}
-	if !t.WantsMerge(change.Now) || c.faults.merge.backingOff() {
-		return change, nil
-	}
-	waiting, cancel := context.WithTimeout(ctx, mergeWait)
-	defer cancel()
-	if c.s.merges.acquire(waiting) == nil {
-		defer c.s.merges.release()
-		change.Merged, err = t.Merge(ctx, version, change.Now, change.Policy)
-	}
-	return change, err
-}
-
 func changes(t *table.Table, c *table.Change) bool {
-	return len(c.Files) > 0 || c.Schema != nil || !c.Merged.Empty() || t.Due(c.Now, c.Policy)
+	return len(c.Files) > 0 || c.Schema != nil || !c.Merged.Empty() || !c.Overwrite.Empty() || t.Due(c.Now, c.Policy)
 }
 
 // logCommit logs what is unusual about a commit.
-func (c *committer) logCommit(base, next *version, got export.Response) {
+func (c *committer) logCommit(d *draft) {
+	base, next := d.base, d.next
 	if base.Version == 0 {
 		c.logger.Info("created an Iceberg table", "location", next.main.Metadata().Location)
 	}
 	if base.Side.Key == "" && next.Side.Key != "" {
 		c.logger.Warn("records that do not decode go to the side table", "table", state.SideNamespace+"."+c.topic)
 	}
-	if got.Proposal != nil {
+	if d.main.Schema != nil {
 		old, _ := base.main.Schema()
 		known := columns.Conflicts(old)
-		for _, conflict := range columns.Conflicts(*got.Proposal) {
+		for _, conflict := range columns.Conflicts(*d.main.Schema) {
 			if !slices.Contains(known, conflict) {
 				c.logger.Warn("Iceberg cannot express a schema change", "detail", conflict)
 			}
 		}
 	}
-	for _, p := range got.Partitions {
+	for _, p := range d.partitions {
 		if p.Skipped > 0 {
 			c.logger.Warn("records were deleted before the Iceberg table had them",
 				"partition", p.Partition, "offsets", p.Skipped)

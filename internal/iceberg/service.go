@@ -56,7 +56,7 @@ type Service struct {
 	image    atomic.Pointer[image.Image]
 	lags     lagMonitor
 
-	rounds, publications, merges, sweeps semaphore
+	rounds, publications, merges, sweeps, upserts semaphore
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -78,6 +78,7 @@ func New(o Options) *Service {
 		rounds: make(semaphore, parallelRounds), merges: make(semaphore, 1), sweeps: make(semaphore, 1),
 		topics: map[protocol.TopicID]string{}, committers: map[protocol.TopicID]*committer{},
 		requests: map[protocol.BrokerID]semaphore{}, publications: make(semaphore, parallelRounds),
+		upserts: make(semaphore, o.Jobs),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.image.Store(image.Empty())
@@ -206,6 +207,9 @@ func (s *Service) Serve(ctx context.Context, request []byte) ([]byte, error) {
 func (s *Service) answer(ctx context.Context, r export.Request) (export.Response, error) {
 	if r.Save {
 		return s.saveHere(ctx, r.TopicID)
+	}
+	if r.SampleKeys {
+		return s.exporter.SampleKeys(ctx, r)
 	}
 	return s.exporter.Export(ctx, r)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/iceberg/columns"
+	"ottla/internal/iceberg/upsert"
 	"ottla/internal/storage/status"
 )
 
@@ -50,7 +51,14 @@ func (c *committer) describe() status.Table {
 		main, side := v.main.Summary(), v.side.Summary()
 		schema, _ := v.main.Schema()
 		d.Loaded, d.Location, d.Conflicts = true, v.main.Metadata().Location, columns.Conflicts(schema)
-		d.Renames = columns.Renames(schema)
+		d.Renames, d.Incomplete = columns.Renames(schema), columns.HasIncompleteRows(schema)
+		d.Upsert, d.Cleared = v.UpsertMode != "", v.history.Cleared
+		if _, err := layoutOf(img, c.id).spec(schema); err != nil && main.Rows > 0 {
+			d.Unpartitioned = err.Error()
+		}
+		if d.Upsert {
+			d.LimitPercent = max(100*main.Rows/upsert.DefaultLimit.Rows, 100*main.Bytes/upsert.DefaultLimit.Bytes)
+		}
 		d.Rows, d.Rejected, d.Bytes, d.Files = main.Rows, side.Rows, main.Bytes+side.Bytes, main.Files+side.Files
 		d.Manifests, d.Snapshots, d.Rewound = main.Manifests, main.Snapshots, v.history.Rewound
 		d.CommitAgeMs = max(time.Since(main.Committed).Milliseconds(), 0)

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/iceberg/datafile"
+	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
 )
@@ -31,13 +31,16 @@ type version struct {
 	state.Table
 	main, side *table.Table
 	history    history
+	oldest     oldest
 }
 
 // history is what only the committer has to know, so the cluster's metadata does not hold it.
 type history struct {
-	Epochs     map[int32][]state.Position `json:"epochs,omitempty"`  // by partition; see export.Partition
-	Rewound    int64                      `json:"rewound,omitempty"` // offsets that the table has and a log has lost
-	Generation int64                      `json:"generation"`        // in which the cluster owned the store
+	Epochs     map[int32][]state.Position `json:"epochs,omitempty"`   // by partition; see export.Partition
+	Rewound    int64                      `json:"rewound,omitempty"`  // offsets that the table has and a log has lost
+	Generation int64                      `json:"generation"`         // in which the cluster owned the store
+	RawKeys    bool                       `json:"raw_keys,omitempty"` // see columns.Rules
+	Cleared    int64                      `json:"cleared,omitempty"`  // rows that have left the side table
 }
 
 // byNamespace returns those of the two tables that exist. The main one is first, because a restore finds a version
@@ -139,11 +142,11 @@ func (c *committer) catchUpWithStore(ctx context.Context, t *state.Table) (*stat
 	return next, c.s.swap(ctx, t, next)
 }
 
-// commit writes the metadata files of next, and swaps it in. next has the tables of base so far. side may be nil.
-func (c *committer) commit(ctx context.Context, base, next *version, main, side *table.Change) error {
-	if err := c.write(ctx, base, next, main, side); err != nil {
-		side = cmp.Or(side, new(table.Change))
-		datafile.Discard(ctx, c.s.o.Bucket, main.Files, main.Merged.Files, side.Files, side.Merged.Files)
+// commit writes the metadata files of a draft, and swaps it in.
+func (c *committer) commit(ctx context.Context, d *draft) error {
+	base, next := d.base, d.next
+	if err := c.write(ctx, base, next, &d.main, &d.side); err != nil {
+		d.discard(ctx, c.s.o.Bucket)
 		return err
 	}
 	if err := c.s.swap(ctx, &base.Table, &next.Table); err != nil {
@@ -157,7 +160,11 @@ func (c *committer) write(ctx context.Context, base, next *version, main, side *
 	if err := c.probe(ctx, base); err != nil {
 		return err
 	}
-	if side != nil {
+	if changes(base.side, side) {
+		if base.Side.Key == "" {
+			side.Schema = new(columns.Side())
+		}
+		next.history.Cleared += side.Overwrite.RemovedRows()
 		if next.side, err = base.side.Next(ctx, *side); err != nil {
 			return err
 		}

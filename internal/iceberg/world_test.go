@@ -2,10 +2,13 @@ package iceberg
 
 import (
 	"context"
+	"crypto/md5"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,6 +21,8 @@ import (
 	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
+	"ottla/internal/registry/api"
+	"ottla/internal/registry/schema"
 	"ottla/internal/storage/bucket/buckettest"
 	"ottla/internal/storage/prefix"
 	"ottla/log"
@@ -42,7 +47,9 @@ type world struct {
 	store         table.Store
 	memory        *buckettest.Memory
 	external      Catalog // for the next restart
+	fileBytes     int64   // likewise
 	deleteDelayMs atomic.Int64
+	valueSchema   atomic.Pointer[api.Schema] // the latest of the topic's subject
 	stuckCalls    atomic.Int64
 	pending       sync.WaitGroup // swaps on their way
 
@@ -71,7 +78,7 @@ func (w *world) setLevel(level int16) {
 func newWorldAt(t *testing.T, seed uint64, level int16) *world {
 	w := &world{
 		T: t, memory: buckettest.NewMemory(), rng: rand.New(rand.NewPCG(seed, 0)), image: image.Empty(),
-		events: map[string]int{},
+		events: map[string]int{}, fileBytes: 16 << 10,
 	}
 	w.store = table.Store{Bucket: w.memory, URL: "s3://b"}
 	hook := func(ctx context.Context, _ buckettest.Call) error { return w.hazard(ctx, 10) }
@@ -141,9 +148,27 @@ func (w *world) apply(records ...*record.Record) {
 	w.image, _ = w.image.Apply(w.image.Offset()+1, 1, records)
 }
 
-func (w *world) setMode(mode string) {
+func (w *world) register(jsonSchema string) {
+	w.valueSchema.Store(&api.Schema{
+		Subject: "t-value", Version: 1, ID: new(int32(1)), GUID: md5.Sum([]byte(jsonSchema)),
+		Content: api.Content{Type: schema.JSON, Text: jsonSchema},
+	})
+}
+
+func (w *world) serveSchema(_ context.Context, r api.Request) (api.Response, error) {
+	latest := w.valueSchema.Load()
+	if latest == nil || r.Target != "/subjects/t-value/versions/latest" {
+		return api.Response{Status: http.StatusNotFound}, nil
+	}
+	body, err := json.Marshal(latest)
+	return api.Response{Status: http.StatusOK, Body: body}, err
+}
+
+func (w *world) setMode(mode string) { w.setConfig(config.IcebergMode, mode) }
+
+func (w *world) setConfig(name, value string) {
 	w.apply(record.Of(&record.Config{
-		ResourceType: int32(config.Topic), ResourceName: "t", Name: config.IcebergMode, Value: &mode,
+		ResourceType: int32(config.Topic), ResourceName: "t", Name: name, Value: &value,
 	}))
 }
 
@@ -165,8 +190,8 @@ func (w *world) restart(broker int) {
 	}
 	s := New(Options{
 		Options: export.Options{
-			Bucket: w.memory, Owner: prefix.Fixed(1), Schemas: columns.NewSchemas(nil, 1<<20, false),
-			Jobs: 1, FileBytes: 16 << 10,
+			Bucket: w.memory, Owner: prefix.Fixed(1), Schemas: columns.NewSchemas(w.serveSchema, 1<<20, false),
+			Jobs: 1, FileBytes: w.fileBytes,
 			Leader: func(_ protocol.TopicID, p int32) (export.Log, error) { return worldLog{w, p}, nil },
 		},
 		Broker: protocol.BrokerID(broker), StoreURL: w.store.URL, Logger: slog.New(slog.DiscardHandler),

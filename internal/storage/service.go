@@ -191,6 +191,8 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		resp.Flushed = flushed(results)
 	case status.FlushTables:
 		resp.FlushedTables, err = s.o.Tables.Flush(ctx, r.Topic)
+	case status.RetryTable, status.ResumeRetry:
+		resp.FlushedTables, err = s.o.Tables.Retry(ctx, r.Topic, r.Op == status.ResumeRetry)
 	case status.VerifyTables:
 		resp.VerifiedTables, resp.After, err = s.o.Tables.Verify(ctx, r, verifyPage)
 	case status.DropTable:
@@ -222,6 +224,22 @@ func (s *Service) flushJournal(ctx context.Context) error {
 		return errors.New("the cluster uses no object store yet: tier a topic, or set ottla.storage.url")
 	}
 	return s.o.Journal.Flush(ctx)
+}
+
+// CheckTables is iceberg.Service.CheckConfigs, for the handlers that change configs.
+func (s *Service) CheckTables(overrides map[string]map[string]string, done func(refused map[string]error)) {
+	const timeout = 5 * time.Second // well within that of a client
+	go func() {
+		ctx, cancel := context.WithTimeout(s.ctx, timeout)
+		defer cancel()
+		refused := map[string]error{}
+		for topic, configs := range overrides {
+			if err := s.o.Tables.CheckConfigs(ctx, topic, configs); err != nil {
+				refused[topic] = err
+			}
+		}
+		done(refused)
+	}()
 }
 
 // SaveTable is iceberg.Service.Save, for the handlers that delete records.

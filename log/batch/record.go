@@ -43,6 +43,13 @@ type RecordHeader struct {
 	Value []byte
 }
 
+// AppendHeader returns h with a further header, whose value is null if it is nil. h must be the zero value or a
+// result of AppendHeader.
+func AppendHeader(h Headers, key, value []byte) Headers {
+	raw := append(binary.AppendVarint(h.raw, int64(len(key))), key...)
+	return Headers{h.count + 1, appendSized(raw, value)}
+}
+
 // Len is the number of headers.
 func (h Headers) Len() int { return int(h.count) }
 

@@ -1,6 +1,10 @@
 package config
 
-import "strings"
+import (
+	"strings"
+
+	"ottla/internal/base/tableconfig"
+)
 
 // IcebergMode is the topic config that gives a topic an Iceberg table.
 const IcebergMode = "ottla.iceberg.mode"
@@ -23,7 +27,15 @@ func TableMode(overrides map[string]string) string {
 var icebergTopicRows = []topicRow{
 	{row{IcebergMode, String, TableDisabled, ClusterWide, applied, oneOf(TableDisabled, TableKeyValue, TableSchema),
 		"Copies the committed records to the Iceberg table ottla.TOPIC in the object store: 'key_value' keeps keys " +
-			"and values as bytes, and 'schema' makes columns from the value's schema in the registry."}, ""},
+			"and values as bytes, and 'schema' makes columns from their schemas."}, ""},
+	{row{tableconfig.Upsert, Boolean, "false", ClusterWide, applied, nil,
+		"Gives the Iceberg table one row for each key. Tombstones and Debezium's deletes remove it."}, ""},
+	{row{tableconfig.PartitionBy, String, "day", ClusterWide, applied, tableconfig.CheckPartitioning,
+		"How the Iceberg table's new files are partitioned: none, hour, day or month of the record's timestamp, " +
+			"COLUMN, or hour(COLUMN), day(COLUMN) or month(COLUMN). An upsert table is not partitioned."}, ""},
+	{row{tableconfig.RetentionMs, Long, "-1", ClusterWide, applied, atLeast(-1),
+		"The age, by the record's timestamp, at which rows leave the Iceberg table and its side table. -1 keeps " +
+			"them. Milliseconds."}, ""},
 }
 
 var icebergRows = []row{

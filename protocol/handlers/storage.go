@@ -41,7 +41,7 @@ func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, err
 	if r.submitSwitchOff(req, done) {
 		return
 	}
-	controller, caller := r.guardedController(false), r.caller()
+	controller, caller := r.guardTables(r.guardedController(false), req), r.caller()
 	t, feature := findStoreUse(req, r.Settings().Bool(config.NewTopicsDiskless))
 	if r.Storage == nil || t == nil || controller.Image().NeedsStore() {
 		controller.Submit(caller, req, done)

@@ -68,7 +68,9 @@ func (f *forecast) sayf(format string, args ...any) {
 
 func (f *forecast) risk(topic string, causes ...cause) {
 	for _, c := range causes {
-		if c.limit >= 0 {
+		if c.selects == tableRows {
+			f.sayf("the Iceberg table of topic %s would lose any rows older than %d ms: %s", topic, c.limit, c.reason)
+		} else if c.limit >= 0 {
 			f.atRisk[c] = append(f.atRisk[c], topic)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/marker"
+	"ottla/internal/base/tableconfig"
 	"ottla/protocol/config"
 )
 
@@ -28,6 +29,7 @@ const (
 	onlyInStore
 	finishedByQueues
 	everyRecord
+	tableRows // which are not counted
 )
 
 // cause is one reason why a topic keeps fewer records.
@@ -65,6 +67,8 @@ func topicCauses(before, after config.Values) (causes []cause) {
 		"records are deleted once the queues have finished them", finishedByQueues, 0)
 	add(shrinks("retention.ms"), "retention.ms"+keepsLess, olderThanLimit, maxAge)
 	add(shrinks("retention.bytes"), "retention.bytes"+keepsLess, beyondSizeLimit, maxSize)
+	oldAge, rowAge := before.Int(tableconfig.RetentionMs), after.Int(tableconfig.RetentionMs)
+	add(rowAge >= 0 && (oldAge < 0 || rowAge < oldAge), tableconfig.RetentionMs+keepsLess, tableRows, rowAge)
 	for _, name := range []string{"min.compaction.lag.ms", "delete.retention.ms"} {
 		add(config.Compacted(after) && isLowered(name, before, after), name+keepsLess, olderThanLimit, after.Int(name))
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/tableconfig"
 	"ottla/internal/storage/status"
 	"ottla/protocol/config"
 )
@@ -23,6 +24,9 @@ const (
 	KindTableRejected           = "table_rejected"            // a notice: a side table has records
 	KindTableConflict           = "table_conflict"            // a notice: a field has a second column
 	KindTableRenamed            = "table_renamed"             // a notice: Protobuf fields share a column
+	KindTableIncomplete         = "table_incomplete"          // a notice: columns could not hold a valid value
+	KindTableUnpartitioned      = "table_unpartitioned"       // a notice: the partitioning does not fit the columns
+	KindTableNearLimit          = "table_near_limit"          // a notice: an upsert table is nearly full
 )
 
 // tableFailureGrace is how long a failure is only a notice. Any leader change can fail one commit.
@@ -95,9 +99,15 @@ func (s storageSurvey) addTableNotices(node int32, t *status.Table) {
 		s.addTable(storageCause{KindTableRewound, true, "the topic has lost records that the table keeps",
 			"New records get their offsets, so a partition and offset can occur twice"}, node, "", counted(t.Rewound, "offset"))
 	}
+	s.addLayoutNotices(node, t)
 	if t.Rejected > 0 {
-		s.addTable(storageCause{KindTableRejected, true, "records were rejected",
+		what := "records were rejected"
+		if t.Upsert {
+			what += ", so the rows of their keys may be outdated or missing"
+		}
+		s.addTable(storageCause{KindTableRejected, true, what,
 			"The table of the same name in the namespace ottla_errors has their bytes and the reasons. " +
+				"Once their schema is right, run `ottla storage retry-table`. " +
 				"A record that was too large is shortened there, and whole only in the topic"},
 			node, "", counted(t.Rejected, "record"))
 	}
@@ -109,5 +119,24 @@ func (s storageSurvey) addTableNotices(node int32, t *status.Table) {
 		s.addTable(storageCause{KindTableRenamed, true, "a Protobuf field has taken the number and column of another",
 			"That is right for a renamed field. If it means something else, queries must tell the rows apart by their " +
 				"schema_id"}, node, t.Renames[0], t.Name)
+	}
+}
+
+// nearLimitPercent leaves an operator time to act before an upsert table stops.
+const nearLimitPercent = 80
+
+func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
+	if t.Incomplete {
+		s.addTable(storageCause{KindTableIncomplete, true, "valid values did not fit their columns, which are null instead",
+			"Such a row has an incomplete_reason, and the record's bytes in the column value"}, node, "", t.Name)
+	}
+	if t.Unpartitioned != "" {
+		s.addTable(storageCause{KindTableUnpartitioned, true, "new files are not partitioned",
+			"Queries get all rows. Correct the topic's " + tableconfig.PartitionBy}, node, t.Unpartitioned, t.Name)
+	}
+	if t.LimitPercent >= nearLimitPercent {
+		s.addTable(storageCause{KindTableNearLimit, true, "an upsert table is near its limit of size",
+			"At the limit its commits fail. Delete keys, or build the table again without " + tableconfig.Upsert},
+			node, "", fmt.Sprintf("%s (%d %%)", t.Name, t.LimitPercent))
 	}
 }

@@ -2,6 +2,8 @@ package storageadmin
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/storage/status"
+	"ottla/protocol/config"
 )
 
 // FlushedTable is the outcome of a flush for one topic's Iceberg table. The counts hold without a Problem.
@@ -26,6 +29,36 @@ type tableFlush map[string]status.FlushedTable
 // flushTables asks all brokers, because only they know which of them commits a table. topic is that of the
 // layout. It returns an error only for a missing permission.
 func flushTables(ctx context.Context, cl *kgo.Client, layout *storageLayout, topic string) (tableFlush, error) {
+	return commandTables(ctx, cl, layout, topic, status.FlushTables)
+}
+
+// RetryTable has the brokers try the records in a topic's side table again, and flushes the table.
+func RetryTable(ctx context.Context, cl *kgo.Client, topic string) (FlushedTable, error) {
+	layout, err := readStorageLayout(ctx, cl, topic)
+	if errors.Is(err, ErrNotStored) || (err == nil && layout.modes[topic] == "") {
+		err = fmt.Errorf("topic %s writes to no table: its %s is disabled", topic, config.IcebergMode)
+	}
+	if err != nil {
+		return FlushedTable{}, err
+	}
+	f, err := commandTables(ctx, cl, layout, topic, status.RetryTable)
+	if err != nil {
+		return FlushedTable{}, err
+	}
+	t := f[topic]
+	if t.Error != "" {
+		err = fmt.Errorf("the retry of table %s has not finished: %s", topic, t.Error)
+	}
+	return FlushedTable{topic, t.Rows, t.Rejected, t.Error}, err
+}
+
+func commandTables(
+	ctx context.Context, cl *kgo.Client, layout *storageLayout, topic string, op status.Op,
+) (tableFlush, error) {
+	operation := flushOperation
+	if op == status.RetryTable {
+		operation = "retry the rejected records"
+	}
 	f := tableFlush{}
 	for name := range layout.modes {
 		f[name] = status.FlushedTable{Topic: name, Error: unfinished, Retry: true}
@@ -33,8 +66,8 @@ func flushTables(ctx context.Context, cl *kgo.Client, layout *storageLayout, top
 	var retries patience
 	for asked := []string{topic}; len(f) > 0; asked = f.pending() {
 		for _, name := range asked {
-			answers := AskBrokers(ctx, cl, layout.live, status.Request{Op: status.FlushTables, Topic: name})
-			if err := denial(flushOperation, answers); err != nil {
+			answers := AskBrokers(ctx, cl, layout.live, status.Request{Op: op, Topic: name})
+			if err := denial(operation, answers); err != nil {
 				return nil, err
 			}
 			if f.absorb(name, answers, ctx.Err() != nil) {
@@ -43,6 +76,9 @@ func flushTables(ctx context.Context, cl *kgo.Client, layout *storageLayout, top
 		}
 		if len(f.pending()) == 0 || !retries.wait(ctx) {
 			break
+		}
+		if op == status.RetryTable {
+			op = status.ResumeRetry
 		}
 		// Without a new layout the same brokers are asked again, and their errors are reported.
 		if l, err := readStorageLayout(ctx, cl, topic); err == nil {
@@ -68,8 +104,9 @@ func (f tableFlush) absorb(topic string, answers []storageAnswer, late bool) (ad
 			}
 			if t.Retry = t.Retry && t.Error != ""; t.Retry {
 				t.Rows, t.Rejected = max(t.Rows, before.Rows), max(t.Rejected, before.Rejected)
+				t.Version = max(t.Version, before.Version)
 			}
-			advanced = advanced || !t.Retry || t.Rows+t.Rejected > before.Rows+before.Rejected
+			advanced = advanced || !t.Retry || t.Rows+t.Rejected > before.Rows+before.Rejected || t.Version > before.Version
 			f[t.Topic], reported[t.Topic] = t, true
 		}
 	}

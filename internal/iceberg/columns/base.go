@@ -1,6 +1,6 @@
 // Package columns turns a topic's records into the rows of its table, and decides which columns the table has.
 //
-// The base columns hold the parts of a record. In mode schema, the fields of the record's value follow them. Each of
+// The base columns hold the parts of a record. In mode schema, the fields of its value and key follow them. Each of
 // these columns remembers the identities of its fields: their names, aliases or field numbers. A column is never
 // removed or renamed, so that queries keep working, and so that old and new producers can alternate. A field whose
 // type or unit does not suit its column gets a sibling: another column with the same identity.
@@ -34,6 +34,43 @@ const (
 	reasonAt // only in a side table
 )
 
+// The base columns that not every table has.
+var (
+	valueColumn = column("value", typed.Binary)
+	// typeColumn also marks the tables that have key columns, Kafka Connect's logical types and incomplete rows. A
+	// table that got mode schema below level 8 keeps its columns and types without those.
+	typeColumn       = column("record_type", typed.String)
+	incompleteColumn = column("incomplete_reason", typed.String)
+)
+
+// WithRecordType is for a schema in mode schema that has no columns of fields yet.
+func WithRecordType(schema typed.Type) typed.Type { return withBaseColumns(schema, typeColumn) }
+
+// HasRecordType reports whether a schema stems from WithRecordType.
+func HasRecordType(schema typed.Type) bool { return basePosition(schema, typeColumn.Name) >= 0 }
+
+// HasIncompleteRows reports whether a table has met a valid record that its columns could not hold.
+func HasIncompleteRows(schema typed.Type) bool {
+	return basePosition(schema, incompleteColumn.Name) >= 0
+}
+
+// IsBase reports whether a top-level column holds a part of the record, and not a field of its key or value.
+func IsBase(column typed.Field) bool { return len(column.Identities) == 0 }
+
+func basePosition(t typed.Type, name string) int {
+	return slices.IndexFunc(t.Fields, func(f typed.Field) bool { return f.Name == name && IsBase(f) })
+}
+
+func withBaseColumns(schema typed.Type, wanted ...typed.Field) typed.Type {
+	fields := clone(schema).Fields
+	for _, c := range wanted {
+		if position(schema, c.Name) < 0 {
+			fields = append(fields, c)
+		}
+	}
+	return numbered(fields)
+}
+
 // ForMode returns the schema with the base columns of a mode. current is the zero Type for a new table.
 func ForMode(current typed.Type, mode string) (next typed.Type, changed bool) {
 	content := contentColumn(mode)
@@ -41,7 +78,7 @@ func ForMode(current typed.Type, mode string) (next typed.Type, changed bool) {
 	case len(current.Fields) == 0:
 		return numbered(baseColumns(content)), true
 	case position(current, content.Name) < 0:
-		return numbered(append(clone(current).Fields, content)), true
+		return withBaseColumns(current, content), true
 	}
 	return current, false
 }
@@ -56,7 +93,7 @@ func contentColumn(mode string) typed.Field {
 	if mode == config.TableSchema {
 		return column("schema_id", typed.Int)
 	}
-	return column("value", typed.Binary)
+	return valueColumn
 }
 
 func baseColumns(content typed.Field) []typed.Field {

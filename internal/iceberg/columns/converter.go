@@ -7,19 +7,30 @@ import (
 	"unicode/utf8"
 
 	"ottla/internal/iceberg/datafile"
+	"ottla/internal/registry/connect"
 	"ottla/internal/registry/typed"
 	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
-const (
-	msPerDay    = 24 * 60 * 60 * 1000
-	year10000Ms = 253_402_300_800_000 // Python cannot read this or any later time
-)
+const year10000Ms = 253_402_300_800_000 // Python cannot read this or any later time
 
 // ErrNeedsColumns says that the table must have the Converter's Proposal before it can take a record.
 var ErrNeedsColumns = errors.New("the record needs columns that the table does not have yet")
+
+var errNoKey = errors.New("the record has no key, which an upsert table needs")
+
+// Rules say how records become rows.
+type Rules struct {
+	Mode string `json:"mode"`
+	// WithoutID decodes the records that have no schema id. It needs level 8, so that all leaders agree.
+	WithoutID bool `json:"without_id,omitempty"`
+	Upsert    bool `json:"upsert,omitempty"`
+	// RawKeys identifies all keys of an upsert table by their bytes, because its first ones had no schema. Otherwise
+	// a key that names or carries one is identified by its type and payload, which outlast a new version.
+	RawKeys bool `json:"raw_keys,omitempty"`
+}
 
 // Record is a record of a topic. A nil Key or Value is null.
 type Record struct {
@@ -33,18 +44,22 @@ type Record struct {
 // Row refers to the bytes of its Record, and is valid until the next call of its Converter.
 type Row struct {
 	Values   []typed.Value
-	Day      datafile.Day
-	Rejected bool // Values are a row of Side
+	Key      datafile.Key // in an upsert table
+	Rejected bool         // Values are a row of Side
 }
 
 // Converter makes rows for one schema of a table. It is not safe for concurrent use.
 //
 // It remembers which schema ids the registry lacks, so its records must have been produced before it was made.
 type Converter struct {
+	rules            Rules
 	schema, proposal typed.Type
 	contentAt        int      // -1 if the schema is not ready for the mode
-	sources          *sources // nil in mode key_value
+	typeAt           int      // -1 without typeColumn
+	values, keys     *sources // nil if those stay bytes
 
+	identity     []byte // of the key; empty if that is its bytes
+	deletes      bool   // the value is a change event that removes its key
 	row, headers []typed.Value
 	side         [reasonAt + 1]typed.Value
 	text         []byte // repaired header keys, and the reason
@@ -52,16 +67,37 @@ type Converter struct {
 }
 
 // NewConverter returns a Converter for a schema that stems from ForMode or Proposal.
-func NewConverter(s *Schemas, topic, mode string, schema typed.Type) *Converter {
+func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Converter {
 	c := &Converter{
-		schema: schema, contentAt: position(schema, contentColumn(mode).Name),
-		row: make([]typed.Value, len(schema.Fields)),
+		rules: rules, schema: schema, row: make([]typed.Value, len(schema.Fields)),
+		contentAt: position(schema, contentColumn(rules.Mode).Name), typeAt: basePosition(schema, typeColumn.Name),
 	}
-	c.proposal, _ = ForMode(schema, mode)
-	if mode == config.TableSchema {
-		c.sources = newSources(s, topic)
+	c.proposal, _ = ForMode(schema, rules.Mode)
+	if rules.Mode == config.TableSchema {
+		c.values = newSources(s, subject{topic, "value"})
+		if c.typeAt >= 0 {
+			c.keys = newSources(s, subject{topic, "key"})
+		}
 	}
 	return c
+}
+
+// ProposeLatest adds the columns for the latest versions of the topic's subjects to the Proposal.
+func (c *Converter) ProposeLatest(ctx context.Context) (err error) {
+	defer catchPanic(&err)
+	for _, from := range []*sources{c.values, c.keys} {
+		if from == nil {
+			continue
+		}
+		s, err := from.latest(ctx)
+		if err == nil && c.firstPlan(s).refusal == nil {
+			err = c.propose(ctx, s.first)
+		}
+		if errors.Is(err, errUnavailable) {
+			return err
+		}
+	}
+	return nil
 }
 
 // Proposal returns the schema with the columns for the records that have got ErrNeedsColumns, as far as they fit into
@@ -70,13 +106,16 @@ func (c *Converter) Proposal() typed.Type { return c.proposal }
 
 // Convert returns the row of a record. An error other than ErrNeedsColumns means that the registry has not answered.
 func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
+	c.identity, c.deletes = c.identity[:0], false
 	switch {
 	case c.contentAt < 0:
 		return Row{}, ErrNeedsColumns
 	case r.Headers.Len() > maxHeaders:
-		return c.Reject(r, fmt.Errorf("the record has %d headers, and only the first %d fit into a row",
+		return c.Reject(r, fmt.Errorf(headersReason+"%d headers, and only the first %d fit into a row",
 			r.Headers.Len(), maxHeaders)), nil
-	case c.sources == nil:
+	case c.rules.Upsert && r.Key == nil:
+		return c.Reject(r, errNoKey), nil
+	case c.values == nil:
 		setNullable(&c.row[c.contentAt], r.Value)
 	default:
 		if err := c.decode(ctx, r); errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
@@ -85,21 +124,45 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 			return c.Reject(r, err), nil
 		}
 	}
-	return Row{Values: c.row, Day: c.fillBase(c.row, r)}, nil
+	c.fillBase(c.row, r)
+	row := Row{Values: c.row}
+	if c.rules.Upsert {
+		row.Key = c.keyOf(r)
+	}
+	return row, nil
+}
+
+// keyOf says what the row of r does to an upsert table.
+func (c *Converter) keyOf(r *Record) datafile.Key {
+	identity := c.identity
+	if len(identity) == 0 {
+		identity = r.Key
+	}
+	k := datafile.Key{Hash: datafile.HashKey(identity), Partition: r.Partition}
+	if r.Value == nil || c.deletes {
+		k.Effect = datafile.Delete
+		return k
+	}
+	for i := headersAt + 1; i < len(c.row); i++ {
+		if connect.IsUnavailable(&c.row[i]) {
+			k.Effect = datafile.Patch
+		}
+	}
+	return k
 }
 
 // Reject returns the row of a record for the side table.
 func (c *Converter) Reject(r *Record, reason error) Row {
-	day := c.fillBase(c.side[:], r)
+	c.fillBase(c.side[:], r)
 	setNullable(&c.side[contentAt], r.Value)
 	start := len(c.text)
 	c.text = append(c.text, shorten(reason.Error(), maxReasonBytes)...)
 	c.side[reasonAt] = typed.OfBytes(c.text[start:])
-	return Row{Values: c.side[:], Day: day, Rejected: true}
+	return Row{Values: c.side[:], Rejected: true}
 }
 
 // fillBase sets the columns that all tables have. It assigns single fields, which is faster than copying Values.
-func (c *Converter) fillBase(row []typed.Value, r *Record) datafile.Day {
+func (c *Converter) fillBase(row []typed.Value, r *Record) {
 	c.text = c.text[:0]
 	row[partitionAt].Valid, row[partitionAt].Int = true, int64(r.Partition)
 	row[offsetAt].Valid, row[offsetAt].Int = true, int64(r.Offset)
@@ -107,10 +170,9 @@ func (c *Converter) fillBase(row []typed.Value, r *Record) datafile.Day {
 	setNullable(&row[keyAt], r.Key)
 	if r.TimestampMs < 0 || r.TimestampMs >= year10000Ms {
 		row[timestampAt] = typed.Value{}
-		return datafile.NoDay
+		return
 	}
 	row[timestampAt].Valid, row[timestampAt].Int = true, r.TimestampMs*1000
-	return datafile.Day(r.TimestampMs / msPerDay)
 }
 
 func setNullable(v *typed.Value, b []byte) { v.Valid, v.Bytes = b != nil, b }

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/schema"
+	"ottla/internal/registry/typed"
 	"ottla/log/batch"
 	"ottla/protocol/config"
 )
@@ -19,7 +20,7 @@ import (
 const twoMessages = `syntax = "proto3"; message Order { string item = 1; } message Payment { string note = 1; }`
 
 func keyValueFixture(t testing.TB) *fixture {
-	return &fixture{t: t, Converter: NewConverter(nil, "t", config.TableKeyValue, newTable(config.TableKeyValue))}
+	return &fixture{t: t, Converter: NewConverter(nil, "t", Rules{Mode: config.TableKeyValue}, newTable(config.TableKeyValue))}
 }
 
 func TestKeyValueKeepsNullAndEmptyApart(t *testing.T) {
@@ -34,13 +35,16 @@ func TestKeyValueKeepsNullAndEmptyApart(t *testing.T) {
 
 func TestTimestampsOutOfRangeAreNull(t *testing.T) {
 	f := keyValueFixture(t)
-	for ms, day := range map[int64]datafile.Day{
-		-1: datafile.NoDay, 0: 0, msPerDay - 1: 0, msPerDay: 1, year10000Ms - 1: 2_932_896,
-		year10000Ms: datafile.NoDay, math.MaxInt64: datafile.NoDay,
+	const msPerDay = 86_400_000
+	for ms, day := range map[int64]int64{
+		-1: datafile.Null, 0: 0, msPerDay - 1: 0, msPerDay: 1, year10000Ms - 1: 2_932_896,
+		year10000Ms: datafile.Null, math.MaxInt64: datafile.Null,
 	} {
 		row, err := f.Convert(t.Context(), &Record{TimestampMs: ms})
-		if f.check(err); row.Day != day || row.Values[timestampAt].Valid != (day != datafile.NoDay) {
-			t.Errorf("%d ms: day %d of %s", ms, row.Day, showRow(f.schema, row))
+		f.check(err)
+		got := datafile.Daily.Of(typed.TimestampTZ, &row.Values[timestampAt]).Number
+		if got != day || row.Values[timestampAt].Valid != (day != datafile.Null) {
+			t.Errorf("%d ms: day %d of %s", ms, got, showRow(f.schema, row))
 		}
 	}
 }
@@ -154,7 +158,7 @@ func TestSwitchingTheModeKeepsAllColumns(t *testing.T) {
 		r, table := f.record("t-value", "value"), newTable(modes[first])
 		for i := first; i < first+4; i++ {
 			table, _ = ForMode(table, modes[i%2])
-			f.Converter = NewConverter(f.schemas, "t", modes[i%2], table)
+			f.Converter = NewConverter(f.schemas, "t", Rules{Mode: modes[i%2]}, table)
 			f.expect(r, []string{`value="\x00\x00\x00\x00\x01\x0e"`, "value_value=7}"}[i%2])
 			checkSuccessor(t, table, f.schema)
 			table = f.schema

@@ -3,7 +3,6 @@ package columns
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -11,46 +10,27 @@ import (
 	"ottla/internal/registry/typed"
 )
 
-// plan says how the values of one schema, or of one Protobuf message, become rows.
-type plan struct {
-	refusal error
-	reader  typed.Reader
-	whole   bool // the value is no struct, and is one column
-	mapping mapping
+// decoded is a key or a value on its way into a row.
+type decoded struct {
+	*plan
+	payload []byte
+	framed  bool // the record names or carries the schema
 
-	needsColumns, proposed bool
+	fields  []typed.Value // nil if none could be read
+	deletes bool          // it is a change event that removes its key
+	misfit  error         // why fields lack a part of a valid payload
 }
 
-// decode sets schema_id and the columns of the value's fields. Like the deserializers, it prefers an id in a header to
-// one before the payload.
+// decode sets all columns that depend on a schema.
 func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
 	defer catchPanic(&err)
-	if clear(c.row[contentAt:]); r.Value == nil {
-		return nil
+	clear(c.row[contentAt:])
+	c.arena.Reset()
+	if r.Value != nil {
+		err = c.decodeValue(ctx, r)
 	}
-	prefixed, header := r.Value, r.Headers.Last(schema.ValueHeader)
-	if header != nil {
-		prefixed = header
-	}
-	id, rest, err := schema.CutID(prefixed)
-	switch {
-	case err != nil && header != nil:
-		return fmt.Errorf("the header %s is invalid: %w", schema.ValueHeader, err)
-	case err != nil:
-		return fmt.Errorf("the value names no schema: %w", err)
-	}
-	s, err := c.sources.get(ctx, id)
-	if err != nil {
-		return err
-	}
-	p, payload := c.planOf(s, rest, header != nil)
-	if header != nil {
-		payload = r.Value
-	}
-	c.row[c.contentAt] = typed.OfInt(int64(s.number))
-	err = c.fillFields(ctx, s, p, payload)
-	if other, ok := errors.AsType[*typed.OtherMessageError](err); ok {
-		return c.fillFields(ctx, s, c.planOfMessage(s, schema.AppendMessage(nil, other.Message)), payload)
+	if r.Key != nil && c.keys != nil && (err == nil || errors.Is(err, ErrNeedsColumns)) {
+		return cmp.Or(c.decodeKey(ctx, r), err)
 	}
 	return err
 }
@@ -62,107 +42,120 @@ func catchPanic(err *error) {
 	}
 }
 
-func (c *Converter) fillFields(ctx context.Context, s *source, p *plan, payload []byte) error {
-	if p.refusal != nil {
-		return p.refusal
+func (c *Converter) decodeValue(ctx context.Context, r *Record) error {
+	var d decoded
+	if err := c.locate(ctx, c.values, r.Value, r.Headers.Last(schema.ValueHeader), &d); err != nil {
+		return err
 	}
-	c.arena.Reset()
-	value, err := p.reader.Read(payload, &c.arena)
-	if err != nil {
-		return fmt.Errorf("the value does not match schema %d: %w", s.number, err)
+	if err := c.read(&d); err != nil {
+		return err
 	}
-	fields := value.Items
-	if p.whole {
-		fields = []typed.Value{value}
-	}
-	switch {
-	case p.mapping.repeats && p.mapping.cells(fields) > maxCells:
-		return fmt.Errorf("the entries of the value's lists and maps, times their columns, exceed %d", maxCells)
-	case p.needsColumns:
-		return cmp.Or(c.propose(ctx, s, p), ErrNeedsColumns)
-	}
-	return p.mapping.spread(c.row, fields, &c.arena)
-}
-
-// propose leaves out columns that exceed a limit only together with the proposed ones, which may never be committed.
-// A later Converter decides about their record.
-func (c *Converter) propose(ctx context.Context, s *source, p *plan) error {
-	if p.proposed {
+	if d.deletes {
+		c.deletes = true
 		return nil
 	}
-	value := p.reader.Type()
-	var former map[fieldName][]string
-	if !p.whole {
-		var err error
-		if former, err = c.sources.schemas.formerNames(ctx, s.version, value); err != nil {
-			return fmt.Errorf("cannot read the versions before schema %d: %w", s.number, err)
-		}
+	if !d.source.embedded {
+		c.row[c.contentAt] = typed.OfInt(int64(d.source.number))
 	}
-	p.proposed = true
-	e, err := evolve(c.proposal, withFormerNames(value, former))
-	if err != nil { // perhaps only the former names exceed a limit
-		e, err = evolve(c.proposal, withFormerNames(value, nil))
+	if c.typeAt >= 0 {
+		setNullable(&c.row[c.typeAt], d.typeName(d.payload))
+	}
+	err := c.fill(ctx, &d)
+	if d.misfit != nil && (err == nil || errors.Is(err, ErrNeedsColumns)) {
+		return cmp.Or(c.markIncomplete(r, d.misfit), err)
+	}
+	return err
+}
+
+// decodeKey leaves the key's columns null if it does not decode, because most keys have no schema.
+func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
+	var d decoded
+	header := r.Headers.Last(schema.KeyHeader)
+	err := c.locate(ctx, c.keys, r.Key, header, &d)
+	if err == nil && header == nil && len(r.Key) == 8 && !d.source.isOfKeys() {
+		return nil // a small 64-bit integer begins like a schema id
 	}
 	if err == nil {
-		c.proposal = e.schema
+		err = c.read(&d)
+	}
+	if err == nil {
+		err = c.fill(ctx, &d)
+	}
+	byContent := c.rules.Upsert && !c.rules.RawKeys && d.framed
+	switch {
+	case errors.Is(err, ErrNeedsColumns), errors.Is(err, errUnavailable):
+		return err
+	case err == nil && byContent:
+		c.identity = append(append(append(c.identity, d.typeName(d.payload)...), 0), d.payload...)
+	case byContent && HasKeyColumns(c.schema):
+		return err // by its bytes, it would not find its row
 	}
 	return nil
 }
 
-// planOf returns the plan for the bytes after a schema id, and the bytes after any message indexes.
-func (c *Converter) planOf(s *source, afterID []byte, inHeader bool) (_ *plan, rest []byte) {
-	if s.indexed == nil {
-		return c.planOfMessage(s, []byte{0}), afterID
+// read decodes a payload, and takes what it can of a valid one that the columns cannot hold.
+func (c *Converter) read(d *decoded) error {
+	value, err := d.plan.read(d.payload, &c.arena)
+	if err != nil {
+		if other, ok := errors.AsType[*typed.OtherMessageError](err); ok {
+			d.plan = c.planOfMessage(d.source, schema.AppendMessage(nil, other.Message))
+			value, err = d.plan.read(d.payload, &c.arena)
+		}
 	}
-	n := indexesSize(afterID)
-	known := s.plans[string(afterID[:n])]
+	if err != nil {
+		if c.typeAt < 0 || !d.isValid(d.payload) {
+			return err
+		}
+		d.misfit, c.arena.Lenient = err, true
+		value, err = d.plan.read(d.payload, &c.arena)
+		c.arena.Lenient = false
+	}
+	if err != nil {
+		return c.giveUpFields(d, d.misfit)
+	}
+	d.fields, d.deletes, err = d.shape.fields(value)
+	return err
+}
+
+// giveUpFields makes a row without the fields of a payload, or returns the reason to reject its record. An upsert
+// table could not tell whether that deletes its key.
+func (c *Converter) giveUpFields(d *decoded, reason error) error {
+	if c.typeAt < 0 || c.rules.Upsert {
+		return reason
+	}
+	d.fields, d.misfit = nil, reason
+	return nil
+}
+
+// fill puts the fields into their columns.
+func (c *Converter) fill(ctx context.Context, d *decoded) error {
 	switch {
-	case known != nil && known.refusal == nil:
-		return known, afterID[n:]
-	case !inHeader && s.indexed.OmitsIndexes(afterID):
-		return c.planOfMessage(s, []byte{0}), afterID
+	case d.fields == nil && d.misfit != nil:
+		return nil
+	case d.mapping.repeats && d.mapping.cells(d.fields) > maxCells:
+		return c.giveUpFields(d,
+			fmt.Errorf("the entries of the value's lists and maps, times their columns, exceed %d", maxCells))
+	case d.needsColumns:
+		return cmp.Or(c.propose(ctx, d.plan), ErrNeedsColumns)
 	}
-	return c.planOfMessage(s, afterID[:n]), afterID[n:]
+	err := d.mapping.spread(c.row, d.fields, &c.arena)
+	if err == nil {
+		return nil
+	}
+	for _, part := range d.mapping.parts {
+		c.row[part.at] = typed.Value{}
+	}
+	return c.giveUpFields(d, err)
 }
 
-// indexesSize returns the number of bytes that schema.CutMessage reads if it succeeds. It does not allocate.
-func indexesSize(b []byte) int {
-	count, size := binary.Varint(b)
-	if size <= 0 || count > schema.MaxDepth {
-		return 0
+// markIncomplete keeps the bytes of a value whose columns lack a part.
+func (c *Converter) markIncomplete(r *Record, reason error) error {
+	reasonAt := basePosition(c.schema, incompleteColumn.Name)
+	if reasonAt < 0 {
+		c.proposal = withBaseColumns(c.proposal, valueColumn, incompleteColumn)
+		return ErrNeedsColumns
 	}
-	for range count {
-		_, n := binary.Varint(b[size:])
-		size += max(n, 0)
-	}
-	return size
-}
-
-func (c *Converter) planOfMessage(s *source, indexes []byte) *plan {
-	if p := s.plans[string(indexes)]; p != nil {
-		return p
-	}
-	p, err := newPlan(c.schema, s.codec, indexes)
-	if err != nil {
-		p = &plan{refusal: unusable(s.number, err)}
-	}
-	c.sources.keepPlan(s, string(indexes), p)
-	return p
-}
-
-func newPlan(table typed.Type, codec schema.Codec, indexes []byte) (*plan, error) {
-	message, _, err := schema.CutMessage(indexes)
-	if err != nil {
-		return nil, err
-	}
-	reader, err := codec.Typed(message)
-	if err != nil {
-		return nil, err
-	}
-	e, err := evolve(table, withFormerNames(reader.Type(), nil)) // a column keeps every name that it has matched
-	if err != nil {
-		return nil, err
-	}
-	whole := reader.Type().Kind != typed.Struct
-	return &plan{reader: reader, whole: whole, mapping: e.mapping, needsColumns: e.changed}, nil
+	c.row[basePosition(c.schema, valueColumn.Name)] = typed.OfBytes(r.Value)
+	c.row[reasonAt] = typed.OfBytes([]byte(shorten(reason.Error(), maxReasonBytes)))
+	return nil
 }

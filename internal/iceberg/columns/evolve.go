@@ -16,10 +16,7 @@ type evolution struct {
 
 // evolve is a pure function. Its error says which limit the table would exceed.
 func evolve(table, value typed.Type) (evolution, error) {
-	if value.Kind != typed.Struct {
-		whole := typed.Field{Name: "payload", Type: value, Identities: []string{"(value)"}}
-		value = typed.Type{Kind: typed.Struct, Fields: []typed.Field{whole}}
-	}
+	value = asStruct(value)
 	if err := checkLimits(value); err != nil {
 		return evolution{}, err
 	}
@@ -29,6 +26,15 @@ func evolve(table, value typed.Type) (evolution, error) {
 	}
 	e.schema = numbered(e.schema.Fields)
 	return e, checkLimits(e.schema)
+}
+
+// asStruct makes a value without fields the one field of a struct.
+func asStruct(value typed.Type) typed.Type {
+	if value.Kind == typed.Struct {
+		return value
+	}
+	whole := typed.Field{Name: "payload", Type: value, Identities: []string{"(value)"}}
+	return typed.Type{Kind: typed.Struct, Fields: []typed.Field{whole}}
 }
 
 // fit changes a column so that it holds a field that it suits.
@@ -93,7 +99,7 @@ func newColumn(name string, f typed.Field) typed.Field {
 
 // outline returns the type of a new column. Its structs are empty, for fit to fill.
 func outline(t typed.Type) typed.Type {
-	t.Unit = ""
+	t.Unit, t.Connect = "", nil
 	switch t.Kind {
 	case typed.Struct:
 		t.Fields = nil

@@ -28,13 +28,14 @@ type fixture struct {
 	schemas  *Schemas
 	registry client.Client
 	state    *store.State
+	wanted   Rules
 	calls    int
 	failure  error // the answer to targets that begin with failing
 	failing  string
 }
 
 func newFixture(t testing.TB) *fixture {
-	f := &fixture{t: t, state: store.NewState()}
+	f := &fixture{t: t, state: store.NewState(), wanted: Rules{Mode: config.TableSchema}}
 	f.registry, f.schemas = f.serve, NewSchemas(f.serve, 1<<20, false)
 	f.check(f.registry.Do(t.Context(), http.MethodPut, "/config", map[string]string{"compatibility": "NONE"}, nil))
 	f.commit(newTable(config.TableSchema))
@@ -68,7 +69,7 @@ func (f *fixture) check(err error) {
 }
 
 func (f *fixture) commit(table typed.Type) {
-	f.Converter = NewConverter(f.schemas, "t", config.TableSchema, table)
+	f.Converter = NewConverter(f.schemas, "t", f.wanted, table)
 }
 
 func (f *fixture) register(subject string, content api.Content) api.Schema {

@@ -12,13 +12,15 @@ import (
 // namer names the new columns of one struct. Its sets hold folded names.
 type namer struct {
 	topLevel bool
+	withType bool            // the table has typeColumn
 	taken    map[string]bool // by columns
 	wanted   map[string]bool // by the record's fields, which come before a name that is made up
 	suffixes map[string]int  // the last one that was tried for a name
 }
 
 func newNamer(columns, fields []typed.Field, topLevel bool) namer {
-	return namer{topLevel, foldedNames(columns), foldedNames(fields), map[string]int{}}
+	withType := HasRecordType(typed.Type{Fields: columns})
+	return namer{topLevel, withType, foldedNames(columns), foldedNames(fields), map[string]int{}}
 }
 
 func foldedNames(fields []typed.Field) map[string]bool {
@@ -34,7 +36,7 @@ func fold(name string) string { return strings.ToLower(strings.ToUpper(name)) }
 
 func (n namer) name(f typed.Field, sibling bool) string {
 	stem := identifier(f.Name)
-	if n.topLevel && reserved(fold(stem)) {
+	if n.topLevel && n.reserved(fold(stem)) {
 		stem = "value_" + stem
 	}
 	if sibling && n.taken[fold(stem)] {
@@ -64,14 +66,17 @@ func identifier(name string) string {
 	return string(runes)
 }
 
-// reserved reports whether a name is that of a base column in either mode, of the partition field, or of a column
+// reserved reports whether a name is that of a base column in either mode, of a partition field, or of a column
 // that readers add.
-func reserved(name string) bool {
+func (n namer) reserved(name string) bool {
 	switch name {
-	case "partition", "offset", "timestamp", "key", "value", "schema_id", "headers", "timestamp_day",
+	case typeColumn.Name, incompleteColumn.Name:
+		return n.withType
+	case "partition", "offset", "timestamp", "key", "value", "schema_id", "headers",
+		"timestamp_hour", "timestamp_day", "timestamp_month",
 		"_file", "_pos", "_deleted", "_spec_id", "_partition", "_row_id", "_last_updated_sequence_number",
 		"_change_type", "_change_ordinal", "_commit_snapshot_id", "file_row_number":
 		return true
 	}
-	return false
+	return strings.HasPrefix(name, "_partition_")
 }

@@ -1,15 +1,18 @@
 package columns
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"ottla/internal/base/lru"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
+	"ottla/internal/registry/connect"
 	"ottla/internal/registry/format"
 	"ottla/internal/registry/schema"
 )
@@ -35,16 +38,20 @@ type Schemas struct {
 
 // use is a schema as a topic names it. An id may mean different schemas in different contexts.
 type use struct {
-	topic string
-	id    schema.ID
+	subject
+	id     schema.ID
+	latest bool // in place of id
 }
 
 type parsed struct {
-	number  int32
-	version api.SubjectVersion
-	codec   schema.Codec
-	indexed indexed // nil unless message indexes follow the id, as in Protobuf
-	size    int
+	side     string
+	format   schema.Type
+	embedded bool // in a record, so that it has no number and no version
+	number   int32
+	version  api.SubjectVersion
+	codec    schema.Codec
+	indexed  indexed // nil unless message indexes follow the id, as in Protobuf
+	size     int
 
 	guid         schema.GUID
 	registeredMs int64
@@ -74,8 +81,8 @@ func withVerdicts(registry client.Client) client.Client {
 }
 
 // get fails with errUnavailable, or with the reason to reject the records that have the id.
-func (s *Schemas) get(ctx context.Context, topic string, id schema.ID) (parsed, error) {
-	u, timeout := use{topic, id}, lookupTimeout
+func (s *Schemas) get(ctx context.Context, of subject, id schema.ID) (parsed, error) {
+	u, timeout := use{subject: of, id: id}, lookupTimeout
 	last, cached := s.cache.Get(u)
 	if cached {
 		if time.Since(last.askedAt) < staleAfter {
@@ -97,7 +104,7 @@ func (s *Schemas) get(ctx context.Context, topic string, id schema.ID) (parsed, 
 func (s *Schemas) fetch(ctx context.Context, u use, last parsed, timeout time.Duration) (parsed, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	version, err := s.find(limited, u.topic, u.id)
+	version, err := s.find(limited, u.subject, u.id)
 	same := err == nil && version.GUID == last.guid && version.TimestampMs == last.registeredMs
 	switch {
 	case last.codec != nil && (same || errors.Is(err, errUnavailable)):
@@ -105,24 +112,80 @@ func (s *Schemas) fetch(ctx context.Context, u use, last parsed, timeout time.Du
 	case err != nil:
 		return parsed{}, err
 	}
-	return s.parse(ctx, version)
+	return s.parse(ctx, version, u.side)
 }
 
-func (s *Schemas) parse(ctx context.Context, version api.Schema) (parsed, error) {
-	p := parsed{number: *version.ID, guid: version.GUID, registeredMs: version.TimestampMs}
+// latest always asks the registry, so that a flush uses a schema that was just registered. It fails like get.
+func (s *Schemas) latest(ctx context.Context, of subject) (parsed, error) {
+	u, timeout := use{subject: of, latest: true}, lookupTimeout
+	p, cached := s.cache.Get(u)
+	lastStands := cached && of.side == "key" // or every table with keys would wait for the registry
+	if lastStands {
+		timeout = confirmTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	version, err := s.registry.Version(ctx, of.String(), api.Latest)
+	switch {
+	case errors.Is(err, errUnavailable) && lastStands:
+	case errors.Is(err, errUnavailable):
+		return parsed{}, err
+	case err != nil:
+		p = parsed{size: planBytes}
+	case p.codec == nil || version.GUID != p.guid || version.TimestampMs != p.registeredMs:
+		if p, err = s.parse(ctx, version, of.side); err != nil {
+			return parsed{}, err
+		}
+	}
+	s.cache.Put(u, p, p.size)
+	if p.codec == nil {
+		return p, fmt.Errorf("the %s names no schema, and subject %s has none; for JSON, `ottla schema infer %s` "+
+			"proposes one", of.side, of, of.topic)
+	}
+	return p, nil
+}
+
+func (s *Schemas) parse(ctx context.Context, version api.Schema, side string) (parsed, error) {
+	p := parsed{side: side, number: *version.ID, guid: version.GUID, registeredMs: version.TimestampMs}
 	p.version = api.SubjectVersion{Subject: version.Subject, Version: version.Version}
+	p.format = cmp.Or(version.Type, schema.Avro)
 	source, err := s.registry.Source(ctx, version)
 	if err == nil {
 		p.codec, err = format.Parse(source)
 	}
 	if err != nil {
-		return parsed{}, unusable(p.number, err)
+		return parsed{}, p.unusable(err)
 	}
 	p.indexed, _ = p.codec.(indexed)
 	p.size = format.Size(source, p.codec)
 	return p, nil
 }
 
-func unusable(number int32, cause error) error {
-	return fmt.Errorf("the value's schema %d cannot be used: %w", number, cause)
+func parseEmbedded(e connect.Embedded, side string) (p parsed, err error) {
+	p = parsed{side: side, format: schema.JSON, embedded: true}
+	source := schema.Source{Type: schema.JSON}
+	if source.Text, err = e.JSONSchema(); err == nil {
+		p.codec, err = format.Parse(source)
+	}
+	if err != nil {
+		return p, p.unusable(err)
+	}
+	p.size = format.Size(source, p.codec) + len(e.Prefix)
+	return p, nil
 }
+
+func (p *parsed) unusable(cause error) error {
+	if p.embedded {
+		return fmt.Errorf("the schema in the %s cannot be used: %w", p.side, cause)
+	}
+	return fmt.Errorf("the %s's schema %d cannot be used: %w", p.side, p.number, cause)
+}
+
+func (p *parsed) mismatch(cause error) error {
+	if p.embedded {
+		return fmt.Errorf("the %s does not match the schema in it: %w", p.side, cause)
+	}
+	return fmt.Errorf("the %s does not match schema %d: %w", p.side, p.number, cause)
+}
+
+func (p *parsed) isOfKeys() bool { return strings.HasSuffix(p.version.Subject, "-key") }

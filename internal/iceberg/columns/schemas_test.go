@@ -139,7 +139,7 @@ func TestRandomMessageIndexesTakeBoundedMemory(t *testing.T) {
 	f.register("t-value", api.Content{Type: "PROTOBUF", Text: twoMessages})
 	for i := range int64(2000) {
 		f.expect(withID(1, string(binary.AppendVarint([]byte{2}, i+2))), "cannot be used")
-		for _, s := range f.sources.known {
+		for _, s := range f.values.known {
 			if len(s.plans)*planBytes > f.schemas.cacheBytes {
 				t.Fatalf("the converter keeps %d plans", len(s.plans))
 			}

@@ -1,9 +1,11 @@
 package columns
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
+	"ottla/internal/registry/connect"
 	"ottla/internal/registry/schema"
 )
 
@@ -17,12 +19,19 @@ const (
 	planBytes, planBytesPerField = 2048, 256
 )
 
-// sources holds what one Converter knows about schema ids, so that a record takes no lock.
+// sources holds what one Converter knows about the schemas of keys or of values, so that a record takes no lock.
 type sources struct {
 	schemas *Schemas
-	topic   string
-	known   map[schema.ID]*source
-	bytes   int // of known
+	subject
+	known map[schema.ID]*source
+	bytes int // of known and embedded
+
+	embedded     map[string]*source // by connect.Embedded.Prefix
+	lastPrefix   []byte
+	lastEmbedded *source
+
+	newest   *source // the latest version; both are nil before the first call of latest
+	noNewest error
 
 	refusals map[schema.ID]error
 	listed   map[schema.ID]bool // if not nil, the topic may use no other id
@@ -31,11 +40,56 @@ type sources struct {
 // source is a schema with its plans, by encoded message indexes.
 type source struct {
 	parsed
+	owner *sources
 	plans map[string]*plan
+	first *plan
 }
 
-func newSources(s *Schemas, topic string) *sources {
-	return &sources{schemas: s, topic: topic, known: map[schema.ID]*source{}, refusals: map[schema.ID]error{}}
+func newSources(s *Schemas, of subject) *sources {
+	return &sources{
+		schemas: s, subject: of, known: map[schema.ID]*source{}, embedded: map[string]*source{},
+		refusals: map[schema.ID]error{},
+	}
+}
+
+func (s *sources) newSource(p parsed) *source {
+	s.reserve(p.size)
+	return &source{parsed: p, owner: s, plans: map[string]*plan{}}
+}
+
+// latest returns the latest version of the subject. It fails like get.
+func (s *sources) latest(ctx context.Context) (*source, error) {
+	if s.newest != nil || s.noNewest != nil {
+		return s.newest, s.noNewest
+	}
+	p, err := s.schemas.latest(ctx, s.subject)
+	if err == nil {
+		s.newest = s.newSource(p)
+	} else if !errors.Is(err, errUnavailable) {
+		s.noNewest = err
+	}
+	return s.newest, err
+}
+
+// carried returns the schema that data carries in Kafka Connect's way, or nil.
+func (s *sources) carried(data []byte) (_ *source, payload []byte, _ error) {
+	if s.lastEmbedded == nil || !bytes.HasPrefix(data, s.lastPrefix) {
+		e, ok := connect.Cut(data)
+		if !ok {
+			return nil, nil, nil
+		}
+		found := s.embedded[string(e.Prefix)]
+		if found == nil {
+			p, err := parseEmbedded(e, s.side)
+			if err != nil {
+				return nil, nil, err
+			}
+			found = s.newSource(p)
+			s.embedded[string(e.Prefix)] = found
+		}
+		s.lastPrefix, s.lastEmbedded = append(s.lastPrefix[:0], e.Prefix...), found
+	}
+	return s.lastEmbedded, connect.Payload(data, len(s.lastPrefix)), nil
 }
 
 // get fails with errUnavailable, or with the reason to reject the record.
@@ -47,17 +101,16 @@ func (s *sources) get(ctx context.Context, id schema.ID) (*source, error) {
 		return nil, refusal
 	}
 	if id.Number < 0 || s.listed != nil && !s.listed[id] {
-		return nil, s.schemas.notRegistered(s.topic, id)
+		return nil, s.schemas.notRegistered(s.subject, id)
 	}
-	p, err := s.schemas.get(ctx, s.topic, id)
+	p, err := s.schemas.get(ctx, s.subject, id)
 	if errors.Is(err, errUnavailable) {
 		return nil, err
 	} else if err != nil {
 		s.refuse(ctx, id, err)
 		return nil, err
 	}
-	s.reserve(p.size)
-	s.known[id] = &source{p, map[string]*plan{}}
+	s.known[id] = s.newSource(p)
 	return s.known[id], nil
 }
 
@@ -67,7 +120,7 @@ func (s *sources) refuse(ctx context.Context, id schema.ID, reason error) {
 	}
 	if s.refusals[id] = reason; len(s.refusals) == listAfter && s.listed == nil {
 		// Without the list each id is looked up, and that reports a registry that fails.
-		if ids, err := s.schemas.listIDs(ctx, s.topic); err == nil {
+		if ids, err := s.schemas.listIDs(ctx, s.subject); err == nil {
 			s.listed = ids
 		}
 	}
@@ -84,6 +137,7 @@ func (s *sources) reserve(bytes int) {
 	bytes = min(bytes, s.schemas.cacheBytes/4)
 	if s.bytes += bytes; s.bytes > s.schemas.cacheBytes {
 		clear(s.known)
+		clear(s.embedded)
 		s.bytes = bytes
 	}
 }

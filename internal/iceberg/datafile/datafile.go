@@ -15,24 +15,27 @@ import (
 // discardTimeout is how long a silent store delays the report of a failure.
 const discardTimeout = 5 * time.Second
 
-// Day is a table's partition: the days since 1970 of the column timestamp.
-type Day int32
-
-// NoDay is the partition of the rows whose timestamp is null.
-const NoDay Day = math.MinInt32
-
 // The field ids of the columns with which every table begins.
 const (
 	PartitionID = 1 // partition, a required int
 	OffsetID    = 2 // offset, a required long
 	TimestampID = 3 // timestamp, an optional timestamptz
+	KeyID       = 4 // key, an optional binary
+)
+
+// The field ids of a position delete file, from Iceberg's specification.
+const (
+	DeletePathID     = 2147483546
+	DeletePositionID = 2147483545
 )
 
 // File is a data file in the store.
 type File struct {
 	Key string `json:"key"`
-	Day Day    `json:"day"`
+	Partition
 	Stats
+	// DeletesFrom makes it a position delete file, whose rows all refer to the data file with that key.
+	DeletesFrom string `json:"-"`
 }
 
 // Stats describes the content of a file.
@@ -41,6 +44,29 @@ type Stats struct {
 	Rows      int64    `json:"rows"`
 	RowGroups []int64  `json:"row_groups"` // the position of each
 	Columns   []Column `json:"columns"`    // the first 100 primitive ones outside lists and maps
+}
+
+// Timestamps returns the range of the column timestamp. Null counts as the highest value.
+func (s Stats) Timestamps() (first, last int64) {
+	first, last = math.MaxInt64, math.MaxInt64
+	for _, c := range s.Columns {
+		if c.ID == TimestampID && c.Lower != nil {
+			first = IntegerOf(c.Lower)
+			if c.Nulls == 0 {
+				last = IntegerOf(c.Upper)
+			}
+		}
+	}
+	return first, last
+}
+
+// IntegerOf decodes a bound of a boolean, an integer, a date or a timestamp.
+func IntegerOf(bound []byte) (n int64) {
+	for _, b := range slices.Backward(bound) {
+		n = n<<8 | int64(b)
+	}
+	unused := 64 - 8*len(bound)
+	return n << unused >> unused
 }
 
 // Column has the statistics by which readers skip files. Its bounds have Iceberg's binary form and at most 16
@@ -71,6 +97,9 @@ func Discard(ctx context.Context, b bucket.Bucket, files ...[]File) {
 	var keys []string
 	for _, f := range slices.Concat(files...) {
 		keys = append(keys, f.Key)
+	}
+	if len(keys) == 0 {
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, discardTimeout)
 	defer cancel()

@@ -83,10 +83,7 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 	release := sync.OnceFunc(func() { e.memory.Release(e.o.jobBytes()) })
 	defer release()
 
-	j := &job{
-		files: newFiles(e.o.Bucket, r, e.o.FileBytes), turn: e.turn,
-		converter: columns.NewConverter(e.o.Schemas, r.Topic, r.Mode, r.Schema),
-	}
+	j := e.newJob(r)
 	defer j.files.close()
 	if e.o.Room != nil {
 		j.files.room = max(e.o.Room()/int64(e.o.Jobs+1), smallUpload)
@@ -104,6 +101,13 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 		resp.Proposal = new(j.converter.Proposal())
 	}
 	return resp, nil
+}
+
+func (e *Exporter) newJob(r Request) *job {
+	return &job{
+		files: newFiles(e.o.Bucket, r, e.o.FileBytes), turn: e.turn, expiredBeforeMs: r.ExpiredBeforeMs,
+		converter: columns.NewConverter(e.o.Schemas, r.Topic, r.Rules, r.Schema),
+	}
 }
 
 // turn shares jobTime among the requests, so that many backlogs do not starve a table that keeps up.

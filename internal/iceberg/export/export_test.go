@@ -54,7 +54,7 @@ func exportAll(t *testing.T, tables int, mode string, l Log, b bucket.Bucket, fi
 		Leader: func(protocol.TopicID, int32) (Log, error) { return l, nil }, Bucket: b, Owner: prefix.Fixed(1),
 		Schemas: columns.NewSchemas(FailFast(silent), 1<<20, false), Jobs: 1, FileBytes: fileBytes,
 	})
-	r := Request{Topic: "t", Mode: mode, Partitions: []Partition{{}}}
+	r := Request{Topic: "t", Rules: columns.Rules{Mode: mode}, Partitions: []Partition{{}}}
 	r.Schema, _ = columns.ForMode(typed.Type{}, mode)
 	r.Main.Directory = "t"
 	began := time.Now()

@@ -1,9 +1,11 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -16,19 +18,20 @@ import (
 )
 
 const (
-	// maxFiles bounds a response. Old records whose timestamps are scattered need a file for each day.
-	maxFiles        = 4096
-	parallelUploads = 8
+	// maxFiles bounds a response.
+	maxFiles         = 4096
+	parallelUploads  = 8
+	rowsPerPartition = 1000 // see Partitioning
 )
 
-// files sorts a job's rows into one file for each table and day, within a budget of memory.
+// files sorts a job's rows into one file for each table and partition, within a budget of memory.
 type files struct {
 	bucket     bucket.Bucket
 	main, side output
 	open       map[destination]*parquet.Writer
 	last       destination // of the previous row, which spares most rows the lookup in open
 	lastWriter *parquet.Writer
-	begun      int
+	maxRows    int64 // of the main table
 	held       int64 // by the open files
 	budget     int64
 	room       int64 // in the store, for the files that are not ended yet
@@ -42,49 +45,78 @@ type files struct {
 type output struct {
 	target datafile.Target
 	schema typed.Type
+	keyed  bool
 	stored []datafile.File
+
+	Partitioning
+	sourceAt    int // the position of the column that partitions; -1 if none does
+	rows, files int64
+}
+
+func newOutput(target datafile.Target, schema typed.Type, p *Partitioning) output {
+	o := output{target: target, schema: schema, Partitioning: *cmp.Or(p, &Partitioning{datafile.Daily, maxFiles})}
+	o.sourceAt = slices.IndexFunc(schema.Fields, func(f typed.Field) bool { return f.ID == o.SourceID })
+	return o
 }
 
 type destination struct {
-	output *output
-	day    datafile.Day
+	output    *output
+	partition datafile.Partition
 }
 
 func newFiles(b bucket.Bucket, r Request, budget int64) *files {
-	return &files{
-		bucket: b, budget: budget, room: math.MaxInt64, open: map[destination]*parquet.Writer{},
-		main: output{target: r.Main, schema: r.Schema}, side: output{target: r.Side, schema: columns.Side()},
+	f := &files{
+		bucket: b, budget: budget, room: math.MaxInt64, maxRows: cmp.Or(r.MaxRows, math.MaxInt64),
+		open: map[destination]*parquet.Writer{},
+		main: newOutput(r.Main, r.Schema, r.MainPartitioning), side: newOutput(r.Side, columns.Side(), r.SidePartitioning),
 	}
+	f.main.keyed = r.Upsert
+	return f
 }
 
 func (f *files) add(ctx context.Context, row columns.Row) {
-	to := destination{&f.main, row.Day}
+	o := &f.main
 	if row.Rejected {
-		to.output = &f.side
+		o = &f.side
+	}
+	to := destination{o, datafile.Unpartitioned}
+	if o.sourceAt >= 0 {
+		to.partition = o.Of(o.schema.Fields[o.sourceAt].Type.Kind, &row.Values[o.sourceAt])
 	}
 	if to != f.last {
-		f.last, f.lastWriter = to, f.writer(to)
+		f.turnTo(to)
 	}
 	w := f.lastWriter
 	f.held -= w.Size()
-	w.Append(row.Values)
-	if f.held += w.Size(); f.held >= f.room {
+	if o.keyed {
+		w.AppendKeyed(row.Values, row.Key)
+	} else {
+		w.Append(row.Values)
+	}
+	o.rows++
+	f.held += w.Size()
+	if f.held >= f.room || f.main.rows >= f.maxRows {
 		f.full = true
 	} else if f.held >= f.budget {
 		f.makeRoom(ctx)
 	}
 }
 
-func (f *files) writer(to destination) *parquet.Writer {
-	w := f.open[to]
+// turnTo sets last and lastWriter.
+func (f *files) turnTo(to destination) {
+	w, o := f.open[to], to.output
+	if w == nil && o.files >= o.Small+o.rows/rowsPerPartition {
+		to.partition = datafile.Unpartitioned
+		w = f.open[to]
+	}
 	if w == nil {
 		w = parquet.NewWriter(to.output.schema)
 		f.open[to] = w
 		f.held += w.Size()
-		f.begun++
-		f.full = f.begun >= maxFiles
+		o.files++
+		f.full = f.main.files+f.side.files >= maxFiles
 	}
-	return w
+	f.last, f.lastWriter = to, w
 }
 
 // makeRoom uploads a large file. If all are small, going on would only make ever smaller ones.
@@ -108,7 +140,7 @@ func (f *files) take(ctx context.Context, to destination) (upload func() error) 
 	body, stats := w.Finish()
 	f.room -= stats.Size
 	key := to.output.target.NewKey()
-	to.output.stored = append(to.output.stored, datafile.File{Key: key, Day: to.day, Stats: stats})
+	to.output.stored = append(to.output.stored, datafile.File{Key: key, Partition: to.partition, Stats: stats})
 	return func() error {
 		defer w.Close()
 		if err := f.bucket.Put(ctx, key, body, stats.Size); err != nil {

@@ -29,13 +29,14 @@ var errEnough = errors.New("the job has done enough")
 
 // job turns the records of one request into rows.
 type job struct {
-	files        *files
-	converter    *columns.Converter
-	turn         func() time.Duration
-	firstBatch   time.Time   // begins the turn, so that a slow start does not use it up
-	late         atomic.Bool // jobTime is over, which also stops the job in the middle of a batch
-	needsColumns bool
-	record       columns.Record
+	files           *files
+	converter       *columns.Converter
+	turn            func() time.Duration
+	firstBatch      time.Time   // begins the turn, so that a slow start does not use it up
+	late            atomic.Bool // jobTime is over, which also stops the job in the middle of a batch
+	expiredBeforeMs int64
+	needsColumns    bool
+	record          columns.Record
 }
 
 func (j *job) run(ctx context.Context, cursors []cursor) {
@@ -94,7 +95,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 	limit := int(mem.Share(16, max(j.files.budget/4, usualRatio*int64(len(whole)))))
 	var stop error
 	malformed := batch.Stream(whole, maxDecompressed, limit, func(r *batch.Record, shortened bool) bool {
-		if r.Offset < c.Next.Offset {
+		if r.Offset < c.Next.Offset || (r.Timestamp >= 0 && r.Timestamp < j.expiredBeforeMs) {
 			return true
 		}
 		j.record = columns.Record{
@@ -103,8 +104,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 		}
 		var row columns.Row
 		if shortened {
-			row = j.converter.Reject(&j.record, fmt.Errorf("the record decompresses to more than %d bytes, "+
-				"so it was shortened: this row has the start of its key and value, and no headers", limit))
+			row = j.converter.RejectShortened(&j.record, limit)
 		} else if row, stop = j.converter.Convert(reading, &j.record); stop != nil {
 			return false
 		}
@@ -118,9 +118,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 	if first := max(c.Next.Offset, h.BaseOffset); malformed != nil && first <= h.LastOffset() {
 		// The checksum is right, so the producer has sent it like this.
 		j.record = columns.Record{Partition: c.Partition, Offset: first, TimestampMs: h.MaxTimestamp, Value: whole}
-		reason := fmt.Errorf("the records up to offset %d cannot be read, and the value is their whole batch: %w",
-			h.LastOffset(), malformed)
-		j.files.add(storing, j.converter.Reject(&j.record, reason))
+		j.files.add(storing, j.converter.RejectBatch(&j.record, h.LastOffset(), malformed))
 	}
 	return stop
 }

@@ -62,7 +62,7 @@ func exportBatch(t *testing.T, codec batch.Codec, values [][]byte) (main, side [
 		}
 		return rows
 	}
-	r := Request{Topic: "t", Mode: config.TableKeyValue, Partitions: []Partition{{}}}
+	r := Request{Topic: "t", Rules: columns.Rules{Mode: config.TableKeyValue}, Partitions: []Partition{{}}}
 	r.Schema, _ = columns.ForMode(typed.Type{}, r.Mode)
 	r.Main.Directory, r.Side.Directory = "main", "side"
 	for {

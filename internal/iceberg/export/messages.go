@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 
+	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/meta/iceberg/state"
 	"ottla/internal/registry/typed"
@@ -17,16 +18,32 @@ import (
 
 // Request asks a leader for the files of one commit.
 type Request struct {
-	TopicID    protocol.TopicID `json:"topic_id"`
-	Topic      string           `json:"topic"`
-	Mode       string           `json:"mode"`
-	Schema     typed.Type       `json:"schema"` // of the main table
-	Main       datafile.Target  `json:"main"`
-	Side       datafile.Target  `json:"side"`
-	Partitions []Partition      `json:"partitions"` // in the order in which they are read
+	TopicID protocol.TopicID `json:"topic_id"`
+	Topic   string           `json:"topic"`
+	columns.Rules
+	Schema     typed.Type      `json:"schema"` // of the main table
+	Main       datafile.Target `json:"main"`
+	Side       datafile.Target `json:"side"`
+	Partitions []Partition     `json:"partitions"` // in the order in which they are read
 
+	// Below level 8 both are nil, and each day gets its file.
+	MainPartitioning *Partitioning `json:"main_partitioning,omitempty"`
+	SidePartitioning *Partitioning `json:"side_partitioning,omitempty"`
+	MaxRows          int64         `json:"max_rows,omitempty"` // for the main table; 0 for any number
+	// ExpiredBeforeMs leaves out the records with an earlier timestamp.
+	ExpiredBeforeMs int64 `json:"expired_before_ms,omitempty"`
+
+	// SampleKeys, with TopicID and Partitions alone, asks whether the latest records have keys.
+	SampleKeys bool `json:"sample_keys,omitempty"`
 	// Save, with TopicID alone, asks the table's committer to catch up. An earlier release does nothing.
 	Save bool `json:"save,omitempty"`
+}
+
+// Partitioning says which rows share a file. A job begins files for Small partitions, and for a further one with each
+// rowsPerPartition rows. The rows of other partitions go into one file that is datafile.Unpartitioned.
+type Partitioning struct {
+	datafile.Spec
+	Small int64 `json:"small"`
 }
 
 // A request above maxPlainRequest is sent with gzip. The JSON of the largest schema alone can fill the relay's 4 MiB.
@@ -73,6 +90,9 @@ type Response struct {
 	// Proposal is a schema with the columns for which a partition waits.
 	Proposal *typed.Type `json:"proposal,omitempty"`
 
+	// These answer Request.SampleKeys.
+	SawRecord bool `json:"saw_record,omitempty"`
+	SawKey    bool `json:"saw_key,omitempty"`
 	// Saved answers Request.Save. Held says that an open transaction has kept records from the table.
 	Saved bool `json:"saved,omitempty"`
 	Held  bool `json:"held,omitempty"`

@@ -18,6 +18,8 @@ import (
 func version(n int64) *table.Metadata {
 	m := table.New(table.Store{URL: "file:///store"}, "t").Metadata()
 	m.TableUUID, m.LastSequenceNumber, m.LastUpdatedMs, m.CurrentSchemaID = "ours", n, n+1, int32(n/3)
+	day := table.PartitionField{Name: "timestamp_day", Transform: "day", SourceID: 3, FieldID: 1000}
+	m.PartitionSpecs, m.LastPartitionID = []table.PartitionSpec{{Fields: []table.PartitionField{day}}}, day.FieldID
 	for id := range m.CurrentSchemaID + 1 {
 		fields := fmt.Appendf(nil, `[{"id":1},{"id":2},{"id":3},{"id":9,"type":"decimal(%d, 2)"}]`, 9+id)
 		m.Schemas = append(m.Schemas, table.Schema{SchemaID: id, Fields: fields})

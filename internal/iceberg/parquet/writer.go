@@ -1,4 +1,4 @@
-// Package parquet writes and merges the data files of Iceberg tables.
+// Package parquet writes, merges and reads the data files of Iceberg tables.
 //
 // It writes one small dialect of Parquet: version 1 data pages that begin with a row, PLAIN values, levels as RLE
 // runs without bit packing, and the types that Iceberg's specification prescribes. So two pages can be joined by
@@ -42,6 +42,7 @@ type Writer struct {
 	group   groupSize
 	footer  footer
 	file    file
+	index   datafile.Index
 }
 
 // groupSize is the size of a row group, without its open pages.
@@ -75,7 +76,8 @@ func (w *Writer) groupBytes(more groupSize) int64 {
 
 // Size returns the bytes of memory that the Writer holds.
 func (w *Writer) Size() int64 {
-	return int64(unsafe.Sizeof(*w)) + sizeOf(w.columns) + w.buffers.held + w.footer.held() + w.file.held()
+	return int64(unsafe.Sizeof(*w)) + sizeOf(w.columns) + w.buffers.held + w.footer.held() + w.file.held() +
+		sizeOf(w.index)
 }
 
 func sizeOf[T any](s []T) int64 { return int64(cap(s)) * int64(unsafe.Sizeof(s[0])) }
@@ -83,6 +85,7 @@ func sizeOf[T any](s []T) int64 { return int64(cap(s)) * int64(unsafe.Sizeof(s[0
 // Finish completes the file, which goroutines may read until Close. Only Size and Close may follow it.
 func (w *Writer) Finish() (io.ReaderAt, datafile.Stats) {
 	w.endGroup()
+	w.endIndex()
 	w.file.add(w.file.store(nil, w.footer.encode(&w.schema, w.file.checksum))...)
 	stats := w.footer.stats(w.file.size)
 	w.columns, w.buffers, w.footer = nil, buffers{}, footer{}
@@ -92,6 +95,7 @@ func (w *Writer) Finish() (io.ReaderAt, datafile.Stats) {
 // Close frees the Writer's memory, and makes reads of its file fail. It may be called more than once.
 func (w *Writer) Close() {
 	w.columns, w.buffers, w.footer = nil, buffers{}, footer{}
+	w.index = nil
 	w.file.close()
 }
 

@@ -77,6 +77,15 @@ func wantRows(t *testing.T, content []byte, schema typed.Type, want [][]typed.Va
 			t.Fatalf("row %d is %v, want %v", i, got[i], want[i])
 		}
 	}
+	copied := NewWriter(schema)
+	must(0, ReadRows(content, schema, func(_ int, row []typed.Value) bool {
+		copied.Append(row)
+		return true
+	}))
+	content, _ = finish(copied)
+	if _, again, err := parquettest.Read(content); err != nil || !reflect.DeepEqual(again, got) {
+		t.Fatalf("ReadRows returns other rows: %v", err)
+	}
 }
 
 func eachSeed(t *testing.T, test func(t *testing.T, seed uint64)) {

@@ -7,22 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 
 	"github.com/twmb/avro"
 	"github.com/twmb/avro/ocf"
 
+	"ottla/internal/base/lru"
 	"ottla/internal/meta/iceberg/state"
 )
 
-// avroFormat is a kind of Avro file. Its schema is parsed on first use.
-type avroFormat struct {
-	text   string
-	once   sync.Once
-	schema *avro.Schema
-}
+// avroSchemas has parsed schemas by their text.
+var avroSchemas = lru.New[string, *avro.Schema](64)
 
-var manifestFormat = avroFormat{text: `{"type":"record","name":"manifest_entry","fields":[
+// manifestSchema lacks the partition field.
+const manifestSchema = `{"type":"record","name":"manifest_entry","fields":[
 	{"name":"status","field-id":0,"type":"int"},
 	{"name":"snapshot_id","field-id":1,"default":null,"type":["null","long"]},
 	{"name":"sequence_number","field-id":3,"default":null,"type":["null","long"]},
@@ -31,9 +28,7 @@ var manifestFormat = avroFormat{text: `{"type":"record","name":"manifest_entry",
 		{"name":"content","field-id":134,"type":"int"},
 		{"name":"file_path","field-id":100,"type":"string"},
 		{"name":"file_format","field-id":101,"type":"string"},
-		{"name":"partition","field-id":102,"type":{"type":"record","name":"r102","fields":[
-			{"name":"timestamp_day","field-id":1000,"default":null,"type":["null",
-				{"type":"int","logicalType":"date"}]}]}},
+		{"name":"partition","field-id":102,"type":{"type":"record","name":"r102","fields":[%s]}},
 		{"name":"record_count","field-id":103,"type":"long"},
 		{"name":"file_size_in_bytes","field-id":104,"type":"long"},
 		{"name":"column_sizes","field-id":108,"default":null,"type":["null",
@@ -55,9 +50,9 @@ var manifestFormat = avroFormat{text: `{"type":"record","name":"manifest_entry",
 			{"type":"array","logicalType":"map","items":{"type":"record","name":"k129_v130","fields":[
 				{"name":"key","field-id":129,"type":"int"},{"name":"value","field-id":130,"type":"bytes"}]}}]},
 		{"name":"split_offsets","field-id":132,"default":null,"type":["null",
-			{"type":"array","element-id":133,"items":"long"}]}]}}]}`}
+			{"type":"array","element-id":133,"items":"long"}]}]}}]}`
 
-var listFormat = avroFormat{text: `{"type":"record","name":"manifest_file","fields":[
+const listSchema = `{"type":"record","name":"manifest_file","fields":[
 	{"name":"manifest_path","field-id":500,"type":"string"},
 	{"name":"manifest_length","field-id":501,"type":"long"},
 	{"name":"partition_spec_id","field-id":502,"type":"int"},
@@ -76,11 +71,17 @@ var listFormat = avroFormat{text: `{"type":"record","name":"manifest_file","fiel
 			{"name":"contains_null","field-id":509,"type":"boolean"},
 			{"name":"contains_nan","field-id":518,"default":null,"type":["null","boolean"]},
 			{"name":"lower_bound","field-id":510,"default":null,"type":["null","bytes"]},
-			{"name":"upper_bound","field-id":511,"default":null,"type":["null","bytes"]}]}}]}]}`}
+			{"name":"upper_bound","field-id":511,"default":null,"type":["null","bytes"]}]}}]}]}`
 
-func (f *avroFormat) newWriter(w io.Writer, header map[string][]byte) (*ocf.Writer, error) {
-	f.once.Do(func() { f.schema = avro.MustParse(f.text) })
-	return ocf.NewWriter(w, f.schema, ocf.WithMetadata(header), ocf.WithBlockBytes(1<<20),
+func newAvroWriter(w io.Writer, text string, header map[string][]byte) (_ *ocf.Writer, err error) {
+	schema, known := avroSchemas.Get(text)
+	if !known {
+		if schema, err = avro.Parse(text); err != nil {
+			return nil, err
+		}
+		avroSchemas.Put(text, schema, 1)
+	}
+	return ocf.NewWriter(w, schema, ocf.WithMetadata(header), ocf.WithBlockBytes(1<<20),
 		ocf.WithCodec(ocf.DeflateCodec(flate.BestSpeed)))
 }
 

@@ -12,6 +12,9 @@ const (
 	statusDeleted
 )
 
+// contentDeletes is the content of a position delete file and of its manifest. That of data is 0.
+const contentDeletes = 1
+
 // entry is a record of a manifest. An added entry has no sequence numbers, and inherits that of the manifest.
 type entry struct {
 	Status       int32    `avro:"status"`
@@ -19,15 +22,15 @@ type entry struct {
 	Sequence     *int64   `avro:"sequence_number"`
 	FileSequence *int64   `avro:"file_sequence_number"`
 	File         dataFile `avro:"data_file"`
+
+	partition datafile.Partition // File.Partition, decoded
 }
 
 type dataFile struct {
-	Content   int32  `avro:"content"`
-	Path      string `avro:"file_path"`
-	Format    string `avro:"file_format"`
-	Partition struct {
-		Day *int32 `avro:"timestamp_day"`
-	} `avro:"partition"`
+	Content   int32               `avro:"content"`
+	Path      string              `avro:"file_path"`
+	Format    string              `avro:"file_format"`
+	Partition map[string]any      `avro:"partition"`
 	Rows      int64               `avro:"record_count"`
 	Size      int64               `avro:"file_size_in_bytes"`
 	Sizes     *[]statistic[int64] `avro:"column_sizes"`
@@ -44,21 +47,15 @@ type statistic[T any] struct {
 	Value   T     `avro:"value"`
 }
 
-func (e entry) day() datafile.Day {
-	if e.File.Partition.Day == nil {
-		return datafile.NoDay
-	}
-	return datafile.Day(*e.File.Partition.Day)
-}
-
 func (e entry) schemaID() int32 { return parseName(e.File.Path).schemaID }
 
 // entryOf returns the entry with which a snapshot adds a file.
 func (t *Table) entryOf(f datafile.File, snapshotID int64) entry {
 	d := dataFile{Path: t.store.Location(f.Key), Format: "PARQUET", Rows: f.Rows, Size: f.Size, RowGroups: f.RowGroups}
 	d.Sizes = &[]statistic[int64]{} // unknown, but pyiceberg cannot list entries in which this is null
-	if f.Day != datafile.NoDay {
-		d.Partition.Day = new(int32(f.Day))
+	if f.DeletesFrom != "" {        // by equal bounds, readers apply the file to that data file alone
+		path := []byte(t.store.Location(f.DeletesFrom))
+		d.Content, f.Columns = contentDeletes, []datafile.Column{{ID: datafile.DeletePathID, Lower: path, Upper: path}}
 	}
 	floating := map[int32]bool{}
 	walkFields(t.schema, func(f *typed.Field) {
@@ -79,7 +76,7 @@ func (t *Table) entryOf(f datafile.File, snapshotID int64) entry {
 			d.Upper = append(d.Upper, statistic[[]byte]{c.ID, c.Upper})
 		}
 	}
-	return entry{Status: statusAdded, SnapshotID: snapshotID, File: d}
+	return entry{Status: statusAdded, SnapshotID: snapshotID, File: d, partition: f.Partition}
 }
 
 // fileOf is the inverse of entryOf.
@@ -91,7 +88,11 @@ func (t *Table) fileOf(e entry) datafile.File {
 		stats.Columns = append(stats.Columns, datafile.Column{ID: id, Nulls: nulls.Value, NaNs: lookUp(d.NaNs, id),
 			Lower: lookUp(d.Lower, id), Upper: lookUp(d.Upper, id)})
 	}
-	return datafile.File{Key: t.keyOf(d.Path), Day: e.day(), Stats: stats}
+	f := datafile.File{Key: t.keyOf(d.Path), Partition: e.partition, Stats: stats}
+	if d.Content == contentDeletes {
+		f.DeletesFrom = t.keyOf(string(lookUp(d.Lower, datafile.DeletePathID)))
+	}
+	return f
 }
 
 func lookUp[T any](statistics []statistic[T], fieldID int32) (value T) {

@@ -14,7 +14,7 @@ import (
 
 const (
 	testDirectory = "tables/my.topic_1-0a1b"
-	today         = datafile.Day(20000)
+	today         = int64(20000)
 )
 
 // fixture plays the committer and the leaders of one table.
@@ -77,7 +77,7 @@ func (f *fixture) newKey(version int64) string {
 }
 
 // write uploads a data file. Its integer columns hold the offset, and its values do not compress.
-func (f *fixture) write(version int64, day datafile.Day, rows int) datafile.File {
+func (f *fixture) write(version int64, day int64, rows int) datafile.File {
 	schema, _ := f.table.Schema()
 	w := parquet.NewWriter(schema)
 	defer w.Close()
@@ -88,8 +88,8 @@ func (f *fixture) write(version int64, day datafile.Day, rows int) datafile.File
 				row[i] = typed.OfInt(f.rows)
 			}
 		}
-		if day != datafile.NoDay {
-			row[2] = typed.OfInt(int64(day)*86400e6 + f.rows)
+		if day != datafile.Null {
+			row[2] = typed.OfInt(day*86400e6 + f.rows)
 		}
 		row[3] = typed.OfBytes(binary.BigEndian.AppendUint64(nil, uint64(f.rows)*0x9e3779b97f4a7c15))
 		w.Append(row)
@@ -98,7 +98,7 @@ func (f *fixture) write(version int64, day datafile.Day, rows int) datafile.File
 	body, stats := w.Finish()
 	key := f.newKey(version)
 	f.check(f.store.Bucket.Put(f.Context(), key, body, stats.Size))
-	return datafile.File{Key: key, Day: day, Stats: stats}
+	return datafile.File{Key: key, Partition: datafile.Partition{Number: day}, Stats: stats}
 }
 
 func (f *fixture) commit(c Change) {
@@ -110,7 +110,7 @@ func (f *fixture) commit(c Change) {
 }
 
 // add commits a file for each of the days.
-func (f *fixture) add(rows int, days ...datafile.Day) (files []datafile.File) {
+func (f *fixture) add(rows int, days ...int64) (files []datafile.File) {
 	for _, day := range days {
 		files = append(files, f.write(f.table.Version()+1, day, rows))
 	}
@@ -118,7 +118,7 @@ func (f *fixture) add(rows int, days ...datafile.Day) (files []datafile.File) {
 	return files
 }
 
-func times(n int, day datafile.Day) []datafile.Day { return slices.Repeat([]datafile.Day{day}, n) }
+func times(n int, day int64) []int64 { return slices.Repeat([]int64{day}, n) }
 
 func (f *fixture) merge() error {
 	merged, err := f.table.Merge(f.Context(), f.table.Version()+1, f.now, f.policy)
@@ -165,11 +165,11 @@ func (f *fixture) corrupt(key string) {
 }
 
 // pretend commits files that are only listed, one for each of the days.
-func (f *fixture) pretend(size int64, days ...datafile.Day) {
+func (f *fixture) pretend(size int64, days ...int64) {
 	var files []datafile.File
 	for _, day := range days {
 		stats := datafile.Stats{Size: size, Rows: 1}
-		files = append(files, datafile.File{Key: f.newKey(f.table.Version() + 1), Day: day, Stats: stats})
+		files = append(files, datafile.File{Key: f.newKey(f.table.Version() + 1), Partition: datafile.Partition{Number: day}, Stats: stats})
 	}
 	f.commit(Change{Files: files})
 }

@@ -21,11 +21,11 @@ func (s span) due(nowMs int64) bool {
 	return len(s.leaves) > 1 || len(s.leaves) == 1 && s.leaves[0].label.due(nowMs)
 }
 
-// spans returns the leaves in the order of their days. A table without leaves has one empty span.
-func (t *Table) spans() []span {
-	leaves := t.manifestsOf(kindLeaf)
+// spans returns the leaves in the order of their partitions. A table without leaves has one empty span.
+func (t *Table) spans(specID int32) []span {
+	leaves := t.manifestsOf(specID, kindLeaf)
 	slices.SortStableFunc(leaves, func(a, b manifest) int {
-		return cmp.Or(cmp.Compare(a.firstDay(), b.firstDay()), cmp.Compare(a.lastDay(), b.lastDay()))
+		return cmp.Or(a.first.Compare(b.first), a.last.Compare(b.last))
 	})
 	spans := []span{{}}
 	for i, leaf := range leaves {
@@ -38,11 +38,11 @@ func (t *Table) spans() []span {
 	return spans
 }
 
-// updateLeaves rewrites the leaves that get new files and some that are due, beginning with the latest days.
+// updateLeaves rewrites the leaves that get new files and some that are due, beginning with the latest partitions.
 func (m *merger) updateLeaves(ctx context.Context, arrivals []entry) error {
-	spans := m.table.spans()
+	spans := m.table.spans(m.specID)
 	for _, e := range arrivals {
-		i := sort.Search(len(spans)-1, func(i int) bool { return spans[i+1].leaves[0].firstDay() > e.day() })
+		i := sort.Search(len(spans)-1, func(i int) bool { return spans[i+1].leaves[0].first.Compare(e.partition) > 0 })
 		spans[i].arrivals = append(spans[i].arrivals, e)
 	}
 	dueLeaves := 0
@@ -81,17 +81,17 @@ func (m *merger) updateSpan(ctx context.Context, s span) error {
 		m.draft.removed = m.draft.removed[:removedBefore]
 		return nil
 	}
-	slices.SortStableFunc(remaining, func(a, b entry) int { return cmp.Compare(a.day(), b.day()) })
+	slices.SortStableFunc(remaining, func(a, b entry) int { return a.partition.Compare(b.partition) })
 	return m.writeLeaves(ctx, remaining)
 }
 
-// writeLeaves takes entries in the order of their days.
+// writeLeaves takes entries in the order of their partitions.
 func (m *merger) writeLeaves(ctx context.Context, entries []entry) error {
 	if len(entries) == 0 {
 		return nil
 	}
 	if len(entries) <= maxLeafFiles {
-		return m.table.newManifest(m.labelOf(entries), entries...).upload(ctx, &m.draft)
+		return m.table.newManifest(m.specID, m.labelOf(entries), entries...).upload(ctx, &m.draft)
 	}
 	at := splitPoint(entries)
 	if err := m.writeLeaves(ctx, entries[:at]); err != nil {
@@ -100,12 +100,12 @@ func (m *merger) writeLeaves(ctx context.Context, entries []entry) error {
 	return m.writeLeaves(ctx, entries[at:])
 }
 
-// splitPoint returns the boundary between days that is nearest to the middle, or the middle if there is none.
+// splitPoint returns the boundary between partitions that is nearest to the middle, or the middle if there is none.
 func splitPoint(entries []entry) int {
 	middle := len(entries) / 2
 	for distance := range middle + 1 {
 		for _, i := range []int{middle - distance, middle + distance} {
-			if i > 0 && i < len(entries) && entries[i-1].day() != entries[i].day() {
+			if i > 0 && i < len(entries) && entries[i-1].partition != entries[i].partition {
 				return i
 			}
 		}

@@ -3,7 +3,6 @@ package table
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"fmt"
 
 	"ottla/internal/iceberg/datafile"
@@ -14,7 +13,7 @@ import (
 // The kinds of manifests.
 const (
 	kindFresh   = 'a' // the files of one append
-	kindLeaf    = 'l' // the small files of a range of days
+	kindLeaf    = 'l' // the small files of a range of partitions
 	kindFinal   = 'f' // files that will not be merged
 	kindCorrupt = 'c' // like kindFinal, for files that a merge has found corrupt
 	kindDeleted = 'x' // the files that a snapshot deleted; the next snapshot drops it
@@ -39,29 +38,29 @@ func (l *label) plan(dueMs int64, schemaID int32) {
 
 // manifest is a record of a manifest list.
 type manifest struct {
-	Path          string     `avro:"manifest_path"`
-	Length        int64      `avro:"manifest_length"`
-	SpecID        int32      `avro:"partition_spec_id"`
-	Content       int32      `avro:"content"`
-	Sequence      int64      `avro:"sequence_number"`
-	MinSequence   int64      `avro:"min_sequence_number"`
-	SnapshotID    int64      `avro:"added_snapshot_id"`
-	AddedFiles    int        `avro:"added_files_count"`
-	ExistingFiles int        `avro:"existing_files_count"`
-	DeletedFiles  int        `avro:"deleted_files_count"`
-	AddedRows     int64      `avro:"added_rows_count"`
-	ExistingRows  int64      `avro:"existing_rows_count"`
-	DeletedRows   int64      `avro:"deleted_rows_count"`
-	Partitions    []dayRange `avro:"partitions"` // always one
+	Path          string           `avro:"manifest_path"`
+	Length        int64            `avro:"manifest_length"`
+	SpecID        int32            `avro:"partition_spec_id"`
+	Content       int32            `avro:"content"`
+	Sequence      int64            `avro:"sequence_number"`
+	MinSequence   int64            `avro:"min_sequence_number"`
+	SnapshotID    int64            `avro:"added_snapshot_id"`
+	AddedFiles    int              `avro:"added_files_count"`
+	ExistingFiles int              `avro:"existing_files_count"`
+	DeletedFiles  int              `avro:"deleted_files_count"`
+	AddedRows     int64            `avro:"added_rows_count"`
+	ExistingRows  int64            `avro:"existing_rows_count"`
+	DeletedRows   int64            `avro:"deleted_rows_count"`
+	Partitions    []partitionRange `avro:"partitions"` // one for the spec's field
 
-	label label
+	label       label
+	first, last datafile.Partition
 }
 
 func (m manifest) files() int { return m.AddedFiles + m.ExistingFiles }
 
 // count includes an entry in the manifest's totals.
 func (m *manifest) count(e entry) {
-	m.Partitions[0].include(e.day())
 	switch e.Status {
 	case statusAdded:
 		m.AddedFiles++
@@ -76,48 +75,10 @@ func (m *manifest) count(e entry) {
 	}
 }
 
-// dayRange is the partition summary by which readers skip a manifest.
-type dayRange struct {
-	ContainsNull bool    `avro:"contains_null"`
-	ContainsNaN  bool    `avro:"contains_nan"`
-	Lower        *[]byte `avro:"lower_bound"`
-	Upper        *[]byte `avro:"upper_bound"`
-}
-
-func (r *dayRange) include(day datafile.Day) {
-	if day == datafile.NoDay {
-		r.ContainsNull = true
-		return
-	}
-	bound := binary.LittleEndian.AppendUint32(nil, uint32(day))
-	if r.Lower == nil || day < dayOf(r.Lower) {
-		r.Lower = &bound
-	}
-	if day > dayOf(r.Upper) {
-		r.Upper = &bound
-	}
-}
-
-func dayOf(bound *[]byte) datafile.Day {
-	if bound == nil {
-		return datafile.NoDay
-	}
-	return datafile.Day(binary.LittleEndian.Uint32(*bound))
-}
-
-func (m manifest) firstDay() datafile.Day {
-	if m.Partitions[0].ContainsNull {
-		return datafile.NoDay
-	}
-	return dayOf(m.Partitions[0].Lower)
-}
-
-func (m manifest) lastDay() datafile.Day { return dayOf(m.Partitions[0].Upper) }
-
-// manifestsOf returns the current manifests of a kind, oldest first.
-func (t *Table) manifestsOf(kind rune) (manifests []manifest) {
+// manifestsOf returns the current manifests of a spec and a kind, oldest first.
+func (t *Table) manifestsOf(specID int32, kind rune) (manifests []manifest) {
 	for _, m := range t.manifests {
-		if m.label.kind == kind {
+		if m.SpecID == specID && m.label.kind == kind {
 			manifests = append(manifests, m)
 		}
 	}
@@ -128,6 +89,7 @@ func (t *Table) readList(ctx context.Context, s Snapshot) (manifests []manifest,
 	object := state.Object{Key: t.keyOf(s.ManifestList), Size: parseName(s.ManifestList).size}
 	err = readAvro(ctx, t.store, object, func(m manifest) {
 		m.label = parseName(m.Path).label
+		m.first, m.last = t.partitionType(m.SpecID).rangeOf(m)
 		manifests = append(manifests, m)
 	})
 	return manifests, err
@@ -144,7 +106,7 @@ func (t *Table) writeList(ctx context.Context, s Snapshot) (location string, err
 		header["parent-snapshot-id"] = fmt.Append(nil, s.ParentSnapshotID)
 	}
 	var content bytes.Buffer
-	w, err := listFormat.newWriter(&content, header)
+	w, err := newAvroWriter(&content, listSchema, header)
 	if err != nil {
 		return "", err
 	}

@@ -37,16 +37,18 @@ func (m Merged) Empty() bool { return len(m.draft.removed) == 0 }
 // WantsMerge reports whether Merge has work, without a request. Each manifest's name says when it is due, by the
 // policy under which it was written.
 func (t *Table) WantsMerge(now time.Time) bool {
-	if t.moved() {
-		return false
-	}
+	wants := func(s PartitionSpec) bool { return t.wantsMerge(s.SpecID, now) }
+	return !t.Moved() && slices.ContainsFunc(t.metadata.PartitionSpecs, wants)
+}
+
+func (t *Table) wantsMerge(specID int32, now time.Time) bool {
 	freshFiles := 0
-	for _, m := range t.manifestsOf(kindFresh) {
+	for _, m := range t.manifestsOf(specID, kindFresh) {
 		if freshFiles += m.files(); freshFiles >= fanIn || m.label.due(now.UnixMilli()) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(t.spans(), func(s span) bool { return s.due(now.UnixMilli()) })
+	return slices.ContainsFunc(t.spans(specID), func(s span) bool { return s.due(now.UnixMilli()) })
 }
 
 // Merge merges a bounded number of manifests and small files for the given version. It works around files that it
@@ -57,9 +59,16 @@ func (t *Table) Merge(ctx context.Context, version int64, now time.Time, p Polic
 		return Merged{}, nil
 	}
 	m := &merger{table: t, policy: p, nowMs: now.UnixMilli(), draft: t.newDraft("replace", version, now)}
-	if err := m.run(ctx); err != nil {
-		datafile.Discard(ctx, t.store.Bucket, m.written)
-		return Merged{}, fmt.Errorf("merge files of %s: %w", t.directory, err)
+	specs := t.metadata.PartitionSpecs
+	for i := range specs {
+		specID := specs[(int(version)+i)%len(specs)].SpecID // they share the limits, so they take turns to be first
+		if !t.wantsMerge(specID, now) {
+			continue
+		}
+		if err := m.run(ctx, specID); err != nil {
+			datafile.Discard(ctx, t.store.Bucket, m.written)
+			return Merged{}, fmt.Errorf("merge files of %s: %w", t.directory, err)
+		}
 	}
 	merged := Merged{m.draft, m.written}
 	if len(m.skipped) > 0 {
@@ -73,6 +82,7 @@ type merger struct {
 	table  *Table
 	policy Policy
 	nowMs  int64
+	specID int32 // of the manifests that it works on
 
 	draft   draft
 	written []datafile.File
@@ -85,7 +95,8 @@ type merger struct {
 	readBytes          int64
 }
 
-func (m *merger) run(ctx context.Context) error {
+func (m *merger) run(ctx context.Context, specID int32) error {
+	m.specID, m.final, m.corrupt, m.deleted = specID, nil, nil, nil
 	arrivals, err := m.takeFresh(ctx)
 	if err != nil {
 		return err
@@ -99,7 +110,7 @@ func (m *merger) run(ctx context.Context) error {
 	if err := m.writeFinal(ctx, kindFinal, m.final); err != nil || len(m.deleted) == 0 {
 		return err
 	}
-	return m.table.newManifest(label{kind: kindDeleted}, m.deleted...).upload(ctx, &m.draft)
+	return m.table.newManifest(m.specID, label{kind: kindDeleted}, m.deleted...).upload(ctx, &m.draft)
 }
 
 // take visits the entries of a manifest and removes it from the table. It skips one that is missing or corrupt.
@@ -116,7 +127,7 @@ func (m *merger) take(ctx context.Context, from manifest, visit func(entry)) err
 }
 
 func (m *merger) takeFresh(ctx context.Context) (entries []entry, err error) {
-	for _, fresh := range m.table.manifestsOf(kindFresh) {
+	for _, fresh := range m.table.manifestsOf(m.specID, kindFresh) {
 		if len(m.draft.removed) >= maxFreshManifests || len(entries) >= maxFreshFiles {
 			break
 		}
@@ -145,8 +156,8 @@ func (m *merger) writeFinal(ctx context.Context, kind rune, entries []entry) err
 	if len(entries) == 0 {
 		return nil
 	}
-	w := m.table.newManifest(label{kind: kind}, entries...)
-	others := slices.DeleteFunc(m.table.manifestsOf(kind), func(other manifest) bool {
+	w := m.table.newManifest(m.specID, label{kind: kind}, entries...)
+	others := slices.DeleteFunc(m.table.manifestsOf(m.specID, kind), func(other manifest) bool {
 		return other.files() >= fullManifestFiles || other.Length >= fullManifestBytes
 	})
 	slices.SortFunc(others, func(a, b manifest) int { return cmp.Compare(a.files(), b.files()) })

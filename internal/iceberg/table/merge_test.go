@@ -18,7 +18,7 @@ func TestQuietDaysEndWithOneFile(t *testing.T) {
 	f := newFixture(t)
 	for range 2 { // the second time, the records are late
 		for range 11 {
-			f.add(3, today, -1, datafile.NoDay)
+			f.add(3, today, -1, datafile.Null)
 			f.mergeAll()
 		}
 		f.reload()
@@ -130,7 +130,7 @@ func TestACorruptManifestStaysAndBlocksNothing(t *testing.T) {
 		f.add(1, times(fanIn, today)...)
 		f.mergeAll()
 		f.add(1, today)
-		key := f.table.keyOf(f.table.manifestsOf(kind)[0].Path)
+		key := f.table.keyOf(f.table.manifestsOf(0, kind)[0].Path)
 		content := f.memory.Bytes(key)
 		f.corrupt(key)
 		f.add(1, times(20, today)...)
@@ -158,8 +158,8 @@ func TestABacklogIsMergedInBoundedSteps(t *testing.T) {
 
 func TestALargeTableNeedsFewRequests(t *testing.T) {
 	f := newFixture(t)
-	var days []datafile.Day
-	for day := range datafile.Day(1000) {
+	var days []int64
+	for day := range int64(1000) {
 		days = append(days, day)
 	}
 	for some := range slices.Chunk(days, 50) {

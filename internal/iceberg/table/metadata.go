@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-
-	"ottla/internal/iceberg/datafile"
 )
 
 // NoSnapshot is the current snapshot id of a table that has never had rows.
@@ -80,13 +78,17 @@ type Snapshot struct {
 
 // SnapshotSummary is a map of strings in JSON. A struct takes a fraction of a map's memory.
 type SnapshotSummary struct {
-	Operation            string `json:"operation"` // append or replace
+	Operation            string `json:"operation"` // append, replace, overwrite or delete
 	AddedFiles           int64  `json:"added-data-files,string,omitempty"`
 	AddedRows            int64  `json:"added-records,string,omitempty"`
 	AddedBytes           int64  `json:"added-files-size,string,omitempty"`
 	DeletedFiles         int64  `json:"deleted-data-files,string,omitempty"`
 	DeletedRows          int64  `json:"deleted-records,string,omitempty"`
 	DeletedBytes         int64  `json:"removed-files-size,string,omitempty"`
+	AddedDeleteFiles     int64  `json:"added-delete-files,string,omitempty"`
+	AddedPositions       int64  `json:"added-position-deletes,string,omitempty"`
+	RemovedDeleteFiles   int64  `json:"removed-delete-files,string,omitempty"`
+	RemovedPositions     int64  `json:"removed-position-deletes,string,omitempty"`
 	TotalFiles           int64  `json:"total-data-files,string"`
 	TotalRows            int64  `json:"total-records,string"`
 	TotalBytes           int64  `json:"total-files-size,string"`
@@ -108,13 +110,11 @@ type MetadataLogEntry struct {
 }
 
 func newMetadata(location string) Metadata {
-	day := PartitionField{Name: "timestamp_day", Transform: "day", SourceID: datafile.TimestampID, FieldID: 1000}
 	return Metadata{
 		FormatVersion:     2,
 		TableUUID:         newUUID(),
 		Location:          location,
-		PartitionSpecs:    []PartitionSpec{{Fields: []PartitionField{day}}},
-		LastPartitionID:   day.FieldID,
+		LastPartitionID:   999, // the ids of partition fields begin at 1000
 		SortOrders:        []SortOrder{{Fields: []struct{}{}}},
 		Properties:        map[string]string{"gc.enabled": "false"}, // other engines must not delete files
 		CurrentSnapshotID: NoSnapshot,

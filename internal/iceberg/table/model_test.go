@@ -87,9 +87,9 @@ func (m *model) attempt(commit int) (committed bool) {
 func (m *model) change(commit int) Change {
 	m.now = m.now.Add(time.Duration(m.random.IntN(300)-60) * time.Second)
 	c := Change{Version: m.version + 1, Now: m.now, Policy: m.policy}
-	day := today + datafile.Day(commit/250)
+	day := today + int64(commit/250)
 	for range m.random.IntN(3) {
-		days := append(times(20, day), day-1, datafile.NoDay)
+		days := append(times(20, day), day-1, datafile.Null)
 		c.Files = append(c.Files, m.write(c.Version, days[m.random.IntN(len(days))], 1+m.random.IntN(3)))
 	}
 	if commit%400 == 0 {
@@ -166,7 +166,8 @@ func (m *model) readSnapshot(s Snapshot) (files map[string]int64, added, deleted
 		lowest := int64(math.MaxInt64)
 		m.check(readAvro(m.Context(), m.store, m.table.objectOf(manifest), func(e entry) {
 			key, sequence := m.table.keyOf(e.File.Path), manifest.Sequence
-			if _, twice := files[key]; twice || e.day() < manifest.firstDay() || e.day() > manifest.lastDay() {
+			in := m.table.partitionType(manifest.SpecID).fromAvro(e.File.Partition)
+			if _, twice := files[key]; twice || in.Compare(manifest.first) < 0 || in.Compare(manifest.last) > 0 {
 				m.Fatalf("%s does not belong into %+v", key, manifest)
 			}
 			switch {

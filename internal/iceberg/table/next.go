@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,8 +26,33 @@ type Change struct {
 	Schema     *typed.Type       // nil keeps the schema; the first version needs one
 	Files      []datafile.File   // named for Version
 	Merged     Merged            // made for Version
+	Overwrite  Overwrite         // made for Version; not together with Merged
+	Spec       *datafile.Spec    // for the files of later versions, without its id; nil keeps it
 	Properties map[string]string // those to set; an empty value removes one
 	Policy     Policy
+}
+
+// Overwrite replaces files with others that have other rows.
+type Overwrite struct {
+	Removed []Listed
+	Added   []datafile.File
+	// Keyed is for an upsert table, which changes in no other way. If that has Moved, all its delete files must be
+	// replaced. Other tables take no Overwrite then.
+	Keyed bool
+}
+
+// Empty reports whether there is nothing to commit.
+func (o Overwrite) Empty() bool { return len(o.Removed)+len(o.Added) == 0 }
+
+// RemovedRows returns by how many rows a table without keys shrinks.
+func (o Overwrite) RemovedRows() (rows int64) {
+	for _, f := range o.Removed {
+		rows += f.Rows
+	}
+	for _, f := range o.Added {
+		rows -= f.Rows
+	}
+	return rows
 }
 
 // Policy says how a table looks after itself.
@@ -54,7 +80,7 @@ func (t *Table) Next(ctx context.Context, c Change) (*Table, error) {
 // Due reports whether a change without files would expire snapshots, follow a moved store or replace a
 // legacy name.
 func (t *Table) Due(now time.Time, p Policy) bool {
-	return t.moved() || t.expired(now, p) > 0 || !p.LegacyNames && HasLegacyName(t.object)
+	return t.Moved() || t.expired(now, p) > 0 || !p.LegacyNames && HasLegacyName(t.object)
 }
 
 func (t *Table) check(c Change) error {
@@ -93,6 +119,9 @@ func (t *Table) apply(ctx context.Context, c Change) error {
 			return err
 		}
 	}
+	if c.Spec != nil || len(m.PartitionSpecs) == 0 {
+		m.DefaultSpecID = t.specID(*cmp.Or(c.Spec, &datafile.Daily))
+	}
 	if err := t.addSnapshots(ctx, c); err != nil {
 		return err
 	}
@@ -122,7 +151,8 @@ func (t *Table) metadataObject(version int64, content []byte, legacy bool) state
 }
 
 func (t *Table) addSnapshots(ctx context.Context, c Change) error {
-	if t.moved() {
+	moved := t.Moved()
+	if moved {
 		if err := t.relocate(ctx, c.Now); err != nil {
 			return fmt.Errorf("rewrite the paths for the store's new URL: %w", err)
 		}
@@ -130,6 +160,18 @@ func (t *Table) addSnapshots(ctx context.Context, c Change) error {
 	if !c.Merged.Empty() {
 		if err := t.addSnapshot(ctx, c.Merged.draft, c.Now); err != nil {
 			return err
+		}
+	}
+	if !c.Overwrite.Empty() {
+		overwrite := t.overwrite
+		if c.Overwrite.Keyed {
+			overwrite = t.overwriteKeyed
+		}
+		if err := overwrite(ctx, c.Overwrite, c.Now); err != nil {
+			return err
+		}
+		if moved { // the delete files of the snapshot before name the old paths
+			t.dropSnapshots(len(t.metadata.Snapshots) - 1)
 		}
 	}
 	if len(c.Files) == 0 {

@@ -80,7 +80,8 @@ func (m *merger) rewrite(ctx context.Context, g groupKey, inputs []entry) (file 
 			ErrCorrupt, t.keyOf(inputs[0].File.Path), len(inputs)-1, stats.Rows, rows)
 	}
 	key := datafile.Target{Directory: t.directory, Version: m.draft.version, SchemaID: g.schemaID}.NewKey()
-	return datafile.File{Key: key, Day: g.day, Stats: stats}, nil, t.store.Bucket.Put(ctx, key, body, stats.Size)
+	file = datafile.File{Key: key, Partition: g.partition, Stats: stats}
+	return file, nil, t.store.Bucket.Put(ctx, key, body, stats.Size)
 }
 
 func (m *merger) copyRows(ctx context.Context, w *parquet.Writer, e entry) error {
@@ -101,11 +102,7 @@ func (m *merger) copyRows(ctx context.Context, w *parquet.Writer, e entry) error
 func (m *merger) replace(inputs []entry, file datafile.File) entry {
 	d := &m.draft
 	for _, e := range inputs {
-		e.Status, e.SnapshotID = statusDeleted, d.snapshotID
-		m.deleted = append(m.deleted, e)
-		d.summary.DeletedFiles++
-		d.summary.DeletedRows += e.File.Rows
-		d.summary.DeletedBytes += e.File.Size
+		m.deleted = append(m.deleted, d.markDeleted(e))
 	}
 	d.countAdded(file)
 	m.written = append(m.written, file)

@@ -1,7 +1,6 @@
 package table
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,9 +25,28 @@ func (t *Table) newDraft(operation string, version int64, now time.Time) draft {
 }
 
 func (d *draft) countAdded(f datafile.File) {
-	d.summary.AddedFiles++
-	d.summary.AddedRows += f.Rows
 	d.summary.AddedBytes += f.Size
+	if f.DeletesFrom != "" {
+		d.summary.AddedDeleteFiles++
+		d.summary.AddedPositions += f.Rows
+	} else {
+		d.summary.AddedFiles++
+		d.summary.AddedRows += f.Rows
+	}
+}
+
+// markDeleted counts a file as removed, and returns the entry that says so.
+func (d *draft) markDeleted(e entry) entry {
+	d.summary.DeletedBytes += e.File.Size
+	if e.File.Content == contentDeletes {
+		d.summary.RemovedDeleteFiles++
+		d.summary.RemovedPositions += e.File.Rows
+	} else {
+		d.summary.DeletedFiles++
+		d.summary.DeletedRows += e.File.Rows
+	}
+	e.Status, e.SnapshotID = statusDeleted, d.snapshotID
+	return e
 }
 
 // addSnapshot makes a draft the current snapshot. Like the other methods that change t, it serves only Next.
@@ -43,6 +61,8 @@ func (t *Table) addSnapshot(ctx context.Context, d draft, now time.Time) (err er
 	sum.TotalFiles = parent.Summary.TotalFiles + sum.AddedFiles - sum.DeletedFiles
 	sum.TotalRows = parent.Summary.TotalRows + sum.AddedRows - sum.DeletedRows
 	sum.TotalBytes = parent.Summary.TotalBytes + sum.AddedBytes - sum.DeletedBytes
+	sum.TotalDeleteFiles = parent.Summary.TotalDeleteFiles + sum.AddedDeleteFiles - sum.RemovedDeleteFiles
+	sum.TotalPositionDeletes = parent.Summary.TotalPositionDeletes + sum.AddedPositions - sum.RemovedPositions
 	s := Snapshot{SnapshotID: d.snapshotID, ParentSnapshotID: parent.SnapshotID, SequenceNumber: m.LastSequenceNumber,
 		TimestampMs: m.LastUpdatedMs, Summary: sum, SchemaID: m.CurrentSchemaID}
 	if s.ManifestList, err = t.writeList(ctx, s); err != nil {
@@ -80,25 +100,32 @@ func (t *Table) replaceManifests(d draft, sequence int64) error {
 
 // appendFiles adds an append snapshot.
 func (t *Table) appendFiles(ctx context.Context, files []datafile.File, now time.Time) error {
+	d := t.newDraft("append", t.version, now)
+	if err := t.addFresh(ctx, &d, files); err != nil {
+		return err
+	}
+	return t.addSnapshot(ctx, d, now)
+}
+
+// addFresh lists new files in fresh manifests.
+func (t *Table) addFresh(ctx context.Context, d *draft, files []datafile.File) error {
 	if err := t.checkFiles(files); err != nil {
 		return err
 	}
-	d := t.newDraft("append", t.version, now)
 	files = slices.Clone(files)
-	slices.SortStableFunc(files, func(a, b datafile.File) int { return cmp.Compare(a.Day, b.Day) })
+	slices.SortStableFunc(files, func(a, b datafile.File) int { return a.Compare(b.Partition) })
 	for chunk := range slices.Chunk(files, maxLeafFiles) {
-		w := t.newManifest(label{kind: kindFresh})
-		for _, f := range chunk {
-			e := t.entryOf(f, d.snapshotID)
-			w.add(e)
-			w.manifest.label.plan(createdMs(d.snapshotID)+quietMs, e.schemaID())
+		l, entries := label{kind: kindFresh}, make([]entry, len(chunk))
+		for i, f := range chunk {
+			entries[i] = t.entryOf(f, d.snapshotID)
+			l.plan(createdMs(d.snapshotID)+quietMs, entries[i].schemaID())
 			d.countAdded(f)
 		}
-		if err := w.upload(ctx, &d); err != nil {
+		if err := t.writeManifests(ctx, d, l, entries); err != nil {
 			return err
 		}
 	}
-	return t.addSnapshot(ctx, d, now)
+	return nil
 }
 
 // checkFiles refuses files that a sweep may have deleted, or whose rows would be there twice.
@@ -128,7 +155,7 @@ func (t *Table) relocate(ctx context.Context, now time.Time) error {
 		if m.files() == 0 {
 			continue
 		}
-		w := t.newManifest(m.label)
+		w := t.newManifest(m.SpecID, m.label)
 		err := t.scan(ctx, m, func(e entry) {
 			e.File.Path = t.store.Location(t.keyOf(e.File.Path))
 			w.add(e)

@@ -81,7 +81,7 @@ func (t *Table) commits() (oldest []Snapshot, later map[int64]*commit) {
 			continue
 		}
 		c := cmp.Or(later[version], new(commit))
-		c.snapshots, c.surplus = append(c.snapshots, s), c.surplus-s.Summary.AddedFiles-1
+		c.snapshots, c.surplus = append(c.snapshots, s), c.surplus-s.Summary.AddedFiles-s.Summary.AddedDeleteFiles-1
 		later[version] = c
 	}
 	return oldest, later

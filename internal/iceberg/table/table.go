@@ -79,11 +79,12 @@ func (t *Table) Summary() Summary {
 		return Summary{}
 	}
 	s := t.metadata.current().Summary
-	return Summary{Rows: s.TotalRows, Bytes: s.TotalBytes, Files: s.TotalFiles, Manifests: len(t.manifests),
+	return Summary{Rows: s.TotalRows - s.TotalPositionDeletes, Bytes: s.TotalBytes,
+		Files: s.TotalFiles + s.TotalDeleteFiles, Manifests: len(t.manifests),
 		Snapshots: len(t.metadata.Snapshots), Committed: time.UnixMilli(t.metadata.LastUpdatedMs)}
 }
 
-// Files returns all data files of a snapshot, and none for NoSnapshot. It is meant for tests.
+// Files returns all data and delete files of a snapshot, and none for NoSnapshot. It is meant for tests.
 func (t *Table) Files(ctx context.Context, snapshotID int64) ([]datafile.File, error) {
 	if snapshotID == NoSnapshot {
 		return nil, nil
@@ -105,8 +106,8 @@ func (t *Table) Files(ctx context.Context, snapshotID int64) ([]datafile.File, e
 	return files, nil
 }
 
-// moved reports whether the table's paths were written for another URL of the store.
-func (t *Table) moved() bool { return t.metadata.Location != t.store.Location(t.directory) }
+// Moved reports whether the table's paths were written for another URL of the store.
+func (t *Table) Moved() bool { return t.metadata.Location != t.store.Location(t.directory) }
 
 // nextMs returns a time for the next change. Readers need rising times, even if the clock steps back.
 func (t *Table) nextMs(now time.Time) int64 { return max(now.UnixMilli(), t.metadata.LastUpdatedMs+1) }

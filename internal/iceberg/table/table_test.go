@@ -37,7 +37,7 @@ func TestSchemasAndPropertiesSurviveALoad(t *testing.T) {
 func TestStatisticsSurviveAMergeOfManifests(t *testing.T) {
 	f := newFixture(t)
 	f.commit(Change{Schema: schemaWith(column(5, "d", typed.Double))})
-	want := []datafile.File{{Key: f.newKey(3), Day: 0, Stats: datafile.Stats{Size: 99, Rows: 7,
+	want := []datafile.File{{Key: f.newKey(3), Stats: datafile.Stats{Size: 99, Rows: 7,
 		RowGroups: []int64{4, 50}, Columns: []datafile.Column{{ID: 4, Lower: []byte{}}, {ID: 5, Nulls: 3, NaNs: 4},
 			{ID: 1, Lower: []byte{0, 0, 0, 0}, Upper: []byte{1, 0, 0, 0}}}}}}
 	f.commit(Change{Files: want})

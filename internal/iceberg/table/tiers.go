@@ -10,12 +10,12 @@ import (
 
 const (
 	fanIn   = 8         // the files of a tier that start a merge, and the ratio of the sizes of two tiers
-	quietMs = 3_600_000 // without a new file, after which a day's tiers are merged with each other
+	quietMs = 3_600_000 // without a new file, after which a partition's tiers are merged with each other
 )
 
 type groupKey struct {
-	day      datafile.Day
-	schemaID int32
+	partition datafile.Partition
+	schemaID  int32
 }
 
 // group is the small files that can be merged with each other.
@@ -25,17 +25,17 @@ type group struct {
 	quietAtMs int64
 }
 
-// groupsOf returns groups in the order of their days. It sorts entries by size.
+// groupsOf returns groups in the order of their partitions. It sorts entries by size.
 func groupsOf(entries []entry) []group {
 	slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(a.File.Size, b.File.Size) })
 	groups := map[groupKey]group{}
 	for _, e := range entries {
-		key := groupKey{e.day(), e.schemaID()}
+		key := groupKey{e.partition, e.schemaID()}
 		g := groups[key]
 		groups[key] = group{key, append(g.files, e), max(g.quietAtMs, createdMs(e.SnapshotID)+quietMs)}
 	}
 	return slices.SortedFunc(maps.Values(groups), func(a, b group) int {
-		return cmp.Or(cmp.Compare(a.day, b.day), cmp.Compare(a.schemaID, b.schemaID))
+		return cmp.Or(a.partition.Compare(b.partition), cmp.Compare(a.schemaID, b.schemaID))
 	})
 }
 
@@ -79,7 +79,7 @@ func tierOf(e entry) (tier int) {
 }
 
 // withoutOutliers leaves out sizeable files that dwarf all smaller ones together, of which there are at most two.
-// Otherwise each late record would rewrite its whole day.
+// Otherwise each late record would rewrite its whole partition.
 func withoutOutliers(files []entry, p Policy) []entry {
 	var n int
 	var smaller int64

@@ -11,7 +11,7 @@ import (
 
 // VerifyLocation fails while readers of this version are sent to a store that the cluster has left.
 func (t *Table) VerifyLocation() error {
-	if t.moved() {
+	if t.Moved() {
 		return fmt.Errorf("readers still use %s, so keep that, and verify again after the next commit", t.metadata.Location)
 	}
 	return nil

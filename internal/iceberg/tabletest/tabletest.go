@@ -4,7 +4,9 @@ package tabletest
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"ottla/internal/iceberg/datafile"
 	"ottla/internal/iceberg/parquet/parquettest"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/registry/typed"
@@ -14,12 +16,18 @@ import (
 // Row has the values of the columns that its file has, by name.
 type Row map[string]typed.Value
 
-// Rows returns the rows of one of t's snapshots.
+// Rows returns the rows of one of t's snapshots, without those that delete files name.
 func Rows(ctx context.Context, b bucket.Bucket, t *table.Table, snapshotID int64) (rows []Row, err error) {
 	files, err := t.Files(ctx, snapshotID)
 	if err != nil {
 		return nil, err
 	}
+	type position struct {
+		path string
+		row  int64
+	}
+	deleted := map[position]bool{}
+	slices.SortStableFunc(files, func(a, b datafile.File) int { return len(b.DeletesFrom) - len(a.DeletesFrom) })
 	for _, f := range files {
 		content, err := bucket.ReadAll(ctx, b, bucket.Info{Key: f.Key, Size: f.Size})
 		if err != nil {
@@ -29,7 +37,14 @@ func Rows(ctx context.Context, b bucket.Bucket, t *table.Table, snapshotID int64
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Key, err)
 		}
-		for _, values := range all {
+		path := t.Store().Location(f.Key)
+		for at, values := range all {
+			if f.DeletesFrom != "" {
+				deleted[position{string(values[0].Bytes), values[1].Int}] = true
+			}
+			if f.DeletesFrom != "" || deleted[position{path, int64(at)}] {
+				continue
+			}
 			row := Row{}
 			for i, field := range schema.Fields {
 				row[field.Name] = values[i]

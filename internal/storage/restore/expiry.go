@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/base/marker"
+	"ottla/internal/base/tableconfig"
 	"ottla/internal/storage/safeguard"
 	"ottla/protocol/config"
 )
@@ -78,6 +79,7 @@ func (p *plan) extendConfigs() {
 	for t := range p.image.Topics() {
 		if !p.image.IsInternal(t.Name) {
 			extend(config.Topic, "topic", t.Name, "retention.ms")
+			extend(config.Topic, "topic", t.Name, tableconfig.RetentionMs)
 		}
 	}
 	for _, group := range p.image.ConfigResources(config.Group) {

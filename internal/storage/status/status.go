@@ -42,7 +42,7 @@ const (
 func (op Op) Slow() bool {
 	switch op {
 	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, VerifyJournal, Inspect, Reclaim, Release, PreviewLoss,
-		FlushBackup, AcceptLoss:
+		FlushBackup, AcceptLoss, RetryTable, ResumeRetry:
 		return true
 	}
 	return false

@@ -4,6 +4,10 @@ package status
 const (
 	// FlushTables brings the tables that the broker commits up to date: that of Request.Topic, or all.
 	FlushTables Op = "flush-tables"
+	// RetryTable is FlushTables after another attempt at the records in the side table.
+	RetryTable Op = "retry-table"
+	// ResumeRetry is RetryTable, but waits for an attempt that is in progress.
+	ResumeRetry Op = "resume-retry"
 	// VerifyTables checks the files of the cluster's tables: those that Request.Topic names, or all.
 	VerifyTables Op = "verify-tables"
 	// DropTable deletes the table that the catalog calls Request.Topic, with its side table and its files.
@@ -32,6 +36,14 @@ type Table struct {
 	Rewound     int64    `json:"rewound,omitempty"`   // offsets that the table has and a log has lost
 	Conflicts   []string `json:"conflicts,omitempty"` // the schema changes that Iceberg could not express
 	Renames     []string `json:"renames,omitempty"`   // the columns that take Protobuf fields of several names
+	Cleared     int64    `json:"cleared,omitempty"`   // rows that a retry or expiry has taken from the side table
+	Upsert      bool     `json:"upsert,omitempty"`
+	// LimitPercent is how much of its limit of keys or bytes an upsert table uses.
+	LimitPercent int64 `json:"limit_percent,omitempty"`
+	// Incomplete says that the columns could not hold all of a valid record.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Unpartitioned says why new files are not partitioned as the topic's config asks.
+	Unpartitioned string `json:"unpartitioned,omitempty"`
 
 	Commit      Failure `json:"commit,omitzero"`
 	Maintenance Failure `json:"maintenance,omitzero"`
@@ -64,6 +76,7 @@ type FlushedTable struct {
 	Topic    string `json:"topic"`
 	Rows     int64  `json:"rows"`
 	Rejected int64  `json:"rejected"`
+	Version  int64  `json:"version,omitempty"` // shows progress that adds no rows
 	Error    string `json:"error,omitempty"`
 	Retry    bool   `json:"retry,omitempty"` // Error is a change of the committer or the broker's time limit
 }

@@ -3,6 +3,7 @@ package state
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -31,6 +32,27 @@ type Table struct {
 	Positions []Position `json:"positions"` // by partition; it may be shorter than the topic
 	Skipped   int64      `json:"skipped"`   // offsets that were deleted before the table had them
 	Dropped   bool       `json:"dropped"`   // readers no longer find it, and its files are being deleted
+
+	// UpsertMode is the mode of a table with one row for each key, and empty for others. It is fixed once HasBegun.
+	UpsertMode string `json:"upsert_mode,omitempty"`
+}
+
+// HasBegun reports whether the table may have taken a record.
+func (t *Table) HasBegun() bool {
+	return slices.ContainsFunc(t.Positions, func(p Position) bool { return p.Offset > 0 })
+}
+
+// CheckUpsertMode returns why the table cannot take rows with that UpsertMode.
+func (t *Table) CheckUpsertMode(wanted string) error {
+	if wanted == t.UpsertMode || !t.HasBegun() {
+		return nil
+	}
+	has := "ottla.iceberg.upsert=false"
+	if t.UpsertMode != "" {
+		has = "ottla.iceberg.upsert=true and ottla.iceberg.mode=" + t.UpsertMode
+	}
+	return fmt.Errorf("table %s was filled with %s. To build a new one from the records that the topic still has, "+
+		"set ottla.iceberg.mode=disabled and run `ottla storage drop-table %[1]s` first", t.Name(), has)
 }
 
 // Name is the table's name in the catalog, without the namespace.

@@ -5,12 +5,16 @@ import (
 	"maps"
 	"slices"
 
+	"ottla/internal/base/tableconfig"
 	"ottla/protocol/config"
 )
 
 // notRestored are the configs that would make something act on the copy, or that concern only the original.
 var notRestored = map[string]string{
 	config.IcebergMode:                        "the copy would get a table of its own",
+	tableconfig.Upsert:                        "the copy has no table",
+	tableconfig.PartitionBy:                   "the copy has no table",
+	tableconfig.RetentionMs:                   "the copy has no table",
 	config.Retention:                          "queues would delete the restored records",
 	"ottla.sqs.owned":                         "the SQS API would delete the copy with a queue",
 	"remote.log.copy.disable":                 "all restored records would stay on local disk",

@@ -1,0 +1,164 @@
+package columns
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"ottla/internal/iceberg/datafile"
+	"ottla/internal/registry/api"
+	"ottla/internal/registry/schema"
+	"ottla/log/batch"
+)
+
+// newLevel8 returns a fixture with a table as level 8 creates it.
+func newLevel8(t testing.TB, upsert bool) *fixture {
+	f := newFixture(t)
+	f.wanted.WithoutID, f.wanted.Upsert = true, upsert
+	f.commit(WithRecordType(f.schema))
+	return f
+}
+
+func plain(value string) *Record { return &Record{Value: []byte(value)} }
+
+func jsonSchema(text string) api.Content { return api.Content{Type: schema.JSON, Text: text} }
+
+func proto(text string) api.Content {
+	return api.Content{Type: schema.Protobuf, Text: `syntax = "proto2"; package p; ` + text}
+}
+
+func TestARecordWithoutAnIDTakesTheLatestVersion(t *testing.T) {
+	f := newLevel8(t, false)
+	f.expect(plain(`{"a": 7}`), "ottla schema infer t")
+	for _, c := range []struct {
+		content     api.Content
+		value, want string
+	}{
+		{jsonSchema(`{"properties": {"a": {"type": "integer"}}}`), `{"a": 7}`, `record_type="t-value" a=7`},
+		{jsonSchema(`{"properties": {"b": {"type": "integer"}}}`), `{"b": "x"}`, `reason="the value does not match`},
+		{avroRecord(`{"name":"a","type":"int"}`), `{"a": 7}`, `record_type="R" a=7`},
+		{avroRecord(`{"name":"a","type":"int"},{"name":"s","type":"string"}`), "\x00\x08text", `a=0 s="text"`},
+		{avroRecord(`{"name":"c","type":"int"}`), "\x00\x00\x00\x00\x63\x02", "id 99 is not registered"},
+		{proto(`message M { optional int32 a = 1; }`), "\x08\x07", `record_type="p.M" a=7`},
+	} {
+		f.register("t-value", c.content)
+		f.commit(f.schema)
+		f.expect(plain(c.value), c.want)
+	}
+}
+
+func TestARowNamesTheTypeOfItsRecord(t *testing.T) {
+	f := newLevel8(t, false)
+	f.register("t-value", proto(`message A { optional int32 record_type = 1; } message B {}`))
+	f.expect(f.encode("t-value", "A", `{"record_type": 1}`), `record_type="p.A" value_record_type=1`)
+	f.expect(f.encode("t-value", "B", `{}`), `record_type="p.B"`)
+	s := f.register("t-value", api.Content{Text: `[{"type":"record","name":"n.X","fields":[]}, "int"]`})
+	f.expect(withID(*s.ID, "\x00"), `record_type="n.X"`)
+	f.expect(withID(*s.ID, "\x02\x02"), `record_type="int"`)
+	f.register("t-value", jsonSchema(`{"title": "E", "definitions": {"Paid": {"required": ["p"]}},
+		"oneOf": [{"title": "Sent", "required": ["s"]}, {"$ref": "#/definitions/Paid"}, {"required": ["o"]}]}`))
+	for property, name := range map[string]string{"s": "Sent", "p": "Paid", "o": "E#3"} {
+		f.expect(plain(`{"`+property+`": 1}`), `record_type="`+name+`"`)
+	}
+}
+
+func TestEveryValidRecordBecomesARow(t *testing.T) {
+	wide := `"ok": {}`
+	for i := range 1001 {
+		wide += fmt.Sprintf(`, "p%d": {}`, i)
+	}
+	for _, c := range []struct {
+		content     api.Content
+		value, kept string
+	}{
+		{jsonSchema(`{"properties": {"n": {"type": "integer"}, "ok": {"type": "integer"}}}`), `{"n": 1e30, "ok": 1}`, "ok=1"},
+		{jsonSchema(`{"properties": {"ok": {}}}`), `"no object"`, ""},
+		{jsonSchema(`{"properties": {` + wide + `}}`), `{}`, ""},
+		{proto(`message M { optional string s = 1; optional int32 ok = 2; }`), "\x0a\x01\xff\x10\x01", "ok=1"},
+		{avroRecord(`{"name":"t","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"ok","type":"int"}`),
+			strings.Repeat("\xfe", 9) + "\x01\x02", "ok=1"},
+	} {
+		f := newLevel8(t, false)
+		f.register("t-value", c.content)
+		f.expect(plain(c.value), fmt.Sprintf("%s value=%q incomplete_reason=", c.kept, c.value))
+	}
+}
+
+func TestKeysBecomeColumnsOnlyInNewTables(t *testing.T) {
+	const born = `{"name":"born","type":{"type":"long","connect.name":"io.debezium.time.Timestamp"}}`
+	for f, want := range map[*fixture]string{newFixture(t): "born=5}", newLevel8(t, false): "born=5000 key_id=7}"} {
+		f.register("t-value", avroRecord(born))
+		r := f.encode("t-value", "", `{"born": 5}`)
+		r.Key = f.record("t-key", "id").Value
+		f.expect(r, want)
+		r.Key = []byte("\x00\x00\x00\x00\x63no schema")
+		f.expect(r, "born=5")
+	}
+}
+
+func carrying(fields, payload string) []byte {
+	return []byte(`{"schema":{"type":"struct","name":"S","fields":[` + fields + `]},"payload":` + payload + `}`)
+}
+
+func TestTheLogicalTypesOfConnectBecomeIcebergs(t *testing.T) {
+	const debezium, connect = `,"name":"io.debezium.`, `,"name":"org.apache.kafka.connect.data.`
+	for _, c := range []struct{ schema, value, column, want string }{
+		{`"int32"` + debezium + `time.Date"`, "-3", "date", "f=-3"},
+		{`"int64"` + debezium + `time.NanoTimestamp"`, "-1", "timestamp", "f=-1"},
+		{`"int64"` + debezium + `time.MicroTimestamp"`, "9223372036825200000", "timestamp", "is infinite"},
+		{`"int64"` + debezium + `time.MicroTime"`, "5", "long", "f=5"},
+		{`"string"` + debezium + `time.ZonedTimestamp"`, `"1970-01-01T01:00:00.5+01:00"`, "timestamptz", "f=500000"},
+		{`"string"` + debezium + `time.IsoDate"`, `"1969-12-31Z"`, "date", "f=-1"},
+		{`"int64"` + connect + `Timestamp"`, "2", "timestamptz", "f=2000"},
+		{`"bytes"` + connect + `Decimal","parameters":{"scale":"2"}`, `"QQ=="`, "decimal(38,2)", `f="A"`},
+		{`"struct"` + debezium + `data.VariableScaleDecimal","fields":[{"field":"scale","type":"int32"},` +
+			`{"field":"value","type":"bytes"}]`, `{"scale":3,"value":"9g=="}`, "string", `f="-0.010"`},
+		{`"array","items":{"type":"int64"` + debezium + `time.Timestamp"}`, "[1,null]", "list<timestamp>", "f=[1000 null]"},
+		{`"double"`, `"NaN"`, "double", "f=NaN"},
+	} {
+		f := newLevel8(t, false)
+		f.expect(&Record{Value: carrying(`{"field":"f","type":`+c.schema+`}`, `{"f":`+c.value+`}`)}, c.want)
+		if got := describe(f.schema.Fields[position(f.schema, "f")].Type); got != c.column {
+			t.Errorf("%s: the column is %s, want %s", c.schema, got, c.column)
+		}
+	}
+
+	f := newLevel8(t, false)
+	f.register("t-value", avroRecord(`{"name":"f","type":{"type":"bytes","logicalType":"decimal","precision":64,"scale":2,
+		"connect.name":"org.apache.kafka.connect.data.Decimal","connect.parameters":{"scale":"2"}}}`))
+	f.expect(plain("\x02A"), `f="A"`)
+}
+
+func TestAChangeEventFindsItsRowAfterTheKeysSchemaHasChanged(t *testing.T) {
+	const row = `"type":"struct","fields":[{"field":"n","type":"int32"}]}`
+	const envelope = `{"field":"before",` + row + `,{"field":"after",` + row + `,{"field":"op","type":"string"}`
+	f := newLevel8(t, true)
+	convert := func(idType, payload, want string) datafile.Key {
+		r := &Record{Key: carrying(`{"field":"id","type":"`+idType+`"}`, `{"id":1}`), Value: carrying(envelope, payload)}
+		f.expect(r, want)
+		converted, err := f.Convert(t.Context(), r)
+		f.check(err)
+		return converted.Key
+	}
+	put := convert("int32", `{"op":"c","after":{"n":5}}`, `record_type="S" n=5 key_id=1`)
+	deleted := convert("int64", `{"op":"d","before":{"n":5},"after":null}`, "headers=[] key_id=1")
+	if put.Effect != datafile.Put || deleted.Effect != datafile.Delete || put.Hash != deleted.Hash {
+		t.Errorf("got %v and %v", put, deleted)
+	}
+	convert("int64", `{"op":"t"}`, "has no row")
+	f.expect(&Record{Key: withID(99, "").Value}, "the key's schema id 99")
+}
+
+func TestOnlyWholeRecordsComeBackFromTheSideTable(t *testing.T) {
+	f := newLevel8(t, false)
+	r := &Record{Partition: 1, Offset: 2, TimestampMs: 3, Key: []byte{}, Headers: f.headers(batch.RecordHeader{Key: "h"})}
+	if got, whole := RecordOf(f.Reject(r, errNoKey).Values); !whole || !reflect.DeepEqual(&got, r) {
+		t.Errorf("got %+v, want %+v", got, r)
+	}
+	_, shortened := RecordOf(f.RejectShortened(r, 1).Values)
+	_, malformed := RecordOf(f.RejectBatch(r, 1, errNoKey).Values)
+	if shortened || malformed {
+		t.Error("a part of a record counts as whole")
+	}
+}

@@ -1,0 +1,112 @@
+package iceberg
+
+// This file adds to a commit what does not come from the leaders: merges, expiry, and the deletes of upserts.
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"ottla/internal/iceberg/columns"
+	"ottla/internal/iceberg/export"
+	"ottla/internal/iceberg/table"
+	"ottla/internal/iceberg/upsert"
+)
+
+// mergeWait is how long a commit waits for the merges of other tables, before it goes without its own.
+const mergeWait = 5 * time.Second
+
+// unknownAge is the oldest timestamp of a table whose manifests the committer has not read. No row has an
+// earlier one.
+const unknownAge = 0
+
+// expiry lets rows stay an eighth longer, and a day at most, so that a file is not rewritten at every commit.
+func (l layout) expiry(now time.Time) table.Expiry {
+	if l.RetentionMs < 0 || l.RetentionMs > now.UnixMilli() {
+		return table.Expiry{}
+	}
+	beforeMs := now.UnixMilli() - l.RetentionMs
+	return table.Expiry{Before: 1000 * beforeMs, Due: 1000 * (beforeMs - min(l.RetentionMs/8, 24*time.Hour.Milliseconds()))}
+}
+
+// oldest has, for both tables, a time that is at most their lowest timestamp. It spares most rounds the manifests.
+type oldest struct{ main, side int64 }
+
+func (c *committer) upkeepBoth(ctx context.Context, l layout, d *draft) (err error) {
+	if d.base.UpsertMode == "" {
+		err = c.upkeep(ctx, l, d.base.main, &d.main, &d.next.oldest.main)
+	}
+	if c.retry != nil {
+		d.next.oldest.side = unknownAge
+		return err
+	}
+	return errors.Join(err, c.upkeep(ctx, l, d.base.side, &d.side, &d.next.oldest.side))
+}
+
+// expiresMore reports whether the draft expires rows, and leaves some that are due.
+func (d *draft) expiresMore(l layout) bool {
+	due := l.expiry(d.main.Now).Due
+	return (!d.main.Overwrite.Empty() && d.next.oldest.main < due) || (!d.side.Overwrite.Empty() && d.next.oldest.side < due)
+}
+
+// upkeep has a change expire rows, or else merge small files. The change is usable even if that fails. oldest is at
+// most the lowest timestamp in t, and afterwards in its next version.
+func (c *committer) upkeep(ctx context.Context, l layout, t *table.Table, change *table.Change, oldest *int64) (err error) {
+	defer func() {
+		for _, f := range change.Files {
+			first, _ := f.Timestamps()
+			*oldest = min(*oldest, first)
+		}
+	}()
+	expiry := l.expiry(change.Now)
+	expires := *oldest < expiry.Due && !t.Moved()
+	if c.faults.merge.backingOff() || (!expires && !t.WantsMerge(change.Now)) {
+		return nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, mergeWait)
+	defer cancel()
+	if c.s.merges.acquire(waiting) != nil {
+		return nil
+	}
+	defer c.s.merges.release()
+	if expires {
+		if change.Overwrite, *oldest, err = t.Expire(ctx, change.Version, expiry, change.Policy); err != nil {
+			*oldest = unknownAge
+		}
+	}
+	if !change.Overwrite.Empty() {
+		return err
+	}
+	var mergeErr error
+	change.Merged, mergeErr = t.Merge(ctx, change.Version, change.Now, change.Policy)
+	return errors.Join(err, mergeErr)
+}
+
+// upsert turns the new files of an upsert table into a change that also removes the rows that they replace.
+func (c *committer) upsert(ctx context.Context, d *draft) (err error) {
+	base := d.base
+	if base.UpsertMode == "" || (len(d.main.Files) == 0 && !base.main.Moved()) {
+		return nil
+	}
+	c.s.rounds.release() // the wait is for other tables
+	defer func() { c.s.rounds <- struct{}{} }()
+	if err := c.s.upserts.acquire(ctx); err != nil {
+		return err
+	}
+	defer c.s.upserts.release()
+	behind := func(p export.Progress) bool { return p.Error != "" || p.Held || p.Unfinished() }
+	d.main.Overwrite, err = upsert.Apply(ctx, upsert.Commit{
+		Main: base.main, Side: base.side, Version: d.next.Version, Files: d.main.Files, Retried: d.retries,
+		CaughtUp:  len(d.partitions) > 0 && !slices.ContainsFunc(d.partitions, behind),
+		FileBytes: c.s.o.FileBytes, Limit: upsert.DefaultLimit,
+	})
+	if err != nil {
+		return err
+	}
+	if schema, _ := base.main.Schema(); len(d.main.Files) > 0 && !columns.HasKeyColumns(schema) {
+		d.next.history.RawKeys = true
+	}
+	d.main.Files = nil
+	return nil
+}

@@ -1,0 +1,151 @@
+package upsert
+
+// This file completes the rows in which Debezium has a placeholder for a large value that an update has not changed.
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"unsafe"
+
+	"ottla/internal/iceberg/columns"
+	"ottla/internal/iceberg/datafile"
+	"ottla/internal/registry/connect"
+	"ottla/internal/registry/typed"
+)
+
+var errTooManyPatches = errors.New("the rows do not fit into memory together")
+
+// partialRow is a new row with placeholders.
+type partialRow struct {
+	values []typed.Value
+	gaps   []gap
+}
+
+// gap is a column with a placeholder.
+type gap struct {
+	column      int
+	placeholder typed.Value
+	filled      bool
+	from        place // of the latest row that has decided its value
+}
+
+// patch replaces rows with complete copies, as many at a time as memory allows. A placeholder stays if the table
+// never had the value.
+func (c *committer) patch(ctx context.Context, partial []candidate) error {
+	out := output{committer: c}
+	defer out.close()
+	files := c.files
+	for n := len(partial); len(partial) > 0; {
+		p := patcher{committer: c, inputs: files, candidates: partial[:min(n, len(partial))]}
+		if err := p.run(ctx); errors.Is(err, errTooManyPatches) {
+			n = len(p.candidates) / 2
+			continue
+		} else if err != nil {
+			return err
+		}
+		for i, w := range p.candidates {
+			key := c.keyOf(w.rowID)
+			key.Effect = datafile.Put
+			c.kill(w.rowID)
+			if err := out.add(ctx, p.rows[i].values, key); err != nil {
+				return err
+			}
+		}
+		partial = partial[len(p.candidates):]
+	}
+	return out.flush(ctx)
+}
+
+// patcher completes some rows.
+type patcher struct {
+	*committer
+	inputs     []*file
+	candidates []candidate
+	rows       []partialRow // for each candidate
+	held       int64
+}
+
+func (p *patcher) run(ctx context.Context) error {
+	p.rows = make([]partialRow, len(p.candidates))
+	own, earlier := map[rowID]*partialRow{}, map[rowID]*partialRow{}
+	byHash := map[datafile.KeyHash]*partialRow{}
+	for i, w := range p.candidates {
+		own[w.rowID], byHash[p.keyOf(w.rowID).Hash] = &p.rows[i], &p.rows[i]
+		if w.hadRow {
+			earlier[w.replaced] = &p.rows[i]
+		}
+	}
+	for at, f := range p.inputs {
+		for row := range f.index.Len() {
+			if id, to := (rowID{int32(at), int32(row)}), byHash[f.index.At(row).Hash]; to != nil && own[id] == nil {
+				earlier[id] = to
+			}
+		}
+	}
+	if err := p.visit(ctx, own, p.begin); err != nil {
+		return err
+	}
+	return p.visit(ctx, earlier, p.fill)
+}
+
+func (p *patcher) visit(
+	ctx context.Context, wanted map[rowID]*partialRow, f func(*partialRow, rowID, []typed.Value),
+) error {
+	files := map[int32]bool{}
+	for id := range wanted {
+		files[id.file] = true
+	}
+	for at := range files {
+		err := p.store.ReadRows(ctx, p.inputs[at].File, p.schema, func(row int, values []typed.Value) error {
+			id := rowID{at, int32(row)}
+			if to := wanted[id]; to != nil {
+				f(to, id, values)
+			}
+			if p.held > p.FileBytes && len(p.rows) > 1 {
+				return errTooManyPatches
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *patcher) begin(to *partialRow, _ rowID, values []typed.Value) {
+	to.values = p.clone(typed.OfItems(values)).Items
+	for i := range values {
+		if connect.IsUnavailable(&values[i]) && !columns.IsBase(p.schema.Fields[i]) {
+			to.gaps = append(to.gaps, gap{column: i, placeholder: to.values[i]})
+		}
+	}
+}
+
+// fill takes the earlier rows of a key in any order.
+func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
+	from := placeIn(values)
+	isTombstone := p.inputs[id.file].isNew && p.keyOf(id).Effect == datafile.Delete
+	for i := range to.gaps {
+		g := &to.gaps[i]
+		if connect.IsUnavailable(&values[g.column]) || (g.filled && g.from.isAfter(from)) {
+			continue
+		}
+		g.filled, g.from = true, from
+		to.values[g.column] = g.placeholder
+		if !isTombstone {
+			to.values[g.column] = p.clone(values[g.column])
+		}
+	}
+}
+
+func (p *patcher) clone(v typed.Value) typed.Value {
+	p.held += int64(unsafe.Sizeof(v)) + int64(len(v.Bytes))
+	v.Bytes, v.Items = bytes.Clone(v.Bytes), slices.Clone(v.Items)
+	for i, item := range v.Items {
+		v.Items[i] = p.clone(item)
+	}
+	return v
+}

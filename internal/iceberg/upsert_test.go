@@ -1,0 +1,201 @@
+package iceberg
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/controller/record"
+	"ottla/internal/base/tableconfig"
+	"ottla/internal/iceberg/table"
+	"ottla/internal/iceberg/tabletest"
+	"ottla/log/batch"
+	"ottla/protocol/config"
+)
+
+// inWorld runs a test with these topic configs, as names and values in turn, and room for many rows in a file.
+func inWorld(t *testing.T, seed uint64, configs []string, test func(w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, seed)
+		w.fileBytes = 1 << 20
+		for i := 0; i < len(configs); i += 2 {
+			w.setConfig(configs[i], configs[i+1])
+		}
+		w.restartAll()
+		w.flush()
+		test(w)
+	})
+}
+
+func (w *world) restartAll() {
+	for broker := range worldSize {
+		w.restart(broker)
+	}
+}
+
+// put appends a record. An empty key or value is null.
+func (w *world) put(partition int, timestampMs int64, key, value string) {
+	b := batch.NewBuilder()
+	b.Add(timestampMs, append([]byte(nil), key...), append([]byte(nil), value...))
+	w.append(partition, 0, b, true, nil)
+}
+
+func (w *world) flush() {
+	w.Helper()
+	if flushed, err := w.service(0).Flush(w.Context(), "t"); err != nil || flushed[0].Error != "" {
+		w.Fatalf("flush: %+v, %v", flushed, err)
+	}
+}
+
+func (w *world) retry(wantRejected int64) {
+	w.Helper()
+	got, err := w.service(0).Retry(w.Context(), "t", false)
+	if err != nil || got[0].Error != "" || got[0].Rejected != wantRejected {
+		w.Fatalf("retry: %+v, %v; want %d rejected", got, err, wantRejected)
+	}
+}
+
+func (w *world) mainRows() (*table.Table, []tabletest.Row) {
+	ctx, _, tables := w.committed()
+	rows, err := tabletest.Rows(ctx, w.memory, tables[0], tables[0].Metadata().CurrentSnapshotID)
+	w.check(err)
+	if counted := tables[0].Summary().Rows; counted != int64(len(rows)) {
+		w.Fatalf("the table has %d rows, and its summary says %d", len(rows), counted)
+	}
+	return tables[0], rows
+}
+
+// expectByKey compares a column of the main table.
+func (w *world) expectByKey(column string, want map[string]string) {
+	w.Helper()
+	_, rows := w.mainRows()
+	got := map[string]string{}
+	for _, row := range rows {
+		got[string(row["key"].Bytes)] = string(row[column].Bytes)
+	}
+	if len(rows) != len(want) || !maps.Equal(got, want) {
+		w.Fatalf("got %d rows: %.40v\nwant %d: %.40v", len(rows), got, len(want), want)
+	}
+}
+
+var upsertBySchema = []string{tableconfig.Upsert, "true", config.IcebergMode, config.TableSchema}
+
+// Keys change their partition, and some values are rejected until the schema is corrected.
+func TestAnUpsertTableHasTheLatestValueOfEachKeyUnderRandomFaults(t *testing.T) {
+	for seed := range uint64(4) {
+		inWorld(t, seed, upsertBySchema, func(w *world) {
+			w.register(`{"properties": {"v": {"type": "string"}}, "additionalProperties": false}`)
+			want, now := map[string]string{}, int64(0)
+			w.setFaults(15)
+			for range 60 {
+				for range w.draw(30) {
+					now++
+					key := fmt.Sprint("k", w.draw(150))
+					want[key] = fmt.Sprint(now)
+					value := fmt.Sprintf(`{"v": "%d"%s}`, now, strings.Repeat(`, "new": 1`, w.draw(10)/9))
+					if w.draw(4) == 0 {
+						value = ""
+						delete(want, key)
+					}
+					w.put(w.draw(worldSize), now, key, value)
+				}
+				if w.draw(8) == 0 {
+					w.lead(w.draw(worldSize))
+				}
+				time.Sleep(time.Duration(w.draw(1e9)))
+			}
+			w.lead(0)
+			w.settle()
+			w.register(`{"properties": {"v": {"type": "string"}, "new": {"type": "integer"}}}`)
+			w.retry(0)
+			w.expectByKey("v", want)
+			w.settle()
+			w.expectNoGarbage()
+		})
+	}
+}
+
+// lead makes a broker the committer, and does not tell the previous one.
+func (w *world) lead(broker int) {
+	w.apply(record.Of(&record.PartitionChange{TopicId: worldTopic[:], Leader: new(int32(broker))}))
+	w.restart(broker)
+}
+
+func TestAnUpsertTableDoesNotGrowWithUpdatesAndDeletedKeys(t *testing.T) {
+	inWorld(t, 0, []string{tableconfig.Upsert, "true"}, func(w *world) {
+		w.put(0, 0, "", "rejected for lack of a key")
+		for i := range 100 {
+			w.put(0, int64(-i), "stays", fmt.Sprint(i)) // within a partition, timestamps do not count
+			w.put(1, 0, fmt.Sprint(i), "v")
+			w.put(1, 0, fmt.Sprint(i-1), "")
+			w.flush()
+		}
+		w.expectByKey("value", map[string]string{"stays": "99", "99": "v"})
+		main, _ := w.mainRows()
+		snapshots := main.Metadata().Snapshots
+		if s := snapshots[len(snapshots)-1].Summary; s.TotalRows > 10 {
+			t.Errorf("the table has kept too much: %+v", s)
+		}
+		w.retry(1)
+	})
+}
+
+func TestDeletedRowsStayDeletedWhenTheStoreMoves(t *testing.T) {
+	inWorld(t, 0, []string{tableconfig.Upsert, "true"}, func(w *world) {
+		want := map[string]string{}
+		for i := range 11 {
+			want[fmt.Sprint(i%10)] = fmt.Sprint(i)
+			w.put(0, 0, fmt.Sprint(i%10), fmt.Sprint(i))
+		}
+		w.flush()
+		w.store.URL = "s3://other"
+		w.restartAll()
+		w.flush()
+		w.expectByKey("value", want)
+		if main, _ := w.mainRows(); main.Summary().Files != 2 || main.Summary().Snapshots != 1 {
+			t.Errorf("want a data file and a delete file in one snapshot: %+v", main.Summary())
+		}
+	})
+}
+
+func TestAValueThatDebeziumLeavesOutComesFromThePreviousRow(t *testing.T) {
+	const unchanged = "__debezium_unavailable_value"
+	inWorld(t, 0, upsertBySchema, func(w *world) {
+		w.register(`{"properties": {"v": {"type": "string"}}}`)
+		set := func(key string, values ...string) {
+			for _, v := range values {
+				w.put(0, 0, key, `{"v": "`+v+`"}`)
+			}
+		}
+		want := map[string]string{"changed": "2", "new": "3", "unknown": unchanged, "reused": unchanged}
+		for i := range 8 { // more than fit into memory together
+			want[fmt.Sprint(i)] = strings.Repeat(fmt.Sprint(i), 200_000)
+			set(fmt.Sprint(i), want[fmt.Sprint(i)])
+		}
+		set("changed", "1")
+		set("reused", "of another row")
+		w.flush()
+		set("changed", unchanged, "2", unchanged)
+		set("new", "3")
+		w.put(0, 0, "reused", "")
+		for key := range want {
+			set(key, unchanged)
+		}
+		w.flush()
+		w.expectByKey("v", want)
+	})
+}
+
+func TestATableWithRowsDoesNotBecomeAnUpsertTable(t *testing.T) {
+	inWorld(t, 0, nil, func(w *world) {
+		w.put(0, 0, "k", "v")
+		w.flush()
+		w.setConfig(tableconfig.Upsert, "true")
+		if got, err := w.service(0).Flush(w.Context(), "t"); err != nil || !strings.Contains(got[0].Error, "drop-table") {
+			t.Errorf("flush: %+v, %v", got, err)
+		}
+	})
+}
