@@ -34,6 +34,10 @@ var icebergWorkloads = []workload{
 		targets: map[string]figureTarget{tableDisturbance: {atMost: 1.5}, backfillDisturbance: {atMost: 1.5}},
 	},
 	{
+		name: "tables-upsert", what: "updates of a table with 1 and with 10 million keys, beside Spark's MERGE",
+		variants: ottlaOnly, sandboxed: tableUpserts{}.load, cold: true,
+	},
+	{
 		name: "tables-memory", what: "the memory of a node with 10 and with 100 busy topics, without and with tables",
 		variants: ottlaOnly, sandboxed: loadTableMemory, cold: true,
 	},
@@ -112,14 +116,17 @@ func (n *tableNode) createEvents(ctx context.Context, topic string) error {
 	return n.create(ctx, topic, tablePartitions, nil)
 }
 
+func (n *tableNode) event(topic string, id int64) *kgo.Record {
+	value := appendEvent(schema.AppendID(make([]byte, 0, 256), n.schemaID), id, n.random)
+	return &kgo.Record{Topic: topic, Key: binary.BigEndian.AppendUint64(nil, uint64(id)), Value: value}
+}
+
 // sendEvents produces so many bytes of keys and values to each topic.
 func (n *tableNode) sendEvents(ctx context.Context, bytes float64, topics ...string) error {
 	sent := kgo.AbortingFirstErrPromise(n.producer)
 	for _, topic := range topics {
 		for left := int(bytes); left > 0; n.records[topic]++ {
-			id := n.records[topic]
-			value := appendEvent(schema.AppendID(make([]byte, 0, 256), n.schemaID), id, n.random)
-			r := &kgo.Record{Topic: topic, Key: binary.BigEndian.AppendUint64(nil, uint64(id)), Value: value}
+			r := n.event(topic, n.records[topic])
 			left -= len(r.Key) + len(r.Value)
 			n.producer.Produce(ctx, r, sent.Promise())
 		}
