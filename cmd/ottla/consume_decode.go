@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,6 +28,7 @@ const (
 // decoding is the flags --decode and --filter, and their state while consume runs.
 type decoding struct {
 	decode   bool
+	types    bool
 	filter   string
 	registry registryFlags
 
@@ -41,6 +43,7 @@ func (d *decoding) flag(c *cobra.Command) {
 	d.command = c
 	d.registry.flag(c.Flags())
 	c.Flags().BoolVar(&d.decode, "decode", false, "print the keys and values that have a schema as JSON")
+	c.Flags().BoolVar(&d.types, "record-type", false, "with --decode, begin each line with the value's type and a tab")
 	c.Flags().StringVar(&d.filter, "filter", "",
 		"print only the records that match `CONDITION`, such as \"value.status = 'refunded'\"")
 }
@@ -49,6 +52,8 @@ func (d *decoding) flag(c *cobra.Command) {
 func (f *consumeFlags) startDecoding(c *cobra.Command) (finish func(), err error) {
 	d := &f.decoding
 	switch {
+	case d.types && !d.decode:
+		return nil, usageErrorf(c, "--record-type needs --decode")
 	case d.filter != "" && f.share:
 		return nil, usageErrorf(c,
 			"--filter cannot be used with --share, because the jobs that it hides would be used "+
@@ -70,6 +75,7 @@ func (f *consumeFlags) startDecoding(c *cobra.Command) (finish func(), err error
 		return nil, err
 	}
 	d.decoder, d.reached = serde.NewDecoder(registry), !d.registry.given()
+	d.decoder.UseLatest = d.decode
 	return func() {
 		done()
 		if d.failures > decodeWarnings {
@@ -151,6 +157,14 @@ func (p recordPart) text() []byte {
 		return p.JSON
 	}
 	return p.raw
+}
+
+// recordType is what a table has in its column record_type, or "" if the part was not decoded.
+func (p recordPart) recordType() string {
+	if p.JSON == nil {
+		return ""
+	}
+	return cmp.Or(p.Name, p.Subject)
 }
 
 // jsonSchema says in --output json which schema a key or value was decoded with.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"time"
@@ -25,6 +26,7 @@ type jsonRecord struct {
 	ValueSchema *jsonSchema `json:"value_schema,omitempty"`
 	KeyError    string      `json:"key_error,omitempty"`
 	ValueError  string      `json:"value_error,omitempty"`
+	RecordType  string      `json:"record_type,omitempty"`
 }
 
 // print prints a record if it matches --filter.
@@ -65,13 +67,19 @@ func (f *consumeFlags) printBatch(
 func (f *consumeFlags) write(w *bufio.Writer, r *kgo.Record, key, value recordPart) error {
 	if f.out.json() {
 		j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC(),
-			DeliveryCount: r.DeliveryCount(), KeyError: key.failure, ValueError: value.failure}
+			DeliveryCount: r.DeliveryCount(), KeyError: key.failure, ValueError: value.failure,
+			RecordType: value.recordType()}
 		j.Key, j.KeySchema = key.json()
 		j.Value, j.ValueSchema = value.json()
 		for _, h := range r.Headers {
 			j.Headers = append(j.Headers, jsonHeader{h.Key, h.Value})
 		}
 		return json.NewEncoder(w).Encode(j)
+	}
+	if f.decoding.types {
+		if _, err := w.WriteString(cell(cmp.Or(value.recordType(), "-")) + "\t"); err != nil {
+			return err
+		}
 	}
 	if f.keys {
 		if _, err := w.Write(key.text()); err != nil {

@@ -24,6 +24,7 @@ type preview struct {
 	Text         string
 	Null, Binary bool
 	Format       string // that has decoded it, if one has
+	TypeName     string // in its schema
 	Reason       string // why it does not decode
 }
 

@@ -54,10 +54,13 @@ func (d decoded) Reason() string {
 	return visible(prefix([]byte(admin.PlainText(d.err.Error())), maxReasonBytes))
 }
 
+// TypeName names the Avro record, the Protobuf message or the like, or is empty.
+func (d decoded) TypeName() string { return visible(prefix([]byte(d.Schema.Name), previewBytes)) }
+
 func (d decoded) preview(format string) preview {
 	if d.text != nil {
 		p := previewAs(d.text, previewBytes, "text")
-		p.Format = d.Format
+		p.Format, p.TypeName = d.Format, d.TypeName()
 		return p
 	}
 	p := previewAs(d.raw, previewBytes, format)

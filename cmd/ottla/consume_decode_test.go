@@ -1,0 +1,29 @@
+package main
+
+import "testing"
+
+func TestDecodeTellsTypesWithTheSameFieldsApart(t *testing.T) {
+	s := transcript{t, startBroker(t)}
+	const rest = `"type":"record","fields":[{"name":"n","type":"int"}]}`
+	s.prints(`[{"name":"A",`+rest+`,{"name":"B",`+rest+`]`, "schema register avro -", "")
+	s.prints(`syntax="proto3"; message C { int32 n = 1; } message D { int32 n = 1; }`, "schema register proto -", "")
+	s.prints(`{"A":{"n":1}}`+"\n"+`{"B":{"n":1}}`, "produce t -p 0 --schema avro", "")
+	s.prints(`{"n":1}`, "produce t -p 0 --schema proto", "")
+	s.prints(`{"n":1}`, "produce t -p 0 --schema proto --schema-message D", "")
+	s.prints("text", "produce t -p 0", "")
+	s.prints("", "consume t -e --decode --record-type", `C {"n":1} D {"n":1} - text$`)
+	for _, name := range []string{"A", "B", "C", "D"} {
+		s.prints("", "consume t -e --decode -o json", `"record_type":"`+name+`"`)
+	}
+	s.fails("", "consume t -e --record-type", "needs --decode")
+}
+
+func TestDecodeWithoutIDUsesTheLatestVersion(t *testing.T) {
+	s := transcript{t, startBroker(t)}
+	s.prints(orderSchema, "schema register a-value -", "")
+	s.prints("text\n\x02\x00\n\x00\x02\x06new\n", "produce a -p 0", "")
+	s.prints("", "consume a -e --decode", `^text {"id":1,"status":null} {"id":0,"status":"new"}$`)
+	s.prints(`syntax="proto3"; message C { int32 n = 1; }`, "schema register p-value -", "")
+	s.prints("hi\n\x08\x07\n"+`{"n": 2}`+"\n"+`{"x": 2}`, "produce p -p 0", "")
+	s.prints("", "consume p -e --decode", `^hi {"n":7} {"n":2} {"x": 2}$`)
+}
