@@ -24,19 +24,9 @@ nothing changes.`,
   ottla schema register payments-value payment.proto --reference money.proto=money.proto:1`,
 		Args: cobra.ExactArgs(2),
 		RunE: file.run(f, "register", func(c *cobra.Command, registry client.Client, s api.Schema) error {
-			registered, err := registry.Register(c.Context(), s, file.normalize)
-			if api.CodeOf(err) == api.Incompatible { // a check gives the same reasons, one by one
-				if verdict, err := registry.Check(c.Context(), s, file.normalize); err == nil && len(verdict.Messages) > 0 {
-					return fmt.Errorf("it is %s", verdictText(verdict))
-				}
-			}
+			registered, err := registerSchema(c.Context(), registry, s, file.normalize, "")
 			if err != nil {
 				return err
-			}
-			if registered.Version == 0 {
-				if registered, err = registry.LookUp(c.Context(), s, file.normalize); err != nil {
-					return fmt.Errorf("the registry has accepted it, but does not tell its version: %w", err)
-				}
 			}
 			return f.out.print(c, table{[]string{"subject", "version", "id", "type"},
 				[][]any{{s.Subject, registered.Version, optional(registered.ID), s.Type}}})
@@ -44,6 +34,24 @@ nothing changes.`,
 	}
 	file.flag(c)
 	return c
+}
+
+// registerSchema returns the registered version. advice follows the reasons why a schema is incompatible.
+func registerSchema(
+	ctx context.Context, registry client.Client, s api.Schema, normalize bool, advice string,
+) (api.Schema, error) {
+	registered, err := registry.Register(ctx, s, normalize)
+	if api.CodeOf(err) == api.Incompatible { // a check gives the same reasons, one by one
+		if verdict, err := registry.Check(ctx, s, normalize); err == nil && len(verdict.Messages) > 0 {
+			return s, fmt.Errorf("it is %s%s", verdictText(verdict), advice)
+		}
+	}
+	if err == nil && registered.Version == 0 {
+		if registered, err = registry.LookUp(ctx, s, normalize); err != nil {
+			return s, fmt.Errorf("the registry has accepted it, but does not tell its version: %w", err)
+		}
+	}
+	return registered, err
 }
 
 func newSchemaCheck(f *schemaFlags) *cobra.Command {

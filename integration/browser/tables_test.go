@@ -17,7 +17,7 @@ func TestATableIsCreatedAndOutlivesItsTopic(t *testing.T) {
 		b.await("analyzed key_value ok 0 0")
 		b.press("analyzed")
 		b.press("Delete")
-		b.see("stays with all its rows")
+		b.see("removes none of its rows")
 		b.confirm()
 		b.open("/console/storage")
 		b.await("analyzed disabled topic deleted")

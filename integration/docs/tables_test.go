@@ -10,11 +10,11 @@ import (
 	"ottla/protocol/config"
 )
 
-const tablesPage = "docs/use/tables.md"
+const tablesPage, jsonLines = "docs/use/tables.md", "From JSON lines to typed columns"
 
 func TestTablesFromTheShell(t *testing.T) {
-	runSections(t, newShell(t), gettingStarted+" "+tablesPage, "Start a node", "Fill a table", "Modes",
-		"Retention and lag", "Deleting")
+	runSections(t, newShell(t), gettingStarted+" "+tablesPage+" docs/use/upsert-tables.md", "Start a node",
+		"Fill a table", jsonLines, "Modes", "Retention and lag", "Deleting", "Keep the latest value of each key")
 }
 
 // commitATable makes a node export the metrics of tables.

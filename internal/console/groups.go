@@ -195,7 +195,7 @@ func (r *request) firstUnread(partitions []kadm.GroupMemberLag) groupadmin.Unrea
 		lag[p.Topic][p.Partition] = p
 	}
 	newClient := func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
-		return r.newClient(append(opts, kgo.WithDecompressor(&admin.DecompressBudget{Bytes: maxInflatedBytes}))...)
+		return r.newClient(append(opts, kgo.WithDecompressor(&admin.DecompressBudget{Bytes: admin.MaxInflatedBytes}))...)
 	}
 	times, _ := groupadmin.FirstUnread(ctx, newClient, &kadm.DescribedGroupLag{Lag: lag})
 	return times

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/log/batch"
 )
 
@@ -53,11 +54,11 @@ func (r *request) readRecord() (*wholeRecord, error) {
 		return nil, cannotRead(t, kerr.LeaderNotAvailable)
 	}
 	var found *wholeRecord
-	r.fetchRecords([]wantedRecords{{p, offset, 1, func(f fetched, failure error) {
+	r.fetchRecords([]wantedRecords{{p, offset, 1, func(f admin.Fetched, failure error) {
 		if err = failure; err != nil {
 			return
 		}
-		_, err = f.walk(offset, offset+1, func(record *batch.Record) bool {
+		_, err = f.Walk(offset, offset+1, func(record *batch.Record) bool {
 			found = copyRecord(p, record)
 			return false
 		})

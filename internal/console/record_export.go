@@ -52,9 +52,9 @@ func exportRecords(r *request) error {
 }
 
 // fetchNext fetches the first records that a scan has yet to read in a partition.
-func (r *request) fetchNext(p *partitionScan) (f fetched, err error) {
+func (r *request) fetchNext(p *partitionScan) (f admin.Fetched, err error) {
 	for {
-		keep := func(answer fetched, failure error) { f, err = answer, failure }
+		keep := func(answer admin.Fetched, failure error) { f, err = answer, failure }
 		r.fetchRecords([]wantedRecords{{p.partitionLayout, p.from, maxFetchBytes, keep}}, r.isolation())
 		if r.ctx.Err() != nil || (err != errThrottled && err != errLoading) {
 			return f, cmp.Or(r.ctx.Err(), err)
@@ -65,7 +65,7 @@ func (r *request) fetchNext(p *partitionScan) (f fetched, err error) {
 
 // export writes the scan's records by partition and offset, so that it holds only one fetch at a time.
 // Unlike a list, it fails if it cannot read a partition.
-func (s *recordScan) export(w io.Writer, format exportFormat, fetch func(*partitionScan) (fetched, error)) error {
+func (s *recordScan) export(w io.Writer, format exportFormat, fetch func(*partitionScan) (admin.Fetched, error)) error {
 	failed := func(p *partitionScan, err error) error {
 		if denied(err) {
 			return cannotRead(p.topic, err)
@@ -84,7 +84,7 @@ func (s *recordScan) export(w io.Writer, format exportFormat, fetch func(*partit
 			if err != nil {
 				return failed(p, err)
 			}
-			p.from, err = f.walk(p.from, p.to, func(stored *batch.Record) bool {
+			p.from, err = f.Walk(p.from, p.to, func(stored *batch.Record) bool {
 				if row := s.exported(p, stored); row != nil {
 					writeErr = format.write(w, row, s.columns.chosen)
 				}

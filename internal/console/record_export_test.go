@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/admin"
 	"ottla/log/batch"
 )
 
@@ -22,7 +23,7 @@ func exportOne(t *testing.T, s *recordScan, format string, key, value []byte, he
 	b.Add(0, key, value, headers...)
 	s.add(&partitionLayout{topic: &topicLayout{}, End: 1}, 0, 1)
 	var file strings.Builder
-	fetch := func(*partitionScan) (fetched, error) { return fetched{batches: b.Build(nil)}, nil }
+	fetch := func(*partitionScan) (admin.Fetched, error) { return admin.Fetched{Batches: b.Build(nil)}, nil }
 	if err := s.export(&file, exportFormats[format], fetch); err != nil {
 		t.Fatal(err)
 	}
@@ -106,9 +107,9 @@ func TestExportHasEveryMatchOnceOrFails(t *testing.T) {
 			offsets = append(offsets, row.Offset)
 			return nil
 		}
-		err := s.export(io.Discard, format, func(p *partitionScan) (fetched, error) {
+		err := s.export(io.Discard, format, func(p *partitionScan) (admin.Fetched, error) {
 			if len(offsets) > 0 && failure != nil {
-				return fetched{}, failure
+				return admin.Fetched{}, failure
 			}
 			return l.fetch(p.from, 1000, true), nil
 		})

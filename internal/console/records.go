@@ -170,7 +170,7 @@ func (r *request) probeRead(s *recordScan, isolation int8) (err error) {
 		return nil
 	}
 	p := s.partitions[i]
-	r.fetchRecords([]wantedRecords{{p.partitionLayout, p.End, 1, func(_ fetched, failure error) {
+	r.fetchRecords([]wantedRecords{{p.partitionLayout, p.End, 1, func(_ admin.Fetched, failure error) {
 		if denied(failure) {
 			err = cannotRead(p.topic, failure)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/admin"
 	"ottla/log/batch"
 )
 
@@ -14,7 +15,7 @@ func TestACorruptBatchIsReportedAndNotShown(t *testing.T) {
 	b := batch.NewBuilder()
 	b.Add(1, nil, []byte("pay 100"))
 	corrupt := []byte(strings.Replace(string(b.Build(nil)), "100", "900", 1))
-	reached, err := fetched{batches: corrupt, first: true}.walk(0, 1, func(r *batch.Record) bool {
+	reached, err := admin.Fetched{Batches: corrupt, First: true}.Walk(0, 1, func(r *batch.Record) bool {
 		t.Errorf("shown: %s", r.Value)
 		return true
 	})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/admin"
 	"ottla/log/batch"
 )
 
@@ -120,11 +121,11 @@ func (s *recordScan) fetchOffset(p *partitionScan) int64 {
 }
 
 // consume takes the answer to a fetch at fetchOffset. It may run for several partitions at once.
-func (s *recordScan) consume(p *partitionScan, f fetched) {
+func (s *recordScan) consume(p *partitionScan, f admin.Fetched) {
 	keep := min(pageSize, max(4, maxBufferedRows/len(s.partitions)))
 	start, dropped := s.fetchOffset(p), false
 	var rows []recordRow
-	reached, err := f.walk(start, p.to, func(stored *batch.Record) bool {
+	reached, err := f.Walk(start, p.to, func(stored *batch.Record) bool {
 		r := clientRecord(p.partitionLayout, stored)
 		if !s.filter.accepts(r, s.decoder) {
 			return true

@@ -3,8 +3,6 @@ package console
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,80 +10,23 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/retry"
-	"ottla/log/batch"
 	"ottla/protocol"
 )
 
 const (
 	maxResponseBytes = 4 << 20
-	// maxInflatedBytes bounds one batch, and roughly the work for one partition of a response.
-	maxInflatedBytes = 64 << 20
 	readCommitted    = 1
 	// loadTimeout is how long a fetch is repeated while its records are being loaded. It leaves the last
 	// request time within brokerTimeout. The leader normally waits, so loadPause can be short.
 	loadTimeout, loadPause = 3 * time.Second, 10 * time.Millisecond
 )
 
-// fetched is one partition of a Fetch response.
-type fetched struct {
-	batches []byte // the last one may be cut off
-	aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction
-	// first says that no earlier partition of the response has data. The broker then sends at least one
-	// whole batch, however large, so an empty answer means that there is none.
-	first bool
-}
-
-// walk visits the records with offsets in [from, to) until visit returns false, leaving out markers
-// and aborted records. It returns the offset from which on records have not been visited.
-func (f fetched) walk(from, to int64, visit func(*batch.Record) bool) (int64, error) {
-	if len(f.batches) == 0 && f.first {
-		return to, nil
-	}
-	aborted, work := slices.Clone(f.aborted), 0
-	for rest := f.batches; len(rest) >= batch.HeaderSize && from < to && work < maxInflatedBytes; {
-		var h batch.Header
-		if err := batch.ParseHeader(rest, &h); err != nil {
-			return from, fmt.Errorf("the batch at offset %d is invalid: %w", from, err)
-		}
-		if h.Size() > len(rest) {
-			break
-		}
-		if !batch.CheckCRC(rest) {
-			return from, fmt.Errorf("the batch at offset %d is corrupt: its checksum does not match", h.BaseOffset)
-		}
-		next := int64(h.NextOffset())
-		stopped := false
-		ofThisBatch := func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
-			return t.ProducerID == int64(h.ProducerID) && t.FirstOffset <= int64(h.LastOffset())
-		}
-		if h.Attributes.Control() {
-			aborted = slices.DeleteFunc(aborted, ofThisBatch)
-		} else if !h.Attributes.Transactional() || !slices.ContainsFunc(aborted, ofThisBatch) {
-			err := batch.Visit(rest, maxInflatedBytes, func(r *batch.Record) bool {
-				work += batch.HeaderSize + len(r.Key) + len(r.Value)
-				if offset := int64(r.Offset); offset >= from && offset < to && !visit(r) {
-					next, stopped = offset+1, true
-				}
-				return !stopped
-			})
-			if err != nil {
-				return from, fmt.Errorf("the batch at offsets %d to %d cannot be read: %w",
-					h.BaseOffset, h.LastOffset(), err)
-			}
-		}
-		if from, rest = max(from, min(next, to)), rest[h.Size():]; stopped {
-			break
-		}
-	}
-	return from, nil
-}
-
 // wantedRecords is one partition of a Fetch request, and what to do with its answer.
 type wantedRecords struct {
 	partition *partitionLayout
 	offset    int64
 	maxBytes  int32
-	answer    func(fetched, error)
+	answer    func(admin.Fetched, error)
 }
 
 // fetchRecords sends one Fetch to each leader, as any consumer does, so the leaders check the
@@ -111,7 +52,7 @@ func fetchLoaded(ctx, page context.Context, leader kmsg.Requestor, wanted []want
 		retry.Sleep(ctx, loadPause) // if ctx ends, the next request fails
 	}
 	for _, w := range wanted {
-		w.answer(fetched{}, errLoading)
+		w.answer(admin.Fetched{}, errLoading)
 	}
 }
 
@@ -147,14 +88,15 @@ func fetchOnce(
 						loading = append(loading, w)
 						continue
 					}
-					w.answer(fetched{p.RecordBatches, p.AbortedTransactions, first}, fetchError(p.ErrorCode))
+					w.answer(admin.Fetched{Batches: p.RecordBatches, Aborted: p.AbortedTransactions, First: first},
+						fetchError(p.ErrorCode))
 				}
 				first = first && len(p.RecordBatches) == 0
 			}
 		}
 	}
 	for _, w := range waiting {
-		w.answer(fetched{}, err)
+		w.answer(admin.Fetched{}, err)
 	}
 	return loading
 }
@@ -179,7 +121,7 @@ func (r *request) fetcher(s *recordScan, isolation int8) func([]*partitionScan) 
 	return func(hungry []*partitionScan) error {
 		var wanted []wantedRecords
 		for _, p := range hungry {
-			answer := func(f fetched, err error) {
+			answer := func(f admin.Fetched, err error) {
 				if p.err = err; err == nil {
 					s.consume(p, f)
 				}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
 )
 
 // tieredLeader has partition 0 on its disk, loads 1 in a second, never loads 2 and fails to load 3.
@@ -37,9 +39,9 @@ func TestRecordsInTieredStorageAreAwaitedAndNeverTakenForAGap(t *testing.T) {
 		for index, want := range []error{nil, nil, errLoading, errUnreadable} {
 			p := &partitionLayout{topic: &topicLayout{}}
 			p.Partition = int32(index)
-			wanted = append(wanted, wantedRecords{p, 0, 100, func(f fetched, err error) {
-				if answers++; err != want || (len(f.batches) > 0) != (want == nil) {
-					t.Errorf("partition %d: %q, error %v", index, f.batches, err)
+			wanted = append(wanted, wantedRecords{p, 0, 100, func(f admin.Fetched, err error) {
+				if answers++; err != want || (len(f.Batches) > 0) != (want == nil) {
+					t.Errorf("partition %d: %q, error %v", index, f.Batches, err)
 				}
 			}})
 		}

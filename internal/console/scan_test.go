@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -45,14 +46,14 @@ func newFakeLog(random *rand.Rand, index int32) *fakeLog {
 }
 
 // fetch answers as a broker does: the first partition with data gets a whole batch, whatever the limit.
-func (l *fakeLog) fetch(offset int64, limit int, first bool) fetched {
+func (l *fakeLog) fetch(offset int64, limit int, first bool) admin.Fetched {
 	i, _ := slices.BinarySearch(l.ends, offset+1)
-	f := fetched{first: first}
+	f := admin.Fetched{First: first}
 	if first && i < len(l.batches) {
 		limit = max(limit, len(l.batches[i]))
 	}
-	for ; i < len(l.batches) && len(f.batches) < limit; i++ {
-		f.batches = append(f.batches, l.batches[i][:min(len(l.batches[i]), limit-len(f.batches))]...)
+	for ; i < len(l.batches) && len(f.Batches) < limit; i++ {
+		f.Batches = append(f.Batches, l.batches[i][:min(len(l.batches[i]), limit-len(f.Batches))]...)
 	}
 	return f
 }
@@ -80,7 +81,7 @@ func scanInSteps(t *testing.T, logs []*fakeLog, backward bool, text string, spen
 			left := responseBytes
 			for _, p := range hungry {
 				f := logs[p.Partition].fetch(s.fetchOffset(p), min(left, int(p.fetchBytes)), left == responseBytes)
-				left -= len(f.batches)
+				left -= len(f.Batches)
 				s.consume(p, f)
 			}
 			return nil
@@ -131,7 +132,7 @@ func TestScanStepsFindEveryRecordOnce(t *testing.T) {
 }
 
 func TestWalkLeavesOutMarkersAndAbortedRecords(t *testing.T) {
-	var f fetched
+	var f admin.Fetched
 	for offset, text := range []string{"aborted", "", "committed", ""} {
 		b := batch.NewBuilder()
 		b.ProducerID, b.ProducerEpoch, b.Transactional, b.Control = 7, 0, true, text == ""
@@ -142,11 +143,11 @@ func TestWalkLeavesOutMarkersAndAbortedRecords(t *testing.T) {
 		}
 		built := b.Build(nil)
 		batch.Place(built, protocol.Offset(offset), 0)
-		f.batches = append(f.batches, built...)
+		f.Batches = append(f.Batches, built...)
 	}
-	f.aborted = []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 7}}
+	f.Aborted = []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 7}}
 	var seen []byte
-	reached, err := f.walk(0, 10, func(r *batch.Record) bool {
+	reached, err := f.Walk(0, 10, func(r *batch.Record) bool {
 		seen = append(seen, r.Value...)
 		return true
 	})

@@ -2,10 +2,12 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 
+	"ottla/internal/admin/infer"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/schema"
@@ -44,6 +46,30 @@ func (r *request) renderSchemaForm(form schemaForm) error {
 		p.Title = "Check a schema"
 	}
 	return r.render(p)
+}
+
+// proposeSchema shows a schema that fits a topic's values, in a form that registers it.
+func proposeSchema(r *request, t *topicLayout) error {
+	end, err := r.beginScan()
+	if err != nil {
+		return err
+	}
+	defer end()
+	proposal, err := infer.Schema(r.ctx, r.client, t.Name, "value")
+	if errors.Is(err, infer.ErrNoSample) {
+		return &problem{Status: http.StatusConflict, Title: "No schema to propose", Text: asSentence(err.Error())}
+	} else if err != nil {
+		return err
+	}
+	proposal.Text = indentedSchema(proposal.Text)
+	for i, note := range proposal.Notes {
+		proposal.Notes[i] = visible([]byte(note))
+	}
+	r.readRemoteSizes(t.Partitions) // for the badges
+	return r.render(topicPage(t, "topic_infer", topicTablePath, struct {
+		infer.Proposal
+		Topic *topicLayout
+	}{proposal, t}))
 }
 
 func checkSchema(r *request) error {

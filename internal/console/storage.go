@@ -9,13 +9,17 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/nullable"
+	"ottla/internal/registry/api"
 	"ottla/protocol/config"
 )
 
 const storagePath, topicTablePath = Prefix + "storage", topicPath + "/table"
 
 func storageRoutes() []route {
-	return []route{get(storagePath, showStorage), get(topicTablePath, withTopic(showTopicTable))}
+	return []route{
+		get(storagePath, showStorage), get(topicTablePath, withTopic(showTopicTable)),
+		get(topicTablePath+"/infer", withTopic(proposeSchema)),
+	}
 }
 
 // tableRow is an Iceberg table, for the templates in shared/table.html.
@@ -80,11 +84,12 @@ func showStorage(r *request) error {
 
 // topicTable is the data of a topic's Table tab.
 type topicTable struct {
-	Topic   *topicLayout
-	Table   *tableRow // nil if the topic has none, or if Denied
-	Denied  bool      // the topic has a table, but the user may not describe the cluster
-	Notes   []string
-	Catalog string // its URL, as this browser reaches the node
+	Topic    *topicLayout
+	Table    *tableRow // nil if the topic has none, or if Denied
+	Denied   bool      // the topic has a table, but the user may not describe the cluster
+	Notes    []string
+	Catalog  string // its URL, as this browser reaches the node
+	NoSchema bool   // the subject of its values is known to have no version
 }
 
 func showTopicTable(r *request, t *topicLayout) error {
@@ -107,6 +112,10 @@ func showTopicTable(r *request, t *topicLayout) error {
 			data.Table, data.Notes = &tableRow{s.Tables[i]}, storageNotes(s)
 		}
 	}
+	if !t.Internal {
+		_, err := impatient(r.registry()).Versions(r.ctx, t.Name+"-value", false)
+		data.NoSchema = api.CodeOf(err) == api.SubjectNotFound
+	}
 	return r.render(topicPage(t, "topic_table", topicTablePath, data))
 }
 
@@ -120,7 +129,7 @@ func (r *request) confirmDeletion(t *topicLayout, plan []storageadmin.PartitionT
 	if len(modes) == 0 {
 		return r.confirmFor(t, c)
 	}
-	c.Text += " The topic’s Iceberg table first gets the records that it lacks, and stays with all its rows."
+	c.Text += " The topic’s Iceberg table first gets the records that it lacks. This deletion removes none of its rows."
 	if err := r.confirmFor(t, c); err != nil {
 		return err
 	}
