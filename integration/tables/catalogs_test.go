@@ -4,11 +4,13 @@ package tables
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"regexp"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/lake"
 )
@@ -74,6 +76,34 @@ func readThroughAnExternalCatalog(t *testing.T, c *cluster) {
 		c.produce(c.client(), batch("events", 2, 10, "plain", day(i))...)
 		c.awaitRows(external, "ottla.events", 20*(i+1))
 	}
-	c.expectTopic("events")
+	for i, by := range []string{"hour", "none", "partition", "day"} {
+		c.Ottla("topic", "alter", "events", "--set", "ottla.iceberg.partition.by="+by)
+		c.produce(c.client(), batch("events", 2, 10, "plain", day(i))...)
+		c.flush("events")
+	}
+	records := c.expectTopic("events")
+	location := c.awaitRows(catalogOf(c.Nodes[0]), "ottla.events", 0).Location
+	if got := c.awaitRows(external, "ottla.events", 0).Location; got != location {
+		t.Errorf("the copy is at %s, want %s", got, location)
+	}
+	byLocation := c.query(location)
+	byLocation.Catalog = nil
+	c.expect(byLocation, rowsOf(records))
+
+	c.create("visits", 1, schemaMode, "ottla.iceberg.partition.by=page") // a column that the first schema lacks
+	for i, page := range []string{`"home"`, `"cart"`} {
+		c.produce(c.client(), &kgo.Record{Topic: "visits", Value: fmt.Appendf(nil, visit, "int32", i, page, true, 0)})
+		c.flush("visits")
+	}
+	c.expectOffsets("ottla.visits", "page = 'cart'", 2, func(offset int) bool { return offset == 1 })
+
+	c.create("latest", 1, keyValueMode, keepForever, "ottla.iceberg.upsert=true")
+	for _, keys := range []int{20_000, 10} {
+		c.produce(c.client(), batch("latest", 1, keys, "plain", day(0))...)
+		c.flush("latest")
+	}
+	c.awaitRows(external, "ottla.latest", 20_010) // so the replaced rows are still in their file
+	c.expectOffsets("ottla.latest", "", 20_010, func(offset int) bool { return offset >= 10 })
+	c.Ottla("storage", "verify", "--deep")
 	c.newHistory("AVRO", "changes").showSchemaChanges()
 }

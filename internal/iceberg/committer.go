@@ -5,6 +5,7 @@ package iceberg
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,8 @@ type committer struct {
 
 	loaded atomic.Pointer[version] // a committed one, or nil
 	faults struct{ commit, merge, sweep, check, catalog fault }
+
+	misplaced sync.Map // an external.ErrMisplaced by namespace
 
 	lock      semaphore  // held during a round; it guards the remaining fields
 	directory string     // for the table, while that has not been created

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/external"
 	"ottla/internal/iceberg/rest"
+	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
 	"ottla/internal/registry/client"
 	"ottla/internal/storage/bucket"
@@ -39,8 +40,8 @@ type Store struct {
 }
 
 // CheckSettings returns why Open would refuse the settings of the external catalog. It dials nothing.
-func (p *Parts) CheckSettings() error {
-	c := external.ConfigOf(p.Static())
+func (p *Parts) CheckSettings(store bucket.Config) error {
+	c := external.ConfigOf(p.Static(), store)
 	if !c.Wanted() {
 		return nil
 	}
@@ -75,8 +76,8 @@ func (p *Parts) Open(store Store) (*Service, error) {
 			return calls.Call(ctx, to, request)
 		},
 	}
-	if c := external.ConfigOf(p.Static()); c.Wanted() {
-		c.Dial = store.Config.Dial
+	if c := external.ConfigOf(p.Static(), store.Config); c.Wanted() {
+		c.Files = table.Store{Bucket: files, URL: o.StoreURL}
 		catalog, err := external.New(c)
 		if err != nil {
 			return nil, err

@@ -42,7 +42,7 @@ func (c *committer) describe() status.Table {
 		Maintenance: cmp.Or(c.faults.check.status(), c.faults.merge.status(), c.faults.sweep.status()),
 	}
 	if c.s.o.External != nil {
-		d.ExternalName = c.s.o.External.NameOf(d.Name)
+		d.ExternalName, d.Misplaced = c.s.o.External.NameOf(d.Name), c.misplacement()
 	}
 	if t := img.Table(c.id); t != nil {
 		d.Dropping, d.Skipped = t.Dropped, t.Skipped

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"ottla/internal/iceberg/external"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
 )
@@ -69,6 +70,9 @@ func (c *committer) deleteLegacyFiles(ctx context.Context, v *version) error {
 func (c *committer) publish(ctx context.Context, v *version, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
+	if v.Side.Key == "" { // a dropped table may have had one
+		c.misplaced.Delete(state.SideNamespace)
+	}
 	return forEachNew(v, c.told.published, func(namespace string, t *table.Table) error {
 		if c.s.publications.acquire(ctx) != nil {
 			return errors.New("the external catalog is too slow for all tables")
@@ -79,8 +83,26 @@ func (c *committer) publish(ctx context.Context, v *version, name string) error 
 				return err
 			}
 		}
-		return c.s.o.External.Publish(ctx, namespace, name, t.Metadata())
+		switch err := c.s.o.External.Publish(ctx, namespace, name, t.Metadata()); {
+		case errors.Is(err, external.ErrMisplaced):
+			c.misplaced.Store(namespace, err)
+		case err != nil:
+			return err
+		default:
+			c.misplaced.Delete(namespace)
+		}
+		return nil
 	})
+}
+
+// misplacement says why a copy in the external catalog does not have its table's location, or is empty.
+func (c *committer) misplacement() string {
+	for _, namespace := range []string{state.Namespace, state.SideNamespace} {
+		if cause, ok := c.misplaced.Load(namespace); ok {
+			return fmt.Sprint(cause)
+		}
+	}
+	return ""
 }
 
 // forEachNew calls f for the tables of v that are not in done, and adds them.

@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/internal/base/typo"
+	"ottla/internal/storage"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -47,7 +48,7 @@ func (n *Node) checkComponents(context.Context) error {
 		_, console = consoleRegistry(n.static())
 	}
 	if n.has(protocol.RoleBroker) {
-		tables = n.tables.CheckSettings()
+		tables = n.tables.CheckSettings(storage.BucketConfig(n.static()))
 	}
 	return errors.Join(users, console, tables)
 }

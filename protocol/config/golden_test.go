@@ -104,6 +104,7 @@ var differences = map[string]string{
 	"broker ottla.iceberg.catalog.warehouse":                "ours",
 	"broker ottla.iceberg.catalog.token":                    "ours",
 	"broker ottla.iceberg.catalog.credential":               "ours",
+	"broker ottla.iceberg.catalog.signing.name":             "ours",
 	"broker ottla.push.allow":                               "ours",
 	"broker ottla.pprof":                                    "ours",
 	"broker ottla.acls.max":                                 "ours",

@@ -60,4 +60,7 @@ var icebergRows = []row{
 		"The scope that ottla.iceberg.catalog.credential asks for. Empty means 'catalog'."},
 	{"ottla.iceberg.catalog.oauth.url", Password, null, ReadOnly, applied, nil,
 		"The token endpoint for ottla.iceberg.catalog.credential, if it is not the catalog's own."},
+	{"ottla.iceberg.catalog.signing.name", String, "", ReadOnly, applied, nil,
+		"The AWS service, glue or s3tables, behind an ottla.iceberg.catalog.url that is not Amazon's, such as an " +
+			"emulator's. Requests are signed for it with the store's credentials and region."},
 }

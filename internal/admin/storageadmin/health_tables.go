@@ -17,6 +17,7 @@ const (
 	KindRetentionWaits          = "retention_waits"           // logs keep records only because a table lacks them
 	KindTableOverdue            = "table_overdue"             // a table does not keep up
 	KindTableCatalogFailing     = "table_catalog_failing"     // the external catalog is not updated
+	KindTableCatalogLocation    = "table_catalog_location"    // a notice: the external catalog has another location
 	KindTableMaintenanceFailing = "table_maintenance_failing" // files are not merged or deleted
 	KindTableSkipped            = "table_skipped"             // a notice: records were deleted before a table had them
 	KindTableRewound            = "table_rewound"             // a notice: a table has records that its topic has lost
@@ -129,6 +130,12 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 	if t.Incomplete {
 		s.addTable(storageCause{KindTableIncomplete, true, "valid values did not fit their columns, which are null instead",
 			"Such a row has an incomplete_reason, and the record's bytes in the column value"}, node, "", t.Name)
+	}
+	if t.Misplaced != "" {
+		s.addTable(storageCause{KindTableCatalogLocation, true,
+			"the external catalog has another location for the table, so the credentials that it vends cannot read the files",
+			"Give readers their own credentials, or allow the location in the catalog. If that cannot move a table, " +
+				"drop it there with purgeRequested=false, and ottla creates it again"}, node, t.Misplaced, t.Name)
 	}
 	if t.Unpartitioned != "" {
 		s.addTable(storageCause{KindTableUnpartitioned, true, "new files are not partitioned",

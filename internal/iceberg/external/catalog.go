@@ -4,8 +4,7 @@
 // loads the copy and commits the difference, on the condition that the copy is unchanged. So an unknown outcome,
 // missed versions and a second committer need no special care.
 //
-// The catalog chooses the copy's UUID, its schema ids and its location. The last keeps the catalog's metadata
-// files out of our directory, and our files out of one that the catalog may clean. Two properties mark a copy:
+// A copy has our location, field ids and spec ids, but its own UUID and schema ids. Two properties mark it:
 //
 //   - ottla.table-uuid names our table. A table with another value, or none, is never changed or removed.
 //   - ottla.published says how our last commit left the copy. A difference is another writer's commit, which is
@@ -13,6 +12,7 @@
 package external
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +38,7 @@ func tablePath(namespace, name string) string {
 
 // Publish makes the catalog's table a copy of m, unless it is a copy of a later version. It creates the namespace
 // and the table if necessary. It fails while another table has the name, also one of ours: see Remove.
+// ErrMisplaced is no failure.
 func (c *Catalog) Publish(ctx context.Context, namespace, name string, m *table.Metadata) (err error) {
 	name = c.NameOf(name)
 	for range publishAttempts {
@@ -60,8 +61,13 @@ func (c *Catalog) publish(ctx context.Context, namespace, name string, m *table.
 	if err != nil {
 		return err
 	}
-	// The schemas have a commit of their own, because the snapshots need the ids that the catalog gives them.
-	for _, plan := range []func(*tableCopy, *table.Metadata) ([]object, error){schemaUpdates, versionUpdates} {
+	if ahead, err := theirs.compare(m); ahead || err != nil {
+		return err
+	}
+	theirs, misplaced := c.locate(ctx, path, theirs, m)
+	// Each step is a commit of its own, because the next one depends on the ids that the catalog has assigned.
+	type step func(*tableCopy, *table.Metadata) ([]object, error)
+	for _, plan := range []step{schemaUpdates, specUpdates, versionUpdates} {
 		if ahead, err := theirs.compare(m); ahead || err != nil {
 			return err
 		}
@@ -72,13 +78,16 @@ func (c *Catalog) publish(ctx context.Context, namespace, name string, m *table.
 		if len(updates) == 0 {
 			continue
 		}
-		commit := object{"requirements": theirs.requirements(), "updates": updates}
-		if theirs, err = c.callTable(ctx, http.MethodPost, path, commit); err != nil {
+		if theirs, err = c.commit(ctx, path, theirs, updates); err != nil {
 			return fmt.Errorf("commit: %w", err)
 		}
 	}
 	_, err = theirs.compare(m) // a catalog may accept updates and ignore some
-	return err
+	return cmp.Or(err, misplaced)
+}
+
+func (c *Catalog) commit(ctx context.Context, path string, t *tableCopy, updates []object) (*tableCopy, error) {
+	return c.callTable(ctx, http.MethodPost, path, object{"requirements": t.requirements(), "updates": updates})
 }
 
 func (c *Catalog) create(ctx context.Context, namespace, name string, m *table.Metadata) (*tableCopy, error) {
@@ -89,13 +98,22 @@ func (c *Catalog) create(ctx context.Context, namespace, name string, m *table.M
 	// A user may have the right to create tables in a namespace, and none to create the namespace.
 	namespaceErr := c.call(ctx, http.MethodPost, "/namespaces",
 		object{"namespace": []string{namespace}, "properties": object{}}, nil)
-	properties := propertiesOf(m)
+	if inBucket(m) && c.signer == nil {
+		if registered, err := c.register(ctx, namespace, name, m); !isRefusal(err) {
+			return registered, err
+		}
+	}
+	properties := initialProperties(m)
 	properties["format-version"] = fmt.Sprint(m.FormatVersion)
-	properties["write.metadata.delete-after-commit.enabled"] = "true" // of the catalog's own metadata files
-	created, err := c.callTable(ctx, http.MethodPost, tablesPath(namespace), object{
+	request := object{
 		"name": name, "schema": schema, "partition-spec": m.PartitionSpecs[0], "properties": properties,
 		"stage-create": false,
-	})
+	}
+	// Glue needs a location. No other catalog gets ours here: SeaweedFS would overwrite our vN.metadata.json.
+	if c.config.SigningName == "glue" {
+		request["location"] = m.Location
+	}
+	created, err := c.callTable(ctx, http.MethodPost, tablesPath(namespace), request)
 	switch {
 	case err == nil:
 		return created, nil
@@ -112,7 +130,8 @@ func (c *Catalog) Remove(ctx context.Context, namespace, name, tableUUID string)
 	path := tablePath(namespace, name)
 	theirs, err := c.callTable(ctx, http.MethodGet, path, nil)
 	if err == nil && theirs.isCopyOf(tableUUID) {
-		err = c.call(ctx, http.MethodDelete, path+"?purgeRequested=false", nil, nil)
+		// Lakekeeper purges unless it is told not to. S3 Tables refuses a drop without a purge.
+		err = c.call(ctx, http.MethodDelete, fmt.Sprint(path, "?purgeRequested=", c.inS3Tables(theirs)), nil, nil)
 	}
 	if err != nil && statusOf(err) != http.StatusNotFound {
 		return fmt.Errorf("remove %s.%s from the external catalog: %w", namespace, name, err)

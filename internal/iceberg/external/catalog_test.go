@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"ottla/internal/iceberg/table"
+	"ottla/internal/storage/bucket"
 )
 
 // version returns a table after n commits. It keeps two snapshots, and every third commit changes the schema.
@@ -88,6 +89,44 @@ func TestPublishRecoversFromAnyLostResponse(t *testing.T) {
 	}
 }
 
+// repartitioned returns version 3 with two more specs. The default one needs the newest schema.
+func repartitioned() *table.Metadata {
+	m := version(3)
+	m.Schemas[1].Fields = []byte(`[{"id":1},{"id":2},{"id":3},{"id":10}]`)
+	page := table.PartitionField{Name: "page", Transform: "identity", SourceID: 10, FieldID: 1001}
+	m.PartitionSpecs = append(m.PartitionSpecs,
+		table.PartitionSpec{SpecID: 1}, table.PartitionSpec{SpecID: 2, Fields: []table.PartitionField{page}})
+	m.DefaultSpecID = 2
+	return m
+}
+
+func TestTheCopyFollowsNewSpecsFromAnyStep(t *testing.T) {
+	for lost := 1; lost <= 3; lost++ {
+		f := newFake(t)
+		f.check(f.publish(version(2)))
+		f.lostWrite = f.writes + lost
+		expectError(t, f.publish(repartitioned()), "status 504")
+		f.check(f.publish(version(2))) // a deposed committer
+		f.check(f.publish(repartitioned()))
+		f.expect("3/20: 2/10 3/20")
+		if len(f.table.PartitionSpecs) != 3 || f.table.DefaultSpecID != 2 {
+			t.Errorf("the copy has spec %d of %v", f.table.DefaultSpecID, f.table.PartitionSpecs)
+		}
+	}
+}
+
+func TestNoSnapshotIsPublishedWithoutItsSpec(t *testing.T) {
+	f := newFake(t)
+	f.check(f.publish(version(2)))
+	f.answers = map[string]int{"add-spec": http.StatusOK}
+	expectError(t, f.publish(repartitioned()), "not kept the ids")
+	f.answers = nil
+	renumbered := repartitioned()
+	renumbered.PartitionSpecs[1].SpecID = 7
+	expectError(t, f.publish(renumbered), "not kept the ids")
+	f.expect("2/20: 1/10 2/10")
+}
+
 func TestOtherWritersAreReportedAndLeftAlone(t *testing.T) {
 	for want, change := range map[string]func(*table.Metadata){
 		"ottla has not created":    func(m *table.Metadata) { clear(m.Properties) },
@@ -155,7 +194,7 @@ func TestASilentCatalogTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn, _ := net.Pipe()
 		dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
-		c, err := New(Config{URL: "http://catalog.invalid", Dial: dial})
+		c, err := New(Config{URL: "http://catalog.invalid", Store: bucket.Config{Dial: dial}})
 		if err == nil {
 			err = c.send(t.Context(), "", http.MethodGet, c.root+"/config", nil, nil)
 		}

@@ -14,9 +14,12 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/iceberg/table"
+	"ottla/internal/storage/bucket"
 	"ottla/protocol/config"
 )
 
@@ -32,28 +35,31 @@ const (
 
 // Config holds the settings ottla.iceberg.catalog.*.
 type Config struct {
-	URL        string // without /v1
-	Warehouse  string
-	Token      string // a bearer token
-	Credential string // ID:SECRET, for OAuth's client credentials grant
-	Scope      string // of that grant
-	OAuthURL   string // its endpoint; empty for the catalog's own
-	// Dial, if set, opens every connection, and no HTTP proxy is used.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	URL         string // without /v1
+	Warehouse   string
+	Token       string // a bearer token
+	Credential  string // ID:SECRET, for OAuth's client credentials grant
+	Scope       string // of that grant
+	OAuthURL    string // its endpoint; empty for the catalog's own
+	SigningName string // the AWS service, for a URL that does not name it
+
+	Store bucket.Config // has the credentials for AWS, and the Dial of all connections
+	Files table.Store   // takes the first metadata file of a copy
 }
 
 // ConfigOf reads the broker's settings.
-func ConfigOf(v config.Values) Config {
+func ConfigOf(v config.Values, store bucket.Config) Config {
 	return Config{
 		URL: v.String("ottla.iceberg.catalog.url"), Warehouse: v.String("ottla.iceberg.catalog.warehouse"),
 		Token: v.String("ottla.iceberg.catalog.token"), Credential: v.String("ottla.iceberg.catalog.credential"),
 		Scope: v.String("ottla.iceberg.catalog.oauth.scope"), OAuthURL: v.String("ottla.iceberg.catalog.oauth.url"),
+		SigningName: v.String("ottla.iceberg.catalog.signing.name"), Store: store,
 	}
 }
 
 // Wanted reports whether any setting is set, so that New refuses those that lack a URL.
 func (c Config) Wanted() bool {
-	return cmp.Or(c.URL, c.Warehouse, c.Token, c.Credential, c.Scope, c.OAuthURL) != ""
+	return cmp.Or(c.URL, c.Warehouse, c.Token, c.Credential, c.Scope, c.OAuthURL, c.SigningName) != ""
 }
 
 // Catalog is a client of one REST catalog. It is safe for concurrent use.
@@ -62,14 +68,17 @@ type Catalog struct {
 	root                   string // the URL up to and including /v1
 	clientID, clientSecret string
 	transport              *http.Transport // used without an http.Client, so no redirect is followed
+	signer                 *bucket.Signer  // nil unless the catalog is at AWS
 	session                atomic.Pointer[session]
 }
 
-// session is the result of a login. It never changes once it is shared.
+// session is the result of a login. Only locationAnswers changes once it is shared.
 type session struct {
 	token   string
 	prefix  string // empty, or with a leading slash
 	renewAt time.Time
+
+	locationAnswers sync.Map // see locate
 }
 
 // New checks the settings. It sends no request.
@@ -91,17 +100,21 @@ func New(c Config) (*Catalog, error) {
 		return nil, errors.New("ottla.iceberg.catalog.credential must be CLIENT_ID:CLIENT_SECRET")
 	}
 	transport := &http.Transport{
-		DialContext: c.Dial, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: 30 * time.Second,
+		DialContext: c.Store.Dial, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: 30 * time.Second,
 		MaxResponseHeaderBytes: 64 << 10,
 	}
-	if c.Dial == nil {
+	if c.Store.Dial == nil {
 		transport.Proxy = http.ProxyFromEnvironment
 		transport.DialContext = (&net.Dialer{Timeout: requestTimeout}).DialContext
 	}
-	return &Catalog{
+	catalog := &Catalog{
 		config: c, root: strings.TrimSuffix(strings.TrimRight(c.URL, "/"), "/v1") + "/v1",
 		clientID: id, clientSecret: secret, transport: transport,
-	}, nil
+	}
+	if err := catalog.setUpSigning(); err != nil {
+		return nil, err
+	}
+	return catalog, nil
 }
 
 func isPlainURL(text string) bool {
@@ -177,7 +190,7 @@ func (c *Catalog) fetchToken(ctx context.Context, s *session) error {
 func (c *Catalog) send(ctx context.Context, token, method, address string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := newRequest(ctx, method, address, in)
+	req, err := c.newRequest(ctx, method, address, in)
 	if err != nil {
 		return err
 	}
@@ -198,7 +211,8 @@ func (c *Catalog) send(ctx context.Context, token, method, address string, in, o
 	case resp.StatusCode/100 == 3:
 		return fmt.Errorf("%s answers with a redirect; use the final address in ottla.iceberg.catalog.*", req.URL.Host)
 	case resp.StatusCode/100 != 2:
-		return &refusal{resp.StatusCode, redact(messageOf(body), token, c.clientSecret)}
+		awsToken := req.Header.Get("X-Amz-Security-Token") // AWS quotes a request whose signature it refuses
+		return &refusal{resp.StatusCode, redact(messageOf(body), token, c.clientSecret, awsToken)}
 	case out == nil:
 		return nil
 	}
@@ -208,7 +222,7 @@ func (c *Catalog) send(ctx context.Context, token, method, address string, in, o
 	return nil
 }
 
-func newRequest(ctx context.Context, method, address string, in any) (req *http.Request, err error) {
+func (c *Catalog) newRequest(ctx context.Context, method, address string, in any) (req *http.Request, err error) {
 	var body []byte
 	contentType := "application/json"
 	if form, ok := in.(url.Values); ok {
@@ -222,7 +236,10 @@ func newRequest(ctx context.Context, method, address string, in any) (req *http.
 		return nil, err
 	}
 	req.Header = http.Header{"Content-Type": {contentType}, "Accept": {"application/json"}, "User-Agent": {"ottla"}}
-	return req, nil
+	if c.signer != nil {
+		err = c.signer.Sign(req, body)
+	}
+	return req, err
 }
 
 // refusal is a response with an error status.
@@ -243,11 +260,14 @@ func statusOf(err error) int {
 	return 0
 }
 
-// messageOf returns the text of Iceberg's or OAuth's error response. Any other body may be a dump of the request.
+// messageOf returns the text of an error of Iceberg, AWS or OAuth. Any other body may be a dump of the request.
 func messageOf(body []byte) string {
-	var iceberg struct{ Error struct{ Message string } }
+	var iceberg struct {
+		Error   struct{ Message string }
+		Message string // from AWS
+	}
 	if json.Unmarshal(body, &iceberg) == nil {
-		return iceberg.Error.Message
+		return cmp.Or(iceberg.Error.Message, iceberg.Message)
 	}
 	var oauth struct {
 		Error       string

@@ -17,18 +17,23 @@ const (
 	ownerProperty     = "ottla.table-uuid"
 	publishedProperty = "ottla.published"
 	mainBranch        = "main"
-	adviceToDrop      = "drop the table there without purging it, and ottla creates it again"
+	adviceToDrop      = "drop the table there with purgeRequested=false, and ottla creates it again"
 )
+
+var errOtherSpecs = errors.New("another writer has changed the partitioning, or the catalog has not kept the ids of " +
+	"our partition specs; " + adviceToDrop)
 
 // tableCopy is the metadata of a table in the catalog, as far as it matters. Any writer may have made it.
 type tableCopy struct {
 	UUID               string                `json:"table-uuid"`
+	Location           string                `json:"location"`
 	FormatVersion      int                   `json:"format-version"`
 	LastSequenceNumber int64                 `json:"last-sequence-number"`
 	LastUpdatedMs      int64                 `json:"last-updated-ms"`
 	LastColumnID       int32                 `json:"last-column-id"`
 	CurrentSchemaID    int32                 `json:"current-schema-id"`
 	Schemas            []table.Schema        `json:"schemas"`
+	DefaultSpecID      int32                 `json:"default-spec-id"`
 	PartitionSpecs     []table.PartitionSpec `json:"partition-specs"`
 	Properties         map[string]string     `json:"properties"`
 	Refs               map[string]table.Ref  `json:"refs"`
@@ -47,6 +52,13 @@ type published struct {
 	UpdatedMs      int64 `json:"updated"` // of our metadata
 }
 
+func (t *tableCopy) lastPublished() (last published, err error) {
+	if text, ok := t.Properties[publishedProperty]; ok && json.Unmarshal([]byte(text), &last) != nil {
+		err = fmt.Errorf("another writer has changed the property %s; %s", publishedProperty, adviceToDrop)
+	}
+	return last, err
+}
+
 func (t *tableCopy) isCopyOf(uuid string) bool {
 	return uuid != "" && t.Properties[ownerProperty] == uuid
 }
@@ -62,25 +74,27 @@ func (t *tableCopy) compare(m *table.Metadata) (ahead bool, err error) {
 	case t.FormatVersion != m.FormatVersion:
 		return false, fmt.Errorf("the table there has format version %d, not %d", t.FormatVersion, m.FormatVersion)
 	}
-	var last published
-	if text, ok := t.Properties[publishedProperty]; ok && json.Unmarshal([]byte(text), &last) != nil {
-		return false, fmt.Errorf("another writer has changed the property %s; %s", publishedProperty, adviceToDrop)
+	last, err := t.lastPublished()
+	if err != nil {
+		return false, err
 	}
-	if change := t.foreignChange(last, m); change != "" {
+	if change := t.foreignChange(last); change != "" {
 		return false, fmt.Errorf("another writer has %s, but only ottla may write; %s", change, adviceToDrop)
 	}
-	if m.LastSequenceNumber > last.SequenceNumber {
-		return false, nil
+	if m.LastSequenceNumber <= last.SequenceNumber {
+		if m.CurrentSnapshotID != table.NoSnapshot && !slices.Contains(t.Snapshots, snapshotID{m.CurrentSnapshotID}) {
+			return false, errors.New("its snapshots differ from the cluster's, as after a restore; " + adviceToDrop)
+		}
+		ahead = m.LastSequenceNumber < last.SequenceNumber || m.LastUpdatedMs < last.UpdatedMs
 	}
-	if m.CurrentSnapshotID != table.NoSnapshot && !slices.Contains(t.Snapshots, snapshotID{m.CurrentSnapshotID}) {
-		return false, errors.New("its snapshots differ from the cluster's, as after a restore; " + adviceToDrop)
+	if !ahead && len(specsNotIn(m.PartitionSpecs, t.PartitionSpecs)) > 0 {
+		return false, errOtherSpecs
 	}
-	return m.LastSequenceNumber < last.SequenceNumber || m.LastUpdatedMs < last.UpdatedMs, nil
+	return ahead, nil
 }
 
 // foreignChange describes what has happened to t since our last commit, or returns "".
-func (t *tableCopy) foreignChange(last published, m *table.Metadata) string {
-	sameSpec := func(a, b table.PartitionSpec) bool { return a.SpecID == b.SpecID && slices.Equal(a.Fields, b.Fields) }
+func (t *tableCopy) foreignChange(last published) string {
 	switch {
 	case t.LastSequenceNumber > last.SequenceNumber:
 		return "committed a snapshot"
@@ -90,8 +104,6 @@ func (t *tableCopy) foreignChange(last published, m *table.Metadata) string {
 		return "added a branch or tag" // whose files our expiry would delete
 	case last != published{} && t.CurrentSchemaID != last.SchemaID:
 		return "changed the schema"
-	case !slices.EqualFunc(t.PartitionSpecs, m.PartitionSpecs, sameSpec):
-		return "changed the partitioning"
 	}
 	return ""
 }
@@ -110,21 +122,67 @@ func (t *tableCopy) requirements() []object {
 	}
 }
 
-// versionUpdates make t, which has m's schemas, a copy of m.
-func versionUpdates(t *tableCopy, m *table.Metadata) (updates []object, err error) {
-	ids, missing, err := matchSchemas(t, m)
+// specUpdates add the partition specs that t, which has m's schemas, lacks.
+func specUpdates(t *tableCopy, m *table.Metadata) ([]object, error) {
+	missing := specsNotIn(t.PartitionSpecs, m.PartitionSpecs)
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	ids, updates, err := selectSchema(t, m) // a catalog looks for a spec's column in the current schema
 	if err != nil {
 		return nil, err
 	}
-	if len(missing) > 0 {
-		return nil, fmt.Errorf("the catalog has not kept the columns and field ids of schema %d", missing[0].SchemaID)
+	for _, spec := range missing {
+		updates = append(updates, object{"action": "add-spec", "spec": spec})
 	}
-	schemaID := ids[m.CurrentSchemaID]
-	if schemaID != t.CurrentSchemaID {
-		updates = append(updates, object{"action": "set-current-schema", "schema-id": schemaID})
+	last, err := t.lastPublished()
+	if err != nil {
+		return nil, err
+	}
+	last.SchemaID, last.UpdatedMs = ids[m.CurrentSchemaID], m.LastUpdatedMs // or this would pass for a foreign change
+	mark, err := json.Marshal(last)
+	return append(updates, object{"action": "set-properties", "updates": object{publishedProperty: string(mark)}}), err
+}
+
+// specsNotIn returns those of specs that known does not have with the same ids. Catalogs list specs in any order.
+func specsNotIn(known, specs []table.PartitionSpec) []table.PartitionSpec {
+	return slices.DeleteFunc(slices.Clone(specs), func(s table.PartitionSpec) bool {
+		return slices.ContainsFunc(known, func(k table.PartitionSpec) bool {
+			return k.SpecID == s.SpecID && slices.Equal(k.Fields, s.Fields)
+		})
+	})
+}
+
+// selectSchema returns the catalog's schema ids by ours, and the update, if any, to m's current schema.
+func selectSchema(t *tableCopy, m *table.Metadata) (ids map[int32]int32, updates []object, err error) {
+	ids, missing, err := matchSchemas(t, m)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(missing) > 0 {
+		return nil, nil, fmt.Errorf("the catalog has not kept the columns and field ids of schema %d", missing[0].SchemaID)
+	}
+	if id := ids[m.CurrentSchemaID]; id != t.CurrentSchemaID {
+		updates = []object{{"action": "set-current-schema", "schema-id": id}}
+	}
+	return ids, updates, nil
+}
+
+// versionUpdates make t, which has m's schemas and specs, a copy of m.
+func versionUpdates(t *tableCopy, m *table.Metadata) ([]object, error) {
+	if len(specsNotIn(t.PartitionSpecs, m.PartitionSpecs)) > 0 { // our manifests name specs by their ids
+		return nil, errOtherSpecs
+	}
+	ids, updates, err := selectSchema(t, m)
+	if err != nil {
+		return nil, err
+	}
+	if t.DefaultSpecID != m.DefaultSpecID {
+		updates = append(updates, object{"action": "set-default-spec", "spec-id": m.DefaultSpecID})
 	}
 	updates = append(updates, snapshotUpdates(t, m, ids)...)
 
+	schemaID := ids[m.CurrentSchemaID]
 	mark, err := json.Marshal(published{m.Refs[mainBranch].SnapshotID, m.LastSequenceNumber, schemaID, m.LastUpdatedMs})
 	if err != nil {
 		return nil, err
@@ -159,6 +217,12 @@ func snapshotUpdates(t *tableCopy, m *table.Metadata, schemaIDs map[int32]int32)
 		}
 	}
 	return updates
+}
+
+func initialProperties(m *table.Metadata) map[string]string {
+	properties := propertiesOf(m)
+	properties["write.metadata.delete-after-commit.enabled"] = "true" // of the catalog's own metadata files
+	return properties
 }
 
 // propertiesOf returns the properties of a copy. Our own bookkeeping is left out, because it can be large.

@@ -2,30 +2,36 @@ package external
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
 	"ottla/internal/iceberg/table"
+	"ottla/internal/storage/bucket"
 )
 
 // fake is a catalog with room for the table ottla.t. It numbers schemas in tens and respells them.
 type fake struct {
 	*testing.T
 	client *Catalog
+	dir    string // has the files of s3://store
 
 	mu        sync.Mutex
 	token     string
 	namespace bool
 	table     *table.Metadata
 	writes    int
-	lostWrite int    // this write is carried out, and answered with an error
-	onCommit  func() // runs before the requirements are checked
+	lostWrite int            // this write is carried out, and answered with an error
+	onCommit  func()         // runs before the requirements are checked
+	answers   map[string]int // the status for "register", an action or a property; 200 ignores an action
 }
 
 func connect(t *testing.T, c Config, handler http.HandlerFunc) *Catalog {
@@ -41,8 +47,10 @@ func connect(t *testing.T, c Config, handler http.HandlerFunc) *Catalog {
 }
 
 func newFake(t *testing.T) *fake {
-	f := &fake{T: t, token: "first", onCommit: func() {}}
-	c := Config{Warehouse: "a&b", Credential: "id:se:cret"}
+	f := &fake{T: t, dir: t.TempDir(), token: "first", onCommit: func() {}}
+	files, err := bucket.Open(bucket.Config{URL: bucket.DirectoryURL(f.dir)})
+	f.check(err)
+	c := Config{Warehouse: "a&b", Credential: "id:se:cret", Files: table.Store{Bucket: files, URL: "s3://store"}}
 	f.client = connect(t, c, func(w http.ResponseWriter, r *http.Request) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -82,6 +90,8 @@ func (f *fake) serve(r *http.Request) (status int, body object) {
 		f.namespace = true
 	case route == "POST "+tables && f.namespace && f.table == nil:
 		f.create(r)
+	case route == "POST /v1/p%2Fq/namespaces/ottla/register":
+		status = f.register(r)
 	case f.table == nil:
 		status = http.StatusNotFound
 	case route == "POST "+tables+"/t":
@@ -94,8 +104,20 @@ func (f *fake) serve(r *http.Request) (status int, body object) {
 	return status, object{"metadata": f.table}
 }
 
+func (f *fake) register(r *http.Request) (status int) {
+	if status := f.answers["register"]; status != 0 {
+		return status
+	}
+	var req map[string]string
+	f.check(json.NewDecoder(r.Body).Decode(&req))
+	content, err := os.ReadFile(strings.Replace(req["metadata-location"], "s3://store", f.dir, 1))
+	f.check(cmp.Or(err, json.Unmarshal(content, &f.table)))
+	return http.StatusOK
+}
+
 func (f *fake) create(r *http.Request) {
 	var req struct {
+		Location   string
 		Schema     table.Schema
 		Spec       table.PartitionSpec `json:"partition-spec"`
 		Properties map[string]string
@@ -104,7 +126,7 @@ func (f *fake) create(r *http.Request) {
 	f.table = &table.Metadata{
 		FormatVersion: 2, TableUUID: fmt.Sprint("theirs-", f.writes), LastUpdatedMs: 1000, Properties: req.Properties,
 		Schemas: []table.Schema{req.Schema}, PartitionSpecs: []table.PartitionSpec{req.Spec},
-		Refs: map[string]table.Ref{},
+		Refs: map[string]table.Ref{}, Location: cmp.Or(req.Location, "s3://theirs--table-s3"),
 	}
 }
 
@@ -112,6 +134,9 @@ func (f *fake) commit(r *http.Request) (status int) {
 	var req struct {
 		Requirements, Updates []struct {
 			Type, Action, UUID string
+			Location           string
+			Spec               table.PartitionSpec
+			SpecID             int32 `json:"spec-id"`
 			Schema             table.Schema
 			Snapshot           table.Snapshot
 			Updates            map[string]string
@@ -130,7 +155,28 @@ func (f *fake) commit(r *http.Request) (status int) {
 		}
 	}
 	for _, u := range req.Updates {
+		status := f.answers[u.Action]
+		for property := range u.Updates {
+			status = cmp.Or(status, f.answers[property])
+		}
+		if status == http.StatusOK {
+			continue
+		} else if status != 0 {
+			return status
+		}
 		switch u.Action {
+		case "set-location":
+			t.Location = u.Location
+		case "add-spec":
+			for _, field := range u.Spec.Fields {
+				if !bytes.Contains(t.Schemas[t.CurrentSchemaID/10].Fields, fmt.Appendf(nil, `"id":%d`, field.SourceID)) {
+					return http.StatusBadRequest
+				}
+			}
+			u.Spec.SpecID = int32(len(t.PartitionSpecs))
+			t.PartitionSpecs = slices.Insert(t.PartitionSpecs, 0, u.Spec)
+		case "set-default-spec":
+			t.DefaultSpecID = u.SpecID
 		case "add-schema":
 			u.Schema.SchemaID = int32(10 * len(t.Schemas))
 			u.Schema.Fields = bytes.ReplaceAll(u.Schema.Fields, []byte(`, 2)"`), []byte(`,2)","doc":null`))

@@ -13,7 +13,7 @@ import (
 	"ottla/internal/iceberg/table"
 )
 
-// initialSchema returns the columns up to the timestamp, which partitions the table. They are primitive and
+// initialSchema returns the columns up to the timestamp, which suffice for the first spec. They are primitive and
 // numbered from 1, so every catalog gives them the ids that they have.
 func initialSchema(m *table.Metadata) (object, error) {
 	var fields []json.RawMessage

@@ -17,6 +17,9 @@ const (
 	hintName         = "metadata/version-hint.text"
 )
 
+// CatalogDirectory, after a table's directory, is for the metadata files of its copy in an external catalog.
+const CatalogDirectory = "/catalog/"
+
 // name is what the name of a file says. It is zero for a file that ottla has not written.
 type name struct {
 	pattern  string

@@ -5,6 +5,7 @@ import (
 	"context"
 	"hash/maphash"
 	"slices"
+	"strings"
 
 	"ottla/internal/meta/iceberg/state"
 	"ottla/internal/storage/bucket"
@@ -181,7 +182,7 @@ func Abandoned(ctx context.Context, store Store, prefix string, keep ...string) 
 	}), nil
 }
 
-// Purge deletes a table's files, beginning with the hint. Files that ottla has not written stay.
+// Purge deletes a table's files, beginning with the hint, and its CatalogDirectory. Other files stay.
 func Purge(ctx context.Context, store Store, directory string) error {
 	t := New(store, directory)
 	if err := store.Bucket.Delete(ctx, []string{t.key(hintName)}); err != nil {
@@ -189,7 +190,7 @@ func Purge(ctx context.Context, store Store, directory string) error {
 	}
 	var keys []string
 	err := store.Bucket.List(ctx, directory+"/", func(info bucket.Info) (err error) {
-		if t.nameOf(info.Key).pattern != "" {
+		if t.nameOf(info.Key).pattern != "" || strings.HasPrefix(info.Key, directory+CatalogDirectory) {
 			keys = append(keys, info.Key)
 		}
 		if len(keys) == purgeBatch {

@@ -42,6 +42,8 @@ type Table struct {
 	LimitPercent int64 `json:"limit_percent,omitempty"`
 	// Incomplete says that the columns could not hold all of a valid record.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Misplaced says why the external catalog has another location for the table.
+	Misplaced string `json:"misplaced,omitempty"`
 	// Unpartitioned says why new files are not partitioned as the topic's config asks.
 	Unpartitioned string `json:"unpartitioned,omitempty"`
 
