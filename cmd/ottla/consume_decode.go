@@ -75,7 +75,6 @@ func (f *consumeFlags) startDecoding(c *cobra.Command) (finish func(), err error
 		return nil, err
 	}
 	d.decoder, d.reached = serde.NewDecoder(registry), !d.registry.given()
-	d.decoder.UseLatest = d.decode
 	return func() {
 		done()
 		if d.failures > decodeWarnings {

@@ -17,13 +17,3 @@ func TestDecodeTellsTypesWithTheSameFieldsApart(t *testing.T) {
 	}
 	s.fails("", "consume t -e --record-type", "needs --decode")
 }
-
-func TestDecodeWithoutIDUsesTheLatestVersion(t *testing.T) {
-	s := transcript{t, startBroker(t)}
-	s.prints(orderSchema, "schema register a-value -", "")
-	s.prints("text\n\x02\x00\n\x00\x02\x06new\n", "produce a -p 0", "")
-	s.prints("", "consume a -e --decode", `^text {"id":1,"status":null} {"id":0,"status":"new"}$`)
-	s.prints(`syntax="proto3"; message C { int32 n = 1; }`, "schema register p-value -", "")
-	s.prints("hi\n\x08\x07\n"+`{"n": 2}`+"\n"+`{"x": 2}`, "produce p -p 0", "")
-	s.prints("", "consume p -e --decode", `^hi {"n":7} {"n":2} {"x": 2}$`)
-}

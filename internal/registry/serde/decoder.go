@@ -49,9 +49,6 @@ type Decoded struct {
 // Decoder decodes records. It is safe for concurrent use. It remembers what its client was allowed to
 // read, so users with different permissions must not share one.
 type Decoder struct {
-	// UseLatest decodes what has no schema id by its subject's latest version, if it fits. Set it before the first use.
-	UseLatest bool
-
 	registry client.Client
 	cache    *lru.Cache[use, entry]
 }
@@ -60,14 +57,13 @@ type Decoder struct {
 type use struct {
 	id      schema.ID
 	subject string
-	latest  bool // in place of id
 }
 
 type entry struct {
 	about   Decoded
 	codec   schema.Codec
 	err     error
-	expires time.Time // of err, or of a latest version
+	expires time.Time // of err
 }
 
 // indexed is a codec whose records have message indexes after the schema id, as Protobuf's do.
@@ -75,7 +71,7 @@ type indexed interface{ OmitsIndexes(afterID []byte) bool }
 
 // NewDecoder returns a Decoder that fetches each schema when a record first needs it.
 func NewDecoder(registry client.Client) *Decoder {
-	return &Decoder{registry: registry, cache: lru.New[use, entry](cacheBytes)}
+	return &Decoder{registry, lru.New[use, entry](cacheBytes)}
 }
 
 // Key decodes the key of a record. A small 64-bit integer begins like a schema id, so a key of that
@@ -104,7 +100,7 @@ func LastHeader(r *kgo.Record, name string) []byte {
 	return nil
 }
 
-func (d *Decoder) decodeByID(ctx context.Context, subject string, header, payload []byte) (Decoded, error) {
+func (d *Decoder) decode(ctx context.Context, subject string, header, payload []byte) (Decoded, error) {
 	if payload == nil {
 		return Decoded{}, ErrNoSchema
 	}
@@ -118,7 +114,7 @@ func (d *Decoder) decodeByID(ctx context.Context, subject string, header, payloa
 	} else if err != nil {
 		return Decoded{}, ErrNoSchema
 	}
-	e := d.lookUp(ctx, use{id: id, subject: subject})
+	e := d.lookUp(ctx, use{id, subject})
 	if e.err != nil {
 		return e.about, e.err
 	}
@@ -131,13 +127,9 @@ func (d *Decoder) decodeByID(ctx context.Context, subject string, header, payloa
 	if header == nil {
 		payload = rest
 	}
-	return e.decode(payload, message)
-}
-
-func (e entry) decode(payload []byte, message []int) (Decoded, error) {
 	document, err := e.codec.Decode(payload, message)
 	if err != nil {
-		return e.about, undecodable(e.about.ID, err)
+		return e.about, undecodable(id, err)
 	}
 	e.about.JSON, e.about.Name = document, e.codec.TypeName(payload, message)
 	return e.about, nil
@@ -170,11 +162,7 @@ func (d *Decoder) fetch(ctx context.Context, u use) (e entry, size int) {
 	if err != nil {
 		return e.failed(err, !notFound(err)), 0
 	}
-	return d.parse(ctx, u.id, s)
-}
-
-func (d *Decoder) parse(ctx context.Context, id schema.ID, s api.Schema) (e entry, size int) {
-	e.about = Decoded{ID: id, Type: cmp.Or(s.Type, schema.Avro), Subject: s.Subject, Version: s.Version}
+	e.about = Decoded{ID: u.id, Type: cmp.Or(s.Type, schema.Avro), Subject: s.Subject, Version: s.Version}
 	unavailable := false
 	source, err := format.Resolve(s.Subject, s.Content, func(v api.SubjectVersion) (api.Content, error) {
 		referenced, err := d.registry.Version(ctx, v.Subject, v.Version)
