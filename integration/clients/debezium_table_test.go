@@ -61,7 +61,8 @@ func TestDebeziumFillsAnUpsertTableThroughKilledLeaders(t *testing.T) {
 		c.AwaitReady(leader)
 	}
 	db.execute(t, "DELETE FROM items WHERE id % 101 = 0") // which leaves position deletes in the last snapshot
-	want := strings.Fields(db.execute(t, `SELECT id, id, name, price, weight, born - date '1970-01-01',
+	// Debezium drops the trailing zeros of a numeric without a scale.
+	want := strings.Fields(db.execute(t, `SELECT id, id, name, price, trim_scale(weight), born - date '1970-01-01',
 		(extract(epoch FROM joined) * 1e6)::bigint, (extract(epoch FROM seen) * 1e6)::bigint, note, stock FROM items`))
 	slices.Sort(want)
 	giveUp := time.Now().Add(patience) // for Debezium to catch up
@@ -92,7 +93,7 @@ func itemsLeader(t *testing.T, c *process.Cluster, partition int32) *process.Nod
 		t.Fatal(err)
 	}
 	leader := topics[itemsTopic].Partitions[partition].Leader
-	return c.Nodes[slices.IndexFunc(c.Nodes, func(n *process.Node) bool { return n.ID == leader })]
+	return c.Nodes[slices.IndexFunc(c.Nodes, func(n *process.Node) bool { return n.NodeID == leader })]
 }
 
 // readItems returns the table's rows as psql prints them.

@@ -118,6 +118,7 @@ func (c *committer) planRetry(ctx context.Context, l layout, d *draft) {
 		d.main.Schema, c.retry.hasTurn = got.Proposal, true
 	default:
 		d.main.Files, d.side.Overwrite = got.Main, table.Overwrite{Removed: files, Added: got.Side}
+		d.next.history.RawKeys = d.base.history.RawKeys || got.RawKeys
 	}
 }
 

@@ -3,6 +3,7 @@ package iceberg
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -64,8 +65,9 @@ type draft struct {
 	base, next *version
 	main, side table.Change
 	partitions []export.Progress
-	moved      bool // next differs from base, even without a change to its tables
-	retries    bool // the round belongs to a retry
+	moved      bool  // next differs from base, even without a change to its tables
+	retries    bool  // the round belongs to a retry
+	skipped    error // why the compaction of an upsert table has left work out
 }
 
 // discard deletes the data files of a draft that no swap has named.
@@ -79,10 +81,19 @@ func (d *draft) discard(ctx context.Context, b bucket.Bucket) {
 func (c *committer) advance(ctx context.Context, img *image.Image, base *version) outcome {
 	d := &draft{base: base, next: new(*base)}
 	d.next.Version++
+	result := c.planAndCommit(ctx, img, d)
+	if d.retries && result.err != nil && ctx.Err() == nil { // the rounds in between would hide that it keeps failing
+		c.endRetry(result.err)
+	}
+	return result
+}
+
+func (c *committer) planAndCommit(ctx context.Context, img *image.Image, d *draft) outcome {
+	base := d.base
 	l := layoutOf(img, c.id)
 	err := c.collect(ctx, img, l, d)
-	if err == nil {
-		err = c.upsert(ctx, d)
+	if err == nil && base.UpsertMode != "" && (len(d.main.Files) > 0 || base.main.Moved()) {
+		c.s.rounds.without(func() { err = c.upsert(ctx, l, d) })
 	}
 	if err != nil {
 		d.discard(ctx, c.s.o.Bucket)
@@ -91,7 +102,7 @@ func (c *committer) advance(ctx context.Context, img *image.Image, base *version
 	for _, change := range []*table.Change{&d.main, &d.side} {
 		change.Version, change.Now, change.Policy = d.next.Version, time.Now(), c.s.policy()
 	}
-	err = c.upkeepBoth(ctx, l, d)
+	err = errors.Join(d.skipped, c.upkeepBoth(ctx, l, d))
 	if !c.faults.merge.backingOff() {
 		c.faults.merge.record(ctx, err)
 	}
@@ -129,6 +140,7 @@ func (c *committer) collect(ctx context.Context, img *image.Image, l layout, d *
 	c.s.rounds.without(func() { got = c.gather(ctx, img.TopicByID(c.id), l, d.base) })
 	d.main.Schema, d.main.Files, d.side.Files = got.Proposal, got.Main, got.Side
 	d.partitions, d.moved = got.Partitions, d.next.move(got.Partitions)
+	d.next.history.RawKeys = d.base.history.RawKeys || got.RawKeys
 	return nil
 }
 

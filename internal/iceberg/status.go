@@ -57,7 +57,7 @@ func (c *committer) describe() status.Table {
 			d.Unpartitioned = err.Error()
 		}
 		if d.Upsert {
-			d.LimitPercent = max(100*main.Rows/upsert.DefaultLimit.Rows, 100*main.Bytes/upsert.DefaultLimit.Bytes)
+			d.LimitPercent, d.Unavailable = upsert.DefaultLimit.Percent(main), v.history.Unavailable
 		}
 		d.Rows, d.Rejected, d.Bytes, d.Files = main.Rows, side.Rows, main.Bytes+side.Bytes, main.Files+side.Files
 		d.Manifests, d.Snapshots, d.Rewound = main.Manifests, main.Snapshots, v.history.Rewound

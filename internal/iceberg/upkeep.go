@@ -84,29 +84,25 @@ func (c *committer) upkeep(ctx context.Context, l layout, t *table.Table, change
 }
 
 // upsert turns the new files of an upsert table into a change that also removes the rows that they replace.
-func (c *committer) upsert(ctx context.Context, d *draft) (err error) {
-	base := d.base
-	if base.UpsertMode == "" || (len(d.main.Files) == 0 && !base.main.Moved()) {
-		return nil
-	}
-	c.s.rounds.release() // the wait is for other tables
-	defer func() { c.s.rounds <- struct{}{} }()
+func (c *committer) upsert(ctx context.Context, l layout, d *draft) error {
 	if err := c.s.upserts.acquire(ctx); err != nil {
 		return err
 	}
 	defer c.s.upserts.release()
-	behind := func(p export.Progress) bool { return p.Error != "" || p.Held || p.Unfinished() }
-	d.main.Overwrite, err = upsert.Apply(ctx, upsert.Commit{
-		Main: base.main, Side: base.side, Version: d.next.Version, Files: d.main.Files, Retried: d.retries,
-		CaughtUp:  len(d.partitions) > 0 && !slices.ContainsFunc(d.partitions, behind),
+	base, r := d.base, l.request(d.base)
+	behind := func(p export.Progress) bool {
+		isStuck := p.Held && p.Next == base.Position(p.Partition)
+		return p.Error != "" || isStuck || p.Unfinished()
+	}
+	result, err := upsert.Apply(ctx, upsert.Commit{
+		Main: base.main, Side: base.side, Version: d.next.Version, Files: d.main.Files, SideFiles: d.side.Files,
+		Retried: d.retries, CaughtUp: len(d.partitions) > 0 && !slices.ContainsFunc(d.partitions, behind),
+		Converter: columns.NewConverter(c.s.o.Schemas, c.topic, r.Rules, r.Schema),
 		FileBytes: c.s.o.FileBytes, Limit: upsert.DefaultLimit,
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		d.main.Files, d.main.Overwrite, d.skipped = nil, result.Overwrite, result.Skipped
+		d.next.history.Unavailable += result.Unavailable
 	}
-	if schema, _ := base.main.Schema(); len(d.main.Files) > 0 && !columns.HasKeyColumns(schema) {
-		d.next.history.RawKeys = true
-	}
-	d.main.Files = nil
-	return nil
+	return err
 }

@@ -87,7 +87,7 @@ var upsertBySchema = []string{tableconfig.Upsert, "true", config.IcebergMode, co
 func TestAnUpsertTableHasTheLatestValueOfEachKeyUnderRandomFaults(t *testing.T) {
 	for seed := range uint64(4) {
 		inWorld(t, seed, upsertBySchema, func(w *world) {
-			w.register(`{"properties": {"v": {"type": "string"}}, "additionalProperties": false}`)
+			w.register(closedSchema)
 			want, now := map[string]string{}, int64(0)
 			w.setFaults(15)
 			for range 60 {
@@ -186,7 +186,59 @@ func TestAValueThatDebeziumLeavesOutComesFromThePreviousRow(t *testing.T) {
 		}
 		w.flush()
 		w.expectByKey("v", want)
+
+		w.put(1, -1, "late", `{"v": "old"}`)
+		w.put(0, 9, "late", `{"v": "`+unchanged+`"}`)
+		w.flush()
+		w.put(1, 5, "late", `{"v": "new"}`)
+		w.flush()
+		if tables, _ := w.service(0).Status("t"); tables[0].Unavailable != 3 {
+			t.Errorf("want two placeholders and a late record reported: %+v", tables)
+		}
 	})
+}
+
+const closedSchema = `{"properties": {"v": {"type": "string"}}, "additionalProperties": false}`
+
+func TestARetryDoesNotBringBackAKeyThatWasDeletedUnderAnotherSchema(t *testing.T) {
+	key := func(idType string) string {
+		return `{"schema":{"type":"struct","fields":[{"field":"id","type":"` + idType + `"}]},"payload":{"id":1}}`
+	}
+	inWorld(t, 0, upsertBySchema, func(w *world) {
+		w.register(closedSchema)
+		w.put(0, 0, "stray", "")
+		w.put(0, 0, key("int32"), `{"v": "1"}`)
+		w.put(0, 0, key("int32"), `{"new": 1}`)
+		w.put(0, 0, key("int64"), "")
+		w.flush()
+		w.put(0, 0, "other", `{"v": "2"}`)
+		w.flush()
+		w.register(`{"properties": {"v": {"type": "string"}}}`)
+		w.retry(0)
+		w.expectByKey("v", map[string]string{"other": "2"})
+	})
+}
+
+func TestALostFileEndsARetryAndOneOfTheSideTableStopsNoCommit(t *testing.T) {
+	for _, lost := range []string{"", "-errors"} {
+		inWorld(t, 0, upsertBySchema, func(w *world) {
+			w.register(closedSchema)
+			w.put(0, 0, "rejected", `{"new": 1}`)
+			w.put(0, 0, "deleted", "")
+			w.flush()
+			ctx, pointer, _ := w.committed()
+			w.check(w.memory.Delete(ctx, w.memory.Keys(pointer.Directory+lost+"/data/")))
+			w.register(`{"properties": {"v": {"type": "string"}}}`)
+			if got, err := w.service(0).Retry(ctx, "t", false); err != nil || !strings.Contains(got[0].Error, "not found") {
+				t.Errorf("retry: %+v, %v", got, err)
+			}
+			if lost != "" {
+				w.put(0, 0, "k", `{"v": "1"}`)
+				w.flush()
+				w.expectByKey("v", map[string]string{"k": "1"})
+			}
+		})
+	}
 }
 
 func TestATableWithRowsDoesNotBecomeAnUpsertTable(t *testing.T) {

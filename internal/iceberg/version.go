@@ -36,11 +36,12 @@ type version struct {
 
 // history is what only the committer has to know, so the cluster's metadata does not hold it.
 type history struct {
-	Epochs     map[int32][]state.Position `json:"epochs,omitempty"`   // by partition; see export.Partition
-	Rewound    int64                      `json:"rewound,omitempty"`  // offsets that the table has and a log has lost
-	Generation int64                      `json:"generation"`         // in which the cluster owned the store
-	RawKeys    bool                       `json:"raw_keys,omitempty"` // see columns.Rules
-	Cleared    int64                      `json:"cleared,omitempty"`  // rows that have left the side table
+	Epochs      map[int32][]state.Position `json:"epochs,omitempty"`      // by partition; see export.Partition
+	Rewound     int64                      `json:"rewound,omitempty"`     // offsets that the table has and a log has lost
+	Generation  int64                      `json:"generation"`            // in which the cluster owned the store
+	RawKeys     bool                       `json:"raw_keys,omitempty"`    // see columns.Rules
+	Cleared     int64                      `json:"cleared,omitempty"`     // rows that have left the side table
+	Unavailable int64                      `json:"unavailable,omitempty"` // see upsert.Result
 }
 
 // byNamespace returns those of the two tables that exist. The main one is first, because a restore finds a version

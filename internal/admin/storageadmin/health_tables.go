@@ -137,13 +137,19 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 			"Give readers their own credentials, or allow the location in the catalog. If that cannot move a table, " +
 				"drop it there with purgeRequested=false, and ottla creates it again"}, node, t.Misplaced, t.Name)
 	}
+	if t.Unavailable > 0 {
+		s.addTable(storageCause{KindTableIncomplete, true, "updates left out a large value that the table lacked, " +
+			"so their rows have Debezium's placeholder or an older value",
+			"Have Debezium take a new snapshot. With REPLICA IDENTITY FULL, PostgreSQL always sends such values"},
+			node, "", fmt.Sprintf("%s (%s)", t.Name, admin.Quantity(int(t.Unavailable), "update")))
+	}
 	if t.Unpartitioned != "" {
 		s.addTable(storageCause{KindTableUnpartitioned, true, "new files are not partitioned",
 			"Queries get all rows. Correct the topic's " + tableconfig.PartitionBy}, node, t.Unpartitioned, t.Name)
 	}
 	if t.LimitPercent >= nearLimitPercent {
 		s.addTable(storageCause{KindTableNearLimit, true, "an upsert table is near its limit of size",
-			"At the limit its commits fail. Delete keys, or build the table again without " + tableconfig.Upsert},
+			"At the limit its commits fail. Delete keys before that, or build the table again without " + tableconfig.Upsert},
 			node, "", fmt.Sprintf("%s (%d %%)", t.Name, t.LimitPercent))
 	}
 }

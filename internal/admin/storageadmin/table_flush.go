@@ -46,6 +46,9 @@ func RetryTable(ctx context.Context, cl *kgo.Client, topic string) (FlushedTable
 		return FlushedTable{}, err
 	}
 	t := f[topic]
+	if strings.Contains(t.Error, "does not know the storage operation") {
+		t.Error = "upgrade all brokers, and finalize the upgrade"
+	}
 	if t.Error != "" {
 		err = fmt.Errorf("the retry of table %s has not finished: %s", topic, t.Error)
 	}

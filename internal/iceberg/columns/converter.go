@@ -1,13 +1,13 @@
 package columns
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"unicode/utf8"
 
 	"ottla/internal/iceberg/datafile"
-	"ottla/internal/registry/connect"
 	"ottla/internal/registry/typed"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -27,8 +27,8 @@ type Rules struct {
 	// WithoutID decodes the records that have no schema id. It needs level 8, so that all leaders agree.
 	WithoutID bool `json:"without_id,omitempty"`
 	Upsert    bool `json:"upsert,omitempty"`
-	// RawKeys identifies all keys of an upsert table by their bytes, because its first ones had no schema. Otherwise
-	// a key that names or carries one is identified by its type and payload, which outlast a new version.
+	// RawKeys identifies all keys of an upsert table by their bytes, because an early one began with an id that was
+	// unknown then. Otherwise a key that names or carries a schema is identified by its content.
 	RawKeys bool `json:"raw_keys,omitempty"`
 }
 
@@ -58,8 +58,10 @@ type Converter struct {
 	typeAt           int      // -1 without typeColumn
 	values, keys     *sources // nil if those stay bytes
 
-	identity     []byte // of the key; empty if that is its bytes
-	deletes      bool   // the value is a change event that removes its key
+	hasKeyColumns, sawRawKey bool
+
+	identity     bytes.Buffer // of the key; empty if that is its bytes
+	deletes      bool         // the value is a change event that removes its key
 	row, headers []typed.Value
 	side         [reasonAt + 1]typed.Value
 	text         []byte // repaired header keys, and the reason
@@ -76,7 +78,7 @@ func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Con
 	if rules.Mode == config.TableSchema {
 		c.values = newSources(s, subject{topic, "value"})
 		if c.typeAt >= 0 {
-			c.keys = newSources(s, subject{topic, "key"})
+			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), hasKeyColumns(schema)
 		}
 	}
 	return c
@@ -106,7 +108,7 @@ func (c *Converter) Proposal() typed.Type { return c.proposal }
 
 // Convert returns the row of a record. An error other than ErrNeedsColumns means that the registry has not answered.
 func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
-	c.identity, c.deletes = c.identity[:0], false
+	c.identity.Reset()
 	switch {
 	case c.contentAt < 0:
 		return Row{}, ErrNeedsColumns
@@ -130,25 +132,6 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 		row.Key = c.keyOf(r)
 	}
 	return row, nil
-}
-
-// keyOf says what the row of r does to an upsert table.
-func (c *Converter) keyOf(r *Record) datafile.Key {
-	identity := c.identity
-	if len(identity) == 0 {
-		identity = r.Key
-	}
-	k := datafile.Key{Hash: datafile.HashKey(identity), Partition: r.Partition}
-	if r.Value == nil || c.deletes {
-		k.Effect = datafile.Delete
-		return k
-	}
-	for i := headersAt + 1; i < len(c.row); i++ {
-		if connect.IsUnavailable(&c.row[i]) {
-			k.Effect = datafile.Patch
-		}
-	}
-	return k
 }
 
 // Reject returns the row of a record for the side table.

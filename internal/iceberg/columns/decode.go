@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ottla/internal/registry/connect"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/typed"
 )
@@ -16,9 +17,10 @@ type decoded struct {
 	payload []byte
 	framed  bool // the record names or carries the schema
 
-	fields  []typed.Value // nil if none could be read
-	deletes bool          // it is a change event that removes its key
-	misfit  error         // why fields lack a part of a valid payload
+	fields        []typed.Value // nil if none could be read
+	deletes       bool          // it is a change event that removes its key
+	hasUndeclared bool          // a key has more than fields
+	misfit        error         // why fields lack a part of a valid payload
 }
 
 // decode sets all columns that depend on a schema.
@@ -26,7 +28,8 @@ func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
 	defer catchPanic(&err)
 	clear(c.row[contentAt:])
 	c.arena.Reset()
-	if r.Value != nil {
+	c.deletes = c.rules.WithoutID && connect.IsNull(r.Value)
+	if r.Value != nil && !c.deletes {
 		err = c.decodeValue(ctx, r)
 	}
 	if r.Key != nil && c.keys != nil && (err == nil || errors.Is(err, ErrNeedsColumns)) {
@@ -67,32 +70,6 @@ func (c *Converter) decodeValue(ctx context.Context, r *Record) error {
 	return err
 }
 
-// decodeKey leaves the key's columns null if it does not decode, because most keys have no schema.
-func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
-	var d decoded
-	header := r.Headers.Last(schema.KeyHeader)
-	err := c.locate(ctx, c.keys, r.Key, header, &d)
-	if err == nil && header == nil && len(r.Key) == 8 && !d.source.isOfKeys() {
-		return nil // a small 64-bit integer begins like a schema id
-	}
-	if err == nil {
-		err = c.read(&d)
-	}
-	if err == nil {
-		err = c.fill(ctx, &d)
-	}
-	byContent := c.rules.Upsert && !c.rules.RawKeys && d.framed
-	switch {
-	case errors.Is(err, ErrNeedsColumns), errors.Is(err, errUnavailable):
-		return err
-	case err == nil && byContent:
-		c.identity = append(append(append(c.identity, d.typeName(d.payload)...), 0), d.payload...)
-	case byContent && HasKeyColumns(c.schema):
-		return err // by its bytes, it would not find its row
-	}
-	return nil
-}
-
 // read decodes a payload, and takes what it can of a valid one that the columns cannot hold.
 func (c *Converter) read(d *decoded) error {
 	value, err := d.plan.read(d.payload, &c.arena)
@@ -103,10 +80,10 @@ func (c *Converter) read(d *decoded) error {
 		}
 	}
 	if err != nil {
-		if c.typeAt < 0 || !d.isValid(d.payload) {
+		if c.typeAt < 0 || !d.isValid(d.payload, &c.arena) {
 			return err
 		}
-		d.misfit, c.arena.Lenient = err, true
+		d.misfit, c.arena.Lenient = errors.Unwrap(err), true // the payload does match its schema
 		value, err = d.plan.read(d.payload, &c.arena)
 		c.arena.Lenient = false
 	}
@@ -114,6 +91,7 @@ func (c *Converter) read(d *decoded) error {
 		return c.giveUpFields(d, d.misfit)
 	}
 	d.fields, d.deletes, err = d.shape.fields(value)
+	d.hasUndeclared = !d.shape.whole && len(value.Items) > len(d.fields) && value.Items[len(d.fields)].Valid
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ottla/internal/registry/connect"
 	"ottla/internal/registry/schema"
 )
 
@@ -49,13 +50,13 @@ func (c *Converter) locateWithoutID(ctx context.Context, from *sources, data []b
 	if s != nil || err != nil {
 		d.framed = true
 	} else {
-		payload = data
+		payload = connect.WithoutNullSchema(data)
 		s, err = from.latest(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if s.format != schema.JSON && bytes.HasPrefix(payload, []byte("{")) && json.Valid(payload) {
+	if s.format != schema.JSON && bytes.HasPrefix(bytes.TrimSpace(payload), []byte("{")) && json.Valid(payload) {
 		if payload, err = s.codec.Encode(payload, nil); err != nil {
 			return s.mismatch(err)
 		}

@@ -3,7 +3,6 @@ package columns
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"ottla/internal/registry/connect"
@@ -17,6 +16,7 @@ type plan struct {
 	message []int
 	refusal error
 	reader  typed.Reader
+	plain   typed.Reader // without Kafka Connect's logical types
 	shape   shape
 	mapping mapping
 
@@ -54,13 +54,14 @@ func (c *Converter) prepare(p *plan, indexes []byte) (err error) {
 	if p.reader, err = p.source.codec.Typed(p.message); err != nil {
 		return err
 	}
+	p.plain = p.reader
 	if c.typeAt >= 0 {
 		p.reader = connect.WithLogicalTypes(p.reader)
 	}
 	if p.source.owner == c.keys {
 		p.shape = keyShape(p.reader.Type())
-	} else {
-		p.shape = valueShape(p.reader.Type(), c.rules.Upsert)
+	} else if p.shape, err = valueShape(p.reader.Type(), c.rules.Upsert); err != nil {
+		return err
 	}
 	e, err := evolve(c.schema, withFormerNames(p.shape.typ, nil)) // a column keeps every name that it has matched
 	p.mapping, p.needsColumns = e.mapping, e.changed
@@ -104,11 +105,12 @@ func (p *plan) read(payload []byte, arena *typed.Arena) (typed.Value, error) {
 }
 
 // isValid reports whether full validation would let a payload in.
-func (p *plan) isValid(payload []byte) bool {
-	if p.source.embedded {
-		return json.Valid(payload)
+func (p *plan) isValid(payload []byte, arena *typed.Arena) bool {
+	if !p.source.embedded || p.plain == nil {
+		return p.source.codec.Validate(payload, p.message) == nil
 	}
-	return p.source.codec.Validate(payload, p.message) == nil
+	_, err := p.plain.Read(payload, arena)
+	return err == nil
 }
 
 // typeName returns the record_type of a payload. A schema without a name gets that of its subject.

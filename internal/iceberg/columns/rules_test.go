@@ -115,6 +115,11 @@ func TestTheLogicalTypesOfConnectBecomeIcebergs(t *testing.T) {
 		{`"struct"` + debezium + `data.VariableScaleDecimal","fields":[{"field":"scale","type":"int32"},` +
 			`{"field":"value","type":"bytes"}]`, `{"scale":3,"value":"9g=="}`, "string", `f="-0.010"`},
 		{`"array","items":{"type":"int64"` + debezium + `time.Timestamp"}`, "[1,null]", "list<timestamp>", "f=[1000 null]"},
+		{`"bytes"` + connect + `Decimal","parameters":{"scale":"2","connect.decimal.precision":"65"}`, `"BOI="`, "string",
+			`f="12.50"`},
+		{`"int64"` + debezium + `time.NanoTimestamp"`, "9223372036825200000", "timestamp", "is infinite"},
+		{`"array","items":{"type":"bytes"` + connect + `Decimal","parameters":{"scale":"1024"}}`,
+			"[" + strings.Repeat(`"AQ==",`, 20_000) + "null]", "list<string>", "too much text"},
 		{`"double"`, `"NaN"`, "double", "f=NaN"},
 	} {
 		f := newLevel8(t, false)
@@ -147,6 +152,7 @@ func TestAChangeEventFindsItsRowAfterTheKeysSchemaHasChanged(t *testing.T) {
 		t.Errorf("got %v and %v", put, deleted)
 	}
 	convert("int64", `{"op":"t"}`, "has no row")
+	convert("int64", `{"op":"u","after":{"n":"junk"}}`, ` reason="the value does not match`)
 	f.expect(&Record{Key: withID(99, "").Value}, "the key's schema id 99")
 }
 
@@ -161,4 +167,40 @@ func TestOnlyWholeRecordsComeBackFromTheSideTable(t *testing.T) {
 	if shortened || malformed {
 		t.Error("a part of a record counts as whole")
 	}
+}
+
+// Tables store the hashes of these identities.
+func TestAKeyIsIdentifiedByItsContent(t *testing.T) {
+	const a, b = `{"name":"a","type":"int"}`, `{"name":"b","type":["null","long"]}`
+	f := newLevel8(t, true)
+	for _, c := range []struct {
+		content        api.Content
+		document, want string
+	}{
+		{avroRecord(a + "," + b), `{"a":1,"b":2}`, "R\x00" + `{"a":1,"b":2}`},
+		{avroRecord(b + "," + a), `{"a":1,"b":2}`, "R\x00" + `{"a":1,"b":2}`},
+		{avroRecord(a), `{"a":10000}`, "R\x0010000"},
+		{avroRecord(b), `{"b":10000}`, "R\x0010000"},
+		{api.Content{Text: `"long"`}, "1", "1"},
+		{proto(`message K { optional int32 a = 1; optional int32 b = 2; }`), `{"b":1}`, "p.K\x00" + `{"b":1}`},
+		{jsonSchema(`{"title": "K", "properties": {"b": {}}}`), `{"b": 1, "c": null, "a": 2}`, `{"a":2,"b":1}`},
+	} {
+		f.register("t-key", c.content)
+		f.expect(&Record{Key: f.encode("t-key", "", c.document).Value}, " key_")
+		if got := f.identity.String(); got != c.want {
+			t.Errorf("%s: the identity is %q, want %q", c.content.Text, got, c.want)
+		}
+	}
+}
+
+func TestOnlyDebeziumsEnvelopeIsUnwrapped(t *testing.T) {
+	f := newLevel8(t, true)
+	f.register("t-value", jsonSchema(`{"properties": {"op": {"type": "string"}, "source": {"type": "string"},
+		"after": {"type": "integer"}}}`))
+	f.expect(&Record{Key: []byte("k"), Value: []byte(`{"schema":null,"payload":{"op":"d"}}`)}, `op="d"`)
+	f.expect(&Record{Key: []byte("k"), Value: []byte(`{"schema":null,"payload":null}`)}, `key="k" headers=[]}`)
+
+	f.register("t-value", jsonSchema(`{"properties": {"op": {"type": "string"}, "source": {}, "after": {}}}`))
+	f.commit(f.schema)
+	f.expect(&Record{Key: []byte("k"), Value: []byte(`{"op":"c","after":{}}`)}, "gives after no fields")
 }

@@ -162,7 +162,7 @@ func (s *Schemas) parse(ctx context.Context, version api.Schema, side string) (p
 }
 
 func parseEmbedded(e connect.Embedded, side string) (p parsed, err error) {
-	p = parsed{side: side, format: schema.JSON, embedded: true}
+	p = parsed{side: side, format: schema.JSON, embedded: true, size: planBytes + len(e.Prefix)}
 	source := schema.Source{Type: schema.JSON}
 	if source.Text, err = e.JSONSchema(); err == nil {
 		p.codec, err = format.Parse(source)
@@ -170,7 +170,7 @@ func parseEmbedded(e connect.Embedded, side string) (p parsed, err error) {
 	if err != nil {
 		return p, p.unusable(err)
 	}
-	p.size = format.Size(source, p.codec) + len(e.Prefix)
+	p.size += format.Size(source, p.codec)
 	return p, nil
 }
 

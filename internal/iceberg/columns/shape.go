@@ -21,18 +21,31 @@ type shape struct {
 	deletedAt     int  // in the part: the flag of Debezium's ExtractNewRecordState
 }
 
-func valueShape(t typed.Type, upsert bool) shape {
-	s := shape{typ: t, keyed: upsert, opAt: -1, deletedAt: -1}
-	if upsert {
-		opAt, afterAt := position(t, "op"), position(t, "after")
-		hasOrigin := position(t, "before") >= 0 || position(t, "source") >= 0
-		if opAt >= 0 && afterAt >= 0 && hasOrigin && t.Fields[opAt].Type.Kind == typed.String {
-			s.typ, s.opAt, s.afterAt = t.Fields[afterAt].Type, opAt, afterAt
-		}
-		s.deletedAt = position(s.typ, "__deleted")
+func valueShape(t typed.Type, upsert bool) (shape, error) {
+	s := shape{typ: t, keyed: upsert, opAt: -1}
+	if upsert && isChangeEvent(t) {
+		s.opAt, s.afterAt = position(t, "op"), position(t, "after")
+		s.typ = t.Fields[s.afterAt].Type
 	}
-	s.whole = s.typ.Kind != typed.Struct
-	return s
+	s.whole, s.deletedAt = s.typ.Kind != typed.Struct, position(s.typ, "__deleted")
+	if s.opAt >= 0 && s.typ.Unit == typed.JSON {
+		return s, fmt.Errorf("the change event's schema gives after no fields, or has more than %d in all", typed.MaxFields)
+	}
+	return s, nil
+}
+
+// isChangeEvent recognizes Debezium's envelope. That for MongoDB has its documents as strings.
+func isChangeEvent(t typed.Type) bool {
+	field := func(name string) typed.Type {
+		if at := position(t, name); at >= 0 {
+			return t.Fields[at].Type
+		}
+		return typed.Type{}
+	}
+	isObject := func(name string) bool { return field(name).Kind == typed.Struct || field(name).Unit == typed.JSON }
+	hasRow := isObject("after") && (isObject("source") || isObject("before"))
+	hasDocument := field("after").Kind == typed.String && position(field("source"), "connector") >= 0
+	return field("op").Kind == typed.String && (hasRow || hasDocument)
 }
 
 func keyShape(t typed.Type) shape {
@@ -74,8 +87,8 @@ func (s *shape) fields(v typed.Value) (fields []typed.Value, deletes bool, _ err
 	return v.Items[:len(s.typ.Fields)], deletes, nil
 }
 
-// HasKeyColumns reports whether a table has met a key with a schema.
-func HasKeyColumns(schema typed.Type) bool {
+// hasKeyColumns reports whether a table has met a key with a schema.
+func hasKeyColumns(schema typed.Type) bool {
 	return slices.ContainsFunc(schema.Fields, func(f typed.Field) bool {
 		return len(f.Identities) > 0 && strings.HasPrefix(f.Identities[len(f.Identities)-1], keyPrefix)
 	})

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 
+	"ottla/internal/registry/api"
 	"ottla/internal/registry/connect"
 	"ottla/internal/registry/schema"
 )
@@ -40,9 +42,15 @@ type sources struct {
 // source is a schema with its plans, by encoded message indexes.
 type source struct {
 	parsed
-	owner *sources
-	plans map[string]*plan
-	first *plan
+	owner   *sources
+	plans   map[string]*plan
+	first   *plan
+	refusal error // of an embedded schema
+}
+
+func (s *source) isNamedAfterTopic() bool {
+	_, name := api.SplitSubject(s.version.Subject)
+	return s.isOfKeys() || strings.HasPrefix(name, s.owner.topic+"-")
 }
 
 func newSources(s *Schemas, of subject) *sources {
@@ -81,15 +89,13 @@ func (s *sources) carried(data []byte) (_ *source, payload []byte, _ error) {
 		found := s.embedded[string(e.Prefix)]
 		if found == nil {
 			p, err := parseEmbedded(e, s.side)
-			if err != nil {
-				return nil, nil, err
-			}
 			found = s.newSource(p)
+			found.refusal = err
 			s.embedded[string(e.Prefix)] = found
 		}
 		s.lastPrefix, s.lastEmbedded = append(s.lastPrefix[:0], e.Prefix...), found
 	}
-	return s.lastEmbedded, connect.Payload(data, len(s.lastPrefix)), nil
+	return s.lastEmbedded, connect.Payload(data, len(s.lastPrefix)), s.lastEmbedded.refusal
 }
 
 // get fails with errUnavailable, or with the reason to reject the record.

@@ -21,7 +21,7 @@ type Effect uint8
 const (
 	Put    Effect = iota
 	Delete        // the commit that adds the row also deletes it, and the row remembers when its key was deleted
-	Patch         // like Put, but some columns have a placeholder for the value of the key's previous row
+	Patch         // like Put, but the record had placeholders for values of the key's previous row
 )
 
 // KeyBytes is the size of an encoded Key.

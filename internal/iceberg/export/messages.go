@@ -90,6 +90,9 @@ type Response struct {
 	// Proposal is a schema with the columns for which a partition waits.
 	Proposal *typed.Type `json:"proposal,omitempty"`
 
+	// RawKeys says that later requests must have columns.Rules.RawKeys.
+	RawKeys bool `json:"raw_keys,omitempty"`
+
 	// These answer Request.SampleKeys.
 	SawRecord bool `json:"saw_record,omitempty"`
 	SawKey    bool `json:"saw_key,omitempty"`

@@ -27,6 +27,7 @@ type Table struct {
 // Summary has the totals of the current snapshot, and the time of the version.
 type Summary struct {
 	Rows, Bytes, Files   int64
+	DeletedRows          int64 // that files still have
 	Manifests, Snapshots int
 	Committed            time.Time
 }
@@ -79,7 +80,7 @@ func (t *Table) Summary() Summary {
 		return Summary{}
 	}
 	s := t.metadata.current().Summary
-	return Summary{Rows: s.TotalRows - s.TotalPositionDeletes, Bytes: s.TotalBytes,
+	return Summary{Rows: s.TotalRows - s.TotalPositionDeletes, DeletedRows: s.TotalPositionDeletes, Bytes: s.TotalBytes,
 		Files: s.TotalFiles + s.TotalDeleteFiles, Manifests: len(t.manifests),
 		Snapshots: len(t.metadata.Snapshots), Committed: time.UnixMilli(t.metadata.LastUpdatedMs)}
 }

@@ -5,9 +5,12 @@ package upsert
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"math/bits"
 	"slices"
 
+	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/iceberg/parquet"
 	"ottla/internal/iceberg/table"
@@ -23,17 +26,11 @@ const (
 
 func tierOf(f *file) int { return bits.Len64(uint64(f.Size)) / 3 }
 
-// mayDropTombstones reports whether the only earlier records to come are in a side table that is quick to read.
-func (c *committer) mayDropTombstones() bool {
-	side := c.Side.Summary()
-	return c.CaughtUp && side.Bytes <= c.FileBytes && side.Rows <= c.FileBytes/BytesPerRow
-}
-
 // pick returns the files to rewrite. Their size grows with that of the new ones, so that compaction keeps up.
-func (c *committer) pick() (picked []*file) {
-	budget, tiers := 2*c.FileBytes, map[int]int{}
-	isSmall := func(f *file) bool { return f.Size < c.FileBytes/16 }
-	for _, f := range c.files {
+func (r *rewriter) pick(ctx context.Context) (picked []*file) {
+	budget, tiers := 2*r.FileBytes, map[int]int{}
+	isSmall := func(f *file) bool { return f.Size < r.FileBytes/16 }
+	for _, f := range r.files {
 		if f.isNew {
 			budget += deadShare * f.Size
 		}
@@ -43,8 +40,8 @@ func (c *committer) pick() (picked []*file) {
 	}
 	waste := func(f *file) float64 { return float64(f.deadRows()-f.tombstones) / float64(f.Rows) }
 	mostWasteFirst := func(a, b *file) int { return cmp.Compare(waste(b), waste(a)) }
-	for _, f := range slices.SortedStableFunc(slices.Values(c.files), mostWasteFirst) {
-		wasteful := waste(f)*deadShare >= 1 && (len(f.killed) > 0 || c.mayDropTombstones())
+	for _, f := range slices.SortedStableFunc(slices.Values(r.files), mostWasteFirst) {
+		wasteful := waste(f)*deadShare >= 1 && (len(f.killed) > 0 || r.mayDropTombstones(ctx))
 		if budget > 0 && (wasteful || (isSmall(f) && tiers[tierOf(f)] >= fanIn)) {
 			picked, budget = append(picked, f), budget-f.Size
 		}
@@ -55,18 +52,24 @@ func (c *committer) pick() (picked []*file) {
 func (c *committer) compact(ctx context.Context) error {
 	r := rewriter{output: output{committer: c}}
 	defer r.close()
-	for _, f := range c.pick() {
-		if err := r.copyRows(ctx, f); err != nil {
+	for _, f := range r.pick(ctx) {
+		before := r.added
+		switch err := r.copyRows(ctx, f); {
+		case err == nil:
+			f.rewritten = true
+		case table.Damaged(err) && r.added == before && !f.isNew:
+			c.result.Skipped = err
+		default:
 			return err
 		}
-		f.rewritten = true
 	}
 	return r.flush(ctx)
 }
 
 type rewriter struct {
 	output
-	rejected map[datafile.KeyHash]bool // by the bytes of the side table's keys; nil until it is needed
+	rejected map[datafile.KeyHash]bool // the side table's keys; nil until they are needed
+	unsure   bool                      // rejected is incomplete
 }
 
 func (r *rewriter) copyRows(ctx context.Context, f *file) error {
@@ -77,39 +80,48 @@ func (r *rewriter) copyRows(ctx context.Context, f *file) error {
 	if err != nil {
 		return err
 	}
-	return r.store.ReadRows(ctx, f.File, r.schema, func(at int, row []typed.Value) (err error) {
+	return r.store.ReadRows(ctx, f.File, r.schema, func(at int, row []typed.Value) error {
 		key, stays := index.At(at), !f.dead.has(int32(at))
-		if key.Effect == datafile.Delete {
-			stays, err = r.keepsTombstone(ctx, f, row[datafile.KeyID-1].Bytes)
+		if key.Effect == datafile.Delete { // a new one stays, because the leaders name their ends at different moments
+			stays = f.isNew || !r.mayDropTombstones(ctx) || r.rejected[key.Hash]
 		}
-		if !stays || err != nil {
-			return err
+		if !stays {
+			return nil
 		}
 		return r.add(ctx, row, key)
 	})
 }
 
-// keepsTombstone keeps a new one in any case, because the leaders name their ends at different moments.
-func (r *rewriter) keepsTombstone(ctx context.Context, in *file, key []byte) (keeps bool, err error) {
-	if in.isNew || !r.mayDropTombstones() {
-		return true, nil
+// mayDropTombstones reports whether earlier records can arrive only for the keys in r.rejected.
+func (r *rewriter) mayDropTombstones(ctx context.Context) bool {
+	if r.CaughtUp && r.rejected == nil {
+		r.rejected = map[datafile.KeyHash]bool{}
+		if err := r.readRejected(ctx); err != nil {
+			r.unsure = true
+			r.result.Skipped = fmt.Errorf("deleted keys are kept, because those of the side table are unknown: %w", err)
+		}
 	}
-	if r.rejected == nil {
-		err = r.readRejected(ctx)
-	}
-	return len(r.rejected) > 0 && r.rejected[datafile.HashKey(key)], err
+	return r.CaughtUp && !r.unsure
 }
 
 func (r *rewriter) readRejected(ctx context.Context) error {
-	var files []datafile.File
+	files := slices.Clone(r.SideFiles)
 	if err := r.Side.EachFile(ctx, func(f table.Listed) { files = append(files, f.File) }); err != nil {
 		return err
 	}
-	r.rejected = map[datafile.KeyHash]bool{}
+	var bytes int64
 	for _, f := range files {
-		err := r.store.ReadRows(ctx, f, project(r.schema, datafile.KeyID), func(_ int, row []typed.Value) error {
-			r.rejected[datafile.HashKey(row[0].Bytes)] = true
-			return nil
+		if f.Columns[datafile.KeyID-1].Nulls == f.Rows {
+			continue
+		}
+		bytes += max(f.Size, f.Rows*BytesPerRow)
+		if bytes > r.FileBytes {
+			return errors.New("it has too many; correct the schema, and run `ottla storage retry-table`")
+		}
+		err := r.store.ReadRows(ctx, f, columns.Side(), func(_ int, row []typed.Value) error {
+			hash, err := r.Converter.RejectedKey(ctx, row)
+			r.rejected[hash] = true
+			return err
 		})
 		if err != nil {
 			return err
@@ -122,6 +134,7 @@ func (r *rewriter) readRejected(ctx context.Context) error {
 type output struct {
 	*committer
 	writer     *parquet.Writer // nil between files
+	added      int64           // to all files
 	rows       int32
 	tombstones []int32
 }
@@ -135,6 +148,7 @@ func (o *output) add(ctx context.Context, row []typed.Value, key datafile.Key) e
 	}
 	o.writer.AppendKeyed(row, key)
 	o.rows++
+	o.added++
 	if o.writer.Size() >= o.FileBytes {
 		return o.flush(ctx)
 	}

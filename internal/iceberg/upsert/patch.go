@@ -46,10 +46,12 @@ func (c *committer) patch(ctx context.Context, partial []candidate) error {
 			return err
 		}
 		for i, w := range p.candidates {
-			key := c.keyOf(w.rowID)
-			key.Effect = datafile.Put
+			row := p.rows[i]
+			if slices.ContainsFunc(row.gaps, func(g gap) bool { return connect.IsUnavailable(&row.values[g.column]) }) {
+				c.result.Unavailable++
+			}
 			c.kill(w.rowID)
-			if err := out.add(ctx, p.rows[i].values, key); err != nil {
+			if err := out.add(ctx, row.values, c.keyOf(w.rowID)); err != nil {
 				return err
 			}
 		}

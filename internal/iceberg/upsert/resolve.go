@@ -145,6 +145,9 @@ func (r *resolver) meet(ctx context.Context, w *candidate, old rowID) error {
 		r.kill(old)
 	default:
 		r.kill(w.rowID)
+		if r.keyOf(old).Effect == datafile.Patch {
+			r.result.Unavailable++
+		}
 	}
 	return nil
 }

@@ -14,16 +14,22 @@ import (
 	"fmt"
 	"slices"
 
+	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/registry/typed"
 )
 
-// Limit is the size at which a table takes no further keys.
+// Limit is the size beyond which a table does not grow.
 type Limit struct{ Rows, Bytes int64 }
 
 // DefaultLimit keeps a commit's reads at about a gigabyte, in a few thousand requests.
 var DefaultLimit = Limit{Rows: 50_000_000, Bytes: 32 << 30}
+
+// Percent returns how much of the limit a table uses. Deleted rows count once they are more than compaction leaves.
+func (l Limit) Percent(s table.Summary) int64 {
+	return max(100*max(s.Rows, (s.Rows+s.DeletedRows)/2)/l.Rows, 100*s.Bytes/l.Bytes)
+}
 
 // BytesPerRow is about the memory that a commit needs for a new row.
 const BytesPerRow = 96
@@ -32,13 +38,25 @@ const BytesPerRow = 96
 type Commit struct {
 	Main, Side *table.Table
 	Version    int64
-	Files      []datafile.File // with the rows of each partition in order, unless Retried
+	Files      []datafile.File    // with the rows of each partition in order, unless Retried
+	SideFiles  []datafile.File    // that the commit adds to Side
+	Converter  *columns.Converter // for the keys of Side
 	// Retried says that the rows come from the side table, so that Main may have later ones.
 	Retried bool
 	// CaughtUp says that Files reach the end of every partition.
 	CaughtUp  bool
 	FileBytes int64
 	Limit     Limit
+}
+
+// Result is the change to the main table.
+type Result struct {
+	table.Overwrite
+	// Unavailable counts the rows that keep a placeholder of Debezium, or have inherited a value before an earlier
+	// record of their key arrived.
+	Unavailable int64
+	// Skipped says why compaction has left work out.
+	Skipped error
 }
 
 // file is a data file during a commit.
@@ -71,17 +89,19 @@ type committer struct {
 	schema  typed.Type
 	files   []*file
 	written []datafile.File
-	result  table.Overwrite
+	result  Result
+	before  Limit // the table's size
 }
 
-// Apply uploads what the commit needs besides its Files, and returns the change to the main table.
-func Apply(ctx context.Context, commit Commit) (table.Overwrite, error) {
-	c := &committer{Commit: commit, store: commit.Main.Store(), result: table.Overwrite{Keyed: true}}
+// Apply uploads what the commit needs besides its Files.
+func Apply(ctx context.Context, commit Commit) (Result, error) {
+	c := &committer{Commit: commit, store: commit.Main.Store()}
+	c.result.Keyed = true
 	c.schema, _ = c.Main.Schema()
 	for _, step := range []func(context.Context) error{c.list, c.resolve, c.checkLimit, c.compact, c.finish} {
 		if err := step(ctx); err != nil {
 			datafile.Discard(ctx, c.store.Bucket, c.written)
-			return table.Overwrite{}, err
+			return Result{}, err
 		}
 	}
 	return c.result, nil
@@ -99,20 +119,26 @@ func (c *committer) list(ctx context.Context) error {
 	for _, f := range c.files {
 		f.deletes = deletes[f.Key]
 	}
+	c.before = c.size()
 	for _, f := range c.Files {
 		c.files = append(c.files, &file{Listed: table.Listed{File: f}, isNew: true})
 	}
 	return err
 }
 
-func (c *committer) checkLimit(context.Context) error {
-	var size Limit
+// size leaves out the deleted rows.
+func (c *committer) size() (size Limit) {
 	for _, f := range c.files {
 		live := f.Rows - f.deadRows()
 		size.Rows += live
 		size.Bytes += f.Size * live / f.Rows
 	}
-	if size.Rows <= c.Main.Summary().Rows || (size.Rows <= c.Limit.Rows && size.Bytes <= c.Limit.Bytes) {
+	return size
+}
+
+func (c *committer) checkLimit(context.Context) error {
+	size := c.size()
+	if size.Rows <= max(c.Limit.Rows, c.before.Rows) && size.Bytes <= max(c.Limit.Bytes, c.before.Bytes) {
 		return nil
 	}
 	return fmt.Errorf("the upsert table would have %d keys in %d MiB, and its limits are %d keys and %d MiB. Set "+

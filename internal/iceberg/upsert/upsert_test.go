@@ -54,7 +54,7 @@ func (f *fixture) commit(keys string) error {
 		FileBytes: 1 << 20, Limit: Limit{Rows: 3, Bytes: 1 << 20},
 	})
 	if err == nil {
-		f.main = must(f.main.Next(ctx, table.Change{Version: version, Now: time.Now(), Overwrite: o}))
+		f.main = must(f.main.Next(ctx, table.Change{Version: version, Now: time.Now(), Overwrite: o.Overwrite}))
 	}
 	return err
 }

@@ -4,6 +4,7 @@ package connect
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -57,6 +58,20 @@ func Payload(data []byte, prefixBytes int) []byte {
 	return bytes.TrimSpace(payload)
 }
 
+// nullSchema begins what the converter writes for a value without a schema.
+const nullSchema = `{"schema":null,"payload":`
+
+// WithoutNullSchema returns the payload of such a record, and any other record as it is.
+func WithoutNullSchema(data []byte) []byte {
+	if bytes.HasPrefix(data, []byte(nullSchema)) {
+		return Payload(data, len(nullSchema))
+	}
+	return data
+}
+
+// IsNull reports whether data is what old versions of the converter write in place of a tombstone.
+func IsNull(data []byte) bool { return string(data) == nullSchema+"null}" }
+
 // node is a schema of Connect.
 type node struct {
 	Type, Name, Field, Doc string
@@ -78,56 +93,70 @@ func (e Embedded) JSONSchema() (string, error) {
 	if err := json.Unmarshal(e.Schema, &root); err != nil {
 		return "", err
 	}
-	text, err := root.translate(0)
-	return string(text), err
+	var t translator
+	t.schema(&root, 0)
+	return t.out.String(), t.err
 }
 
-func (n *node) translate(depth int) (_ json.RawMessage, err error) {
-	switch {
-	case n == nil:
-		return nil, errors.New("a field, an array or a map has no schema")
-	case jsonTypes[n.Type] == "":
-		return nil, fmt.Errorf("the type %.50q is unknown", n.Type)
-	case depth > schema.MaxDepth:
-		return nil, fmt.Errorf("it is nested more than %d deep", schema.MaxDepth)
-	}
-	out := map[string]any{"type": jsonTypes[n.Type], "title": n.Name, "description": n.Doc, "connect.type": n.Type}
-	switch {
-	case n.Name == decimalName:
-		out["type"], out["connect.parameters"] = "number", n.Parameters
-	case n.Type == "float":
-		out["connect.type"] = "float32"
-	case n.Type == "double":
-		out["connect.type"] = "float64"
-	case n.Type == "array":
-		out["items"], err = n.Items.translate(depth + 1)
-	case n.Type == "map" && n.Keys != nil && n.Keys.Type == "string":
-		out["additionalProperties"], err = n.Values.translate(depth + 1)
-	case n.Type == "map": // a list of pairs, which stays JSON text
-		delete(out, "type")
-	case n.Type == "struct":
-		out["additionalProperties"] = false
-		out["properties"], err = n.properties(depth + 1)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(out)
+// translator keeps the order of the fields, which becomes that of the columns. It stops at its first error.
+type translator struct {
+	out bytes.Buffer
+	err error
 }
 
-// properties keeps the order of the fields, which becomes that of the columns.
-func (n *node) properties(depth int) (json.RawMessage, error) {
-	var members [][]byte
-	for _, f := range n.Fields {
-		translated, err := f.translate(depth)
-		if err != nil {
-			return nil, err
-		}
-		name, err := json.Marshal(f.Field)
-		if err != nil {
-			return nil, err
-		}
-		members = append(members, fmt.Appendf(name, ":%s", translated))
+// write appends text, and then a value as JSON.
+func (t *translator) write(text string, value any) {
+	t.out.WriteString(text)
+	if t.err == nil {
+		t.err = json.NewEncoder(&t.out).Encode(value)
 	}
-	return fmt.Appendf(nil, "{%s}", bytes.Join(members, []byte(","))), nil
+}
+
+func (t *translator) schema(n *node, depth int) {
+	switch {
+	case t.err != nil:
+	case n == nil || jsonTypes[n.Type] == "":
+		t.err = errors.New("a field, an array or a map has none of Kafka Connect's types")
+	case depth > schema.MaxDepth || t.out.Len() > schema.MaxTextBytes:
+		t.err = fmt.Errorf("it is nested more than %d deep, or larger than %d bytes", schema.MaxDepth, schema.MaxTextBytes)
+	case n.Type == "map" && (n.Keys == nil || n.Keys.Type != "string"):
+		t.out.WriteString("{}") // a list of pairs, which stays JSON text
+	default:
+		t.write(`{"title":`, n.Name)
+		t.write(`,"description":`, fmt.Sprintf("%.200s", n.Doc))
+		t.typeOf(n, depth+1)
+		t.out.WriteByte('}')
+	}
+}
+
+func (t *translator) typeOf(n *node, depth int) {
+	if n.Name == decimalName {
+		t.write(`,"type":"number","connect.parameters":`, n.Parameters)
+		return
+	}
+	t.write(`,"type":`, jsonTypes[n.Type])
+	switch n.Type {
+	case "float":
+		t.write(`,"connect.type":`, "float32")
+	case "double":
+		t.write(`,"connect.type":`, "float64")
+	case "array":
+		t.out.WriteString(`,"items":`)
+		t.schema(n.Items, depth)
+	case "map":
+		t.out.WriteString(`,"additionalProperties":`)
+		t.schema(n.Values, depth)
+	case "struct":
+		t.out.WriteString(`,"additionalProperties":false,"properties":{`)
+		separator := ""
+		for _, f := range n.Fields {
+			t.write(separator, cmp.Or(f, new(node)).Field)
+			t.out.WriteByte(':')
+			t.schema(f, depth)
+			separator = ","
+		}
+		t.out.WriteByte('}')
+	default:
+		t.write(`,"connect.type":`, n.Type)
+	}
 }

@@ -1,12 +1,15 @@
 package connect
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"ottla/internal/registry/schema"
 	"ottla/internal/registry/typed"
 )
 
@@ -130,6 +133,10 @@ func scaled(factor, limit int64) conversion {
 }
 
 func fromNanos(v *typed.Value, _ *typed.Arena) error {
+	const infinity, minusInfinity = 9223372036825200000, -9223372036832400000 // as PostgreSQL's driver has them
+	if v.Int == infinity || v.Int == minusInfinity {
+		return errors.New("the time is infinite")
+	}
 	v.Int = time.Unix(0, v.Int).UnixMicro()
 	return nil
 }
@@ -145,13 +152,17 @@ func fromText(layout string, unit time.Duration) conversion {
 	}
 }
 
-var errLongDecimal = errors.New("the decimal has too many digits")
+var (
+	errLongDecimal = errors.New("the decimal has no digits, or too many")
+	errMuchText    = errors.New("the record's decimals make too much text")
+)
 
-// decimalType is for Avro. Confluent's converter gives 64 digits to a decimal without a precision, so that is text.
+// decimalType is for what a format has left as text or bytes. Confluent's Avro converter gives 64 digits to a
+// decimal without a precision.
 func decimalType(t typed.Type) (typed.Type, conversion) {
 	decimal, ok := typed.ParseDecimal(t.Connect.Precision, t.Connect.Scale)
 	if !ok {
-		return t, nil
+		return typed.Type{Kind: typed.String}, fromLongDecimal(t)
 	}
 	return decimal, func(v *typed.Value, arena *typed.Arena) (err error) {
 		if len(v.Bytes) > maxDecimalBytes {
@@ -177,25 +188,52 @@ func fromVariableScale(t typed.Type) conversion {
 	if scaleAt < 0 || valueAt < 0 {
 		return nil
 	}
-	return func(v *typed.Value, _ *typed.Arena) error {
-		scale, unscaled := v.Items[scaleAt].Int, v.Items[valueAt].Bytes
-		if !v.Items[scaleAt].Valid || len(unscaled) == 0 {
-			return errors.New("the decimal lacks its scale or its value")
+	return func(v *typed.Value, arena *typed.Arena) error {
+		if !v.Items[scaleAt].Valid {
+			return errors.New("the decimal has no scale")
 		}
-		if len(unscaled) > maxDecimalBytes || scale > maxScale || scale < -maxScale {
-			return errLongDecimal
-		}
-		digits, negative := strings.CutPrefix(string(typed.AppendDigits(nil, unscaled)), "-")
-		if scale <= 0 {
-			digits += strings.Repeat("0", int(-scale))
-		} else {
-			digits = strings.Repeat("0", max(0, int(scale)+1-len(digits))) + digits
-			digits = digits[:len(digits)-int(scale)] + "." + digits[len(digits)-int(scale):]
-		}
-		if negative {
-			digits = "-" + digits
-		}
-		*v = typed.OfBytes([]byte(digits))
+		return setDecimalText(v, v.Items[valueAt].Bytes, int(v.Items[scaleAt].Int), arena)
+	}
+}
+
+// fromLongDecimal is for a precision or a scale that Iceberg lacks.
+func fromLongDecimal(t typed.Type) conversion {
+	scale, err := strconv.Atoi(t.Connect.Scale)
+	if err != nil || (t.Kind == typed.String && t.Unit != typed.JSON) {
 		return nil
 	}
+	return func(v *typed.Value, arena *typed.Arena) error {
+		if t.Kind == typed.Binary {
+			return setDecimalText(v, v.Bytes, scale, arena)
+		}
+		if v.Bytes[0] != '"' { // a number, and not base64
+			return nil
+		}
+		var unscaled []byte
+		if err := json.Unmarshal(v.Bytes, &unscaled); err != nil {
+			return err
+		}
+		return setDecimalText(v, unscaled, scale, arena)
+	}
+}
+
+func setDecimalText(v *typed.Value, unscaled []byte, scale int, arena *typed.Arena) error {
+	if len(unscaled) == 0 || len(unscaled) > maxDecimalBytes || scale > maxScale || scale < -maxScale {
+		return errLongDecimal
+	}
+	if arena.CountText(3*len(unscaled)+max(scale, -scale)) > schema.MaxDecodedBytes {
+		return errMuchText
+	}
+	digits, negative := strings.CutPrefix(string(typed.AppendDigits(nil, unscaled)), "-")
+	if scale <= 0 {
+		digits += strings.Repeat("0", -scale)
+	} else {
+		digits = strings.Repeat("0", max(0, scale+1-len(digits))) + digits
+		digits = digits[:len(digits)-scale] + "." + digits[len(digits)-scale:]
+	}
+	if negative {
+		digits = "-" + digits
+	}
+	*v = typed.OfBytes([]byte(digits))
+	return nil
 }

@@ -164,7 +164,8 @@ func (h hint) refine(c *column) *column {
 	case "double Decimal":
 		var ok bool
 		if c.typ, ok = typed.ParseDecimal(h.precision, h.scale); !ok {
-			return textColumn()
+			c = textColumn()
+			c.typ.Connect = &typed.ConnectType{Name: "org.apache.kafka.connect.data.Decimal", Precision: h.precision, Scale: h.scale}
 		}
 	}
 	return h.named(c)

@@ -21,6 +21,7 @@ type Arena struct {
 	block []Value
 	used  int // in all blocks since Reset
 	bytes []byte
+	text  int   // see CountText
 	order []int // scratch space of Distinct
 }
 
@@ -61,6 +62,12 @@ func (a *Arena) Bytes(n int) []byte {
 	return a.bytes[start : start+n : start+n]
 }
 
+// CountText adds to the bytes of text that were made for the record, and returns their sum.
+func (a *Arena) CountText(n int) int {
+	a.text += n
+	return a.text
+}
+
 // AppendBytes is append with the arena's memory.
 func (a *Arena) AppendBytes(b []byte, more ...byte) []byte {
 	if length := len(b) + len(more); length > cap(b) {
@@ -94,6 +101,6 @@ func (a *Arena) Distinct(items []Value) []Value {
 // Reset frees the values for the next record.
 func (a *Arena) Reset() {
 	clear(a.block)
-	a.Lenient = false
+	a.Lenient, a.text = false, 0
 	a.block, a.used, a.bytes = a.block[:0], 0, a.bytes[:0]
 }

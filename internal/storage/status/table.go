@@ -40,6 +40,8 @@ type Table struct {
 	Upsert      bool     `json:"upsert,omitempty"`
 	// LimitPercent is how much of its limit of keys or bytes an upsert table uses.
 	LimitPercent int64 `json:"limit_percent,omitempty"`
+	// Unavailable counts the updates whose unchanged large value an upsert table did not have for certain.
+	Unavailable int64 `json:"unavailable,omitempty"`
 	// Incomplete says that the columns could not hold all of a valid record.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Misplaced says why the external catalog has another location for the table.
