@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,11 +54,26 @@ func (c *call) listTables() error {
 	return c.reply(object{"identifiers": list})
 }
 
+// metadataTables are what Spark reads as ottla.TOPIC.NAME.
+var metadataTables = strings.Fields(`entries files data_files delete_files history metadata_log_entries snapshots refs
+	manifests partitions all_data_files all_delete_files all_files all_manifests all_entries position_deletes changes`)
+
+// joinDots finds the table a.b of ottla as the table b of ottla.a, because ClickHouse splits a name at its last dot.
+func (c *call) joinDots(namespace, name string) (string, string) {
+	top, stem, nested := strings.Cut(strings.ReplaceAll(namespace, "\x1f", "."), ".")
+	t := c.img.TableNamed(stem + "." + name)
+	meansMetadata := c.img.TableNamed(stem) != nil && slices.Contains(metadataTables, name)
+	if !nested || t == nil || meansMetadata || !c.mayRead(t) {
+		return namespace, name
+	}
+	return top, t.Name()
+}
+
 // find returns the metadata file of the table in the request's path.
 func (c *call) find() (state.Object, error) {
 	// Also for an unknown namespace: only then does Spark take ottla.TOPIC.snapshots for a metadata table.
 	const missing = "NoSuchTableException"
-	namespace, name := c.r.PathValue("namespace"), c.r.PathValue("table")
+	namespace, name := c.joinDots(c.r.PathValue("namespace"), c.r.PathValue("table"))
 	if err := checkNamespace(namespace); err != nil {
 		return state.Object{}, notFound(missing, "%v If the topic's name has dots, quote it or pass it separately.", err)
 	}
