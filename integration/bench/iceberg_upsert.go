@@ -36,7 +36,7 @@ func (w tableUpserts) round(ctx context.Context) (all []figure, _ error) {
 			return nil, err
 		}
 		for _, f := range figures {
-			all = append(all, figure{fmt.Sprint(millions, " million keys: ", f.name), f.value})
+			all = append(all, figure{fmt.Sprint(millions, " million keys: ", f.Name), f.Value})
 		}
 		w.spark = nil
 	}

@@ -17,6 +17,7 @@ import (
 
 	"ottla/integration/process"
 	"ottla/integration/seaweed"
+	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
 )
 
@@ -143,7 +144,8 @@ func startTieredNode(ctx context.Context, args []string) (_ *tieredCluster, err 
 // connectTiered takes over c.
 func connectTiered(c *cluster) (*tieredCluster, error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[0].address), kgo.MetadataMinAge(10*time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
+		kgo.RequestTimeoutOverhead(admin.StorageCommandTimeout))
 	if err != nil {
 		return nil, errors.Join(err, c.stop())
 	}

@@ -110,7 +110,7 @@ func (c *Converter) fill(ctx context.Context, d *decoded) error {
 	switch {
 	case d.fields == nil && d.misfit != nil:
 		return nil
-	case d.mapping.repeats && d.mapping.cells(d.fields) > maxCells:
+	case d.mapping.repeats && c.arena.Used() > maxCells/maxColumns && d.mapping.cells(d.fields) > maxCells:
 		return c.giveUpFields(d,
 			fmt.Errorf("the entries of the value's lists and maps, times their columns, exceed %d", maxCells))
 	case d.needsColumns:

@@ -19,8 +19,11 @@ var errIntegerKey = errors.New("the key may be a 64-bit integer, which only begi
 
 // decodeKey leaves the key's columns null if it does not decode, because most keys have no schema.
 func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
-	var d decoded
 	header := r.Headers.Last(schema.KeyHeader)
+	if header == nil && !c.hasKeyColumns && c.keys.lacksSchemaFor(r.Key) {
+		return nil
+	}
+	var d decoded
 	err := c.locate(ctx, c.keys, r.Key, header, &d)
 	if err == nil && header == nil && len(r.Key) == 8 && !c.hasKeyColumns && !d.source.isNamedAfterTopic() {
 		err = errIntegerKey

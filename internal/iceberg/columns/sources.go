@@ -35,8 +35,9 @@ type sources struct {
 	newest   *source // the latest version; both are nil before the first call of latest
 	noNewest error
 
-	refusals map[schema.ID]error
-	listed   map[schema.ID]bool // if not nil, the topic may use no other id
+	refusals    map[schema.ID]error
+	lastRefused *schema.ID
+	listed      map[schema.ID]bool // if not nil, the topic may use no other id
 }
 
 // source is a schema with its plans, by encoded message indexes.
@@ -77,6 +78,18 @@ func (s *sources) latest(ctx context.Context) (*source, error) {
 		s.noNewest = err
 	}
 	return s.newest, err
+}
+
+// lacksSchemaFor is a quick test for data like that of an earlier record: text, or an integer that begins like an id.
+func (s *sources) lacksSchemaFor(data []byte) bool {
+	if s.noNewest == nil || len(data) == 0 {
+		return false
+	}
+	id, _, err := schema.CutID(data)
+	if err == nil {
+		return s.lastRefused != nil && id == *s.lastRefused
+	}
+	return data[0] > ' ' && data[0] != '{'
 }
 
 // carried returns the schema that data carries in Kafka Connect's way, or nil.
@@ -121,6 +134,7 @@ func (s *sources) get(ctx context.Context, id schema.ID) (*source, error) {
 }
 
 func (s *sources) refuse(ctx context.Context, id schema.ID, reason error) {
+	s.lastRefused = &id
 	if len(s.refusals) == maxRefusals {
 		clear(s.refusals)
 	}

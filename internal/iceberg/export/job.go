@@ -37,6 +37,7 @@ type job struct {
 	expiredBeforeMs int64
 	needsColumns    bool
 	record          columns.Record
+	yielder         yielder
 }
 
 func (j *job) run(ctx context.Context, cursors []cursor) {
@@ -110,6 +111,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 		}
 		j.files.add(storing, row)
 		c.pass(h, r.Offset+1)
+		j.yielder.afterRecord()
 		if j.files.full || j.late.Load() || storing.Err() != nil {
 			stop = errEnough
 		}

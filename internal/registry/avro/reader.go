@@ -36,6 +36,35 @@ func (r *reader) long() int64 {
 	return i
 }
 
+func (r *reader) int() int64 {
+	i := r.long()
+	if i != int64(int32(i)) {
+		r.failf("%d is out of range for an int", i)
+	}
+	return i
+}
+
+func (r *reader) boolean() int64 {
+	b := r.littleEndian(1)
+	if b > 1 {
+		r.failf("a boolean must be 0 or 1, not %d", b)
+	}
+	return int64(b)
+}
+
+func (r *reader) littleEndian(size int64) uint64 {
+	var b [8]byte
+	copy(b[:], r.take(size))
+	return binary.LittleEndian.Uint64(b[:])
+}
+
+// endBlock checks the size of a block that began with before bytes left.
+func (r *reader) endBlock(size int64, before int) {
+	if used := int64(before - len(r.rest)); size >= 0 && size != used {
+		r.failf("a block has %d bytes, but its header says %d", used, size)
+	}
+}
+
 // position reads an index into count symbols or branches.
 func (r *reader) position(count int, what string) int {
 	i := r.long()

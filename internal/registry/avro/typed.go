@@ -43,12 +43,14 @@ func (s *parsed) Typed([]int) (typed.Reader, error) {
 	symbols := map[*node][][]byte{}
 	return typed.Expand(func(e *typed.Expansion) typed.Reader {
 		b := planner{expansion: e, symbols: symbols}
-		return &typedReader{s, b.plan(s.root, 0)}
+		root := b.plan(s.root, 0)
+		return &typedReader{s, root, b.hasJSON}
 	})
 }
 
 type planner struct {
 	expansion *typed.Expansion
+	hasJSON   bool
 	open      []*node // the records around the current node
 	symbols   map[*node][][]byte
 }
@@ -58,6 +60,7 @@ func (b *planner) plan(n *node, depth int) *plan {
 	switch fields := n.columnFields(); {
 	case slices.Contains(b.open, n), fields > 0 && !b.expansion.Admit(depth, fields):
 		p.form, p.column, p.note = formJSON, typed.JSONText(), "JSON"
+		b.hasJSON = true
 	case n.kind == kindRecord:
 		b.record(p, depth+1)
 	case n.kind == kindArray, n.kind == kindMap:

@@ -2,6 +2,7 @@ package avro
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 
@@ -10,60 +11,74 @@ import (
 )
 
 type typedReader struct {
-	schema *parsed
-	root   *plan
+	schema  *parsed
+	root    *plan
+	hasJSON bool // some column is JSON text, whose decoder needs a valid payload
 }
 
 func (r *typedReader) Type() typed.Type { return r.root.column }
 
 func (r *typedReader) Read(payload []byte, arena *typed.Arena) (v typed.Value, err error) {
-	if err := r.schema.Validate(payload, nil); err != nil {
-		return v, err
+	if r.hasJSON {
+		if err := r.schema.Validate(payload, nil); err != nil {
+			return v, err
+		}
 	}
 	c := converter{decoder: decoder{reader: reader{rest: payload}, trial: encoder{steps: maxSteps / 2}}, arena: arena}
+	c.values = budget(baseValues + valuesPerByte*len(payload))
 	if r.root.node.kind == kindBytes {
-		v = c.fromBytes(r.root, payload)
+		v = c.fromBytes(r.root, c.take(int64(len(payload))))
 	} else {
 		c.convert(r.root, &v)
 	}
-	if c.err != nil {
-		return typed.Value{}, c.err
+	if c.err != nil || len(c.rest) > 0 {
+		return typed.Value{}, cmp.Or(r.schema.Validate(payload, nil), c.err)
 	}
 	return v, nil
 }
 
-// converter reads a valid payload. It fails only for a value that its column cannot hold.
+// converter makes the validator's checks as it reads, which saves a pass. It also fails for a value that its column
+// cannot hold.
 type converter struct {
 	decoder
 	arena     *typed.Arena
+	values    budget
 	textBytes int // of the strings that are not in the payload
 }
 
 // convert sets single fields of v, which is null, because copying a Value costs more than reading most scalars.
 func (c *converter) convert(p *plan, v *typed.Value) {
+	if c.err != nil || !c.values.spend(1) {
+		c.err = cmp.Or(c.err, error(errTooManyValues))
+		return
+	}
 	if p.form == formJSON {
 		*v = c.asJSON(p.node)
 		return
 	}
 	switch v.Valid = p.node.kind != kindNull; p.node.kind {
 	case kindBoolean:
-		v.Int = int64(c.take(1)[0])
-	case kindInt, kindLong:
+		v.Int = c.reader.boolean()
+	case kindInt:
+		v.Int = c.reader.int()
+	case kindLong:
 		if v.Int = c.long(); p.form == formMillis {
 			*v = c.micros(v.Int)
 		}
 	case kindFloat:
-		v.SetFloat(float64(math.Float32frombits(binary.LittleEndian.Uint32(c.take(4)))))
+		v.SetFloat(float64(math.Float32frombits(uint32(c.littleEndian(4)))))
 	case kindDouble:
-		v.SetFloat(math.Float64frombits(binary.LittleEndian.Uint64(c.take(8))))
+		v.SetFloat(math.Float64frombits(c.littleEndian(8)))
 	case kindString:
-		v.Bytes = c.bytes()
+		v.Bytes = c.reader.text()
 	case kindBytes:
 		*v = c.fromBytes(p, c.bytes())
 	case kindFixed:
 		*v = c.fromBytes(p, c.take(int64(p.node.size)))
 	case kindEnum:
-		v.Bytes = c.counted(p.symbols[c.long()])
+		if i := c.position(len(p.symbols), "enum symbol"); c.err == nil {
+			v.Bytes = c.counted(p.symbols[i])
+		}
 	case kindUnion:
 		c.fromUnion(p, v)
 	case kindRecord:
@@ -110,6 +125,9 @@ func (c *converter) misfit(format string, args ...any) typed.Value {
 }
 
 func (c *converter) fromBytes(p *plan, b []byte) typed.Value {
+	if c.err != nil {
+		return typed.Value{}
+	}
 	switch p.form {
 	case formText:
 		start := len(c.out)
@@ -140,7 +158,11 @@ func (p *plan) holdsDecimal(b []byte) bool {
 }
 
 func (c *converter) fromUnion(p *plan, v *typed.Value) {
-	if branch := p.parts[c.long()]; p.form != formBranches || branch.node.kind == kindNull {
+	i := c.position(len(p.parts), "union branch")
+	if c.err != nil {
+		return
+	}
+	if branch := p.parts[i]; p.form != formBranches || branch.node.kind == kindNull {
 		c.convert(branch, v)
 	} else if v.Items = c.nulls(len(p.column.Fields)); c.err == nil {
 		c.convert(branch, &v.Items[branch.slot])
@@ -162,14 +184,19 @@ func (c *converter) fromRecord(p *plan) []typed.Value {
 
 func (c *converter) fromCollection(p *plan) []typed.Value {
 	var items []typed.Value
-	for count, _ := c.block(); count > 0 && c.err == nil; count, _ = c.block() {
-		filled := len(items)
+	for count, size := c.block(); count > 0 && c.err == nil; count, size = c.block() {
+		if count > int64(c.values) {
+			c.err = errTooManyValues
+			break
+		}
+		filled, before := len(items), len(c.rest)
 		items, c.err = c.arena.Grow(items, int(count)*len(p.column.Fields))
 		for at := filled; at < len(items) && c.err == nil; at += len(p.column.Fields) {
 			c.fillItem(p, items, at)
 		}
+		c.endBlock(size, before)
 	}
-	if p.node.kind == kindMap {
+	if p.node.kind == kindMap && c.err == nil {
 		items = c.arena.Distinct(items)
 	}
 	return items
@@ -182,7 +209,7 @@ func (c *converter) fillItem(p *plan, items []typed.Value, at int) {
 		}
 		return
 	}
-	items[at].Valid, items[at].Bytes = true, c.bytes()
+	items[at].Valid, items[at].Bytes = true, c.reader.text()
 	if c.convert(p.parts[0], &items[at+1]); c.err != nil {
 		c.err = inEntry(string(items[at].Bytes), c.err)
 	}

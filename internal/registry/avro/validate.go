@@ -36,13 +36,9 @@ func (v *validator) value(n *node, depth int) {
 	}
 	switch n.kind {
 	case kindBoolean:
-		if b := v.take(1); v.err == nil && b[0] > 1 {
-			v.failf("a boolean must be 0 or 1, not %d", b[0])
-		}
+		v.boolean()
 	case kindInt:
-		if i := v.long(); i != int64(int32(i)) {
-			v.failf("%d is out of range for an int", i)
-		}
+		v.int()
 	case kindLong:
 		v.long()
 	case kindFloat, kindDouble:
@@ -86,9 +82,7 @@ func (v *validator) collection(n *node, depth int) {
 			v.element(n, index, depth)
 			index++
 		}
-		if used := int64(before - len(v.rest)); size >= 0 && size != used {
-			v.failf("a block has %d bytes, but its header says %d", used, size)
-		}
+		v.endBlock(size, before)
 	}
 }
 

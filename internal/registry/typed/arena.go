@@ -38,6 +38,9 @@ func (a *Arena) Values(n int) ([]Value, error) {
 	return a.block[start : start+n : start+n], nil
 }
 
+// Used returns the number of values since Reset.
+func (a *Arena) Used() int { return a.used }
+
 // Grow returns items, which is nil or from the arena, with n more nulls. Spare capacity counts towards MaxValues.
 func (a *Arena) Grow(items []Value, n int) ([]Value, error) {
 	length := len(items) + n
