@@ -56,7 +56,10 @@ func (s *summary) merge(other *summary) {
 func summarize(f format, p page) summary {
 	s := summary{nulls: int64(p.entries)}
 	if f.physical == physicalBytes {
-		s.includeBytes(p.values)
+		for value, rest, ok := cutSized(p.values); ok; value, rest, ok = cutSized(rest) {
+			s.include(value)
+			s.nulls--
+		}
 		return s
 	}
 	s.nulls -= int64(len(p.values) / int(f.width))
@@ -68,48 +71,6 @@ func summarize(f format, p page) summary {
 		s.includeSigned(value)
 	}
 	return s
-}
-
-// includeBytes compares the first 16 bytes of each value as two numbers, and passes on only a new extreme.
-func (s *summary) includeBytes(values []byte) {
-	lowest, highest := prefix{high: math.MaxUint64, low: math.MaxUint64, length: math.MaxInt}, prefix{length: -1}
-	for len(values) > 0 {
-		size := int(binary.LittleEndian.Uint32(values))
-		values = values[4:]
-		p := prefixOf(values, size)
-		if p.less(lowest) {
-			lowest = p
-			s.include(values[:size])
-		}
-		if highest.less(p) {
-			highest = p
-			s.include(values[:size])
-		}
-		values = values[size:]
-		s.nulls--
-	}
-}
-
-// prefix sorts like the part of a value that its bounds depend on.
-type prefix struct {
-	high, low uint64 // the first maxBoundBytes, filled up with zeros
-	length    int    // for a longer value, that number and one, plus its next byte
-}
-
-// prefixOf takes a value of size bytes at the start of b.
-func prefixOf(b []byte, size int) prefix {
-	if len(b) < maxBoundBytes {
-		b = append(b[:size:size], make([]byte, maxBoundBytes)...)
-	}
-	high, low := binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
-	if size > maxBoundBytes {
-		return prefix{high, low, maxBoundBytes + 1 + int(b[maxBoundBytes])}
-	}
-	return prefix{high &^ (math.MaxUint64 >> uint(8*size)), low &^ (math.MaxUint64 >> uint(8*max(size-8, 0))), size}
-}
-
-func (p prefix) less(q prefix) bool {
-	return p.high < q.high || (p.high == q.high && (p.low < q.low || (p.low == q.low && p.length < q.length)))
 }
 
 // includeSigned includes a big-endian two's complement number.
