@@ -184,3 +184,36 @@ func TestTheConsoleShowsATableAndHowToQueryIt(t *testing.T) {
 	expect("/console/storage", "key_value")
 	expect("/console/topic/table?name=t", `lake.ottla."t"`)
 }
+
+func TestTableConfigsThatDoNotFitAreRefused(t *testing.T) {
+	t.Parallel()
+	const upsert, by = "ottla.iceberg.upsert=true", "ottla.iceberg.partition.by="
+	b := startBroker(t)
+	b.failsWith(t, "topic create t -c "+upsert, "also set ottla.iceberg.mode")
+	b.failsWith(t, "topic create t --iceberg -c "+by+"year(x)", "it must be none, hour")
+	b.failsWith(t, "topic create t --iceberg -c "+by+"country", "no column country")
+	b.failsWith(t, "topic create t --iceberg -c "+upsert+" -c "+by+"hour", "is not partitioned")
+	b.failsWith(t, "topic create t --iceberg -c "+upsert+" -c ottla.iceberg.retention.ms=1", "until its key is deleted")
+
+	b.ottla(t, "no key\n", "produce", "t")
+	const enable = "topic alter t --set ottla.iceberg.mode=key_value --set " + upsert
+	b.failsWith(t, enable, "needs records with keys")
+	b.ottla(t, "k:v\n", "produce", "t", "-K", ":")
+	b.prints(t, enable)
+	b.prints(t, "storage flush t")
+	b.prints(t, "cluster health --wait 1m", "the rows of their keys may be outdated")
+	b.failsWith(t, "topic alter t --set ottla.iceberg.upsert=false", "drop-table t")
+	b.failsWith(t, "topic alter t --set ottla.iceberg.mode=schema", "drop-table t")
+}
+
+func TestRetryTableTakesTheRecordsThatANewSchemaDecodes(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.ottla(t, `{"n": 1}`+"\n"+`{"n": 2}`+"\njunk\n", "produce", "t")
+	b.failsWith(t, "storage retry-table t", "writes to no table")
+	b.prints(t, "topic alter t --set ottla.iceberg.mode=schema")
+	b.prints(t, "storage retry-table t -o json", `"rows": 0`, `"rejected": 3`)
+	b.prints(t, "schema infer t --register", "retry-table")
+	b.prints(t, "topic trim t --all")
+	b.prints(t, "storage retry-table t -o json", `"rows": 2`, `"rejected": 1`)
+}

@@ -39,6 +39,7 @@ func (r *tableRig) expectFields(rejected int, want string) {
 		for name, v := range row {
 			switch {
 			case !v.Valid, slices.Contains([]string{"partition", "offset", "timestamp", "schema_id", "headers"}, name):
+			case name == "record_type" && string(v.Bytes) == "R":
 			case len(v.Bytes) > 0:
 				got = append(got, fmt.Sprintf("%s=%s", name, v.Bytes))
 			default:

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	independent "github.com/twmb/avro"
+
+	"ottla/internal/registry/typed"
 )
 
 const seeds = 2000
@@ -75,6 +77,27 @@ func TestDoublesOfEverySizeParseExactly(t *testing.T) {
 		want := math.Float64frombits(g.Uint64() >> g.IntN(20))
 		if got, err := parseFloat(fmt.Sprint(want), 64); err != nil || got != want && !math.IsNaN(want) {
 			t.Fatalf("got %v, want %v: %v", got, want, err)
+		}
+	}
+}
+
+func TestTheTypedReaderTakesExactlyTheValidPayloads(t *testing.T) {
+	for seed := range uint64(seeds) {
+		g := newGenerator(seed)
+		m := g.record(4)
+		s := mustParse(t, m.text())
+		reader, err := s.Typed(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 20 {
+			payload := append(g.appendValue(nil, m), 0, 0)
+			payload[g.IntN(len(payload))] = byte(g.IntN(256))
+			payload = payload[:max(0, len(payload)-1-g.IntN(3))]
+			_, err := reader.Read(payload, &typed.Arena{Lenient: true})
+			if invalid := s.Validate(payload, nil); fmt.Sprint(err) != fmt.Sprint(invalid) {
+				t.Fatalf("seed %d: reading %x gives %v, and validating it %v", seed, payload, err, invalid)
+			}
 		}
 	}
 }
