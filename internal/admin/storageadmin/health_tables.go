@@ -28,6 +28,7 @@ const (
 	KindTableIncomplete         = "table_incomplete"          // a notice: columns could not hold a valid value
 	KindTableUnpartitioned      = "table_unpartitioned"       // a notice: the partitioning does not fit the columns
 	KindTableNearLimit          = "table_near_limit"          // a notice: an upsert table is nearly full
+	KindTableRawKeys            = "table_raw_keys"            // a notice: an upsert table ignores its keys' schemas
 )
 
 // tableFailureGrace is how long a failure is only a notice. Any leader change can fail one commit.
@@ -139,9 +140,14 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 	}
 	if t.Unavailable > 0 {
 		s.addTable(storageCause{KindTableIncomplete, true, "updates left out a large value that the table lacked, " +
-			"so their rows have Debezium's placeholder or an older value",
+			"so their rows got Debezium's placeholder or perhaps an older value",
 			"Have Debezium take a new snapshot. With REPLICA IDENTITY FULL, PostgreSQL always sends such values"},
 			node, "", fmt.Sprintf("%s (%s)", t.Name, admin.Quantity(int(t.Unavailable), "update")))
+	}
+	if t.RawKeys {
+		s.addTable(storageCause{KindTableRawKeys, true, "keys are compared by their bytes, because the first ones had " +
+			"an unknown schema id", "A new version of the key's schema would give each key a second row. " +
+			"Drop the table, and it is built again from what the topic has"}, node, "", t.Name)
 	}
 	if t.Unpartitioned != "" {
 		s.addTable(storageCause{KindTableUnpartitioned, true, "new files are not partitioned",

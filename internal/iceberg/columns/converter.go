@@ -1,7 +1,6 @@
 package columns
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -60,8 +59,8 @@ type Converter struct {
 
 	hasKeyColumns, sawRawKey bool
 
-	identity     bytes.Buffer // of the key; empty if that is its bytes
-	deletes      bool         // the value is a change event that removes its key
+	identity     []byte // of the key; empty if that is its bytes
+	deletes      bool   // the value is a change event that removes its key
 	row, headers []typed.Value
 	side         [reasonAt + 1]typed.Value
 	text         []byte // repaired header keys, and the reason
@@ -78,7 +77,7 @@ func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Con
 	if rules.Mode == config.TableSchema {
 		c.values = newSources(s, subject{topic, "value"})
 		if c.typeAt >= 0 {
-			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), hasKeyColumns(schema)
+			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), HasKeyColumns(schema)
 		}
 	}
 	return c
@@ -108,7 +107,7 @@ func (c *Converter) Proposal() typed.Type { return c.proposal }
 
 // Convert returns the row of a record. An error other than ErrNeedsColumns means that the registry has not answered.
 func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
-	c.identity.Reset()
+	c.identity = c.identity[:0]
 	switch {
 	case c.contentAt < 0:
 		return Row{}, ErrNeedsColumns

@@ -17,10 +17,9 @@ type decoded struct {
 	payload []byte
 	framed  bool // the record names or carries the schema
 
-	fields        []typed.Value // nil if none could be read
-	deletes       bool          // it is a change event that removes its key
-	hasUndeclared bool          // a key has more than fields
-	misfit        error         // why fields lack a part of a valid payload
+	fields  []typed.Value // nil if none could be read
+	deletes bool          // it is a change event that removes its key
+	misfit  error         // why fields lack a part of a valid payload
 }
 
 // decode sets all columns that depend on a schema.
@@ -91,7 +90,6 @@ func (c *Converter) read(d *decoded) error {
 		return c.giveUpFields(d, d.misfit)
 	}
 	d.fields, d.deletes, err = d.shape.fields(value)
-	d.hasUndeclared = !d.shape.whole && len(value.Items) > len(d.fields) && value.Items[len(d.fields)].Valid
 	return err
 }
 

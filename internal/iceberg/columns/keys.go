@@ -3,11 +3,8 @@ package columns
 // This file decodes keys, and decides which of them are the same in an upsert table.
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"maps"
 
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/registry/connect"
@@ -33,7 +30,7 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 	}
 	byContent := c.rules.Upsert && !c.rules.RawKeys && d.framed
 	if err == nil && byContent {
-		err = c.identify(&d)
+		c.identity = appendIdentity(c.identity, &d, &c.arena)
 	}
 	if err == nil {
 		err = c.fill(ctx, &d)
@@ -41,10 +38,11 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 	if err == nil || errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
 		return err
 	}
-	if byContent && c.hasKeyColumns {
+	mayLackSchema := errors.Is(err, errNotRegistered) || len(r.Key) == 8
+	if byContent && (c.hasKeyColumns || !mayLackSchema) {
 		return err // by its bytes, it would not find its row
 	}
-	c.identity.Reset()
+	c.identity = c.identity[:0]
 	c.sawRawKey = c.sawRawKey || byContent
 	return nil
 }
@@ -52,55 +50,9 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 // SawRawKey reports whether the table needs Rules.RawKeys from now on.
 func (c *Converter) SawRawKey() bool { return c.sawRawKey }
 
-// identify sets the identity of a key to the name of its type and its JSON form, with sorted fields and without null
-// ones. Tables store its hash, so it must stay the same in later releases.
-func (c *Converter) identify(d *decoded) (err error) {
-	s, document := d.source, d.payload
-	if s.format != schema.JSON {
-		if document, err = s.codec.Decode(d.payload, d.message); err != nil {
-			return s.mismatch(err)
-		}
-	}
-	// A title is only an annotation, unless it names the subject.
-	named := !d.shape.whole && (s.format != schema.JSON || !s.isOfKeys())
-	if named {
-		c.identity.Write(d.typeName(d.payload))
-		c.identity.WriteByte(0)
-	}
-	if d.hasUndeclared && s.format != schema.JSON { // the JSON form lacks those
-		c.identity.Write(d.payload)
-		return nil
-	}
-	if !d.shape.whole {
-		// The name of the only field says nothing, and changes when a database renames the column.
-		valueOnly := named && len(d.fields) == 1 && !d.hasUndeclared
-		if document, err = sortedFields(document, valueOnly); err != nil {
-			return s.mismatch(err)
-		}
-	}
-	return json.Compact(&c.identity, document)
-}
-
-func sortedFields(document []byte, valueOnly bool) ([]byte, error) {
-	if !bytes.HasPrefix(bytes.TrimSpace(document), []byte("{")) { // a branch of a union
-		return document, nil
-	}
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(document, &fields); err != nil {
-		return nil, err
-	}
-	maps.DeleteFunc(fields, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
-	for _, value := range fields {
-		if valueOnly && len(fields) == 1 {
-			return value, nil
-		}
-	}
-	return json.Marshal(fields)
-}
-
 func (c *Converter) hashOf(key []byte) datafile.KeyHash {
-	if c.identity.Len() > 0 {
-		key = c.identity.Bytes()
+	if len(c.identity) > 0 {
+		key = c.identity
 	}
 	return datafile.HashKey(key)
 }
@@ -120,16 +72,17 @@ func (c *Converter) keyOf(r *Record) datafile.Key {
 	return k
 }
 
-// RejectedKey returns the key that a retry would give a row of the side table, or zero if it would give none.
+// RejectedKey returns the key that a retry would give a row of the side table, if any. It fails if that depends on
+// a schema that the registry does not give now.
 func (c *Converter) RejectedKey(ctx context.Context, row []typed.Value) (hash datafile.KeyHash, err error) {
 	defer catchPanic(&err)
 	r, whole := RecordOf(row)
 	if !whole || r.Key == nil || c.keys == nil {
 		return hash, nil
 	}
-	c.identity.Reset()
+	c.identity = c.identity[:0]
 	c.arena.Reset()
-	if err := c.decodeKey(ctx, &r); err != nil && !errors.Is(err, ErrNeedsColumns) {
+	if err := c.decodeKey(ctx, &r); errors.Is(err, errUnavailable) || errors.Is(err, errNotRegistered) {
 		return hash, err
 	}
 	return c.hashOf(r.Key), nil

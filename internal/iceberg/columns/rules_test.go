@@ -173,21 +173,27 @@ func TestOnlyWholeRecordsComeBackFromTheSideTable(t *testing.T) {
 func TestAKeyIsIdentifiedByItsContent(t *testing.T) {
 	const a, b = `{"name":"a","type":"int"}`, `{"name":"b","type":["null","long"]}`
 	f := newLevel8(t, true)
+	f.expect(&Record{Key: f.record("t-key", "z").Value[:5]}, "the key does not match")
+	if f.SawRawKey() {
+		t.Error("a malformed key counts as one without a schema")
+	}
 	for _, c := range []struct {
 		content        api.Content
 		document, want string
 	}{
-		{avroRecord(a + "," + b), `{"a":1,"b":2}`, "R\x00" + `{"a":1,"b":2}`},
-		{avroRecord(b + "," + a), `{"a":1,"b":2}`, "R\x00" + `{"a":1,"b":2}`},
+		{avroRecord(a + "," + b), `{"a":1,"b":2}`, "R\x00{1:a=1,1:b=2,}"},
+		{avroRecord(b + "," + a), `{"a":1,"b":2}`, "R\x00{1:a=1,1:b=2,}"},
 		{avroRecord(a), `{"a":10000}`, "R\x0010000"},
 		{avroRecord(b), `{"b":10000}`, "R\x0010000"},
-		{api.Content{Text: `"long"`}, "1", "1"},
-		{proto(`message K { optional int32 a = 1; optional int32 b = 2; }`), `{"b":1}`, "p.K\x00" + `{"b":1}`},
-		{jsonSchema(`{"title": "K", "properties": {"b": {}}}`), `{"b": 1, "c": null, "a": 2}`, `{"a":2,"b":1}`},
+		{api.Content{Text: `"long"`}, "1", "\x001"},
+		{avroRecord(a + "," + b), `{"a":10000,"b":null}`, "R\x0010000"},
+		{api.Content{Text: `{"type":"bytes","logicalType":"decimal","precision":9,"scale":3}`}, "10.5", "\x00105e-1"},
+		{proto(`message K { optional int32 a = 1; optional int32 b = 2; }`), `{"b":1}`, "p.K\x00=\x10\x01"},
+		{jsonSchema(`{"title": "K", "properties": {"b": {"type": "string"}}}`), `{"b": "\u00e9"}`, "\x00{1:b=2:é,}"},
 	} {
 		f.register("t-key", c.content)
 		f.expect(&Record{Key: f.encode("t-key", "", c.document).Value}, " key_")
-		if got := f.identity.String(); got != c.want {
+		if got := string(f.identity); got != "\xffkey:"+c.want {
 			t.Errorf("%s: the identity is %q, want %q", c.content.Text, got, c.want)
 		}
 	}

@@ -87,8 +87,8 @@ func (s *shape) fields(v typed.Value) (fields []typed.Value, deletes bool, _ err
 	return v.Items[:len(s.typ.Fields)], deletes, nil
 }
 
-// hasKeyColumns reports whether a table has met a key with a schema.
-func hasKeyColumns(schema typed.Type) bool {
+// HasKeyColumns reports whether a table has met a key with a schema.
+func HasKeyColumns(schema typed.Type) bool {
 	return slices.ContainsFunc(schema.Fields, func(f typed.Field) bool {
 		return len(f.Identities) > 0 && strings.HasPrefix(f.Identities[len(f.Identities)-1], keyPrefix)
 	})

@@ -11,6 +11,7 @@ package columns
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -70,13 +71,15 @@ func (s *Schemas) find(ctx context.Context, of subject, id schema.ID) (api.Schem
 	return version, nil
 }
 
+var errNotRegistered = errors.New("is not registered")
+
 // notRegistered does not say whether another subject has the id, because the table's readers may have no right to know.
 func (s *Schemas) notRegistered(of subject, id schema.ID) error {
 	subjects := of.String() + " or " + of.topic + "-RECORDNAME"
 	if !s.hasACLs {
 		subjects += " or RECORDNAME"
 	}
-	return fmt.Errorf("the %s's schema id %s is not registered under subject %s", of.side, id, subjects)
+	return fmt.Errorf("the %s's schema id %s %w under subject %s", of.side, id, errNotRegistered, subjects)
 }
 
 // listIDs returns all ids that find accepts, and perhaps others.

@@ -169,7 +169,9 @@ func (f *fixture) pretend(size int64, days ...int64) {
 	var files []datafile.File
 	for _, day := range days {
 		stats := datafile.Stats{Size: size, Rows: 1}
-		files = append(files, datafile.File{Key: f.newKey(f.table.Version() + 1), Partition: datafile.Partition{Number: day}, Stats: stats})
+		files = append(files, datafile.File{
+			Key: f.newKey(f.table.Version() + 1), Partition: datafile.Partition{Number: day}, Stats: stats,
+		})
 	}
 	f.commit(Change{Files: files})
 }

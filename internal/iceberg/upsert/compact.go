@@ -119,9 +119,13 @@ func (r *rewriter) readRejected(ctx context.Context) error {
 			return errors.New("it has too many; correct the schema, and run `ottla storage retry-table`")
 		}
 		err := r.store.ReadRows(ctx, f, columns.Side(), func(_ int, row []typed.Value) error {
+			if r.unsure {
+				return nil
+			}
 			hash, err := r.Converter.RejectedKey(ctx, row)
 			r.rejected[hash] = true
-			return err
+			r.unsure = r.unsure || err != nil // health reports the rejected record, and a table that grows too large
+			return ctx.Err()
 		})
 		if err != nil {
 			return err
