@@ -80,6 +80,8 @@ func hintAtTable(c *cobra.Command, cl *kgo.Client, topic string) {
 	switch modes[topic] {
 	case "schema":
 		c.PrintErrf("to add the records that the table has rejected, run: ottla storage retry-table %s\n", topic)
+	case "":
+		c.PrintErrf("for a table with these columns, run: ottla topic alter %s --set ottla.iceberg.mode=schema\n", topic)
 	case "key_value":
 		c.PrintErrf("for typed columns in new rows, run: ottla topic alter %s --set ottla.iceberg.mode=schema\n", topic)
 	}

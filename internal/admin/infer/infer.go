@@ -49,13 +49,16 @@ func Schema(ctx context.Context, cl *kgo.Client, topic, part string) (Proposal, 
 	if s.seen == 0 {
 		return Proposal{}, fmt.Errorf("%w: the sample has no committed records; produce some first", ErrNoSample)
 	}
+	// Some lines of text or of an indented document happen to be JSON numbers or strings.
+	objects := slices.DeleteFunc(slices.Clone(s.records), func(r []byte) bool { return bytes.TrimSpace(r)[0] != '{' })
+	if others := len(s.records) - len(objects); others > 0 && others < len(objects) {
+		s.records, s.skipped["not an object, unlike most"] = objects, others
+	}
 	notes := []string{fmt.Sprintf("used %d of %d sampled %ss", len(s.records), s.seen, part)}
 	for _, reason := range slices.Sorted(maps.Keys(s.skipped)) {
 		notes = append(notes, fmt.Sprintf("skipped %d %s", s.skipped[reason], reason))
 	}
-	// Some lines of text or of an indented document happen to be JSON numbers or strings.
-	hasObject := slices.ContainsFunc(s.records, func(r []byte) bool { return bytes.TrimSpace(r)[0] == '{' })
-	if len(s.records) == 0 || (!hasObject && s.skipped[notJSON] > len(s.records)) {
+	if len(s.records) == 0 || (len(objects) == 0 && s.skipped[notJSON] > len(s.records)) {
 		return Proposal{}, fmt.Errorf("%w in the %ss: %s", ErrNoSample, part, strings.Join(notes[1:], "; "))
 	}
 	text, untyped := jsonschema.Infer(s.records)

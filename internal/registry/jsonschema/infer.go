@@ -14,7 +14,8 @@ import (
 const (
 	maxInferredNameBytes = 128
 	// An object is a map if it has more distinct names than maxStructNames. It is also one if it has at least
-	// minMapNames, its values have one type, and the average name is in at most one of mapSparseness objects.
+	// minMapNames, its values have one type, and the average name is in at most one of mapSparseness objects,
+	// and none in most.
 	maxStructNames, minMapNames, mapSparseness = 500, 20, 5
 )
 
@@ -164,7 +165,8 @@ func (in *inference) object(c *sampledChildren, place string, depth int) string 
 	types, _ := in.typesOf(c.all)
 	sparse := len(c.names) >= minMapNames && len(types) == 1 && len(c.all)*mapSparseness <= len(c.names)*c.parents
 	wide := len(c.names) > maxStructNames && depth > 0 // a wide record keeps its first columns
-	if (sparse || wide) && !c.inexact {
+	hasCommon := slices.ContainsFunc(c.names, func(name string) bool { return 2*len(c.byName[name]) > c.parents })
+	if ((sparse && !hasCommon) || wide) && !c.inexact {
 		in.fieldsLeft--
 		return `,"additionalProperties":{` + in.keywords(c.all, place+"/*", depth+1) + "}"
 	}

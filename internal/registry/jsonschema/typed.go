@@ -165,7 +165,9 @@ func (h hint) refine(c *column) *column {
 		var ok bool
 		if c.typ, ok = typed.ParseDecimal(h.precision, h.scale); !ok {
 			c = textColumn()
-			c.typ.Connect = &typed.ConnectType{Name: "org.apache.kafka.connect.data.Decimal", Precision: h.precision, Scale: h.scale}
+			c.typ.Connect = &typed.ConnectType{
+				Name: "org.apache.kafka.connect.data.Decimal", Precision: h.precision, Scale: h.scale,
+			}
 		}
 	}
 	return h.named(c)
