@@ -204,12 +204,17 @@ func TestTableConfigsThatDoNotFitAreRefused(t *testing.T) {
 	b.prints(t, "cluster health --wait 1m", "the rows of their keys may be outdated")
 	b.failsWith(t, "topic alter t --set ottla.iceberg.upsert=false", "drop-table t")
 	b.failsWith(t, "topic alter t --set ottla.iceberg.mode=schema", "drop-table t")
+
+	b.prints(t, "topic create e --iceberg -c ottla.iceberg.retention.ms=3600000")
+	b.ottla(t, "v\n", "produce", "e")
+	b.prints(t, "topic delete e")
+	b.prints(t, "trash restore e", "ottla.iceberg.retention.ms=3600000 is unset")
 }
 
 func TestRetryTableTakesTheRecordsThatANewSchemaDecodes(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
-	b.ottla(t, `{"n": 1}`+"\n"+`{"n": 2}`+"\njunk\n", "produce", "t")
+	b.ottla(t, `{"n": 1}`+"\n"+`{"n": 2}`+"\n42\n", "produce", "t")
 	b.failsWith(t, "storage retry-table t", "writes to no table")
 	b.prints(t, "topic alter t --set ottla.iceberg.mode=schema")
 	b.prints(t, "storage retry-table t -o json", `"rows": 0`, `"rejected": 3`)

@@ -6,6 +6,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/base/tableconfig"
+	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -47,26 +48,27 @@ func (d *decision) checkTableMode(topic string, overrides map[string]string) err
 
 // checkTableSettings checks that the other configs of a table fit each other, and the table that the topic has.
 func (d *decision) checkTableSettings(topic string, overrides map[string]string) error {
+	var table *state.Table
+	if t := d.view.Topic(topic); t != nil && d.view.Table(t.ID) != nil && !d.view.Table(t.ID).Dropped {
+		table = d.view.Table(t.ID)
+	}
 	for _, name := range tableconfig.Names {
-		if _, set := overrides[name]; !set {
+		value, set := overrides[name]
+		if !set || value == d.view.Config(config.Topic, topic)[name] {
 			continue
 		}
 		if err := RequireLevel(d.view, record.LevelOfCustody, "The topic config "+name); err != nil {
 			return err
 		}
-		t, changes := d.view.Topic(topic), overrides[name] != d.view.Config(config.Topic, topic)[name]
-		hasTable := config.TableMode(overrides) != config.TableDisabled || (t != nil && d.view.Table(t.ID) != nil)
-		isDefault := tableconfig.Of(map[string]string{name: overrides[name]}) == tableconfig.Of(nil)
-		if changes && !hasTable && !isDefault {
+		isDefault := tableconfig.Of(map[string]string{name: value}) == tableconfig.Of(nil)
+		if table == nil && overrides[config.IcebergMode] == "" && !isDefault {
 			return protocol.Errorf(kerr.InvalidConfig, "%s needs a table, so also set %s.", name, config.IcebergMode)
 		}
 	}
-	mode := config.TableMode(overrides)
+	wanted, mode := tableconfig.Of(overrides), config.TableMode(overrides)
 	err := tableconfig.Check(overrides)
-	if t := d.view.Topic(topic); err == nil && t != nil && mode != config.TableDisabled {
-		if table := d.view.Table(t.ID); table != nil && !table.Dropped {
-			err = table.CheckUpsertMode(tableconfig.Of(overrides).UpsertMode(mode))
-		}
+	if err == nil && table != nil && (mode != config.TableDisabled || wanted.RetentionMs >= 0) {
+		err = table.CheckUpsertMode(wanted.UpsertMode(mode))
 	}
 	if err != nil {
 		return protocol.Errorf(kerr.InvalidConfig, "The configs do not fit the Iceberg table: %v.", err)

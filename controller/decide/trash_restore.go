@@ -12,6 +12,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tableconfig"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -34,7 +35,7 @@ func (d *decision) restoreTopic(t *image.Topic, req trash.Request) (warnings []s
 	if err != nil {
 		return nil, err
 	}
-	warnings = slices.Concat(expiry, d.restoreTableMode(t, name))
+	warnings = slices.Concat(expiry, d.restoreTableMode(t, name), d.restoreTableRetention(t, name))
 	if d.view.ACLDigest(name) != t.Trashed.ACLDigest {
 		warnings = append(warnings, fmt.Sprintf(
 			"Other ACLs apply to %s than to the topic when it was deleted. Check them with `ottla acl list`.", name))
@@ -80,6 +81,18 @@ func (d *decision) restoreRetention(t *image.Topic, name string, chosenMs *int64
 	}
 	return []string{fmt.Sprintf("Retention applies again: records older than retention.ms=%d are deleted, "+
 		"and the %v in the trash count.", retentionMs, age)}, nil
+}
+
+// restoreTableRetention keeps the rows that have outlived the table's retention while the topic was in the trash.
+func (d *decision) restoreTableRetention(t *image.Topic, name string) (warnings []string) {
+	retentionMs := tableconfig.Of(d.view.Config(config.Topic, t.Name)).RetentionMs
+	if retentionMs < 0 {
+		return nil
+	}
+	d.records = append(d.records,
+		record.Of(&record.Config{ResourceType: int32(config.Topic), ResourceName: name, Name: tableconfig.RetentionMs}))
+	return []string{fmt.Sprintf("%s=%d is unset, so that no row of the Iceberg table expires before you set it again.",
+		tableconfig.RetentionMs, retentionMs)}
 }
 
 // restoreTableMode switches a topic's Iceberg table off, unless the table is still there under the topic's name.

@@ -48,7 +48,8 @@ func TestClientExampleTables(t *testing.T) {
 	out := s.run(t, defineDuckDB+
 		text("Start a node", "sh")+text("Fill a table", "sh")+text("Query it", "sh")+text("Modes", "sh")+
 		fmt.Sprintf("%s\"'%s'\n", attach, text("The side table", "sql"))+
-		text(jsonLines, "sh")+fmt.Sprintf("%s\"'%s'\n", attach, text(jsonLines, "sql"))+
+		text(jsonLines, "sh")+"ottla storage flush visits\n"+
+		fmt.Sprintf("%s\"'%s'\n", attach, text(jsonLines, "sql"))+
 		fmt.Sprintf("%q - <<'EOF'\n%sEOF\n", python, text("pyiceberg", "python")))
 	for _, want := range []string{text("Query it", "text"), "not Avro", "home,26.0", "amount: [[42]]"} {
 		if !strings.Contains(out, want) {

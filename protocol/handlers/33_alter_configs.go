@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
 
 func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
@@ -39,7 +38,7 @@ func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 		if err := r.checkOperatorReplacement(key(in), changes); err != nil {
 			return err
 		}
-		if err := r.checkTableMode(key(in), changes[config.IcebergMode]); err != nil {
+		if err := r.checkTableChanges(key(in), changes); err != nil {
 			return err
 		}
 		if err := backlogs.checkConfigs(key(in), changes, true); err != nil {

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
 
 func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
@@ -52,7 +51,7 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 				return err
 			}
 		}
-		if err := r.checkTableMode(key(in), changes[config.IcebergMode]); err != nil {
+		if err := r.checkTableChanges(key(in), changes); err != nil {
 			return err
 		}
 		if err := backlogs.checkConfigs(key(in), changes, false); err != nil {

@@ -41,7 +41,8 @@ func (r *request) guardTables(inner Controller, req kmsg.Request) Controller {
 func tableOverrides(c Controller, req kmsg.Request) map[string]map[string]string {
 	topics := map[string]map[string]string{}
 	findTiering(req, false, func(of configResource, name string, value *string) bool {
-		if of.of != kmsg.ConfigResourceTypeTopic || (name != config.IcebergMode && !slices.Contains(tableconfig.Names, name)) {
+		ofTable := name == config.IcebergMode || slices.Contains(tableconfig.Names, name)
+		if of.of != kmsg.ConfigResourceTypeTopic || !ofTable {
 			return false
 		}
 		if topics[of.name] == nil {

@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/nullable"
+	"ottla/internal/base/tableconfig"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -23,6 +24,21 @@ func (r *request) checkTableMode(of configResource, mode *string) error {
 	// For TOPIC_AUTHORIZATION_FAILED, tools would ask for the permission that the request usually needs.
 	return protocol.Errorf(kerr.PolicyViolation, "Setting %s needs the permission Read on the topic, because "+
 		"the table is a copy of its records that no ACL protects.", config.IcebergMode)
+}
+
+// checkTableChanges also lets only a user who may delete a topic's records expire more of its table's rows, which
+// may be their only copy.
+func (r *request) checkTableChanges(of configResource, changes map[string]*string) error {
+	if value := changes[tableconfig.RetentionMs]; value != nil && of.of == kmsg.ConfigResourceTypeTopic {
+		was := tableconfig.Of(r.Controller.Image().Config(config.Topic, of.name)).RetentionMs
+		next := tableconfig.Of(map[string]string{tableconfig.RetentionMs: *value}).RetentionMs
+		keepsLess := next >= 0 && (was < 0 || next < was)
+		if keepsLess && !r.mayTopic(protocol.OpDelete, of.name) {
+			return protocol.Errorf(kerr.PolicyViolation, "Lowering %s needs the permission Delete on the topic.",
+				tableconfig.RetentionMs)
+		}
+	}
+	return r.checkTableMode(of, changes[config.IcebergMode])
 }
 
 // checkNewTableMode is checkTableMode for a topic that is to be created.

@@ -52,3 +52,18 @@ func TestOnlyAReaderOfATopicSwitchesItsTableOn(t *testing.T) {
 		}
 	}
 }
+
+func TestExpiringMoreRowsOfATableNeedsDelete(t *testing.T) {
+	const name = "ottla.iceberg.retention.ms"
+	b := newBroker(t, configRecord(int32(config.Topic), "t", name, "100"))
+	b.controller.decide = func(req kmsg.Request) (kmsg.Response, error) { return req.ResponseKind(), nil }
+	b.authorizer.deny(protocol.OpDelete, protocol.ResourceTopic, "t")
+	c := b.dial(t)
+	for value, refused := range map[string]bool{"99": true, "100": false, "-1": false} {
+		req := requestsThatSetMode("t", value)[2].(*kmsg.IncrementalAlterConfigsRequest)
+		req.Resources[0].Configs[0].Name = name
+		if code := errorCodeOf(ask[kmsg.Response](c, req.MaxVersion(), req)); (code != 0) != refused {
+			t.Errorf("%s: error code %d", value, code)
+		}
+	}
+}

@@ -37,6 +37,9 @@ func (p *plan) fitTables(ctx context.Context) error {
 			p.warn("table %s has rows from after the moment, so it begins again from its topic's records. The old "+
 				"table stays unchanged in the store's directory %s", t.Name(), t.Directory)
 		}
+		if t.UpsertMode != "" {
+			p.warn("the new upsert table %s lacks the keys whose records its topic has deleted by retention", t.Name())
+		}
 		p.edit(record.Of(&record.TableRemoval{TopicId: t.ID[:]}))
 	}
 	return nil
