@@ -58,7 +58,7 @@ func (c *committer) describe() status.Table {
 		}
 		if d.Upsert {
 			d.LimitPercent, d.Unavailable = upsert.DefaultLimit.Percent(main), v.history.Unavailable
-			d.RawKeys = v.history.RawKeys && columns.HasKeyColumns(schema)
+			d.KeysChanged = v.history.KeysChanged || (v.history.RawKeys && columns.KeyColumns(schema) > 0)
 		}
 		d.Rows, d.Rejected, d.Bytes, d.Files = main.Rows, side.Rows, main.Bytes+side.Bytes, main.Files+side.Files
 		d.Manifests, d.Snapshots, d.Rewound = main.Manifests, main.Snapshots, v.history.Rewound

@@ -216,6 +216,14 @@ func TestARetryDoesNotBringBackAKeyThatWasDeletedUnderAnotherSchema(t *testing.T
 		w.register(`{"properties": {"v": {"type": "string"}}}`)
 		w.retry(0)
 		w.expectByKey("v", map[string]string{"other": "2"})
+
+		for _, changed := range []bool{false, true} {
+			if tables, _ := w.service(0).Status("t"); tables[0].KeysChanged != changed {
+				t.Errorf("want KeysChanged %t: %+v", changed, tables)
+			}
+			w.put(0, 0, key("double"), "")
+			w.flush()
+		}
 	})
 }
 

@@ -28,7 +28,7 @@ const (
 	KindTableIncomplete         = "table_incomplete"          // a notice: columns could not hold a valid value
 	KindTableUnpartitioned      = "table_unpartitioned"       // a notice: the partitioning does not fit the columns
 	KindTableNearLimit          = "table_near_limit"          // a notice: an upsert table is nearly full
-	KindTableRawKeys            = "table_raw_keys"            // a notice: an upsert table ignores its keys' schemas
+	KindTableKeysChanged        = "table_keys_changed"        // a notice: an upsert table may have a row twice
 )
 
 // tableFailureGrace is how long a failure is only a notice. Any leader change can fail one commit.
@@ -144,10 +144,10 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 			"Have Debezium take a new snapshot. With REPLICA IDENTITY FULL, PostgreSQL always sends such values"},
 			node, "", fmt.Sprintf("%s (%s)", t.Name, admin.Quantity(int(t.Unavailable), "update")))
 	}
-	if t.RawKeys {
-		s.addTable(storageCause{KindTableRawKeys, true, "keys are compared by their bytes, because the first ones had " +
-			"an unknown schema id", "A new version of the key's schema would give each key a second row. " +
-			"Drop the table, and it is built again from what the topic has"}, node, "", t.Name)
+	if t.KeysChanged {
+		s.addTable(storageCause{KindTableKeysChanged, true,
+			"the keys' schema has changed its fields, or was unknown at first, so a row of the source may be there twice",
+			"If it is, write tombstones for the old keys"}, node, "", t.Name)
 	}
 	if t.Unpartitioned != "" {
 		s.addTable(storageCause{KindTableUnpartitioned, true, "new files are not partitioned",

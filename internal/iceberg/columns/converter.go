@@ -77,7 +77,7 @@ func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Con
 	if rules.Mode == config.TableSchema {
 		c.values = newSources(s, subject{topic, "value"})
 		if c.typeAt >= 0 {
-			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), HasKeyColumns(schema)
+			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), KeyColumns(schema) > 0
 		}
 	}
 	return c

@@ -17,6 +17,7 @@ type decoded struct {
 	payload []byte
 	framed  bool // the record names or carries the schema
 
+	value   typed.Value
 	fields  []typed.Value // nil if none could be read
 	deletes bool          // it is a change event that removes its key
 	misfit  error         // why fields lack a part of a valid payload
@@ -71,6 +72,7 @@ func (c *Converter) decodeValue(ctx context.Context, r *Record) error {
 
 // read decodes a payload, and takes what it can of a valid one that the columns cannot hold.
 func (c *Converter) read(d *decoded) error {
+	c.arena.Rounded = false
 	value, err := d.plan.read(d.payload, &c.arena)
 	if err != nil {
 		if other, ok := errors.AsType[*typed.OtherMessageError](err); ok {
@@ -89,6 +91,7 @@ func (c *Converter) read(d *decoded) error {
 	if err != nil {
 		return c.giveUpFields(d, d.misfit)
 	}
+	d.value = value
 	d.fields, d.deletes, err = d.shape.fields(value)
 	return err
 }

@@ -25,25 +25,16 @@ func appendIdentity(b []byte, d *decoded, arena *typed.Arena) []byte {
 	}
 	b = append(append(append(b, identityTag...), name...), 0)
 
-	// Protobuf's bytes outlast widened, added and renamed fields. A column drops the nanoseconds of a JSON date-time.
-	t := d.plain.Type()
-	if s.format == schema.Protobuf || (s.format == schema.JSON && !s.embedded && hasTimestamp(t)) {
+	// Protobuf's bytes outlast widened, added and renamed fields.
+	if s.format == schema.Protobuf || d.misfit != nil || arena.Rounded {
 		return append(append(b, '='), d.payload...)
 	}
-	v, err := d.plain.Read(d.payload, arena)
-	if err != nil { // the key is valid, but no column holds it
-		return append(append(b, '='), d.payload...)
-	}
+	t, v := d.reader.Type(), d.value
 	// The name of a type's only field says nothing, and changes when a database renames the column.
 	if name != "" && v.Valid && !slices.ContainsFunc(v.Items[1:], func(v typed.Value) bool { return v.Valid }) {
 		return appendContent(b, t.Fields[0].Type, v.Items[0])
 	}
 	return appendContent(b, t, v)
-}
-
-func hasTimestamp(t typed.Type) bool {
-	return t.Kind == typed.TimestampTZ ||
-		slices.ContainsFunc(t.Fields, func(f typed.Field) bool { return hasTimestamp(f.Type) })
 }
 
 func appendContent(b []byte, t typed.Type, v typed.Value) []byte {

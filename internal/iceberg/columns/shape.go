@@ -87,9 +87,12 @@ func (s *shape) fields(v typed.Value) (fields []typed.Value, deletes bool, _ err
 	return v.Items[:len(s.typ.Fields)], deletes, nil
 }
 
-// HasKeyColumns reports whether a table has met a key with a schema.
-func HasKeyColumns(schema typed.Type) bool {
-	return slices.ContainsFunc(schema.Fields, func(f typed.Field) bool {
-		return len(f.Identities) > 0 && strings.HasPrefix(f.Identities[len(f.Identities)-1], keyPrefix)
-	})
+// KeyColumns returns how many of a table's columns hold fields of keys.
+func KeyColumns(schema typed.Type) (n int) {
+	for _, f := range schema.Fields {
+		if !IsBase(f) && strings.HasPrefix(f.Identities[len(f.Identities)-1], keyPrefix) {
+			n++
+		}
+	}
+	return n
 }

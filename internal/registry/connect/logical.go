@@ -132,22 +132,22 @@ func scaled(factor, limit int64) conversion {
 	}
 }
 
-func fromNanos(v *typed.Value, _ *typed.Arena) error {
+func fromNanos(v *typed.Value, arena *typed.Arena) error {
 	const infinity, minusInfinity = 9223372036825200000, -9223372036832400000 // as PostgreSQL's driver has them
 	if v.Int == infinity || v.Int == minusInfinity {
 		return errors.New("the time is infinite")
 	}
-	v.Int = time.Unix(0, v.Int).UnixMicro()
+	*v = arena.Timestamp(time.Unix(0, v.Int))
 	return nil
 }
 
 func fromText(layout string, unit time.Duration) conversion {
-	return func(v *typed.Value, _ *typed.Arena) error {
+	return func(v *typed.Value, arena *typed.Arena) error {
 		t, err := time.Parse(layout, string(v.Bytes))
 		if err != nil {
 			return fmt.Errorf("the time %.50q is infinite or malformed", v.Bytes)
 		}
-		*v = typed.OfInt(t.UnixMicro() / unit.Microseconds())
+		*v = typed.OfInt(arena.Timestamp(t).Int / unit.Microseconds())
 		return nil
 	}
 }

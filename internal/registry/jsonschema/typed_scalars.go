@@ -76,7 +76,7 @@ func (r *rowReader) fromString(kind typed.Kind) (v typed.Value, err error) {
 		}
 		return typed.OfInt(t.Unix() / (24 * 60 * 60)), nil
 	case kind == typed.TimestampTZ:
-		return timeValue(view(b))
+		return r.timeValue(view(b))
 	case kind == typed.Binary:
 		b, err = base64.StdEncoding.AppendDecode(r.arena.Bytes(len(b))[:0], b)
 	}
@@ -84,7 +84,7 @@ func (r *rowReader) fromString(kind typed.Kind) (v typed.Value, err error) {
 }
 
 // timeValue also takes the forms of ISO 8601 that Python and Java write. A time without a zone counts as UTC.
-func timeValue(written string) (typed.Value, error) {
+func (r *rowReader) timeValue(written string) (typed.Value, error) {
 	text := strings.ToUpper(strings.Replace(written, " ", "T", 1)) // as RFC 3339 allows
 	layouts := []string{"2006-01-02T15:04:05", "2006-01-02T15:04"}
 	if strings.LastIndexAny(text, "Z+-") > len(time.DateOnly) {
@@ -94,7 +94,7 @@ func timeValue(written string) (typed.Value, error) {
 	}
 	for _, layout := range layouts {
 		if t, err := time.Parse(layout, text); err == nil {
-			return typed.OfInt(t.UnixMicro()), nil
+			return r.arena.Timestamp(t), nil
 		}
 	}
 	return typed.Value{}, fmt.Errorf("expected a time such as 2024-12-31T23:59:59Z, found %.50q", written)

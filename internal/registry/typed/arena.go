@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 )
 
 // MaxValues bounds an Arena, because a few bytes of a payload can stand for many values.
@@ -17,6 +18,8 @@ var ErrTooManyValues = errors.New("the record has too many values for a table's 
 type Arena struct {
 	// Lenient has a Reader take a value that its type cannot hold for null. The payload must be valid.
 	Lenient bool
+	// Rounded is set by Timestamp when it drops digits.
+	Rounded bool
 
 	block []Value
 	used  int // in all blocks since Reset
@@ -63,6 +66,12 @@ func (a *Arena) Bytes(n int) []byte {
 	start := len(a.bytes)
 	a.bytes = a.bytes[:start+n]
 	return a.bytes[start : start+n : start+n]
+}
+
+// Timestamp returns a time in whole microseconds.
+func (a *Arena) Timestamp(t time.Time) Value {
+	a.Rounded = a.Rounded || t.Nanosecond()%1000 != 0
+	return OfInt(t.UnixMicro())
 }
 
 // CountText adds to the bytes of text that were made for the record, and returns their sum.
