@@ -30,7 +30,8 @@ type committer struct {
 	loaded atomic.Pointer[version] // a committed one, or nil
 	faults struct{ commit, merge, sweep, check, catalog fault }
 
-	misplaced sync.Map // an external.ErrMisplaced by namespace
+	notices       sync.Map    // an external.ErrMisplaced or ErrUnprotected by namespace
+	recheckWanted atomic.Bool // by a flush; see recheck
 
 	lock      semaphore  // held during a round; it guards the remaining fields
 	directory string     // for the table, while that has not been created

@@ -24,6 +24,7 @@ var errSwitchedOff = errors.New("the topic was deleted, or its table was switche
 // An empty topic stands for all.
 func (s *Service) Flush(ctx context.Context, topic string) ([]status.FlushedTable, error) {
 	return s.forEachTable(ctx, topic, func(ctx context.Context, c *committer) error {
+		c.recheckWanted.Store(true)
 		_, err := c.catchUp(ctx)
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/iceberg/columns"
+	"ottla/internal/iceberg/external"
 	"ottla/internal/iceberg/upsert"
 	"ottla/internal/storage/status"
 )
@@ -42,7 +43,8 @@ func (c *committer) describe() status.Table {
 		Maintenance: cmp.Or(c.faults.check.status(), c.faults.merge.status(), c.faults.sweep.status()),
 	}
 	if c.s.o.External != nil {
-		d.ExternalName, d.Misplaced = c.s.o.External.NameOf(d.Name), c.misplacement()
+		d.ExternalName = c.s.o.External.NameOf(d.Name)
+		d.Misplaced, d.Unprotected = c.notice(external.ErrMisplaced), c.notice(external.ErrUnprotected)
 	}
 	if t := img.Table(c.id); t != nil {
 		d.Dropping, d.Skipped = t.Dropped, t.Skipped

@@ -16,10 +16,14 @@ import (
 // publishTimeout is how long a slow external catalog can delay the next round.
 const publishTimeout = 20 * time.Second
 
+// recheckInterval is how long a drop or purge of an idle table's copy can go unnoticed.
+const recheckInterval = 3 * time.Minute
+
 // told has, by namespace, what version-hint.text and the external catalog are known to point to.
 type told struct {
 	name                 string
 	announced, published map[string]state.Object
+	rechecked            time.Time
 }
 
 // tell returns no error of the external catalog, because neither commits nor retention wait for that. Only the
@@ -27,7 +31,10 @@ type told struct {
 func (c *committer) tell(ctx context.Context, v *version) error {
 	name, sweep := c.name(), c.sweepDue(v)
 	if sweep || name != c.told.name { // a deposed committer may have told them of an older version since
-		c.told = told{name, map[string]state.Object{}, map[string]state.Object{}}
+		c.told = told{name, map[string]state.Object{}, map[string]state.Object{}, c.told.rechecked}
+	}
+	if err := c.recheck(ctx, v); err != nil {
+		return fmt.Errorf("cannot read the current metadata file: %w", err)
 	}
 	announce := func(_ string, t *table.Table) error { return t.Announce(ctx) }
 	if err := forEachNew(v, c.told.announced, announce); err != nil {
@@ -42,6 +49,23 @@ func (c *committer) tell(ctx context.Context, v *version) error {
 	if sweep && ctx.Err() == nil && !c.catalogHoldsFiles() {
 		c.startSweep(v)
 	}
+	return nil
+}
+
+// recheck has v published again now and then, because a user of the external catalog may have dropped the copy. It
+// fails if that drop has purged our files.
+func (c *committer) recheck(ctx context.Context, v *version) error {
+	if c.recheckWanted.Swap(false) {
+		c.told.rechecked = time.Time{}
+	}
+	if c.s.o.External == nil || time.Since(c.told.rechecked) < recheckInterval {
+		return nil
+	}
+	if err := c.probe(ctx, v); err != nil {
+		return err
+	}
+	clear(c.told.published)
+	c.told.rechecked = time.Now()
 	return nil
 }
 
@@ -71,7 +95,7 @@ func (c *committer) publish(ctx context.Context, v *version, name string) error 
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	if v.Side.Key == "" { // a dropped table may have had one
-		c.misplaced.Delete(state.SideNamespace)
+		c.notices.Delete(state.SideNamespace)
 	}
 	return forEachNew(v, c.told.published, func(namespace string, t *table.Table) error {
 		if c.s.publications.acquire(ctx) != nil {
@@ -84,22 +108,23 @@ func (c *committer) publish(ctx context.Context, v *version, name string) error 
 			}
 		}
 		switch err := c.s.o.External.Publish(ctx, namespace, name, t.Metadata()); {
-		case errors.Is(err, external.ErrMisplaced):
-			c.misplaced.Store(namespace, err)
+		case errors.Is(err, external.ErrMisplaced), errors.Is(err, external.ErrUnprotected):
+			c.notices.Store(namespace, err)
 		case err != nil:
 			return err
 		default:
-			c.misplaced.Delete(namespace)
+			c.notices.Delete(namespace)
 		}
 		return nil
 	})
 }
 
-// misplacement says why a copy in the external catalog does not have its table's location, or is empty.
-func (c *committer) misplacement() string {
+// notice returns what the external catalog's client has reported of the given kind, or "".
+func (c *committer) notice(kind error) string {
 	for _, namespace := range []string{state.Namespace, state.SideNamespace} {
-		if cause, ok := c.misplaced.Load(namespace); ok {
-			return fmt.Sprint(cause)
+		stored, _ := c.notices.Load(namespace)
+		if cause, ok := stored.(error); ok && errors.Is(cause, kind) {
+			return cause.Error()
 		}
 	}
 	return ""

@@ -94,6 +94,9 @@ func (c *committer) probe(ctx context.Context, v *version) error {
 		return nil
 	}
 	err := c.s.o.Bucket.Get(ctx, v.Main.Key, 0, make([]byte, 1))
+	if err == nil && v.Side.Key != "" {
+		err = c.s.o.Bucket.Get(ctx, v.Side.Key, 0, make([]byte, 1))
+	}
 	if table.Damaged(err) {
 		c.loaded.CompareAndSwap(v, nil)
 	}

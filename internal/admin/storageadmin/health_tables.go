@@ -2,6 +2,7 @@ package storageadmin
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"ottla/internal/admin"
@@ -18,6 +19,7 @@ const (
 	KindTableOverdue            = "table_overdue"             // a table does not keep up
 	KindTableCatalogFailing     = "table_catalog_failing"     // the external catalog is not updated
 	KindTableCatalogLocation    = "table_catalog_location"    // a notice: the external catalog has another location
+	KindTableCatalogUnprotected = "table_catalog_unprotected" // a notice: a drop there would delete the files
 	KindTableMaintenanceFailing = "table_maintenance_failing" // files are not merged or deleted
 	KindTableSkipped            = "table_skipped"             // a notice: records were deleted before a table had them
 	KindTableRewound            = "table_rewound"             // a notice: a table has records that its topic has lost
@@ -135,8 +137,13 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 	if t.Misplaced != "" {
 		s.addTable(storageCause{KindTableCatalogLocation, true,
 			"the external catalog has another location for the table, so the credentials that it vends cannot read the files",
-			"Give readers their own credentials, or allow the location in the catalog. If that cannot move a table, " +
-				"drop it there with purgeRequested=false, and ottla creates it again"}, node, t.Misplaced, t.Name)
+			adviceOnLocation(t.Misplaced)}, node, t.Misplaced, t.Name)
+	}
+	if t.Unprotected != "" {
+		s.addTable(storageCause{KindTableCatalogUnprotected, true,
+			"a DROP TABLE in the external catalog may delete the table's files",
+			"Let the brokers reach Lakekeeper's /management API and set the protection of their tables"},
+			node, t.Unprotected, t.Name)
 	}
 	if t.Unavailable > 0 {
 		s.addTable(storageCause{KindTableIncomplete, true, "updates left out a large value that the table lacked, " +
@@ -158,4 +165,13 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 			"At the limit its commits fail. Delete keys before that, or build the table again without " + tableconfig.Upsert},
 			node, "", fmt.Sprintf("%s (%d %%)", t.Name, t.LimitPercent))
 	}
+}
+
+// adviceOnLocation knows S3 Tables by the reserved suffix of its buckets. cause quotes the copy's location.
+func adviceOnLocation(cause string) string {
+	if strings.Contains(cause, "--table-s3") {
+		return "S3 Tables always chooses the location. Give readers their own credentials, or publish to Glue instead"
+	}
+	return "Give readers their own credentials, or allow the location in the catalog. If that cannot move a table, " +
+		"drop it there with purgeRequested=false (in Lakekeeper also force=true), and ottla creates it again"
 }

@@ -38,7 +38,7 @@ func tablePath(namespace, name string) string {
 
 // Publish makes the catalog's table a copy of m, unless it is a copy of a later version. It creates the namespace
 // and the table if necessary. It fails while another table has the name, also one of ours: see Remove.
-// ErrMisplaced is no failure.
+// ErrMisplaced and ErrUnprotected are no failures.
 func (c *Catalog) Publish(ctx context.Context, namespace, name string, m *table.Metadata) (err error) {
 	name = c.NameOf(name)
 	for range publishAttempts {
@@ -65,6 +65,7 @@ func (c *Catalog) publish(ctx context.Context, namespace, name string, m *table.
 		return err
 	}
 	theirs, misplaced := c.locate(ctx, path, theirs, m)
+	unprotected := c.protect(ctx, theirs, m.Location)
 	// Each step is a commit of its own, because the next one depends on the ids that the catalog has assigned.
 	type step func(*tableCopy, *table.Metadata) ([]object, error)
 	for _, plan := range []step{schemaUpdates, specUpdates, versionUpdates} {
@@ -83,44 +84,11 @@ func (c *Catalog) publish(ctx context.Context, namespace, name string, m *table.
 		}
 	}
 	_, err = theirs.compare(m) // a catalog may accept updates and ignore some
-	return cmp.Or(err, misplaced)
+	return cmp.Or(err, misplaced, unprotected)
 }
 
 func (c *Catalog) commit(ctx context.Context, path string, t *tableCopy, updates []object) (*tableCopy, error) {
 	return c.callTable(ctx, http.MethodPost, path, object{"requirements": t.requirements(), "updates": updates})
-}
-
-func (c *Catalog) create(ctx context.Context, namespace, name string, m *table.Metadata) (*tableCopy, error) {
-	schema, err := initialSchema(m)
-	if err != nil {
-		return nil, err
-	}
-	// A user may have the right to create tables in a namespace, and none to create the namespace.
-	namespaceErr := c.call(ctx, http.MethodPost, "/namespaces",
-		object{"namespace": []string{namespace}, "properties": object{}}, nil)
-	if inBucket(m) && c.signer == nil {
-		if registered, err := c.register(ctx, namespace, name, m); !isRefusal(err) {
-			return registered, err
-		}
-	}
-	properties := initialProperties(m)
-	properties["format-version"] = fmt.Sprint(m.FormatVersion)
-	request := object{
-		"name": name, "schema": schema, "partition-spec": m.PartitionSpecs[0], "properties": properties,
-		"stage-create": false,
-	}
-	// Glue needs a location. No other catalog gets ours here: SeaweedFS would overwrite our vN.metadata.json.
-	if c.config.SigningName == "glue" {
-		request["location"] = m.Location
-	}
-	created, err := c.callTable(ctx, http.MethodPost, tablesPath(namespace), request)
-	switch {
-	case err == nil:
-		return created, nil
-	case namespaceErr != nil && statusOf(namespaceErr) != http.StatusConflict:
-		return nil, fmt.Errorf("create the table: %w; create the namespace: %w", err, namespaceErr)
-	}
-	return nil, fmt.Errorf("create the table: %w", err)
 }
 
 // Remove takes the copy of the table with the given UUID out of the catalog, without deleting any file of ours.
@@ -130,8 +98,8 @@ func (c *Catalog) Remove(ctx context.Context, namespace, name, tableUUID string)
 	path := tablePath(namespace, name)
 	theirs, err := c.callTable(ctx, http.MethodGet, path, nil)
 	if err == nil && theirs.isCopyOf(tableUUID) {
-		// Lakekeeper purges unless it is told not to. S3 Tables refuses a drop without a purge.
-		err = c.call(ctx, http.MethodDelete, fmt.Sprint(path, "?purgeRequested=", c.inS3Tables(theirs)), nil, nil)
+		c.registerErrors.Delete(tableUUID)
+		err = c.drop(ctx, path, theirs)
 	}
 	if err != nil && statusOf(err) != http.StatusNotFound {
 		return fmt.Errorf("remove %s.%s from the external catalog: %w", namespace, name, err)
@@ -139,14 +107,27 @@ func (c *Catalog) Remove(ctx context.Context, namespace, name, tableUUID string)
 	return nil
 }
 
+func (c *Catalog) drop(ctx context.Context, path string, t *tableCopy) error {
+	// Lakekeeper purges unless it is told not to. S3 Tables refuses a drop without a purge.
+	path += fmt.Sprint("?purgeRequested=", c.inS3Tables(t))
+	if c.managementURL(c.session.Load()) != "" {
+		path += "&force=true" // see protect
+	}
+	return c.call(ctx, http.MethodDelete, path, nil, nil)
+}
+
 // callTable sends a request whose response has a table's metadata.
 func (c *Catalog) callTable(ctx context.Context, method, path string, in any) (*tableCopy, error) {
-	var out struct{ Metadata tableCopy }
+	var out struct {
+		Metadata tableCopy
+		File     string `json:"metadata-location"`
+	}
 	if err := c.call(ctx, method, path, in, &out); err != nil {
 		return nil, err
 	}
 	if out.Metadata.UUID == "" {
 		return nil, errors.New("the response has no table metadata")
 	}
+	out.Metadata.metadataFile = out.File
 	return &out.Metadata, nil
 }

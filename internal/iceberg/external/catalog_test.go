@@ -17,7 +17,7 @@ import (
 
 // version returns a table after n commits. It keeps two snapshots, and every third commit changes the schema.
 func version(n int64) *table.Metadata {
-	m := table.New(table.Store{URL: "file:///store"}, "t").Metadata()
+	m := table.New(table.Store{URL: "s3://store"}, "t").Metadata()
 	m.TableUUID, m.LastSequenceNumber, m.LastUpdatedMs, m.CurrentSchemaID = "ours", n, n+1, int32(n/3)
 	day := table.PartitionField{Name: "timestamp_day", Transform: "day", SourceID: 3, FieldID: 1000}
 	m.PartitionSpecs, m.LastPartitionID = []table.PartitionSpec{{Fields: []table.PartitionField{day}}}, day.FieldID
@@ -78,10 +78,11 @@ func TestTheCopyFollowsAndNeverGoesBack(t *testing.T) {
 
 func TestPublishRecoversFromAnyLostResponse(t *testing.T) {
 	const namespaceCreation = 2 // the table's creation shows its outcome
-	for lost := 1; lost <= 5; lost++ {
+	const move = 5              // whose failure is only a notice
+	for lost := 1; lost <= 7; lost++ {
 		f := newFake(t)
 		f.lostWrite = lost
-		if err := f.publish(version(3)); lost != namespaceCreation {
+		if err := f.publish(version(3)); lost != namespaceCreation && lost != move {
 			expectError(t, err, "status 504")
 		}
 		f.check(f.publish(version(3)))

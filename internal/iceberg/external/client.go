@@ -70,15 +70,17 @@ type Catalog struct {
 	transport              *http.Transport // used without an http.Client, so no redirect is followed
 	signer                 *bucket.Signer  // nil unless the catalog is at AWS
 	session                atomic.Pointer[session]
+	registerErrors         sync.Map // why the catalog has refused to register a copy, by our table's UUID
 }
 
-// session is the result of a login. Only locationAnswers changes once it is shared.
+// session is the result of a login. Only its maps change once it is shared.
 type session struct {
 	token   string
 	prefix  string // empty, or with a leading slash
 	renewAt time.Time
 
 	locationAnswers sync.Map // see locate
+	protected       sync.Map // the UUIDs of copies; see protect
 }
 
 // New checks the settings. It sends no request.

@@ -17,7 +17,8 @@ const (
 	ownerProperty     = "ottla.table-uuid"
 	publishedProperty = "ottla.published"
 	mainBranch        = "main"
-	adviceToDrop      = "drop the table there with purgeRequested=false, and ottla creates it again"
+	adviceToDrop      = "drop the table there with purgeRequested=false (in Lakekeeper also force=true), " +
+		"and ottla creates it again"
 )
 
 var errOtherSpecs = errors.New("another writer has changed the partitioning, or the catalog has not kept the ids of " +
@@ -38,6 +39,8 @@ type tableCopy struct {
 	Properties         map[string]string     `json:"properties"`
 	Refs               map[string]table.Ref  `json:"refs"`
 	Snapshots          []snapshotID          `json:"snapshots"`
+
+	metadataFile string // the URL of the file that has all this
 }
 
 type snapshotID struct {

@@ -25,13 +25,15 @@ type fake struct {
 	dir    string // has the files of s3://store
 
 	mu        sync.Mutex
+	file      string   // the name of its metadata file
+	created   []string // the location in each request to create the table
 	token     string
 	namespace bool
 	table     *table.Metadata
 	writes    int
 	lostWrite int            // this write is carried out, and answered with an error
 	onCommit  func()         // runs before the requirements are checked
-	answers   map[string]int // the status for "register", an action or a property; 200 ignores an action
+	answers   map[string]int // the status for "register", "create LOCATION", an action or a property; 200 ignores an action
 }
 
 func connect(t *testing.T, c Config, handler http.HandlerFunc) *Catalog {
@@ -48,6 +50,7 @@ func connect(t *testing.T, c Config, handler http.HandlerFunc) *Catalog {
 
 func newFake(t *testing.T) *fake {
 	f := &fake{T: t, dir: t.TempDir(), token: "first", onCommit: func() {}}
+	f.file, f.answers = "v1", map[string]int{"register": http.StatusNotFound} // like SeaweedFS
 	files, err := bucket.Open(bucket.Config{URL: bucket.DirectoryURL(f.dir)})
 	f.check(err)
 	c := Config{Warehouse: "a&b", Credential: "id:se:cret", Files: table.Store{Bucket: files, URL: "s3://store"}}
@@ -89,7 +92,7 @@ func (f *fake) serve(r *http.Request) (status int, body object) {
 		}
 		f.namespace = true
 	case route == "POST "+tables && f.namespace && f.table == nil:
-		f.create(r)
+		status = f.create(r)
 	case route == "POST /v1/p%2Fq/namespaces/ottla/register":
 		status = f.register(r)
 	case f.table == nil:
@@ -101,7 +104,7 @@ func (f *fake) serve(r *http.Request) (status int, body object) {
 	case route != "GET "+tables+"/t":
 		f.Errorf("unexpected request %s", route)
 	}
-	return status, object{"metadata": f.table}
+	return status, object{"metadata": f.table, "metadata-location": "metadata/" + f.file + ".metadata.json"}
 }
 
 func (f *fake) register(r *http.Request) (status int) {
@@ -115,7 +118,7 @@ func (f *fake) register(r *http.Request) (status int) {
 	return http.StatusOK
 }
 
-func (f *fake) create(r *http.Request) {
+func (f *fake) create(r *http.Request) (status int) {
 	var req struct {
 		Location   string
 		Schema     table.Schema
@@ -123,11 +126,16 @@ func (f *fake) create(r *http.Request) {
 		Properties map[string]string
 	}
 	f.check(json.NewDecoder(r.Body).Decode(&req))
+	f.created = append(f.created, req.Location)
+	if status := f.answers["create "+req.Location]; status != 0 {
+		return status
+	}
 	f.table = &table.Metadata{
 		FormatVersion: 2, TableUUID: fmt.Sprint("theirs-", f.writes), LastUpdatedMs: 1000, Properties: req.Properties,
 		Schemas: []table.Schema{req.Schema}, PartitionSpecs: []table.PartitionSpec{req.Spec},
 		Refs: map[string]table.Ref{}, Location: cmp.Or(req.Location, "s3://theirs--table-s3"),
 	}
+	return http.StatusOK
 }
 
 func (f *fake) commit(r *http.Request) (status int) {

@@ -70,6 +70,7 @@ func TestAMisplacedCopyIsUpdatedUntilItCanMove(t *testing.T) {
 
 func TestACatalogsFilesAreNotTakenForOurs(t *testing.T) {
 	f, ctx := newFake(t), t.Context()
+	f.answers = nil
 	f.check(f.publish(versionAt(home, 1)))
 	store := f.client.config.Files
 	for _, name := range []string{"metadata/00001-0190c0de-0000-7000-8000-0123456789ab", "catalog/metadata/v2"} {

@@ -48,6 +48,8 @@ type Table struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Misplaced says why the external catalog has another location for the table.
 	Misplaced string `json:"misplaced,omitempty"`
+	// Unprotected says why Lakekeeper has not protected the table's copy against a drop.
+	Unprotected string `json:"unprotected,omitempty"`
 	// Unpartitioned says why new files are not partitioned as the topic's config asks.
 	Unpartitioned string `json:"unpartitioned,omitempty"`
 
