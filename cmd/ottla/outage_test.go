@@ -178,6 +178,7 @@ var outageCommands = map[string][2]string{
 	"queue explain":        {"jobs", "does not answer"},
 	"quota list":           {"", "user=alice"},
 	"schema import":        {"--from-topic orders", "does not answer"}, // its first example names another host
+	"schema infer":         {"orders", "cannot read topic orders: .*does not answer"},
 	"schema list":          {"", "cannot list schemas: .*quorum"},
 	"schema get":           {"orders-value", "cannot get the schema: .*quorum"},
 	"schema check":         {"orders-value - --type avro", "cannot check .*quorum"},
@@ -190,6 +191,7 @@ var outageCommands = map[string][2]string{
 	"storage drop-table":   {"orders --yes", "cannot drop table orders"},
 	"storage flush":        {"", `nodes \d and \d: no answer`},
 	"storage reclaim":      {"", `node \d cannot reclaim the object store: (no answer|the cluster has not adopted)`},
+	"storage retry-table":  {"orders", "writes to no table"},
 	"storage verify":       {"", `nodes \d and \d: no answer`},
 	"topic accept-loss":    {"orders", "no partition"},
 	"topic create":         {"new", notDone},

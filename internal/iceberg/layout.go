@@ -107,7 +107,7 @@ func (l layout) request(base *version) export.Request {
 		Main: base.main.Target(base.Version + 1), Side: base.side.Target(base.Version + 1),
 	}
 	r.Schema, _ = base.main.Schema()
-	r.RawKeys = base.history.RawKeys
+	r.RawKeys = base.history.Keys.Raw
 	if !l.level7 {
 		age := time.Since(time.UnixMilli(base.CreatedMs))
 		r.MainPartitioning, r.SidePartitioning = partitioningOf(base.main, age), partitioningOf(base.side, age)

@@ -118,7 +118,7 @@ func (c *committer) planRetry(ctx context.Context, l layout, d *draft) {
 		d.main.Schema, c.retry.hasTurn = got.Proposal, true
 	default:
 		d.main.Files, d.side.Overwrite = got.Main, table.Overwrite{Removed: files, Added: got.Side}
-		d.next.history.RawKeys = d.base.history.RawKeys || got.RawKeys
+		d.next.history.Keys = d.base.history.Keys.Join(got.Keys)
 	}
 }
 
@@ -138,7 +138,7 @@ func (c *committer) nextRetried(ctx context.Context, side *table.Table) (files [
 	keepOldest()
 	var bytes int64
 	for i, f := range files {
-		bytes += max(f.Size, f.Rows*upsert.BytesPerRow)
+		bytes += upsert.MemoryFor(f.File)
 		if i > 0 && bytes > c.s.o.FileBytes {
 			return files[:i], err
 		}

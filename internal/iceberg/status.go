@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -60,7 +61,9 @@ func (c *committer) describe() status.Table {
 		}
 		if d.Upsert {
 			d.LimitPercent, d.Unavailable = upsert.DefaultLimit.Percent(main), v.history.Unavailable
-			d.KeysChanged = v.history.KeysChanged || (v.history.RawKeys && columns.KeyColumns(schema) > 0)
+		}
+		if forms := v.history.Keys.Forms; forms.Changed() {
+			d.KeysChanged = fmt.Sprintf("%q and %q", forms[0], forms[1])
 		}
 		d.Rows, d.Rejected, d.Bytes, d.Files = main.Rows, side.Rows, main.Bytes+side.Bytes, main.Files+side.Files
 		d.Manifests, d.Snapshots, d.Rewound = main.Manifests, main.Snapshots, v.history.Rewound

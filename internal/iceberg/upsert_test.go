@@ -216,15 +216,38 @@ func TestARetryDoesNotBringBackAKeyThatWasDeletedUnderAnotherSchema(t *testing.T
 		w.register(`{"properties": {"v": {"type": "string"}}}`)
 		w.retry(0)
 		w.expectByKey("v", map[string]string{"other": "2"})
-
-		for _, changed := range []bool{false, true} {
-			if tables, _ := w.service(0).Status("t"); tables[0].KeysChanged != changed {
-				t.Errorf("want KeysChanged %t: %+v", changed, tables)
-			}
-			w.put(0, 0, key("double"), "")
-			w.flush()
-		}
 	})
+}
+
+func TestKeysThatMayMissTheirRowsAreReported(t *testing.T) {
+	const first = `{"schema":{"type":"struct","name":"Key","fields":[{"field":"id","type":"int32"},` +
+		`{"field":"site","type":"string"}]},"payload":{"id":1,"site":"a"}}`
+	for _, c := range []struct {
+		edits []string
+		form  string // empty if the key finds its row
+	}{
+		{[]string{"int32", "int64"}, ""},
+		{[]string{"Key", "Renamed"}, "JSON Renamed{id: number, site: string}"},
+		{[]string{"site", "shop"}, "JSON Key{id: number, shop: string}"},
+		{[]string{"int32", "string", ":1", `:"1"`}, "JSON Key{id: string, site: string}"},
+		{[]string{`,{"field":"site","type":"string"}`, "", `,"site":"a"`, ""}, "JSON Key{id: number}"},
+		{[]string{first, `{"id":1,"site":"a"}`}, "no schema"},
+	} {
+		inWorld(t, 0, upsertBySchema, func(w *world) {
+			w.register(closedSchema)
+			for _, key := range []string{first, strings.NewReplacer(c.edits...).Replace(first), first} {
+				w.put(0, 0, key, `{"v": "1"}`)
+				w.flush()
+			}
+			rows, report := int64(1), ""
+			if c.form != "" {
+				rows, report = 2, `"JSON Key{id: number, site: string}" and "`+c.form+`"`
+			}
+			if tables, _ := w.service(0).Status("t"); tables[0].Rows != rows || tables[0].KeysChanged != report {
+				t.Errorf("after %q, want %d rows and the report %s: %+v", c.edits, rows, report, tables)
+			}
+		})
+	}
 }
 
 func TestALostFileEndsARetryAndOneOfTheSideTableStopsNoCommit(t *testing.T) {

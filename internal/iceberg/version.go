@@ -36,13 +36,12 @@ type version struct {
 
 // history is what only the committer has to know, so the cluster's metadata does not hold it.
 type history struct {
-	Epochs      map[int32][]state.Position `json:"epochs,omitempty"`       // by partition; see export.Partition
-	Rewound     int64                      `json:"rewound,omitempty"`      // offsets that the table has and a log has lost
-	Generation  int64                      `json:"generation"`             // in which the cluster owned the store
-	RawKeys     bool                       `json:"raw_keys,omitempty"`     // see columns.Rules
-	KeysChanged bool                       `json:"keys_changed,omitempty"` // an upsert table has got a further key column
-	Cleared     int64                      `json:"cleared,omitempty"`      // rows that have left the side table
-	Unavailable int64                      `json:"unavailable,omitempty"`  // see upsert.Result
+	Epochs      map[int32][]state.Position `json:"epochs,omitempty"`      // by partition; see export.Partition
+	Rewound     int64                      `json:"rewound,omitempty"`     // offsets that the table has and a log has lost
+	Generation  int64                      `json:"generation"`            // in which the cluster owned the store
+	Keys        columns.SeenKeys           `json:"keys,omitzero"`         // of an upsert table
+	Cleared     int64                      `json:"cleared,omitempty"`     // rows that have left the side table
+	Unavailable int64                      `json:"unavailable,omitempty"` // see upsert.Result
 }
 
 // byNamespace returns those of the two tables that exist. The main one is first, because a restore finds a version
@@ -94,7 +93,7 @@ func (c *committer) probe(ctx context.Context, v *version) error {
 		return nil
 	}
 	err := c.s.o.Bucket.Get(ctx, v.Main.Key, 0, make([]byte, 1))
-	if err == nil && v.Side.Key != "" {
+	if err == nil && v.Side.Key != "" && c.s.o.External != nil { // that catalog can purge the side table alone
 		err = c.s.o.Bucket.Get(ctx, v.Side.Key, 0, make([]byte, 1))
 	}
 	if table.Damaged(err) {
@@ -174,10 +173,6 @@ func (c *committer) write(ctx context.Context, base, next *version, main, side *
 			return err
 		}
 		next.Side = next.side.Object()
-	}
-	if old, _ := base.main.Schema(); base.UpsertMode != "" && main.Schema != nil {
-		had := columns.KeyColumns(old)
-		next.history.KeysChanged = next.history.KeysChanged || (had > 0 && columns.KeyColumns(*main.Schema) > had)
 	}
 	next.Main = state.Object{}
 	property, err := json.Marshal(next.Table)

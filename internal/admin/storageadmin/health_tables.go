@@ -151,10 +151,10 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 			"Have Debezium take a new snapshot. With REPLICA IDENTITY FULL, PostgreSQL always sends such values"},
 			node, "", fmt.Sprintf("%s (%s)", t.Name, admin.Quantity(int(t.Unavailable), "update")))
 	}
-	if t.KeysChanged {
+	if t.KeysChanged != "" {
 		s.addTable(storageCause{KindTableKeysChanged, true,
-			"the keys' schema has changed its fields, or was unknown at first, so a row of the source may be there twice",
-			"If it is, write tombstones for the old keys"}, node, "", t.Name)
+			"the keys differ in their format, type or fields, so a row of the source may be there twice, or after its deletion",
+			"If it is, write a tombstone with the bytes in the row's column key"}, node, t.KeysChanged, t.Name)
 	}
 	if t.Unpartitioned != "" {
 		s.addTable(storageCause{KindTableUnpartitioned, true, "new files are not partitioned",

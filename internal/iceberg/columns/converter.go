@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"unicode/utf8"
 
 	"ottla/internal/iceberg/datafile"
@@ -57,7 +58,8 @@ type Converter struct {
 	typeAt           int      // -1 without typeColumn
 	values, keys     *sources // nil if those stay bytes
 
-	hasKeyColumns, sawRawKey bool
+	hasKeyColumns bool
+	seen          SeenKeys
 
 	identity     []byte // of the key; empty if that is its bytes
 	deletes      bool   // the value is a change event that removes its key
@@ -77,7 +79,7 @@ func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Con
 	if rules.Mode == config.TableSchema {
 		c.values = newSources(s, subject{topic, "value"})
 		if c.typeAt >= 0 {
-			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), KeyColumns(schema) > 0
+			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), slices.ContainsFunc(schema.Fields, isKeyColumn)
 		}
 	}
 	return c

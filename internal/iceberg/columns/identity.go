@@ -16,25 +16,25 @@ import (
 // identityTag keeps identities apart from the keys that are compared by their bytes. No text begins with it.
 const identityTag = "\xffkey:"
 
-// appendIdentity appends the name of a key's type, and its content.
-func appendIdentity(b []byte, d *decoded, arena *typed.Arena) []byte {
-	s, name := d.source, ""
-	if !d.shape.whole && (s.format != schema.JSON || !s.isOfKeys()) { // there a title is only an annotation
-		d.typeName(d.payload)
-		name = d.lastName
+// keyTypeName returns the name that tells a key from one of another type with the same fields.
+func (d *decoded) keyTypeName() string {
+	titleIsAnnotation := d.source.format == schema.JSON && d.source.isOfKeys()
+	if d.shape.whole || titleIsAnnotation {
+		return ""
 	}
-	b = append(append(append(b, identityTag...), name...), 0)
+	d.typeName(d.payload)
+	return d.lastName
+}
+
+// appendIdentity appends the name of a key's type, and its content.
+func appendIdentity(b []byte, typeName string, d *decoded, arena *typed.Arena) []byte {
+	b = append(append(append(b, identityTag...), typeName...), 0)
 
 	// Protobuf's bytes outlast widened, added and renamed fields.
-	if s.format == schema.Protobuf || d.misfit != nil || arena.Rounded {
+	if d.source.format == schema.Protobuf || d.misfit != nil || arena.Rounded {
 		return append(append(b, '='), d.payload...)
 	}
-	t, v := d.reader.Type(), d.value
-	// The name of a type's only field says nothing, and changes when a database renames the column.
-	if name != "" && v.Valid && !slices.ContainsFunc(v.Items[1:], func(v typed.Value) bool { return v.Valid }) {
-		return appendContent(b, t.Fields[0].Type, v.Items[0])
-	}
-	return appendContent(b, t, v)
+	return appendContent(b, d.reader.Type(), d.value)
 }
 
 func appendContent(b []byte, t typed.Type, v typed.Value) []byte {

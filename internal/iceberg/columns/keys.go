@@ -18,6 +18,7 @@ var errIntegerKey = errors.New("the key may be a 64-bit integer, which only begi
 func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 	header := r.Headers.Last(schema.KeyHeader)
 	if header == nil && !c.hasKeyColumns && c.keys.lacksSchemaFor(r.Key) {
+		c.sawKeyForm(bytesForm)
 		return nil
 	}
 	var d decoded
@@ -29,13 +30,22 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 		err = c.read(&d)
 	}
 	byContent := c.rules.Upsert && !c.rules.RawKeys && d.framed
-	if err == nil && byContent {
-		c.identity = appendIdentity(c.identity, &d, &c.arena)
+	form := bytesForm
+	if err == nil && c.rules.Upsert && d.framed {
+		typeName := d.keyTypeName()
+		form = d.keyForm(typeName)
+		if byContent {
+			c.identity = appendIdentity(c.identity, typeName, &d, &c.arena)
+		}
 	}
 	if err == nil {
 		err = c.fill(ctx, &d)
 	}
-	if err == nil || errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
+	if err == nil {
+		c.sawKeyForm(form)
+		return nil
+	}
+	if errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
 		return err
 	}
 	mayLackSchema := errors.Is(err, errNotRegistered) || len(r.Key) == 8
@@ -43,12 +53,30 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 		return err // by its bytes, it would not find its row
 	}
 	c.identity = c.identity[:0]
-	c.sawRawKey = c.sawRawKey || byContent
+	c.seen.Raw = c.seen.Raw || byContent
+	c.sawKeyForm(bytesForm)
 	return nil
 }
 
-// SawRawKey reports whether the table needs Rules.RawKeys from now on.
-func (c *Converter) SawRawKey() bool { return c.sawRawKey }
+func (c *Converter) sawKeyForm(form string) {
+	if c.rules.Upsert {
+		c.seen.Forms = c.seen.Forms.With(form)
+	}
+}
+
+// SeenKeys is what an upsert table must remember of its keys.
+type SeenKeys struct {
+	Raw   bool     `json:"raw,omitempty"` // the table needs Rules.RawKeys from now on
+	Forms KeyForms `json:"forms,omitempty"`
+}
+
+// Join returns what both have seen.
+func (s SeenKeys) Join(other SeenKeys) SeenKeys {
+	return SeenKeys{s.Raw || other.Raw, s.Forms.With(other.Forms...)}
+}
+
+// SeenKeys describes the keys that c has converted.
+func (c *Converter) SeenKeys() SeenKeys { return c.seen }
 
 func (c *Converter) hashOf(key []byte) datafile.KeyHash {
 	if len(c.identity) > 0 {

@@ -24,6 +24,8 @@ type plan struct {
 
 	lastName   string // of a payload's type
 	storedName []byte // lastName as a row has it
+
+	form, formName string // the last result of keyForm, and its argument
 }
 
 // firstPlan is for a payload without message indexes.

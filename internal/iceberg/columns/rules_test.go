@@ -174,7 +174,7 @@ func TestAKeyIsIdentifiedByItsContent(t *testing.T) {
 	const a, b = `{"name":"a","type":"int"}`, `{"name":"b","type":["null","long"]}`
 	f := newLevel8(t, true)
 	f.expect(&Record{Key: f.record("t-key", "z").Value[:5]}, "the key does not match")
-	if f.SawRawKey() {
+	if f.SeenKeys().Raw {
 		t.Error("a malformed key counts as one without a schema")
 	}
 	for _, c := range []struct {
@@ -183,10 +183,11 @@ func TestAKeyIsIdentifiedByItsContent(t *testing.T) {
 	}{
 		{avroRecord(a + "," + b), `{"a":1,"b":2}`, "R\x00{1:a=1,1:b=2,}"},
 		{avroRecord(b + "," + a), `{"a":1,"b":2}`, "R\x00{1:a=1,1:b=2,}"},
-		{avroRecord(a), `{"a":10000}`, "R\x0010000"},
-		{avroRecord(b), `{"b":10000}`, "R\x0010000"},
+		{avroRecord(a), `{"a":10000}`, "R\x00{1:a=10000,}"},
+		{avroRecord(b), `{"b":10000}`, "R\x00{1:b=10000,}"},
 		{api.Content{Text: `"long"`}, "1", "\x001"},
-		{avroRecord(a + `,{"name":"c","type":"null"}`), `{"a":10000,"c":null}`, "R\x0010000"},
+		{avroRecord(a + `,{"name":"c","type":"null"}`), `{"a":10000,"c":null}`, "R\x00{1:a=10000,}"},
+		{avroRecord(`{"name":"c","type":"null"},` + a), `{"a":10000,"c":null}`, "R\x00{1:a=10000,}"},
 		{api.Content{Text: `{"type":"long","connect.name":"io.debezium.time.Timestamp"}`}, "1", "\x001000"},
 		{api.Content{Text: `{"type":"long","connect.name":"io.debezium.time.NanoTimestamp"}`}, "1", "\x00=\x02"},
 		{api.Content{Text: `{"type":"bytes","logicalType":"decimal","precision":9,"scale":3}`}, "10.5", "\x00105e-1"},

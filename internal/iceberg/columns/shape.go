@@ -87,12 +87,7 @@ func (s *shape) fields(v typed.Value) (fields []typed.Value, deletes bool, _ err
 	return v.Items[:len(s.typ.Fields)], deletes, nil
 }
 
-// KeyColumns returns how many of a table's columns hold fields of keys.
-func KeyColumns(schema typed.Type) (n int) {
-	for _, f := range schema.Fields {
-		if !IsBase(f) && strings.HasPrefix(f.Identities[len(f.Identities)-1], keyPrefix) {
-			n++
-		}
-	}
-	return n
+// isKeyColumn reports whether a table's column holds a field of keys.
+func isKeyColumn(f typed.Field) bool {
+	return !IsBase(f) && strings.HasPrefix(f.Identities[len(f.Identities)-1], keyPrefix)
 }

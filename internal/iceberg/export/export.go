@@ -96,7 +96,7 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 		j.files.discard(ctx)
 		return Response{}, err
 	}
-	resp.Main, resp.Side, resp.RawKeys = j.files.main.stored, j.files.side.stored, j.converter.SawRawKey()
+	resp.Main, resp.Side, resp.Keys = j.files.main.stored, j.files.side.stored, j.converter.SeenKeys()
 	if j.needsColumns {
 		resp.Proposal = new(j.converter.Proposal())
 	}

@@ -90,8 +90,7 @@ type Response struct {
 	// Proposal is a schema with the columns for which a partition waits.
 	Proposal *typed.Type `json:"proposal,omitempty"`
 
-	// RawKeys says that later requests must have columns.Rules.RawKeys.
-	RawKeys bool `json:"raw_keys,omitempty"`
+	Keys columns.SeenKeys `json:"keys,omitzero"` // of an upsert table
 
 	// These answer Request.SampleKeys.
 	SawRecord bool `json:"saw_record,omitempty"`

@@ -29,7 +29,7 @@ func (e *Exporter) Retry(ctx context.Context, r Request, rejected []table.Listed
 		j.files.discard(ctx)
 		return Response{Proposal: new(j.converter.Proposal())}, err
 	}
-	return Response{Main: j.files.main.stored, Side: j.files.side.stored, RawKeys: j.converter.SawRawKey()}, nil
+	return Response{Main: j.files.main.stored, Side: j.files.side.stored, Keys: j.converter.SeenKeys()}, nil
 }
 
 func (j *job) retryFile(ctx context.Context, f datafile.File) error {

@@ -108,7 +108,7 @@ func (c *Catalog) Remove(ctx context.Context, namespace, name, tableUUID string)
 }
 
 func (c *Catalog) drop(ctx context.Context, path string, t *tableCopy) error {
-	// Lakekeeper purges unless it is told not to. S3 Tables refuses a drop without a purge.
+	// Lakekeeper purges by default. S3 Tables refuses a drop without a purge.
 	path += fmt.Sprint("?purgeRequested=", c.inS3Tables(t))
 	if c.managementURL(c.session.Load()) != "" {
 		path += "&force=true" // see protect

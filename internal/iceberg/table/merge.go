@@ -44,7 +44,7 @@ func (t *Table) WantsMerge(now time.Time) bool {
 func (t *Table) wantsMerge(specID int32, now time.Time) bool {
 	freshFiles := 0
 	for _, m := range t.manifestsOf(specID, kindFresh) {
-		if freshFiles += m.files(); freshFiles >= fanIn || m.label.due(now.UnixMilli()) {
+		if freshFiles += m.files(); freshFiles >= FanIn || m.label.due(now.UnixMilli()) {
 			return true
 		}
 	}

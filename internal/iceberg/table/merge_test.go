@@ -42,7 +42,7 @@ func TestRowsAreRewrittenOncePerTier(t *testing.T) {
 	for _, s := range f.table.Metadata().Snapshots {
 		rewritten += s.Summary.DeletedRows
 	}
-	if s := f.table.Summary(); rewritten < f.rows || rewritten > 3*f.rows || s.Files > 3*fanIn {
+	if s := f.table.Summary(); rewritten < f.rows || rewritten > 3*f.rows || s.Files > 3*FanIn {
 		t.Fatalf("rewrote %d rows of %+v", rewritten, s)
 	}
 }
@@ -68,7 +68,7 @@ func TestASchemaStaysUntilItsFilesAreMerged(t *testing.T) {
 	f.policy.MaxSnapshots = 1
 	f.add(1, today, today)
 	f.commit(Change{Schema: schemaWith(column(5, "n", typed.Int))})
-	f.add(1, times(fanIn, today)...)
+	f.add(1, times(FanIn, today)...)
 	f.mergeAll()
 	if f.idle(); len(f.files()) != 2 || len(f.table.Metadata().Schemas) != 1 {
 		t.Fatalf("%d files and %d schemas", len(f.files()), len(f.table.Metadata().Schemas))
@@ -127,7 +127,7 @@ func TestAFileThatIsRefusedIsMergedLater(t *testing.T) {
 func TestACorruptManifestStaysAndBlocksNothing(t *testing.T) {
 	for _, kind := range []rune{kindFresh, kindLeaf} {
 		f := newFixture(t)
-		f.add(1, times(fanIn, today)...)
+		f.add(1, times(FanIn, today)...)
 		f.mergeAll()
 		f.add(1, today)
 		key := f.table.keyOf(f.table.manifestsOf(0, kind)[0].Path)

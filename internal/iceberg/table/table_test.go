@@ -57,7 +57,7 @@ func TestAFileOfOnlyNaNsHasNoCountOfThem(t *testing.T) {
 
 func TestBadChangesAreRefused(t *testing.T) {
 	f := newFixture(t)
-	f.add(1, times(fanIn, today)...)
+	f.add(1, times(FanIn, today)...)
 	overtaken := must(f.table.Merge(t.Context(), 4, f.now, f.policy))
 	f.mergeAll()
 	file := f.write(4, today, 1)
@@ -95,9 +95,9 @@ func TestRetentionCountsFromTheReplacement(t *testing.T) {
 
 func TestACommitFollowsAMovedStore(t *testing.T) {
 	f := newFixture(t)
-	f.add(1, times(fanIn, today)...)
+	f.add(1, times(FanIn, today)...)
 	f.mergeAll()
-	f.add(1, times(fanIn, today)...)
+	f.add(1, times(FanIn, today)...)
 	f.store.URL = bucket.DirectoryURL("/new home/")
 	f.reload()
 	if f.sweep(); !f.table.Due(f.now, f.policy) || f.table.WantsMerge(f.now) {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	fanIn   = 8         // the files of a tier that start a merge, and the ratio of the sizes of two tiers
+	FanIn   = 8         // the files of a tier that start a merge, and the ratio of the sizes of two tiers
 	quietMs = 3_600_000 // without a new file, after which a partition's tiers are merged with each other
 )
 
@@ -56,14 +56,14 @@ func (g group) pick(quiet bool, p Policy) []entry {
 	return files
 }
 
-// fullTier returns the lowest tier that has at least fanIn files.
+// fullTier returns the lowest tier that has at least FanIn files.
 func fullTier(files []entry) []entry {
-	for len(files) >= fanIn {
+	for len(files) >= FanIn {
 		n := 1
-		for n < len(files) && tierOf(files[n]) == tierOf(files[0]) {
+		for n < len(files) && TierOf(files[n].File.Size) == TierOf(files[0].File.Size) {
 			n++
 		}
-		if n >= fanIn {
+		if n >= FanIn {
 			return files[:n]
 		}
 		files = files[n:]
@@ -71,8 +71,9 @@ func fullTier(files []entry) []entry {
 	return nil
 }
 
-func tierOf(e entry) (tier int) {
-	for size := e.File.Size; size >= fanIn; size /= fanIn {
+// TierOf returns the tier of a file's size. Files are merged within a tier, so a row is rewritten once in each.
+func TierOf(size int64) (tier int) {
+	for ; size >= FanIn; size /= FanIn {
 		tier++
 	}
 	return tier
@@ -84,7 +85,7 @@ func withoutOutliers(files []entry, p Policy) []entry {
 	var n int
 	var smaller int64
 	for i, e := range files {
-		if e.File.Size <= max(fanIn*smaller, p.FileBytes/128) {
+		if e.File.Size <= max(FanIn*smaller, p.FileBytes/128) {
 			n = i + 1
 		}
 		smaller += e.File.Size

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
 
 	"ottla/internal/iceberg/columns"
@@ -17,14 +16,8 @@ import (
 	"ottla/internal/registry/typed"
 )
 
-const (
-	// deadShare: a file is rewritten when one in so many rows is deleted. So an update costs at most three rows.
-	deadShare = 3
-	// fanIn files of a tier are merged. The next tier has files of eight times the size.
-	fanIn = 8
-)
-
-func tierOf(f *file) int { return bits.Len64(uint64(f.Size)) / 3 }
+// A file is rewritten when one in deadShare rows is deleted. So an update costs at most three rows.
+const deadShare = 3
 
 // pick returns the files to rewrite. Their size grows with that of the new ones, so that compaction keeps up.
 func (r *rewriter) pick(ctx context.Context) (picked []*file) {
@@ -35,14 +28,14 @@ func (r *rewriter) pick(ctx context.Context) (picked []*file) {
 			budget += deadShare * f.Size
 		}
 		if isSmall(f) {
-			tiers[tierOf(f)]++
+			tiers[table.TierOf(f.Size)]++
 		}
 	}
 	waste := func(f *file) float64 { return float64(f.deadRows()-f.tombstones) / float64(f.Rows) }
 	mostWasteFirst := func(a, b *file) int { return cmp.Compare(waste(b), waste(a)) }
 	for _, f := range slices.SortedStableFunc(slices.Values(r.files), mostWasteFirst) {
 		wasteful := waste(f)*deadShare >= 1 && (len(f.killed) > 0 || r.mayDropTombstones(ctx))
-		if budget > 0 && (wasteful || (isSmall(f) && tiers[tierOf(f)] >= fanIn)) {
+		if budget > 0 && (wasteful || (isSmall(f) && tiers[table.TierOf(f.Size)] >= table.FanIn)) {
 			picked, budget = append(picked, f), budget-f.Size
 		}
 	}
@@ -76,9 +69,12 @@ func (r *rewriter) copyRows(ctx context.Context, f *file) error {
 	if err := r.loadDead(ctx, f); err != nil {
 		return err
 	}
-	index, err := r.store.ReadIndex(ctx, f.File, nil)
-	if err != nil {
-		return err
+	index := f.index
+	if index == nil {
+		var err error
+		if index, err = r.store.ReadIndex(ctx, f.File, nil); err != nil {
+			return err
+		}
 	}
 	return r.store.ReadRows(ctx, f.File, r.schema, func(at int, row []typed.Value) error {
 		key, stays := index.At(at), !f.dead.has(int32(at))
@@ -114,7 +110,7 @@ func (r *rewriter) readRejected(ctx context.Context) error {
 		if f.Columns[datafile.KeyID-1].Nulls == f.Rows {
 			continue
 		}
-		bytes += max(f.Size, f.Rows*BytesPerRow)
+		bytes += MemoryFor(f)
 		if bytes > r.FileBytes {
 			return errors.New("it has too many; correct the schema, and run `ottla storage retry-table`")
 		}
@@ -124,10 +120,10 @@ func (r *rewriter) readRejected(ctx context.Context) error {
 			}
 			hash, err := r.Converter.RejectedKey(ctx, row)
 			r.rejected[hash] = true
-			r.unsure = r.unsure || err != nil // health reports the rejected record, and a table that grows too large
+			r.unsure = err != nil // health reports the rejected record, and a table that grows too large
 			return ctx.Err()
 		})
-		if err != nil {
+		if err != nil || r.unsure {
 			return err
 		}
 	}

@@ -34,6 +34,9 @@ func (l Limit) Percent(s table.Summary) int64 {
 // BytesPerRow is about the memory that a commit needs for a new row.
 const BytesPerRow = 96
 
+// MemoryFor estimates the bytes that it takes to read a file, or to hold its keys.
+func MemoryFor(f datafile.File) int64 { return max(f.Size, f.Rows*BytesPerRow) }
+
 // Commit describes the version after Main.
 type Commit struct {
 	Main, Side *table.Table

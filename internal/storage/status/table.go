@@ -40,8 +40,8 @@ type Table struct {
 	Upsert      bool     `json:"upsert,omitempty"`
 	// LimitPercent is how much of its limit of keys or bytes an upsert table uses.
 	LimitPercent int64 `json:"limit_percent,omitempty"`
-	// KeysChanged says that the keys of an upsert table have got other fields, or their schema only later.
-	KeysChanged bool `json:"keys_changed,omitempty"`
+	// KeysChanged names two forms that the keys of an upsert table have had, such as two record types.
+	KeysChanged string `json:"keys_changed,omitempty"`
 	// Unavailable counts the updates whose unchanged large value an upsert table did not have for certain.
 	Unavailable int64 `json:"unavailable,omitempty"`
 	// Incomplete says that the columns could not hold all of a valid record.

@@ -1,0 +1,61 @@
+package columns
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+
+	"ottla/internal/registry/typed"
+)
+
+// KeyForms has the first two forms of an upsert table's keys. A form is a key's format, type name and fields, in words
+// for an operator. A key may not find the row that it got in another form, so health reports a second one.
+//
+// Tables store these words, so they must not change in later releases.
+type KeyForms []string
+
+// bytesForm is the form of a key that neither names nor carries a known schema.
+const bytesForm = "no schema"
+
+// With returns f with further forms. It does not change f.
+func (f KeyForms) With(forms ...string) KeyForms {
+	for _, form := range forms {
+		if !f.Changed() && !slices.Contains(f, form) {
+			f = append(slices.Clip(f), form)
+		}
+	}
+	return f
+}
+
+// Changed reports whether there is more than one form.
+func (f KeyForms) Changed() bool { return len(f) > 1 }
+
+// keyForm returns a text like "AVRO shop.Key{id: number}".
+func (p *plan) keyForm(typeName string) string {
+	const maxBytes = 200
+	if p.form != "" && p.formName == typeName {
+		return p.form
+	}
+	p.formName = typeName
+	p.form = fmt.Sprintf("%s %s%s", p.source.format, typeName, describeType(p.reader.Type()))
+	if len(p.form) > maxBytes {
+		p.form = fmt.Sprintf("%s (%08x)", shorten(p.form, maxBytes), crc32.ChecksumIEEE([]byte(p.form)))
+	}
+	return p.form
+}
+
+// describeType has one word for the types that appendContent encodes alike, so a widened number keeps its form.
+func describeType(t typed.Type) string {
+	switch t.Kind {
+	case typed.Int, typed.Long, typed.Decimal:
+		return "number"
+	case typed.Struct, typed.List, typed.Map:
+		var fields []string
+		for _, f := range t.Fields {
+			fields = append(fields, f.Name+": "+describeType(f.Type))
+		}
+		return "{" + strings.Join(fields, ", ") + "}"
+	}
+	return t.Kind.String()
+}
