@@ -197,6 +197,10 @@ func TestTableConfigsThatDoNotFitAreRefused(t *testing.T) {
 
 	b.ottla(t, "no key\n", "produce", "t")
 	const enable = "topic alter t --set ottla.iceberg.mode=key_value --set " + upsert
+	b.ottla(t, "", "topic", "create", "tiered", "-c", "remote.storage.enable=true")
+	b.ottla(t, "no key", "produce", "tiered")
+	b.failsWith(t, "topic alter tiered --set remote.storage.enable=false --set remote.log.delete.on.disable=true "+
+		"--set ottla.iceberg.mode=key_value --set "+upsert, "needs records with keys")
 	b.failsWith(t, enable, "needs records with keys")
 	b.ottla(t, "k:v\n", "produce", "t", "-K", ":")
 	b.prints(t, enable)

@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/base/tableconfig"
 	"ottla/internal/meta/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -112,6 +113,13 @@ func (d *decision) replaceTable(was, next *state.Table) error {
 		return protocol.Errorf(kerr.InvalidRequest,
 			"Table %s cannot be dropped while its topic writes to it. Set %s=disabled, or delete the topic.",
 			was.Name(), config.IcebergMode)
+	}
+	if topic := d.view.TopicByID(was.ID); !was.HasBegun() && d.hasTableMode(topic) {
+		overrides := d.view.Config(config.Topic, topic.Name)
+		if next.CheckUpsertMode(tableconfig.Of(overrides).UpsertMode(config.TableMode(overrides))) != nil {
+			return protocol.Errorf(kerr.InvalidUpdateVersion, "The first rows of table %s were written with another %s "+
+				"or %s than the topic has.", was.Name(), tableconfig.Upsert, config.IcebergMode)
+		}
 	}
 	d.records = append(d.records, image.TableRecord(next))
 	return nil

@@ -189,3 +189,14 @@ func TestTheLimitOnTablesCountsDeletedTopicsAndTheSameRequest(t *testing.T) {
 	b.expect(b.setMode("orders", config.TableKeyValue), "maximum")
 	b.expect(b.setMode("last", config.TableKeyValue), "")
 }
+
+func TestFirstRowsAreRefusedIfUpsertsWereSwitchedOnMeanwhile(t *testing.T) {
+	b := newTableBench(t)
+	level := record.Of(&record.FeatureLevel{Name: record.Feature, Level: int32(record.LevelOfCustody)})
+	b.img, _ = b.img.Apply(b.img.Offset()+1, b.img.Term(), []*record.Record{level})
+	rows := tableEdit(b.newTable("t"), func(t *state.Table) { t.Positions = []state.Position{{Offset: 5}} })
+	b.expect(b.set(config.Topic, "t", "ottla.iceberg.upsert", "true"), "")
+	b.expect(b.swap(rows), "another ottla.iceberg.upsert")
+	rows.Next.UpsertMode = config.TableSchema
+	b.expect(b.swap(rows), "")
+}

@@ -95,7 +95,7 @@ func (r *request) submitSwitchOff(req kmsg.Request, done func(kmsg.Response, err
 		}
 		s.replicas = replicas
 	}
-	controller, caller := r.Controller, r.caller()
+	controller, caller := r.guardTables(r.Controller, req), r.caller()
 	s.submit = func(req kmsg.Request, done func(kmsg.Response, error)) { controller.Submit(caller, req, done) }
 	ctx, cancel := r.contextFor(defaultTimeout)
 	go func() {
