@@ -15,6 +15,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/api"
+	"ottla/internal/registry/connect"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/search"
 	"ottla/internal/registry/serde"
@@ -116,7 +117,14 @@ func (d *decoding) read(ctx context.Context, r *kgo.Record, name string, decode 
 	if p.Decoded, err = decode(ctx, r); d.reached && registryMayRecover(err) {
 		p.Decoded, err = d.awaitRegistry(ctx, r, decode)
 	}
-	if d.reached = d.reached || err == nil; err == nil || errors.Is(err, serde.ErrNoSchema) {
+	if err == nil {
+		d.reached = true
+		return nil
+	}
+	if errors.Is(err, serde.ErrNoSchema) {
+		if e, ok := connect.Cut(p.raw); ok && d.decode {
+			p.Name = e.Name
+		}
 		return nil
 	}
 	place := fmt.Sprintf("the %s at offset %d of partition %s-%d", name, r.Offset, r.Topic, r.Partition)
@@ -158,9 +166,9 @@ func (p recordPart) text() []byte {
 	return p.raw
 }
 
-// recordType is what a table has in its column record_type, or "" if the part was not decoded.
+// recordType is what a table has in its column record_type, or "" if the part neither names nor carries a schema.
 func (p recordPart) recordType() string {
-	if p.JSON == nil {
+	if p.failure != "" {
 		return ""
 	}
 	return cmp.Or(p.Name, p.Subject)

@@ -12,7 +12,8 @@ func TestDecodeTellsTypesWithTheSameFieldsApart(t *testing.T) {
 	s.prints(`{"n":1}`, "produce t -p 0 --schema proto --schema-message D", "")
 	s.prints("text", "produce t -p 0", "")
 	s.prints("", "consume t -e --decode --record-type", `C {"n":1} D {"n":1} - text$`)
-	for _, name := range []string{"A", "B", "C", "D"} {
+	s.prints(`{"schema":{"type":"struct","name":"E"},"payload":{}}`, "produce t -p 0", "")
+	for _, name := range []string{"A", "B", "C", "D", "E"} {
 		s.prints("", "consume t -e --decode -o json", `"record_type":"`+name+`"`)
 	}
 	s.fails("", "consume t -e --record-type", "needs --decode")

@@ -16,6 +16,8 @@ func TestInferReadsBothEndsAndSaysHowToGoOn(t *testing.T) {
 	s.fails("", "schema infer t", "1 not JSON", "1 with a schema id", "1 with a Kafka Connect schema")
 	s.prints("[\n  1\n]\n", "produce indented", "")
 	s.fails("", "schema infer indented", "jq -c")
+	s.prints(`{"schema":null,"payload":{"a":1}}`, "produce wrapped", "")
+	s.prints("", "schema infer wrapped", `"properties": { "a": { "type": "integer" } } }$`)
 	s.prints(strings.Repeat(`{"a":1}`+"\n", 12_000), "produce t", "")
 	s.prints("", "schema infer t --register", "used 9997 of 10000")
 	s.prints("", "schema infer t --register", "version 1 of subject t-value")

@@ -43,8 +43,10 @@ func (s *Service) Retry(ctx context.Context, topic string, resume bool) ([]statu
 		if err := c.awaitRetry(ctx, r); err != nil {
 			return err
 		}
-		_, err = c.catchUp(ctx)
-		return err
+		if _, err := c.catchUp(ctx); ctx.Err() == nil {
+			return err
+		}
+		return nil // the retry is complete, and a caller that resumed would begin it again
 	})
 }
 

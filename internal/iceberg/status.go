@@ -63,7 +63,7 @@ func (c *committer) describe() status.Table {
 			d.LimitPercent, d.Unavailable = upsert.DefaultLimit.Percent(main), v.history.Unavailable
 		}
 		if forms := v.history.Keys.Forms; forms.Changed() {
-			d.KeysChanged = fmt.Sprintf("%q and %q", forms[0], forms[1])
+			d.KeysChanged = fmt.Sprintf("the keys have had the forms %q", forms)
 		}
 		d.Rows, d.Rejected, d.Bytes, d.Files = main.Rows, side.Rows, main.Bytes+side.Bytes, main.Files+side.Files
 		d.Manifests, d.Snapshots, d.Rewound = main.Manifests, main.Snapshots, v.history.Rewound

@@ -228,6 +228,8 @@ func TestKeysThatMayMissTheirRowsAreReported(t *testing.T) {
 	}{
 		{[]string{"int32", "int64"}, ""},
 		{[]string{"Key", "Renamed"}, "JSON Renamed{id: number, site: string}"},
+		{[]string{`"int32"`, `"int64","name":"io.debezium.time.MicroTime"`, ":1", ":1000"},
+			"JSON Key{id: micros, site: string}"},
 		{[]string{"site", "shop"}, "JSON Key{id: number, shop: string}"},
 		{[]string{"int32", "string", ":1", `:"1"`}, "JSON Key{id: string, site: string}"},
 		{[]string{`,{"field":"site","type":"string"}`, "", `,"site":"a"`, ""}, "JSON Key{id: number}"},
@@ -241,7 +243,7 @@ func TestKeysThatMayMissTheirRowsAreReported(t *testing.T) {
 			}
 			rows, report := int64(1), ""
 			if c.form != "" {
-				rows, report = 2, `"JSON Key{id: number, site: string}" and "`+c.form+`"`
+				rows, report = 2, `the keys have had the forms ["JSON Key{id: number, site: string}" "`+c.form+`"]`
 			}
 			if tables, _ := w.service(0).Status("t"); tables[0].Rows != rows || tables[0].KeysChanged != report {
 				t.Errorf("after %q, want %d rows and the report %s: %+v", c.edits, rows, report, tables)

@@ -92,8 +92,11 @@ func (s *sample) add(r *batch.Record) {
 	for name, value := range r.Headers.All() {
 		hasID = hasID || (string(name) == header && value != nil)
 	}
-	switch _, embedded := connect.Cut(data); {
-	case data == nil:
+	_, embedded := connect.Cut(data)
+	isNull := data == nil || connect.IsNull(data)
+	data = connect.WithoutNullSchema(data) // as a table does
+	switch {
+	case isNull:
 		s.skipped["null"]++
 	case hasID:
 		s.skipped["with a schema id (such records have a schema already)"]++

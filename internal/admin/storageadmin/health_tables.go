@@ -154,7 +154,8 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 	if t.KeysChanged != "" {
 		s.addTable(storageCause{KindTableKeysChanged, true,
 			"the keys differ in their format, type or fields, so a row of the source may be there twice, or after its deletion",
-			"If it is, write a tombstone with the bytes in the row's column key"}, node, t.KeysChanged, t.Name)
+			"If it is, write a tombstone with the old row's key and headers. This notice stays until the table is dropped"},
+			node, t.KeysChanged, t.Name)
 	}
 	if t.Unpartitioned != "" {
 		s.addTable(storageCause{KindTableUnpartitioned, true, "new files are not partitioned",

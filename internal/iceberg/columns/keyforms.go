@@ -1,6 +1,7 @@
 package columns
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -9,7 +10,7 @@ import (
 	"ottla/internal/registry/typed"
 )
 
-// KeyForms has the first two forms of an upsert table's keys. A form is a key's format, type name and fields, in words
+// KeyForms has the first few forms of an upsert table's keys. A form is a key's format, type name and fields, in words
 // for an operator. A key may not find the row that it got in another form, so health reports a second one.
 //
 // Tables store these words, so they must not change in later releases.
@@ -20,8 +21,9 @@ const bytesForm = "no schema"
 
 // With returns f with further forms. It does not change f.
 func (f KeyForms) With(forms ...string) KeyForms {
+	const maxForms = 5
 	for _, form := range forms {
-		if !f.Changed() && !slices.Contains(f, form) {
+		if len(f) < maxForms && !slices.Contains(f, form) {
 			f = append(slices.Clip(f), form)
 		}
 	}
@@ -31,7 +33,16 @@ func (f KeyForms) With(forms ...string) KeyForms {
 // Changed reports whether there is more than one form.
 func (f KeyForms) Changed() bool { return len(f) > 1 }
 
-// keyForm returns a text like "AVRO shop.Key{id: number}".
+// rawKeyForm is for a key that is compared by its bytes, which include its schema id.
+func (p *plan) rawKeyForm() string {
+	if p.rawForm == "" {
+		p.rawForm = fmt.Sprint("schema id ", p.source.number)
+	}
+	return p.rawForm
+}
+
+// keyForm returns a text like "AVRO shop.Key{id: number}". The order of the fields counts, because appendIdentity falls
+// back on the bytes of some values.
 func (p *plan) keyForm(typeName string) string {
 	const maxBytes = 200
 	if p.form != "" && p.formName == typeName {
@@ -49,13 +60,23 @@ func (p *plan) keyForm(typeName string) string {
 func describeType(t typed.Type) string {
 	switch t.Kind {
 	case typed.Int, typed.Long, typed.Decimal:
-		return "number"
+		return cmp.Or(string(t.Unit), "number")
 	case typed.Struct, typed.List, typed.Map:
 		var fields []string
 		for _, f := range t.Fields {
-			fields = append(fields, f.Name+": "+describeType(f.Type))
+			fields = append(fields, describeField(f)+": "+describeType(f.Type))
 		}
 		return "{" + strings.Join(fields, ", ") + "}"
 	}
 	return t.Kind.String()
+}
+
+// describeField returns the number of a Protobuf field, and the name of any other.
+func describeField(f typed.Field) string {
+	for _, identity := range f.Identities {
+		if strings.HasPrefix(identity, "number:") {
+			return identity[strings.LastIndexByte(identity, '.')+1:]
+		}
+	}
+	return f.Name
 }

@@ -23,20 +23,21 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 	}
 	var d decoded
 	err := c.locate(ctx, c.keys, r.Key, header, &d)
-	if err == nil && header == nil && len(r.Key) == 8 && !c.hasKeyColumns && !d.source.isNamedAfterTopic() {
-		err = errIntegerKey
-	}
 	if err == nil {
 		err = c.read(&d)
 	}
 	byContent := c.rules.Upsert && !c.rules.RawKeys && d.framed
 	form := bytesForm
-	if err == nil && c.rules.Upsert && d.framed {
+	if err == nil && d.framed {
+		form = d.rawKeyForm()
+	}
+	if err == nil && header == nil && len(r.Key) == 8 && !c.hasKeyColumns && !d.source.isNamedAfterTopic() {
+		err = errIntegerKey
+	}
+	if err == nil && byContent {
 		typeName := d.keyTypeName()
 		form = d.keyForm(typeName)
-		if byContent {
-			c.identity = appendIdentity(c.identity, typeName, &d, &c.arena)
-		}
+		c.identity = appendIdentity(c.identity, typeName, &d, &c.arena)
 	}
 	if err == nil {
 		err = c.fill(ctx, &d)
@@ -54,7 +55,7 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 	}
 	c.identity = c.identity[:0]
 	c.seen.Raw = c.seen.Raw || byContent
-	c.sawKeyForm(bytesForm)
+	c.sawKeyForm(form)
 	return nil
 }
 

@@ -3,6 +3,8 @@ package columns
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 
 	"ottla/internal/registry/connect"
@@ -26,6 +28,7 @@ type plan struct {
 	storedName []byte // lastName as a row has it
 
 	form, formName string // the last result of keyForm, and its argument
+	rawForm        string // the result of rawKeyForm
 }
 
 // firstPlan is for a payload without message indexes.
@@ -112,7 +115,8 @@ func (p *plan) isValid(payload []byte, arena *typed.Arena) bool {
 		return p.source.codec.Validate(payload, p.message) == nil
 	}
 	_, err := p.plain.Read(payload, arena)
-	return err == nil
+	_, outOfRange := errors.AsType[typed.RangeError](err)
+	return err == nil || (outOfRange && json.Valid(payload))
 }
 
 // typeName returns the record_type of a payload. A schema without a name gets that of its subject.
@@ -121,7 +125,7 @@ func (p *plan) typeName(payload []byte) []byte {
 		return p.storedName // each message has its own plan
 	}
 	if name := p.source.codec.TypeName(payload, p.message); p.storedName == nil || name != p.lastName {
-		p.lastName, p.storedName = name, []byte(shorten(cmp.Or(name, p.source.owner.String()), maxReasonBytes))
+		p.lastName, p.storedName = name, []byte(shorten(cmp.Or(name, p.source.subjectName()), maxReasonBytes))
 	}
 	return p.storedName
 }

@@ -56,6 +56,8 @@ func TestARowNamesTheTypeOfItsRecord(t *testing.T) {
 	s := f.register("t-value", api.Content{Text: `[{"type":"record","name":"n.X","fields":[]}, "int"]`})
 	f.expect(withID(*s.ID, "\x00"), `record_type="n.X"`)
 	f.expect(withID(*s.ID, "\x02\x02"), `record_type="int"`)
+	s = f.register("t-Untitled", jsonSchema(`{"properties": {"u": {}}}`))
+	f.expect(withID(*s.ID, "{}"), `record_type="t-Untitled"`)
 	f.register("t-value", jsonSchema(`{"title": "E", "definitions": {"Paid": {"required": ["p"]}},
 		"oneOf": [{"title": "Sent", "required": ["s"]}, {"$ref": "#/definitions/Paid"}, {"required": ["o"]}]}`))
 	for property, name := range map[string]string{"s": "Sent", "p": "Paid", "o": "E#3"} {
@@ -111,6 +113,8 @@ func TestTheLogicalTypesOfConnectBecomeIcebergs(t *testing.T) {
 		{`"string"` + debezium + `time.ZonedTimestamp"`, `"1970-01-01T01:00:00.5+01:00"`, "timestamptz", "f=500000"},
 		{`"string"` + debezium + `time.IsoDate"`, `"1969-12-31Z"`, "date", "f=-1"},
 		{`"int64"` + connect + `Timestamp"`, "2", "timestamptz", "f=2000"},
+		{`"int64"` + connect + `Timestamp"`, "9223372036825200000", "timestamptz", "incomplete_reason="},
+		{`"bytes"` + connect + `Decimal","parameters":{"scale":"2"}`, "1e40", "decimal(38,2)", "incomplete_reason="},
 		{`"bytes"` + connect + `Decimal","parameters":{"scale":"2"}`, `"QQ=="`, "decimal(38,2)", `f="A"`},
 		{`"struct"` + debezium + `data.VariableScaleDecimal","fields":[{"field":"scale","type":"int32"},` +
 			`{"field":"value","type":"bytes"}]`, `{"scale":3,"value":"9g=="}`, "string", `f="-0.010"`},
@@ -198,6 +202,17 @@ func TestAKeyIsIdentifiedByItsContent(t *testing.T) {
 		f.expect(&Record{Key: f.encode("t-key", "", c.document).Value}, " key_")
 		if got := string(f.identity); got != "\xffkey:"+c.want {
 			t.Errorf("%s: the identity is %q, want %q", c.content.Text, got, c.want)
+		}
+	}
+}
+
+func TestAKeyThatIsComparedByItsBytesChangesItsFormWithItsSchemaID(t *testing.T) {
+	f := newLevel8(t, true)
+	for i, idType := range []string{"int", "long"} {
+		s := f.register("R", avroRecord(`{"name":"id","type":"`+idType+`"}`))
+		f.expect(&Record{Key: withID(*s.ID, "\x80\x80\x01").Value}, "headers=[]}") // it may be a 64-bit integer
+		if seen := f.SeenKeys(); !seen.Raw || len(seen.Forms) != i+1 {
+			t.Errorf("after the schema with an id of type %s: %+v", idType, seen)
 		}
 	}
 }

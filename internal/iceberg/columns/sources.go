@@ -54,6 +54,14 @@ func (s *source) isNamedAfterTopic() bool {
 	return s.isOfKeys() || strings.HasPrefix(name, s.owner.topic+"-")
 }
 
+// subjectName does not reveal a subject of another topic that has the same schema.
+func (s *source) subjectName() string {
+	if !s.embedded && s.owner.schemas.belongs(s.owner.subject, s.version.Subject, "") {
+		return s.version.Subject
+	}
+	return s.owner.String()
+}
+
 func newSources(s *Schemas, of subject) *sources {
 	return &sources{
 		schemas: s, subject: of, known: map[schema.ID]*source{}, embedded: map[string]*source{},

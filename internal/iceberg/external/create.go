@@ -111,7 +111,7 @@ func (c *Catalog) createAfterTrial(ctx context.Context, namespace, name string, 
 		elsewhere = m.Location + strings.TrimSuffix(table.CatalogDirectory, "/")
 		t, err = c.createAt(ctx, namespace, name, m, elsewhere)
 	}
-	if err != nil || numberedFile.MatchString(t.metadataFile) || !t.isCopyOf(m.TableUUID) {
+	if err != nil || t.metadataFile == "" || numberedFile.MatchString(t.metadataFile) || !t.isCopyOf(m.TableUUID) {
 		return t, err
 	}
 	if err := c.drop(ctx, tablePath(namespace, name), t); isRefusal(err) {

@@ -18,6 +18,7 @@ import (
 type Embedded struct {
 	Prefix []byte // all before the payload, which is equal for records of one schema and producer
 	Schema []byte
+	Name   string // of the schema
 }
 
 // Cut reports whether data begins like such a record.
@@ -28,12 +29,14 @@ func Cut(data []byte) (e Embedded, ok bool) {
 	}
 	var head struct {
 		Type     string
+		Name     any
 		Optional *bool
 	}
 	decoder := json.NewDecoder(bytes.NewReader(rest[:min(len(rest), schema.MaxTextBytes)]))
 	if decoder.Decode(&head) != nil || (head.Type != "struct" && head.Optional == nil) || jsonTypes[head.Type] == "" {
 		return e, false
 	}
+	e.Name, _ = head.Name.(string)
 	e.Schema = rest[:decoder.InputOffset()]
 	rest, ok = cutTokens(rest[len(e.Schema):], ",", `"payload"`, ":")
 	e.Prefix = data[:len(data)-len(rest)]

@@ -122,7 +122,7 @@ func (r *rowReader) fromUnscaled(t *typed.Type) (typed.Value, error) {
 		return v, err
 	}
 	if len(v.Bytes) == 0 || len(v.Bytes) > maxBytes {
-		return v, fmt.Errorf("expected a decimal of 1 to %d bytes, found %d", maxBytes, len(v.Bytes))
+		return v, typed.OutOfRange("expected a decimal of 1 to %d bytes, found %d", maxBytes, len(v.Bytes))
 	}
 	return r.arena.Decimal(t, view(typed.AppendDigits(r.arena.Bytes(3 * maxBytes)[:0], v.Bytes)), -t.Scale)
 }
@@ -150,7 +150,7 @@ func (r *rowReader) fromNumber(t *typed.Type) (v typed.Value, err error) {
 		v, fits = r.integer(number.text, math.MinInt32, math.MaxInt32)
 	}
 	if !fits {
-		return v, fmt.Errorf("a column of type %s cannot hold %.50s", t.Kind, number.text)
+		return v, typed.OutOfRange("a column of type %s cannot hold %.50s", t.Kind, number.text)
 	}
 	return v, nil
 }

@@ -3,7 +3,6 @@ package typed
 import (
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"math/big"
 	"math/bits"
 	"strconv"
@@ -30,7 +29,7 @@ func (a *Arena) Decimal(t *Type, digits string, exponent int) (Value, error) {
 		zeros = 0
 	}
 	if zeros < 0 || len(significant)+zeros > t.Precision {
-		return Value{}, fmt.Errorf("the number does not fit into decimal(%d,%d)", t.Precision, t.Scale)
+		return Value{}, OutOfRange("the number does not fit into decimal(%d,%d)", t.Precision, t.Scale)
 	}
 	var high, low uint64
 	for i := range len(significant) + zeros {

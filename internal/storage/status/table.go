@@ -40,7 +40,7 @@ type Table struct {
 	Upsert      bool     `json:"upsert,omitempty"`
 	// LimitPercent is how much of its limit of keys or bytes an upsert table uses.
 	LimitPercent int64 `json:"limit_percent,omitempty"`
-	// KeysChanged names two forms that the keys of an upsert table have had, such as two record types.
+	// KeysChanged names the forms of an upsert table's keys, if they have had several, such as two record types.
 	KeysChanged string `json:"keys_changed,omitempty"`
 	// Unavailable counts the updates whose unchanged large value an upsert table did not have for certain.
 	Unavailable int64 `json:"unavailable,omitempty"`
