@@ -153,9 +153,9 @@ func (s storageSurvey) addLayoutNotices(node int32, t *status.Table) {
 	}
 	if t.KeysChanged != "" {
 		s.addTable(storageCause{KindTableKeysChanged, true,
-			"the keys differ in their format, type or fields, so a row of the source may be there twice, or after its deletion",
-			"If it is, write a tombstone with the old row's key and headers. This notice stays until the table is dropped"},
-			node, t.KeysChanged, t.Name)
+			t.KeysChanged + ", so the table may have duplicate or deleted rows",
+			"To remove such a row, write a tombstone with its key and headers. This notice stays until the table is dropped"},
+			node, "", t.Name)
 	}
 	if t.Unpartitioned != "" {
 		s.addTable(storageCause{KindTableUnpartitioned, true, "new files are not partitioned",

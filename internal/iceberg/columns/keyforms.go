@@ -44,39 +44,41 @@ func (p *plan) rawKeyForm() string {
 // keyForm returns a text like "AVRO shop.Key{id: number}". The order of the fields counts, because appendIdentity falls
 // back on the bytes of some values.
 func (p *plan) keyForm(typeName string) string {
-	const maxBytes = 200
+	const maxBytes = 1000
 	if p.form != "" && p.formName == typeName {
 		return p.form
 	}
 	p.formName = typeName
 	p.form = fmt.Sprintf("%s %s%s", p.source.format, typeName, describeType(p.reader.Type()))
 	if len(p.form) > maxBytes {
-		p.form = fmt.Sprintf("%s (%08x)", shorten(p.form, maxBytes), crc32.ChecksumIEEE([]byte(p.form)))
+		p.form = fmt.Sprintf("%s... (%08x)", shorten(p.form, maxBytes), crc32.ChecksumIEEE([]byte(p.form)))
 	}
 	return p.form
 }
 
-// describeType has one word for the types that appendContent encodes alike, so a widened number keeps its form.
+// describeType has one word for int and long, so a widened integer keeps its form.
 func describeType(t typed.Type) string {
 	switch t.Kind {
-	case typed.Int, typed.Long, typed.Decimal:
+	case typed.Int, typed.Long:
 		return cmp.Or(string(t.Unit), "number")
+	case typed.Decimal:
+		return fmt.Sprint("decimal of scale ", t.Scale)
 	case typed.Struct, typed.List, typed.Map:
-		var fields []string
-		for _, f := range t.Fields {
-			fields = append(fields, describeField(f)+": "+describeType(f.Type))
-		}
-		return "{" + strings.Join(fields, ", ") + "}"
+		return describeFields(t.Fields)
 	}
 	return t.Kind.String()
 }
 
-// describeField returns the number of a Protobuf field, and the name of any other.
-func describeField(f typed.Field) string {
-	for _, identity := range f.Identities {
-		if strings.HasPrefix(identity, "number:") {
-			return identity[strings.LastIndexByte(identity, '.')+1:]
+func describeFields(fields []typed.Field) string {
+	var texts []string
+	for _, f := range fields {
+		text := f.Name + ": " + describeType(f.Type)
+		if f.Wire != "" {
+			text += " (" + f.Wire + ")"
+		}
+		if len(f.Identities) == 0 || isDeclared(f) {
+			texts = append(texts, text)
 		}
 	}
-	return f.Name
+	return "{" + strings.Join(texts, ", ") + "}"
 }

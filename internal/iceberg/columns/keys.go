@@ -37,6 +37,9 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 	if err == nil && byContent {
 		typeName := d.keyTypeName()
 		form = d.keyForm(typeName)
+		if d.misfit != nil {
+			form += " with a value out of range" // which a wider type would identify otherwise
+		}
 		c.identity = appendIdentity(c.identity, typeName, &d, &c.arena)
 	}
 	if err == nil {

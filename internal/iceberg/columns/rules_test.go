@@ -206,6 +206,27 @@ func TestAKeyIsIdentifiedByItsContent(t *testing.T) {
 	}
 }
 
+func TestTheFormOfAKeyHasAllThatChangesItsIdentity(t *testing.T) {
+	f := newLevel8(t, true)
+	for _, field := range []string{"int32 a = 1", "int64 a = 1", "sint64 a = 1", "sint64 a = 2"} {
+		f.register("t-key", proto("message K { optional "+field+"; }"))
+		f.expect(&Record{Key: f.encode("t-key", "", `{"a":1}`).Value}, " key_")
+		want := "PROTOBUF p.K{a: number (" + strings.NewReplacer("32 a", "", "64 a", "").Replace(field) + ")}"
+		if forms := f.SeenKeys().Forms; forms[len(forms)-1] != want {
+			t.Errorf("got the forms %q, want %q last", forms, want)
+		}
+	}
+
+	f = newLevel8(t, true)
+	const at = `{"field":"at","type":"int64","name":"org.apache.kafka.connect.data.Timestamp"}`
+	f.expect(&Record{Key: carrying(at, `{"at":1}`)}, "key_at=1000")
+	f.expect(&Record{Key: carrying(at, `{"at":9223372036825200000}`)}, "headers=[]}")
+	if forms := f.SeenKeys().Forms; !forms.Changed() {
+		t.Errorf("a key out of range is compared by its bytes, but the forms are %q", forms)
+	}
+	f.expect(&Record{Key: carrying(`{"field":"id","type":"int32"}`, `{"id":4294967296}`)}, "the key does not match")
+}
+
 func TestAKeyThatIsComparedByItsBytesChangesItsFormWithItsSchemaID(t *testing.T) {
 	f := newLevel8(t, true)
 	for i, idType := range []string{"int", "long"} {

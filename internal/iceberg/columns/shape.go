@@ -51,8 +51,8 @@ func isChangeEvent(t typed.Type) bool {
 func keyShape(t typed.Type) shape {
 	s := shape{typ: typed.Type{Kind: typed.Struct}, whole: t.Kind != typed.Struct}
 	for i, f := range asStruct(withFormerNames(t, nil)).Fields {
-		if i > 0 && !strings.HasPrefix(f.Identities[0], "name:") {
-			break // _extra or _raw, which the column key makes needless
+		if i > 0 && !isDeclared(f) {
+			break // the column key has all bytes
 		}
 		f.Name, f.Identities = "key_"+f.Name, slices.Clone(f.Identities)
 		for i := range f.Identities {
@@ -62,6 +62,9 @@ func keyShape(t typed.Type) shape {
 	}
 	return s
 }
+
+// isDeclared is false for the fields that a Reader adds to a struct, such as _extra and _raw.
+func isDeclared(f typed.Field) bool { return strings.HasPrefix(f.Identities[0], "name:") }
 
 // fields returns the values of the columns, or that the value deletes its key.
 func (s *shape) fields(v typed.Value) (fields []typed.Value, deletes bool, _ error) {

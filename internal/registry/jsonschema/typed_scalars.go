@@ -149,10 +149,14 @@ func (r *rowReader) fromNumber(t *typed.Type) (v typed.Value, err error) {
 	default:
 		v, fits = r.integer(number.text, math.MinInt32, math.MaxInt32)
 	}
-	if !fits {
-		return v, typed.OutOfRange("a column of type %s cannot hold %.50s", t.Kind, number.text)
+	if fits {
+		return v, nil
 	}
-	return v, nil
+	failure := fmt.Errorf
+	if t.Kind == typed.TimestampTZ { // the other columns hold all values of Kafka Connect's types
+		failure = typed.OutOfRange
+	}
+	return v, failure("a column of type %s cannot hold %.50s", t.Kind, number.text)
 }
 
 // digitsOf returns a number as signed digits × 10^exponent.

@@ -81,9 +81,19 @@ func (l *layout) structType(m *message) typed.Type {
 		t.Fields = append(t.Fields, typed.Field{
 			Name: strings.ReplaceAll(name, ".", "_"), Type: l.columns[i].typ,
 			Identities: []string{"name:" + name, fmt.Sprintf("number:%s.%d", m.fullName, f.number)},
+			Wire:       f.describeWire(),
 		})
 	}
 	return t
+}
+
+// describeWire leaves out the width of a varint, which does not change its bytes.
+func (f *field) describeWire() string {
+	kind := f.kind.String()
+	if strings.Contains(kind, "int") {
+		kind = strings.TrimRight(kind, "3264")
+	}
+	return fmt.Sprint(kind, " = ", f.number)
 }
 
 // planner turns messages into layouts.

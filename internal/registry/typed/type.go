@@ -61,6 +61,8 @@ type Field struct {
 	// Identities tell which fields of a struct are the same in two versions of a schema: those that share one. The
 	// first counts most. A format gives a name, its aliases or a field number; a table remembers them.
 	Identities []string `json:"identities,omitempty"`
+	// Wire says how Protobuf encodes the field, such as "sint = 2". Only the type of a Reader has it.
+	Wire string `json:"-"`
 
 	// Only the schema of a table has these two.
 	ID       int32 `json:"id,omitempty"`
