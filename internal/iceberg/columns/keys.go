@@ -37,7 +37,7 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 	if err == nil && byContent {
 		typeName := d.keyTypeName()
 		form = d.keyForm(typeName)
-		if d.misfit != nil {
+		if d.misfit != nil && d.source.format != schema.Protobuf {
 			form += " with a value out of range" // which a wider type would identify otherwise
 		}
 		c.identity = appendIdentity(c.identity, typeName, &d, &c.arena)

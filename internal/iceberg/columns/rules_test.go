@@ -217,6 +217,15 @@ func TestTheFormOfAKeyHasAllThatChangesItsIdentity(t *testing.T) {
 		}
 	}
 
+	f.register("t-key", api.Content{Type: schema.Protobuf,
+		Text: `syntax = "proto3"; message K { int32 a = 1; repeated int32 b = 2; map<sint32, bool> c = 3; }`})
+	f.expect(&Record{Key: f.encode("t-key", "", `{"a":1}`).Value}, " key_")
+	for _, want := range []string{"implicit int = 1", "packed int = 2", "sint = 1 to"} {
+		if forms := f.SeenKeys().Forms; !strings.Contains(forms[len(forms)-1], want) {
+			t.Errorf("got the forms %q, want %q in the last", forms, want)
+		}
+	}
+
 	f = newLevel8(t, true)
 	const at = `{"field":"at","type":"int64","name":"org.apache.kafka.connect.data.Timestamp"}`
 	f.expect(&Record{Key: carrying(at, `{"at":1}`)}, "key_at=1000")

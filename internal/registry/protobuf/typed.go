@@ -93,6 +93,14 @@ func (f *field) describeWire() string {
 	if strings.Contains(kind, "int") {
 		kind = strings.TrimRight(kind, "3264")
 	}
+	switch {
+	case f.isMap():
+		kind = "map of " + f.message.numbered[0].describeWire() + " to " + f.message.numbered[1].describeWire()
+	case f.isRepeated() && f.packed:
+		kind = "packed " + kind
+	case f.implicit:
+		kind = "implicit " + kind
+	}
 	return fmt.Sprint(kind, " = ", f.number)
 }
 
