@@ -20,8 +20,8 @@ def properties(query):
 
 
 def quoted(table: str) -> str:
-    """Returns NAMESPACE.NAME for SQL. The name may have dots."""
-    return '{}."{}"'.format(*table.split(".", 1))
+    """Returns NAMESPACE.NAME for SQL. The name may have dots, and NAME$files is a metadata table."""
+    return '{}."{}"'.format(*table.split(".", 1)).replace("$", '"."')
 
 
 def read_pyiceberg(query):

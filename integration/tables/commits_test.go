@@ -91,7 +91,7 @@ func aStreamSkipsMerges(t *testing.T, c *cluster) {
 	for _, reader := range c.readers {
 		if reader.Name == "spark" {
 			var files lake.Result
-			need(t, reader.Call(c.query("ottla.t.files"), &files))
+			need(t, reader.Call(c.query("ottla.t$files"), &files))
 			need(t, atLeast("rows of Spark's metadata table", len(files.Rows), 1))
 		}
 	}
