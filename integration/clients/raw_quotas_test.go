@@ -38,7 +38,31 @@ func removeQuota(key string) kmsg.AlterClientQuotasRequestEntryOp {
 }
 
 // allQuotas asks for all that there is.
-func allQuotas(x *exchange, version int16) { x.ask(version, kmsg.NewPtrDescribeClientQuotasRequest()) }
+func allQuotas(x *exchange, version int16) {
+	x.awaitQuotas()
+	x.ask(version, kmsg.NewPtrDescribeClientQuotasRequest())
+}
+
+// awaitQuotas waits until the broker has applied all changes of quotas. Apache Kafka acknowledges them earlier.
+func (x *exchange) awaitQuotas() {
+	const user, key = "marker", "producer_byte_rate"
+	describe := &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{
+		{EntityType: "user", MatchType: kmsg.QuotasMatchTypeExact, Match: new(user)},
+	}}
+	for _, op := range []kmsg.AlterClientQuotasRequestEntryOp{setQuota(key, 1), removeQuota(key)} {
+		alter := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{
+			{Entity: quotaEntity("user", user), Ops: []kmsg.AlterClientQuotasRequestEntryOp{op}},
+		}}
+		mustCode("alter the marker quota", must[*kmsg.AlterClientQuotasResponse](x, 1, alter).Entries[0].ErrorCode)
+		eventually("the marker quota", func() error {
+			isAbsent := len(must[*kmsg.DescribeClientQuotasResponse](x, 1, describe).Entries) == 0
+			if isAbsent != op.Remove {
+				return errors.New("the broker has not applied its change")
+			}
+			return nil
+		})
+	}
+}
 
 func alterQuotasCases() []rawCase {
 	type entity = []kmsg.AlterClientQuotasRequestEntryEntity
@@ -124,6 +148,7 @@ func describeQuotasCases() []rawCase {
 	type component = kmsg.DescribeClientQuotasRequestComponent
 	name := func(s string) *string { return &s }
 	return each(48, 0, "describe quotas", func(x *exchange, v int16) {
+		x.awaitQuotas()
 		for _, components := range [][]component{
 			{},
 			{{EntityType: "user", MatchType: specified}},
