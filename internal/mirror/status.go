@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/controller/image"
 	"ottla/internal/base/async"
 	"ottla/internal/meta/mirror/api"
@@ -26,6 +28,8 @@ func (s *Service) describe(ctx context.Context, req api.Request) (api.Response, 
 		for _, m := range s.image().Mirrors() {
 			names = append(names, m.Name)
 		}
+	} else if err := s.catchUpIfUnknown(ctx, req.Mirror); err != nil {
+		return api.Response{}, err
 	}
 	mirrors, errs := make([]api.Mirror, len(names)), make([]error, len(names))
 	async.Each(names, func(i int, name string) { mirrors[i], errs[i] = s.describeMirror(ctx, name, req) })
@@ -39,6 +43,20 @@ func (s *Service) describe(ctx context.Context, req api.Request) (api.Response, 
 		}
 	}
 	return answer, nil
+}
+
+// catchUpIfUnknown keeps a broker with outdated metadata from denying a mirror that another broker has just created.
+func (s *Service) catchUpIfUnknown(ctx context.Context, name string) error {
+	if s.image().Mirror(name) != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if s.broker.CatchUp(ctx) != nil {
+		return protocol.Errorf(kerr.RequestTimedOut, "Broker %d knows no mirror named %q, but cannot bring its metadata "+
+			"up to date; see `ottla cluster health`.", s.broker.ID, name)
+	}
+	return nil
 }
 
 // describeMirror starts again if the mirror is altered meanwhile, because a closed client looks like a dead source.
