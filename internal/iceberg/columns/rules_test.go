@@ -220,7 +220,7 @@ func TestTheFormOfAKeyHasAllThatChangesItsIdentity(t *testing.T) {
 	f.register("t-key", api.Content{Type: schema.Protobuf,
 		Text: `syntax = "proto3"; message K { int32 a = 1; repeated int32 b = 2; map<sint32, bool> c = 3; }`})
 	f.expect(&Record{Key: f.encode("t-key", "", `{"a":1}`).Value}, " key_")
-	for _, want := range []string{"implicit int = 1", "packed int = 2", "sint = 1 to"} {
+	for _, want := range []string{"implicit int = 1", "packed int = 2", "map of sint to bool = 3"} {
 		if forms := f.SeenKeys().Forms; !strings.Contains(forms[len(forms)-1], want) {
 			t.Errorf("got the forms %q, want %q in the last", forms, want)
 		}

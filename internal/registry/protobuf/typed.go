@@ -87,15 +87,20 @@ func (l *layout) structType(m *message) typed.Type {
 	return t
 }
 
-// describeWire leaves out the width of a varint, which does not change its bytes.
-func (f *field) describeWire() string {
+// wireKind leaves out the width of a varint, which does not change its bytes.
+func (f *field) wireKind() string {
 	kind := f.kind.String()
 	if strings.Contains(kind, "int") {
-		kind = strings.TrimRight(kind, "3264")
+		return strings.TrimRight(kind, "3264")
 	}
+	return kind
+}
+
+func (f *field) describeWire() string {
+	kind := f.wireKind()
 	switch {
 	case f.isMap():
-		kind = "map of " + f.message.numbered[0].describeWire() + " to " + f.message.numbered[1].describeWire()
+		kind = "map of " + f.message.numbered[0].wireKind() + " to " + f.message.numbered[1].wireKind()
 	case f.isRepeated() && f.packed:
 		kind = "packed " + kind
 	case f.implicit:
