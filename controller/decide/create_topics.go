@@ -188,7 +188,8 @@ func (d *decision) describeNew(configs map[string]string) []kmsg.CreateTopicsRes
 func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
 	all := config.All(config.Topic)
 	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(all))
-	for _, def := range all {
+	texts := make([]string, len(all)) // one allocation for all values
+	for i, def := range all {
 		if !values.Describes(def) {
 			continue
 		}
@@ -196,7 +197,8 @@ func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Source, c.IsSensitive = def.Name, int8(source), def.Sensitive
 		if !def.Sensitive && (source != config.Default || def.HasDefault) {
-			c.Value = &value
+			texts[i] = value
+			c.Value = &texts[i]
 		}
 		out = append(out, c)
 	}

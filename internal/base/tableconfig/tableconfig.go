@@ -2,6 +2,7 @@
 package tableconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -40,7 +41,8 @@ func Of(overrides map[string]string) Settings {
 	} else if !s.Upsert {
 		s.Partitioning = Partitioning{"day", "timestamp"}
 	}
-	if ms, err := strconv.ParseInt(strings.TrimSpace(overrides[RetentionMs]), 10, 64); err == nil {
+	retention := cmp.Or(strings.TrimSpace(overrides[RetentionMs]), "-1") // an error would allocate for every topic
+	if ms, err := strconv.ParseInt(retention, 10, 64); err == nil {
 		s.RetentionMs = ms
 	}
 	return s
