@@ -233,7 +233,8 @@ func TestKeysThatMayMissTheirRowsAreReported(t *testing.T) {
 		{[]string{"site", "shop"}, "JSON Key{id: number, shop: string}"},
 		{[]string{"int32", "string", ":1", `:"1"`}, "JSON Key{id: string, site: string}"},
 		{[]string{`,{"field":"site","type":"string"}`, "", `,"site":"a"`, ""}, "JSON Key{id: number}"},
-		{[]string{first, `{"id":1,"site":"a"}`}, "no schema"},
+		{[]string{first, `{"id":1,"site":"a"}`}, "plain JSON {id:number,site:string}"},
+		{[]string{first, "1a"}, "no schema"},
 	} {
 		inWorld(t, 0, upsertBySchema, func(w *world) {
 			w.register(closedSchema)

@@ -56,10 +56,11 @@ type Converter struct {
 	schema, proposal typed.Type
 	contentAt        int      // -1 if the schema is not ready for the mode
 	typeAt           int      // -1 without typeColumn
-	values, keys     *sources // nil if those stay bytes
+	values, keys     *sources // nil if those are not decoded
 
 	hasKeyColumns bool
 	seen          SeenKeys
+	jsonKeys      jsonForms
 
 	identity     []byte // of the key; empty if that is its bytes
 	deletes      bool   // the value is a change event that removes its key
@@ -81,6 +82,9 @@ func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Con
 		if c.typeAt >= 0 {
 			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), slices.ContainsFunc(schema.Fields, isKeyColumn)
 		}
+	} else if rules.Upsert {
+		c.keys = newSources(s, subject{topic, "key"})
+		c.keys.noNewest = errNoKeySchema // so that only a key with an id needs the registry
 	}
 	return c
 }
@@ -110,6 +114,7 @@ func (c *Converter) Proposal() typed.Type { return c.proposal }
 // Convert returns the row of a record. An error other than ErrNeedsColumns means that the registry has not answered.
 func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 	c.identity = c.identity[:0]
+	var err error
 	switch {
 	case c.contentAt < 0:
 		return Row{}, ErrNeedsColumns
@@ -118,14 +123,19 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 			r.Headers.Len(), maxHeaders)), nil
 	case c.rules.Upsert && r.Key == nil:
 		return c.Reject(r, errNoKey), nil
-	case c.values == nil:
-		setNullable(&c.row[c.contentAt], r.Value)
+	case c.values != nil:
+		err = c.decode(ctx, r)
 	default:
-		if err := c.decode(ctx, r); errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
-			return Row{}, err
-		} else if err != nil {
-			return c.Reject(r, err), nil
+		setNullable(&c.row[c.contentAt], r.Value)
+		if c.rules.Upsert {
+			err = c.inspectKey(ctx, r)
 		}
+	}
+	if err != nil {
+		if errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
+			return Row{}, err
+		}
+		return c.Reject(r, err), nil
 	}
 	c.fillBase(c.row, r)
 	row := Row{Values: c.row}

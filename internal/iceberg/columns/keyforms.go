@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/registry/schema"
 	"ottla/internal/registry/typed"
 )
 
@@ -16,7 +17,7 @@ import (
 // Tables store these words, so they must not change in later releases.
 type KeyForms []string
 
-// bytesForm is the form of a key that neither names nor carries a known schema.
+// bytesForm is the form of a key that has no known schema, and is no JSON object.
 const bytesForm = "no schema"
 
 // With returns f with further forms. It does not change f.
@@ -33,27 +34,61 @@ func (f KeyForms) With(forms ...string) KeyForms {
 // Changed reports whether there is more than one form.
 func (f KeyForms) Changed() bool { return len(f) > 1 }
 
-// rawKeyForm is for a key that is compared by its bytes, which include its schema id.
-func (p *plan) rawKeyForm() string {
-	if p.rawForm == "" {
-		p.rawForm = fmt.Sprint("schema id ", p.source.number)
+// noteKeyForm takes a key as readKey has left it.
+func (c *Converter) noteKeyForm(key []byte, d *decoded) {
+	if c.rules.Upsert {
+		c.seen.Forms = c.seen.Forms.With(c.formOf(key, d))
 	}
-	return p.rawForm
+}
+
+func (c *Converter) formOf(key []byte, d *decoded) string {
+	byContent := len(c.identity) > 0
+	switch {
+	case byContent && d.misfit != nil && d.source.format != schema.Protobuf:
+		return d.keyForm() + " with a value out of range" // which a wider type would identify otherwise
+	case byContent:
+		return d.keyForm()
+	case d.plan != nil && d.framed:
+		return d.rawKeyForm()
+	}
+	if form := c.jsonKeys.of(key); form != "" {
+		return form // even if it has a schema, so that registering one is no change
+	}
+	if d.plan != nil && d.source.format != schema.JSON {
+		return d.keyForm() + " without an id"
+	}
+	return bytesForm
+}
+
+// rawKeyForm is for a key that is compared by its bytes, which include its schema or the id of that.
+func (d *decoded) rawKeyForm() string {
+	switch {
+	case d.rawForm != "":
+	case d.source.embedded:
+		d.rawForm = fmt.Sprintf("%s with the schema's checksum %08x", d.keyForm(), d.source.checksum)
+	default:
+		d.rawForm = fmt.Sprint("schema id ", d.source.number)
+	}
+	return d.rawForm
 }
 
 // keyForm returns a text like "AVRO shop.Key{id: number}". The order of the fields counts, because appendIdentity falls
 // back on the bytes of some values.
-func (p *plan) keyForm(typeName string) string {
+func (d *decoded) keyForm() string {
+	typeName := d.keyTypeName()
+	if d.form == "" {
+		d.form = limitForm(fmt.Sprintf("%s %s%s", d.source.format, typeName, describeType(d.reader.Type())))
+	}
+	return d.form
+}
+
+// limitForm returns a short text in valid UTF-8, so that a form is the same after it was stored.
+func limitForm(form string) string {
 	const maxBytes = 1000
-	if p.form != "" && p.formName == typeName {
-		return p.form
+	if short := shorten(form, maxBytes); short != form {
+		return fmt.Sprintf("%s... (%08x)", short, crc32.ChecksumIEEE([]byte(form)))
 	}
-	p.formName = typeName
-	p.form = fmt.Sprintf("%s %s%s", p.source.format, typeName, describeType(p.reader.Type()))
-	if len(p.form) > maxBytes {
-		p.form = fmt.Sprintf("%s... (%08x)", shorten(p.form, maxBytes), crc32.ChecksumIEEE([]byte(p.form)))
-	}
-	return p.form
+	return form
 }
 
 // describeType has one word for int and long, so a widened integer keeps its form.

@@ -12,60 +12,67 @@ import (
 	"ottla/internal/registry/typed"
 )
 
-var errIntegerKey = errors.New("the key may be a 64-bit integer, which only begins like a schema id")
+var (
+	errNoKeySchema = errors.New("the key has no schema")
+	errIntegerKey  = errors.New("the key may be a 64-bit integer, which only begins like a schema id")
+)
 
 // decodeKey leaves the key's columns null if it does not decode, because most keys have no schema.
 func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
-	header := r.Headers.Last(schema.KeyHeader)
-	if header == nil && !c.hasKeyColumns && c.keys.lacksSchemaFor(r.Key) {
-		c.sawKeyForm(bytesForm)
-		return nil
-	}
 	var d decoded
-	err := c.locate(ctx, c.keys, r.Key, header, &d)
-	if err == nil {
-		err = c.read(&d)
-	}
+	err := c.readKey(ctx, r, &d)
 	byContent := c.rules.Upsert && !c.rules.RawKeys && d.framed
-	form := bytesForm
-	if err == nil && d.framed {
-		form = d.rawKeyForm()
-	}
-	if err == nil && header == nil && len(r.Key) == 8 && !c.hasKeyColumns && !d.source.isNamedAfterTopic() {
-		err = errIntegerKey
-	}
-	if err == nil && byContent {
-		typeName := d.keyTypeName()
-		form = d.keyForm(typeName)
-		if d.misfit != nil && d.source.format != schema.Protobuf {
-			form += " with a value out of range" // which a wider type would identify otherwise
-		}
-		c.identity = appendIdentity(c.identity, typeName, &d, &c.arena)
-	}
 	if err == nil {
+		if byContent {
+			c.identity = appendIdentity(c.identity, d.keyTypeName(), &d, &c.arena)
+		}
 		err = c.fill(ctx, &d)
 	}
-	if err == nil {
-		c.sawKeyForm(form)
-		return nil
-	}
-	if errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
+	switch {
+	case err == nil, err == errNoKeySchema:
+	case errors.Is(err, ErrNeedsColumns), errors.Is(err, errUnavailable):
 		return err
+	case byContent:
+		mayLackSchema := errors.Is(err, errNotRegistered) || len(r.Key) == 8
+		if c.hasKeyColumns || !mayLackSchema {
+			return err // by its bytes, it would not find its row
+		}
+		c.identity, c.seen.Raw = c.identity[:0], true
 	}
-	mayLackSchema := errors.Is(err, errNotRegistered) || len(r.Key) == 8
-	if byContent && (c.hasKeyColumns || !mayLackSchema) {
-		return err // by its bytes, it would not find its row
-	}
-	c.identity = c.identity[:0]
-	c.seen.Raw = c.seen.Raw || byContent
-	c.sawKeyForm(form)
+	c.noteKeyForm(r.Key, &d)
 	return nil
 }
 
-func (c *Converter) sawKeyForm(form string) {
-	if c.rules.Upsert {
-		c.seen.Forms = c.seen.Forms.With(form)
+// inspectKey notes the form of a key in the mode key_value. It fails only if the registry does not answer.
+func (c *Converter) inspectKey(ctx context.Context, r *Record) (err error) {
+	defer catchPanic(&err)
+	c.arena.Reset()
+	var d decoded
+	if err := c.readKey(ctx, r, &d); errors.Is(err, errUnavailable) {
+		return err
 	}
+	c.noteKeyForm(r.Key, &d)
+	return nil
+}
+
+// readKey leaves d without a plan if no schema decodes the key.
+func (c *Converter) readKey(ctx context.Context, r *Record, d *decoded) error {
+	header := r.Headers.Last(schema.KeyHeader)
+	mayBePlain := header == nil && !c.hasKeyColumns
+	if mayBePlain && c.keys.lacksSchemaFor(r.Key) {
+		return errNoKeySchema
+	}
+	if err := c.locate(ctx, c.keys, r.Key, header, d); err != nil {
+		return err
+	}
+	if err := c.read(d); err != nil {
+		d.plan = nil
+		return err
+	}
+	if mayBePlain && len(r.Key) == 8 && !d.source.isNamedAfterTopic() {
+		return errIntegerKey
+	}
+	return nil
 }
 
 // SeenKeys is what an upsert table must remember of its keys.
@@ -109,7 +116,7 @@ func (c *Converter) keyOf(r *Record) datafile.Key {
 func (c *Converter) RejectedKey(ctx context.Context, row []typed.Value) (hash datafile.KeyHash, err error) {
 	defer catchPanic(&err)
 	r, whole := RecordOf(row)
-	if !whole || r.Key == nil || c.keys == nil {
+	if !whole || r.Key == nil || c.keys == nil || c.values == nil {
 		return hash, nil
 	}
 	c.identity = c.identity[:0]

@@ -27,8 +27,8 @@ type plan struct {
 	lastName   string // of a payload's type
 	storedName []byte // lastName as a row has it
 
-	form, formName string // the last result of keyForm, and its argument
-	rawForm        string // the result of rawKeyForm
+	form    string // the result of keyForm for lastName
+	rawForm string // the result of rawKeyForm
 }
 
 // firstPlan is for a payload without message indexes.
@@ -126,6 +126,7 @@ func (p *plan) typeName(payload []byte) []byte {
 	}
 	if name := p.source.codec.TypeName(payload, p.message); p.storedName == nil || name != p.lastName {
 		p.lastName, p.storedName = name, []byte(shorten(cmp.Or(name, p.source.subjectName()), maxReasonBytes))
+		p.form = ""
 	}
 	return p.storedName
 }

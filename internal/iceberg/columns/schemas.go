@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net/http"
 	"strings"
 	"time"
@@ -46,7 +47,8 @@ type use struct {
 type parsed struct {
 	side     string
 	format   schema.Type
-	embedded bool // in a record, so that it has no number and no version
+	embedded bool   // in a record, so that it has no number and no version
+	checksum uint32 // of an embedded one
 	number   int32
 	version  api.SubjectVersion
 	codec    schema.Codec
@@ -163,6 +165,7 @@ func (s *Schemas) parse(ctx context.Context, version api.Schema, side string) (p
 
 func parseEmbedded(e connect.Embedded, side string) (p parsed, err error) {
 	p = parsed{side: side, format: schema.JSON, embedded: true, size: planBytes + len(e.Prefix)}
+	p.checksum = crc32.ChecksumIEEE(e.Prefix)
 	source := schema.Source{Type: schema.JSON}
 	if source.Text, err = e.JSONSchema(); err == nil {
 		p.codec, err = format.Parse(source)

@@ -1,0 +1,90 @@
+package columns
+
+import (
+	"encoding/binary"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"ottla/protocol/config"
+)
+
+func newKeyValueUpserts(t *testing.T) *fixture {
+	f := newFixture(t)
+	f.wanted = Rules{Mode: config.TableKeyValue, WithoutID: true, Upsert: true}
+	f.commit(newTable(config.TableKeyValue))
+	return f
+}
+
+// formsOf converts tombstones with a new Converter.
+func (f *fixture) formsOf(keys ...string) (forms KeyForms) {
+	f.t.Helper()
+	f.commit(f.schema)
+	for _, key := range keys {
+		f.expect(&Record{Key: []byte(key)}, "headers=[]")
+		forms = forms.With(f.SeenKeys().Forms...)
+	}
+	return forms
+}
+
+func (f *fixture) expectForm(want string, keys ...string) {
+	f.t.Helper()
+	if got := f.formsOf(keys...); !slices.Equal(got, KeyForms{want}) {
+		f.t.Errorf("got the forms %q, want %q", got, want)
+	}
+}
+
+func TestTheFormOfAPlainJSONKeyIsAllButItsValues(t *testing.T) {
+	for _, f := range []*fixture{newLevel8(t, true), newKeyValueUpserts(t)} {
+		f.expectForm("plain JSON {id:number}", `{"id":1}`, `{"id":-2.5e3}`)
+		f.expectForm("plain JSON {id: number}", `{"id": 1}`)
+		f.expectForm("plain JSON {id:string}", `{"id":""}`, `{"id":"\":[\\"}`)
+		f.expectForm("plain JSON {a:[],b:{c:boolean}}", `{"a":[],"b":{"c":true}}`, `{"a":[[1],"]"],"b":{"c":false}}`)
+		f.expectForm(bytesForm, "", "7", "{user}:1", `{"id`, `{"id\`, `{"id":1`, `{"id":]]}`)
+
+		f.register("t-key", jsonSchema(`{"properties": {"id": {"type": "integer"}}}`))
+		f.expectForm("plain JSON {id:number}", `{"id":1}`)
+		f.register("t-key", avroRecord(`{"name":"id","type":"int"}`))
+		f.expectForm("plain JSON {id:number}", `{"id":1}`)
+	}
+}
+
+func TestABinaryKeyWithoutAnIDHasTheFormOfTheLatestVersion(t *testing.T) {
+	f := newLevel8(t, true)
+	f.register("t-key", avroRecord(`{"name":"id","type":"int"}`))
+	f.expectForm("AVRO R{id: number} without an id", "\x02")
+	f.register("t-key", avroRecord(`{"name":"id","type":"int"},{"name":"site","type":"string"}`))
+	f.expectForm("AVRO R{id: number, site: string} without an id", "\x02\x02a")
+	f.expectForm(bytesForm, "\x02")
+}
+
+func TestInModeKeyValueAnyChangeOfAKeysSchemaIsANewForm(t *testing.T) {
+	f := newKeyValueUpserts(t)
+	var keys []string
+	for avroType, connectType := range map[string]string{"int": "int32", "long": "int64"} {
+		s := f.register("t-key", avroRecord(`{"name":"id","type":"`+avroType+`"}`))
+		field := `{"field":"id","type":"` + connectType + `"}`
+		keys = append(keys, string(withID(*s.ID, "\x02").Value), string(withID(*s.ID, "\x80\x80\x01").Value),
+			string(carrying(field, `{"id":1}`)), string(carrying(field, `{"id":2}`)))
+	}
+	if forms := f.formsOf(keys...); len(forms) != 4 || f.SeenKeys().Raw {
+		t.Errorf("got %q for four schemas, and %+v", forms, f.SeenKeys())
+	}
+
+	f.failure = errors.New("no coordinator")
+	f.expectForm(bytesForm, "text needs no registry")
+	f.expectError(&Record{Key: withID(99, "\x02").Value}, errUnavailable)
+}
+
+func TestBinaryKeysHaveOneForm(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var keys []string
+	for range 2000 {
+		keys = append(keys, string(binary.BigEndian.AppendUint64(nil, random.Uint64()>>random.IntN(64))))
+	}
+	for _, f := range []*fixture{newLevel8(t, true), newKeyValueUpserts(t)} {
+		f.record("t-value", "v")
+		f.expectForm(bytesForm, keys...)
+	}
+}
