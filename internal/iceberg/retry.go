@@ -46,7 +46,8 @@ func (s *Service) Retry(ctx context.Context, topic string, resume bool) ([]statu
 		if _, err := c.catchUp(ctx); ctx.Err() == nil {
 			return err
 		}
-		return nil // the retry is complete, and a caller that resumed would begin it again
+		// The retry is complete, and a caller that resumed would begin it again. Health reports commits that fail.
+		return nil
 	})
 }
 

@@ -57,6 +57,7 @@ func TestCreateSendsOurLocationOnlyWhereOurFilesAreSafe(t *testing.T) {
 		file, refused string
 		want          []string
 	}{
+		{"", "nothing", []string{""}}, // the catalog does not say how it names its files
 		{"v1", "nothing", []string{""}},
 		{"v1", "", []string{"", home + "/catalog"}},
 		{"0-a", "nothing", []string{"", home}},

@@ -104,6 +104,9 @@ func (f *fake) serve(r *http.Request) (status int, body object) {
 	case route != "GET "+tables+"/t":
 		f.Errorf("unexpected request %s", route)
 	}
+	if f.file == "" {
+		return status, object{"metadata": f.table}
+	}
 	return status, object{"metadata": f.table, "metadata-location": "metadata/" + f.file + ".metadata.json"}
 }
 
