@@ -52,11 +52,16 @@ func (s *Service) catchUpIfUnknown(ctx context.Context, name string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if s.broker.CatchUp(ctx) != nil {
-		return protocol.Errorf(kerr.RequestTimedOut, "Broker %d knows no mirror named %q, but cannot bring its metadata "+
-			"up to date; see `ottla cluster health`.", s.broker.ID, name)
+	err := s.broker.CatchUp(ctx)
+	if err == nil {
+		return nil
 	}
-	return nil
+	cause := "the controller does not answer"
+	if ctx.Err() == nil {
+		cause = err.Error()
+	}
+	return protocol.Errorf(kerr.RequestTimedOut, "Broker %d knows no mirror named %q, but cannot bring its metadata "+
+		"up to date (%s); see `ottla cluster health`.", s.broker.ID, name, cause)
 }
 
 // describeMirror starts again if the mirror is altered meanwhile, because a closed client looks like a dead source.
