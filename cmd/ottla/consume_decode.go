@@ -89,6 +89,8 @@ type recordPart struct {
 	serde.Decoded
 	raw     []byte
 	failure string // why it does not decode
+
+	mayCarrySchema bool // it was to be decoded, but has no schema id
 }
 
 // inspect returns the key and value to print, if the record matches. After an error that is not known, so
@@ -122,9 +124,7 @@ func (d *decoding) read(ctx context.Context, r *kgo.Record, name string, decode 
 		return nil
 	}
 	if errors.Is(err, serde.ErrNoSchema) {
-		if e, ok := connect.Cut(p.raw); ok && d.decode {
-			p.Name = e.Name
-		}
+		p.mayCarrySchema = true
 		return nil
 	}
 	place := fmt.Sprintf("the %s at offset %d of partition %s-%d", name, r.Offset, r.Topic, r.Partition)
@@ -170,6 +170,11 @@ func (p recordPart) text() []byte {
 func (p recordPart) recordType() string {
 	if p.failure != "" {
 		return ""
+	}
+	if p.mayCarrySchema {
+		if e, ok := connect.Cut(p.raw); ok {
+			return e.Name
+		}
 	}
 	return cmp.Or(p.Name, p.Subject)
 }
