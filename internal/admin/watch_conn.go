@@ -18,6 +18,7 @@ import (
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 	"ottla/internal/registry/client"
+	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
 
@@ -297,17 +298,32 @@ func isChange(request []byte) bool {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		_, ok := parseRequest(request, req)
 		carried, forRegistry := client.RequestIn(req)
-		return ok && forRegistry && client.IsChange(carried) || isMirrorCommand(request) || isTrashCommand(request)
+		changesRegistry := ok && forRegistry && client.IsChange(carried)
+		return changesRegistry || isMirrorCommand(request) || isTrashCommand(request) || isStorageChange(request)
 	}
 	return !slices.Contains(anyBrokerReads, key) && !slices.Contains(ownReads, key)
 }
 
-func isTrashCommand(request []byte) bool {
+// carriedRequest decodes the JSON in a tag of a DescribeCluster request.
+func carriedRequest[T any](request []byte, tag uint32) (carried T, ok bool) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	_, ok := parseRequest(request, req)
-	body, found := tagged.Find(&req.UnknownTags, trash.Tag)
-	var carried trash.Request
-	return ok && found && json.Unmarshal(body, &carried) == nil && carried.Action != trash.List
+	_, ok = parseRequest(request, req)
+	body, found := tagged.Find(&req.UnknownTags, tag)
+	ok = ok && found && json.Unmarshal(body, &carried) == nil
+	return carried, ok
+}
+
+func isTrashCommand(request []byte) bool {
+	carried, ok := carriedRequest[trash.Request](request, trash.Tag)
+	return ok && carried.Action != trash.List
+}
+
+func isStorageChange(request []byte) bool {
+	if _, restores := carriedRequest[topicrestore.Request](request, topicrestore.Tag); restores {
+		return true
+	}
+	carried, ok := carriedRequest[status.Request](request, protocol.StorageCommandTag)
+	return ok && carried.Op.IsChange()
 }
 
 func isMirrorCommand(request []byte) bool {

@@ -49,7 +49,9 @@ func RetryTable(ctx context.Context, cl *kgo.Client, topic string) (FlushedTable
 	if strings.Contains(t.Error, "does not know the storage operation") {
 		t.Error = "upgrade all brokers, and finalize the upgrade"
 	}
-	if t.Error != "" {
+	if t.Error == unfinished {
+		err = fmt.Errorf("the retry of table %s has not finished in time", topic)
+	} else if t.Error != "" {
 		err = fmt.Errorf("the retry of table %s has not finished: %s", topic, t.Error)
 	}
 	return FlushedTable{topic, t.Rows, t.Rejected, t.Error}, err

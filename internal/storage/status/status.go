@@ -38,6 +38,15 @@ const (
 	Verify Op = "verify"
 )
 
+// IsChange reports whether an operation does what the brokers would not do by themselves.
+func (op Op) IsChange() bool {
+	switch op {
+	case Adopt, Reclaim, Release, AcceptLoss, RetryTable, ResumeRetry, DropTable:
+		return true
+	}
+	return false
+}
+
 // Slow reports whether an operation can take minutes, so that brokers and tools give it their longer time limit.
 func (op Op) Slow() bool {
 	switch op {

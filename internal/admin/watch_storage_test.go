@@ -1,0 +1,30 @@
+package admin
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/meta/topicrestore"
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+)
+
+func TestWatchTellsStorageChangesFromOtherOperations(t *testing.T) {
+	for op, want := range map[status.Op]bool{
+		status.RetryTable: true, status.DropTable: true, status.Release: true, status.PreviewLoss: false, status.Flush: false,
+	} {
+		if got := isChange(taggedFrame(protocol.StorageCommandTag, `{"op":"`+string(op)+`"}`)); got != want {
+			t.Errorf("%s: is a change: %t", op, got)
+		}
+	}
+	if !isChange(taggedFrame(topicrestore.Tag, `{"topic":"a","as":"b"}`)) {
+		t.Error("the restore of a topic is no change")
+	}
+}
+
+func taggedFrame(tag uint32, body string) []byte {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(tag, []byte(body))
+	return kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)
+}
