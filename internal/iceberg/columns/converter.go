@@ -58,9 +58,10 @@ type Converter struct {
 	typeAt           int      // -1 without typeColumn
 	values, keys     *sources // nil if those are not decoded
 
-	hasKeyColumns bool
-	seen          SeenKeys
-	jsonKeys      jsonForms
+	hasKeyColumns  bool
+	seen           SeenKeys
+	jsonKeys       jsonForms
+	registryFailed bool // in inspectKey
 
 	identity     []byte // of the key; empty if that is its bytes
 	deletes      bool   // the value is a change event that removes its key

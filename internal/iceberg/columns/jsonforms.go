@@ -3,6 +3,8 @@ package columns
 import (
 	"bytes"
 	"encoding/json"
+
+	"ottla/internal/registry/connect"
 )
 
 const jsonSpace = " \t\r\n"
@@ -14,27 +16,35 @@ type jsonForms struct {
 	lastForm             string
 }
 
-// of returns a text like "plain JSON {id:number,site:string}", or "" if the key is no JSON object.
-func (j *jsonForms) of(key []byte) string {
+// of returns a text like "plain JSON {id:number,site:string}". That is empty if a member is null, because other keys of
+// the same form have a value there.
+func (j *jsonForms) of(key []byte) (form string, isObject bool) {
 	members, isObject := bytes.CutPrefix(bytes.TrimLeft(key, jsonSpace), []byte("{"))
 	if !isObject || !bytes.HasPrefix(bytes.TrimLeft(members, jsonSpace), []byte(`"`)) {
-		return ""
+		return "", false
 	}
-	j.outline = appendOutline(j.outline[:0], key)
-	if bytes.Equal(j.outline, j.lastOutline) {
-		return j.lastForm
+	var hasNull bool
+	payload := connect.WithoutNullSchema(key)
+	j.outline, hasNull = appendOutline(j.outline[:0], payload)
+	if len(payload) < len(key) {
+		j.outline = append(j.outline, " as a payload"...)
 	}
-	if !json.Valid(key) {
-		return ""
+	switch {
+	case hasNull:
+		return "", true
+	case bytes.Equal(j.outline, j.lastOutline):
+		return j.lastForm, true
+	case !json.Valid(key):
+		return "", false
 	}
 	j.lastOutline = append(j.lastOutline[:0], j.outline...)
 	j.lastForm = limitForm("plain JSON " + string(j.outline))
-	return j.lastForm
+	return j.lastForm, true
 }
 
 // appendOutline appends JSON with the kinds of its values in their place, and with empty arrays. It keeps the white
 // space and the order of the members, because a change of those makes another key.
-func appendOutline(b, text []byte) []byte {
+func appendOutline(b, text []byte) (_ []byte, hasNull bool) {
 	arrays := 0
 	for len(text) > 0 {
 		size, kind := nextToken(text)
@@ -51,12 +61,13 @@ func appendOutline(b, text []byte) []byte {
 			b = append(b, bytes.Trim(token, `"`)...)
 		default:
 			b = append(b, kind...)
+			hasNull = hasNull || kind == "null"
 		}
 		if token[0] == '[' {
 			arrays++
 		}
 	}
-	return b
+	return b, hasNull
 }
 
 // nextToken returns the size of the first token of a text, which need not be valid. Punctuation and white space have
@@ -71,9 +82,10 @@ func nextToken(text []byte) (size int, kind string) {
 		return min(size+1, len(text)), "string"
 	}
 	size = bytes.IndexAny(text, "{}[]:,"+jsonSpace)
+	if size < 0 {
+		size = len(text)
+	}
 	switch {
-	case size < 0:
-		return len(text), ""
 	case size == 0:
 		return 1, ""
 	case text[0] == 't', text[0] == 'f':

@@ -36,11 +36,15 @@ func (f KeyForms) Changed() bool { return len(f) > 1 }
 
 // noteKeyForm takes a key as readKey has left it.
 func (c *Converter) noteKeyForm(key []byte, d *decoded) {
-	if c.rules.Upsert {
-		c.seen.Forms = c.seen.Forms.With(c.formOf(key, d))
+	if !c.rules.Upsert {
+		return
+	}
+	if form := c.formOf(key, d); form != "" {
+		c.seen.Forms = c.seen.Forms.With(form)
 	}
 }
 
+// formOf returns "" if the key does not show its form.
 func (c *Converter) formOf(key []byte, d *decoded) string {
 	byContent := len(c.identity) > 0
 	switch {
@@ -51,7 +55,7 @@ func (c *Converter) formOf(key []byte, d *decoded) string {
 	case d.plan != nil && d.framed:
 		return d.rawKeyForm()
 	}
-	if form := c.jsonKeys.of(key); form != "" {
+	if form, isObject := c.jsonKeys.of(key); isObject {
 		return form // even if it has a schema, so that registering one is no change
 	}
 	if d.plan != nil && d.source.format != schema.JSON {

@@ -37,7 +37,8 @@ func (f *fixture) expectForm(want string, keys ...string) {
 
 func TestTheFormOfAPlainJSONKeyIsAllButItsValues(t *testing.T) {
 	for _, f := range []*fixture{newLevel8(t, true), newKeyValueUpserts(t)} {
-		f.expectForm("plain JSON {id:number}", `{"id":1}`, `{"id":-2.5e3}`)
+		f.expectForm("plain JSON {id:number}", `{"id":1}`, `{"id":-2.5e3}`, `{"id":null}`)
+		f.expectForm("plain JSON number as a payload", `{"schema":null,"payload":1}`, `{"schema":null,"payload":2}`)
 		f.expectForm("plain JSON {id: number}", `{"id": 1}`)
 		f.expectForm("plain JSON {id:string}", `{"id":""}`, `{"id":"\":[\\"}`)
 		f.expectForm("plain JSON {a:[],b:{c:boolean}}", `{"a":[],"b":{"c":true}}`, `{"a":[[1],"]"],"b":{"c":false}}`)
@@ -66,7 +67,7 @@ func TestInModeKeyValueAnyChangeOfAKeysSchemaIsANewForm(t *testing.T) {
 		s := f.register("t-key", avroRecord(`{"name":"id","type":"`+avroType+`"}`))
 		field := `{"field":"id","type":"` + connectType + `"}`
 		keys = append(keys, string(withID(*s.ID, "\x02").Value), string(withID(*s.ID, "\x80\x80\x01").Value),
-			string(carrying(field, `{"id":1}`)), string(carrying(field, `{"id":2}`)))
+			string(carrying(field, `{"id":1}`)), string(carrying(field, `{"id":4294967295}`)))
 	}
 	if forms := f.formsOf(keys...); len(forms) != 4 || f.SeenKeys().Raw {
 		t.Errorf("got %q for four schemas, and %+v", forms, f.SeenKeys())
@@ -74,7 +75,10 @@ func TestInModeKeyValueAnyChangeOfAKeysSchemaIsANewForm(t *testing.T) {
 
 	f.failure = errors.New("no coordinator")
 	f.expectForm(bytesForm, "text needs no registry")
-	f.expectError(&Record{Key: withID(99, "\x02").Value}, errUnavailable)
+	f.calls = 0
+	if forms := f.formsOf(string(withID(98, "").Value), string(withID(99, "").Value)); len(forms) > 0 || f.calls != 1 {
+		t.Errorf("got %q after %d calls of a registry that fails", forms, f.calls)
+	}
 }
 
 func TestBinaryKeysHaveOneForm(t *testing.T) {
@@ -87,4 +91,10 @@ func TestBinaryKeysHaveOneForm(t *testing.T) {
 		f.record("t-value", "v")
 		f.expectForm(bytesForm, keys...)
 	}
+}
+
+func TestAnIntegerKeyThatDecodesByChanceIsNoNewForm(t *testing.T) {
+	f := newKeyValueUpserts(t)
+	s := f.register("Other", avroRecord(`{"name":"id","type":"int"}`))
+	f.expectForm(bytesForm, string(withID(*s.ID, "\x80\x80\x7f").Value), string(withID(*s.ID, "\x80\x80\x80").Value))
 }

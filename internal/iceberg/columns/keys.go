@@ -43,19 +43,25 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 	return nil
 }
 
-// inspectKey notes the form of a key in the mode key_value. It fails only if the registry does not answer.
+// inspectKey notes the form of a key in the mode key_value. Its rows need no schema, so it does not wait for a
+// registry that has failed once. Later commits will see keys of the same form.
 func (c *Converter) inspectKey(ctx context.Context, r *Record) (err error) {
+	if c.registryFailed {
+		return nil
+	}
 	defer catchPanic(&err)
 	c.arena.Reset()
 	var d decoded
-	if err := c.readKey(ctx, r, &d); errors.Is(err, errUnavailable) {
-		return err
+	switch err := c.readKey(ctx, r, &d); {
+	case errors.Is(err, errUnavailable):
+		c.registryFailed = true
+	case !errors.Is(err, errIntegerKey):
+		c.noteKeyForm(r.Key, &d)
 	}
-	c.noteKeyForm(r.Key, &d)
 	return nil
 }
 
-// readKey leaves d without a plan if no schema decodes the key.
+// readKey leaves d without a plan if the key neither decodes nor carries a usable schema.
 func (c *Converter) readKey(ctx context.Context, r *Record, d *decoded) error {
 	header := r.Headers.Last(schema.KeyHeader)
 	mayBePlain := header == nil && !c.hasKeyColumns
@@ -66,7 +72,9 @@ func (c *Converter) readKey(ctx context.Context, r *Record, d *decoded) error {
 		return err
 	}
 	if err := c.read(d); err != nil {
-		d.plan = nil
+		if !d.source.embedded || d.refusal != nil {
+			d.plan = nil
+		}
 		return err
 	}
 	if mayBePlain && len(r.Key) == 8 && !d.source.isNamedAfterTopic() {
