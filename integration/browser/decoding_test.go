@@ -46,9 +46,9 @@ func TestRecordsAreProducedDecodedAndFoundByTheirSchema(t *testing.T) {
 			"value-subject", "sale.proto", "value-message", "Sale")
 		b.press("Produce")
 		b.press("Show the record")
-		b.see("Protobuf sale.proto, version 1", "<img id=injected", uuid)
+		b.see("Protobuf Sale sale.proto, version 1", "<img id=injected", uuid)
 
-		const refund = `int64 -42 Avro {"status":"refunded","total":1234}`
+		const refund = `int64 -42 Avro Sale {"status":"refunded","total":1234}`
 		b.open("/console/topic/records", "name", "sales")
 		b.see(refund, "UUID "+uuid, "hex 00 00 0f 42 3f", "not decode with schema 999999")
 		b.screenshot("records-decoded")
@@ -78,7 +78,7 @@ func TestRecordsAreProducedDecodedAndFoundByTheirSchema(t *testing.T) {
 
 		b.open("/console/topic/records", "name", "sales", "from", "live", "key", "hex")
 		c.produce(t, "sales", kgo.KeyStringRecord("k", id+"\x08live\x02"))
-		b.watch(`hex 6b Avro {"status":"live","total":1}`)
+		b.watch(`hex 6b Avro Sale {"status":"live","total":1}`)
 	})
 }
 
@@ -90,7 +90,7 @@ func TestDeadLettersAreDecodedAsTheUser(t *testing.T) {
 	secured.reject(t, "refunds", "refunds", 1)
 	b := secured.visit(t)
 	b.open("/console/queue/dead-letters", "name", "refunds")
-	b.await(`Avro {"status":"late","total":1}`)
+	b.await(`Avro Sale {"status":"late","total":1}`)
 
 	b = secured.visitAs(t, "byte-reader", "read topic/dlq.refunds")
 	b.open("/console/topic/records", "name", "dlq.refunds")
