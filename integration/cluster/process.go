@@ -78,7 +78,8 @@ func (p *process) printed(ctx context.Context, t testing.TB, prefix string) stri
 func (p *process) signal(t testing.TB, s syscall.Signal) {
 	t.Helper()
 	if err := p.Signal(s); err != nil {
-		t.Fatal(err)
+		p.Kill()
+		t.Fatalf("cannot send the signal %q: %v\n%s", s, err, p.stderr)
 	}
 }
 
