@@ -3,11 +3,13 @@ package columns
 import (
 	"bytes"
 	"encoding/json"
-
-	"ottla/internal/registry/connect"
+	"strings"
 )
 
-const jsonSpace = " \t\r\n"
+const (
+	jsonSpace = " \t\r\n"
+	anyKind   = "?" // that of null, where other keys of the same form have a value
+)
 
 // jsonForms finds the forms of keys that are JSON objects and are compared by their bytes. It allocates only if a key's
 // form differs from that of the one before.
@@ -16,35 +18,43 @@ type jsonForms struct {
 	lastForm             string
 }
 
-// of returns a text like "plain JSON {id:number,site:string}". That is empty if a member is null, because other keys of
-// the same form have a value there.
-func (j *jsonForms) of(key []byte) (form string, isObject bool) {
+// of returns a text like "plain JSON {id:number,site:string}", or "" if the key is no JSON object.
+func (j *jsonForms) of(key []byte) string {
 	members, isObject := bytes.CutPrefix(bytes.TrimLeft(key, jsonSpace), []byte("{"))
 	if !isObject || !bytes.HasPrefix(bytes.TrimLeft(members, jsonSpace), []byte(`"`)) {
-		return "", false
+		return ""
 	}
-	var hasNull bool
-	payload := connect.WithoutNullSchema(key)
-	j.outline, hasNull = appendOutline(j.outline[:0], payload)
-	if len(payload) < len(key) {
-		j.outline = append(j.outline, " as a payload"...)
+	j.outline = appendOutline(j.outline[:0], key)
+	if bytes.Equal(j.outline, j.lastOutline) {
+		return j.lastForm
 	}
-	switch {
-	case hasNull:
-		return "", true
-	case bytes.Equal(j.outline, j.lastOutline):
-		return j.lastForm, true
-	case !json.Valid(key):
-		return "", false
+	if !json.Valid(key) {
+		return ""
 	}
 	j.lastOutline = append(j.lastOutline[:0], j.outline...)
 	j.lastForm = limitForm("plain JSON " + string(j.outline))
-	return j.lastForm, true
+	return j.lastForm
+}
+
+// equalButForNulls reports whether two forms differ at most where one has anyKind, and the other a scalar's kind.
+func equalButForNulls(a, b string) bool {
+	const kindBytes = anyKind + "abcdefghijklmnopqrstuvwxyz"
+	for a != "" && b != "" {
+		switch {
+		case a[0] == b[0]:
+			a, b = a[1:], b[1:]
+		case strings.HasPrefix(a, anyKind), strings.HasPrefix(b, anyKind):
+			a, b = strings.TrimLeft(a, kindBytes), strings.TrimLeft(b, kindBytes)
+		default:
+			return false
+		}
+	}
+	return a == b
 }
 
 // appendOutline appends JSON with the kinds of its values in their place, and with empty arrays. It keeps the white
 // space and the order of the members, because a change of those makes another key.
-func appendOutline(b, text []byte) (_ []byte, hasNull bool) {
+func appendOutline(b, text []byte) []byte {
 	arrays := 0
 	for len(text) > 0 {
 		size, kind := nextToken(text)
@@ -61,13 +71,12 @@ func appendOutline(b, text []byte) (_ []byte, hasNull bool) {
 			b = append(b, bytes.Trim(token, `"`)...)
 		default:
 			b = append(b, kind...)
-			hasNull = hasNull || kind == "null"
 		}
 		if token[0] == '[' {
 			arrays++
 		}
 	}
-	return b, hasNull
+	return b
 }
 
 // nextToken returns the size of the first token of a text, which need not be valid. Punctuation and white space have
@@ -91,7 +100,7 @@ func nextToken(text []byte) (size int, kind string) {
 	case text[0] == 't', text[0] == 'f':
 		return size, "boolean"
 	case text[0] == 'n':
-		return size, "null"
+		return size, anyKind
 	}
 	return size, "number"
 }

@@ -2,6 +2,7 @@ package columns
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -20,31 +21,47 @@ type KeyForms []string
 // bytesForm is the form of a key that has no known schema, and is no JSON object.
 const bytesForm = "no schema"
 
+// orInteger ends the form of a key of 8 bytes, which may decode by chance.
+const orInteger = " or an integer"
+
 // With returns f with further forms. It does not change f.
 func (f KeyForms) With(forms ...string) KeyForms {
 	const maxForms = 5
 	for _, form := range forms {
-		if len(f) < maxForms && !slices.Contains(f, form) {
+		if len(f) < maxForms && !f.covers(form) {
 			f = append(slices.Clip(f), form)
 		}
 	}
 	return f
 }
 
+func (f KeyForms) covers(form string) bool {
+	return slices.Contains(f, form) || slices.ContainsFunc(f, func(known string) bool {
+		return equalButForNulls(known, form) || mayBe(known, form) || mayBe(form, known)
+	})
+}
+
+// mayBe reports whether a form ends in orInteger, and another is one of its two readings.
+func mayBe(ambiguous, other string) bool {
+	withSchema, ok := strings.CutSuffix(ambiguous, orInteger)
+	return ok && (other == withSchema || other == bytesForm)
+}
+
 // Changed reports whether there is more than one form.
 func (f KeyForms) Changed() bool { return len(f) > 1 }
 
-// noteKeyForm takes a key as readKey has left it.
-func (c *Converter) noteKeyForm(key []byte, d *decoded) {
+// noteKeyForm takes a key with the results of readKey.
+func (c *Converter) noteKeyForm(key []byte, d *decoded, err error) {
 	if !c.rules.Upsert {
 		return
 	}
-	if form := c.formOf(key, d); form != "" {
-		c.seen.Forms = c.seen.Forms.With(form)
+	form := c.formOf(key, d)
+	if errors.Is(err, errIntegerKey) && d.framed {
+		form += orInteger
 	}
+	c.seen.Forms = c.seen.Forms.With(form)
 }
 
-// formOf returns "" if the key does not show its form.
 func (c *Converter) formOf(key []byte, d *decoded) string {
 	byContent := len(c.identity) > 0
 	switch {
@@ -55,7 +72,7 @@ func (c *Converter) formOf(key []byte, d *decoded) string {
 	case d.plan != nil && d.framed:
 		return d.rawKeyForm()
 	}
-	if form, isObject := c.jsonKeys.of(key); isObject {
+	if form := c.jsonKeys.of(key); form != "" {
 		return form // even if it has a schema, so that registering one is no change
 	}
 	if d.plan != nil && d.source.format != schema.JSON {

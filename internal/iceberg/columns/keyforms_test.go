@@ -38,7 +38,10 @@ func (f *fixture) expectForm(want string, keys ...string) {
 func TestTheFormOfAPlainJSONKeyIsAllButItsValues(t *testing.T) {
 	for _, f := range []*fixture{newLevel8(t, true), newKeyValueUpserts(t)} {
 		f.expectForm("plain JSON {id:number}", `{"id":1}`, `{"id":-2.5e3}`, `{"id":null}`)
-		f.expectForm("plain JSON number as a payload", `{"schema":null,"payload":1}`, `{"schema":null,"payload":2}`)
+		f.expectForm("plain JSON {a:?,b:string}", `{"a":null,"b":""}`, `{"a":1,"b":null}`)
+		if forms := f.formsOf(`{"id":1}`, `{"id":1,"t":null}`, `{"ID":1,"t":null}`, `{"id":"1"}`); len(forms) != 4 {
+			t.Errorf("got %q for four forms", forms)
+		}
 		f.expectForm("plain JSON {id: number}", `{"id": 1}`)
 		f.expectForm("plain JSON {id:string}", `{"id":""}`, `{"id":"\":[\\"}`)
 		f.expectForm("plain JSON {a:[],b:{c:boolean}}", `{"a":[],"b":{"c":true}}`, `{"a":[[1],"]"],"b":{"c":false}}`)
@@ -93,8 +96,17 @@ func TestBinaryKeysHaveOneForm(t *testing.T) {
 	}
 }
 
-func TestAnIntegerKeyThatDecodesByChanceIsNoNewForm(t *testing.T) {
-	f := newKeyValueUpserts(t)
-	s := f.register("Other", avroRecord(`{"name":"id","type":"int"}`))
-	f.expectForm(bytesForm, string(withID(*s.ID, "\x80\x80\x7f").Value), string(withID(*s.ID, "\x80\x80\x80").Value))
+func TestAKeyOf8BytesMayBeAnIntegerOrHaveASchema(t *testing.T) {
+	for _, f := range []*fixture{newLevel8(t, true), newKeyValueUpserts(t)} {
+		key := func(idType, payload string) string {
+			s := f.register("Other", avroRecord(`{"name":"id","type":"`+idType+`"}`))
+			return string(withID(*s.ID, payload).Value)
+		}
+		const valid, invalid = "\x80\x80\x7f", "\x80\x80\x80"
+		f.expectForm(bytesForm, key("int", invalid), key("int", valid))
+		f.expectForm("schema id 1 or an integer", key("int", valid), key("int", invalid))
+		if forms := f.formsOf(key("int", valid), key("long", valid)); !forms.Changed() {
+			t.Errorf("got %q for two schemas", forms)
+		}
+	}
 }

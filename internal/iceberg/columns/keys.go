@@ -39,12 +39,12 @@ func (c *Converter) decodeKey(ctx context.Context, r *Record) error {
 		}
 		c.identity, c.seen.Raw = c.identity[:0], true
 	}
-	c.noteKeyForm(r.Key, &d)
+	c.noteKeyForm(r.Key, &d, err)
 	return nil
 }
 
-// inspectKey notes the form of a key in the mode key_value. Its rows need no schema, so it does not wait for a
-// registry that has failed once. Later commits will see keys of the same form.
+// inspectKey notes the form of a key in the mode key_value. Its rows need no schema, so a Converter waits only once for
+// a registry that is down. Later commits will see keys of the same form.
 func (c *Converter) inspectKey(ctx context.Context, r *Record) (err error) {
 	if c.registryFailed {
 		return nil
@@ -55,8 +55,8 @@ func (c *Converter) inspectKey(ctx context.Context, r *Record) (err error) {
 	switch err := c.readKey(ctx, r, &d); {
 	case errors.Is(err, errUnavailable):
 		c.registryFailed = true
-	case !errors.Is(err, errIntegerKey):
-		c.noteKeyForm(r.Key, &d)
+	default:
+		c.noteKeyForm(r.Key, &d, err)
 	}
 	return nil
 }
