@@ -36,20 +36,39 @@ func (j *jsonForms) of(key []byte) string {
 	return j.lastForm
 }
 
-// equalButForNulls reports whether two forms differ at most where one has anyKind, and the other a scalar's kind.
-func equalButForNulls(a, b string) bool {
-	const kindBytes = anyKind + "abcdefghijklmnopqrstuvwxyz"
+// fillNulls replaces each anyKind in one form with what the other has there. It fails if they differ elsewhere.
+func fillNulls(a, b string) (filled string, ok bool) {
+	var text strings.Builder
 	for a != "" && b != "" {
+		if b[:1] == anyKind {
+			a, b = b, a
+		}
+		size := 1
+		if a[:1] == anyKind && b[:1] != anyKind {
+			size = valueSize(b)
+		} else if a[0] != b[0] {
+			return "", false
+		}
+		text.WriteString(b[:size])
+		a, b = a[1:], b[size:]
+	}
+	return text.String(), a == b
+}
+
+// valueSize returns the size of the member's value that an outline begins with.
+func valueSize(outline string) int {
+	depth := 0
+	for i, r := range outline {
 		switch {
-		case a[0] == b[0]:
-			a, b = a[1:], b[1:]
-		case strings.HasPrefix(a, anyKind), strings.HasPrefix(b, anyKind):
-			a, b = strings.TrimLeft(a, kindBytes), strings.TrimLeft(b, kindBytes)
-		default:
-			return false
+		case depth == 0 && strings.ContainsRune(",}"+jsonSpace, r):
+			return i
+		case r == '{':
+			depth++
+		case r == '}':
+			depth--
 		}
 	}
-	return a == b
+	return len(outline)
 }
 
 // appendOutline appends JSON with the kinds of its values in their place, and with empty arrays. It keeps the white

@@ -26,19 +26,36 @@ const orInteger = " or an integer"
 
 // With returns f with further forms. It does not change f.
 func (f KeyForms) With(forms ...string) KeyForms {
-	const maxForms = 5
 	for _, form := range forms {
-		if len(f) < maxForms && !f.covers(form) {
-			f = append(slices.Clip(f), form)
+		if !slices.Contains(f, form) {
+			f = f.withNew(form)
 		}
 	}
 	return f
 }
 
-func (f KeyForms) covers(form string) bool {
-	return slices.Contains(f, form) || slices.ContainsFunc(f, func(known string) bool {
-		return equalButForNulls(known, form) || mayBe(known, form) || mayBe(form, known)
-	})
+func (f KeyForms) withNew(form string) KeyForms {
+	const maxForms = 5
+	if len(f) == maxForms {
+		return f
+	}
+	for i, known := range f {
+		if both, ok := unify(known, form); ok {
+			return slices.Concat(f[:i], KeyForms{both}, f[i+1:])
+		}
+	}
+	return append(slices.Clip(f), form)
+}
+
+// unify returns what two descriptions say together, if they can be of the same form.
+func unify(a, b string) (string, bool) {
+	switch {
+	case mayBe(a, b):
+		return b, true
+	case mayBe(b, a):
+		return a, true
+	}
+	return fillNulls(a, b)
 }
 
 // mayBe reports whether a form ends in orInteger, and another is one of its two readings.

@@ -38,7 +38,11 @@ func (f *fixture) expectForm(want string, keys ...string) {
 func TestTheFormOfAPlainJSONKeyIsAllButItsValues(t *testing.T) {
 	for _, f := range []*fixture{newLevel8(t, true), newKeyValueUpserts(t)} {
 		f.expectForm("plain JSON {id:number}", `{"id":1}`, `{"id":-2.5e3}`, `{"id":null}`)
-		f.expectForm("plain JSON {a:?,b:string}", `{"a":null,"b":""}`, `{"a":1,"b":null}`)
+		f.expectForm("plain JSON {a:{b:[]},c:string}", `{"a":null,"c":""}`, `{"a":{"b":[]},"c":null}`)
+		f.expectForm("plain JSON {schema:?,payload:number}", `{"schema":null,"payload":1}`)
+		if forms := f.formsOf(`{"t":null}`, `{"t":5}`, `{"t":"5"}`); len(forms) != 2 {
+			t.Errorf("got %q after a number became a string", forms)
+		}
 		if forms := f.formsOf(`{"id":1}`, `{"id":1,"t":null}`, `{"ID":1,"t":null}`, `{"id":"1"}`); len(forms) != 4 {
 			t.Errorf("got %q for four forms", forms)
 		}
@@ -104,7 +108,7 @@ func TestAKeyOf8BytesMayBeAnIntegerOrHaveASchema(t *testing.T) {
 		}
 		const valid, invalid = "\x80\x80\x7f", "\x80\x80\x80"
 		f.expectForm(bytesForm, key("int", invalid), key("int", valid))
-		f.expectForm("schema id 1 or an integer", key("int", valid), key("int", invalid))
+		f.expectForm(bytesForm, key("int", valid), key("int", invalid))
 		if forms := f.formsOf(key("int", valid), key("long", valid)); !forms.Changed() {
 			t.Errorf("got %q for two schemas", forms)
 		}
