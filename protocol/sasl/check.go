@@ -50,6 +50,13 @@ func (all Servers) CheckPassword(ctx context.Context, user, password string, fro
 }
 
 func (all Servers) verifyPassword(user, password string) *Failure {
+	for _, s := range all {
+		for _, scram := range s.scram {
+			if scram.knowsPassword(user, password) {
+				return nil
+			}
+		}
+	}
 	var known bool
 	tried := map[ScramMechanism]bool{} // all listeners share the SCRAM users
 	for _, s := range all {

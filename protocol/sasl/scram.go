@@ -18,6 +18,8 @@ type scramServer struct {
 
 	nodeUser       string // as which this node logs in to others; "" if its login module has none
 	nodeCredential Credential
+
+	verified verifiedPasswords
 }
 
 func newScramServer(set *settings, module map[string]string) *scramServer {
@@ -131,7 +133,17 @@ func (s *scramServer) verifyPassword(name, password string) (exists, matches boo
 	a := s.userAccount(name)
 	exists = a.refusal == nil && !a.identity.NodeOnly
 	got, err := s.keys(account{Credential: Credential{Salt: a.Salt, Iterations: a.Iterations}, password: password})
-	return exists, exists && err == nil && password != "" && hmac.Equal(got.StoredKey, a.StoredKey)
+	matches = exists && err == nil && password != "" && hmac.Equal(got.StoredKey, a.StoredKey)
+	if matches {
+		s.verified.add(name, password, a.StoredKey)
+	}
+	return exists, matches
+}
+
+// knowsPassword reports whether verifyPassword has accepted a password for the user's present credential.
+func (s *scramServer) knowsPassword(name, password string) bool {
+	a := s.userAccount(name)
+	return s.verified.has(name, password, a.StoredKey) && a.refusal == nil && !a.identity.NodeOnly
 }
 
 // scramExchange takes the client's first message, then its final one.
