@@ -15,6 +15,7 @@ type parsed struct {
 	referenced []name // the top-level types of the dependencies, which the text only names
 	text       string
 	typeNames  []string
+	standard   bool // see WithStandardJSON
 }
 
 // Parse parses an Avro schema.
@@ -43,6 +44,14 @@ func Parse(source schema.Source) (schema.Schema, error) {
 		return nil, limitError("the canonical text is larger than 1 MiB")
 	}
 	return s, nil
+}
+
+// WithStandardJSON returns a codec for the JSON encoding of Avro's specification, which wraps the value of a union and
+// knows no logical types.
+func (s *parsed) WithStandardJSON() schema.Codec {
+	standard := *s
+	standard.standard = true
+	return &standard
 }
 
 func (s *parsed) Text() string { return s.text }

@@ -15,7 +15,7 @@ func (s *parsed) Decode(payload []byte, _ []int) ([]byte, error) {
 	if err := s.Validate(payload, nil); err != nil {
 		return nil, err
 	}
-	d := decoder{reader: reader{rest: payload}, trial: encoder{steps: maxSteps / 2}}
+	d := decoder{reader: reader{rest: payload}, trial: encoder{steps: maxSteps / 2}, standard: s.standard}
 	if s.root.kind == kindBytes {
 		d.binary(s.root, payload)
 	} else {
@@ -30,8 +30,9 @@ func (s *parsed) Decode(payload []byte, _ []int) ([]byte, error) {
 // decoder writes a valid payload as JSON. Its only error is that the JSON grows too large.
 type decoder struct {
 	reader
-	out   []byte
-	trial encoder // finds out whether a union's value needs a wrapper
+	out      []byte
+	trial    encoder // finds out whether a union's value needs a wrapper
+	standard bool
 }
 
 func (d *decoder) value(n *node, depth int) {
@@ -69,7 +70,7 @@ func (d *decoder) value(n *node, depth int) {
 }
 
 func (d *decoder) integer(n *node, i int64) {
-	if n.logical != nil {
+	if n.logical != nil && !d.standard {
 		d.out = n.logical.clock.appendJSON(d.out, i)
 	} else {
 		d.out = strconv.AppendInt(d.out, i, 10)
@@ -77,7 +78,7 @@ func (d *decoder) integer(n *node, i int64) {
 }
 
 func (d *decoder) binary(n *node, b []byte) {
-	if n.logical != nil {
+	if n.logical != nil && !d.standard {
 		d.out = n.logical.binary.appendJSON(d.out, b)
 	} else {
 		d.out = appendLatin1(d.out, b)

@@ -23,7 +23,7 @@ func (s *parsed) Encode(document []byte, _ []int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := encoder{out: []byte{}, steps: maxSteps}
+	e := encoder{out: []byte{}, steps: maxSteps, standard: s.standard}
 	if s.root.kind == kindBytes {
 		return e.bytesOf(s.root, v)
 	}
@@ -40,6 +40,7 @@ type encoder struct {
 	out       []byte
 	steps     budget
 	inDefault bool // a default has no union wrappers and no readable logical types
+	standard  bool // a string for bytes has those bytes, whatever their logical type
 }
 
 func mismatch(expected any, found *value) error {
@@ -143,7 +144,8 @@ func (e *encoder) binary(n *node, v *value) error {
 }
 
 func (e *encoder) bytesOf(n *node, v *value) ([]byte, error) {
-	if n.logical != nil && !e.inDefault {
+	isRaw := e.inDefault || (e.standard && v.shape == jsonString)
+	if n.logical != nil && !isRaw {
 		b, err := n.logical.binary.parse(v)
 		e.steps.spend(allocatorSteps + len(b))
 		return b, err

@@ -144,7 +144,11 @@ func (u *union) prefersDouble(v *value) bool {
 
 func (d *decoder) union(n *node, depth int) {
 	i, start := d.position(len(n.branches), "union branch"), len(d.out)
-	if d.value(n.branches[i], depth); d.err != nil || d.encodesAs(n, i, d.out[start:], depth) {
+	d.value(n.branches[i], depth)
+	if d.err != nil || n.branches[i].kind == kindNull {
+		return
+	}
+	if !d.standard && d.encodesAs(n, i, d.out[start:], depth) {
 		return
 	}
 	wrapper := append(appendQuoted([]byte{'{'}, n.branches[i].branchName().String()), ':')

@@ -18,7 +18,7 @@ func (s *parsed) Decode(payload []byte, indexes []int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := decoder{symbols: s.symbols, budget: new(budget(recordBudget))}
+	d := decoder{symbols: s.symbols, budget: new(budget(recordBudget)), jsonNames: s.jsonNames}
 	if err := cmp.Or(d.message(m, payload, 0), d.reserve(0)); err != nil {
 		return nil, err
 	}
@@ -31,6 +31,8 @@ type decoder struct {
 	*budget
 	out   []byte
 	lossy bool // out lacks an unknown field, or bytes that are not UTF-8
+
+	jsonNames bool
 }
 
 // fieldValues is what a payload holds for one field. A singular field has exactly one value.
@@ -126,13 +128,24 @@ func (d *decoder) message(m *message, b []byte, depth int) error {
 	return err
 }
 
+func (d *decoder) nameOf(f *field) string {
+	switch {
+	case !d.jsonNames || f.extend != nil:
+		return f.key
+	case f.jsonName != nil:
+		return f.jsonName.text
+	}
+	return camelCase(f.key)
+}
+
 func (d *decoder) members(m *message, b []byte, depth int) error {
 	fields, err := d.split(m, b, m.implicit)
 	if err != nil {
 		return err
 	}
 	for _, f := range fields {
-		switch d.key(f.key); {
+		d.key(d.nameOf(f.field))
+		switch {
 		case f.isMap():
 			err = d.entries(f, depth+1)
 		case f.isRepeated():

@@ -25,6 +25,14 @@ type parsed struct {
 	root       *file
 	text       string
 	extraBytes int
+	jsonNames  bool // see WithStandardJSON
+}
+
+// WithStandardJSON returns a codec that gives fields their JSON names, such as orderId for order_id.
+func (s *parsed) WithStandardJSON() schema.Codec {
+	standard := *s
+	standard.jsonNames = true
+	return &standard
 }
 
 // Parse parses a schema. The schema and each dependency may be in either form.

@@ -47,16 +47,32 @@ type Decoded struct {
 }
 
 // Decoder decodes records. It is safe for concurrent use. It remembers what its client was allowed to
-// read, so users with different permissions must not share one.
+// read, so users with different permissions each need their own; see For.
 type Decoder struct {
 	registry client.Client
 	cache    *lru.Cache[use, entry]
+	view     View
 }
 
 // use is a schema as a topic names it. An id may mean different schemas in different contexts.
 type use struct {
 	id      schema.ID
 	subject string
+	view    View
+}
+
+// View tells the Decoders apart that share a cache.
+type View struct {
+	User string
+	// StandardJSON chooses the JSON of a format's specification, as Confluent's tools have it, over the readable one.
+	StandardJSON bool
+}
+
+func withStandardJSON(codec schema.Codec) schema.Codec {
+	if c, ok := codec.(interface{ WithStandardJSON() schema.Codec }); ok {
+		return c.WithStandardJSON()
+	}
+	return codec
 }
 
 type entry struct {
@@ -71,7 +87,12 @@ type indexed interface{ OmitsIndexes(afterID []byte) bool }
 
 // NewDecoder returns a Decoder that fetches each schema when a record first needs it.
 func NewDecoder(registry client.Client) *Decoder {
-	return &Decoder{registry, lru.New[use, entry](cacheBytes)}
+	return &Decoder{registry: registry, cache: lru.New[use, entry](cacheBytes)}
+}
+
+// For returns a Decoder that shares the memory of d, but sees only the schemas that were fetched for its view.
+func (d *Decoder) For(registry client.Client, view View) *Decoder {
+	return &Decoder{registry, d.cache, view}
 }
 
 // Key decodes the key of a record. A small 64-bit integer begins like a schema id, so a key of that
@@ -114,7 +135,7 @@ func (d *Decoder) decode(ctx context.Context, subject string, header, payload []
 	} else if err != nil {
 		return Decoded{}, ErrNoSchema
 	}
-	e := d.lookUp(ctx, use{id, subject})
+	e := d.lookUp(ctx, use{id, subject, d.view})
 	if e.err != nil {
 		return e.about, e.err
 	}
@@ -174,6 +195,9 @@ func (d *Decoder) fetch(ctx context.Context, u use) (e entry, size int) {
 	}
 	if err != nil {
 		return e.failed(err, unavailable), 0
+	}
+	if d.view.StandardJSON {
+		e.codec = withStandardJSON(e.codec)
 	}
 	return e, format.Size(source, e.codec)
 }

@@ -14,6 +14,7 @@ import (
 // Encoder turns JSON into keys or values of one schema. It is safe for concurrent use.
 type Encoder struct {
 	Schema api.Schema
+	Size   int // its memory in bytes
 
 	codec   schema.Codec
 	message []int
@@ -43,6 +44,7 @@ func NewEncoder(
 	if e.codec, err = format.Parse(source); err != nil {
 		return nil, err
 	}
+	e.Size = format.Size(source, e.codec)
 	if e.message, err = e.codec.Message(message); err != nil {
 		return nil, MessageError{err}
 	}
@@ -51,6 +53,9 @@ func NewEncoder(
 	}
 	return e, nil
 }
+
+// UseStandardJSON is View.StandardJSON for an Encoder that is not in use yet.
+func (e *Encoder) UseStandardJSON() { e.codec = withStandardJSON(e.codec) }
 
 // Encode returns the key or value for a JSON document, with the schema id in front. Its error names the field.
 func (e *Encoder) Encode(document []byte) ([]byte, error) {
