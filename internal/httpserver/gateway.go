@@ -44,8 +44,17 @@ const (
 	drainTime = time.Second
 )
 
-// OpenGateway puts a Gateway in force. It may be called once, also while the server runs.
-func (s *Server) OpenGateway(g Gateway) { s.limit.gateway.Store(&g) }
+// OpenGateway puts a Gateway in force, also while the server runs. A further one shares the budget of the first. Calls
+// must not overlap.
+func (s *Server) OpenGateway(g Gateway) {
+	all := g
+	if first := s.limit.gateway.Load(); first != nil {
+		all = *first
+		all.Serves = func(r *http.Request) bool { return g.Serves(r) || first.Serves(r) }
+		all.HasKeys = func() bool { return g.HasKeys() || first.HasKeys() }
+	}
+	s.limit.gateway.Store(&all)
+}
 
 // Reserve moves the connection of an authenticated request to the Gateway's budget, where nothing displaces it
 // before the response. It returns false if such requests fill the budget.

@@ -28,6 +28,10 @@ func (c consoleCluster) dialAfterChange(ctx context.Context, address string, use
 	return c.Dial(ctx, address, console.Caller{Principal: user.Principal, Address: user.Address, AfterChange: true})
 }
 
+func (c consoleCluster) dialAs(ctx context.Context, address string, user audit.Client) (net.Conn, error) {
+	return c.Dial(ctx, address, console.Caller{Principal: user.Principal, Address: user.Address})
+}
+
 // Seeds returns this node if it is a broker, and otherwise all brokers that are not known to be down.
 func (c consoleCluster) Seeds() []string {
 	if own, ok := c.host.Locate(c.host.ID); ok {

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/queue"
 	"ottla/internal/registry"
 	"ottla/internal/registry/validation"
+	"ottla/internal/rest"
 	"ottla/internal/storage"
 	"ottla/internal/storage/backup/restorer"
 	"ottla/log/purgatory"
@@ -26,6 +27,7 @@ type featureSet struct {
 	queues   queue.Queues
 	mirrors  mirror.Parts
 	registry registry.Parts
+	rest     rest.Gateway
 	features []feature.Feature // the opened ones
 }
 
@@ -50,7 +52,8 @@ func (n *Node) openBroker() error {
 	n.openGroups()
 	q := &n.queues
 	q.Groups, q.States, q.Shares, q.DeadLetters = n.groups, n.shareState.client, n.shares, n.shareState.deadLetters
-	q.Dial = consoleCluster{n.host, n.listeners}.dialAfterChange
+	cluster := consoleCluster{n.host, n.listeners}
+	q.Dial = cluster.dialAfterChange
 	q.OpenRetention()
 	n.openTransactions(n.transactions)
 
@@ -70,6 +73,7 @@ func (n *Node) openBroker() error {
 	}
 	n.addFeature(n.mirrors.Open())
 	n.addFeature(n.registry.Open())
+	n.addFeature(n.rest.Open(cluster.Seeds, cluster.dialAs))
 	n.addFeature(purger.Open(n.host, n.transactions.Local.AwaitedInTrash))
 	n.openIngest()
 	return nil

@@ -131,6 +131,7 @@ func newNode(s *settings) *Node {
 		HTTP: feature.HTTP{Hosts: n.httpHosts, Policy: n.gatewayPolicy, Listen: new(net.ListenConfig).Listen},
 	}
 	n.registry.Host, n.tables.Host, n.queues.Host, n.mirrors.Host = n.host, n.host, n.host, n.host
+	n.rest.Host = n.host
 	return n
 }
 

@@ -32,10 +32,12 @@ import (
 // undoes it with OnClose.
 
 func (n *Node) openHTTP(ctx context.Context) (err error) {
-	if err := cmp.Or(n.registry.CheckSettings(n.HTTP != ""), n.queues.CheckSettings(n.HTTP != "")); err != nil {
+	hasHTTP := n.HTTP != ""
+	err = cmp.Or(n.registry.CheckSettings(hasHTTP), n.queues.CheckSettings(hasHTTP), n.rest.CheckSettings(hasHTTP))
+	if err != nil {
 		return err
 	}
-	if n.HTTP != "" {
+	if hasHTTP {
 		n.http, err = n.listenHTTP(ctx)
 		if err != nil {
 			return err
@@ -44,7 +46,8 @@ func (n *Node) openHTTP(ctx context.Context) (err error) {
 	}
 	schemas := n.registry.Route() // also decides about the registry's own port
 	if h := n.http; h != nil {
-		h.startingText, h.gateways = n.startingText, []feature.Route{n.tables.Route(), n.queues.Route(), schemas}
+		h.startingText = n.startingText
+		h.gateways = []feature.Route{n.rest.Route(), n.tables.Route(), n.queues.Route(), schemas}
 		server := httpserver.New(h, n.registry.MaxConnections)
 		n.host.HTTP.Server = server
 		n.guardHTTP()

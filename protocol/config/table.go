@@ -78,7 +78,7 @@ func brokerTables() []*Definition {
 		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows,
 		metricsRows, rebuildRows, recoveryRows, splitRows, pushBrokerRows,
 		aclRows, memoryRows,
-		consoleRows, sqsBrokerRows, storageRows, undoRows, registryRows, icebergRows,
+		consoleRows, sqsBrokerRows, restRows, storageRows, undoRows, registryRows, icebergRows,
 	} {
 		for _, r := range rows {
 			out = append(out, r.definition(Broker, synonymsOf(r.name)))

@@ -81,6 +81,7 @@ var All = []Safeguard{
 	{Name: "ottla.console", Kind: Entrance, laxer: unless("off")},
 	{Name: "ottla.console.read.only", Kind: Entrance, laxer: unless("true")},
 	{Name: "ottla.registry", Kind: Entrance, laxer: unless("off")},
+	{Name: "ottla.rest", Kind: Entrance, laxer: unless("off")},
 	{Name: "ottla.sqs", Kind: Entrance, laxer: unless("off")},
 
 	{Name: "log.local.retention.ms", Kind: Reported, laxer: never},

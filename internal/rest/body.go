@@ -1,0 +1,120 @@
+package rest
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	// freeBytes is the memory that a request may use as a part of its connection, and the step of its reservations.
+	freeBytes = 32 << 10
+	// A byte of a body is also in a decoder's buffer, in a record and in a batch.
+	bodyCopies  = 6
+	recordBytes = 400 // beside the key and the value, with its part of the response
+	// controlBytes bounds a body without records.
+	controlBytes = 256 << 10
+)
+
+// charge accounts for memory until the request ends. It does not wait, so requests cannot block each other.
+func (r *request) charge(n int) error {
+	r.used += int64(n)
+	lacking := r.used - r.reserved - freeBytes
+	switch {
+	case lacking <= 0:
+		return nil
+	case r.used > r.s.memory.Max/2:
+		return errorf(tooLarge, "The request needs too much of the node's memory. Send fewer records at once.")
+	case !r.s.memory.TryAdd(lacking+freeBytes, 0):
+		return errorf(tooMany, "The node is busy with other large requests.")
+	}
+	r.reserved += lacking + freeBytes
+	return nil
+}
+
+func (r *request) releaseMemory() {
+	if r.reserved > 0 {
+		r.s.memory.Add(-r.reserved)
+	}
+	r.used, r.reserved = 0, 0
+}
+
+// maxBody is the size of the largest body with records.
+func (r *request) maxBody() int64 { return min(16<<20, r.s.memory.Max/16) }
+
+// readBody takes memory as the bytes arrive, so a slow client holds little.
+func (r *request) readBody(limit int64) ([]byte, error) {
+	var body bytes.Buffer
+	for r.ContentLength <= limit {
+		n, err := body.ReadFrom(io.LimitReader(r.Body, freeBytes))
+		if err != nil {
+			return nil, errorf(badRequest, "The body is incomplete: %v.", err)
+		}
+		if int64(body.Len()) > limit {
+			break
+		}
+		if err := r.charge(bodyCopies * int(n)); err != nil || n < freeBytes {
+			return body.Bytes(), err
+		}
+	}
+	return nil, errorf(tooLarge, "The body is larger than %d bytes.", limit)
+}
+
+// decodeBody leaves v as it is if the body is empty.
+func (r *request) decodeBody(limit int64, v any) error {
+	body, err := r.readBody(limit)
+	if err != nil || len(bytes.TrimSpace(body)) == 0 {
+		return err
+	}
+	return r.decode(body, v)
+}
+
+// decode refuses unknown fields, because a misspelled "value" would write a tombstone.
+func (r *request) decode(text []byte, v any) error {
+	if !utf8.Valid(text) {
+		return errorf(badRequest, "The JSON is not UTF-8.")
+	}
+	if err := r.charge(recordBytes * countItems(text)); err != nil {
+		return err
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	err := d.Decode(v)
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return errorf(badRequest, "The field %q cannot be a JSON %.50s (near byte %d).", e.Field, e.Value, e.Offset)
+	}
+	if err != nil {
+		if name, unknown := strings.CutPrefix(err.Error(), "json: unknown field "); unknown {
+			return errorf(unprocessable, "The field %.100s is unknown.", name)
+		}
+		return errorf(badRequest, "The JSON is invalid: %.200v.", err)
+	}
+	if len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
+		return errorf(badRequest, "The body goes on after its JSON, at byte %d.", d.InputOffset())
+	}
+	return nil
+}
+
+// countItems returns about how many items the members of a JSON object have. Each becomes a struct, however short it is.
+func countItems(text []byte) int {
+	items, depth, quoted := 1, 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '"':
+			quoted = !quoted
+		case c == '\\':
+			i++
+		case quoted:
+		case c == '{', c == '[':
+			depth++
+		case c == '}', c == ']':
+			depth--
+		case c == ',' && depth == 2:
+			items++
+		}
+	}
+	return items
+}

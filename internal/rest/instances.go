@@ -1,0 +1,145 @@
+package rest
+
+// This file keeps the consumer instances of v2, which live in the memory of one node.
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"ottla/internal/rest/kafka"
+	"ottla/protocol"
+)
+
+var errNoInstance = errorf(instanceNotFound, "Consumer instance not found. An instance exists only for its user on the "+
+	"node that created it, until that restarts or the instance is idle for 5 minutes. Create a new one.")
+
+type instanceKey struct {
+	owner       protocol.Principal
+	group, name string
+}
+
+type instanceTable struct{ sync.Map } // from instanceKey to *instance
+
+type instance struct {
+	key instanceKey
+	instanceConfig
+
+	// lock guards the rest. It is a channel so that a wait for it can end.
+	lock     chan struct{}
+	consumer *kafka.Consumer
+	lastUsed time.Time
+	release  func()
+	closed   chan struct{}
+}
+
+// addInstance takes a slot, and starts the instance's goroutine.
+func (r *request) addInstance(key instanceKey, config instanceConfig) error {
+	s := r.s
+	release, err := s.slots.take(key.owner)
+	if err != nil {
+		return err
+	}
+	client, err := s.cluster.Connect(r.user)
+	if err != nil {
+		release()
+		return err
+	}
+	in := &instance{
+		key: key, instanceConfig: config, lock: make(chan struct{}, 1), consumer: client.NewConsumer(config.ConsumerConfig),
+		lastUsed: time.Now(), release: release, closed: make(chan struct{}),
+	}
+	if !s.running.TryRLock() {
+		s.closeInstance(in)
+		return errStopping
+	}
+	if _, exists := s.instances.LoadOrStore(key, in); exists {
+		s.running.RUnlock()
+		s.closeInstance(in)
+		return errorf(instanceExists, "The group %s already has a consumer instance named %s.", key.group, key.name)
+	}
+	go func() {
+		defer s.running.RUnlock()
+		for s.tend(in) {
+		}
+	}()
+	return nil
+}
+
+// acquire fails if the instance is closed, or ctx ends.
+func (in *instance) acquire(ctx context.Context) error {
+	select {
+	case in.lock <- struct{}{}:
+	case <-ctx.Done():
+		return errorf(retriableError, "The instance is busy with another request.")
+	}
+	select {
+	case <-in.closed:
+		in.unlock()
+		return errNoInstance
+	default:
+		return nil
+	}
+}
+
+func (in *instance) unlock() { <-in.lock }
+
+// tend waits for the next heartbeat and sends it. It reports whether the instance still exists.
+func (s *service) tend(in *instance) bool {
+	select {
+	case <-time.After(kafka.HeartbeatInterval):
+	case <-s.reading.Done():
+	case <-in.closed:
+	}
+	if in.acquire(context.Background()) != nil {
+		return false
+	}
+	defer in.unlock()
+	if s.reading.Err() != nil || time.Since(in.lastUsed) > kafka.MaxPollInterval {
+		s.closeInstance(in)
+		return false
+	}
+	ctx, cancel := context.WithTimeout(s.reading, operationTimeout/3)
+	defer cancel()
+	if err := in.consumer.Maintain(ctx); err != nil { // the next poll meets the same error, and tells the client
+		s.Logger.Debug("heartbeat of a REST consumer instance failed", "group", in.key.group, "cause", err)
+	}
+	return true
+}
+
+// closeInstance needs the instance's lock.
+func (s *service) closeInstance(in *instance) {
+	in.consumer.Close(s.writing)
+	s.instances.CompareAndDelete(in.key, in)
+	in.release()
+	close(in.closed)
+}
+
+// ofInstance runs the requests of an instance one at a time.
+func ofInstance(h func(*request, *instance) error) handler {
+	return v2(func(r *request) error {
+		key := instanceKey{r.user.Principal, r.PathValue("group"), r.PathValue("instance")}
+		if err := r.require(protocol.OpRead, protocol.ResourceGroup, key.group); err != nil {
+			return err
+		}
+		found, ok := r.s.instances.Load(key)
+		if !ok {
+			return errNoInstance
+		}
+		in := found.(*instance)
+		if err := in.acquire(r.ctx); err != nil {
+			return err
+		}
+		defer in.unlock()
+		defer r.beginOperation()()
+		in.lastUsed = time.Now()
+		return h(r, in)
+	})
+}
+
+// deleteInstance also deletes one whose last commit fails, and reports that.
+func deleteInstance(r *request, in *instance) error {
+	err := in.consumer.Unsubscribe(r.ctx)
+	r.s.closeInstance(in)
+	return r.done(err)
+}

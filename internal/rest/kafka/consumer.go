@@ -1,0 +1,246 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/protocol"
+)
+
+// HeartbeatInterval is how often a Consumer's owner must call Maintain, unless a Poll runs.
+const HeartbeatInterval = time.Second
+
+// NoReset is the ConsumerConfig.Reset with which a partition without a valid offset is an error.
+const NoReset = 0
+
+// ErrIllegalState is part of the error of a call that does not fit the subscription or the assignment.
+var ErrIllegalState = errors.New("illegal state")
+
+var errExclusive = fmt.Errorf("%w: an instance has either a subscription or assignments", ErrIllegalState)
+
+// ConsumerConfig configures a Consumer.
+type ConsumerConfig struct {
+	Group      string
+	Reset      int64 // Start, End or NoReset
+	Isolation  Isolation
+	AutoCommit bool // a Poll or an Unsubscribe commits the records of the Poll before
+}
+
+// Consumer reads for a group, as its member or from chosen partitions. It is not safe for concurrent use.
+type Consumer struct {
+	member
+	config ConsumerConfig
+	reader *Reader
+	chosen []protocol.TopicPartition
+	// owned has the assigned partitions, each with its position at the last commit, or -1. The reader gets a partition
+	// once its position is known.
+	owned map[Partition]int64
+	// processing says that the client may still work on the last Poll's records, so their partitions must not move.
+	processing bool
+}
+
+// NewConsumer returns a Consumer that takes over the Client.
+func (c *Client) NewConsumer(config ConsumerConfig) *Consumer {
+	return &Consumer{
+		member: member{client: c, group: config.Group, epoch: notMember},
+		config: config, reader: c.NewReader(config.Isolation), owned: map[Partition]int64{},
+	}
+}
+
+// Close leaves the group without a commit.
+func (c *Consumer) Close(ctx context.Context) {
+	c.leave(ctx)
+	c.client.Close()
+}
+
+// Subscription returns the argument of the last Subscribe.
+func (c *Consumer) Subscription() Subscription { return c.subscription }
+
+// Subscribe joins the group, or changes the subscription.
+func (c *Consumer) Subscribe(ctx context.Context, s Subscription) error {
+	switch {
+	case s.IsZero():
+		return c.Unsubscribe(ctx)
+	case len(c.chosen) > 0:
+		return errExclusive
+	}
+	before := c.subscription
+	c.subscribe(s)
+	if err := retrying(ctx, func() error { return c.beat(ctx) }); err != nil {
+		c.subscription = before
+		if before.IsZero() {
+			c.leave(ctx)
+		}
+		return err
+	}
+	return c.start(ctx)
+}
+
+// Assign replaces the chosen partitions.
+func (c *Consumer) Assign(ctx context.Context, partitions []protocol.TopicPartition) error {
+	if !c.subscription.IsZero() {
+		return errExclusive
+	}
+	c.chosen = partitions
+	return c.start(ctx)
+}
+
+// start fixes the positions at once, so that a client which starts at the end gets all that it produces from now on.
+func (c *Consumer) start(ctx context.Context) error {
+	if err := c.reconcile(ctx); err != nil || c.config.Reset == NoReset {
+		return err
+	}
+	return c.findPositions(ctx)
+}
+
+// Unsubscribe gives up all partitions, subscribed or chosen.
+func (c *Consumer) Unsubscribe(ctx context.Context) error {
+	if err := c.autoCommit(ctx); err != nil {
+		return err
+	}
+	c.leave(ctx)
+	c.chosen = nil
+	return c.reconcile(ctx)
+}
+
+// Assignment returns the partitions that the Consumer has at present.
+func (c *Consumer) Assignment() (partitions []Partition) {
+	for p := range c.owned {
+		partitions = append(partitions, p)
+	}
+	return partitions
+}
+
+// SetPositions moves within assigned partitions: in all of them or in none.
+func (c *Consumer) SetPositions(offsets map[Partition]int64) error {
+	for p := range offsets {
+		if _, ok := c.owned[p]; !ok {
+			return fmt.Errorf("%w: partition %s is not assigned to the instance", ErrIllegalState, p)
+		}
+	}
+	for p, offset := range offsets {
+		c.reader.SetPosition(p, offset)
+	}
+	return nil
+}
+
+// Maintain keeps the membership, and follows the group's assignment unless the client is busy with records.
+func (c *Consumer) Maintain(ctx context.Context) error {
+	interval := HeartbeatInterval / 2
+	if len(c.owned) == 0 {
+		interval = backoff
+	}
+	if c.epoch != notMember && time.Since(c.lastBeat) >= interval {
+		if err := c.beat(ctx); err != nil {
+			return err
+		}
+	}
+	if c.processing {
+		return nil
+	}
+	return c.reconcile(ctx)
+}
+
+// beat joins again if the group has removed the member.
+func (c *Consumer) beat(ctx context.Context) error {
+	err := c.heartbeat(ctx, c.owned)
+	if c.epoch == joining || !isAny(err, kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound) {
+		return err
+	}
+	c.epoch, c.target = joining, nil
+	clear(c.owned)
+	clear(c.reader.cursors)
+	return c.heartbeat(ctx, nil)
+}
+
+// wanted returns the partitions that the Consumer should have, as far as they exist in this node's metadata.
+func (c *Consumer) wanted() map[Partition]int64 {
+	img, wanted := c.client.cluster.Image(), map[Partition]int64{}
+	for _, p := range c.target {
+		if t := img.TopicByID(p.ID); t != nil && int(p.Partition) < len(t.Partitions) {
+			wanted[PartitionOf(t, p.Partition)] = -1
+		}
+	}
+	for _, p := range c.chosen {
+		if t := img.Topic(p.Topic); t != nil && int(p.Partition) < len(t.Partitions) {
+			wanted[PartitionOf(t, p.Partition)] = -1
+		}
+	}
+	return wanted
+}
+
+func (c *Consumer) reconcile(ctx context.Context) error {
+	wanted := c.wanted()
+	if maps.EqualFunc(wanted, c.owned, func(_, _ int64) bool { return true }) {
+		return nil
+	}
+	if err := c.autoCommit(ctx); err != nil {
+		return err
+	}
+	for p, committed := range c.owned {
+		if _, stays := wanted[p]; stays {
+			wanted[p] = committed
+		} else {
+			c.reader.Remove(p)
+		}
+	}
+	c.owned, c.lastBeat = wanted, time.Time{} // the next heartbeat confirms the change
+	return nil
+}
+
+func (c *Consumer) autoCommit(ctx context.Context) error {
+	if !c.config.AutoCommit {
+		return nil
+	}
+	return c.commitPositions(ctx, false)
+}
+
+// CommitPositions commits all that was polled.
+func (c *Consumer) CommitPositions(ctx context.Context) error {
+	err := c.commitPositions(ctx, true)
+	c.processing = c.processing && err != nil
+	return err
+}
+
+func (c *Consumer) commitPositions(ctx context.Context, alsoUnchanged bool) error {
+	offsets := map[Partition]Committed{}
+	for p, offset := range c.reader.Positions() {
+		_, err := c.client.leaderOf(p)
+		if !errors.Is(err, ErrDeleted) && (alsoUnchanged || offset != c.owned[p]) {
+			offsets[p] = Committed{Offset: offset}
+		}
+	}
+	if err := c.Commit(ctx, offsets); err != nil {
+		return err
+	}
+	for p, committed := range offsets {
+		c.owned[p] = committed.Offset
+	}
+	return nil
+}
+
+// Commit stores offsets for the group.
+func (c *Consumer) Commit(ctx context.Context, offsets map[Partition]Committed) error {
+	if len(offsets) == 0 {
+		return nil
+	}
+	err := retrying(ctx, func() error {
+		err := c.commit(ctx, offsets)
+		if errors.Is(err, kerr.StaleMemberEpoch) && c.heartbeat(ctx, c.owned) == nil { // a response was lost
+			return c.commit(ctx, offsets)
+		}
+		return err
+	})
+	if c.epoch == notMember && errors.Is(err, kerr.UnknownMemberID) {
+		err = fmt.Errorf("%w: the group has members, and the instance is not one of them", ErrIllegalState)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot commit the offsets of group %s: %w", c.group, err)
+	}
+	return nil
+}

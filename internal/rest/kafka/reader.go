@@ -1,0 +1,262 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/internal/base/retry"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+const (
+	fetchBytes = 256 << 10 // from each leader, or one larger batch
+	fetchWait  = 500 * time.Millisecond
+	// stallTime is how long a partition may fail before that is reported. It covers a leader change.
+	stallTime = 20 * time.Second
+)
+
+// OutOfRangeError says that a partition does not have a Reader's position.
+type OutOfRangeError struct {
+	Partition Partition
+	Offset    int64
+}
+
+func (e *OutOfRangeError) Error() string {
+	return fmt.Sprintf("partition %s does not have offset %d", e.Partition, e.Offset)
+}
+
+// Visit gets a record that is valid during the call. If it returns false, the record stays unread.
+type Visit func(Partition, *batch.Record) bool
+
+// Reader fetches only while it is read, and holds at most one response of each leader. It needs a Client of its own,
+// because a waiting fetch holds up its connection. It is not safe for concurrent use.
+type Reader struct {
+	client    *Client
+	isolation Isolation
+	cursors   map[Partition]*cursor
+	fetching  map[protocol.BrokerID]bool
+	results   chan *fetch
+	round     int // counts the calls of Refresh
+}
+
+type cursor struct {
+	next int64
+	end  int64 // as the leader has last told it in this round, or unknownEnd
+
+	failure      error
+	failingSince time.Time
+}
+
+const unknownEnd = math.MaxInt64
+
+func (c *cursor) note(failure error) {
+	if c.failure == nil {
+		c.failingSince = time.Now()
+	}
+	c.failure = failure
+}
+
+// fetch is one request with its outcome.
+type fetch struct {
+	leader  protocol.BrokerID
+	round   int
+	offsets map[Partition]int64
+	hurried bool
+	answers map[protocol.TopicIDPartition]*kmsg.FetchResponseTopicPartition
+	err     error
+}
+
+// NewReader returns a Reader without partitions. It ends with the Client.
+func (c *Client) NewReader(level Isolation) *Reader {
+	return &Reader{
+		client: c, isolation: level, cursors: map[Partition]*cursor{}, fetching: map[protocol.BrokerID]bool{},
+		results: make(chan *fetch),
+	}
+}
+
+// SetPosition adds a partition, or moves within it.
+func (r *Reader) SetPosition(p Partition, offset int64) {
+	r.cursors[p] = &cursor{next: offset, end: unknownEnd}
+}
+
+// Remove stops reading a partition.
+func (r *Reader) Remove(p Partition) { delete(r.cursors, p) }
+
+// Positions returns the next offset of each partition.
+func (r *Reader) Positions() map[Partition]int64 {
+	positions := make(map[Partition]int64, len(r.cursors))
+	for p, c := range r.cursors {
+		positions[p] = c.next
+	}
+	return positions
+}
+
+// Refresh forgets where the partitions end.
+func (r *Reader) Refresh() {
+	r.round++
+	for _, c := range r.cursors {
+		c.end = unknownEnd
+	}
+}
+
+// CaughtUp reports whether all records have been read that existed at the last Refresh.
+func (r *Reader) CaughtUp() bool {
+	for _, c := range r.cursors {
+		if c.next < c.end {
+			return false
+		}
+	}
+	return true
+}
+
+// Stalled returns the retriable error of a partition that has been failing for long, or nil.
+func (r *Reader) Stalled() error {
+	for p, c := range r.cursors {
+		if c.failure != nil && time.Since(c.failingSince) > stallTime {
+			return fmt.Errorf("cannot read partition %s at offset %d: %w", p, c.next, c.failure)
+		}
+	}
+	return nil
+}
+
+// Read visits the records of the next response, if one arrives within wait. It returns no retriable error.
+func (r *Reader) Read(ctx context.Context, wait time.Duration, visit Visit) error {
+	if err := r.startFetches(); err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(wait):
+		return nil
+	case f := <-r.results:
+		delete(r.fetching, f.leader)
+		return r.deliver(f, visit)
+	}
+}
+
+func (r *Reader) startFetches() error {
+	fetches := map[protocol.BrokerID]*fetch{}
+	for p, c := range r.cursors {
+		leader, err := r.client.leaderOf(p)
+		switch {
+		case errors.Is(err, ErrDeleted):
+			return fmt.Errorf("cannot read topic %s: %w", p.Topic, err)
+		case err != nil:
+			c.note(err)
+		case !r.fetching[leader]:
+			if fetches[leader] == nil {
+				fetches[leader] = &fetch{leader: leader, round: r.round, offsets: map[Partition]int64{}}
+			}
+			f := fetches[leader]
+			f.offsets[p], f.hurried = c.next, f.hurried || c.end == unknownEnd
+		}
+	}
+	for leader, f := range fetches {
+		r.fetching[leader] = true
+		go r.run(f)
+	}
+	return nil
+}
+
+func (f *fetch) request(level Isolation) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.MinBytes, req.MaxBytes, req.IsolationLevel, req.SessionEpoch = 1, fetchBytes, int8(level), -1
+	if !f.hurried {
+		req.MaxWaitMillis = int32(fetchWait.Milliseconds())
+	}
+	req.UnknownTags.Set(protocol.FetchCheckedTag, nil) // so the leader notices corruption, and repairs it
+	topics := map[protocol.TopicID]int{}
+	for p, offset := range f.offsets { // in random order, so that no partition starves
+		if _, listed := topics[p.ID]; !listed {
+			topics[p.ID] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.Topic, TopicID: p.ID})
+		}
+		t, asked := &req.Topics[topics[p.ID]], kmsg.NewFetchRequestTopicPartition()
+		asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = p.Index, offset, fetchBytes
+		t.Partitions = append(t.Partitions, asked)
+	}
+	return req
+}
+
+func (r *Reader) run(f *fetch) {
+	ctx := r.client.Context()
+	resp, err := r.client.ask(ctx, f.leader, f.request(r.isolation))
+	failed := false
+	if err == nil {
+		fetched := resp.(*kmsg.FetchResponse)
+		err = kerr.ErrorForCode(fetched.ErrorCode)
+		f.answers = map[protocol.TopicIDPartition]*kmsg.FetchResponseTopicPartition{}
+		for _, t := range fetched.Topics {
+			for _, p := range t.Partitions {
+				f.answers[protocol.TopicIDPartition{ID: t.TopicID, Partition: p.Partition}] = &p
+				failed = failed || p.ErrorCode != 0
+			}
+		}
+	}
+	f.err = err
+	if failed || err != nil {
+		retry.Sleep(ctx, backoff)
+	}
+	select {
+	case r.results <- f:
+	case <-ctx.Done():
+	}
+}
+
+func (r *Reader) deliver(f *fetch, visit Visit) error {
+	for p, offset := range f.offsets {
+		c, answer, err := r.cursors[p], f.answers[protocol.TopicIDPartition{ID: p.ID, Partition: p.Index}], f.err
+		if c == nil || c.next != offset {
+			continue
+		}
+		if answer != nil {
+			err = kerr.ErrorForCode(answer.ErrorCode)
+		}
+		c.note(err)
+		switch {
+		case errors.Is(err, kerr.OffsetOutOfRange):
+			return &OutOfRangeError{p, offset}
+		case err != nil && !kerr.IsRetriable(err):
+			return fmt.Errorf("cannot read partition %s: %w", p, err)
+		case err != nil || answer == nil: // a response over the quota has no partitions
+			continue
+		}
+		if f.round == r.round {
+			c.end = answer.HighWatermark
+			if r.isolation == ReadCommitted {
+				c.end = answer.LastStableOffset
+			}
+		}
+		if stopped, err := c.walk(p, answer, visit); stopped || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *cursor) walk(p Partition, answer *kmsg.FetchResponseTopicPartition, visit Visit) (stopped bool, _ error) {
+	fetched := admin.Fetched{Batches: answer.RecordBatches, Aborted: answer.AbortedTransactions}
+	next, err := fetched.Walk(c.next, math.MaxInt64, func(record *batch.Record) bool {
+		stopped = !visit(p, record)
+		if !stopped {
+			c.next = int64(record.Offset) + 1
+		}
+		return !stopped
+	})
+	if err != nil {
+		return true, fmt.Errorf("cannot read partition %s: %w", p, err)
+	}
+	if !stopped {
+		c.next = next // past markers and aborted records
+	}
+	return stopped, nil
+}

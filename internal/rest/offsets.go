@@ -1,0 +1,138 @@
+package rest
+
+// This file has an instance's commits and seeks.
+
+import (
+	"math"
+	"time"
+
+	"ottla/internal/rest/kafka"
+)
+
+type partitionOffset struct {
+	topicPartition
+	Offset   *int64 `json:"offset"`
+	Metadata string `json:"metadata"`
+}
+
+// resolveOffset finds the partition of an entry, whose offset must be at least lowest.
+func (r *request) resolveOffset(given partitionOffset, lowest int64) (kafka.Partition, error) {
+	if given.Offset == nil || *given.Offset < lowest || *given.Offset == math.MaxInt64 {
+		return kafka.Partition{}, errorf(unprocessable, "Each entry needs an offset of at least %d.", lowest)
+	}
+	return r.resolve(given.topicPartition)
+}
+
+// commit takes the offsets of the last records that were processed, as Confluent does, and stores those of the next.
+func commit(r *request, in *instance) error {
+	var body struct {
+		Offsets []partitionOffset `json:"offsets"`
+	}
+	err := r.decodeBody(controlBytes, &body)
+	if err != nil {
+		return err
+	}
+	offsets := map[kafka.Partition]kafka.Committed{}
+	for _, given := range body.Offsets {
+		p, err := r.resolveOffset(given, -1)
+		if err != nil {
+			return err
+		}
+		offsets[p] = kafka.Committed{Offset: *given.Offset + 1, Metadata: given.Metadata}
+	}
+	if body.Offsets == nil {
+		err = in.consumer.CommitPositions(r.ctx)
+	} else {
+		err = in.consumer.Commit(r.ctx, offsets)
+	}
+	if err != nil {
+		return err
+	}
+	return r.ok([]object{})
+}
+
+func getCommitted(r *request, in *instance) error {
+	partitions, err := r.readPartitions()
+	if err != nil {
+		return err
+	}
+	offsets := []partitionOffset{}
+	for _, p := range partitions {
+		c, err := in.consumer.Committed(r.ctx, p)
+		if err != nil {
+			return err
+		}
+		if c.Offset >= 0 {
+			offsets = append(offsets, partitionOffset{topicPartition{p.Topic, &p.Index}, &c.Offset, c.Metadata})
+		}
+	}
+	return r.ok(object{"offsets": offsets})
+}
+
+// unassigned is the error of a seek in a partition that cannot be found.
+func unassigned(err error) error {
+	if c := codeOf(err); c == topicNotFound || c == partitionNotFound {
+		return errorf(illegalState, "The instance is not assigned that partition. %v", err)
+	}
+	return err
+}
+
+func seek(r *request, in *instance) error {
+	var body struct {
+		Offsets    []partitionOffset `json:"offsets"`
+		Timestamps []struct {
+			topicPartition
+			Timestamp time.Time `json:"timestamp"`
+			Metadata  string    `json:"metadata"`
+		} `json:"timestamps"`
+	}
+	if err := r.decodeBody(controlBytes, &body); err != nil {
+		return err
+	}
+	if body.Offsets == nil && body.Timestamps == nil {
+		return errorf(unprocessable, "The body needs the field offsets or timestamps.")
+	}
+	positions := map[kafka.Partition]int64{}
+	for _, given := range body.Offsets {
+		p, err := r.resolveOffset(given, 0)
+		if err != nil {
+			return unassigned(err)
+		}
+		positions[p] = *given.Offset
+	}
+	for _, given := range body.Timestamps {
+		p, err := r.resolve(given.topicPartition)
+		if err != nil {
+			return unassigned(err)
+		}
+		if given.Timestamp.UnixMilli() < 0 {
+			return errorf(unprocessable, "Each entry needs a timestamp from 1970 on.")
+		}
+		if positions[p], err = r.client.ListOffset(r.ctx, p, given.Timestamp.UnixMilli(), in.Isolation); err != nil {
+			return err
+		}
+	}
+	return r.done(in.consumer.SetPositions(positions))
+}
+
+func seekToBeginning(r *request, in *instance) error { return seekTo(r, in, kafka.Start) }
+
+func seekToEnd(r *request, in *instance) error { return seekTo(r, in, kafka.End) }
+
+// seekTo takes no partitions for all, as the Java client does.
+func seekTo(r *request, in *instance, where int64) error {
+	partitions, err := r.readPartitions()
+	if err != nil {
+		return unassigned(err)
+	}
+	if len(partitions) == 0 {
+		partitions = in.consumer.Assignment()
+	}
+	positions := map[kafka.Partition]int64{}
+	for _, p := range partitions {
+		if positions[p], err = r.client.ListOffset(r.ctx, p, where, in.Isolation); err != nil {
+			return err
+		}
+	}
+	return r.done(in.consumer.SetPositions(positions))
+}

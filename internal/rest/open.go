@@ -1,0 +1,106 @@
+// Package rest serves Confluent's REST API v2, the producing part of v3, and plain routes for curl and browsers.
+package rest
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+
+	"ottla/controller/image"
+	"ottla/internal/feature"
+	"ottla/internal/httpserver"
+	"ottla/internal/rest/kafka"
+)
+
+const (
+	modeKey = "ottla.rest"
+	prefix  = "/rest"
+)
+
+// Gateway is the REST API as a feature of a node.
+type Gateway struct {
+	*feature.Host
+	admission httpserver.Admission[service]
+	used      atomic.Bool // a client has logged in
+}
+
+// CheckSettings refuses settings with which the API could not be reached.
+func (g *Gateway) CheckSettings(hasHTTP bool) error {
+	if g.Static().String(modeKey) == "on" && !hasHTTP {
+		return fmt.Errorf("%s is on, but the node has no HTTP address: set --http", modeKey)
+	}
+	return nil
+}
+
+// Route decides whether the API is served.
+func (g *Gateway) Route() feature.Route {
+	switch mode := g.Static().String(modeKey); {
+	case mode == "off":
+		g.admission.Off = "The REST API is off on this node. To turn it on, set " + modeKey + "=on."
+	case !g.IsBroker:
+		g.admission.Off = "This node is only a controller. Send REST requests to the HTTP address of a broker."
+	default:
+		g.admission.Policy = g.HTTP.Policy(mode == "on", "The REST API is off, because this node has no security and "+
+			"others may reach its HTTP address. To let all of them read and write every topic, set "+modeKey+"=on.")
+	}
+	return feature.Route{Serves: feature.Under(prefix), Handler: g.serve}
+}
+
+// Open opens the API on a broker. No goroutine starts until it is used.
+func (g *Gateway) Open(seeds func() []string, dial kafka.Dial) feature.Feature {
+	if g.HTTP.Addr == nil || g.admission.Off != "" {
+		return feature.Feature{}
+	}
+	s := newService(g, &kafka.Cluster{Image: func() *image.Image { return g.Image().Live() }, Seeds: seeds, Dial: dial})
+	start := func(context.Context) error {
+		if g.admission.Anonymous && !httpserver.IsLoopback(g.HTTP.Addr) {
+			g.Logger.Warn("everyone who can reach the REST API can read and write every topic, because the node has no "+
+				"security", "address", g.HTTP.Addr.String())
+		}
+		g.HTTP.Server.OpenGateway(httpserver.Gateway{
+			Connections: g.Budgets.SQSConnections(), Descriptors: g.Server,
+			Serves: feature.Under(prefix), Open: g.admission.Anonymous, HasKeys: g.used.Load,
+		})
+		g.admission.Open(s, g.HTTP.Hosts())
+		return nil
+	}
+	return feature.Feature{Start: start, Drain: s.close}
+}
+
+func (g *Gateway) serve(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Cache-Control", "no-store")
+	req := &request{Request: r, w: w, mediaType: plainJSON}
+	if err := g.admit(req); err != nil {
+		w.Header().Set("Connection", "close") // so that the server does not wait for the body
+		req.fail(err)
+	} else {
+		req.s.serve(req)
+	}
+	if req.s != nil {
+		req.s.count(req)
+	}
+}
+
+func (g *Gateway) admit(r *request) error {
+	s, status, cause := g.admission.Service()
+	if status != 0 {
+		return errorf(code(status), "%s", cause)
+	}
+	r.s = s
+	if httpserver.FromOtherOrigin(r.Request) {
+		return errorf(forbidden, "A page of another origin cannot use the REST API.")
+	}
+	if g.admission.Anonymous && httpserver.IsBrowser(r.Request) && !httpserver.KnowsHost(g.HTTP.Hosts(), r.Host) {
+		return errorf(http.StatusMisdirectedRequest, "this host name is not in ottla.console.hosts") // DNS rebinding
+	}
+	if err := r.logIn(); err != nil {
+		return err
+	}
+	g.used.Store(true)
+	if !httpserver.Reserve(r.Request) {
+		return errorf(tooMany, "The node has too many HTTP connections.")
+	}
+	return nil
+}

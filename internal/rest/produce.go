@@ -1,0 +1,148 @@
+package rest
+
+// This file has the produce requests of v2, and what the plain route shares with them.
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/internal/registry/schema"
+	"ottla/internal/rest/kafka"
+	"ottla/protocol"
+)
+
+type produceRequest struct {
+	KeySchema     string `json:"key_schema"`
+	KeySchemaID   *int32 `json:"key_schema_id"`
+	ValueSchema   string `json:"value_schema"`
+	ValueSchemaID *int32 `json:"value_schema_id"`
+	Records       []*struct {
+		Key       json.RawMessage `json:"key"`
+		Value     json.RawMessage `json:"value"`
+		Partition *int32          `json:"partition"`
+	} `json:"records"`
+}
+
+type produceResponse struct {
+	*apiError                      // if a record has failed
+	Offsets       []producedOffset `json:"offsets"`
+	KeySchemaID   *int32           `json:"key_schema_id"`
+	ValueSchemaID *int32           `json:"value_schema_id"`
+}
+
+type producedOffset struct {
+	Partition *int32  `json:"partition"`
+	Offset    *int64  `json:"offset"`
+	ErrorCode *code   `json:"error_code"`
+	Error     *string `json:"error"`
+}
+
+// produceV2 writes nothing unless all records can be encoded.
+func produceV2(r *request) error {
+	f, ok := formatOf(r.contentType())
+	if !ok {
+		return errorf(wrongMediaType, "This path needs a Content-Type such as %s. Post plain records to "+
+			"%s/topics/TOPIC/records.", jsonFormat.mediaType(), prefix)
+	}
+	partition, err := parsePartition(r.PathValue("partition"))
+	if err := cmp.Or(err, r.mayWrite()); err != nil {
+		return err
+	}
+	var body produceRequest
+	if err := r.decodeBody(r.maxBody(), &body); err != nil {
+		return err
+	}
+	if len(body.Records) == 0 {
+		return errorf(unprocessable, "The request has no records.")
+	}
+	defer r.beginOperation()()
+	t, err := r.topicToWrite()
+	if err != nil {
+		return err
+	}
+	key, err := r.partV2("key", f, body.KeySchemaID, body.KeySchema)
+	if err != nil {
+		return err
+	}
+	value, err := r.partV2("value", f, body.ValueSchemaID, body.ValueSchema)
+	if err != nil {
+		return err
+	}
+	records := make([]*kafka.Record, len(body.Records))
+	for i, given := range body.Records {
+		if given == nil {
+			return inRecord(i, errorf(unprocessable, "a record cannot be null"))
+		}
+		record, err := newRecord(t, cmp.Or(given.Partition, partition))
+		var keyErr, valueErr error
+		record.Key, keyErr = r.encode(key, given.Key)
+		record.Value, valueErr = r.encode(value, given.Value)
+		if err := cmp.Or(err, keyErr, valueErr); err != nil {
+			return inRecord(i, err)
+		}
+		records[i] = record
+	}
+	return r.produce(t, records, produceResponse{KeySchemaID: key.schemaID(), ValueSchemaID: value.schemaID()})
+}
+
+// mayWrite is checked before a body takes memory.
+func (r *request) mayWrite() error {
+	return r.require(protocol.OpWrite, protocol.ResourceTopic, r.PathValue("topic"))
+}
+
+func (r *request) partV2(name string, f format, id *int32, text string) (p part, err error) {
+	p = part{name: name, format: cmp.Or(f, binaryFormat)}
+	choice := schemaChoice{subject: r.PathValue("topic") + "-" + name}
+	switch {
+	case id == nil && text == "":
+		return p, nil
+	case !f.hasSchema():
+		return p, errorf(unprocessable, "The request has a %s schema, but its Content-Type has the format %s.", name, p.format)
+	case id != nil:
+		choice.hasID, choice.id = true, *id
+	default:
+		choice.text, choice.textType = text, schemaTypes[f]
+	}
+	p.encoder, err = r.encoder(choice)
+	if err == nil && cmp.Or(p.encoder.Schema.Type, schema.Avro) != schemaTypes[f] {
+		err = errorf(invalidSchema, "The %s schema does not have the format %s.", name, f)
+	}
+	return p, err
+}
+
+// newRecord returns a record even with an error.
+func newRecord(t *image.Topic, partition *int32) (record *kafka.Record, err error) {
+	record = &kafka.Record{Partition: kafka.AnyPartition, TimestampMs: time.Now().UnixMilli()}
+	if partition != nil {
+		record.Partition = *partition
+		_, err = partitionOf(t, *partition)
+	}
+	return record, err
+}
+
+// produce answers 200 only if all records are committed. Otherwise the status is that of the gravest failure.
+func (r *request) produce(t *image.Topic, records []*kafka.Record, resp produceResponse) error {
+	r.client.Produce(r.ctx, t, records)
+	resp.Offsets = make([]producedOffset, len(records))
+	status, written := http.StatusOK, 0
+	for i, record := range records {
+		if record.Err == nil {
+			resp.Offsets[i] = producedOffset{Partition: &record.Partition, Offset: &record.Offset}
+			written++
+			continue
+		}
+		e := describe(fmt.Errorf("partition %d: %w", record.Partition, record.Err))
+		resp.Offsets[i] = producedOffset{ErrorCode: &e.Code, Error: &e.Message}
+		if e.Code.status() > status {
+			status, resp.apiError = e.Code.status(), describe(inRecord(i, e))
+		}
+	}
+	if resp.apiError != nil && written > 0 {
+		resp.Message += fmt.Sprintf(" (%d of %d records were written; see the offsets)", written, len(records))
+	}
+	return r.reply(status, resp)
+}

@@ -1,0 +1,159 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/internal/admin"
+	"ottla/internal/registry/serde"
+	"ottla/internal/rest/kafka"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// plainReader reads a topic without a group, for one request.
+type plainReader struct {
+	*request
+	topic   *image.Topic
+	only    *int32 // the chosen partition
+	from    string
+	left    int64 // of the limit
+	reader  *kafka.Reader
+	decoder *serde.Decoder
+	out     []byte
+}
+
+func readPlain(r *request) error {
+	query, queryErr := r.parameters("from", "limit", "partition")
+	only, partitionErr := parsePartition(query.Get("partition"))
+	limit, err := r.intParameter("limit", math.MaxInt64)
+	if err := cmp.Or(queryErr, partitionErr, err); err != nil {
+		return err
+	}
+	if limit < 1 {
+		return errorf(badRequest, "The parameter limit must be at least 1.")
+	}
+	t, err := r.topic(r.PathValue("topic"), protocol.OpRead)
+	if err == nil && only != nil {
+		_, err = partitionOf(t, *only)
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.takeSlot(); err != nil {
+		return err
+	}
+	own, err := r.s.cluster.Connect(r.user)
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	r.client = own
+	p := &plainReader{
+		request: r, topic: t, only: only, from: query.Get("from"), left: limit,
+		reader: own.NewReader(kafka.ReadCommitted), decoder: r.decoder(false),
+	}
+	if r.wantsEvents() {
+		return p.follow(r.whileConnected())
+	}
+	return p.list(r.whileConnected())
+}
+
+func (p *plainReader) partitions() (all []kafka.Partition) {
+	for index := range int32(len(p.topic.Partitions)) {
+		if p.only == nil || *p.only == index {
+			all = append(all, kafka.PartitionOf(p.topic, index))
+		}
+	}
+	return all
+}
+
+// span returns the offset that a value of the parameter from means in a partition, and the partition's end.
+func (p *plainReader) span(partition kafka.Partition, from string) (offset, end int64, err error) {
+	start, startErr := p.client.ListOffset(p.ctx, partition, kafka.Start, kafka.ReadCommitted)
+	end, err = p.client.ListOffset(p.ctx, partition, kafka.End, kafka.ReadCommitted)
+	if err := cmp.Or(startErr, err); err != nil {
+		return 0, 0, err
+	}
+	n, err := strconv.ParseInt(from, 10, 64)
+	switch {
+	case from == "start":
+		return start, end, nil
+	case from == "end":
+		return end, end, nil
+	case err == nil && n < 0:
+		return max(start, end+n), end, nil
+	case err == nil:
+		return min(max(start, n), end), end, nil
+	}
+	at, err := admin.ParseMoment(strings.ReplaceAll(from, " ", "+"), time.Now()) // a query turns a zone's + into a space
+	if err != nil {
+		return 0, 0, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
+			"such as 90m, or a time such as 2026-01-02T15:04:05Z, not %.50q.", from)
+	}
+	offset, err = p.client.ListOffset(p.ctx, partition, max(at.UnixMilli(), 0), kafka.ReadCommitted)
+	return offset, end, err
+}
+
+// list sends the records that the topic has at present.
+func (p *plainReader) list(ctx context.Context) error {
+	ends := map[kafka.Partition]int64{}
+	for _, partition := range p.partitions() {
+		offset, end, err := p.span(partition, cmp.Or(p.from, "start"))
+		if err != nil {
+			return err
+		}
+		if offset < end {
+			p.reader.SetPosition(partition, offset)
+			ends[partition] = end
+		}
+	}
+	for len(ends) > 0 && p.left > 0 {
+		err := p.read(ctx, jsonLines, func(partition kafka.Partition, record *plainRecord) {
+			if record.Offset < ends[partition] {
+				p.out = appendLine(p.out, record)
+				p.left--
+			}
+		})
+		if err := cmp.Or(err, p.reader.Stalled()); err != nil {
+			return err
+		}
+		for partition, offset := range p.reader.Positions() {
+			if offset >= ends[partition] {
+				p.reader.Remove(partition)
+				delete(ends, partition)
+			}
+		}
+	}
+	return p.send(jsonLines, nil)
+}
+
+// read has add put the next records into the buffer, and sends that. It fetches nothing while the client is slow.
+func (p *plainReader) read(ctx context.Context, mediaType string, add func(kafka.Partition, *plainRecord)) error {
+	if err := p.logIn(); err != nil {
+		return err
+	}
+	var renderErr error
+	err := p.reader.Read(ctx, time.Second, func(partition kafka.Partition, r *batch.Record) bool {
+		if len(p.out) >= bufferBytes || p.left == 0 {
+			return false
+		}
+		var record *plainRecord
+		record, renderErr = renderPlain(ctx, p.decoder, partition, r)
+		if renderErr == nil {
+			add(partition, record)
+		}
+		return renderErr == nil
+	})
+	if len(p.out) > 0 {
+		err = errors.Join(err, p.send(mediaType, p.out))
+		p.out = nil
+	}
+	return cmp.Or(renderErr, err)
+}

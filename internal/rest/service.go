@@ -1,0 +1,127 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/base/lru"
+	"ottla/internal/base/mem"
+	"ottla/internal/base/metric"
+	"ottla/internal/registry/serde"
+	"ottla/internal/rest/kafka"
+	"ottla/protocol"
+)
+
+const (
+	// operationTimeout bounds the wait for the brokers. It covers a leader change.
+	operationTimeout = 30 * time.Second
+	// drainTime is how long a node that stops lets records in flight get their answers.
+	drainTime = 3 * time.Second
+	// slotBytes is about the most that a stream or a consumer instance holds.
+	slotBytes = 2 << 20
+)
+
+var errStopping = errorf(unavailable, "The node is stopping.")
+
+// service has the state of a node's REST API.
+type service struct {
+	*Gateway
+	cluster   *kafka.Cluster
+	clients   clientPool
+	instances instanceTable
+	slots     slots
+	memory    mem.Semaphore // for the bodies of requests
+	decoders  *serde.Decoder
+	encoders  *lru.Cache[encoderKey, cachedEncoder]
+	requests  *prometheus.CounterVec
+
+	reading, writing         context.Context // the first ends when the node begins to stop, and the second after drainTime
+	stopReading, stopWriting context.CancelFunc
+	running                  sync.RWMutex // each request and each instance holds a read lock
+}
+
+func newService(g *Gateway, cluster *kafka.Cluster) *service {
+	s := &service{
+		Gateway: g, cluster: cluster, decoders: serde.NewDecoder(nil), encoders: lru.New[encoderKey, cachedEncoder](16 << 20),
+		requests: metric.CounterVec(g.Metrics, "ottla_rest_requests_total",
+			"Requests to this node's REST API, by route and by the class of their HTTP status.", "route", "status"),
+	}
+	s.memory.Max = mem.Share(8, 512<<20)
+	s.slots.max = int(mem.Share(4, 1000*slotBytes) / slotBytes)
+	s.clients.cluster, s.clients.max = cluster, 4*s.slots.max
+	s.writing, s.stopWriting = context.WithCancel(context.Background())
+	s.reading, s.stopReading = context.WithCancel(s.writing)
+	return s
+}
+
+func (s *service) serve(r *request) {
+	if !s.running.TryRLock() {
+		r.fail(errStopping)
+		return
+	}
+	defer s.running.RUnlock()
+	defer r.finish()
+	if err := route(r); err != nil {
+		r.fail(err)
+	}
+}
+
+func (s *service) count(r *request) {
+	s.requests.WithLabelValues(cmp.Or(r.route, "none"), strconv.Itoa(r.status/100)+"xx").Inc()
+}
+
+// close ends the streams, and has the instances leave their groups.
+func (s *service) close(ctx context.Context) error {
+	s.stopReading()
+	idle := make(chan struct{})
+	go func() {
+		s.running.Lock() // for good
+		close(idle)
+	}()
+	select {
+	case <-idle:
+	case <-ctx.Done():
+	case <-time.After(drainTime):
+	}
+	s.stopWriting()
+	s.clients.close()
+	return nil
+}
+
+// slots bounds the streams and consumer instances.
+type slots struct {
+	max int
+
+	mu     sync.Mutex
+	used   int
+	byUser map[protocol.Principal]int
+}
+
+// take leaves a quarter of the slots to other users.
+func (s *slots) take(user protocol.Principal) (release func(), _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.used >= s.max || (user != protocol.Anonymous && s.byUser[user] >= s.max-s.max/4) {
+		return nil, errorf(tooMany, "The node has %d streams and consumer instances, and %d of them are yours. "+
+			"Close or delete some, or use another node.", s.used, s.byUser[user])
+	}
+	if s.byUser == nil {
+		s.byUser = map[protocol.Principal]int{}
+	}
+	s.used++
+	s.byUser[user]++
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.used--
+		s.byUser[user]--
+		if s.byUser[user] == 0 {
+			delete(s.byUser, user)
+		}
+	}, nil
+}

@@ -1,0 +1,7 @@
+package config
+
+var restRows = []row{
+	{"ottla.rest", String, "auto", ReadOnly, applied, oneOf("auto", "on", "off"),
+		"Whether the HTTP address serves the REST API under /rest/. With 'auto' it does if the node has TLS, SASL or an " +
+			"authorizer, or if the address is a loopback address with a writable console."},
+}
