@@ -79,15 +79,15 @@ func Parse(r *http.Request, now time.Time) (Signature, error) {
 	case strings.Contains(r.Header.Get("X-Amz-Content-Sha256"), "PAYLOAD"):
 		return s, api.IncompleteSignature.Errorf("The signature must cover the whole body.")
 	}
-	if err := s.checkHeaders(); err != nil {
+	if err := s.checkHeaders(r); err != nil {
 		return s, err
 	}
 	return s, s.checkDate(now)
 }
 
-func (s *Signature) checkHeaders() error {
+func (s *Signature) checkHeaders(r *http.Request) error {
 	names := strings.Split(s.headers, ";")
-	for name := range strings.SplitSeq(requiredHeaders, ";") {
+	for name := range strings.SplitSeq(requiredHeaders(r), ";") {
 		if !slices.Contains(names, name) {
 			return api.IncompleteSignature.Errorf("SignedHeaders must include %s.", name)
 		}

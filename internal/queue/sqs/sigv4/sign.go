@@ -1,8 +1,8 @@
 // Package sigv4 verifies AWS Signature Version 4 in the Authorization header of SQS requests.
 //
 // A signature covers the method, path, query and body, and the headers that the client lists, which must include
-// the host, the date and the action. Any region is accepted. As at Amazon, a request can be replayed until its
-// date is 15 minutes old; only TLS prevents that.
+// the host, the date and any X-Amz-Target. Any region is accepted. As at Amazon, a request can be replayed until
+// its date is 15 minutes old; only TLS prevents that.
 //
 // Parse checks all that needs neither the secret nor the body, so that a stranger cannot make a node read a body.
 package sigv4
@@ -25,20 +25,27 @@ const (
 	// Algorithm is the scheme of the Authorization header.
 	Algorithm = "AWS4-HMAC-SHA256"
 
-	defaultRegion   = "us-east-1"
-	scopeSuffix     = "/sqs/aws4_request"
-	requiredHeaders = "host;x-amz-date;x-amz-target"
-	dateHeader      = "X-Amz-Date"
-	dayLayout       = "20060102"
-	dateLayout      = dayLayout + "T150405Z"
+	defaultRegion = "us-east-1"
+	scopeSuffix   = "/sqs/aws4_request"
+	dateHeader    = "X-Amz-Date"
+	dayLayout     = "20060102"
+	dateLayout    = dayLayout + "T150405Z"
 )
 
-// Sign signs a request that has its X-Amz-Target header, for the region us-east-1.
+// requiredHeaders lists what a signature must cover. The Query protocol has its action in the body or URL.
+func requiredHeaders(r *http.Request) string {
+	if r.Header.Get("X-Amz-Target") == "" {
+		return "host;x-amz-date"
+	}
+	return "host;x-amz-date;x-amz-target"
+}
+
+// Sign signs a request that has all its other headers, for the region us-east-1.
 func Sign(r *http.Request, body []byte, keyID, secret string, now time.Time) {
 	now = now.UTC()
 	s := Signature{
 		date: now.Format(dateLayout), scope: now.Format(dayLayout) + "/" + defaultRegion + scopeSuffix,
-		headers: requiredHeaders,
+		headers: requiredHeaders(r),
 	}
 	r.Header.Set(dateHeader, s.date)
 	r.Header.Set("Authorization", fmt.Sprintf("%s Credential=%s/%s, SignedHeaders=%s, Signature=%s",
