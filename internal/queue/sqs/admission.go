@@ -19,9 +19,16 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Admit returns the server for a request, or the refusal. It need not look for requests from other
-// sites: a browser sends X-Amz-Target only after a preflight request, which fails.
+// Admit returns the server for a request, or the refusal. A page of another origin can post a form, but a browser
+// sends its X-Amz-Target only after a preflight request, which fails.
 func (g *Gateway) Admit(r *http.Request) (*Server, *api.Error) {
+	if isQueryProtocol(r) && httpserver.FromOtherOrigin(r) {
+		return nil, api.AccessDenied.Errorf("A page of another origin cannot use the SQS API.")
+	}
+	if r.Method == http.MethodGet { // a page's GET has no Origin after DNS rebinding, so screen each as a browser's
+		r = r.Clone(r.Context())
+		r.Header.Set("Origin", endpoint(r))
+	}
 	server, status, cause := g.Service()
 	if status == 0 {
 		status, cause = g.Screen(r)

@@ -2,12 +2,10 @@ package sqs
 
 import (
 	"context"
-	"encoding/xml"
 	"errors"
 	"io"
 	"net"
 	"net/http"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -24,31 +22,15 @@ func Refuse(w http.ResponseWriter, r *http.Request, e *api.Error) {
 		fault = "Sender"
 	}
 	if isQueryProtocol(r) {
-		type Error struct{ Type, Code, Message string }
-		type ErrorResponse struct{ Error Error }
-		w.Header().Set("Content-Type", "text/xml")
-		w.WriteHeader(e.Status)
-		_ = xml.NewEncoder(w).Encode(ErrorResponse{Error{fault, e.Code, e.Message}}) // fails only if the client has gone
+		refuseInXML(w, e, fault)
 		return
 	}
 	w.Header().Set("X-Amzn-Query-Error", e.Code+";"+fault)
 	respond(w, e.Status, map[string]string{"__type": "com.amazonaws.sqs#" + e.Type, "message": e.Message})
 }
 
-// isQueryProtocol reports whether r is in the protocol that the AWS SDKs spoke before JSON.
-func isQueryProtocol(r *http.Request) bool {
-	return r.Header.Get(targetHeader) == "" && strings.Contains(r.Header.Get("Authorization"), "/sqs/aws4_request")
-}
-
-func unknownAction(r *http.Request) *api.Error {
-	switch {
-	case isQueryProtocol(r):
-		return api.InvalidAction.Errorf("ottla speaks only the JSON protocol of SQS, and this client uses the query " +
-			"protocol. Upgrade its AWS SDK.")
-	case r.Method != http.MethodPost:
-		return api.InvalidAction.Errorf("A request to SQS must use the method POST.")
-	}
-	return api.InvalidAction.Errorf("%.100q is not an action of SQS.", r.Header.Get(targetHeader))
+func unknownAction(name string) *api.Error {
+	return api.InvalidAction.Errorf("%.100q is not an action of SQS.", name)
 }
 
 // explain converts any error into one of SQS's.

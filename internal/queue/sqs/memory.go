@@ -19,7 +19,7 @@ const (
 	maxRequestBytes = 6*api.MaxMessageBytes + 64<<10
 	// freeBytes of a request or response count as part of its connection, whose number is bounded.
 	freeBytes = 16 << 10
-	// copies is how often a message is in memory at once: as JSON, decoded, and as a record.
+	// copies is how often a message is in memory at once: as sent, decoded, and as a record.
 	copies = 3
 	// maxValues is several times what the largest valid request has. Decoded, a value takes up to 50 times its bytes.
 	maxValues = 4096
@@ -127,7 +127,7 @@ func (b *requestBody) read(ctx context.Context) ([]byte, error) {
 		return nil, api.Serialization.Errorf("The body of the request is incomplete: %v.", err)
 	case buffer.Len() > maxRequestBytes:
 		return nil, errRequestTooLarge
-	case hasTooManyValues(buffer.Bytes()):
+	case !isQueryProtocol(b.request) && hasTooManyValues(buffer.Bytes()):
 		return nil, errTooManyValues
 	}
 	b.data = buffer.Bytes()

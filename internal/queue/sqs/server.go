@@ -1,5 +1,5 @@
-// Package sqs serves queues through the JSON protocol of Amazon SQS. This package has the HTTP side and the actions
-// on messages; DESIGN.md describes the others.
+// Package sqs serves queues through the JSON and Query protocols of Amazon SQS. This package has the HTTP side and the
+// actions on messages; DESIGN.md describes the others.
 package sqs
 
 import (
@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	targetHeader = "X-Amz-Target"
-	targetPrefix = "AmazonSQS."
+	targetHeader  = "X-Amz-Target"
+	targetPrefix  = "AmazonSQS."
+	receiveAction = "ReceiveMessage"
 	// clientID stands for every SQS client in quotas and in the audit log.
 	clientID = "sqs"
 	// actionTimeout is longer than a long poll, and shorter than the 30 s after which the Java SDK gives up.
@@ -66,7 +67,7 @@ func New(o Options) *Server {
 	s.actions = map[string]api.Action{
 		"SendMessage":                  api.NewAction(s.sendMessage),
 		"SendMessageBatch":             api.NewAction(s.sendMessageBatch),
-		"ReceiveMessage":               api.NewAction(s.receiveMessage),
+		receiveAction:                  api.NewAction(s.receiveMessage),
 		"DeleteMessage":                api.NewAction(s.changeOne(deletion)),
 		"DeleteMessageBatch":           api.NewAction(s.changeBatch(deletion)),
 		"ChangeMessageVisibility":      api.NewAction(s.changeOne(visibilityChange)),
@@ -77,21 +78,22 @@ func New(o Options) *Server {
 	return s
 }
 
-// IsRequest reports whether r comes from an AWS SDK. The path does not matter: some clients post to the queue's URL.
+// IsRequest reports whether r comes from an SQS client. An SDK may use any path: some post to the queue's URL.
 func IsRequest(r *http.Request) bool {
 	return r.Header.Get(targetHeader) != "" || isQueryProtocol(r)
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	name, isSQS := strings.CutPrefix(r.Header.Get(targetHeader), targetPrefix)
-	if !isSQS || s.actions[name] == nil || r.Method != http.MethodPost {
-		s.o.Metrics.count("unknown", http.StatusBadRequest)
-		Refuse(w, r, unknownAction(r))
-		return
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 	defer cancel()
-	response, err := s.answer(ctx, name, w, r)
+	call := &api.Call{
+		Endpoint: endpoint(r), Region: sigv4.Region(r), KeyID: sigv4.KeyID(r), Trace: r.Header.Get("X-Amzn-Trace-Id"),
+	}
+	response, err := s.answer(ctx, call, w, r)
+	name := call.Action
+	if s.actions[name] == nil {
+		name = "unknown"
+	}
 	if large, ok := response.(*receiveResponse); ok && err == nil && large.held > freeBytes {
 		defer large.release()
 		defer s.responses.watchTransfer(downloadTime, http.NewResponseController(w).SetWriteDeadline)()
@@ -99,7 +101,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err == nil:
 		s.o.Metrics.count(name, http.StatusOK)
-		respond(w, http.StatusOK, response)
+		if isQueryProtocol(r) {
+			respondInXML(w, name, response)
+		} else {
+			respond(w, http.StatusOK, response)
+		}
 	case err == errSlowUpload: // it holds no memory any more, so it may finish
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(actionTimeout)) // fails if the client has gone
 		// The timeout has cancelled the context of all requests on this connection.
@@ -115,34 +121,63 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *Server) answer(ctx context.Context, action string, w http.ResponseWriter, r *http.Request) (any, error) {
-	body := requestBody{memory: s.requests, request: r, writer: w, poll: action == "ReceiveMessage"}
-	defer body.release()
-	admit := func() (audit.Client, error) {
-		user, err := s.o.LogIn(r, func() ([]byte, error) { return body.read(ctx) })
-		if err != nil {
-			return user, err
-		}
-		return user, s.o.Ready(!strings.HasPrefix(action, "Get") && !strings.HasPrefix(action, "List"))
+// actionInHeader checks the method, and returns the action of a JSON request, or "" in the Query protocol.
+func (s *Server) actionInHeader(r *http.Request) (string, error) {
+	target := r.Header.Get(targetHeader)
+	name, isSQS := strings.CutPrefix(target, targetPrefix)
+	// Any page can make a browser send a GET that does not show its origin, but not with a signature.
+	signedGet := r.Method == http.MethodGet && claimsSignature(r)
+	switch {
+	case isQueryProtocol(r) && (r.Method == http.MethodPost || signedGet):
+		return "", nil
+	case r.Method != http.MethodPost:
+		return "", api.InvalidAction.Errorf("A request to SQS must use the method POST. The Query protocol can also " +
+			"use GET, with a signature in the Authorization header.")
+	case !isSQS || s.actions[name] == nil:
+		return "", unknownAction(target)
 	}
-	user, err := admit()
-	if err != nil {
+	return name, nil
+}
+
+// answer completes the call and runs its action.
+func (s *Server) answer(ctx context.Context, c *api.Call, w http.ResponseWriter, r *http.Request) (_ any, err error) {
+	if c.Action, err = s.actionInHeader(r); err != nil {
+		return nil, err
+	}
+	body := requestBody{memory: s.requests, request: r, writer: w, poll: c.Action == receiveAction}
+	defer body.release()
+	read := func() ([]byte, error) { return body.read(ctx) }
+	if c.User, err = s.o.LogIn(r, read); err != nil {
 		return nil, err
 	}
 	if !httpserver.Reserve(r) {
 		return nil, api.RequestThrottled.Errorf("This node has no connection left for SQS clients. Use another node, " +
 			"or raise its limits of open files and memory.")
 	}
-	data, err := body.read(ctx)
-	if err != nil {
+	data, err := read()
+	if err == nil && c.Action == "" {
+		err = readForm(c, r, data)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case s.actions[c.Action] == nil:
+		return nil, unknownAction(c.Action)
+	case c.Action == receiveAction && len(data) > freeBytes: // a form shows its action only now
+		return nil, errPollTooLarge
+	}
+	write := !strings.HasPrefix(c.Action, "Get") && !strings.HasPrefix(c.Action, "List")
+	if err := s.o.Ready(write); err != nil {
 		return nil, err
 	}
-	user.ClientID = clientID
-	call := &api.Call{
-		Action: action, User: user, Endpoint: endpoint(r), Region: sigv4.Region(r), Trace: r.Header.Get("X-Amzn-Trace-Id"),
-		KeyID: sigv4.KeyID(r), Recheck: func() error { _, err := admit(); return err },
+	c.User.ClientID = clientID
+	c.Recheck = func() error {
+		if _, err := s.o.LogIn(r, read); err != nil {
+			return err
+		}
+		return s.o.Ready(write)
 	}
-	return s.actions[action](ctx, call, data)
+	return s.actions[c.Action](ctx, c, data)
 }
 
 // endpoint trusts the headers, because only the client that sent them gets the result.
@@ -153,13 +188,19 @@ func endpoint(r *http.Request) string {
 	return "http://" + r.Host
 }
 
-func respond(w http.ResponseWriter, status int, body any) {
-	w.Header().Set("Content-Type", "application/x-amz-json-1.0")
-	w.Header().Set("X-Amzn-Requestid", newID())
+func writeHeader(w http.ResponseWriter, status int, contentType string) (requestID string) {
+	requestID = newID()
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("X-Amzn-Requestid", requestID)
 	if status == http.StatusServiceUnavailable {
 		w.Header().Set("Connection", "close") // so that a load balancer can bring the retry to another node
 	}
 	w.WriteHeader(status)
+	return requestID
+}
+
+func respond(w http.ResponseWriter, status int, body any) {
+	writeHeader(w, status, "application/x-amz-json-1.0")
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(body) // fails only if the client has gone

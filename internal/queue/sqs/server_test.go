@@ -2,7 +2,6 @@ package sqs
 
 import (
 	"maps"
-	"net/http"
 	"net/http/httptest"
 	"reflect"
 	"slices"
@@ -194,15 +193,6 @@ func TestARepeatedAttemptGetsTheMessagesThatItStillHolds(t *testing.T) {
 	f.failure = lease.ErrFinished
 	if got += body("a"); got != "1213" {
 		t.Errorf("the bodies are %s", got)
-	}
-}
-
-func TestAnOldSDKIsToldToUpgradeInItsOwnProtocol(t *testing.T) {
-	r, w := httptest.NewRequest(http.MethodPost, "/", strings.NewReader("Action=ListQueues")), httptest.NewRecorder()
-	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/sqs/aws4_request")
-	newFixture(t).ServeHTTP(w, r)
-	if !IsRequest(r) || w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "SDK.</Message></Error>") {
-		t.Errorf("status %d: %s", w.Code, w.Body)
 	}
 }
 

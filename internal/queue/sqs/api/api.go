@@ -24,6 +24,8 @@ type Call struct {
 	Trace    string // the header X-Amzn-Trace-Id
 	// Recheck returns why the request would be refused if it came now, such as a deleted access key.
 	Recheck func() error
+	// Decode fills in the request of a call whose body is not JSON, and is nil otherwise. It can be called once.
+	Decode func(request any) error
 }
 
 // QueueURL returns the URL of a queue at the client's endpoint.
@@ -42,7 +44,7 @@ func QueueName(url string) (string, error) {
 	return url[strings.LastIndexByte(url, '/')+1:], nil
 }
 
-// Action answers a call. Its response is encoded as JSON.
+// Action answers a call. The JSON tags of its request and response name their members in both protocols.
 type Action func(ctx context.Context, c *Call, body []byte) (response any, err error)
 
 // Empty is the response of an action that returns nothing.
@@ -52,6 +54,12 @@ type Empty struct{}
 func NewAction[Request, Response any](f func(context.Context, *Call, *Request) (Response, error)) Action {
 	return func(ctx context.Context, c *Call, body []byte) (any, error) {
 		var request Request
+		if c.Decode != nil {
+			if err := c.Decode(&request); err != nil {
+				return nil, err
+			}
+			return f(ctx, c, &request)
+		}
 		err := json.Unmarshal(body, &request)
 		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Field != "" {
 			parameter := mismatch.Field[strings.LastIndexByte(mismatch.Field, '.')+1:] // the path has Go's names too

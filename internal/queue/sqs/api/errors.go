@@ -8,7 +8,7 @@ import (
 // Kind is one of SQS's errors.
 type Kind struct {
 	Type   string // its name in the JSON protocol, by which an SDK chooses the exception
-	Code   string // its name in the older query protocol, which most SDKs show as the error code
+	Code   string // its name in the Query protocol, which most SDKs show as the error code
 	Status int
 }
 
@@ -27,6 +27,8 @@ var (
 	InvalidClientTokenID  = Kind{"UnrecognizedClientException", "InvalidClientTokenId", denied}
 	InvalidParameterValue = Kind{"InvalidParameterValueException", "InvalidParameterValue", bad}
 	InvalidSecurity       = Kind{"InvalidSecurity", "InvalidSecurity", denied}
+	MalformedQueryString  = Kind{"MalformedQueryString", "MalformedQueryString", bad}
+	MissingAction         = Kind{"MissingAction", "MissingAction", bad}
 	MissingAuthentication = Kind{"MissingAuthenticationTokenException", "MissingAuthenticationToken", denied}
 	MissingParameter      = Kind{"MissingRequiredParameterException", "MissingParameter", bad}
 	OverLimit             = Kind{"OverLimit", "OverLimit", denied}
