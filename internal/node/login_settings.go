@@ -92,9 +92,9 @@ func (n *Node) warnUnusedLoginSettings() {
 	}
 	n.logJVMOptions()
 	dormant := n.addresses.DormantSecurity(n.Properties)
+	parts := []string{"sasl.oauthbearer.", "sasl.kerberos.", "sasl.login.", "sasl.jaas.", ".callback.handler."}
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(n.Properties)), func(name string) bool {
-		isForLogins := slices.ContainsFunc([]string{"sasl.oauthbearer.", "sasl.login.", "sasl.jaas.", ".callback.handler."},
-			func(part string) bool { return strings.Contains(name, part) })
+		isForLogins := slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
 		return !isForLogins || n.security.read[name] || slices.Contains(dormant, name) ||
 			config.NoEffect(config.StaticBroker, name) != ""
 	})

@@ -13,6 +13,7 @@ func TestMisspeltSettingStopsTheStartOnlyIfItWeakensTheNode(t *testing.T) {
 		withTLS  = ports + "listener.security.protocol.map=OUT:SSL,CONTROLLER:PLAINTEXT | "
 		withSASL = ports + "listener.security.protocol.map=OUT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT | " +
 			"sasl.enabled.mechanisms=PLAIN | "
+		withKrb  = withSASL + "listener.name.out.sasl.enabled.mechanisms=GSSAPI | "
 		withACLs = "authorizer.class.name=" + config.StandardAuthorizer + " | "
 	)
 	for lines, refused := range map[string]bool{
@@ -22,6 +23,8 @@ func TestMisspeltSettingStopsTheStartOnlyIfItWeakensTheNode(t *testing.T) {
 		withSASL + "listener.name.gone.plain.sasl.jaas.config=x":                                 false,
 		withSASL + "listener.name.out.scram-sha256.sasl.jaas.config=x":                           false,
 		withSASL + "sasl.kerberos.service.names=kafka":                                           false,
+		withSASL + "sasl.kerberos.principal.to.local.rule=RULE:[1:$1]":                           false,
+		withKrb + "sasl.kerberos.principal.to.local.rule=RULE:[1:$1]":                            true,
 		withTLS + "ssl.client.auht=none":                                                         false,
 		withTLS + "ssl.client.auht=required | ssl.client.auth=required":                          false,
 		withTLS + "ssl.keystore.passwords=x":                                                     false,

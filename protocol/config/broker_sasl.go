@@ -3,14 +3,14 @@ package config
 // Authentication by SASL.
 var saslRows = []row{
 	{"sasl.enabled.mechanisms", List, "GSSAPI", PerBroker, applied, distinct,
-		"Mechanisms that clients may use: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER. " +
-			"A SASL listener needs this setting, because GSSAPI is not supported."},
+		"Mechanisms that clients may use: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI. " +
+			"GSSAPI (Kerberos) needs a login module with a keytab."},
 	{"sasl.jaas.config", Password, null, PerBroker, applied, nil,
 		"Login module and its options, with credentials; usually set per listener and mechanism."},
 	{"sasl.mechanism.inter.broker.protocol", String, "GSSAPI", PerBroker, applied, nil,
-		"Mechanism between brokers."},
+		"Mechanism between brokers. GSSAPI is for clients only."},
 	{"sasl.mechanism.controller.protocol", String, "GSSAPI", ReadOnly, applied, nil,
-		"Mechanism towards controllers."},
+		"Mechanism towards controllers. GSSAPI is for clients only."},
 	{"sasl.client.callback.handler.class", Class, null, ReadOnly, applied, nil,
 		"Class that gives a client its credentials. Only Kafka's own classes are accepted."},
 	{"sasl.server.callback.handler.class", Class, null, ReadOnly, applied, nil,
@@ -41,10 +41,10 @@ var saslRows = []row{
 		"Path of the kinit program."},
 	{"sasl.kerberos.min.time.before.relogin", Long, "60000", PerBroker, inert, nil,
 		"Shortest time between two logins. Milliseconds."},
-	{"sasl.kerberos.principal.to.local.rules", List, "DEFAULT", PerBroker, inert, distinct,
+	{"sasl.kerberos.principal.to.local.rules", List, "DEFAULT", PerBroker, applied, distinct,
 		"Rules that turn a Kerberos principal into a user name; the first match counts."},
-	{"sasl.kerberos.service.name", String, null, PerBroker, inert, nil,
-		"Kerberos name that the brokers run under."},
+	{"sasl.kerberos.service.name", String, null, PerBroker, applied, nil,
+		"First part of the brokers' Kerberos principal, such as kafka. If set, it must match the login module."},
 	{"sasl.kerberos.ticket.renew.jitter", Double, "0.05", PerBroker, inert, nil,
 		"Largest random share added to the time of renewal."},
 	{"sasl.kerberos.ticket.renew.window.factor", Double, "0.8", PerBroker, inert, nil,

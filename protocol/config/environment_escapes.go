@@ -52,7 +52,7 @@ func (e *environment) logEscapes(variable, property, written, text, value string
 	case value == text && strings.HasSuffix(written, `\`):
 		logger.Warn(`the backslash at the end of a variable is dropped, as in Kafka's images; write it as \\`)
 	case value == text, isPEM(property): // those releases refused such PEM text
-	case hasSingle && (property == SuperUsers || strings.HasSuffix(property, "ssl.principal.mapping.rules")):
+	case hasSingle && grantsAccess(property):
 		logger.Warn(`single backslashes in a variable are dropped, as in Kafka's images, so clients may get the rights ` +
 			`of another principal: \s matches the letter s; write each backslash as \\, or, ` + literal)
 	case hasSingle || d != nil && d.Type == Password || strings.HasSuffix(property, "sasl.jaas.config"):
@@ -85,6 +85,12 @@ func isKafkaSetting(name string) bool {
 		strings.HasPrefix(name, listenerPrefix) || strings.HasPrefix(name, providersName)
 }
 
+// grantsAccess reports whether a property decides which rights a client gets.
+func grantsAccess(property string) bool {
+	return property == SuperUsers || strings.HasSuffix(property, "ssl.principal.mapping.rules") ||
+		strings.HasSuffix(property, "sasl.kerberos.principal.to.local.rules")
+}
+
 func isPEM(property string) bool {
 	return strings.HasSuffix(property, "ssl.keystore.key") ||
 		strings.HasSuffix(property, "ssl.keystore.certificate.chain") ||
@@ -107,7 +113,7 @@ var lineBreak = regexp.MustCompile(`\r\n|\r|\n`)
 // at a comma of a list. Lists that grant privileges never get more entries than they have in Kafka.
 func cutValue(property, value string) (text, rest string) {
 	isBlock := isPEM(property) || strings.HasSuffix(property, "sasl.jaas.config")
-	grants := property == SuperUsers || strings.HasSuffix(property, "ssl.principal.mapping.rules")
+	grants := grantsAccess(property)
 	lines := lineBreak.Split(strings.TrimLeft(value, blanks+"\r\n"), -1)
 	for i, line := range lines {
 		line = trimBlank(line)

@@ -102,7 +102,7 @@ func misspeltForListener(name string, listeners []string) mistake {
 	case strings.HasPrefix(rest, "sasl.") && config.Lookup(config.Broker, rest) != nil:
 		m.meant = closest(mechanism, mechanisms) + "." + rest
 		m.cause = cmp.Or(m.cause,
-			fmt.Sprintf("%q is not a SASL mechanism: use %s", mechanism, strings.Join(mechanisms[:4], ", ")))
+			fmt.Sprintf("%q is not a SASL mechanism: use %s", mechanism, strings.Join(mechanisms, ", ")))
 	default:
 		m.meant = cmp.Or(closestSetting(setting), setting)
 		m.cause = cmp.Or(m.cause, didYouMean(closestSetting(setting)))

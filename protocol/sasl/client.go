@@ -47,7 +47,13 @@ type Client struct {
 func NewNodeClient(o Options, mechanism string) (*Client, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	set := &settings{Options: o, mechanism: mechanism}
-	if err := checkMechanism(mechanism); err != nil {
+	err := checkMechanism(mechanism)
+	if mechanism == gssapi {
+		err = errors.New("GSSAPI (Kerberos), which is Kafka's default, is only for clients: choose PLAIN, " +
+			"SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, add it to sasl.enabled.mechanisms and give it a login " +
+			"module, or let the nodes use an SSL listener")
+	}
+	if err != nil {
 		set.fail("the mechanism between nodes (sasl.mechanism.inter.broker.protocol or "+
 			"sasl.mechanism.controller.protocol): %w", err)
 		return nil, set.err()

@@ -138,6 +138,11 @@ func (p *jaasParser) module() LoginModule {
 					"environment variables are not replaced in a JAAS file")
 			}
 		}
+		if p.expand != nil && m.Class == kerberosModule { // an unknown ${NAME} must not stop the other mechanisms
+			if expanded, complete := p.expand(m.Options[name]); complete {
+				m.Options[name] = expanded
+			}
+		}
 	}
 	p.expect(';', "';' at the end of the login module")
 	return m

@@ -186,6 +186,8 @@ func (s *Server) enable(set *settings, jaas jaasEntries) (err error) {
 			s.plain, err = newPlainUsers(set, jaas)
 		}
 		m.begin = func() exchange { return plainExchange{s} }
+	case gssapi:
+		m.begin, err = newGSSAPI(set, jaas)
 	case OAuthBearer:
 		s.bearer, err = newTokenValidator(set, jaas.options(OAuthBearer))
 		m.begin = func() exchange { return &bearerExchange{server: s} }

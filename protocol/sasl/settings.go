@@ -33,9 +33,10 @@ const (
 // moduleOf maps each supported mechanism to its login module.
 var moduleOf = map[string]string{
 	Plain: PlainModule, ScramSHA256: ScramModule, ScramSHA512: ScramModule, OAuthBearer: OAuthBearerModule,
+	gssapi: kerberosModule,
 }
 
-const supportedMechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+const supportedMechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"
 
 // Options describes one listener. A Client needs only the first three fields and the Logger.
 type Options struct {
@@ -164,10 +165,7 @@ func (s *settings) requireClass(name string, known ...string) string {
 
 // checkMechanism refuses a mechanism that is not implemented.
 func checkMechanism(mechanism string) error {
-	switch {
-	case mechanism == "GSSAPI":
-		return errors.New("GSSAPI (Kerberos), which is Kafka's default, is not supported: use " + supportedMechanisms)
-	case moduleOf[mechanism] == "":
+	if moduleOf[mechanism] == "" {
 		return fmt.Errorf("unknown SASL mechanism %q: use %s", mechanism, supportedMechanisms)
 	}
 	return nil

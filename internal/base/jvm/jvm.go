@@ -112,6 +112,12 @@ const (
 	AllowedFiles = "org.apache.kafka.sasl.oauthbearer.allowed.files"
 )
 
+// The properties that name krb5.conf, and override its default realm.
+const (
+	KerberosConfig = "java.security.krb5.conf"
+	KerberosRealm  = "java.security.krb5.realm"
+)
+
 // Lookup finds a setting such as ssl.truststore.location, and reports whether it is set.
 type Lookup = func(name string) (string, bool)
 
@@ -179,7 +185,7 @@ func (p Properties) checkTrustStore() error {
 // supported are the properties for TLS and logins that ottla reads.
 var supported = []string{
 	TrustStore, trustStorePassword, trustStoreType, checkRevocation, LoginConfig, AllowedURLs, AllowedFiles,
-	"http.proxyHost", "https.proxyHost",
+	KerberosConfig, KerberosRealm, "http.proxyHost", "https.proxyHost",
 }
 
 // Supported lists, sorted, the properties for TLS and logins that ottla reads.

@@ -41,7 +41,7 @@ func Of(static map[string]string, listeners []listener.Listener) Values {
 
 func addListeners(all Values, static map[string]string, listeners []listener.Listener) {
 	var anonymous, unencrypted bool
-	var rules, claims []string
+	var rules, claims, kerberos []string
 	for _, l := range listeners {
 		if l.Controller {
 			continue
@@ -59,9 +59,12 @@ func addListeners(all Values, static map[string]string, listeners []listener.Lis
 		if l.Protocol.SASL() && strings.Contains(strings.ToUpper(setting("sasl.enabled.mechanisms")), "OAUTHBEARER") {
 			claims = append(claims, setting(subjectClaim))
 		}
+		if l.Protocol.SASL() && strings.Contains(setting("sasl.enabled.mechanisms"), "GSSAPI") {
+			kerberos = append(kerberos, setting(kerberosRules))
+		}
 	}
 	all[anonymousListener], all[unencryptedListener] = strconv.FormatBool(anonymous), strconv.FormatBool(unencrypted)
-	for name, values := range map[string][]string{mappingRules: rules, subjectClaim: claims} {
+	for name, values := range map[string][]string{mappingRules: rules, subjectClaim: claims, kerberosRules: kerberos} {
 		slices.Sort(values)
 		all[name] = strings.Join(slices.Compact(values), " and ")
 	}
@@ -125,7 +128,7 @@ func (s Safeguard) Strictest(values []string) string {
 }
 
 // fingerprinted are the safeguards that name users. The right to read health does not include their values.
-var fingerprinted = []string{config.SuperUsers, mappingRules, subjectClaim}
+var fingerprinted = []string{config.SuperUsers, mappingRules, kerberosRules, subjectClaim}
 
 const (
 	fingerprintOf  = "fingerprint of "

@@ -72,6 +72,7 @@ var All = []Safeguard{
 	{Name: anonymousListener, Kind: Entrance, laxer: unless("false"), derived: true},
 	{Name: unencryptedListener, Kind: Entrance, laxer: unless("false"), derived: true},
 	{Name: mappingRules, Kind: Entrance, laxer: differs, derived: true},
+	{Name: kerberosRules, Kind: Entrance, laxer: differs, derived: true},
 	{Name: subjectClaim, Kind: Entrance, laxer: differs, derived: true},
 	{Name: "sasl.oauthbearer.allow.unverified.audience", Kind: Entrance, laxer: unless("false")},
 	{Name: "sasl.oauthbearer.allow.unverified.issuer", Kind: Entrance, laxer: unless("false")},
@@ -98,8 +99,9 @@ const (
 )
 
 const (
-	mappingRules = "ssl.principal.mapping.rules"
-	subjectClaim = "sasl.oauthbearer.sub.claim.name"
+	mappingRules  = "ssl.principal.mapping.rules"
+	kerberosRules = "sasl.kerberos.principal.to.local.rules"
+	subjectClaim  = "sasl.oauthbearer.sub.claim.name"
 )
 
 // lower compares limits, of which a negative one is none.
