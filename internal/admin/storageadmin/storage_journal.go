@@ -103,7 +103,8 @@ func differingSettings(answers []storageAnswer) (findings []admin.Finding) {
 			text := fmt.Sprintf("%s is %s. Each broker applies its own value to what it leads, so the one that keeps the "+
 				"least, or admits the most, decides in the end. Give all brokers the same value",
 				name, strings.Join(values, ", and "))
-			if d := config.Lookup(config.Broker, name); d != nil && d.Mode != config.ReadOnly {
+			isForLogins := strings.HasPrefix(name, "sasl.") // only its static value counts
+			if d := config.Lookup(config.Broker, name); d != nil && d.Mode != config.ReadOnly && !isForLogins {
 				text += ". A new node takes the others' value as a dynamic config, which overrides its static one until " +
 					"`ottla config unset broker/ID " + name + "`"
 			}
