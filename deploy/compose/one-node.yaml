@@ -16,6 +16,7 @@ services:
       OTTLA_CONSOLE: "on"
       OTTLA_REGISTRY: "on"
       OTTLA_SQS: "on"
+      OTTLA_REST: "on"
     volumes:
       - data:/var/lib/kafka/data
     stop_grace_period: 1m

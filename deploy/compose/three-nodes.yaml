@@ -18,6 +18,7 @@ x-settings: &settings
   OTTLA_CONSOLE: "on"
   OTTLA_REGISTRY: "on"
   OTTLA_SQS: "on"
+  OTTLA_REST: "on"
 
 services:
   ottla-1:
