@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
 	"reflect"
 	"slices"
 	"strconv"
@@ -34,8 +35,9 @@ func readForm(c *api.Call, r *http.Request, body []byte) error {
 	if len(action) == 0 {
 		return api.MissingAction.Errorf("A request to SQS must contain the parameter Action.")
 	}
-	if len(f.under("QueueUrl")) == 0 {
-		f = append(f, parameter{"QueueUrl", r.URL.Path, "QueueUrl"})
+	// A signature covers the cleaned path. One with a single segment is an endpoint's, and names no queue.
+	if queue := path.Clean(r.URL.Path); len(f.under("QueueUrl")) == 0 && strings.Count(queue, "/") > 1 {
+		f = append(f, parameter{"QueueUrl", queue, "QueueUrl"})
 	}
 	c.Decode = func(request any) error {
 		c.Decode = nil // so that a parked poll does not keep the form
@@ -144,6 +146,9 @@ func (f form) addTo(action, name string, v reflect.Value) error {
 	}
 	var key string
 	err := cmp.Or(keys.decodeScalar(&key), values.decode(action, name, item))
+	if err == nil && v.MapIndex(reflect.ValueOf(key)).IsValid() {
+		return api.InvalidParameterValue.Errorf("The %s %.256q is given twice.", name, key)
+	}
 	v.SetMapIndex(reflect.ValueOf(key), item)
 	return err
 }
@@ -158,7 +163,8 @@ func (f form) decodeScalar(into any) (err error) {
 	case *text:
 		*into = text(p.value)
 	case *string:
-		if *into = p.value; !utf8.ValidString(p.value) {
+		*into = p.value
+		if !utf8.ValidString(p.value) {
 			err, rule = strconv.ErrSyntax, "Must be UTF-8"
 		}
 	case *[]byte:
@@ -172,7 +178,7 @@ func (f form) decodeScalar(into any) (err error) {
 		return api.UnsupportedOperation.Errorf("The parameter %.256q needs the JSON protocol.", p.name)
 	}
 	if err != nil {
-		return api.Invalid(p.name[:min(len(p.name), 256)], p.value, rule)
+		return api.Invalid(p.name[:min(len(p.name), 256)], p.value[:min(len(p.value), 256)], rule)
 	}
 	return nil
 }

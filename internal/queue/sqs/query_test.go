@@ -94,6 +94,7 @@ func TestEachSpellingOfATagIsRead(t *testing.T) {
 
 func TestBadFormsGetErrorsInXMLAndChangeNothing(t *testing.T) {
 	const send, item = "Action=SendMessage&MessageBody=x", "&MessageAttribute.1."
+	const attribute = item + "Name=a" + item + "Value.DataType=String" + item + "Value.StringValue=v"
 	f := newFixture(t)
 	for kind, bodies := range map[api.Kind][]string{
 		api.MissingAction:          {"", "{}"},
@@ -109,6 +110,7 @@ func TestBadFormsGetErrorsInXMLAndChangeNothing(t *testing.T) {
 		api.InvalidParameterValue: {
 			send + "&DelaySeconds=soon", send + "&QueueUrl=%ff", send + item + "Name=a" + item + "Value.BinaryValue=!",
 			send + strings.Repeat("&a", maxValues), send + strings.Repeat("x", 1<<20),
+			send + attribute + strings.ReplaceAll(attribute, ".1.", ".2."),
 			"Action=ReceiveMessage&a=" + strings.Repeat("x", freeBytes),
 		},
 	} {
@@ -198,4 +200,19 @@ func FuzzForms(z *testing.F) {
 			f.post("Action=" + action + "&" + parameters)
 		}
 	})
+}
+
+func TestOnlyAQueuesPathStandsForItsURL(t *testing.T) {
+	for target, want := range map[string]string{"/": "", "/sqs/": "", "/0/q/z/..": "/0/q"} {
+		var call api.Call
+		var request struct {
+			URL string `json:"QueueUrl"`
+		}
+		if err := readForm(&call, httptest.NewRequest("POST", target, nil), []byte("Action=DeleteQueue")); err != nil {
+			t.Fatal(err)
+		}
+		if err := call.Decode(&request); err != nil || request.URL != want {
+			t.Errorf("%s: got %q, %v", target, request.URL, err)
+		}
+	}
 }

@@ -163,7 +163,7 @@ func (s *Server) answer(ctx context.Context, c *api.Call, w http.ResponseWriter,
 		return nil, err
 	case s.actions[c.Action] == nil:
 		return nil, unknownAction(c.Action)
-	case c.Action == receiveAction && len(data) > freeBytes: // a form shows its action only now
+	case c.Action == receiveAction && len(data)+len(r.URL.RawQuery) > freeBytes: // a form shows its action only now
 		return nil, errPollTooLarge
 	}
 	write := !strings.HasPrefix(c.Action, "Get") && !strings.HasPrefix(c.Action, "List")
