@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"ottla/internal/base/javaregexp"
 )
@@ -27,7 +29,7 @@ type rule struct {
 	filter, pattern *regexp.Regexp
 	template        string // the replacement, in the syntax of Regexp.Expand
 	replaceAll      bool
-	changeCase      func(string) string
+	changeCase      func(rune) rune
 }
 
 // ParseRules parses the setting's items. DEFAULT matches the principals of defaultRealm.
@@ -54,7 +56,7 @@ func parseRule(text string) (r rule, err error) {
 	}
 	parts, filter, substitution, pattern, replacement := m[1], m[3], m[4], m[5], m[6]
 	r = rule{parts: int(parts[0] - '0'), format: m[2], replaceAll: m[7] != ""}
-	r.changeCase = map[string]func(string) string{"L": strings.ToLower, "U": strings.ToUpper}[m[8]]
+	r.changeCase = map[string]func(rune) rune{"L": unicode.ToLower, "U": unicode.ToUpper}[m[8]]
 	if regexp.MustCompile(`\$($|[^0-` + parts + `]|\d\d)`).MatchString(r.format) {
 		return r, fmt.Errorf("the format may use only $0 to $%s", parts)
 	}
@@ -82,13 +84,16 @@ func (rules Rules) User(p Principal) (string, error) {
 	if len(p.Parts) == 0 || len(p.Parts) > 2 || slices.ContainsFunc(p.Parts, isUnusable) || isUnusable(p.Realm) {
 		return "", errors.New("the principal is neither NAME@REALM nor NAME/HOST@REALM")
 	}
+	if !utf8.ValidString(p.String()) { // a change of case would make all invalid bytes the same
+		return "", errors.New("the principal is not UTF-8 text")
+	}
 	for i, r := range rules.list {
 		switch user, matches := r.apply(p, rules.defaultRealm); {
 		case matches && isUnusable(user):
 			return "", fmt.Errorf("rule %d of %s gives %.128q, but a user name must not be empty or contain / or @",
 				i+1, rulesSetting, user)
 		case matches:
-			return user, nil
+			return r.withCase(user)
 		}
 	}
 	return "", fmt.Errorf("no rule in %s matches the principal (the default realm is %q)",
@@ -114,8 +119,19 @@ func (r rule) apply(p Principal, defaultRealm string) (user string, matches bool
 			user = user[:at[0]] + string(r.pattern.ExpandString(nil, r.template, user, at)) + user[at[1]:]
 		}
 	}
-	if r.changeCase != nil {
-		user = r.changeCase(user)
-	}
 	return user, true
+}
+
+// withCase refuses a letter that would turn into an ASCII one, so that admİn does not become admin.
+func (r rule) withCase(user string) (string, error) {
+	if r.changeCase == nil {
+		return user, nil
+	}
+	for _, letter := range user {
+		if changed := r.changeCase(letter); letter > unicode.MaxASCII && changed <= unicode.MaxASCII {
+			return "", fmt.Errorf("a rule in %s turns %#U into %q, which may give the name of another user: "+
+				"add a rule for this principal without /L or /U", rulesSetting, letter, changed)
+		}
+	}
+	return strings.Map(r.changeCase, user), nil
 }
