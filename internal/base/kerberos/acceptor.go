@@ -37,6 +37,10 @@ func (p Principal) String() string { return strings.Join(p.Parts, "/") + "@" + p
 
 // Acceptor checks the tickets for one service. Its methods may be called from any goroutine.
 type Acceptor struct {
+	// OnlyTLS says that nobody can have recorded a login to this broker. The acceptor then admits a request
+	// that is dated before its start, as that of a client with a slow clock is. Set it before Begin.
+	OnlyTLS bool
+
 	service   string
 	keytab    string
 	clockSkew time.Duration
@@ -46,10 +50,16 @@ type Acceptor struct {
 // NewAcceptor returns an error unless the keytab file has a usable key of the service's principal.
 func NewAcceptor(service, keytab string, clockSkew time.Duration) (*Acceptor, error) {
 	a := &Acceptor{service: service, keytab: keytab, clockSkew: clockSkew, started: time.Now()}
-	if _, err := a.readKeys(); err != nil {
+	if err := a.CheckKeytab(); err != nil {
 		return nil, err
 	}
 	return a, nil
+}
+
+// CheckKeytab returns an error if the keytab has no usable key at present.
+func (a *Acceptor) CheckKeytab() error {
+	_, err := a.readKeys()
+	return err
 }
 
 type serviceKey struct {
@@ -71,7 +81,7 @@ func (a *Acceptor) readKeys() (keys []serviceKey, _ error) {
 	for _, e := range table.Entries {
 		switch name := e.Principal.String(); {
 		case !isAES(e.Key.KeyType):
-		case name == a.service:
+		case strings.EqualFold(name, a.service): // as in Java and Active Directory
 			keys = append(keys, serviceKey{e.Key, int(e.KVNO)})
 		case !slices.Contains(others, name):
 			others = append(others, name)
@@ -92,12 +102,20 @@ func notAES(what string, encryptionType int32) error {
 		"principal and for the client", what, encryptionType)
 }
 
-// openTicket tries the keys of all versions, because keytabs for Active Directory often have a wrong one.
+// openTicket uses the ticket's service name only to explain a failure. No key protects that name, and
+// Active Directory gives one key to all names of an account, such as that of a load balancer.
 func (a *Acceptor) openTicket(sealed sealedTicket) (*ticket, error) {
-	if asked := (Principal{sealed.Service.NameString, sealed.Realm}).String(); !strings.EqualFold(asked, a.service) {
+	t, err := a.decryptTicket(sealed)
+	asked := Principal{sealed.Service.NameString, sealed.Realm}.String()
+	if err != nil && !errors.Is(err, ErrTemporary) && !strings.EqualFold(asked, a.service) {
 		return nil, fmt.Errorf("the ticket is for %.128q, but the broker is %s: check the client's "+
 			"sasl.kerberos.service.name, and the host name that it connects to", asked, a.service)
 	}
+	return t, err
+}
+
+// decryptTicket tries the keys of all versions, because keytabs for Active Directory often have a wrong one.
+func (a *Acceptor) decryptTicket(sealed sealedTicket) (*ticket, error) {
 	if !isAES(sealed.Data.EType) {
 		return nil, notAES("ticket", sealed.Data.EType)
 	}
@@ -164,7 +182,7 @@ func (a *Acceptor) verify(t *ticket, sealed types.EncryptedData) (*authenticator
 	case seen:
 		return nil, errors.New("the request is a replay of an earlier login")
 	case auth.isMutual(): // the last step needs a key that is new in each login
-	case sent.Before(a.started.Truncate(time.Millisecond)), forgotten:
+	case !a.OnlyTLS && sent.Before(a.started.Truncate(time.Millisecond)), forgotten:
 		return nil, fmt.Errorf("%w: its request of %s is older than the logins that the broker remembers, so it "+
 			"may be a replay: check the client's clock", ErrTemporary, timestamp(sent))
 	}

@@ -133,7 +133,8 @@ func TestARefusalNamesItsCause(t *testing.T) {
 		{"clock says", func(c *client) { c.auth.CTime = in(-6) }},
 		{"another principal", func(c *client) { c.auth.CRealm = "S" }},
 		{"another principal", func(c *client) { c.auth.CName.NameString = []string{"admin"} }},
-		{"service.name", func(c *client) { c.sealed.Service.NameString[0] = "web" }},
+		{"", func(c *client) { c.sealed.Service.NameString[1] = "balancer" }},
+		{"service.name", func(c *client) { c.serviceKey, c.sealed.Service.NameString[0] = newKey(), "web" }},
 		{"export the keytab", func(c *client) { c.serviceKey = newKey() }},
 		{"needs key version 2", func(c *client) { c.serviceKey, c.sealed.Data.KVNO = newKey(), 2 }},
 		{"only AES", func(c *client) { c.sealed.Data.EType = etypeID.RC4_HMAC }},
@@ -162,6 +163,17 @@ func TestAReplayIsRefusedAlsoAfterARestart(t *testing.T) {
 			expect(t, play(a.Begin(), recording...), want)
 		})
 	}
+}
+
+func TestASlowClockNeedNotWaitAfterAStartWithOnlyTLS(t *testing.T) {
+	withClient(t, func(t *testing.T, a *Acceptor, c *client) {
+		replays = replayCache{}
+		c.auth.CTime = c.auth.CTime.Add(-2 * time.Minute)
+		expect(t, play(a.Begin(), c.token()), "older than the logins")
+		a.OnlyTLS = true
+		recording := must(c.logIn(a))
+		expect(t, play(a.Begin(), recording...), "is a replay")
+	})
 }
 
 func TestAFullReplayCacheAdmitsNoReplay(t *testing.T) {
@@ -204,6 +216,7 @@ func TestTheKeytabIsReadForEachLogin(t *testing.T) {
 		expect(t, play(a.Begin(), c.token()), "has the versions [2]")
 		c.serviceKey = rotated
 		must(c.logIn(a))
+		must(NewAcceptor("kafka/HOST@R", a.keytab, time.Minute))
 		_, err := NewAcceptor("kafka/other@R", a.keytab, time.Minute)
 		expect(t, err, `it has those of ["kafka/host@R"]`)
 		expect(t, os.Truncate(a.keytab, 60), "")
