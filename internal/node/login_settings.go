@@ -20,6 +20,7 @@ func (n *Node) saslOptions(r listener.Route) sasl.Options {
 	lookup := r.Lookup(n.Properties)
 	return sasl.Options{
 		Listener: r.Name, JavaOptions: javaOptions(), Logger: n.Logger, Offline: n.checkOnly,
+		KerberosOnlyOverTLS: !slices.ContainsFunc(n.addresses.Listeners, n.enablesKerberosWithoutTLS),
 		Lookup: func(name string) (string, bool) {
 			if _, own := n.Properties[r.Prefix()+name]; own {
 				n.security.read[r.Prefix()+name] = true
@@ -29,6 +30,11 @@ func (n *Node) saslOptions(r listener.Route) sasl.Options {
 			return lookup(name)
 		},
 	}
+}
+
+func (n *Node) enablesKerberosWithoutTLS(l listener.Listener) bool {
+	enabled, isSet := l.Lookup(n.Properties)("sasl.enabled.mechanisms")
+	return l.Protocol.SASL() && !l.Protocol.TLS() && (!isSet || strings.Contains(enabled, "GSSAPI"))
 }
 
 // newNodeLogin prepares the node's login on a listener of other nodes. If this node has switched the

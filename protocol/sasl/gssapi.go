@@ -21,7 +21,7 @@ const (
 )
 
 // newGSSAPI returns the function that begins a Kerberos login, or why the mechanism is switched off.
-func newGSSAPI(set *settings, jaas jaasEntries) (begin func() exchange, _ error) {
+func (s *Server) newGSSAPI(set *settings, jaas jaasEntries) (begin func() exchange, _ error) {
 	module := jaas.options(gssapi)
 	principal, keytab := module["principal"], module["keyTab"]
 	if principal == "" || keytab == "" || !strings.EqualFold(module["useKeyTab"], "true") {
@@ -60,10 +60,20 @@ func newGSSAPI(set *settings, jaas jaasEntries) (begin func() exchange, _ error)
 	if err != nil {
 		return nil, err
 	}
+	acceptor.OnlyTLS = set.KerberosOnlyOverTLS
+	s.acceptor = acceptor
 	// A warning, because releases up to ottla.metadata 7 admit no such client with the same settings.
 	set.Logger.Warn("admitting clients that have a Kerberos ticket", "listener", set.Listener,
 		"principal", principal, "keytab", keytab, "default_realm", realm)
 	return func() exchange { return gssapiExchange{acceptor.Begin(), rules} }, nil
+}
+
+// CheckKerberos returns why no client can log in with GSSAPI, or nil if that works or is not enabled.
+func (s *Server) CheckKerberos() error {
+	if s.acceptor == nil {
+		return s.switchedOff[gssapi]
+	}
+	return s.acceptor.CheckKeytab()
 }
 
 func kerberosRules(set *settings, realm string) (kerberos.Rules, error) {

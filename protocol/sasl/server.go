@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/kerberos"
 	"ottla/protocol"
 )
 
@@ -85,6 +86,8 @@ type Server struct {
 	plain  plainUsers      // nil unless PLAIN is enabled
 	scram  []*scramServer  // one for each enabled hash
 	bearer *tokenValidator // nil unless OAUTHBEARER is enabled
+
+	acceptor *kerberos.Acceptor // nil unless GSSAPI is served
 }
 
 // NewServer reads the listener's SASL settings, and fetches the signing keys if OAUTHBEARER is
@@ -187,7 +190,7 @@ func (s *Server) enable(set *settings, jaas jaasEntries) (err error) {
 		}
 		m.begin = func() exchange { return plainExchange{s} }
 	case gssapi:
-		m.begin, err = newGSSAPI(set, jaas)
+		m.begin, err = s.newGSSAPI(set, jaas)
 	case OAuthBearer:
 		s.bearer, err = newTokenValidator(set, jaas.options(OAuthBearer))
 		m.begin = func() exchange { return &bearerExchange{server: s} }

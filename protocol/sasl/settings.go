@@ -49,6 +49,8 @@ type Options struct {
 	JavaOptions string
 	// Offline is for checking settings: the server fetches no signing keys from an identity provider.
 	Offline bool
+	// KerberosOnlyOverTLS says that each of the node's listeners that enable GSSAPI has TLS.
+	KerberosOnlyOverTLS bool
 
 	// Credentials holds SCRAM users and delegation tokens. Nil means that there are none.
 	Credentials Credentials
