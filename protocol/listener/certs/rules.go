@@ -54,7 +54,7 @@ func parseRule(text string) (r rule, rest string, err error) {
 		return r, "", fmt.Errorf("expected DEFAULT or RULE:pattern/replacement/[LU], found %q", text)
 	}
 	if strings.HasPrefix(rest, "L") {
-		r.changeCase, rest = strings.ToLower, rest[1:]
+		r.changeCase, rest = toLower, rest[1:]
 	} else if strings.HasPrefix(rest, "U") {
 		r.changeCase, rest = strings.ToUpper, rest[1:]
 	}
@@ -66,6 +66,9 @@ func parseRule(text string) (r rule, rest string, err error) {
 	}
 	return r, rest, nil
 }
+
+// toLower keeps the dot of İ as Java does, so that admİn does not become admin.
+func toLower(name string) string { return strings.ToLower(strings.ReplaceAll(name, "İ", "i\u0307")) }
 
 // cutAtSlash cuts at the first slash that no backslash escapes.
 func cutAtSlash(s string) (before, after string, found bool) {
