@@ -140,7 +140,7 @@ func poll(r *request, in *instance) error {
 	var out []byte
 	var failure error
 	left, decoder := cmp.Or(max(maxBytes, 0), math.MaxInt64), r.decoder(true)
-	undo, err := in.consumer.Poll(ctx, wait, int(in.minBytes), func(p kafka.Partition, record *batch.Record) bool {
+	err = in.consumer.Poll(ctx, wait, int(in.minBytes), func(p kafka.Partition, record *batch.Record) bool {
 		left -= int64(len(record.Key) + len(record.Value))
 		if len(out) >= bufferBytes || (left < 0 && len(out) > 0) {
 			return false
@@ -151,7 +151,7 @@ func poll(r *request, in *instance) error {
 			return false
 		}
 		var rendered *recordV2
-		rendered, failure = renderV2(ctx, decoder, in.format, p, record)
+		rendered, failure = r.renderV2(ctx, decoder, in.format, p, record)
 		if failure == nil {
 			out = appendJSON(append(out, ','), rendered)
 		}
@@ -166,7 +166,7 @@ func poll(r *request, in *instance) error {
 	out[0] = '['
 	err = cmp.Or(r.Context().Err(), r.send(in.format.mediaType(), append(out, ']')))
 	if err != nil {
-		undo()
+		in.consumer.Undo()
 	}
 	return err
 }

@@ -80,6 +80,8 @@ func codeOf(err error) code {
 		return retriableError
 	case errors.Is(err, kafka.ErrInDoubt): // a status below 500 promises that the record was not written
 		return kafkaError
+	case errors.Is(err, kafka.ErrThrottled):
+		return tooMany
 	case errors.Is(err, kafka.ErrDeleted):
 		return topicNotFound
 	case errors.Is(err, kafka.ErrIllegalState), outOfRange:

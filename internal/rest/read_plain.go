@@ -89,8 +89,11 @@ func (p *plainReader) span(partition kafka.Partition, from string) (offset, end 
 		return end, end, nil
 	case err == nil && n < 0:
 		return max(start, end+n), end, nil
+	case err == nil && n > end: // perhaps within an open transaction
+		last, err := p.client.ListOffset(p.ctx, partition, kafka.End, kafka.ReadUncommitted)
+		return min(n, last), end, err
 	case err == nil:
-		return min(max(start, n), end), end, nil
+		return max(start, n), end, nil
 	}
 	at, err := admin.ParseMoment(strings.ReplaceAll(from, " ", "+"), time.Now()) // a query turns a zone's + into a space
 	if err != nil {
@@ -139,13 +142,14 @@ func (p *plainReader) read(ctx context.Context, mediaType string, add func(kafka
 	if err := p.logIn(); err != nil {
 		return err
 	}
+	defer p.releaseMemory()
 	var renderErr error
 	err := p.reader.Read(ctx, time.Second, func(partition kafka.Partition, r *batch.Record) bool {
 		if len(p.out) >= bufferBytes || p.left == 0 {
 			return false
 		}
 		var record *plainRecord
-		record, renderErr = renderPlain(ctx, p.decoder, partition, r)
+		record, renderErr = p.render(ctx, partition, r)
 		if renderErr == nil {
 			add(partition, record)
 		}

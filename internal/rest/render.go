@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/base/mem"
 	"ottla/internal/registry/serde"
 	"ottla/internal/rest/kafka"
 	"ottla/log/batch"
@@ -42,17 +41,26 @@ func formatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.R
 
 func isJSON(b []byte) bool { return json.Valid(b) && utf8.Valid(b) }
 
-// load prepares a record for a Decoder. A large one must find room in the node's memory.
-func load(p kafka.Partition, r *batch.Record) (*kgo.Record, error) {
-	size := len(r.Key) + len(r.Value)
-	for key, value := range r.Headers.All() {
+// chargeIfLarge takes memory for the JSON of a record that its reader's slot does not cover.
+func (r *request) chargeIfLarge(size int) error {
+	if size < bufferBytes/4 {
+		return nil
+	}
+	return r.charge(4 * size)
+}
+
+// load prepares a record for a Decoder.
+func (r *request) load(p kafka.Partition, stored *batch.Record) (*kgo.Record, error) {
+	size := len(stored.Key) + len(stored.Value)
+	for key, value := range stored.Headers.All() {
 		size += len(key) + len(value) + 64
 	}
-	if size > bufferBytes/4 && !mem.Spend(int64(3*size)) {
-		return nil, errorf(unavailable, "The node lacks the memory for the record at offset %d of partition %s.", r.Offset, p)
+	if err := r.chargeIfLarge(size); err != nil {
+		return nil, errorf(codeOf(err), "The node lacks the memory for the record at offset %d of partition %s.",
+			stored.Offset, p)
 	}
-	record := &kgo.Record{Topic: p.Topic, Key: r.Key, Value: r.Value}
-	for key, value := range r.Headers.All() {
+	record := &kgo.Record{Topic: p.Topic, Offset: int64(stored.Offset), Key: stored.Key, Value: stored.Value}
+	for key, value := range stored.Headers.All() {
 		record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(key), Value: value})
 	}
 	return record, nil
@@ -77,20 +85,21 @@ type plainHeader struct {
 	Value any    `json:"value"`
 }
 
-// textOrBase64 is the form of `ottla consume --output json`.
+func isBinary(r rune) bool { return r < ' ' && r != '\n' && r != '\r' && r != '\t' }
+
 func textOrBase64(b []byte) any {
 	switch {
 	case b == nil:
 		return nil
-	case utf8.Valid(b):
+	case utf8.Valid(b) && !bytes.ContainsFunc(b, isBinary):
 		return string(b)
 	}
 	return object{"base64": b}
 }
 
-// renderPlain shows the bytes of what does not decode. It fails only for a reason that will pass.
-func renderPlain(ctx context.Context, d *serde.Decoder, p kafka.Partition, r *batch.Record) (*plainRecord, error) {
-	record, failure := load(p, r)
+// render shows the bytes of what does not decode. It fails without the registry, or without memory.
+func (r *plainReader) render(ctx context.Context, p kafka.Partition, stored *batch.Record) (*plainRecord, error) {
+	record, failure := r.load(p, stored)
 	if failure != nil {
 		return nil, failure
 	}
@@ -98,9 +107,10 @@ func renderPlain(ctx context.Context, d *serde.Decoder, p kafka.Partition, r *ba
 		decoded, err := decode(ctx, record)
 		switch {
 		case err == nil:
+			failure = cmp.Or(failure, r.chargeIfLarge(len(decoded.JSON)))
 			return json.RawMessage(decoded.JSON), ""
 		case errors.Is(err, serde.ErrRegistry) && registryCode(err).isTransient():
-			failure = errorf(retriableError, "offset %d of partition %s: %v", r.Offset, p, err)
+			failure = errorf(retriableError, "offset %d of partition %s: %v", record.Offset, p, err)
 		case !errors.Is(err, serde.ErrNoSchema):
 			problem = err.Error()
 		case bytes.IndexAny(raw, "{[") == 0 && isJSON(raw):
@@ -108,9 +118,9 @@ func renderPlain(ctx context.Context, d *serde.Decoder, p kafka.Partition, r *ba
 		}
 		return textOrBase64(raw), problem
 	}
-	out := &plainRecord{Topic: p.Topic, Partition: p.Index, Offset: int64(r.Offset), Timestamp: formatTime(r.Timestamp)}
-	out.Key, out.KeyError = show(d.Key, r.Key)
-	out.Value, out.ValueError = show(d.Value, r.Value)
+	out := &plainRecord{Topic: p.Topic, Partition: p.Index, Offset: record.Offset, Timestamp: formatTime(stored.Timestamp)}
+	out.Key, out.KeyError = show(r.decoder.Key, record.Key)
+	out.Value, out.ValueError = show(r.decoder.Value, record.Value)
 	for _, h := range record.Headers {
 		out.Headers = append(out.Headers, plainHeader{h.Key, textOrBase64(h.Value)})
 	}
@@ -128,34 +138,38 @@ type recordV2 struct {
 var errNotJSON = errors.New("is not JSON")
 
 // renderV2 fails for a value that is not in the format. Most keys are plain text, so such a key is shown as it is.
-func renderV2(ctx context.Context, d *serde.Decoder, f format, p kafka.Partition, r *batch.Record) (*recordV2, error) {
-	record, err := load(p, r)
+func (r *request) renderV2(
+	ctx context.Context, d *serde.Decoder, f format, p kafka.Partition, stored *batch.Record,
+) (*recordV2, error) {
+	record, err := r.load(p, stored)
 	if err != nil {
 		return nil, err
 	}
+	decodedBytes := 0
 	show := func(decode decodeFunc, raw []byte) (any, error) {
 		switch {
 		case raw == nil, f == binaryFormat:
 			return raw, nil
 		case f.hasSchema():
 			decoded, err := decode(ctx, record)
+			decodedBytes += len(decoded.JSON)
 			return json.RawMessage(decoded.JSON), err
 		case !isJSON(raw):
 			return nil, errNotJSON
 		}
 		return json.RawMessage(raw), nil
 	}
-	key, keyErr := show(d.Key, r.Key)
+	key, keyErr := show(d.Key, record.Key)
 	if keyErr != nil && !errors.Is(keyErr, serde.ErrRegistry) {
-		key, keyErr = textOrBase64(r.Key), nil
+		key, keyErr = textOrBase64(record.Key), nil
 	}
-	value, err := show(d.Value, r.Value)
+	value, err := show(d.Value, record.Value)
 	switch err := cmp.Or(keyErr, err); {
 	case errors.Is(err, serde.ErrRegistry):
-		return nil, errorf(registryCode(err), "offset %d of partition %s: %v", r.Offset, p, err)
+		return nil, errorf(registryCode(err), "offset %d of partition %s: %v", record.Offset, p, err)
 	case err != nil:
 		return nil, errorf(kafkaError, "The value at offset %d of partition %s %v. Seek past it, or read it with the "+
-			"format binary.", r.Offset, p, err)
+			"format binary.", record.Offset, p, err)
 	}
-	return &recordV2{p.Topic, key, value, p.Index, int64(r.Offset)}, nil
+	return &recordV2{p.Topic, key, value, p.Index, record.Offset}, r.chargeIfLarge(decodedBytes)
 }

@@ -37,10 +37,11 @@ type cachedEncoder struct {
 }
 
 // registry asks this node, which forwards to the registry's coordinator.
-func (r *request) registry() client.Client { return client.OverKafka(r.client.SeedBrokers()[0]) }
+func (r *request) registry() client.Client { return client.OverKafka(r.client.Local()) }
 
 func (r *request) decoder(standardJSON bool) *serde.Decoder {
-	user := r.user.Address.Addr().String() + " " + r.user.Principal.String()
+	// With the minute in it, a new request soon notices a revoked right or a reused schema id.
+	user := fmt.Sprintln(time.Now().Unix()/60, r.user.Address.Addr(), r.user.Principal)
 	return r.s.decoders.For(r.registry(), serde.View{User: user, StandardJSON: standardJSON})
 }
 

@@ -49,7 +49,7 @@ func (r *request) topicToWrite() (*image.Topic, error) {
 	}
 	req := admin.MetadataRequest(name)
 	req.AllowAutoTopicCreation = true
-	resp, refusal := req.RequestWith(r.ctx, r.client.SeedBrokers()[0])
+	resp, refusal := req.RequestWith(r.ctx, r.client.Local())
 	if refusal == nil {
 		refusal = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}

@@ -34,12 +34,14 @@ type Cluster struct {
 	Dial  Dial
 
 	producers producerPool
+	throttles throttles
 }
 
 // Client has the connections of one user. It is safe for concurrent use.
 type Client struct {
 	*kgo.Client
 	cluster *Cluster
+	user    protocol.Principal
 }
 
 // Connect returns a Client, which the caller must close.
@@ -47,12 +49,16 @@ func (c *Cluster) Connect(user audit.Client) (*Client, error) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		return c.Dial(ctx, address, user)
+		conn, err := c.Dial(ctx, address, user)
+		if err != nil {
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
+		}
+		return conn, nil
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.Dialer(dial), kgo.ClientID("ottla-rest"),
 		kgo.DisableClientMetrics(), kgo.MetadataMinAge(backoff), kgo.RequestTimeoutOverhead(5*time.Second),
 		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	return &Client{cl, c}, err
+	return &Client{cl, c, user.Principal}, err
 }
 
 // Partition is a partition of one incarnation of a topic.
@@ -78,21 +84,41 @@ func (c *Client) leaderOf(p Partition) (protocol.BrokerID, error) {
 	return t.Partitions[p.Index].Leader, nil
 }
 
+// silenceError says that a broker has not answered. It is retriable.
+type silenceError struct {
+	broker  protocol.BrokerID
+	notSent bool
+}
+
+func (e silenceError) Error() string {
+	return fmt.Sprintf("node %d does not answer (see `ottla cluster health`)", e.broker)
+}
+
+func (silenceError) Unwrap() error { return kerr.NetworkException }
+
 // ask sends a request to one broker, once.
 func (c *Client) ask(ctx context.Context, broker protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.Broker(int(broker)).Request(ctx, req)
-	if err != nil {
-		c.ForceMetadataRefresh() // the broker may have another address
+	if _, hasCode := errors.AsType[*kerr.Error](err); err == nil || hasCode {
+		return resp, err
 	}
-	return resp, unanswered(err, "its leader")
+	c.ForceMetadataRefresh() // the broker may have another address
+	return nil, silenceError{broker, isNotSent(err)}
 }
 
-// unanswered gives the error of a connection a retriable code.
-func unanswered(err error, who string) error {
-	if _, hasCode := errors.AsType[*kerr.Error](err); err == nil || hasCode {
-		return err
-	}
-	return protocol.Errorf(kerr.NetworkException, "%s does not answer; see `ottla cluster health`", who)
+func isNotSent(err error) bool {
+	silence, _ := errors.AsType[silenceError](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	return silence.notSent || (op != nil && op.Op == "dial")
+}
+
+// Local is this node, for requests that any broker answers. It repeats one whose connection breaks.
+func (c *Client) Local() kmsg.Requestor { return localBroker{c.SeedBrokers()[0]} }
+
+type localBroker struct{ *kgo.Broker }
+
+func (b localBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return b.RetriableRequest(ctx, req)
 }
 
 // retrying calls attempt until it returns no retriable error, or ctx ends.

@@ -40,15 +40,19 @@ type Consumer struct {
 	// owned has the assigned partitions, each with its position at the last commit, or -1. The reader gets a partition
 	// once its position is known.
 	owned map[Partition]int64
-	// processing says that the client may still work on the last Poll's records, so their partitions must not move.
-	processing bool
+	// polled has the records of the last Poll that are not confirmed. The client may still work on them, so no partition
+	// moves meanwhile.
+	polled  map[Partition]span
+	placing outage // of the search for positions
 }
+
+type span struct{ first, last int64 }
 
 // NewConsumer returns a Consumer that takes over the Client.
 func (c *Client) NewConsumer(config ConsumerConfig) *Consumer {
 	return &Consumer{
 		member: member{client: c, group: config.Group, epoch: notMember},
-		config: config, reader: c.NewReader(config.Isolation), owned: map[Partition]int64{},
+		config: config, reader: c.NewReader(config.Isolation), owned: map[Partition]int64{}, polled: map[Partition]span{},
 	}
 }
 
@@ -98,14 +102,19 @@ func (c *Consumer) start(ctx context.Context) error {
 	return c.findPositions(ctx)
 }
 
-// Unsubscribe gives up all partitions, subscribed or chosen.
+// Unsubscribe gives up all partitions, subscribed or chosen, even if their commit fails.
 func (c *Consumer) Unsubscribe(ctx context.Context) error {
-	if err := c.autoCommit(ctx); err != nil {
-		return err
-	}
+	clear(c.polled)
+	err := c.autoCommit(ctx)
 	c.leave(ctx)
 	c.chosen = nil
-	return c.reconcile(ctx)
+	c.dropPartitions()
+	return err
+}
+
+func (c *Consumer) dropPartitions() {
+	clear(c.owned)
+	clear(c.reader.cursors)
 }
 
 // Assignment returns the partitions that the Consumer has at present.
@@ -140,10 +149,10 @@ func (c *Consumer) Maintain(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.processing {
+	if len(c.polled) > 0 {
 		return nil
 	}
-	return c.reconcile(ctx)
+	return c.start(ctx)
 }
 
 // beat joins again if the group has removed the member.
@@ -153,8 +162,7 @@ func (c *Consumer) beat(ctx context.Context) error {
 		return err
 	}
 	c.epoch, c.target = joining, nil
-	clear(c.owned)
-	clear(c.reader.cursors)
+	c.dropPartitions()
 	return c.heartbeat(ctx, nil)
 }
 
@@ -194,18 +202,14 @@ func (c *Consumer) reconcile(ctx context.Context) error {
 }
 
 func (c *Consumer) autoCommit(ctx context.Context) error {
-	if !c.config.AutoCommit {
+	if !c.config.AutoCommit || len(c.polled) > 0 {
 		return nil
 	}
 	return c.commitPositions(ctx, false)
 }
 
 // CommitPositions commits all that was polled.
-func (c *Consumer) CommitPositions(ctx context.Context) error {
-	err := c.commitPositions(ctx, true)
-	c.processing = c.processing && err != nil
-	return err
-}
+func (c *Consumer) CommitPositions(ctx context.Context) error { return c.commitPositions(ctx, true) }
 
 func (c *Consumer) commitPositions(ctx context.Context, alsoUnchanged bool) error {
 	offsets := map[Partition]Committed{}
@@ -215,13 +219,7 @@ func (c *Consumer) commitPositions(ctx context.Context, alsoUnchanged bool) erro
 			offsets[p] = Committed{Offset: offset}
 		}
 	}
-	if err := c.Commit(ctx, offsets); err != nil {
-		return err
-	}
-	for p, committed := range offsets {
-		c.owned[p] = committed.Offset
-	}
-	return nil
+	return c.Commit(ctx, offsets)
 }
 
 // Commit stores offsets for the group.
@@ -237,10 +235,19 @@ func (c *Consumer) Commit(ctx context.Context, offsets map[Partition]Committed) 
 		return err
 	})
 	if c.epoch == notMember && errors.Is(err, kerr.UnknownMemberID) {
-		err = fmt.Errorf("%w: the group has members, and the instance is not one of them", ErrIllegalState)
+		err = fmt.Errorf("%w: the group has members, and the instance is not one of them; subscribe, use another "+
+			"group, or read with auto.commit.enable=false", ErrIllegalState)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot commit the offsets of group %s: %w", c.group, err)
+	}
+	for p, committed := range offsets {
+		if _, owned := c.owned[p]; owned && committed.Offset == c.reader.position(p) {
+			c.owned[p] = committed.Offset
+		}
+		if committed.Offset > c.polled[p].last {
+			delete(c.polled, p)
+		}
 	}
 	return nil
 }

@@ -22,8 +22,6 @@ const (
 	notMember = -1
 )
 
-const coordinator = "the group's coordinator"
-
 // Subscription has topics, or a regular expression for their whole names.
 type Subscription struct {
 	Topics  []string
@@ -41,6 +39,22 @@ type member struct {
 	subscription Subscription
 	target       []protocol.TopicIDPartition // the coordinator's assignment
 	lastBeat     time.Time
+}
+
+// Request sends a request to the group's coordinator. It asks this node for that every time, because franz-go would go
+// on sending heartbeats to a former one.
+func (m *member) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	find := kmsg.NewPtrFindCoordinatorRequest()
+	find.CoordinatorKeys = []string{m.group}
+	resp, err := find.RequestWith(ctx, m.client.Local())
+	if err != nil {
+		return nil, err
+	}
+	found := resp.Coordinators[0]
+	if err := brokerError(found.ErrorCode, found.ErrorMessage); err != nil {
+		return nil, err
+	}
+	return m.client.ask(ctx, protocol.BrokerID(found.NodeID), req)
 }
 
 func (m *member) subscribe(s Subscription) {
@@ -65,12 +79,12 @@ func (m *member) heartbeat(ctx context.Context, owned map[Partition]int64) error
 	for id, partitions := range indexes {
 		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: id, Partitions: partitions})
 	}
-	resp, err := req.RequestWith(ctx, m.client)
+	resp, err := req.RequestWith(ctx, m)
 	if err == nil {
 		err = brokerError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot take part in group %s: %w", m.group, unanswered(err, coordinator))
+		return fmt.Errorf("cannot take part in group %s: %w", m.group, err)
 	}
 	m.epoch, m.lastBeat = resp.MemberEpoch, time.Now()
 	if resp.Assignment != nil {
@@ -114,9 +128,9 @@ func (m *member) commit(ctx context.Context, offsets map[Partition]Committed) er
 		entry.Partition, entry.Offset, entry.Metadata = p.Index, c.Offset, &c.Metadata
 		t.Partitions = append(t.Partitions, entry)
 	}
-	resp, err := req.RequestWith(ctx, m.client)
+	resp, err := req.RequestWith(ctx, m)
 	if err != nil {
-		return unanswered(err, coordinator)
+		return err
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -133,9 +147,9 @@ func (m *member) Committed(ctx context.Context, p Partition) (c Committed, err e
 		group.Group = m.group
 		group.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: p.Topic, TopicID: p.ID, Partitions: []int32{p.Index}}}
 		req.Groups, req.RequireStable = append(req.Groups, group), true
-		resp, err := req.RequestWith(ctx, m.client)
+		resp, err := req.RequestWith(ctx, m)
 		if err != nil {
-			return unanswered(err, coordinator)
+			return err
 		}
 		if err := kerr.ErrorForCode(resp.Groups[0].ErrorCode); err != nil {
 			return err

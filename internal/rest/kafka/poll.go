@@ -1,10 +1,13 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/batch"
 )
@@ -13,25 +16,17 @@ import (
 const linger = 100 * time.Millisecond
 
 // Poll visits records until visit refuses one, until it has caught up with at least minBytes, or for wait. An error
-// leaves the visited records read. undo makes them unread, for a response that has not reached the client.
-func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, visit Visit) (undo func(), _ error) {
-	firsts := map[Partition]int64{}
-	undo = func() {
-		for p, offset := range firsts {
-			if c.reader.cursors[p] != nil {
-				c.reader.SetPosition(p, offset)
-			}
-		}
-	}
+// leaves the visited records read.
+func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, visit Visit) error {
 	if c.subscription.IsZero() && len(c.chosen) == 0 {
-		return undo, fmt.Errorf("%w: the instance has neither a subscription nor assignments", ErrIllegalState)
+		return fmt.Errorf("%w: the instance has neither a subscription nor assignments", ErrIllegalState)
 	}
-	c.processing = false
+	clear(c.polled)
 	if err := retrying(ctx, func() error { return c.Maintain(ctx) }); err != nil {
-		return undo, err
+		return err
 	}
 	if err := c.autoCommit(ctx); err != nil {
-		return undo, err
+		return err
 	}
 
 	full, bytes, lastRecord := false, 0, time.Time{}
@@ -40,26 +35,38 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 		if full {
 			return false
 		}
-		if _, begun := firsts[p]; !begun {
-			firsts[p] = int64(r.Offset)
+		s, begun := c.polled[p]
+		if !begun {
+			s.first = int64(r.Offset)
 		}
+		c.polled[p] = span{s.first, int64(r.Offset)}
 		bytes += len(r.Key) + len(r.Value)
-		c.processing, lastRecord = true, time.Now()
+		lastRecord = time.Now()
 		return true
 	}
 	c.reader.Refresh()
 	for deadline := time.Now().Add(wait); ; {
 		if err := c.read(ctx, take); err != nil {
-			return undo, err
+			return err
 		}
-		enough := c.processing && bytes >= minBytes
+		enough := len(c.polled) > 0 && bytes >= minBytes
 		if full || (enough && (c.reader.CaughtUp() || time.Since(lastRecord) >= linger)) {
-			return undo, nil
+			return nil
 		}
 		if time.Now().After(deadline) {
-			return undo, c.reader.Stalled()
+			return cmp.Or(c.placing.lasting(), c.reader.Stalled())
 		}
 	}
+}
+
+// Undo makes the records of the last Poll unread, because they have not reached the client.
+func (c *Consumer) Undo() {
+	for p, s := range c.polled {
+		if c.reader.cursors[p] != nil {
+			c.reader.SetPosition(p, s.first)
+		}
+	}
+	clear(c.polled)
 }
 
 func (c *Consumer) read(ctx context.Context, visit Visit) error {
@@ -76,23 +83,38 @@ func (c *Consumer) read(ctx context.Context, visit Visit) error {
 	return err
 }
 
-// findPositions gives the reader the partitions that it lacks.
+// findPositions gives the reader the partitions that it lacks. One that is unavailable does not hold up the others.
 func (c *Consumer) findPositions(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	var unavailable error
 	for p := range c.owned {
-		if c.reader.cursors[p] != nil {
+		if c.reader.cursors[p] != nil || ctx.Err() != nil {
 			continue
 		}
-		committed, err := c.Committed(ctx, p)
-		if err != nil {
+		err := c.findPosition(ctx, p)
+		if err != nil && !kerr.IsRetriable(err) && ctx.Err() == nil {
 			return err
 		}
-		if committed.Offset >= 0 {
-			c.owned[p] = committed.Offset
-			c.reader.SetPosition(p, committed.Offset)
-		} else if err := c.reset(ctx, p); err != nil {
-			return err
-		}
+		unavailable = cmp.Or(unavailable, err)
 	}
+	c.placing.note(unavailable)
+	return nil
+}
+
+func (c *Consumer) findPosition(ctx context.Context, p Partition) error {
+	if _, err := c.client.leaderOf(p); err != nil {
+		return fmt.Errorf("cannot read partition %s: %w", p, err)
+	}
+	committed, err := c.Committed(ctx, p)
+	if err != nil {
+		return err
+	}
+	if committed.Offset < 0 {
+		return c.reset(ctx, p)
+	}
+	c.owned[p] = committed.Offset
+	c.reader.SetPosition(p, committed.Offset)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -122,7 +123,7 @@ func (w *partitionWriter) write(ctx context.Context, records []*Record) {
 			fail(sent, err)
 			fail(records[len(sent):], errNotSent)
 			return
-		case !IsBadRecord(err):
+		case !isBadRecord(err):
 			fail(records, err)
 			return
 		case len(sent) > 1:
@@ -137,8 +138,8 @@ func (w *partitionWriter) write(ctx context.Context, records []*Record) {
 
 var errNotSent = protocol.Errorf(kerr.RequestTimedOut, "the record was not sent, because earlier ones took too long")
 
-// IsBadRecord reports whether a leader has refused a record for its content.
-func IsBadRecord(err error) bool {
+// isBadRecord reports whether a leader has refused a record for its content.
+func isBadRecord(err error) bool {
 	return isAny(err, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.MessageTooLarge, kerr.RecordListTooLarge)
 }
 
@@ -168,9 +169,10 @@ func (w *partitionWriter) commit(ctx context.Context, b *batch.Builder, records 
 			w.restart()
 			err = w.send(ctx, leader, b, records)
 		}
-		refused := IsBadRecord(err) || isAny(err, kerr.NotEnoughReplicas, kerr.TopicAuthorizationFailed,
+		unsent := isNotSent(err) || errors.Is(err, ErrThrottled)
+		refused := isBadRecord(err) || isAny(err, kerr.NotEnoughReplicas, kerr.TopicAuthorizationFailed,
 			kerr.InvalidTopicException, kerr.UnknownTopicID, kerr.PolicyViolation)
-		inDoubt = inDoubt || !refused
+		inDoubt = inDoubt || (!unsent && !refused)
 		return err
 	})
 	switch {
@@ -179,7 +181,7 @@ func (w *partitionWriter) commit(ctx context.Context, b *batch.Builder, records 
 	case inDoubt:
 		w.restart()
 		return fmt.Errorf("%w; %w", err, ErrInDoubt)
-	case !IsBadRecord(err):
+	case !isBadRecord(err):
 		w.restart() // a policy may also refuse a batch after its append
 	}
 	return err
@@ -193,11 +195,19 @@ func (w *partitionWriter) send(ctx context.Context, to protocol.BrokerID, b *bat
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: w.to.Index, Records: b.Build(nil)}},
 	}}
 	req.Acks, req.TimeoutMillis = -1, 10_000
-	resp, err := w.client.ask(ctx, to, req)
+	var produced *kmsg.ProduceResponse
+	err := w.client.cluster.throttles.pace(ctx, throttleKey{w.client.user, to}, func() (time.Duration, error) {
+		resp, err := w.client.ask(ctx, to, req)
+		if err != nil {
+			return 0, err
+		}
+		produced = resp.(*kmsg.ProduceResponse)
+		return time.Duration(produced.ThrottleMillis) * time.Millisecond, nil
+	})
 	if err != nil {
 		return err
 	}
-	answer := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	answer := produced.Topics[0].Partitions[0]
 	if len(answer.ErrorRecords) > 0 {
 		answer.ErrorMessage = cmp.Or(answer.ErrorRecords[0].ErrorMessage, answer.ErrorMessage)
 	}

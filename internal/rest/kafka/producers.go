@@ -68,9 +68,9 @@ func (c *Client) borrowProducer(ctx context.Context) (*producer, error) {
 	}
 	fresh := &producer{sequences: map[Partition]*sequence{}}
 	return fresh, retrying(ctx, func() error {
-		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, c.SeedBrokers()[0])
+		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, c.Local())
 		if err != nil {
-			return unanswered(err, "the controller")
+			return protocol.Errorf(kerr.RequestTimedOut, "the controller does not answer (see `ottla cluster health`)")
 		}
 		fresh.id = protocol.ProducerID(resp.ProducerID)
 		return kerr.ErrorForCode(resp.ErrorCode)

@@ -44,24 +44,36 @@ type Reader struct {
 	cursors   map[Partition]*cursor
 	fetching  map[protocol.BrokerID]bool
 	results   chan *fetch
-	round     int // counts the calls of Refresh
+	current   *fetch // a response that is partly read
+	round     int    // counts the calls of Refresh
 }
 
 type cursor struct {
 	next int64
 	end  int64 // as the leader has last told it in this round, or unknownEnd
-
-	failure      error
-	failingSince time.Time
+	outage
 }
 
 const unknownEnd = math.MaxInt64
 
-func (c *cursor) note(failure error) {
-	if c.failure == nil {
-		c.failingSince = time.Now()
+// outage is a run of retriable failures.
+type outage struct {
+	failure error
+	since   time.Time
+}
+
+func (o *outage) note(failure error) {
+	if o.failure == nil {
+		o.since = time.Now()
 	}
-	c.failure = failure
+	o.failure = failure
+}
+
+func (o *outage) lasting() error {
+	if time.Since(o.since) < stallTime {
+		return nil
+	}
+	return o.failure
 }
 
 // fetch is one request with its outcome.
@@ -89,6 +101,13 @@ func (r *Reader) SetPosition(p Partition, offset int64) {
 
 // Remove stops reading a partition.
 func (r *Reader) Remove(p Partition) { delete(r.cursors, p) }
+
+func (r *Reader) position(p Partition) int64 {
+	if c := r.cursors[p]; c != nil {
+		return c.next
+	}
+	return -1
+}
 
 // Positions returns the next offset of each partition.
 func (r *Reader) Positions() map[Partition]int64 {
@@ -120,7 +139,7 @@ func (r *Reader) CaughtUp() bool {
 // Stalled returns the retriable error of a partition that has been failing for long, or nil.
 func (r *Reader) Stalled() error {
 	for p, c := range r.cursors {
-		if c.failure != nil && time.Since(c.failingSince) > stallTime {
+		if c.lasting() != nil {
 			return fmt.Errorf("cannot read partition %s at offset %d: %w", p, c.next, c.failure)
 		}
 	}
@@ -132,15 +151,22 @@ func (r *Reader) Read(ctx context.Context, wait time.Duration, visit Visit) erro
 	if err := r.startFetches(); err != nil {
 		return err
 	}
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(wait):
-		return nil
-	case f := <-r.results:
-		delete(r.fetching, f.leader)
-		return r.deliver(f, visit)
+	if r.current == nil {
+		select {
+		case <-ctx.Done():
+		case <-time.After(wait):
+		case r.current = <-r.results:
+		}
 	}
+	if r.current == nil || ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	err := r.deliver(r.current, visit)
+	if len(r.current.offsets) == 0 {
+		delete(r.fetching, r.current.leader)
+		r.current = nil
+	}
+	return err
 }
 
 func (r *Reader) startFetches() error {
@@ -212,9 +238,11 @@ func (r *Reader) run(f *fetch) {
 	}
 }
 
+// deliver leaves in f.offsets what is still to be read.
 func (r *Reader) deliver(f *fetch, visit Visit) error {
 	for p, offset := range f.offsets {
 		c, answer, err := r.cursors[p], f.answers[protocol.TopicIDPartition{ID: p.ID, Partition: p.Index}], f.err
+		delete(f.offsets, p)
 		if c == nil || c.next != offset {
 			continue
 		}
@@ -236,8 +264,13 @@ func (r *Reader) deliver(f *fetch, visit Visit) error {
 				c.end = answer.LastStableOffset
 			}
 		}
-		if stopped, err := c.walk(p, answer, visit); stopped || err != nil {
+		stopped, err := c.walk(p, answer, visit)
+		if err != nil {
 			return err
+		}
+		if stopped {
+			f.offsets[p] = c.next
+			return nil
 		}
 	}
 	return nil
