@@ -69,6 +69,9 @@ func TestEveryWriterKeepsTheRulesOfEveryKindOfTopic(t *testing.T) {
 				w.expect("a dead letter"+at, row.topic, row.want, func(value string) error {
 					return w.letters[i].Produce(c.Context(), protocol.TopicPartition{Topic: row.topic}, batchWith(value))
 				})
+				w.expect("REST"+at, row.topic, row.want, func(value string) error {
+					return refusalIn(w.rest[i].call("POST /topics/"+row.topic+"/records", value))
+				})
 			}
 		}
 	})
@@ -79,6 +82,7 @@ type writeRig struct {
 	storageTestCluster
 	nodes   []*Node
 	letters []deadLetterLogs // of each node
+	rest    []restClient     // likewise
 	source  *Node
 	client  *kgo.Client
 	writes  int
@@ -89,6 +93,7 @@ func newWriteRig(c storageTestCluster) *writeRig {
 	for i := range 2 {
 		n := c.start(i, "file:///shared")
 		w.nodes, w.letters = append(w.nodes, n), append(w.letters, n.newDeadLetterLogs())
+		w.rest = append(w.rest, c.serveREST(i, n))
 	}
 	var err error
 	w.source, err = Start(c.Context(), Config{
@@ -189,6 +194,24 @@ func (w *writeRig) expect(writer, topic, want string, write func(value string) e
 	if got != want {
 		w.Errorf("%s to %s: got %s (%v), want %s", writer, topic, got, err, want)
 	}
+}
+
+// refusalIn returns the Kafka error that an answer of the REST API stands for, or nil for status 200.
+func refusalIn(answer string) error {
+	cause := kerr.UnknownServerError
+	switch status := answer[:3]; {
+	case status == "200":
+		return nil
+	case status == "413":
+		cause = kerr.MessageTooLarge
+	case status == "422" && strings.Contains(answer, kerr.InvalidTopicException.Message):
+		cause = kerr.InvalidTopicException
+	case status == "422":
+		cause = kerr.InvalidRecord
+	case strings.Contains(answer, `"error_code":50002`) && !strings.Contains(answer, "may have been written"):
+		cause = kerr.PolicyViolation
+	}
+	return protocol.Errorf(cause, "%s", answer)
 }
 
 func batchWith(value string) []byte {
