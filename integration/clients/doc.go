@@ -6,4 +6,5 @@
 //
 // ecosystem_test.go and debezium_test.go run Flink, Spark and Debezium against a node alone. Debezium
 // needs Debian's PostgreSQL. registry_*_test.go run the clients of the schema registry, from PyPI and npm.
+// rest_test.go runs two clients of the REST API, from PyPI.
 package clients
