@@ -32,7 +32,7 @@ var (
 	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\", \"tiered\", "+
 		"\"diskless\", \"tables\", \"mirror\", \"registry\" or \"sqs\" (default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
-	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka, NATS, ElasticMQ and Spark")
+	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka, NATS, ElasticMQ, Karapace and Spark")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
 	data   = flag.String("data", "", "empty data directory for the single ottla node, kept afterwards; at the root "+
 		"of its own file system, ottla can use syncfs (default: a temporary directory)")

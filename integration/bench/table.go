@@ -10,7 +10,7 @@ var workloads = slices.Concat(
 	recordWorkloads, costWorkloads, securityWorkloads, productionWorkloads, queueWorkloads, topicAndGroupWorkloads,
 	ownClusterWorkloads, replicatedWorkloads,
 	consoleWorkloads, registryWorkloads, sqsWorkloads, tieredWorkloads, mirrorWorkloads, icebergWorkloads,
-	backupWorkloads,
+	backupWorkloads, restWorkloads,
 	disklessWorkloads,
 )
 
