@@ -51,11 +51,10 @@ func TestRESTNamesTheBadRecordAndWritesNone(t *testing.T) {
 			{"json", `"records":[{},{"partition":"x"}]`, restError(400, "records[1]*partition")},
 			{"json", `"records":[]`, restError(422, "")},
 			{"json", `"records":[{}`, restError(400, "")},
-			{"json", ints + `"records":[{}]`, restError(422, "*Content-Type")},
 			{"xml", `"records":[{}]`, restError(415, "")},
 			{"avro", ints + `"records":[{"value":1},{"key":1}]`, restError(42201, "records[1]: key")},
 			{"avro", `"records":[{"value":1}]`, restError(42202, "records[0]: value")},
-			{"avro", ints + `"records":[{"value":1},{"value":"x"}]`, restError(42203, "records[1]: value")},
+			{"avro", ints + `"records":[{"value":1},{"value":"x"}]`, restError(400, "records[1]: value")},
 			{"avro", `"value_schema":"{","records":[{}]`, restError(42205, "")},
 			{"avro", `"value_schema_id":99,"records":[{}]`, restError(42207, "")},
 		} {

@@ -64,15 +64,14 @@ func (r *request) readBody(limit int64) ([]byte, error) {
 }
 
 // decodeBody leaves v as it is if the body is empty.
-func (r *request) decodeBody(limit int64, v any) error {
-	body, err := r.readBody(limit)
+func (r *request) decodeBody(v any) error {
+	body, err := r.readBody(controlBytes)
 	if err != nil || len(bytes.TrimSpace(body)) == 0 {
 		return err
 	}
 	return r.decode(body, v)
 }
 
-// decode refuses unknown fields, because a misspelled "value" would write a tombstone.
 func (r *request) decode(text []byte, v any) error {
 	if !utf8.Valid(text) {
 		return errorf(badRequest, "The JSON is not UTF-8.")
@@ -80,11 +79,16 @@ func (r *request) decode(text []byte, v any) error {
 	if err := r.charge(recordBytes * countItems(text)); err != nil {
 		return err
 	}
+	return decodeStrictly(text, v)
+}
+
+// decodeStrictly refuses unknown fields, because a misspelled "value" would write a tombstone.
+func decodeStrictly(text []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	err := d.Decode(v)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return errorf(badRequest, "The field %q cannot be a JSON %.50s (near byte %d).", e.Field, e.Value, e.Offset)
+		return errorf(badRequest, "The field %q cannot be a JSON %.50s.", e.Field, e.Value)
 	}
 	if err != nil {
 		if name, unknown := strings.CutPrefix(err.Error(), "json: unknown field "); unknown {
@@ -96,6 +100,26 @@ func (r *request) decode(text []byte, v any) error {
 		return errorf(badRequest, "The body goes on after its JSON, at byte %d.", d.InputOffset())
 	}
 	return nil
+}
+
+// Clients of Confluent's API may put numbers in quotes.
+type (
+	looseInt32 int32
+	looseInt64 int64
+)
+
+func (n *looseInt32) UnmarshalJSON(b []byte) error {
+	return json.Unmarshal(unquoteNumber(b), (*int32)(n))
+}
+func (n *looseInt64) UnmarshalJSON(b []byte) error {
+	return json.Unmarshal(unquoteNumber(b), (*int64)(n))
+}
+
+func unquoteNumber(b []byte) []byte {
+	if bare := bytes.Trim(b, `"`); bytes.IndexAny(bare, "-0123456789") == 0 {
+		return bare
+	}
+	return b
 }
 
 // countItems returns about how many items the members of a JSON object have. Each becomes a struct, however short it is.

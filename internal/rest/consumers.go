@@ -22,8 +22,12 @@ const (
 )
 
 type topicPartition struct {
-	Topic     string `json:"topic"`
-	Partition *int32 `json:"partition"`
+	Topic     string      `json:"topic"`
+	Partition *looseInt32 `json:"partition"`
+}
+
+func named(p kafka.Partition) topicPartition {
+	return topicPartition{p.Topic, new(looseInt32(p.Index))}
 }
 
 // resolve finds a partition that the user may read.
@@ -35,14 +39,14 @@ func (r *request) resolve(p topicPartition) (kafka.Partition, error) {
 	if err != nil {
 		return kafka.Partition{}, err
 	}
-	return partitionOf(t, *p.Partition)
+	return partitionOf(t, int32(*p.Partition))
 }
 
 func (r *request) readPartitions() (partitions []kafka.Partition, _ error) {
 	var body struct {
 		Partitions []topicPartition `json:"partitions"`
 	}
-	if err := r.decodeBody(controlBytes, &body); err != nil {
+	if err := r.decodeBody(&body); err != nil {
 		return nil, err
 	}
 	if body.Partitions == nil {
@@ -63,7 +67,7 @@ func subscribe(r *request, in *instance) error {
 		Topics  []string `json:"topics"`
 		Pattern string   `json:"topic_pattern"`
 	}
-	switch err := r.decodeBody(controlBytes, &body); {
+	switch err := r.decodeBody(&body); {
 	case err != nil:
 		return err
 	case len(body.Topics) > 0 && body.Pattern != "":
@@ -111,7 +115,7 @@ func assign(r *request, in *instance) error {
 func getAssignments(r *request, in *instance) error {
 	partitions := []topicPartition{}
 	for _, p := range in.consumer.Assignment() {
-		partitions = append(partitions, topicPartition{p.Topic, &p.Index})
+		partitions = append(partitions, named(p))
 	}
 	slices.SortFunc(partitions, func(a, b topicPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(*a.Partition, *b.Partition))

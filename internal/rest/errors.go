@@ -32,7 +32,6 @@ const (
 	unprocessable     code = 422
 	noKeySchema       code = 42201
 	noValueSchema     code = 42202
-	schemaMismatch    code = 42203
 	invalidConfig     code = 42204
 	invalidSchema     code = 42205
 	invalidPayload    code = 42206

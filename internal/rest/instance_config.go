@@ -71,7 +71,7 @@ func createInstance(r *request) error {
 		return errorf(invalidConfig, "The name of a group has at most %d bytes.", maxNameBytes)
 	}
 	var body map[string]json.RawMessage
-	if err := r.decodeBody(controlBytes, &body); err != nil {
+	if err := r.decodeBody(&body); err != nil {
 		return err
 	}
 	config := instanceConfig{format: binaryFormat, timeoutMs: 1000}

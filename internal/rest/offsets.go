@@ -11,12 +11,12 @@ import (
 
 type partitionOffset struct {
 	topicPartition
-	Offset   *int64 `json:"offset"`
-	Metadata string `json:"metadata"`
+	Offset   *looseInt64 `json:"offset"`
+	Metadata string      `json:"metadata"`
 }
 
 // resolveOffset finds the partition of an entry, whose offset must be at least lowest.
-func (r *request) resolveOffset(given partitionOffset, lowest int64) (kafka.Partition, error) {
+func (r *request) resolveOffset(given partitionOffset, lowest looseInt64) (kafka.Partition, error) {
 	if given.Offset == nil || *given.Offset < lowest || *given.Offset == math.MaxInt64 {
 		return kafka.Partition{}, errorf(unprocessable, "Each entry needs an offset of at least %d.", lowest)
 	}
@@ -28,7 +28,7 @@ func commit(r *request, in *instance) error {
 	var body struct {
 		Offsets []partitionOffset `json:"offsets"`
 	}
-	err := r.decodeBody(controlBytes, &body)
+	err := r.decodeBody(&body)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func commit(r *request, in *instance) error {
 		if err != nil {
 			return err
 		}
-		offsets[p] = kafka.Committed{Offset: *given.Offset + 1, Metadata: given.Metadata}
+		offsets[p] = kafka.Committed{Offset: int64(*given.Offset) + 1, Metadata: given.Metadata}
 	}
 	if body.Offsets == nil {
 		err = in.consumer.CommitPositions(r.ctx)
@@ -63,7 +63,7 @@ func getCommitted(r *request, in *instance) error {
 			return err
 		}
 		if c.Offset >= 0 {
-			offsets = append(offsets, partitionOffset{topicPartition{p.Topic, &p.Index}, &c.Offset, c.Metadata})
+			offsets = append(offsets, partitionOffset{named(p), new(looseInt64(c.Offset)), c.Metadata})
 		}
 	}
 	return r.ok(object{"offsets": offsets})
@@ -86,7 +86,7 @@ func seek(r *request, in *instance) error {
 			Metadata  string    `json:"metadata"`
 		} `json:"timestamps"`
 	}
-	if err := r.decodeBody(controlBytes, &body); err != nil {
+	if err := r.decodeBody(&body); err != nil {
 		return err
 	}
 	if body.Offsets == nil && body.Timestamps == nil {
@@ -98,7 +98,7 @@ func seek(r *request, in *instance) error {
 		if err != nil {
 			return unassigned(err)
 		}
-		positions[p] = *given.Offset
+		positions[p] = int64(*given.Offset)
 	}
 	for _, given := range body.Timestamps {
 		p, err := r.resolve(given.topicPartition)

@@ -79,7 +79,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request) {
 		req.s.serve(req)
 	}
 	if req.s != nil {
-		req.s.count(req)
+		req.s.metrics.count(req)
 	}
 }
 

@@ -16,15 +16,17 @@ import (
 )
 
 type produceRequest struct {
-	KeySchema     string `json:"key_schema"`
-	KeySchemaID   *int32 `json:"key_schema_id"`
-	ValueSchema   string `json:"value_schema"`
-	ValueSchemaID *int32 `json:"value_schema_id"`
-	Records       []*struct {
-		Key       json.RawMessage `json:"key"`
-		Value     json.RawMessage `json:"value"`
-		Partition *int32          `json:"partition"`
-	} `json:"records"`
+	KeySchema     string         `json:"key_schema"`
+	KeySchemaID   *looseInt32    `json:"key_schema_id"`
+	ValueSchema   string         `json:"value_schema"`
+	ValueSchemaID *looseInt32    `json:"value_schema_id"`
+	Records       []*givenRecord `json:"records"`
+}
+
+type givenRecord struct {
+	Key       json.RawMessage `json:"key"`
+	Value     json.RawMessage `json:"value"`
+	Partition *looseInt32     `json:"partition"`
 }
 
 type produceResponse struct {
@@ -52,8 +54,8 @@ func produceV2(r *request) error {
 	if err := cmp.Or(err, r.mayWrite()); err != nil {
 		return err
 	}
-	var body produceRequest
-	if err := r.decodeBody(r.maxBody(), &body); err != nil {
+	body, err := r.readProduceRequest()
+	if err != nil {
 		return err
 	}
 	if len(body.Records) == 0 {
@@ -77,7 +79,7 @@ func produceV2(r *request) error {
 		if given == nil {
 			return inRecord(i, errorf(unprocessable, "a record cannot be null"))
 		}
-		record, err := newRecord(t, cmp.Or(given.Partition, partition))
+		record, err := newRecord(t, cmp.Or((*int32)(given.Partition), partition))
 		var keyErr, valueErr error
 		record.Key, keyErr = r.encode(key, given.Key)
 		record.Value, valueErr = r.encode(value, given.Value)
@@ -89,21 +91,38 @@ func produceV2(r *request) error {
 	return r.produce(t, records, produceResponse{KeySchemaID: key.schemaID(), ValueSchemaID: value.schemaID()})
 }
 
+// readProduceRequest decodes an invalid body again, record by record, to name the one at fault.
+func (r *request) readProduceRequest() (body produceRequest, _ error) {
+	text, err := r.readBody(r.maxBody())
+	if err != nil || len(text) == 0 {
+		return body, err
+	}
+	err = r.decode(text, &body)
+	var split struct{ Records []json.RawMessage }
+	if err == nil || len(body.Records) == 0 || json.Unmarshal(text, &split) != nil {
+		return body, err
+	}
+	for i, record := range split.Records {
+		if err := decodeStrictly(record, new(givenRecord)); err != nil {
+			return body, inRecord(i, err)
+		}
+	}
+	return body, err
+}
+
 // mayWrite is checked before a body takes memory.
 func (r *request) mayWrite() error {
 	return r.require(protocol.OpWrite, protocol.ResourceTopic, r.PathValue("topic"))
 }
 
-func (r *request) partV2(name string, f format, id *int32, text string) (p part, err error) {
+func (r *request) partV2(name string, f format, id *looseInt32, text string) (p part, err error) {
 	p = part{name: name, format: cmp.Or(f, binaryFormat)}
 	choice := schemaChoice{subject: r.PathValue("topic") + "-" + name}
 	switch {
-	case id == nil && text == "":
+	case id == nil && text == "", !f.hasSchema():
 		return p, nil
-	case !f.hasSchema():
-		return p, errorf(unprocessable, "The request has a %s schema, but its Content-Type has the format %s.", name, p.format)
 	case id != nil:
-		choice.hasID, choice.id = true, *id
+		choice.hasID, choice.id = true, int32(*id)
 	default:
 		choice.text, choice.textType = text, schemaTypes[f]
 	}

@@ -95,6 +95,9 @@ func appendReport(out []byte, v any) []byte { return append(appendJSON(out, v), 
 func (r *request) parseV3(t *image.Topic, text []byte, report *reportV3) (*kafka.Record, error) {
 	var given *recordV3
 	if err := r.decode(text, &given); err != nil {
+		if codeOf(err) == unprocessable {
+			err = errorf(badRequest, "%v", err)
+		}
 		return nil, err
 	}
 	if given == nil {

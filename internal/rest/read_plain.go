@@ -95,7 +95,10 @@ func (p *plainReader) span(partition kafka.Partition, from string) (offset, end 
 	case err == nil:
 		return max(start, n), end, nil
 	}
-	at, err := admin.ParseMoment(strings.ReplaceAll(from, " ", "+"), time.Now()) // a query turns a zone's + into a space
+	at, err := time.Parse(time.RFC3339, strings.ReplaceAll(from, " ", "+")) // a query turns a zone's + into a space
+	if err != nil {
+		at, err = admin.ParseMoment(from, time.Now())
+	}
 	if err != nil {
 		return 0, 0, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
 			"such as 90m, or a time such as 2026-01-02T15:04:05Z, not %.50q.", from)

@@ -61,6 +61,9 @@ func (r *request) encoder(c schemaChoice) (*serde.Encoder, error) {
 	if err == nil {
 		cached.Encoder, err = serde.NewEncoder(r.ctx, r.registry(), version.Subject, version.Version, "")
 	}
+	if c.version != 0 && api.CodeOf(err).Status() == http.StatusNotFound {
+		return nil, errorf(badRequest, "subject %.300s has no version %d", c.subject, c.version)
+	}
 	if err != nil {
 		return nil, errorf(registryCode(err), "cannot use the schema for subject %.300s: %v", c.subject, err)
 	}
@@ -150,7 +153,7 @@ func (r *request) encodeBySchema(e *serde.Encoder, data []byte) ([]byte, error) 
 	}
 	encoded, err := e.Encode(data)
 	if err != nil {
-		return nil, errorf(schemaMismatch, "it does not fit version %d of %s: %v", e.Schema.Version, e.Schema.Subject, err)
+		return nil, errorf(badRequest, "it does not fit version %d of %s: %v", e.Schema.Version, e.Schema.Subject, err)
 	}
 	return encoded, r.charge(len(encoded)) // defaults can make it much larger than the JSON
 }

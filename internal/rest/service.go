@@ -1,17 +1,12 @@
 package rest
 
 import (
-	"cmp"
 	"context"
-	"strconv"
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"ottla/internal/base/lru"
 	"ottla/internal/base/mem"
-	"ottla/internal/base/metric"
 	"ottla/internal/registry/serde"
 	"ottla/internal/rest/kafka"
 	"ottla/protocol"
@@ -38,7 +33,7 @@ type service struct {
 	memory    mem.Semaphore // for the bodies of requests
 	decoders  *serde.Decoder
 	encoders  *lru.Cache[encoderKey, cachedEncoder]
-	requests  *prometheus.CounterVec
+	metrics   metrics
 
 	reading, writing         context.Context // the first ends when the node begins to stop, and the second after drainTime
 	stopReading, stopWriting context.CancelFunc
@@ -48,8 +43,7 @@ type service struct {
 func newService(g *Gateway, cluster *kafka.Cluster) *service {
 	s := &service{
 		Gateway: g, cluster: cluster, decoders: serde.NewDecoder(nil), encoders: lru.New[encoderKey, cachedEncoder](16 << 20),
-		requests: metric.CounterVec(g.Metrics, "ottla_rest_requests_total",
-			"Requests to this node's REST API, by route and by the class of their HTTP status.", "route", "status"),
+		metrics: newMetrics(g.Metrics),
 	}
 	s.memory.Max = mem.Share(8, 512<<20)
 	s.slots.max = int(mem.Share(4, 1000*slotBytes) / slotBytes)
@@ -69,10 +63,6 @@ func (s *service) serve(r *request) {
 	if err := route(r); err != nil {
 		r.fail(err)
 	}
-}
-
-func (s *service) count(r *request) {
-	s.requests.WithLabelValues(cmp.Or(r.route, "none"), strconv.Itoa(r.status/100)+"xx").Inc()
 }
 
 // close ends the streams, and has the instances leave their groups.

@@ -67,8 +67,8 @@ func (r *request) topicToWrite() (*image.Topic, error) {
 
 func partitionOf(t *image.Topic, index int32) (kafka.Partition, error) {
 	if index < 0 || int(index) >= len(t.Partitions) {
-		return kafka.Partition{}, errorf(partitionNotFound, "Partition %d not found: topic %s has %s.",
-			index, t.Name, admin.Quantity(len(t.Partitions), "partition"))
+		return kafka.Partition{}, errorf(partitionNotFound, "Partition not found. Topic %s has %s, so none is number %d.",
+			t.Name, admin.Quantity(len(t.Partitions), "partition"), index)
 	}
 	return kafka.PartitionOf(t, index), nil
 }

@@ -63,8 +63,10 @@ func (p *producerPool) put(returned *producer) {
 }
 
 func (c *Client) borrowProducer(ctx context.Context) (*producer, error) {
-	if idle := c.cluster.producers.take(); idle != nil {
-		return idle, nil
+	for idle := c.cluster.producers.take(); idle != nil; idle = c.cluster.producers.take() {
+		if !c.cluster.Image().ProducerIDRetired(idle.id) { // by a mirror, whose source may use the id
+			return idle, nil
+		}
 	}
 	fresh := &producer{sequences: map[Partition]*sequence{}}
 	return fresh, retrying(ctx, func() error {
