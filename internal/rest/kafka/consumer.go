@@ -40,8 +40,8 @@ type Consumer struct {
 	// owned has the assigned partitions, each with its position at the last commit, or -1. The reader gets a partition
 	// once its position is known.
 	owned map[Partition]int64
-	// polled has the records of the last Poll that are not confirmed. The client may still work on them, so no partition
-	// moves meanwhile.
+	// polled has the records of the last Poll that are not confirmed. The client may still work on them, so a member
+	// gives up no partition meanwhile.
 	polled  map[Partition]span
 	placing outage // of the search for positions
 }
@@ -138,7 +138,7 @@ func (c *Consumer) SetPositions(offsets map[Partition]int64) error {
 	return nil
 }
 
-// Maintain keeps the membership, and follows the group's assignment unless the client is busy with records.
+// Maintain keeps the membership, and follows the group's assignment.
 func (c *Consumer) Maintain(ctx context.Context) error {
 	interval := HeartbeatInterval / 2
 	if len(c.owned) == 0 {
@@ -148,9 +148,6 @@ func (c *Consumer) Maintain(ctx context.Context) error {
 		if err := c.beat(ctx); err != nil {
 			return err
 		}
-	}
-	if len(c.polled) > 0 {
-		return nil
 	}
 	return c.start(ctx)
 }
@@ -184,6 +181,13 @@ func (c *Consumer) wanted() map[Partition]int64 {
 
 func (c *Consumer) reconcile(ctx context.Context) error {
 	wanted := c.wanted()
+	if len(c.polled) > 0 && c.epoch != notMember {
+		for p := range c.owned {
+			if _, err := c.client.leaderOf(p); !errors.Is(err, ErrDeleted) {
+				wanted[p] = -1
+			}
+		}
+	}
 	if maps.EqualFunc(wanted, c.owned, func(_, _ int64) bool { return true }) {
 		return nil
 	}
