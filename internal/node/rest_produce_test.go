@@ -124,3 +124,15 @@ func TestRESTProducesWithV3WholeAndStreamed(t *testing.T) {
 		}
 	})
 }
+
+func TestRESTTakesQuotedNumbersAndIgnoresASchemaBesideJSON(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.create("t", 2)
+		const body = `{"key_schema":"{","value_schema_id":"99","records":[{"value":[1],"partition":%q}]}`
+		a.in("json").expect("POST /topics/t", fmt.Sprintf(body, "1"), `200 {"offsets":[{"partition":1,*`)
+		for _, bad := range []string{"", "null", "1x", "1.5", "4294967297"} {
+			a.in("json").expect("POST /topics/t", fmt.Sprintf(body, bad), restError(400, "records[0]"))
+		}
+		a.expect("GET /topics/t/records", "", valueLines("[1]"))
+	})
+}

@@ -3,6 +3,8 @@ package rest
 import (
 	"testing"
 
+	"ottla/internal/rest/kafka"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -67,6 +69,18 @@ func TestCountItemsCountsRecordsAndNotTheirContent(t *testing.T) {
 	} {
 		if got := countItems([]byte(text)); got != want {
 			t.Errorf("%s: got %d, want %d", text, got, want)
+		}
+	}
+}
+
+func TestReadersHoldMemoryForLargeRecords(t *testing.T) {
+	s := new(service)
+	s.memory.Max = 10 * bufferBytes
+	large := &batch.Record{Value: make([]byte, bufferBytes)}
+	for i, fits := range []bool{true, true, false} {
+		_, err := (&request{s: s}).load(kafka.Partition{}, large)
+		if (err == nil) != fits || (err != nil && !codeOf(err).isTransient()) {
+			t.Errorf("reader %d: got %v, want it to fit: %v", i, err, fits)
 		}
 	}
 }
