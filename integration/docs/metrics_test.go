@@ -115,6 +115,9 @@ func scrapeUsedNode(t *testing.T) string {
 	refused, err := http.DefaultClient.Do(sqs)
 	must(t, err)
 	must(t, refused.Body.Close())
+	brokers, err := http.Get("http://" + node.HTTPAddr().String() + "/rest/brokers")
+	must(t, err)
+	must(t, brokers.Body.Close())
 
 	response, err := http.Get("http://" + node.HTTPAddr().String() + "/metrics")
 	must(t, err)

@@ -55,6 +55,7 @@ var differences = map[string]string{
 	"broker ottla.http.security":                            "ours",
 	"broker ottla.http.tls.listener.name":                   "ours",
 	"broker ottla.http.plaintext.login":                     "ours",
+	"broker ottla.rest":                                     "ours",
 	"broker ottla.sqs":                                      "ours",
 	"broker ottla.console":                                  "ours",
 	"broker ottla.console.read.only":                        "ours",
