@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/base/async"
 )
 
 func TestRESTGoesOnWithoutAStoppedBroker(t *testing.T) {
@@ -65,6 +67,16 @@ func TestRESTProducersOverTheirQuotaWaitOrAreRefused(t *testing.T) {
 		a.expect("POST /topics/t/records", "refused", restError(429, "*quota"))
 		time.Sleep(80 * time.Second)
 		a.expect("POST /topics/t/records", "next", `200 *"offset":3,*`)
+	})
+}
+
+func TestRESTHoldsABurstToItsQuotaUntilThatIsRaised(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.post("t", 0, "first")
+		a.setQuota("producer_byte_rate", 1000)
+		async.Times(10, func(int) { a.expect("POST /topics/t/records", strings.Repeat("x", 90_000), "*") })
+		a.setQuota("producer_byte_rate", 1e9)
+		a.expect("POST /topics/t/records", "next", `200 *"offset":2,*`)
 	})
 }
 

@@ -20,7 +20,9 @@ const (
 )
 
 // charge accounts for memory until the request ends. It does not wait, so requests cannot block each other.
-func (r *request) charge(n int) error {
+func (r *request) charge(n int) error { return r.chargeLeaving(n, 0) }
+
+func (r *request) chargeLeaving(n int, spare int64) error {
 	r.used += int64(n)
 	lacking := r.used - r.reserved - freeBytes
 	switch {
@@ -28,7 +30,7 @@ func (r *request) charge(n int) error {
 		return nil
 	case r.used > r.s.memory.Max/2:
 		return errorf(tooLarge, "The request needs too much of the node's memory. Send fewer records at once.")
-	case !r.s.memory.TryAdd(lacking+freeBytes, 0):
+	case !r.s.memory.TryAdd(lacking+freeBytes, spare):
 		return errorf(tooMany, "The node is busy with other large requests.")
 	}
 	r.reserved += lacking + freeBytes

@@ -21,13 +21,19 @@ type identity struct {
 
 func identityOf(user audit.Client) identity { return identity{user.Principal, user.Address.Addr()} }
 
+// clientKey has the quota, because a connection stays muted after that is raised.
+type clientKey struct {
+	identity
+	quota float64
+}
+
 // clientPool lets the requests of one identity share their connections to the brokers.
 type clientPool struct {
 	cluster *kafka.Cluster
 	max     int
 
 	mu      sync.Mutex
-	clients map[identity]*pooledClient
+	clients map[clientKey]*pooledClient
 	closed  bool
 }
 
@@ -40,9 +46,10 @@ type pooledClient struct {
 func (p *clientPool) borrow(user audit.Client) (_ *kafka.Client, release func(), err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c := p.clients[identityOf(user)]
+	id := clientKey{identityOf(user), p.cluster.ProduceQuota(user.Principal)}
+	c := p.clients[id]
 	if c == nil {
-		if c, err = p.add(user); err != nil {
+		if c, err = p.add(id, user); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -58,12 +65,12 @@ func (p *clientPool) borrow(user audit.Client) (_ *kafka.Client, release func(),
 }
 
 // add and dropIfIdle need mu.
-func (p *clientPool) add(user audit.Client) (*pooledClient, error) {
-	for id := range p.clients {
+func (p *clientPool) add(id clientKey, user audit.Client) (*pooledClient, error) {
+	for other := range p.clients {
 		if len(p.clients) < p.max {
 			break
 		}
-		p.dropIfIdle(id)
+		p.dropIfIdle(other)
 	}
 	switch {
 	case p.closed:
@@ -71,13 +78,12 @@ func (p *clientPool) add(user audit.Client) (*pooledClient, error) {
 	case len(p.clients) >= p.max:
 		return nil, errorf(tooMany, "The node serves too many users and hosts at once.")
 	case p.clients == nil:
-		p.clients = map[identity]*pooledClient{}
+		p.clients = map[clientKey]*pooledClient{}
 	}
 	client, err := p.cluster.Connect(user)
 	if err != nil {
 		return nil, err
 	}
-	id := identityOf(user)
 	p.clients[id] = &pooledClient{Client: client, idle: time.AfterFunc(clientIdleTime, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -86,7 +92,7 @@ func (p *clientPool) add(user audit.Client) (*pooledClient, error) {
 	return p.clients[id], nil
 }
 
-func (p *clientPool) dropIfIdle(id identity) {
+func (p *clientPool) dropIfIdle(id clientKey) {
 	if c := p.clients[id]; c != nil && c.requests == 0 {
 		c.idle.Stop()
 		delete(p.clients, id)

@@ -75,12 +75,15 @@ func TestCountItemsCountsRecordsAndNotTheirContent(t *testing.T) {
 
 func TestReadersHoldMemoryForLargeRecords(t *testing.T) {
 	s := new(service)
-	s.memory.Max = 10 * bufferBytes
+	s.memory.Max = 13 * bufferBytes
 	large := &batch.Record{Value: make([]byte, bufferBytes)}
 	for i, fits := range []bool{true, true, false} {
 		_, err := (&request{s: s}).load(kafka.Partition{}, large)
 		if (err == nil) != fits || (err != nil && !codeOf(err).isTransient()) {
 			t.Errorf("reader %d: got %v, want it to fit: %v", i, err, fits)
 		}
+	}
+	if err := (&request{s: s}).charge(3 * bufferBytes); err != nil {
+		t.Errorf("the readers have left a producer no memory: %v", err)
 	}
 }

@@ -3,7 +3,6 @@ package rest
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/admin"
+	"ottla/internal/base/retry"
 	"ottla/internal/registry/serde"
 	"ottla/internal/rest/kafka"
 	"ottla/log/batch"
@@ -120,13 +120,18 @@ func (p *plainReader) list(ctx context.Context) error {
 			ends[partition] = end
 		}
 	}
-	for len(ends) > 0 && p.left > 0 {
+	for lastRead := time.Now(); len(ends) > 0 && p.left > 0; {
 		err := p.read(ctx, jsonLines, func(partition kafka.Partition, record *plainRecord) {
 			if record.Offset < ends[partition] {
 				p.out = appendLine(p.out, record)
 				p.left--
 			}
 		})
+		lacksMemory := err != nil && codeOf(err) == tooMany
+		if lacksMemory && time.Since(lastRead) < operationTimeout && retry.Sleep(ctx, 100*time.Millisecond) {
+			continue
+		}
+		lastRead = time.Now()
 		if err := cmp.Or(err, p.reader.Stalled()); err != nil {
 			return err
 		}
@@ -159,7 +164,9 @@ func (p *plainReader) read(ctx context.Context, mediaType string, add func(kafka
 		return renderErr == nil
 	})
 	if len(p.out) > 0 {
-		err = errors.Join(err, p.send(mediaType, p.out))
+		if err := p.send(mediaType, p.out); err != nil {
+			return err
+		}
 		p.out = nil
 	}
 	return cmp.Or(renderErr, err)

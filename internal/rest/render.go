@@ -46,7 +46,7 @@ func (r *request) chargeIfLarge(size int) error {
 	if size < bufferBytes/4 {
 		return nil
 	}
-	return r.charge(4 * size)
+	return r.chargeLeaving(4*size, r.s.memory.Max/4) // so that slow readers do not stop producers
 }
 
 // load prepares a record for a Decoder.

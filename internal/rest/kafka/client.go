@@ -19,7 +19,10 @@ import (
 	"ottla/protocol/audit"
 )
 
-const backoff = 100 * time.Millisecond
+const (
+	clientID = "ottla-rest"
+	backoff  = 100 * time.Millisecond
+)
 
 // ErrDeleted says that a partition's topic no longer exists, although another may have its name.
 var ErrDeleted = errors.New("the topic was deleted")
@@ -55,7 +58,7 @@ func (c *Cluster) Connect(user audit.Client) (*Client, error) {
 		}
 		return conn, nil
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.Dialer(dial), kgo.ClientID("ottla-rest"),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.Dialer(dial), kgo.ClientID(clientID),
 		kgo.DisableClientMetrics(), kgo.MetadataMinAge(backoff), kgo.RequestTimeoutOverhead(5*time.Second),
 		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	return &Client{cl, c, user.Principal}, err
