@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -77,6 +78,32 @@ func TestRESTHoldsABurstToItsQuotaUntilThatIsRaised(t *testing.T) {
 		async.Times(10, func(int) { a.expect("POST /topics/t/records", strings.Repeat("x", 90_000), "*") })
 		a.setQuota("producer_byte_rate", 1e9)
 		a.expect("POST /topics/t/records", "next", `200 *"offset":2,*`)
+	})
+}
+
+func TestRESTTellsAReaderOfItsQuota(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.post("t", 0, strings.Repeat("x", 300_000))
+		a.setQuota("consumer_byte_rate", 1000)
+		a.expect("GET /topics/t/records", "", "200 *")
+		a.expect("GET /topics/t/records", "", restError(429, "*quota"))
+	})
+}
+
+func TestRESTClosesTheInstancesOfADeletedUser(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		adm := kadm.NewClient(a.client())
+		user := kadm.UpsertSCRAM{User: "ANONYMOUS", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "p"}
+		altered, err := adm.AlterUserSCRAMs(a.Context(), nil, []kadm.UpsertSCRAM{user})
+		a.check(errors.Join(err, altered.Error()))
+		time.Sleep(2 * time.Second)
+		in := a.instance("g", "i", `"format":"json"`)
+		time.Sleep(2 * time.Second)
+		in.expect("GET /subscription", "", "200 *")
+		altered, err = adm.AlterUserSCRAMs(a.Context(), []kadm.DeleteSCRAM{{User: user.User, Mechanism: user.Mechanism}}, nil)
+		a.check(errors.Join(err, altered.Error()))
+		time.Sleep(2 * time.Second)
+		in.expect("GET /subscription", "", restError(40403, ""))
 	})
 }
 

@@ -24,7 +24,7 @@ func identityOf(user audit.Client) identity { return identity{user.Principal, us
 // clientKey has the quota, because a connection stays muted after that is raised.
 type clientKey struct {
 	identity
-	quota float64
+	quota kafka.Quota
 }
 
 // clientPool lets the requests of one identity share their connections to the brokers.

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/rest/kafka"
 	"ottla/protocol"
+	"ottla/protocol/sasl"
 )
 
 var errNoInstance = errorf(instanceNotFound, "Consumer instance not found. An instance exists only for its user on the "+
@@ -24,6 +25,7 @@ type instanceTable struct{ sync.Map } // from instanceKey to *instance
 type instance struct {
 	key instanceKey
 	instanceConfig
+	ofSCRAMUser bool
 
 	// lock guards the rest. It is a channel so that a wait for it can end.
 	lock     chan struct{}
@@ -47,7 +49,7 @@ func (r *request) addInstance(key instanceKey, config instanceConfig) error {
 	}
 	in := &instance{
 		key: key, instanceConfig: config, lock: make(chan struct{}, 1), consumer: client.NewConsumer(config.ConsumerConfig),
-		lastUsed: time.Now(), release: release, closed: make(chan struct{}),
+		lastUsed: time.Now(), release: release, closed: make(chan struct{}), ofSCRAMUser: s.isSCRAMUser(key.owner),
 	}
 	if !s.running.TryRLock() {
 		s.closeInstance(in)
@@ -95,7 +97,8 @@ func (s *service) tend(in *instance) bool {
 		return false
 	}
 	defer in.unlock()
-	if s.reading.Err() != nil || time.Since(in.lastUsed) > kafka.MaxPollInterval {
+	ownerDeleted := in.ofSCRAMUser && !s.isSCRAMUser(in.key.owner)
+	if s.reading.Err() != nil || ownerDeleted || time.Since(in.lastUsed) > kafka.MaxPollInterval {
 		s.closeInstance(in)
 		return false
 	}
@@ -105,6 +108,11 @@ func (s *service) tend(in *instance) bool {
 		s.Logger.Debug("heartbeat of a REST consumer instance failed", "group", in.key.group, "cause", err)
 	}
 	return true
+}
+
+func (s *service) isSCRAMUser(user protocol.Principal) bool {
+	has := func(m sasl.ScramMechanism) bool { return s.Image().ScramCredential(user.Name, int8(m)) != nil }
+	return has(sasl.SHA256) || has(sasl.SHA512)
 }
 
 // closeInstance needs the instance's lock.

@@ -3,6 +3,7 @@ package rest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -132,7 +133,9 @@ func (p *plainReader) list(ctx context.Context) error {
 			continue
 		}
 		lastRead = time.Now()
-		if err := cmp.Or(err, p.reader.Stalled()); err != nil {
+		err = cmp.Or(err, p.reader.Stalled())
+		onlySlow := p.status != 0 && errors.Is(err, kafka.ErrThrottled)
+		if err != nil && !onlySlow {
 			return err
 		}
 		for partition, offset := range p.reader.Positions() {

@@ -196,9 +196,7 @@ func (w *partitionWriter) send(ctx context.Context, to protocol.BrokerID, b *bat
 	}}
 	req.Acks, req.TimeoutMillis = -1, 10_000
 	var produced *kmsg.ProduceResponse
-	cluster, user := w.client.cluster, w.client.user
-	key := throttleKey{user, to, cluster.ProduceQuota(user)}
-	err := cluster.throttles.pace(ctx, key, b.Size(), func() (time.Duration, error) {
+	err := w.client.pace(ctx, to, b.Size(), func() (time.Duration, error) {
 		resp, err := w.client.ask(ctx, to, req)
 		if err != nil {
 			return 0, err

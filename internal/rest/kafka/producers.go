@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -69,12 +70,13 @@ func (c *Client) borrowProducer(ctx context.Context) (*producer, error) {
 		}
 	}
 	fresh := &producer{sequences: map[Partition]*sequence{}}
-	return fresh, retrying(ctx, func() error {
+	ask := func() (time.Duration, error) {
 		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, c.Local())
 		if err != nil {
-			return protocol.Errorf(kerr.RequestTimedOut, "the controller does not answer (see `ottla cluster health`)")
+			return 0, protocol.Errorf(kerr.RequestTimedOut, "the controller does not answer (see `ottla cluster health`)")
 		}
 		fresh.id = protocol.ProducerID(resp.ProducerID)
-		return kerr.ErrorForCode(resp.ErrorCode)
-	})
+		return time.Duration(resp.ThrottleMillis) * time.Millisecond, kerr.ErrorForCode(resp.ErrorCode)
+	}
+	return fresh, retrying(ctx, func() error { return c.pace(ctx, protocol.NoBroker, 1, ask) })
 }

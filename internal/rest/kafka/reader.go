@@ -220,6 +220,9 @@ func (r *Reader) run(f *fetch) {
 	if err == nil {
 		fetched := resp.(*kmsg.FetchResponse)
 		err = kerr.ErrorForCode(fetched.ErrorCode)
+		if fetched.ThrottleMillis > 0 && len(fetched.Topics) == 0 {
+			err = ErrThrottled
+		}
 		f.answers = map[protocol.TopicIDPartition]*kmsg.FetchResponseTopicPartition{}
 		for _, t := range fetched.Topics {
 			for _, p := range t.Partitions {
@@ -253,9 +256,9 @@ func (r *Reader) deliver(f *fetch, visit Visit) error {
 		switch {
 		case errors.Is(err, kerr.OffsetOutOfRange):
 			return &OutOfRangeError{p, offset}
-		case err != nil && !kerr.IsRetriable(err):
+		case err != nil && !kerr.IsRetriable(err) && !errors.Is(err, ErrThrottled):
 			return fmt.Errorf("cannot read partition %s: %w", p, err)
-		case err != nil || answer == nil: // a response over the quota has no partitions
+		case err != nil || answer == nil:
 			continue
 		}
 		if f.round == r.round {

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,15 +17,23 @@ import (
 )
 
 // ErrThrottled says that a user is too far over a quota to wait.
-var ErrThrottled = errors.New("the user is over its quota for producing")
+var ErrThrottled = errors.New("the user is over its quota")
 
 // answerTime is the part of a request's time that a throttle must leave.
 const answerTime = 10 * time.Second
 
-// ProduceQuota returns a user's bytes per second on each broker, or 0 for no limit.
-func (c *Cluster) ProduceQuota(user protocol.Principal) float64 {
-	rate, _, _ := c.Image().Quotas().Client(quota.ProducerBytes, user.Name, clientID)
-	return rate
+// maxPaced is how many requests a user with a request quota has in flight. Each may be throttled for a second.
+const maxPaced = 8
+
+// Quota has the limits of a producer on each broker. Zero is no limit.
+type Quota struct{ byteRate, requestPercentage float64 }
+
+// ProduceQuota returns a user's present limits.
+func (c *Cluster) ProduceQuota(user protocol.Principal) (q Quota) {
+	table := c.Image().Quotas()
+	q.byteRate, _, _ = table.Client(quota.ProducerBytes, user.Name, clientID)
+	q.requestPercentage, _, _ = table.Client(quota.RequestPercentage, user.Name, clientID)
+	return q
 }
 
 // throttles holds back the users who have a quota. A broker only mutes a connection, which would look like an outage,
@@ -37,7 +46,7 @@ type throttles struct {
 type throttleKey struct {
 	user   protocol.Principal
 	broker protocol.BrokerID
-	rate   float64 // so that a changed quota applies at once
+	quota  Quota // so that a changed quota applies at once
 }
 
 type throttle struct {
@@ -53,7 +62,8 @@ func (all *throttles) get(key throttleKey) *throttle {
 	}
 	t, ok := all.byKey.Get(key)
 	if !ok {
-		t = &throttle{inFlight: mem.Semaphore{Max: 1 + int64(min(key.rate, math.MaxInt32)), Fixed: true}}
+		window := min(cmp.Or(key.quota.byteRate, math.MaxInt32), math.MaxInt32)
+		t = &throttle{inFlight: mem.Semaphore{Max: max(int64(window), maxPaced), Fixed: true}}
 		all.byKey.Put(key, t, 256)
 	}
 	return t
@@ -69,18 +79,24 @@ func (all *throttles) extend(t *throttle, pause time.Duration) time.Duration {
 }
 
 // pace calls send when the user's throttle has ended. send returns the next one. ctx must have a deadline.
-func (all *throttles) pace(ctx context.Context, key throttleKey, bytes int, send func() (time.Duration, error)) error {
-	if key.rate == 0 {
+func (c *Client) pace(ctx context.Context, to protocol.BrokerID, bytes int, send func() (time.Duration, error)) error {
+	all, q := &c.cluster.throttles, c.cluster.ProduceQuota(c.user)
+	if q == (Quota{}) {
 		_, err := send()
 		return err
 	}
-	t := all.get(key)
-	if !t.inFlight.Acquire(ctx, int64(bytes)) {
-		return ErrThrottled
+	t, share := all.get(throttleKey{c.user, to, q}), int64(bytes)
+	if q.requestPercentage > 0 {
+		share = max(share, t.inFlight.Max/maxPaced)
 	}
-	defer t.inFlight.Release(int64(bytes))
+	deadline, _ := ctx.Deadline()
+	waiting, cancel := context.WithDeadline(ctx, deadline.Add(-answerTime))
+	defer cancel()
+	if !t.inFlight.TryAcquire(share) && !t.inFlight.Acquire(waiting, share) {
+		return fmt.Errorf("%w, or its earlier requests are not answered", ErrThrottled)
+	}
+	defer t.inFlight.Release(share)
 	if wait := all.extend(t, 0); wait > 0 {
-		deadline, _ := ctx.Deadline()
 		if wait+answerTime > time.Until(deadline) || !retry.Sleep(ctx, wait) {
 			return fmt.Errorf("%w, for another %v", ErrThrottled, wait.Round(time.Second))
 		}
