@@ -63,7 +63,7 @@ type outage struct {
 }
 
 func (o *outage) note(failure error) {
-	if o.failure == nil {
+	if o.failure == nil || errors.Is(o.failure, ErrThrottled) != errors.Is(failure, ErrThrottled) {
 		o.since = time.Now()
 	}
 	o.failure = failure

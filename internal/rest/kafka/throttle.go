@@ -69,13 +69,20 @@ func (all *throttles) get(key throttleKey) *throttle {
 	return t
 }
 
-// extend makes a throttle last for at least pause, and returns what is left of it.
-func (all *throttles) extend(t *throttle, pause time.Duration) time.Duration {
+// extend makes a throttle last for at least pause.
+func (all *throttles) extend(t *throttle, pause time.Duration) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	pause = max(pause, time.Until(t.until))
-	t.until = time.Now().Add(pause)
-	return pause
+	if pause > max(0, time.Until(t.until)) {
+		t.until = time.Now().Add(pause)
+	}
+}
+
+// left is negative after the throttle's end.
+func (all *throttles) left(t *throttle) time.Duration {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return time.Until(t.until)
 }
 
 // pace calls send when the user's throttle has ended. send returns the next one. ctx must have a deadline.
@@ -93,12 +100,15 @@ func (c *Client) pace(ctx context.Context, to protocol.BrokerID, bytes int, send
 	waiting, cancel := context.WithDeadline(ctx, deadline.Add(-answerTime))
 	defer cancel()
 	if !t.inFlight.TryAcquire(share) && !t.inFlight.Acquire(waiting, share) {
+		if all.left(t) < -answerTime && to != protocol.NoBroker { // no throttle explains the wait
+			return silenceError{broker: to, notSent: true}
+		}
 		return fmt.Errorf("%w, or its earlier requests are not answered", ErrThrottled)
 	}
 	defer t.inFlight.Release(share)
-	if wait := all.extend(t, 0); wait > 0 {
+	if wait := all.left(t); wait > 0 {
 		if wait+answerTime > time.Until(deadline) || !retry.Sleep(ctx, wait) {
-			return fmt.Errorf("%w, for another %v", ErrThrottled, wait.Round(time.Second))
+			return fmt.Errorf("%w, for another %v", ErrThrottled, max(wait, time.Second).Round(time.Second))
 		}
 	}
 	pause, err := send()
