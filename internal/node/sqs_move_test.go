@@ -201,6 +201,7 @@ func TestSQSLettersThatHaveLeftTheirQueueAreNotPending(t *testing.T) {
 		d.create("q.fifo", `"FifoQueue":"true",`+redriveTo("dead.fifo"), "ok ")
 		d.send("q.fifo", "a b c d e")
 		d.take("q.fifo", "a b c d e", lease.Release)
+		time.Sleep(time.Second) // a release does not wait for its letter to be written
 		planned, err := groupadmin.Redrive(d.deadline(), d.kafka, nil, "q.fifo", groupadmin.RedriveOptions{DryRun: true})
 		if err != nil || !strings.Contains(planned.Warning, "also stay in SQS queue dead.fifo") {
 			d.Errorf("a redrive warns %q (%v)", planned.Warning, err)
