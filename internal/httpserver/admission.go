@@ -47,13 +47,22 @@ func (a *Admission[S]) Service() (_ *S, status int, cause string) {
 // Screen returns status 403 if credentials would cross the network without TLS, and 421 if a
 // request without a login may come from DNS rebinding. It may be called once Service has passed.
 func (a *Admission[S]) Screen(r *http.Request) (status int, cause string) {
-	fromBrowser := r.Header.Get("Origin") != ""
+	return a.screen(r, r.Header.Get("Origin") != "")
+}
+
+// ScreenForRecords is Screen for a gateway at which a GET takes records. After DNS rebinding, a page's GET has no Origin
+// and can look like any program's.
+func (a *Admission[S]) ScreenForRecords(r *http.Request) (status int, cause string) {
+	return a.screen(r, r.Header.Get("Origin") != "" || r.Method == http.MethodGet)
+}
+
+func (a *Admission[S]) screen(r *http.Request, mayBePage bool) (status int, cause string) {
 	switch {
 	case a.Guard != nil:
 		return a.Guard.requireTLS(r, Client(r.RemoteAddr).Address.Addr().IsLoopback())
 	case !a.Anonymous:
 		return http.StatusForbidden, "this route has no users"
-	case (fromBrowser || !a.Chosen) && !KnowsHost(a.hosts, r.Host):
+	case (mayBePage || !a.Chosen) && !KnowsHost(a.hosts, r.Host):
 		return http.StatusMisdirectedRequest, "this host name is not in ottla.console.hosts"
 	}
 	return 0, ""

@@ -22,13 +22,9 @@ func FromOtherOrigin(r *http.Request) bool {
 	return err != nil || !strings.EqualFold(u.Host, r.Host)
 }
 
-// IsBrowser also recognizes a GET over plain HTTP, which need not tell its origin. Some libraries send one of the two
-// headers, but only browsers send both.
-func IsBrowser(r *http.Request) bool {
-	return strings.HasPrefix(r.UserAgent(), "Mozilla/") && r.Header["Accept-Language"] != nil
-}
-
-// HidesOrigin reports whether a browser has sent a request without a sign of its page.
+// HidesOrigin reports whether a browser has sent a request without a sign of its page. A page of another origin can
+// remove neither of the two headers that mark a browser. Some libraries send one of them.
 func HidesOrigin(r *http.Request) bool {
-	return IsBrowser(r) && cmp.Or(r.Header.Get("Sec-Fetch-Site"), r.Header.Get("Origin"), r.Referer()) == ""
+	isBrowser := strings.HasPrefix(r.UserAgent(), "Mozilla/") && r.Header["Accept-Language"] != nil
+	return isBrowser && cmp.Or(r.Header.Get("Sec-Fetch-Site"), r.Header.Get("Origin"), r.Referer()) == ""
 }

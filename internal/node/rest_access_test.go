@@ -130,6 +130,15 @@ func TestRESTRefusesPagesOfOtherOrigins(t *testing.T) {
 		expect(longPoll, "", restError(40301, "*Referer"))
 }
 
+func TestRESTOnAnOpenNodeServesRecordsOnlyUnderKnownHostNames(t *testing.T) {
+	c := startWithHTTP(t, map[string]string{"ottla.rest": "on", "ottla.console.hosts": "known.invalid"})
+	other := c.with("Host", "other.invalid")
+	other.expect("POST /topics/t/records", "a", "200 *")
+	other.with("Origin", "http://other.invalid").expect("POST /topics/t/records", "b", "421 *")
+	other.expect("GET /topics/t/records", "", restError(421, "*other.invalid*ottla.console.hosts"))
+	c.with("Host", "known.invalid").expect("GET /topics/t/records", "", valueLines(`"a"`))
+}
+
 func TestRESTIsOffWhereAnUpgradeWouldOpenTheTopics(t *testing.T) {
 	const on, off = "still starting", "ottla.rest=on"
 	for _, row := range []struct{ address, setting, value, want string }{

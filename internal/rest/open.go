@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"sync/atomic"
 
 	"ottla/controller/image"
@@ -92,8 +93,13 @@ func (g *Gateway) admit(r *request) error {
 	if httpserver.FromOtherOrigin(r.Request) {
 		return errorf(forbidden, "A page of another origin cannot use the REST API.")
 	}
-	if g.admission.Anonymous && httpserver.IsBrowser(r.Request) && !httpserver.KnowsHost(g.HTTP.Hosts(), r.Host) {
-		return errorf(http.StatusMisdirectedRequest, "this host name is not in ottla.console.hosts") // DNS rebinding
+	switch status, cause := g.admission.ScreenForRecords(r.Request); status {
+	case 0:
+	case http.StatusMisdirectedRequest:
+		return errorf(code(status), "A node without security does not serve records under the host name %.255q. Use "+
+			"its IP address, or add the name to ottla.console.hosts.", (&url.URL{Host: r.Host}).Hostname())
+	default:
+		return errorf(code(status), "%s", cause)
 	}
 	if err := r.logIn(); err != nil {
 		return err

@@ -25,13 +25,9 @@ func (g *Gateway) Admit(r *http.Request) (*Server, *api.Error) {
 	if isQueryProtocol(r) && httpserver.FromOtherOrigin(r) {
 		return nil, api.AccessDenied.Errorf("A page of another origin cannot use the SQS API.")
 	}
-	if r.Method == http.MethodGet { // a page's GET has no Origin after DNS rebinding, so screen each as a browser's
-		r = r.Clone(r.Context())
-		r.Header.Set("Origin", endpoint(r))
-	}
 	server, status, cause := g.Service()
 	if status == 0 {
-		status, cause = g.Screen(r)
+		status, cause = g.ScreenForRecords(r)
 	}
 	switch status {
 	case 0:
