@@ -37,7 +37,7 @@ func (p Principal) String() string { return strings.Join(p.Parts, "/") + "@" + p
 
 // Acceptor checks the tickets for one service. Its methods may be called from any goroutine.
 type Acceptor struct {
-	// OnlyTLS says that nobody can have recorded a login to this broker. The acceptor then admits a request
+	// OnlyTLS says that a login to this broker cannot have been recorded. The acceptor then admits a request
 	// that is dated before its start, as that of a client with a slow clock is. Set it before Begin.
 	OnlyTLS bool
 
