@@ -57,8 +57,7 @@ func (r *Request) Result(p *Pending, finished bool) produce.Result {
 		result.Err = r.afterPromotion(p.topic, DeletedMeanwhile(result.Err))
 		return result
 	}
-	if err := r.Router.Confirm(p.topic); err != nil {
-		return produce.Failed(err)
-	}
-	return p.result
+	result := p.result
+	result.Err = r.Router.Confirm(p.topic) // the offset stays, as in every error that follows an append
+	return result
 }

@@ -30,7 +30,7 @@ func (c restClient) numbers(poll string) (values []int) {
 	c.Helper()
 	var records []struct{ Value int }
 	if answer := c.call(poll, ""); json.Unmarshal([]byte(strings.TrimPrefix(answer, "200 ")), &records) != nil {
-		c.Fatalf("%s: %s", poll, answer)
+		c.Fatalf("%s: %.1500s", poll, answer)
 	}
 	for _, r := range records {
 		values = append(values, r.Value)
@@ -164,6 +164,7 @@ func (c restClient) follow(query, lastID string) (next func(want string) (id str
 	c.Cleanup(func() { resp.Body.Close() })
 	c.match("a stream", resp.Status+" "+resp.Header.Get("Content-Type"), "200 OK text/event-stream")
 	lines := bufio.NewScanner(resp.Body)
+	lines.Buffer(nil, 1<<20)
 	return func(want string) string {
 		c.Helper()
 		fields := map[string]string{}

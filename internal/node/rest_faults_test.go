@@ -4,13 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/base/async"
+	"ottla/protocol/config"
+	"ottla/protocol/handlers"
 )
 
 func TestRESTGoesOnWithoutAStoppedBroker(t *testing.T) {
@@ -44,49 +46,6 @@ func TestRESTGoesOnWithoutAStoppedBroker(t *testing.T) {
 		if !strings.Contains(answer, "no leader") || strings.Contains(answer, "may have been") {
 			t.Errorf("a record that was never sent: %s", answer)
 		}
-	})
-}
-
-func (c restClient) setQuota(key string, bytesPerSecond float64) {
-	c.Helper()
-	c.answered(c.admin.AlterClientQuotas(c.Context(), []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("ottla-rest")}},
-		Ops:    []kadm.AlterClientQuotaOp{{Key: key, Value: bytesPerSecond}},
-	}}))
-	time.Sleep(time.Second)
-}
-
-func TestRESTProducersOverTheirQuotaWaitOrAreRefused(t *testing.T) {
-	withREST(t, func(a, _ restClient) {
-		a.post("t", 0, "first") // a retry at a new leader would count for the quota
-		a.setQuota("producer_byte_rate", 1000)
-		begun := time.Now()
-		a.post("t", 0, strings.Repeat("x", 20_000)+" "+strings.Repeat("x", 60_000))
-		if waited := time.Since(begun); waited < 5*time.Second {
-			a.Errorf("the second record has waited only %v", waited)
-		}
-		a.expect("POST /topics/t/records", "refused", restError(429, "*quota"))
-		time.Sleep(80 * time.Second)
-		a.expect("POST /topics/t/records", "next", `200 *"offset":3,*`)
-	})
-}
-
-func TestRESTHoldsABurstToItsQuotaUntilThatIsRaised(t *testing.T) {
-	withREST(t, func(a, _ restClient) {
-		a.post("t", 0, "first")
-		a.setQuota("producer_byte_rate", 1000)
-		async.Times(10, func(int) { a.expect("POST /topics/t/records", strings.Repeat("x", 90_000), "*") })
-		a.setQuota("producer_byte_rate", 1e9)
-		a.expect("POST /topics/t/records", "next", `200 *"offset":2,*`)
-	})
-}
-
-func TestRESTTellsAReaderOfItsQuota(t *testing.T) {
-	withREST(t, func(a, _ restClient) {
-		a.post("t", 0, strings.Repeat("x", 300_000))
-		a.setQuota("consumer_byte_rate", 1000)
-		a.expect("GET /topics/t/records", "", "200 *")
-		a.expect("GET /topics/t/records", "", restError(429, "*quota"))
 	})
 }
 
@@ -154,5 +113,42 @@ func TestRESTSkipsAbortedRecordsAndStartsWithinAnOpenTransaction(t *testing.T) {
 			in.match("a small poll", fmt.Sprint(in.numbers("GET /records?max_bytes=1")), want)
 		}
 		in.expect("GET /offsets", firstOfT, "200 "+offsetInT(11))
+	})
+}
+
+// takenOverStorage is superseded from its second check on, which follows the append of the first batch.
+type takenOverStorage struct {
+	handlers.Storage
+	checks atomic.Int32
+}
+
+func (s *takenOverStorage) Superseded() bool { return s.checks.Add(1) > 1 }
+
+func TestRESTSaysThatARecordRefusedAfterItsAppendMayBeWritten(t *testing.T) {
+	for _, kind := range []string{"remote.storage.enable", config.DisklessEnable} {
+		inStorageCluster(t, func(c storageTestCluster) {
+			n := c.start(0, "file:///shared")
+			a := c.serveREST(0, n)
+			a.create("t", 1, kind, "true")
+			time.Sleep(30 * time.Second)
+			o := n.gate.handlers.Load().Options
+			o.Storage = &takenOverStorage{Storage: o.Storage}
+			n.gate.handlers.Store(handlers.New(o))
+			a.expect("POST /topics/t/records", "a", "500 *may have been written*")
+			a.expect("GET /topics/t/records", "", valueLines(`"a"`))
+		})
+	}
+}
+
+func TestRESTListsNoBrokersWithoutAQuorum(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		first, second, third := c.start(0, ""), c.start(1, ""), c.start(2, "")
+		time.Sleep(15 * time.Second)
+		a := c.serveREST(0, first)
+		a.expect("GET /brokers", "", `200 {"brokers":[1,2,3]}`)
+		c.stop(second)
+		c.stop(third)
+		time.Sleep(time.Minute)
+		a.expect("GET /brokers", "", restError(50003, "*quorum"))
 	})
 }

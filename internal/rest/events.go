@@ -126,13 +126,17 @@ func (f *follower) addPartitions(from string) error {
 		return errorf(unprocessable, "A stream follows at most %d partitions. Choose one with the parameter partition.",
 			maxFollowed)
 	}
-	for _, p := range partitions[len(f.offsets):] {
-		offset, _, err := f.span(p, from)
-		if err != nil {
-			return err
-		}
-		f.offsets = append(f.offsets, offset)
-		f.reader.SetPosition(p, offset)
+	added := partitions[len(f.offsets):]
+	if len(added) == 0 {
+		return nil
+	}
+	offsets, _, err := f.span(from, added...)
+	if err != nil {
+		return err
+	}
+	for _, p := range added {
+		f.offsets = append(f.offsets, offsets[p])
+		f.reader.SetPosition(p, offsets[p])
 	}
 	return nil
 }
@@ -157,7 +161,8 @@ func (f *follower) step(ctx context.Context) error {
 // skipDeleted tells the client of records that the topic no longer has, and goes on at the nearest that it has.
 func (f *follower) skipDeleted(lost *kafka.OutOfRangeError) error {
 	p := lost.Partition
-	next, _, err := f.span(p, strconv.FormatInt(lost.Offset, 10))
+	offsets, _, err := f.span(strconv.FormatInt(lost.Offset, 10), p)
+	next := offsets[p]
 	if err != nil || next == lost.Offset {
 		return err
 	}

@@ -13,7 +13,8 @@ import (
 )
 
 var errNoInstance = errorf(instanceNotFound, "Consumer instance not found. An instance exists only for its user on the "+
-	"node that created it, until that restarts or the instance is idle for 5 minutes. Create a new one.")
+	"node that created it, until that restarts, the user is deleted or the instance is idle for 5 minutes. "+
+	"Create a new one.")
 
 type instanceKey struct {
 	owner       protocol.Principal

@@ -3,6 +3,7 @@ package rest
 // This file has an instance's commits and seeks.
 
 import (
+	"maps"
 	"math"
 	"time"
 
@@ -56,13 +57,13 @@ func getCommitted(r *request, in *instance) error {
 	if err != nil {
 		return err
 	}
+	committed, err := in.consumer.Committed(r.ctx, partitions)
+	if err != nil {
+		return err
+	}
 	offsets := []partitionOffset{}
 	for _, p := range partitions {
-		c, err := in.consumer.Committed(r.ctx, p)
-		if err != nil {
-			return err
-		}
-		if c.Offset >= 0 {
+		if c := committed[p]; c.Offset >= 0 {
 			offsets = append(offsets, partitionOffset{named(p), new(looseInt64(c.Offset)), c.Metadata})
 		}
 	}
@@ -100,17 +101,24 @@ func seek(r *request, in *instance) error {
 		}
 		positions[p] = int64(*given.Offset)
 	}
+	byTime := map[int64][]kafka.Partition{}
 	for _, given := range body.Timestamps {
 		p, err := r.resolve(given.topicPartition)
 		if err != nil {
 			return unassigned(err)
 		}
-		if given.Timestamp.UnixMilli() < 0 {
+		ms := given.Timestamp.UnixMilli()
+		if ms < 0 {
 			return errorf(unprocessable, "Each entry needs a timestamp from 1970 on.")
 		}
-		if positions[p], err = r.client.ListOffset(r.ctx, p, given.Timestamp.UnixMilli(), in.Isolation); err != nil {
+		byTime[ms] = append(byTime[ms], p)
+	}
+	for ms, partitions := range byTime {
+		offsets, err := r.client.ListOffsets(r.ctx, ms, in.Isolation, partitions...)
+		if err != nil {
 			return err
 		}
+		maps.Copy(positions, offsets)
 	}
 	return r.done(in.consumer.SetPositions(positions))
 }
@@ -128,11 +136,9 @@ func seekTo(r *request, in *instance, where int64) error {
 	if len(partitions) == 0 {
 		partitions = in.consumer.Assignment()
 	}
-	positions := map[kafka.Partition]int64{}
-	for _, p := range partitions {
-		if positions[p], err = r.client.ListOffset(r.ctx, p, where, in.Isolation); err != nil {
-			return err
-		}
+	positions, err := r.client.ListOffsets(r.ctx, where, in.Isolation, partitions...)
+	if err != nil {
+		return err
 	}
 	return r.done(in.consumer.SetPositions(positions))
 }

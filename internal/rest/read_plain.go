@@ -75,50 +75,54 @@ func (p *plainReader) partitions() (all []kafka.Partition) {
 	return all
 }
 
-// span returns the offset that a value of the parameter from means in a partition, and the partition's end.
-func (p *plainReader) span(partition kafka.Partition, from string) (offset, end int64, err error) {
-	start, startErr := p.client.ListOffset(p.ctx, partition, kafka.Start, kafka.ReadCommitted)
-	end, err = p.client.ListOffset(p.ctx, partition, kafka.End, kafka.ReadCommitted)
+// span returns the offsets that a value of the parameter from means in partitions, and the partitions' ends.
+func (p *plainReader) span(from string, partitions ...kafka.Partition) (offsets, ends kafka.Offsets, err error) {
+	offsets, startErr := p.client.ListOffsets(p.ctx, kafka.Start, kafka.ReadCommitted, partitions...)
+	ends, err = p.client.ListOffsets(p.ctx, kafka.End, kafka.ReadCommitted, partitions...)
 	if err := cmp.Or(startErr, err); err != nil {
-		return 0, 0, err
+		return nil, nil, err
 	}
 	n, err := strconv.ParseInt(from, 10, 64)
 	switch {
 	case from == "start":
-		return start, end, nil
+		return offsets, ends, nil
 	case from == "end":
-		return end, end, nil
+		return ends, ends, nil
 	case err == nil && n < 0:
-		return max(start, end+n), end, nil
-	case err == nil && n > end: // perhaps within an open transaction
-		last, err := p.client.ListOffset(p.ctx, partition, kafka.End, kafka.ReadUncommitted)
-		return min(n, last), end, err
-	case err == nil:
-		return max(start, n), end, nil
+		for partition, start := range offsets {
+			offsets[partition] = max(start, ends[partition]+n)
+		}
+		return offsets, ends, nil
+	case err == nil: // perhaps within an open transaction
+		lasts, err := p.client.ListOffsets(p.ctx, kafka.End, kafka.ReadUncommitted, partitions...)
+		for partition, start := range offsets {
+			offsets[partition] = max(start, min(n, lasts[partition]))
+		}
+		return offsets, ends, err
 	}
 	at, err := time.Parse(time.RFC3339, strings.ReplaceAll(from, " ", "+")) // a query turns a zone's + into a space
 	if err != nil {
 		at, err = admin.ParseMoment(from, time.Now())
 	}
 	if err != nil {
-		return 0, 0, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
+		return nil, nil, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
 			"such as 90m, or a time such as 2026-01-02T15:04:05Z, not %.50q.", from)
 	}
-	offset, err = p.client.ListOffset(p.ctx, partition, max(at.UnixMilli(), 0), kafka.ReadCommitted)
-	return offset, end, err
+	offsets, err = p.client.ListOffsets(p.ctx, max(at.UnixMilli(), 0), kafka.ReadCommitted, partitions...)
+	return offsets, ends, err
 }
 
 // list sends the records that the topic has at present.
 func (p *plainReader) list(ctx context.Context) error {
-	ends := map[kafka.Partition]int64{}
-	for _, partition := range p.partitions() {
-		offset, end, err := p.span(partition, cmp.Or(p.from, "start"))
-		if err != nil {
-			return err
-		}
-		if offset < end {
+	offsets, ends, err := p.span(cmp.Or(p.from, "start"), p.partitions()...)
+	if err != nil {
+		return err
+	}
+	for partition, offset := range offsets {
+		if offset < ends[partition] {
 			p.reader.SetPosition(partition, offset)
-			ends[partition] = end
+		} else {
+			delete(ends, partition)
 		}
 	}
 	for lastRead := time.Now(); len(ends) > 0 && p.left > 0; {

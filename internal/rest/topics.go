@@ -107,6 +107,9 @@ func listClusters(r *request) error {
 }
 
 func listBrokers(r *request) error {
+	if r.s.OutOfContact() > 0 {
+		return errorf(retriableError, "This node cannot tell which brokers are up, because %s.", feature.NoQuorumReason)
+	}
 	ids := []protocol.BrokerID{}
 	for _, b := range r.s.cluster.Image().Brokers() {
 		if !b.Fenced {
@@ -176,13 +179,13 @@ func getOffsets(r *request) error {
 	if err != nil {
 		return err
 	}
-	start, err := r.client.ListOffset(r.ctx, p, kafka.Start, kafka.ReadUncommitted)
+	starts, err := r.client.ListOffsets(r.ctx, kafka.Start, kafka.ReadUncommitted, p)
 	if err != nil {
 		return err
 	}
-	end, err := r.client.ListOffset(r.ctx, p, kafka.End, kafka.ReadUncommitted)
+	ends, err := r.client.ListOffsets(r.ctx, kafka.End, kafka.ReadUncommitted, p)
 	if err != nil {
 		return err
 	}
-	return r.ok(object{"beginning_offset": start, "end_offset": end})
+	return r.ok(object{"beginning_offset": starts[p], "end_offset": ends[p]})
 }

@@ -43,8 +43,9 @@ type Cluster struct {
 // Client has the connections of one user. It is safe for concurrent use.
 type Client struct {
 	*kgo.Client
-	cluster *Cluster
-	user    protocol.Principal
+	cluster   *Cluster
+	user      audit.Client
+	throttled *lastThrottles
 }
 
 // Connect returns a Client, which the caller must close.
@@ -58,23 +59,16 @@ func (c *Cluster) Connect(user audit.Client) (*Client, error) {
 		}
 		return conn, nil
 	}
+	throttled := new(lastThrottles)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Seeds()...), kgo.Dialer(dial), kgo.ClientID(clientID),
 		kgo.DisableClientMetrics(), kgo.MetadataMinAge(backoff), kgo.RequestTimeoutOverhead(5*time.Second),
-		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	return &Client{cl, c, user.Principal}, err
+		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.WithHooks(throttled))
+	return &Client{cl, c, user, throttled}, err
 }
 
-// Partition is a partition of one incarnation of a topic.
-type Partition struct {
-	Topic string
-	ID    protocol.TopicID
-	Index int32
-}
-
-// PartitionOf names a partition that t has.
-func PartitionOf(t *image.Topic, index int32) Partition { return Partition{t.Name, t.ID, index} }
-
-func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Index) }
+// Close closes the connections that the Client has at the time of the call, also of a deferred call.
+func (c *Client) Close() { c.Client.Close() }
 
 func (c *Client) leaderOf(p Partition) (protocol.BrokerID, error) {
 	t := c.cluster.Image().TopicByID(p.ID)
@@ -89,11 +83,15 @@ func (c *Client) leaderOf(p Partition) (protocol.BrokerID, error) {
 
 // silenceError says that a broker has not answered. It is retriable.
 type silenceError struct {
-	broker  protocol.BrokerID
-	notSent bool
+	broker    protocol.BrokerID
+	notSent   bool
+	throttled bool
 }
 
 func (e silenceError) Error() string {
+	if e.throttled {
+		return fmt.Sprintf("%v, so node %d has not answered in time", ErrThrottled, e.broker)
+	}
 	return fmt.Sprintf("node %d does not answer (see `ottla cluster health`)", e.broker)
 }
 
@@ -106,7 +104,7 @@ func (c *Client) ask(ctx context.Context, broker protocol.BrokerID, req kmsg.Req
 		return resp, err
 	}
 	c.ForceMetadataRefresh() // the broker may have another address
-	return nil, silenceError{broker, isNotSent(err)}
+	return nil, silenceError{broker, isNotSent(err), ctx.Err() != nil && c.throttled.lately(broker)}
 }
 
 func isNotSent(err error) bool {
@@ -137,52 +135,10 @@ func retrying(ctx context.Context, attempt func() error) error {
 	return err
 }
 
-// The timestamps that stand for the ends of a partition in ListOffset.
-const (
-	End   = -1
-	Start = -2
-)
-
-// Isolation says whether a client sees the records of open and aborted transactions.
-type Isolation int8
-
-// The isolation levels, as in the protocol.
-const (
-	ReadUncommitted Isolation = iota
-	ReadCommitted
-)
-
-// ListOffset returns the offset of the first record at or after a time, or else the partition's end.
-func (c *Client) ListOffset(ctx context.Context, p Partition, timestampMs int64, level Isolation) (int64, error) {
-	var offset int64
-	if timestampMs >= 0 { // the end comes first, so that no record is skipped that arrives in between
-		end, err := c.ListOffset(ctx, p, End, level)
-		if err != nil {
-			return 0, err
-		}
-		offset = end
+// graver returns the first of two errors, unless only that one is retriable. Either may be nil.
+func graver(a, b error) error {
+	if a == nil || (b != nil && kerr.IsRetriable(a) && !kerr.IsRetriable(b)) {
+		return b
 	}
-	err := retrying(ctx, func() error {
-		leader, err := c.leaderOf(p)
-		if err != nil {
-			return err
-		}
-		req, asked := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
-		req.IsolationLevel, asked.Partition, asked.Timestamp = int8(level), p.Index, timestampMs
-		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic}}
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, asked)
-		resp, err := c.ask(ctx, leader, req)
-		if err != nil {
-			return err
-		}
-		answer := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
-		if answer.ErrorCode == 0 && answer.Offset >= 0 {
-			offset = answer.Offset
-		}
-		return kerr.ErrorForCode(answer.ErrorCode)
-	})
-	if err != nil {
-		return 0, fmt.Errorf("cannot list the offsets of partition %s: %w", p, err)
-	}
-	return offset, nil
+	return a
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/feature"
 	"ottla/protocol"
 )
 
@@ -48,10 +50,10 @@ func (m *member) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	find.CoordinatorKeys = []string{m.group}
 	resp, err := find.RequestWith(ctx, m.client.Local())
 	if err != nil {
-		return nil, err
+		return nil, protocol.Errorf(kerr.CoordinatorNotAvailable, "cannot find the coordinator: %v", err)
 	}
 	found := resp.Coordinators[0]
-	if err := brokerError(found.ErrorCode, found.ErrorMessage); err != nil {
+	if err := feature.ResponseError(found.ErrorCode, found.ErrorMessage); err != nil {
 		return nil, err
 	}
 	return m.client.ask(ctx, protocol.BrokerID(found.NodeID), req)
@@ -72,16 +74,12 @@ func (m *member) heartbeat(ctx context.Context, owned map[Partition]int64) error
 	req.SubscribedTopicNames = append([]string{}, m.subscription.Topics...)
 	req.SubscribedTopicRegex = new(m.subscription.Pattern)
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	indexes := map[protocol.TopicID][]int32{}
-	for p := range owned {
-		indexes[p.ID] = append(indexes[p.ID], p.Index)
-	}
-	for id, partitions := range indexes {
-		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: id, Partitions: partitions})
+	for t, indexes := range byTopic(maps.Keys(owned)) {
+		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.id, Partitions: indexes})
 	}
 	resp, err := req.RequestWith(ctx, m)
 	if err == nil {
-		err = brokerError(resp.ErrorCode, resp.ErrorMessage)
+		err = feature.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot take part in group %s: %w", m.group, err)
@@ -118,15 +116,14 @@ type Committed struct {
 func (m *member) commit(ctx context.Context, offsets map[Partition]Committed) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.MemberID, req.Generation = m.group, m.id, m.epoch
-	topics := map[protocol.TopicID]int{}
-	for p, c := range offsets {
-		if _, listed := topics[p.ID]; !listed {
-			topics[p.ID] = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: p.Topic, TopicID: p.ID})
+	for t, indexes := range byTopic(maps.Keys(offsets)) {
+		entries := kmsg.OffsetCommitRequestTopic{Topic: t.name, TopicID: t.id}
+		for _, index := range indexes {
+			c, entry := offsets[t.partition(index)], kmsg.NewOffsetCommitRequestTopicPartition()
+			entry.Partition, entry.Offset, entry.Metadata = index, c.Offset, &c.Metadata
+			entries.Partitions = append(entries.Partitions, entry)
 		}
-		t, entry := &req.Topics[topics[p.ID]], kmsg.NewOffsetCommitRequestTopicPartition()
-		entry.Partition, entry.Offset, entry.Metadata = p.Index, c.Offset, &c.Metadata
-		t.Partitions = append(t.Partitions, entry)
+		req.Topics = append(req.Topics, entries)
 	}
 	resp, err := req.RequestWith(ctx, m)
 	if err != nil {
@@ -140,26 +137,46 @@ func (m *member) commit(ctx context.Context, offsets map[Partition]Committed) er
 	return err
 }
 
-// Committed returns the group's offset in a partition, which is -1 if it has none.
-func (m *member) Committed(ctx context.Context, p Partition) (c Committed, err error) {
-	err = retrying(ctx, func() error {
-		req, group := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
-		group.Group = m.group
-		group.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: p.Topic, TopicID: p.ID, Partitions: []int32{p.Index}}}
-		req.Groups, req.RequireStable = append(req.Groups, group), true
-		resp, err := req.RequestWith(ctx, m)
-		if err != nil {
-			return err
-		}
-		if err := kerr.ErrorForCode(resp.Groups[0].ErrorCode); err != nil {
-			return err
-		}
-		answer := resp.Groups[0].Topics[0].Partitions[0]
-		c = Committed{answer.Offset, *cmp.Or(answer.Metadata, new(""))}
-		return kerr.ErrorForCode(answer.ErrorCode)
-	})
+// Committed returns the group's offset in each partition, which is -1 if it has none. With an error, the result has the
+// partitions that have not failed.
+func (m *member) Committed(ctx context.Context, partitions []Partition) (map[Partition]Committed, error) {
+	found := map[Partition]Committed{}
+	err := retrying(ctx, func() error { return m.fetchOffsets(ctx, missing(partitions, found), found) })
 	if err != nil {
-		return c, fmt.Errorf("cannot fetch the offset of group %s in partition %s: %w", m.group, p, err)
+		err = fmt.Errorf("cannot fetch the offsets of group %s: %w", m.group, err)
 	}
-	return c, nil
+	return found, err
+}
+
+func (m *member) fetchOffsets(ctx context.Context, wanted map[Partition]bool, found map[Partition]Committed) error {
+	if len(wanted) == 0 {
+		return nil
+	}
+	req, group := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
+	group.Group = m.group
+	asked := map[topic]topic{} // a response has the name or the id, depending on its version
+	for t, indexes := range byTopic(maps.Keys(wanted)) {
+		entry := kmsg.OffsetFetchRequestGroupTopic{Topic: t.name, TopicID: t.id, Partitions: indexes}
+		group.Topics = append(group.Topics, entry)
+		asked[topic{name: t.name}], asked[topic{id: t.id}] = t, t
+	}
+	req.Groups, req.RequireStable = append(req.Groups, group), true
+	resp, err := req.RequestWith(ctx, m)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(resp.Groups[0].ErrorCode); err != nil {
+		return err
+	}
+	for _, t := range resp.Groups[0].Topics {
+		for _, answer := range t.Partitions {
+			p := asked[topic{t.Topic, t.TopicID}].partition(answer.Partition)
+			if answer.ErrorCode == 0 {
+				found[p] = Committed{answer.Offset, *cmp.Or(answer.Metadata, new(""))}
+			} else {
+				err = graver(err, fmt.Errorf("partition %s: %w", p, kerr.ErrorForCode(answer.ErrorCode)))
+			}
+		}
+	}
+	return err
 }

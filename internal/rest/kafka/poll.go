@@ -15,6 +15,9 @@ import (
 // linger is how long a Poll that has enough records waits for the leaders that have not answered yet.
 const linger = 100 * time.Millisecond
 
+// placingTime is how long one step of the search for positions may hold up the partitions that have theirs.
+const placingTime = 3 * time.Second
+
 // Poll visits records until visit refuses one, until it has caught up with at least minBytes, or for wait. An error
 // leaves the visited records read.
 func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, visit Visit) error {
@@ -73,8 +76,10 @@ func (c *Consumer) read(ctx context.Context, visit Visit) error {
 	if err := retrying(ctx, func() error { return c.Maintain(ctx) }); err != nil {
 		return err
 	}
-	if err := c.findPositions(ctx); err != nil {
-		return err
+	if c.config.Reset == NoReset { // Maintain has left the client time to seek
+		if err := c.findPositions(ctx); err != nil {
+			return err
+		}
 	}
 	err := c.reader.Read(ctx, linger, visit)
 	if lost, ok := errors.AsType[*OutOfRangeError](err); ok && c.config.Reset != NoReset {
@@ -85,45 +90,52 @@ func (c *Consumer) read(ctx context.Context, visit Visit) error {
 
 // findPositions gives the reader the partitions that it lacks. One that is unavailable does not hold up the others.
 func (c *Consumer) findPositions(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	var failure error
+	var lacking []Partition
+	for p := range missing(c.Assignment(), c.reader.cursors) {
+		if _, err := c.client.leaderOf(p); err != nil {
+			failure = graver(failure, fmt.Errorf("cannot read partition %s: %w", p, err))
+		} else {
+			lacking = append(lacking, p)
+		}
+	}
+	uncommitted, err := c.resume(ctx, lacking)
+	failure = graver(failure, err)
+	if len(uncommitted) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, placingTime)
+		defer cancel()
+		failure = graver(failure, c.reset(ctx, uncommitted...))
+	}
+	if failure != nil && !kerr.IsRetriable(failure) {
+		return failure
+	}
+	c.placing.note(failure)
+	return nil
+}
+
+// resume moves to the group's offsets, and returns the partitions that have none.
+func (c *Consumer) resume(ctx context.Context, partitions []Partition) (uncommitted []Partition, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, placingTime)
 	defer cancel()
-	var unavailable error
-	for p := range c.owned {
-		if c.reader.cursors[p] != nil || ctx.Err() != nil {
-			continue
+	offsets, err := c.Committed(ctx, partitions)
+	for p, committed := range offsets {
+		if committed.Offset < 0 {
+			uncommitted = append(uncommitted, p)
+		} else {
+			c.owned[p] = committed.Offset
+			c.reader.SetPosition(p, committed.Offset)
 		}
-		err := c.findPosition(ctx, p)
-		if err != nil && !kerr.IsRetriable(err) && ctx.Err() == nil {
-			return err
-		}
-		unavailable = cmp.Or(unavailable, err)
 	}
-	c.placing.note(unavailable)
-	return nil
+	return uncommitted, err
 }
 
-func (c *Consumer) findPosition(ctx context.Context, p Partition) error {
-	if _, err := c.client.leaderOf(p); err != nil {
-		return fmt.Errorf("cannot read partition %s: %w", p, err)
-	}
-	committed, err := c.Committed(ctx, p)
-	if err != nil {
-		return err
-	}
-	if committed.Offset < 0 {
-		return c.reset(ctx, p)
-	}
-	c.owned[p] = committed.Offset
-	c.reader.SetPosition(p, committed.Offset)
-	return nil
-}
-
-func (c *Consumer) reset(ctx context.Context, p Partition) error {
+func (c *Consumer) reset(ctx context.Context, partitions ...Partition) error {
 	if c.config.Reset == NoReset {
-		return fmt.Errorf("%w: the group has no offset in partition %s, and auto.offset.reset is none", ErrIllegalState, p)
+		return fmt.Errorf("%w: the group has no offset in partition %s, and auto.offset.reset is none",
+			ErrIllegalState, partitions[0])
 	}
-	offset, err := c.client.ListOffset(ctx, p, c.config.Reset, c.config.Isolation)
-	if err == nil {
+	offsets, err := c.client.ListOffsets(ctx, c.config.Reset, c.config.Isolation, partitions...)
+	for p, offset := range offsets {
 		c.reader.SetPosition(p, offset)
 	}
 	return err

@@ -5,15 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
 	"ottla/internal/base/async"
+	"ottla/internal/feature"
+	"ottla/internal/ingest"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -70,30 +70,21 @@ func fail(records []*Record, err error) {
 }
 
 func partitionRecords(t *image.Topic, records []*Record) map[Partition][]*Record {
-	keyless := rand.IntN(len(t.Partitions))
-	for range t.Partitions {
-		if t.Partitions[keyless].Leader != protocol.NoBroker {
-			break
-		}
-		keyless = (keyless + 1) % len(t.Partitions)
-	}
+	keyless := ingest.AnyPartition(t)
 	shares := map[Partition][]*Record{}
 	for _, r := range records {
 		switch {
 		case r.Partition != AnyPartition:
 		case r.Key == nil:
-			r.Partition = int32(keyless)
+			r.Partition = keyless
 		default:
-			r.Partition = int32(byKey.Partition(&kgo.Record{Key: r.Key}, len(t.Partitions)))
+			r.Partition = ingest.PartitionOfKey(r.Key, len(t.Partitions))
 		}
 		p := PartitionOf(t, r.Partition)
 		shares[p] = append(shares[p], r)
 	}
 	return shares
 }
-
-// byKey has state only for records without a key.
-var byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")
 
 // partitionWriter has one batch in flight.
 type partitionWriter struct {
@@ -152,6 +143,11 @@ func isAny(err error, codes ...*kerr.Error) bool {
 	return false
 }
 
+// afterAppend is the error of a batch that a leader has given an offset.
+type afterAppend struct{ error }
+
+func (e afterAppend) Unwrap() error { return e.error }
+
 // commit repeats a batch with the same sequence numbers until it is committed or refused.
 func (w *partitionWriter) commit(ctx context.Context, b *batch.Builder, records []*Record) error {
 	if ctx.Err() != nil {
@@ -172,7 +168,8 @@ func (w *partitionWriter) commit(ctx context.Context, b *batch.Builder, records 
 		unsent := isNotSent(err) || errors.Is(err, ErrThrottled)
 		refused := isBadRecord(err) || isAny(err, kerr.NotEnoughReplicas, kerr.TopicAuthorizationFailed,
 			kerr.InvalidTopicException, kerr.UnknownTopicID, kerr.PolicyViolation)
-		inDoubt = inDoubt || (!unsent && !refused)
+		_, appended := errors.AsType[afterAppend](err)
+		inDoubt = inDoubt || appended || (!unsent && !refused)
 		return err
 	})
 	switch {
@@ -182,7 +179,7 @@ func (w *partitionWriter) commit(ctx context.Context, b *batch.Builder, records 
 		w.restart()
 		return fmt.Errorf("%w; %w", err, ErrInDoubt)
 	case !isBadRecord(err):
-		w.restart() // a policy may also refuse a batch after its append
+		w.restart() // a mirror may have forwarded the batch
 	}
 	return err
 }
@@ -211,8 +208,11 @@ func (w *partitionWriter) send(ctx context.Context, to protocol.BrokerID, b *bat
 	if len(answer.ErrorRecords) > 0 {
 		answer.ErrorMessage = cmp.Or(answer.ErrorRecords[0].ErrorMessage, answer.ErrorMessage)
 	}
-	if answer.ErrorCode != 0 {
-		return brokerError(answer.ErrorCode, answer.ErrorMessage)
+	if err := feature.ResponseError(answer.ErrorCode, answer.ErrorMessage); err != nil {
+		if answer.BaseOffset >= 0 {
+			return afterAppend{err}
+		}
+		return err
 	}
 	for i, r := range records {
 		r.Offset = answer.BaseOffset + int64(i)
@@ -221,11 +221,4 @@ func (w *partitionWriter) send(ctx context.Context, to protocol.BrokerID, b *bat
 		}
 	}
 	return nil
-}
-
-func brokerError(code int16, message *string) error {
-	if code == 0 || message == nil || *message == "" {
-		return kerr.ErrorForCode(code)
-	}
-	return protocol.Errorf(kerr.TypedErrorForCode(code), "%s", *message)
 }

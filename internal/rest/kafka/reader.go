@@ -46,6 +46,11 @@ type Reader struct {
 	results   chan *fetch
 	current   *fetch // a response that is partly read
 	round     int    // counts the calls of Refresh
+
+	quota Quota // as of the connections
+	// mutedUntil has the end of each leader's throttle. franz-go would also wait for that, but hold up the heartbeats to
+	// that broker meanwhile.
+	mutedUntil map[protocol.BrokerID]time.Time
 }
 
 type cursor struct {
@@ -78,19 +83,20 @@ func (o *outage) lasting() error {
 
 // fetch is one request with its outcome.
 type fetch struct {
-	leader  protocol.BrokerID
-	round   int
-	offsets map[Partition]int64
-	hurried bool
-	answers map[protocol.TopicIDPartition]*kmsg.FetchResponseTopicPartition
-	err     error
+	leader     protocol.BrokerID
+	round      int
+	offsets    map[Partition]int64
+	hurried    bool
+	answers    map[protocol.TopicIDPartition]*kmsg.FetchResponseTopicPartition
+	mutedUntil time.Time
+	err        error
 }
 
 // NewReader returns a Reader without partitions. It ends with the Client.
 func (c *Client) NewReader(level Isolation) *Reader {
 	return &Reader{
 		client: c, isolation: level, cursors: map[Partition]*cursor{}, fetching: map[protocol.BrokerID]bool{},
-		results: make(chan *fetch),
+		results: make(chan *fetch), quota: c.fetchQuota(), mutedUntil: map[protocol.BrokerID]time.Time{},
 	}
 }
 
@@ -136,11 +142,17 @@ func (r *Reader) CaughtUp() bool {
 	return true
 }
 
-// Stalled returns the retriable error of a partition that has been failing for long, or nil.
+// Stalled returns the retriable error of a partition that has been failing for long, or a long throttle, or nil.
 func (r *Reader) Stalled() error {
 	for p, c := range r.cursors {
 		if c.lasting() != nil {
 			return fmt.Errorf("cannot read partition %s at offset %d: %w", p, c.next, c.failure)
+		}
+	}
+	for p := range r.cursors {
+		leader, _ := r.client.leaderOf(p) // Read reports the error
+		if wait := time.Until(r.mutedUntil[leader]); wait > stallTime {
+			return throttledFor(wait)
 		}
 	}
 	return nil
@@ -148,6 +160,14 @@ func (r *Reader) Stalled() error {
 
 // Read visits the records of the next response, if one arrives within wait. It returns no retriable error.
 func (r *Reader) Read(ctx context.Context, wait time.Duration, visit Visit) error {
+	if err := r.applyQuota(); err != nil {
+		return err
+	}
+	for _, until := range r.mutedUntil {
+		if left := time.Until(until); left > 0 {
+			wait = min(wait, left)
+		}
+	}
 	if err := r.startFetches(); err != nil {
 		return err
 	}
@@ -161,12 +181,34 @@ func (r *Reader) Read(ctx context.Context, wait time.Duration, visit Visit) erro
 	if r.current == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	r.mutedUntil[r.current.leader] = r.current.mutedUntil
 	err := r.deliver(r.current, visit)
 	if len(r.current.offsets) == 0 {
 		delete(r.fetching, r.current.leader)
 		r.current = nil
 	}
 	return err
+}
+
+// applyQuota replaces the Client's connections after a change of the quota, because they would stay muted.
+func (r *Reader) applyQuota() error {
+	quota := r.client.fetchQuota()
+	if quota == r.quota {
+		return nil
+	}
+	fresh, err := r.client.cluster.Connect(r.client.user)
+	if err != nil {
+		return err
+	}
+	r.client.Close()
+	*r.client = *fresh
+	r.quota, r.current, r.results = quota, nil, make(chan *fetch)
+	clear(r.mutedUntil)
+	clear(r.fetching)
+	for _, c := range r.cursors {
+		c.outage = outage{}
+	}
+	return nil
 }
 
 func (r *Reader) startFetches() error {
@@ -178,7 +220,7 @@ func (r *Reader) startFetches() error {
 			return fmt.Errorf("cannot read topic %s: %w", p.Topic, err)
 		case err != nil:
 			c.note(err)
-		case !r.fetching[leader]:
+		case !r.fetching[leader] && !time.Now().Before(r.mutedUntil[leader]):
 			if fetches[leader] == nil {
 				fetches[leader] = &fetch{leader: leader, round: r.round, offsets: map[Partition]int64{}}
 			}
@@ -188,7 +230,7 @@ func (r *Reader) startFetches() error {
 	}
 	for leader, f := range fetches {
 		r.fetching[leader] = true
-		go r.run(f)
+		go f.run(*r.client, r.isolation, r.results)
 	}
 	return nil
 }
@@ -213,13 +255,15 @@ func (f *fetch) request(level Isolation) *kmsg.FetchRequest {
 	return req
 }
 
-func (r *Reader) run(f *fetch) {
-	ctx := r.client.Context()
-	resp, err := r.client.ask(ctx, f.leader, f.request(r.isolation))
+// run has a copy of the Client, which applyQuota does not change.
+func (f *fetch) run(client Client, level Isolation, results chan<- *fetch) {
+	ctx := client.Context()
+	resp, err := client.ask(ctx, f.leader, f.request(level))
 	failed := false
 	if err == nil {
 		fetched := resp.(*kmsg.FetchResponse)
 		err = kerr.ErrorForCode(fetched.ErrorCode)
+		f.mutedUntil = time.Now().Add(time.Duration(fetched.ThrottleMillis) * time.Millisecond)
 		if fetched.ThrottleMillis > 0 && len(fetched.Topics) == 0 {
 			err = ErrThrottled
 		}
@@ -236,7 +280,7 @@ func (r *Reader) run(f *fetch) {
 		retry.Sleep(ctx, backoff)
 	}
 	select {
-	case r.results <- f:
+	case results <- f:
 	case <-ctx.Done():
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/base/lru"
 	"ottla/internal/base/mem"
 	"ottla/internal/base/retry"
@@ -25,15 +27,38 @@ const answerTime = 10 * time.Second
 // maxPaced is how many requests a user with a request quota has in flight. Each may be throttled for a second.
 const maxPaced = 8
 
-// Quota has the limits of a producer on each broker. Zero is no limit.
+// Quota has the limits of a producer or a consumer on each broker. Zero is no limit.
 type Quota struct{ byteRate, requestPercentage float64 }
 
-// ProduceQuota returns a user's present limits.
-func (c *Cluster) ProduceQuota(user protocol.Principal) (q Quota) {
+// ProduceQuota returns a producer's present limits.
+func (c *Cluster) ProduceQuota(user protocol.Principal) Quota {
+	return c.quota(user, quota.ProducerBytes)
+}
+
+func (c *Client) fetchQuota() Quota { return c.cluster.quota(c.user.Principal, quota.ConsumerBytes) }
+
+func (c *Cluster) quota(user protocol.Principal, bytes quota.Kind) (q Quota) {
 	table := c.Image().Quotas()
-	q.byteRate, _, _ = table.Client(quota.ProducerBytes, user.Name, clientID)
+	q.byteRate, _, _ = table.Client(bytes, user.Name, clientID)
 	q.requestPercentage, _, _ = table.Client(quota.RequestPercentage, user.Name, clientID)
 	return q
+}
+
+func throttledFor(wait time.Duration) error {
+	return fmt.Errorf("%w, for another %v", ErrThrottled, max(wait, time.Second).Round(time.Second))
+}
+
+// lastThrottles has the time at which each broker has last throttled a Client.
+type lastThrottles struct{ byBroker sync.Map }
+
+func (l *lastThrottles) OnBrokerThrottle(broker kgo.BrokerMetadata, _ time.Duration, _ bool) {
+	l.byBroker.Store(protocol.BrokerID(broker.NodeID), time.Now())
+}
+
+// lately tells a request quota, which delays each request by up to a second, from an outage.
+func (l *lastThrottles) lately(broker protocol.BrokerID) bool {
+	at, ok := l.byBroker.Load(broker)
+	return ok && time.Since(at.(time.Time)) < 2*time.Second
 }
 
 // throttles holds back the users who have a quota. A broker only mutes a connection, which would look like an outage,
@@ -87,12 +112,12 @@ func (all *throttles) left(t *throttle) time.Duration {
 
 // pace calls send when the user's throttle has ended. send returns the next one. ctx must have a deadline.
 func (c *Client) pace(ctx context.Context, to protocol.BrokerID, bytes int, send func() (time.Duration, error)) error {
-	all, q := &c.cluster.throttles, c.cluster.ProduceQuota(c.user)
+	all, q := &c.cluster.throttles, c.cluster.ProduceQuota(c.user.Principal)
 	if q == (Quota{}) {
 		_, err := send()
 		return err
 	}
-	t, share := all.get(throttleKey{c.user, to, q}), int64(bytes)
+	t, share := all.get(throttleKey{c.user.Principal, to, q}), int64(bytes)
 	if q.requestPercentage > 0 {
 		share = max(share, t.inFlight.Max/maxPaced)
 	}
@@ -108,7 +133,7 @@ func (c *Client) pace(ctx context.Context, to protocol.BrokerID, bytes int, send
 	defer t.inFlight.Release(share)
 	if wait := all.left(t); wait > 0 {
 		if wait+answerTime > time.Until(deadline) || !retry.Sleep(ctx, wait) {
-			return fmt.Errorf("%w, for another %v", ErrThrottled, max(wait, time.Second).Round(time.Second))
+			return throttledFor(wait)
 		}
 	}
 	pause, err := send()

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/mem"
 	"ottla/internal/base/relay"
 	"ottla/internal/base/retry"
+	"ottla/internal/ingest"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 )
@@ -125,7 +126,7 @@ func split(topic protocol.TopicID, partitions int, messages []*message) (request
 	for _, m := range messages {
 		to := protocol.TopicIDPartition{ID: topic, Partition: unassigned}
 		if m.Key != nil || m.deduplicated() {
-			to.Partition = partitionOf(m.Key, partitions)
+			to.Partition = ingest.PartitionOfKey(m.Key, partitions)
 		}
 		i := slices.IndexFunc(requests, func(r *request) bool { return r.to == to })
 		if i < 0 {
@@ -162,7 +163,7 @@ func (s *Sender) send(ctx context.Context, r *request) {
 			return
 		}
 		if movable {
-			r.to.Partition = anyPartition(t)
+			r.to.Partition = ingest.AnyPartition(t)
 		}
 		s.attempt(ctx, t, r)
 		r.messages = slices.DeleteFunc(r.messages, (*message).isFinal)

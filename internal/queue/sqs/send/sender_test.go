@@ -13,6 +13,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/relay"
+	"ottla/internal/ingest"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 )
@@ -20,7 +21,7 @@ import (
 func TestKeysGoWhereKafkaProducersSendThem(t *testing.T) {
 	kafka, random := kgo.StickyKeyPartitioner(nil).ForTopic("t"), rand.New(rand.NewPCG(1, 1))
 	for key := []byte{}; len(key) < 130; key = append(key, byte(random.Int())) {
-		if got, want := partitionOf(key, 997), kafka.Partition(&kgo.Record{Key: key}, 997); int(got) != want {
+		if got, want := ingest.PartitionOfKey(key, 997), kafka.Partition(&kgo.Record{Key: key}, 997); int(got) != want {
 			t.Fatalf("key %x goes to partition %d, want %d", key, got, want)
 		}
 	}
@@ -30,7 +31,7 @@ func TestUnkeyedMessagesSpreadOverPartitionsWithALeader(t *testing.T) {
 	topic := &image.Topic{Partitions: []image.Partition{{Leader: 1}, {Leader: 2}, {Leader: protocol.NoBroker}}}
 	var chosen [3]bool
 	for range 1000 {
-		chosen[anyPartition(topic)] = true
+		chosen[ingest.AnyPartition(topic)] = true
 	}
 	if chosen != [3]bool{true, true, false} {
 		t.Errorf("chosen partitions: %v", chosen)

@@ -1,4 +1,4 @@
-package send
+package ingest
 
 import (
 	"encoding/binary"
@@ -9,8 +9,8 @@ import (
 	"ottla/protocol"
 )
 
-// anyPartition chooses a partition at random, and one that has a leader if it can.
-func anyPartition(t *image.Topic) int32 {
+// AnyPartition chooses a partition at random, and one that has a leader if it can.
+func AnyPartition(t *image.Topic) int32 {
 	at := rand.IntN(len(t.Partitions))
 	for range t.Partitions {
 		if t.Partitions[at].Leader != protocol.NoBroker {
@@ -21,8 +21,8 @@ func anyPartition(t *image.Topic) int32 {
 	return int32(at)
 }
 
-// partitionOf is the choice of Kafka's default partitioner.
-func partitionOf(key []byte, partitions int) int32 {
+// PartitionOfKey is the choice of Kafka's default partitioner.
+func PartitionOfKey(key []byte, partitions int) int32 {
 	return int32(murmur2(key)&math.MaxInt32) % int32(partitions)
 }
 
