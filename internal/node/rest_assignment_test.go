@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -68,5 +69,25 @@ func TestRESTAssigningConfirmsNothingAndUnsubscribingOutlastsARefusedCommit(t *t
 		a.instance("g", "member", `"format":"json"`).expect("POST /subscription", `{"topics":["t"]}`, "204")
 		in.expect("DELETE /subscription", "", restError(40903, "*has members"))
 		in.expect("POST /subscription", `{"topics":["t"]}`, "204")
+	})
+}
+
+func TestRESTSeeksToAnotherTimeInEachPartition(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.create("t", 2)
+		a.post("t", 0, "1")
+		time.Sleep(time.Second)
+		between := time.Now()
+		a.post("t", 0, "2")
+		a.post("t", 1, "3")
+		in := a.instance("g", "i", `"format":"json"`)
+		in.expect("POST /assignments", `{"partitions":[{"topic":"t","partition":0},{"topic":"t","partition":1}]}`, "204")
+		at := func(partition int, when time.Time) string {
+			return fmt.Sprintf(`{"topic":"t","partition":%d,"timestamp":%q}`, partition, when.Format(time.RFC3339Nano))
+		}
+		in.expect("POST /positions", `{"timestamps":[`+at(0, between)+","+at(1, between.Add(time.Hour))+"]}", "204")
+		in.polls(2)
+		a.post("t", 1, "4")
+		in.polls(4)
 	})
 }

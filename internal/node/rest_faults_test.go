@@ -3,7 +3,9 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/controller/image"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
 )
@@ -46,6 +49,31 @@ func TestRESTGoesOnWithoutAStoppedBroker(t *testing.T) {
 		if !strings.Contains(answer, "no leader") || strings.Contains(answer, "may have been") {
 			t.Errorf("a record that was never sent: %s", answer)
 		}
+	})
+}
+
+func TestRESTAnAssignmentAtTheEndWaitsForALeader(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		c.properties = map[string]string{"offsets.topic.num.partitions": "1"}
+		first, _, third := c.start(0, ""), c.start(1, ""), c.start(2, "")
+		time.Sleep(15 * time.Second)
+		a := c.serveREST(0, first)
+		a.create("t", 3)
+		in := a.instance("g", "i", `"format":"json","auto.offset.reset":"latest"`)
+		in.expect("GET /offsets", firstOfT, "200 *") // creates the offsets topic
+		partitions := first.metadata.Image().Topic("t").Partitions
+		offline := slices.IndexFunc(partitions, func(p image.Partition) bool { return p.Leader == 3 })
+		c.stop(third)
+
+		var client sync.WaitGroup
+		client.Go(func() {
+			in.expect("POST /assignments", fmt.Sprintf(`{"partitions":[{"topic":"t","partition":%d}]}`, offline), "204")
+			a.post("t", offline, "1")
+		})
+		time.Sleep(5200 * time.Millisecond)
+		c.start(2, "")
+		client.Wait()
+		in.polls(1)
 	})
 }
 

@@ -65,6 +65,8 @@ func TestRESTAStreamNamesItsQuotaAndGoesOnWhenThatIsRaised(t *testing.T) {
 		next("problem *quota, for another*")
 		a.setQuota("consumer_byte_rate", 1e9)
 		next(`{*"value":"second"}`)
+		a.in("avro").expect("POST /topics/t", `{"value_schema":"\"int\"","records":[{"value":7}]}`, "200 *")
+		next(`{*"value":7}`)
 	})
 }
 

@@ -75,12 +75,12 @@ func codeOf(err error) code {
 	broker, _ := errors.AsType[*kerr.Error](err)
 	_, outOfRange := errors.AsType[*kafka.OutOfRangeError](err)
 	switch {
+	case kafka.IsOverQuota(err) && !errors.Is(err, kafka.ErrInDoubt):
+		return tooMany
 	case kerr.IsRetriable(err), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return retriableError
 	case errors.Is(err, kafka.ErrInDoubt): // a status below 500 promises that the record was not written
 		return kafkaError
-	case errors.Is(err, kafka.ErrThrottled):
-		return tooMany
 	case errors.Is(err, kafka.ErrDeleted):
 		return topicNotFound
 	case errors.Is(err, kafka.ErrIllegalState), outOfRange:

@@ -101,7 +101,7 @@ func seek(r *request, in *instance) error {
 		}
 		positions[p] = int64(*given.Offset)
 	}
-	byTime := map[int64][]kafka.Partition{}
+	timesMs := map[kafka.Partition]int64{}
 	for _, given := range body.Timestamps {
 		p, err := r.resolve(given.topicPartition)
 		if err != nil {
@@ -111,15 +111,13 @@ func seek(r *request, in *instance) error {
 		if ms < 0 {
 			return errorf(unprocessable, "Each entry needs a timestamp from 1970 on.")
 		}
-		byTime[ms] = append(byTime[ms], p)
+		timesMs[p] = ms
 	}
-	for ms, partitions := range byTime {
-		offsets, err := r.client.ListOffsets(r.ctx, ms, in.Isolation, partitions...)
-		if err != nil {
-			return err
-		}
-		maps.Copy(positions, offsets)
+	offsets, err := r.client.OffsetsForTimes(r.ctx, timesMs, in.Isolation)
+	if err != nil {
+		return err
 	}
+	maps.Copy(positions, offsets)
 	return r.done(in.consumer.SetPositions(positions))
 }
 

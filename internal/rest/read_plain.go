@@ -55,10 +55,11 @@ func readPlain(r *request) error {
 		return err
 	}
 	defer own.Close()
+	decoder := r.decoder(false) // on the shared client, because the reader may replace its connections
 	r.client = own
 	p := &plainReader{
 		request: r, topic: t, only: only, from: query.Get("from"), left: limit,
-		reader: own.NewReader(kafka.ReadCommitted), decoder: r.decoder(false),
+		reader: own.NewReader(kafka.ReadCommitted), decoder: decoder,
 	}
 	if r.wantsEvents() {
 		return p.follow(r.whileConnected())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
 
@@ -94,8 +95,17 @@ func (c *Consumer) Assign(ctx context.Context, partitions []protocol.TopicPartit
 	return c.start(ctx)
 }
 
-// start fixes the positions at once, so that a client which starts at the end gets all that it produces from now on.
+// start finds the positions at once, so that a client which starts at the end gets all that it produces from now on.
+// For that it waits out a leader change. A Poll reports a longer outage.
 func (c *Consumer) start(ctx context.Context) error {
+	err := c.followAssignment(ctx)
+	for err == nil && c.config.Reset == End && c.placing.isRecent() && retry.Sleep(ctx, backoff) {
+		err = c.followAssignment(ctx)
+	}
+	return err
+}
+
+func (c *Consumer) followAssignment(ctx context.Context) error {
 	if err := c.reconcile(ctx); err != nil || c.config.Reset == NoReset {
 		return err
 	}
@@ -149,7 +159,7 @@ func (c *Consumer) Maintain(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.start(ctx)
+	return c.followAssignment(ctx)
 }
 
 // beat joins again if the group has removed the member.

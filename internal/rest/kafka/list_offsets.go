@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -35,27 +36,45 @@ type Offsets = map[Partition]int64
 // request to each leader, because a request quota can delay each by a second. With an error, the result for Start or
 // End has the partitions that have not failed.
 func (c *Client) ListOffsets(ctx context.Context, timestampMs int64, level Isolation, of ...Partition) (Offsets, error) {
-	var ends Offsets
-	if timestampMs >= 0 { // the ends come first, so that no record is skipped that arrives in between
-		var err error
-		if ends, err = c.ListOffsets(ctx, End, level, of...); err != nil {
-			return nil, err
+	times := make(map[Partition]int64, len(of))
+	for _, p := range of {
+		times[p] = timestampMs
+	}
+	if timestampMs >= 0 {
+		return c.OffsetsForTimes(ctx, times, level)
+	}
+	return c.queryOffsets(ctx, times, level)
+}
+
+// OffsetsForTimes is ListOffsets with a time for each partition.
+func (c *Client) OffsetsForTimes(ctx context.Context, timesMs map[Partition]int64, level Isolation) (Offsets, error) {
+	// The ends come first, so that no record is skipped that arrives in between.
+	offsets, err := c.ListOffsets(ctx, End, level, slices.Collect(maps.Keys(timesMs))...)
+	if err != nil {
+		return nil, err
+	}
+	found, err := c.queryOffsets(ctx, timesMs, level)
+	if err != nil {
+		return nil, err
+	}
+	for p, offset := range found {
+		if offset >= 0 {
+			offsets[p] = offset
 		}
 	}
-	query := offsetQuery{client: c, timestampMs: timestampMs, level: level, found: Offsets{}}
-	err := retrying(ctx, func() error { return query.askLeaders(ctx, of) })
-	for p, end := range ends {
-		if query.found[p] < 0 {
-			query.found[p] = end
-		}
-	}
+	return offsets, nil
+}
+
+func (c *Client) queryOffsets(ctx context.Context, timesMs map[Partition]int64, level Isolation) (Offsets, error) {
+	query := offsetQuery{client: c, timesMs: timesMs, level: level, found: Offsets{}}
+	err := retrying(ctx, func() error { return query.askLeaders(ctx) })
 	return query.found, err
 }
 
 type offsetQuery struct {
-	client      *Client
-	timestampMs int64
-	level       Isolation
+	client  *Client
+	timesMs map[Partition]int64
+	level   Isolation
 
 	mu      sync.Mutex
 	found   Offsets
@@ -63,10 +82,10 @@ type offsetQuery struct {
 }
 
 // askLeaders asks once for the partitions that are not found yet.
-func (q *offsetQuery) askLeaders(ctx context.Context, partitions []Partition) error {
+func (q *offsetQuery) askLeaders(ctx context.Context) error {
 	q.failure = nil
 	byLeader := map[protocol.BrokerID][]Partition{}
-	for p := range missing(partitions, q.found) {
+	for p := range missing(maps.Keys(q.timesMs), q.found) {
 		if leader, err := q.client.leaderOf(p); err != nil {
 			q.note(p, 0, err)
 		} else {
@@ -84,7 +103,7 @@ func (q *offsetQuery) ask(ctx context.Context, leader protocol.BrokerID, partiti
 		topic := kmsg.ListOffsetsRequestTopic{Topic: t.name}
 		for _, index := range indexes {
 			asked := kmsg.NewListOffsetsRequestTopicPartition()
-			asked.Partition, asked.Timestamp = index, q.timestampMs
+			asked.Partition, asked.Timestamp = index, q.timesMs[t.partition(index)]
 			topic.Partitions = append(topic.Partitions, asked)
 		}
 		req.Topics, ids[t.name] = append(req.Topics, topic), t.id

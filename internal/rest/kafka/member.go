@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -141,7 +142,7 @@ func (m *member) commit(ctx context.Context, offsets map[Partition]Committed) er
 // partitions that have not failed.
 func (m *member) Committed(ctx context.Context, partitions []Partition) (map[Partition]Committed, error) {
 	found := map[Partition]Committed{}
-	err := retrying(ctx, func() error { return m.fetchOffsets(ctx, missing(partitions, found), found) })
+	err := retrying(ctx, func() error { return m.fetchOffsets(ctx, missing(slices.Values(partitions), found), found) })
 	if err != nil {
 		err = fmt.Errorf("cannot fetch the offsets of group %s: %w", m.group, err)
 	}

@@ -38,9 +38,9 @@ func byTopic(partitions iter.Seq[Partition]) map[topic][]int32 {
 }
 
 // missing returns the set of the partitions that are not in found.
-func missing[V any](partitions []Partition, found map[Partition]V) map[Partition]bool {
+func missing[V any](partitions iter.Seq[Partition], found map[Partition]V) map[Partition]bool {
 	set := map[Partition]bool{}
-	for _, p := range partitions {
+	for p := range partitions {
 		if _, ok := found[p]; !ok {
 			set[p] = true
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -92,7 +93,7 @@ func (c *Consumer) read(ctx context.Context, visit Visit) error {
 func (c *Consumer) findPositions(ctx context.Context) error {
 	var failure error
 	var lacking []Partition
-	for p := range missing(c.Assignment(), c.reader.cursors) {
+	for p := range missing(maps.Keys(c.owned), c.reader.cursors) {
 		if _, err := c.client.leaderOf(p); err != nil {
 			failure = graver(failure, fmt.Errorf("cannot read partition %s: %w", p, err))
 		} else {

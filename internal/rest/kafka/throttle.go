@@ -21,6 +21,13 @@ import (
 // ErrThrottled says that a user is too far over a quota to wait.
 var ErrThrottled = errors.New("the user is over its quota")
 
+// IsOverQuota also covers a request that has timed out behind throttled ones. Unlike with ErrThrottled, that may have
+// been sent.
+func IsOverQuota(err error) bool {
+	silence, _ := errors.AsType[silenceError](err)
+	return silence.throttled || errors.Is(err, ErrThrottled)
+}
+
 // answerTime is the part of a request's time that a throttle must leave.
 const answerTime = 10 * time.Second
 
