@@ -155,6 +155,13 @@ func TestRESTSplitsAPlainBodyOnlyIfItIsJSON(t *testing.T) {
 	})
 }
 
+func TestRESTHasConfluentsCodesForAMissingTopic(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.expect("GET /topics/t", "", restError(40403, "Topic t not found"))
+		a.expect("GET /topics/t/partitions", "", restError(40401, "Topic t not found"))
+	})
+}
+
 func TestRESTReadsTheChosenPartOfATopic(t *testing.T) {
 	withREST(t, func(a, b restClient) {
 		a.create("t", 2)

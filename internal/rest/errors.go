@@ -22,6 +22,7 @@ const (
 	topicNotFound     code = 40401
 	partitionNotFound code = 40402
 	instanceNotFound  code = 40403
+	unknownTopic      code = 40403 // for a GET of the topic itself, in both Confluent and Karapace
 	wrongMethod       code = 405
 	notAcceptable     code = 406
 	formatMismatch    code = 40601

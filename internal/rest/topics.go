@@ -135,6 +135,9 @@ func listTopics(r *request) error { return r.ok(r.visibleTopics()) }
 // getTopic leaves out the configs if the user may not read them, because clients call it before they produce.
 func getTopic(r *request) error {
 	t, err := r.topic(r.PathValue("topic"), protocol.OpDescribe)
+	if err != nil && codeOf(err) == topicNotFound {
+		return errorf(unknownTopic, "%v", err)
+	}
 	if err != nil {
 		return err
 	}
