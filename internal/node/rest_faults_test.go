@@ -64,10 +64,12 @@ func TestRESTAnAssignmentAtTheEndWaitsForALeader(t *testing.T) {
 		partitions := first.metadata.Image().Topic("t").Partitions
 		offline := slices.IndexFunc(partitions, func(p image.Partition) bool { return p.Leader == 3 })
 		c.stop(third)
+		assignment := fmt.Sprintf(`{"partitions":[{"topic":"t","partition":%d}]}`, offline)
+		in.expect("POST /assignments", assignment, restError(50003, "*not yet a position*no leader"))
 
 		var client sync.WaitGroup
 		client.Go(func() {
-			in.expect("POST /assignments", fmt.Sprintf(`{"partitions":[{"topic":"t","partition":%d}]}`, offline), "204")
+			in.expect("POST /assignments", assignment, "204")
 			a.post("t", offline, "1")
 		})
 		time.Sleep(5200 * time.Millisecond)

@@ -96,11 +96,15 @@ func (c *Consumer) Assign(ctx context.Context, partitions []protocol.TopicPartit
 }
 
 // start finds the positions at once, so that a client which starts at the end gets all that it produces from now on.
-// For that it waits out a leader change. A Poll reports a longer outage.
+// For that it waits out a leader change, and reports a longer outage.
 func (c *Consumer) start(ctx context.Context) error {
+	c.placing = outage{}
 	err := c.followAssignment(ctx)
-	for err == nil && c.config.Reset == End && c.placing.isRecent() && retry.Sleep(ctx, backoff) {
-		err = c.followAssignment(ctx)
+	for err == nil && c.config.Reset == End && c.placing.failure != nil {
+		if c.placing.lasting() != nil || !retry.Sleep(ctx, backoff) {
+			return fmt.Errorf("the instance has its partitions, but not yet a position in each: %w", c.placing.failure)
+		}
+		err = retrying(ctx, func() error { return c.Maintain(ctx) })
 	}
 	return err
 }

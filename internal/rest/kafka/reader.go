@@ -74,8 +74,6 @@ func (o *outage) note(failure error) {
 	o.failure = failure
 }
 
-func (o *outage) isRecent() bool { return o.failure != nil && o.lasting() == nil }
-
 func (o *outage) lasting() error {
 	if time.Since(o.since) < stallTime {
 		return nil
