@@ -272,10 +272,18 @@ func (c *cluster) startTransactionsAndJobs(configs ...string) (stop func()) {
 // unlike a range object, can end within a transaction, which the restore then aborts.
 func (c *cluster) checkTransactionsAndJobs(report restore.Report, journaled bool) {
 	t := c.t
+	markers := 0 // an abort marker follows the listed end
 	for _, p := range report.Partitions {
-		if end := c.offsets(latest, p.Topic)[p.Partition]; end != int64(p.End) {
+		switch end := c.offsets(latest, p.Topic)[p.Partition]; end {
+		case int64(p.End):
+		case int64(p.End) + 1:
+			markers++
+		default:
 			t.Errorf("the partition ends at %d, but the restore lists %+v", end, p)
 		}
+	}
+	if markers != report.AbortedDiskless {
+		t.Errorf("%d partitions have one offset more than listed, but the restore reports %+v", markers, report)
 	}
 	written, committed := c.read("orders", kgo.ReadUncommitted()), lines(c.read("orders", kgo.ReadCommitted()))
 	var rounds [orderPartitions]int
