@@ -2,7 +2,11 @@
 
 package browser
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 func TestATableIsCreatedAndOutlivesItsTopic(t *testing.T) {
 	eachCluster(t, func(t *testing.T, c *cluster) {
@@ -22,5 +26,18 @@ func TestATableIsCreatedAndOutlivesItsTopic(t *testing.T) {
 		b.open("/console/storage")
 		b.await("analyzed disabled topic deleted")
 		c.run(t, "storage", "drop-table", "analyzed", "--yes")
+	})
+}
+
+func TestASchemaIsProposedForPlainJSONAndRegistered(t *testing.T) {
+	eachCluster(t, func(t *testing.T, c *cluster) {
+		c.createTopic(t, "sampled", 1, kgo.StringRecord(`{"visitor":"ada","clicks":3}`))
+		b := c.visit(t)
+		b.open("/console/topic/table", "name", "sampled")
+		b.press("Propose a schema")
+		b.press("Register")
+		b.see("registered as version 1", "sampled-value", `"visitor"`, `"clicks"`)
+		b.open("/console/topic/table", "name", "sampled")
+		b.seeNo("has no schema")
 	})
 }
