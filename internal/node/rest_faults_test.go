@@ -45,6 +45,8 @@ func TestRESTGoesOnWithoutAStoppedBroker(t *testing.T) {
 			in.polls(1)
 		}
 		late.expect(longPoll, "", restError(50003, "*no leader"))
+		late.expect("POST /subscription", `{"topics":["t"]}`, "204")
+		late.expect("GET /records", "", restError(50003, "*no leader"))
 		answer := a.call(fmt.Sprint("POST /topics/t/records?partition=", on[3]), "2")
 		if !strings.Contains(answer, "no leader") || strings.Contains(answer, "may have been") {
 			t.Errorf("a record that was never sent: %s", answer)

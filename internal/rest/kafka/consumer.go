@@ -98,9 +98,12 @@ func (c *Consumer) Assign(ctx context.Context, partitions []protocol.TopicPartit
 // start finds the positions at once, so that a client which starts at the end gets all that it produces from now on.
 // For that it waits out a leader change, and reports a longer outage.
 func (c *Consumer) start(ctx context.Context) error {
+	if c.config.Reset != End {
+		return c.followAssignment(ctx)
+	}
 	c.placing = outage{}
 	err := c.followAssignment(ctx)
-	for err == nil && c.config.Reset == End && c.placing.failure != nil {
+	for err == nil && c.placing.failure != nil {
 		if c.placing.lasting() != nil || !retry.Sleep(ctx, backoff) {
 			return fmt.Errorf("the instance has its partitions, but not yet a position in each: %w", c.placing.failure)
 		}
