@@ -76,6 +76,7 @@ func createInstance(r *request) error {
 	}
 	config := instanceConfig{format: binaryFormat, timeoutMs: 1000}
 	config.Group, config.Reset, config.AutoCommit = group, kafka.End, true
+	config.OnAssumedDelivery = r.s.atRisk.add
 	for name, raw := range body {
 		var value string
 		if json.Unmarshal(raw, &value) != nil {

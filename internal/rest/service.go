@@ -29,6 +29,7 @@ type service struct {
 	cluster   *kafka.Cluster
 	clients   clientPool
 	instances instanceTable
+	atRisk    groupsAtRisk
 	slots     slots
 	memory    mem.Semaphore // for the bodies of requests
 	decoders  *serde.Decoder

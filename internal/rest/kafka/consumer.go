@@ -30,6 +30,8 @@ type ConsumerConfig struct {
 	Reset      int64 // Start, End or NoReset
 	Isolation  Isolation
 	AutoCommit bool // a Poll or an Unsubscribe commits the records of the Poll before
+	// OnAssumedDelivery is called when the Consumer polls or commits past records whose offsets the client has not named.
+	OnAssumedDelivery func(group string)
 }
 
 // Consumer reads for a group, as its member or from chosen partitions. It is not safe for concurrent use.
@@ -47,7 +49,10 @@ type Consumer struct {
 	placing outage // of the search for positions
 }
 
-type span struct{ first, last int64 }
+type span struct {
+	first, last int64
+	cursor      *cursor // that has read them; a seek or a loss of the partition replaces it
+}
 
 // NewConsumer returns a Consumer that takes over the Client.
 func (c *Client) NewConsumer(config ConsumerConfig) *Consumer {
@@ -121,6 +126,9 @@ func (c *Consumer) followAssignment(ctx context.Context) error {
 
 // Unsubscribe gives up all partitions, subscribed or chosen, even if their commit fails.
 func (c *Consumer) Unsubscribe(ctx context.Context) error {
+	if c.config.AutoCommit {
+		c.assumeDelivery()
+	}
 	clear(c.polled)
 	err := c.autoCommit(ctx)
 	c.leave(ctx)
@@ -230,7 +238,10 @@ func (c *Consumer) autoCommit(ctx context.Context) error {
 }
 
 // CommitPositions commits all that was polled.
-func (c *Consumer) CommitPositions(ctx context.Context) error { return c.commitPositions(ctx, true) }
+func (c *Consumer) CommitPositions(ctx context.Context) error {
+	c.assumeDelivery()
+	return c.commitPositions(ctx, true)
+}
 
 func (c *Consumer) commitPositions(ctx context.Context, alsoUnchanged bool) error {
 	offsets := map[Partition]Committed{}

@@ -25,6 +25,7 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 	if c.subscription.IsZero() && len(c.chosen) == 0 {
 		return fmt.Errorf("%w: the instance has neither a subscription nor assignments", ErrIllegalState)
 	}
+	c.assumeDelivery()
 	clear(c.polled)
 	if err := retrying(ctx, func() error { return c.Maintain(ctx) }); err != nil {
 		return err
@@ -43,7 +44,7 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 		if !begun {
 			s.first = int64(r.Offset)
 		}
-		c.polled[p] = span{s.first, int64(r.Offset)}
+		c.polled[p] = span{s.first, int64(r.Offset), c.reader.cursors[p]}
 		bytes += len(r.Key) + len(r.Value)
 		lastRecord = time.Now()
 		return true
@@ -59,6 +60,16 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 		}
 		if time.Now().After(deadline) {
 			return cmp.Or(c.placing.lasting(), c.reader.Stalled())
+		}
+	}
+}
+
+// assumeDelivery reports if going on from the present positions would skip records after a lost response.
+func (c *Consumer) assumeDelivery() {
+	for p, s := range c.polled {
+		if s.cursor == c.reader.cursors[p] {
+			c.config.OnAssumedDelivery(c.group)
+			return
 		}
 	}
 }
