@@ -43,13 +43,13 @@ func (r *request) addInstance(key instanceKey, config instanceConfig) error {
 	if err != nil {
 		return err
 	}
-	client, err := s.cluster.Connect(r.user)
+	consumer, err := s.cluster.NewConsumer(r.user, config.ConsumerConfig)
 	if err != nil {
 		release()
 		return err
 	}
 	in := &instance{
-		key: key, instanceConfig: config, lock: make(chan struct{}, 1), consumer: client.NewConsumer(config.ConsumerConfig),
+		key: key, instanceConfig: config, lock: make(chan struct{}, 1), consumer: consumer,
 		lastUsed: time.Now(), release: release, closed: make(chan struct{}), ofSCRAMUser: s.isSCRAMUser(key.owner),
 	}
 	if !s.running.TryRLock() {

@@ -50,16 +50,13 @@ func readPlain(r *request) error {
 	if err := r.takeSlot(); err != nil {
 		return err
 	}
-	own, err := r.s.cluster.Connect(r.user)
+	reader, err := r.s.cluster.NewReader(r.user, kafka.ReadCommitted)
 	if err != nil {
 		return err
 	}
-	defer own.Close()
-	decoder := r.decoder(false) // on the shared client, because the reader may replace its connections
-	r.client = own
+	defer reader.Close()
 	p := &plainReader{
-		request: r, topic: t, only: only, from: query.Get("from"), left: limit,
-		reader: own.NewReader(kafka.ReadCommitted), decoder: decoder,
+		request: r, topic: t, only: only, from: query.Get("from"), left: limit, reader: reader, decoder: r.decoder(false),
 	}
 	if r.wantsEvents() {
 		return p.follow(r.whileConnected())
@@ -78,39 +75,43 @@ func (p *plainReader) partitions() (all []kafka.Partition) {
 
 // span returns the offsets that a value of the parameter from means in partitions, and the partitions' ends.
 func (p *plainReader) span(from string, partitions ...kafka.Partition) (offsets, ends kafka.Offsets, err error) {
-	offsets, startErr := p.client.ListOffsets(p.ctx, kafka.Start, kafka.ReadCommitted, partitions...)
 	ends, err = p.client.ListOffsets(p.ctx, kafka.End, kafka.ReadCommitted, partitions...)
-	if err := cmp.Or(startErr, err); err != nil {
-		return nil, nil, err
+	if err != nil || from == "end" {
+		return ends, ends, err
 	}
 	n, err := strconv.ParseInt(from, 10, 64)
+	if err != nil && from != "start" {
+		offsets, err = p.offsetsAtTime(from, partitions)
+		return offsets, ends, err
+	}
+	offsets, err = p.client.ListOffsets(p.ctx, kafka.Start, kafka.ReadCommitted, partitions...)
 	switch {
-	case from == "start":
-		return offsets, ends, nil
-	case from == "end":
-		return ends, ends, nil
-	case err == nil && n < 0:
+	case err != nil || from == "start":
+		return offsets, ends, err
+	case n < 0:
 		for partition, start := range offsets {
 			offsets[partition] = max(start, ends[partition]+n)
 		}
 		return offsets, ends, nil
-	case err == nil: // perhaps within an open transaction
-		lasts, err := p.client.ListOffsets(p.ctx, kafka.End, kafka.ReadUncommitted, partitions...)
-		for partition, start := range offsets {
-			offsets[partition] = max(start, min(n, lasts[partition]))
-		}
-		return offsets, ends, err
 	}
+	// The offset may be within an open transaction.
+	lasts, err := p.client.ListOffsets(p.ctx, kafka.End, kafka.ReadUncommitted, partitions...)
+	for partition, start := range offsets {
+		offsets[partition] = max(start, min(n, lasts[partition]))
+	}
+	return offsets, ends, err
+}
+
+func (p *plainReader) offsetsAtTime(from string, partitions []kafka.Partition) (kafka.Offsets, error) {
 	at, err := time.Parse(time.RFC3339, strings.ReplaceAll(from, " ", "+")) // a query turns a zone's + into a space
 	if err != nil {
 		at, err = admin.ParseMoment(from, time.Now())
 	}
 	if err != nil {
-		return nil, nil, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
+		return nil, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
 			"such as 90m, or a time such as 2026-01-02T15:04:05Z, not %.50q.", from)
 	}
-	offsets, err = p.client.ListOffsets(p.ctx, max(at.UnixMilli(), 0), kafka.ReadCommitted, partitions...)
-	return offsets, ends, err
+	return p.client.ListOffsets(p.ctx, max(at.UnixMilli(), 0), kafka.ReadCommitted, partitions...)
 }
 
 // list sends the records that the topic has at present.

@@ -67,9 +67,6 @@ func (c *Cluster) Connect(user audit.Client) (*Client, error) {
 	return &Client{cl, c, user, throttled}, err
 }
 
-// Close closes the connections that the Client has at the time of the call, also of a deferred call.
-func (c *Client) Close() { c.Client.Close() }
-
 func (c *Client) leaderOf(p Partition) (protocol.BrokerID, error) {
 	t := c.cluster.Image().TopicByID(p.ID)
 	switch {

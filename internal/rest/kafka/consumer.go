@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/base/retry"
 	"ottla/protocol"
+	"ottla/protocol/audit"
 )
 
 // HeartbeatInterval is how often a Consumer's owner must call Maintain, unless a Poll runs.
@@ -54,17 +55,27 @@ type span struct {
 	cursor      *cursor // that has read them; a seek or a loss of the partition replaces it
 }
 
-// NewConsumer returns a Consumer that takes over the Client.
-func (c *Client) NewConsumer(config ConsumerConfig) *Consumer {
-	return &Consumer{
-		member: member{client: c, group: config.Group, epoch: notMember},
-		config: config, reader: c.NewReader(config.Isolation), owned: map[Partition]int64{}, polled: map[Partition]span{},
+// NewConsumer returns a Consumer, which the caller must close.
+func (c *Cluster) NewConsumer(user audit.Client, config ConsumerConfig) (*Consumer, error) {
+	client, err := c.Connect(user)
+	if err != nil {
+		return nil, err
 	}
+	reader, err := c.NewReader(user, config.Isolation)
+	if err != nil {
+		client.Close()
+		return nil, err
+	}
+	return &Consumer{
+		member: member{client: client, group: config.Group, epoch: notMember},
+		config: config, reader: reader, owned: map[Partition]int64{}, polled: map[Partition]span{},
+	}, nil
 }
 
 // Close leaves the group without a commit.
 func (c *Consumer) Close(ctx context.Context) {
 	c.leave(ctx)
+	c.reader.Close()
 	c.client.Close()
 }
 

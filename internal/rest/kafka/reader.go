@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"ottla/internal/base/retry"
 	"ottla/log/batch"
 	"ottla/protocol"
+	"ottla/protocol/audit"
 )
 
 const (
@@ -36,8 +38,8 @@ func (e *OutOfRangeError) Error() string {
 // Visit gets a record that is valid during the call. If it returns false, the record stays unread.
 type Visit func(Partition, *batch.Record) bool
 
-// Reader fetches only while it is read, and holds at most one response of each leader. It needs a Client of its own,
-// because a waiting fetch holds up its connection. It is not safe for concurrent use.
+// Reader fetches only while it is read, and holds at most one response of each leader. It has its own connections,
+// because a waiting or throttled fetch holds up other requests. It is not safe for concurrent use.
 type Reader struct {
 	client    *Client
 	isolation Isolation
@@ -47,10 +49,8 @@ type Reader struct {
 	current   *fetch // a response that is partly read
 	round     int    // counts the calls of Refresh
 
-	quota Quota // as of the connections
-	// mutedUntil has the end of each leader's throttle. franz-go would also wait for that, but hold up the heartbeats to
-	// that broker meanwhile.
-	mutedUntil map[protocol.BrokerID]time.Time
+	quota      Quota                           // as of the connections
+	mutedUntil map[protocol.BrokerID]time.Time // the end of each leader's throttle
 }
 
 type cursor struct {
@@ -92,13 +92,29 @@ type fetch struct {
 	err        error
 }
 
-// NewReader returns a Reader without partitions. It ends with the Client.
-func (c *Client) NewReader(level Isolation) *Reader {
-	return &Reader{
-		client: c, isolation: level, cursors: map[Partition]*cursor{}, fetching: map[protocol.BrokerID]bool{},
-		results: make(chan *fetch), quota: c.fetchQuota(), mutedUntil: map[protocol.BrokerID]time.Time{},
+// NewReader returns a Reader without partitions, which the caller must close.
+func (c *Cluster) NewReader(user audit.Client, level Isolation) (*Reader, error) {
+	client, err := c.Connect(user)
+	if err != nil {
+		return nil, err
+	}
+	r := &Reader{isolation: level, cursors: map[Partition]*cursor{}}
+	r.use(client)
+	return r, nil
+}
+
+// use begins on new connections, and forgets the fetches and failures of any earlier ones.
+func (r *Reader) use(client *Client) {
+	r.client, r.quota = client, client.fetchQuota()
+	r.current, r.results = nil, make(chan *fetch)
+	r.fetching, r.mutedUntil = map[protocol.BrokerID]bool{}, map[protocol.BrokerID]time.Time{}
+	for _, c := range r.cursors {
+		c.outage = outage{}
 	}
 }
+
+// Close ends the fetches in flight.
+func (r *Reader) Close() { r.client.Close() }
 
 // SetPosition adds a partition, or moves within it.
 func (r *Reader) SetPosition(p Partition, offset int64) {
@@ -190,10 +206,9 @@ func (r *Reader) Read(ctx context.Context, wait time.Duration, visit Visit) erro
 	return err
 }
 
-// applyQuota replaces the Client's connections after a change of the quota, because they would stay muted.
+// applyQuota replaces the connections after a change of the quota, because they would stay muted.
 func (r *Reader) applyQuota() error {
-	quota := r.client.fetchQuota()
-	if quota == r.quota {
+	if r.client.fetchQuota() == r.quota {
 		return nil
 	}
 	fresh, err := r.client.cluster.Connect(r.client.user)
@@ -201,13 +216,7 @@ func (r *Reader) applyQuota() error {
 		return err
 	}
 	r.client.Close()
-	*r.client = *fresh
-	r.quota, r.current, r.results = quota, nil, make(chan *fetch)
-	clear(r.mutedUntil)
-	clear(r.fetching)
-	for _, c := range r.cursors {
-		c.outage = outage{}
-	}
+	r.use(fresh)
 	return nil
 }
 
@@ -230,7 +239,7 @@ func (r *Reader) startFetches() error {
 	}
 	for leader, f := range fetches {
 		r.fetching[leader] = true
-		go f.run(*r.client, r.isolation, r.results)
+		go f.run(r.client, r.isolation, r.results)
 	}
 	return nil
 }
@@ -241,22 +250,20 @@ func (f *fetch) request(level Isolation) *kmsg.FetchRequest {
 	if !f.hurried {
 		req.MaxWaitMillis = int32(fetchWait.Milliseconds())
 	}
-	req.UnknownTags.Set(protocol.FetchCheckedTag, nil) // so the leader notices corruption, and repairs it
-	topics := map[protocol.TopicID]int{}
-	for p, offset := range f.offsets { // in random order, so that no partition starves
-		if _, listed := topics[p.ID]; !listed {
-			topics[p.ID] = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.Topic, TopicID: p.ID})
+	req.UnknownTags.Set(protocol.FetchCheckedTag, nil)      // so the leader notices corruption, and repairs it
+	for t, indexes := range byTopic(maps.Keys(f.offsets)) { // in random order, so that no partition starves
+		topic := kmsg.FetchRequestTopic{Topic: t.name, TopicID: t.id}
+		for _, index := range indexes {
+			asked := kmsg.NewFetchRequestTopicPartition()
+			asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = index, f.offsets[t.partition(index)], fetchBytes
+			topic.Partitions = append(topic.Partitions, asked)
 		}
-		t, asked := &req.Topics[topics[p.ID]], kmsg.NewFetchRequestTopicPartition()
-		asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = p.Index, offset, fetchBytes
-		t.Partitions = append(t.Partitions, asked)
+		req.Topics = append(req.Topics, topic)
 	}
 	return req
 }
 
-// run has a copy of the Client, which applyQuota does not change.
-func (f *fetch) run(client Client, level Isolation, results chan<- *fetch) {
+func (f *fetch) run(client *Client, level Isolation, results chan<- *fetch) {
 	ctx := client.Context()
 	resp, err := client.ask(ctx, f.leader, f.request(level))
 	failed := false
