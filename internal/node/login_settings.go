@@ -33,8 +33,7 @@ func (n *Node) saslOptions(r listener.Route) sasl.Options {
 }
 
 func (n *Node) enablesKerberosWithoutTLS(l listener.Listener) bool {
-	enabled, isSet := l.Lookup(n.Properties)("sasl.enabled.mechanisms")
-	return l.Protocol.SASL() && !l.Protocol.TLS() && (!isSet || strings.Contains(enabled, "GSSAPI"))
+	return l.EnablesKerberos(n.Properties) && !l.Protocol.TLS()
 }
 
 // newNodeLogin prepares the node's login on a listener of other nodes. If this node has switched the

@@ -93,3 +93,9 @@ func (r Route) Lookup(properties map[string]string) func(name string) (string, b
 		return value, ok
 	}
 }
+
+// EnablesKerberos reports whether the listener has SASL with the mechanism GSSAPI, which is Kafka's default.
+func (r Route) EnablesKerberos(properties map[string]string) bool {
+	enabled, isSet := r.Lookup(properties)("sasl.enabled.mechanisms")
+	return r.Protocol.SASL() && (!isSet || strings.Contains(enabled, "GSSAPI"))
+}

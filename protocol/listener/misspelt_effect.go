@@ -54,7 +54,7 @@ func (s settings) weakensNode(meant, value string, p Plan) bool {
 // weakensListener is weakenedBy for one listener and a setting of TLS or SASL.
 func (s settings) weakensListener(m mistake, value string, r Route) bool {
 	lookup := r.Lookup(s.properties)
-	enabled, isChosen := lookup("sasl.enabled.mechanisms")
+	enabled, _ := lookup("sasl.enabled.mechanisms")
 	setting := m.meant
 	if mechanism, rest, _ := strings.Cut(setting, "."); slices.Contains(mechanisms, mechanism) {
 		if !strings.Contains(strings.ToLower(enabled), mechanism) {
@@ -70,9 +70,8 @@ func (s settings) weakensListener(m mistake, value string, r Route) bool {
 	if !isSet {
 		current = d.Default
 	}
-	hasKerberos := !isChosen || strings.Contains(enabled, "GSSAPI")
 	switch {
-	case strings.HasPrefix(setting, "sasl.kerberos.") && !hasKerberos,
+	case strings.HasPrefix(setting, "sasl.kerberos.") && !r.EnablesKerberos(s.properties),
 		setting == "sasl.kerberos.service.name": // the login module's principal decides
 		return false
 	case strings.Contains(setting, "ssl.") && !r.Protocol.TLS(),

@@ -165,7 +165,7 @@ func (s *settings) requireClass(name string, known ...string) string {
 	return class
 }
 
-// checkMechanism refuses a mechanism that is not implemented.
+// checkMechanism refuses an unknown mechanism.
 func checkMechanism(mechanism string) error {
 	if moduleOf[mechanism] == "" {
 		return fmt.Errorf("unknown SASL mechanism %q: use %s", mechanism, supportedMechanisms)

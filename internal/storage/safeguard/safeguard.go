@@ -59,7 +59,7 @@ func addListeners(all Values, static map[string]string, listeners []listener.Lis
 		if l.Protocol.SASL() && strings.Contains(strings.ToUpper(setting("sasl.enabled.mechanisms")), "OAUTHBEARER") {
 			claims = append(claims, setting(subjectClaim))
 		}
-		if l.Protocol.SASL() && strings.Contains(setting("sasl.enabled.mechanisms"), "GSSAPI") {
+		if l.EnablesKerberos(static) {
 			kerberos = append(kerberos, setting(kerberosRules))
 		}
 	}
