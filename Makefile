@@ -89,12 +89,14 @@ test-slow:
 
 check: lint test
 
-# Format, vet and staticcheck, over the suites behind build tags too.
+# Format, vet and staticcheck, over the suites behind build tags too. The node's failpoint files are checked without
+# their package, for which that tag would compile nearly everything a second time. `make faults` builds the whole.
 SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,mirror,skew,storage,tables
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...
-	$(GO) vet -tags failpoint ./internal/node ./log/vfs
+	$(GO) vet -tags failpoint ./log/vfs
+	$(GO) vet -tags failpoint $$(grep -l '^//go:build failpoint' internal/node/*.go)
 	$(GO) vet -tags sabotage ./log/sabotage
 	$(GO) tool staticcheck -tags $(SUITE_TAGS) ./...
 
