@@ -184,3 +184,28 @@ func TestRESTListsNoBrokersWithoutAQuorum(t *testing.T) {
 		a.expect("GET /brokers", "", restError(50003, "*quorum"))
 	})
 }
+
+func TestRESTConcurrentRequestsFollowAFailoverFromASilentBroker(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		first, _, _ := c.start(0, ""), c.start(1, ""), c.start(2, "")
+		time.Sleep(15 * time.Second)
+		a := c.serveREST(0, first)
+		c.answered(a.admin.CreateTopic(c.Context(), 3, 3, nil, "t"))
+		partitions := first.metadata.Image().Topic("t").Partitions
+		silent := slices.IndexFunc(partitions, func(p image.Partition) bool { return p.Leader == 3 })
+		a.post("t", (silent+1)%3, "0")
+		for i := range 2 {
+			c.network.Cut(lagHost(i), lagHost(2))
+			defer c.network.Heal(lagHost(i), lagHost(2))
+		}
+		offsets := fmt.Sprintf("GET /topics/t/partitions/%d/offsets", silent)
+		var clients sync.WaitGroup
+		for range 12 {
+			clients.Go(func() { a.post("t", silent, "1") })
+			clients.Go(func() { a.expect(offsets, "", "200 *") })
+			clients.Go(func() { a.expect("GET /topics/t/records?limit=1", "", "200 *") })
+		}
+		clients.Wait()
+		a.expect(offsets, "", `200 *"end_offset":12}`)
+	})
+}

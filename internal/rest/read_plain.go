@@ -75,7 +75,7 @@ func (p *plainReader) partitions() (all []kafka.Partition) {
 
 // span returns the offsets that a value of the parameter from means in partitions, and the partitions' ends.
 func (p *plainReader) span(from string, partitions ...kafka.Partition) (offsets, ends kafka.Offsets, err error) {
-	ends, err = p.client.ListOffsets(p.ctx, kafka.End, kafka.ReadCommitted, partitions...)
+	ends, err = p.reader.ListOffsets(p.ctx, kafka.End, kafka.ReadCommitted, partitions...)
 	if err != nil || from == "end" {
 		return ends, ends, err
 	}
@@ -84,7 +84,7 @@ func (p *plainReader) span(from string, partitions ...kafka.Partition) (offsets,
 		offsets, err = p.offsetsAtTime(from, partitions)
 		return offsets, ends, err
 	}
-	offsets, err = p.client.ListOffsets(p.ctx, kafka.Start, kafka.ReadCommitted, partitions...)
+	offsets, err = p.reader.ListOffsets(p.ctx, kafka.Start, kafka.ReadCommitted, partitions...)
 	switch {
 	case err != nil || from == "start":
 		return offsets, ends, err
@@ -95,7 +95,7 @@ func (p *plainReader) span(from string, partitions ...kafka.Partition) (offsets,
 		return offsets, ends, nil
 	}
 	// The offset may be within an open transaction.
-	lasts, err := p.client.ListOffsets(p.ctx, kafka.End, kafka.ReadUncommitted, partitions...)
+	lasts, err := p.reader.ListOffsets(p.ctx, kafka.End, kafka.ReadUncommitted, partitions...)
 	for partition, start := range offsets {
 		offsets[partition] = max(start, min(n, lasts[partition]))
 	}
@@ -111,7 +111,7 @@ func (p *plainReader) offsetsAtTime(from string, partitions []kafka.Partition) (
 		return nil, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
 			"such as 90m, or a time such as 2026-01-02T15:04:05Z, not %.50q.", from)
 	}
-	return p.client.ListOffsets(p.ctx, max(at.UnixMilli(), 0), kafka.ReadCommitted, partitions...)
+	return p.reader.ListOffsets(p.ctx, max(at.UnixMilli(), 0), kafka.ReadCommitted, partitions...)
 }
 
 // list sends the records that the topic has at present.

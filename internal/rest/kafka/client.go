@@ -96,12 +96,31 @@ func (silenceError) Unwrap() error { return kerr.NetworkException }
 
 // ask sends a request to one broker, once.
 func (c *Client) ask(ctx context.Context, broker protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := c.Broker(int(broker)).Request(ctx, req)
+	attempt, cancel := c.cluster.untilFenced(ctx, broker)
+	defer cancel()
+	resp, err := c.Broker(int(broker)).Request(attempt, req)
 	if _, hasCode := errors.AsType[*kerr.Error](err); err == nil || hasCode {
 		return resp, err
 	}
 	c.ForceMetadataRefresh() // the broker may have another address
 	return nil, silenceError{broker, isNotSent(err), ctx.Err() != nil && c.throttled.lately(broker)}
+}
+
+// untilFenced returns a context that ends soon after a broker is fenced. Otherwise, the requests for a silent broker
+// would each wait for a new connection, one after the other, and miss the new leader.
+func (c *Cluster) untilFenced(ctx context.Context, id protocol.BrokerID) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	watch := time.AfterFunc(time.Second, func() {
+		for retry.Sleep(ctx, backoff) {
+			if b := c.Image().Broker(id); b == nil || b.Fenced {
+				cancel()
+			}
+		}
+	})
+	return ctx, func() {
+		watch.Stop()
+		cancel()
+	}
 }
 
 func isNotSent(err error) bool {

@@ -116,6 +116,11 @@ func (r *Reader) use(client *Client) {
 // Close ends the fetches in flight.
 func (r *Reader) Close() { r.client.Close() }
 
+// ListOffsets is Client.ListOffsets on the Reader's connections, so that it holds up no other request of the user.
+func (r *Reader) ListOffsets(ctx context.Context, timestampMs int64, level Isolation, of ...Partition) (Offsets, error) {
+	return r.client.ListOffsets(ctx, timestampMs, level, of...)
+}
+
 // SetPosition adds a partition, or moves within it.
 func (r *Reader) SetPosition(p Partition, offset int64) {
 	r.cursors[p] = &cursor{next: offset, end: unknownEnd}
