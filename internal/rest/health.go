@@ -1,8 +1,8 @@
 package rest
 
 // This file reports the groups that can skip records. A poll of v2 does not say which records the client has received,
-// so a node cannot tell a lost response from a delivered one. Sending the records again would double them for every
-// client that does not commit each poll.
+// so a node cannot tell a lost response from a delivered one. It sends records again only if the client has asked for
+// that, because they would be doubled for every client that does not commit each poll.
 
 import (
 	"slices"
@@ -33,6 +33,18 @@ type groupAtRisk struct {
 	at   time.Time
 }
 
+// riskRecorder returns an instance's OnAssumedDelivery. Its log entry outlasts the notice, and names the client.
+func (s *service) riskRecorder(key instanceKey) func() {
+	logOnce := sync.OnceFunc(func() {
+		s.Logger.Info("a REST consumer instance would skip records if a poll response were lost",
+			"group", key.group, "instance", key.name, "user", key.owner.String())
+	})
+	return func() {
+		logOnce()
+		s.atRisk.add(key.group)
+	}
+}
+
 func (g *groupsAtRisk) add(name string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -56,19 +68,20 @@ func (g *groupsAtRisk) report(to *report.Node, _ *image.Image, mayDescribe featu
 	if len(names) == 0 {
 		return
 	}
-	for i, name := range names {
-		switch {
-		case i == maxNamedGroups:
-			names[i] = "and more"
-		case mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: name}):
-			names[i] = strconv.Quote(name)
-		default:
-			names[i] = "(hidden)"
+	var shown []string
+	for _, name := range names[:min(len(names), maxNamedGroups)] {
+		if mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: name}) {
+			shown = append(shown, strconv.Quote(name))
+		} else {
+			shown = append(shown, "(hidden)")
 		}
 	}
-	slices.Sort(names[:min(len(names), maxNamedGroups)])
-	to.Risks = append(to.Risks, report.Risk{Kind: "rest_may_skip", Message: "has served REST consumers in the last hour " +
-		"that skip records if the response to a poll is lost. Groups: " + strings.Join(slices.Compact(names), ", ") +
-		". Have them set auto.commit.enable=false, commit explicit offsets after each poll, and replace the instance " +
-		"after a poll without a response"})
+	slices.Sort(shown)
+	list := strings.Join(slices.Compact(shown), ", ")
+	if len(names) > maxNamedGroups {
+		list += ", and more"
+	}
+	to.Risks = append(to.Risks, report.Risk{Kind: "rest_may_skip", Message: "has REST consumers that would skip records " +
+		"if a poll response were lost. Groups in the last hour: " + list + ". Have them commit explicit offsets, with " +
+		"redeliver.uncommitted=true, auto.commit.enable=false and auto.offset.reset=earliest"})
 }

@@ -31,7 +31,7 @@ func TestTheNoticeNamesTheLatestGroupsThatTheCallerMayDescribe(t *testing.T) {
 			}
 			var node report.Node
 			groups.report(&node, nil, func(r protocol.Resource) bool { return !strings.HasPrefix(r.Name, "secret") })
-			named := len(node.Risks) == 1 && strings.Contains(node.Risks[0].Message, "Groups: "+step.want+". ")
+			named := len(node.Risks) == 1 && strings.Contains(node.Risks[0].Message, "hour: "+step.want+". ")
 			if !named && (step.want != "" || len(node.Risks) > 0) {
 				t.Errorf("%+v: got %v", step, node.Risks)
 			}

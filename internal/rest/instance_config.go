@@ -47,6 +47,8 @@ func (c *instanceConfig) set(name, value string) error {
 		c.Isolation, valid = isolations[lower]
 	case "auto.commit.enable", "enable.auto.commit":
 		c.AutoCommit, valid = lower == "true", lower == "true" || lower == "false"
+	case "redeliver.uncommitted":
+		c.Redeliver, valid = lower == "true", lower == "true" || lower == "false"
 	case "fetch.min.bytes", "responseMinBytes":
 		c.minBytes, valid = number, numberErr == nil && number >= -1
 	case "consumer.request.timeout.ms", "requestWaitMs":
@@ -76,7 +78,6 @@ func createInstance(r *request) error {
 	}
 	config := instanceConfig{format: binaryFormat, timeoutMs: 1000}
 	config.Group, config.Reset, config.AutoCommit = group, kafka.End, true
-	config.OnAssumedDelivery = r.s.atRisk.add
 	for name, raw := range body {
 		var value string
 		if json.Unmarshal(raw, &value) != nil {
@@ -88,6 +89,9 @@ func createInstance(r *request) error {
 		if err := config.set(name, value); err != nil {
 			return err
 		}
+	}
+	if config.Redeliver && config.AutoCommit {
+		return errorf(invalidConfig, "Invalid consumer configuration: redeliver.uncommitted needs auto.commit.enable=false.")
 	}
 	name := cmp.Or(config.id, config.name, "rest-consumer-"+strings.ToLower(rand.Text()))
 	if err := r.addInstance(instanceKey{r.user.Principal, group, name}, config); err != nil {

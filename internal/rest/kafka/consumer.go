@@ -31,8 +31,9 @@ type ConsumerConfig struct {
 	Reset      int64 // Start, End or NoReset
 	Isolation  Isolation
 	AutoCommit bool // a Poll or an Unsubscribe commits the records of the Poll before
-	// OnAssumedDelivery is called when the Consumer polls or commits past records whose offsets the client has not named.
-	OnAssumedDelivery func(group string)
+	Redeliver  bool // a Poll repeats the uncommitted records of the Poll before
+	// OnAssumedDelivery is called when the group would skip records if they had not reached the client.
+	OnAssumedDelivery func()
 }
 
 // Consumer reads for a group, as its member or from chosen partitions. It is not safe for concurrent use.
@@ -238,59 +239,5 @@ func (c *Consumer) reconcile(ctx context.Context) error {
 		}
 	}
 	c.owned, c.lastBeat = wanted, time.Time{} // the next heartbeat confirms the change
-	return nil
-}
-
-func (c *Consumer) autoCommit(ctx context.Context) error {
-	if !c.config.AutoCommit || len(c.polled) > 0 {
-		return nil
-	}
-	return c.commitPositions(ctx, false)
-}
-
-// CommitPositions commits all that was polled.
-func (c *Consumer) CommitPositions(ctx context.Context) error {
-	c.assumeDelivery()
-	return c.commitPositions(ctx, true)
-}
-
-func (c *Consumer) commitPositions(ctx context.Context, alsoUnchanged bool) error {
-	offsets := map[Partition]Committed{}
-	for p, offset := range c.reader.Positions() {
-		_, err := c.client.leaderOf(p)
-		if !errors.Is(err, ErrDeleted) && (alsoUnchanged || offset != c.owned[p]) {
-			offsets[p] = Committed{Offset: offset}
-		}
-	}
-	return c.Commit(ctx, offsets)
-}
-
-// Commit stores offsets for the group.
-func (c *Consumer) Commit(ctx context.Context, offsets map[Partition]Committed) error {
-	if len(offsets) == 0 {
-		return nil
-	}
-	err := retrying(ctx, func() error {
-		err := c.commit(ctx, offsets)
-		if errors.Is(err, kerr.StaleMemberEpoch) && c.heartbeat(ctx, c.owned) == nil { // a response was lost
-			return c.commit(ctx, offsets)
-		}
-		return err
-	})
-	if c.epoch == notMember && errors.Is(err, kerr.UnknownMemberID) {
-		err = fmt.Errorf("%w: the group has members, and the instance is not one of them; subscribe, use another "+
-			"group, or read with auto.commit.enable=false", ErrIllegalState)
-	}
-	if err != nil {
-		return fmt.Errorf("cannot commit the offsets of group %s: %w", c.group, err)
-	}
-	for p, committed := range offsets {
-		if _, owned := c.owned[p]; owned && committed.Offset == c.reader.position(p) {
-			c.owned[p] = committed.Offset
-		}
-		if committed.Offset > c.polled[p].last {
-			delete(c.polled, p)
-		}
-	}
 	return nil
 }

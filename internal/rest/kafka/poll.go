@@ -25,6 +25,9 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 	if c.subscription.IsZero() && len(c.chosen) == 0 {
 		return fmt.Errorf("%w: the instance has neither a subscription nor assignments", ErrIllegalState)
 	}
+	if c.config.Redeliver {
+		c.Undo()
+	}
 	c.assumeDelivery()
 	clear(c.polled)
 	if err := retrying(ctx, func() error { return c.Maintain(ctx) }); err != nil {
@@ -43,6 +46,9 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 		s, begun := c.polled[p]
 		if !begun {
 			s.first = int64(r.Offset)
+			if c.config.Reset == End && c.owned[p] < 0 { // the partition's next owner would begin after these records
+				c.config.OnAssumedDelivery()
+			}
 		}
 		c.polled[p] = span{s.first, int64(r.Offset), c.reader.cursors[p]}
 		bytes += len(r.Key) + len(r.Value)
@@ -64,20 +70,20 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 	}
 }
 
-// assumeDelivery reports if going on from the present positions would skip records after a lost response.
+// assumeDelivery calls OnAssumedDelivery if the last Poll has left a position after uncommitted records.
 func (c *Consumer) assumeDelivery() {
 	for p, s := range c.polled {
 		if s.cursor == c.reader.cursors[p] {
-			c.config.OnAssumedDelivery(c.group)
+			c.config.OnAssumedDelivery()
 			return
 		}
 	}
 }
 
-// Undo makes the records of the last Poll unread, because they have not reached the client.
+// Undo makes the uncommitted records of the last Poll unread, except in a partition with a newer seek.
 func (c *Consumer) Undo() {
 	for p, s := range c.polled {
-		if c.reader.cursors[p] != nil {
+		if s.cursor == c.reader.cursors[p] {
 			c.reader.SetPosition(p, s.first)
 		}
 	}

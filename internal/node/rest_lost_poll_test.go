@@ -1,0 +1,82 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"ottla/internal/admin"
+)
+
+const redelivering = `"redeliver.uncommitted":true,"auto.commit.enable":false`
+
+func TestRESTRedeliversRecordsUntilTheyAreCommitted(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.expect("POST /consumers/g", `{"redeliver.uncommitted":true}`, restError(42204, "*auto.commit.enable=false"))
+		a.post("t", 0, "0 1 2 3")
+		in := a.instance("g", "i", `"format":"json",`+redelivering)
+		in.expect("POST /subscription", `{"topics":["t"]}`, "204")
+		in.polls(0, 1, 2, 3)
+		in.polls(0, 1, 2, 3)
+		in.expect("POST /offsets", offsetInT(0), "200 []")
+		in.polls(1, 2, 3)
+		in.expect("GET /records?max_bytes=1", "", `200 *"offset":1}]`) // a poll that the client had given up
+		in.expect("POST /offsets", offsetInT(2), "200 []")
+		in.polls(3)
+		in.expect("POST /positions", offsetInT(1), "204")
+		in.polls(1, 2, 3)
+		in.polls(1, 2, 3)
+		in.expect("POST /offsets", offsetInT(3), "200 []")
+		in.polls()
+	})
+}
+
+func TestRESTHealthNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
+	c := startWithHTTP(t, map[string]string{"listeners": "PLAINTEXT://10.0.0.1:9092", "offsets.topic.num.partitions": "1"})
+	c.create("t", 1)
+	c.post("t", 0, "0 1 2")
+	requests := map[string][2]string{
+		"poll": {"GET /records?timeout=1"}, "delete": {"DELETE "}, "unsubscribe": {"DELETE /subscription"},
+		"commit": {"POST /offsets"}, "commit1": {"POST /offsets", offsetInT(1)}, "commit2": {"POST /offsets", offsetInT(2)},
+		"seek": {"POST /positions", offsetInT(0)}, "subscribe": {"POST /subscription", `{"topics":["t"]}`},
+	}
+	const auto, manual = `"auto.commit.enable":true`, `"auto.commit.enable":false`
+	const latest = `,"auto.offset.reset":"latest"`
+	for i, row := range []struct {
+		config    string
+		afterPoll string
+		named     bool
+	}{
+		{auto, "poll", true},
+		{auto, "delete", true},
+		{auto, "unsubscribe", true},
+		{manual, "poll", true},
+		{manual, "commit", true},
+		{manual, "commit1 poll", true},
+		{manual, "subscribe poll", true},
+		{auto, "commit2 poll delete", false},
+		{manual, "commit2 poll poll commit", false},
+		{manual, "seek poll", false},
+		{manual, "delete", false},
+		{manual + latest, "", true},
+		{auto + latest, "", false},
+		{redelivering, "poll commit1 poll delete", false},
+		{redelivering, "commit", true},
+	} {
+		group := fmt.Sprint("g", i)
+		in := c.instance(group, "i", `"format":"json",`+row.config)
+		in.expect("POST /subscription", `{"topics":["t"]}`, "204")
+		in.expect("POST /positions", offsetInT(0), "204")
+		in.polls(0, 1, 2)
+		for name := range strings.FieldsSeq(row.afterPoll) {
+			in.expect(requests[name][0], requests[name][1], "20*")
+		}
+		findings := c.findings("rest_may_skip")
+		namesGroup := func(f admin.Finding) bool { return f.Notice && strings.Contains(f.Message, strconv.Quote(group)) }
+		if slices.ContainsFunc(findings, namesGroup) != row.named {
+			t.Errorf("%s %+v: got %v", group, row, findings)
+		}
+	}
+}
