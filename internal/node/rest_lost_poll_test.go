@@ -10,13 +10,13 @@ import (
 	"ottla/internal/admin"
 )
 
-const redelivering = `"redeliver.uncommitted":true,"auto.commit.enable":false`
+const redelivering = `"redeliver.uncommitted":true`
 
 func TestRESTRedeliversRecordsUntilTheyAreCommitted(t *testing.T) {
 	withREST(t, func(a, _ restClient) {
-		a.expect("POST /consumers/g", `{"redeliver.uncommitted":true}`, restError(42204, "*auto.commit.enable=false"))
+		a.expect("POST /consumers/g", `{"auto.commit.enable":true,`+redelivering+"}", restError(42204, "*enable=false"))
 		a.post("t", 0, "0 1 2 3")
-		in := a.instance("g", "i", `"format":"json",`+redelivering)
+		in := a.instance("g", "i", `"format":"json","auto.offset.reset":null,`+redelivering)
 		in.expect("POST /subscription", `{"topics":["t"]}`, "204")
 		in.polls(0, 1, 2, 3)
 		in.polls(0, 1, 2, 3)
@@ -30,6 +30,31 @@ func TestRESTRedeliversRecordsUntilTheyAreCommitted(t *testing.T) {
 		in.polls(1, 2, 3)
 		in.expect("POST /offsets", offsetInT(3), "200 []")
 		in.polls()
+	})
+}
+
+func TestRESTRedeliveryRefusesCommitsThatWouldSkipOrRepeatRecords(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.post("t", 0, "0 1 2")
+		in := a.instance("g", "i", `"format":"json",`+redelivering)
+		in.expect("POST /offsets", offsetInT(0), restError(40903, "*does not read"))
+		in.expect("POST /subscription", `{"topics":["t"]}`, "204")
+		in.polls(0, 1, 2)
+		in.expect("POST /offsets", offsetInT(3), restError(40903, "*offset 3 of partition t-0*no poll"))
+		for range 2 {
+			in.expect("POST /offsets", offsetInT(1), "200 []")
+		}
+		in.expect("POST /offsets", offsetInT(0), restError(40903, "*moved on to offset 2"))
+		in.expect("POST /positions", offsetInT(1), "204")
+		in.expect("POST /offsets", offsetInT(2), restError(40903, "*no poll"))
+		in.expect("GET /offsets", firstOfT, "200 "+offsetInT(2))
+		in.polls(1, 2)
+
+		a.answered(a.admin.DeleteTopic(a.Context(), "t"))
+		a.create("t", 1)
+		a.post("t", 0, "5 6 7 8")
+		in.expect("POST /offsets", offsetInT(2), restError(40903, ""))
+		in.polls(5, 6, 7, 8)
 	})
 }
 

@@ -83,5 +83,5 @@ func (g *groupsAtRisk) report(to *report.Node, _ *image.Image, mayDescribe featu
 	}
 	to.Risks = append(to.Risks, report.Risk{Kind: "rest_may_skip", Message: "has REST consumers that would skip records " +
 		"if a poll response were lost. Groups in the last hour: " + list + ". Have them commit explicit offsets, with " +
-		"redeliver.uncommitted=true, auto.commit.enable=false and auto.offset.reset=earliest"})
+		"redeliver.uncommitted=true and auto.offset.reset=earliest"})
 }

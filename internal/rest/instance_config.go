@@ -64,6 +64,23 @@ func (c *instanceConfig) set(name, value string) error {
 	return nil
 }
 
+func parseInstanceConfig(body map[string]json.RawMessage, defaults kafka.ConsumerConfig) (instanceConfig, error) {
+	config := instanceConfig{ConsumerConfig: defaults, format: binaryFormat, timeoutMs: 1000}
+	for name, raw := range body {
+		var value string
+		if json.Unmarshal(raw, &value) != nil {
+			value = string(raw)
+		}
+		if value == "" { // also null
+			continue
+		}
+		if err := config.set(name, value); err != nil {
+			return config, err
+		}
+	}
+	return config, nil
+}
+
 func createInstance(r *request) error {
 	group := r.PathValue("group")
 	if err := r.require(protocol.OpRead, protocol.ResourceGroup, group); err != nil {
@@ -76,19 +93,12 @@ func createInstance(r *request) error {
 	if err := r.decodeBody(&body); err != nil {
 		return err
 	}
-	config := instanceConfig{format: binaryFormat, timeoutMs: 1000}
-	config.Group, config.Reset, config.AutoCommit = group, kafka.End, true
-	for name, raw := range body {
-		var value string
-		if json.Unmarshal(raw, &value) != nil {
-			value = string(raw)
-		}
-		if value == "" { // also null
-			continue
-		}
-		if err := config.set(name, value); err != nil {
-			return err
-		}
+	config, err := parseInstanceConfig(body, kafka.ConsumerConfig{Group: group, Reset: kafka.End, AutoCommit: true})
+	if err == nil && config.Redeliver { // which has other defaults
+		config, err = parseInstanceConfig(body, kafka.ConsumerConfig{Group: group, Reset: kafka.Start})
+	}
+	if err != nil {
+		return err
 	}
 	if config.Redeliver && config.AutoCommit {
 		return errorf(invalidConfig, "Invalid consumer configuration: redeliver.uncommitted needs auto.commit.enable=false.")

@@ -37,6 +37,11 @@ func (c *Consumer) Commit(ctx context.Context, offsets map[Partition]Committed) 
 	if len(offsets) == 0 {
 		return nil
 	}
+	if c.config.Redeliver {
+		if err := c.checkReturned(offsets); err != nil {
+			return err
+		}
+	}
 	err := retrying(ctx, func() error {
 		err := c.commit(ctx, offsets)
 		if errors.Is(err, kerr.StaleMemberEpoch) && c.heartbeat(ctx, c.owned) == nil { // a response was lost
@@ -57,10 +62,31 @@ func (c *Consumer) Commit(ctx context.Context, offsets map[Partition]Committed) 
 	return nil
 }
 
+// checkReturned refuses a commit that would skip records, or that comes late and would undo a newer one.
+func (c *Consumer) checkReturned(offsets map[Partition]Committed) error {
+	for p, committed := range offsets {
+		at, cause := c.reader.cursors[p], ""
+		switch {
+		case at == nil:
+			cause = "the instance does not read that partition now"
+		case committed.Offset < at.floor:
+			cause = fmt.Sprintf("a commit or a seek has moved on to offset %d", at.floor)
+		case committed.Offset > max(at.next, at.furthest):
+			cause = "no poll has returned that record since the last assignment or seek"
+		default:
+			continue
+		}
+		return fmt.Errorf("%w: cannot commit offset %d of partition %s, because %s; nothing is committed",
+			ErrIllegalState, committed.Offset-1, p, cause)
+	}
+	return nil
+}
+
 // confirm notes that the client has committed the records before an offset.
 func (c *Consumer) confirm(p Partition, offset int64) {
-	if position := c.reader.position(p); c.config.Redeliver && position >= 0 && position < offset {
-		c.reader.SetPosition(p, offset) // a late repetition of the poll has returned fewer records
+	if c.config.Redeliver {
+		at := c.reader.cursors[p]
+		at.floor, at.next = offset, max(at.next, offset) // a late repetition of the poll may have returned fewer records
 	}
 	if before, owned := c.owned[p]; owned && (before < 0 || offset == c.reader.position(p)) {
 		c.owned[p] = offset

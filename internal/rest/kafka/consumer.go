@@ -31,7 +31,7 @@ type ConsumerConfig struct {
 	Reset      int64 // Start, End or NoReset
 	Isolation  Isolation
 	AutoCommit bool // a Poll or an Unsubscribe commits the records of the Poll before
-	Redeliver  bool // a Poll repeats the uncommitted records of the Poll before
+	Redeliver  bool // a Poll repeats the uncommitted records of the Poll before, and only those can be committed
 	// OnAssumedDelivery is called when the group would skip records if they had not reached the client.
 	OnAssumedDelivery func()
 }
@@ -42,8 +42,8 @@ type Consumer struct {
 	config ConsumerConfig
 	reader *Reader
 	chosen []protocol.TopicPartition
-	// owned has the assigned partitions, each with its position at the last commit, or -1. The reader gets a partition
-	// once its position is known.
+	// owned has the assigned partitions, each with an offset that the group has committed, or -1. Auto-commit leaves out
+	// a partition whose position is still that. The reader gets a partition once its position is known.
 	owned map[Partition]int64
 	// polled has the records of the last Poll that are not confirmed. The client may still work on them, so a member
 	// gives up no partition meanwhile.

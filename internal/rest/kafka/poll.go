@@ -43,14 +43,14 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 		if full {
 			return false
 		}
-		s, begun := c.polled[p]
-		if !begun {
+		s, at := c.polled[p], c.reader.cursors[p]
+		if s.cursor != at {
 			s.first = int64(r.Offset)
 			if c.config.Reset == End && c.owned[p] < 0 { // the partition's next owner would begin after these records
 				c.config.OnAssumedDelivery()
 			}
 		}
-		c.polled[p] = span{s.first, int64(r.Offset), c.reader.cursors[p]}
+		c.polled[p] = span{s.first, int64(r.Offset), at}
 		bytes += len(r.Key) + len(r.Value)
 		lastRecord = time.Now()
 		return true
@@ -82,10 +82,9 @@ func (c *Consumer) assumeDelivery() {
 
 // Undo makes the uncommitted records of the last Poll unread, except in a partition with a newer seek.
 func (c *Consumer) Undo() {
-	for p, s := range c.polled {
-		if s.cursor == c.reader.cursors[p] {
-			c.reader.SetPosition(p, s.first)
-		}
+	for _, s := range c.polled {
+		s.cursor.furthest = max(s.cursor.furthest, s.cursor.next)
+		s.cursor.next = s.first
 	}
 	clear(c.polled)
 }

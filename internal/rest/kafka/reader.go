@@ -56,6 +56,8 @@ type Reader struct {
 type cursor struct {
 	next int64
 	end  int64 // as the leader has last told it in this round, or unknownEnd
+	// floor is the first position or the last committed one, and furthest is the highest position before an Undo.
+	floor, furthest int64
 	outage
 }
 
@@ -123,7 +125,7 @@ func (r *Reader) ListOffsets(ctx context.Context, timestampMs int64, level Isola
 
 // SetPosition adds a partition, or moves within it.
 func (r *Reader) SetPosition(p Partition, offset int64) {
-	r.cursors[p] = &cursor{next: offset, end: unknownEnd}
+	r.cursors[p] = &cursor{next: offset, end: unknownEnd, floor: offset}
 }
 
 // Remove stops reading a partition.
