@@ -41,10 +41,11 @@ func TestRESTRedeliveryRefusesCommitsThatWouldSkipOrRepeatRecords(t *testing.T) 
 		in.expect("POST /subscription", `{"topics":["t"]}`, "204")
 		in.polls(0, 1, 2)
 		in.expect("POST /offsets", offsetInT(3), restError(40903, "*offset 3 of partition t-0*no poll"))
-		for range 2 {
-			in.expect("POST /offsets", offsetInT(1), "200 []")
-		}
-		in.expect("POST /offsets", offsetInT(0), restError(40903, "*moved on to offset 2"))
+		in.expect("POST /offsets", "", restError(422, "*needs the offsets"))
+		a.create("other", 1)
+		both := `{"offsets":[{"topic":"other","partition":0,"offset":0},{"topic":"t","partition":0,"offset":1}]}`
+		in.expect("POST /offsets", both, restError(40903, "*other-0"))
+		in.expect("POST /offsets", offsetInT(0), "200 []")
 		in.expect("POST /positions", offsetInT(1), "204")
 		in.expect("POST /offsets", offsetInT(2), restError(40903, "*no poll"))
 		in.expect("GET /offsets", firstOfT, "200 "+offsetInT(2))
@@ -55,6 +56,28 @@ func TestRESTRedeliveryRefusesCommitsThatWouldSkipOrRepeatRecords(t *testing.T) 
 		a.post("t", 0, "5 6 7 8")
 		in.expect("POST /offsets", offsetInT(2), restError(40903, ""))
 		in.polls(5, 6, 7, 8)
+	})
+}
+
+func TestRESTRedeliveryStoresACommitBehindASeekButNotItsRepetition(t *testing.T) {
+	withREST(t, func(a, b restClient) {
+		a.post("t", 0, "0 1 2")
+		config := `"format":"json",` + redelivering
+		old, replacement := a.instance("g", "i", config), b.instance("g", "i", config)
+		old.expect("POST /assignments", firstOfT, "204")
+		old.polls(0, 1, 2)
+		old.expect("POST /positions", offsetInT(2), "204")
+		old.expect("POST /offsets", offsetInT(0), "200 []")
+		replacement.expect("POST /assignments", firstOfT, "204")
+		replacement.polls(1, 2)
+		replacement.expect("POST /offsets", offsetInT(2), "200 []")
+		old.expect("POST /offsets", offsetInT(0), "200 []")
+		old.expect("GET /offsets", firstOfT, "200 "+offsetInT(3))
+
+		replacement.expect("POST /positions", offsetInT(2), "204")
+		replacement.polls(2)
+		replacement.expect("POST /offsets", offsetInT(2), "200 []")
+		replacement.polls()
 	})
 }
 
@@ -88,7 +111,6 @@ func TestRESTHealthNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 		{manual + latest, "", true},
 		{auto + latest, "", false},
 		{redelivering, "poll commit1 poll delete", false},
-		{redelivering, "commit", true},
 	} {
 		group := fmt.Sprint("g", i)
 		in := c.instance(group, "i", `"format":"json",`+row.config)

@@ -33,6 +33,9 @@ func commit(r *request, in *instance) error {
 	if err != nil {
 		return err
 	}
+	if body.Offsets == nil && in.Redeliver {
+		return errorf(unprocessable, "With redeliver.uncommitted, a commit needs the offsets of the processed records.")
+	}
 	offsets := map[kafka.Partition]kafka.Committed{}
 	for _, given := range body.Offsets {
 		p, err := r.resolveOffset(given, -1)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,13 +35,16 @@ func (c *Consumer) commitPositions(ctx context.Context, alsoUnchanged bool) erro
 
 // Commit stores offsets for the group.
 func (c *Consumer) Commit(ctx context.Context, offsets map[Partition]Committed) error {
+	if !c.config.Redeliver {
+		return c.store(ctx, offsets)
+	}
+	safe, refusal := c.safeOffsets(offsets)
+	return cmp.Or(c.store(ctx, safe), refusal)
+}
+
+func (c *Consumer) store(ctx context.Context, offsets map[Partition]Committed) error {
 	if len(offsets) == 0 {
 		return nil
-	}
-	if c.config.Redeliver {
-		if err := c.checkReturned(offsets); err != nil {
-			return err
-		}
 	}
 	err := retrying(ctx, func() error {
 		err := c.commit(ctx, offsets)
@@ -62,33 +66,35 @@ func (c *Consumer) Commit(ctx context.Context, offsets map[Partition]Committed) 
 	return nil
 }
 
-// checkReturned refuses a commit that would skip records, or that comes late and would undo a newer one.
-func (c *Consumer) checkReturned(offsets map[Partition]Committed) error {
-	for p, committed := range offsets {
-		at, cause := c.reader.cursors[p], ""
-		switch {
-		case at == nil:
-			cause = "the instance does not read that partition now"
-		case committed.Offset < at.floor:
-			cause = fmt.Sprintf("a commit or a seek has moved on to offset %d", at.floor)
-		case committed.Offset > max(at.next, at.furthest):
-			cause = "no poll has returned that record since the last assignment or seek"
-		default:
-			continue
-		}
-		return fmt.Errorf("%w: cannot commit offset %d of partition %s, because %s; nothing is committed",
-			ErrIllegalState, committed.Offset-1, p, cause)
+// safeOffsets leaves out the offsets that would skip records, or undo a newer commit.
+func (c *Consumer) safeOffsets(offsets map[Partition]Committed) (safe map[Partition]Committed, refusal error) {
+	safe = map[Partition]Committed{}
+	refuse := func(p Partition, cause string) {
+		refusal = fmt.Errorf("%w: cannot commit offset %d of partition %s, because %s; any valid offsets are committed",
+			ErrIllegalState, offsets[p].Offset-1, p, cause)
 	}
-	return nil
+	for p, committed := range offsets {
+		switch at := c.reader.cursors[p]; {
+		case at == nil:
+			refuse(p, "the instance does not read that partition now")
+		case committed.Offset > max(at.next, at.furthest):
+			refuse(p, "no poll has returned a record with that offset since the last assignment or seek")
+		case committed.Offset == c.owned[p] && committed.Offset <= at.floor: // a repeated request
+		case committed.Offset < min(c.owned[p], at.floor): // a newer commit covers these records
+		default:
+			safe[p] = committed
+		}
+	}
+	return safe, refusal
 }
 
 // confirm notes that the client has committed the records before an offset.
 func (c *Consumer) confirm(p Partition, offset int64) {
 	if c.config.Redeliver {
 		at := c.reader.cursors[p]
-		at.floor, at.next = offset, max(at.next, offset) // a late repetition of the poll may have returned fewer records
-	}
-	if before, owned := c.owned[p]; owned && (before < 0 || offset == c.reader.position(p)) {
+		c.owned[p], at.floor = offset, offset
+		at.next = max(at.next, offset) // a late repetition of the poll may have returned fewer records
+	} else if before, owned := c.owned[p]; owned && (before < 0 || offset == c.reader.position(p)) {
 		c.owned[p] = offset
 	}
 	s, polled := c.polled[p]
