@@ -43,8 +43,11 @@ func TestRESTRedeliveryRefusesCommitsThatWouldSkipOrRepeatRecords(t *testing.T) 
 		in.expect("POST /offsets", offsetInT(3), restError(40903, "*offset 3 of partition t-0*no poll"))
 		in.expect("POST /offsets", "", restError(422, "*needs the offsets"))
 		a.create("other", 1)
-		both := `{"offsets":[{"topic":"other","partition":0,"offset":0},{"topic":"t","partition":0,"offset":1}]}`
-		in.expect("POST /offsets", both, restError(40903, "*other-0"))
+		both := `{"offsets":[{"topic":"other","partition":0,"offset":0},{"topic":"t","partition":0,"offset":%d}]}`
+		in.expect("POST /offsets", fmt.Sprintf(both, 0), restError(40903, "*other-0"))
+		in.expect("GET /offsets", firstOfT, "200 "+offsetInT(1))
+		a.answered(a.admin.DeleteTopic(a.Context(), "other"))
+		in.expect("POST /offsets", fmt.Sprintf(both, 1), restError(40903, "*other"))
 		in.expect("POST /offsets", offsetInT(0), "200 []")
 		in.expect("POST /positions", offsetInT(1), "204")
 		in.expect("POST /offsets", offsetInT(2), restError(40903, "*no poll"))
@@ -78,6 +81,9 @@ func TestRESTRedeliveryStoresACommitBehindASeekButNotItsRepetition(t *testing.T)
 		replacement.polls(2)
 		replacement.expect("POST /offsets", offsetInT(2), "200 []")
 		replacement.polls()
+		replacement.expect("POST /positions", offsetInT(1), "204")
+		replacement.expect("POST /offsets", offsetInT(0), "200 []")
+		replacement.expect("GET /offsets", firstOfT, "200 "+offsetInT(1))
 	})
 }
 

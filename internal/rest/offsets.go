@@ -3,6 +3,7 @@ package rest
 // This file has an instance's commits and seeks.
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"time"
@@ -37,8 +38,13 @@ func commit(r *request, in *instance) error {
 		return errorf(unprocessable, "With redeliver.uncommitted, a commit needs the offsets of the processed records.")
 	}
 	offsets := map[kafka.Partition]kafka.Committed{}
+	var refusal error
 	for _, given := range body.Offsets {
 		p, err := r.resolveOffset(given, -1)
+		if in.Redeliver && err != nil && isMissing(err) { // a deleted topic must not hold up the others
+			refusal = unassigned(err)
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -49,7 +55,7 @@ func commit(r *request, in *instance) error {
 	} else {
 		err = in.consumer.Commit(r.ctx, offsets)
 	}
-	if err != nil {
+	if err := cmp.Or(err, refusal); err != nil {
 		return err
 	}
 	return r.ok([]object{})
@@ -73,9 +79,13 @@ func getCommitted(r *request, in *instance) error {
 	return r.ok(object{"offsets": offsets})
 }
 
-// unassigned is the error of a seek in a partition that cannot be found.
+func isMissing(err error) bool {
+	return codeOf(err) == topicNotFound || codeOf(err) == partitionNotFound
+}
+
+// unassigned is the error of a seek or a commit in a partition that cannot be found.
 func unassigned(err error) error {
-	if c := codeOf(err); c == topicNotFound || c == partitionNotFound {
+	if isMissing(err) {
 		return errorf(illegalState, "The instance is not assigned that partition. %v", err)
 	}
 	return err

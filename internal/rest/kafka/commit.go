@@ -70,7 +70,7 @@ func (c *Consumer) store(ctx context.Context, offsets map[Partition]Committed) e
 func (c *Consumer) safeOffsets(offsets map[Partition]Committed) (safe map[Partition]Committed, refusal error) {
 	safe = map[Partition]Committed{}
 	refuse := func(p Partition, cause string) {
-		refusal = fmt.Errorf("%w: cannot commit offset %d of partition %s, because %s; any valid offsets are committed",
+		refusal = fmt.Errorf("%w: cannot commit offset %d of partition %s, because %s; this affects no other partition",
 			ErrIllegalState, offsets[p].Offset-1, p, cause)
 	}
 	for p, committed := range offsets {
