@@ -115,7 +115,7 @@ func TestRESTHealthNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 		{manual, "seek poll", false},
 		{manual, "delete", false},
 		{manual + latest, "", true},
-		{auto + latest, "", false},
+		{auto + latest, "", true}, // nothing is committed before the first poll
 		{redelivering, "poll commit1 poll delete", false},
 	} {
 		group := fmt.Sprint("g", i)
@@ -132,4 +132,16 @@ func TestRESTHealthNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 			t.Errorf("%s %+v: got %v", group, row, findings)
 		}
 	}
+}
+
+func TestRESTHealthNamesAGroupAtTheEndOnlyIfItHasNoOffset(t *testing.T) {
+	c := startWithHTTP(t, map[string]string{"listeners": "PLAINTEXT://10.0.0.1:9092", "offsets.topic.num.partitions": "1"})
+	c.create("t", 1)
+	c.post("t", 0, "0")
+	const latest = `"auto.offset.reset":"latest"`
+	resumed := c.instance("resumed", "i", latest)
+	resumed.expect("POST /offsets", offsetInT(0), "200 []")
+	resumed.expect("POST /assignments", firstOfT, "204")
+	c.instance("fresh", "i", latest).expect("POST /assignments", firstOfT, "204")
+	c.match("health", fmt.Sprint(c.findings("rest_may_skip")), `*hour: "fresh". *`)
 }

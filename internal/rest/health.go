@@ -22,7 +22,7 @@ const (
 	maxNamedGroups = 10
 )
 
-// groupsAtRisk has the last groups whose instances have moved past records that may not have reached the client.
+// groupsAtRisk has the last groups whose instances could have skipped records.
 type groupsAtRisk struct {
 	mu     sync.Mutex
 	latest []groupAtRisk // the newest first, and one more than are named
@@ -33,10 +33,10 @@ type groupAtRisk struct {
 	at   time.Time
 }
 
-// riskRecorder returns an instance's OnAssumedDelivery. Its log entry outlasts the notice, and names the client.
+// riskRecorder returns an instance's OnSkipRisk. Its log entry outlasts the notice, and names the client.
 func (s *service) riskRecorder(key instanceKey) func() {
 	logOnce := sync.OnceFunc(func() {
-		s.Logger.Info("a REST consumer instance would skip records if a poll response were lost",
+		s.Logger.Info("a REST consumer instance would skip records if it or a poll response were lost",
 			"group", key.group, "instance", key.name, "user", key.owner.String())
 	})
 	return func() {
@@ -82,6 +82,6 @@ func (g *groupsAtRisk) report(to *report.Node, _ *image.Image, mayDescribe featu
 		list += ", and more"
 	}
 	to.Risks = append(to.Risks, report.Risk{Kind: "rest_may_skip", Message: "has REST consumers that would skip records " +
-		"if a poll response were lost. Groups in the last hour: " + list + ". Have them commit explicit offsets, with " +
-		"redeliver.uncommitted=true and auto.offset.reset=earliest"})
+		"if a poll response or an instance were lost. Groups in the last hour: " + list + ". Have them commit " +
+		"explicit offsets, with redeliver.uncommitted=true and auto.offset.reset=earliest"})
 }

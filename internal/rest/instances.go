@@ -43,7 +43,7 @@ func (r *request) addInstance(key instanceKey, config instanceConfig) error {
 	if err != nil {
 		return err
 	}
-	config.OnAssumedDelivery = s.riskRecorder(key)
+	config.OnSkipRisk = s.riskRecorder(key)
 	consumer, err := s.cluster.NewConsumer(r.user, config.ConsumerConfig)
 	if err != nil {
 		release()

@@ -32,8 +32,8 @@ type ConsumerConfig struct {
 	Isolation  Isolation
 	AutoCommit bool // a Poll or an Unsubscribe commits the records of the Poll before
 	Redeliver  bool // a Poll repeats the uncommitted records of the Poll before, and only those can be committed
-	// OnAssumedDelivery is called when the group would skip records if they had not reached the client.
-	OnAssumedDelivery func()
+	// OnSkipRisk is called when the group would skip records if a response to the client, or the Consumer, were lost.
+	OnSkipRisk func()
 }
 
 // Consumer reads for a group, as its member or from chosen partitions. It is not safe for concurrent use.

@@ -46,9 +46,6 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 		s, at := c.polled[p], c.reader.cursors[p]
 		if s.cursor != at {
 			s.first = int64(r.Offset)
-			if c.config.Reset == End && c.owned[p] < 0 { // the partition's next owner would begin after these records
-				c.config.OnAssumedDelivery()
-			}
 		}
 		c.polled[p] = span{s.first, int64(r.Offset), at}
 		bytes += len(r.Key) + len(r.Value)
@@ -70,11 +67,11 @@ func (c *Consumer) Poll(ctx context.Context, wait time.Duration, minBytes int, v
 	}
 }
 
-// assumeDelivery calls OnAssumedDelivery if the last Poll has left a position after uncommitted records.
+// assumeDelivery calls OnSkipRisk if the last Poll has left a position after uncommitted records.
 func (c *Consumer) assumeDelivery() {
 	for p, s := range c.polled {
 		if s.cursor == c.reader.cursors[p] {
-			c.config.OnAssumedDelivery()
+			c.config.OnSkipRisk()
 			return
 		}
 	}
@@ -123,11 +120,25 @@ func (c *Consumer) findPositions(ctx context.Context) error {
 		defer cancel()
 		failure = graver(failure, c.reset(ctx, uncommitted...))
 	}
+	c.reportUncommittedStart()
 	if failure != nil && !kerr.IsRetriable(failure) {
 		return failure
 	}
 	c.placing.note(failure)
 	return nil
+}
+
+// reportUncommittedStart calls OnSkipRisk while the next owner of a partition would begin at its end.
+func (c *Consumer) reportUncommittedStart() {
+	if c.config.Reset != End {
+		return
+	}
+	for p := range c.reader.cursors {
+		if c.owned[p] < 0 {
+			c.config.OnSkipRisk()
+			return
+		}
+	}
 }
 
 // resume moves to the group's offsets, and returns the partitions that have none.
