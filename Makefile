@@ -114,6 +114,7 @@ race-unit:
 	GO=$(GO) .ci/race $(RACE_UNIT)
 
 # Every long suite, with one summary at the end. SUITES='faults fuzz' chooses some; .ci/verify lists them.
+# A suite that has passed on this commit runs again only with FORCE=1.
 verify:
 	@.ci/verify $(SUITES)
 
