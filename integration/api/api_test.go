@@ -26,12 +26,13 @@ const (
 )
 
 // releases are the commits whose programs must keep working, oldest first.
-var releases = []string{"5ca6ea7", "3d1223e", "44850e5"}
+var releases = []string{"5ca6ea7", "3d1223e", "44850e5", "2202fd19"}
 
 func TestReleasedAPIStillCompiles(t *testing.T) {
 	after := load(t, root, compiled)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
+			t.Parallel()
 			before := load(t, withMovedPackages(t, checkout(t, release)), fromSource)
 			for _, change := range breaks(before, after) {
 				t.Errorf("incompatible with %s: %s", release, change)
@@ -102,7 +103,12 @@ func load(t *testing.T, dir string, mode packages.LoadMode) (public []*types.Pac
 			paths = append(paths, p.PkgPath)
 		}
 	}
-	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, paths...)
+	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, ParseFile: parseDeclarations}, paths...)
+	for p := range packages.Postorder(loaded) {
+		p.Errors = slices.DeleteFunc(p.Errors, func(e packages.Error) bool {
+			return strings.HasSuffix(e.Msg, "and not used") // an import that only function bodies need
+		})
+	}
 	if err != nil || len(paths) == 0 || packages.PrintErrors(loaded) > 0 {
 		t.Fatalf("load %d packages of %s: %v", len(paths), dir, err)
 	}
@@ -110,6 +116,21 @@ func load(t *testing.T, dir string, mode packages.LoadMode) (public []*types.Pac
 		public = append(public, p.Types)
 	}
 	return public
+}
+
+// parseDeclarations replaces each function's body with `for {}`. Bodies are no part of an API, and checking them
+// takes most of the time.
+func parseDeclarations(files *token.FileSet, name string, source []byte) (*ast.File, error) {
+	file, err := parser.ParseFile(files, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, declaration := range file.Decls {
+		if f, ok := declaration.(*ast.FuncDecl); ok && f.Body != nil {
+			f.Body.List = []ast.Stmt{&ast.ForStmt{For: f.Body.Lbrace, Body: &ast.BlockStmt{}}}
+		}
+	}
+	return file, nil
 }
 
 func typeCheck(t *testing.T, declarations string) []*types.Package {

@@ -11,13 +11,13 @@ import (
 	"testing"
 )
 
-// The references are generated from the code, and other tests fail while they are stale. The first release
-// has none, so the newest one stands for both.
+// The references are generated from the code, and other tests fail while they are stale. Each release has
+// passed this test, so the newest one stands for all.
 func TestReleasedCommandsFlagsMetricsAndSettingsRemain(t *testing.T) {
 	release := releases[len(releases)-1]
 	source := checkout(t, release)
 	for _, page := range []string{"cli.md", "metrics.md", "configuration.md"} {
-		before, after := namesIn(t, source, "docs/"+page), namesIn(t, root, "docs/reference/"+page)
+		before, after := namesIn(t, source, "docs/reference/"+page), namesIn(t, root, "docs/reference/"+page)
 		if len(before) < 100 {
 			t.Errorf("found only %d names in %s of %s", len(before), page, release)
 		}

@@ -2,10 +2,18 @@
 
 package skew
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+
+	"ottla/controller/record"
+)
 
 func TestAnUpgradedClusterGetsATrashAndABackupOnlyWhenAsked(t *testing.T) {
 	fromEachRelease(t, func(t *testing.T, old, now build) {
+		if old.level >= record.LevelOfUndo {
+			t.Skipf("%s has the trash and the backup", old.name)
+		}
 		n := newNode(t)
 		n.start(old)
 		n.fill("kept")
@@ -35,5 +43,33 @@ func TestAnUpgradedClusterGetsATrashAndABackupOnlyWhenAsked(t *testing.T) {
 		n.check("copied", "renamed")
 		n.ottla(now, 0, "renamed", "group", "describe", "readers")
 		n.ottla(now, 0, "", "backup", "verify")
+	})
+}
+
+// Each build in turn restores what the one before it has put into the backup and into the trash.
+func TestTheTrashAndTheBackupAreContinuedThroughAnUpgradeAndARollback(t *testing.T) {
+	fromEachRelease(t, func(t *testing.T, old, now build) {
+		if old.level < record.LevelOfUndo {
+			t.Skipf("%s has no trash and no backup", old.name)
+		}
+		n := newNode(t)
+		n.start(old)
+		n.ottla(old, 0, "", "config", "set", "cluster", "ottla.trash.ms=1d", "ottla.backup.enable=true")
+		writer := old
+		for round, reader := range []build{now, old} {
+			saved, deleted := fmt.Sprint("saved-", round), fmt.Sprint("deleted-", round)
+			n.fill(saved)
+			n.fill(deleted)
+			n.ottla(writer, 0, "", "topic", "delete", deleted)
+			n.ottla(writer, 0, "", "storage", "flush")
+			n.stop()
+
+			n.start(reader)
+			n.ottla(reader, 0, "", "topic", "restore", saved, "--as", saved+"-copy")
+			n.ottla(reader, 0, "", "trash", "restore", deleted)
+			n.check(saved+"-copy", deleted)
+			n.ottla(reader, 0, "", "backup", "verify")
+			writer = reader
+		}
 	})
 }
