@@ -1,0 +1,9 @@
+//go:build !linux
+
+package volume
+
+import "errors"
+
+func (v *Volume) attach() error { return errors.ErrUnsupported }
+
+func deviceNumber(string) (string, error) { return "", errors.ErrUnsupported }
