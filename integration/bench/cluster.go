@@ -63,23 +63,28 @@ func (p program) formCluster(
 		}
 	}()
 	for i := range clusterSize {
-		n := &node{broker: broker{program: p}, data: filepath.Join(c.dir, fmt.Sprint(i))}
-		if n.address, err = process.FreeAddress(); err != nil {
-			return nil, err
-		}
-		if n.http, err = process.FreeAddress(); err != nil {
-			return nil, err
-		}
-		n.args = args(i, n.address)
-		if i > 0 {
-			n.join = process.JoinArgs(c.nodes[0].address, c.nodes[0].data)
-		}
-		c.nodes = append(c.nodes, n)
-		if err := n.start(ctx); err != nil {
+		if err := c.add(ctx, p, filepath.Join(c.dir, fmt.Sprint(i)), args); err != nil {
 			return nil, err
 		}
 	}
 	return c, c.awaitVoters(ctx)
+}
+
+// add starts one more node, which joins the first.
+func (c *cluster) add(ctx context.Context, p program, data string, args func(int, string) []string) (err error) {
+	n := &node{broker: broker{program: p}, data: data}
+	if n.address, err = process.FreeAddress(); err != nil {
+		return err
+	}
+	if n.http, err = process.FreeAddress(); err != nil {
+		return err
+	}
+	n.args = args(len(c.nodes), n.address)
+	if len(c.nodes) > 0 {
+		n.join = process.JoinArgs(c.nodes[0].address, c.nodes[0].data)
+	}
+	c.nodes = append(c.nodes, n)
+	return n.start(ctx)
 }
 
 // start runs the node's process and waits until it serves clients.
@@ -153,7 +158,7 @@ func (c *cluster) awaitVoters(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if topics := answer.Topics; len(topics) == 1 && len(topics[0].Partitions[0].CurrentVoters) == clusterSize {
+		if topics := answer.Topics; len(topics) == 1 && len(topics[0].Partitions[0].CurrentVoters) == len(c.nodes) {
 			return nil
 		}
 		time.Sleep(lookEvery)

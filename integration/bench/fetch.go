@@ -40,7 +40,13 @@ func (f fetch) run(ctx context.Context, b broker, topic string) (work, error) {
 
 // consume reads a topic of one partition from its start while more returns true. more gets the next offset
 // and the size of each response's records.
-func consume(ctx context.Context, b broker, topic string, more func(next, bytes int64) bool) (err error) {
+func consume(ctx context.Context, b broker, topic string, more func(next, bytes int64) bool) error {
+	return consumePartition(ctx, b, topic, 0, more)
+}
+
+func consumePartition(
+	ctx context.Context, b broker, topic string, partition int32, more func(next, bytes int64) bool,
+) (err error) {
 	conn, err := b.connect(ctx)
 	if err != nil {
 		return err
@@ -48,7 +54,7 @@ func consume(ctx context.Context, b broker, topic string, more func(next, bytes 
 	defer func() { err = errors.Join(err, conn.Close()) }()
 	var buf []byte
 	for at := int64(0); ctx.Err() == nil; {
-		if _, err := conn.Write(encodeFetch(topic, at)); err != nil {
+		if _, err := conn.Write(encodeFetch(topic, partition, at, 4<<20)); err != nil {
 			return err
 		}
 		if buf, err = readFrame(conn, buf); err != nil {
@@ -115,11 +121,9 @@ func (p besideProducer) run(ctx context.Context, b broker, topic string) (did wo
 // fetchVersion is one that both brokers know, without flexible fields.
 const fetchVersion = 11
 
-func encodeFetch(topic string, at int64) []byte { return encodeFetchOf(topic, at, 4<<20) }
-
-func encodeFetchOf(topic string, at int64, maxBytes int32) []byte {
+func encodeFetch(topic string, partition int32, at int64, maxBytes int32) []byte {
 	fp := kmsg.NewFetchRequestTopicPartition()
-	fp.FetchOffset, fp.PartitionMaxBytes = at, maxBytes
+	fp.Partition, fp.FetchOffset, fp.PartitionMaxBytes = partition, at, maxBytes
 	ft := kmsg.NewFetchRequestTopic()
 	ft.Topic, ft.Partitions = topic, append(ft.Partitions, fp)
 	q := kmsg.NewPtrFetchRequest()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,18 +12,22 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-const (
-	// pacedInterval is the time between two records of a paced producer: 1,000 records a second.
-	pacedInterval = time.Millisecond
-	// latencyWarmup is how many records at the start of a latency run are not counted.
-	latencyWarmup = uint64(time.Second / pacedInterval)
+const latencyP99 = "end-to-end p99, ms"
 
-	latencyP99 = "end-to-end p99, ms"
-)
+// pace is the load of a paced producer.
+type pace struct{ perSecond, recordBytes, partitions uint64 }
+
+var defaultPace = pace{1000, recordBytes, testbedPartitions}
+
+func (p pace) interval() time.Duration { return time.Second / time.Duration(p.perSecond) }
+
+// counts reports whether the latency of a record counts. The first second is a warm-up.
+func (p pace) counts(id uint64) bool { return id > p.perSecond }
 
 // pacedProducer is an idempotent producer that sends records at a fixed rate to the partitions in
 // turn. It never waits for an acknowledgement, so a slow broker does not slow the load down.
 type pacedProducer struct {
+	pace
 	client *kgo.Client
 	topic  string
 	began  time.Time
@@ -42,19 +47,20 @@ func newPacedProducer(ctx context.Context, t *testbed, topic string, more ...kgo
 		client.Close()
 		return nil, err
 	}
-	return &pacedProducer{client: client, topic: topic, began: time.Now()}, nil
+	return &pacedProducer{pace: defaultPace, client: client, topic: topic, began: time.Now()}, nil
 }
 
 // due returns when the record with an id is scheduled to be sent.
 func (p *pacedProducer) due(id uint64) time.Time {
-	return p.began.Add(time.Duration(id) * pacedInterval)
+	return p.began.Add(time.Duration(id) * p.interval())
 }
 
 // send sends records with the ids 1, 2, ... while more returns true, and waits for all of them.
 func (p *pacedProducer) send(ctx context.Context, more func(id uint64) bool) error {
+	value := untrackedValue(int(p.recordBytes))
 	for id := uint64(1); more(id) && ctx.Err() == nil; id++ {
 		time.Sleep(time.Until(p.due(id)))
-		r := &kgo.Record{Topic: p.topic, Partition: int32(id % testbedPartitions), Value: untrackedValue(recordBytes)}
+		r := &kgo.Record{Topic: p.topic, Partition: int32(id % p.partitions), Value: slices.Clone(value)}
 		setID(r.Value, id)
 		p.client.Produce(ctx, r, p.note)
 	}
@@ -85,6 +91,7 @@ func (p *pacedProducer) note(r *kgo.Record, err error) {
 // endToEnd measures the time from when a record is due to be sent until a consumer has it.
 type endToEnd struct {
 	records            float64 // that are counted, at scale 1
+	pace               pace    // zero: defaultPace
 	producer, consumer []kgo.Opt
 }
 
@@ -115,7 +122,8 @@ func (e endToEnd) measure(ctx context.Context, t *testbed, topic string) (work, 
 		return work{}, delays{}, err
 	}
 	defer producer.client.Close()
-	total := latencyWarmup + max(uint64(e.records**scale), 1)
+	producer.pace = cmp.Or(e.pace, defaultPace)
+	total := producer.perSecond + max(uint64(e.records**scale), 1)
 	received := contents{}
 	var took delays
 	did := work{requests: int64(total)}
@@ -123,7 +131,7 @@ func (e endToEnd) measure(ctx context.Context, t *testbed, topic string) (work, 
 		g, ctx := errgroup.WithContext(ctx)
 		g.Go(func() error { return producer.send(ctx, func(id uint64) bool { return id <= total }) })
 		g.Go(func() (err error) {
-			took.received, err = receive(ctx, consumer, producer.due, total, received)
+			took.received, err = receive(ctx, consumer, producer, total, received)
 			return err
 		})
 		return g.Wait()
@@ -135,7 +143,7 @@ func (e endToEnd) measure(ctx context.Context, t *testbed, topic string) (work, 
 		return work{}, delays{}, err
 	}
 	for _, a := range producer.acks {
-		if a.id > latencyWarmup {
+		if producer.counts(a.id) {
 			took.acked = append(took.acked, a.at.Sub(producer.due(a.id)))
 		}
 	}
@@ -145,7 +153,7 @@ func (e endToEnd) measure(ctx context.Context, t *testbed, topic string) (work, 
 // receive consumes total tracked records into received. It returns the delays of those after the
 // warm-up.
 func receive(
-	ctx context.Context, consumer *kgo.Client, due func(id uint64) time.Time, total uint64, received contents,
+	ctx context.Context, consumer *kgo.Client, producer *pacedProducer, total uint64, received contents,
 ) (delays []time.Duration, err error) {
 	for uint64(len(received)) < total {
 		fetches := consumer.PollFetches(ctx)
@@ -155,8 +163,8 @@ func receive(
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			received.add(r)
-			if id := idOf(r.Value); id > latencyWarmup {
-				delays = append(delays, now.Sub(due(id)))
+			if id := idOf(r.Value); producer.counts(id) {
+				delays = append(delays, now.Sub(producer.due(id)))
 			}
 		})
 	}

@@ -30,7 +30,7 @@ var (
 	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
 	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\", \"tiered\", "+
-		"\"diskless\", \"tables\", \"mirror\", \"registry\" or \"sqs\" (default: all)")
+		"\"diskless\", \"tables\", \"mirror\", \"registry\", \"sqs\", or disk workloads (default: all but those)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
 	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka, NATS, ElasticMQ, Karapace and Spark")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
@@ -68,6 +68,9 @@ func listWorkloads(to io.Writer) {
 	for _, w := range workloads {
 		fmt.Fprintf(to, "%-21s %s\n", w.name, w.what)
 	}
+	for _, w := range diskWorkloads {
+		fmt.Fprintf(to, "%-21s %s (in %q)\n", w.name, w.what, w.group)
+	}
 }
 
 func compare(ctx context.Context) (err error) {
@@ -84,6 +87,9 @@ func compare(ctx context.Context) (err error) {
 		return errors.New("-docs reports production at half of Apache Kafka's highest rate: leave -rate out")
 	case *manual != "" && (*only != "headline" || *alone):
 		return errors.New("-docs needs -run headline, and Apache Kafka")
+	}
+	if *disks != "" || *only == "disk" || strings.HasPrefix(*only, "disk,") || strings.HasPrefix(*only, "disk-") {
+		return compareOnDisks(ctx)
 	}
 	chosen, err := choose(*only)
 	if err != nil {

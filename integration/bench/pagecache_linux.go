@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"os"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -17,6 +18,13 @@ func forget(f *os.File) error {
 
 // flushPageCache writes the dirty pages of all file systems to disk.
 func flushPageCache() { unix.Sync() }
+
+// sleepUntil is more precise than Go's timers, which round up to a millisecond.
+func sleepUntil(due time.Time) {
+	for left := time.Until(due); left > 0; left = time.Until(due) {
+		_ = unix.Nanosleep(new(unix.NsecToTimespec(int64(left))), nil) // repeated after a signal
+	}
+}
 
 // onHugePages copies p to transparent huge pages, if the kernel has them.
 func onHugePages(p []byte) (_ []byte, free func() error, _ error) {

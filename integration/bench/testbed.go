@@ -66,15 +66,20 @@ func startTestbed(ctx context.Context, v variant, secured bool) (_ *testbed, err
 	if err != nil {
 		return nil, errors.Join(err, t.stop())
 	}
-	if t.caller, err = t.client(); err == nil {
-		t.admin = kadm.NewClient(t.caller)
-		t.admin.SetTimeoutMillis(120_000) // for hundreds of partitions on cold JVMs
-		err = t.awaitBrokers(ctx)
-	}
-	if err != nil {
+	if err := t.connect(ctx); err != nil {
 		return nil, errors.Join(err, t.stop())
 	}
 	return t, nil
+}
+
+// connect creates the admin client, and waits until all brokers are unfenced.
+func (t *testbed) connect(ctx context.Context) (err error) {
+	if t.caller, err = t.client(); err != nil {
+		return err
+	}
+	t.admin = kadm.NewClient(t.caller)
+	t.admin.SetTimeoutMillis(120_000) // for hundreds of partitions on cold JVMs
+	return t.awaitBrokers(ctx)
 }
 
 func (t *testbed) startOttla(ctx context.Context, p program) (err error) {
@@ -87,13 +92,7 @@ func (t *testbed) startOttla(ctx context.Context, p program) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, n := range c.nodes {
-		start := func(ctx context.Context) (broker, error) {
-			err := n.start(ctx)
-			return n.broker, err
-		}
-		t.nodes = append(t.nodes, &testbedNode{broker: n.broker, start: start, look: n.look})
-	}
+	t.addOttla(c)
 	t.remove = c.stop
 	return nil
 }
@@ -120,6 +119,25 @@ func (t *testbed) startKafka(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
+	t.addKafka(c)
+	t.remove = func() error {
+		c.Kill() // the data is thrown away, so a controlled shutdown would only take time
+		return os.RemoveAll(dir)
+	}
+	return nil
+}
+
+func (t *testbed) addOttla(c *cluster) {
+	for _, n := range c.nodes {
+		start := func(ctx context.Context) (broker, error) {
+			err := n.start(ctx)
+			return n.broker, err
+		}
+		t.nodes = append(t.nodes, &testbedNode{broker: n.broker, start: start, look: n.look})
+	}
+}
+
+func (t *testbed) addKafka(c *kafka.Cluster) {
 	for _, b := range c.Brokers {
 		address := cmp.Or(b.Secured, b.Address)
 		start := func(ctx context.Context) (broker, error) {
@@ -129,11 +147,6 @@ func (t *testbed) startKafka(ctx context.Context) error {
 		running := broker{Process: b.Process, address: address}
 		t.nodes = append(t.nodes, &testbedNode{broker: running, start: start})
 	}
-	t.remove = func() error {
-		c.Kill() // the data is thrown away, so a controlled shutdown would only take time
-		return os.RemoveAll(dir)
-	}
-	return nil
 }
 
 // stop ends the nodes and removes their data.
@@ -159,6 +172,8 @@ func (t *testbed) client(more ...kgo.Opt) (*kgo.Client, error) {
 	}
 	if t.login != nil {
 		more = slices.Concat(t.login.client, more)
+	} else {
+		more = append([]kgo.Opt{kgo.Dialer(dialDirectly)}, more...)
 	}
 	return kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
@@ -197,8 +212,8 @@ func pause(ctx context.Context, d time.Duration) error {
 func (t *testbed) awaitBrokers(ctx context.Context) error {
 	return poll(ctx, "all brokers", func() error {
 		brokers, err := t.admin.ListBrokers(ctx)
-		if err == nil && len(brokers) < clusterSize {
-			err = fmt.Errorf("%d of %d are unfenced", len(brokers), clusterSize)
+		if err == nil && len(brokers) < len(t.nodes) {
+			err = fmt.Errorf("%d of %d are unfenced", len(brokers), len(t.nodes))
 		}
 		return err
 	})
@@ -227,15 +242,15 @@ func (t *testbed) leadersIn(md kadm.Metadata, topic string) (map[int32]leadershi
 	nodes := map[int32]*testbedNode{}
 	for _, b := range md.Brokers {
 		for _, n := range t.nodes {
-			if n.address == net.JoinHostPort(b.Host, fmt.Sprint(b.Port)) {
+			if n.address == bypassRelay(net.JoinHostPort(b.Host, fmt.Sprint(b.Port))) {
 				nodes[b.NodeID] = n
 			}
 		}
 	}
 	leaders := map[int32]leadership{}
-	for partition := range int32(max(len(md.Topics[topic].Partitions), testbedPartitions)) {
+	for partition := range int32(max(len(md.Topics[topic].Partitions), 1)) {
 		p := md.Topics[topic].Partitions[partition]
-		if nodes[p.Leader] == nil || len(p.ISR) < clusterSize {
+		if nodes[p.Leader] == nil || len(p.ISR) < len(t.nodes) {
 			return nil, fmt.Errorf("partition %d has leader %d and ISR %v", partition, p.Leader, p.ISR)
 		}
 		leaders[p.Leader] = leadership{nodes[p.Leader], append(leaders[p.Leader].partitions, partition)}

@@ -110,7 +110,7 @@ func consumeTiered(ctx context.Context, b broker, end int64) (bytes int64, err e
 	defer conn.Close()
 	var buf []byte
 	for at := int64(0); at < end && ctx.Err() == nil; {
-		if _, err := conn.Write(encodeFetchOf(tieredTopic, at, defaultFetchBytes)); err != nil {
+		if _, err := conn.Write(encodeFetch(tieredTopic, 0, at, defaultFetchBytes)); err != nil {
 			return 0, err
 		}
 		if buf, err = readFrame(conn, buf); err != nil {

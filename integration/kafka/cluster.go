@@ -27,6 +27,8 @@ type Options struct {
 	// Secured gives each node a SASL_SSL listener, which Properties must configure. It gets the listener's
 	// address, and returns the one to advertise.
 	Secured func(address string) string
+	// Advertise gets the address of a node's plaintext listener, and returns the one to advertise.
+	Advertise func(address string) string
 	// SCRAM is a credential that exists from the start, such as "SCRAM-SHA-256=[name=a,password=b]".
 	SCRAM string
 	// Properties are more lines for each node's server.properties.
@@ -185,6 +187,9 @@ func (b *Broker) settings() string {
 	}
 	listeners := strings.TrimSuffix("PLAINTEXT://"+b.Address+",CONTROLLER://"+b.Controller+","+b.cluster.o.Listener, ",")
 	advertised := listeners
+	if advertise := b.cluster.o.Advertise; advertise != nil {
+		advertised = strings.Replace(listeners, b.Address, advertise(b.Address), 1)
+	}
 	if b.secured != "" {
 		listeners += ",SASL_SSL://" + b.secured
 		advertised += ",SASL_SSL://" + b.Secured
