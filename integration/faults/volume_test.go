@@ -16,10 +16,11 @@ import (
 // volume is a file system of its own, on a loop device over an image, that faults can be done to without touching the machine's.
 type volume struct {
 	rig       *rig
-	image     string
+	image     string // a file, or the device of a modelled volume
 	dir       string // where it is mounted
 	options   string // of mount
 	needsFsck bool
+	modelled  bool
 }
 
 // fileSystem says how a volume is made and mounted.
@@ -58,8 +59,8 @@ func (r *rig) volumeOf(kind string, mib int, mkfs ...string) *volume {
 		r.Fatalf("FAULTS_FS is %q, want one of %v", kind, slices.Sorted(maps.Keys(fileSystems)))
 	}
 	name := r.name("volume")
-	v := &volume{rig: r, image: filepath.Join(r.dir, name+".img"), dir: filepath.Join(r.dir, name), options: fs.options}
-	v.needsFsck = fs.needsFsck
+	v := &volume{rig: r, image: filepath.Join(r.dir, name+".img"), dir: filepath.Join(r.dir, name)}
+	v.options, v.needsFsck = "loop,"+fs.options, fs.needsFsck
 	f, err := os.Create(v.image)
 	if err == nil {
 		err = errors.Join(f.Truncate(int64(max(mib, fs.leastMiB))<<20), f.Close(), os.Mkdir(v.dir, 0o755))
@@ -74,7 +75,7 @@ func (r *rig) volumeOf(kind string, mib int, mkfs ...string) *volume {
 
 func (v *volume) mount() {
 	v.rig.Helper()
-	_, err := shell("mount", "-o", "loop,"+v.options, v.image, v.dir)
+	_, err := shell("mount", "-o", v.options, v.image, v.dir)
 	v.rig.must(err, "mount")
 }
 
@@ -86,6 +87,10 @@ func (v *volume) unmount() {
 }
 
 func (v *volume) detached() bool {
+	if v.modelled { // the device stays attached, and a file system holds it exclusively
+		f, err := os.OpenFile(v.image, os.O_EXCL, 0)
+		return err == nil && f.Close() == nil
+	}
 	out, err := shell("losetup", "-j", v.image)
 	return err == nil && out == ""
 }
