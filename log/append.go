@@ -292,6 +292,9 @@ func (l *Log) added(active *segment.Segment, h *batch.Header, b []byte, c *Confi
 	l.asFound = false
 	l.end.Store(int64(h.NextOffset()))
 	l.grown(h.Size(), c)
+	if c.Durable && Lag(l.flushing.lag.Load()) == Current {
+		l.dir().flusher.gather.appended(h.Size())
+	}
 }
 
 // flushDelay is how long an append that nobody waits for may stay in the page cache alone.
@@ -308,6 +311,7 @@ func (l *Log) appended(c *Config, bytes int) {
 	switch {
 	case c.Durable:
 		f.window.bytes.Add(int64(bytes))
+		l.writeEarly(int64(bytes))
 		f.touch(l, f.after(flushDelay))
 	case c.FlushMessages < math.MaxInt64 && l.unflushed() >= c.FlushMessages:
 		f.touch(l, urgent)

@@ -87,7 +87,7 @@ func (d *directory) syncBurst(work []flush) bool {
 	for i := range work {
 		syncs += work[i].replaceableSyncs()
 	}
-	b := d.barriers.open(syncs)
+	b := d.flusher.barriers.open(syncs)
 	if b == nil {
 		return false
 	}
@@ -95,7 +95,7 @@ func (d *directory) syncBurst(work []flush) bool {
 
 	staged := make([]stagedFiles, len(work))
 	d.flusher.onCores(len(work), func(i int) { staged[i].write(&work[i], b) })
-	if !sabotage.On(sabotage.SkipContentBarrier) && !d.barriers.sync(b, syncs) {
+	if !sabotage.On(sabotage.SkipContentBarrier) && !d.flusher.barriers.sync(b, syncs) {
 		return false
 	}
 	d.flusher.onCores(len(work), func(i int) {
@@ -103,7 +103,7 @@ func (d *directory) syncBurst(work []flush) bool {
 		staged[i].rename(&work[i])
 	})
 	renamed := slices.ContainsFunc(staged, func(s stagedFiles) bool { return s.ok && len(s.drafts) > 0 })
-	if !renamed || sabotage.On(sabotage.SkipNameBarrier) || d.barriers.sync(b, syncs) {
+	if !renamed || sabotage.On(sabotage.SkipNameBarrier) || d.flusher.barriers.sync(b, syncs) {
 		for i := range work {
 			staged[i].finish(&work[i])
 		}

@@ -10,10 +10,10 @@ import (
 	"ottla/log/vfs"
 )
 
-// Filling the page cache is half of the CPU time of a large append. So a busy log writes past it, and
-// keeps its newest bytes in memory, the tail, for its followers and live consumers. A log that has a reader
-// beyond the tail, or many readers, goes back to the page cache for a while. A log without readers keeps no tail. A follower
-// without consumers also evicts what it has put into the page cache once that is synced.
+// Filling the page cache is half of the CPU time of a large append. So on a local disk with bandwidth to spare, a
+// busy log writes past it, and keeps its newest bytes in memory, the tail, for its followers and live consumers. A
+// log that has a reader beyond the tail, or many readers, goes back to the page cache for a while. A log without
+// readers keeps no tail. A follower without consumers also evicts what it has synced through the page cache.
 
 const (
 	// cachedTail is how many of its newest bytes such a follower does not evict, because consumers continue
@@ -80,7 +80,7 @@ func (l *Log) bypassesCache(c *Config, size int, now int64) bool {
 		s.readMs = now
 	}
 	read := c.Compact || c.Tiering.Enabled && !s.standby.Load() || within(s.neededMs.Load(), now, readerMs)
-	if read || !within(s.busyMs, now, busyWindowMs) {
+	if read || l.dir().disk.frugal.Load() || !within(s.busyMs, now, busyWindowMs) {
 		return false
 	}
 	select {
@@ -142,7 +142,7 @@ func (l *Log) uncache(s *segment.Segment, size int64) {
 	switch {
 	case Lag(l.flushing.lag.Load()) != Current:
 		s.Uncache(size)
-	case l.cache.standby.Load():
+	case l.cache.standby.Load() && !l.dir().disk.frugal.Load():
 		s.Uncache(size - cachedTail)
 	}
 }

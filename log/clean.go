@@ -37,7 +37,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	stable := l.stable()
 	c := l.config.Load()
 	o := compact.Options{Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: maxDecompressed, Pace: pace}
-	o.End = d.end
+	o.End, o.Load = d.end, (&scanLoader{disk: l.dir().disk}).Load
 	if c.Mirrored() {
 		last := d.segs[len(d.segs)-1]
 		newest, err := last.Newest()
@@ -131,6 +131,7 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 	if err != nil {
 		return nil, err
 	}
+	draft.Schedule = l.dir().disk.writeInTurns
 	changed, err := p.Clean(ctx, group, end, draft)
 	l.takeTurn()
 	defer l.endTurn()

@@ -184,8 +184,8 @@ func (l *Log) syncAndUnpin() {
 	}
 	defer h.Release()
 	err := h.SyncData()
-	if err == nil && d.journal != nil {
-		err = d.journal.Check()
+	if err == nil && d.flusher.journal != nil {
+		err = d.flusher.journal.Check()
 	}
 	if err != nil {
 		d.fail(err)

@@ -30,19 +30,15 @@ type directory struct {
 
 	unseated seat // of logs that have no folder yet
 
-	meta       checkpoint.Meta // zero before Format
-	clean      bool            // the last run ended with a clean stop
-	unsure     bool            // a checkpoint of ours was damaged
-	boot       boot
-	room       *room
-	begin      sync.Once
-	flusher    *flusher
-	redo       *redoLog
-	pieces     pieceWriter
-	prefetcher *prefetcher
-	barriers   barriers
-	mount      vfs.Mount   // nil: files are synced one by one
-	journal    vfs.Journal // nil: syncs can be believed
+	meta    checkpoint.Meta // zero before Format
+	clean   bool            // the last run ended with a clean stop
+	unsure  bool            // a checkpoint of ours was damaged
+	boot    boot
+	room    *room
+	begin   sync.Once
+	flusher *flusher
+	redo    *redoLog
+	disk    *scheduler
 
 	fullSeals int // see the constant; tests lower it
 
@@ -94,13 +90,11 @@ func newDirectory(s *Store, name string) *directory {
 	d.sealed = map[protocol.TopicPartition]bool{}
 	d.starts = startTables{offsetTable{}, offsetTable{}}
 	d.fullSeals = fullSeals
-	d.barriers = barriers{dir: d, leastSyncs: burstSyncs}
 	d.flusher = newFlusher(d)
 	d.flusher.parallel = s.options.syncWorkers()
 	d.redo = newRedoLog(d)
-	d.pieces = pieceWriter{dir: d, wake: make(chan struct{}, 1)}
+	d.disk = newScheduler(d)
 	d.room = newRoom(d)
-	d.prefetcher = &prefetcher{flusher: d.flusher}
 	return d
 }
 
@@ -110,12 +104,12 @@ func openDirectory(s *Store, name string) (_ *directory, err error) {
 		return nil, fmt.Errorf("log directory %s: %w", name, err)
 	}
 	d := newDirectory(s, name)
-	d.mount = s.fs.Mount(name)
+	d.flusher.mount = s.fs.Mount(name)
 	if d.lock, err = d.fs.Lock(d.join(lockName)); err != nil {
 		d.unmount()
 		return nil, fmt.Errorf("log directory %s: %w", name, err)
 	}
-	d.journal = s.fs.Journal(d.join(lockName))
+	d.flusher.journal = s.fs.Journal(d.join(lockName))
 	if err = d.guardCase(); err == nil {
 		err = d.read()
 	}
@@ -132,11 +126,11 @@ func openDirectory(s *Store, name string) (_ *directory, err error) {
 
 func (d *directory) unmount() {
 	_ = d.redo.file.Close() // what counts there is synced
-	if d.mount != nil {
-		_ = d.mount.Close() // nothing is written through it
+	if d.flusher.mount != nil {
+		_ = d.flusher.mount.Close() // nothing is written through it
 	}
-	if d.journal != nil {
-		_ = d.journal.Close() // nothing is written through it
+	if d.flusher.journal != nil {
+		_ = d.flusher.journal.Close() // nothing is written through it
 	}
 }
 

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"context"
 	"flag"
 	"fmt"
 
@@ -27,20 +28,32 @@ func (s *Store) ShortLaps(bytes int64, logs int) {
 	s.files.WriteBehind(behind)
 	for _, d := range s.dirs {
 		d.redo.bytes, d.redo.longest, d.redo.logs = bytes, 2*bytes, logs
+		d.disk.leastRedo = 150
+	}
+}
+
+// PinDisk chooses the way of writing, whatever the directories observe.
+func (s *Store) PinDisk(remote, scarce bool) {
+	for _, d := range s.dirs {
+		d.disk.mu.Lock()
+		d.disk.pinned = true
+		d.disk.scarce.Store(scarce)
+		d.disk.frugal.Store(remote || scarce)
+		d.disk.mu.Unlock()
 	}
 }
 
 // SmallBursts lets a barrier replace as few as two syncs.
 func (s *Store) SmallBursts() {
 	for _, d := range s.dirs {
-		d.barriers.leastSyncs = 2
+		d.flusher.barriers.leastSyncs = 2
 	}
 }
 
-// WritePieces is a step of the pieceWriter.
+// WritePieces is a step of the write-back.
 func (s *Store) WritePieces() {
 	for _, d := range s.dirs {
-		d.pieces.writeAll()
+		d.disk.writeBack.drain(context.Background(), d.disk.writeBackLog)
 	}
 }
 

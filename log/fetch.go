@@ -48,6 +48,9 @@ func (q *logReader) fetch(o *ReadOptions, out *ReadResult) (err error) {
 			return err
 		}
 	}
+	if r := &out.Range; o.Background && r.Source == file {
+		q.log.dir().disk.load(q.segment, segment.Span{From: r.Position, To: r.Position + int64(r.Size)})
+	}
 	if o.Prefetch && out.Prefetched == nil && out.Range.Source == file {
 		out.Prefetched = q.prefetch(&out.Range)
 	}

@@ -19,6 +19,7 @@ type flush struct {
 	end       protocol.Offset
 	active    *segment.Segment  // nil before the first append
 	size      int64             // of the active one, at end
+	redoOnly  int64             // see pending.redoOnly
 	recorded  bool              // the active segment is durable, in its file or in the redo log
 	files     []*segment.Handle // unsynced .log files, pinned
 	sealed    []*segment.Segment
@@ -49,7 +50,7 @@ func (l *Log) collect(w *flush) {
 		w.take(s)
 	}
 	if w.active = l.active(); w.active != nil {
-		w.size = w.active.Size()
+		w.size, w.redoOnly = w.active.Size(), l.pending.redoOnly
 		w.newEpochs = l.epochs.changed && (int64(w.end) > l.durable.Load() || !w.plain()) // only epochs with records
 	}
 }
@@ -126,6 +127,7 @@ func (d *directory) syncAndFinish(work []flush) {
 	d.syncAll(work)
 	d.addFolders(work)
 	d.checkJournal(work)
+	d.flusher.gather.arrived.swap(d.flusher.gather.unflushed.load())
 	for i := range work {
 		work[i].finish()
 	}
@@ -133,19 +135,29 @@ func (d *directory) syncAndFinish(work []flush) {
 
 // syncAll syncs each log's own files, several logs at a time.
 func (d *directory) syncAll(work []flush) {
-	if len(work) <= d.flusher.parallel {
-		d.flusher.forEach(work, (*flush).writeAndSync)
+	f := d.flusher
+	if len(work) == 1 || !anyNeedsSync(work) || (len(work) <= f.parallel && !d.disk.frugal.Load()) {
+		f.forEach(work, (*flush).writeAndSync)
 		return
 	}
 	// In stages, so that the disk gets all records at once.
-	d.flusher.forEach(work, (*flush).write)
-	if !d.syncBurst(work) && d.mount != nil {
+	f.forEach(work, (*flush).write)
+	if !d.syncBurst(work) && f.mount != nil && !d.disk.scarce.Load() { // syncfs writes all metadata in place too
 		d.syncMany(work)
 	}
-	if d.flusher.parallel > 1 && slices.ContainsFunc(work, func(w flush) bool { return w.needsSync() }) {
-		d.flusher.onCores(len(work), func(i int) { work[i].startSync() })
+	if f.parallel > 1 {
+		f.onCores(len(work), func(i int) { work[i].startSync() })
 	}
-	d.flusher.forEach(work, (*flush).sync)
+	if d.disk.frugal.Load() {
+		for i := range work {
+			work[i].awaitRecords()
+		}
+	}
+	f.forEach(work, (*flush).sync)
+}
+
+func anyNeedsSync(work []flush) bool {
+	return slices.ContainsFunc(work, func(w flush) bool { return w.needsSync() })
 }
 
 func (w *flush) write() {
@@ -160,7 +172,7 @@ func (w *flush) writeAndSync() {
 
 // forEach starts no goroutine for a single log, or if the redo log has left nothing to sync.
 func (f *flusher) forEach(work []flush, do func(*flush)) {
-	if len(work) > 1 && slices.ContainsFunc(work, func(w flush) bool { return w.needsSync() }) {
+	if len(work) > 1 && anyNeedsSync(work) {
 		f.inParallel(len(work), func(i int) { do(&work[i]) })
 		return
 	}
@@ -198,6 +210,17 @@ func (w *flush) startSync() {
 	for _, h := range w.files {
 		if !w.synced && !sabotage.On(sabotage.SkipFsync) {
 			h.StartSync()
+		}
+	}
+}
+
+// awaitRecords waits for the writes of startSync. The file system notes a file's new size only when they have ended,
+// so the syncs of many files share one commit of its journal only if all writes end before the first sync.
+func (w *flush) awaitRecords() {
+	for _, h := range w.files {
+		if w.err == nil && !w.synced && !sabotage.On(sabotage.SkipFsync) {
+			w.err = w.l.dir().awaitFile(h)
+			w.lost = w.err != nil
 		}
 	}
 }
@@ -306,6 +329,10 @@ func (w *flush) finish() {
 	l.pending.folder = l.pending.folder && !w.folder
 	l.pending.sealed = slices.Delete(l.pending.sealed, 0, len(w.sealed))
 	if w.active != nil {
+		l.pending.redoOnly += w.newBytes()
+		if !w.recorded {
+			l.pending.redoOnly = 0
+		}
 		w.active.SetDurable(w.size)
 	}
 	if w.lapEpochs && !l.pending.epochs {

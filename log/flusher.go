@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"ottla/log/vfs"
 )
 
 // flusher makes the logs of one directory durable. All that is due goes in one pass: several files are synced side by side, new folders get one manifest write and one sync
@@ -21,10 +23,13 @@ type flusher struct {
 	wake     chan struct{} // one token: something is due
 	alarm    *time.Timer   // gives that token at the earliest deadline
 
-	wanted  atomic.Bool // somebody counts on Settle
-	window  commitWindow
-	behind  backlog
-	latency flushLatency
+	wanted atomic.Bool // somebody counts on Settle
+	window commitWindow
+	gather gatherer
+
+	barriers barriers
+	mount    vfs.Mount   // nil: files are synced one by one
+	journal  vfs.Journal // nil: syncs can be believed
 
 	mu    sync.Mutex
 	queue []*Log // those whose flushing.at is set
@@ -39,7 +44,7 @@ type flusher struct {
 // flushState is what decides when and how a log is flushed.
 type flushState struct {
 	at      atomic.Int64  // the deadline, on the flusher's clock; 0: the log is not queued
-	lag     atomic.Uint32 // the Lag of the newest records: see backlog
+	lag     atomic.Uint32 // the Lag of the newest records: see catchup.go
 	rolled  atomic.Bool   // a new file needs a flush, whatever the durability
 	skipped atomic.Bool   // a pass found Log.turn taken
 	seenEnd int64         // the log end at the housekeeper's last visit: see Log.rest
@@ -53,7 +58,8 @@ const parallelSyncs = 8
 
 func newFlusher(d *directory) *flusher {
 	f := &flusher{dir: d, parallel: parallelSyncs, origin: time.Now().Add(-time.Second), wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
-	f.behind = backlog{flusher: f, wake: make(chan struct{}, 1)}
+	f.barriers = barriers{dir: d, leastSyncs: burstSyncs}
+	f.gather.complete = make(chan struct{}, 1)
 	f.alarm = time.AfterFunc(time.Hour, f.stir)
 	f.alarm.Stop()
 	return f
@@ -141,6 +147,7 @@ func (f *flusher) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if f.overdue() {
 			f.turn <- struct{}{}
+			f.awaitGathered()
 			f.pass()
 			<-f.turn
 			continue
@@ -233,19 +240,57 @@ func (f *flusher) pass() {
 	began := time.Now()
 	f.wanted.Store(false)
 	f.window.flushBegins(int64(began.Sub(f.origin)))
+	gathered := f.gather.unflushed.swap(amount{})
 	f.take()
-	f.due = slices.DeleteFunc(f.due, f.behind.take)
+	f.due = slices.DeleteFunc(f.due, f.dir.disk.deferFlush)
 	f.work = f.collect(f.due, f.work)
 	clear(f.due)
-	f.dir.redo.record(f.work)
+	redoTrips := f.dir.redo.record(f.work)
+	sample := measure(f.work)
+	sample.trips += redoTrips
 	f.dir.flush(f.work)
-	took := time.Since(began)
-	f.slow = took > holdUp
+	sample.took = time.Since(began)
 	if len(f.work) > 0 {
-		ended := int64(began.Sub(f.origin) + took)
-		f.latency.observe(took, ended)
-		f.window.flushed(took, ended)
+		ended := began.Sub(f.origin) + sample.took
+		f.window.flushed(sample.took, int64(ended))
+		if f.dir.disk.flushed(sample, ended) {
+			f.gather.flushed(gathered, len(f.work), sample.took, ended)
+		} else {
+			f.gather.stop()
+		}
 	}
+	f.slow = sample.took > holdUp || f.gather.isOn()
+}
+
+// measure returns the sizes of a flush that the redo log has been offered. The caller holds each Log.turn.
+func measure(work []flush) (sample flushSample) {
+	for i := range work {
+		w := &work[i]
+		if w.active == nil || w.active.Durable() < 0 { // the new part of a segment that was just loaded is unknown
+			continue
+		}
+		sample.hasOtherWork = sample.hasOtherWork || !w.plain()
+		bytes := w.newBytes()
+		if !w.l.config.Load().Durable {
+			bytes = min(bytes, largestPiece) // the kernel may have written them long ago
+		}
+		sample.records += bytes
+		sample.written += bytes
+		if !w.recorded {
+			sample.trips = syncTrips
+			sample.synced += bytes
+			sample.written += w.redoOnly + syncOverhead
+		}
+	}
+	return sample
+}
+
+// flushAlone syncs one log's own files outside the passes, and returns about how many bytes that has written.
+func (f *flusher) flushAlone(l *Log) int64 {
+	work := f.collect([]*Log{l}, nil)
+	written := measure(work).written
+	f.dir.flush(work)
+	return written
 }
 
 // collect notes what there is to do for logs, in the memory of work.

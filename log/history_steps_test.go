@@ -41,7 +41,18 @@ func (h *history) pick() *part {
 	return h.parts[names[h.rng.IntN(len(names))]]
 }
 
+// switchWay sometimes changes between direct writes, the page cache, and bypassing the redo log.
+func (h *history) switchWay() {
+	if h.ways.IntN(5) == 0 {
+		way := h.ways.IntN(3)
+		h.say("the disk counts as %s", [...]string{"local", "remote", "scarce"}[way])
+		h.store.PinDisk(way == 1, way == 2)
+		h.switches++
+	}
+}
+
 func (h *history) step() {
+	h.switchWay()
 	p := h.pick()
 	l := h.logs[p.tp]
 	switch k := h.rng.IntN(100); {
@@ -55,6 +66,7 @@ func (h *history) step() {
 		h.touch(p.tp)
 		for range 1 + h.rng.IntN(4) {
 			h.append(p)
+			h.switchWay()
 			if h.rng.IntN(5) == 0 {
 				h.endTransaction(p)
 			}

@@ -36,7 +36,7 @@ var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 // tally is what was done.
 type tally struct {
 	steps, cuts, reopens, crashes, stops, cleanings, filtered, checks, resends int64
-	restarts, localDeletions                                                   int64
+	restarts, localDeletions, switches                                         int64
 }
 
 func (t *tally) add(o tally) {
@@ -49,6 +49,7 @@ func (t *tally) add(o tally) {
 	atomic.AddInt64(&t.filtered, o.filtered)
 	atomic.AddInt64(&t.checks, o.checks)
 	atomic.AddInt64(&t.resends, o.resends)
+	atomic.AddInt64(&t.switches, o.switches)
 	atomic.AddInt64(&t.restarts, o.restarts)
 	atomic.AddInt64(&t.localDeletions, o.localDeletions)
 }
@@ -100,6 +101,7 @@ func playHistory(t *testing.T, seed uint64, steps int) (done tally, err error) {
 type history struct {
 	rng   *rand.Rand // of the steps
 	dice  *rand.Rand // of the cuts and checks
+	ways  *rand.Rand // of switchWay
 	disk  *cutDisk
 	store *log.Store
 	logs  map[protocol.TopicPartition]*log.Log
@@ -126,7 +128,7 @@ type history struct {
 
 func newHistory(seed uint64, base *starting) *history {
 	h := &history{
-		rng: rand.New(rand.NewPCG(seed, 1)), dice: rand.New(rand.NewPCG(seed, 2)),
+		rng: rand.New(rand.NewPCG(seed, 1)), dice: rand.New(rand.NewPCG(seed, 2)), ways: rand.New(rand.NewPCG(seed, 3)),
 		world: base.world.clone(), ids: 100, bursts: seed%3 == 0,
 	}
 	h.disk = &cutDisk{Mem: h.after(base.disk, 1), cut: h.cut}
@@ -393,6 +395,7 @@ func template(t *testing.T, n uint64) *starting {
 	s.once.Do(func() {
 		synctest.Test(t, func(t *testing.T) {
 			h := &history{rng: rand.New(rand.NewPCG(n, 3)), dice: rand.New(rand.NewPCG(n, 4)), ids: 1}
+			h.ways = rand.New(rand.NewPCG(n, 5))
 			h.world = &world{parts: map[protocol.TopicPartition]*part{}, gone: map[protocol.TopicPartition][]protocol.TopicID{}}
 			h.disk = &cutDisk{Mem: vfs.NewMem(), cut: h.cut}
 			for i := range int32(100) {

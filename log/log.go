@@ -74,6 +74,9 @@ type pending struct {
 	names     bool               // files in the folder are new
 	sealed    []*segment.Segment // not synced since they were rolled, oldest first
 	snapshots []snapshot         // captured when a segment was rolled
+	// redoOnly is how many of the active segment's durable bytes the disk has only in the redo log. It steers the
+	// write-back, and is negative while that is ahead of the flushes. No sync relies on it.
+	redoOnly int64
 	// Records from epochsFrom on are durable, and the checkpoint of epochs may not know of theirs: recovery has to read them.
 	epochs     bool
 	epochsFrom protocol.Offset

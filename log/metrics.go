@@ -23,7 +23,7 @@ type Metrics struct {
 	flush, fsync prometheus.Histogram
 	store        atomic.Pointer[Store] // whose sizes are shown
 
-	size, logs, files, offline, free, total, full, ballast, stalled *prometheus.Desc
+	size, logs, files, offline, free, total, full, ballast, stalled, bypassed *prometheus.Desc
 }
 
 // NewMetrics registers the figures with r.
@@ -94,6 +94,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			"1 while produce requests are rejected because the disk is nearly full, otherwise 0."),
 		ballast: gauge("ballast_bytes",
 			"Disk space reserved for metadata, internal topics and checkpoints (ottla.ballast.bytes)."),
+		bypassed: gauge("redo_bypassed",
+			"1 while the disk limits the producers, and flushes bypass the redo log to write records only once."),
 		stalled: gauge("disk_stalled_seconds",
 			"Age of a write or fsync that has been running for 5 seconds or more, otherwise 0."),
 	}
@@ -112,6 +114,7 @@ func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
 	c <- m.full
 	c <- m.ballast
 	c <- m.stalled
+	c <- m.bypassed
 }
 
 // Collect implements prometheus.Collector: what is cheaper to ask for than to count.
@@ -137,6 +140,7 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 			c <- prometheus.MustNewConstMetric(m.ballast, prometheus.GaugeValue, float64(d.room.ballast.Size()), path)
 		}
 		c <- prometheus.MustNewConstMetric(m.stalled, prometheus.GaugeValue, d.stallIn().Seconds(), path)
+		c <- prometheus.MustNewConstMetric(m.bypassed, prometheus.GaugeValue, one(d.disk.scarce.Load()), path)
 	}
 }
 

@@ -32,13 +32,13 @@ func isOwnEntry(name string) bool {
 // program. syncfs would wait for that program's files and report their errors.
 func (d *directory) leaveSharedMount(entries []fs.DirEntry) bool {
 	foreign := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !isOwnEntry(e.Name()) })
-	if d.mount == nil || foreign < 0 {
+	if d.flusher.mount == nil || foreign < 0 {
 		return false
 	}
 	d.logger().Info("log directory shares its file system with other files: using syncfs only for bursts",
 		slog.String("directory", d.path), slog.String("entry", entries[foreign].Name()))
-	_ = d.mount.Close() // nothing is written through it
-	d.mount = nil
+	_ = d.flusher.mount.Close() // nothing is written through it
+	d.flusher.mount = nil
 	return true
 }
 
@@ -67,7 +67,7 @@ func (d *directory) syncMany(work []flush) {
 	if len(descriptors) <= manyFiles {
 		return
 	}
-	err := d.mount.SyncAll(descriptors)
+	err := d.flusher.mount.SyncAll(descriptors)
 	d.metrics().syncedFileSystem()
 	if d.mayBeForeign(err) {
 		return // each log syncs its own files, which reports their errors
@@ -81,10 +81,10 @@ func (d *directory) syncMany(work []flush) {
 
 // checkJournal has the syncs of a pass count only if the file system still writes its journal: see vfs.Journal.
 func (d *directory) checkJournal(work []flush) {
-	if d.journal == nil {
+	if d.flusher.journal == nil {
 		return
 	}
-	err := d.journal.Check()
+	err := d.flusher.journal.Check()
 	if err == nil {
 		return
 	}

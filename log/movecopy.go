@@ -68,13 +68,13 @@ func (m *move) follow(ctx context.Context, paced bool) (total int64, err error) 
 		}
 		for c.size < s.Size() {
 			b := buf[:min(copyChunk, s.Size()-c.size)]
-			if err := c.read(b); err != nil {
+			if err := m.read(c, b, paced); err != nil {
 				if gone(err) && !m.l.has(s) {
 					return maxTail, nil // look again
 				}
 				return total, storageError(err)
 			}
-			if _, err := c.file.WriteAt(b, c.size); err != nil {
+			if err := m.write(c, b, paced); err != nil {
 				return total, m.toFailed(err)
 			}
 			c.size += int64(len(b))
@@ -96,6 +96,24 @@ func (m *move) follow(ctx context.Context, paced bool) (total int64, err error) 
 		m.reached.Store(m.l.end.Load())
 	}
 	return total, nil
+}
+
+// read fills b with what comes after the copy. Only a paced move, which holds no lock, waits for turns.
+func (m *move) read(c *copied, b []byte, paced bool) error {
+	if !paced {
+		return c.read(b)
+	}
+	_, err := m.from.disk.readOnce(c.source, b, c.size)
+	return err
+}
+
+// write puts b at the end of the copy.
+func (m *move) write(c *copied, b []byte, paced bool) error {
+	if _, err := c.file.WriteAt(b, c.size); err != nil || !paced {
+		return err
+	}
+	span := segment.Span{From: c.size, To: c.size + int64(len(b))}
+	return m.to.disk.writeInTurns(span, func(s segment.Span) error { return vfs.WriteBack(c.file, s.From, s.To) })
 }
 
 // pace waits for as long as n bytes take at the rate, which may change meanwhile.

@@ -50,6 +50,9 @@ type ReadOptions struct {
 	Unresolved bool
 	// Unserved lets the read begin at Log.StoredStartOffset. Such a read must never reach a client either.
 	Unserved bool
+	// Background is for bulk work that no client waits for. The read blocks until the range is in the page cache, and
+	// gives way to producers meanwhile.
+	Background bool
 }
 
 // ReadResult is the answer to ReadOptions. Range is empty when nothing is visible yet, or when the fetcher's log diverges.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"ottla/log/segment"
 )
@@ -21,17 +20,13 @@ const (
 	// maxPrefetches bounds a directory's queue, and read-ahead may take half of it. Beyond that a range is
 	// read from the disk when it is sent.
 	maxPrefetches = 256
-
-	// A worker reads one piece at a time. A producer's flush may have to wait for a piece, so pieces are
-	// smaller while producers use the disk, and the workers rest for half as long as they read.
-	smallPiece, largePiece = 1 << 20, 2 << 20
 )
 
 // prefetch starts to read r, the range found, if the page cache lacks it, and then twice as much for the
 // consumer's next fetches. The result is ReadResult.Prefetched.
 func (q *logReader) prefetch(r *Range) <-chan struct{} {
 	s := q.segment
-	p := q.log.dir().prefetcher
+	p := &q.log.dir().disk.prefetcher
 	if r.Size < leastPrefetchBytes || r.Source.Buffered(r.Position) || p.useless() {
 		return nil
 	}
@@ -55,6 +50,21 @@ func (q *logReader) prefetch(r *Range) <-chan struct{} {
 	return done
 }
 
+// Prefetch starts to read r, a range from Read, if the page cache lacks it. The channel is closed when that is done.
+// It is nil if the caller has no reason to wait.
+func (l *Log) Prefetch(r *Range) <-chan struct{} {
+	segs, p := *l.segments.Load(), &l.dir().disk.prefetcher
+	i := segmentAt(segs, r.Next-1)
+	span := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
+	if i < 0 || r.Size < leastPrefetchBytes || p.useless() || segs[i].Cached(r.Source, span) {
+		return nil
+	}
+	if done := make(chan struct{}); p.add(prefetch{segs[i], span, done}) {
+		return done
+	}
+	return nil
+}
+
 // beyondReadAhead is farther, in bytes, than the kernel reads ahead by itself.
 const beyondReadAhead = 16 << 20
 
@@ -70,7 +80,7 @@ func (l *Log) ReadAhead(r *Range) {
 	s, size := segs[i], int64(r.Size)
 	next := segment.Span{From: r.Position + size, To: min(r.Position+2*size+leastPrefetchBytes, s.Size())}
 	missing := !s.Cached(r.Source, next)
-	p := l.dir().prefetcher
+	p := &l.dir().disk.prefetcher
 	if p.cancelReadAhead(s, r.Position); missing && !p.useless() {
 		p.add(prefetch{s, next, nil})
 	}
@@ -87,12 +97,12 @@ type prefetch struct {
 	done    chan struct{} // nil for read-ahead, which no fetch waits for
 }
 
-// pieceAt returns the piece that begins at a position, and ends by the next multiple of size. A large piece
-// that begins at such a multiple is whole even if a long span ends inside it, so that one read serves two fetches.
+// pieceAt returns the piece that begins at a position, and ends by a multiple of size.
+// That of a long span is whole
+// even if the span ends inside it, so that the next span begins with bytes that are cached.
 func (j prefetch) pieceAt(at, size int64) segment.Span {
 	end := at - at%size + size
-	isShort := j.span.Size() < largePiece/4
-	if isShort || end-at < largePiece || end > j.segment.Size() {
+	if isShort := j.span.Size() < size/4; isShort || end > j.segment.Size() {
 		end = min(end, j.span.To)
 	}
 	return segment.Span{From: at, To: end}
@@ -102,9 +112,8 @@ func (j prefetch) pieceAt(at, size int64) segment.Span {
 // the disk and a backfill keeps the disk's queue short. Its workers exist only while there is something
 // to read.
 type prefetcher struct {
-	flusher *flusher
-	owed    atomic.Int64 // nanoseconds that the workers are still to rest for
-	inVain  atomic.Int32 // pieces in a row that were not in the page cache after they had been read
+	disk   *scheduler
+	inVain atomic.Int32 // pieces in a row that were not in the page cache after they had been read
 
 	mu      sync.Mutex
 	queue   []prefetch
@@ -145,7 +154,7 @@ func (p *prefetcher) cancelReadAhead(s *segment.Segment, from int64) {
 
 func (p *prefetcher) work(job prefetch) {
 	for more := true; more; job, more = p.next(job) {
-		p.read(job)
+		p.disk.dir.metrics().prefetched(p.read(job, fetchWork))
 		if job.done != nil {
 			close(job.done)
 		}
@@ -171,42 +180,38 @@ func (p *prefetcher) next(finished prefetch) (job prefetch, ok bool) {
 	return job, true
 }
 
-// rest sleeps for the time that is owed to producers, once a timer can measure it. A sleep that takes too
-// long counts for the next one.
-func (p *prefetcher) rest() {
-	owed := p.owed.Load()
-	if owed < int64(time.Millisecond) || !p.owed.CompareAndSwap(owed, 0) {
-		return
+// read reads the pieces of a job that the page cache lacks, each in a turn, and returns their size. After an error it
+// gives up: the reader then meets the error itself, and reports it.
+func (p *prefetcher) read(job prefetch, class workClass) (bytes int64) {
+	var err error
+	for at := job.span.From; at < job.span.To && err == nil; {
+		piece := job.pieceAt(at, p.disk.piece())
+		at = piece.To
+		if isCached(job.segment, piece) {
+			continue
+		}
+		p.disk.inTurn(class, func() int64 {
+			var missed bool
+			if missed, err = job.segment.Prefetch(piece); !missed || err != nil {
+				return 0
+			}
+			p.inVain.Store(0)
+			bytes += piece.Size()
+			return piece.Size()
+		})
 	}
-	began := time.Now()
-	time.Sleep(time.Duration(owed))
-	p.owed.Add(-int64(min(time.Since(began)-time.Duration(owed), oversleep)))
+	if errors.Is(err, errors.ErrUnsupported) {
+		p.inVain.Add(1)
+	}
+	return bytes
 }
 
-func (p *prefetcher) read(job prefetch) {
-	f := p.flusher
-	for at := job.span.From; at < job.span.To; {
-		size, busy := int64(largePiece), f.latency.busy(f.after(0))
-		if busy {
-			size = smallPiece
-			p.rest()
-		}
-		began := time.Now()
-		piece := job.pieceAt(at, size)
-		missed, err := job.segment.Prefetch(piece)
-		if errors.Is(err, errors.ErrUnsupported) {
-			p.inVain.Add(1)
-		}
-		if err != nil {
-			return // the fetch reads again, and reports what is wrong
-		}
-		if missed {
-			p.inVain.Store(0)
-			if busy {
-				p.owed.Add(int64(min(time.Since(began)/2, longestRest)))
-			}
-			f.dir.metrics().prefetched(piece.Size())
-		}
-		at = piece.To
+// isCached is also true for a segment that cannot be opened, because nothing can be read ahead then.
+func isCached(s *segment.Segment, span segment.Span) bool {
+	file, err := s.Acquire()
+	if err != nil {
+		return true
 	}
+	defer file.Release()
+	return s.Cached(file, span)
 }

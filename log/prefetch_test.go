@@ -90,7 +90,7 @@ func TestReadAheadEvictsOnlyWhatCameFromTheDisk(t *testing.T) {
 		if vfs.Uncache(file, 0, l.size()); vfs.Cached(file, 0) {
 			t.Skip("this build or file system does not evict files from the page cache")
 		}
-		p := l.dir().prefetcher
+		p := &l.dir().disk.prefetcher
 		p.reading = append(p.reading, l.active()) // as if a worker were slow
 		if readFirstBatches(); len(p.queue) != 1 {
 			t.Errorf("%d jobs are queued, want only the one that the reader has not passed", len(p.queue))

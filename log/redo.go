@@ -53,10 +53,10 @@ type redoLog struct {
 
 	turn   chan struct{} // the token of who writes; what follows is theirs
 	file   *redo.Log
+	used   [2]int64  // bytes of each file that have been written, and are overwritten without a journal commit
 	placed bool      // the disk has had space for the files
 	pause  time.Time // nothing is written before
 	waits  bool      // late is set
-	writes uint      // how often it has come
 	now    []*Log    // with records in this lap
 	past   []*Log    // with records in the lap before that may not be durable in their own files
 }
@@ -87,32 +87,33 @@ func (r *redoLog) stir() {
 }
 
 // record makes those logs durable that have little to sync and nothing else to do. What it cannot do is left to the logs' own files. The caller has the tokens of all logs.
-func (r *redoLog) record(work []flush) {
+// It returns how many round trips to the disk that has taken.
+func (r *redoLog) record(work []flush) (trips int) {
 	if sabotage.On(sabotage.SkipFsync) {
-		return
+		return 0
 	}
 	var few [16]*flush // a small pass allocates nothing
 	taken, bytes := r.choose(few[:0], work, max(passBytes, r.longest/(longestLap/maxPassBytes)))
 	if len(taken) == 0 {
-		return
+		return 0
 	}
 	r.turn <- struct{}{}
 	defer func() { <-r.turn }()
 	if r.dir.err() != nil || !r.ready() {
-		return
+		return 0
 	}
 	if bytes > passBytes+redoBytes && !r.reserve(r.file.Size()+bytes) {
 		taken, _ = r.choose(taken[:0], work, passBytes)
 	}
 	before := r.file.Size()
 	taken, err := r.write(taken)
-	if r.file.Size() > before { // also after an error: the frames before it are there, and may count
+	if r.file.Size() > before || err != nil { // a write that has failed may have left frames that count
 		r.note(taken)
 	}
 	r.file.Drop() // what an error has left
 	if err != nil && passing(err) {
 		r.pause, r.placed = time.Now().Add(redoPause), false
-		return
+		return 0
 	}
 	for _, w := range taken {
 		w.recorded, w.err, w.lost = true, err, err != nil
@@ -120,19 +121,25 @@ func (r *redoLog) record(work []flush) {
 			w.newEpochs, w.lapEpochs = false, true
 		}
 		if err == nil {
-			r.dir.pieces.offer(w)
+			r.dir.disk.offerWriteBack(w)
 		}
 	}
 	if !r.waits {
 		r.waits = true
 		r.late.Reset(writeTime)
 	}
+	if used := &r.used[r.file.Lap()%2]; r.file.Size() > *used {
+		*used = r.file.Size()
+		return syncTrips
+	}
+	return 1
 }
 
 // choose appends to taken the flushes that the redo log can stand for, until their new bytes reach a limit.
 func (r *redoLog) choose(taken []*flush, work []flush, limit int64) (_ []*flush, bytes int64) {
+	perLog := r.dir.disk.redoLimit()
 	for i := range work {
-		if w := &work[i]; bytes < limit && len(taken) < r.logs && w.little() {
+		if w := &work[i]; bytes < limit && len(taken) < r.logs && w.little(perLog) {
 			taken = append(taken, w)
 			bytes += w.newBytes()
 		}
@@ -140,20 +147,15 @@ func (r *redoLog) choose(taken []*flush, work []flush, limit int64) (_ []*flush,
 	return taken, bytes
 }
 
-// writeOut has the logs' own files take what they have in memory, and the disk begin with one of them, in turns: the syncs at the end of a lap hold everybody up for as long as there is left to write.
+// writeOut puts the records that wait in memory into their logs' own files.
 func (r *redoLog) writeOut() {
 	r.turn <- struct{}{}
 	r.waits = false
-	r.writes++
-	next := r.writes
 	logs := slices.Concat(r.past, r.now)
 	<-r.turn
 	for _, l := range logs {
 		l.writeBlocks()
 		l.writeOut()
-	}
-	if len(logs) > 0 {
-		logs[next%uint(len(logs))].startSync()
 	}
 }
 
@@ -182,12 +184,12 @@ func (r *redoLog) note(taken []*flush) {
 }
 
 // little tells whether the redo log can stand for w.
-func (w *flush) little() bool {
+func (w *flush) little(limit int64) bool {
 	if w.active == nil || !w.plain() || w.l.tp == metadataLog { // its secrets could not be erased here
 		return false
 	}
 	from := w.active.Durable()
-	return from >= 0 && from < w.size && w.size-from <= redoBytes
+	return from >= 0 && from < w.size && w.size-from <= limit
 }
 
 // ready tells whether this lap takes more, or begins the next if the one before can be overwritten.

@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path"
 	"slices"
 
@@ -12,9 +13,13 @@ import (
 	"ottla/log/vfs"
 )
 
-// retireGroup is how many logs are synced together at the end of a generation, unless a barrier syncs all.
-// They share a commit of the file system's journal. More of them would delay the syncs of producers.
-const retireGroup = 32
+const (
+	// retireGroup is the most logs that are synced together at the end of a generation, unless a barrier syncs all.
+	// They share a commit of the file system's journal.
+	retireGroup = 32
+	// requestBytes is about what a disk could write in place of one small request.
+	requestBytes = 32 << 10
+)
 
 // retire makes the records of the previous generation durable in the logs' own files, so that it may be
 // overwritten. If there is none, it ends the current generation first.
@@ -54,18 +59,53 @@ func (r *redoLog) retire() {
 	}
 }
 
-// syncLogs tells whether it has made the logs' records and leader epochs durable in their own files.
+// syncLogs tells whether it has made the logs' records and leader epochs durable in their own files. It syncs as
+// many in a turn as make up a piece, and more if that is too slow or the disk has time to spare.
 func (r *redoLog) syncLogs(logs []*Log) bool {
-	if b := r.dir.barriers.open(len(logs)); b != nil {
-		defer closeBarrier(b)
-		return r.syncGroup(logs, b)
-	}
-	for group := range slices.Chunk(logs, retireGroup) {
-		if !r.syncGroup(group, nil) {
-			return false
+	disk, done := r.dir.disk, true
+	for left := logs; len(left) > 0 && done; {
+		var barrier vfs.Barrier
+		budget, most := disk.piece(), retireGroup
+		if r.isOverdue(len(logs), len(left)) || !disk.hasProducers() || !disk.frugal.Load() {
+			budget *= 8
+			barrier = r.dir.flusher.barriers.open(len(left))
 		}
+		if barrier != nil {
+			budget, most = math.MaxInt64, len(left)
+		}
+		count, bytes := 0, int64(0)
+		for ; count < min(most, len(left)) && bytes+int64(count)*requestBytes < budget; count++ {
+			if barrier == nil && left[count].redoOnly() > budget {
+				disk.writeBackPieces(left[count])
+			}
+			bytes += left[count].redoOnly()
+		}
+		disk.inTurn(writeBackWork, func() int64 {
+			done = r.syncGroup(left[:count], barrier)
+			return bytes
+		})
+		if barrier != nil {
+			closeBarrier(barrier)
+		}
+		left = left[count:]
 	}
-	return true
+	return done
+}
+
+// isOverdue reports whether the current generation may be full before the rest of the previous one's logs are synced.
+func (r *redoLog) isOverdue(logs, left int) bool {
+	r.turn <- struct{}{}
+	defer func() { <-r.turn }()
+	capacity := max(r.bytes, min(int64(len(r.now))*lapBytesPerLog, r.longest))
+	used, synced := float64(r.file.Size())/float64(capacity), 1-float64(left)/float64(logs)
+	return max(logs, len(r.now)) >= r.logs || used > 0.25+synced/2
+}
+
+// redoOnly returns about how many bytes a sync of the log would write.
+func (l *Log) redoOnly() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(l.pending.redoOnly, 0)
 }
 
 // syncGroup is syncLogs for logs that are synced together. b may be nil.
@@ -74,13 +114,18 @@ func (r *redoLog) syncGroup(logs []*Log, b vfs.Barrier) bool {
 	work := make([]flush, len(logs))
 	dirs := make([]*directory, len(logs))
 	f.inParallel(len(logs), func(i int) { dirs[i] = logs[i].beginRetire(&work[i]) })
-	if b != nil && (sabotage.On(sabotage.SkipRetireBarrier) || r.dir.barriers.sync(b, len(logs))) {
+	if b != nil && (sabotage.On(sabotage.SkipRetireBarrier) || r.dir.flusher.barriers.sync(b, len(logs))) {
 		confirm := func(h *segment.Handle) error { return h.Confirm(b) }
 		f.onCores(len(logs), func(i int) { work[i].syncUnlocked(confirm) })
 	} else {
 		for group := range slices.Chunk(work, retireGroup) {
 			for i := range group {
 				group[i].l.startSync()
+			}
+			if len(group) > 1 && r.dir.disk.frugal.Load() {
+				for i := range group {
+					group[i].syncUnlocked(r.dir.awaitFile)
+				}
 			}
 			f.inParallel(len(group), func(i int) { group[i].syncUnlocked((*segment.Handle).SyncData) })
 		}
@@ -98,10 +143,10 @@ func (r *redoLog) syncGroup(logs []*Log, b vfs.Barrier) bool {
 }
 
 func (d *directory) failIfJournalAborted() {
-	if d.journal == nil {
+	if d.flusher.journal == nil {
 		return
 	}
-	if err := d.journal.Check(); err != nil {
+	if err := d.flusher.journal.Check(); err != nil {
 		d.failed(err)
 	}
 }
@@ -189,6 +234,7 @@ func (w *flush) markSynced() {
 		return
 	}
 	w.active.SetDurable(w.size)
+	l.pending.redoOnly = min(max(l.pending.redoOnly, 0), w.active.Durable()-w.size)
 	if w.active.Size() == w.size {
 		if h := w.active.TakeDirty(); h != nil {
 			h.Release()
@@ -230,8 +276,8 @@ func (l *Log) syncFiles() error {
 	}
 	l.mu.Unlock()
 	w.syncRecords()
-	if w.err == nil && len(w.files) > 0 && l.dir().journal != nil {
-		w.err = l.dir().journal.Check()
+	if w.err == nil && len(w.files) > 0 && l.dir().flusher.journal != nil {
+		w.err = l.dir().flusher.journal.Check()
 	}
 	if w.err == nil {
 		w.markSynced()

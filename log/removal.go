@@ -117,6 +117,8 @@ const (
 	pieceTime = time.Millisecond
 	// removalPause is how long they have the file system for themselves between two pieces, at least.
 	removalPause = 5 * time.Millisecond
+	// longestRemovalPause bounds the pause, because a stalled disk may have held the piece up.
+	longestRemovalPause = 200 * time.Millisecond
 	// Files may be written faster than they go so. A removal that is late pauses no more than that, and one that is overdue takes large pieces.
 	removalLate    = 10 * time.Second
 	removalOverdue = time.Minute
@@ -140,8 +142,8 @@ func (r removal) pause(took time.Duration, now time.Time) time.Duration {
 		return removalPause
 	}
 	rest := 4 * took
-	if f := r.dir.flusher; f.latency.busy(int64(now.Sub(f.origin))) {
+	if r.dir.disk.hasProducers() {
 		rest = 39 * took
 	}
-	return min(max(rest, removalPause), longestMovingRest)
+	return min(max(rest, removalPause), longestRemovalPause)
 }

@@ -19,7 +19,7 @@ func TestPiecesAreWhatTheDiskFreesInAMoment(t *testing.T) {
 		{"the first", 0, 0, 0, vfs.SmallPiece, removalPause},
 		{"a fast disk", vfs.SmallPiece, time.Microsecond, 0, vfs.LargePiece, removalPause},
 		{"a slower one", 8 << 20, 2 * pieceTime, 0, 4 << 20, 78 * pieceTime},
-		{"a stalled one", vfs.LargePiece, time.Minute, 0, vfs.SmallPiece, longestMovingRest},
+		{"a stalled one", vfs.LargePiece, time.Minute, 0, vfs.SmallPiece, longestRemovalPause},
 		{"it takes long", 8 << 20, 2 * pieceTime, removalLate, 4 << 20, removalPause},
 		{"removals pile up", vfs.SmallPiece, time.Second, time.Hour, vfs.LargePiece, removalPause},
 	} {
@@ -34,6 +34,7 @@ func TestPiecesAreWhatTheDiskFreesInAMoment(t *testing.T) {
 // busyDirectory is one that producers use.
 func busyDirectory() *directory {
 	d := &directory{flusher: newFlusher(nil)}
-	d.flusher.latency.lastFlush.Store(math.MaxInt64)
+	d.disk = newScheduler(d)
+	d.disk.model.lastFlush = math.MaxInt64
 	return d
 }

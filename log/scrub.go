@@ -282,6 +282,7 @@ func (c logScrub) findCorrupt(
 	var markers abortSum
 	err = s.Scrub(segment.ScrubOptions{
 		End: size, Next: next, Pace: pace, Visit: visit, Control: markers.addMarker,
+		Read:  func(b []byte, at int64) (int, error) { return l.dir().disk.readOnce(s, b, at) },
 		Bad:   func(e segment.Extent) { found = append(found, e) },
 		Again: func() { found, reached, markers = nil, s.Base(), 0 },
 	})

@@ -29,7 +29,7 @@ func BenchmarkSerialFlush(b *testing.B) {
 					}
 				}
 				passes += threadTime(b, s.Pass)
-				s.dirs[0].pieces.writeAll()
+				s.WritePieces()
 				if len(redo.past) > 0 {
 					generations += threadTime(b, s.Retire)
 				}

@@ -34,14 +34,39 @@ const (
 	snapshotProducerBytes = 4 << 10
 )
 
-// grown captures a snapshot if one is due. The caller holds mu; bytes of batches were appended.
+// grown counts appended bytes toward the next snapshot. That costs several syncs, so the write-back takes it outside
+// the flush passes, unless it is far behind. The caller holds mu.
 func (l *Log) grown(bytes int, c *Config) {
 	l.sinceSnapshot += int64(bytes)
-	if !c.Durable || l.sinceSnapshot < max(snapshotBytes, snapshotProducerBytes*int64(l.producers.Len())) {
+	if !c.Durable || l.sinceSnapshot < l.snapshotInterval() {
+		return
+	}
+	if queue := &l.dir().disk.writeBack; queue.served.Load() && l.sinceSnapshot < 2*l.snapshotInterval() {
+		queue.add(l)
+		return
+	}
+	l.captureSnapshotIfDue()
+}
+
+// snapshotInterval is in bytes. The caller holds mu.
+func (l *Log) snapshotInterval() int64 {
+	return max(snapshotBytes, snapshotProducerBytes*int64(l.producers.Len()))
+}
+
+func (l *Log) isSnapshotDue() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.sinceSnapshot >= l.snapshotInterval()
+}
+
+// captureSnapshotIfDue leaves a snapshot for the next flush. The caller holds mu.
+func (l *Log) captureSnapshotIfDue() {
+	if l.sinceSnapshot < l.snapshotInterval() || l.stableActive() == nil {
 		return
 	}
 	l.sinceSnapshot = 0
-	l.pending.snapshots = append(l.pending.snapshots, snapshot{protocol.Offset(l.end.Load()), l.producers.AppendSnapshot(nil)})
+	end := protocol.Offset(l.end.Load())
+	l.pending.snapshots = append(l.pending.snapshots, snapshot{end, l.producers.AppendSnapshot(nil)})
 }
 
 // writeSnapshots makes the files durable, but not their names: the caller, who has the log's token, syncs the folder. The newest takes the place of the one before, unless that stands

@@ -317,14 +317,13 @@ func (s *Store) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	for _, d := range s.dirs {
 		wg.Go(func() { d.flusher.run(ctx) })
-		wg.Go(func() { d.flusher.behind.run(ctx) })
+		wg.Go(func() { d.disk.run(ctx) })
 	}
 	for _, d := range s.dirs {
 		wg.Go(func() { d.room.run(ctx) })
 	}
 	for _, d := range s.dirs {
 		wg.Go(func() { d.redo.run(ctx) })
-		wg.Go(func() { d.pieces.run(ctx) })
 	}
 	wg.Go(func() { s.keepHouse(ctx) })
 	wg.Go(func() { s.runRemovals(ctx) })

@@ -116,7 +116,9 @@ func (v *View) scanSegment(p pinnedSegment, visit func(*batch.Header, []byte) er
 	c := takeCheckedCursor()
 	defer freeCheckedCursor(c)
 	c.Start(p.segment, p.file, p.from, p.size, p.limits)
+	loader, position := scanLoader{disk: v.log.dir().disk}, p.from.Position
 	for next := p.from.Offset; next < p.limits.End; next = c.Header.NextOffset() {
+		loader.Load(p.segment, segment.Span{From: position, To: position})
 		more, err := c.Next()
 		if err == nil && !more && v.contiguous {
 			missing := fmt.Errorf("records up to offset %d are missing", p.limits.End)
@@ -128,6 +130,7 @@ func (v *View) scanSegment(p pinnedSegment, visit func(*batch.Header, []byte) er
 		if !more {
 			break
 		}
+		position += int64(len(c.Bytes))
 		if err := visit(&c.Header, c.Bytes); err != nil {
 			return err
 		}

@@ -153,6 +153,7 @@ type tableScan struct {
 func (s *tableScan) read() error {
 	s.found = log.ReadResult{}
 	o := log.ReadOptions{From: s.next, MaxBytes: scanBytes, AtLeastOne: true, Isolation: 1, Checked: true}
+	o.Background = true
 	if err := s.leader.partition.fetch(o, s.stable, &s.found); err != nil {
 		return err
 	}

@@ -44,12 +44,12 @@ func changingLoadSurvives(r *rig, kind string) {
 	r.must(err, "volume")
 	r.Cleanup(func() { r.must(disk.Close(), "remove the volume") })
 	v := &volume{rig: r, image: disk.Device, dir: disk.Dir, options: fileSystems[kind].options, modelled: true}
+	r.must(disk.Limit(model.Baseline), "limit the volume")
 	n := r.started(filepath.Join(v.dir, "data"))
 	for run := range r.runs {
 		topic := r.name("cloud")
 		n.topic(topic, partitions, "segment.bytes", "8388608")
 		r.writeback(writebacks[run%len(writebacks)])
-		r.must(disk.Limit(model.Baseline), "limit the volume")
 		l := n.load(topic, partitions, durableModes)
 		r.must(l.waitAcked(200), "before the cut")
 		// Even phases saturate the volume. The last phase is of each kind in turn.
@@ -60,7 +60,9 @@ func changingLoadSurvives(r *rig, kind string) {
 				l.saturate(ctx, producers)
 			}
 			if phase < last {
-				elapse(r.between(700*time.Millisecond, 1500*time.Millisecond))
+				switched := func() bool { return (n.metric("ottla_log_redo_bypassed") == 1) == (phase%2 == 0) }
+				r.must(poll("the other way of writing", switched), "phase %d", phase)
+				elapse(r.between(200*time.Millisecond, time.Second))
 			} else {
 				elapse(r.between(0, time.Second))
 				v.powerCut(n)
@@ -68,7 +70,6 @@ func changingLoadSurvives(r *rig, kind string) {
 			endPhase()
 		}
 		r.outcome.Faults++
-		r.must(disk.Limit(model.Unlimited), "lift the limits")
 		n.mustStart()
 		r.must(l.waitAcked(200), "after the cut")
 		l.halt()

@@ -18,6 +18,7 @@ func directCases() (cases []fault) {
 			needs: []need{loops, failpoints, tool(fileSystems[kind].mkfs[0])}, runs: 1,
 			run: func(r *rig) {
 				r.fileSystem = kind
+				r.Setenv("TEST_OTTLA_LOCAL_DISK", "1")
 				for range r.runs {
 					largeAppendsSurvive(r)
 					busyLeaderSurvives(r, flushedBytes)

@@ -28,6 +28,8 @@ type Options struct {
 	Aborted []segment.Aborted
 	// HorizonLag is how many milliseconds before Now a delete horizon must lie to count as passed.
 	HorizonLag int64
+	// Load is called before a span of a segment is read, unless it is nil.
+	Load func(*segment.Segment, segment.Span)
 }
 
 func (o *Options) horizonPassed(h *batch.Header) bool {
@@ -62,6 +64,7 @@ func (c *scanner) batches(ctx context.Context, s *segment.Segment, from, end pro
 	}
 	c.s = s
 	next := near.Offset
+	c.load(near.Position, 0)
 	c.cursor.Start(file, near.Position, s.Size())
 	defer c.cursor.Close()
 	for {
@@ -91,6 +94,7 @@ func (c *scanner) read(ctx context.Context) (err error) {
 	if err := c.o.Pace.Take(ctx, c.cursor.Header.Size()); err != nil {
 		return err
 	}
+	c.load(c.cursor.Position, c.cursor.Header.Size())
 	if c.buf, err = c.cursor.Batch(c.buf); err != nil {
 		return err
 	}
@@ -98,6 +102,12 @@ func (c *scanner) read(ctx context.Context) (err error) {
 		return c.damage(errCRC)
 	}
 	return nil
+}
+
+func (c *scanner) load(position int64, size int) {
+	if c.o.Load != nil {
+		c.o.Load(c.s, segment.Span{From: position, To: position + int64(size)})
+	}
 }
 
 func (c *scanner) damage(err error) error {

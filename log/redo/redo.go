@@ -70,6 +70,8 @@ type Log struct {
 	at     int64   // where it goes
 	blocks []byte  // the file from the beginning of that block on
 	huge   *[]byte // owns blocks once a sync has needed several frames
+	ended  int64   // bytes of the frames in blocks that are complete, and not written yet
+	frames uint32  // their number
 	frame  []byte  // under way, in blocks; its header is written last
 }
 
@@ -106,10 +108,13 @@ func (l *Log) Grow(room int64) error {
 // Add notes n bytes (at most MaxBytes) that lie in the segment named for base of a partition's folder, from position on; read fills in the bytes. They count after Sync.
 func (l *Log) Add(folder string, base protocol.Offset, position int64, n int, read func([]byte) error) error {
 	if len(l.frame)+entryHeader+len(folder)+n > maxFrame {
-		if err := l.write(); err != nil {
-			return err
-		}
+		l.endFrame()
 		l.useHugePage()
+		if vfs.DirectBlock+l.ended+maxFrame > int64(len(l.blocks)) {
+			if err := l.write(); err != nil {
+				return err
+			}
+		}
 	}
 	l.begin()
 	before := len(l.frame)
@@ -132,11 +137,13 @@ func (l *Log) Void(folder string) error {
 	return l.Add(folder, void, 0, 0, func([]byte) error { return nil })
 }
 
-// useHugePage makes large direct writes cheaper. It is called between frames.
+// useHugePage lets one write take several frames, so that they cost one round trip.
+// It is called between frames.
 func (l *Log) useHugePage() {
-	if l.huge == nil && l.block == vfs.DirectBlock {
+	if l.huge == nil {
 		l.huge = vfs.HugeBuffer()
-		l.blocks, l.frame = append((*l.huge)[:0], l.blocks...), nil
+		copy(*l.huge, l.blocks)
+		l.blocks, l.frame = *l.huge, nil
 	}
 }
 
@@ -145,7 +152,7 @@ func (l *Log) begin() {
 		l.blocks = vfs.Aligned(vfs.DirectBlock + maxFrame)
 	}
 	if len(l.frame) == 0 {
-		l.frame = l.blocks[l.at%l.block:][:frameHeader]
+		l.frame = l.blocks[l.at%l.block+l.ended:][:frameHeader]
 	}
 }
 
@@ -170,32 +177,41 @@ func final(err error) error {
 }
 
 // Drop forgets what was added since the last Sync.
-func (l *Log) Drop() { l.frame = l.frame[:0] }
+func (l *Log) Drop() { l.frame, l.ended, l.frames = l.frame[:0], 0, 0 }
 
-// write puts the frame under way into the file.
+// endFrame gives the frame under way its header.
+func (l *Log) endFrame() {
+	b := l.frame
+	if len(b) == 0 {
+		return
+	}
+	binary.BigEndian.PutUint64(b, l.lap)
+	binary.BigEndian.PutUint32(b[8:], l.number+l.frames)
+	binary.BigEndian.PutUint32(b[12:], uint32(len(b)-frameHeader))
+	binary.BigEndian.PutUint32(b[16:], checksum(b))
+	l.frame, l.ended, l.frames = b[:0], l.ended+int64(len(b)), l.frames+1
+}
+
+// write puts all frames into the file.
 func (l *Log) write() error {
-	if len(l.frame) == 0 {
+	l.endFrame()
+	if l.frames == 0 {
 		return nil
 	}
 	if err := l.open(); err != nil {
 		return err
 	}
-	file, b := l.files[l.lap%2], l.frame
-	binary.BigEndian.PutUint64(b, l.lap)
-	binary.BigEndian.PutUint32(b[8:], l.number)
-	binary.BigEndian.PutUint32(b[12:], uint32(len(b)-frameHeader))
-	binary.BigEndian.PutUint32(b[16:], checksum(b))
 	before := l.at % l.block
-	end := before + int64(len(b))
+	end := before + l.ended
 	whole := l.blocks[:l.roundUp(end)]
 	clear(whole[end:])
-	if _, err := file.WriteAt(whole, l.at-before); err != nil {
+	if _, err := l.files[l.lap%2].WriteAt(whole, l.at-before); err != nil {
 		return err
 	}
 	copy(l.blocks, whole[end-end%l.block:end])
-	l.number++
-	l.at += int64(len(b))
-	l.frame = l.frame[:0]
+	l.number += l.frames
+	l.at += l.ended
+	l.Drop()
 	return nil
 }
 

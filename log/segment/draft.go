@@ -11,6 +11,10 @@ import (
 // Draft is the new content of one or more neighbouring segments, written by compaction under the first one's base offset and CleanedSuffix. It belongs to one goroutine, which
 // ends it with Replace, Discard or Abandon. Its index entries are in memory until then.
 type Draft struct {
+	// Schedule is called for each span that has reached the page cache, and may send it on to the disk with write.
+	// If it is nil, Sync writes the whole file at once.
+	Schedule func(span Span, write func(Span) error) error
+
 	s        *Segment
 	h        *Handle
 	buf      []byte // whole batches that are not in the file yet
@@ -67,9 +71,12 @@ func (d *Draft) write() error {
 	if _, d.err = d.h.file.WriteAt(d.buf, d.written); d.err != nil {
 		return d.err
 	}
-	d.written += int64(len(d.buf))
-	d.buf = d.buf[:0]
-	return nil
+	span := Span{From: d.written, To: d.written + int64(len(d.buf))}
+	d.written, d.buf = span.To, d.buf[:0]
+	if d.Schedule != nil {
+		d.err = d.Schedule(span, d.h.WriteBack)
+	}
+	return d.err
 }
 
 // Sync makes the content durable. Nothing may be added after it.

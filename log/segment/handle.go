@@ -161,5 +161,18 @@ func (h *Handle) Confirm(b vfs.Barrier) error {
 	return h.syncErr
 }
 
+// WriteBack is vfs.WriteBack for a span of a .log file. It shares its failures with SyncData.
+func (h *Handle) WriteBack(span Span) error {
+	h.syncing.Lock()
+	defer h.syncing.Unlock()
+	if h.syncErr != nil {
+		return h.syncErr
+	}
+	if err := vfs.WriteBack(h.behind.File, span.From, span.To); err != nil {
+		h.syncErr = fmt.Errorf("write %s: %w", h.slot.path(), err)
+	}
+	return h.syncErr
+}
+
 // StartSync says that SyncData follows; see vfs.File.
 func (h *Handle) StartSync() { h.file.StartSync() }

@@ -22,6 +22,7 @@ const scrubChunk = 1 << 20
 type ScrubOptions struct {
 	End   int64                                       // the byte that ends the walk
 	Next  protocol.Offset                             // the offset that begins there; 0 if that is not known
+	Read  func(b []byte, at int64) (int, error)       // replaces Handle.ReadAside, unless it is nil
 	Pace  func(bytes int) error                       // called before each read; an error ends the walk
 	Bad   func(Extent)                                // what is damaged, in order
 	Visit func(position int64, h *batch.Header) error // every sound batch; an error ends the walk
@@ -183,6 +184,9 @@ func (w *scrubber) bytes(n int64) ([]byte, error) {
 }
 
 func (w *scrubber) read(b []byte, at int64) (int, error) {
+	if w.o.Read != nil {
+		return w.o.Read(b, at)
+	}
 	h, err := w.s.Acquire()
 	if err != nil {
 		return 0, err

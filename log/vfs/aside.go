@@ -86,3 +86,14 @@ func Uncache(f File, from, to int64) {
 		evict(int(fd), from, to-from)
 	}
 }
+
+// WriteBack sends the bytes between two positions from the page cache to the disk, and waits for them. They are
+// durable only after a sync. An error is a failure of that sync, which the kernel does not report again. Where the
+// system has no such call, it does nothing.
+func WriteBack(f File, from, to int64) error {
+	fd, ok := f.FD()
+	if !ok || from >= to {
+		return nil
+	}
+	return writeBack(fd, from, to-from)
+}

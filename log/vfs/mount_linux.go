@@ -123,9 +123,12 @@ func (m *osMount) SyncAll(descriptors []uintptr) error {
 }
 
 // awaitWriteback writes a file's dirty pages, and returns the errors that its descriptor has not reported yet.
-func awaitWriteback(fd uintptr) error {
+func awaitWriteback(fd uintptr) error { return awaitRange(fd, 0, 0) }
+
+// awaitRange is awaitWriteback for n bytes at off, or for all from there on if n is 0.
+func awaitRange(fd uintptr, off, n int64) error {
 	const all = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
-	return retry(func() error { return unix.SyncFileRange(int(fd), 0, 0, all) })
+	return retry(func() error { return unix.SyncFileRange(int(fd), off, n, all) })
 }
 
 func (m *osMount) Close() error { return m.dir.Close() }

@@ -3,6 +3,8 @@
 package vfs
 
 import (
+	"errors"
+	"os"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -68,4 +70,12 @@ func bypassCache(fd uintptr) bool {
 	}
 	_, err := unix.FcntlInt(fd, unix.F_SETFL, unix.O_DIRECT)
 	return err == nil
+}
+
+func writeBack(fd uintptr, off, n int64) error {
+	err := awaitRange(fd, off, n)
+	if errors.Is(err, unix.ENOSYS) { // a sandbox
+		return nil
+	}
+	return os.NewSyscallError("sync_file_range", err)
 }

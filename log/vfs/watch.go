@@ -102,6 +102,12 @@ func (w *Watch) Await() <-chan struct{} {
 	return w.wake
 }
 
+// Track watches a call that waits for the disk without going through this file system.
+func (w *Watch) Track(op, name string, call func() error) error {
+	defer w.begin(&callName{op, name}).end()
+	return call()
+}
+
 func (w *Watch) Create(name string) (File, error) {
 	defer w.begin(&callName{"create", name}).end()
 	return w.wrap(name, w.FS.Create)

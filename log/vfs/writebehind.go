@@ -18,6 +18,9 @@ type Behind struct {
 // reserveAhead is the most disk space, in bytes, that a file reserves for its next appends.
 const reserveAhead = 1 << 20
 
+// reserveUnit is where reservations end if they can, so that no gap between two splits a request to the disk.
+const reserveUnit = 256 << 10
+
 // NewBehind is memory of so many chunks of so many bytes. Files write pieces that begin and end on
 // multiples of piece, which is a multiple of chunk.
 func NewBehind(chunks, chunk, piece int) *Behind {
@@ -108,6 +111,9 @@ func (w *WriteBehind) reserve(off, n, ahead int64) bool {
 		return true
 	}
 	from, to := max(off, w.room), end+min(end/4, ahead)
+	if aligned := to - to%reserveUnit; aligned > end {
+		to = aligned
+	}
 	if w.File.Allocate(from, to-from) != nil {
 		return false
 	}

@@ -21,6 +21,7 @@ func walk(l *log.Log, from, to protocol.Offset, visit visitor) (next protocol.Of
 func walkWith(l *log.Log, o log.ReadOptions, to protocol.Offset, visit visitor) (next protocol.Offset, err error) {
 	next = o.From
 	o.MaxBytes, o.AtLeastOne, o.Checked, o.Unresolved = readBytes, true, true, true
+	o.Background = true
 	for more := true; more && err == nil && next < to; {
 		var r log.ReadResult
 		o.From = next

@@ -1,7 +1,6 @@
 package log
 
 import (
-	"math"
 	"strings"
 	"sync"
 	"testing"
@@ -82,40 +81,6 @@ func fetchOld(t *testing.T, l *Log, g Lag) {
 		t.Fatal(err)
 	}
 	l.RequestFlush()
-}
-
-func TestTheDiskRestsAfterOldRecords(t *testing.T) {
-	const ms = time.Millisecond
-	for _, c := range []struct {
-		name             string
-		lag              Lag
-		producers        bool
-		took, late, rest time.Duration // of what is worth 10 ms at returnRate; how much later than planned each flush begins
-	}{
-		{"a quarter of a fast disk", Returning, true, ms, 0, 3 * ms},
-		{"what the rate needs", Returning, true, 4 * ms, 0, 6 * ms},
-		{"though sleeps take longer", Returning, true, 4 * ms, ms, 5 * ms},
-		{"two thirds of a slow disk", Returning, true, 10 * ms, 0, 5 * ms},
-		{"though sleeps take longer", Returning, true, 10 * ms, ms, 4 * ms},
-		{"a stalled disk", Returning, true, time.Minute, 0, 20 * ms},
-		{"in a hurry", Urgent, true, ms, 0, ms / 2},
-		{"four fifths of an idle disk", Moving, false, 2 * ms, 0, ms / 2},
-		{"as much beside producers that do not suffer", Moving, true, 2 * ms, 0, ms / 2},
-		{"a stalled disk", Moving, true, time.Minute, 0, 200 * ms},
-	} {
-		b, now := &newFlusher(nil).behind, time.Now()
-		if c.producers {
-			b.flusher.latency.lastFlush.Store(math.MaxInt64)
-		}
-		var rest time.Duration
-		for range 1000 {
-			rest = b.rest(c.lag, returnRate/100, now, now.Add(c.took))
-			now = now.Add(c.took + rest + c.late)
-		}
-		if rest != c.rest {
-			t.Errorf("lag %d, %s: %v of rest, want %v", c.lag, c.name, rest, c.rest)
-		}
-	}
 }
 
 // TestWhatIsDurableIsNotSyncedAgain: a log that was queued once more before a pass had its records has nothing for the next one.

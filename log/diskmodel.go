@@ -1,0 +1,199 @@
+package log
+
+import "time"
+
+const (
+	// localRoundTrip separates a disk in the machine from a volume behind a network.
+	localRoundTrip = 300 * time.Microsecond
+	// What a flush may take beyond its round trips, or on a local disk beyond its bytes, before it counts as slow.
+	queueDelay, localQueueDelay, localTimePerByte = 2500 * time.Microsecond, 20 * time.Millisecond, 5 * time.Nanosecond
+	// sampleTime is how long flushes are observed for one decision.
+	sampleTime = 100 * time.Millisecond
+	// rateTime is the time constant of the throughput's moving average. A volume allows shorter bursts.
+	rateTime = 400 * time.Millisecond
+	// assumedBandwidth, in bytes a second, holds until the disk has done more, or has been congested by less.
+	assumedBandwidth = 100e6
+	// forgetTime is how fast the bandwidth falls to the throughput of a congested disk.
+	forgetTime = 2 * time.Second
+	// syncOverhead is what a sync of an appended file writes besides the new bytes: a partial block, the inode and
+	// a block of extents.
+	syncOverhead = 12 << 10
+	// syncTrips is the round trips of such a sync: the bytes, the journal's blocks and its commit record.
+	syncTrips = 3
+
+	// The redo log carries at most half of the bandwidth. A congested directory tries to do without it when records
+	// take enterShare of the bandwidth, and goes on while they take stayShare.
+	enterShare, stayShare = 0.3, 0.4
+	// Flushes of deepQueue bytes are slow either way, so they go on saving bandwidth down to enterShare.
+	// They also keep that way for deepHold at least.
+	deepQueue, deepHold = 2 << 20, 10 * time.Second
+	// A way of writing has lost its trial if it ends within trialTime. The other way is then held, each time for
+	// holdGrowth times as long.
+	trialTime                                   = 2 * time.Second
+	leastRedoHold, leastScarceHold, longestHold = 500 * time.Millisecond, time.Second, 10 * time.Minute
+	holdGrowth                                  = 8
+
+	// A piece of background work is a multiple of leastPiece, the largest request of a typical volume.
+	leastPiece, largestPiece = 256 << 10, 2 << 20
+)
+
+// flushSample describes one flush pass.
+type flushSample struct {
+	took    time.Duration
+	trips   int   // requests that had to follow each other
+	records int64 // bytes that it has made durable
+	written int64 // bytes that it has sent to the disk, estimated
+	synced  int64 // the part of records that did not go through the redo log
+
+	hasOtherWork bool // it has made new files durable, so its time says little about the disk
+}
+
+// diskModel is what a log directory has observed of its disk, and which way of writing follows from that. It has
+// no I/O and no clock. Times are on the flusher's clock.
+type diskModel struct {
+	probes    [3]time.Duration // the latest results of probeRoundTrip; 0: none
+	rate      float64          // bytes a second that are read and written, a moving average
+	bandwidth float64          // the highest rate so far
+	passBytes int64            // records of a flush pass, a moving average
+	lastFlush time.Duration    // when a pass last ended; 0: never
+	sample    loadSample
+
+	// scarce says that bandwidth limits the producers, so that records should be written only once.
+	scarce        bool
+	since         time.Duration // when scarce last changed
+	recordRate    float64       // a moving average since then
+	leastRate     float64       // below which the redo log is better, whatever the bandwidth
+	redoHold      time.Duration // the redo log is used for at least this long
+	scarceHold    time.Duration // and is tried again after this long
+	lostPassBytes int64         // passBytes when bypassing it last lost a trial
+}
+
+// loadSample adds up the disk's work since a time.
+type loadSample struct {
+	since, slowTime    time.Duration
+	passes, slowPasses int
+	records, bytes     int64
+}
+
+// probed records how long the disk has taken for its smallest request.
+func (m *diskModel) probed(took time.Duration) {
+	m.probes = [...]time.Duration{took, m.probes[0], m.probes[1]}
+}
+
+// roundTrip is the least of the latest probes, because load only ever adds to them. It is 0 without any.
+func (m *diskModel) roundTrip() time.Duration {
+	least := m.probes[0]
+	for _, took := range m.probes {
+		if took > 0 {
+			least = min(least, took)
+		}
+	}
+	return least
+}
+
+func (m *diskModel) isLocal() bool { return m.roundTrip() < localRoundTrip }
+
+// isSlow reports whether a flush has waited in the disk's queue. On a local disk, copying and waits for a CPU take as
+// long as the disk does, and must not pass for congestion.
+func (m *diskModel) isSlow(f flushSample) bool {
+	if m.isLocal() {
+		return f.took > localQueueDelay+time.Duration(f.written)*localTimePerByte
+	}
+	return f.took > queueDelay+time.Duration(f.trips)*m.roundTrip()
+}
+
+// hasProducers reports whether flushes are likely to meet background work.
+func (m *diskModel) hasProducers(now time.Duration) bool {
+	return m.lastFlush != 0 && now-m.lastFlush < time.Second
+}
+
+// piece is how many bytes background work may have in flight in one turn. A flush may have to wait for them, so they
+// take about two round trips. Beside large flushes a piece is as large as those, or the work would starve.
+func (m *diskModel) piece(now time.Duration) int64 {
+	if !m.hasProducers(now) {
+		return largestPiece
+	}
+	bytes := max(int64(m.bandwidth*max(2*m.roundTrip(), 3*time.Millisecond).Seconds()), m.passBytes)
+	return min(max(bytes/leastPiece, 1)*leastPiece, largestPiece)
+}
+
+// flushed records a flush pass that has just ended.
+func (m *diskModel) flushed(f flushSample, now time.Duration) {
+	m.lastFlush = now
+	m.passBytes += (f.records - m.passBytes) / 8
+	s := &m.sample
+	s.passes++
+	s.records += f.records
+	if m.isSlow(f) && !f.hasOtherWork {
+		s.slowPasses++
+		s.slowTime += f.took
+	}
+	m.transferred(f.written, now)
+}
+
+// transferred records bytes that the disk has just read or written.
+func (m *diskModel) transferred(bytes int64, now time.Duration) {
+	s := &m.sample
+	s.bytes += bytes
+	span := now - s.since
+	isEvident := s.records >= 2*deepQueue && s.slowTime >= sampleTime/4
+	if span <= 0 || (span < sampleTime && !isEvident) {
+		return
+	}
+	throughput := float64(s.bytes) / span.Seconds()
+	m.rate = approach(m.rate, throughput, span, rateTime)
+	// One stalled flush among many quick ones is no congestion.
+	congested := s.slowTime > span/2 && 2*s.slowPasses > s.passes
+	if congested && !m.scarce && throughput < m.bandwidth {
+		m.bandwidth = approach(m.bandwidth, throughput, min(span, rateTime), forgetTime)
+	}
+	m.bandwidth = max(m.bandwidth, m.rate)
+	m.decide(float64(s.records)/span.Seconds(), congested, span, now)
+	m.sample = loadSample{since: now}
+}
+
+// approach moves an average toward a value that has held for span.
+func approach(average, value float64, span, constant time.Duration) float64 {
+	return average + (value-average)*float64(span)/float64(span+constant)
+}
+
+// decide chooses the way of writing by trial. Congestion does not tell whether bytes or requests are short, so a
+// congested directory bypasses the redo log, and returns to it unless it carries as much as the redo log could.
+// The bandwidth may be underestimated, so it also returns from time to time, and stays unless it is congested again.
+func (m *diskModel) decide(recordRate float64, congested bool, span, now time.Duration) {
+	age := now - m.since
+	if m.scarce {
+		m.recordRate = approach(m.recordRate, recordRate, span, rateTime)
+		share := stayShare
+		if m.passBytes >= deepQueue {
+			share = enterShare
+		}
+		switch {
+		case m.recordRate < max(share*m.bandwidth, m.leastRate):
+			m.redoHold, m.scarceHold, m.lostPassBytes = nextHold(m.redoHold, leastRedoHold, age), 0, m.passBytes
+			m.scarce, m.since = false, now
+		case age >= m.scarceHold && (m.passBytes < deepQueue || age >= deepHold):
+			m.scarce, m.since, m.redoHold = false, now, 0
+		}
+		return
+	}
+	if isIdle := !congested && recordRate < m.bandwidth/8; isIdle || m.passBytes > 4*m.lostPassBytes {
+		m.redoHold = 0 // the trial says nothing about another load
+	}
+	if congested && recordRate >= enterShare*m.bandwidth && age >= m.redoHold {
+		m.scarceHold = max(nextHold(m.scarceHold, leastScarceHold, age), leastScarceHold)
+		m.scarce, m.since = true, now
+		// A new directory has yet to learn its bandwidth. The sample tells something, although it may be a burst.
+		m.leastRate = float64(m.sample.records) / max(span, sampleTime/2).Seconds() / 3
+		// The trial gets a head start, because its first syncs write older records too.
+		m.recordRate = 1.5 * max(stayShare*m.bandwidth, m.leastRate)
+	}
+}
+
+// nextHold returns the hold of the way of writing that takes over from one that has lasted for age.
+func nextHold(last, least, age time.Duration) time.Duration {
+	if age >= trialTime {
+		return 0
+	}
+	return min(max(holdGrowth*last, least), longestHold)
+}

@@ -1,0 +1,265 @@
+package log
+
+import (
+	"context"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/base/async"
+	"ottla/internal/base/retry"
+	"ottla/log/checkpoint"
+	"ottla/log/vfs"
+)
+
+// workClass is a kind of background work. Classes get turns in rotation, however many goroutines each has.
+type workClass int
+
+const (
+	writeBackWork   workClass = iota // records on their way from the redo log to their segments
+	catchUpWork                      // flushes of old records that a replica has fetched
+	fetchWork                        // reads of old records for consumers and followers
+	maintenanceWork                  // compaction, scrubbing, uploads and reassignments
+	workClasses
+)
+
+const (
+	// idleTurns is how many turns run at a time on a disk without producers. With producers it is one.
+	idleTurns = 4
+	// turnLease is how long a turn can keep others waiting, so that a stalled write does not stop reads.
+	turnLease = 250 * time.Millisecond
+	// longestRest bounds the pause after a turn.
+	longestRest = 20 * time.Millisecond
+	// timerSlack is the precision of a timer. Shorter rests add up, and oversleeping counts for the next one.
+	timerSlack = time.Millisecond
+	// probePause is the least time between two measurements of the disk's round trip.
+	probePause = 2 * time.Second
+	// pinVariable makes every disk count as a local one with bandwidth to spare. It is for tests that count system
+	// calls or need direct writes, and must not depend on the speed of their machine.
+	pinVariable = "TEST_OTTLA_LOCAL_DISK"
+)
+
+// turns decides when background work may use the disk. It has no I/O and no clock.
+type turns struct {
+	running   []time.Duration // when each has begun, oldest first
+	restUntil time.Duration
+}
+
+// begin starts a turn and returns 0, or returns how long to wait unless a turn ends.
+func (t *turns) begin(now time.Duration, hasProducers bool) (wait time.Duration) {
+	t.running = slices.DeleteFunc(t.running, func(began time.Duration) bool { return now-began >= turnLease })
+	switch {
+	case len(t.running) >= idleTurns, hasProducers && len(t.running) > 0:
+		return t.running[0] + turnLease - now
+	case hasProducers && t.restUntil-now >= timerSlack:
+		return t.restUntil - now
+	}
+	t.running = append(t.running, now)
+	return 0
+}
+
+// end finishes a turn, and leaves the disk to the producers for rest.
+func (t *turns) end(began, now, rest time.Duration) {
+	if i := slices.Index(t.running, began); i >= 0 {
+		t.running = slices.Delete(t.running, i, i+1)
+	}
+	owed := max(t.restUntil-began, -timerSlack)
+	t.restUntil = now + min(owed+rest, longestRest)
+}
+
+// scheduler owns the time of one log directory's disk. Flush passes never wait for it, and only report to it. All
+// other bulk I/O asks it for a turn, and moves one piece in that turn.
+type scheduler struct {
+	dir       *directory
+	pinned    bool  // the model's decisions are ignored: see pinVariable
+	leastRedo int64 // the redo limit of a scarce disk; tests lower it
+
+	writeBack, catchUp, reassigned logQueue
+	prefetcher                     prefetcher
+
+	// Copies of the model's decisions, for the path of appends.
+	scarce atomic.Bool // see diskModel.scarce
+	frugal atomic.Bool // the disk is remote or scarce, so that its time is worth more than CPU time
+
+	classes [workClasses]chan struct{} // semaphores: the first waiter of each class
+	head    chan struct{}              // semaphore: the waiter whose turn is next
+	ended   chan struct{}              // signals that a turn has ended
+	loaded  chan struct{}              // signals that there is enough traffic for the round trip to matter
+
+	mu     sync.Mutex
+	pacing bool // run is running; otherwise no work waits
+	model  diskModel
+	turns  turns
+}
+
+func newScheduler(d *directory) *scheduler {
+	signal := func() chan struct{} { return make(chan struct{}, 1) }
+	s := &scheduler{dir: d, head: signal(), ended: signal(), loaded: signal()}
+	s.pinned, s.leastRedo = os.Getenv(pinVariable) != "", syncOverhead
+	for i := range s.classes {
+		s.classes[i] = signal()
+	}
+	s.writeBack.wake, s.catchUp.wake, s.reassigned.wake = signal(), signal(), signal()
+	s.prefetcher.disk, s.model.bandwidth = s, assumedBandwidth
+	return s
+}
+
+func (s *scheduler) now() time.Duration { return time.Since(s.dir.flusher.origin) }
+
+// run paces and performs the background work, and measures the disk's round trip, until ctx ends.
+func (s *scheduler) run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	s.setPacing(true)
+	defer s.setPacing(false)
+	wg.Go(func() { s.writeBack.run(ctx, s.writeBackLog) })
+	wg.Go(func() { s.catchUp.run(ctx, s.flushOldRecords) })
+	wg.Go(func() { s.reassigned.run(ctx, s.flushOldRecords) })
+	for s.probe(); retry.Sleep(ctx, probePause); s.probe() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.loaded:
+		}
+	}
+}
+
+func (s *scheduler) setPacing(on bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pacing = on
+	async.Signal(s.ended)
+}
+
+func (s *scheduler) probe() {
+	took := probeRoundTrip(s.dir.fs, s.dir.join(checkpoint.ManifestName))
+	if took == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.model.probed(took)
+	s.publish()
+}
+
+// probeRoundTrip returns the quickest of a few direct reads of a file's first block, or 0 if there can be none.
+// An error is left for the file's owner to meet.
+func probeRoundTrip(fsys vfs.FS, name string) (quickest time.Duration) {
+	const tries = 8
+	f, err := fsys.OpenReadOnly(name)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	if !vfs.Direct(f) {
+		return 0
+	}
+	block := vfs.Aligned(vfs.DirectBlock)
+	for try := 0; try == 0 || (try < tries && quickest >= localRoundTrip); try++ {
+		began := time.Now()
+		if n, _ := f.ReadAt(block, 0); n == 0 { // a file that is shorter than the block ends the read with an error
+			return 0
+		}
+		if took := time.Since(began); try == 0 || took < quickest {
+			quickest = took
+		}
+	}
+	return quickest
+}
+
+// publish follows each change of the model. The caller holds mu.
+func (s *scheduler) publish() {
+	if s.pinned {
+		return
+	}
+	s.scarce.Store(s.model.scarce)
+	s.frugal.Store(s.model.scarce || !s.model.isLocal())
+}
+
+// flushed records a flush pass, and reports whether its syncs were so slow that the next should gather records.
+func (s *scheduler) flushed(f flushSample, now time.Duration) (isSlow bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.model.flushed(f, now)
+	s.publish()
+	if s.model.rate >= busyBytes && !s.pinned {
+		async.Signal(s.loaded)
+	}
+	mostlySynced := f.synced > max(redoBytes, f.records-f.records/8)
+	return s.pacing && (s.scarce.Load() || (s.frugal.Load() && mostlySynced))
+}
+
+// redoLimit is the most new bytes of one log that a flush pass puts into the redo log.
+func (s *scheduler) redoLimit() int64 {
+	if s.scarce.Load() {
+		return s.leastRedo
+	}
+	return redoBytes
+}
+
+func (s *scheduler) hasProducers() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.model.hasProducers(s.now())
+}
+
+// piece is how many bytes a turn should move.
+func (s *scheduler) piece() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.model.piece(s.now())
+}
+
+// inTurn waits for a turn and calls work, which returns how many bytes the disk has moved for it. The caller holds
+// no lock of a log.
+func (s *scheduler) inTurn(class workClass, work func() (bytes int64)) {
+	began := s.awaitTurn(class)
+	bytes := work()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now, rest := s.now(), time.Duration(0)
+	if class != writeBackWork { // which has to keep up with the producers
+		rest = max(now-began-s.model.roundTrip(), 0) / 2
+	}
+	s.turns.end(began, now, rest)
+	s.model.transferred(bytes, now)
+	s.publish()
+	async.Signal(s.ended)
+}
+
+// awaitTurn relies on channels to serve blocked senders in order.
+func (s *scheduler) awaitTurn(class workClass) (began time.Duration) {
+	s.classes[class] <- struct{}{}
+	defer func() { <-s.classes[class] }()
+	s.head <- struct{}{}
+	defer func() { <-s.head }()
+	for {
+		s.mu.Lock()
+		now, wait := s.now(), time.Duration(0)
+		if s.pacing {
+			wait = s.turns.begin(now, s.model.hasProducers(now))
+		}
+		s.mu.Unlock()
+		if wait == 0 {
+			return now
+		}
+		select {
+		case <-s.ended:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// CopyPause is how long background work on the log's disk still has to rest in favor of producers.
+func (l *Log) CopyPause() time.Duration {
+	s := l.dir().disk
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now := s.now(); s.model.hasProducers(now) {
+		return max(s.turns.restUntil-now, 0)
+	}
+	return 0
+}

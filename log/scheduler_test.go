@@ -1,0 +1,117 @@
+package log
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/log/vfs"
+)
+
+// runningLog returns a log with a durable record, in a store that runs until the test ends.
+func runningLog(t *testing.T, disk vfs.FS) (*Log, *Metrics) {
+	t.Helper()
+	l, metrics := openMeasuredLog(t, disk, "d")
+	t.Cleanup(run(l.dir().store))
+	mustAppend(t, l, records(nowMs(), "first"), 0)
+	mustFlush(t, l)
+	time.Sleep(time.Second)
+	return l, metrics
+}
+
+func schedulerWithProducers(t *testing.T) *scheduler {
+	l, _ := runningLog(t, vfs.NewMem())
+	s := l.dir().disk
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.model.lastFlush = math.MaxInt64
+	return s
+}
+
+func TestClassesShareTheTurnsAndLeaveProducersAThird(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := schedulerWithProducers(t), time.Now()
+		var counts [workClasses]atomic.Int64
+		var workers sync.WaitGroup
+		for _, class := range []workClass{fetchWork, fetchWork, fetchWork, fetchWork, maintenanceWork} {
+			workers.Go(func() {
+				for time.Since(began) < 6*time.Second {
+					s.inTurn(class, func() int64 { time.Sleep(4 * time.Millisecond); return leastPiece })
+					counts[class].Add(1)
+				}
+			})
+		}
+		workers.Wait()
+		for _, class := range []workClass{fetchWork, maintenanceWork} {
+			if count := counts[class].Load(); count < 490 || count > 510 {
+				t.Errorf("class %d had %d turns, want 500", class, count)
+			}
+		}
+	})
+}
+
+func TestAStalledTurnDelaysOthersOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began, stall := schedulerWithProducers(t), time.Now(), make(chan int64)
+		defer close(stall)
+		go s.inTurn(writeBackWork, func() int64 { return <-stall })
+		synctest.Wait()
+		for range 10 {
+			s.inTurn(fetchWork, func() int64 { return 0 })
+		}
+		if waited := time.Since(began); waited != turnLease {
+			t.Errorf("the reads have waited for %v", waited)
+		}
+	})
+}
+
+func TestADiskWithoutProducersRunsSeveralTurnsWithoutRest(t *testing.T) {
+	m := turns{restUntil: time.Hour}
+	for i := range idleTurns + 1 {
+		if wait := m.begin(time.Second, false); (wait > 0) != (i == idleTurns) {
+			t.Errorf("turn %d waits for %v", i, wait)
+		}
+	}
+}
+
+func TestARemoteVolumeKeepsRecordsInThePageCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, metrics := openMeasuredLog(t, vfs.NewMem(), "d")
+		l.dir().disk.model.probed(time.Millisecond)
+		if writesDirectly(t, l, metrics) {
+			t.Error("records have bypassed the page cache")
+		}
+	})
+}
+
+func TestAScarceDiskGetsOnlyTinyAppendsTwice(t *testing.T) {
+	l, _ := openMeasuredLog(t, vfs.NewMem(), "d")
+	l.dir().store.PinDisk(true, true)
+	for _, size := range []int{1, 16 << 10, 1000} {
+		appendAwaited(t, l, size, false)
+		commit(t, l)
+	}
+	if size := l.dir().redo.file.Size(); size < 1000 || size > 2000 {
+		t.Errorf("the redo log has %d bytes, want only the append of 1,000", size)
+	}
+}
+
+func TestTheWriteBackKeepsUpAndWritesProducerSnapshots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := runningLog(t, vfs.NewMem())
+		l.dir().store.PinDisk(true, false)
+		for l.size() < snapshotBytes {
+			appendAwaited(t, l, 100_000, false)
+			time.Sleep(2 * flushDelay)
+			if left := l.redoOnly(); left > behindPiece {
+				t.Fatalf("%d of %d bytes are only in the redo log", left, l.size())
+			}
+		}
+		if offsets, err := l.snapshotOffsets(); err != nil || len(offsets) != 1 || offsets[0] != l.LogEndOffset() {
+			t.Errorf("snapshots at %v (%v), want one at %d", offsets, err, l.LogEndOffset())
+		}
+	})
+}
