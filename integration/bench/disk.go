@@ -147,16 +147,28 @@ func (c *diskComparison) run(ctx context.Context, fileSystem string, l layout) (
 	if len(chosen) == 0 {
 		return nil
 	}
-	var beds []*diskBed
-	for _, v := range c.variants {
-		b := &diskBed{variant: v, fileSystem: fileSystem, limits: volume.Unlimited}
-		defer func() { err = errors.Join(err, b.close()) }()
-		if err := b.start(ctx, l); err != nil {
-			return fmt.Errorf("start %s: %w", v.name, err)
+	beds := make([]*diskBed, len(c.variants))
+	defer func() {
+		for _, b := range beds {
+			if b != nil {
+				err = errors.Join(err, b.close())
+			}
 		}
-		beds = append(beds, b)
-	}
+	}()
 	for _, limits := range c.limits {
+		for i, v := range c.variants {
+			previous := beds[i]
+			if previous != nil && v.broker.isJVM() {
+				continue // it stays warm for all limits
+			}
+			beds[i] = &diskBed{variant: v, fileSystem: fileSystem, limits: limits}
+			if previous != nil {
+				err = previous.close()
+			}
+			if err := errors.Join(err, beds[i].start(ctx, l)); err != nil {
+				return fmt.Errorf("start %s: %w", v.name, err)
+			}
+		}
 		for range *rounds {
 			for _, w := range chosen {
 				for _, b := range beds {

@@ -50,6 +50,9 @@ func (b *diskBed) start(ctx context.Context, l layout) (err error) {
 			b.volumes = append(b.volumes, v)
 		}
 	}
+	if err := b.limit(b.idleLimits()); err != nil {
+		return err
+	}
 	if b.variant.name == bareLoop.name {
 		return os.MkdirAll(b.homes[0], 0o755)
 	}
@@ -98,7 +101,8 @@ func (b *diskBed) startNodes(ctx context.Context, advertise func(string) string)
 // Small requests give its compilers the most calls for the fewest bytes.
 func (b *diskBed) warmUp(ctx context.Context) error {
 	if !b.variant.broker.isJVM() {
-		_, err := flood6.runFor(ctx, b, 300*time.Millisecond)
+		// The redo log's first writes to each block cost more than later ones.
+		_, err := flood{producers: 12, batch: 8 << 10, partitions: 96}.runFor(ctx, b, 3*time.Second)
 		return errors.Join(err, b.clean(ctx))
 	}
 	small := flood{producers: 12, batch: 1 << 10, partitions: 12}
@@ -186,11 +190,19 @@ func (b *diskBed) limited(f func() error) (volume.Counters, error) {
 	if err := errors.Join(err, b.limit(b.limits)); err != nil {
 		return volume.Counters{}, err
 	}
-	if err := errors.Join(f(), b.limit(volume.Unlimited)); err != nil {
+	if err := errors.Join(f(), b.limit(b.idleLimits())); err != nil {
 		return volume.Counters{}, err
 	}
 	after, err := b.syncAndCount()
 	return after.Sub(before), err
+}
+
+// idleLimits apply outside the measurements. ottla learns from its disk, so it never sees other limits.
+func (b *diskBed) idleLimits() volume.Limits {
+	if b.variant.broker.isJVM() {
+		return volume.Unlimited
+	}
+	return b.limits
 }
 
 func (b *diskBed) limit(l volume.Limits) (err error) {
