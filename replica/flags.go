@@ -16,8 +16,6 @@ const (
 	pacedCopy
 	// ownRate: the throttle of this copy is the cluster's own, not an administrator's.
 	ownRate
-	// calmMove: the partition is being reassigned, and has enough in-sync replicas without the new ones.
-	calmMove
 	// heldLeader: the leadership serves neither clients nor followers until tiered storage confirms it.
 	heldLeader
 	// completeLog: this process has seen the log hold every committed record, and so every record of the

@@ -23,6 +23,7 @@ type follow struct {
 	epoch     protocol.LeaderEpoch
 	read      atomic.Bool // a consumer has come here
 	begun     atomic.Bool // the log is ready for the leader's records
+	isAhead   atomic.Bool // the last fetch request has acknowledged nothing: see fetchahead.go
 	notBefore time.Time   // see staggered
 
 	// The link's goroutine's.
@@ -32,10 +33,15 @@ type follow struct {
 	questioned bool
 	// early is why the last records were refused, if they held pointers before the metadata allowed that.
 	early error
+	// continues says that the last response of this session has appended records of the leader's epoch, so that the
+	// log is a prefix of the leader's.
+	continues    bool
+	acknowledged protocol.Offset // the last offset that the leader was sent as an acknowledgement
 
 	// Guarded by link.mu.
-	state followState
-	tries int // without success, one after the other
+	state         followState
+	tries         int  // without success, one after the other
+	acknowledging bool // it is in link.acknowledgements
 }
 
 // followState is what a follow waits for.
@@ -52,7 +58,7 @@ const (
 func (f *follow) current() bool { return f.part.follows.Load() == f }
 
 // want says where the log ends, false if that is not to be told yet. The first one of a leadership loads the log.
-func (f *follow) want(w *peer.Want) (ready bool, err error) {
+func (f *follow) want(w *peer.Want, mayFetchAhead bool) (ready bool, err error) {
 	p := f.part
 	if !f.begun.Load() {
 		if !f.enter() {
@@ -73,23 +79,46 @@ func (f *follow) want(w *peer.Want) (ready bool, err error) {
 	if f.early != nil && !p.log.Config().Diskless.Pointers {
 		return false, f.early // a leader that is asked for the same records again and again suspects corruption
 	}
-	if err := p.log.Damage(); err != nil && !p.flags.has(inISR) {
-		return false, err // it is not to come in sync before it is whole
+	if err := f.corruption(); err != nil {
+		return false, err
 	}
-	end := p.log.LogEndOffset()
+	end, kind := p.log.LogEndOffset(), peer.FetchAndAcknowledge
 	if p.durable.Load() && p.log.DurableEndOffset() < end && !sabotage.On(sabotage.VouchUnflushed) {
 		p.log.RequestFlush()
-		return false, nil
+		if !mayFetchAhead {
+			return false, nil
+		}
+		kind = peer.FetchOnly
 	}
-	*w = peer.Want{
-		TopicIDPartition: protocol.TopicIDPartition{ID: p.log.TopicID(), Partition: p.log.TopicPartition().Partition}, LeaderEpoch: f.epoch, Offset: end, LastEpoch: p.log.LatestEpoch(),
-		LogStart: p.log.LogStartOffset(),
-	}
+	f.isAhead.Store(kind == peer.FetchOnly)
+	f.fill(w, kind, end)
 	return true, nil
 }
 
-// flushed has the end of the log told if that has waited for the disk.
+// corruption returns why the replica must not join the ISR before it is repaired, or nil.
+func (f *follow) corruption() error {
+	if f.part.flags.has(inISR) {
+		return nil
+	}
+	return f.part.log.Damage()
+}
+
+func (f *follow) fill(w *peer.Want, kind peer.WantKind, offset protocol.Offset) {
+	l := f.part.log
+	*w = peer.Want{
+		TopicIDPartition: protocol.TopicIDPartition{ID: l.TopicID(), Partition: l.TopicPartition().Partition},
+		LeaderEpoch:      f.epoch, Offset: offset, LastEpoch: l.LatestEpoch(), LogStart: l.LogStartOffset(), Kind: kind,
+	}
+	if kind != peer.FetchOnly {
+		f.acknowledged = offset
+	}
+}
+
+// flushed queues the requests that have waited for the disk.
 func (f *follow) flushed() {
+	if f.isAhead.Load() {
+		f.link.queueAcknowledgement(f)
+	}
 	if f.part.log.DurableEndOffset() >= f.part.log.LogEndOffset() {
 		f.link.resume(f, syncing)
 	}

@@ -20,7 +20,7 @@ import (
 // known, and would stay.
 func (p *Partition) hear(s *Subscription, w *peer.Want) (log.Diverging, error) {
 	none := log.Diverging{}
-	if w.LeaderEpoch < 0 || w.Offset < 0 {
+	if w.LeaderEpoch < 0 || w.Offset < 0 || w.Kind < 0 || w.Kind > peer.AcknowledgeOnly {
 		return none, kerr.InvalidRequest
 	}
 	epoch, err := p.leads(w.LeaderEpoch)
@@ -37,7 +37,7 @@ func (p *Partition) hear(s *Subscription, w *peer.Want) (log.Diverging, error) {
 	case d.Found:
 	case w.Offset < start || w.Offset > end || p.hasUnprovenStart(s.broker, w, start):
 		err = p.outOfRange(w.Offset, log.Offsets{LogStart: start, LogEnd: end})
-	case s.ended.Load() || !p.sync.hear(s.broker, s.epoch, w.Offset, end, now):
+	case s.ended.Load() || !p.sync.record(s, w, end, now):
 		err = protocol.Errorf(kerr.NotLeaderForPartition,
 			"broker %d is not a replica of %s, or has restarted or reconnected since this request", s.broker,
 			p.log.TopicPartition())
@@ -74,9 +74,9 @@ func (p *Partition) divergence(w *peer.Want, end protocol.Offset) log.Diverging 
 }
 
 // readFor finds records for a follower: up to the log's end, committed or not. again says that the
-// follower could not use them the last time.
+// follower could not use them the last time. Old records are left out if postpone returns true for them.
 func (p *Partition) readFor(
-	epoch protocol.LeaderEpoch, from protocol.Offset, most int, first, again bool, r *log.Range,
+	epoch protocol.LeaderEpoch, from protocol.Offset, most int, first, again bool, r *log.Range, postpone func() bool,
 ) error {
 	if _, err := p.leads(epoch); err != nil {
 		return err
@@ -85,7 +85,11 @@ func (p *Partition) readFor(
 	err := p.log.Read(from, unlimited, most, first, r)
 	if err == nil && r.Source != nil && (again || int64(from) < p.high.Load()) {
 		// Who has not caught up gets old records. Damage of theirs must not spread, and a follower cannot tell all of it.
-		if err = p.log.Check(from, r, leads); err != nil {
+		postponed := postpone()
+		if !postponed {
+			err = p.log.Check(from, r, leads)
+		}
+		if postponed || err != nil {
 			r.Source.Release()
 			*r = log.Range{}
 		} else {

@@ -117,6 +117,8 @@ type link struct {
 	queue []*follow // those that are telling
 	later []*follow // those that are pausing, until again
 	again time.Time
+
+	acknowledgements []*follow // those that have fetched ahead, and flushed since
 }
 
 // memory is used again for large replies: they come all the time, and would keep the collector busy.
@@ -195,6 +197,7 @@ func (l *link) restart() {
 		if f == nil || f.link != l {
 			continue
 		}
+		f.continues = false
 		l.mu.Lock()
 		f.state = telling
 		l.queue = append(l.queue, f)

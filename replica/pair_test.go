@@ -137,7 +137,13 @@ func (f *fleet) exchange(follower, leader protocol.BrokerID) {
 // answer is what a handler does.
 func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 	f.t.Helper()
-	call, wants, err := peer.ScanReplicate(body)
+	return f.answerIn(peer.TieredReplicateVersion, from, by, body)
+}
+
+func (f *fleet) answerIn(version int16, from, by protocol.BrokerID, body []byte) []byte {
+	f.t.Helper()
+	writer := peer.ReplicateWriter{Version: version}
+	call, wants, err := peer.ScanReplicateVersion(body, version)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -151,7 +157,7 @@ func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 		r log.Range
 	)
 	for first := true; s.Next(1<<20, first, &p, &r); first = false {
-		reply = p.Append(reply, peer.TieredReplicateVersion)
+		reply = writer.Portion(reply, &p)
 		if r.Source != nil {
 			records := make([]byte, r.Size)
 			if _, err := r.Source.ReadAt(records, r.Position); err != nil && err != io.EOF {
@@ -162,7 +168,7 @@ func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 		}
 	}
 	for s.Watermark(&p) {
-		reply = p.Append(reply, peer.TieredReplicateVersion)
+		reply = writer.Portion(reply, &p)
 	}
 	return reply
 }

@@ -128,7 +128,6 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	p.flags.set(inISR, slices.Contains(state.ISR, me))
 	p.flags.set(servesZone, t.log.Diskless.Enabled)
 	p.spare = isSpare(state, me)
-	p.flags.set(calmMove, isCalmMove(state))
 	paced := p.pacedAs(state, &t)
 	free := p.flags.has(pacedCopy) && !paced
 	p.flags.set(pacedCopy, paced)

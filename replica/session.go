@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/peer"
 )
@@ -15,6 +16,10 @@ const maxCallBytes = peer.MaxReplicateFrame - 512
 
 // Session is what this broker tells one leader on one connection, and what it does with the answers: a machine, which changes logs but knows neither connection nor clock. It belongs to one goroutine.
 type Session struct {
+	// FetchesAhead decides whether a log gets more records before it has flushed the last ones. It is log.Log.Gathers,
+	// unless a simulation replaces it.
+	FetchesAhead func(*log.Log) bool
+
 	link    *link
 	version int16 // of peer.KeyReplicate
 	id      uint64
@@ -37,7 +42,7 @@ func (m *Manager) FollowVersion(leader protocol.BrokerID, version int16) *Sessio
 func (l *link) session(version int16) *Session {
 	l.restart()
 	l.awaited, l.inMemory = nil, false
-	return &Session{link: l, version: version, id: rand.Uint64()}
+	return &Session{FetchesAhead: (*log.Log).Gathers, link: l, version: version, id: rand.Uint64()}
 }
 
 // Call is the body of the next call (peer.Replicate), good until the one after; nil if there is nothing to tell, unless a call is needed anyway: one should always be with the leader.
@@ -47,6 +52,14 @@ func (s *Session) Call(needed bool) []byte {
 	s.body = head.Append(s.body[:0])
 	wants, writer := 0, peer.ReplicateWriter{Version: s.version}
 	for wants < peer.MaxWants && len(s.body) < maxCallBytes {
+		var w peer.Want
+		if f := l.nextAcknowledgement(); f != nil {
+			if f.acknowledgement(&w) {
+				s.body = writer.Want(s.body, &w)
+				wants++
+			}
+			continue
+		}
 		f := l.next()
 		if f == nil {
 			break
@@ -55,14 +68,16 @@ func (s *Session) Call(needed bool) []byte {
 			l.hold(f, at)
 			continue
 		}
-		var w peer.Want
-		switch ready, err := f.want(&w); {
+		switch ready, err := f.want(&w, s.mayFetchAhead(f)); {
 		case err != nil:
 			l.postpone(f, err)
 		case ready:
 			l.mark(f, told)
 			s.body = writer.Want(s.body, &w)
 			wants++
+			if w.Kind == peer.FetchOnly {
+				l.queueAcknowledgement(f) // a flush may have ended meanwhile
+			}
 		default:
 			f.flushed() // it may have been meanwhile
 		}
@@ -120,6 +135,9 @@ func (l *link) take(o *peer.Portion) {
 	}
 	start := p.log.LogStartOffset()
 	err := f.take(o)
+	if err != nil || o.Answers() {
+		f.continues = err == nil && len(o.Records) > 0 && p.log.LatestEpoch() == f.epoch
+	}
 	f.exit()
 	if p.flags.has(pacedCopy) && !f.near {
 		p.receives().took(len(o.Records), time.Now())

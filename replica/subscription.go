@@ -24,16 +24,17 @@ type Subscription struct {
 	news    purgatory.List
 	ended   atomic.Bool // another connection has taken over: what this one still says is old
 
-	mu     sync.Mutex
-	places map[protocol.TopicIDPartition]*place
-	ready  placeQueue // something has to be told
-	old    placeQueue // the same to who lacks what is committed: nobody waits for that, so it is told when nothing else is
-	stale  placeQueue // a newer high watermark can be told, when a reply leaves anyway
-	passed int        // replies that have not begun with the old records that wait
-	turns  int        // of those that wait in old
-	floor  int        // bytes of the reply under way that old records leave free
-	full   bool       // the reply under way takes no further portion
-	urgent bool       // stale has a high watermark that the follower's consumers wait for
+	mu      sync.Mutex
+	places  map[protocol.TopicIDPartition]*place
+	ready   placeQueue // something has to be told
+	old     placeQueue // the same to who lacks what is committed: nobody waits for that, so it is told when nothing else is
+	stale   placeQueue // a newer high watermark can be told, when a reply leaves anyway
+	passed  int        // replies that have not begun with the old records that wait
+	turns   int        // of those that wait in old
+	floor   int        // bytes of the reply under way that old records leave free
+	full    bool       // the reply under way takes no further portion
+	reading bool       // old records wait for a read from the disk
+	urgent  bool       // stale has a high watermark that the follower's consumers wait for
 	// quickest is the shortest time that the follower has taken from being given new records to having them; 0: it was given none yet.
 	quickest time.Duration
 }
@@ -44,19 +45,20 @@ type place struct {
 	part *Partition // nil: there is no such partition here
 	id   protocol.TopicIDPartition
 
-	from      protocol.Offset // the follower's log end
-	epoch     protocol.LeaderEpoch
-	asked     bool            // the follower waits for what comes at from
-	behind    bool            // nobody waits for the follower
-	held      bool            // not before the throttle lets it
-	given     protocol.Offset // what came at it was looked for last; -1: nothing was
-	givenAt   time.Time       // when, if they were new records; else the zero time
-	repeated  int             // how often in a row the follower has asked again for records that it was sent
-	told      protocol.Offset // the high watermark that the follower knows
-	started   protocol.Offset // the log start that it knows
-	err       error
-	diverging log.Diverging
-	tiered    tieredPlace
+	from       protocol.Offset // the follower's log end
+	epoch      protocol.LeaderEpoch
+	asked      bool            // the follower waits for what comes at from
+	behind     bool            // nobody waits for the follower
+	prefetched bool            // the present request has waited for the disk once
+	held       bool            // not before the throttle lets it
+	given      protocol.Offset // what came at it was looked for last; -1: nothing was
+	givenAt    time.Time       // when, if they were new records; else the zero time
+	repeated   int             // how often in a row the follower has asked again for records that it was sent
+	told       protocol.Offset // the high watermark that the follower knows
+	started    protocol.Offset // the log start that it knows
+	err        error
+	diverging  log.Diverging
+	tiered     tieredPlace
 
 	queue      *placeQueue // that it is in
 	next, prev *place
@@ -192,7 +194,11 @@ func (at *place) want(w *peer.Want) {
 		d, err = at.part.hear(s, w)
 		behind = at.part.lacks(s.broker)
 	}
+	if w.Kind == peer.AcknowledgeOnly && err == nil && !d.Found {
+		return
+	}
 	s.mu.Lock()
+	at.prefetched = false
 	s.measure(at, w.Offset)
 	if at.repeated++; w.Offset != at.given || w.LeaderEpoch != at.epoch || at.err != nil || at.diverging.Found {
 		at.repeated = 0
@@ -340,8 +346,12 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 		if answered {
 			return true
 		}
+		postponed := false
 		if err == nil {
-			err = at.part.readFor(p.LeaderEpoch, from, portion, first, again, r)
+			err = at.part.readFor(p.LeaderEpoch, from, portion, first, again, r, func() bool {
+				postponed = s.prefetch(at, r)
+				return postponed
+			})
 			at.part.sent(s.broker, r.Size)
 			if r.Size > 0 && from < p.HighWatermark {
 				p.Remaining = at.part.log.Remaining(r)
@@ -351,10 +361,33 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 			p.ErrorCode, p.Size = protocol.ErrorCode(err), r.Size
 			return true
 		}
-		if s.putBack(at, first) {
+		if s.putBack(at, first) && !postponed {
 			return false
 		}
 	}
+}
+
+// prefetch reports whether r, old records, must first be read from the disk. The follower's other old records wait
+// meanwhile, and its new ones do not.
+func (s *Subscription) prefetch(at *place, r *log.Range) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !at.behind || at.prefetched {
+		return false
+	}
+	done := at.part.log.Prefetch(r)
+	if done == nil {
+		return false
+	}
+	at.prefetched, s.reading = true, true
+	go func() {
+		<-done
+		s.mu.Lock()
+		s.reading = false
+		s.mu.Unlock()
+		s.news.Advance(0, 1)
+	}()
+	return true
 }
 
 // patience is how many replies may begin with new records while old ones wait, and how many turns a partition for others whose followers may never have everything.
@@ -368,7 +401,7 @@ func (s *Subscription) take(most int, first bool) (at *place, portion int) {
 	if s.full = s.full && !first; s.full {
 		return nil, 0
 	}
-	if s.old.first == nil || !s.oldsTurn(most, first) {
+	if s.old.first == nil || s.reading || !s.oldsTurn(most, first) {
 		s.floor = noOld
 		return s.ready.pop(), min(most, maxPortion)
 	}

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ottla/controller/image"
@@ -80,10 +79,6 @@ func minTime(a, b time.Time) time.Time {
 type throttles struct {
 	in, out pace
 	own     pace // of what the cluster copies by itself; only followers go by it
-
-	// backOffUntil is when the leader may read the next chunk for a reassignment without a throttle.
-	// It is in the future only while producers' flushes are slower than usual.
-	backOffUntil atomic.Pointer[time.Time]
 
 	mu    sync.Mutex
 	held  []*place
@@ -174,11 +169,11 @@ func (l *link) hold(f *follow, at time.Time) {
 // holds lets a follower wait that has had its share; whoever is in sync never waits. True: it is offered again by itself.
 func (s *Subscription) holds(at *place) bool {
 	p := at.part
-	if p == nil || !p.flags.has(pacedCopy) && !p.flags.has(calmMove) || !p.lacks(s.broker) {
+	if p == nil || !p.flags.has(pacedCopy) || !p.lacks(s.broker) {
 		return false
 	}
 	t := &s.manager.throttles
-	until := t.nextChunk(p, time.Now())
+	until := t.out.held(time.Now())
 	if until.IsZero() {
 		return false
 	}
@@ -195,27 +190,10 @@ func (s *Subscription) holds(at *place) bool {
 	return true
 }
 
-// nextChunk is when the leader may send more of p to a follower outside the ISR, or zero for now.
-func (t *throttles) nextChunk(p *Partition, now time.Time) time.Time {
-	if p.flags.has(pacedCopy) {
-		return t.out.held(now)
-	}
-	if until := t.backOffUntil.Load(); until != nil && until.After(now) {
-		return *until
-	}
-	return time.Time{}
-}
-
 // sent accounts for bytes that the leader has sent to a follower outside the ISR.
 func (p *Partition) sent(to protocol.BrokerID, bytes int) {
-	paced, t := p.flags.has(pacedCopy), &p.manager.throttles
-	if bytes == 0 || !paced && !p.flags.has(calmMove) || !p.lacks(to) {
-		return
-	}
-	if paced {
-		t.out.took(bytes, time.Now())
-	} else if pause := p.log.CopyPause(); pause > 0 {
-		t.backOffUntil.Store(new(time.Now().Add(pause)))
+	if bytes > 0 && p.flags.has(pacedCopy) && p.lacks(to) {
+		p.manager.throttles.out.took(bytes, time.Now())
 	}
 }
 

@@ -1,10 +1,8 @@
 package replica
 
 import (
-	"math"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -31,23 +29,5 @@ func TestWhoCountsIsNotThrottled(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-func TestTheLeaderBacksOffOnlyWithoutAThrottle(t *testing.T) {
-	var limits throttles
-	limits.out.rate = math.MaxInt64
-	now, throttled := time.Now(), &Partition{}
-	throttled.flags.set(pacedCopy, true)
-	until := now.Add(time.Second)
-	limits.backOffUntil.Store(&until)
-	if at := limits.nextChunk(&Partition{}, now); !at.Equal(until) {
-		t.Errorf("the next chunk is due at %v, want %v", at, until)
-	}
-	if at := limits.nextChunk(&Partition{}, until); !at.IsZero() {
-		t.Errorf("the next chunk is held until %v after the pause", at)
-	}
-	if at := limits.nextChunk(throttled, now); !at.IsZero() {
-		t.Errorf("a partition with a throttle of its own is held until %v", at)
 	}
 }

@@ -101,10 +101,12 @@ func (r *replicas) connect(leader *node) *stream {
 	}
 	s.cover.Sessions++
 	f := &stream{
-		from: r, to: to, session: r.manager.FollowVersion(leader.id, peer.PackedReplicateVersion),
+		from: r, to: to, session: r.manager.FollowVersion(leader.id, peer.FetchAheadReplicateVersion),
 		there: pipe{from: r.n, to: leader}, back: pipe{from: leader, to: r.n},
 		heard: s.now, wants: map[protocol.TopicIDPartition]protocol.Offset{},
 	}
+	eagerness := s.dice.IntN(3) // never, sometimes or always
+	f.session.FetchesAhead = func(*log.Log) bool { return s.dice.IntN(2) < eagerness }
 	r.streams[leader] = f
 	return f
 }
@@ -158,12 +160,16 @@ func (f *stream) arrive(body []byte) {
 		return
 	}
 	r.do(func() {
-		call, wants, err := peer.ScanReplicateVersion(body, peer.PackedReplicateVersion)
+		call, wants, err := peer.ScanReplicateVersion(body, peer.FetchAheadReplicateVersion)
 		if err != nil {
 			panic(err)
 		}
 		var w peer.Want
 		for seen := wants; seen.Next(&w); {
+			if w.Kind == peer.AcknowledgeOnly {
+				r.n.s.say("%d acknowledges %d-%d up to %d", f.from.n.number, w.ID[15], w.Partition, w.Offset)
+				continue
+			}
 			f.wants[w.TopicIDPartition] = w.Offset
 			r.n.s.say("%d follows %d: %d-%d from %d, epochs %d and %d", f.from.n.number, r.n.number, w.ID[15], w.Partition, w.Offset, w.LastEpoch, w.LeaderEpoch)
 		}
@@ -202,7 +208,7 @@ func (c *parked) answer(now bool) bool {
 		found log.Range
 		any   bool
 	)
-	w, reply := peer.ReplicateWriter{Version: peer.PackedReplicateVersion}, peer.AppendReplicated(nil, nil)
+	w, reply := peer.ReplicateWriter{Version: peer.FetchAheadReplicateVersion}, peer.AppendReplicated(nil, nil)
 	const most = 1 << 20
 	for left := most; (left > 0 || !any) && c.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true

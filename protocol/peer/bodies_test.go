@@ -16,7 +16,7 @@ import (
 
 var (
 	aForward = Forward{Principal: protocol.Principal{Type: "User", Name: "alice"}, ClientID: "admin", Key: 19, Version: 7, TimeLeft: 30 * time.Second, Body: []byte{1, 2, 3}}
-	aWant    = Want{protocol.TopicIDPartition{ID: protocol.TopicID{7}, Partition: 3}, 5, 100, 4, 10}
+	aWant    = Want{protocol.TopicIDPartition{ID: protocol.TopicID{7}, Partition: 3}, 5, 100, 4, 10, FetchAndAcknowledge}
 	aPortion = Portion{TopicIDPartition: aWant.TopicIDPartition, LeaderEpoch: 5, HighWatermark: 100, LogStart: 10, Remaining: 5 << 30, DivergingEpoch: -1, DivergingEnd: -1, Size: 2}
 	aJoined  = Joined{ClusterID: "c", ID: 4, Nodes: []Endpoint{{protocol.Node{ID: 1, Directory: protocol.DirectoryID{7}, Roles: 3}, "host-1", 9092}, {protocol.Node{ID: 2}, "::1", 1}}}
 )

@@ -84,6 +84,7 @@ func (w *ReplicateWriter) Want(b []byte, want *Want) []byte {
 	}
 	return w.previous.appendNext(b, packed{want.ID, packedFields{
 		int64(want.Partition), int64(want.Offset), int64(want.LogStart), int64(want.LeaderEpoch), int64(want.LastEpoch),
+		int64(want.Kind),
 	}})
 }
 
@@ -91,7 +92,7 @@ func (s *WantScanner) nextPacked(w *Want) bool {
 	s.previous.readNext(&s.c)
 	f := &s.previous.fields
 	w.ID, w.Partition, w.Offset, w.LogStart = s.previous.topic, int32(f[0]), protocol.Offset(f[1]), protocol.Offset(f[2])
-	w.LeaderEpoch, w.LastEpoch = protocol.LeaderEpoch(f[3]), protocol.LeaderEpoch(f[4])
+	w.LeaderEpoch, w.LastEpoch, w.Kind = protocol.LeaderEpoch(f[3]), protocol.LeaderEpoch(f[4]), WantKind(f[5])
 	return !s.c.bad
 }
 

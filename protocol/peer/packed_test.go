@@ -41,11 +41,11 @@ func TestPackedPortionsSurviveTheRoundTrip(t *testing.T) {
 
 func TestPackedWantsSurviveTheRoundTrip(t *testing.T) {
 	wants := []Want{
-		{protocol.TopicIDPartition{ID: protocol.TopicID{1}, Partition: 7}, 3, 1 << 40, 2, 500},
-		{protocol.TopicIDPartition{ID: protocol.TopicID{1}, Partition: 2}, 3, 0, -1, 0},
-		{protocol.TopicIDPartition{ID: protocol.TopicID{2}, Partition: 2}, 4, 9, 4, 1},
+		{protocol.TopicIDPartition{ID: protocol.TopicID{1}, Partition: 7}, 3, 1 << 40, 2, 500, FetchOnly},
+		{protocol.TopicIDPartition{ID: protocol.TopicID{1}, Partition: 2}, 3, 0, -1, 0, AcknowledgeOnly},
+		{protocol.TopicIDPartition{ID: protocol.TopicID{2}, Partition: 2}, 4, 9, 4, 1, 0},
 	}
-	w, body := ReplicateWriter{Version: PackedReplicateVersion}, (&Replicate{Session: 5}).Append(nil)
+	w, body := ReplicateWriter{Version: FetchAheadReplicateVersion}, (&Replicate{Session: 5}).Append(nil)
 	for _, want := range wants {
 		body = w.Want(body, &want)
 	}

@@ -22,7 +22,8 @@ import (
 //	    32  last epoch     4  of the record before; -1: there is none
 //	    36  log start      8
 //
-// **The offset is a promise**: everything before it is as safe on the follower as the topic wants, which is fsynced where acks=all waits for that. So the leader's high watermark needs nothing else.
+// **The offset is a promise**, except in a FetchOnly want:
+// everything before it is as safe on the follower as the topic wants, which is fsynced where acks=all waits for that. So the leader's high watermark needs nothing else.
 //
 // A want stays until it was answered with something: records, an error. Each call that comes while one waits has that one answered. So a follower tells what has changed and nothing else.
 type Replicate struct {
@@ -40,7 +41,17 @@ type Want struct {
 	Offset      protocol.Offset
 	LastEpoch   protocol.LeaderEpoch
 	LogStart    protocol.Offset
+	Kind        WantKind // always FetchAndAcknowledge before FetchAheadReplicateVersion
 }
+
+// WantKind says what the offset of a Want stands for.
+type WantKind int8
+
+const (
+	FetchAndAcknowledge WantKind = iota // the follower's log ends here, and is as safe as the topic requires
+	FetchOnly                           // the log ends here, and nothing is promised
+	AcknowledgeOnly                     // the log is safe up to here; an earlier request for records stays as it is
+)
 
 const (
 	replicateSize = 8 + 1 + 8 + 4 + 4
@@ -138,9 +149,10 @@ type Portion struct {
 
 // Versions of KeyReplicate. Versions says which one is the newest.
 const (
-	ReplicateVersion       = 1 // adds Portion.Remaining
-	TieredReplicateVersion = 2 // adds Portion.Tier and Portion.Restart
-	PackedReplicateVersion = 3 // has the same fields in fewer bytes; see ReplicateWriter
+	ReplicateVersion           = 1 // adds Portion.Remaining
+	TieredReplicateVersion     = 2 // adds Portion.Tier and Portion.Restart
+	PackedReplicateVersion     = 3 // has the same fields in fewer bytes; see ReplicateWriter
+	FetchAheadReplicateVersion = 4 // adds Want.Kind
 )
 
 // Answers tells whether the want is answered. Else there is news of the high watermark alone.
