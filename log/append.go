@@ -266,6 +266,7 @@ func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions, no
 		l.cache.wroteAtOnce(len(records))
 		err = active.Write(records, false)
 	case !l.bypassesCache(c, len(records), now):
+		active.ReserveAtLeast(l.dir().room.leastReservation(active.Size() + int64(len(records))))
 		err = active.Write(records, true)
 	case o.Standby || !l.cache.hasReaders(now):
 		err = active.WriteDirect(records)

@@ -8,7 +8,7 @@ import "ottla/log/segment"
 // load reads a span of a segment into the page cache for maintenance, and reports whether any of it was missing.
 func (s *scheduler) load(seg *segment.Segment, span segment.Span) (wasCold bool) {
 	span.To = min(span.To, seg.Size())
-	return !s.prefetcher.useless() && s.prefetcher.read(prefetch{segment: seg, span: span}, maintenanceWork) > 0
+	return !s.prefetcher.useless() && s.prefetcher.read(prefetch{segment: seg, span: span, class: maintenanceWork}) > 0
 }
 
 // readOnce is ReadAt for maintenance that will not read the bytes again. It evicts those that it had to load.

@@ -12,7 +12,8 @@ const (
 	// rateTime is the time constant of the throughput's moving average. A volume allows shorter bursts.
 	rateTime = 400 * time.Millisecond
 	// assumedBandwidth, in bytes a second, holds until the disk has done more, or has been congested by less.
-	assumedBandwidth = 100e6
+	// A disk that is congested by less than leastBandwidth is slow for another reason.
+	assumedBandwidth, leastBandwidth = 125e6, 32e6
 	// forgetTime is how fast the bandwidth falls to the throughput of a congested disk.
 	forgetTime = 2 * time.Second
 	// syncOverhead is what a sync of an appended file writes besides the new bytes: a partial block, the inode and
@@ -21,16 +22,13 @@ const (
 	// syncTrips is the round trips of such a sync: the bytes, the journal's blocks and its commit record.
 	syncTrips = 3
 
-	// The redo log carries at most half of the bandwidth. A congested directory tries to do without it when records
-	// take enterShare of the bandwidth, and goes on while they take stayShare.
-	enterShare, stayShare = 0.3, 0.4
-	// Flushes of deepQueue bytes are slow either way, so they go on saving bandwidth down to enterShare.
-	// They also keep that way for deepHold at least.
-	deepQueue, deepHold = 2 << 20, 10 * time.Second
+	// The redo log carries at most half of the bandwidth, so it is bypassed only while records take redoShare of it.
+	// Flushes of deepQueue bytes are slow either way, and save bandwidth from deepShare on.
+	redoShare, deepShare, deepQueue = 0.4, 0.3, 2 << 20
 	// A way of writing has lost its trial if it ends within trialTime. The other way is then held, each time for
 	// holdGrowth times as long.
 	trialTime                                   = 2 * time.Second
-	leastRedoHold, leastScarceHold, longestHold = 500 * time.Millisecond, time.Second, 10 * time.Minute
+	leastRedoHold, leastScarceHold, longestHold = 500 * time.Millisecond, 10 * time.Second, 10 * time.Minute
 	holdGrowth                                  = 8
 
 	// A piece of background work is a multiple of leastPiece, the largest request of a typical volume.
@@ -51,7 +49,7 @@ type flushSample struct {
 // diskModel is what a log directory has observed of its disk, and which way of writing follows from that. It has
 // no I/O and no clock. Times are on the flusher's clock.
 type diskModel struct {
-	probes    [3]time.Duration // the latest results of probeRoundTrip; 0: none
+	probes    [3]time.Duration // the latest results of vfs.RoundTrip; 0: none
 	rate      float64          // bytes a second that are read and written, a moving average
 	bandwidth float64          // the highest rate so far
 	passBytes int64            // records of a flush pass, a moving average
@@ -60,6 +58,7 @@ type diskModel struct {
 
 	// scarce says that bandwidth limits the producers, so that records should be written only once.
 	scarce        bool
+	strained      bool          // the last sample has spoken for that
 	since         time.Duration // when scarce last changed
 	recordRate    float64       // a moving average since then
 	leastRate     float64       // below which the redo log is better, whatever the bandwidth
@@ -147,7 +146,7 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	if congested && !m.scarce && throughput < m.bandwidth {
 		m.bandwidth = approach(m.bandwidth, throughput, min(span, rateTime), forgetTime)
 	}
-	m.bandwidth = max(m.bandwidth, m.rate)
+	m.bandwidth = max(m.bandwidth, m.rate, leastBandwidth)
 	m.decide(float64(s.records)/span.Seconds(), congested, span, now)
 	m.sample = loadSample{since: now}
 }
@@ -164,15 +163,15 @@ func (m *diskModel) decide(recordRate float64, congested bool, span, now time.Du
 	age := now - m.since
 	if m.scarce {
 		m.recordRate = approach(m.recordRate, recordRate, span, rateTime)
-		share := stayShare
+		share := redoShare
 		if m.passBytes >= deepQueue {
-			share = enterShare
+			share = deepShare
 		}
 		switch {
 		case m.recordRate < max(share*m.bandwidth, m.leastRate):
 			m.redoHold, m.scarceHold, m.lostPassBytes = nextHold(m.redoHold, leastRedoHold, age), 0, m.passBytes
 			m.scarce, m.since = false, now
-		case age >= m.scarceHold && (m.passBytes < deepQueue || age >= deepHold):
+		case age >= m.scarceHold:
 			m.scarce, m.since, m.redoHold = false, now, 0
 		}
 		return
@@ -180,13 +179,17 @@ func (m *diskModel) decide(recordRate float64, congested bool, span, now time.Du
 	if isIdle := !congested && recordRate < m.bandwidth/8; isIdle || m.passBytes > 4*m.lostPassBytes {
 		m.redoHold = 0 // the trial says nothing about another load
 	}
-	if congested && recordRate >= enterShare*m.bandwidth && age >= m.redoHold {
+	// Small flushes are also slow during a burst of write-back, so they need two samples in a row.
+	wasStrained := m.strained
+	m.strained = congested && recordRate >= redoShare*m.bandwidth
+	isDeep := congested && m.sample.records >= int64(m.sample.passes)*deepQueue/4 && recordRate >= deepShare*m.bandwidth
+	if (isDeep || (wasStrained && m.strained)) && age >= m.redoHold {
 		m.scarceHold = max(nextHold(m.scarceHold, leastScarceHold, age), leastScarceHold)
-		m.scarce, m.since = true, now
+		m.scarce, m.strained, m.since = true, false, now
 		// A new directory has yet to learn its bandwidth. The sample tells something, although it may be a burst.
 		m.leastRate = float64(m.sample.records) / max(span, sampleTime/2).Seconds() / 3
 		// The trial gets a head start, because its first syncs write older records too.
-		m.recordRate = 1.5 * max(stayShare*m.bandwidth, m.leastRate)
+		m.recordRate = 1.5 * max(redoShare*m.bandwidth, m.leastRate)
 	}
 }
 

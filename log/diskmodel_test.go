@@ -14,6 +14,7 @@ type modelRun struct {
 func newModelRun() *modelRun {
 	r := &modelRun{now: time.Second}
 	r.probed(time.Millisecond)
+	r.bandwidth = assumedBandwidth
 	return r
 }
 
@@ -82,6 +83,12 @@ func TestTheRedoLogIsTriedAgainAfterPassingCongestion(t *testing.T) {
 	r.play(leastScarceHold, flushes{40, prompt}, flushes{40, queued})
 	if r.scarce {
 		t.Error("the redo log is still bypassed")
+	}
+}
+
+func TestSlowSyncsOfFewBytesKeepTheRedoLog(t *testing.T) {
+	if share := newModelRun().play(time.Minute, flushes{2, queued}, flushes{2, queued}); share > 0 {
+		t.Errorf("the redo log is bypassed for %.3f of the time", share)
 	}
 }
 

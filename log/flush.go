@@ -28,6 +28,7 @@ type flush struct {
 	lapEpochs bool // that is left to the end of the redo generation
 	folder    bool
 	names     bool
+	inPass    bool  // it is part of a flush pass
 	synced    bool  // the files are, but not what is beside them
 	complete  bool  // a burst has synced what is beside them too, and the names
 	lost      bool  // a sync of records has failed: err is final, also for a log that is offline
@@ -127,7 +128,9 @@ func (d *directory) syncAndFinish(work []flush) {
 	d.syncAll(work)
 	d.addFolders(work)
 	d.checkJournal(work)
-	d.flusher.gather.arrived.swap(d.flusher.gather.unflushed.load())
+	if g := &d.flusher.gather; work[0].inPass {
+		g.arrived.swap(g.unflushed.load())
+	}
 	for i := range work {
 		work[i].finish()
 	}

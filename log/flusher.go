@@ -245,14 +245,19 @@ func (f *flusher) pass() {
 	f.due = slices.DeleteFunc(f.due, f.dir.disk.deferFlush)
 	f.work = f.collect(f.due, f.work)
 	clear(f.due)
+	for i := range f.work {
+		f.work[i].inPass = true
+	}
 	redoTrips := f.dir.redo.record(f.work)
 	sample := measure(f.work)
 	sample.trips += redoTrips
 	f.dir.flush(f.work)
 	sample.took = time.Since(began)
+	ended := began.Sub(f.origin) + sample.took
 	if len(f.work) > 0 {
-		ended := began.Sub(f.origin) + sample.took
 		f.window.flushed(sample.took, int64(ended))
+	}
+	if sample.records > 0 {
 		if f.dir.disk.flushed(sample, ended) {
 			f.gather.flushed(gathered, len(f.work), sample.took, ended)
 		} else {

@@ -14,14 +14,19 @@ type logQueue struct {
 	wake   chan struct{} // signals that the queue is not empty
 	served atomic.Bool   // run is running
 
-	mu   sync.Mutex
-	logs []*Log
+	mu     sync.Mutex
+	logs   []*Log
+	queued map[*Log]bool
 }
 
 func (q *logQueue) add(l *Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !slices.Contains(q.logs, l) {
+	if q.queued == nil {
+		q.queued = map[*Log]bool{}
+	}
+	if !q.queued[l] {
+		q.queued[l] = true
 		q.logs = append(q.logs, l)
 		async.Signal(q.wake)
 	}
@@ -36,6 +41,7 @@ func (q *logQueue) next() *Log {
 	}
 	l := q.logs[0]
 	q.logs = slices.Delete(q.logs, 0, 1)
+	delete(q.queued, l)
 	return l
 }
 

@@ -140,7 +140,8 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 			c <- prometheus.MustNewConstMetric(m.ballast, prometheus.GaugeValue, float64(d.room.ballast.Size()), path)
 		}
 		c <- prometheus.MustNewConstMetric(m.stalled, prometheus.GaugeValue, d.stallIn().Seconds(), path)
-		c <- prometheus.MustNewConstMetric(m.bypassed, prometheus.GaugeValue, one(d.disk.scarce.Load()), path)
+		bypassed := d.disk.scarce.Load() && d.disk.hasProducers() // an idle directory decides nothing
+		c <- prometheus.MustNewConstMetric(m.bypassed, prometheus.GaugeValue, one(bypassed), path)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -47,6 +48,7 @@ func (s *Store) Move(ctx context.Context, l *Log, to protocol.DirectoryID, o Mov
 
 // move is one log on its way.
 type move struct {
+	hurried  bool // see catchUp
 	l        *Log
 	from, to *directory
 	path     string // the folder of the copy, until it gets the partition's name
@@ -112,13 +114,15 @@ func (m *move) run(ctx context.Context) error {
 	return errors.New("the log grows faster than it can be copied; retry with less traffic or a higher throttle")
 }
 
-// catchUp copies until only little is missing.
+// catchUp copies until only little is missing. If the scheduler's turns do not keep up with the log, it does without.
 func (m *move) catchUp(ctx context.Context) error {
-	for {
+	for last := int64(math.MaxInt64); ; {
 		n, err := m.follow(ctx, true)
 		if err != nil || n < maxTail {
 			return err
 		}
+		m.hurried = m.hurried || n > last-last/4
+		last = n
 	}
 }
 

@@ -100,7 +100,7 @@ func (m *move) follow(ctx context.Context, paced bool) (total int64, err error) 
 
 // read fills b with what comes after the copy. Only a paced move, which holds no lock, waits for turns.
 func (m *move) read(c *copied, b []byte, paced bool) error {
-	if !paced {
+	if !paced || m.hurried {
 		return c.read(b)
 	}
 	_, err := m.from.disk.readOnce(c.source, b, c.size)
@@ -109,7 +109,7 @@ func (m *move) read(c *copied, b []byte, paced bool) error {
 
 // write puts b at the end of the copy.
 func (m *move) write(c *copied, b []byte, paced bool) error {
-	if _, err := c.file.WriteAt(b, c.size); err != nil || !paced {
+	if _, err := c.file.WriteAt(b, c.size); err != nil || !paced || m.hurried {
 		return err
 	}
 	span := segment.Span{From: c.size, To: c.size + int64(len(b))}

@@ -42,11 +42,11 @@ func (q *logReader) prefetch(r *Range) <-chan struct{} {
 	}
 	var done chan struct{}
 	if !s.Cached(r.Source, wanted) {
-		if done = make(chan struct{}); !p.add(prefetch{s, wanted, done}) {
+		if done = make(chan struct{}); !p.add(prefetch{s, wanted, done, fetchWork}) {
 			return nil
 		}
 	}
-	p.add(prefetch{s, next, nil})
+	p.add(prefetch{s, next, nil, fetchWork})
 	return done
 }
 
@@ -59,7 +59,7 @@ func (l *Log) Prefetch(r *Range) <-chan struct{} {
 	if i < 0 || r.Size < leastPrefetchBytes || p.useless() || segs[i].Cached(r.Source, span) {
 		return nil
 	}
-	if done := make(chan struct{}); p.add(prefetch{segs[i], span, done}) {
+	if done := make(chan struct{}); p.add(prefetch{segs[i], span, done, catchUpWork}) {
 		return done
 	}
 	return nil
@@ -82,7 +82,7 @@ func (l *Log) ReadAhead(r *Range) {
 	missing := !s.Cached(r.Source, next)
 	p := &l.dir().disk.prefetcher
 	if p.cancelReadAhead(s, r.Position); missing && !p.useless() {
-		p.add(prefetch{s, next, nil})
+		p.add(prefetch{s, next, nil, catchUpWork})
 	}
 	far := min(next.From+beyondReadAhead, s.Size())
 	if missing || !s.Cached(r.Source, segment.Span{From: far - 1, To: far}) {
@@ -95,14 +95,14 @@ type prefetch struct {
 	segment *segment.Segment
 	span    segment.Span
 	done    chan struct{} // nil for read-ahead, which no fetch waits for
+	class   workClass
 }
 
-// pieceAt returns the piece that begins at a position, and ends by a multiple of size.
-// That of a long span is whole
-// even if the span ends inside it, so that the next span begins with bytes that are cached.
+// pieceAt returns the piece that begins at a position, and ends by a multiple of size. For a large fetch it is whole
+// even if the span ends inside it, so that one read serves the next fetch too.
 func (j prefetch) pieceAt(at, size int64) segment.Span {
 	end := at - at%size + size
-	if isShort := j.span.Size() < size/4; isShort || end > j.segment.Size() {
+	if j.class == maintenanceWork || j.span.Size() < size/4 || end > j.segment.Size() {
 		end = min(end, j.span.To)
 	}
 	return segment.Span{From: at, To: end}
@@ -137,6 +137,8 @@ func (p *prefetcher) add(job prefetch) bool {
 		go p.work(job)
 	case len(p.queue) >= maxPrefetches, job.done == nil && len(p.queue) >= maxPrefetches/2:
 		return false
+	case job.class == catchUpWork && job.done != nil: // each follower has one, and consumers may have hundreds
+		p.queue = slices.Insert(p.queue, 0, job)
 	default:
 		p.queue = append(p.queue, job)
 	}
@@ -154,7 +156,7 @@ func (p *prefetcher) cancelReadAhead(s *segment.Segment, from int64) {
 
 func (p *prefetcher) work(job prefetch) {
 	for more := true; more; job, more = p.next(job) {
-		p.disk.dir.metrics().prefetched(p.read(job, fetchWork))
+		p.disk.dir.metrics().prefetched(p.read(job))
 		if job.done != nil {
 			close(job.done)
 		}
@@ -182,7 +184,7 @@ func (p *prefetcher) next(finished prefetch) (job prefetch, ok bool) {
 
 // read reads the pieces of a job that the page cache lacks, each in a turn, and returns their size. After an error it
 // gives up: the reader then meets the error itself, and reports it.
-func (p *prefetcher) read(job prefetch, class workClass) (bytes int64) {
+func (p *prefetcher) read(job prefetch) (bytes int64) {
 	var err error
 	for at := job.span.From; at < job.span.To && err == nil; {
 		piece := job.pieceAt(at, p.disk.piece())
@@ -190,7 +192,7 @@ func (p *prefetcher) read(job prefetch, class workClass) (bytes int64) {
 		if isCached(job.segment, piece) {
 			continue
 		}
-		p.disk.inTurn(class, func() int64 {
+		p.disk.inTurn(job.class, func() int64 {
 			var missed bool
 			if missed, err = job.segment.Prefetch(piece); !missed || err != nil {
 				return 0

@@ -51,14 +51,17 @@ type redoLog struct {
 	idle    chan struct{} // signals that bytes in memory are due to be written
 	late    *time.Timer   // signals idle
 
-	turn   chan struct{} // the token of who writes; what follows is theirs
-	file   *redo.Log
-	used   [2]int64  // bytes of each file that have been written, and are overwritten without a journal commit
-	placed bool      // the disk has had space for the files
-	pause  time.Time // nothing is written before
-	waits  bool      // late is set
-	now    []*Log    // with records in this lap
-	past   []*Log    // with records in the lap before that may not be durable in their own files
+	turn chan struct{} // the token of who writes; what follows is theirs
+	file *redo.Log
+	used [2]int64 // bytes of each file that have been written, and are overwritten without a journal commit
+	// spoiled is a generation in which a write has failed, and may have left frames that count. It takes no more
+	// records, so that no new frame can end where one of those begins.
+	spoiled uint64
+	placed  bool      // the disk has had space for the files
+	pause   time.Time // nothing is written before
+	waits   bool      // late is set
+	now     []*Log    // with records in this lap
+	past    []*Log    // with records in the lap before that may not be durable in their own files
 }
 
 func newRedoLog(d *directory) *redoLog {
@@ -107,7 +110,10 @@ func (r *redoLog) record(work []flush) (trips int) {
 	}
 	before := r.file.Size()
 	taken, err := r.write(taken)
-	if r.file.Size() > before || err != nil { // a write that has failed may have left frames that count
+	if err != nil && r.file.IsOpen() {
+		r.spoiled = r.file.Lap()
+	}
+	if r.file.Size() > before || r.spoiled == r.file.Lap() {
 		r.note(taken)
 	}
 	r.file.Drop() // what an error has left
@@ -206,7 +212,7 @@ func (r *redoLog) ready() bool {
 	if len(r.now) == 0 {
 		r.alarm.Reset(lapTime)
 	}
-	if len(r.now) < r.logs && (r.file.Size() < r.bytes || r.lengthen()) {
+	if len(r.now) < r.logs && r.spoiled != r.file.Lap() && (r.file.Size() < r.bytes || r.lengthen()) {
 		return true
 	}
 	if len(r.past) > 0 {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"path"
 	"slices"
+	"time"
 
 	"ottla/log/redo"
 	"ottla/log/sabotage"
@@ -62,11 +63,12 @@ func (r *redoLog) retire() {
 // syncLogs tells whether it has made the logs' records and leader epochs durable in their own files. It syncs as
 // many in a turn as make up a piece, and more if that is too slow or the disk has time to spare.
 func (r *redoLog) syncLogs(logs []*Log) bool {
-	disk, done := r.dir.disk, true
+	disk, began, done := r.dir.disk, time.Now(), true
 	for left := logs; len(left) > 0 && done; {
 		var barrier vfs.Barrier
 		budget, most := disk.piece(), retireGroup
-		if r.isOverdue(len(logs), len(left)) || !disk.hasProducers() || !disk.frugal.Load() {
+		isLate := time.Since(began) > lapTime/2 || r.isOverdue(len(logs), len(left))
+		if isLate || !disk.hasProducers() || !disk.frugal.Load() {
 			budget *= 8
 			barrier = r.dir.flusher.barriers.open(len(left))
 		}
@@ -88,6 +90,10 @@ func (r *redoLog) syncLogs(logs []*Log) bool {
 			closeBarrier(barrier)
 		}
 		left = left[count:]
+		if len(left) > 0 && len(r.idle) > 0 { // only this goroutine receives
+			<-r.idle
+			r.writeOut()
+		}
 	}
 	return done
 }

@@ -212,6 +212,20 @@ func TestDeletionOnAFullDisk(t *testing.T) {
 	}
 }
 
+func TestDeletionNeedsNoRedoLogThatAFullDiskHasRefused(t *testing.T) {
+	full := vfs.NewFaulty(vfs.NewMem())
+	s := openStore(t, full)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	full.Set(vfs.Rule{Ops: vfs.OpAllocate, Path: "ottla.redo", Err: syscall.ENOSPC})
+	for range 2 {
+		appendAwaited(t, l, 1, false)
+		commit(t, l)
+	}
+	if err := s.Delete(l); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestARedoLogOfBeforeACleanStop is of a version that knows none, or of Apache Kafka: its stop was clean, so nothing is missing.
 func TestARedoLogOfBeforeACleanStop(t *testing.T) {
 	mem := vfs.NewMem()

@@ -31,6 +31,10 @@ const (
 	defaultFreeMin, freeMinShare = 1 << 30, 20
 	defaultBallast, ballastShare = 64 << 20, 100
 
+	// Reservations of largeReservation may take one in reservedPart of the free space. That must also hold for
+	// reservedLogs logs, because more may be created at any moment.
+	largeReservation, reservedPart, reservedLogs = 2 << 20, 16, 128
+
 	// lookHurry is how soon it is looked at when clients have used up what was left.
 	lookHurry = 10 * time.Millisecond
 	// lookEvery is how often a directory's room is looked at while something is appended, or there is none; lookAtRest otherwise, for the figures' sake.
@@ -53,6 +57,8 @@ type room struct {
 
 	reserve        atomic.Int64 // the part of left that mirrors may not use
 	mirrorPausedMs atomic.Int64 // when a mirror last found only that
+
+	ample atomic.Bool // there is space for a largeReservation of each log, many times over
 
 	// The looker's:
 	failing bool // the last look failed
@@ -111,6 +117,15 @@ func (r *room) takeSpare(size int64) bool {
 	}
 	r.left.Add(-size)
 	return true
+}
+
+// leastReservation is how much disk space a segment of a size reserves at a time. Small reservations scatter a young
+// segment over the disk, and each fragment costs a volume a request.
+func (r *room) leastReservation(size int64) int64 {
+	if size < behindChunk || !r.dir.disk.frugal.Load() || !r.ample.Load() {
+		return 0
+	}
+	return largeReservation
 }
 
 func (r *room) noRoom() error {
@@ -177,6 +192,9 @@ func (r *room) look() {
 	// What was given up belongs to those who must not fail: clients get no part of it.
 	limit := r.freeMin(space.Total) + r.ballast.GivenUp(ballast)
 	r.decide(space.Free, limit)
+	r.dir.mu.Lock()
+	r.ample.Store((space.Free-limit)/reservedPart > largeReservation*int64(max(len(r.dir.logs), reservedLogs)))
+	r.dir.mu.Unlock()
 	if r.left.Store(math.MaxInt64); limit > 0 {
 		r.left.Store(max(0, space.Free-limit))
 	}

@@ -19,8 +19,8 @@ type workClass int
 
 const (
 	writeBackWork   workClass = iota // records on their way from the redo log to their segments
-	catchUpWork                      // flushes of old records that a replica has fetched
-	fetchWork                        // reads of old records for consumers and followers
+	catchUpWork                      // old records that a leader reads for a follower, or a follower flushes
+	fetchWork                        // reads of old records for consumers
 	maintenanceWork                  // compaction, scrubbing, uploads and reassignments
 	workClasses
 )
@@ -69,7 +69,7 @@ func (t *turns) end(began, now, rest time.Duration) {
 	t.restUntil = now + min(owed+rest, longestRest)
 }
 
-// scheduler owns the time of one log directory's disk. Flush passes never wait for it, and only report to it. All
+// scheduler owns the time of one log directory's disk. Flush passes need no turn, and only report to it. All
 // other bulk I/O asks it for a turn, and moves one piece in that turn.
 type scheduler struct {
 	dir       *directory
@@ -134,7 +134,7 @@ func (s *scheduler) setPacing(on bool) {
 }
 
 func (s *scheduler) probe() {
-	took := probeRoundTrip(s.dir.fs, s.dir.join(checkpoint.ManifestName))
+	took := vfs.RoundTrip(s.dir.fs, s.dir.join(checkpoint.ManifestName), localRoundTrip)
 	if took == 0 {
 		return
 	}
@@ -142,31 +142,6 @@ func (s *scheduler) probe() {
 	defer s.mu.Unlock()
 	s.model.probed(took)
 	s.publish()
-}
-
-// probeRoundTrip returns the quickest of a few direct reads of a file's first block, or 0 if there can be none.
-// An error is left for the file's owner to meet.
-func probeRoundTrip(fsys vfs.FS, name string) (quickest time.Duration) {
-	const tries = 8
-	f, err := fsys.OpenReadOnly(name)
-	if err != nil {
-		return 0
-	}
-	defer f.Close()
-	if !vfs.Direct(f) {
-		return 0
-	}
-	block := vfs.Aligned(vfs.DirectBlock)
-	for try := 0; try == 0 || (try < tries && quickest >= localRoundTrip); try++ {
-		began := time.Now()
-		if n, _ := f.ReadAt(block, 0); n == 0 { // a file that is shorter than the block ends the read with an error
-			return 0
-		}
-		if took := time.Since(began); try == 0 || took < quickest {
-			quickest = took
-		}
-	}
-	return quickest
 }
 
 // publish follows each change of the model. The caller holds mu.

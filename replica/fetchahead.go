@@ -5,6 +5,7 @@ import (
 
 	"ottla/protocol"
 	"ottla/protocol/peer"
+	"ottla/replica/sabotage"
 )
 
 // A follower's fetch request is usually its acknowledgement too, so it gets a partition's next records only after a
@@ -14,10 +15,11 @@ import (
 // mayFetchAhead reports whether the follower may ask for more records before it has flushed its log.
 func (s *Session) mayFetchAhead(f *follow) bool {
 	p := f.part
-	return s.version >= peer.FetchAheadReplicateVersion && f.continues && p.flags.has(inISR) && s.FetchesAhead(p.log)
+	inSync := p.flags.has(inISR) && !f.last.lags // the metadata may be stale
+	return s.version >= peer.FetchAheadReplicateVersion && f.continues && inSync && s.FetchesAhead(p.log)
 }
 
-// queueAcknowledgement has the next call report the durable end, if no fetch request will.
+// queueAcknowledgement has the next call report the durable end.
 func (l *link) queueAcknowledgement(f *follow) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -44,6 +46,9 @@ func (l *link) nextAcknowledgement() *follow {
 // acknowledgement fills w with the durable end, and returns false if the leader is not to get it.
 func (f *follow) acknowledgement(w *peer.Want) bool {
 	durable := f.part.log.DurableEndOffset()
+	if sabotage.On(sabotage.AckFetchedAhead) {
+		durable = f.part.log.LogEndOffset()
+	}
 	// The leadership is checked after the read, because the next one may replace the log's records.
 	if !f.isAhead.Load() || !f.continues || durable <= f.acknowledged || !f.current() {
 		return false
@@ -53,11 +58,10 @@ func (f *follow) acknowledgement(w *peer.Want) bool {
 		return false
 	}
 	f.fill(w, peer.AcknowledgeOnly, durable)
-	w.LastEpoch = f.epoch
 	return true
 }
 
-// record takes a follower's request of any kind. It returns false under the same conditions as hear.
+// record takes a follower's request of any kind. It returns false if that is no replica, or not its present process.
 func (s *insync) record(from *Subscription, w *peer.Want, logEnd protocol.Offset, now time.Time) bool {
 	m := s.find(from.broker)
 	if m == nil || w.Kind == peer.FetchOnly {

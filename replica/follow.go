@@ -36,6 +36,7 @@ type follow struct {
 	// continues says that the last response of this session has appended records of the leader's epoch, so that the
 	// log is a prefix of the leader's.
 	continues    bool
+	askedTwice   bool            // a second copy of the next response may follow, which is dropped during the flush
 	acknowledged protocol.Offset // the last offset that the leader was sent as an acknowledgement
 
 	// Guarded by link.mu.
@@ -57,7 +58,8 @@ const (
 // current tells whether the partition still follows so.
 func (f *follow) current() bool { return f.part.follows.Load() == f }
 
-// want says where the log ends, false if that is not to be told yet. The first one of a leadership loads the log.
+// want fills w with the next fetch request, and returns false if that has to wait for a flush. The first one of a
+// leadership loads the log.
 func (f *follow) want(w *peer.Want, mayFetchAhead bool) (ready bool, err error) {
 	p := f.part
 	if !f.begun.Load() {

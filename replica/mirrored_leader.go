@@ -309,8 +309,7 @@ type channelWaker chan struct{}
 
 func (c channelWaker) Wake() { async.Signal(c) }
 
-// Pause is how long a copier that is catching up should wait before its next fetch. It is zero unless
-// producers' flushes on the partition's disk have become slower than usual.
+// Pause is how long a copier that is catching up should wait before its next fetch. See log.Log.CopyPause.
 func (m *MirroredLeader) Pause() time.Duration { return m.partition.log.CopyPause() }
 
 // AwaitsCompaction reports whether closed segments or tiered objects could be compacted, if the source were

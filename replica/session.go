@@ -136,7 +136,8 @@ func (l *link) take(o *peer.Portion) {
 	start := p.log.LogStartOffset()
 	err := f.take(o)
 	if err != nil || o.Answers() {
-		f.continues = err == nil && len(o.Records) > 0 && p.log.LatestEpoch() == f.epoch
+		f.continues = err == nil && len(o.Records) > 0 && p.log.LatestEpoch() == f.epoch && !f.askedTwice
+		f.askedTwice = err != nil
 	}
 	f.exit()
 	if p.flags.has(pacedCopy) && !f.near {
@@ -146,6 +147,7 @@ func (l *link) take(o *peer.Portion) {
 	case err != nil:
 		l.postpone(f, err)
 	case !o.Answers() && p.log.LogStartOffset() > start: // somebody waits for that
+		f.askedTwice = true
 		l.resume(f, told)
 	case o.Answers():
 		l.succeeded(f)

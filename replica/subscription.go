@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -194,11 +195,15 @@ func (at *place) want(w *peer.Want) {
 		d, err = at.part.hear(s, w)
 		behind = at.part.lacks(s.broker)
 	}
-	if w.Kind == peer.AcknowledgeOnly && err == nil && !d.Found {
+	// An acknowledgement below the log start offset says nothing about the fetch offset, and another follows.
+	if w.Kind == peer.AcknowledgeOnly && !d.Found && (err == nil || errors.Is(err, kerr.OffsetOutOfRange)) {
 		return
 	}
 	s.mu.Lock()
 	at.prefetched = false
+	if w.Kind != peer.FetchAndAcknowledge {
+		at.givenAt = time.Time{} // the time would lack the follower's flush
+	}
 	s.measure(at, w.Offset)
 	if at.repeated++; w.Offset != at.given || w.LeaderEpoch != at.epoch || at.err != nil || at.diverging.Found {
 		at.repeated = 0
@@ -371,15 +376,18 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 // meanwhile, and its new ones do not.
 func (s *Subscription) prefetch(at *place, r *log.Range) bool {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !at.behind || at.prefetched {
+	mayWait := at.behind && !at.prefetched && int64(at.from) < at.part.high.Load()
+	s.mu.Unlock()
+	if !mayWait {
 		return false
 	}
 	done := at.part.log.Prefetch(r)
 	if done == nil {
 		return false
 	}
+	s.mu.Lock()
 	at.prefetched, s.reading = true, true
+	s.mu.Unlock()
 	go func() {
 		<-done
 		s.mu.Lock()

@@ -1,6 +1,9 @@
 package sim
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // kept are seeds that have found something: 29 and 1984 refusals of a deposed leader, 166 entries and 1214 a state file that only the page cache had after a kill, 604 and 1102 the judge's own
 // mistakes, 10698 a commit that was lost with those who knew of it, 70441 the end of a joint configuration that only those knew who had left, 13293 and 14599 answers of a node whose disk failed
@@ -47,4 +50,9 @@ func playKept(t *testing.T, kept []uint64) {
 			t.Errorf("seed %d: %v\n%s", n, r.Err, r.Tail)
 		}
 	}
+}
+
+// isKept reports whether a seed stands for a history with replication, which new draws must not change.
+func isKept(seed uint64) bool {
+	return slices.Contains(keptReplicated, seed) || slices.Contains(keptTiered, seed)
 }

@@ -31,6 +31,7 @@ func play(t *testing.T, n uint64, watch io.Writer) (r Result) {
 	t.Run(fmt.Sprint(n), func(t *testing.T) {
 		cryptotest.SetGlobalRandom(t, n)
 		o := Options{Events: *events, Watch: watch, Tiered: *tiered || *disklessRun, Diskless: *disklessRun}
+		o.FetchAhead = !isKept(n)
 		if o.Replicated = *replicated || o.Tiered; !o.Replicated {
 			r = Run(n, o)
 			return

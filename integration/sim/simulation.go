@@ -19,6 +19,8 @@ type Options struct {
 	Tiered bool
 	// Diskless adds diskless topics to a tiered run.
 	Diskless bool
+	// FetchAhead lets followers fetch before they have flushed.
+	FetchAhead bool
 	// Watch, if not nil, is told every event.
 	Watch io.Writer
 }
@@ -60,11 +62,13 @@ type simulation struct {
 	err    error
 
 	diskless *diskless // nil: no topic is diskless
+
+	fetchAhead bool // see Options
 }
 
 // Run plays a seed. testing/cryptotest.SetGlobalRandom has been called with it: raft and the ids draw from crypto/rand.
 func Run(seed uint64, o Options) (r Result) {
-	s := &simulation{dice: rand.New(rand.NewPCG(seed, 1)), trace: newTrace(o.Watch)}
+	s := &simulation{dice: rand.New(rand.NewPCG(seed, 1)), trace: newTrace(o.Watch), fetchAhead: o.FetchAhead}
 	s.cover.Seeds = 1
 	s.plan = newPlan(rand.New(rand.NewPCG(seed, 2)))
 	if o.Replicated {

@@ -105,8 +105,10 @@ func (r *replicas) connect(leader *node) *stream {
 		there: pipe{from: r.n, to: leader}, back: pipe{from: leader, to: r.n},
 		heard: s.now, wants: map[protocol.TopicIDPartition]protocol.Offset{},
 	}
-	eagerness := s.dice.IntN(3) // never, sometimes or always
-	f.session.FetchesAhead = func(*log.Log) bool { return s.dice.IntN(2) < eagerness }
+	if s.fetchAhead {
+		eagerness := s.dice.IntN(3) // never, sometimes or always
+		f.session.FetchesAhead = func(*log.Log) bool { return s.dice.IntN(2) < eagerness }
+	}
 	r.streams[leader] = f
 	return f
 }

@@ -89,6 +89,9 @@ func (l *Log) Lap() uint64 { return l.lap }
 // Size is how many bytes this lap has so far.
 func (l *Log) Size() int64 { return l.at }
 
+// IsOpen reports whether the files exist.
+func (l *Log) IsOpen() bool { return l.files[0] != nil }
+
 // Grow extends the space of the current generation's file to room bytes. It fails before the first write.
 func (l *Log) Grow(room int64) error {
 	if l.files[0] == nil {
@@ -156,7 +159,8 @@ func (l *Log) begin() {
 	}
 }
 
-// Sync makes what was added durable. After an error nothing of it counts, and if it is one of syncing, nothing does any more.
+// Sync makes what was added durable. After a failed write, a replay may find any part of it. After a failed sync,
+// earlier entries may be lost too.
 func (l *Log) Sync() error {
 	if err := l.write(); err != nil {
 		return err

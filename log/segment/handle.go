@@ -21,7 +21,7 @@ type Handle struct {
 	bad    atomic.Pointer[error]
 	left   atomic.Pointer[chan struct{}] // closed with the file, if somebody waits for that
 
-	syncing sync.Mutex // held across the fsync of a .log file
+	syncing sync.Mutex // held across the fsync or write-back of a .log file
 	syncErr error      // of the first one that failed
 }
 

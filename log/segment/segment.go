@@ -162,6 +162,14 @@ func (s *Segment) write(b []byte, writeAt func(*vfs.WriteBehind, []byte, int64) 
 	return err
 }
 
+// ReserveAtLeast is that of vfs.WriteBehind, for as long as the file is open.
+func (s *Segment) ReserveAtLeast(bytes int64) {
+	if h := s.opened(); h != nil {
+		h.behind.ReserveAtLeast(bytes)
+		h.Release()
+	}
+}
+
 // WriteOut puts all bytes into the file that wait in memory. Nothing is lost if it fails. It may come from anywhere.
 func (s *Segment) WriteOut() error {
 	h := s.opened()

@@ -68,13 +68,19 @@ func bypassCache(fd uintptr) bool {
 	if s.Dio_offset_align == 0 || max(s.Dio_offset_align, s.Dio_mem_align) > DirectBlock {
 		return false
 	}
+	return setDirect(fd)
+}
+
+func setDirect(fd uintptr) bool {
 	_, err := unix.FcntlInt(fd, unix.F_SETFL, unix.O_DIRECT)
 	return err == nil
 }
 
 func writeBack(fd uintptr, off, n int64) error {
 	err := awaitRange(fd, off, n)
-	if errors.Is(err, unix.ENOSYS) { // a sandbox
+	// A sandbox that denies the call also denies one that does nothing, which cannot report a failed write.
+	mayBeDenied := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM)
+	if err == unix.ENOSYS || (mayBeDenied && unix.SyncFileRange(int(fd), 0, 0, 0) == err) {
 		return nil
 	}
 	return os.NewSyscallError("sync_file_range", err)

@@ -14,3 +14,4 @@ func fullyCached(int, int64, int64) bool    { return true }
 func directBuffer(size int) *[]byte         { return alignedBuffer(size) }
 func discardBuffer(*[]byte)                 {}
 func writeBack(uintptr, int64, int64) error { return nil }
+func setDirect(uintptr) bool                { return false }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"sync"
+	"sync/atomic"
 )
 
 // Behind is the memory that files with write-behind share, so that a store's use of it is bounded. A file
@@ -51,6 +52,8 @@ type WriteBehind struct {
 	mu     sync.Mutex
 	memory window
 	room   int64 // disk space is reserved up to here; 0 if none was asked for
+
+	leastAhead atomic.Int64 // see ReserveAtLeast
 
 	direct directState
 }
@@ -110,7 +113,7 @@ func (w *WriteBehind) reserve(off, n, ahead int64) bool {
 	if end <= w.room {
 		return true
 	}
-	from, to := max(off, w.room), end+min(end/4, ahead)
+	from, to := max(off, w.room), end+max(min(end/4, ahead), w.leastAhead.Load())
 	if aligned := to - to%reserveUnit; aligned > end {
 		to = aligned
 	}
@@ -120,6 +123,9 @@ func (w *WriteBehind) reserve(off, n, ahead int64) bool {
 	w.room = to
 	return true
 }
+
+// ReserveAtLeast makes the next reservations of disk space reach about so many bytes ahead, however small the file is.
+func (w *WriteBehind) ReserveAtLeast(bytes int64) { w.leastAhead.Store(bytes) }
 
 // write puts the pending bytes into the page cache, followed by p, and returns how many bytes of p it
 // wrote. The caller holds both locks.

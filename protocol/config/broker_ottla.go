@@ -21,8 +21,8 @@ var ottlaRows = []row{
 		"Maximum series of client metrics that a node exports. Further ones are dropped and counted."},
 	{"ottla.balance.bytes.per.second", Long, maxInt64, ClusterWide, applied, atLeast(1),
 		"Maximum bytes per second that a broker copies for automatic reassignments: when nodes join or leave, and " +
-			"for balancing. If it is not set, copying takes most of the disk's time and backs off as producers' " +
-			"latency rises. Manual reassignments have their own throttles."},
+			"for balancing. If it is not set, copying takes the disk's time that producers leave." +
+			" Manual reassignments have their own throttles."},
 	{"ottla.applied.files", List, "", ClusterWide, applied, nil,
 		"Digests of the files that ottla serve --apply has applied, so that no other node applies them again."},
 	{"ottla.balance.enable", Boolean, "true", ClusterWide, applied, nil,

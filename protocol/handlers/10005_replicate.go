@@ -1,6 +1,6 @@
 package handlers
 
-// Replicate (key 10005), versions 0 to 3: a follower asks the leader of partitions for their records, which
+// Replicate (key 10005), versions 0 to 4: a follower asks the leader of partitions for their records, which
 // also reports its log end offsets (protocol/peer). Only nodes may send it.
 //
 // It takes the place of Fetch between brokers. A follower tells what has changed since its last call, and the answer has what there is news of: neither side goes through partitions that are idle. The call waits for

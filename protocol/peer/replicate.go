@@ -45,7 +45,7 @@ type Want struct {
 }
 
 // WantKind says what the offset of a Want stands for.
-type WantKind int8
+type WantKind int64
 
 const (
 	FetchAndAcknowledge WantKind = iota // the follower's log ends here, and is as safe as the topic requires

@@ -22,6 +22,8 @@ const (
 	ReadUncommitted Bug = "read-uncommitted"
 	// VouchUnflushed: a follower promises what its disk does not have.
 	VouchUnflushed Bug = "vouch-unflushed"
+	// AckFetchedAhead: a follower acknowledges records that it has fetched ahead of its flush.
+	AckFetchedAhead Bug = "ack-fetched-ahead"
 	// HighWatermarkFalls: it goes back to a replica that is heard of and has less, in sync or not.
 	HighWatermarkFalls Bug = "high-watermark-falls"
 	// CountProposed: the in-sync set that was proposed counts before it is committed, and the committed one does not.
@@ -35,7 +37,10 @@ const (
 )
 
 // Bugs lists all of them.
-var Bugs = []Bug{AckUnreplicated, CutToHighWatermark, IgnoreEpochs, JoinWithoutEpoch, ReadUncommitted, VouchUnflushed, ForgetAtFailover, HighWatermarkFalls, CountProposed, KeepOldVouches, MarkerTwice}
+var Bugs = []Bug{
+	AckUnreplicated, CutToHighWatermark, IgnoreEpochs, JoinWithoutEpoch, ReadUncommitted, VouchUnflushed,
+	ForgetAtFailover, HighWatermarkFalls, CountProposed, KeepOldVouches, MarkerTwice, AckFetchedAhead,
+}
 
 // AcceptExpiredPointers lets a leader append pointers of any storage epoch. Only diskless topics show it.
 const AcceptExpiredPointers Bug = "accept-expired-pointers"
