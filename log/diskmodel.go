@@ -25,6 +25,10 @@ const (
 	// The redo log carries at most half of the bandwidth, so it is bypassed only while records take redoShare of it.
 	// Flushes of deepQueue bytes are slow either way, and save bandwidth from deepShare on.
 	redoShare, deepShare, deepQueue = 0.4, 0.3, 2 << 20
+	// largePass is the size of the flushes that a deep queue makes through the redo log.
+	largePass = 384 << 10
+	// limitMargin allows for bursts, and for errors in the count of bytes.
+	limitMargin = 1.2
 	// A way of writing has lost its trial if it ends within trialTime. The other way is then held, each time for
 	// holdGrowth times as long.
 	trialTime                                   = 2 * time.Second
@@ -52,12 +56,14 @@ type diskModel struct {
 	probes    [3]time.Duration // the latest results of vfs.RoundTrip; 0: none
 	rate      float64          // bytes a second that are read and written, a moving average
 	bandwidth float64          // the highest rate so far
+	limit     float64          // a bandwidth that the disk is not expected to reach
 	passBytes int64            // records of a flush pass, a moving average
 	lastFlush time.Duration    // when a pass last ended; 0: never
 	sample    loadSample
 
 	// scarce says that bandwidth limits the producers, so that records should be written only once.
 	scarce        bool
+	predicted     bool          // it was set without congestion
 	strained      bool          // the last sample has spoken for that
 	since         time.Duration // when scarce last changed
 	recordRate    float64       // a moving average since then
@@ -69,9 +75,13 @@ type diskModel struct {
 
 // loadSample adds up the disk's work since a time.
 type loadSample struct {
-	since, slowTime    time.Duration
-	passes, slowPasses int
-	records, bytes     int64
+	since, busyTime, slowTime       time.Duration
+	passes, slowPasses, largePasses int
+	records, bytes                  int64
+}
+
+func newDiskModel() diskModel {
+	return diskModel{bandwidth: assumedBandwidth, limit: limitMargin * assumedBandwidth}
 }
 
 // probed records how long the disk has taken for its smallest request.
@@ -123,6 +133,10 @@ func (m *diskModel) flushed(f flushSample, now time.Duration) {
 	s := &m.sample
 	s.passes++
 	s.records += f.records
+	s.busyTime += f.took
+	if f.records >= largePass {
+		s.largePasses++
+	}
 	if m.isSlow(f) && !f.hasOtherWork {
 		s.slowPasses++
 		s.slowTime += f.took
@@ -147,6 +161,9 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 		m.bandwidth = approach(m.bandwidth, throughput, min(span, rateTime), forgetTime)
 	}
 	m.bandwidth = max(m.bandwidth, m.rate, leastBandwidth)
+	if congested && !m.scarce {
+		m.limit = limitMargin * m.bandwidth
+	}
 	m.decide(float64(s.records)/span.Seconds(), congested, span, now)
 	m.sample = loadSample{since: now}
 }
@@ -171,7 +188,7 @@ func (m *diskModel) decide(recordRate float64, congested bool, span, now time.Du
 		case m.recordRate < max(share*m.bandwidth, m.leastRate):
 			m.redoHold, m.scarceHold, m.lostPassBytes = nextHold(m.redoHold, leastRedoHold, age), 0, m.passBytes
 			m.scarce, m.since = false, now
-		case age >= m.scarceHold:
+		case age >= m.scarceHold, m.predicted && m.bandwidth >= m.limit:
 			m.scarce, m.since, m.redoHold = false, now, 0
 		}
 		return
@@ -179,11 +196,16 @@ func (m *diskModel) decide(recordRate float64, congested bool, span, now time.Du
 	if isIdle := !congested && recordRate < m.bandwidth/8; isIdle || m.passBytes > 4*m.lostPassBytes {
 		m.redoHold = 0 // the trial says nothing about another load
 	}
-	// Small flushes are also slow during a burst of write-back, so they need two samples in a row.
+	// The write-back begins late, so a load that will congest the disk is recognized by its rate, if the disk's limit
+	// is known. A trial of the redo log is to test that limit.
+	s := &m.sample
+	isLimited := congested || (!m.isLocal() && m.bandwidth < m.limit && m.scarceHold == 0 && s.busyTime > span/3)
+	// Small flushes need two samples in a row, because producers catch up after a stall.
 	wasStrained := m.strained
-	m.strained = congested && recordRate >= redoShare*m.bandwidth
-	isDeep := congested && m.sample.records >= int64(m.sample.passes)*deepQueue/4 && recordRate >= deepShare*m.bandwidth
+	m.strained = isLimited && recordRate >= redoShare*m.bandwidth
+	isDeep := isLimited && 3*s.largePasses > s.passes && recordRate >= deepShare*m.bandwidth
 	if (isDeep || (wasStrained && m.strained)) && age >= m.redoHold {
+		m.predicted = !congested
 		m.scarceHold = max(nextHold(m.scarceHold, leastScarceHold, age), leastScarceHold)
 		m.scarce, m.strained, m.since = true, false, now
 		// A new directory has yet to learn its bandwidth. The sample tells something, although it may be a burst.

@@ -12,9 +12,8 @@ type modelRun struct {
 }
 
 func newModelRun() *modelRun {
-	r := &modelRun{now: time.Second}
+	r := &modelRun{diskModel: newDiskModel(), now: time.Second}
 	r.probed(time.Millisecond)
-	r.bandwidth = assumedBandwidth
 	return r
 }
 
@@ -115,5 +114,18 @@ func TestPiecesAreSmallOnlyBesideSmallFlushes(t *testing.T) {
 	r.play(time.Second, flushes{62, queued}, flushes{110, queued})
 	if piece := r.piece(r.now); piece != 1<<20 {
 		t.Errorf("pieces have %d bytes beside flushes of 1.1 MB", piece)
+	}
+}
+
+func TestARateBeyondTheRedoLogIsRecognizedBeforeItCongestsTheDisk(t *testing.T) {
+	const busy = 3400 * time.Microsecond
+	r := newModelRun()
+	r.play(3*sampleTime, flushes{70, busy}, flushes{100, queued})
+	if !r.scarce {
+		t.Fatal("the redo log takes more than half of the bandwidth")
+	}
+	r.play(time.Second, flushes{200, busy}, flushes{200, queued})
+	if share := r.play(time.Minute, flushes{200, busy}, flushes{200, queued}); share > 0 {
+		t.Errorf("the redo log is bypassed for %.3f of the time, on a volume that is faster than assumed", share)
 	}
 }

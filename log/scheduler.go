@@ -102,7 +102,7 @@ func newScheduler(d *directory) *scheduler {
 		s.classes[i] = signal()
 	}
 	s.writeBack.wake, s.catchUp.wake, s.reassigned.wake = signal(), signal(), signal()
-	s.prefetcher.disk, s.model.bandwidth = s, assumedBandwidth
+	s.prefetcher.disk, s.model = s, newDiskModel()
 	return s
 }
 
