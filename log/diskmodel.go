@@ -164,7 +164,11 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	if congested && !m.scarce {
 		m.limit = limitMargin * m.bandwidth
 	}
-	m.decide(float64(s.records)/span.Seconds(), congested, span, now)
+	if recordRate := float64(s.records) / span.Seconds(); m.scarce {
+		m.reviewBypass(recordRate, span, now)
+	} else {
+		m.reviewRedo(recordRate, congested, span, now)
+	}
 	m.sample = loadSample{since: now}
 }
 
@@ -173,28 +177,33 @@ func approach(average, value float64, span, constant time.Duration) float64 {
 	return average + (value-average)*float64(span)/float64(span+constant)
 }
 
-// decide chooses the way of writing by trial. Congestion does not tell whether bytes or requests are short, so a
-// congested directory bypasses the redo log, and returns to it unless it carries as much as the redo log could.
-// The bandwidth may be underestimated, so it also returns from time to time, and stays unless it is congested again.
-func (m *diskModel) decide(recordRate float64, congested bool, span, now time.Duration) {
+// reviewBypass returns to the redo log unless the directory carries about as much as that could. The bandwidth may be
+// underestimated, so it also returns from time to time.
+func (m *diskModel) reviewBypass(recordRate float64, span, now time.Duration) {
 	age := now - m.since
-	if m.scarce {
-		m.recordRate = approach(m.recordRate, recordRate, span, rateTime)
-		share := redoShare
-		if m.passBytes >= deepQueue {
-			share = deepShare
-		}
-		switch {
-		case m.recordRate < max(share*m.bandwidth, m.leastRate):
-			m.redoHold, m.scarceHold, m.lostPassBytes = nextHold(m.redoHold, leastRedoHold, age), 0, m.passBytes
-			m.scarce, m.since = false, now
-		case age >= m.scarceHold, m.predicted && m.bandwidth >= m.limit:
-			m.scarce, m.since, m.redoHold = false, now, 0
-		}
-		return
+	m.recordRate = approach(m.recordRate, recordRate, span, rateTime)
+	share := redoShare
+	if m.passBytes >= deepQueue {
+		share = deepShare
 	}
-	if isIdle := !congested && recordRate < m.bandwidth/8; isIdle || m.passBytes > 4*m.lostPassBytes {
-		m.redoHold = 0 // the trial says nothing about another load
+	switch {
+	case m.recordRate < max(share*m.bandwidth, m.leastRate):
+		m.redoHold, m.scarceHold, m.lostPassBytes = nextHold(m.redoHold, leastRedoHold, age), 0, m.passBytes
+		m.scarce, m.since = false, now
+	case age >= m.scarceHold, m.predicted && m.bandwidth >= m.limit:
+		m.scarce, m.since, m.redoHold = false, now, 0
+	}
+}
+
+// reviewRedo begins to bypass the redo log if the disk limits the producers. That is a trial, because congestion does
+// not tell whether bytes or requests are short.
+func (m *diskModel) reviewRedo(recordRate float64, congested bool, span, now time.Duration) {
+	age := now - m.since
+	// Earlier trials say nothing about another load.
+	if isIdle := !congested && recordRate < m.bandwidth/8; isIdle {
+		m.redoHold, m.scarceHold = 0, 0
+	} else if m.passBytes > 4*m.lostPassBytes {
+		m.redoHold = 0
 	}
 	// The write-back begins late, so a load that will congest the disk is recognized by its rate, if the disk's limit
 	// is known. A trial of the redo log is to test that limit.

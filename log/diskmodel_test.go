@@ -75,11 +75,11 @@ func TestAStalledFlushDoesNotChangeTheWayOfWriting(t *testing.T) {
 
 func TestTheRedoLogIsTriedAgainAfterPassingCongestion(t *testing.T) {
 	r := newModelRun()
-	r.play(leastScarceHold/2, flushes{40, queued}, flushes{40, queued})
+	r.play(leastScarceHold/2, flushes{60, queued}, flushes{60, queued})
 	if !r.scarce {
 		t.Fatal("a congested directory keeps the redo log")
 	}
-	r.play(leastScarceHold, flushes{40, prompt}, flushes{40, queued})
+	r.play(leastScarceHold, flushes{60, prompt}, flushes{60, queued})
 	if r.scarce {
 		t.Error("the redo log is still bypassed")
 	}
