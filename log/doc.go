@@ -21,20 +21,20 @@
 //
 // # Goroutines
 //
-// Store.Run starts four goroutines per log directory and six per store. An idle partition has no
+// Store.Run starts seven goroutines per log directory and seven per store. An idle partition has no
 // goroutine, timer or open file, and no directory before its first append.
 //
 // # Locks
 //
-// The package has twelve locks, taken in this order. Locks on one line are never held together.
+// Locks are taken in this order. Locks on one line are never held together.
 //
-//  1. flusher.turn
+//  1. flusher.turn, a turn from the scheduler
 //  2. Log.turn
 //  3. redoLog.turn, directory.checkpointTurn, directory.manifestTurn
 //  4. Log.mu, Store.mu
-//  5. directory.mu, flusher.mu, backlog.mu, removals.mu, recent.mu
+//  5. directory.mu, flusher.mu, scheduler.mu, logQueue.mu, removals.mu, recent.mu
 //
-// The five named turn are semaphores ("tokens") that are held across disk I/O. The seven mutexes
+// The five named turn are semaphores ("tokens") that are held across disk I/O. The mutexes
 // are not held across a flush. Log.mu orders appends and is held across the write to the page
 // cache. Log.turn belongs to the goroutine that loads, syncs or replaces the log's files; the
 // flusher skips a log whose semaphore is taken and returns to it later.
