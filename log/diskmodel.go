@@ -56,7 +56,7 @@ type diskModel struct {
 	probes    [3]time.Duration // the latest results of vfs.RoundTrip; 0: none
 	rate      float64          // bytes a second that are read and written, a moving average
 	bandwidth float64          // the highest rate so far
-	limit     float64          // a bandwidth that the disk is not expected to reach
+	limit     float64          // a bandwidth that the disk is not expected to reach; 0: unknown
 	passBytes int64            // records of a flush pass, a moving average
 	lastFlush time.Duration    // when a pass last ended; 0: never
 	sample    loadSample
@@ -207,6 +207,9 @@ func (m *diskModel) reviewRedo(recordRate float64, congested bool, span, now tim
 	}
 	// The write-back begins late, so a load that will congest the disk is recognized by its rate, if the disk's limit
 	// is known. A trial of the redo log is to test that limit.
+	if hasWonTrial := m.scarceHold > 0 && age >= trialTime; hasWonTrial && recordRate >= redoShare*m.bandwidth {
+		m.limit = 0
+	}
 	s := &m.sample
 	isLimited := congested || (!m.isLocal() && m.bandwidth < m.limit && m.scarceHold == 0 && s.busyTime > span/3)
 	// Small flushes need two samples in a row, because producers catch up after a stall.

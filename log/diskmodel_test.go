@@ -129,3 +129,12 @@ func TestARateBeyondTheRedoLogIsRecognizedBeforeItCongestsTheDisk(t *testing.T) 
 		t.Errorf("the redo log is bypassed for %.3f of the time, on a volume that is faster than assumed", share)
 	}
 }
+
+func TestAWrongPredictionIsNotRepeatedForEachBurst(t *testing.T) {
+	r, burst := newModelRun(), flushes{60, 3400 * time.Microsecond}
+	first := r.play(2*leastScarceHold, burst, burst)
+	r.play(time.Second, flushes{1, prompt}, flushes{1, prompt})
+	if second := r.play(time.Minute, burst, burst); first == 0 || second > 0 {
+		t.Errorf("the redo log is bypassed for %.2f of the first burst, and %.2f of the second", first, second)
+	}
+}

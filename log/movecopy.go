@@ -109,10 +109,14 @@ func (m *move) read(c *copied, b []byte, paced bool) error {
 
 // write puts b at the end of the copy.
 func (m *move) write(c *copied, b []byte, paced bool) error {
-	if _, err := c.file.WriteAt(b, c.size); err != nil || !paced || m.hurried {
+	if _, err := c.file.WriteAt(b, c.size); err != nil || !paced {
 		return err
 	}
 	span := segment.Span{From: c.size, To: c.size + int64(len(b))}
+	if m.hurried {
+		c.file.StartSync() // the last sync holds the log's flushes up, and is to find little
+		return nil
+	}
 	return m.to.disk.writeInTurns(span, func(s segment.Span) error { return vfs.WriteBack(c.file, s.From, s.To) })
 }
 

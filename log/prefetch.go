@@ -135,10 +135,10 @@ func (p *prefetcher) add(job prefetch) bool {
 	case len(p.reading) < prefetchWorkers && !slices.Contains(p.reading, job.segment):
 		p.reading = append(p.reading, job.segment)
 		go p.work(job)
-	case len(p.queue) >= maxPrefetches, job.done == nil && len(p.queue) >= maxPrefetches/2:
-		return false
 	case job.class == catchUpWork && job.done != nil: // each follower has one, and consumers may have hundreds
 		p.queue = slices.Insert(p.queue, 0, job)
+	case len(p.queue) >= maxPrefetches, job.done == nil && len(p.queue) >= maxPrefetches/2:
+		return false
 	default:
 		p.queue = append(p.queue, job)
 	}

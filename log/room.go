@@ -125,7 +125,7 @@ func (r *room) leastReservation(size int64) int64 {
 	if size < behindChunk || !r.dir.disk.frugal.Load() || !r.ample.Load() {
 		return 0
 	}
-	return largeReservation
+	return min(16*size, largeReservation)
 }
 
 func (r *room) noRoom() error {

@@ -115,3 +115,19 @@ func TestTheWriteBackKeepsUpAndWritesProducerSnapshots(t *testing.T) {
 		}
 	})
 }
+
+func TestSpaceThatWasReservedBeforeACrashIsGivenBack(t *testing.T) {
+	disk := vfs.NewMem()
+	l, _ := openMeasuredLog(t, disk, "d")
+	appendAwaited(t, l, 100_000, false)
+	commit(t, l)
+
+	after, trimmed := vfs.NewFaulty(disk.CrashClone(nil, 0)), false
+	l, _ = openMeasuredLog(t, after, "d")
+	end := l.LogEndOffset()
+	after.Set(vfs.Rule{Ops: vfs.OpTruncate, Path: ".log", Before: func() { trimmed = true }})
+	closeStore(t, l.dir().store)
+	if end != 1 || !trimmed {
+		t.Errorf("the log ends at %d; its segment was trimmed: %v", end, trimmed)
+	}
+}

@@ -319,6 +319,9 @@ func (s *Segment) Seal(nowMs int64) error {
 	return nil
 }
 
+// TrimWhenSealed has Seal give back the disk space that a process has reserved before its crash.
+func (s *Segment) TrimWhenSealed() { s.later = true }
+
 // trim ends writing behind.
 func (s *Segment) trim() error {
 	if !s.later {
