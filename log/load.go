@@ -323,7 +323,9 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 	active := found[len(found)-1]
 	if n := len(l.pending.sealed); n > 0 && l.pending.sealed[n-1] == active {
 		l.pending.sealed = l.pending.sealed[:n-1]
-		active.TrimWhenSealed()
+		if l.tp != metadataLog { // which reserves nothing
+			active.TrimWhenSealed()
+		}
 	} else if err := active.Activate(); err != nil {
 		return err
 	}
