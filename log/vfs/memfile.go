@@ -114,7 +114,7 @@ func (c *content) write(p []byte, off int64, shared *content) {
 }
 
 func (c *content) truncate(size int64, shared *content) {
-	if size < c.size {
+	if size <= c.size { // as on ext4 and XFS, the same size frees the pages that were reserved beyond it
 		keep := (size + pageSize - 1) / pageSize
 		if keep < int64(len(c.pages)) {
 			c.own()
