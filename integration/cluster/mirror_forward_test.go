@@ -197,6 +197,7 @@ func TestOneProduceMixesForwardedAndOtherTopics(t *testing.T) {
 		r.must(api.Request{Op: api.Promote, Topics: []string{"promoted"}})
 		r.must(api.Request{Op: api.Forward, Topics: []string{"small", "checked", "forwarding"}})
 		r.target.all.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "checked", config.ValueValidation, "id")
+		synctest.Wait() // a copy of configs that is under way would take the limit along, and the target would refuse
 		r.source.all.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "small", "max.message.bytes", "1000")
 		for offset, version := range []int16{8, 12} {
 			resp := r.target.nodes[0].ask(t, req, version).(*kmsg.ProduceResponse)
