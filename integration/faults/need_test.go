@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+
+	model "ottla/integration/volume"
 )
 
 // need tells what is missing for a case, "" if nothing is.
@@ -63,7 +65,7 @@ func tryLoop(dir string) error {
 	if _, err := shell("mount", "-o", "loop", image, mounted); err != nil {
 		return err
 	}
-	err := shutDown(mounted)
+	err := model.CutPower(mounted)
 	_, unmounted := shell("umount", mounted)
 	return errors.Join(err, unmounted)
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	model "ottla/integration/volume"
 )
 
 // trouble is something that can be done to a node of a running cluster, and undone: undo may be called again, and by then the node may have ended.
@@ -96,7 +98,7 @@ func (c *cluster) cutPower(nodes ...*node) func() {
 	failures := make([]error, len(nodes))
 	var cuts sync.WaitGroup
 	for i, n := range nodes {
-		cuts.Go(func() { failures[i] = shutDown(n.volume.dir) })
+		cuts.Go(func() { failures[i] = model.CutPower(n.volume.dir) })
 	}
 	cuts.Wait()
 	c.must(errors.Join(failures...), "power cut")

@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
-	"unsafe"
+
+	model "ottla/integration/volume"
 )
 
 // volume is a file system of its own, on a loop device over an image, that faults can be done to without touching the machine's.
@@ -105,30 +106,10 @@ func (v *volume) discard() {
 	}
 }
 
-// The ioctl that shuts a file system down (EXT4_IOC_SHUTDOWN, XFS_IOC_GOINGDOWN), and its mode in which nothing more reaches the disk, not even the journal.
-const (
-	ioctlShutdown = 0x8004587d
-	noLogFlush    = 2
-)
-
 // cut is the moment at which the power goes: nothing is written any more.
 func (v *volume) cut() {
 	v.rig.Helper()
-	v.rig.must(shutDown(v.dir), "power cut")
-}
-
-// shutDown has the file system of a folder write nothing more.
-func shutDown(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	mode := uint32(noLogFlush)
-	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, d.Fd(), ioctlShutdown, uintptr(unsafe.Pointer(&mode))); errno != 0 {
-		return os.NewSyscallError("shut down", errno)
-	}
-	return nil
+	v.rig.must(model.CutPower(v.dir), "power cut")
 }
 
 // powerCut cuts the power under a running node and gives it back: the node is down, the disk has what had reached it, and the machine's boot id is another.

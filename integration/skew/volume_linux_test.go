@@ -11,12 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-)
 
-// EXT4_IOC_SHUTDOWN, and its mode in which nothing more reaches the disk, not even the journal.
-const (
-	ioctlShutdown = 0x8004587d
-	noLogFlush    = 2
+	model "ottla/integration/volume"
 )
 
 // volume is ext4 on a loop device. It loses power in the same way as a volume of the fault suite.
@@ -62,12 +58,8 @@ func (v *volume) unmount() {
 func (v *volume) powerCut(n *node) {
 	v.t.Helper()
 	must(v.t, n.Signal(unix.SIGSTOP)) // otherwise the node sees I/O errors and exits by itself
-	dir, err := os.Open(v.dir)
-	must(v.t, err)
-	err = unix.IoctlSetPointerInt(int(dir.Fd()), ioctlShutdown, noLogFlush)
+	must(v.t, model.CutPower(v.dir))
 	n.Kill()
-	must(v.t, dir.Close())
-	must(v.t, err)
 	v.unmount()
 	v.mount()
 }

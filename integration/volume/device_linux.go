@@ -80,3 +80,14 @@ func deviceNumber(dir string) (string, error) {
 	err := unix.Stat(dir, &s)
 	return fmt.Sprintf("%d:%d", unix.Major(s.Dev), unix.Minor(s.Dev)), os.NewSyscallError("stat "+dir, err)
 }
+
+// CutPower shuts down the ext4 or XFS file system of a directory, modelled or not. Nothing more reaches its disk.
+func CutPower(dir string) error {
+	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, which is XFS_IOC_GOINGDOWN, and its mode
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return os.NewSyscallError("shut down", unix.IoctlSetPointerInt(int(d.Fd()), shutdown, noLogFlush))
+}
