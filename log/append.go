@@ -266,8 +266,7 @@ func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions, no
 		l.cache.wroteAtOnce(len(records))
 		err = active.Write(records, false)
 	case !l.bypassesCache(c, len(records), now):
-		active.ReserveAtLeast(l.dir().room.leastReservation(active.Size() + int64(len(records))))
-		err = active.Write(records, true)
+		err = active.WriteLater(records, l.dir().room.leastReservation(active.Size()+int64(len(records))))
 	case o.Standby || !l.cache.hasReaders(now):
 		err = active.WriteDirect(records)
 	default:
@@ -311,7 +310,6 @@ func (l *Log) appended(c *Config, bytes int) {
 	f := l.dir().flusher
 	switch {
 	case c.Durable:
-		f.window.bytes.Add(int64(bytes))
 		l.writeEarly(int64(bytes))
 		f.touch(l, f.after(flushDelay))
 	case c.FlushMessages < math.MaxInt64 && l.unflushed() >= c.FlushMessages:

@@ -83,7 +83,7 @@ func (f *flusher) touch(l *Log, deadline int64) {
 
 // want is touch for a caller that goes on to settle, so it wakes no goroutine.
 func (f *flusher) want(l *Log) {
-	f.put(l, f.window.add(f.after(0)))
+	f.put(l, f.window.add(f.after(0), f.gather.unflushed.bytes.Load()))
 	f.wanted.Store(true)
 }
 

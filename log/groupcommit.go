@@ -2,7 +2,6 @@ package log
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -29,8 +28,6 @@ const (
 //
 // Times are on the flusher's clock.
 type commitWindow struct {
-	bytes atomic.Int64 // appended to durable logs since the last flush began
-
 	mu        sync.Mutex
 	enabled   bool  // the flusher runs, and closes a window that no append closes
 	flushTime int64 // a moving average
@@ -50,13 +47,13 @@ func (w *commitWindow) enable(on bool) {
 }
 
 // add counts an append that waits for a flush, and returns the deadline of that flush.
-func (w *commitWindow) add(now int64) int64 {
+func (w *commitWindow) add(now, unflushedBytes int64) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.appends++; w.appends == 1 && w.enabled {
 		w.open(now)
 	}
-	if now >= w.end || w.appends >= w.target && !w.probing || w.bytes.Load() >= windowBytes {
+	if now >= w.end || (w.appends >= w.target && !w.probing) || unflushedBytes >= windowBytes {
 		w.end = 0
 		return urgent
 	}
@@ -102,7 +99,6 @@ func (w *commitWindow) flushBegins(now int64) {
 		w.target = max(gathered, w.target*7/8)
 	}
 	w.appends, w.end, w.probing = 0, 0, false
-	w.bytes.Store(0)
 }
 
 // flushed notes a flush that had something to do.

@@ -34,8 +34,7 @@ func (l windowLoad) run(w *commitWindow, from time.Duration) (r windowResult) {
 			}
 			now = max(now, next)
 			next = now + l.every
-			w.bytes.Add(l.bytes)
-			deadline = w.add(int64(now))
+			deadline = w.add(int64(now), int64(waiting+1)*l.bytes)
 			r.appends++
 		}
 		r.flushes, r.longestWait = r.flushes+1, max(r.longestWait, now-first)

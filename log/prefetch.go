@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/log/segment"
 )
@@ -40,12 +41,7 @@ func (q *logReader) prefetch(r *Range) <-chan struct{} {
 	if s.Cached(r.Source, segment.Span{From: wanted.From, To: next.To}) {
 		return nil
 	}
-	var done chan struct{}
-	if !s.Cached(r.Source, wanted) {
-		if done = make(chan struct{}); !p.add(prefetch{s, wanted, done, fetchWork}) {
-			return nil
-		}
-	}
+	done := p.start(s, r, fetchWork)
 	p.add(prefetch{s, next, nil, fetchWork})
 	return done
 }
@@ -55,14 +51,23 @@ func (q *logReader) prefetch(r *Range) <-chan struct{} {
 func (l *Log) Prefetch(r *Range) <-chan struct{} {
 	segs, p := *l.segments.Load(), &l.dir().disk.prefetcher
 	i := segmentAt(segs, r.Next-1)
-	span := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
-	if i < 0 || r.Size < leastPrefetchBytes || p.useless() || segs[i].Cached(r.Source, span) {
+	if i < 0 || r.Size < leastPrefetchBytes || p.useless() {
 		return nil
 	}
-	if done := make(chan struct{}); p.add(prefetch{segs[i], span, done, catchUpWork}) {
-		return done
+	return p.start(segs[i], r, catchUpWork)
+}
+
+// start begins to read a range of s that a reader waits for. It returns nil if that is cached, or the queue is full.
+func (p *prefetcher) start(s *segment.Segment, r *Range, class workClass) <-chan struct{} {
+	span := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
+	if s.Cached(r.Source, span) {
+		return nil
 	}
-	return nil
+	done := make(chan struct{})
+	if !p.add(prefetch{s, span, done, class}) {
+		return nil
+	}
+	return done
 }
 
 // beyondReadAhead is farther, in bytes, than the kernel reads ahead by itself.
@@ -112,19 +117,20 @@ func (j prefetch) pieceAt(at, size int64) segment.Span {
 // the disk and a backfill keeps the disk's queue short. Its workers exist only while there is something
 // to read.
 type prefetcher struct {
-	disk   *scheduler
-	inVain atomic.Int32 // pieces in a row that were not in the page cache after they had been read
+	disk       *scheduler
+	inVain     atomic.Int32 // pieces in a row that were not in the page cache after they had been read
+	lastInVain atomic.Int64 // when the last of them was read, on the flusher's clock
 
 	mu      sync.Mutex
 	queue   []prefetch
 	reading []*segment.Segment // one for each worker
 }
 
-// useless tells whether the file system keeps no records in the page cache. One piece says little,
-// because the kernel may have been short of memory.
+// useless reports whether the file system seems to keep no records in the page cache. The kernel may only have been
+// short of memory, so one piece says little, and the prefetcher tries again after a while.
 func (p *prefetcher) useless() bool {
-	const enough = 16
-	return p.inVain.Load() >= enough
+	const enough, pause = 16, time.Minute
+	return p.inVain.Load() >= enough && p.disk.now()-time.Duration(p.lastInVain.Load()) < pause
 }
 
 // add returns false if the queue is full.
@@ -203,6 +209,7 @@ func (p *prefetcher) read(job prefetch) (bytes int64) {
 		})
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
+		p.lastInVain.Store(int64(p.disk.now()))
 		p.inVain.Add(1)
 	}
 	return bytes

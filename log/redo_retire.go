@@ -3,7 +3,6 @@ package log
 import (
 	"errors"
 	"fmt"
-	"math"
 	"path"
 	"slices"
 	"time"
@@ -63,38 +62,56 @@ func (r *redoLog) retire() {
 // syncLogs tells whether it has made the logs' records and leader epochs durable in their own files. It syncs as
 // many in a turn as make up a piece, and more if that is too slow or the disk has time to spare.
 func (r *redoLog) syncLogs(logs []*Log) bool {
-	disk, began, done := r.dir.disk, time.Now(), true
-	for left := logs; len(left) > 0 && done; {
-		var barrier vfs.Barrier
-		budget, most := disk.piece(), retireGroup
+	disk, began, triedBarrier := r.dir.disk, time.Now(), false
+	for left := logs; len(left) > 0; {
 		isLate := time.Since(began) > lapTime/2 || r.isOverdue(len(logs), len(left))
-		if isLate || !disk.hasProducers() || !disk.frugal.Load() {
-			budget *= 8
-			barrier = r.dir.flusher.barriers.open(len(left))
-		}
-		if barrier != nil {
-			budget, most = math.MaxInt64, len(left)
-		}
-		count, bytes := 0, int64(0)
-		for ; count < min(most, len(left)) && bytes+int64(count)*requestBytes < budget; count++ {
-			if barrier == nil && left[count].redoOnly() > budget {
-				disk.writeBackPieces(left[count])
+		hurries := isLate || !disk.hasProducers() || !disk.frugal.Load()
+		if hurries && !triedBarrier {
+			triedBarrier = true
+			if barrier := r.dir.flusher.barriers.open(len(left)); barrier != nil {
+				done := r.syncInTurn(left, barrier)
+				closeBarrier(barrier)
+				return done
 			}
-			bytes += left[count].redoOnly()
 		}
-		disk.inTurn(writeBackWork, func() int64 {
-			done = r.syncGroup(left[:count], barrier)
-			return bytes
-		})
-		if barrier != nil {
-			closeBarrier(barrier)
+		budget := disk.piece()
+		if hurries {
+			budget *= 8
 		}
-		left = left[count:]
+		group := r.nextGroup(left, budget)
+		if !r.syncInTurn(group, nil) {
+			return false
+		}
+		left = left[len(group):]
 		if len(left) > 0 && len(r.idle) > 0 { // only this goroutine receives
 			<-r.idle
 			r.writeOut()
 		}
 	}
+	return true
+}
+
+// nextGroup returns the first logs, whose syncs write about budget bytes. A log that has more is written back first.
+func (r *redoLog) nextGroup(logs []*Log, budget int64) []*Log {
+	count := 0
+	for cost := int64(0); count < min(retireGroup, len(logs)) && cost < budget; count++ {
+		if logs[count].redoOnly() > budget {
+			r.dir.disk.writeBackPieces(logs[count])
+		}
+		cost += logs[count].redoOnly() + requestBytes
+	}
+	return logs[:count]
+}
+
+// syncInTurn is syncGroup in one turn of the disk.
+func (r *redoLog) syncInTurn(logs []*Log, b vfs.Barrier) (done bool) {
+	r.dir.disk.inTurn(writeBackWork, func() (bytes int64) {
+		for _, l := range logs {
+			bytes += l.redoOnly()
+		}
+		done = r.syncGroup(logs, b)
+		return bytes
+	})
 	return done
 }
 

@@ -136,11 +136,16 @@ var errTorn = errors.New("cannot remove the partial data of a failed write")
 // Write appends bytes that are whole batches to the file; Added follows for each of them. After an error the file is as long as it was before, unless Torn(err).
 // If later is set they may wait in memory: the next Write that does not allow that, or WriteOut, has them in the file. A process that dies before takes them along.
 func (s *Segment) Write(b []byte, later bool) error {
-	s.later = s.later || later
 	if later {
-		return s.write(b, (*vfs.WriteBehind).WriteLater)
+		return s.WriteLater(b, 0)
 	}
 	return s.write(b, (*vfs.WriteBehind).WriteAt)
+}
+
+// WriteLater is Write with later set. For leastAhead, see vfs.WriteBehind.Append.
+func (s *Segment) WriteLater(b []byte, leastAhead int64) error {
+	s.later = true
+	return s.write(b, func(w *vfs.WriteBehind, p []byte, off int64) (int, error) { return w.Append(p, off, leastAhead) })
 }
 
 func (s *Segment) write(b []byte, writeAt func(*vfs.WriteBehind, []byte, int64) (int, error)) error {
@@ -160,14 +165,6 @@ func (s *Segment) write(b []byte, writeAt func(*vfs.WriteBehind, []byte, int64) 
 		return fmt.Errorf("%w: %w: %w", errTorn, err, cut)
 	}
 	return err
-}
-
-// ReserveAtLeast is that of vfs.WriteBehind, for as long as the file is open.
-func (s *Segment) ReserveAtLeast(bytes int64) {
-	if h := s.opened(); h != nil {
-		h.behind.ReserveAtLeast(bytes)
-		h.Release()
-	}
 }
 
 // WriteOut puts all bytes into the file that wait in memory. Nothing is lost if it fails. It may come from anywhere.

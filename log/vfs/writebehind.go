@@ -5,7 +5,6 @@ import (
 	"io"
 	"math"
 	"sync"
-	"sync/atomic"
 )
 
 // Behind is the memory that files with write-behind share, so that a store's use of it is bounded. A file
@@ -53,8 +52,6 @@ type WriteBehind struct {
 	memory window
 	room   int64 // disk space is reserved up to here; 0 if none was asked for
 
-	leastAhead atomic.Int64 // see ReserveAtLeast
-
 	direct directState
 }
 
@@ -75,7 +72,10 @@ func (w *WriteBehind) unlock() {
 // reaches. That is a piece's, or that of an eighth of a piece if p is longer, because copying costs more then.
 // The rest waits in memory, unless none is left or the disk does not promise space for it. After an error
 // a part of p may be in the file, and none is in memory.
-func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) {
+func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) { return w.Append(p, off, 0) }
+
+// Append is WriteLater that reserves disk space for about leastAhead bytes at a time, however small the file is.
+func (w *WriteBehind) Append(p []byte, off, leastAhead int64) (int, error) {
 	w.lock()
 	defer w.unlock()
 	m, pool := &w.memory, w.behind.chunks
@@ -90,7 +90,7 @@ func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) {
 		unit = int64(large)
 	}
 	now := int(max((off+int64(len(p)))/unit*unit-off, 0))
-	if !w.reserve(off, int64(len(p)), reserveAhead) {
+	if !w.reserve(off, int64(len(p)), reserveAhead, leastAhead) {
 		now = len(p)
 	}
 	if now > 0 {
@@ -107,13 +107,13 @@ func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) {
 }
 
 // reserve allocates disk space for n bytes at off, so that the disk cannot be full when they are written.
-// It adds a quarter of the file's size, up to ahead bytes. The caller holds mu.
-func (w *WriteBehind) reserve(off, n, ahead int64) bool {
+// It adds a quarter of the file's size, up to ahead bytes, or leastAhead if that is more. The caller holds mu.
+func (w *WriteBehind) reserve(off, n, ahead, leastAhead int64) bool {
 	end := off + n
 	if end <= w.room {
 		return true
 	}
-	from, to := max(off, w.room), end+max(min(end/4, ahead), w.leastAhead.Load())
+	from, to := max(off, w.room), end+max(min(end/4, ahead), leastAhead)
 	if aligned := to - to%reserveUnit; aligned > end {
 		to = aligned
 	}
@@ -123,9 +123,6 @@ func (w *WriteBehind) reserve(off, n, ahead int64) bool {
 	w.room = to
 	return true
 }
-
-// ReserveAtLeast makes the next reservations of disk space reach about so many bytes ahead, however small the file is.
-func (w *WriteBehind) ReserveAtLeast(bytes int64) { w.leastAhead.Store(bytes) }
 
 // write puts the pending bytes into the page cache, followed by p, and returns how many bytes of p it
 // wrote. The caller holds both locks.

@@ -131,7 +131,7 @@ func (w *WriteBehind) holdDirect(p []byte, off int64, keepTail bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m, files := &w.memory, w.behind.direct
-	if !w.direct.listed || !w.reserve(off, int64(len(p)), directReserveAhead(off)) {
+	if !w.direct.listed || !w.reserve(off, int64(len(p)), directReserveAhead(off), 0) {
 		return false
 	}
 	if m.pool != files.slabs {

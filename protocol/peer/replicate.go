@@ -22,8 +22,8 @@ import (
 //	    32  last epoch     4  of the record before; -1: there is none
 //	    36  log start      8
 //
-// **The offset is a promise**, except in a FetchOnly want:
-// everything before it is as safe on the follower as the topic wants, which is fsynced where acks=all waits for that. So the leader's high watermark needs nothing else.
+// Except in a FetchOnly want, the offset is a promise: all records before it are as safe on the follower as the topic
+// requires, and fsynced if acks=all waits for that. The leader's high watermark needs nothing else.
 //
 // A want stays until it was answered with something: records, an error. Each call that comes while one waits has that one answered. So a follower tells what has changed and nothing else.
 type Replicate struct {
