@@ -60,6 +60,7 @@ type diskModel struct {
 	passBytes int64            // records of a flush pass, a moving average
 	lastFlush time.Duration    // when a pass last ended; 0: never
 	sample    loadSample
+	requests  requestLimit
 
 	// scarce says that bandwidth limits the producers, so that records should be written only once.
 	scarce        bool
@@ -102,6 +103,10 @@ func (m *diskModel) roundTrip() time.Duration {
 
 func (m *diskModel) isLocal() bool { return m.roundTrip() < localRoundTrip }
 
+func (m *diskModel) lacksRequests(now time.Duration) bool {
+	return m.requests.isShort(m.bandwidth, now)
+}
+
 // isSlow reports whether a flush has waited in the disk's queue. On a local disk, copying and waits for a CPU take as
 // long as the disk does, and must not pass for congestion.
 func (m *diskModel) isSlow(f flushSample) bool {
@@ -142,6 +147,14 @@ func (m *diskModel) flushed(f flushSample, now time.Duration) {
 		s.slowTime += f.took
 	}
 	m.transferred(f.written, now)
+}
+
+// wrote records the writes of a flush. A disk that is short of requests keeps the redo log.
+func (m *diskModel) wrote(w writeSample, now time.Duration) {
+	m.requests.observe(w, m.bandwidth, now)
+	if m.scarce && m.lacksRequests(now) {
+		m.scarce, m.since, m.scarceHold = false, now, 0
+	}
 }
 
 // transferred records bytes that the disk has just read or written.
@@ -216,7 +229,7 @@ func (m *diskModel) reviewRedo(recordRate float64, congested bool, span, now tim
 	wasStrained := m.strained
 	m.strained = isLimited && recordRate >= redoShare*m.bandwidth
 	isDeep := isLimited && 3*s.largePasses > s.passes && recordRate >= deepShare*m.bandwidth
-	if (isDeep || (wasStrained && m.strained)) && age >= m.redoHold {
+	if (isDeep || (wasStrained && m.strained)) && age >= m.redoHold && !m.lacksRequests(now) {
 		m.predicted = !congested
 		m.scarceHold = max(nextHold(m.scarceHold, leastScarceHold, age), leastScarceHold)
 		m.scarce, m.strained, m.since = true, false, now

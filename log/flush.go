@@ -152,11 +152,25 @@ func (d *directory) syncAll(work []flush) {
 		f.onCores(len(work), func(i int) { work[i].startSync() })
 	}
 	if d.disk.frugal.Load() {
-		for i := range work {
-			work[i].awaitRecords()
-		}
+		d.awaitRecords(work)
 	}
 	f.forEach(work, (*flush).sync)
+}
+
+// awaitRecords waits for the writes of all logs, and tells the scheduler how long the disk has taken for them.
+func (d *directory) awaitRecords(work []flush) {
+	var batch writeSample
+	began := time.Now()
+	for i := range work {
+		w := &work[i]
+		w.awaitRecords()
+		if len(w.files) > 0 && !w.synced {
+			batch.files++
+			batch.bytes += w.newBytes() + max(w.redoOnly, 0)
+		}
+	}
+	batch.took = time.Since(began)
+	d.disk.wrote(batch)
 }
 
 func anyNeedsSync(work []flush) bool {

@@ -133,6 +133,11 @@ func (p *prefetcher) useless() bool {
 	return p.inVain.Load() >= enough && p.disk.now()-time.Duration(p.lastInVain.Load()) < pause
 }
 
+func (p *prefetcher) readInVain() {
+	p.lastInVain.Store(int64(p.disk.now()))
+	p.inVain.Add(1)
+}
+
 // add returns false if the queue is full.
 func (p *prefetcher) add(job prefetch) bool {
 	p.mu.Lock()
@@ -209,8 +214,7 @@ func (p *prefetcher) read(job prefetch) (bytes int64) {
 		})
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
-		p.lastInVain.Store(int64(p.disk.now()))
-		p.inVain.Add(1)
+		p.readInVain()
 	}
 	return bytes
 }

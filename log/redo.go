@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// redoBytes is the most that the redo log takes of one log in a pass. Beyond it, a sync of the log's own
-	// file costs less.
+	// redoBytes is the most that the redo log usually takes of one log in a pass. Beyond it, a sync of the log's
+	// own file costs less.
 	redoBytes = redo.MaxBytes
 	// lapBytes is how long a lap of the redo log is, more or less: what a start after a crash has to put back is no more than two of them. On a small disk it is a part of it, down to leastLap. A long one means that logs'
 	// own files are synced for more bytes at a time, and are done before the next lap ends, so that passes need not do without.
@@ -25,6 +25,8 @@ const (
 	lapBytesPerLog = 256 << 10
 	longestLap     = 128 << 20
 	lapGrowth      = 8 << 20
+	// requestSaving multiplies redoBytes and lapBytesPerLog on a disk that is short of requests.
+	requestSaving = 4
 	// The files always have space for a pass of passBytes. A pass takes up to maxPassBytes if the disk has space:
 	// each log beyond the limit syncs its own file, and the slower pass makes the next one larger still.
 	passBytes    = 1 << 20
@@ -96,7 +98,8 @@ func (r *redoLog) record(work []flush) (trips int) {
 		return 0
 	}
 	var few [16]*flush // a small pass allocates nothing
-	taken, bytes := r.choose(few[:0], work, max(passBytes, r.longest/(longestLap/maxPassBytes)))
+	perLog := r.dir.disk.redoLimit()
+	taken, bytes := r.choose(few[:0], work, perLog, max(passBytes, r.longest/(longestLap/maxPassBytes)))
 	if len(taken) == 0 {
 		return 0
 	}
@@ -106,7 +109,7 @@ func (r *redoLog) record(work []flush) (trips int) {
 		return 0
 	}
 	if bytes > passBytes+redoBytes && !r.reserve(r.file.Size()+bytes) {
-		taken, _ = r.choose(taken[:0], work, passBytes)
+		taken, _ = r.choose(taken[:0], work, min(perLog, redoBytes), passBytes)
 	}
 	before := r.file.Size()
 	taken, err := r.write(taken)
@@ -142,8 +145,7 @@ func (r *redoLog) record(work []flush) (trips int) {
 }
 
 // choose appends to taken the flushes that the redo log can stand for, until their new bytes reach a limit.
-func (r *redoLog) choose(taken []*flush, work []flush, limit int64) (_ []*flush, bytes int64) {
-	perLog := r.dir.disk.redoLimit()
+func (r *redoLog) choose(taken []*flush, work []flush, perLog, limit int64) (_ []*flush, bytes int64) {
 	for i := range work {
 		if w := &work[i]; bytes < limit && len(taken) < r.logs && w.little(perLog) {
 			taken = append(taken, w)
@@ -227,7 +229,16 @@ func (r *redoLog) ready() bool {
 // for that.
 func (r *redoLog) lengthen() bool {
 	size := r.file.Size()
-	return size < min(int64(len(r.now))*lapBytesPerLog, r.longest) && r.reserve(size)
+	return size < r.capacity() && r.reserve(size)
+}
+
+// capacity is the size at which the current generation ends, if the disk has space. The caller holds turn.
+func (r *redoLog) capacity() int64 {
+	bytes := int64(len(r.now)) * lapBytesPerLog
+	if r.dir.disk.fewRequests.Load() {
+		bytes *= requestSaving
+	}
+	return max(r.bytes, min(bytes, r.longest))
 }
 
 // reserve makes the generation's file large enough for size bytes and a further pass. It leaves the last space of a
@@ -266,10 +277,16 @@ func (r *redoLog) add(w *flush) (readable bool, err error) {
 	}
 	defer h.Release()
 	var unreadable error
-	err = r.file.Add(path.Base(w.l.path()), w.active.Base(), from, int(w.size-from), func(b []byte) error {
-		_, unreadable = h.ReadAt(b, from)
-		return unreadable
-	})
+	for at := from; at < w.size && err == nil; at += redo.MaxBytes {
+		size := int(min(w.size-at, redo.MaxBytes))
+		err = r.file.Add(path.Base(w.l.path()), w.active.Base(), at, size, func(b []byte) error {
+			_, unreadable = h.ReadAt(b, at)
+			return unreadable
+		})
+		if unreadable != nil && at > from {
+			r.note([]*flush{w}) // a truncation has to void the earlier entries
+		}
+	}
 	if unreadable != nil {
 		w.l.corruption.unreadable(unreadable)
 		return false, nil

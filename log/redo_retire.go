@@ -119,8 +119,7 @@ func (r *redoLog) syncInTurn(logs []*Log, b vfs.Barrier) (done bool) {
 func (r *redoLog) isOverdue(logs, left int) bool {
 	r.turn <- struct{}{}
 	defer func() { <-r.turn }()
-	capacity := max(r.bytes, min(int64(len(r.now))*lapBytesPerLog, r.longest))
-	used, synced := float64(r.file.Size())/float64(capacity), 1-float64(left)/float64(logs)
+	used, synced := float64(r.file.Size())/float64(r.capacity()), 1-float64(left)/float64(logs)
 	return max(logs, len(r.now)) >= r.logs || used > 0.25+synced/2
 }
 

@@ -80,8 +80,9 @@ type scheduler struct {
 	prefetcher                     prefetcher
 
 	// Copies of the model's decisions, for the path of appends.
-	scarce atomic.Bool // see diskModel.scarce
-	frugal atomic.Bool // the disk is remote or scarce, so that its time is worth more than CPU time
+	scarce      atomic.Bool // see diskModel.scarce
+	frugal      atomic.Bool // the disk is remote or scarce, so that its time is worth more than CPU time
+	fewRequests atomic.Bool // see requestLimit
 
 	classes [workClasses]chan struct{} // semaphores: the first waiter of each class
 	head    chan struct{}              // semaphore: the waiter whose turn is next
@@ -151,6 +152,14 @@ func (s *scheduler) publish() {
 	}
 	s.scarce.Store(s.model.scarce)
 	s.frugal.Store(s.model.scarce || !s.model.isLocal())
+	s.fewRequests.Store(s.model.lacksRequests(s.now()))
+}
+
+func (s *scheduler) wrote(w writeSample) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.model.wrote(w, s.now())
+	s.publish()
 }
 
 // flushed records a flush pass, and reports whether its syncs were so slow that the next should gather records.
@@ -170,6 +179,9 @@ func (s *scheduler) flushed(f flushSample, now time.Duration) (isSlow bool) {
 func (s *scheduler) redoLimit() int64 {
 	if s.scarce.Load() {
 		return s.leastRedo
+	}
+	if s.fewRequests.Load() {
+		return requestSaving * redoBytes
 	}
 	return redoBytes
 }

@@ -131,3 +131,21 @@ func TestSpaceThatWasReservedBeforeACrashIsGivenBack(t *testing.T) {
 		t.Errorf("the log ends at %d; its segment was trimmed: %v", end, trimmed)
 	}
 }
+
+func TestPrefetchingResumesAfterThePageCacheHasKeptNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := openMeasuredLog(t, vfs.NewMem(), "d")
+		p := &l.dir().disk.prefetcher
+		for !p.useless() {
+			p.readInVain()
+		}
+		time.Sleep(time.Minute)
+		if p.useless() {
+			t.Error("the prefetcher stays off")
+		}
+		p.readInVain()
+		if !p.useless() {
+			t.Error("the prefetcher stays on after another failure")
+		}
+	})
+}
