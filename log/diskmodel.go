@@ -104,7 +104,7 @@ func (m *diskModel) roundTrip() time.Duration {
 func (m *diskModel) isLocal() bool { return m.roundTrip() < localRoundTrip }
 
 func (m *diskModel) lacksRequests(now time.Duration) bool {
-	return m.requests.isShort(m.bandwidth, now)
+	return !m.isLocal() && m.requests.isShort(m.bandwidth, now)
 }
 
 // isSlow reports whether a flush has waited in the disk's queue. On a local disk, copying and waits for a CPU take as
@@ -127,7 +127,8 @@ func (m *diskModel) piece(now time.Duration) int64 {
 	if !m.hasProducers(now) {
 		return largestPiece
 	}
-	bytes := max(int64(m.bandwidth*max(2*m.roundTrip(), 3*time.Millisecond).Seconds()), m.passBytes)
+	quick := int64(m.bandwidth * max(2*m.roundTrip(), 3*time.Millisecond).Seconds())
+	bytes := max(min(quick, largestPiece/2), m.passBytes)
 	return min(max(bytes/leastPiece, 1)*leastPiece, largestPiece)
 }
 
@@ -176,6 +177,7 @@ func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	m.bandwidth = max(m.bandwidth, m.rate, leastBandwidth)
 	if congested && !m.scarce {
 		m.limit = limitMargin * m.bandwidth
+		m.requests.congested += span
 	}
 	if recordRate := float64(s.records) / span.Seconds(); m.scarce {
 		m.reviewBypass(recordRate, span, now)
@@ -220,7 +222,8 @@ func (m *diskModel) reviewRedo(recordRate float64, congested bool, span, now tim
 	}
 	// The write-back begins late, so a load that will congest the disk is recognized by its rate, if the disk's limit
 	// is known. A trial of the redo log is to test that limit.
-	if hasWonTrial := m.scarceHold > 0 && age >= trialTime; hasWonTrial && recordRate >= redoShare*m.bandwidth {
+	hasWonTrial := m.scarceHold > 0 && age >= trialTime && !congested
+	if hasWonTrial && recordRate >= redoShare*m.bandwidth {
 		m.limit = 0
 	}
 	s := &m.sample

@@ -145,7 +145,7 @@ func (d *directory) syncAll(work []flush) {
 	}
 	// In stages, so that the disk gets all records at once.
 	f.forEach(work, (*flush).write)
-	if !d.syncBurst(work) && f.mount != nil && !d.disk.scarce.Load() { // syncfs writes all metadata in place too
+	if !d.syncBurst(work) && f.mount != nil && !d.disk.frugal.Load() { // syncfs writes all metadata in place too
 		d.syncMany(work)
 	}
 	if f.parallel > 1 {
@@ -160,17 +160,20 @@ func (d *directory) syncAll(work []flush) {
 // awaitRecords waits for the writes of all logs, and tells the scheduler how long the disk has taken for them.
 func (d *directory) awaitRecords(work []flush) {
 	var batch writeSample
-	began := time.Now()
+	began, hasRolled := time.Now(), false
 	for i := range work {
 		w := &work[i]
 		w.awaitRecords()
+		hasRolled = hasRolled || len(w.sealed) > 0
 		if len(w.files) > 0 && !w.synced {
 			batch.files++
 			batch.bytes += w.newBytes() + max(w.redoOnly, 0)
 		}
 	}
-	batch.took = time.Since(began)
-	d.disk.wrote(batch)
+	if !hasRolled { // the unwritten part of a rolled segment is unknown
+		batch.took = time.Since(began)
+		d.disk.wrote(batch)
+	}
 }
 
 func anyNeedsSync(work []flush) bool {

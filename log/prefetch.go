@@ -18,8 +18,8 @@ const (
 
 	// prefetchWorkers is how many segments of a directory are read at a time.
 	prefetchWorkers = 4
-	// maxPrefetches bounds a directory's queue, and read-ahead may take half of it. Beyond that a range is
-	// read from the disk when it is sent.
+	// maxPrefetches bounds a directory's queue, and read-ahead may take half of it. Beyond that a consumer's
+	// range is read from the disk when it is sent.
 	maxPrefetches = 256
 )
 

@@ -7,8 +7,10 @@ const (
 	slowRequest = 500 * time.Microsecond
 	// Fewer files than leastSampledFiles fit into a volume's burst, and say nothing about its limit.
 	leastSampledFiles = 24
-	// After slowSamples, the disk counts as short of requests for requestHold. A further one renews that.
-	slowSamples, requestHold = 3, time.Minute
+	// A disk is short of requests after slowSamples that are at most slowSampleGap apart.
+	slowSamples, slowSampleGap = 3, 5 * time.Second
+	// That holds for longestHold, or until the disk has been congested for requestHold.
+	requestHold = 30 * time.Second
 )
 
 // writeSample describes the writes of a flush to its logs' own files.
@@ -17,36 +19,41 @@ type writeSample struct {
 	took         time.Duration // from when the disk had all of them, so it includes little CPU time
 }
 
-// excess is the time for each file that a bandwidth, in bytes a second, does not explain.
+// excess is the time for each file that an estimated bandwidth, in bytes a second, does not explain.
 func (w writeSample) excess(bandwidth float64) time.Duration {
-	transfer := time.Duration(float64(w.bytes) / bandwidth * float64(time.Second))
+	transfer := time.Duration(limitMargin * float64(w.bytes) / bandwidth * float64(time.Second))
 	return (w.took - transfer) / time.Duration(w.files)
 }
 
 // requestLimit finds out whether a disk allows so few requests that a write to each log's own file costs more than
 // writing the records twice in large requests. It has no I/O and no clock.
 type requestLimit struct {
-	slow     int // samples since the last one without any excess
-	lastSlow writeSample
-	until    time.Duration
+	slow     int // samples in a row
+	lastSlow time.Duration
+
+	evidence  writeSample // the sample that has begun the hold
+	until     time.Duration
+	congested time.Duration // since the hold began
 }
 
 func (r *requestLimit) observe(w writeSample, bandwidth float64, now time.Duration) {
-	if w.files < leastSampledFiles {
+	if w.files < leastSampledFiles || w.bytes > w.files*leastPiece {
 		return
 	}
-	switch excess := w.excess(bandwidth); {
-	case excess <= 0:
+	excess := w.excess(bandwidth)
+	if excess < slowRequest/2 || now-r.lastSlow > slowSampleGap {
 		r.slow = 0
-	case excess >= slowRequest:
+	}
+	if excess >= slowRequest {
 		r.slow++
-		if r.slow >= slowSamples {
-			r.lastSlow, r.until = w, now+requestHold
-		}
+		r.lastSlow = now
+	}
+	if r.slow == slowSamples {
+		*r = requestLimit{evidence: w, until: now + longestHold}
 	}
 }
 
 // isShort reports whether requests are short. That ends early if the bandwidth turns out to explain the slow writes.
 func (r *requestLimit) isShort(bandwidth float64, now time.Duration) bool {
-	return now < r.until && r.lastSlow.excess(bandwidth) >= slowRequest/4
+	return now < r.until && r.congested < requestHold && r.evidence.excess(bandwidth) > 0
 }

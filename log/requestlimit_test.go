@@ -1,6 +1,7 @@
 package log
 
 import (
+	"errors"
 	"math/rand/v2"
 	"strings"
 	"syscall"
@@ -26,18 +27,30 @@ func TestOnlyRepeatedSlowWritesOfManyFilesShowALimitOnRequests(t *testing.T) {
 	}{
 		"500 IOPS":           {slowSamples, 60, 4e6, 100 * time.Millisecond, true},
 		"3,000 IOPS":         {100, 96, 1.5e6, 32 * time.Millisecond, false},
-		"bandwidth is short": {100, 48, 48e6, 390 * time.Millisecond, false},
+		"bandwidth is short": {100, 48, 12e6, 130 * time.Millisecond, false},
+		"large writes":       {100, 48, 48e6, 600 * time.Millisecond, false},
 		"a long round trip":  {100, 4, 1e5, 10 * time.Millisecond, false},
 		"stalls":             {slowSamples - 1, 60, 4e6, time.Second, false},
 	} {
 		r := newModelRun()
 		for range 2 {
-			r.write(1, 60, 4e6, time.Millisecond)
+			r.write(1, 96, 1.5e6, 32*time.Millisecond)
 			r.write(c.times, c.files, c.bytes, c.took)
 		}
 		if got := r.lacksRequests(r.now); got != c.want {
 			t.Errorf("%s: the disk lacks requests: %v", name, got)
 		}
+	}
+}
+
+func TestRareStallsDoNotAddUpToALimitOnRequests(t *testing.T) {
+	r := newModelRun()
+	for range slowSamples {
+		r.now += time.Minute
+		r.write(1, 60, 4e6, time.Second)
+	}
+	if r.lacksRequests(r.now) {
+		t.Error("the disk lacks requests")
 	}
 }
 
@@ -47,7 +60,9 @@ func TestADiskThatLacksRequestsKeepsTheRedoLogForAWhile(t *testing.T) {
 		t.Fatal("a congested directory keeps the redo log")
 	}
 	r.write(slowSamples, 60, 4e6, 100*time.Millisecond)
-	if during, after := r.play(requestHold, load, load), r.play(time.Second, load, load); during > 0 || after == 0 {
+	steady := flushes{60, 3400 * time.Microsecond}
+	during := r.play(longestHold/2, steady, load) + r.play(requestHold-time.Second, load, load)
+	if after := r.play(2*time.Second, load, load); during > 0 || after == 0 {
 		t.Errorf("the redo log is bypassed for %.2f of the hold, and %.2f of the time after it", during, after)
 	}
 }
@@ -55,7 +70,7 @@ func TestADiskThatLacksRequestsKeepsTheRedoLogForAWhile(t *testing.T) {
 func TestLowBandwidthIsNotMistakenForALimitOnRequestsForLong(t *testing.T) {
 	r := newModelRun()
 	r.write(slowSamples, 60, 4e6, 100*time.Millisecond)
-	if share := r.play(requestHold, flushes{20, queued}, flushes{33, queued}); share < 0.8 {
+	if share := r.play(time.Minute, flushes{20, queued}, flushes{33, queued}); share < 0.8 {
 		t.Errorf("the redo log is bypassed for %.2f of the time", share)
 	}
 }
@@ -95,10 +110,26 @@ func TestABatchInSeveralRedoEntriesSurvivesWholeOrNotAtAll(t *testing.T) {
 
 	// Only the first frame reaches the disk.
 	disk.Set(vfs.Rule{Ops: vfs.OpWrite, Path: "ottla.redo", Err: syscall.EIO, Short: vfs.Half})
+	torn := l.size()
 	appendAwaited(t, l, 300_000, false)
 	l.RequestFlush()
 	l.dir().store.Pass()
-	if end := restarted(t, mem.CrashClone(nil, 1)); end != 5 {
+	crashed, last := mem.CrashClone(nil, 1), int64(0)
+	err := redo.Replay(crashed, l.dir().path, func(e redo.Entry) error {
+		last = e.Position
+		return nil
+	})
+	if err != nil || last != torn {
+		t.Fatalf("the last entry is at %d (%v), want %d", last, err, torn)
+	}
+	file, err := crashed.Open(l.active().Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(file.Truncate(torn), file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if end := restarted(t, crashed); end != 5 {
 		t.Errorf("the log ends at %d after a torn batch, want 5", end)
 	}
 }
