@@ -169,16 +169,17 @@ func (c *diskComparison) run(ctx context.Context, fileSystem string, l layout) (
 				return fmt.Errorf("start %s: %w", v.name, err)
 			}
 		}
+		order := slices.Clone(beds)
 		for range *rounds {
 			for _, w := range chosen {
-				for _, b := range beds {
+				for _, b := range order {
 					b.limits = limits
 					if err := c.measure(ctx, w, b); err != nil {
 						return fmt.Errorf("%s on %s: %w", w.name, b.variant.name, err)
 					}
 				}
 			}
-			slices.Reverse(beds)
+			slices.Reverse(order)
 		}
 	}
 	return nil
