@@ -37,6 +37,8 @@ const (
 
 	// A piece of background work is a multiple of leastPiece, the largest request of a typical volume.
 	leastPiece, largestPiece = 256 << 10, 2 << 20
+	// longestSpacing keeps the write-back going when the load has just risen.
+	longestSpacing = 10 * time.Millisecond
 )
 
 // flushSample describes one flush pass.
@@ -130,6 +132,15 @@ func (m *diskModel) piece(now time.Duration) int64 {
 	quick := int64(m.bandwidth * max(2*m.roundTrip(), 3*time.Millisecond).Seconds())
 	bytes := max(min(quick, largestPiece/2), m.passBytes)
 	return min(max(bytes/leastPiece, 1)*leastPiece, largestPiece)
+}
+
+// spacing is the time from the start of one piece of write-back to the next. The write-back is at most half of the
+// disk's traffic, so it may still run four times as fast as it has to.
+func (m *diskModel) spacing(bytes int64, now time.Duration) time.Duration {
+	if !m.hasProducers(now) {
+		return 0
+	}
+	return min(time.Duration(float64(bytes)/max(2*m.rate, 1)*float64(time.Second)), longestSpacing)
 }
 
 // flushed records a flush pass that has just ended.

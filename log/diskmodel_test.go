@@ -138,3 +138,17 @@ func TestAWrongPredictionIsNotRepeatedForEachBurst(t *testing.T) {
 		t.Errorf("the redo log is bypassed for %.2f of the first burst, and %.2f of the second", first, second)
 	}
 }
+
+func TestTheWriteBackIsSpreadOutButOutrunsTheProducers(t *testing.T) {
+	r := newModelRun()
+	for _, mbPerSecond := range []int64{10, 40, 400} {
+		r.play(2*time.Second, flushes{mbPerSecond, prompt}, flushes{})
+		rate := int64(leastPiece / 1e6 / r.spacing(leastPiece, r.now).Seconds())
+		if rate < 3*mbPerSecond || rate > 5*mbPerSecond {
+			t.Errorf("the write-back may take %d MB/s beside %d", rate, mbPerSecond)
+		}
+	}
+	if spacing := r.spacing(leastPiece, r.now+time.Minute); spacing != 0 {
+		t.Errorf("pieces are %v apart without producers", spacing)
+	}
+}

@@ -32,8 +32,10 @@ const (
 	turnLease = 250 * time.Millisecond
 	// longestRest bounds the pause after a turn.
 	longestRest = 20 * time.Millisecond
-	// timerSlack is the precision of a timer. Shorter rests add up, and oversleeping counts for the next one.
+	// timerSlack is the precision of a timer. Shorter rests add up.
 	timerSlack = time.Millisecond
+	// oversleep is how much of a rest that was too long counts for the next one.
+	oversleep = 2 * timerSlack
 	// probePause is the least time between two measurements of the disk's round trip.
 	probePause = 2 * time.Second
 	// pinVariable makes every disk count as a local one with bandwidth to spare. It is for tests that count system
@@ -65,7 +67,7 @@ func (t *turns) end(began, now, rest time.Duration) {
 	if i := slices.Index(t.running, began); i >= 0 {
 		t.running = slices.Delete(t.running, i, i+1)
 	}
-	owed := max(t.restUntil-began, -timerSlack)
+	owed := max(t.restUntil-began, -oversleep)
 	t.restUntil = now + min(owed+rest, longestRest)
 }
 
@@ -201,9 +203,9 @@ func (s *scheduler) piece() int64 {
 
 // inTurn waits for a turn and calls work, which returns how many bytes the disk has moved for it. The caller holds
 // no lock of a log.
-func (s *scheduler) inTurn(class workClass, work func() (bytes int64)) {
+func (s *scheduler) inTurn(class workClass, work func() (bytes int64)) (bytes int64) {
 	began := s.awaitTurn(class)
-	bytes := work()
+	bytes = work()
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -215,6 +217,7 @@ func (s *scheduler) inTurn(class workClass, work func() (bytes int64)) {
 	s.model.transferred(bytes, now)
 	s.publish()
 	async.Signal(s.ended)
+	return bytes
 }
 
 // awaitTurn relies on channels to serve blocked senders in order.

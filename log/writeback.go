@@ -2,6 +2,7 @@ package log
 
 import (
 	"math"
+	"time"
 
 	"ottla/log/segment"
 )
@@ -21,7 +22,7 @@ func (s *scheduler) offerWriteBack(w *flush) {
 // writeBackLog writes a log's whole pieces, and its producer snapshot if one is due.
 func (s *scheduler) writeBackLog(l *Log) {
 	if active := l.active(); active != nil && active.PieceIsDue() {
-		s.inTurn(writeBackWork, l.writeBlocks)
+		s.writeAndPause(l.writeBlocks)
 	}
 	s.writeBackPieces(l)
 	if l.isSnapshotDue() {
@@ -41,7 +42,21 @@ func (s *scheduler) writeBackPieces(l *Log) {
 	left := l.writeBackSpan().Size()
 	l.mu.Unlock()
 	for size := max(s.piece(), left/4); left > 0; left -= size {
-		s.inTurn(writeBackWork, func() int64 { return l.writeBack(size) })
+		s.writeAndPause(func() int64 { return l.writeBack(size) })
+	}
+}
+
+// writeAndPause calls write in a turn. Logs that share a load fill their pieces at the same time, so it then pauses
+// to spread them out. Other work may use the disk meanwhile.
+func (s *scheduler) writeAndPause(write func() int64) {
+	began := s.now()
+	bytes := s.inTurn(writeBackWork, write)
+	s.mu.Lock()
+	now := s.now()
+	pause, isPaced := began+s.model.spacing(bytes, now)-now, s.pacing
+	s.mu.Unlock()
+	if isPaced && pause >= timerSlack {
+		time.Sleep(pause)
 	}
 }
 
