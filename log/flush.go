@@ -148,19 +148,20 @@ func (d *directory) syncAll(work []flush) {
 	if !d.syncBurst(work) && f.mount != nil && !d.disk.frugal.Load() { // syncfs writes all metadata in place too
 		d.syncMany(work)
 	}
+	began := time.Now() // the kernel may already hold up the start of a write while the disk is busy
 	if f.parallel > 1 {
 		f.onCores(len(work), func(i int) { work[i].startSync() })
 	}
 	if d.disk.frugal.Load() {
-		d.awaitRecords(work)
+		d.awaitRecords(work, began)
 	}
 	f.forEach(work, (*flush).sync)
 }
 
 // awaitRecords waits for the writes of all logs, and tells the scheduler how long the disk has taken for them.
-func (d *directory) awaitRecords(work []flush) {
+func (d *directory) awaitRecords(work []flush, began time.Time) {
 	var batch writeSample
-	began, hasRolled := time.Now(), false
+	hasRolled := false
 	for i := range work {
 		w := &work[i]
 		w.awaitRecords()

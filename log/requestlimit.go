@@ -16,7 +16,7 @@ const (
 // writeSample describes the writes of a flush to its logs' own files.
 type writeSample struct {
 	files, bytes int64
-	took         time.Duration // from when the disk had all of them, so it includes little CPU time
+	took         time.Duration // from the page cache to the disk, which takes little CPU time
 }
 
 // excess is the time for each file that an estimated bandwidth, in bytes a second, does not explain.
