@@ -26,7 +26,8 @@ func init() {
 		in: make([]byte, maxTransfer+4096), out: make([]byte, outHeader+maxTransfer),
 	}
 	err := s.serve()
-	if !errors.Is(err, unix.ENODEV) { // the kernel has released the file
+	// Both mean that the kernel has released the file: the second, if a request was just being read.
+	if !errors.Is(err, unix.ENODEV) && !errors.Is(err, unix.ECONNABORTED) {
 		fmt.Fprintf(os.Stderr, "modelled volume %s: %v\n", dir, err)
 		os.Exit(1)
 	}
