@@ -11,7 +11,7 @@ import (
 )
 
 // manyFiles is the most files that a pass syncs one by one if the directory has a file system to itself.
-// Beyond it, one syncfs is faster on any disk.
+// Beyond it, one syncfs is faster on a local disk.
 const manyFiles = 32
 
 // isOwnEntry tells whether a node, or the file system itself, creates this name in a log directory.

@@ -96,7 +96,7 @@ func (r *redoLog) nextGroup(logs []*Log, budget int64) []*Log {
 	count := 0
 	for cost := int64(0); count < min(retireGroup, len(logs)) && cost < budget; count++ {
 		if logs[count].redoOnly() > budget {
-			r.dir.disk.writeBackPieces(logs[count])
+			r.dir.disk.writeBackPieces(logs[count], r.dir.disk.inTurn)
 		}
 		cost += logs[count].redoOnly() + requestBytes
 	}

@@ -53,7 +53,7 @@ func (r *requestLimit) observe(w writeSample, bandwidth float64, now time.Durati
 	}
 }
 
-// isShort reports whether requests are short. That ends early if the bandwidth turns out to explain the slow writes.
+// isShort reports whether requests are short. They are not while a lower bandwidth explains the slow writes.
 func (r *requestLimit) isShort(bandwidth float64, now time.Duration) bool {
 	return now < r.until && r.congested < requestHold && r.evidence.excess(bandwidth) > 0
 }

@@ -110,7 +110,6 @@ func TestTheWriteBackKeepsUpAndWritesProducerSnapshots(t *testing.T) {
 				t.Fatalf("%d of %d bytes are only in the redo log", left, l.size())
 			}
 		}
-		time.Sleep(behindPiece / leastPiece * longestSpacing) // the snapshot follows the last pieces
 		if offsets, err := l.snapshotOffsets(); err != nil || len(offsets) != 1 || offsets[0] != l.LogEndOffset() {
 			t.Errorf("snapshots at %v (%v), want one at %d", offsets, err, l.LogEndOffset())
 		}

@@ -22,9 +22,9 @@ func (s *scheduler) offerWriteBack(w *flush) {
 // writeBackLog writes a log's whole pieces, and its producer snapshot if one is due.
 func (s *scheduler) writeBackLog(l *Log) {
 	if active := l.active(); active != nil && active.PieceIsDue() {
-		s.writeAndPause(l.writeBlocks)
+		s.inTurnAndPause(writeBackWork, l.writeBlocks)
 	}
-	s.writeBackPieces(l)
+	s.writeBackPieces(l, s.inTurnAndPause)
 	if l.isSnapshotDue() {
 		s.inTurn(writeBackWork, func() int64 {
 			l.mu.Lock()
@@ -37,27 +37,28 @@ func (s *scheduler) writeBackLog(l *Log) {
 
 // writeBackPieces writes the whole pieces that the log has in the page cache by now. A log that has fallen behind
 // gets larger turns.
-func (s *scheduler) writeBackPieces(l *Log) {
+func (s *scheduler) writeBackPieces(l *Log, inTurn func(workClass, func() int64) int64) {
 	l.mu.Lock()
 	left := l.writeBackSpan().Size()
 	l.mu.Unlock()
 	for size := max(s.piece(), left/4); left > 0; left -= size {
-		s.writeAndPause(func() int64 { return l.writeBack(size) })
+		inTurn(writeBackWork, func() int64 { return l.writeBack(size) })
 	}
 }
 
-// writeAndPause calls write in a turn. Logs that share a load fill their pieces at the same time, so it then pauses
-// to spread them out. Other work may use the disk meanwhile.
-func (s *scheduler) writeAndPause(write func() int64) {
+// inTurnAndPause is inTurn that spreads pieces out, because logs that share a load fill theirs at the same time.
+// Other work may use the disk during the pause.
+func (s *scheduler) inTurnAndPause(class workClass, write func() int64) int64 {
 	began := s.now()
-	bytes := s.inTurn(writeBackWork, write)
+	bytes := s.inTurn(class, write)
 	s.mu.Lock()
 	now := s.now()
-	pause, isPaced := began+s.model.spacing(bytes, now)-now, s.pacing
+	pause, isPaced := began+s.model.spacing(bytes, now)-now, s.pacing && !s.pinned
 	s.mu.Unlock()
 	if isPaced && pause >= timerSlack {
 		time.Sleep(pause)
 	}
+	return bytes
 }
 
 // writeBackSpan returns the whole pieces of the active segment that wait in the page cache. The caller holds mu.
