@@ -73,6 +73,10 @@ func (c *committer) run() {
 		c.lock <- struct{}{} // for good, so that no flush starts another sweep
 		c.sweeper.running.Wait()
 	}()
+	select {
+	case <-c.s.o.Registered:
+	case <-c.ctx.Done():
+	}
 	for c.ctx.Err() == nil {
 		began, task := time.Now(), c.task()
 		if result := c.attempt(c.ctx); !result.again {

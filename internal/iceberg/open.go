@@ -29,6 +29,8 @@ type Parts struct {
 
 	objects Store
 	gateway httpserver.Admission[rest.Catalog]
+
+	registered chan struct{} // see Options.Registered
 }
 
 // Store is the cluster's object store.
@@ -55,7 +57,7 @@ func (p *Parts) CheckSettings(store bucket.Config) error {
 
 // Open is called by tiered storage, once the store is open.
 func (p *Parts) Open(store Store) (*Service, error) {
-	p.objects = store
+	p.objects, p.registered = store, make(chan struct{})
 	askRegistry := export.FailFast(p.Registry)
 	files, room := p.tableBucket()
 	var calls *relay.Relay
@@ -68,7 +70,7 @@ func (p *Parts) Open(store Store) (*Service, error) {
 			},
 		},
 		Broker: p.ID, StoreURL: store.Config.ReaderURL(), Settings: p.SettingsIn, Logger: p.Logger,
-		Refresh: p.CatchUp,
+		Refresh: p.CatchUp, Registered: p.registered,
 		Submit: func(ctx context.Context, c state.Change) error {
 			return p.Decide(ctx, decide.TableRequest(c))
 		},
@@ -128,6 +130,7 @@ func (p *Parts) serveHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *Parts) Feature() feature.Feature { return feature.Feature{Start: p.admitClients} }
 
 func (p *Parts) admitClients(context.Context) error {
+	close(p.registered)
 	if p.HTTP.Addr == nil {
 		return nil
 	}

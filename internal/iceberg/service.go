@@ -46,6 +46,8 @@ type Options struct {
 	// Call runs Serve on another broker, once that has the metadata of this one.
 	Call   func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
 	Logger *slog.Logger
+	// Registered is closed once the broker may write the store. A round before that would count as a failure.
+	Registered <-chan struct{}
 }
 
 // Service is a broker's part in all tables. It has no goroutine until the cluster has one.

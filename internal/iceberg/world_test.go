@@ -46,8 +46,9 @@ type world struct {
 	*testing.T
 	store         table.Store
 	memory        *buckettest.Memory
-	external      Catalog // for the next restart
-	fileBytes     int64   // likewise
+	external      Catalog       // for the next restart
+	fileBytes     int64         // likewise
+	registered    chan struct{} // likewise
 	deleteDelayMs atomic.Int64
 	valueSchema   atomic.Pointer[api.Schema] // the latest of the topic's subject
 	stuckCalls    atomic.Int64
@@ -78,8 +79,9 @@ func (w *world) setLevel(level int16) {
 func newWorldAt(t *testing.T, seed uint64, level int16) *world {
 	w := &world{
 		T: t, memory: buckettest.NewMemory(), rng: rand.New(rand.NewPCG(seed, 0)), image: image.Empty(),
-		events: map[string]int{}, fileBytes: 16 << 10,
+		events: map[string]int{}, fileBytes: 16 << 10, registered: make(chan struct{}),
 	}
+	close(w.registered)
 	w.store = table.Store{Bucket: w.memory, URL: "s3://b"}
 	hook := func(ctx context.Context, _ buckettest.Call) error { return w.hazard(ctx, 10) }
 	w.memory.Before(hook)
@@ -194,7 +196,8 @@ func (w *world) restart(broker int) {
 			Jobs: 1, FileBytes: w.fileBytes,
 			Leader: func(_ protocol.TopicID, p int32) (export.Log, error) { return worldLog{w, p}, nil },
 		},
-		Broker: protocol.BrokerID(broker), StoreURL: w.store.URL, Logger: slog.New(slog.DiscardHandler),
+		Registered: w.registered,
+		Broker:     protocol.BrokerID(broker), StoreURL: w.store.URL, Logger: slog.New(slog.DiscardHandler),
 		External: w.external,
 		Settings: func(*image.Image) config.Values {
 			return config.Values{Static: map[string]string{
