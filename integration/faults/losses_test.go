@@ -59,7 +59,7 @@ func slowFollower(r *rig) {
 		slow := c.any(c.except(leader))
 		ends := c.watchEnd(l)
 		c.did("every sync of node %d takes 2 s", slow.number)
-		slow.setFailpoints("delay=2s:sync:" + l.topic + "-*/*.log")
+		slow.setFailpoints(slowFlushes(l.topic, 2*time.Second))
 		c.inSyncAre(l, 2)
 		c.must(l.waitAckedBy(1, 100), "without the slow follower")
 		began := time.Now()
@@ -73,6 +73,12 @@ func slowFollower(r *rig) {
 		ends()
 		c.end()
 	}
+}
+
+// slowFlushes returns the failpoints that delay a topic's flushes. Those of small appends sync only the redo log.
+func slowFlushes(topic string, delay time.Duration) string {
+	action := "delay=" + delay.String() + ":sync:"
+	return action + topic + "-*/*.log;" + action + "ottla.redo-*"
 }
 
 // watchEnd asks for the end of partition 0 all the time, whoever leads it, and demands that it never falls: what consumers can see stays.

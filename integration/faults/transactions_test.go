@@ -96,7 +96,7 @@ type moment struct {
 
 var moments = []moment{
 	{name: "ongoing"},
-	{name: "being decided", held: func(string) string { return "delay=1s:sync:__transaction_state-*/*.log" }, ends: true},
+	{name: "being decided", held: func(string) string { return slowFlushes("__transaction_state", time.Second) }, ends: true},
 	{name: "decided", held: func(topic string) string { return "delay=1s:write:" + topic + "-*/*.log" }, everybody: true, ends: true, answered: true},
 	{name: "half told", held: func(topic string) string { return "delay=1s:write:" + topic + "-[012]/*.log" }, everybody: true, ends: true, answered: true},
 	{name: "complete", ends: true, answered: true, over: true},

@@ -138,6 +138,10 @@ func (c *crashes) crashWhile(phase state.Phase) {
 
 // crashWhilePromoting leaves all topics promoted.
 func (c *crashes) crashWhilePromoting() {
+	// The source's failovers have paused its producers, so the mirror takes them for slow ones that may write again.
+	for _, topic := range []string{events, orders, compacting} {
+		c.target.awaitTopic(topic, func(status api.Topic) bool { return len(status.Blockers) == 0 })
+	}
 	source, target := c.leaders()
 	c.source.slow.Store(true)
 	defer c.source.slow.Store(false)
