@@ -102,7 +102,11 @@ func TestAScarceDiskGetsOnlyTinyAppendsTwice(t *testing.T) {
 func TestTheWriteBackKeepsUpAndWritesProducerSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := runningLog(t, vfs.NewMem())
-		l.dir().store.PinDisk(true, false)
+		s := l.dir().disk
+		s.mu.Lock()
+		s.model.probed(time.Millisecond) // PinDisk would leave out the pauses
+		s.publish()
+		s.mu.Unlock()
 		for l.size() < snapshotBytes {
 			appendAwaited(t, l, 100_000, false)
 			time.Sleep(2 * flushDelay)
@@ -110,6 +114,7 @@ func TestTheWriteBackKeepsUpAndWritesProducerSnapshots(t *testing.T) {
 				t.Fatalf("%d of %d bytes are only in the redo log", left, l.size())
 			}
 		}
+		time.Sleep(longestSpacing) // the snapshot follows the last piece's pause
 		if offsets, err := l.snapshotOffsets(); err != nil || len(offsets) != 1 || offsets[0] != l.LogEndOffset() {
 			t.Errorf("snapshots at %v (%v), want one at %d", offsets, err, l.LogEndOffset())
 		}
