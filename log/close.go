@@ -32,6 +32,7 @@ func (d *directory) close() error {
 		return nil // reported already
 	}
 	d.start()
+	d.tellRecovered()
 	d.mu.Lock()
 	logs := maps.Clone(d.logs)
 	unknown := maps.Clone(d.folders)

@@ -7,8 +7,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"ottla/log/vfs"
 )
 
 // Metrics are the figures of all logs of a node together: their number does not grow with partitions. nil counts nothing.
@@ -79,7 +77,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16),
 		}),
 		fsync: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "ottla_log_fsync_seconds", Help: "Duration of one fsync of a file in a log directory.",
+			Name:    "ottla_log_fsync_seconds",
+			Help:    "Duration of one fsync of a file in a log directory, without those that a volume had no work for.",
 			Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 16),
 		}),
 		total: gauge("disk_total_bytes", "Size of the log directory's file system."),
@@ -170,14 +169,20 @@ func (m *Metrics) Appends() prometheus.Metric { return m.appends }
 // Fsyncs is the histogram of the durations of fsync calls.
 func (m *Metrics) Fsyncs() prometheus.Metric { return m.fsync }
 
-// The methods below take a nil receiver.
+// syncTimes fills the histogram of Fsyncs. Most syncs of a flush find their records written and the journal committed
+// by the first one. They say nothing about the disk, and would make a slow volume look fast.
+type syncTimes struct{ store *Store }
 
-func (m *Metrics) syncObserver() vfs.SyncObserver {
-	if m == nil {
-		return nil
+func (t syncTimes) Observe(seconds float64) {
+	for _, d := range t.store.dirs {
+		if seconds >= time.Duration(d.disk.remoteTrip.Load()).Seconds()/2 {
+			t.store.metrics.fsync.Observe(seconds)
+			return
+		}
 	}
-	return m.fsync
 }
+
+// The methods below take a nil receiver.
 
 func (m *Metrics) observe(s *Store) {
 	if m != nil {

@@ -82,9 +82,10 @@ type scheduler struct {
 	prefetcher                     prefetcher
 
 	// Copies of the model's decisions, for the path of appends.
-	scarce      atomic.Bool // see diskModel.scarce
-	frugal      atomic.Bool // the disk is remote or scarce, so that its time is worth more than CPU time
-	fewRequests atomic.Bool // see requestLimit
+	remoteTrip  atomic.Int64 // diskModel.roundTrip, or 0 for a local disk
+	scarce      atomic.Bool  // see diskModel.scarce
+	frugal      atomic.Bool  // the disk is remote or scarce, so that its time is worth more than CPU time
+	fewRequests atomic.Bool  // see requestLimit
 
 	classes [workClasses]chan struct{} // semaphores: the first waiter of each class
 	head    chan struct{}              // semaphore: the waiter whose turn is next
@@ -151,6 +152,11 @@ func (s *scheduler) probe() {
 func (s *scheduler) publish() {
 	if s.pinned {
 		return
+	}
+	if s.model.isLocal() {
+		s.remoteTrip.Store(0)
+	} else {
+		s.remoteTrip.Store(int64(s.model.roundTrip()))
 	}
 	s.scarce.Store(s.model.scarce)
 	s.frugal.Store(s.model.scarce || !s.model.isLocal())

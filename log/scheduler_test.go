@@ -2,11 +2,14 @@ package log
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/log/vfs"
 )
@@ -102,11 +105,7 @@ func TestAScarceDiskGetsOnlyTinyAppendsTwice(t *testing.T) {
 func TestTheWriteBackKeepsUpAndWritesProducerSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := runningLog(t, vfs.NewMem())
-		s := l.dir().disk
-		s.mu.Lock()
-		s.model.probed(time.Millisecond) // PinDisk would leave out the pauses
-		s.publish()
-		s.mu.Unlock()
+		setRoundTrip(l, time.Millisecond) // PinDisk would leave out the pauses
 		for l.size() < snapshotBytes {
 			appendAwaited(t, l, 100_000, false)
 			time.Sleep(2 * flushDelay)
@@ -154,3 +153,32 @@ func TestPrefetchingResumesAfterThePageCacheHasKeptNothing(t *testing.T) {
 		}
 	})
 }
+
+func setRoundTrip(l *Log, took time.Duration) {
+	s := l.dir().disk
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.model.probed(took)
+	s.publish()
+}
+
+func TestOnlySyncsThatReachAVolumeRateIt(t *testing.T) {
+	l, metrics := openMeasuredLog(t, vfs.NewMem(), "d")
+	var rated []float64
+	metrics.fsync = observedHistogram{observed: &rated}
+	syncs := l.dir().store.watch.Syncs
+	syncs.Observe(0.0001)
+	setRoundTrip(l, 4*time.Millisecond)
+	syncs.Observe(0.0002)
+	syncs.Observe(0.012)
+	if want := []float64{0.0001, 0.012}; !slices.Equal(rated, want) {
+		t.Errorf("the histogram has %v, want %v", rated, want)
+	}
+}
+
+type observedHistogram struct {
+	prometheus.Histogram
+	observed *[]float64
+}
+
+func (h observedHistogram) Observe(seconds float64) { *h.observed = append(*h.observed, seconds) }

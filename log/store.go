@@ -122,7 +122,6 @@ const (
 func OpenStore(o StoreOptions) (*Store, error) {
 	o.setDefaults()
 	watch := vfs.NewWatch(o.FS)
-	watch.Syncs = o.Metrics.syncObserver()
 	opener := &vfs.Opener{FS: watch}
 	reserve := vfs.NewReserve(opener, bulk)
 	s := &Store{
@@ -158,6 +157,9 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	}
 	s.before = s.previous()
 	s.metrics.observe(s)
+	if s.metrics != nil {
+		watch.Syncs = syncTimes{s}
+	}
 	return s, nil
 }
 
