@@ -239,18 +239,12 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 	if len(found) < 2 || found[1].Base() > start {
 		return found, nil
 	}
-	snapshots, err := l.snapshotOffsets()
+	covered, err := l.newestIntactSnapshot(start)
 	if err != nil {
 		return nil, err
 	}
-	var told protocol.Offset
-	for _, offset := range snapshots {
-		if offset <= start {
-			told = offset
-		}
-	}
 	n := 0
-	for n+1 < len(found) && found[n+1].Base() <= min(told, logStart) {
+	for n+1 < len(found) && found[n+1].Base() <= min(covered, logStart) {
 		n++
 	}
 	// What is kept has to lead up to the rest: names go in any order, so there may be gaps.

@@ -118,6 +118,25 @@ func (l *Log) snapshotOffsets() ([]protocol.Offset, error) {
 	return out, nil
 }
 
+// newestIntactSnapshot returns the offset of the newest snapshot up to limit that can be loaded, or 0. A power cut may
+// leave a snapshot's name without its contents.
+func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, error) {
+	all, err := l.snapshotOffsets()
+	for _, offset := range slices.Backward(all) {
+		if offset > limit {
+			continue
+		}
+		b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
+		if noDescriptor(err) {
+			return 0, err
+		}
+		if err == nil && new(producer.State).Load(b) == nil {
+			return offset, nil
+		}
+	}
+	return 0, err
+}
+
 // dropAllSnapshots removes every snapshot, durably: of a log without records.
 func (l *Log) dropAllSnapshots() error {
 	all, err := l.snapshotOffsets()

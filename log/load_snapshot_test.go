@@ -1,0 +1,32 @@
+package log
+
+import (
+	"errors"
+	"testing"
+
+	"ottla/log/vfs"
+)
+
+func TestALoadKeepsDeletedSegmentsUntilAnIntactSnapshotCoversThem(t *testing.T) {
+	for isTorn, want := range map[bool]int{false: 1, true: 2} {
+		disk := vfs.NewMem()
+		l, _ := openMeasuredLog(t, disk, "d")
+		mustAppend(t, l, records(nowMs(), "deleted"), 0)
+		err := errors.Join(l.Roll(), l.Flush(), l.AdvanceLogStart(1), l.checkpointNow())
+		snapshot := l.producers.AppendSnapshot(nil)
+		if isTorn {
+			snapshot = snapshot[:len(snapshot)/2]
+		}
+		if err := errors.Join(err, vfs.WriteFile(disk, l.snapshotName(1), snapshot), l.syncDir()); err != nil {
+			t.Fatal(err)
+		}
+
+		l, _ = openMeasuredLog(t, disk.CrashClone(nil, 0), "d")
+		if err := l.ensure(); err != nil {
+			t.Fatal(err)
+		}
+		if got := len(*l.segments.Load()); got != want {
+			t.Errorf("torn snapshot: %v; %d segments are left, want %d", isTorn, got, want)
+		}
+	}
+}
