@@ -73,10 +73,6 @@ func (c *committer) run() {
 		c.lock <- struct{}{} // for good, so that no flush starts another sweep
 		c.sweeper.running.Wait()
 	}()
-	select {
-	case <-c.s.o.Registered:
-	case <-c.ctx.Done():
-	}
 	for c.ctx.Err() == nil {
 		began, task := time.Now(), c.task()
 		if result := c.attempt(c.ctx); !result.again {
@@ -125,6 +121,11 @@ func (c *committer) nextRound(last time.Time) time.Time {
 
 // attempt runs a round when it is the table's turn.
 func (c *committer) attempt(ctx context.Context) outcome {
+	select {
+	case <-c.s.o.Registered:
+	case <-ctx.Done():
+		return outcome{err: ctx.Err()}
+	}
 	for _, s := range []semaphore{c.lock, c.s.rounds} {
 		if err := s.acquire(ctx); err != nil {
 			return outcome{err: err}
