@@ -173,13 +173,15 @@ func (m *Metrics) Fsyncs() prometheus.Metric { return m.fsync }
 // by the first one. They say nothing about the disk, and would make a slow volume look fast.
 type syncTimes struct{ store *Store }
 
-func (t syncTimes) Observe(seconds float64) {
+func (t syncTimes) Observe(seconds float64) { t.store.metrics.fsync.Observe(seconds) }
+
+func (t syncTimes) ObserveFile(name string, took time.Duration) {
 	for _, d := range t.store.dirs {
-		if seconds >= time.Duration(d.disk.remoteTrip.Load()).Seconds()/2 {
-			t.store.metrics.fsync.Observe(seconds)
+		if took < time.Duration(d.disk.remoteTrip.Load())/2 && d.contains(name) {
 			return
 		}
 	}
+	t.Observe(took.Seconds())
 }
 
 // The methods below take a nil receiver.

@@ -163,17 +163,27 @@ func setRoundTrip(l *Log, took time.Duration) {
 }
 
 func TestOnlySyncsThatReachAVolumeRateIt(t *testing.T) {
-	l, metrics := openMeasuredLog(t, vfs.NewMem(), "d")
-	var rated []float64
-	metrics.fsync = observedHistogram{observed: &rated}
-	syncs := l.dir().store.watch.Syncs
-	syncs.Observe(0.0001)
-	setRoundTrip(l, 4*time.Millisecond)
-	syncs.Observe(0.0002)
-	syncs.Observe(0.012)
-	if want := []float64{0.0001, 0.012}; !slices.Equal(rated, want) {
-		t.Errorf("the histogram has %v, want %v", rated, want)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaulty(vfs.NewMem())
+		l, metrics := openMeasuredLog(t, disk, "d")
+		var rated []float64
+		metrics.fsync = observedHistogram{observed: &rated}
+		sync := func(name string, took time.Duration) {
+			disk.Set(vfs.Rule{Ops: vfs.OpSync, Before: func() { time.Sleep(took) }})
+			defer disk.Set()
+			if err := vfs.WriteFile(l.dir().fs, name, []byte("x")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		sync("d/local", 100*time.Microsecond)
+		setRoundTrip(l, 4*time.Millisecond)
+		sync("d/shared", 200*time.Microsecond)
+		sync("d-other", 300*time.Microsecond)
+		sync("d/remote", 12*time.Millisecond)
+		if want := []float64{0.0001, 0.0003, 0.012}; !slices.Equal(rated, want) {
+			t.Errorf("the histogram has %v, want %v", rated, want)
+		}
+	})
 }
 
 type observedHistogram struct {

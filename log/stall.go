@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"path"
 	"strings"
 	"time"
 
@@ -78,8 +79,14 @@ func (s *Store) noteStall(since time.Time) time.Time {
 // stallIn is how long a call below the directory has been stalled, 0 if none is. Only the longest of all directories is looked at.
 func (d *directory) stallIn() time.Duration {
 	call, ok := d.store.stalled()
-	if ok && (call.Name == d.path || strings.HasPrefix(call.Name, strings.TrimSuffix(d.path, "/")+"/")) {
+	if ok && d.contains(call.Name) {
 		return call.For
 	}
 	return 0
+}
+
+// contains reports whether name is the log directory, or a path that was joined to it.
+func (d *directory) contains(name string) bool {
+	rest, ok := strings.CutPrefix(name, strings.TrimSuffix(path.Clean(d.path), "/"))
+	return name == d.path || (ok && (rest == "" || rest[0] == '/'))
 }

@@ -70,11 +70,22 @@ func (c *watchedCall) end() {
 	}
 }
 
+// fileSyncObserver is a SyncObserver that needs to know the file.
+type fileSyncObserver interface {
+	ObserveFile(name string, took time.Duration)
+}
+
 func (w *Watch) endSync(c *watchedCall) {
-	if c != nil && w.Syncs != nil {
-		w.Syncs.Observe((time.Since(w.origin) - time.Duration(c.began.Load())).Seconds())
+	defer c.end()
+	if c == nil || w.Syncs == nil {
+		return
 	}
-	c.end()
+	took := time.Since(w.origin) - time.Duration(c.began.Load())
+	if o, ok := w.Syncs.(fileSyncObserver); ok {
+		o.ObserveFile(c.what.Load().name, took)
+	} else {
+		w.Syncs.Observe(took.Seconds())
+	}
 }
 
 // Longest is the call that has been under way for the longest time; false if there is none.
