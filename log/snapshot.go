@@ -126,11 +126,11 @@ func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, erro
 		if offset > limit {
 			continue
 		}
-		b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
+		err := l.readSnapshot(offset, new(producer.State))
 		if noDescriptor(err) {
 			return 0, err
 		}
-		if err == nil && new(producer.State).Load(b) == nil {
+		if err == nil {
 			return offset, nil
 		}
 	}
@@ -235,15 +235,21 @@ func isBase(segs []*segment.Segment, offset protocol.Offset) bool {
 	return i >= 0 && segs[i].Base() == offset
 }
 
+// readSnapshot reads and decodes the snapshot at offset.
+func (l *Log) readSnapshot(offset protocol.Offset, into *producer.State) error {
+	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
+	if err != nil {
+		return err
+	}
+	return into.Load(b)
+}
+
 // loadSnapshot reads a snapshot, and discards it if it is invalid. It fails only for lack of a descriptor:
 // the file may be intact then, and a tiered log has no other source of the state.
 func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) (found bool, err error) {
-	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
+	err = l.readSnapshot(offset, into)
 	if noDescriptor(err) {
 		return false, err
-	}
-	if err == nil {
-		err = into.Load(b)
 	}
 	if err == nil {
 		return true, nil

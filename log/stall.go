@@ -4,8 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path"
-	"strings"
+	"path/filepath"
 	"time"
 
 	"ottla/log/vfs"
@@ -87,6 +86,6 @@ func (d *directory) stallIn() time.Duration {
 
 // contains reports whether name is the log directory, or a path that was joined to it.
 func (d *directory) contains(name string) bool {
-	rest, ok := strings.CutPrefix(name, strings.TrimSuffix(path.Clean(d.path), "/"))
-	return name == d.path || (ok && (rest == "" || rest[0] == '/'))
+	rel, err := filepath.Rel(d.path, name)
+	return err == nil && filepath.IsLocal(rel)
 }

@@ -9,7 +9,7 @@ import (
 // A call on a file costs one look at the clock and allocates nothing.
 type Watch struct {
 	FS
-	// Syncs is told how long each fsync of a file has taken. It may be set while no call is under way.
+	// Syncs records the duration of each file fsync. Set it only while no call is in progress.
 	Syncs SyncObserver
 
 	origin time.Time     // of the clock below
