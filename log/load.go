@@ -258,6 +258,11 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 			n = i + 1
 		}
 	}
+	if d := l.dir(); expired > 0 && !d.clean && !d.boot.fresh {
+		if err := l.syncSnapshot(covered); err != nil {
+			return nil, err
+		}
+	}
 	if err := l.setSegmentsAside(found[expired:n], logStart, found[n].Base()); err != nil {
 		return nil, err
 	}

@@ -137,6 +137,18 @@ func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, erro
 	return 0, err
 }
 
+// syncSnapshot makes a snapshot durable that a killed process may have left in the page cache.
+func (l *Log) syncSnapshot(offset protocol.Offset) error {
+	f, err := l.dir().fs.Open(l.snapshotName(offset))
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return l.dir().fs.SyncDir(l.path())
+}
+
 // dropAllSnapshots removes every snapshot, durably: of a log without records.
 func (l *Log) dropAllSnapshots() error {
 	all, err := l.snapshotOffsets()
