@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"ottla/log/vfs"
@@ -84,8 +85,16 @@ func (d *directory) stallIn() time.Duration {
 	return 0
 }
 
-// contains reports whether name is the log directory, or a path that was joined to it.
+// contains reports whether name is the log directory or a path that was joined to it, and does not belong to another
+// log directory below this one.
 func (d *directory) contains(name string) bool {
-	rel, err := filepath.Rel(d.path, name)
+	isNearer := func(other *directory) bool {
+		return other != d && isWithin(d.path, other.path) && isWithin(other.path, name)
+	}
+	return isWithin(d.path, name) && !slices.ContainsFunc(d.store.dirs, isNearer)
+}
+
+func isWithin(dir, name string) bool {
+	rel, err := filepath.Rel(dir, name)
 	return err == nil && filepath.IsLocal(rel)
 }

@@ -4,12 +4,24 @@ import "testing"
 
 func TestADirectoryContainsThePathsJoinedToIt(t *testing.T) {
 	for _, name := range []string{".", "data", "./data/", "/data", "/data/", "../data"} {
-		d := &directory{path: name}
+		d := &directory{path: name, store: &Store{}}
 		if !d.contains(name) || !d.contains(d.join("orders-0/segment")) {
 			t.Errorf("%q does not contain itself and its files", name)
 		}
 		if d.contains("/data2/orders-0") || d.contains(d.join("../data2/orders-0")) {
 			t.Errorf("%q contains a sibling's file", name)
+		}
+	}
+}
+
+func TestAFileBelongsToTheInnermostDirectory(t *testing.T) {
+	s := &Store{}
+	outer, inner := &directory{path: "/data", store: s}, &directory{path: "/data/disk2", store: s}
+	s.dirs = []*directory{outer, inner}
+	for _, d := range s.dirs {
+		name := d.join("orders-0/segment")
+		if outer.contains(name) != (d == outer) || inner.contains(name) != (d == inner) {
+			t.Errorf("%s is not attributed to %s alone", name, d.path)
 		}
 	}
 }
