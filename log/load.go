@@ -240,7 +240,12 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 		return found, nil
 	}
 	covered, err := l.newestIntactSnapshot(start)
-	if err != nil {
+	if d := l.dir(); err == nil && found[1].Base() <= min(covered, logStart) && !d.clean && !d.boot.fresh {
+		err = l.syncSnapshot(covered)
+	}
+	if vfs.DiskFull(err) {
+		covered = 0 // the load must go on, or retention could free no space
+	} else if err != nil {
 		return nil, err
 	}
 	n := 0
@@ -256,11 +261,6 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 		}
 		if err != nil || next != found[i+1].Base() {
 			n = i + 1
-		}
-	}
-	if d := l.dir(); expired > 0 && !d.clean && !d.boot.fresh {
-		if err := l.syncSnapshot(covered); err != nil {
-			return nil, err
 		}
 	}
 	if err := l.setSegmentsAside(found[expired:n], logStart, found[n].Base()); err != nil {

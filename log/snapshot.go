@@ -137,13 +137,21 @@ func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, erro
 	return 0, err
 }
 
-// syncSnapshot makes a snapshot durable that a killed process may have left in the page cache.
+// syncSnapshot makes a snapshot durable that a killed process may have left in the page cache. It writes the bytes
+// again, because the kernel does not repeat a write that has failed in an earlier sync.
 func (l *Log) syncSnapshot(offset protocol.Offset) error {
+	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
+	if err != nil {
+		return err
+	}
 	f, err := l.dir().fs.Open(l.snapshotName(offset))
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+	if _, err = f.WriteAt(b, 0); err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
 	return l.dir().fs.SyncDir(l.path())
