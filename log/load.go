@@ -240,11 +240,13 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 		return found, nil
 	}
 	covered, err := l.newestIntactSnapshot(start)
-	if d := l.dir(); err == nil && found[1].Base() <= min(covered, logStart) && !d.clean && !d.boot.fresh {
-		err = l.syncSnapshot(covered)
+	if err == nil && found[1].Base() <= min(covered, logStart) && !l.dir().boot.fresh {
+		if err = l.syncSnapshot(covered); err == nil {
+			err = l.syncDir()
+		}
 	}
 	if vfs.DiskFull(err) {
-		covered = 0 // the load must go on, or retention could free no space
+		covered = 0 // the load must go on; retention tries the sync again, and then frees the space
 	} else if err != nil {
 		return nil, err
 	}

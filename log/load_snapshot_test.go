@@ -1,7 +1,6 @@
 package log
 
 import (
-	"bytes"
 	"errors"
 	"testing"
 
@@ -34,30 +33,6 @@ func TestALoadKeepsDeletedSegmentsUntilAnIntactSnapshotCoversThem(t *testing.T) 
 
 func TestALoadSyncsTheSnapshotThatAllowsItToDeleteSegments(t *testing.T) {
 	disk := vfs.NewMem()
-	l, _ := openMeasuredLog(t, disk, "d")
-	mustAppend(t, l, records(nowMs(), "deleted"), 0)
-	if err := errors.Join(l.Roll(), l.Flush(), l.AdvanceLogStart(1), l.checkpointNow()); err != nil {
-		t.Fatal(err)
-	}
-	name, snapshot := l.snapshotName(1), l.producers.AppendSnapshot(nil)
-	if err := disk.RemoveAll(name); err != nil {
-		t.Fatal(err)
-	}
-	unsynced, err := disk.Create(name)
-	if err == nil {
-		_, err = unsynced.WriteAt(snapshot, 0)
-	}
-	if err := errors.Join(err, l.syncDir()); err != nil {
-		t.Fatal(err)
-	}
-
-	disk.Kill()
-	l, _ = openMeasuredLog(t, disk, "d")
-	if err := l.ensure(); err != nil {
-		t.Fatal(err)
-	}
-	durable, _ := disk.Durable(name)
-	if left := len(*l.segments.Load()); left != 1 || !bytes.Equal(durable, snapshot) {
-		t.Errorf("%d segments are left, and %d of the snapshot's %d bytes are durable", left, len(durable), len(snapshot))
-	}
+	killBeforeSnapshotSync(t, disk, true)
+	wantProducerAfterPowerCut(t, disk, openLog(t, openStore(t, disk), DefaultConfig(), NopObserver{}))
 }

@@ -52,6 +52,10 @@ type Log struct {
 
 	newestSnapshot protocol.Offset // of the producer snapshots on disk; belongs to who has the token
 
+	// unsyncedSnapshot is the producer snapshot that the load has read, or 0. A killed process may have left it in
+	// the page cache. Guarded by turn.
+	unsyncedSnapshot protocol.Offset
+
 	lap uint64 // the newest lap of the redo log that has records of this log, 0 if none has; belongs to who writes there
 
 	mu        sync.Mutex

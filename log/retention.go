@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/segment"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -305,6 +306,9 @@ func (r retention) mayDropEarly() bool {
 // still have those.
 func (r retention) drop(old []*segment.Segment, early bool) {
 	l := r.log
+	if !r.saveProducers() {
+		return
+	}
 	if err := l.ensureSnapshotAfter(old); err != nil && !gone(err) {
 		// Keeping the segments could fill the disk. A load or truncation that needs the snapshot reports its loss.
 		l.dir().logger().Warn("cannot rebuild a producer snapshot before its segments are deleted",
@@ -350,6 +354,25 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 	}
 	report("segments deleted", slog.String("partition", l.tp.String()), slog.Int("count", n),
 		slog.Int64("log_start_offset", int64(l.start.log())))
+}
+
+// saveProducers makes the producer state durable, because the segments to be deleted may hold a producer's newest
+// batches. It reports whether they may go. On a full disk they must, because that makes the room for the snapshot.
+func (r retention) saveProducers() bool {
+	l := r.log
+	err := l.flushSnapshots()
+	switch {
+	case err == nil:
+		return true
+	case vfs.DiskFull(err):
+		l.dir().logger().Warn("the disk is too full for a producer snapshot; deleting segments first, then retrying",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+		return true
+	case l.Err() == nil:
+		l.dir().logger().Warn("cannot write a producer snapshot; keeping expired segments until the next retention check",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+	}
+	return false
 }
 
 // remove deletes the files of segments that have left the log, oldest first. If that is early, neither an error nor

@@ -17,7 +17,7 @@ import (
 // snapshot is the producer state before the record at offset, in the bytes of a .snapshot file.
 type snapshot struct {
 	offset protocol.Offset
-	bytes  []byte
+	bytes  []byte // nil if the file exists, and only needs a sync
 }
 
 // maxSnapshotBytes bounds what is read of one: more than a million producers of one partition.
@@ -78,6 +78,12 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 		}
 	}
 	for _, s := range all {
+		if s.bytes == nil {
+			if err := l.syncSnapshot(s.offset); err != nil && !gone(err) { // a newer one may have replaced it
+				return err
+			}
+			continue
+		}
 		write := vfs.WriteFile
 		if l.config.Load().Tiering.Enabled && (s.offset == l.newestSnapshot || l.onlySnapshot(s.offset)) {
 			write = vfs.ReplaceFile // the records that it stands for may be in tiered storage only
@@ -137,8 +143,26 @@ func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, erro
 	return 0, err
 }
 
-// syncSnapshot makes a snapshot durable that a killed process may have left in the page cache. It writes the bytes
-// again, because the kernel does not repeat a write that has failed in an earlier sync.
+// flushSnapshots makes all snapshots durable: the pending ones, and the one that the load has read. What the disk
+// refuses stays pending, and the flusher retries it.
+func (l *Log) flushSnapshots() error {
+	l.takeTurn()
+	l.mu.Lock()
+	if l.unsyncedSnapshot > 0 {
+		l.pending.snapshots = slices.Insert(l.pending.snapshots, 0, snapshot{offset: l.unsyncedSnapshot})
+		l.unsyncedSnapshot = 0
+	}
+	isPending := len(l.pending.snapshots) > 0
+	l.mu.Unlock()
+	l.endTurn()
+	if !isPending {
+		return nil
+	}
+	return l.Flush()
+}
+
+// syncSnapshot syncs a snapshot that a killed process may have left in the page cache, but not its name. It writes the
+// bytes again, because the kernel does not repeat a write that has failed in an earlier sync.
 func (l *Log) syncSnapshot(offset protocol.Offset) error {
 	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
 	if err != nil {
@@ -151,10 +175,7 @@ func (l *Log) syncSnapshot(offset protocol.Offset) error {
 	if _, err = f.WriteAt(b, 0); err == nil {
 		err = f.Sync()
 	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return l.dir().fs.SyncDir(l.path())
+	return errors.Join(err, f.Close())
 }
 
 // dropAllSnapshots removes every snapshot, durably: of a log without records.
@@ -196,6 +217,9 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 		case !found:
 			if found, err = l.loadSnapshot(offset, &state); found {
 				from, l.newestSnapshot = offset, offset
+			}
+			if found && !l.loaded.Load() && !l.dir().boot.fresh {
+				l.unsyncedSnapshot = offset
 			}
 		case !isBase(segs, offset):
 			err = l.dir().fs.Remove(l.snapshotName(offset))

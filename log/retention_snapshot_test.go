@@ -1,0 +1,114 @@
+package log
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/log/vfs"
+)
+
+// logWithBatchOfProducer returns a log whose only segment has one durable batch of an idempotent producer.
+func logWithBatchOfProducer(t *testing.T, fsys vfs.FS, c Config, timestamp int64) (*Store, *Log) {
+	t.Helper()
+	s := openStore(t, fsys)
+	l := openLog(t, s, c, NopObserver{})
+	mustAppend(t, l, sequenced(0, timestamp), 0)
+	mustFlush(t, l)
+	return s, l
+}
+
+// killBeforeSnapshotSync leaves a rolled log of a killed process whose producer snapshot is only in the page cache.
+func killBeforeSnapshotSync(t *testing.T, disk *vfs.Mem, isStartCheckpointed bool) {
+	t.Helper()
+	_, l := logWithBatchOfProducer(t, disk, DefaultConfig(), nowMs())
+	noError(t, errors.Join(l.Roll(), l.Flush()))
+	if isStartCheckpointed {
+		noError(t, l.AdvanceLogStart(1))
+	}
+	noError(t, errors.Join(l.checkpointNow(), disk.Remove(l.snapshotName(1))))
+	unsynced, err := disk.Create(l.snapshotName(1))
+	noError(t, err)
+	_, err = unsynced.WriteAt(l.producers.AppendSnapshot(nil), 0)
+	noError(t, errors.Join(err, l.syncDir()))
+	disk.Kill()
+}
+
+func wantSegments(t *testing.T, l *Log, want int) {
+	t.Helper()
+	noError(t, l.ensure())
+	if got := len(l.Bases()); got != want {
+		t.Fatalf("the log has %d segments, want %d", got, want)
+	}
+}
+
+// wantProducerAfterPowerCut checks that a retry of the deleted batch is not appended again.
+func wantProducerAfterPowerCut(t *testing.T, disk *vfs.Mem, l *Log) {
+	t.Helper()
+	wantSegments(t, l, 1)
+	noError(t, disk.SyncDir(l.path())) // the deletion is durable
+	_, _, back := crashAndOpen(t, disk, DefaultConfig())
+	var info AppendInfo
+	noError(t, back.Append(sequenced(0, nowMs()), AppendOptions{}, &info))
+	if end := back.LogEndOffset(); end != 1 {
+		t.Errorf("the log ends at %d after a retry, want 1", end)
+	}
+}
+
+func TestRetentionSyncsTheSnapshotOfItsOwnRollBeforeItDeletes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := DefaultConfig()
+		c.RetentionMs = 1000
+		disk := vfs.NewMem()
+		s, l := logWithBatchOfProducer(t, disk, c, nowMs())
+		defer closeStore(t, s)
+		time.Sleep(2 * time.Second)
+		s.retain()
+		wantProducerAfterPowerCut(t, disk, l)
+	})
+}
+
+func TestRetentionSyncsTheSnapshotOfAKilledProcessBeforeItDeletes(t *testing.T) {
+	disk := vfs.NewMem()
+	killBeforeSnapshotSync(t, disk, false)
+	s := openStore(t, disk)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	noError(t, l.AdvanceLogStart(1))
+	s.retain()
+	wantProducerAfterPowerCut(t, disk, l)
+}
+
+func TestASnapshotThatAFullDiskRefusesStaysPending(t *testing.T) {
+	disk := vfs.NewMem()
+	killBeforeSnapshotSync(t, disk, true)
+	faulty := vfs.NewFaulty(disk)
+	faulty.Set(vfs.Rule{Ops: vfs.OpSync, Glob: "*.snapshot", Err: syscall.ENOSPC})
+	s := openStore(t, faulty)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	wantSegments(t, l, 2)
+	mustFlush(t, l) // retention waits until the recovered records are durable
+	s.retain()
+	wantSegments(t, l, 1)
+
+	faulty.Set()
+	mustFlush(t, l)
+	wantProducerAfterPowerCut(t, disk, l)
+}
+
+func TestRetentionKeepsSegmentsWhileNoDescriptorIsLeftForTheSnapshot(t *testing.T) {
+	disk := vfs.NewMem()
+	killBeforeSnapshotSync(t, disk, false)
+	faulty := vfs.NewFaulty(disk)
+	s := openStore(t, faulty)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	noError(t, l.AdvanceLogStart(1))
+	faulty.Set(vfs.Rule{Ops: vfs.OpOpen, Glob: "*.snapshot", Err: syscall.EMFILE})
+	s.retain()
+	wantSegments(t, l, 2)
+
+	faulty.Set()
+	s.retain()
+	wantProducerAfterPowerCut(t, disk, l)
+}
