@@ -134,6 +134,11 @@ func (s *Store) applyRetention(logs []*Log) {
 	if len(all) == 0 {
 		return
 	}
+	for _, d := range all {
+		if d.l.hasUnsavedProducers() { // the flusher takes many logs at once, and drop only one
+			d.l.dir().flusher.touch(d.l, urgent)
+		}
+	}
 	failed := s.checkpoint()
 	for _, d := range all {
 		r := retention{d.l}

@@ -241,12 +241,10 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 	}
 	covered, err := l.newestIntactSnapshot(start)
 	if err == nil && found[1].Base() <= min(covered, logStart) && !l.dir().boot.fresh {
-		if err = l.syncSnapshot(covered); err == nil {
-			err = l.syncDir()
-		}
+		err = l.syncSnapshot(covered)
 	}
 	if vfs.DiskFull(err) {
-		covered = 0 // the load must go on; retention tries the sync again, and then frees the space
+		covered = 0 // the load must go on; retention writes a new snapshot, and frees the space
 	} else if err != nil {
 		return nil, err
 	}

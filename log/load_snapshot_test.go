@@ -32,7 +32,16 @@ func TestALoadKeepsDeletedSegmentsUntilAnIntactSnapshotCoversThem(t *testing.T) 
 }
 
 func TestALoadSyncsTheSnapshotThatAllowsItToDeleteSegments(t *testing.T) {
-	disk := vfs.NewMem()
-	killBeforeSnapshotSync(t, disk, true)
-	wantProducerAfterPowerCut(t, disk, openLog(t, openStore(t, disk), DefaultConfig(), NopObserver{}))
+	for _, isRestartedCleanly := range []bool{false, true} {
+		disk := vfs.NewMem()
+		killBeforeSnapshotSync(t, disk, true)
+		if isRestartedCleanly {
+			closeStore(t, openStore(t, disk))
+		}
+		l := openLog(t, openStore(t, disk), DefaultConfig(), NopObserver{})
+		wantSegments(t, l, 1)
+		if durable, _ := disk.Durable(l.snapshotName(1)); len(durable) == 0 {
+			t.Errorf("clean restart: %v; the snapshot is not durable", isRestartedCleanly)
+		}
+	}
 }

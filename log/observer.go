@@ -2,7 +2,8 @@ package log
 
 import "ottla/protocol"
 
-// Observer is who uses a log and wants to hear of it. Both are called by the flusher's goroutine, or by the goroutine whose call found the damage, never with a lock held.
+// Observer is told of a log's events, by the goroutine that has flushed the log or found the damage. No lock of the
+// log is held.
 type Observer interface {
 	// Durable says that all records below end are on disk: bytes, folder entries, manifest. Two calls may overtake each other, and a truncation may overtake one:
 	// DurableEndOffset tells what holds.

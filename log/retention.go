@@ -357,22 +357,23 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 }
 
 // saveProducers makes the producer state durable, because the segments to be deleted may hold a producer's newest
-// batches. It reports whether they may go. On a full disk they must, because that makes the room for the snapshot.
+// batches. It reports whether they may go. On a full disk they must, to make room for the snapshot, which the flusher
+// then retries.
 func (r retention) saveProducers() bool {
 	l := r.log
-	err := l.flushSnapshots()
-	switch {
-	case err == nil:
+	if !l.hasUnsavedProducers() {
 		return true
-	case vfs.DiskFull(err):
-		l.dir().logger().Warn("the disk is too full for a producer snapshot; deleting segments first, then retrying",
-			slog.String("partition", l.tp.String()), slog.Any("error", err))
-		return true
-	case l.Err() == nil:
-		l.dir().logger().Warn("cannot write a producer snapshot; keeping expired segments until the next retention check",
-			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
-	return false
+	err := l.Flush()
+	if err == nil || l.Err() != nil {
+		return err == nil
+	}
+	message := "cannot write a producer snapshot; keeping expired segments until the next retention check"
+	if vfs.DiskFull(err) {
+		message = "the disk is too full for a producer snapshot; deleting segments first, then retrying"
+	}
+	l.dir().logger().Warn(message, slog.String("partition", l.tp.String()), slog.Any("error", err))
+	return vfs.DiskFull(err)
 }
 
 // remove deletes the files of segments that have left the log, oldest first. If that is early, neither an error nor

@@ -20,7 +20,7 @@ func logWithBatchOfProducer(t *testing.T, fsys vfs.FS, c Config, timestamp int64
 	return s, l
 }
 
-// killBeforeSnapshotSync leaves a rolled log of a killed process whose producer snapshot is only in the page cache.
+// killBeforeSnapshotSync rolls a log, and kills the process while the producer snapshot is only in the page cache.
 func killBeforeSnapshotSync(t *testing.T, disk *vfs.Mem, isStartCheckpointed bool) {
 	t.Helper()
 	_, l := logWithBatchOfProducer(t, disk, DefaultConfig(), nowMs())
@@ -28,11 +28,11 @@ func killBeforeSnapshotSync(t *testing.T, disk *vfs.Mem, isStartCheckpointed boo
 	if isStartCheckpointed {
 		noError(t, l.AdvanceLogStart(1))
 	}
-	noError(t, errors.Join(l.checkpointNow(), disk.Remove(l.snapshotName(1))))
+	noError(t, errors.Join(l.checkpointNow(), disk.Remove(l.snapshotName(1)), l.syncDir()))
 	unsynced, err := disk.Create(l.snapshotName(1))
 	noError(t, err)
 	_, err = unsynced.WriteAt(l.producers.AppendSnapshot(nil), 0)
-	noError(t, errors.Join(err, l.syncDir()))
+	noError(t, err)
 	disk.Kill()
 }
 
@@ -44,11 +44,16 @@ func wantSegments(t *testing.T, l *Log, want int) {
 	}
 }
 
-// wantProducerAfterPowerCut checks that a retry of the deleted batch is not appended again.
 func wantProducerAfterPowerCut(t *testing.T, disk *vfs.Mem, l *Log) {
 	t.Helper()
 	wantSegments(t, l, 1)
 	noError(t, disk.SyncDir(l.path())) // the deletion is durable
+	wantRetryRecognized(t, disk)
+}
+
+// wantRetryRecognized cuts the power, and checks that a retry of the deleted batch is not appended again.
+func wantRetryRecognized(t *testing.T, disk *vfs.Mem) {
+	t.Helper()
 	_, _, back := crashAndOpen(t, disk, DefaultConfig())
 	var info AppendInfo
 	noError(t, back.Append(sequenced(0, nowMs()), AppendOptions{}, &info))
@@ -84,7 +89,7 @@ func TestASnapshotThatAFullDiskRefusesStaysPending(t *testing.T) {
 	disk := vfs.NewMem()
 	killBeforeSnapshotSync(t, disk, true)
 	faulty := vfs.NewFaulty(disk)
-	faulty.Set(vfs.Rule{Ops: vfs.OpSync, Glob: "*.snapshot", Err: syscall.ENOSPC})
+	faulty.Set(vfs.Rule{Ops: vfs.OpSync, Glob: "*.snapshot*", Err: syscall.ENOSPC})
 	s := openStore(t, faulty)
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
 	wantSegments(t, l, 2)
@@ -104,11 +109,36 @@ func TestRetentionKeepsSegmentsWhileNoDescriptorIsLeftForTheSnapshot(t *testing.
 	s := openStore(t, faulty)
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
 	noError(t, l.AdvanceLogStart(1))
-	faulty.Set(vfs.Rule{Ops: vfs.OpOpen, Glob: "*.snapshot", Err: syscall.EMFILE})
+	faulty.Set(vfs.Rule{Ops: vfs.OpCreate, Glob: "*.snapshot*", Err: syscall.EMFILE})
 	s.retain()
 	wantSegments(t, l, 2)
 
 	faulty.Set()
 	s.retain()
 	wantProducerAfterPowerCut(t, disk, l)
+}
+
+func TestRetentionDoesNotRelyOnTheFileThatTheLoadHasRead(t *testing.T) {
+	disk := vfs.NewMem()
+	killBeforeSnapshotSync(t, disk, false)
+	s := openStore(t, disk)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	noError(t, l.AdvanceLogStart(1))
+	noError(t, vfs.WriteFile(disk, l.snapshotName(1), []byte("corrupt")))
+	s.retain()
+	wantProducerAfterPowerCut(t, disk, l)
+}
+
+func TestAShutdownOnAFullDiskKeepsTheOnlySnapshot(t *testing.T) {
+	disk := vfs.NewMem()
+	faulty := vfs.NewFaulty(disk)
+	s, l := logWithBatchOfProducer(t, faulty, DefaultConfig(), nowMs())
+	noError(t, errors.Join(l.Roll(), l.AdvanceLogStart(1)))
+	s.retain()
+	l.usedTxn = true // a shutdown then always writes a snapshot
+	faulty.Set(vfs.Rule{Ops: vfs.OpWrite, Glob: "*.snapshot*", Err: syscall.ENOSPC})
+	if err := s.Close(); !vfs.DiskFull(err) {
+		t.Fatalf("the shutdown has returned %v, want a full disk", err)
+	}
+	wantRetryRecognized(t, disk)
 }

@@ -17,7 +17,7 @@ import (
 // snapshot is the producer state before the record at offset, in the bytes of a .snapshot file.
 type snapshot struct {
 	offset protocol.Offset
-	bytes  []byte // nil if the file exists, and only needs a sync
+	bytes  []byte
 }
 
 // maxSnapshotBytes bounds what is read of one: more than a million producers of one partition.
@@ -65,6 +65,11 @@ func (l *Log) captureSnapshotIfDue() {
 		return
 	}
 	l.sinceSnapshot = 0
+	l.captureSnapshot()
+}
+
+// captureSnapshot leaves a snapshot of the log's end for the next flush. The caller holds mu.
+func (l *Log) captureSnapshot() {
 	end := protocol.Offset(l.end.Load())
 	l.pending.snapshots = append(l.pending.snapshots, snapshot{end, l.producers.AppendSnapshot(nil)})
 }
@@ -78,15 +83,9 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 		}
 	}
 	for _, s := range all {
-		if s.bytes == nil {
-			if err := l.syncSnapshot(s.offset); err != nil && !gone(err) { // a newer one may have replaced it
-				return err
-			}
-			continue
-		}
 		write := vfs.WriteFile
-		if l.config.Load().Tiering.Enabled && (s.offset == l.newestSnapshot || l.onlySnapshot(s.offset)) {
-			write = vfs.ReplaceFile // the records that it stands for may be in tiered storage only
+		if s.offset == l.newestSnapshot || l.config.Load().Tiering.Enabled && l.onlySnapshot(s.offset) {
+			write = vfs.ReplaceFile // the records that it stands for may be deleted, or in tiered storage only
 		}
 		if err := write(l.dir().fs, l.snapshotName(s.offset), s.bytes); err != nil {
 			return err
@@ -143,26 +142,22 @@ func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, erro
 	return 0, err
 }
 
-// flushSnapshots makes all snapshots durable: the pending ones, and the one that the load has read. What the disk
-// refuses stays pending, and the flusher retries it.
-func (l *Log) flushSnapshots() error {
-	l.takeTurn()
+// hasUnsavedProducers reports whether the producer state needs a flush before segments are deleted. If a killed
+// process may have left the loaded snapshot in the page cache, it captures a new one for that flush.
+func (l *Log) hasUnsavedProducers() bool {
+	l.takeTurn() // waits for a flush that has taken the pending snapshots
+	defer l.endTurn()
 	l.mu.Lock()
-	if l.unsyncedSnapshot > 0 {
-		l.pending.snapshots = slices.Insert(l.pending.snapshots, 0, snapshot{offset: l.unsyncedSnapshot})
-		l.unsyncedSnapshot = 0
+	defer l.mu.Unlock()
+	if l.isSnapshotCached && l.Err() == nil {
+		l.captureSnapshot()
+		l.isSnapshotCached = false
 	}
-	isPending := len(l.pending.snapshots) > 0
-	l.mu.Unlock()
-	l.endTurn()
-	if !isPending {
-		return nil
-	}
-	return l.Flush()
+	return len(l.pending.snapshots) > 0
 }
 
-// syncSnapshot syncs a snapshot that a killed process may have left in the page cache, but not its name. It writes the
-// bytes again, because the kernel does not repeat a write that has failed in an earlier sync.
+// syncSnapshot makes a snapshot durable that a killed process may have left in the page cache. It writes the bytes
+// again, because the kernel does not repeat a write that has failed in an earlier sync.
 func (l *Log) syncSnapshot(offset protocol.Offset) error {
 	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
 	if err != nil {
@@ -175,7 +170,10 @@ func (l *Log) syncSnapshot(offset protocol.Offset) error {
 	if _, err = f.WriteAt(b, 0); err == nil {
 		err = f.Sync()
 	}
-	return errors.Join(err, f.Close())
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return l.syncDir()
 }
 
 // dropAllSnapshots removes every snapshot, durably: of a log without records.
@@ -218,15 +216,15 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 			if found, err = l.loadSnapshot(offset, &state); found {
 				from, l.newestSnapshot = offset, offset
 			}
-			if found && !l.loaded.Load() && !l.dir().boot.fresh {
-				l.unsyncedSnapshot = offset
-			}
 		case !isBase(segs, offset):
 			err = l.dir().fs.Remove(l.snapshotName(offset))
 		}
 		if err != nil {
 			return err
 		}
+	}
+	if !l.loaded.Load() {
+		l.isSnapshotCached = found && !l.dir().boot.fresh
 	}
 	if beyond {
 		// A crash could bring them back when other records have taken the offsets, and they would be believed.

@@ -63,7 +63,7 @@ var (
 	_ log.Mender     = (*observer)(nil)
 )
 
-// Durable runs on the flusher's goroutine.
+// Durable runs on the goroutine that has flushed the log.
 func (o *observer) Durable(_ *log.Log, end protocol.Offset) {
 	p := (*Partition)(o)
 	p.reached(end, true)
