@@ -76,10 +76,10 @@ func (s *Store) noteStall(since time.Time) time.Time {
 	return since
 }
 
-// stallIn is how long a call below the directory has been stalled, 0 if none is. Only the longest of all directories is looked at.
+// stallIn is how long a call below the directory has been stalled, 0 if none is.
 func (d *directory) stallIn() time.Duration {
-	call, ok := d.store.stalled()
-	if ok && d.contains(call.Name) {
+	call, ok := d.store.watch.LongestOf(d.contains)
+	if ok && call.For >= stalledAfter {
 		return call.For
 	}
 	return 0

@@ -1,6 +1,12 @@
 package log
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/log/vfs"
+)
 
 func TestADirectoryContainsThePathsJoinedToIt(t *testing.T) {
 	for _, name := range []string{".", "data", "./data/", "/data", "/data/", "../data"} {
@@ -24,4 +30,22 @@ func TestAFileBelongsToTheInnermostDirectory(t *testing.T) {
 			t.Errorf("%s is not attributed to %s alone", name, d.path)
 		}
 	}
+}
+
+func TestEachStalledDirectoryReportsItsOwnStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Store{watch: vfs.NewWatch(vfs.NewMem())}
+		s.dirs = []*directory{{path: "a", store: s}, {path: "b", store: s}, {path: "c", store: s}}
+		released := make(chan error)
+		defer close(released)
+		for _, d := range s.dirs {
+			go s.watch.Track("fsync", d.join("segment"), func() error { return <-released })
+			time.Sleep(3 * time.Second)
+		}
+		for i, want := range []time.Duration{9 * time.Second, 6 * time.Second, 0} {
+			if got := s.dirs[i].stallIn(); got != want {
+				t.Errorf("%s has been stalled for %s, want %s", s.dirs[i].path, got, want)
+			}
+		}
+	})
 }

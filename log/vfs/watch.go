@@ -90,6 +90,11 @@ func (w *Watch) endSync(c *watchedCall) {
 
 // Longest is the call that has been under way for the longest time; false if there is none.
 func (w *Watch) Longest() (s Stall, ok bool) {
+	return w.LongestOf(func(string) bool { return true })
+}
+
+// LongestOf is Longest for the calls on the files that match.
+func (w *Watch) LongestOf(matches func(name string) bool) (s Stall, ok bool) {
 	now := int64(time.Since(w.origin))
 	for i := range w.calls {
 		c := &w.calls[i]
@@ -97,7 +102,7 @@ func (w *Watch) Longest() (s Stall, ok bool) {
 		if began == 0 || what == nil || c.began.Load() != began {
 			continue // free, just begun, or just over
 		}
-		if d := time.Duration(now - began); !ok || d > s.For {
+		if d := time.Duration(now - began); (!ok || d > s.For) && matches(what.name) {
 			s, ok = Stall{what.op, what.name, d}, true
 		}
 	}
