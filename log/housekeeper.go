@@ -135,7 +135,7 @@ func (s *Store) applyRetention(logs []*Log) {
 		return
 	}
 	for _, d := range all {
-		if d.l.hasUnsavedProducers() { // the flusher takes many logs at once, and drop only one
+		if d.l.hasUnsavedProducers() { // flush these logs together; drop would flush them one by one
 			d.l.dir().flusher.touch(d.l, urgent)
 		}
 	}

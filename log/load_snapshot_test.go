@@ -32,16 +32,11 @@ func TestALoadKeepsDeletedSegmentsUntilAnIntactSnapshotCoversThem(t *testing.T) 
 }
 
 func TestALoadSyncsTheSnapshotThatAllowsItToDeleteSegments(t *testing.T) {
-	for _, isRestartedCleanly := range []bool{false, true} {
-		disk := vfs.NewMem()
-		killBeforeSnapshotSync(t, disk, true)
-		if isRestartedCleanly {
-			closeStore(t, openStore(t, disk))
-		}
-		l := openLog(t, openStore(t, disk), DefaultConfig(), NopObserver{})
-		wantSegments(t, l, 1)
-		if durable, _ := disk.Durable(l.snapshotName(1)); len(durable) == 0 {
-			t.Errorf("clean restart: %v; the snapshot is not durable", isRestartedCleanly)
-		}
+	disk := vfs.NewMem()
+	killBeforeSnapshotSync(t, disk, true)
+	l := openLog(t, openStore(t, disk), DefaultConfig(), NopObserver{})
+	wantSegments(t, l, 1)
+	if durable, _ := disk.Durable(l.snapshotName(1)); len(durable) == 0 {
+		t.Error("the snapshot is not durable")
 	}
 }

@@ -140,5 +140,6 @@ func TestAShutdownOnAFullDiskKeepsTheOnlySnapshot(t *testing.T) {
 	if err := s.Close(); !vfs.DiskFull(err) {
 		t.Fatalf("the shutdown has returned %v, want a full disk", err)
 	}
+	noError(t, disk.SyncDir(l.path())) // a removal would be durable
 	wantRetryRecognized(t, disk)
 }
