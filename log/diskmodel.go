@@ -35,6 +35,9 @@ const (
 	leastRedoHold, leastScarceHold, longestHold = 500 * time.Millisecond, 10 * time.Second, 10 * time.Minute
 	holdGrowth                                  = 8
 
+	// A disk has producers for this long after a flush. A local disk finishes the work of an idle one so quickly
+	// that a rare flush hardly waits for it.
+	idleTime, localIdleTime = time.Second, 100 * time.Millisecond
 	// A piece of background work is a multiple of leastPiece, the largest request of a typical volume.
 	leastPiece, largestPiece = 256 << 10, 2 << 20
 	// longestSpacing keeps the write-back going when the load has just risen.
@@ -120,7 +123,11 @@ func (m *diskModel) isSlow(f flushSample) bool {
 
 // hasProducers reports whether flushes are likely to meet background work.
 func (m *diskModel) hasProducers(now time.Duration) bool {
-	return m.lastFlush != 0 && now-m.lastFlush < time.Second
+	idleAfter := idleTime
+	if m.isLocal() && !m.scarce {
+		idleAfter = localIdleTime
+	}
+	return m.lastFlush != 0 && now-m.lastFlush < idleAfter
 }
 
 // piece is how many bytes background work may have in flight in one turn. A flush may have to wait for them, so they

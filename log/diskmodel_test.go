@@ -152,3 +152,16 @@ func TestTheWriteBackIsSpreadOutButOutrunsTheProducers(t *testing.T) {
 		t.Errorf("pieces are %v apart without producers", spacing)
 	}
 }
+
+func TestALocalDiskIsIdleSoonerThanAVolume(t *testing.T) {
+	for roundTrip, isBusyLater := range map[time.Duration]bool{50 * time.Microsecond: false, time.Millisecond: true} {
+		m := newDiskModel()
+		m.probed(roundTrip)
+		m.flushed(flushSample{}, time.Second)
+		for ms, want := range map[int]bool{50: true, 500: isBusyLater, 1500: false} {
+			if got := m.hasProducers(time.Second + time.Duration(ms)*time.Millisecond); got != want {
+				t.Errorf("round trip %s, %d ms after a flush: producers %v, want %v", roundTrip, ms, got, want)
+			}
+		}
+	}
+}
