@@ -35,8 +35,8 @@ const (
 	leastRedoHold, leastScarceHold, longestHold = 500 * time.Millisecond, 10 * time.Second, 10 * time.Minute
 	holdGrowth                                  = 8
 
-	// A disk has producers for this long after a flush. A local disk finishes the work of an idle one so quickly
-	// that a rare flush hardly waits for it.
+	// A disk counts as having producers for this long after a flush. The time is shorter on a local disk, where
+	// background work delays a flush only briefly.
 	idleTime, localIdleTime = time.Second, 100 * time.Millisecond
 	// A piece of background work is a multiple of leastPiece, the largest request of a typical volume.
 	leastPiece, largestPiece = 256 << 10, 2 << 20

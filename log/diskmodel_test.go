@@ -163,5 +163,8 @@ func TestALocalDiskIsIdleSoonerThanAVolume(t *testing.T) {
 				t.Errorf("round trip %s, %d ms after a flush: producers %v, want %v", roundTrip, ms, got, want)
 			}
 		}
+		if m.scarce = true; !m.hasProducers(1500 * time.Millisecond) {
+			t.Errorf("round trip %s: a disk that is short of bandwidth is idle after 500 ms", roundTrip)
+		}
 	}
 }
