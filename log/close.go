@@ -157,8 +157,7 @@ func (l *Log) seal(mayOmit bool) error {
 	if !slices.Contains(l.pending.sealed, active) {
 		l.pending.sealed = append(l.pending.sealed, active)
 	}
-	last := snapshot{protocol.Offset(l.end.Load()), l.producers.AppendSnapshot(nil)}
-	l.pending.snapshots = append(l.pending.snapshots, last)
+	l.captureSnapshot()
 	return nil
 }
 

@@ -135,7 +135,7 @@ func (s *Store) applyRetention(logs []*Log) {
 		return
 	}
 	for _, d := range all {
-		if d.l.hasUnsavedProducers() { // flush these logs together; drop would flush them one by one
+		if d.l.prepareProducerFlush() { // flush these logs together; drop would flush them one by one
 			d.l.dir().flusher.touch(d.l, urgent)
 		}
 	}

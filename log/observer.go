@@ -2,8 +2,8 @@ package log
 
 import "ottla/protocol"
 
-// Observer is told of a log's events, by the goroutine that has flushed the log or found the damage. No lock of the
-// log is held.
+// Observer receives a log's events. The goroutine that has flushed the log or found corruption calls it, and holds no
+// lock of the log.
 type Observer interface {
 	// Durable says that all records below end are on disk: bytes, folder entries, manifest. Two calls may overtake each other, and a truncation may overtake one:
 	// DurableEndOffset tells what holds.

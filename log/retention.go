@@ -361,19 +361,24 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 // then retries.
 func (r retention) saveProducers() bool {
 	l := r.log
-	if !l.hasUnsavedProducers() {
+	if !l.prepareProducerFlush() {
 		return true
 	}
 	err := l.Flush()
-	if err == nil || l.Err() != nil {
-		return err == nil
+	switch {
+	case err == nil:
+		return true
+	case l.Err() != nil:
+		return false
+	case vfs.DiskFull(err):
+		l.dir().logger().Warn("the disk is too full for a producer snapshot; deleting segments first, then retrying",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+		return true
+	default:
+		l.dir().logger().Warn("cannot write a producer snapshot; keeping expired segments until the next retention check",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+		return false
 	}
-	message := "cannot write a producer snapshot; keeping expired segments until the next retention check"
-	if vfs.DiskFull(err) {
-		message = "the disk is too full for a producer snapshot; deleting segments first, then retrying"
-	}
-	l.dir().logger().Warn(message, slog.String("partition", l.tp.String()), slog.Any("error", err))
-	return vfs.DiskFull(err)
 }
 
 // remove deletes the files of segments that have left the log, oldest first. If that is early, neither an error nor

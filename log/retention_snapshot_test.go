@@ -85,6 +85,24 @@ func TestRetentionSyncsTheSnapshotOfAKilledProcessBeforeItDeletes(t *testing.T) 
 	wantProducerAfterPowerCut(t, disk, l)
 }
 
+func TestATruncationSyncsTheSnapshotOfAKilledProcessThatItFallsBackOn(t *testing.T) {
+	for _, rolls := range []bool{false, true} {
+		disk := vfs.NewMem()
+		killBeforeSnapshotSync(t, disk, false)
+		s := openStore(t, disk)
+		l := openLog(t, s, DefaultConfig(), NopObserver{})
+		mustAppend(t, l, records(nowMs(), "truncated"), 0)
+		if rolls {
+			noError(t, l.Roll())
+		}
+		mustFlush(t, l)
+		noError(t, l.AdvanceLogStart(1))
+		s.retain()
+		noError(t, l.Truncate(1))
+		wantProducerAfterPowerCut(t, disk, l)
+	}
+}
+
 func TestASnapshotThatAFullDiskRefusesStaysPending(t *testing.T) {
 	disk := vfs.NewMem()
 	killBeforeSnapshotSync(t, disk, true)

@@ -142,9 +142,9 @@ func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, erro
 	return 0, err
 }
 
-// hasUnsavedProducers reports whether the producer state needs a flush before segments are deleted. If a killed
-// process may have left the loaded snapshot in the page cache, it captures a new one for that flush.
-func (l *Log) hasUnsavedProducers() bool {
+// prepareProducerFlush captures a new snapshot if a killed process may have left the loaded one in the page cache.
+// It reports whether snapshots are pending, which need a flush before segments are deleted.
+func (l *Log) prepareProducerFlush() (isNeeded bool) {
 	l.takeTurn() // waits for a flush that has taken the pending snapshots
 	defer l.endTurn()
 	l.mu.Lock()
@@ -154,6 +154,19 @@ func (l *Log) hasUnsavedProducers() bool {
 		l.isSnapshotCached = false
 	}
 	return len(l.pending.snapshots) > 0
+}
+
+// syncFallbackSnapshot syncs the snapshot that will be the newest after a truncation to end. Retention may have
+// deleted the batches that it stands for, relying on a newer snapshot that the truncation removes.
+func (l *Log) syncFallbackSnapshot(end protocol.Offset) error {
+	if l.dir().boot.fresh || l.newestSnapshot <= end {
+		return nil
+	}
+	fallback, err := l.newestIntactSnapshot(end)
+	if err != nil || fallback == 0 {
+		return err
+	}
+	return l.syncSnapshot(fallback)
 }
 
 // syncSnapshot makes a snapshot durable that a killed process may have left in the page cache. It writes the bytes
@@ -249,7 +262,7 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 	defer l.mu.Unlock()
 	if len(segs) > 0 && from < segs[len(segs)-1].Base() && l.producers.Len() > 0 {
 		// A crash has taken the snapshot at a segment's base: retention may take the segments before it.
-		l.pending.snapshots = append(l.pending.snapshots, snapshot{end, l.producers.AppendSnapshot(nil)})
+		l.captureSnapshot()
 	}
 	return nil
 }
