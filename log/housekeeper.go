@@ -127,17 +127,12 @@ func (s *Store) applyRetention(logs []*Log) {
 		if err != nil {
 			s.logger.Warn("cannot apply retention", slog.String("partition", l.tp.String()), slog.Any("error", err))
 		}
-		if len(segs) > 0 {
+		if len(segs) > 0 && (retention{l}).prepareSnapshot(segs) {
 			all = append(all, outdated{l, segs})
 		}
 	}
 	if len(all) == 0 {
 		return
-	}
-	for _, d := range all {
-		if d.l.prepareProducerFlush() { // flush these logs together; drop would flush them one by one
-			d.l.dir().flusher.touch(d.l, urgent)
-		}
 	}
 	failed := s.checkpoint()
 	for _, d := range all {

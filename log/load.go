@@ -239,7 +239,7 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 	if len(found) < 2 || found[1].Base() > start {
 		return found, nil
 	}
-	covered, err := l.newestIntactSnapshot(start)
+	covered, err := l.newestBaseSnapshot(found, start)
 	if err == nil && found[1].Base() <= min(covered, logStart) && !l.dir().boot.fresh {
 		err = l.syncSnapshot(covered)
 	}
@@ -335,6 +335,9 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 	}
 	l.rolling.createdMs = nowMs()
 	l.segments.Store(&found)
+	if !l.dir().boot.fresh {
+		l.cachedSnapshotsTo = active.Base()
+	}
 	l.end.Store(int64(end))
 	// Without checkpoints a tiered log's start is not known. Its leader learns that from the catalog.
 	if logStart == start && !c.Tiering.Enabled {

@@ -52,9 +52,9 @@ type Log struct {
 
 	newestSnapshot protocol.Offset // of the producer snapshots on disk; belongs to who has the token
 
-	// isSnapshotCached says that the load has read a producer snapshot which a killed process may have left in the
-	// page cache. Guarded by turn.
-	isSnapshotCached bool
+	// cachedSnapshotsTo is the offset up to which a killed process may have left producer snapshots in the page
+	// cache. Guarded by turn.
+	cachedSnapshotsTo protocol.Offset
 
 	lap uint64 // the newest lap of the redo log that has records of this log, 0 if none has; belongs to who writes there
 

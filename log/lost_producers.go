@@ -22,56 +22,6 @@ var ErrProducerStateLost = errors.New("a producer snapshot is lost, so a retried
 // lostProducersName is an empty file, whose modification time says when the log lost producer state.
 const lostProducersName = "ottla-lost-producers"
 
-// ensureSnapshotAfter derives the producer snapshot that follows old, the oldest segments, if it is missing or
-// corrupt and is about to stand for tiered records. A crash right after a roll leaves a segment without one.
-func (l *Log) ensureSnapshotAfter(old []*segment.Segment) error {
-	if !l.config.Load().Tiering.Enabled {
-		return nil
-	}
-	l.takeTurn()
-	defer l.endTurn()
-	segs, n := *l.segments.Load(), len(old)
-	if l.Err() != nil || !l.holds(old) || segs[n].Base() <= l.start.log() {
-		return nil
-	}
-	snapshots, err := l.snapshotOffsets()
-	if err != nil {
-		return err
-	}
-	var state producer.State
-	base := segs[n].Base()
-	from, err := l.stateBefore(snapshots, segs, base, &state)
-	if err != nil || from == base {
-		return err
-	}
-	if l.lacksTieredProducers(segs, snapshots, from) {
-		return errors.New("the earlier snapshots are missing too")
-	}
-
-	r := replayer{l: l, state: &state, segs: segs[:n], end: base, contiguous: l.gapFree()}
-	r.in = func(protocol.Offset) abortions { return nil }
-	l.endTurn() // flushes go on while the batches are read
-	err = r.run(from)
-	l.takeTurn()
-	if err != nil || l.Err() != nil || !l.has(old[n-1]) {
-		return err
-	}
-	err = l.syncAborted() // a load does not replay the markers below a snapshot
-	if err == nil {
-		err = l.replaceSnapshot(base, &state)
-	}
-	l.cleanBroke(err)
-	return err
-}
-
-// replaceSnapshot durably writes the snapshot at a segment's base. The caller holds turn.
-func (l *Log) replaceSnapshot(base protocol.Offset, state *producer.State) error {
-	if err := vfs.ReplaceFile(l.dir().fs, l.snapshotName(base), state.AppendSnapshot(nil)); err != nil {
-		return err
-	}
-	return l.syncDir()
-}
-
 // lacksTieredProducers reports whether a replay that begins at from needs the snapshot that stands for the tiered
 // records, and snapshots does not list it.
 func (l *Log) lacksTieredProducers(segs []*segment.Segment, snapshots []protocol.Offset, from protocol.Offset) bool {
@@ -104,7 +54,11 @@ func (l *Log) giveUpSnapshot(offset protocol.Offset, cause error) {
 
 // writeEmptySnapshot replaces a lost snapshot, so that later loads do not report it again.
 func (l *Log) writeEmptySnapshot(offset protocol.Offset) {
-	if err := l.replaceSnapshot(offset, &producer.State{}); err != nil {
+	err := vfs.ReplaceFile(l.dir().fs, l.snapshotName(offset), new(producer.State).AppendSnapshot(nil))
+	if err == nil {
+		err = l.syncDir()
+	}
+	if err != nil {
 		l.dir().logger().Warn("cannot replace a lost producer snapshot; the next start may report it again",
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}

@@ -193,7 +193,7 @@ func (r *restarter) addSegment() error {
 
 // writeProducers gives a tiered log a snapshot even without producers, because a load takes its absence for a loss.
 func (r *restarter) writeProducers() error {
-	s := snapshot{r.Offset, r.Producers}
+	s := snapshot{offset: r.Offset, bytes: r.Producers}
 	if len(s.bytes) == 0 {
 		if r.Offset == 0 || !r.log.config.Load().Tiering.Enabled {
 			return nil

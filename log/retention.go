@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/segment"
-	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -309,11 +308,6 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 	if !r.saveProducers() {
 		return
 	}
-	if err := l.ensureSnapshotAfter(old); err != nil && !gone(err) {
-		// Keeping the segments could fill the disk. A load or truncation that needs the snapshot reports its loss.
-		l.dir().logger().Warn("cannot rebuild a producer snapshot before its segments are deleted",
-			slog.String("partition", l.tp.String()), slog.Any("error", err))
-	}
 	l.takeTurn()
 	defer l.endTurn()
 	l.mu.Lock()
@@ -354,31 +348,6 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 	}
 	report("segments deleted", slog.String("partition", l.tp.String()), slog.Int("count", n),
 		slog.Int64("log_start_offset", int64(l.start.log())))
-}
-
-// saveProducers makes the producer state durable, because the segments to be deleted may hold a producer's newest
-// batches. It reports whether they may go. On a full disk they must, to make room for the snapshot, which the flusher
-// then retries.
-func (r retention) saveProducers() bool {
-	l := r.log
-	if !l.prepareProducerFlush() {
-		return true
-	}
-	err := l.Flush()
-	switch {
-	case err == nil:
-		return true
-	case l.Err() != nil:
-		return false
-	case vfs.DiskFull(err):
-		l.dir().logger().Warn("the disk is too full for a producer snapshot; deleting segments first, then retrying",
-			slog.String("partition", l.tp.String()), slog.Any("error", err))
-		return true
-	default:
-		l.dir().logger().Warn("cannot write a producer snapshot; keeping expired segments until the next retention check",
-			slog.String("partition", l.tp.String()), slog.Any("error", err))
-		return false
-	}
 }
 
 // remove deletes the files of segments that have left the log, oldest first. If that is early, neither an error nor

@@ -2,11 +2,13 @@ package log
 
 import (
 	"errors"
+	"fmt"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ottla/log/producer"
 	"ottla/log/vfs"
 )
 
@@ -85,21 +87,57 @@ func TestRetentionSyncsTheSnapshotOfAKilledProcessBeforeItDeletes(t *testing.T) 
 	wantProducerAfterPowerCut(t, disk, l)
 }
 
-func TestATruncationSyncsTheSnapshotOfAKilledProcessThatItFallsBackOn(t *testing.T) {
-	for _, rolls := range []bool{false, true} {
-		disk := vfs.NewMem()
-		killBeforeSnapshotSync(t, disk, false)
-		s := openStore(t, disk)
-		l := openLog(t, s, DefaultConfig(), NopObserver{})
-		mustAppend(t, l, records(nowMs(), "truncated"), 0)
-		if rolls {
-			noError(t, l.Roll())
+func TestATruncationAfterRetentionKeepsTheProducersOfDeletedSegments(t *testing.T) {
+	kills := map[string]func(*testing.T, *vfs.Mem){
+		"the snapshot is in the page cache": func(t *testing.T, disk *vfs.Mem) { killBeforeSnapshotSync(t, disk, false) },
+		"the snapshot is missing": func(t *testing.T, disk *vfs.Mem) {
+			_, l := logWithBatchOfProducer(t, disk, DefaultConfig(), nowMs())
+			noError(t, errors.Join(l.Roll(), l.Flush(), disk.Remove(l.snapshotName(1)), l.syncDir()))
+			disk.Kill()
+		},
+	}
+	for name, kill := range kills {
+		for _, cutsPowerFirst := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, power cut first: %t", name, cutsPowerFirst), func(t *testing.T) {
+				disk := vfs.NewMem()
+				kill(t, disk)
+				s := openStore(t, disk)
+				l := openLog(t, s, DefaultConfig(), NopObserver{})
+				mustAppend(t, l, records(nowMs(), "truncated"), 0)
+				mustFlush(t, l)
+				noError(t, l.AdvanceLogStart(1))
+				s.retain()
+				if cutsPowerFirst {
+					noError(t, disk.SyncDir(l.path()))
+					disk, _, l = crashAndOpen(t, disk, DefaultConfig())
+				}
+				noError(t, l.Truncate(1))
+				wantProducerAfterPowerCut(t, disk, l)
+			})
 		}
-		mustFlush(t, l)
-		noError(t, l.AdvanceLogStart(1))
-		s.retain()
-		noError(t, l.Truncate(1))
-		wantProducerAfterPowerCut(t, disk, l)
+	}
+}
+
+func TestALoadKeepsDeletedSegmentsThatOnlyASnapshotBetweenRollsCovers(t *testing.T) {
+	disk := vfs.NewMem()
+	_, l := logWithBatchOfProducer(t, disk, DefaultConfig(), nowMs())
+	noError(t, l.Roll())
+	mustAppend(t, l, records(nowMs(), "deleted"), 0)
+	l.mu.Lock()
+	l.captureSnapshot()
+	l.mu.Unlock()
+	noError(t, errors.Join(l.Flush(), l.AdvanceLogStart(2), l.checkpointNow()))
+	noError(t, errors.Join(disk.Remove(l.snapshotName(1)), l.syncDir()))
+
+	_, s, l := crashAndOpen(t, disk, DefaultConfig())
+	wantSegments(t, l, 2)
+	mustFlush(t, l)
+	s.retain()
+	wantSegments(t, l, 1)
+	var state producer.State
+	noError(t, l.readSnapshot(1, &state))
+	if state.Len() != 1 {
+		t.Errorf("the rebuilt snapshot has %d producers, want 1", state.Len())
 	}
 }
 

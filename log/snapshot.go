@@ -18,6 +18,8 @@ import (
 type snapshot struct {
 	offset protocol.Offset
 	bytes  []byte
+	// isRewrite marks a snapshot at an older segment's base, which does not take the place of the newest one.
+	isRewrite bool
 }
 
 // maxSnapshotBytes bounds what is read of one: more than a million producers of one partition.
@@ -71,7 +73,7 @@ func (l *Log) captureSnapshotIfDue() {
 // captureSnapshot leaves a snapshot of the log's end for the next flush. The caller holds mu.
 func (l *Log) captureSnapshot() {
 	end := protocol.Offset(l.end.Load())
-	l.pending.snapshots = append(l.pending.snapshots, snapshot{end, l.producers.AppendSnapshot(nil)})
+	l.pending.snapshots = append(l.pending.snapshots, snapshot{offset: end, bytes: l.producers.AppendSnapshot(nil)})
 }
 
 // writeSnapshots makes the files durable, but not their names: the caller, who has the log's token, syncs the folder. The newest takes the place of the one before, unless that stands
@@ -84,11 +86,14 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 	}
 	for _, s := range all {
 		write := vfs.WriteFile
-		if s.offset == l.newestSnapshot || l.config.Load().Tiering.Enabled && l.onlySnapshot(s.offset) {
+		if s.isRewrite || s.offset == l.newestSnapshot || l.config.Load().Tiering.Enabled && l.onlySnapshot(s.offset) {
 			write = vfs.ReplaceFile // the records that it stands for may be deleted, or in tiered storage only
 		}
 		if err := write(l.dir().fs, l.snapshotName(s.offset), s.bytes); err != nil {
 			return err
+		}
+		if s.isRewrite {
+			continue
 		}
 		if l.newestSnapshot < s.offset && !isBase(*l.segments.Load(), l.newestSnapshot) {
 			if err := l.dir().fs.Remove(l.snapshotName(l.newestSnapshot)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -123,12 +128,12 @@ func (l *Log) snapshotOffsets() ([]protocol.Offset, error) {
 	return out, nil
 }
 
-// newestIntactSnapshot returns the offset of the newest snapshot up to limit that can be loaded, or 0. A power cut may
-// leave a snapshot's name without its contents.
-func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, error) {
+// newestBaseSnapshot returns the offset of the newest snapshot up to limit that stands at the base of one of segs and
+// can be loaded, or 0. A power cut may leave a snapshot's name without its contents.
+func (l *Log) newestBaseSnapshot(segs []*segment.Segment, limit protocol.Offset) (protocol.Offset, error) {
 	all, err := l.snapshotOffsets()
 	for _, offset := range slices.Backward(all) {
-		if offset > limit {
+		if offset > limit || !isBase(segs, offset) {
 			continue
 		}
 		err := l.readSnapshot(offset, new(producer.State))
@@ -140,33 +145,6 @@ func (l *Log) newestIntactSnapshot(limit protocol.Offset) (protocol.Offset, erro
 		}
 	}
 	return 0, err
-}
-
-// prepareProducerFlush captures a new snapshot if a killed process may have left the loaded one in the page cache.
-// It reports whether snapshots are pending, which need a flush before segments are deleted.
-func (l *Log) prepareProducerFlush() (isNeeded bool) {
-	l.takeTurn() // waits for a flush that has taken the pending snapshots
-	defer l.endTurn()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.isSnapshotCached && l.Err() == nil {
-		l.captureSnapshot()
-		l.isSnapshotCached = false
-	}
-	return len(l.pending.snapshots) > 0
-}
-
-// syncFallbackSnapshot syncs the snapshot that will be the newest after a truncation to end. Retention may have
-// deleted the batches that it stands for, relying on a newer snapshot that the truncation removes.
-func (l *Log) syncFallbackSnapshot(end protocol.Offset) error {
-	if l.dir().boot.fresh || l.newestSnapshot <= end {
-		return nil
-	}
-	fallback, err := l.newestIntactSnapshot(end)
-	if err != nil || fallback == 0 {
-		return err
-	}
-	return l.syncSnapshot(fallback)
 }
 
 // syncSnapshot makes a snapshot durable that a killed process may have left in the page cache. It writes the bytes
@@ -236,9 +214,6 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 			return err
 		}
 	}
-	if !l.loaded.Load() {
-		l.isSnapshotCached = found && !l.dir().boot.fresh
-	}
 	if beyond {
 		// A crash could bring them back when other records have taken the offsets, and they would be believed.
 		if err := l.dir().fs.SyncDir(l.path()); err != nil {
@@ -261,7 +236,7 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(segs) > 0 && from < segs[len(segs)-1].Base() && l.producers.Len() > 0 {
-		// A crash has taken the snapshot at a segment's base: retention may take the segments before it.
+		// A crash has taken the snapshot at the last segment's base. A new one keeps the next replay short.
 		l.captureSnapshot()
 	}
 	return nil

@@ -120,12 +120,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	l.publish(slices.Clone(kept)) // readers stay below the new end from here on
 	l.shrink(end)
 	l.mu.Unlock()
-	err = vfs.AwaitSpace(
-		l.checkpointNewEnd,
-		func() error { return l.syncFallbackSnapshot(end) },
-		func() error { return l.discard(dropped) },
-	)
-	if err != nil {
+	if err := vfs.AwaitSpace(l.checkpointNewEnd, func() error { return l.discard(dropped) }); err != nil {
 		return err
 	}
 	cut, err := l.shorten(kept[i], position, now)

@@ -1,0 +1,115 @@
+package log
+
+// Retention deletes segments only after the producer snapshot at the base of the next segment is durable, because they
+// may hold a producer's newest batches. A newer snapshot is not enough: a truncation may remove it.
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+
+	"ottla/log/producer"
+	"ottla/log/segment"
+	"ottla/log/vfs"
+	"ottla/protocol"
+)
+
+// prepareSnapshot starts to make the snapshot after old durable, and reports whether old may be passed to drop. Logs
+// that are prepared together share one flush.
+func (r retention) prepareSnapshot(old []*segment.Segment) bool {
+	l := r.log
+	err := l.queueSnapshotAfter(old)
+	switch {
+	case noDescriptor(err):
+		l.dir().logger().Warn("cannot read a producer snapshot; keeping expired segments until the next retention check",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+		return false
+	case err != nil && !gone(err):
+		// Keeping the segments could fill the disk.
+		l.dir().logger().Warn("cannot rebuild a producer snapshot before its segments are deleted",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+	}
+	if l.hasPendingSnapshots() {
+		l.dir().flusher.touch(l, urgent)
+	}
+	return true
+}
+
+// queueSnapshotAfter leaves the snapshot that follows old, the oldest segments, for the next flush, unless it is known
+// to be durable or pending. It rebuilds one that is corrupt, or missing after a crash that followed the roll.
+func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
+	l.takeTurn()
+	defer l.endTurn()
+	segs, n := *l.segments.Load(), len(old)
+	if l.Err() != nil || !l.holds(old) || l.isSnapshotPending(segs[n].Base()) {
+		return nil
+	}
+	snapshots, err := l.snapshotOffsets()
+	if err != nil {
+		return err
+	}
+	var state producer.State
+	base := segs[n].Base()
+	from, err := l.stateBefore(snapshots, segs, base, &state)
+	isDurable := from == base && base > l.cachedSnapshotsTo
+	if err != nil || isDurable {
+		return err
+	}
+	if l.lacksTieredProducers(segs, snapshots, from) {
+		return errors.New("the earlier snapshots are missing too")
+	}
+
+	r := replayer{l: l, state: &state, segs: segs[:n], end: base, contiguous: l.gapFree()}
+	r.in = func(protocol.Offset) abortions { return nil }
+	l.endTurn() // flushes go on while the batches are read
+	err = r.run(from)
+	l.takeTurn()
+	if err != nil || l.Err() != nil || !l.has(old[n-1]) {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pending.snapshots = append(l.pending.snapshots,
+		snapshot{offset: base, bytes: state.AppendSnapshot(nil), isRewrite: true})
+	return nil
+}
+
+// isSnapshotPending reports whether the next flush writes the snapshot at offset. The caller holds turn.
+func (l *Log) isSnapshotPending(offset protocol.Offset) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.pending.snapshots, func(s snapshot) bool { return s.offset == offset })
+}
+
+// hasPendingSnapshots first waits for a flush that has taken the pending snapshots, because that flush may fail.
+func (l *Log) hasPendingSnapshots() bool {
+	l.takeTurn()
+	defer l.endTurn()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.pending.snapshots) > 0
+}
+
+// saveProducers flushes the pending snapshots, and reports whether the expired segments may be deleted. On a full disk
+// they must be, to make room for the snapshot, which the flusher then retries.
+func (r retention) saveProducers() bool {
+	l := r.log
+	if !l.hasPendingSnapshots() {
+		return true
+	}
+	err := l.Flush()
+	switch {
+	case err == nil:
+		return true
+	case l.Err() != nil:
+		return false
+	case vfs.DiskFull(err):
+		l.dir().logger().Warn("the disk is too full for a producer snapshot; deleting segments first, then retrying",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+		return true
+	default:
+		l.dir().logger().Warn("cannot write a producer snapshot; keeping expired segments until the next retention check",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+		return false
+	}
+}
