@@ -253,13 +253,14 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 		n++
 	}
 	// What is kept has to lead up to the rest: names go in any order, so there may be gaps.
-	expired := n
+	expired, isCompacted := n, !l.contiguous(l.config.Load())
 	for i := n; i+1 < len(found) && found[i+1].Base() <= start; i++ {
 		next, err := found[i].NextOffset()
 		if noDescriptor(err) {
 			return nil, err
 		}
-		if err != nil || next != found[i+1].Base() {
+		leadsUp := next == found[i+1].Base() || isCompacted && next < found[i+1].Base()
+		if err != nil || !leadsUp {
 			n = i + 1
 		}
 	}

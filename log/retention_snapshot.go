@@ -14,17 +14,21 @@ import (
 	"ottla/protocol"
 )
 
+var errSegmentsChanged = errors.New("the expired segments were compacted, truncated or deleted meanwhile")
+
 // prepareSnapshot starts to make the snapshot after old durable, and reports whether old may be passed to drop. Logs
 // that are prepared together share one flush.
 func (r retention) prepareSnapshot(old []*segment.Segment) bool {
 	l := r.log
 	err := l.queueSnapshotAfter(old)
 	switch {
+	case errors.Is(err, errSegmentsChanged):
+		return false // the next check looks again
 	case noDescriptor(err):
 		l.dir().logger().Warn("cannot read a producer snapshot; keeping expired segments until the next retention check",
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
 		return false
-	case err != nil && !gone(err):
+	case err != nil:
 		// Keeping the segments could fill the disk.
 		l.dir().logger().Warn("cannot rebuild a producer snapshot before its segments are deleted",
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
@@ -41,7 +45,11 @@ func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
 	l.takeTurn()
 	defer l.endTurn()
 	segs, n := *l.segments.Load(), len(old)
-	if l.Err() != nil || !l.holds(old) || l.isSnapshotPending(segs[n].Base()) {
+	if l.Err() != nil || !l.holds(old) {
+		return errSegmentsChanged
+	}
+	base := segs[n].Base()
+	if l.pendingSnapshot(base) != nil {
 		return nil
 	}
 	snapshots, err := l.snapshotOffsets()
@@ -49,13 +57,17 @@ func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
 		return err
 	}
 	var state producer.State
-	base := segs[n].Base()
 	from, err := l.stateBefore(snapshots, segs, base, &state)
 	isDurable := from == base && base > l.cachedSnapshotsTo
 	if err != nil || isDurable {
 		return err
 	}
-	if l.lacksTieredProducers(segs, snapshots, from) {
+	if refused := l.refusedSnapshot(segs, from); refused != nil {
+		from = segs[0].Base()
+		if err := state.Load(refused); err != nil {
+			return err
+		}
+	} else if l.lacksTieredProducers(segs, snapshots, from) {
 		return errors.New("the earlier snapshots are missing too")
 	}
 
@@ -64,7 +76,10 @@ func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
 	l.endTurn() // flushes go on while the batches are read
 	err = r.run(from)
 	l.takeTurn()
-	if err != nil || l.Err() != nil || !l.has(old[n-1]) {
+	if l.Err() != nil || !l.holds(old) {
+		return errSegmentsChanged
+	}
+	if err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -74,11 +89,24 @@ func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
 	return nil
 }
 
-// isSnapshotPending reports whether the next flush writes the snapshot at offset. The caller holds turn.
-func (l *Log) isSnapshotPending(offset protocol.Offset) bool {
+// pendingSnapshot returns the snapshot at offset that the next flush writes, or nil. The caller holds turn.
+func (l *Log) pendingSnapshot(offset protocol.Offset) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.pending.snapshots, func(s snapshot) bool { return s.offset == offset })
+	i := slices.IndexFunc(l.pending.snapshots, func(s snapshot) bool { return s.offset == offset })
+	if i < 0 {
+		return nil
+	}
+	return l.pending.snapshots[i].bytes
+}
+
+// refusedSnapshot returns the snapshot at the first segment's base if a full disk has kept it pending, and if no newer
+// one lets a replay begin later, at from. Otherwise it returns nil. The caller holds turn.
+func (l *Log) refusedSnapshot(segs []*segment.Segment, from protocol.Offset) []byte {
+	if len(segs) == 0 || from > segs[0].Base() {
+		return nil
+	}
+	return l.pendingSnapshot(segs[0].Base())
 }
 
 // hasPendingSnapshots first waits for a flush that has taken the pending snapshots, because that flush may fail.

@@ -3,13 +3,16 @@ package log
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ottla/log/batch"
 	"ottla/log/producer"
 	"ottla/log/vfs"
+	"ottla/protocol"
 )
 
 // logWithBatchOfProducer returns a log whose only segment has one durable batch of an idempotent producer.
@@ -57,10 +60,15 @@ func wantProducerAfterPowerCut(t *testing.T, disk *vfs.Mem, l *Log) {
 func wantRetryRecognized(t *testing.T, disk *vfs.Mem) {
 	t.Helper()
 	_, _, back := crashAndOpen(t, disk, DefaultConfig())
+	wantRetryIgnored(t, back, sequenced(0, nowMs()), 1)
+}
+
+func wantRetryIgnored(t *testing.T, l *Log, retry []byte, wantEnd protocol.Offset) {
+	t.Helper()
 	var info AppendInfo
-	noError(t, back.Append(sequenced(0, nowMs()), AppendOptions{}, &info))
-	if end := back.LogEndOffset(); end != 1 {
-		t.Errorf("the log ends at %d after a retry, want 1", end)
+	noError(t, l.Append(retry, AppendOptions{}, &info))
+	if end := l.LogEndOffset(); end != wantEnd {
+		t.Errorf("the log ends at %d after a retry, want %d", end, wantEnd)
 	}
 }
 
@@ -198,4 +206,75 @@ func TestAShutdownOnAFullDiskKeepsTheOnlySnapshot(t *testing.T) {
 	}
 	noError(t, disk.SyncDir(l.path())) // a removal would be durable
 	wantRetryRecognized(t, disk)
+}
+
+func TestATruncationRestoresProducersFromTheSnapshotThatAFullDiskHasRefused(t *testing.T) {
+	faulty := vfs.NewFaulty(vfs.NewMem())
+	s, l := logWithBatchOfProducer(t, faulty, DefaultConfig(), nowMs())
+	faulty.Set(vfs.Rule{Ops: vfs.OpWrite, Glob: "*.snapshot*", Err: syscall.ENOSPC})
+	noError(t, l.Roll())
+	mustAppend(t, l, records(nowMs(), "truncated"), 0)
+	noError(t, l.AdvanceLogStart(1))
+	s.retain()
+	wantSegments(t, l, 1)
+
+	faulty.Set()
+	noError(t, l.Truncate(1))
+	wantRetryIgnored(t, l, sequenced(0, nowMs()), 1)
+}
+
+func keyedBatchOfProducer() []byte {
+	b := batch.NewBuilder()
+	b.ProducerID, b.ProducerEpoch, b.BaseSequence = 7, 0, 0
+	b.Add(nowMs(), []byte("producer"), []byte("value"))
+	return b.Build(nil)
+}
+
+// compactableLog has segments at offsets 0, 2 and 3. The first begins with a batch of an idempotent producer, and ends
+// with one that compaction removes. The first two are too large to be merged.
+func compactableLog(t *testing.T, disk *vfs.Mem) (*Store, *Log, Config) {
+	t.Helper()
+	c := compacted()
+	c.Delete, c.SegmentBytes = true, 1000
+	s := openStore(t, disk)
+	l := openLog(t, s, c, NopObserver{})
+	mustAppend(t, l, keyedBatchOfProducer(), 0)
+	for range 2 {
+		mustAppend(t, l, keyedBatch(nowMs(), "replaced", strings.Repeat("v", 600)), 0)
+		noError(t, l.Roll())
+	}
+	mustAppend(t, l, keyedBatch(nowMs(), "last", "value"), 0)
+	mustFlush(t, l)
+	return s, l, c
+}
+
+func TestRetentionLooksAgainIfCompactionHasReplacedAnExpiredSegment(t *testing.T) {
+	disk := vfs.NewMem()
+	s, l, _ := compactableLog(t, disk)
+	noError(t, errors.Join(disk.Remove(l.snapshotName(3)), l.AdvanceLogStart(3)))
+	old, err := retention{l}.advance()
+	noError(t, err)
+	cleanNow(t, s)
+	if (retention{l}).prepareSnapshot(old) {
+		t.Fatal("retention may delete the segments without the snapshot after them")
+	}
+
+	s.retain()
+	wantSegments(t, l, 1)
+	noError(t, l.Truncate(3))
+	wantRetryIgnored(t, l, keyedBatchOfProducer(), 3)
+}
+
+func TestALoadKeepsACompactedSegmentThatNoSnapshotCovers(t *testing.T) {
+	disk := vfs.NewMem()
+	s, l, c := compactableLog(t, disk)
+	cleanNow(t, s)
+	noError(t, errors.Join(l.AdvanceLogStart(2), l.checkpointNow(), disk.Remove(l.snapshotName(2)), l.syncDir()))
+
+	_, s, l = crashAndOpen(t, disk, c)
+	wantSegments(t, l, 3)
+	mustFlush(t, l)
+	s.retain()
+	noError(t, l.Truncate(2))
+	wantRetryIgnored(t, l, keyedBatchOfProducer(), 2)
 }

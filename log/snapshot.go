@@ -220,6 +220,13 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 			return err
 		}
 	}
+	refused := l.refusedSnapshot(segs, from)
+	if refused != nil {
+		from = segs[0].Base()
+		if err := state.Load(refused); err != nil {
+			return err
+		}
+	}
 	if len(segs) > 0 && from < segs[0].Base() {
 		// The markers may have been deleted that ended what the snapshot has open. A transaction that goes on begins anew with its next batch.
 		state.Decided(segs[0].Base())
@@ -227,7 +234,7 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 	if from, err = l.readyAborted(segs, all, from, end, &state); err != nil {
 		return err
 	}
-	if l.lacksTieredProducers(segs, all, from) {
+	if refused == nil && l.lacksTieredProducers(segs, all, from) {
 		l.missingTieredProducers(segs[0])
 	}
 	if err := l.replay(&state, segs, from, end); err != nil {
