@@ -259,7 +259,8 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 		if noDescriptor(err) {
 			return nil, err
 		}
-		leadsUp := next == found[i+1].Base() || isCompacted && next < found[i+1].Base()
+		base := found[i+1].Base()
+		leadsUp := next == base || isCompacted && next < base && base <= logStart // see replayer.passGap
 		if err != nil || !leadsUp {
 			n = i + 1
 		}

@@ -56,6 +56,7 @@ type replayer struct {
 	bytes   int64           // of the batches replayed
 	usedTxn bool            // one of them was transactional or a control batch
 	next    protocol.Offset // after the last batch, or NoOffset if that was corrupt
+	reached protocol.Offset // like next, but also after a corrupt batch, and where the replay begins at first
 	buf     []byte
 	now     int64
 }
@@ -65,7 +66,21 @@ func (r *replayer) run(from protocol.Offset) error {
 		return nil
 	}
 	r.now, r.next, r.previous = nowMs(), protocol.NoOffset, map[protocol.ProducerID]batch.Header{}
-	return r.l.headers(r.segs, from, r.visit)
+	r.reached = from
+	if err := r.l.headers(r.segs, from, r.visit); err != nil {
+		return err
+	}
+	r.passGap(r.end)
+	return nil
+}
+
+// passGap ends the open transactions if batches are missing between the last one and offset to, and the gap begins
+// below the log start offset. Retention may have deleted a segment with their markers. No reader can reach their
+// earlier records, and a transaction that goes on begins anew with its next batch.
+func (r *replayer) passGap(to protocol.Offset) {
+	if r.reached < min(to, r.l.start.log()) {
+		r.state.Decided(r.reached)
+	}
 }
 
 func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
@@ -76,6 +91,8 @@ func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
 	if h.BaseOffset >= r.end {
 		return false, nil
 	}
+	r.passGap(h.BaseOffset)
+	r.reached = h.NextOffset()
 	r.bytes += int64(h.Size())
 	if r.checkAll || !r.continues(h) {
 		if r.buf, err = c.Batch(r.buf); err != nil {

@@ -278,3 +278,33 @@ func TestALoadKeepsACompactedSegmentThatNoSnapshotCovers(t *testing.T) {
 	noError(t, l.Truncate(2))
 	wantRetryIgnored(t, l, keyedBatchOfProducer(), 2)
 }
+
+func TestALoadEndsATransactionWhoseMarkerRetentionHasDeleted(t *testing.T) {
+	disk := vfs.NewMem()
+	c := compacted()
+	c.Delete = true
+	l := openLog(t, openStore(t, disk), c, NopObserver{})
+	b := batch.NewBuilder()
+	b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = 7, 0, 0, true
+	b.Add(nowMs(), []byte("key"), []byte("aborted"))
+	var info AppendInfo
+	noError(t, errors.Join(l.Append(b.Build(nil), AppendOptions{Unverified: true}, &info), l.Roll()))
+	noError(t, errors.Join(l.EndTransaction(TransactionEnd{ProducerID: 7}, 0, &info), l.Roll()))
+	mustAppend(t, l, keyedBatch(nowMs(), "key", "value"), 0)
+	noError(t, errors.Join(l.Flush(), l.AdvanceLogStart(2), l.checkpointNow()))
+	// A full disk has refused the snapshots, and a power cut keeps the later of two deletions.
+	noError(t, errors.Join(disk.Remove(l.snapshotName(1)), disk.Remove(l.snapshotName(2))))
+	noError(t, errors.Join(disk.Remove((*l.segments.Load())[1].Name()), l.syncDir()))
+
+	for _, segments := range []int{2, 1} { // the second load reads the snapshot that retention has rebuilt
+		var s *Store
+		disk, s, l = crashAndOpen(t, disk, c)
+		wantSegments(t, l, segments)
+		if stable := l.LastStable(3); stable != 3 {
+			t.Fatalf("with %d segments the last stable offset is %d, want 3", segments, stable)
+		}
+		mustFlush(t, l)
+		s.retain()
+		noError(t, disk.SyncDir(l.path()))
+	}
+}
