@@ -165,6 +165,7 @@ func (r *redoLog) writeOut() {
 		l.writeBlocks()
 		l.writeOut()
 	}
+	r.dir.disk.startNextWriteBack(logs)
 }
 
 // startSync has the disk begin with what is unsynced of the active segment. Nothing is durable by that.

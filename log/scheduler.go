@@ -80,6 +80,7 @@ type scheduler struct {
 
 	writeBack, catchUp, reassigned logQueue
 	prefetcher                     prefetcher
+	rotation                       atomic.Uint64 // counts the calls of startNextWriteBack
 
 	// Copies of the model's decisions, for the path of appends.
 	remoteTrip  atomic.Int64 // diskModel.roundTrip, or 0 for a local disk

@@ -19,6 +19,14 @@ func (s *scheduler) offerWriteBack(w *flush) {
 	}
 }
 
+// startNextWriteBack starts to write one of the logs, in rotation, and does not wait. Logs too slow to fill a piece
+// would otherwise all be written at the end of a generation. A frugal disk saves these small requests.
+func (s *scheduler) startNextWriteBack(logs []*Log) {
+	if len(logs) > 0 && !s.frugal.Load() {
+		logs[s.rotation.Add(1)%uint64(len(logs))].startSync()
+	}
+}
+
 // writeBackLog writes a log's whole pieces, and its producer snapshot if one is due.
 func (s *scheduler) writeBackLog(l *Log) {
 	if active := l.active(); active != nil && active.PieceIsDue() {
