@@ -67,6 +67,8 @@ type diskModel struct {
 	sample    loadSample
 	requests  requestLimit
 
+	isFlushing bool // a pass is running, however long ago the last one ended
+
 	// scarce says that bandwidth limits the producers, so that records should be written only once.
 	scarce        bool
 	predicted     bool          // it was set without congestion
@@ -127,7 +129,7 @@ func (m *diskModel) hasProducers(now time.Duration) bool {
 	if m.isLocal() && !m.scarce {
 		idleAfter = localIdleTime
 	}
-	return m.lastFlush != 0 && now-m.lastFlush < idleAfter
+	return m.isFlushing || (m.lastFlush != 0 && now-m.lastFlush < idleAfter)
 }
 
 // piece is how many bytes background work may have in flight in one turn. A flush may have to wait for them, so they

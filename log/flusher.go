@@ -248,6 +248,10 @@ func (f *flusher) pass() {
 	for i := range f.work {
 		f.work[i].inPass = true
 	}
+	if gathered.batches > 0 {
+		f.dir.disk.setFlushing(true)
+		defer f.dir.disk.setFlushing(false)
+	}
 	redoTrips := f.dir.redo.record(f.work)
 	sample := measure(f.work)
 	sample.trips += redoTrips

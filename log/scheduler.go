@@ -47,6 +47,7 @@ const (
 type turns struct {
 	running   []time.Duration // when each has begun, oldest first
 	restUntil time.Duration
+	hasSlept  bool // a turn has waited for that rest
 }
 
 // begin starts a turn and returns 0, or returns how long to wait unless a turn ends.
@@ -56,6 +57,7 @@ func (t *turns) begin(now time.Duration, hasProducers bool) (wait time.Duration)
 	case len(t.running) >= idleTurns, hasProducers && len(t.running) > 0:
 		return t.running[0] + turnLease - now
 	case hasProducers && t.restUntil-now >= timerSlack:
+		t.hasSlept = true
 		return t.restUntil - now
 	}
 	t.running = append(t.running, now)
@@ -68,7 +70,10 @@ func (t *turns) end(began, now, rest time.Duration) {
 		t.running = slices.Delete(t.running, i, i+1)
 	}
 	owed := max(t.restUntil-began, -oversleep)
-	t.restUntil = now + min(owed+rest, longestRest)
+	if !t.hasSlept { // idle time earns nothing, or short bursts of work would never rest
+		owed = max(owed, 0)
+	}
+	t.restUntil, t.hasSlept = now+min(owed+rest, longestRest), false
 }
 
 // scheduler owns the time of one log directory's disk. Flush passes need no turn, and only report to it. All
@@ -171,6 +176,13 @@ func (s *scheduler) wrote(w writeSample) {
 	s.publish()
 }
 
+// setFlushing says whether producers are waiting for a flush pass.
+func (s *scheduler) setFlushing(on bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.model.isFlushing = on
+}
+
 // flushed records a flush pass, and reports whether its syncs were so slow that the next should gather records.
 func (s *scheduler) flushed(f flushSample, now time.Duration) (isSlow bool) {
 	s.mu.Lock()
@@ -218,7 +230,7 @@ func (s *scheduler) inTurn(class workClass, work func() (bytes int64)) (bytes in
 	defer s.mu.Unlock()
 	now, rest := s.now(), time.Duration(0)
 	if class != writeBackWork { // which has to keep up with the producers
-		rest = max(now-began-s.model.roundTrip(), 0) / 2
+		rest = max(now-began-time.Duration(s.remoteTrip.Load()), 0) / 2
 	}
 	s.turns.end(began, now, rest)
 	s.model.transferred(bytes, now)

@@ -80,6 +80,69 @@ func TestADiskWithoutProducersRunsSeveralTurnsWithoutRest(t *testing.T) {
 	}
 }
 
+func TestOnlyARestThatWasTooLongShortensTheNextOne(t *testing.T) {
+	const rest = 2 * timerSlack
+	var m turns
+	turnAt := func(now time.Duration) (wait time.Duration) {
+		if wait := m.begin(now, true); wait != 0 {
+			t.Fatalf("the turn at %v waits for %v", now, wait)
+		}
+		m.end(now, now, rest)
+		return m.begin(now, true)
+	}
+	if wait := turnAt(time.Second); wait != rest {
+		t.Errorf("after idle time the rest is %v, want %v", wait, rest)
+	}
+	if wait := turnAt(time.Second + rest + timerSlack); wait != rest-timerSlack {
+		t.Errorf("after a late timer the rest is %v, want %v", wait, rest-timerSlack)
+	}
+}
+
+// gatedDisk holds up the syncs of files until its gate, if it has one, is closed.
+type gatedDisk struct {
+	vfs.FS
+	gate *atomic.Pointer[chan struct{}]
+}
+
+func (d gatedDisk) Create(name string) (vfs.File, error) {
+	f, err := d.FS.Create(name)
+	return gatedFile{f, d.gate}, err
+}
+
+type gatedFile struct {
+	vfs.File
+	gate *atomic.Pointer[chan struct{}]
+}
+
+func (f gatedFile) SyncData() error {
+	if gate := f.gate.Load(); gate != nil {
+		<-*gate
+	}
+	return f.File.SyncData()
+}
+
+func TestBackgroundWorkDoesNotSpeedUpDuringAStalledFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, gate := gatedDisk{vfs.NewMem(), new(atomic.Pointer[chan struct{}])}, make(chan struct{})
+		l, _ := runningLog(t, disk)
+		disk.gate.Store(&gate)
+		mustAppend(t, l, records(nowMs(), "second"), 0)
+		l.RequestFlush()
+		time.Sleep(2 * idleTime)
+		if l.DurableEndOffset() == l.LogEndOffset() {
+			t.Error("the flush has not stalled")
+		}
+		if !l.dir().disk.hasProducers() {
+			t.Error("the disk counts as idle during the flush")
+		}
+		close(gate)
+		time.Sleep(2 * idleTime)
+		if l.dir().disk.hasProducers() {
+			t.Error("the disk still counts as having producers")
+		}
+	})
+}
+
 func TestARemoteVolumeKeepsRecordsInThePageCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, metrics := openMeasuredLog(t, vfs.NewMem(), "d")
