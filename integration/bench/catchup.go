@@ -25,8 +25,8 @@ type catchUp struct {
 	partitions int32
 }
 
-func (u catchUp) run(ctx context.Context, _ broker, name string) (did work, err error) {
-	c, err := startCluster(ctx)
+func (u catchUp) run(ctx context.Context, b broker, name string) (did work, err error) {
+	c, err := b.program.startCluster(ctx)
 	if err != nil {
 		return work{}, err
 	}

@@ -36,10 +36,8 @@ type node struct {
 	args       []string // further arguments of `ottla serve`
 }
 
-// startCluster forms a cluster over empty folders and waits until all are voters.
-func startCluster(ctx context.Context) (*cluster, error) { return programOf(ottla).startCluster(ctx) }
-
-// startCluster passes args to every start of a node.
+// startCluster forms a cluster on empty directories and waits until all nodes are voters. It passes args to every
+// start of a node.
 func (p program) startCluster(ctx context.Context, args ...string) (*cluster, error) {
 	return p.startClusterWith(ctx, func(int) []string { return args })
 }

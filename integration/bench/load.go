@@ -26,7 +26,7 @@ type loadOffsets struct {
 // fillers is how many connections commit side by side: commits wait for the disk together.
 const fillers = 32
 
-func (l loadOffsets) run(ctx context.Context, _ broker, topic string) (did work, err error) {
+func (l loadOffsets) run(ctx context.Context, b broker, topic string) (did work, err error) {
 	dir, err := os.MkdirTemp("", "ottla-bench")
 	if err != nil {
 		return work{}, err
@@ -37,7 +37,7 @@ func (l loadOffsets) run(ctx context.Context, _ broker, topic string) (did work,
 		return work{}, err
 	}
 	groups := max(int(float64(l.groups)**scale), 1)
-	first, err := serve(ctx, filepath.Join(dir, "data"), address, *operators)
+	first, err := b.program.serve(ctx, filepath.Join(dir, "data"), address, *operators)
 	if err != nil {
 		return work{}, err
 	}
@@ -46,7 +46,7 @@ func (l loadOffsets) run(ctx context.Context, _ broker, topic string) (did work,
 		return work{}, err
 	}
 	began := time.Now()
-	second, err := serve(ctx, filepath.Join(dir, "data"), address, *operators)
+	second, err := b.program.serve(ctx, filepath.Join(dir, "data"), address, *operators)
 	if err != nil {
 		return work{}, err
 	}

@@ -20,8 +20,8 @@ type manyTopics struct {
 	then func(ctx context.Context, c *cluster, s script) (work, error)
 }
 
-func (t manyTopics) run(ctx context.Context, _ broker, name string) (did work, err error) {
-	c, err := startCluster(ctx)
+func (t manyTopics) run(ctx context.Context, b broker, name string) (did work, err error) {
+	c, err := b.program.startCluster(ctx)
 	if err != nil {
 		return work{}, err
 	}

@@ -19,8 +19,8 @@ type move struct {
 	partitions int32
 }
 
-func (m move) run(ctx context.Context, _ broker, name string) (did work, err error) {
-	c, err := startCluster(ctx)
+func (m move) run(ctx context.Context, b broker, name string) (did work, err error) {
+	c, err := b.program.startCluster(ctx)
 	if err != nil {
 		return work{}, err
 	}

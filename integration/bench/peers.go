@@ -93,7 +93,7 @@ func (p *peers) start(ctx context.Context, kind brokerKind) (broker, error) {
 		return programOf(kind).serve(ctx, filepath.Join(dir, "data"), address, "127.0.0.1:0")
 	}
 	began := time.Now()
-	b, err := serve(ctx, cmp.Or(*data, filepath.Join(dir, "data")), address, *operators)
+	b, err := programOf(ottla).serve(ctx, cmp.Or(*data, filepath.Join(dir, "data")), address, *operators)
 	if err != nil {
 		return b, err
 	}
@@ -137,11 +137,7 @@ func programOf(kind brokerKind) program {
 	return program(*server)
 }
 
-// serve starts the binary of -ottla with one listener.
-func serve(ctx context.Context, data, address, http string, more ...string) (broker, error) {
-	return programOf(ottla).serve(ctx, data, address, http, more...)
-}
-
+// serve starts a node with one listener.
 func (p program) serve(ctx context.Context, data, address, http string, more ...string) (broker, error) {
 	return p.launch(ctx, data, address, http, append([]string{"--listen", address}, more...)...)
 }

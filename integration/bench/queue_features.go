@@ -23,7 +23,7 @@ import (
 // shows the cost of the backlog.
 type delayedBacklog struct{ records int }
 
-func (d delayedBacklog) run(ctx context.Context, _ broker, name string) (_ work, err error) {
+func (d delayedBacklog) run(ctx context.Context, like broker, name string) (_ work, err error) {
 	dir, err := os.MkdirTemp("", "ottla-bench")
 	if err != nil {
 		return work{}, err
@@ -33,7 +33,7 @@ func (d delayedBacklog) run(ctx context.Context, _ broker, name string) (_ work,
 	if err != nil {
 		return work{}, err
 	}
-	b, err := serve(ctx, filepath.Join(dir, "data"), address, "127.0.0.1:0")
+	b, err := like.program.serve(ctx, filepath.Join(dir, "data"), address, "127.0.0.1:0")
 	if err != nil {
 		return work{}, err
 	}

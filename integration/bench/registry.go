@@ -144,8 +144,8 @@ func registerSchemas(ctx context.Context, registry client.Client, count int) err
 	return err
 }
 
-func measureLookups(ctx context.Context, _ broker, _ string) (did work, err error) {
-	c, err := startCluster(ctx)
+func measureLookups(ctx context.Context, b broker, _ string) (did work, err error) {
+	c, err := b.program.startCluster(ctx)
 	if err != nil {
 		return work{}, err
 	}
@@ -188,7 +188,7 @@ func (c *cluster) registryCoordinator(ctx context.Context) (int, error) {
 
 func measureRegistryStart(ctx context.Context, b broker, _ string) (did work, _ error) {
 	for _, count := range []int{0, scaledCount(10_000), scaledCount(100_000)} {
-		figures, err := startWithSchemas(ctx, filepath.Join(b.scratch, fmt.Sprint("schemas-", count)), count)
+		figures, err := startWithSchemas(ctx, b.program, filepath.Join(b.scratch, fmt.Sprint("schemas-", count)), count)
 		if err != nil {
 			return work{}, err
 		}
@@ -198,8 +198,8 @@ func measureRegistryStart(ctx context.Context, b broker, _ string) (did work, _ 
 }
 
 // startWithSchemas measures a node over a data directory that the first round fills.
-func startWithSchemas(ctx context.Context, dir string, count int) (_ []figure, err error) {
-	n := &node{broker: broker{program: programOf(ottla)}, data: dir}
+func startWithSchemas(ctx context.Context, p program, dir string, count int) (_ []figure, err error) {
+	n := &node{broker: broker{program: p}, data: dir}
 	if n.address, err = process.FreeAddress(); err != nil {
 		return nil, err
 	}

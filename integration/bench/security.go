@@ -115,7 +115,7 @@ const aclCount = 10_000
 // serveWithACLs starts ottla with an authorizer. The load is not a super user's: one prefixed ACL
 // allows it, among literal and prefixed ones for other users and topics.
 func serveWithACLs(ctx context.Context, dir, address string) (broker, error) {
-	b, err := serve(ctx, filepath.Join(dir, "data"), address, *operators,
+	b, err := programOf(ottla).serve(ctx, filepath.Join(dir, "data"), address, *operators,
 		"--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"--set", "allow.everyone.if.no.acl.found=true") // for the cluster resource, which has none
 	if err != nil {
