@@ -47,8 +47,12 @@ func (p *peers) prepare(ctx context.Context, w workload) error {
 		if _, ok := p.running[v.broker]; ok {
 			continue
 		}
+		scratch, err := os.MkdirTemp(p.dir, "scratch") // one for each broker, so that two binaries share no data
+		if err != nil {
+			return err
+		}
 		b, err := p.start(ctx, v.broker)
-		b.scratch = p.dir
+		b.scratch = scratch
 		p.running[v.broker] = b // even after an error, so that stop ends it
 		if err != nil {
 			return fmt.Errorf("%s: %w", v.name, err)
