@@ -66,6 +66,7 @@ type diskModel struct {
 	lastFlush time.Duration    // when a pass last ended; 0: never
 	sample    loadSample
 	requests  requestLimit
+	moved     int64 // bytes that have been read and written so far
 
 	isFlushing bool // a pass is running, however long ago the last one ended
 
@@ -182,6 +183,7 @@ func (m *diskModel) wrote(w writeSample, now time.Duration) {
 func (m *diskModel) transferred(bytes int64, now time.Duration) {
 	s := &m.sample
 	s.bytes += bytes
+	m.moved += bytes
 	span := now - s.since
 	isEvident := s.records >= 2*deepQueue && s.slowTime >= sampleTime/4
 	if span <= 0 || (span < sampleTime && !isEvident) {

@@ -104,7 +104,9 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 		m.mirrorChanges.notify()
 	}
 	m.metrics.partitions.Set(float64(m.count))
-	if slices.ContainsFunc(d.Brokers, func(c image.BrokerChange) bool { return c.New != nil && c.New.Active() }) {
+	returned := slices.ContainsFunc(d.Brokers, func(c image.BrokerChange) bool { return c.New != nil && c.New.Active() })
+	mayBeNeeded := len(d.Topics)+len(d.Configs) > 0 && img.HasUnfit()
+	if returned || mayBeNeeded {
 		m.proposals.brokerReturned()
 	}
 	if len(d.Brokers) > 0 {

@@ -107,9 +107,11 @@ func (f *fetcher) take(r reply) error {
 		return r.err
 	}
 	l := f.session.link
+	l.silence.end()
 	err := f.session.Take(r.body)
 	l.memory.put(r.body)
 	l.manager.store.Settle()
 	f.heard = time.Now()
+	l.silence.begin(f.heard)
 	return err
 }

@@ -73,6 +73,7 @@ func (g *following) assign(p *Partition, state *image.Partition) {
 	}
 	p.follows.Store(f)
 	if l.follows.Add(1) == 1 {
+		l.silence.end()
 		l.peer.Wake()
 	}
 	l.resume(f, pausing)
@@ -107,6 +108,7 @@ type link struct {
 	follows atomic.Int64  // partitions
 	up      atomic.Bool   // it has a connection, which ends if the leader is silent
 	memory  memory
+	silence leaderSilence
 
 	// Its goroutine's.
 	headway  headway
@@ -162,6 +164,7 @@ func (l *link) target() (client.Target, bool) {
 	if l.follows.Load() == 0 || l.manager.leaders.Epoch() < 0 {
 		return client.Target{}, false
 	}
+	l.silence.begin(time.Now())
 	return l.manager.leaders.Locate(l.leader)
 }
 

@@ -187,8 +187,8 @@ func (p *Partition) stands(c change) change {
 // proposal is the in-sync set as it should be, if that is another than it is. Whoever has taken it gives it to add. The caller holds mu.
 func (p *Partition) proposal(now time.Time) change {
 	late := now.Add(-p.manager.lag)
-	p.sync.leave(late, p.manager.serves)
-	set, differs := p.sync.propose(protocol.Offset(p.starts.Load()), late, p.manager.active())
+	p.sync.leave(late, p.mayJoinAs)
+	set, differs := p.sync.propose(protocol.Offset(p.starts.Load()), late, p.mayJoin)
 	if !differs {
 		return change{}
 	}
@@ -267,7 +267,7 @@ func (m *Manager) watchJoinable() {
 // look proposes what has come up by time alone: a follower that is too long behind, one that may join since its broker is in service. Done: there is nothing to look after, and the next watch begins anew.
 func (p *Partition) look(now time.Time) (c change, done bool) {
 	p.mu.Lock()
-	if !p.begun.Load() || p.sync.settled(p.log.LogEndOffset(), p.manager.active()) {
+	if !p.begun.Load() || p.sync.settled(p.log.LogEndOffset(), p.mayJoin) {
 		p.watched = false
 		p.mu.Unlock()
 		return change{}, true
@@ -282,20 +282,30 @@ func (p *Partition) look(now time.Time) (c change, done bool) {
 func (p *Partition) joinable() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.begun.Load() && !p.sync.settled(p.log.LogEndOffset(), func(protocol.BrokerID) bool { return true }) && p.attend()
+	return p.begun.Load() && !p.sync.settled(p.log.LogEndOffset(), p.mayJoin) && p.attend()
 }
 
-// active tells which brokers may be in sync.
-func (m *Manager) active() func(protocol.BrokerID) bool {
-	img := m.image.Load()
-	return func(id protocol.BrokerID) bool {
-		b := img.Broker(id)
-		return b != nil && b.Active()
+// mayJoin reports whether a follower may join the ISR once it has caught up. One that has stepped aside may do so
+// only while the ISR is short. The caller holds mu.
+func (p *Partition) mayJoin(id protocol.BrokerID) bool {
+	img := p.manager.image.Load()
+	b := img.Broker(id)
+	if b == nil || !b.Active() {
+		return false
 	}
+	if b.Unfit == nil {
+		return true
+	}
+	state := img.Partition(p.log.TopicID(), p.log.TopicPartition().Partition)
+	if state == nil {
+		return false
+	}
+	unfit := img.UnfitFor(state, id)
+	return unfit == nil || unfit.IsNeeded(p.manager.broker, int(p.sync.size), int(p.sync.need))
 }
 
-// serves tells whether a process of a broker may be in sync: it has no successor.
-func (m *Manager) serves(id protocol.BrokerID, epoch protocol.BrokerEpoch) bool {
-	b := m.image.Load().Broker(id)
-	return b != nil && b.Active() && b.Epoch <= epoch
+// mayJoinAs is mayJoin for one process of the follower, which must have no successor.
+func (p *Partition) mayJoinAs(id protocol.BrokerID, epoch protocol.BrokerEpoch) bool {
+	b := p.manager.image.Load().Broker(id)
+	return b != nil && b.Epoch <= epoch && p.mayJoin(id)
 }

@@ -57,6 +57,9 @@ func (d *decision) alterPartition(by protocol.BrokerID, topic protocol.TopicID, 
 	if err != nil {
 		return err
 	}
+	if d.addsUnfit(t, p, isr) {
+		return kerr.IneligibleReplica
+	}
 	altered[p] = true
 	next := d.settled(p, isr)
 	next.ISR = isr

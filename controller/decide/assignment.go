@@ -33,13 +33,15 @@ func (d *decision) assignment(replicas []int32) assignment {
 	return a
 }
 
-// place chooses replicas for count partitions. Who is drained gets some only where the others do not suffice. The error is Kafka's placer's.
+// place chooses replicas for count partitions. A broker that is drained or has stepped aside gets some only where
+// the others do not suffice. The error is that of Kafka's placer.
 func (d *decision) place(count, factor int) ([]assignment, error) {
 	brokers := make([]placement.Broker, 0, len(d.view.Brokers()))
-	others := slices.ContainsFunc(d.view.Brokers(), func(b *image.Broker) bool { return b.Active() && !d.drained(b.ID) })
+	avoided := func(b *image.Broker) bool { return d.drained(b.ID) || b.Unfit != nil }
+	others := slices.ContainsFunc(d.view.Brokers(), func(b *image.Broker) bool { return b.Active() && !avoided(b) })
 	for _, b := range d.view.Brokers() {
 		p := placed(b)
-		p.Fenced = p.Fenced || others && d.drained(b.ID)
+		p.Fenced = p.Fenced || (others && avoided(b))
 		brokers = append(brokers, p)
 	}
 	chosen, err := placement.Place(brokers, count, factor, d.Rand)

@@ -30,9 +30,9 @@ func (d *decision) drained(id protocol.BrokerID) bool {
 	return slices.Contains(k.leaders, id) || slices.Contains(k.replicas, id)
 }
 
-// spared tells whether a broker is to lead no partition of t that another replica can lead.
-func (d *decision) spared(t *image.Topic, id protocol.BrokerID) bool {
-	return d.drained(id) || d.view.CutOffFor(t, id)
+// spared reports whether a broker is not to lead p, a partition of t, if another replica can.
+func (d *decision) spared(t *image.Topic, p *image.Partition, id protocol.BrokerID) bool {
+	return d.drained(id) || d.view.CutOffFor(t, id) || d.view.UnfitFor(p, id) != nil
 }
 
 // Spread is how the replicas of a cluster lie, for placement.Balance and placement.Leaders.
@@ -185,38 +185,6 @@ func (s *Spread) move(env Env, v *image.Image, moves []placement.Move, wanted fu
 	}
 	if d.checkLevel() != nil {
 		return nil
-	}
-	return d.records
-}
-
-// Relieve moves leaderships to in-sync replicas, for at most so many partitions. It takes them from brokers that are
-// drained, that are cut off from the object store which the topic needs, or whose disk is full. Internal topics have
-// reserved space, so a full disk keeps those.
-func Relieve(env Env, v *image.Image, most int, roomy func(protocol.BrokerID) bool) []*record.Record {
-	d := &decision{Env: env, view: v}
-	if !slices.ContainsFunc(v.Brokers(), func(b *image.Broker) bool { return d.drained(b.ID) || b.CutOff || !roomy(b.ID) }) {
-		return nil
-	}
-	for t := range v.Topics() {
-		idle := func(id protocol.BrokerID) bool {
-			return d.spared(t, id) || (!roomy(id) && !protocol.IsInternal(t.Name))
-		}
-		for n := range t.Partitions {
-			p := &t.Partitions[n]
-			if p.Leader == protocol.NoBroker || !idle(p.Leader) {
-				continue
-			}
-			at := slices.IndexFunc(p.Replicas, func(id protocol.BrokerID) bool { return slices.Contains(p.ISR, id) && !idle(id) && d.serves(p, id) })
-			if at < 0 {
-				continue
-			}
-			next := new(*p)
-			next.Leader = p.Replicas[at]
-			d.lead(t, next)
-			if d.change(t, int32(n), next); len(d.records) == most {
-				return d.records
-			}
-		}
 	}
 	return d.records
 }

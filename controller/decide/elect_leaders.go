@@ -101,7 +101,7 @@ func (d *decision) electLeader(t *image.Topic, n int32, kind int8) error {
 	case kind == preferredElection && p.Leader == p.Replicas[0], kind == uncleanElection && p.Leader != protocol.NoBroker:
 		return errElectionNotNeeded
 	case kind == preferredElection:
-		if !slices.Contains(p.ISR, p.Replicas[0]) || !d.serves(p, p.Replicas[0]) {
+		if !slices.Contains(p.ISR, p.Replicas[0]) || !d.keepsUp(p, p.Replicas[0]) {
 			return errNoPreferredLeader
 		}
 	default:
@@ -149,7 +149,7 @@ func GiveBack(env Env, v *image.Image, most int, rested func(protocol.BrokerID) 
 			continue
 		}
 		for n := range t.Partitions {
-			if p := &t.Partitions[n]; p.Leader == protocol.NoBroker || p.Leader == p.Replicas[0] || !rested(p.Replicas[0]) || d.spared(t, p.Replicas[0]) {
+			if p := &t.Partitions[n]; p.Leader == protocol.NoBroker || p.Leader == p.Replicas[0] || !rested(p.Replicas[0]) || d.spared(t, p, p.Replicas[0]) {
 				continue
 			}
 			if d.electLeader(t, int32(n), preferredElection) == nil && len(d.records) == most {

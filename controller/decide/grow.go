@@ -64,7 +64,7 @@ func (g *growth) count() (copying int) {
 // copying is how many of a partition's replicas are being copied by brokers that are up.
 func (d *decision) copying(p *image.Partition) (count int) {
 	for at, id := range p.Replicas {
-		if p.Directories[at] == image.Copying && d.serves(p, id) {
+		if p.Directories[at] == image.Copying && d.keepsUp(p, id) {
 			count++
 		}
 	}
@@ -73,7 +73,7 @@ func (d *decision) copying(p *image.Partition) (count int) {
 
 // whole tells whether a partition is led, and every replica in sync that could be.
 func (d *decision) whole(p *image.Partition) bool {
-	behind := func(id protocol.BrokerID) bool { return !slices.Contains(p.ISR, id) && d.serves(p, id) }
+	behind := func(id protocol.BrokerID) bool { return !slices.Contains(p.ISR, id) && d.keepsUp(p, id) }
 	return p.Leader != protocol.NoBroker && !slices.ContainsFunc(p.Replicas, behind)
 }
 

@@ -22,6 +22,8 @@ const (
 	// cutOffTag is an empty field of a heartbeat: the broker cannot use the object store, although
 	// other brokers can.
 	cutOffTag = 10_004
+	// Tag 10,005 of a heartbeat is the report of package fitness.
+
 	// sessionTag is a field of the responses to heartbeats and registrations: the controller's
 	// broker.session.timeout.ms as a uvarint.
 	sessionTag = 10_000

@@ -171,7 +171,7 @@ func (s *standing) elect(t *image.Topic, p, next *image.Partition) {
 	next.Leader = protocol.NoBroker
 	if may(p.Leader) {
 		next.Leader = p.Leader
-	} else if n := slices.IndexFunc(next.Replicas, func(id protocol.BrokerID) bool { return may(id) && !s.spared(t, id) }); n >= 0 {
+	} else if n := slices.IndexFunc(next.Replicas, func(id protocol.BrokerID) bool { return may(id) && !s.spared(t, next, id) }); n >= 0 {
 		next.Leader = next.Replicas[n]
 	} else if n := slices.IndexFunc(next.Replicas, may); n >= 0 {
 		next.Leader = next.Replicas[n]

@@ -51,7 +51,7 @@ func PlannedWork(env Env, v *image.Image, pacing Pacing) []protocol.PlannedWork 
 // broker, which could take it. It leaves out growth that waits for a leader or for another broker.
 func AwaitedReplicas(v *image.Image, id protocol.BrokerID) (count int) {
 	s := newSurvey(Env{}, v, Pacing{})
-	if s.drained(id) {
+	if s.drained(id) || v.Unfit(id) != nil {
 		return 0
 	}
 	for t := range v.Live().Topics() {
@@ -77,12 +77,14 @@ const (
 	beingCopied
 	// From here on the work waits.
 	targetStarting
+	targetUnfit
 	targetDown
 	targetLost
 	targetFull
 	targetTooSmall
 	successorFull
 	successorCutOff
+	replicaUnfit
 	targetDrained
 	noTarget
 	noLeader
@@ -100,6 +102,8 @@ var causeTexts = map[causeKind]string{
 	beingCopied:    "node %d is copying",
 	targetStarting: "node %d, which is to take replicas, has only just come into service",
 	targetDown:     "node %d, which is to take replicas, is down; start it",
+	targetUnfit:    "node %d, which is to take replicas, has stepped aside",
+	replicaUnfit:   "node %d, whose replica is needed, has stepped aside",
 	targetLost:     "node %d was lost with the old cluster; start an empty node with --join to take its place",
 	targetFull:     "the disk of node %d, which is to take replicas, is full; free some space",
 	targetTooSmall: "a replica would take more than half of the free space of node %d; free some space or add a node",
@@ -169,6 +173,8 @@ func (s *survey) obstacle(id protocol.BrokerID) causeKind {
 		return targetDrained
 	case b == nil || !b.Active():
 		return targetDown
+	case b.Unfit != nil:
+		return targetUnfit
 	case slices.Contains(s.pacing.Full, id):
 		return targetFull
 	case s.pacing.Starting[id] > 0:
@@ -222,6 +228,8 @@ func (s *survey) visitLeader(t *image.Topic, n int) {
 			waits = cause{successorFull, id}
 		case s.view.CutOffFor(t, id):
 			waits = cause{successorCutOff, id}
+		case s.view.UnfitFor(p, id) != nil:
+			waits = cause{replicaUnfit, id}
 		default:
 			s.add(protocol.WorkDrain, p.Leader, cause{kind: electionNext}, t, n)
 			return
@@ -253,8 +261,12 @@ func (s *survey) progress(p *image.Partition) cause {
 			return cause{targetDown, id}
 		case added && slices.Contains(s.pacing.Full, id):
 			return cause{targetFull, id}
+		case added && s.view.UnfitFor(p, id) != nil:
+			return cause{targetUnfit, id}
 		case added:
 			c = cause{beingCopied, id}
+		case c.kind != beingCopied && s.view.UnfitFor(p, id) != nil:
+			c = cause{replicaUnfit, id}
 		case c.kind != beingCopied:
 			c = cause{replicaBehind, id}
 		}
@@ -268,7 +280,7 @@ func (s *survey) sourceObstacle(p *image.Partition) cause {
 		return cause{kind: noLeader}
 	}
 	for _, id := range p.Replicas {
-		if p.Reassignment == nil && !slices.Contains(p.ISR, id) && s.serves(p, id) {
+		if p.Reassignment == nil && !slices.Contains(p.ISR, id) && s.keepsUp(p, id) {
 			return cause{replicaBehind, id}
 		}
 	}

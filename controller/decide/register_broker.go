@@ -49,6 +49,7 @@ func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome,
 	d.records = append(d.records, record.Of(k))
 	if amends {
 		resp.BrokerEpoch, k.Fenced, k.InControlledShutdown = int64(was.Epoch), was.Fenced, was.InControlledShutdown
+		image.SetUnfit(k, was.Unfit)
 	} else {
 		resp.BrokerEpoch, k.Fenced = int64(d.At), id != d.view.ControllerID()
 	}

@@ -15,6 +15,7 @@ func (e *editor) register(k *record.BrokerRegistration) {
 		Rack:        k.Rack,
 		Fenced:      k.Fenced,
 		CutOff:      k.CutOff,
+		Unfit:       unfitOf(k),
 
 		InControlledShutdown: k.InControlledShutdown,
 		Dirs:                 directoryIDs(k.Directories),

@@ -22,9 +22,13 @@ func (i *Image) CutOffFor(t *Topic, id protocol.BrokerID) bool {
 }
 
 // FirstWithStore returns the broker that does the cluster's share of the work in the object store: the one with
-// the lowest id that is neither fenced nor cut off, or else FirstUnfenced.
+// the lowest id that is neither fenced nor cut off, or else FirstUnfenced. A broker that has stepped aside comes last.
 func (i *Image) FirstWithStore() protocol.BrokerID {
-	if id := i.FirstBroker(func(b *Broker) bool { return !b.Fenced && !b.CutOff }); id != protocol.NoBroker {
+	hasStore := func(b *Broker) bool { return !b.Fenced && !b.CutOff }
+	if id := i.FirstBroker(func(b *Broker) bool { return hasStore(b) && b.Unfit == nil }); id != protocol.NoBroker {
+		return id
+	}
+	if id := i.FirstBroker(hasStore); id != protocol.NoBroker {
 		return id
 	}
 	return i.FirstUnfenced()

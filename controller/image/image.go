@@ -198,8 +198,12 @@ func (i *Image) FirstBroker(eligible func(*Broker) bool) protocol.BrokerID {
 	return protocol.NoBroker
 }
 
-// FirstUnfenced returns the lowest id of a broker that is not fenced, or NoBroker.
+// FirstUnfenced returns the lowest id of a broker that is not fenced, or NoBroker. A broker that has stepped aside
+// comes last.
 func (i *Image) FirstUnfenced() protocol.BrokerID {
+	if id := i.FirstBroker(func(b *Broker) bool { return !b.Fenced && b.Unfit == nil }); id != protocol.NoBroker {
+		return id
+	}
 	return i.FirstBroker(func(b *Broker) bool { return !b.Fenced })
 }
 

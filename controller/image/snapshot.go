@@ -89,11 +89,13 @@ func (t *Topic) records() []*record.Record {
 // Registration is the record that registers the broker as it is.
 func (b *Broker) Registration() *record.BrokerRegistration {
 	epoch := int64(b.Epoch)
-	return &record.BrokerRegistration{
+	k := &record.BrokerRegistration{
 		Id: int32(b.ID), IncarnationId: b.Incarnation[:], Epoch: &epoch, Rack: b.Rack, Directories: idBytes(b.Dirs), Fenced: b.Fenced,
 		InControlledShutdown: b.InControlledShutdown, Endpoints: endpointRecords(b.Endpoints), Features: featureRecords(b.Features),
 		CutOff: b.CutOff,
 	}
+	SetUnfit(k, b.Unfit)
+	return k
 }
 
 func (c *Controller) record() *record.ControllerRegistration {

@@ -1,6 +1,9 @@
 package image
 
-import "ottla/protocol"
+import (
+	"ottla/internal/meta/fitness"
+	"ottla/protocol"
+)
 
 // Topic is one topic. Immutable.
 type Topic struct {
@@ -74,6 +77,8 @@ type Broker struct {
 	Features             map[string]FeatureRange
 	// CutOff says that the broker cannot use the object store, although other brokers can.
 	CutOff bool
+	// Unfit says why the broker has stepped aside. It is nil for a broker that has not.
+	Unfit *fitness.Mark
 }
 
 // Active tells whether the broker may lead, and be in an ISR.

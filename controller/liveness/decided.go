@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/decide"
+	"ottla/internal/meta/fitness"
 	"ottla/protocol"
 )
 
@@ -42,6 +43,9 @@ func (m *Machine) heartbeat(now time.Time, offset protocol.Offset, req *kmsg.Bro
 	s.unclean = decide.StaticUnclean(req)
 	s.noCompaction = !decide.StaticCompact(req)
 	m.told(s, req)
+	if report, ok := fitness.ReportIn(req); ok {
+		m.judge.Hear(now, b.ID, b.Epoch, report)
+	}
 	switch {
 	case resp.ShouldShutdown:
 		s.over = true

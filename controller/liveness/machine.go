@@ -6,6 +6,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/internal/meta/fitness"
 	"ottla/protocol"
 )
 
@@ -21,6 +22,7 @@ type Machine struct {
 	sessions map[protocol.BrokerID]*session
 	fast     map[protocol.BrokerID]time.Time // when a broker was last fenced because it is gone
 	loads    map[protocol.TopicID][]decide.Load
+	judge    fitness.Judge
 }
 
 var _ decide.Sessions = (*Machine)(nil)
@@ -70,6 +72,7 @@ func New(length time.Duration, self Self) *Machine {
 func (m *Machine) Took(now time.Time, img *image.Image) {
 	clear(m.sessions)
 	clear(m.loads)
+	m.judge.Restart()
 	m.Published(now, img)
 }
 
@@ -228,6 +231,9 @@ func (m *Machine) Roomy(id protocol.BrokerID) bool {
 	s := m.sessions[id]
 	return s == nil || !s.full
 }
+
+// Fitness has what the brokers have reported about their disks, CPUs and links.
+func (m *Machine) Fitness() *fitness.Judge { return &m.judge }
 
 // Applied is how far in the metadata a broker was when it was last heard of, and when that was; false if it has not told since this leadership began, or its session is over.
 func (m *Machine) Applied(id protocol.BrokerID) (offset protocol.Offset, at time.Time, known bool) {

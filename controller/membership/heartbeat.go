@@ -13,6 +13,7 @@ import (
 	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/controller/raftnet"
+	"ottla/internal/meta/fitness"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/config"
@@ -48,6 +49,9 @@ func (m *Member) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	if m.cutOff.Load() {
 		decide.SetCutOff(req)
 	}
+	if report := m.fitness.Load(); report != nil {
+		report.AddTo(req)
+	}
 	if loads := m.loads.nextReport(m.image()); len(loads) > 0 {
 		decide.TellLoads(req, m.o.Disks.Free(), loads)
 	}
@@ -60,12 +64,22 @@ func (m *Member) SetCutOff(cutOff bool) {
 	m.self.Wake()
 }
 
+// SetFitness puts a report into the next heartbeats. The caller must not change it afterwards.
+func (m *Member) SetFitness(report *fitness.Report) {
+	m.fitness.Store(report)
+	if m.Peers.leads() {
+		m.fitnessDue.Store(true)
+		m.self.wakeRun.raise()
+	}
+}
+
 // heartbeatLocally gives a heartbeat to the active controller if that is this node. The session of
-// that broker never expires, so it sends only heartbeats that change something.
+// that broker never expires, so it sends only heartbeats that change or report something.
 func (m *Member) heartbeatLocally() {
 	b := m.registered()
 	full := m.o.Disks.Full()
-	changed := m.wasFull.Swap(full) || full || m.hasUnreportedFailure(b) || m.loads.pending(m.image()) ||
+	fitnessDue := m.fitnessDue.Swap(false)
+	changed := m.wasFull.Swap(full) || full || fitnessDue || m.hasUnreportedFailure(b) || m.loads.pending(m.image()) ||
 		m.cutOff.Load() != m.image().CutOff(m.id)
 	if b == nil || !m.Peers.leads() || !b.Fenced && !m.stopping.Load() && !changed {
 		return

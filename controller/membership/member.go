@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/fitness"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/config"
@@ -55,6 +56,8 @@ type Member struct {
 	split      *splitState
 	wasFull    atomic.Bool // whether a disk was full at the last local heartbeat
 	cutOff     atomic.Bool // see SetCutOff
+	fitness    atomic.Pointer[fitness.Report]
+	fitnessDue atomic.Bool // the report has changed since the last local heartbeat
 
 	maySearch     chan struct{} // closed by FindPeers
 	maySearchOnce sync.Once

@@ -83,6 +83,7 @@ func (q *Machine) answer() {
 		p := &q.pending[n]
 		if p.after != nil {
 			q.o.Metrics.commitLatency.Observe(q.now.Sub(p.proposed).Seconds())
+			q.election.noteCommit(q.now.Sub(p.proposed))
 		}
 		q.inFlight -= p.size
 		if p.after == nil {

@@ -88,7 +88,7 @@ func (q *Machine) restLeft(id protocol.BrokerID) (first, all time.Duration) {
 // longer for one that keeps failing: a copy on it is better than none.
 func (q *Machine) takesReplicas(id protocol.BrokerID) bool {
 	first, _ := q.restLeft(id)
-	return first == 0 && q.roomy(id)
+	return first == 0 && q.roomy(id) && q.speculative.Unfit(id) == nil
 }
 
 // rested reports whether a broker may get leaderships, and replicas for balancing.
@@ -185,6 +185,9 @@ func (q *Machine) arrange() {
 	}
 	if q.rearrange(decide.Vacate(q.env(), q.speculative, spread, copies)) || !settings.Bool("ottla.balance.enable") {
 		return
+	}
+	if q.speculative.HasUnfit() {
+		return // the others carry its load, so they are not to be given copies as well
 	}
 	flapping := func(b *image.Broker) bool { return q.takesReplicas(b.ID) && !q.rested(b.ID) }
 	if slices.ContainsFunc(q.speculative.Brokers(), flapping) {

@@ -34,13 +34,16 @@ func (q *Machine) Forget(raftID uint64) {
 	}
 	q.o.Logger.Info("active controller is down; starting an election", "node", q.nodeOf(raftID), "raft_id", raftID)
 	successors := slices.DeleteFunc(slices.Sorted(slices.Values(q.conf.GetVoters())), func(id uint64) bool { return id == raftID })
+	slices.SortStableFunc(successors, func(a, b uint64) int { return compareBool(q.isUnfit(a), q.isUnfit(b)) })
 	turn := slices.Index(successors, q.storage.RaftID())
 	if turn < 0 {
 		return
 	}
 	term := q.node.BasicStatus().GetTerm()
-	q.succession = succession{gone: raftID, term: term, ticks: 1 + turn*turnTicks, every: len(successors) * turnTicks, rounds: turnRounds}
-	if m := q.candidate; m.GetTerm() > term {
+	q.election.succession = succession{
+		gone: raftID, term: term, ticks: 1 + turn*turnTicks, every: len(successors) * turnTicks, rounds: turnRounds,
+	}
+	if m := q.election.preVote; m.GetTerm() > term {
 		q.Step(m) // it came before we knew, and was ignored
 	}
 	q.succeed()
@@ -48,7 +51,7 @@ func (q *Machine) Forget(raftID uint64) {
 
 // succeed campaigns when it is our turn. It ends with the first sign of a leader or of another election.
 func (q *Machine) succeed() {
-	s := &q.succession
+	s := &q.election.succession
 	if s.gone == raft.None {
 		return
 	}

@@ -72,8 +72,7 @@ type Machine struct {
 	shipped    shipments
 	heard      hearing
 	contact    uint64 // tick of the last word of our leader; our own counts
-	succession succession
-	candidate  *pb.Message // the last pre-vote that came
+	election   election
 	review     review
 	sessions   sessions
 	mutations  *quota.Buckets
@@ -188,7 +187,7 @@ func (q *Machine) Step(m *pb.Message) {
 		q.contact = q.ticks
 	}
 	if m.GetType() == pb.MsgPreVote {
-		q.candidate = m
+		q.election.preVote = m
 	}
 	if err := q.node.Step(m); err != nil {
 		q.o.Logger.Debug("raft message ignored", "type", m.GetType().String(), "error", err)
@@ -230,6 +229,7 @@ func (q *Machine) Ready(now time.Time) (Ready, error) {
 		q.askQuestions()
 		q.keepSessions()
 		q.fenceExpired()
+		q.reviewFitness()
 		q.reviewUpgrade()
 		q.decideWaiting()
 		q.electUnclean()
@@ -274,7 +274,7 @@ func (q *Machine) Expire(now time.Time) {
 	}
 	q.tick = now.Add(Tick)
 	q.ticks++
-	q.node.Tick()
+	q.tickRaft()
 	q.expireQuestions()
 	if q.leads {
 		q.contact = q.ticks
@@ -323,6 +323,7 @@ func (q *Machine) handle(rd raft.Ready) error {
 	q.noteAppended(rd.Entries)
 	if rd.SoftState != nil {
 		q.noteLeader(rd.Lead)
+		q.noteState(rd.RaftState)
 		q.noteRole(rd.RaftState == raft.StateLeader)
 	}
 	q.noteAnswers(rd.ReadStates)
@@ -350,7 +351,7 @@ func (q *Machine) send(messages []*pb.Message) {
 		case m.GetType() == pb.MsgSnap:
 			q.shipped[m.GetTo()] = q.ticks
 		case m.GetType() == pb.MsgPreVoteResp && m.GetReject():
-			q.succession.ticks = 0 // a successor that lacks what our log has: we can win, and it cannot
+			q.election.succession.ticks = 0 // a successor that lacks what our log has: we can win, and it cannot
 		}
 		q.messages = append(q.messages, m)
 	}

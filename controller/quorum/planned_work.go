@@ -81,7 +81,7 @@ func (q *Machine) awaitedLeaders() (work []protocol.PlannedWork) {
 	}
 	for _, b := range q.speculative.Brokers() {
 		switch first, all := q.restLeft(b.ID); {
-		case !b.Active():
+		case !b.Active(), b.Unfit != nil:
 		case !q.roomy(b.ID):
 			if q.displaced(func(_ string, preferred protocol.BrokerID) bool { return preferred == b.ID }) {
 				work = append(work,

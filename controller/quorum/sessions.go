@@ -16,6 +16,10 @@ type sessions struct {
 	term  uint64            // of the leadership that it was told of
 	due   bool              // brokers have changed since, or decisions are in doubt
 	fence []liveness.Broker // to be fenced: before anything else is decided
+
+	reviewDue  bool      // a heartbeat has come since the last review of the brokers' fitness
+	reviewedAt time.Time // of that review
+	resignedAt time.Time // when this node last tried to hand its role over because it is unfit
 }
 
 // keepSessions tells who is registered: at the beginning of a leadership, and when that has changed.
@@ -131,6 +135,7 @@ func (q *Machine) noteDecided(offset protocol.Offset, req kmsg.Request, resp kms
 	id := protocol.BrokerID(h.BrokerID)
 	wasRoomy, wasUnclean := q.o.Liveness.Roomy(id), q.o.Liveness.StaticUnclean(id)
 	q.o.Liveness.Decided(q.now, offset, req, resp)
+	q.sessions.reviewDue = true
 	q.uncleanDue = q.uncleanDue || !wasUnclean && q.o.Liveness.StaticUnclean(id)
 	if !wasRoomy || !q.o.Liveness.Roomy(id) || decide.HasLoads(h) {
 		q.arrangeSoon()

@@ -72,7 +72,9 @@ func check(r *Record) error {
 }
 
 func checkRegistration(b *BrokerRegistration) error {
-	return first(id("incarnation id", b.IncarnationId), ids("directories", b.Directories), checkEndpoints(b.Endpoints), checkFeatures(b.Features))
+	return first(id("incarnation id", b.IncarnationId), ids("directories", b.Directories),
+		checkEndpoints(b.Endpoints), checkFeatures(b.Features),
+		within("cause of stepping aside", b.UnfitCause, 0, math.MaxInt8), ids("slow directories", b.UnfitDirectories))
 }
 
 func checkEndpoints(list []*Endpoint) error {

@@ -12,6 +12,7 @@ package record
 //	7  access keys; mirrors; tables; tiered and diskless topics: earlier builds would take a local log for the whole
 //	   partition; and the schema registry: they would neither protect its topic nor check records
 //	8  the trash, and what protects the last copy of a record in the object store; FORMAT.md lists it
+//	9  the mark of a broker that has stepped aside
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -26,7 +27,7 @@ const (
 // The levels that this build reads and writes.
 const (
 	MinLevel int16 = 1
-	MaxLevel int16 = 8
+	MaxLevel int16 = 9
 )
 
 // The levels of Feature from which a cluster can store ACLs, SCRAM credentials and delegation
@@ -55,6 +56,9 @@ func Level(r *Record) int16 {
 	case *Record_ControllerRegistration, *Record_ControllerUnregistration, *Record_NodeAssignment:
 		return 2
 	case *Record_BrokerRegistration:
+		if k.BrokerRegistration.UnfitCause != 0 {
+			return LevelOfFitness
+		}
 		if k.BrokerRegistration.CutOff {
 			return LevelOfCustody
 		}
@@ -136,3 +140,6 @@ const LevelOfCustody int16 = 8
 
 // LevelOfUndo is the level of Feature from which a cluster can have a trash and a continuous backup.
 const LevelOfUndo int16 = 8
+
+// LevelOfFitness is the level of Feature from which brokers measure themselves, and a sick one steps aside.
+const LevelOfFitness int16 = 9

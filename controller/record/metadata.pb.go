@@ -762,8 +762,16 @@ type BrokerRegistration struct {
 	Fenced               bool            `protobuf:"varint,8,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	InControlledShutdown bool            `protobuf:"varint,9,opt,name=in_controlled_shutdown,json=inControlledShutdown,proto3" json:"in_controlled_shutdown,omitempty"` // from level 2 on
 	CutOff               bool            `protobuf:"varint,10,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`                                            // from level 8 on: it cannot use the object store, although other brokers can
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// From level 9 on: why the broker has stepped aside. The other fields are set only with a cause.
+	UnfitCause       int32   `protobuf:"varint,11,opt,name=unfit_cause,json=unfitCause,proto3" json:"unfit_cause,omitempty"`
+	UnfitDirectories []byte  `protobuf:"bytes,12,opt,name=unfit_directories,json=unfitDirectories,proto3" json:"unfit_directories,omitempty"`   // 16 bytes for each slow log directory; empty: the whole broker
+	UnfitUnreached   []int32 `protobuf:"varint,13,rep,packed,name=unfit_unreached,json=unfitUnreached,proto3" json:"unfit_unreached,omitempty"` // the brokers that it cannot reach
+	UnfitMicros      int64   `protobuf:"varint,14,opt,name=unfit_micros,json=unfitMicros,proto3" json:"unfit_micros,omitempty"`                 // its latency
+	UnfitPeerMicros  int64   `protobuf:"varint,15,opt,name=unfit_peer_micros,json=unfitPeerMicros,proto3" json:"unfit_peer_micros,omitempty"`   // that of its peers
+	UnfitSinceMs     int64   `protobuf:"varint,16,opt,name=unfit_since_ms,json=unfitSinceMs,proto3" json:"unfit_since_ms,omitempty"`            // since the Unix epoch
+	UnfitRecovering  bool    `protobuf:"varint,17,opt,name=unfit_recovering,json=unfitRecovering,proto3" json:"unfit_recovering,omitempty"`     // it is well again, and returns if it stays so
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *BrokerRegistration) Reset() {
@@ -862,6 +870,55 @@ func (x *BrokerRegistration) GetInControlledShutdown() bool {
 func (x *BrokerRegistration) GetCutOff() bool {
 	if x != nil {
 		return x.CutOff
+	}
+	return false
+}
+
+func (x *BrokerRegistration) GetUnfitCause() int32 {
+	if x != nil {
+		return x.UnfitCause
+	}
+	return 0
+}
+
+func (x *BrokerRegistration) GetUnfitDirectories() []byte {
+	if x != nil {
+		return x.UnfitDirectories
+	}
+	return nil
+}
+
+func (x *BrokerRegistration) GetUnfitUnreached() []int32 {
+	if x != nil {
+		return x.UnfitUnreached
+	}
+	return nil
+}
+
+func (x *BrokerRegistration) GetUnfitMicros() int64 {
+	if x != nil {
+		return x.UnfitMicros
+	}
+	return 0
+}
+
+func (x *BrokerRegistration) GetUnfitPeerMicros() int64 {
+	if x != nil {
+		return x.UnfitPeerMicros
+	}
+	return 0
+}
+
+func (x *BrokerRegistration) GetUnfitSinceMs() int64 {
+	if x != nil {
+		return x.UnfitSinceMs
+	}
+	return 0
+}
+
+func (x *BrokerRegistration) GetUnfitRecovering() bool {
+	if x != nil {
+		return x.UnfitRecovering
 	}
 	return false
 }
@@ -3386,7 +3443,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\"8\n" +
 	"\fFeatureLevel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\x05R\x05level\"\x8d\x03\n" +
+	"\x05level\x18\x02 \x01(\x05R\x05level\"\xa4\x05\n" +
 	"\x12BrokerRegistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12%\n" +
 	"\x0eincarnation_id\x18\x02 \x01(\fR\rincarnationId\x12\x19\n" +
@@ -3398,7 +3455,15 @@ const file_metadata_proto_rawDesc = "" +
 	"\x06fenced\x18\b \x01(\bR\x06fenced\x124\n" +
 	"\x16in_controlled_shutdown\x18\t \x01(\bR\x14inControlledShutdown\x12\x17\n" +
 	"\acut_off\x18\n" +
-	" \x01(\bR\x06cutOffB\b\n" +
+	" \x01(\bR\x06cutOff\x12\x1f\n" +
+	"\vunfit_cause\x18\v \x01(\x05R\n" +
+	"unfitCause\x12+\n" +
+	"\x11unfit_directories\x18\f \x01(\fR\x10unfitDirectories\x12'\n" +
+	"\x0funfit_unreached\x18\r \x03(\x05R\x0eunfitUnreached\x12!\n" +
+	"\funfit_micros\x18\x0e \x01(\x03R\vunfitMicros\x12*\n" +
+	"\x11unfit_peer_micros\x18\x0f \x01(\x03R\x0funfitPeerMicros\x12$\n" +
+	"\x0eunfit_since_ms\x18\x10 \x01(\x03R\funfitSinceMs\x12)\n" +
+	"\x10unfit_recovering\x18\x11 \x01(\bR\x0funfitRecoveringB\b\n" +
 	"\x06_epochB\a\n" +
 	"\x05_rack\"s\n" +
 	"\bEndpoint\x12\x12\n" +

@@ -36,6 +36,12 @@ const (
 	MembersRefuseToStart Bug = "members-refuse-to-start"
 	// UnlistedNodeBootstraps: a node that is not in its own --join list counts itself as a founder.
 	UnlistedNodeBootstraps Bug = "unlisted-node-bootstraps"
+	// SlownessEmptiesISR: a broker that steps aside leaves an ISR, however few replicas remain.
+	SlownessEmptiesISR Bug = "slowness-empties-isr"
+	// SlowAmongSlowStepsAside: a slow broker steps aside although its peers are as slow.
+	SlowAmongSlowStepsAside Bug = "slow-among-slow-steps-aside"
+	// BusyStepsAside: a broker steps aside although its load explains its latency.
+	BusyStepsAside Bug = "busy-steps-aside"
 )
 
 // Bugs lists all of them.
@@ -43,4 +49,5 @@ var Bugs = []Bug{
 	VoteBeforePersist, CommitUnflushed, StaleProposal, KeepSpeculation, SnapshotWithoutLearners, TwoVotersAtOnce,
 	WipedVotesAgain, SkipDelta, EmptiedNodeVotes, EmptiedNodeLeads,
 	FirstNodeBootstrapsAgain, MembersRefuseToStart, UnlistedNodeBootstraps,
+	SlownessEmptiesISR, SlowAmongSlowStepsAside, BusyStepsAside,
 }

@@ -18,6 +18,20 @@ func logBrokerChanges(logger *slog.Logger) func(*image.Image, *image.Delta) {
 			case was && !is:
 				logger.Info("broker is down; other replicas take over its partitions", "broker", change.Old.ID)
 			}
+			logFitnessChange(logger, change)
 		}
+	}
+}
+
+func logFitnessChange(logger *slog.Logger, change image.BrokerChange) {
+	if change.Old == nil || change.New == nil || change.Old.Epoch != change.New.Epoch {
+		return
+	}
+	switch was, is := change.Old.Unfit, change.New.Unfit; {
+	case is != nil && (was == nil || was.Cause != is.Cause):
+		logger.Warn("broker has stepped aside; other replicas take over its partitions",
+			"broker", change.New.ID, "cause", is.Cause.String(), "reason", is.Reason())
+	case is == nil && was != nil:
+		logger.Info("broker has returned after stepping aside", "broker", change.New.ID)
 	}
 }

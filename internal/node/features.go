@@ -10,6 +10,7 @@ import (
 	"ottla/internal/ingest"
 	"ottla/internal/mirror"
 	"ottla/internal/node/purger"
+	"ottla/internal/node/vitals"
 	"ottla/internal/queue"
 	"ottla/internal/registry"
 	"ottla/internal/registry/validation"
@@ -76,7 +77,19 @@ func (n *Node) openBroker() error {
 	n.addFeature(n.rest.Open(cluster.Seeds, cluster.dialAs))
 	n.addFeature(purger.Open(n.host, n.transactions.Local.AwaitedInTrash))
 	n.openIngest()
+	n.openVitals()
 	return nil
+}
+
+func (n *Node) openVitals() {
+	g, s := n.gate, n.server
+	n.vitals = vitals.Open(n.host, func(isStale bool) { g.setStale(s, isStale) })
+	n.addFeature(feature.Feature{Obstacle: func() string {
+		if g.stale.Load() {
+			return vitals.StaleReason
+		}
+		return ""
+	}})
 }
 
 // addFeature must run before the metadata does. openHandlers calls Serve, and the reporter calls Report.

@@ -35,6 +35,7 @@ type gate struct {
 	open     atomic.Bool
 
 	superseded atomic.Bool               // a recovered cluster has replaced the node's, so clients are refused again
+	stale      atomic.Bool               // see fitness.Staleness
 	writesFrom atomic.Pointer[time.Time] // see holdFirstWrites; nil afterwards
 }
 
@@ -76,6 +77,9 @@ func (g *gate) Dispatch(c *server.Call) {
 	case !open && !(isNode && g.admitsNodes()) && !isLogin(c):
 		c.Close(server.ErrStarting)
 		return
+	case g.stale.Load() && (!isNode || c.Conn.ActsAsUser()) && !isDiagnosis(c):
+		c.Close(server.ErrStarting)
+		return
 	case isNode && g.admitsNodes() && g.backend.Load().member.Disowns(caller):
 		c.Close(errSameClusterID)
 		return
@@ -93,6 +97,24 @@ func (g *gate) Dispatch(c *server.Call) {
 func isLogin(c *server.Call) bool {
 	isSASL := c.Key == int16(kmsg.SASLHandshake) || c.Key == int16(kmsg.SASLAuthenticate)
 	return isSASL && c.Conn.LoginRequired() && c.ClientID == marker.NodeClientID
+}
+
+// isDiagnosis reports whether c may come from an operator's command, which a stale node answers so that it can say
+// what is wrong. That also admits the login of a node.
+func isDiagnosis(c *server.Call) bool {
+	key := kmsg.Key(c.Key)
+	return c.ClientID == marker.NodeClientID && key != kmsg.Produce && key != kmsg.Fetch
+}
+
+// setStale sends the clients of a stale node to the other brokers, by closing their connections.
+func (g *gate) setStale(s *server.Server, isStale bool) {
+	g.stale.Store(isStale)
+	if !isStale {
+		return
+	}
+	for _, c := range s.Clients() {
+		c.Abort(server.ErrStarting)
+	}
 }
 
 // early is server.Options.Early. The handlers can answer it only once they have the metadata.

@@ -32,6 +32,9 @@ func (c *catchUp) obstacle() string {
 			}
 		}
 	}
+	if mark := img.Unfit(c.broker); behind > 0 && mark != nil {
+		return "the node has stepped aside, because " + mark.Reason()
+	}
 	if behind > 0 {
 		return fmt.Sprintf("replicas that are not in sync yet: %d", behind)
 	}

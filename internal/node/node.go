@@ -18,6 +18,7 @@ import (
 	"ottla/internal/base/limits"
 	"ottla/internal/base/task"
 	"ottla/internal/feature"
+	"ottla/internal/node/vitals"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/server"
@@ -62,6 +63,7 @@ type brokerRole struct {
 	producerIDs  *controller.ProducerIDs
 	shareState   shareState
 	shares       *delivery.Manager
+	vitals       *vitals.Monitor
 }
 
 // lifecycle is the node's own state of starting and stopping. The host has the list of what to stop.

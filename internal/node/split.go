@@ -35,7 +35,7 @@ func (g *gate) checkWrite() error {
 	switch open, from := g.open.Load(), g.writesFrom.Load(); {
 	case g.superseded.Load():
 		return feature.ErrReplaced
-	case !open || from != nil && time.Now().Before(*from):
+	case !open, g.stale.Load(), from != nil && time.Now().Before(*from):
 		return feature.ErrWritesHeld
 	case g.backend.Load().member.WriteRefusal() != "":
 		return feature.ErrSecondCluster

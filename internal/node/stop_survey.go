@@ -52,7 +52,7 @@ func (s *streak) observe(holds bool) time.Duration {
 // view reads the metadata after the peers have answered. A peer that has restarted is ready only once it has
 // registered, so the metadata then shows the ISRs and the vote that it has lost.
 func (s *stopSurvey) view(ctx context.Context) safestop.View {
-	v := safestop.View{Self: s.host.ID, Peers: s.askPeers(ctx)}
+	v := safestop.View{Self: s.host.ID, Peers: s.askPeers(ctx), SteppedAside: map[protocol.BrokerID]string{}}
 	if err := s.readMetadata(ctx, &v); err != nil {
 		s.host.Logger.Debug("cannot confirm the metadata before stopping", "error", err)
 		v.Stale = true
@@ -72,6 +72,11 @@ func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
 		return err
 	}
 	img := s.host.Image()
+	for _, b := range img.Brokers() {
+		if b.Unfit != nil && b.ID != v.Self {
+			v.SteppedAside[b.ID] = b.Unfit.Reason()
+		}
+	}
 	for t := range img.Live().Topics() {
 		configured := int(s.host.ConfigIn(img, config.Topic, t.Name).Int("min.insync.replicas"))
 		for _, p := range t.Partitions {

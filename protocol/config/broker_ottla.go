@@ -31,6 +31,9 @@ var ottlaRows = []row{
 	{"ottla.balance.not.before.ms", Long, "0", ClusterWide, applied, atLeast(0),
 		"Automatic balancing is paused until this time, in milliseconds since the Unix epoch. A manual " +
 			"reassignment sets it to one week ahead; 'ottla cluster balance' ends the pause."},
+	{"ottla.step.aside.enable", Boolean, "true", ClusterWide, applied, nil,
+		"A broker whose disk, CPU or network is much slower than those of its peers gives up its leaderships and " +
+			"its places in the ISRs until it is well again. If this is turned off, all such brokers return at once."},
 	{"ottla.decommissioned", List, "", ClusterWide, applied, nodeIDs,
 		"Ids of nodes whose replicas are moved to other nodes, a few at a time. Set by 'ottla cluster " +
 			"decommission'."},

@@ -21,7 +21,7 @@ var (
 	clusterOnly = []string{
 		"ottla.applied.files", "ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned",
 		"ottla.drained", "ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms",
-		"ottla.partitions.max", marker.TrashMs, marker.BackupEnable, marker.BackupRetentionMs,
+		"ottla.step.aside.enable", "ottla.partitions.max", marker.TrashMs, marker.BackupEnable, marker.BackupRetentionMs,
 		LostNodes, RunningOldNodes, StoppedOldNodes, SecondClusters, SplitNodes, SplitClaimedBy, StorageID,
 		KeepUnlisted, NewTopicsDiskless, RecoveryIncomplete,
 	}

@@ -77,6 +77,8 @@ func nodeTable() []row {
 			(*Handlers).shareGroups).when(hasShareGroups),
 		relayed(peer.KeyMirror), relayed(peer.KeyTables), relayed(peer.KeySweep), relayed(peer.KeyZones),
 		relayed(peer.KeyRepair), relayed(peer.KeyBackup),
+		direct(peer.KeyPing, ours(peer.KeyPing), onPeers, committedFrame, now, open(proved),
+			(*Handlers).ping).when(hasNodes),
 	}
 }
 

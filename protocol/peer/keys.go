@@ -37,6 +37,8 @@ const (
 	KeyRepair int16 = 10_016
 	// KeyBackup brings the calls of the backup's coordinator to the leaders, and their replies. One way.
 	KeyBackup int16 = 10_017
+	// KeyPing measures the round trip to another broker, and asks how its metadata shows the caller.
+	KeyPing int16 = 10_018
 
 	// FirstKey is where the range of our own begins; KeysEnd is one past the last of its consecutive keys.
 	FirstKey = KeyHello
@@ -69,7 +71,7 @@ func Versions() []KeyVersions {
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
 		{KeyReplicate, 0, FetchAheadReplicateVersion}, {KeyPointers, 0, 0}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
 		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, 0}, {KeyMirror, 0, 0}, {KeyTables, 0, 0},
-		{KeySweep, 0, 0}, {KeyZones, 0, 0}, {KeyRepair, 0, 0}, {KeyBackup, 0, 0},
+		{KeySweep, 0, 0}, {KeyZones, 0, 0}, {KeyRepair, 0, 0}, {KeyBackup, 0, 0}, {KeyPing, 0, 0},
 	}
 }
 

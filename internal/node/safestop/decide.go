@@ -49,6 +49,8 @@ type View struct {
 	Voters         []protocol.BrokerID
 	VotersChanging bool
 	Partitions     []Partition
+	// SteppedAside has the other nodes that are sick, each with its reason. They do not count as serving.
+	SteppedAside map[protocol.BrokerID]string
 	// Stale says that the active controller has not confirmed Voters and Partitions.
 	Stale bool
 	// WithoutQuorum is how long the views have been stale. Deserted is how long Peers.AnyStays has been false.
@@ -124,7 +126,7 @@ func (v View) isNeeded(members, inSync []protocol.BrokerID, minimum int, awaited
 	}
 	var missing []protocol.BrokerID
 	for _, id := range members {
-		serves := v.Peers[id] == Running || v.Peers[id] == Waiting
+		serves := (v.Peers[id] == Running || v.Peers[id] == Waiting) && v.SteppedAside[id] == ""
 		if id != v.Self && (!serves || !slices.Contains(inSync, id)) {
 			missing = append(missing, id)
 		}
@@ -142,6 +144,8 @@ func (v View) describe(id protocol.BrokerID) string {
 	switch state := v.Peers[id]; {
 	case id == protocol.NoBroker:
 		return "a voter has lost its disk"
+	case v.SteppedAside[id] != "":
+		return fmt.Sprintf("node %d has stepped aside: %s", id, v.SteppedAside[id])
 	case state == Running || state == Waiting:
 		return fmt.Sprintf("node %d is not in sync", id)
 	case state == Unready:

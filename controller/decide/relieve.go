@@ -1,0 +1,109 @@
+package decide
+
+import (
+	"cmp"
+	"slices"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/controller/sabotage"
+	"ottla/internal/meta/fitness"
+	"ottla/protocol"
+)
+
+// MarkUnfit returns the record that has a broker step aside, or return if mark is nil. Relieve does the rest.
+func MarkUnfit(b *image.Broker, mark *fitness.Mark) *record.Record {
+	marked := *b
+	marked.Unfit = mark
+	return record.Of(marked.Registration())
+}
+
+// Relieve moves leaderships to in-sync replicas, for at most so many partitions. It takes them from brokers that are
+// drained, that are cut off from the object store which the topic needs, whose disk is full, or that have stepped
+// aside. Internal topics have reserved space, so a full disk keeps those. A broker that has stepped aside also leaves
+// the ISRs that can spare it.
+func Relieve(env Env, v *image.Image, most int, roomy func(protocol.BrokerID) bool) []*record.Record {
+	d := &decision{Env: env, view: v}
+	hasUnfit := v.HasUnfit()
+	needsRelief := func(b *image.Broker) bool { return d.drained(b.ID) || b.CutOff || !roomy(b.ID) }
+	if !hasUnfit && !slices.ContainsFunc(v.Brokers(), needsRelief) {
+		return nil
+	}
+	for t := range v.Topics() {
+		isFull := func(id protocol.BrokerID) bool { return !roomy(id) && !protocol.IsInternal(t.Name) }
+		for n := range t.Partitions {
+			p := &t.Partitions[n]
+			if p.Leader == protocol.NoBroker {
+				continue
+			}
+			leader, isr := d.relievingLeader(t, p, isFull), p.ISR
+			if hasUnfit {
+				isr = d.withoutUnfit(t, p, leader)
+			}
+			if leader == p.Leader && len(isr) == len(p.ISR) {
+				continue
+			}
+			next := new(*p)
+			next.Leader, next.ISR = leader, isr
+			d.lead(t, next)
+			d.change(t, int32(n), next)
+			if len(d.records) == most {
+				return d.records
+			}
+		}
+	}
+	return d.records
+}
+
+// relievingLeader returns the replica that is to lead p, which may be the present leader.
+func (d *decision) relievingLeader(
+	t *image.Topic, p *image.Partition, isFull func(protocol.BrokerID) bool,
+) protocol.BrokerID {
+	if !d.spared(t, p, p.Leader) && !isFull(p.Leader) {
+		return p.Leader
+	}
+	successor := p.Leader
+	for _, id := range p.Replicas {
+		isAble := slices.Contains(p.ISR, id) && d.keepsUp(p, id) && !isFull(id) && !d.view.CutOffFor(t, id)
+		switch {
+		case !isAble:
+		case !d.drained(id):
+			return id
+		case d.view.UnfitFor(p, successor) != nil:
+			successor = id // a drained broker leads better than a sick one
+		}
+	}
+	return successor
+}
+
+// withoutUnfit returns the ISR of p without the followers that have stepped aside, as far as fitness.ISRFloor allows.
+// The slowest leave first.
+func (d *decision) withoutUnfit(t *image.Topic, p *image.Partition, leader protocol.BrokerID) []protocol.BrokerID {
+	isUnfit := func(id protocol.BrokerID) bool { return id != leader && d.view.UnfitFor(p, id) != nil }
+	if !slices.ContainsFunc(p.ISR, isUnfit) {
+		return p.ISR
+	}
+	leaving := filter(p.ISR, isUnfit)
+	slices.SortStableFunc(leaving, func(a, b protocol.BrokerID) int {
+		return cmp.Compare(d.view.Unfit(b).Latency, d.view.Unfit(a).Latency)
+	})
+	spare := max(len(p.ISR)-fitness.ISRFloor(d.minISR(t, p)), 0)
+	if !sabotage.On(sabotage.SlownessEmptiesISR) {
+		leaving = leaving[:min(len(leaving), spare)]
+	}
+	return filter(p.ISR, func(id protocol.BrokerID) bool { return !slices.Contains(leaving, id) })
+}
+
+// addsUnfit reports whether a proposed ISR adds a replica that has stepped aside and is not needed. The leader may
+// not have seen the mark yet.
+func (d *decision) addsUnfit(t *image.Topic, p *image.Partition, isr []protocol.BrokerID) bool {
+	return slices.ContainsFunc(isr, func(id protocol.BrokerID) bool {
+		mark := d.view.UnfitFor(p, id)
+		return mark != nil && !slices.Contains(p.ISR, id) && !mark.IsNeeded(p.Leader, len(p.ISR), d.minISR(t, p))
+	})
+}
+
+// keepsUp reports whether a replica is in service and has not stepped aside, so that it is worth waiting for.
+func (d *decision) keepsUp(p *image.Partition, id protocol.BrokerID) bool {
+	return d.serves(p, id) && d.view.UnfitFor(p, id) == nil
+}

@@ -1,0 +1,103 @@
+package quorum
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// A vote, and the answer to an append, wait for the voter's disk. If the majority needs a voter whose disk is slower
+// than the election timeout, every candidate gives up and every leader steps down before that voter has answered.
+// Raft's timeout is fixed, so the machine multiplies it by a patience that doubles until an election succeeds.
+//
+// Only candidates and leaders need patience. A follower that times out early starts a pre-vote, which harms nobody.
+// Safety does not depend on any of these times.
+const (
+	maxPatience = 32
+	// sickPatience is the least patience while the next failure would make the quorum depend on a sick voter.
+	sickPatience = 8
+	// settledTicks is how long a node follows one leader before it forgets its patience.
+	settledTicks = uint64(10 * time.Second / Tick)
+)
+
+// election is this node's part in choosing the active controller.
+type election struct {
+	succession succession
+	preVote    *pb.Message // the last one that came
+
+	state    raft.StateType
+	changed  uint64 // the tick at which the state or the leader last changed
+	patience uint64 // in election timeouts; 0 means 1
+}
+
+// noteState doubles the patience of a candidate that has timed out, and of a leader that has lost its majority.
+func (q *Machine) noteState(state raft.StateType) {
+	e := &q.election
+	timedOut := e.state == raft.StateCandidate && state == raft.StatePreCandidate
+	deserted := e.state == raft.StateLeader && state != raft.StateLeader && q.node.BasicStatus().GetTerm() == q.term
+	if timedOut || deserted {
+		e.patience = min(2*q.patience(), maxPatience)
+	}
+	e.state, e.changed = state, q.ticks
+}
+
+// noteCommit fits the patience of a leader to the time that the majority takes. It falls by half at most.
+func (e *election) noteCommit(took time.Duration) {
+	needed := uint64(2*took/(electionTicks*Tick)) + 1
+	e.patience = min(max(needed, e.patience/2), maxPatience)
+}
+
+func (q *Machine) patience() uint64 {
+	patience := max(q.election.patience, 1)
+	if !q.committed.HasUnfit() {
+		return patience
+	}
+	voters := q.conf.GetVoters()
+	fit := len(slices.DeleteFunc(slices.Clone(voters), q.isUnfit))
+	if fit < len(voters) && fit-1 <= len(voters)/2 {
+		return max(patience, sickPatience)
+	}
+	return patience
+}
+
+// tickRaft passes a tick on to raft, as far as the patience allows.
+func (q *Machine) tickRaft() {
+	e := &q.election
+	every := uint64(1)
+	switch {
+	case e.state == raft.StateLeader:
+		q.keepSlowVotersActive()
+	case e.state == raft.StateCandidate:
+		every = q.patience()
+	case q.leader != raft.None && q.ticks-e.changed >= settledTicks:
+		e.patience = 1
+	}
+	if e.state != raft.StateLeader && q.isUnfit(q.storage.RaftID()) {
+		every = max(every, 3) // so that a healthy voter campaigns first
+	}
+	if q.ticks%every == 0 {
+		q.node.Tick()
+	}
+}
+
+// keepSlowVotersActive keeps raft from stepping down for lack of a majority until the patience has run out. The
+// leader's ticks cannot be slowed, because they send its heartbeats. So it tells raft that voters have answered,
+// in a message that confirms neither an entry nor a read.
+func (q *Machine) keepSlowVotersActive() {
+	patience := q.patience()
+	if patience == 1 || q.ticks%(electionTicks/2) != 0 {
+		return
+	}
+	for _, id := range slices.Concat(q.conf.GetVoters(), q.conf.GetVotersOutgoing()) {
+		silent := q.ticks - max(q.heard.start, q.heard.members[id].at)
+		if id == q.storage.RaftID() || silent < electionTicks/2 || silent >= patience*electionTicks {
+			continue
+		}
+		answer := &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &id, To: new(q.storage.RaftID()), Term: new(q.term)}
+		if err := q.node.Step(answer); err != nil {
+			q.o.Logger.Debug("failed to keep a slow voter active", "error", err)
+		}
+	}
+}

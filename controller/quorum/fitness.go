@@ -1,0 +1,116 @@
+package quorum
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"ottla/controller/decide"
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/internal/meta/fitness"
+	"ottla/protocol/config"
+)
+
+const (
+	// fitnessPause is the least time between two reviews of the brokers' fitness.
+	fitnessPause = fitness.Interval / 2
+	// A sick active controller tries to hand its role over once in resignPause. Each try takes up to resignTime.
+	resignPause, resignTime = 5 * time.Second, 500 * time.Millisecond
+)
+
+// reviewFitness has sick brokers step aside, and others return. Heartbeats drive it, so it needs no timer.
+func (q *Machine) reviewFitness() {
+	s := &q.sessions
+	if !s.reviewDue || q.now.Sub(s.reviewedAt) < fitnessPause || !q.mayDecide() || !q.mayPropose() || q.tired() {
+		return
+	}
+	s.reviewDue, s.reviewedAt = false, q.now
+	if !q.o.Govern || q.speculative.MetadataLevel() < record.LevelOfFitness {
+		return
+	}
+	changes := q.fitnessChanges()
+	if q.resignIfSick(changes) || len(changes) == 0 {
+		return
+	}
+	var marks []*record.Record
+	for _, c := range changes {
+		b := q.speculative.Broker(c.Broker)
+		marks = append(marks, decide.MarkUnfit(b, c.Mark))
+	}
+	// The marks come first, so that Relieve finishes the work if the next entries are lost.
+	err := q.propose(pending{}, marks)
+	if err == nil {
+		if moves := decide.Relieve(q.env(), q.speculative, math.MaxInt, q.roomy); len(moves) > 0 {
+			err = q.proposeAll(pending{}, moves, true)
+		}
+	}
+	if err != nil {
+		q.o.Logger.Warn("failed to have a broker step aside or return", "error", err)
+	}
+}
+
+func (q *Machine) fitnessChanges() (changes []fitness.Change) {
+	img := q.speculative
+	settings := config.Values{Static: q.o.Static, DynamicDefault: img.Config(config.Broker, "")}
+	if !settings.Bool("ottla.step.aside.enable") {
+		for _, b := range img.Brokers() {
+			if b.Unfit != nil {
+				changes = append(changes, fitness.Change{Broker: b.ID})
+			}
+		}
+		return changes
+	}
+	brokers := make([]fitness.Broker, 0, len(img.Brokers()))
+	for _, b := range img.Brokers() {
+		if b.Active() {
+			brokers = append(brokers, fitness.Broker{ID: b.ID, Epoch: b.Epoch, Rack: img.Rack(b.ID), Mark: b.Unfit})
+		}
+	}
+	return q.o.Liveness.Fitness().Review(q.now, brokers, q.o.NodeID)
+}
+
+// resignIfSick hands the role of the active controller over if this node is, or is about to be, marked. It reports
+// whether that is in progress. The successor then writes the mark, because this node's disk may not answer.
+//
+// The node keeps its role if the others are no majority without it: commits would wait for it anyway.
+func (q *Machine) resignIfSick(changes []fitness.Change) bool {
+	self, s := q.speculative.Broker(q.o.NodeID), &q.sessions
+	if self == nil {
+		return false
+	}
+	mark := self.Unfit
+	if at := slices.IndexFunc(changes, func(c fitness.Change) bool { return c.Broker == self.ID }); at >= 0 {
+		mark = changes[at].Mark
+	}
+	if !slowsQuorum(self, mark) {
+		return false
+	}
+	if tried := q.now.Sub(s.resignedAt); tried < resignPause {
+		return tried < resignTime
+	}
+	successors := slices.DeleteFunc(slices.Clone(q.conf.GetVoters()), func(id uint64) bool {
+		return id == q.storage.RaftID() || !q.responds(id) || q.isUnfit(id)
+	})
+	if len(successors) <= len(q.conf.GetVoters())/2 {
+		return false
+	}
+	q.o.Logger.Warn("this node is sick, and gives up the role of the active controller", "reason", mark.Reason())
+	s.resignedAt = q.now
+	q.handOver(func(id uint64) bool { return slices.Contains(successors, id) })
+	return true
+}
+
+// slowsQuorum reports whether a mark concerns the broker's part in the quorum, whose log is in the first directory.
+func slowsQuorum(b *image.Broker, mark *fitness.Mark) bool {
+	return mark != nil && !mark.Recovering && (len(b.Dirs) == 0 || mark.Covers(b.Dirs[0]))
+}
+
+// isUnfit reports whether the broker on a member's node is in service and sick.
+func (q *Machine) isUnfit(raftID uint64) bool {
+	if !q.committed.HasUnfit() {
+		return false
+	}
+	b := q.committed.Broker(q.nodeOf(raftID))
+	return b != nil && !b.Fenced && slowsQuorum(b, b.Unfit)
+}

@@ -1,0 +1,142 @@
+package fitness
+
+import (
+	"time"
+
+	"ottla/controller/sabotage"
+)
+
+const (
+	// Slow is the least latency of a disk or a CPU that is worth acting on.
+	Slow = 50 * time.Millisecond
+	// outlierRatio is how many times the latency of its peers a broker must have to stand out.
+	outlierRatio = 5
+	// stalled is how long a disk or a link must have given no answer to count as stalled or broken.
+	stalled = 4 * time.Second
+
+	// Smaller loads explain no latency, however idle the peers are.
+	notableBytes = 16e6
+	notableCPU   = 200
+)
+
+// standard is how strictly brokers are compared. A broker steps aside by one standard and returns by the other, so
+// one near the limit does not flap.
+type standard bool
+
+const (
+	toStepAside standard = false
+	toReturn    standard = true
+)
+
+// standsOut reports whether a latency is much higher than the typical one of the peers. excuse is the part of it
+// that has another cause.
+func (s standard) standsOut(own Latency, excuse, least, peers time.Duration) bool {
+	limit := max(least, outlierRatio*peers)
+	if sabotage.On(sabotage.SlowAmongSlowStepsAside) {
+		limit = least
+	}
+	if s == toReturn {
+		return own.Typical-excuse >= limit/2
+	}
+	return own.Sustained-excuse >= limit
+}
+
+// peerGauges is what the other brokers report about one kind of resource.
+type peerGauges struct {
+	typical  time.Duration // more than half of the peers are at least this quick
+	load     int64         // the highest of those quick peers
+	capacity int64         // the median
+}
+
+func summarize(gauges []Gauge) (p peerGauges) {
+	latencies, capacities := make([]time.Duration, len(gauges)), make([]int64, len(gauges))
+	for n, g := range gauges {
+		latencies[n], capacities[n] = g.Typical, g.Capacity
+	}
+	p.typical, p.capacity = median(latencies), median(capacities)
+	for _, g := range gauges {
+		if g.Typical <= max(p.typical, Slow/2) {
+			p.load = max(p.load, g.Load)
+		}
+	}
+	return p
+}
+
+// explains reports whether the load is reason enough for a high latency: it is near the most that the peers have
+// ever carried, or well above what any of them carries quickly now.
+func (p peerGauges) explains(load, notable int64) bool {
+	if sabotage.On(sabotage.BusyStepsAside) {
+		return false
+	}
+	return 10*load >= 7*p.capacity || isBusier(load, p.load, notable)
+}
+
+func isBusier(load, peers, notable int64) bool { return load >= notable && 4*load > 5*peers }
+
+// cpuExcuse is how much of any other latency may be time that a broker has waited for a CPU.
+func (r *Report) cpuExcuse() time.Duration { return 2 * r.CPU.Typical }
+
+// isSuspect is a quick check that spares most brokers the comparison with all others.
+func (r *Report) isSuspect() bool {
+	slowest := r.CPU.Typical
+	for _, d := range r.Disks {
+		slowest = max(slowest, d.Typical)
+	}
+	return slowest >= Slow/2
+}
+
+// examineHost returns what is wrong with a broker's disks or CPU, or nil.
+func examineHost(own *member, members []*member, s standard) *Mark {
+	if !own.report.isSuspect() {
+		return nil
+	}
+	var disks, cpus []Gauge
+	for _, m := range members {
+		if m == own {
+			continue
+		}
+		cpus = append(cpus, m.report.CPU)
+		for _, d := range m.report.Disks {
+			disks = append(disks, d.Gauge)
+		}
+	}
+	if len(disks) == 0 {
+		return nil
+	}
+	disk := examineDisks(own.report, summarize(disks), s)
+	if disk != nil && disk.Cause == DiskStalled {
+		return disk
+	}
+	cpu, peers := own.report.CPU, summarize(cpus)
+	isBusy := s == toStepAside && peers.explains(cpu.Load, notableCPU)
+	if s.standsOut(cpu.Latency, 0, Slow, peers.typical) && !isBusy {
+		return &Mark{Cause: CPUStarved, Latency: cpu.Typical, PeerLatency: peers.typical}
+	}
+	return disk
+}
+
+// examineDisks marks only the slow directories of a broker that has good ones too. A stalled directory marks the
+// whole broker, because the goroutines that wait for it serve the other directories as well.
+func examineDisks(r *Report, peers peerGauges, s standard) *Mark {
+	mark := &Mark{Cause: DiskSlow, PeerLatency: peers.typical}
+	for _, d := range r.Disks {
+		if !s.standsOut(d.Latency, r.cpuExcuse(), Slow, peers.typical) {
+			continue
+		}
+		if d.Latest >= stalled {
+			return &Mark{Cause: DiskStalled, Latency: d.Latest, PeerLatency: peers.typical}
+		}
+		if s == toStepAside && peers.explains(d.Load, notableBytes) {
+			continue
+		}
+		mark.Directories = append(mark.Directories, d.Directory)
+		mark.Latency = max(mark.Latency, d.Typical)
+	}
+	switch len(mark.Directories) {
+	case 0:
+		return nil
+	case len(r.Disks):
+		mark.Directories = nil
+	}
+	return mark
+}

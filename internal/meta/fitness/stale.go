@@ -1,0 +1,31 @@
+package fitness
+
+import (
+	"time"
+
+	"ottla/protocol"
+)
+
+// staleAfter is how long a broker's metadata may stand still while a peer has newer metadata.
+const staleAfter = 2 * time.Second
+
+// Staleness tells a broker that it has lost its leaderships, although it cannot apply the metadata that says so: its
+// disk hangs, or the active controller cannot reach it. Clients would otherwise wait for it until they time out.
+// The zero value is ready for use.
+type Staleness struct {
+	applied protocol.Offset
+	since   time.Time // from when the broker has been behind at that offset; zero: it is not behind
+}
+
+// Observe reports whether the broker is stale. newest is the highest metadata offset that a peer has told it, and
+// displaced says that the broker is fenced or marked there.
+func (s *Staleness) Observe(now time.Time, applied, newest protocol.Offset, displaced bool) bool {
+	if newest <= applied {
+		s.since = time.Time{}
+		return false
+	}
+	if s.since.IsZero() || applied != s.applied {
+		s.applied, s.since = applied, now
+	}
+	return displaced && now.Sub(s.since) >= staleAfter-Interval/2
+}
