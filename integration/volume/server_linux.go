@@ -60,6 +60,7 @@ type server struct {
 	schedule    schedule
 	image       image
 	waiting     []transfer // in the order of arrival, which is that of completion
+	isHung      bool       // no transfer completes
 	in, out     []byte
 }
 
@@ -104,10 +105,18 @@ func (s *server) readControl() error {
 		return err
 	}
 	for line := range strings.Lines(string(s.in[:n])) {
-		if s.device == "" {
-			s.device = strings.TrimSpace(line)
-		} else if s.schedule.Limits, err = ParseLimits(line); err != nil {
-			return err
+		line = strings.TrimSpace(line)
+		switch {
+		case s.device == "":
+			s.device = line
+		case line == hangLine:
+			s.isHung = true
+		default:
+			limits, err := ParseLimits(line)
+			if err != nil {
+				return err
+			}
+			s.schedule.Limits, s.isHung = limits, false
 		}
 	}
 	return nil
@@ -118,7 +127,7 @@ func (s *server) unmount() error {
 	if s.device == "" {
 		return nil
 	}
-	s.schedule.Limits = Unlimited
+	s.schedule.Limits, s.isHung = Unlimited, false
 	const script = `echo 0 > "/sys/block/${0#/dev/}/queue/max_sectors_kb"; umount --lazy "$1"`
 	return exec.Command("sh", "-c", script, s.device, s.dir).Start()
 }
@@ -175,7 +184,7 @@ func (s *server) handle() error {
 
 // completeDue replies to the transfers that are due, and returns the time until the next one.
 func (s *server) completeDue() time.Duration {
-	for len(s.waiting) > 0 {
+	for len(s.waiting) > 0 && !s.isHung {
 		t := s.waiting[0]
 		if left := t.due - time.Since(s.began); left > 0 {
 			return left

@@ -23,8 +23,11 @@ type Volume struct {
 
 	loop    *os.File // keeps Device attached
 	server  *exec.Cmd
-	control io.WriteCloser // the server's standard input: a line with Device, then one for each Limits
+	control io.WriteCloser // the server's standard input: a line with Device, then one for each Limit or Hang
 }
+
+// hangLine is the line of control that Hang sends.
+const hangLine = "hang"
 
 var mkfs = map[string][]string{
 	"ext4": {"mkfs.ext4", "-q", "-E", "nodiscard,assume_storage_prezeroed=1"},
@@ -54,9 +57,16 @@ func Mount(dir, fileSystem string) (*Volume, error) {
 	return v, nil
 }
 
-// Limit sets the limits for all later requests.
+// Limit sets the limits for all later requests, and ends a hang. The volume may be in use.
 func (v *Volume) Limit(l Limits) error {
 	_, err := fmt.Fprintln(v.control, l)
+	return err
+}
+
+// Hang has the volume complete no read or write until the next call of Limit. No request fails.
+// A process that waits for the volume ignores SIGKILL, so end the hang before you wait for its exit.
+func (v *Volume) Hang() error {
+	_, err := fmt.Fprintln(v.control, hangLine)
 	return err
 }
 
