@@ -27,7 +27,8 @@ type reporter struct {
 	metrics *metrics
 	series  *seriesKeeper // nil on a controller-only node, and so is lag
 	lag     *lagSampler
-	// These two are nil on a controller-only node too.
+	// These three are unset on a controller-only node too.
+	fitness      fitnessReporter
 	features     []feature.Feature
 	memoryLimits func() ([]report.MemoryLimit, error)
 	pauses       pauseFinder
@@ -53,6 +54,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 		n.metrics.showCopyLag(n.id, images.Image, n.replicas)
 		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
 		r.pauses = pauseFinder{n.host, r.started, n.storage.Tier}
+		r.fitness = fitnessReporter{n.vitals, &n.gate.stale}
 		r.lastLag = report.UnknownLag
 		r.series = &seriesKeeper{host: n.host, started: r.started, coordinator: n.groups, shares: n.shares}
 		o.Inquiries[protocol.SeriesTag] = inquiryOf(r.series.answer)
@@ -133,6 +135,7 @@ func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]by
 				f.Report(&n, r.host.Image().Live(), mayDescribe)
 			}
 		}
+		r.fitness.addTo(&n, r.host.Image().Live())
 		n.GrowingPartitions = countUnfinished(r.host.Image())[protocol.WorkGrowth]
 		for _, notice := range r.host.Image().RecoveryNotices() {
 			n.RecoveryNotices = append(n.RecoveryNotices,
@@ -154,6 +157,7 @@ func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]by
 	samples := r.ring.Samples(now)
 	r.mu.Unlock()
 	n.Clock, n.UptimeMs, n.Fsync = time.Now().UTC(), now.Uptime.Milliseconds(), report.FsyncLatency(samples)
+	n.RecentFsync = report.FsyncLatency(samples[max(len(samples)-2, 0):])
 	if history {
 		n.Samples = samples
 	}

@@ -5,6 +5,7 @@
 //	layout.go               a snapshot of brokers, replicas and loads, on which the rest is computed
 //	health.go               findings about brokers and partitions, and waiting until there are none
 //	health_quorum.go        whether the quorum has a leader, asked so that dead nodes cannot block it
+//	health_fitness.go       brokers that have stepped aside, are stale or are slow
 //	health_copy.go          replicas that are catching up, with an estimate of the time left
 //	health_work.go          the controller's planned work, and why it waits
 //	health_coordinators.go  coordinators that cannot load, and failing dead letters

@@ -19,12 +19,17 @@ import (
 // CheckHealth returns the cluster's problems, the most severe first, and then notices. Without
 // a metadata quorum that is the only finding, because all other metadata is then out of date.
 func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error) {
-	entry, err := firstToAnswer(ctx, seeds)
+	entry, err := enter(ctx, seeds)
 	if err != nil {
 		return nil, err
 	}
 	defer entry.close()
-	quorum, err := checkQuorum(ctx, seeds, entry)
+	if isStale(entry.report) {
+		f := staleFinding(entry.report.Report.ID)
+		f.Message += ". This check has reached no other broker; give --brokers the address of one"
+		return []admin.Finding{f}, nil
+	}
+	quorum, err := checkQuorum(ctx, seeds, entry.probe)
 	if err != nil || quorum.via == nil {
 		return quorum.findings, err
 	}
@@ -41,6 +46,7 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 	if err != nil {
 		return nil, err
 	}
+	l.marks = newestMarks(entry.report)
 	voters, err := l.silentVoters(ctx, via.node, quorum.state)
 	if err != nil {
 		return nil, err
@@ -49,6 +55,8 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 		return nil, err
 	}
 	l.readLogDirs(ctx, via.client)
+	reports := l.readReports(ctx, via.client)
+	l.marks = newestMarks(append(reports, entry.report)...)
 	work, err := quorum.state.plannedWork()
 	if err != nil {
 		return nil, err
@@ -57,22 +65,22 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 	if err != nil {
 		return nil, err
 	}
-	reports := l.readReports(ctx, via.client)
 	upgrade, err := l.pendingUpgrade(ctx, via.client, quorum.state, reports)
 	if err != nil {
 		return nil, err
 	}
-	return withPlannedWork(slices.Concat(
+	sick := l.sickBrokers(withReport(reports, entry.avoided), time.Now())
+	return withPlannedWork(l.marks.withoutSymptoms(slices.Concat(
 		quorum.findings, l.bootstrappedTwice(), l.secondClusters(), l.runningOldNodes(),
-		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
+		l.offlinePartitions(), sick, l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		joiningNodes(quorum.state), fullMetadata(quorum.state),
 		l.unreachableBrokers(), l.corruptReplicas(), failingServices(reports), groupadmin.QueueProblems(reports),
 		storageadmin.StorageHealth(storageadmin.DescribeStores(ctx, via.client, reports)),
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		mirrorHealth(ctx, via.client, reports), l.stoppedOldNodes(), recoveryNotices(reports), riskNotices(reports),
 		blockingTrash(reports), trashNotices(reports),
-		storageadmin.TopicRestoreHealth(reports), l.leftoverMarks(), upgrade,
-	), withReportedGrowth(work, reports)), ctx.Err()
+		storageadmin.TopicRestoreHealth(reports), l.marks.slowBrokers(reports), l.leftoverMarks(), upgrade,
+	)), withReportedGrowth(work, reports)), ctx.Err()
 }
 
 // AwaitHealthy repeats CheckHealth until it returns neither problems nor an error, or until timeout
@@ -144,6 +152,7 @@ func (l *layout) downBrokers(q *Quorum) (findings []admin.Finding) {
 			message += fmt.Sprintf(". It is one of the metadata quorum's %d voters", len(q.Voters))
 		}
 		f := admin.Finding{Kind: admin.KindDown, Node: id, Partitions: down[id], Message: message + ". "}
+		f.Message += l.marks.beforeFencing(id)
 		if l.lostInRecovery(id) {
 			findings = append(findings, l.withRecoveryAdvice(f))
 		} else {

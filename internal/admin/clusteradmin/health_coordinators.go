@@ -19,7 +19,10 @@ import (
 func (l *layout) readReports(ctx context.Context, cl *kgo.Client) []admin.NodeReport {
 	nodes := make([]admin.NodeReport, len(l.brokers))
 	async.Each(l.brokers, func(i int, b brokerState) {
-		if nodes[i].ID = b.id; b.logDirs != nil {
+		nodes[i].ID = b.id
+		if b.logDirs != nil {
+			ctx, cancel := l.marks.bound(ctx, b.id)
+			defer cancel()
 			nodes[i].Read(ctx, cl.Broker(int(b.id)), false)
 		}
 	})

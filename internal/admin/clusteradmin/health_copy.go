@@ -39,6 +39,7 @@ func (l *layout) outOfSyncReplicas(
 		for _, id := range p.replicas {
 			switch {
 			case !l.isLive(id) || p.leader < 0 || slices.Contains(p.isr, id):
+			case l.marks[id] != nil && !slices.Contains(p.adding, id): // it is kept out of the ISR
 			case slices.Contains(p.adding, id) && balanced[p.String()]:
 				balancing[id] = append(balancing[id], p)
 			default:
@@ -53,7 +54,7 @@ func (l *layout) outOfSyncReplicas(
 	if !retry.Sleep(ctx, copySampleInterval) {
 		return nil, ctx.Err()
 	}
-	later := layout{brokers: slices.Clone(l.brokers)}
+	later := layout{brokers: slices.Clone(l.brokers), marks: l.marks}
 	later.readLogDirs(ctx, cl)
 	sample := copySample{l.sizes(), later.sizes(), time.Since(began)}
 	for _, id := range slices.Sorted(maps.Keys(behind)) {

@@ -244,7 +244,7 @@ func (l *layout) silentVotersIn(q *Quorum) (findings []admin.Finding) {
 	}
 	for _, v := range q.Voters {
 		heard := v.lastFetchMs >= 0 && leader.lastFetchMs-v.lastFetchMs <= voterSilence.Milliseconds()
-		if b := l.broker(v.ID); heard || b != nil && !b.live {
+		if b := l.broker(v.ID); heard || (b != nil && !b.live) || l.marks[v.ID] != nil {
 			continue
 		}
 		message := fmt.Sprintf("node %d, one of the metadata quorum's %d voters, does not answer the quorum's leader. "+

@@ -29,6 +29,7 @@ type layout struct {
 
 	clusterID string
 	defaults  map[string]string // the cluster-wide broker configs
+	marks     marks             // set only by the health check
 }
 
 type brokerState struct {
@@ -197,6 +198,8 @@ func (l *layout) readLogDirs(ctx context.Context, cl *kgo.Client) {
 	defer cancel()
 	async.Times(len(l.brokers), func(i int) {
 		if b := &l.brokers[i]; b.live {
+			ctx, cancel := l.marks.bound(ctx, b.id)
+			defer cancel()
 			if b.logDirsErr = checkAnswers(ctx, cl.Broker(int(b.id))); b.logDirsErr != nil {
 				b.logDirs = nil
 				return

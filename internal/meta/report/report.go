@@ -5,6 +5,7 @@
 // Nodes of different versions read each other's reports, so a JSON name never changes its meaning.
 //
 //	report.go     the report
+//	fitness.go    the brokers that have stepped aside, and a broker's present latencies
 //	histogram.go  latencies in buckets that add up across nodes
 //	ring.go       a node's samples of the last hour
 //	merge.go      the cluster's history, from the samples of its nodes
@@ -34,6 +35,9 @@ type Node struct {
 	Disks        []Disk        `json:"disks"`
 	Fsync        Latency       `json:"fsync"` // of all disks, in the last hour
 	Certificates []Certificate `json:"certificates"`
+	// RecentFsync is Fsync for the last one or two Steps.
+	RecentFsync Latency `json:"recent_fsync,omitzero"`
+	Fitness     Fitness `json:"fitness,omitzero"`
 
 	LoadFailures       []LoadFailure       `json:"load_failures,omitempty"`
 	DeadLetterFailures []DeadLetterFailure `json:"dead_letter_failures,omitempty"`
@@ -101,6 +105,9 @@ type Disk struct {
 	Full         bool   `json:"full"`
 	StalledMs    int64  `json:"stalled_ms"`        // the age of a write or fsync that hangs, else 0
 	Offline      string `json:"offline,omitempty"` // why the directory is offline
+	// Probe is the time of a small fsync.
+	Probe        Figure `json:"probe,omitzero"`
+	SteppedAside bool   `json:"stepped_aside,omitempty"`
 }
 
 // Certificate is the certificate that a listener presents.
