@@ -43,6 +43,7 @@ var (
 	oneNode, threeNodes = layout{nodes: 1}, layout{nodes: clusterSize}
 	oneCold, threeCold  = layout{nodes: 1, cold: true}, layout{nodes: clusterSize, cold: true}
 	threeZones          = layout{nodes: clusterSize, zones: true}
+	threeSick           = layout{nodes: clusterSize, zones: true, cold: true}
 
 	flood6  = flood{producers: 6, batch: 16 << 10, partitions: 12}
 	flood48 = flood{producers: 48, batch: 16 << 10, partitions: 96}
@@ -72,6 +73,19 @@ var diskWorkloads = []diskWorkload{
 	{"disk-zones", "disk-zones-p99", "three zones, 1 MB/s", threeZones, paced1.run, nil},
 	{"disk-restart", "disk-start", "a start after a clean shutdown", oneCold, timeStart, nil},
 	{"disk-restart", "disk-failover", "three nodes, kill -9 of a leader", threeCold, timeFailover, nil},
+	sickWorkload("200ms", "a disk with 200 ms of latency", sickNode{sickness: slowDisk(200 * time.Millisecond)}),
+	sickWorkload("1s", "a disk with 1 s of latency", sickNode{sickness: slowDisk(time.Second)}),
+	sickWorkload("cpu", "starved of CPU", sickNode{sickness: starved}),
+	sickWorkload("hung", "a hung disk", sickNode{sickness: hungDisk}),
+	sickWorkload("unreachable", "its peers cannot reach it", sickNode{sickness: unreachable}),
+	sickWorkload("cut", "a cut link to one broker", sickNode{sickness: cutLink}),
+	sickWorkload("network", "100 ms more for a round trip", sickNode{sickness: slowNetwork}),
+	sickWorkload("crash", "a disk with 1 s of latency, and the active controller crashes",
+		sickNode{sickness: slowDisk(time.Second), crashes: true}),
+}
+
+func sickWorkload(name, what string, s sickNode) diskWorkload {
+	return diskWorkload{"disk-sick", "disk-sick-" + name, "one node of three: " + what, threeSick, s.run, nil}
 }
 
 // diskComparison runs each workload on each file system, disk and variant.
@@ -90,7 +104,7 @@ func compareOnDisks(ctx context.Context) error {
 	}
 	defer c.print() // after an error, the runs so far
 	for _, fileSystem := range c.fileSystems {
-		for _, l := range []layout{oneNode, threeNodes, threeZones, oneCold, threeCold} {
+		for _, l := range []layout{oneNode, threeNodes, threeZones, oneCold, threeCold, threeSick} {
 			if err := c.run(ctx, fileSystem, l); err != nil {
 				return err
 			}

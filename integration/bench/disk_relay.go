@@ -3,9 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,6 +28,61 @@ type relays struct {
 	mu        sync.Mutex
 	listeners []net.Listener
 	err       error // of open, for close to report
+	fault     atomic.Pointer[linkFault]
+}
+
+// linkFault delays the bytes of some connections in each direction. Without a delay it holds them until it ends.
+type linkFault struct {
+	affects func(relayed) bool
+	delay   time.Duration
+}
+
+// relayed is a connection to the node at an address.
+type relayed struct {
+	to       string
+	fromPort int
+}
+
+// isFrom reports whether the process has made the connection. It needs Linux.
+func (l relayed) isFrom(pid int) bool {
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
+	var sockets []string
+	for _, name := range descriptors {
+		if target, err := os.Readlink(name); err == nil {
+			sockets = append(sockets, target)
+		}
+	}
+	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+		table, _ := os.ReadFile(name) // a machine may lack IPv6
+		for line := range strings.Lines(string(table)) {
+			const localAddress, inode = 1, 9
+			fields := strings.Fields(line)
+			hasPort := strings.HasSuffix(fields[localAddress], fmt.Sprintf(":%04X", l.fromPort))
+			if hasPort && slices.Contains(sockets, "socket:["+fields[inode]+"]") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// delayOf returns a function that waits while the connection is cut, and then returns its delay in one direction.
+func (r *relays) delayOf(l relayed) func() time.Duration {
+	var fault *linkFault
+	var affected bool
+	return func() time.Duration {
+		for ; ; time.Sleep(pollInterval) {
+			if now := r.fault.Load(); now != fault {
+				fault, affected = now, now != nil && now.affects(l)
+			}
+			if !affected {
+				return *roundTrip / 2
+			}
+			if fault.delay > 0 {
+				return fault.delay
+			}
+		}
+	}
 }
 
 // open starts a relay to a node, and returns the address that the node must advertise.
@@ -47,8 +107,9 @@ func (r *relays) open(address string) string {
 				peer.Close()
 				continue
 			}
-			go copyDelayed(node, peer)
-			go copyDelayed(peer, node)
+			link := relayed{to: address, fromPort: peer.RemoteAddr().(*net.TCPAddr).Port}
+			go copyDelayed(node, peer, r.delayOf(link))
+			go copyDelayed(peer, node, r.delayOf(link))
 		}
 	}()
 	return advertised
@@ -70,7 +131,7 @@ type delayedChunk struct {
 var delayedChunks = sync.Pool{New: func() any { return new(delayedChunk) }}
 
 // copyDelayed goes on reading while earlier bytes wait, so that the delay does not limit the bandwidth.
-func copyDelayed(to, from net.Conn) {
+func copyDelayed(to, from net.Conn, delay func() time.Duration) {
 	defer to.Close()
 	waiting := make(chan *delayedChunk, 64)
 	go func() {
@@ -81,7 +142,8 @@ func copyDelayed(to, from net.Conn) {
 			if err != nil {
 				return
 			}
-			c.bytes, c.due = n, time.Now().Add(*roundTrip/2)
+			wait := delay()
+			c.bytes, c.due = n, time.Now().Add(wait)
 			waiting <- c
 		}
 	}()
