@@ -37,7 +37,7 @@ func TestTheNextSuccessorTakesItsTurn(t *testing.T) {
 	var first *node
 	for _, n := range c.up() {
 		n.Forget(gone.raftID)
-		if n.succession.rounds < turnRounds {
+		if n.election.succession.rounds < turnRounds {
 			first = n
 		}
 	}

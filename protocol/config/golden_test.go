@@ -28,6 +28,7 @@ var differences = map[string]string{
 	"broker ottla.transactional.ids.max.bytes":              "ours",
 	"broker ottla.quorum.voters":                            "ours",
 	"broker ottla.balance.enable":                           "ours",
+	"broker ottla.step.aside.enable":                        "ours",
 	"broker ottla.telemetry.max.series":                     "ours",
 	"broker ottla.balance.bytes.per.second":                 "ours",
 	"broker ottla.decommissioned":                           "ours",
