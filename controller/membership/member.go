@@ -125,6 +125,10 @@ func (m *Member) Published(img *image.Image, d *image.Delta) {
 // LeaderChanged must be called when the quorum's leader changes. It does not block.
 func (m *Member) LeaderChanged() {
 	m.Peers.leaderChanged()
-	m.heartbeats.Wake()
+	if to, known := m.Peers.leader(); known {
+		m.heartbeats.Redirect(to.Node) // a dial to a silent predecessor would outlast the session
+	} else {
+		m.heartbeats.Wake()
+	}
 	m.self.Wake()
 }

@@ -87,10 +87,14 @@ func (f *Forwarder) Run(ctx context.Context) error {
 
 // LeaderChanged has the node that leads now be dialed at once; NoBroker: nobody is known to. The one before may be silent and keep its connection: what it was asked goes to the next.
 func (f *Forwarder) LeaderChanged(leader protocol.BrokerID) {
-	if c := f.peer.Conn(); c != nil && leader != protocol.NoBroker && c.Node().ID != leader {
+	if leader == protocol.NoBroker {
+		f.peer.Wake()
+		return
+	}
+	if c := f.peer.Conn(); c != nil && c.Node().ID != leader {
 		c.End(errNotLeading)
 	}
-	f.peer.Wake()
+	f.peer.Redirect(leader)
 }
 
 // Recall answers what was not decided yet with NOT_CONTROLLER: this node leads now.

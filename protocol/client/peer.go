@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
+	"ottla/protocol"
 )
 
 // PeerOptions are what a Peer needs besides those of its connections. Target is needed; callbacks may be nil. They run on Run's goroutine, one after the other.
@@ -34,6 +35,14 @@ type Peer struct {
 	conn atomic.Pointer[Conn]
 	wake chan struct{}
 	last string // what the log was told of the last attempt
+
+	dialing atomic.Pointer[attempt] // the latest one, which may have ended
+}
+
+// attempt is one try to connect.
+type attempt struct {
+	node    protocol.BrokerID // NoBroker until PeerOptions.Target has answered
+	abandon context.CancelFunc
 }
 
 // NewPeer returns a peer without a connection: Run makes it.
@@ -51,6 +60,15 @@ func (p *Peer) Conn() *Conn { return p.conn.Load() }
 
 // Wake has the next attempt made now: there is news of the address.
 func (p *Peer) Wake() { async.Signal(p.wake) }
+
+// Redirect is Wake for a Target that names another node from now on. It abandons an attempt to connect to any other
+// node, which lasts until HelloTimeout if that node is silent. An open connection stays.
+func (p *Peer) Redirect(to protocol.BrokerID) {
+	if a := p.dialing.Load(); a != nil && a.node != to {
+		a.abandon()
+	}
+	p.Wake()
+}
 
 // Run connects, and connects again, until ctx ends. It returns nil.
 func (p *Peer) Run(ctx context.Context) error {
@@ -72,10 +90,14 @@ func (p *Peer) Run(ctx context.Context) error {
 var errNoAddress = errors.New("the node's address is not known yet")
 
 func (p *Peer) dial(ctx context.Context) (*Conn, error) {
+	ctx, abandon := context.WithCancel(ctx)
+	defer abandon()
+	p.dialing.Store(&attempt{protocol.NoBroker, abandon}) // Redirect may come between Target and the next Store
 	to, known := p.o.Target()
 	err := errNoAddress
 	var conn *Conn
 	if known {
+		p.dialing.Store(&attempt{to.Node, abandon})
 		conn, err = Dial(ctx, p.o.Options, to)
 	}
 	if ctx.Err() == nil {

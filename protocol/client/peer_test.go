@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -138,6 +139,41 @@ func TestBackoff(t *testing.T) {
 		w.Wake()
 		synctest.Wait()
 		w.want(t, "woken", 1, 0)
+		w.stop()
+		node.stop()
+	})
+}
+
+func TestRedirectAbandonsOnlyADialToAnotherNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := &node{t: t, network: memnet.New(), secret: secretOf(t, "correct horse battery"), unmute: make(chan struct{})}
+		node.is.ID = 1
+		node.start()
+		silent := Target{2, "silent:9092"}
+		options := node.options()
+		dial := options.Dial
+		options.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == silent.Address {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return dial(ctx, network, address)
+		}
+		var target atomic.Pointer[Target]
+		target.Store(&silent)
+		w := watch(t, PeerOptions{Options: options, Target: func() (Target, bool) { return *target.Load(), true }})
+		synctest.Wait()
+
+		target.Store(&Target{1, nodeAddress})
+		w.Redirect(silent.Node)
+		synctest.Wait()
+		w.want(t, "redirected to the node that it dials", 0, 0)
+		w.Redirect(1)
+		synctest.Wait()
+		w.want(t, "redirected to another node", 1, 0)
+		w.Redirect(silent.Node)
+		synctest.Wait()
+		w.want(t, "redirected with an open connection", 1, 0)
 		w.stop()
 		node.stop()
 	})
