@@ -15,7 +15,7 @@ import (
 // Only candidates and leaders need patience. A follower that times out early starts a pre-vote, which harms nobody.
 // Safety does not depend on any of these times.
 const (
-	maxPatience = 32
+	maxPatience = 64
 	// sickPatience is the least patience while the next failure would make the quorum depend on a sick voter.
 	sickPatience = 8
 	// settledTicks is how long a node follows one leader before it forgets its patience.
@@ -89,6 +89,9 @@ func (q *Machine) keepSlowVotersActive() {
 	patience := q.patience()
 	if patience == 1 || q.ticks%(electionTicks/2) != 0 {
 		return
+	}
+	if !q.mayDecide() {
+		patience = maxPatience // the first append of a term takes the most syncs, and another term would repeat them
 	}
 	for _, id := range slices.Concat(q.conf.GetVoters(), q.conf.GetVotersOutgoing()) {
 		silent := q.ticks - max(q.heard.start, q.heard.members[id].at)

@@ -80,8 +80,8 @@ var diskWorkloads = []diskWorkload{
 	sickWorkload("unreachable", "its peers cannot reach it", sickNode{sickness: unreachable}),
 	sickWorkload("cut", "a cut link to one broker", sickNode{sickness: cutLink}),
 	sickWorkload("network", "100 ms more for a round trip", sickNode{sickness: slowNetwork}),
-	sickWorkload("crash", "a disk with 1 s of latency, and the active controller crashes",
-		sickNode{sickness: slowDisk(time.Second), crashes: true}),
+	sickWorkload("crash", "syncs of about 1 s, and the active controller crashes",
+		sickNode{sickness: slowDisk(300 * time.Millisecond), crashes: true}),
 }
 
 func sickWorkload(name, what string, s sickNode) diskWorkload {

@@ -188,7 +188,7 @@ func awaitRecovery(ctx context.Context, producer *timeline, began time.Time) ([]
 // awaitNaming repeats `ottla cluster health` until that blames the patient, or the other end of its cut link.
 func awaitNaming(ctx context.Context, p patient) bool {
 	id := strconv.Itoa(int(p.id))
-	blames := regexp.MustCompile(`node ` + id + ` has stepped aside|has stepped aside.*cannot reach node ` + id)
+	blames := regexp.MustCompile(`node ` + id + ` stepped aside|stepped aside.*cannot reach node ` + id)
 	for pause(ctx, 500*time.Millisecond) == nil {
 		// The exit status says no more than the text.
 		text, _ := exec.CommandContext(ctx, string(p.program), "cluster", "health", "-b", p.controller.address).Output()

@@ -6,13 +6,17 @@ import (
 	"ottla/protocol"
 )
 
-// staleAfter is how long a broker's metadata may stand still while a peer has newer metadata.
-const staleAfter = 2 * time.Second
+// A broker's metadata may stand still for staleAfter while a peer has newer metadata. A broker that has applied its
+// mark leads next to nothing, so it gets the time that a slow disk may need.
+const staleAfter, staleAfterMark = 2 * time.Second, 10 * time.Second
 
 // Staleness tells a broker that it has lost its leaderships, although it cannot apply the metadata that says so: its
 // disk hangs, or the active controller cannot reach it. Clients would otherwise wait for it until they time out.
 // The zero value is ready for use.
 type Staleness struct {
+	// IsMarked says that the broker's own metadata shows its mark. The caller keeps it up to date.
+	IsMarked bool
+
 	applied protocol.Offset
 	since   time.Time // from when the broker has been behind at that offset; zero: it is not behind
 }
@@ -27,5 +31,9 @@ func (s *Staleness) Observe(now time.Time, applied, newest protocol.Offset, disp
 	if s.since.IsZero() || applied != s.applied {
 		s.applied, s.since = applied, now
 	}
-	return displaced && now.Sub(s.since) >= staleAfter-Interval/2
+	limit := staleAfter
+	if s.IsMarked {
+		limit = staleAfterMark
+	}
+	return displaced && now.Sub(s.since) >= limit-Interval/2
 }

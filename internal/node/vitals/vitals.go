@@ -87,7 +87,8 @@ func (m *Monitor) sample(ctx context.Context, now time.Time, cpuDelay time.Durat
 	m.host.Member.SetFitness(report)
 
 	newest := m.pinger.newest()
-	isStale := m.staleness.Observe(now, m.host.Image().Offset(), newest.Offset, newest.Displaced)
+	m.staleness.IsMarked = img.Unfit(m.host.ID) != nil
+	isStale := m.staleness.Observe(now, img.Offset(), newest.Offset, newest.Displaced)
 	if isStale == m.isStale {
 		return
 	}
