@@ -43,6 +43,16 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ottla_cluster_stepped_aside{job="ottla", instance="a", node="1", cause="none"}', values: 0x60}
+      - {series: 'ottla_cluster_stepped_aside{job="ottla", instance="a", node="2", cause="disk_slow"}', values: 1x60}
+      - {series: 'ottla_cluster_stepped_aside{job="ottla", instance="b", node="2", cause="disk_stalled"}', values: 1x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaNodeSteppedAside"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'ottla_cluster_split{job="ottla", instance="a"}', values: 1x60}
       - {series: 'ottla_cluster_split{job="ottla", instance="b"}', values: 0x60}
     promql_expr_test:

@@ -1,8 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"math"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,7 +19,9 @@ import (
 	"ottla/group/runtime"
 	"ottla/group/txn"
 	"ottla/internal/base/mem"
+	"ottla/internal/meta/fitness"
 	"ottla/internal/meta/report"
+	"ottla/internal/node/vitals"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -171,6 +175,59 @@ func (c clusterCollector) Collect(to chan<- prometheus.Metric) {
 				to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(count), label)
 			}
 		}
+	}
+}
+
+var (
+	steppedAsideNodes = prometheus.NewDesc("ottla_cluster_stepped_aside",
+		"1 for each broker that has stepped aside, by cause (disk_slow, disk_stalled, cpu_starved, network_slow, "+
+			"unreachable, link_cut), from this node's metadata. If this node has not, it has a 0 with the cause none.",
+		[]string{"node", "cause"}, nil)
+	diskProbe = prometheus.NewDesc("ottla_node_disk_probe_seconds",
+		"Time of a small fsync, as the median of the last seconds. 0 on the only broker of a cluster.",
+		[]string{"directory"}, nil)
+	cpuDelay = prometheus.NewDesc("ottla_node_scheduling_delay_seconds",
+		"Time that this broker waits for a CPU, as the median of the last seconds. 0 on the only broker of a cluster.",
+		nil, nil)
+	slowestLink = prometheus.NewDesc("ottla_node_round_trip_seconds",
+		"Round trip to the slowest other broker, or how long that has not answered, as the median of the last seconds.",
+		nil, nil)
+)
+
+// fitnessCollector exports the brokers that have stepped aside, and the figures by which this one is judged.
+type fitnessCollector struct {
+	node   protocol.BrokerID
+	image  func() *image.Image
+	vitals *vitals.Monitor // nil on a controller-only node
+}
+
+func (fitnessCollector) Describe(to chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{steppedAsideNodes, diskProbe, cpuDelay, slowestLink} {
+		to <- desc
+	}
+}
+
+func (c fitnessCollector) Collect(to chan<- prometheus.Metric) {
+	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {
+		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
+	}
+	img := c.image()
+	for _, b := range img.Brokers() {
+		if b.Unfit != nil {
+			gauge(steppedAsideNodes, 1, strconv.Itoa(int(b.ID)), b.Unfit.Cause.String())
+		}
+	}
+	if img.Unfit(c.node) == nil {
+		gauge(steppedAsideNodes, 0, strconv.Itoa(int(c.node)), "none")
+	}
+	if c.vitals == nil {
+		return
+	}
+	measured := cmp.Or(c.vitals.Report(), &fitness.Report{})
+	gauge(cpuDelay, measured.CPU.Typical.Seconds())
+	gauge(slowestLink, worstRoundTrip(measured).Seconds())
+	for _, d := range c.vitals.Disks() {
+		gauge(diskProbe, probeOf(measured, d.Directory).Typical.Seconds(), d.Path)
 	}
 }
 

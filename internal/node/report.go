@@ -47,6 +47,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 		features: n.features, risks: n.newRiskFinder(), stop: &n.stopStatus,
 	}
 	o.Inquiries = map[uint32]handlers.Inquiry{stopStateTag: n.stopInquiry()}
+	n.metrics.registry.MustRegister(fitnessCollector{n.id, n.metadata.Image, n.vitals})
 	if n.has(protocol.RoleBroker) {
 		configs, images, logs := n.configs, n.metadata, n.metrics
 		maxSeries := func() int { return int(configs.values().Int("ottla.metrics.topic.max.series")) }

@@ -28,11 +28,11 @@ func (f fitnessReporter) addTo(n *report.Node, img *image.Image) {
 	n.Fitness.RoundTripSeconds = worstRoundTrip(measured).Seconds()
 
 	mark := img.Unfit(protocol.BrokerID(n.ID))
-	paths := probedPaths(f.vitals)
-	for _, probed := range measured.Disks {
-		at := slices.IndexFunc(n.Disks, func(d report.Disk) bool { return d.Path == paths[probed.Directory] })
-		if at >= 0 {
-			n.Disks[at].Probe = figureOf(probed.Latency, 2*measured.CPU.Typical) // a probe waits for a CPU twice
+	cpuExcuse := 2 * measured.CPU.Typical // as in package fitness
+	for _, probed := range f.vitals.Disks() {
+		path := absolute(probed.Path)
+		if at := slices.IndexFunc(n.Disks, func(d report.Disk) bool { return d.Path == path }); at >= 0 {
+			n.Disks[at].Probe = figureOf(probeOf(measured, probed.Directory), cpuExcuse)
 			n.Disks[at].SteppedAside = mark != nil && mark.Covers(probed.Directory)
 		}
 	}
@@ -50,12 +50,13 @@ func worstRoundTrip(r *fitness.Report) (worst time.Duration) {
 	return worst
 }
 
-func probedPaths(m *vitals.Monitor) map[protocol.DirectoryID]string {
-	paths := map[protocol.DirectoryID]string{}
-	for _, d := range m.Disks() {
-		paths[d.Directory] = absolute(d.Path)
+func probeOf(r *fitness.Report, dir protocol.DirectoryID) fitness.Latency {
+	for _, d := range r.Disks {
+		if d.Directory == dir {
+			return d.Latency
+		}
 	}
-	return paths
+	return fitness.Latency{}
 }
 
 func steppedAside(img *image.Image) (all []report.SteppedAside) {

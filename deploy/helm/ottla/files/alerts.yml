@@ -55,6 +55,18 @@ groups:
           summary: "{{ or $value `Some` }} partitions have no leader."
           runbook_url: docs/troubleshooting.md#ottlapartitionsoffline
 
+      # The cause can change while a node stays aside, so it is no label of the alert.
+      - alert: OttlaNodeSteppedAside
+        expr: |
+          max by (job, node) (ottla_cluster_stepped_aside) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaNodeSteppedAside"}
+        for: 2m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} is slow or out of reach, and has stepped aside. `ottla cluster health` gives the cause."
+          runbook_url: docs/troubleshooting.md#ottlanodesteppedaside
+
       - alert: OttlaPartitionsUnderReplicated
         expr: |
           max by (job) (
