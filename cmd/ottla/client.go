@@ -79,12 +79,12 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 		return nil, err
 	}
 	// A request's own context does not interrupt the handshake of a new connection; the client's does.
-	alive, abandon := context.WithCancel(alive)
+	kept, abandon := context.WithCancel(alive)
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	keep := context.AfterFunc(ctx, abandon)
 	// A broker that is down behind a proxy hangs up, and the next one may answer.
-	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(alive), kgo.AlwaysRetryEOF()}
+	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(kept), kgo.AlwaysRetryEOF()}
 	watch := watchOf(ctx)
 	watched := watch.options(admin.Seeds{Addresses: f.brokers, Options: shared}, f.user)
 	cl, err := kgo.NewClient(slices.Concat(shared, watched, own, opts)...)
@@ -93,8 +93,15 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 		return nil, fmt.Errorf("cannot create a client for --brokers %q: %w", strings.Join(f.brokers, ","), err)
 	}
 	if err = cl.Ping(ctx); err == nil && keep() {
-		watch.start(cl)
-		return cl, nil
+		detour := watch.start(cl)
+		if detour == "" {
+			return cl, nil
+		}
+		// The client has learned outdated brokers and an outdated controller from its seed.
+		abandon()
+		cl.Close()
+		f.brokers = []string{detour}
+		return f.clientUntil(ctx, alive, opts...)
 	}
 	err = cmp.Or(ctx.Err(), err)
 	abandon()

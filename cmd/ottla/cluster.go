@@ -71,6 +71,7 @@ func newClusterDescribe(to *connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			cluster.ReadMarks(c.Context(), cl)
 			incomplete := cannot("describe the quorum", outage.Err(), "")
 			if out.json() {
 				return errors.Join(out.value(c, cluster), incomplete)
@@ -118,6 +119,8 @@ func nodeTable(nodes []clusteradmin.Node) table {
 		switch {
 		case n.Fenced:
 			state = "fenced"
+		case n.SteppedAside != nil:
+			state = "stepped aside: " + n.SteppedAside.Label()
 		case n.NoAnswer:
 			state = "no answer"
 		case n.Roles == protocol.RoleController.String():

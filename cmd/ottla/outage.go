@@ -102,10 +102,11 @@ func (w *commandWatch) outage() admin.Outage {
 }
 
 // start is admin.Watch.Start, for a client that has options.
-func (w *commandWatch) start(cl *kgo.Client) {
-	if w != nil {
-		w.watch.Start(cl)
+func (w *commandWatch) start(cl *kgo.Client) (detour string) {
+	if w == nil {
+		return ""
 	}
+	return w.watch.Start(cl)
 }
 
 // persist lets the command wait for the end of an outage, as producers and consumers do.

@@ -14,6 +14,7 @@
 //	tagged.go     requests that travel as JSON in a tagged field
 //	outage.go     what is known of an outage, and socket errors in plain words
 //	watch*.go     how one command or page finds an outage, and keeps its requests from waiting on it
+//	stale.go      how to get past a broker that refuses clients because its metadata is stale
 //	denied.go     the ACL that a refused operation needs
 //	duration.go   durations with days, in flags and in the values of configs
 //	errors.go     Kafka's error codes with their cause and the next step

@@ -99,8 +99,9 @@ func (w *Watch) backoff(tries int) time.Duration {
 }
 
 // Start asks the first seed that answers for its view, on a client that has Options. If none gives
-// one, the operation's own requests report why.
-func (w *Watch) Start(cl *kgo.Client) {
+// one, the operation's own requests report why. If the seed is stale, Start returns the address of another
+// broker, which the operation is to use as its seed.
+func (w *Watch) Start(cl *kgo.Client) (detour string) {
 	w.mu.Lock()
 	started := w.entry != ""
 	w.mu.Unlock()
@@ -108,16 +109,49 @@ func (w *Watch) Start(cl *kgo.Client) {
 		if started {
 			break
 		}
-		if view, err := askView(w.ctx, seed); err == nil {
-			w.mu.Lock()
-			w.setView(w.seeds.Addresses[i], view)
-			w.mu.Unlock()
-			started = true
+		view, err := askView(w.ctx, seed)
+		if err != nil {
+			detour = w.bypass(seed, err)
+			started = detour != ""
+			continue
 		}
+		w.mu.Lock()
+		w.setView(w.seeds.Addresses[i], view)
+		w.mu.Unlock()
+		started = true
 	}
 	if w.Outage().Stale() {
 		w.surveyOnce()
 	}
+	return detour
+}
+
+// bypass makes another broker the entry if seed, which has failed with err, is stale. It returns that broker's address.
+func (w *Watch) bypass(seed *kgo.Broker, err error) string {
+	others := AskIfStale(w.ctx, seed, err)
+	if others == nil {
+		return ""
+	}
+	w.surveying.Lock()
+	defer w.surveying.Unlock()
+	for _, b := range others {
+		address := JoinHostPort(b.Host, b.Port)
+		cl, err := w.probeClient(address)
+		if err != nil {
+			continue
+		}
+		r := probeBroker(w.ctx, cl, probeTimeout)
+		if r.frozen { // probeBroker has closed the client
+			delete(w.probes, address)
+		}
+		if r.err == nil {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.setView(address, r.view)
+			return address
+		}
+	}
+	return ""
 }
 
 // setView takes the view of the broker at address. The caller holds mu.

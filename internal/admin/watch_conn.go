@@ -57,6 +57,7 @@ type link struct {
 
 	waiting atomic.Int32 // dials and reads in progress
 	heard   atomic.Int64 // when the broker last sent something, in Unix nanoseconds
+	closed  atomic.Bool  // the broker has closed a connection since the last survey
 }
 
 // link needs mu.
@@ -75,7 +76,7 @@ func (l *link) revive() {
 	}
 }
 
-func (l *link) suspect() bool { return l.failure != nil || l.keepsWaiting() }
+func (l *link) suspect() bool { return l.failure != nil || l.closed.Load() || l.keepsWaiting() }
 
 // keepsWaiting reports whether a dial or a request waits for a broker that has sent nothing lately.
 func (l *link) keepsWaiting() bool {
@@ -178,6 +179,9 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
 		c.link.heard.Store(time.Now().UnixNano())
+	}
+	if WasClosed(err) {
+		c.link.closed.Store(true)
 	}
 	return n, c.explain(err)
 }

@@ -141,6 +141,7 @@ type probeResult struct {
 	view   brokerView
 	err    error
 	frozen bool // it has sent nothing in time
+	stale  bool // see AskIfStale
 }
 
 // firstAnswer returns the index of the first broker that has answered, or -1.
@@ -224,6 +225,7 @@ func probeBroker(ctx context.Context, cl *kgo.Client, timeout time.Duration) (r 
 		cl.Close()
 	})
 	r.view, r.err = askView(ctx, cl.SeedBrokers()[0])
+	r.stale = AskIfStale(ctx, cl.SeedBrokers()[0], r.err) != nil
 	if r.frozen = !timer.Stop(); r.frozen {
 		r.err = context.DeadlineExceeded
 	}
@@ -245,6 +247,7 @@ func (w *Watch) record(addresses []string, results []probeResult, began time.Tim
 	}
 	for i, r := range results {
 		l := w.link(addresses[i])
+		l.closed.Store(false)
 		switch {
 		case r.err == nil:
 			l.failure = nil
@@ -253,6 +256,11 @@ func (w *Watch) record(addresses []string, results []probeResult, began time.Tim
 			if !w.view.lostAt.IsZero() && r.view.tagged && r.view.lostAt.IsZero() {
 				// Brokers notice a lost quorum at different times.
 				w.isolated = w.isolated || time.Since(w.view.lostAt) > electionGrace
+			}
+		case r.stale && first >= 0:
+			l.failure = r.err
+			if !w.persistent {
+				l.cut()
 			}
 		case l.heard.Load() > began.UnixNano(): // it is slow, but it answers
 		case r.frozen && first >= 0:

@@ -46,7 +46,7 @@ func nodeColumns() columns[*clusteradmin.NodeState] {
 		"replicas":        func(n *clusteradmin.NodeState) sortKey { return byNumber(len(n.Replicas)) },
 		"leaderships":     func(n *clusteradmin.NodeState) sortKey { return byNumber(n.Leaderships) },
 		"state": func(n *clusteradmin.NodeState) sortKey {
-			return byFirst(!n.Registered, n.Fenced, n.NoAnswer, n.Decommissioning, n.Drained, !n.Broker)
+			return byFirst(!n.Registered, n.Fenced, n.NoAnswer, n.SteppedAside != nil, n.Decommissioning, n.Drained, !n.Broker)
 		},
 	}
 }

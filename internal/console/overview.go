@@ -111,6 +111,7 @@ type overviewNode struct {
 	Controller        bool // the active one
 	ControllerOnly    bool
 	Leaders, Replicas int
+	SteppedAside      *report.SteppedAside
 }
 
 func (n *overviewNode) Down() bool { return errors.Is(n.Err, admin.ErrFenced) }
@@ -217,7 +218,7 @@ func (o *overview) countPartitions(topics []*topicLayout) {
 func (o *overview) addNodes(brokers []admin.NodeReport, cluster *clusteradmin.Cluster, topics []*topicLayout) {
 	byID := map[int32]*overviewNode{}
 	for _, b := range brokers {
-		n := &overviewNode{NodeReport: b}
+		n := &overviewNode{NodeReport: b, SteppedAside: clusteradmin.SteppedAside(brokers, b.ID)}
 		o.Nodes, byID[b.ID], o.Denied = append(o.Nodes, n), n, o.Denied || denied(b.Err)
 		if o.Brokers++; !n.Down() && !n.Silent() {
 			o.BrokersUp++

@@ -17,11 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/marker"
 	"ottla/protocol"
 )
 
 const (
-	clientID       = "ottla-console"
+	clientID       = marker.ConsoleClientID
 	requestTimeout = 20 * time.Second
 	maxFormBytes   = 4 << 20
 )
@@ -95,7 +96,12 @@ func (r *request) serve(route route) error {
 		client.Close()
 	}()
 	r.client, r.adm = client, kadm.NewClient(client)
-	r.watch.Start(client)
+	if detour := r.watch.Start(client); detour != "" {
+		r.brokers = []string{detour}
+		if err := client.UpdateSeedBrokers(detour); err != nil {
+			return err
+		}
+	}
 	if err = route.handle(r); err == nil || errors.Is(err, errAsked) {
 		return nil
 	}
@@ -121,6 +127,7 @@ func (r *request) readForm(maxBytes int64) error {
 func (r *request) seeds() admin.Seeds {
 	return admin.Seeds{Addresses: r.brokers, Options: []kgo.Opt{
 		kgo.ClientID(clientID), kgo.DisableClientMetrics(), kgo.RetryTimeout(3 * time.Second),
+		kgo.AlwaysRetryEOF(), // a stale broker hangs up, and the next one may answer
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.Dialer(r.dialer()),
 	}}
 }

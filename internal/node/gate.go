@@ -12,8 +12,10 @@ import (
 	"ottla/controller/membership"
 	"ottla/group"
 	"ottla/internal/base/marker"
+	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
 	"ottla/log"
+	"ottla/protocol"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
 	"ottla/protocol/server"
@@ -99,11 +101,31 @@ func isLogin(c *server.Call) bool {
 	return isSASL && c.Conn.LoginRequired() && c.ClientID == marker.NodeClientID
 }
 
-// isDiagnosis reports whether c may come from an operator's command, which a stale node answers so that it can say
-// what is wrong. That also admits the login of a node.
+// isDiagnosis reports whether a stale node answers c. The command line and the console may log in, read the node's
+// report and learn the addresses of other brokers, but get no state that may be out of date. Nodes log in with the
+// client id of the command line.
 func isDiagnosis(c *server.Call) bool {
-	key := kmsg.Key(c.Key)
-	return c.ClientID == marker.NodeClientID && key != kmsg.Produce && key != kmsg.Fetch
+	if c.ClientID != marker.NodeClientID && c.ClientID != marker.ConsoleClientID {
+		return false
+	}
+	switch kmsg.Key(c.Key) {
+	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate:
+		return true
+	case kmsg.Metadata:
+		// In version 0 an empty list means all topics.
+		req := kmsg.MetadataRequest{Version: c.Version}
+		return c.Version > 0 && decodeSmall(c, &req) && req.Topics != nil && len(req.Topics) == 0
+	case kmsg.DescribeCluster:
+		req := kmsg.DescribeClusterRequest{Version: c.Version}
+		return decodeSmall(c, &req) && tagged.Has(&req.UnknownTags, protocol.ReportTag)
+	}
+	return false
+}
+
+// decodeSmall bounds what a request can allocate before the handlers have checked it.
+func decodeSmall(c *server.Call, req kmsg.Request) bool {
+	const maxBytes = 64
+	return len(c.Body) <= maxBytes && req.ReadFrom(c.Body) == nil
 }
 
 // setStale sends the clients of a stale node to the other brokers, by closing their connections.

@@ -6,9 +6,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/async"
+	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
 
@@ -33,6 +36,8 @@ type Node struct {
 	Fenced  bool    `json:"fenced"`
 	// NoAnswer marks a broker that is not fenced and does not answer; see Watch.Survey.
 	NoAnswer bool `json:"no_answer,omitempty"`
+	// SteppedAside is set by Cluster.ReadMarks.
+	SteppedAside *report.SteppedAside `json:"stepped_aside,omitempty"`
 }
 
 // DescribeCluster returns the nodes, the metadata quorum and the feature levels. o is what a Watch
@@ -65,6 +70,25 @@ func DescribeCluster(ctx context.Context, r kmsg.Requestor, o admin.Outage) (*Cl
 		return nil, err
 	}
 	return c, nil
+}
+
+// ReadMarks finds the brokers that have stepped aside. It finds none if the caller may not describe the cluster.
+func (c *Cluster) ReadMarks(ctx context.Context, cl *kgo.Client) {
+	// Two brokers are enough: one may have stale metadata, or be slow to answer.
+	var asked []admin.NodeReport
+	for _, n := range c.Nodes {
+		isBroker := n.Roles != protocol.RoleController.String()
+		if isBroker && !n.Fenced && !n.NoAnswer && len(asked) < 2 {
+			asked = append(asked, admin.NodeReport{ID: n.ID})
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, sickTimeout)
+	defer cancel()
+	async.Each(asked, func(i int, n admin.NodeReport) { asked[i].Read(ctx, cl.Broker(int(n.ID)), false) })
+	found := newestMarks(asked...)
+	for i := range c.Nodes {
+		c.Nodes[i].SteppedAside = found[c.Nodes[i].ID]
+	}
 }
 
 // addNodes merges the brokers with the controllers and their addresses.

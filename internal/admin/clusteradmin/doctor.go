@@ -89,7 +89,7 @@ const diagnoseTimeout = 30 * time.Second
 func DiagnoseCluster(ctx context.Context, seeds admin.Seeds) ([]Diagnosis, error) {
 	bounded, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
-	entry, err := firstToAnswer(bounded, seeds)
+	entry, err := enter(bounded, seeds)
 	if err != nil {
 		return nil, err
 	}
@@ -98,9 +98,9 @@ func DiagnoseCluster(ctx context.Context, seeds admin.Seeds) ([]Diagnosis, error
 	var healthErr error
 	var checking sync.WaitGroup
 	checking.Go(func() { findings, healthErr = CheckHealth(bounded, seeds) })
-	all := diagnoseReplication(bounded, entry)
+	all := diagnoseReplication(bounded, entry.probe)
 	quorum, _ := entry.askLeader(bounded, firstRoundTimeout) // the health check reports a quorum that does not answer
-	nodes := examineAll(bounded, seeds, entry, quorum)
+	nodes := examineAll(bounded, seeds, entry.probe, quorum)
 	all = append(all, diagnoseVoters(quorum, len(nodes))...)
 	all = append(all, diagnoseVoterRacks(quorum, entry.peers)...)
 	checking.Wait()
@@ -108,7 +108,7 @@ func DiagnoseCluster(ctx context.Context, seeds admin.Seeds) ([]Diagnosis, error
 	all = slices.Concat(all, diagnoseHealth(findings, healthErr, nodes), diagnoseClocks(nodes), diagnoseVersions(nodes),
 		diagnoseStores(nodes, healthErr == nil && len(findings) == 0))
 	for i := range nodes {
-		all = append(all, nodes[i].diagnose(len(nodes) > 1)...)
+		all = append(all, nodes[i].diagnose(peersOf(nodes, i))...)
 	}
 	slices.SortStableFunc(all, func(a, b Diagnosis) int {
 		return cmp.Compare(slices.Index(checkOrder, a.Check), slices.Index(checkOrder, b.Check))
@@ -205,8 +205,24 @@ func examine(ctx context.Context, s admin.Seeds, n *examined) {
 	}
 }
 
-// diagnose checks one node. clustered says that it is not the only one.
-func (n *examined) diagnose(clustered bool) []Diagnosis {
+// peers is what the checks of one node know about the others.
+type peers struct {
+	exist bool
+	probe float64 // the median of their disks' probes in seconds; 0: not known
+}
+
+func peersOf(nodes []examined, own int) peers {
+	var probes []float64
+	for i, n := range nodes {
+		if i != own && n.Report != nil && slowestDisk(n.Report).Seconds > 0 {
+			probes = append(probes, slowestDisk(n.Report).Seconds)
+		}
+	}
+	return peers{exist: len(nodes) > 1, probe: median(probes)}
+}
+
+// diagnose checks one node.
+func (n *examined) diagnose(others peers) []Diagnosis {
 	s := subject(n.ID)
 	switch {
 	case errors.Is(n.Err, admin.ErrFenced):
@@ -229,7 +245,7 @@ func (n *examined) diagnose(clustered bool) []Diagnosis {
 	case n.Err != nil:
 		return []Diagnosis{reached, s.notChecked(checkReport, "the host of "+s.String(), n.Err)}
 	}
-	return append(diagnoseReport(n.Report, clustered), reached)
+	return append(diagnoseReport(n.Report, others), reached)
 }
 
 // notChecked is the diagnosis of a check whose requests have failed.
@@ -261,6 +277,8 @@ func diagnoseHealth(findings []admin.Finding, err error, nodes []examined) (all 
 			f.Kind == storageadmin.KindSecretsOmitted, f.Kind == storageadmin.KindObjectsSpared,
 			f.Kind == storageadmin.KindDeletionFailing, f.Kind == storageadmin.KindSweepBehind,
 			f.Kind == KindMirrorLagging, f.Kind == KindMirrorMissed, f.Kind == storageadmin.KindTableMaintenanceFailing:
+			status = StatusWarning
+		case f.Kind == KindSlow:
 			status = StatusWarning
 		case f.Notice, f.Kind == admin.KindCopying:
 			status = StatusNotice

@@ -22,18 +22,19 @@ const (
 	sluggishFsync     = 10 * time.Millisecond
 	slowFsync         = 50 * time.Millisecond
 	minFsyncs         = 10 // fewer say nothing about the disk
+	minRecentFsyncs   = 3  // a very slow disk completes few
 	maxClockSkew      = time.Second
 	certificateNotice = 30 * 24 * time.Hour
 )
 
 const raiseDescriptors = "Raise the limit with `ulimit -n 65536`, LimitNOFILE= (systemd) or --ulimit nofile= (Docker)"
 
-// diagnoseReport checks the host of a node. clustered says that the node is not the only one.
-func diagnoseReport(r *report.Node, clustered bool) []Diagnosis {
+// diagnoseReport checks the host of a node.
+func diagnoseReport(r *report.Node, others peers) []Diagnosis {
 	s := subject(r.ID)
-	all := []Diagnosis{s.diagnoseDescriptors(r.Descriptors), s.diagnoseMemory(r.Memory), s.diagnoseFsync(r.Fsync)}
+	all := []Diagnosis{s.diagnoseDescriptors(r.Descriptors), s.diagnoseMemory(r.Memory), s.diagnoseNodeFsync(r, others)}
 	for _, d := range r.Disks {
-		all = append(all, s.diagnoseDisk(d, clustered))
+		all = append(all, s.diagnoseDisk(d, others.exist))
 	}
 	for _, c := range r.Certificates {
 		all = append(all, s.diagnoseCertificate(c, r.Clock))
@@ -99,20 +100,45 @@ func (s subject) diagnoseDisk(d report.Disk, clustered bool) Diagnosis {
 	return s.finds(checkDisk, StatusOK, "%s", free)
 }
 
+// diagnoseNodeFsync puts the last seconds beside the last hour, whose median hides a disk that has just become slow.
+func (s subject) diagnoseNodeFsync(r *report.Node, others peers) Diagnosis {
+	d := s.diagnoseFsync(r.Fsync)
+	present := slowestDisk(r).Seconds
+	if present == 0 && r.RecentFsync.Count >= minRecentFsyncs { // a single broker does not probe its disks
+		present = r.RecentFsync.MedianSeconds
+	}
+	if present == 0 {
+		return d
+	}
+	beside := ""
+	if others.probe > 0 {
+		beside = fmt.Sprintf(", and %s on its peers", milliseconds(others.probe))
+	}
+	if present < slowFsync.Seconds() {
+		d.Message += fmt.Sprintf("; in the last seconds %s%s", milliseconds(present), beside)
+		return d
+	}
+	d = s.finds(checkFsync, StatusWarning, "in the last seconds an fsync on %s took %s%s", s, milliseconds(present), beside)
+	if r.Fsync.Count >= minFsyncs {
+		d.Message += fmt.Sprintf("; its median of the last hour is %s", milliseconds(r.Fsync.MedianSeconds))
+	}
+	return d.advise("%s", remedies["disk_slow"])
+}
+
 // diagnoseFsync goes by the median, because a few large fsyncs take long on any disk.
 func (s subject) diagnoseFsync(l report.Latency) Diagnosis {
 	if l.Count < minFsyncs {
 		return s.finds(checkFsync, StatusOK, "%s has written too little in the last hour to rate its disk", s)
 	}
-	median := time.Duration(l.MedianSeconds * float64(time.Second))
+	typical := time.Duration(l.MedianSeconds * float64(time.Second))
 	d := s.finds(checkFsync, StatusOK, "an fsync on %s takes %.1f ms (median; 99th percentile %.1f ms)",
 		s, l.MedianSeconds*1000, l.P99Seconds*1000)
 	switch {
-	case median >= slowFsync:
+	case typical >= slowFsync:
 		d.Status = StatusWarning
 		return d.advise("Every write with acks=all waits that long. Use a faster disk or more IOPS, keep other " +
 			"programs off it, or set ottla.durability=memory on replicated topics")
-	case median >= sluggishFsync:
+	case typical >= sluggishFsync:
 		d.Status = StatusNotice
 		return d.advise("That is usual for a hard disk or macOS. Producers that batch or pipeline hardly notice")
 	}

@@ -43,8 +43,8 @@ func laptop() *report.Node {
 }
 
 func TestEachFindingInANodesReport(t *testing.T) {
-	expectDiagnoses(t, "a laptop", diagnoseReport(laptop(), false))
-	expectDiagnoses(t, "a server", diagnoseReport(laptop(), true), "warning disk: 30 GiB free of 500 GiB")
+	expectDiagnoses(t, "a laptop", diagnoseReport(laptop(), peers{}))
+	expectDiagnoses(t, "a server", diagnoseReport(laptop(), peers{exist: true}), "warning disk: 30 GiB free of 500 GiB")
 	for want, change := range map[string]func(*report.Node){
 		"warning descriptors: limit of 1024":    func(n *report.Node) { n.Descriptors.Limit = 1024 },
 		"warning descriptors: 9000 of its":      func(n *report.Node) { n.Descriptors.Open = 9000 },
@@ -66,7 +66,7 @@ func TestEachFindingInANodesReport(t *testing.T) {
 	} {
 		n := laptop()
 		change(n)
-		all := diagnoseReport(n, false)
+		all := diagnoseReport(n, peers{})
 		if slices.ContainsFunc(all, func(d Diagnosis) bool { return d.Status != StatusOK && d.Advice == "" }) {
 			t.Errorf("%s: no advice in %+v", want, all)
 		}
@@ -99,7 +99,7 @@ func TestNodesThatCannotBeCheckedAreNamed(t *testing.T) {
 		"problem report: garbled":          {NodeReport: admin.NodeReport{Err: errors.New("garbled")}},
 		"notice report: only a controller": {admin.NodeReport{Err: syscall.ECONNREFUSED}, true, true, nil},
 	} {
-		expectDiagnoses(t, want, n.diagnose(true), want)
+		expectDiagnoses(t, want, n.diagnose(peers{exist: true}), want)
 	}
 	older := laptop()
 	older.Version = "0.1"

@@ -14,20 +14,30 @@ import (
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/retry"
+	"ottla/internal/meta/report"
 )
 
 // CheckHealth returns the cluster's problems, the most severe first, and then notices. Without
 // a metadata quorum that is the only finding, because all other metadata is then out of date.
 func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error) {
+	findings, err := checkHealthOnce(ctx, seeds)
+	if admin.WasClosed(err) { // a broker closes its connections when it finds that its metadata is stale
+		return checkHealthOnce(ctx, seeds)
+	}
+	return findings, err
+}
+
+func checkHealthOnce(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error) {
 	entry, err := enter(ctx, seeds)
 	if err != nil {
 		return nil, err
 	}
 	defer entry.close()
 	if isStale(entry.report) {
-		f := staleFinding(entry.report.Report.ID)
-		f.Message += ". This check has reached no other broker; give --brokers the address of one"
-		return []admin.Finding{f}, nil
+		r := entry.report.Report
+		return []admin.Finding{{Kind: admin.KindIsolated, Node: r.ID, Message: fmt.Sprintf(
+			"node %d %s. This check has reached no other broker; give --brokers the address of one",
+			r.ID, describeStale(r))}}, nil
 	}
 	quorum, err := checkQuorum(ctx, seeds, entry.probe)
 	if err != nil || quorum.via == nil {
@@ -54,6 +64,7 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 	if err := l.readLost(ctx, via.node); err != nil {
 		return nil, err
 	}
+	l.running = l.askFenced(ctx, seeds)
 	l.readLogDirs(ctx, via.client)
 	reports := l.readReports(ctx, via.client)
 	l.marks = newestMarks(append(reports, entry.report)...)
@@ -69,7 +80,13 @@ func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error
 	if err != nil {
 		return nil, err
 	}
-	sick := l.sickBrokers(withReport(reports, entry.avoided), time.Now())
+	sick := l.steppedAside(reports, time.Now())
+	// Of a stale broker's report, only the disks are up to date.
+	for i, n := range reports {
+		if isStale(n) {
+			reports[i].Report = &report.Node{ID: n.ID, Disks: n.Report.Disks}
+		}
+	}
 	return withPlannedWork(l.marks.withoutSymptoms(slices.Concat(
 		quorum.findings, l.bootstrappedTwice(), l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), sick, l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
@@ -152,7 +169,7 @@ func (l *layout) downBrokers(q *Quorum) (findings []admin.Finding) {
 			message += fmt.Sprintf(". It is one of the metadata quorum's %d voters", len(q.Voters))
 		}
 		f := admin.Finding{Kind: admin.KindDown, Node: id, Partitions: down[id], Message: message + ". "}
-		f.Message += l.marks.beforeFencing(id)
+		f.Message += l.whyDown(id)
 		if l.lostInRecovery(id) {
 			findings = append(findings, l.withRecoveryAdvice(f))
 		} else {

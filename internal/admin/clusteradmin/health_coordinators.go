@@ -15,12 +15,13 @@ import (
 	"ottla/protocol"
 )
 
-// readReports follows readLogDirs, and asks the brokers that have answered that for their reports.
+// readReports follows readLogDirs, and asks the brokers that have answered that for their reports. A
+// broker that has stepped aside may be unable to list its logs, and still give its report.
 func (l *layout) readReports(ctx context.Context, cl *kgo.Client) []admin.NodeReport {
 	nodes := make([]admin.NodeReport, len(l.brokers))
 	async.Each(l.brokers, func(i int, b brokerState) {
 		nodes[i].ID = b.id
-		if b.logDirs != nil {
+		if b.logDirs != nil || (b.answers && l.marks[b.id] != nil) {
 			ctx, cancel := l.marks.bound(ctx, b.id)
 			defer cancel()
 			nodes[i].Read(ctx, cl.Broker(int(b.id)), false)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/async"
 	"ottla/internal/meta/report"
 )
 
@@ -39,6 +40,11 @@ func newestMarks(nodes ...admin.NodeReport) marks {
 	return m
 }
 
+// SteppedAside returns the mark of a broker according to the reports, or nil.
+func SteppedAside(nodes []admin.NodeReport, id int32) *report.SteppedAside {
+	return newestMarks(nodes...)[id]
+}
+
 // bound shortens the wait for a broker that has stepped aside.
 func (m marks) bound(ctx context.Context, id int32) (context.Context, context.CancelFunc) {
 	if m[id] == nil {
@@ -51,8 +57,6 @@ func (m marks) bound(ctx context.Context, id int32) (context.Context, context.Ca
 type entryPoint struct {
 	*probe
 	report admin.NodeReport
-	// avoided is the report of the sick node that answered first, if probe is another one.
-	avoided admin.NodeReport
 }
 
 func isStale(n admin.NodeReport) bool { return n.Report != nil && n.Report.Fitness.Stale }
@@ -72,17 +76,16 @@ func enter(ctx context.Context, s admin.Seeds) (entryPoint, error) {
 	if !isSick(e.report) {
 		return e, nil
 	}
-	e.report.ID = e.report.Report.ID
 	known := newestMarks(e.report)
 	s.Addresses = nil
 	for _, b := range first.peers {
-		if b.NodeID != e.report.ID && known[b.NodeID] == nil {
+		if b.NodeID != e.report.Report.ID && known[b.NodeID] == nil {
 			s.Addresses = append(s.Addresses, admin.JoinHostPort(b.Host, b.Port))
 		}
 	}
 	if other, err := firstToAnswer(ctx, s); err == nil {
 		first.close()
-		e = entryPoint{probe: other, avoided: e.report}
+		e = entryPoint{probe: other}
 		e.report.Read(ctx, other.node, false)
 	}
 	return e, nil
@@ -90,36 +93,61 @@ func enter(ctx context.Context, s admin.Seeds) (entryPoint, error) {
 
 const refusesClients = "cannot apply the newest metadata, so it refuses clients"
 
-func staleFinding(id int32) admin.Finding {
-	return admin.Finding{Kind: admin.KindIsolated, Node: id, Message: fmt.Sprintf(
-		"node %d is running, but %s. Other brokers have taken over from it. "+
-			"Check its disk, and whether the other nodes can reach it", id, refusesClients)}
+// describeStale continues a sentence that begins with "node N".
+func describeStale(r *report.Node) string {
+	cause := "Check its disk, and whether the other nodes can reach it"
+	if disk := slowestDisk(r); disk.Slow {
+		cause = fmt.Sprintf("Its disk is slow or stalled: an fsync in %s takes %s. %s",
+			directories(r, func(d report.Disk) bool { return d.Probe.Slow }), milliseconds(disk.Seconds), remedies["disk_stalled"])
+	}
+	return fmt.Sprintf("is running, but %s. %s", refusesClients, cause)
 }
 
-// sickBrokers reports the live brokers that have stepped aside or are stale. downBrokers reports the fenced ones.
-func (l *layout) sickBrokers(nodes []admin.NodeReport, now time.Time) (findings []admin.Finding) {
+// askFenced returns the reports of the fenced brokers that still run, and are stale.
+func (l *layout) askFenced(ctx context.Context, s admin.Seeds) map[int32]*report.Node {
+	ctx, cancel := context.WithTimeout(ctx, sickTimeout)
+	defer cancel()
+	nodes := make([]admin.NodeReport, len(l.brokers))
+	async.Each(l.brokers, func(i int, b brokerState) {
+		if b.live {
+			return
+		}
+		if p, err := connect(ctx, s, b.address, sickTimeout); err == nil {
+			defer p.close()
+			nodes[i].Read(ctx, p.node, false)
+		}
+	})
+	running := map[int32]*report.Node{}
+	for i, n := range nodes {
+		if isStale(n) && n.Report.ID == l.brokers[i].id {
+			running[n.Report.ID] = n.Report
+		}
+	}
+	return running
+}
+
+// whyDown continues the finding that a broker is down, if that is known to have been sick.
+func (l *layout) whyDown(id int32) string {
+	why := ""
+	if mark := l.marks[id]; mark != nil && !mark.Recovering {
+		why = fmt.Sprintf("It had stepped aside, because %s. ", mark.Reason)
+	}
+	if r := l.running[id]; r != nil {
+		why += fmt.Sprintf("Its process %s. ", describeStale(r))
+	}
+	return why
+}
+
+// steppedAside reports the live brokers that have. downBrokers reports the fenced ones.
+func (l *layout) steppedAside(nodes []admin.NodeReport, now time.Time) (findings []admin.Finding) {
 	for _, n := range nodes {
-		switch mark := l.marks[n.ID]; {
-		case mark != nil && l.isLive(n.ID):
+		if mark := l.marks[n.ID]; mark != nil && l.isLive(n.ID) {
 			findings = append(findings, admin.Finding{
 				Kind: KindSteppedAside, Node: n.ID, Message: describeSteppedAside(mark, n, now),
 			})
-		case isStale(n):
-			findings = append(findings, staleFinding(n.ID))
 		}
 	}
 	return findings
-}
-
-// withReport adds the report of a node that could not be asked with the others.
-func withReport(nodes []admin.NodeReport, extra admin.NodeReport) []admin.NodeReport {
-	nodes = slices.Clone(nodes)
-	for i, n := range nodes {
-		if extra.Report != nil && n.ID == extra.ID && n.Report == nil {
-			nodes[i] = extra
-		}
-	}
-	return nodes
 }
 
 // withoutSymptoms removes the findings that only follow from a broker's sickness, and would suggest other remedies.
@@ -147,7 +175,8 @@ func describeSteppedAside(mark *report.SteppedAside, own admin.NodeReport, now t
 	add := func(format string, args ...any) { sentences = append(sentences, fmt.Sprintf(format, args...)) }
 
 	if mark.Partial {
-		add("That applies only to %s", cmp.Or(markedDirectories(own.Report), "some of its log directories"))
+		marked := directories(own.Report, func(d report.Disk) bool { return d.SteppedAside })
+		add("That applies only to %s", cmp.Or(marked, "some of its log directories"))
 	}
 	add("Other replicas lead in its place, and writes do not wait for it")
 	var waiting []string
@@ -173,40 +202,31 @@ func describeSteppedAside(mark *report.SteppedAside, own admin.NodeReport, now t
 	return strings.Join(sentences, ". ")
 }
 
-func markedDirectories(r *report.Node) string {
+// directories lists the paths that match. r may be nil.
+func directories(r *report.Node, matches func(report.Disk) bool) string {
 	if r == nil {
 		return ""
 	}
 	var paths []string
 	for _, d := range r.Disks {
-		if d.SteppedAside {
+		if matches(d) {
 			paths = append(paths, d.Path)
 		}
 	}
 	return strings.Join(paths, ", ")
 }
 
-// beforeFencing continues the finding that a broker is down. It is empty unless the broker had stepped aside.
-func (m marks) beforeFencing(id int32) string {
-	mark := m[id]
-	if mark == nil || mark.Recovering {
-		return ""
-	}
-	return fmt.Sprintf("It had stepped aside, because %s, so it may still be running. %s. ",
-		mark.Reason, cmp.Or(remedies[mark.Cause], "Check its host"))
-}
-
 // resource is something of which each broker reports a latency.
 type resource struct {
-	plural  string
+	name    string
 	measure string // a clause with a verb for the figure
 	advice  string
 	figure  func(*report.Node) report.Figure
 }
 
 var resources = []resource{
-	{"disks", "an fsync takes", "Use faster disks or more IOPS", slowestDisk},
-	{"CPUs", "the wait for a CPU is", "Give it more CPUs", func(r *report.Node) report.Figure { return r.Fitness.CPUDelay }},
+	{"disk", "an fsync takes", "Use faster disks or more IOPS", slowestDisk},
+	{"CPU", "the wait for a CPU is", "Provide more CPUs", func(r *report.Node) report.Figure { return r.Fitness.CPUDelay }},
 }
 
 func slowestDisk(r *report.Node) (slowest report.Figure) {
@@ -247,22 +267,29 @@ func (r resource) notices(nodes []admin.NodeReport, m marks) (findings []admin.F
 		return nil
 	case len(slow) > 1 && len(slow) > len(quick):
 		return []admin.Finding{{Kind: KindSlow, Node: -1, Notice: true, Message: fmt.Sprintf(
-			"the cluster is at the limit of its %s: %s %s. No node steps aside when most are slow. "+
-				"%s, add nodes, or lower the load", r.plural, r.measure, admin.Abbreviate(slowFigures), r.advice)}}
+			"the cluster is at the limit of its %ss: %s %s. No node steps aside when most are slow. "+
+				"%s, add nodes, or lower the load", r.name, r.measure, admin.Abbreviate(slowFigures), r.advice)}}
 	}
-	peers := ""
+	beside := ""
 	if len(quick) > 0 {
-		slices.Sort(quick)
-		peers = fmt.Sprintf(", and %s on its peers", milliseconds(quick[len(quick)/2]))
+		beside = fmt.Sprintf(", and %s on its peers", milliseconds(median(quick)))
 	}
 	for _, id := range slow {
 		findings = append(findings, admin.Finding{Kind: KindSlow, Node: id, Notice: true, Message: fmt.Sprintf(
-			"node %d is short of %s: %s %s%s. Writes wait for it. It has not stepped aside, because its load "+
-				"explains that, its peers are not much quicker, half of the brokers have stepped aside already, or "+
-				"ottla.step.aside.enable is false. %s, or move load away from it",
-			id, r.plural, r.measure, milliseconds(figures[id]), peers, r.advice)})
+			"node %d has a slow %s: %s %s%s. Writes wait for it. It steps aside within seconds, unless its load "+
+				"explains the figure, its peers are not much quicker, half of the brokers have stepped aside already, "+
+				"or ottla.step.aside.enable is false. %s, or move load away from it",
+			id, r.name, r.measure, milliseconds(figures[id]), beside, r.advice)})
 	}
 	return findings
+}
+
+// median returns the lower median, so that one slow peer of two does not count. It is 0 without any values.
+func median(values []float64) float64 {
+	if len(values) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(values))[(len(values)-1)/2]
 }
 
 func milliseconds(seconds float64) string { return fmt.Sprintf("%.1f ms", seconds*1000) }

@@ -65,6 +65,10 @@ func connect(ctx context.Context, s admin.Seeds, address string, timeout time.Du
 		p.isBroker = false
 		resp, err = admin.DescribeEndpoints(ctx, p.node, admin.ControllerEndpoints)
 	}
+	p.peers = admin.AskIfStale(ctx, p.node, err)
+	if p.peers != nil {
+		return p, nil // it still gives its report
+	}
 	if err != nil {
 		p.close()
 		return nil, err

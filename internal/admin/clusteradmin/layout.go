@@ -17,6 +17,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/base/nullable"
 	"ottla/internal/base/retry"
+	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
@@ -29,7 +30,10 @@ type layout struct {
 
 	clusterID string
 	defaults  map[string]string // the cluster-wide broker configs
-	marks     marks             // set only by the health check
+
+	// Only the health check sets these two.
+	marks   marks
+	running map[int32]*report.Node // see askFenced
 }
 
 type brokerState struct {
@@ -42,6 +46,7 @@ type brokerState struct {
 	// After readLogDirs a live broker has one of these two.
 	logDirs    *kmsg.DescribeLogDirsResponse
 	logDirsErr error
+	answers    bool // at least an ApiVersions request
 }
 
 // eligible reports whether the broker may lead partitions and receive replicas.
@@ -204,6 +209,7 @@ func (l *layout) readLogDirs(ctx context.Context, cl *kgo.Client) {
 				b.logDirs = nil
 				return
 			}
+			b.answers = true
 			req := kmsg.NewPtrDescribeLogDirsRequest()
 			req.UnknownTags.Set(handlers.LoadTag, nil)
 			handlers.AskRepairs(req)

@@ -40,6 +40,7 @@ func DescribeNodes(ctx context.Context, cl *kgo.Client, o admin.Outage) ([]*Node
 	if err != nil {
 		return nil, err
 	}
+	c.ReadMarks(ctx, cl)
 	l, err := readLayout(ctx, cl)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,9 @@ package marker
 // NodeClientID is the client id of a node's SASL requests. It proves nothing.
 const NodeClientID = "ottla"
 
+// ConsoleClientID is the client id of the console's requests. It proves nothing either.
+const ConsoleClientID = "ottla-console"
+
 // UnknownUser is the sasl.Failure.Cause for a clear-text password whose user does not exist.
 const UnknownUser = "unknown user"
 

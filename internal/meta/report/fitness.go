@@ -1,6 +1,9 @@
 package report
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Fitness is what a broker knows about sick brokers, and its own figures. See package fitness.
 type Fitness struct {
@@ -35,4 +38,12 @@ type SteppedAside struct {
 	// Leads and Follows count the partitions that still wait for the broker, as their leader or as an in-sync follower.
 	Leads   int `json:"leads,omitempty"`
 	Follows int `json:"follows,omitempty"`
+}
+
+// Label is the state in a few words, for a table.
+func (s *SteppedAside) Label() string {
+	if s.Recovering {
+		return "recovering"
+	}
+	return strings.NewReplacer("_", " ", "cpu", "CPU").Replace(s.Cause)
 }
