@@ -33,6 +33,7 @@ type Controller struct {
 	published   atomic.Pointer[image.Image]
 	applied     atomic.Pointer[image.Image]
 	leader      atomic.Uint64
+	heard       atomic.Bool // see HearsMajority
 	follow      follow
 	contact     quorum.ContactReporter
 
@@ -216,6 +217,7 @@ func (c *Controller) ready() error {
 		return err
 	}
 	c.applied.Store(c.machine.State())
+	c.heard.Store(c.machine.HearsMajority())
 	if leader := c.machine.Leader(); leader != c.leader.Load() {
 		c.leader.Store(leader)
 		if c.o.LeaderChanged != nil {

@@ -17,6 +17,9 @@ func (c *Controller) Leader() uint64 { return c.leader.Load() }
 // Leads tells whether that is this node.
 func (c *Controller) Leads() bool { return c.Leader() == c.RaftID() }
 
+// HearsMajority reports whether this node leads, and has heard from a majority of the voters within a session.
+func (c *Controller) HearsMajority() bool { return c.heard.Load() }
+
 // Resign has this node hand the leadership over, if it leads and another may lead. It is for a node that is about to stop; whether it comes to that, Leader tells.
 func (c *Controller) Resign() { c.tell((*quorum.Machine).Resign) }
 

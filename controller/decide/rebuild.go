@@ -22,8 +22,8 @@ type Outage struct {
 	Replicas, Sourced, Movable int
 }
 
-// Outages lists the brokers that are down, by id. It leaves out decommissioned ones, whose replicas
-// move in any case. many says that so many are down that a common cause is likely, such as the loss
+// Outages lists the brokers that are down or whose disk is stalled, by id. It leaves out decommissioned ones, whose
+// replicas move in any case. many says that so many are down that a common cause is likely, such as the loss
 // of a rack: at least two, and a quarter of all brokers. Drained brokers do not count as down for that.
 func Outages(env Env, v *image.Image, now time.Time) (outages []Outage, many bool) {
 	d := &decision{Env: env, view: v}
@@ -32,12 +32,12 @@ func Outages(env Env, v *image.Image, now time.Time) (outages []Outage, many boo
 	isLow := func(id protocol.BrokerID) bool { return uint(id) < uint(len(lowUp)) }
 	for _, b := range v.Brokers() {
 		if isLow(b.ID) {
-			lowUp[b.ID] = !b.Fenced
+			lowUp[b.ID] = !b.StoresNothing()
 		}
-		if !b.Fenced {
+		if !b.StoresNothing() {
 			up[b.ID] = true
 		}
-		if b.Active() && !d.drained(b.ID) {
+		if b.Active() && !d.drained(b.ID) && b.Unfit == nil {
 			takers[b.ID] = true
 		}
 	}
@@ -50,7 +50,8 @@ func Outages(env Env, v *image.Image, now time.Time) (outages []Outage, many boo
 					continue
 				}
 				if down[id] == nil {
-					down[id] = &Outage{Broker: id, Drained: d.drained(id), Starting: d.sessions().Alive(now, id)}
+					starting := d.sessions().Alive(now, id) && v.Unfit(id) == nil
+					down[id] = &Outage{Broker: id, Drained: d.drained(id), Starting: starting}
 				}
 				down[id].count(p, takers)
 			}

@@ -104,6 +104,20 @@ func TestAMarkedBrokerJoinsOnlyAShortISR(t *testing.T) {
 	}
 }
 
+func TestOnlyAStalledDiskIsAnOutage(t *testing.T) {
+	for mark, want := range map[*fitness.Mark]string{
+		{Cause: fitness.DiskStalled}:                   "[{2 false false 1 1 1}]",
+		{Cause: fitness.DiskStalled, Recovering: true}: "[]",
+		{Cause: fitness.DiskSlow}:                      "[]",
+	} {
+		img := withPartition(idList{1, 2, 3})
+		outages, _ := Outages(Env{}, after(img, MarkUnfit(img.Broker(2), mark)), time.Time{})
+		if got := fmt.Sprint(outages); got != want {
+			t.Errorf("%+v: %s, want %s", mark, got, want)
+		}
+	}
+}
+
 func TestAMarkSurvivesTheFormatAndNeedsItsLevel(t *testing.T) {
 	mark := &fitness.Mark{
 		Cause: fitness.LinkCut, Directories: []protocol.DirectoryID{{2}}, Unreached: idList{1, 3},

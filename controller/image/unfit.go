@@ -34,6 +34,11 @@ func (i *Image) HasUnfit() bool {
 	return slices.ContainsFunc(i.brokers, func(b *Broker) bool { return b.Unfit != nil && b.Active() })
 }
 
+// StoresNothing reports whether a broker's replicas get no records: it is fenced, or its disk is stalled.
+func (b *Broker) StoresNothing() bool {
+	return b.Fenced || (b.Unfit != nil && b.Unfit.Cause == fitness.DiskStalled && !b.Unfit.Recovering)
+}
+
 // SetUnfit writes a mark into a registration that has none. A nil mark changes nothing.
 func SetUnfit(k *record.BrokerRegistration, mark *fitness.Mark) {
 	if mark == nil {

@@ -64,7 +64,11 @@ type Self struct {
 
 // New makes a machine with sessions of the given length (broker.session.timeout.ms). It knows nobody before Took.
 func New(length time.Duration, self Self) *Machine {
-	return &Machine{session: length, self: self, image: image.Empty(), sessions: map[protocol.BrokerID]*session{}, fast: map[protocol.BrokerID]time.Time{}, loads: map[protocol.TopicID][]decide.Load{}}
+	return &Machine{
+		session: length, self: self, image: image.Empty(), sessions: map[protocol.BrokerID]*session{},
+		fast: map[protocol.BrokerID]time.Time{}, loads: map[protocol.TopicID][]decide.Load{},
+		judge: fitness.Judge{SessionTimeout: length},
+	}
 }
 
 // Took begins a leadership: every registered broker gets one full session, whatever was known of it before.

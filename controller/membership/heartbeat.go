@@ -26,7 +26,13 @@ var errNotLeader = errors.New("the node is not the active controller")
 // the margin for a response from a controller that does not know yet that it has been replaced.
 func (m *Member) SessionValid() bool {
 	acked := m.lastAcked.Load()
-	return m.Peers.leads() || acked != nil && time.Since(*acked) < m.timing.session()/2
+	return m.leadsMajority() || (acked != nil && time.Since(*acked) < m.timing.session()/2)
+}
+
+// leadsMajority reports whether this node is the active controller, and cannot have been replaced a session ago.
+func (m *Member) leadsMajority() bool {
+	q, canTell := m.Peers.quorum.(interface{ HearsMajority() bool }) // Quorum is released, so it cannot grow
+	return m.Peers.leads() && (!canTell || q.HearsMajority())
 }
 
 func (m *Member) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {

@@ -13,7 +13,7 @@ import (
 // Raft's timeout is fixed, so the machine multiplies it by a patience that doubles until an election succeeds.
 //
 // Only candidates and leaders need patience. A follower that times out early starts a pre-vote, which harms nobody.
-// Safety does not depend on any of these times.
+// Raft's safety does not depend on any of these times.
 const (
 	maxPatience = 64
 	// sickPatience is the least patience while the next failure would make the quorum depend on a sick voter.
@@ -85,6 +85,8 @@ func (q *Machine) tickRaft() {
 // keepSlowVotersActive keeps raft from stepping down for lack of a majority until the patience has run out. The
 // leader's ticks cannot be slowed, because they send its heartbeats. So it tells raft that voters have answered,
 // in a message that confirms neither an entry nor a read.
+//
+// A leader that hears nothing at all of a voter's node has no reason to be patient: it may be the one that is cut off.
 func (q *Machine) keepSlowVotersActive() {
 	patience := q.patience()
 	if patience == 1 || q.ticks%(electionTicks/2) != 0 {
@@ -93,9 +95,15 @@ func (q *Machine) keepSlowVotersActive() {
 	if !q.mayDecide() {
 		patience = maxPatience // the first append of a term takes the most syncs, and another term would repeat them
 	}
+	allAnswer := true
 	for _, id := range slices.Concat(q.conf.GetVoters(), q.conf.GetVotersOutgoing()) {
 		silent := q.ticks - max(q.heard.start, q.heard.members[id].at)
-		if id == q.storage.RaftID() || silent < electionTicks/2 || silent >= patience*electionTicks {
+		if id == q.storage.RaftID() || silent < electionTicks/2 {
+			continue
+		}
+		allAnswer = false
+		isLost := q.mayDecide() && q.sendsHeartbeats(id) && !q.hears(id)
+		if isLost || silent >= patience*electionTicks {
 			continue
 		}
 		answer := &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &id, To: new(q.storage.RaftID()), Term: new(q.term)}
@@ -103,4 +111,40 @@ func (q *Machine) keepSlowVotersActive() {
 			q.o.Logger.Debug("failed to keep a slow voter active", "error", err)
 		}
 	}
+	if allAnswer && q.ticks%settledTicks == 0 {
+		q.election.patience /= 2
+	}
+}
+
+// sendsHeartbeats reports whether a member's node has a broker in service, whose heartbeats wait for no disk.
+func (q *Machine) sendsHeartbeats(raftID uint64) bool {
+	b := q.committed.Broker(q.nodeOf(raftID))
+	return q.o.Liveness != nil && b != nil && !b.Fenced
+}
+
+// hears reports whether the leader has lately heard from a member, or from the broker on its node.
+func (q *Machine) hears(raftID uint64) bool {
+	if q.responds(raftID) {
+		return true
+	}
+	if q.o.Liveness == nil {
+		return false
+	}
+	_, at, known := q.o.Liveness.Applied(q.nodeOf(raftID))
+	return known && q.now.Sub(at) < q.o.Liveness.SessionTimeout()*3/4
+}
+
+// HearsMajority reports whether this node leads, and has lately heard from a majority of the voters. A patient leader
+// that has not may have been replaced.
+func (q *Machine) HearsMajority() bool {
+	if !q.leads {
+		return false
+	}
+	heard := 0
+	for _, id := range q.conf.GetVoters() {
+		if q.hears(id) {
+			heard++
+		}
+	}
+	return heard > len(q.conf.GetVoters())/2
 }

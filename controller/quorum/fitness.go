@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"ottla/controller/decide"
-	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/meta/fitness"
 	"ottla/protocol/config"
@@ -83,7 +82,7 @@ func (q *Machine) resignIfSick(changes []fitness.Change) bool {
 	if at := slices.IndexFunc(changes, func(c fitness.Change) bool { return c.Broker == self.ID }); at >= 0 {
 		mark = changes[at].Mark
 	}
-	if !slowsQuorum(self, mark) {
+	if !mark.SlowsQuorum(self.Dirs) {
 		return false
 	}
 	if tried := q.now.Sub(s.resignedAt); tried < resignPause {
@@ -101,16 +100,11 @@ func (q *Machine) resignIfSick(changes []fitness.Change) bool {
 	return true
 }
 
-// slowsQuorum reports whether a mark concerns the broker's part in the quorum, whose log is in the first directory.
-func slowsQuorum(b *image.Broker, mark *fitness.Mark) bool {
-	return mark != nil && !mark.Recovering && (len(b.Dirs) == 0 || mark.Covers(b.Dirs[0]))
-}
-
 // isUnfit reports whether the broker on a member's node is in service and sick.
 func (q *Machine) isUnfit(raftID uint64) bool {
 	if !q.committed.HasUnfit() {
 		return false
 	}
 	b := q.committed.Broker(q.nodeOf(raftID))
-	return b != nil && !b.Fenced && slowsQuorum(b, b.Unfit)
+	return b != nil && !b.Fenced && b.Unfit.SlowsQuorum(b.Dirs)
 }

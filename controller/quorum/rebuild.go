@@ -46,7 +46,7 @@ func (q *Machine) noteOutages(d *image.Delta) {
 			if q.isDecommissioned(c.Old.ID) { // it will not return, but may have replicas in the trash
 				q.rebuilding.downSince[c.Old.ID] = q.now.Add(-longestRebuildWait)
 			}
-		case c.New.Fenced:
+		case c.New.StoresNothing():
 			q.rebuilding.noteDown(c.New.ID, q.now)
 		default:
 			delete(q.rebuilding.downSince, c.New.ID)
@@ -73,7 +73,7 @@ func (r *rebuilding) noteDown(id protocol.BrokerID, now time.Time) {
 func (r *rebuilding) countFrom(now time.Time, img *image.Image) {
 	clear(r.downSince)
 	for _, b := range img.Brokers() {
-		if b.Fenced && !now.IsZero() {
+		if b.StoresNothing() && !now.IsZero() {
 			r.noteDown(b.ID, now)
 		}
 	}

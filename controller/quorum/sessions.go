@@ -106,6 +106,9 @@ func (q *Machine) Lost(now time.Time, id protocol.BrokerID, epoch protocol.Broke
 // fenceExpired proposes what expireSessions has gathered. A proposal that is dropped is asked for again by the machine of sessions.
 func (q *Machine) fenceExpired() {
 	s := &q.sessions
+	if len(s.fence) > 0 && q.leads && !q.HearsMajority() {
+		s.fence = nil // the silence may be this node's, and its successor would commit the fencings
+	}
 	for len(s.fence) > 0 && q.mayDecide() && s.term == q.term && q.mayPropose() && !q.tired() {
 		b := s.fence[0]
 		s.fence = s.fence[1:]

@@ -73,8 +73,12 @@ func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
 	}
 	img := s.host.Image()
 	for _, b := range img.Brokers() {
-		if b.Unfit != nil && b.ID != v.Self {
-			v.SteppedAside[b.ID] = b.Unfit.Reason()
+		if b.Unfit == nil || b.Fenced || b.ID == v.Self {
+			continue
+		}
+		v.SteppedAside[b.ID] = b.Unfit.Reason()
+		if b.Unfit.SlowsQuorum(b.Dirs) {
+			v.SickVoters = append(v.SickVoters, b.ID)
 		}
 	}
 	for t := range img.Live().Topics() {

@@ -85,6 +85,19 @@ func (r *Report) isSuspect() bool {
 	return slowest >= Slow/2
 }
 
+// slowestOf stands for all disks of a peer, so that brokers with the same mix of disks do not stand out.
+func slowestOf(disks []Disk) Gauge {
+	slowest, load := disks[0].Gauge, int64(0)
+	for _, d := range disks {
+		load = max(load, d.Load)
+		if d.Typical > slowest.Typical {
+			slowest = d.Gauge
+		}
+	}
+	slowest.Load = load
+	return slowest
+}
+
 // examineHost returns what is wrong with a broker's disks or CPU, or nil.
 func examineHost(own *member, members []*member, s standard) *Mark {
 	if !own.report.isSuspect() {
@@ -96,8 +109,8 @@ func examineHost(own *member, members []*member, s standard) *Mark {
 			continue
 		}
 		cpus = append(cpus, m.report.CPU)
-		for _, d := range m.report.Disks {
-			disks = append(disks, d.Gauge)
+		if len(m.report.Disks) > 0 {
+			disks = append(disks, slowestOf(m.report.Disks))
 		}
 	}
 	if len(disks) == 0 {

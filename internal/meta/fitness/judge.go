@@ -14,8 +14,8 @@ const (
 	FirstHold   = 30 * time.Second
 	relapseTime = 10 * time.Minute
 	longestHold = 32 * time.Minute
-	// reportLife is how long a report counts.
-	reportLife = 3 * time.Second
+	// leastReportLife is how long a report counts, unless sessions are longer.
+	leastReportLife = 3 * time.Second
 	// amendPause is the least time between two changes to the details of one mark.
 	amendPause = 2 * time.Second
 )
@@ -36,6 +36,8 @@ type Change struct {
 
 // Judge compares the reports of brokers. The zero value is ready for use.
 type Judge struct {
+	SessionTimeout time.Duration // of the brokers, whose heartbeats may be nearly that far apart
+
 	records map[protocol.BrokerID]*record
 }
 
@@ -119,7 +121,8 @@ func (j *Judge) gather(now time.Time, brokers []Broker) (members []*member, room
 	room = len(brokers) / 2
 	for _, b := range brokers {
 		r := j.records[b.ID]
-		if r != nil && r.epoch == b.Epoch && r.report != nil && now.Sub(r.heardAt) < reportLife {
+		hasReport := r != nil && r.epoch == b.Epoch && r.report != nil
+		if hasReport && now.Sub(r.heardAt) < max(leastReportLife, j.SessionTimeout) {
 			r.follow(now, b.Mark != nil)
 			members = append(members, &member{Broker: b, record: r})
 		} else if b.Mark != nil {

@@ -146,21 +146,37 @@ func TestWhoStepsAside(t *testing.T) {
 			}
 		}
 	}
+	inRacks := func(racks string, fault func(*bench)) func(*bench) {
+		return func(b *bench) {
+			for id, h := range b.hosts {
+				h.rack = racks[id-1 : id]
+			}
+			fault(b)
+		}
+	}
 	for name, c := range map[string]struct {
 		brokers int
 		fault   func(*bench)
 		want    string
 	}{
-		"slow disk":             {3, disks(200*ms, 2), "2 disk_slow"},
-		"slow disk of two":      {2, disks(200*ms, 2), "2 disk_slow"},
-		"hung disk":             {3, disks(broken, 1), "1 disk_stalled"},
-		"harmless outlier":      {3, disks(30*ms, 2), ""},
-		"all disks slow":        {3, disks(200*ms, 1, 2, 3), ""},
-		"all disks hung":        {3, disks(broken, 1, 2, 3), ""},
-		"most disks slow":       {3, disks(200*ms, 1, 2), ""},
-		"half of the disks":     {4, disks(200*ms, 1, 2), "1 disk_slow, 2 disk_slow"},
-		"slow network":          {3, zone(100*ms, 1), "1 network_slow"},
-		"slow zone of three":    {6, zone(100*ms, 5, 6), "5 network_slow, 6 network_slow"},
+		"slow disk":            {3, disks(200*ms, 2), "2 disk_slow"},
+		"slow disk of two":     {2, disks(200*ms, 2), "2 disk_slow"},
+		"hung disk":            {3, disks(broken, 1), "1 disk_stalled"},
+		"harmless outlier":     {3, disks(30*ms, 2), ""},
+		"all disks slow":       {3, disks(200*ms, 1, 2, 3), ""},
+		"all disks hung":       {3, disks(broken, 1, 2, 3), ""},
+		"most disks slow":      {3, disks(200*ms, 1, 2), ""},
+		"half of the disks":    {4, disks(200*ms, 1, 2), "1 disk_slow, 2 disk_slow"},
+		"slow network":         {3, zone(100*ms, 1), "1 network_slow"},
+		"slow zone of three":   {6, inRacks("aabbcc", zone(100*ms, 5, 6)), "5 network_slow, 6 network_slow"},
+		"smaller site of two":  {5, inRacks("aaabb", zone(100*ms, 4, 5)), ""},
+		"site without a rack":  {5, zone(100*ms, 4, 5), ""},
+		"slow in its own site": {5, inRacks("aaabb", zone(100*ms, 5)), "5 network_slow"},
+		"the same mix of disks": {3, func(b *bench) {
+			for _, h := range b.hosts {
+				h.disks = []time.Duration{ms, ms, 60 * ms}
+			}
+		}, ""},
 		"slow link of two":      {2, zone(100*ms, 1), ""},
 		"two distant halves":    {6, zone(100*ms, 4, 5, 6), ""},
 		"one slow link":         {3, func(b *bench) { b.setLink(1, 2, 100*ms) }, ""},
@@ -201,11 +217,8 @@ func TestWhoStepsAside(t *testing.T) {
 				h.diskLoad = 30e6
 			}
 		}, "1 disk_slow"},
-		"busier network": {3, func(b *bench) { zone(100*ms, 1)(b); b.hosts[1].traffic = 100e6 }, ""},
-		"the only other rack": {3, func(b *bench) {
-			zone(100*ms, 1)(b)
-			b.hosts[1].rack, b.hosts[2].rack, b.hosts[3].rack = "far", "near", "near"
-		}, ""},
+		"busier network":      {3, func(b *bench) { zone(100*ms, 1)(b); b.hosts[1].traffic = 100e6 }, ""},
+		"the only other rack": {3, inRacks("abb", zone(100*ms, 1)), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, c.brokers)

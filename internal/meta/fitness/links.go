@@ -134,7 +134,7 @@ func (n network) blameSlowLinks(s standard) map[*member]*Mark {
 			continue
 		}
 		mark := markForSlowLinks(m, of[m], others[len(others)/2], s)
-		if mark != nil && (s == toReturn || !n.excuses(m)) {
+		if mark != nil && (s == toReturn || !n.excuses(m, of[m])) {
 			blamed[m] = mark
 		}
 	}
@@ -162,17 +162,25 @@ func markForSlowLinks(m *member, edges []edge, usual time.Duration, s standard) 
 	return &Mark{Cause: NetworkSlow, Latency: median(latencies), PeerLatency: usual}
 }
 
-// excuses reports whether a broker has a reason for slow links: it has the most traffic by far, or it is all that
-// keeps records in a second rack.
-func (n network) excuses(m *member) bool {
+// excuses reports whether a broker has a reason for slow links: it has the most traffic by far, or its whole site is
+// far away and there are not two other racks to keep the records.
+func (n network) excuses(m *member, edges []edge) bool {
 	var traffic int64
-	racks := map[string]bool{}
+	otherRacks, sharesRack := map[string]bool{}, false
 	for _, other := range n.members {
-		if other != m {
-			traffic, racks[other.Rack] = max(traffic, other.report.Traffic), true
+		if other == m {
+			continue
+		}
+		traffic = max(traffic, other.report.Traffic)
+		if other.Rack == m.Rack {
+			sharesRack = true
+		} else {
+			otherRacks[other.Rack] = true
 		}
 	}
-	return isBusier(m.report.Traffic, traffic, notableBytes) || (len(racks) == 1 && !racks[m.Rack])
+	isNear := func(e edge) bool { return e.to == m && e.from.Rack == m.Rack && e.Typical < slowLink/2 }
+	isSiteFar := !sharesRack || slices.ContainsFunc(edges, isNear)
+	return isBusier(m.report.Traffic, traffic, notableBytes) || (isSiteFar && len(otherRacks) < 2)
 }
 
 // compareBool puts false first.

@@ -62,6 +62,12 @@ func (m *Mark) IsNeeded(leader protocol.BrokerID, isrSize, minISR int) bool {
 	return isrSize < ISRFloor(minISR) && (m.Recovering || !cannotCopy)
 }
 
+// SlowsQuorum reports whether the mark, which may be nil, concerns the metadata log. That is in the first of the
+// broker's log directories.
+func (m *Mark) SlowsQuorum(dirs []protocol.DirectoryID) bool {
+	return m != nil && !m.Recovering && (len(dirs) == 0 || m.Covers(dirs[0]))
+}
+
 func (m *Mark) hasSameCause(other *Mark) bool {
 	return m.Cause == other.Cause && m.Recovering == other.Recovering &&
 		slices.Equal(m.Directories, other.Directories) && slices.Equal(m.Unreached, other.Unreached)

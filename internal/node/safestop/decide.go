@@ -49,8 +49,9 @@ type View struct {
 	Voters         []protocol.BrokerID
 	VotersChanging bool
 	Partitions     []Partition
-	// SteppedAside has the other nodes that are sick, each with its reason. They do not count as serving.
+	// SteppedAside has the other nodes that are sick, each with its reason. The quorum does not count on SickVoters.
 	SteppedAside map[protocol.BrokerID]string
+	SickVoters   []protocol.BrokerID
 	// Stale says that the active controller has not confirmed Voters and Partitions.
 	Stale bool
 	// WithoutQuorum is how long the views have been stale. Deserted is how long Peers.AnyStays has been false.
@@ -90,7 +91,8 @@ func Decide(v View) (stop bool, why string) {
 func (v View) cost() string {
 	var losses []string
 	awaited := map[protocol.BrokerID]bool{}
-	if v.isNeeded(v.Voters, v.Voters, len(v.Voters)/2+1, awaited) {
+	isSick := func(id protocol.BrokerID) bool { return slices.Contains(v.SickVoters, id) }
+	if v.isNeeded(v.Voters, slices.DeleteFunc(slices.Clone(v.Voters), isSick), len(v.Voters)/2+1, awaited) {
 		losses = append(losses, "the metadata quorum")
 	}
 	partitions := 0
@@ -126,7 +128,7 @@ func (v View) isNeeded(members, inSync []protocol.BrokerID, minimum int, awaited
 	}
 	var missing []protocol.BrokerID
 	for _, id := range members {
-		serves := (v.Peers[id] == Running || v.Peers[id] == Waiting) && v.SteppedAside[id] == ""
+		serves := v.Peers[id] == Running || v.Peers[id] == Waiting
 		if id != v.Self && (!serves || !slices.Contains(inSync, id)) {
 			missing = append(missing, id)
 		}

@@ -18,6 +18,8 @@ func TestDecide(t *testing.T) {
 	staysOut := holds(Running, three, ids{2}, 2)
 	staysOut.Dispensable = Patience
 	besideSick := View{Peers: healthy, Voters: three, SteppedAside: map[protocol.BrokerID]string{3: "it is slow"}}
+	besideSlowDirectory := besideSick
+	besideSick.SickVoters = ids{3}
 	for name, c := range map[string]struct {
 		view View
 		stop bool
@@ -28,6 +30,7 @@ func TestDecide(t *testing.T) {
 		"voter waits":     {View{Peers: third(Waiting), Voters: three}, true, ""},
 		"voter down":      {View{Peers: third(Unreachable), Voters: three}, false, "quorum, because node 3 does not"},
 		"voter is sick":   {besideSick, false, "node 3 has stepped aside: it is slow"},
+		"its other disk":  {besideSlowDirectory, true, ""},
 		"voter starts":    {View{Peers: third(Unready), Voters: three}, false, "node 3 is not ready"},
 		"voter leaves":    {View{Peers: third(Leaving), Voters: three}, false, "node 3 is stopping"},
 		"voter is empty":  {View{Peers: healthy, Voters: ids{1, 2, protocol.NoBroker}}, false, "lost its disk"},

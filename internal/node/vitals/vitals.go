@@ -88,7 +88,8 @@ func (m *Monitor) sample(ctx context.Context, now time.Time, cpuDelay time.Durat
 
 	newest := m.pinger.newest()
 	m.staleness.IsMarked = img.Unfit(m.host.ID) != nil
-	isStale := m.staleness.Observe(now, img.Offset(), newest.Offset, newest.Displaced)
+	isStale := m.staleness.Observe(now, img.Offset(), newest.Offset, newest.Displaced) &&
+		m.host.Settings().Bool("ottla.step.aside.enable")
 	if isStale == m.isStale {
 		return
 	}
