@@ -12,7 +12,10 @@ import (
 // than the election timeout, every candidate gives up and every leader steps down before that voter has answered.
 // Raft's timeout is fixed, so the machine multiplies it by a patience that doubles until an election succeeds.
 //
-// Only candidates and leaders need patience. A follower that times out early starts a pre-vote, which harms nobody.
+// A leader is silent while it waits for its own disk. Followers with quick disks then elect another, as they should.
+// If their disks are as slow, that would happen to each leader before its first commit. So a follower allows its
+// leader twice the time that its own writes have lately taken.
+//
 // Raft's safety does not depend on any of these times.
 const (
 	maxPatience = 64
@@ -30,7 +33,33 @@ type election struct {
 	state    raft.StateType
 	changed  uint64 // the tick at which the state or the leader last changed
 	patience uint64 // in election timeouts; 0 means 1
+	writes   writeTimer
 }
+
+// writeTimer tells how long this node's raft writes take from how late the next tick comes.
+type writeTimer struct {
+	nextTick    time.Time // as of the last tick
+	term, index uint64    // the same
+	patience    uint64    // that a leader with such writes needs
+	expires     uint64    // the tick from which that no longer counts
+}
+
+// followerPatience must be called at each tick.
+func (q *Machine) followerPatience() uint64 {
+	w, term := &q.election.writes, q.node.BasicStatus().GetTerm()
+	hasWritten := !w.nextTick.IsZero() && (term != w.term || q.lastIndex != w.index)
+	if needed := patienceFor(q.tick.Sub(w.nextTick)); hasWritten && needed > 1 {
+		w.patience, w.expires = min(needed, sickPatience), q.ticks+settledTicks
+	}
+	w.nextTick, w.term, w.index = q.tick, term, q.lastIndex
+	if q.ticks >= w.expires {
+		return 1
+	}
+	return w.patience
+}
+
+// patienceFor returns the patience that lasts for at least twice the given time.
+func patienceFor(took time.Duration) uint64 { return uint64(2*max(took, 0)/(electionTicks*Tick)) + 1 }
 
 // noteState doubles the patience of a candidate that has timed out, and of a leader that has lost its majority.
 func (q *Machine) noteState(state raft.StateType) {
@@ -45,8 +74,7 @@ func (q *Machine) noteState(state raft.StateType) {
 
 // noteCommit fits the patience of a leader to the time that the majority takes. It falls by half at most.
 func (e *election) noteCommit(took time.Duration) {
-	needed := uint64(2*took/(electionTicks*Tick)) + 1
-	e.patience = min(max(needed, e.patience/2), maxPatience)
+	e.patience = min(max(patienceFor(took), e.patience/2), maxPatience)
 }
 
 func (q *Machine) patience() uint64 {
@@ -65,7 +93,7 @@ func (q *Machine) patience() uint64 {
 // tickRaft passes a tick on to raft, as far as the patience allows.
 func (q *Machine) tickRaft() {
 	e := &q.election
-	every := uint64(1)
+	every, asFollower := uint64(1), q.followerPatience()
 	switch {
 	case e.state == raft.StateLeader:
 		q.keepSlowVotersActive()
@@ -76,6 +104,8 @@ func (q *Machine) tickRaft() {
 	}
 	if e.state != raft.StateLeader && q.isUnfit(q.storage.RaftID()) {
 		every = max(every, 3) // so that a healthy voter campaigns first
+	} else if e.state == raft.StateFollower {
+		every = asFollower
 	}
 	if q.ticks%every == 0 {
 		q.node.Tick()

@@ -84,6 +84,29 @@ func TestElectionsBackOffUntilASlowVoterAnswersInTime(t *testing.T) {
 	}
 }
 
+func TestAFollowerWithASlowDiskWaitsAsLongForItsLeader(t *testing.T) {
+	const syncTicks = 40
+	c := of(t, 419, 3)
+	l := c.leader()
+	followers := slices.DeleteFunc(slices.Clone(c.up()), func(n *node) bool { return n == l })
+	slow := followers[0]
+	disk := c.slowDown(slow, syncTicks)
+	l.ask(propertyOf(1))
+	for range 2 * syncTicks {
+		disk.tick()
+	}
+	followers[1].kill()
+	c.lose = func(from, _ *node, _ *Message) bool { return from == l }
+	c.run(syncTicks)
+	if slow.Leader() != l.RaftID() {
+		t.Error("the follower has given up its leader within the time of one of its own syncs")
+	}
+	c.run(2 * sickPatience * electionTicks)
+	if slow.Leader() == l.RaftID() {
+		t.Error("the follower never gives up a silent leader")
+	}
+}
+
 func TestAPatientLeaderStillStepsDownWithoutAMajority(t *testing.T) {
 	c := of(t, 420, 3)
 	l := c.leader()
@@ -136,7 +159,8 @@ func TestASickActiveControllerHandsOverAndIsMarkedByItsSuccessor(t *testing.T) {
 				req := kmsg.NewPtrBrokerHeartbeatRequest()
 				req.BrokerID, req.BrokerEpoch = int32(n.id), int64(epochs[n])
 				req.CurrentMetadataOffset = int64(n.shown.Offset())
-				disk := fitness.Gauge{Latency: fitness.Latency{Sustained: latency, Typical: latency}, Capacity: 1}
+				steady := fitness.Latency{Sustained: latency, Typical: latency, Latest: latency}
+				disk := fitness.Gauge{Latency: steady, Capacity: 1}
 				(&fitness.Report{Disks: []fitness.Disk{{Gauge: disk}}}).AddTo(req)
 				c.request(req)
 			}
