@@ -30,6 +30,9 @@ const (
 
 // standsOut reports whether a latency is much higher than the typical one of the peers. excuse is the part of it
 // that has another cause.
+//
+// When all brokers become slow, or quick again, their windows show it at different moments. So a broker steps aside
+// only if its latest sample stands out too, and the latest samples of the peers count as well (peerGauges.usual).
 func (s standard) standsOut(own Latency, excuse, least, peers time.Duration) bool {
 	limit := max(least, outlierRatio*peers)
 	if sabotage.On(sabotage.SlowAmongSlowStepsAside) {
@@ -38,28 +41,38 @@ func (s standard) standsOut(own Latency, excuse, least, peers time.Duration) boo
 	if s == toReturn {
 		return own.Typical-excuse >= limit/2
 	}
-	return own.Sustained-excuse >= limit
+	return min(own.Sustained, own.Latest)-excuse >= limit
 }
 
 // peerGauges is what the other brokers report about one kind of resource.
 type peerGauges struct {
 	typical  time.Duration // more than half of the peers are at least this quick
+	usual    time.Duration // the same, if a peer counts with its latest sample where that is higher
 	load     int64         // the highest of those quick peers
 	capacity int64         // the median
 }
 
 func summarize(gauges []Gauge) (p peerGauges) {
-	latencies, capacities := make([]time.Duration, len(gauges)), make([]int64, len(gauges))
+	typical, usual := make([]time.Duration, len(gauges)), make([]time.Duration, len(gauges))
+	capacities := make([]int64, len(gauges))
 	for n, g := range gauges {
-		latencies[n], capacities[n] = g.Typical, g.Capacity
+		typical[n], usual[n], capacities[n] = g.Typical, max(g.Typical, g.Latest), g.Capacity
 	}
-	p.typical, p.capacity = median(latencies), median(capacities)
+	p.typical, p.usual, p.capacity = median(typical), median(usual), median(capacities)
 	for _, g := range gauges {
 		if g.Typical <= max(p.typical, Slow/2) {
 			p.load = max(p.load, g.Load)
 		}
 	}
 	return p
+}
+
+// latency is what a broker is compared with. One slow sample of the peers does not let it return.
+func (p peerGauges) latency(s standard) time.Duration {
+	if s == toReturn {
+		return p.typical
+	}
+	return p.usual
 }
 
 // explains reports whether the load is reason enough for a high latency: it is near the most that the peers have
@@ -122,7 +135,7 @@ func examineHost(own *member, members []*member, s standard) *Mark {
 	}
 	cpu, peers := own.report.CPU, summarize(cpus)
 	isBusy := s == toStepAside && peers.explains(cpu.Load, notableCPU)
-	if s.standsOut(cpu.Latency, 0, Slow, peers.typical) && !isBusy {
+	if s.standsOut(cpu.Latency, 0, Slow, peers.latency(s)) && !isBusy {
 		return &Mark{Cause: CPUStarved, Latency: cpu.Typical, PeerLatency: peers.typical}
 	}
 	return disk
@@ -133,7 +146,7 @@ func examineHost(own *member, members []*member, s standard) *Mark {
 func examineDisks(r *Report, peers peerGauges, s standard) *Mark {
 	mark := &Mark{Cause: DiskSlow, PeerLatency: peers.typical}
 	for _, d := range r.Disks {
-		if !s.standsOut(d.Latency, r.cpuExcuse(), Slow, peers.typical) {
+		if !s.standsOut(d.Latency, r.cpuExcuse(), Slow, peers.latency(s)) {
 			continue
 		}
 		if d.Latest >= stalled {

@@ -348,3 +348,34 @@ func TestANewJudgeKeepsAMarkForAWholeHold(t *testing.T) {
 	b.expectAfter(FirstHold-time.Second, "1 recovering")
 	b.expectAfter(2*time.Second, "")
 }
+
+func TestNoneStepsAsideWhenAllSlowDownAndRecoverTogether(t *testing.T) {
+	b := newBench(t, 3)
+	for range 2 {
+		for _, h := range b.hosts {
+			h.disks[0] = 200 * ms
+		}
+		b.pass(20 * time.Second)
+		for _, h := range b.hosts {
+			h.disks[0] = ms
+		}
+		b.pass(8 * time.Second)
+	}
+	if b.changes > 0 {
+		t.Errorf("marks have changed %d times", b.changes)
+	}
+}
+
+func TestALinkToAnEarlierProcessIsNotHeldAgainstItsSuccessor(t *testing.T) {
+	now, lost := time.Unix(1000, 0), Latency{Sustained: time.Second, Typical: 3 * time.Second, Latest: 6 * time.Second}
+	for epoch, want := range map[protocol.BrokerEpoch]int{1: 1, 2: 0} {
+		var j Judge
+		j.Hear(now, 1, 1, &Report{Links: []Link{{Peer: 3, Epoch: 1, Latency: lost}}})
+		j.Hear(now, 2, 1, &Report{})
+		j.Hear(now, 3, epoch, &Report{})
+		changes := j.Review(now, []Broker{{ID: 1, Epoch: 1}, {ID: 2, Epoch: 1}, {ID: 3, Epoch: epoch}}, 1)
+		if len(changes) != want {
+			t.Errorf("broker 3 in epoch %d: %d changes, want %d", epoch, len(changes), want)
+		}
+	}
+}

@@ -34,7 +34,8 @@ func newNetwork(members []*member) network {
 	}
 	for _, from := range n.members {
 		for _, l := range from.report.Links {
-			if to := byID[l.Peer]; to != nil && to != from {
+			// A link to an earlier process is broken because that has ended, which says nothing about this one.
+			if to := byID[l.Peer]; to != nil && to != from && l.Epoch == to.Epoch {
 				n.edges = append(n.edges, edge{from, to, l.Latency})
 			}
 		}

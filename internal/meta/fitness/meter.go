@@ -88,7 +88,7 @@ func (m *Meter) Add(now time.Time, s Sample) *Report {
 	links := make(map[process]*history, len(s.Links))
 	for _, l := range s.Links {
 		link := keep(m.links, links, process{l.Peer, l.Epoch})
-		r.Links = append(r.Links, Link{l.Peer, link.add(slots, l.Latency)})
+		r.Links = append(r.Links, Link{l.Peer, l.Epoch, link.add(slots, l.Latency)})
 	}
 	m.disks, m.links = disks, links
 	return r

@@ -35,7 +35,8 @@ type Disk struct {
 
 // Link is the round trip to another broker, or how long that has not answered.
 type Link struct {
-	Peer protocol.BrokerID
+	Peer  protocol.BrokerID
+	Epoch protocol.BrokerEpoch // of the process that the link leads to
 	Latency
 }
 
@@ -62,7 +63,7 @@ func (r *Report) AddTo(req *kmsg.BrokerHeartbeatRequest) {
 	}
 	b = appendNumbers(b, int64(len(r.Links)))
 	for _, l := range r.Links {
-		b = l.append(appendNumbers(b, int64(l.Peer)))
+		b = l.append(appendNumbers(b, int64(l.Peer), int64(l.Epoch)))
 	}
 	req.UnknownTags.Set(heartbeatTag, b)
 }
@@ -92,7 +93,8 @@ func ReportIn(req *kmsg.BrokerHeartbeatRequest) (*Report, bool) {
 		r.Disks = append(r.Disks, Disk{Directory: in.directory(), Gauge: in.gauge()})
 	}
 	for left := in.number(maxEntries); left > 0 && !in.failed; left-- {
-		r.Links = append(r.Links, Link{Peer: protocol.BrokerID(in.number(math.MaxInt32)), Latency: in.latency()})
+		peer, epoch := protocol.BrokerID(in.number(math.MaxInt32)), protocol.BrokerEpoch(in.number(maxNumber))
+		r.Links = append(r.Links, Link{peer, epoch, in.latency()})
 	}
 	return r, !in.failed
 }

@@ -16,7 +16,7 @@ func TestAReportArrivesWholeOrNotAtAll(t *testing.T) {
 	sent := &Report{
 		Disks: []Disk{{protocol.DirectoryID{7}, Gauge{Latency{ms, 2 * ms, time.Hour}, 4, 5}}},
 		CPU:   Gauge{Latency{6 * ms, 7 * ms, 8 * ms}, 9, 10}, Traffic: 11,
-		Links: []Link{{2, Latency{12 * ms, 13 * ms, 14 * ms}}, {3, Latency{}}},
+		Links: []Link{{2, 7, Latency{12 * ms, 13 * ms, 14 * ms}}, {3, 7, Latency{}}},
 	}
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	sent.AddTo(req)
