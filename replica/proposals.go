@@ -286,7 +286,7 @@ func (p *Partition) joinable() bool {
 }
 
 // mayJoin reports whether a follower may join the ISR once it has caught up. One that has stepped aside may do so
-// only while the ISR is short. The caller holds mu.
+// only while the ISR is short, or to replace a sicker follower. The caller holds mu.
 func (p *Partition) mayJoin(id protocol.BrokerID) bool {
 	img := p.manager.image.Load()
 	b := img.Broker(id)
@@ -301,7 +301,16 @@ func (p *Partition) mayJoin(id protocol.BrokerID) bool {
 		return false
 	}
 	unfit := img.UnfitFor(state, id)
-	return unfit == nil || unfit.IsNeeded(p.manager.broker, int(p.sync.size), int(p.sync.need))
+	if unfit == nil {
+		return true
+	}
+	size := int(p.sync.size)
+	for _, follower := range p.sync.others {
+		if follower.in && unfit.MayReplace(img.UnfitFor(state, follower.broker)) {
+			size--
+		}
+	}
+	return unfit.IsNeeded(p.manager.broker, size, int(p.sync.need))
 }
 
 // mayJoinAs is mayJoin for one process of the follower, which must have no successor.

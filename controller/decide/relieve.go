@@ -46,6 +46,9 @@ func Relieve(env Env, v *image.Image, most int, roomy func(protocol.BrokerID) bo
 			next := new(*p)
 			next.Leader, next.ISR = leader, isr
 			d.lead(t, next)
+			if !slices.Contains(p.ISR, leader) {
+				next.ELR = d.eligible(t, p, next)
+			}
 			d.change(t, int32(n), next)
 			if len(d.records) == most {
 				return d.records
@@ -62,22 +65,30 @@ func (d *decision) relievingLeader(
 	if !d.spared(t, p, p.Leader) && !isFull(p.Leader) {
 		return p.Leader
 	}
+	candidates := p.ISR
+	if len(p.ISR) == 1 && d.minISR(t, p) > 1 && d.burden(p, p.Leader) == fitness.Blocks {
+		candidates = p.ELR // no follower can catch up with this leader, so the partition fails over as if it were dead
+	}
 	successor := p.Leader
 	for _, id := range p.Replicas {
-		isAble := slices.Contains(p.ISR, id) && d.keepsUp(p, id) && !isFull(id) && !d.view.CutOffFor(t, id)
+		isAble := slices.Contains(candidates, id) && d.serves(p, id) && !isFull(id) && !d.view.CutOffFor(t, id)
 		switch {
 		case !isAble:
-		case !d.drained(id):
+		case !d.drained(id) && d.burden(p, id) == fitness.NoBurden:
 			return id
-		case d.view.UnfitFor(p, successor) != nil:
-			successor = id // a drained broker leads better than a sick one
+		case d.burden(p, id) < d.burden(p, successor):
+			successor = id // a drained broker leads better than a sick one, and a slow one better than a stalled one
 		}
 	}
 	return successor
 }
 
+func (d *decision) burden(p *image.Partition, id protocol.BrokerID) fitness.Burden {
+	return d.view.UnfitFor(p, id).Burden()
+}
+
 // withoutUnfit returns the ISR of p without the followers that have stepped aside, as far as fitness.ISRFloor allows.
-// The slowest leave first.
+// The greatest burdens leave first, and of those the slowest.
 func (d *decision) withoutUnfit(t *image.Topic, p *image.Partition, leader protocol.BrokerID) []protocol.BrokerID {
 	isUnfit := func(id protocol.BrokerID) bool { return id != leader && d.view.UnfitFor(p, id) != nil }
 	if !slices.ContainsFunc(p.ISR, isUnfit) {
@@ -85,7 +96,10 @@ func (d *decision) withoutUnfit(t *image.Topic, p *image.Partition, leader proto
 	}
 	leaving := filter(p.ISR, isUnfit)
 	slices.SortStableFunc(leaving, func(a, b protocol.BrokerID) int {
-		return cmp.Compare(d.view.Unfit(b).Latency, d.view.Unfit(a).Latency)
+		return cmp.Or(
+			cmp.Compare(d.burden(p, b), d.burden(p, a)),
+			cmp.Compare(d.view.Unfit(b).Latency, d.view.Unfit(a).Latency),
+		)
 	})
 	spare := max(len(p.ISR)-fitness.ISRFloor(d.minISR(t, p)), 0)
 	if !sabotage.On(sabotage.SlownessEmptiesISR) {
@@ -99,7 +113,13 @@ func (d *decision) withoutUnfit(t *image.Topic, p *image.Partition, leader proto
 func (d *decision) addsUnfit(t *image.Topic, p *image.Partition, isr []protocol.BrokerID) bool {
 	return slices.ContainsFunc(isr, func(id protocol.BrokerID) bool {
 		mark := d.view.UnfitFor(p, id)
-		return mark != nil && !slices.Contains(p.ISR, id) && !mark.IsNeeded(p.Leader, len(p.ISR), d.minISR(t, p))
+		if mark == nil || slices.Contains(p.ISR, id) {
+			return false
+		}
+		staying := filter(p.ISR, func(member protocol.BrokerID) bool {
+			return member == p.Leader || !mark.MayReplace(d.view.UnfitFor(p, member))
+		})
+		return !mark.IsNeeded(p.Leader, len(staying), d.minISR(t, p))
 	})
 }
 

@@ -48,6 +48,7 @@ func TestABrokerStepsAsideAsFarAsTheISRCanSpareIt(t *testing.T) {
 	type marks = map[protocol.BrokerID]*fitness.Mark
 	slow := &fitness.Mark{Cause: fitness.DiskSlow, Latency: time.Second}
 	hung := &fitness.Mark{Cause: fitness.DiskStalled, Latency: time.Minute}
+	well := &fitness.Mark{Cause: fitness.DiskStalled, Latency: time.Hour, Recovering: true}
 	elsewhere := &fitness.Mark{Cause: fitness.DiskSlow, Directories: []protocol.DirectoryID{{9}}}
 	minISR := []*record.Config{{ResourceType: int32(config.Topic), ResourceName: "t", Name: minISRConfig, Value: new("3")}}
 	drained := []*record.Config{{ResourceType: int32(config.Broker), Name: "ottla.drained", Value: new("2")}}
@@ -63,6 +64,8 @@ func TestABrokerStepsAsideAsFarAsTheISRCanSpareIt(t *testing.T) {
 		"the only replica":       {idList{1}, nil, marks{1: slow}, "1 [1]"},
 		"min.insync.replicas":    {idList{1, 2, 3}, minISR, marks{1: slow}, "2 [1 2 3]"},
 		"the slowest leaves":     {idList{1, 2, 3}, nil, marks{1: slow, 2: hung}, "3 [1 3]"},
+		"a recovering one stays": {idList{1, 2, 3}, nil, marks{2: well, 3: slow}, "1 [1 2]"},
+		"slow before stalled":    {idList{1, 2}, nil, marks{1: hung, 2: slow}, "2 [1 2]"},
 		"another directory":      {idList{1, 2, 3}, nil, marks{1: elsewhere}, "1 [1 2 3]"},
 		"undrained comes first":  {idList{1, 2, 3}, drained, marks{1: slow}, "3 [2 3]"},
 		"drained before sick":    {idList{1, 2}, drained, marks{1: slow}, "2 [1 2]"},
@@ -114,6 +117,39 @@ func TestOnlyAStalledDiskIsAnOutage(t *testing.T) {
 		outages, _ := Outages(Env{}, after(img, MarkUnfit(img.Broker(2), mark)), time.Time{})
 		if got := fmt.Sprint(outages); got != want {
 			t.Errorf("%+v: %s, want %s", mark, got, want)
+		}
+	}
+}
+
+func TestAMarkedBrokerJoinsInPlaceOfASickerFollower(t *testing.T) {
+	img := withPartition(idList{1, 2, 3})
+	img = after(img,
+		MarkUnfit(img.Broker(2), &fitness.Mark{Cause: fitness.Unreachable}),
+		MarkUnfit(img.Broker(3), &fitness.Mark{Cause: fitness.DiskSlow}))
+	d, topic := &decision{view: img}, img.Topic("t")
+	p := topic.Partitions[0]
+	p.ISR = idList{1, 2}
+	if d.addsUnfit(topic, &p, idList{1, 2, 3}) {
+		t.Error("the slow broker may not replace the unreachable one")
+	}
+	p.ISR = idList{1, 3}
+	if !d.addsUnfit(topic, &p, idList{1, 2, 3}) {
+		t.Error("the unreachable broker may replace the slow one")
+	}
+}
+
+func TestAnEligibleReplicaTakesOverFromALeaderThatNoneCanCopy(t *testing.T) {
+	minISR := &record.Config{ResourceType: int32(config.Topic), ResourceName: "t", Name: minISRConfig, Value: new("2")}
+	for cause, want := range map[fitness.Cause]string{fitness.DiskStalled: "3 [3] [1]", fitness.DiskSlow: "1 [1] [3]"} {
+		img := withPartition(idList{1, 2, 3}, minISR)
+		id := img.Topic("t").ID
+		img = after(img,
+			record.Of(&record.PartitionChange{TopicId: id[:], Isr: brokerList(idList{1}), Elr: brokerList(idList{3})}),
+			MarkUnfit(img.Broker(1), &fitness.Mark{Cause: cause}))
+		img = after(img, Relieve(Env{}, img, math.MaxInt, func(protocol.BrokerID) bool { return true })...)
+		p := &img.Topic("t").Partitions[0]
+		if got := fmt.Sprint(p.Leader, p.ISR, p.ELR); got != want {
+			t.Errorf("%s: the leader, the ISR and the ELR are %s, want %s", cause, got, want)
 		}
 	}
 }

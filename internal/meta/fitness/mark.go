@@ -55,8 +55,36 @@ func (m *Mark) Covers(dir protocol.DirectoryID) bool {
 // ISRFloor is the size below which stepping aside never takes an ISR.
 func ISRFloor(minISR int) int { return max(2, minISR) }
 
-// IsNeeded reports whether the marked broker may join an ISR of the given size: the ISR is short, and the broker is
-// able to copy from its leader.
+// Burden is how much a replica holds up the writes that wait for it.
+type Burden int8
+
+// The burdens, from the least to the greatest.
+const (
+	NoBurden Burden = iota
+	Unproven        // it is marked, and has recovered
+	Slows
+	Blocks
+)
+
+// Burden is that of a replica that the mark applies to. The mark may be nil.
+func (m *Mark) Burden() Burden {
+	switch {
+	case m == nil:
+		return NoBurden
+	case m.Recovering:
+		return Unproven
+	case m.Cause.blocks():
+		return Blocks
+	}
+	return Slows
+}
+
+// MayReplace reports whether the marked broker may take the place in an ISR of a follower with the given mark, which
+// may be nil.
+func (m *Mark) MayReplace(follower *Mark) bool { return m.Burden() < follower.Burden() }
+
+// IsNeeded reports whether the marked broker may join an ISR: the ISR is short, and the broker is able to copy from
+// its leader. isrSize leaves out the followers that it may replace.
 func (m *Mark) IsNeeded(leader protocol.BrokerID, isrSize, minISR int) bool {
 	cannotCopy := m.Cause == DiskStalled || slices.Contains(m.Unreached, leader)
 	return isrSize < ISRFloor(minISR) && (m.Recovering || !cannotCopy)
