@@ -131,8 +131,9 @@ histories:
 
 # N seeds of the cluster's simulator from SEED on, on all cores: see integration/sim. TWICE=1 plays each a second time and compares. SEED alone repeats one and tells every event. REPLICATED=1: with records,
 # replicas and clients. TIERED=1: with tiered storage as well. DISKLESS=1: and with diskless topics.
+# SICK=1: replicated, with sick nodes in every seed; a smaller number is the share of such seeds.
 SIM := $(GO) test -count=1 -timeout 6h -v -run '^TestSeeds$$' ./integration/sim $(if $(REPLICATED),-replicated) $(if $(TIERED),-tiered) \
-	$(if $(DISKLESS),-diskless)
+	$(if $(DISKLESS),-diskless) $(if $(SICK),-replicated -sick $(SICK))
 sim:
 ifeq ($(origin N),file)
 	$(SIM) -seeds 1 -seed $(SEED) -watch

@@ -69,7 +69,7 @@ func (b *broker) call(k kind, body kmsg.Request) {
 		return
 	}
 	call := b.calls
-	s.net.carry(b.n, leader, func() {
+	s.net.request(b.n, leader, func() {
 		s.client.submit(leader, &request{kind: k, id: b.n.id, body: body, answer: func(from *node, reply kmsg.Response) {
 			s.net.carry(from, b.n, func() { b.answered(call, reply) })
 		}})
@@ -105,11 +105,14 @@ func (b *broker) heartbeat() kmsg.Request {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.WantShutdown, req.CurrentMetadataOffset = int32(b.n.id), int64(b.epoch), b.stopping, int64(b.n.applied())
 	b.n.s.data.tellLoads(b.n, req)
+	b.n.vitals.addTo(req)
 	return req
 }
 
 func (b *broker) answered(call int, reply kmsg.Response) {
-	if b.ended() || call != b.calls {
+	// A sick controller can take longer over a registration than the broker takes to repeat it.
+	awaitsEpoch := b.n.s.sickness != nil && b.epoch == noEpoch
+	if b.ended() || (call != b.calls && !awaitsEpoch) {
 		return
 	}
 	switch r := reply.(type) {
@@ -234,6 +237,7 @@ func (j *judge) brokersChanged(term uint64, next *image.Image, d *image.Delta) {
 	j.noteOutages(next, d)
 	j.s.tiers.imageChanged(next)
 	j.s.diskless.imageChanged(next)
+	j.s.sickness.imageChanged(term, next, d)
 	j.s.data.movesPerEventAreBounded(next, d)
 	for _, c := range d.Topics {
 		j.epochsGrow(c)

@@ -102,7 +102,8 @@ func (l *client) leader() *node {
 	var best *node
 	var term uint64
 	for _, n := range l.s.nodes {
-		if !n.up || n.s.now < n.busyUntil {
+		isPaused := n.s.now < n.busyUntil && n.busyUntil != n.starvedUntil
+		if !n.up || isPaused {
 			continue
 		}
 		if st := n.controller.machine.Standing(); st.Leads && st.Term > term {

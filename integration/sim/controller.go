@@ -29,6 +29,8 @@ type controller struct {
 	tick   time.Time // the deadline that is planned for
 	writes bool      // a snapshot is being written
 
+	diskWait diskWait
+
 	// What the judge has not seen yet: what was published and answered since the last look.
 	image     *image.Image // the newest that was published; nil before the first
 	shadow    shadow       // made of deltas alone
@@ -91,9 +93,16 @@ func (n *node) quorumDir() string { return "quorum-" + strconv.Itoa(n.number) }
 
 // work lets something happen to the machine, and then all that has become possible.
 func (c *controller) work(what func()) {
+	if c.diskWait.isOpen {
+		if what != nil {
+			c.diskWait.inbox = append(c.diskWait.inbox, what)
+		}
+		return
+	}
 	if what != nil {
 		what()
 	}
+	c.n.s.sickness.beginsTurn(c)
 	rd, err := c.machine.Ready(c.n.now())
 	if err != nil {
 		c.n.s.judge.committed(c, c.machine.Standing(), true) // what it applied before it met the error, it has answered
@@ -104,7 +113,9 @@ func (c *controller) work(what func()) {
 	if c.n.s.now < c.n.slowUntil {
 		c.n.busyUntil = max(c.n.busyUntil, c.n.s.now+c.n.s.about(c.n.s.plan.slowFor))
 	}
-	c.send(rd.Messages)
+	if !c.waitsForDisk(func() { c.send(rd.Messages) }) {
+		c.send(rd.Messages)
+	}
 	if rd.Snapshot != nil {
 		c.write(rd.Snapshot)
 	}
@@ -135,6 +146,7 @@ func (c *controller) noteDecided() {
 	last, _ := c.storage.LastIndex() // never fails
 	for i := c.seen.appended + 1; i <= last; i++ {
 		c.decided[i] = c.n.now()
+		c.n.s.sickness.appended(c, i)
 	}
 	c.seen.appended = last
 }
@@ -173,7 +185,8 @@ func (c *controller) write(w *quorum.SnapshotWork) {
 
 func (c *controller) wrote(w *quorum.SnapshotWork) {
 	n := c.n
-	if n.controller != c || !n.up || n.busy(func() { c.wrote(w) }) {
+	again := func() { c.wrote(w) }
+	if n.controller != c || !n.up || n.busy(again) || n.stalls(again) {
 		return
 	}
 	n.protect(func() {

@@ -68,6 +68,15 @@ type Coverage struct {
 	DisklessOn, DisklessOff                              int // of topics in use
 	HangingTransactions, DanglingPointers                int // that the operator has removed after a loss
 
+	// Sick runs.
+	SickRuns, Episodes, SlowRaftWrites, StaleBrokers                int
+	SteppedAside, SteppedAsideInStorm, TwoSteppedAside, Returned    int // brokers
+	MarkedLeftISR, MarkedRejoinedISR                                int // replicas
+	SlowDiskTrials, StarvedTrials, SlowNetworkTrials                int // in which writes had to resume, and did
+	StalledDiskTrials, UnreachableTrials, CutLinkTrials             int
+	AllSlowTrials, BusyTrials, ShortStallTrials                     int
+	SidestepsAfterStorm, ElectionsWithSlowVoter, SlowNodesTakenBack int // trials
+
 	Uneventful int // runs without a change of a leader or of an in-sync set, in spite of all
 }
 
@@ -96,6 +105,25 @@ func (c Coverage) missingFromDiskless() []string {
 		"SweptBesideDeadReplica", "UncleanWithPointers", "DisklessOn", "DisklessOff", "LeadersBehindBucket",
 		"LeadersDivergedFromBucket", "RecordsCompacted", "InitialUploads", "Trims", "TopicsDeleted",
 	)
+}
+
+// missingFromSick is the same for sick runs.
+func (c Coverage) missingFromSick() []string {
+	return c.missing(
+		"SlowRaftWrites", "StaleBrokers", "SteppedAsideInStorm", "Returned", "MarkedLeftISR", "SlowDiskTrials",
+		"StarvedTrials", "SlowNetworkTrials", "StalledDiskTrials", "UnreachableTrials", "CutLinkTrials",
+		"AllSlowTrials", "BusyTrials", "ShortStallTrials", "SidestepsAfterStorm", "ElectionsWithSlowVoter",
+		"SlowNodesTakenBack",
+	)
+}
+
+// trialsOf returns the counter of an ailment's trials.
+func (c *Coverage) trialsOf(a ailment) *int {
+	return [ailments]*int{
+		slowDisk: &c.SlowDiskTrials, starvedCPU: &c.StarvedTrials, slowNetwork: &c.SlowNetworkTrials,
+		stalledDisk: &c.StalledDiskTrials, unreachable: &c.UnreachableTrials, cutLink: &c.CutLinkTrials,
+		allSlow: &c.AllSlowTrials, onlyBusy: &c.BusyTrials, shortStall: &c.ShortStallTrials,
+	}[a]
 }
 
 func (c Coverage) missing(names ...string) (missing []string) {

@@ -45,7 +45,7 @@ func (f *forwarded) ask() {
 		s.after(forwardAgain, f.ask)
 		return
 	}
-	s.net.carry(f.from, leader, func() { f.decide(leader) })
+	s.net.request(f.from, leader, func() { f.decide(leader) })
 	s.after(time.Second, f.ask) // the connection has ended, unless there was an answer
 }
 

@@ -21,16 +21,19 @@ const (
 	replacedEvents = 2_000_000
 )
 
-// heal ends all faults and waits for progress: Progress.
-func (s *simulation) heal() {
+// endFaults heals the network, and lets no further fault begin.
+func (s *simulation) endFaults() {
+	if s.healed {
+		return
+	}
 	s.healed = true
-	s.say("everything heals")
 	clear(s.net.cut)
 	s.data.heal()
 	s.plan.jitter, s.plan.delay = 2*time.Millisecond, time.Millisecond
-	s.retire()
-	s.silence()
-	s.keepOneAway()
+}
+
+// repairNodes heals the disks, wakes the nodes that sleep, and restarts those that are down.
+func (s *simulation) repairNodes() {
 	s.calm = s.now
 	for _, n := range s.nodes {
 		if s.data != nil && n.up && n.disk.sick {
@@ -43,7 +46,17 @@ func (s *simulation) heal() {
 			n.restartLater()
 		}
 	}
-	within, bound := progressWithin, settleEvents
+}
+
+// heal ends all faults and waits for progress: Progress.
+func (s *simulation) heal() {
+	s.say("everything heals")
+	s.endFaults()
+	s.retire()
+	s.silence()
+	s.keepOneAway()
+	s.repairNodes()
+	within, bound := progressWithin+s.sickness.longestHold(), settleEvents
 	if s.cover.Retired > 0 {
 		within, bound = within+replacedWithin, bound+replacedEvents
 	}
@@ -80,7 +93,7 @@ func (s *simulation) progress(served int) error {
 	if s.client.served == served {
 		return errors.New("no change was served")
 	}
-	if err := cmp.Or(s.rebuilt(), s.addressesRegistered()); err != nil {
+	if err := cmp.Or(s.rebuilt(), s.addressesRegistered(), s.sickness.marksAreGone()); err != nil {
 		return err
 	}
 	end := protocol.Offset(s.judge.end())

@@ -34,6 +34,19 @@ var keptTiered = []uint64{
 	4462, // a new leader's log was truncated below its earlier high watermark
 }
 
+// keptSick is the same of sick runs.
+var keptSick = []uint64{
+	12,  // a stalled leader is alone in its ISR, and a healthy replica is in the ELR
+	141, // a stalled follower is in an ISR of two, and a recovering replica is outside
+	144, // a peer reports a broken link to the earlier process of a broker
+	186, // all nodes were slow, and two restart just as that ends
+	855, // every disk takes a second, so followers time out before a new leader has written
+}
+
+func TestKeptSickSeeds(t *testing.T) {
+	withSickShare(t, 1, func(t *testing.T) { playKept(t, keptSick) })
+}
+
 func TestKeptTieredSeeds(t *testing.T) {
 	withTiering(t, func(t *testing.T) { playKept(t, keptTiered) })
 }

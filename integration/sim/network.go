@@ -30,7 +30,8 @@ func (w *network) send(from *node, m *pb.Message) {
 		w.watch(m)
 	}
 	to := w.home[m.GetTo()]
-	if to == nil || !from.locates(to) || w.cut[link{from.number, to.number}] > 0 || !s.healed && s.chance(s.plan.drop) {
+	isBlocked := to == nil || !from.locates(to) || w.cut[link{from.number, to.number}] > 0 || from.cannotConnect(to)
+	if isBlocked || (!s.healed && s.chance(s.plan.drop)) {
 		s.cover.Dropped++
 		s.say("%d lost for %d: %s", from.number, numberOf(to), describe(m))
 		from.undelivered(m)
@@ -42,7 +43,7 @@ func (w *network) send(from *node, m *pb.Message) {
 		s.cover.Doubled++
 	}
 	for range copies {
-		s.after(w.latency(), func() { w.deliver(from, to, m) })
+		s.after(w.latency()+netDelay(from, to), func() { w.deliver(from, to, m) })
 	}
 }
 
@@ -61,7 +62,14 @@ func (w *network) carry(from, to *node, arrive func()) {
 		if w.cut[link{from.number, to.number}] > 0 || !s.healed && s.chance(s.plan.drop) {
 			continue
 		}
-		s.after(w.latency(), func() { w.arrive(from, to, arrive) })
+		s.after(w.latency()+netDelay(from, to), func() { w.arrive(from, to, arrive) })
+	}
+}
+
+// request is carry for a message on a connection that the sender has opened.
+func (w *network) request(from, to *node, arrive func()) {
+	if !from.cannotConnect(to) {
+		w.carry(from, to, arrive)
 	}
 }
 

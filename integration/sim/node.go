@@ -28,9 +28,13 @@ type node struct {
 	busyUntil time.Duration // it sleeps, or waits for its disk
 	slowUntil time.Duration // its disk takes its time
 
+	episode      *episode      // nil: it is well
+	starvedUntil time.Duration // the end of the last sleep that an episode has forced on it
+
 	controller *controller // of this start, or of the last one
 	broker     *broker     // the same
 	replicas   *replicas   // the same; nil: there is nothing but the quorum
+	vitals     *vitals     // the same; nil unless the run is sick
 	promised   promises
 
 	replacement replacement
@@ -121,6 +125,7 @@ func (n *node) start() {
 		n.s.net.home[c.raftID] = n
 		n.broker = newBroker(n)
 		n.replicas = newReplicas(n, c)
+		n.vitals = newVitals(n)
 		n.s.calm = n.s.now
 		n.s.judge.started(c)
 		c.work(nil)
@@ -168,6 +173,9 @@ func (n *node) crash(survive float64) {
 func (n *node) down() {
 	n.up = false
 	n.s.client.lost(n)
+	if n.refusesClients() {
+		n.replicas.closeClients()
+	}
 }
 
 func (n *node) restartLater() {
@@ -179,6 +187,9 @@ func (n *node) restartLater() {
 		if n.up || n.starts != starts || n.gone || n.away {
 			return
 		}
+		if n.stalls(n.restartLater) {
+			return
+		}
 		n.s.cover.Restarts++
 		n.start()
 	})
@@ -186,6 +197,10 @@ func (n *node) restartLater() {
 
 // halt ends the process in order.
 func (n *node) halt() {
+	if n.symptoms().isStalled {
+		n.crash(1) // it cannot close its files, so its operator kills it
+		return
+	}
 	n.s.cover.Stops++
 	n.s.say("%d stops", n.number)
 	n.protect(func() {

@@ -56,6 +56,7 @@ type plan struct {
 	data     dataPlan     // of a replicated run
 	tiers    tierPlan     // of a tiered run
 	diskless disklessPlan // of a diskless run
+	sick     sickPlan     // of a sick run
 }
 
 // features are the levels that the cluster is founded with.

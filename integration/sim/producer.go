@@ -26,7 +26,8 @@ type producer struct {
 	made       int // values
 	values     []value
 	records    []byte
-	tries      int // requests with these records; an answer counts if it is that to the last one
+	tries      int           // requests with these records; an answer counts if it is that to the last one
+	sentAt     time.Duration // of the last request
 	leader     *node
 	epoch      protocol.LeaderEpoch // in which that leads, as far as is known
 	wrote      int                  // batches that were answered with success
@@ -136,15 +137,19 @@ func (p *producer) send() {
 		return
 	}
 	try := p.tries
-	s.after(p.d.plan.patience, func() {
+	again := func() {
 		if p.tries == try {
 			p.leader = nil
 			p.send()
 		}
-	})
+	}
+	s.after(p.d.plan.patience, again)
 	if p.leader == nil {
 		leader, epoch := p.d.locate(p.log)
 		if leader == nil || epoch < p.epoch {
+			if s.sickness != nil { // its clients have too much patience to wait for that
+				s.after(100*time.Millisecond, again)
+			}
 			return // that node knows less than the producer has heard, which is tried again
 		}
 		p.leader, p.epoch = leader, epoch
@@ -154,7 +159,10 @@ func (p *producer) send() {
 		q.values, q.marker = nil, true
 	}
 	to := p.leader
-	p.d.travel(func() { q.arrive(to) })
+	p.sentAt = s.now
+	if delay, arrives := p.d.travelTime(); arrives {
+		s.after(delay+2*to.symptoms().netDelay, func() { q.arrive(to) }) // a slow network's share of both ways
+	}
 }
 
 // locate is the leader of a partition as some node knows it; nil if none knows.
@@ -163,7 +171,7 @@ func (d *data) locate(l *ledger) (*node, protocol.LeaderEpoch) { return d.locate
 // locateIn is locate for the clients of a rack.
 func (d *data) locateIn(rack string, l *ledger) (*node, protocol.LeaderEpoch) {
 	n := d.s.someone()
-	if n == nil || n.controller.image == nil {
+	if n == nil || n.controller.image == nil || n.refusesClients() {
 		return nil, protocol.NoLeaderEpoch
 	}
 	p := n.controller.image.Partition(l.topic.id, l.partition)
@@ -199,6 +207,7 @@ func (p *producer) answered(try int, by protocol.LeaderEpoch, err error) {
 	}
 	if err == nil {
 		p.told = by
+		s.sickness.acknowledged(p)
 	}
 	switch {
 	case err == nil && p.txn != nil && p.txn.over:
@@ -275,6 +284,10 @@ func (q *produce) Wake() { q.woken = true }
 // arrive appends, and waits for the replicas if it is to (protocol/handlers/00_produce.go).
 func (q *produce) arrive(to *node) {
 	r := to.replicas
+	if to.refusesClients() {
+		q.answer(kerr.NetworkException)
+		return
+	}
 	if !to.up || r == nil || to.busy(func() { q.arrive(to) }) {
 		return
 	}

@@ -195,15 +195,15 @@ func inServiceFor(img *image.Image, p *image.Partition) (isr []kmsg.AlterPartiti
 	return isr
 }
 
-// noteOutages keeps the time at which each broker was fenced, and counts those that return while one
-// of their replicas is being rebuilt.
+// noteOutages keeps the time at which each broker was fenced or marked for a stalled disk, and counts
+// those that return while one of their replicas is being rebuilt.
 func (j *judge) noteOutages(img *image.Image, d *image.Delta) {
 	for _, c := range d.Brokers {
 		_, down := j.downSince[c.New.ID]
 		switch {
-		case c.New.Fenced && !down:
+		case c.New.StoresNothing() && !down:
 			j.downSince[c.New.ID] = j.s.now
-		case !c.New.Fenced && down:
+		case !c.New.StoresNothing() && down:
 			delete(j.downSince, c.New.ID)
 			leaving := func(p *image.Partition) bool { return removes(p, c.New.ID) }
 			if j.rebuilding[c.New.ID] && anyPartition(img, leaving) {

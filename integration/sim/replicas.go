@@ -144,10 +144,7 @@ func (r *replicas) planFlush() {
 	if r.flushAt != 0 && r.flushAt <= at {
 		return
 	}
-	takes := s.about(s.data.plan.syncFor)
-	if s.now < r.n.slowUntil {
-		takes += s.about(s.plan.slowFor)
-	}
+	takes := r.n.syncTime()
 	if r.flushAt != 0 && r.flushAt <= at+takes {
 		return
 	}
@@ -156,8 +153,19 @@ func (r *replicas) planFlush() {
 	s.at(at, func() { r.flush(at) })
 }
 
+// syncTime draws how long the disk takes for a flush.
+func (n *node) syncTime() time.Duration {
+	s := n.s
+	takes := s.about(s.data.plan.syncFor) + n.symptoms().syncDelay
+	if s.now < n.slowUntil {
+		takes += s.about(s.plan.slowFor)
+	}
+	return takes
+}
+
 func (r *replicas) flush(at time.Duration) {
-	if r.ended() || r.flushAt != at || r.n.busy(func() { r.flush(at) }) {
+	again := func() { r.flush(at) }
+	if r.ended() || r.flushAt != at || r.n.busy(again) || r.n.stalls(again) {
 		return
 	}
 	r.do(func() {
@@ -168,7 +176,7 @@ func (r *replicas) flush(at time.Duration) {
 
 // checkpoint does what the store's housekeeper does now and then.
 func (r *replicas) checkpoint() {
-	if r.ended() || r.n.busy(r.checkpoint) {
+	if r.ended() || r.n.busy(r.checkpoint) || r.n.stalls(r.checkpoint) {
 		return
 	}
 	r.do(func() {
@@ -196,6 +204,7 @@ func (r *replicas) AlterISR(proposals []replica.Proposal, done func([]error, err
 		}
 		t.Partitions = append(t.Partitions, k)
 		req.Topics = append(req.Topics, t)
+		r.n.s.sickness.proposed(p)
 		r.n.s.say("%d wants %v-%d in sync: %v", r.n.number, p.ID[15], p.Partition, p.ISR)
 	}
 	r.n.s.cover.Proposals += len(proposals)

@@ -32,6 +32,10 @@ var finds = map[sabotage.Bug]string{
 	sabotage.UnlistedNodeBootstraps:   "OneClusterIsBootstrapped",
 	sabotage.SkipDelta:                "DeltasLeadFromImageToImage",
 
+	sabotage.SlownessEmptiesISR:      "SteppingAsideKeepsTheISR",
+	sabotage.SlowAmongSlowStepsAside: "OnlySickNodesStepAside",
+	sabotage.BusyStepsAside:          "OnlySickNodesStepAside",
+
 	tiering.TierIgnoresDivergence: "TheBucketWins",
 	tiering.TierUploadsUnstable:   "OnlyDecidedRecordsAreUploaded",
 	tiering.TierAnnouncesEarly:    "OnlyTieredRecordsLeaveTheLog",
@@ -54,12 +58,24 @@ var finds = map[sabotage.Bug]string{
 
 // TestPlantedBugsAreFound plants each bug in turn: its invariant must find it.
 func TestPlantedBugsAreFound(t *testing.T) {
-	findAll(t, sabotage.Bugs)
+	findAll(t, slices.DeleteFunc(slices.Clone(sabotage.Bugs), func(bug sabotage.Bug) bool {
+		return slices.Contains(bugsOfSickness, bug)
+	}))
+}
+
+// bugsOfSickness show only in sick runs.
+var bugsOfSickness = []sabotage.Bug{
+	sabotage.SlownessEmptiesISR, sabotage.SlowAmongSlowStepsAside, sabotage.BusyStepsAside,
+}
+
+// TestPlantedBugsOfSicknessAreFound does the same to sick runs.
+func TestPlantedBugsOfSicknessAreFound(t *testing.T) {
+	withSickShare(t, 1, func(t *testing.T) { findAll(t, bugsOfSickness) })
 }
 
 // TestPlantedBugsOfReplicationAreFound does the same to replicated runs.
 func TestPlantedBugsOfReplicationAreFound(t *testing.T) {
-	withReplication(t, func(t *testing.T) {
+	withSickShare(t, 0, func(t *testing.T) {
 		findAll(t, append([]sabotage.Bug{sabotage.EmptiedNodeLeads}, replication.Bugs...))
 	})
 }

@@ -23,7 +23,8 @@ func runShards(t *testing.T, n int) {
 	for k := range *shards {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=6h", fmt.Sprintf("-seeds=%d", n), fmt.Sprintf("-seed=%d", *seed), fmt.Sprintf("-events=%d", *events),
 			fmt.Sprintf("-twice=%v", *twice), fmt.Sprintf("-replicated=%v", *replicated), fmt.Sprintf("-tiered=%v", *tiered),
-			fmt.Sprintf("-diskless=%v", *disklessRun), fmt.Sprintf("-shards=%d", *shards), fmt.Sprintf("-shard=%d", k))
+			fmt.Sprintf("-diskless=%v", *disklessRun), fmt.Sprintf("-sick=%v", *sickShare),
+			fmt.Sprintf("-shards=%d", *shards), fmt.Sprintf("-shard=%d", k))
 		// Little lives, and much is thrown away. A second thread would only be woken at each step of the clock.
 		cmd.Env = append(os.Environ(), "GOGC=off", "GOMEMLIMIT=256MiB", "GOMAXPROCS=1")
 		out, err := cmd.StdoutPipe()

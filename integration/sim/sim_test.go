@@ -20,6 +20,7 @@ var (
 	replicated  = flag.Bool("replicated", false, "with records that are written, replicated and read")
 	tiered      = flag.Bool("tiered", false, "the same with tiered storage")
 	disklessRun = flag.Bool("diskless", false, "the same with diskless topics")
+	sickShare   = flag.Float64("sick", 0.25, "the share of replicated seeds that have sick nodes, from 0 to 1")
 	shards      = flag.Int("shards", 1, "how many processes share the seeds")
 	shard       = flag.Int("shard", -1, "which of them this one is; set by the first process")
 )
@@ -32,6 +33,9 @@ func play(t *testing.T, n uint64, watch io.Writer) (r Result) {
 		cryptotest.SetGlobalRandom(t, n)
 		o := Options{Events: *events, Watch: watch, Tiered: *tiered || *disklessRun, Diskless: *disklessRun}
 		o.FetchAhead = !isKept(n)
+		if *sickShare == 1 || !isKept(n) {
+			o.SickShare = *sickShare
+		}
 		if o.Replicated = *replicated || o.Tiered; !o.Replicated {
 			r = Run(n, o)
 			return
@@ -65,7 +69,7 @@ func TestSeeds(t *testing.T) {
 	}
 	mode := ""
 	if *replicated {
-		mode = " REPLICATED=1"
+		mode = fmt.Sprintf(" REPLICATED=1 SICK=%v", *sickShare)
 	}
 	if *tiered {
 		mode = " TIERED=1"
@@ -109,13 +113,15 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds from %d on, traces %016x\n%s", n, *seed, all, total)
 }
 
-// checkCoverage fails if many tiered or diskless seeds have left something unexercised.
+// checkCoverage fails if many tiered, diskless or sick seeds have left something unexercised.
 func checkCoverage(t *testing.T, c Coverage) {
 	var missing []string
 	if *disklessRun {
 		missing = c.missingFromDiskless()
 	} else if *tiered {
 		missing = c.missingFromTiered()
+	} else if c.SickRuns >= 200 {
+		missing = c.missingFromSick()
 	}
 	if c.Seeds >= 200 && len(missing) > 0 {
 		t.Errorf("%d seeds have had no %q", c.Seeds, missing)
@@ -141,6 +147,12 @@ func withTiering(t *testing.T, test func(*testing.T)) {
 	defer func(was bool) { *tiered = was }(*tiered)
 	*tiered = true
 	test(t)
+}
+
+func withSickShare(t *testing.T, share float64, test func(*testing.T)) {
+	defer func(was float64) { *sickShare = was }(*sickShare)
+	*sickShare = share
+	withReplication(t, test)
 }
 
 func withReplication(t *testing.T, test func(*testing.T)) {

@@ -19,6 +19,8 @@ type Options struct {
 	Tiered bool
 	// Diskless adds diskless topics to a tiered run.
 	Diskless bool
+	// SickShare is the share of seeds, from 0 to 1, whose replicated run has sick nodes. A tiered run has none.
+	SickShare float64
 	// FetchAhead lets followers fetch before they have flushed.
 	FetchAhead bool
 	// Watch, if not nil, is told every event.
@@ -62,6 +64,7 @@ type simulation struct {
 	err    error
 
 	diskless *diskless // nil: no topic is diskless
+	sickness *sickness // nil: no node falls sick
 
 	fetchAhead bool // see Options
 }
@@ -81,6 +84,9 @@ func Run(seed uint64, o Options) (r Result) {
 		s.plan.makeDiskless(rand.New(rand.NewPCG(seed, disklessStream)))
 	}
 	s.plan.drawHealing(rand.New(rand.NewPCG(seed, 4)))
+	if o.Replicated && !o.Tiered {
+		s.plan.sicken(rand.New(rand.NewPCG(seed, sickStream)), o.SickShare)
+	}
 	s.net, s.judge, s.client = newNetwork(s), newJudge(s), newClient(s)
 	defer func() {
 		if p := recover(); p != nil {
@@ -96,6 +102,9 @@ func Run(seed uint64, o Options) (r Result) {
 		s.crashWhoShould(o.Events)
 	}
 	if s.err == nil {
+		s.sickness.trial()
+	}
+	if s.err == nil {
 		s.heal()
 	}
 	return r
@@ -106,6 +115,7 @@ func (s *simulation) begin() {
 	s.data = newData(s)
 	s.tiers = newTiers(s)
 	s.diskless = newDiskless(s)
+	s.sickness = newSickness(s)
 	for range s.plan.nodes {
 		s.addNode()
 	}
@@ -116,12 +126,14 @@ func (s *simulation) begin() {
 	}
 	s.tiers.start()
 	s.diskless.start()
+	s.sickness.start()
 }
 
 // enough tells whether what belongs to every run has happened. A run without it shows nothing, and fails.
 func (s *simulation) enough(events int) bool {
 	c := &s.cover
-	if c.Events >= events && c.Crashes >= minCrashes && c.Elections > 0 && s.data.enough() && s.tiers.enough() {
+	hasBasics := c.Events >= events && c.Crashes >= minCrashes && c.Elections > 0
+	if hasBasics && s.data.enough() && s.tiers.enough() && s.sickness.enough() {
 		return true
 	}
 	if s.now > maxVirtual {
@@ -132,7 +144,9 @@ func (s *simulation) enough(events int) bool {
 
 // crashWhoShould makes up for crashes that are missing when there were events enough. A busy cluster would have tens of thousands until they come by themselves.
 func (s *simulation) crashWhoShould(events int) {
-	if over := s.cover.Events - events; over >= 0 && over%crashEvery == 0 && s.cover.Crashes < minCrashes && s.tiers.enough() {
+	over := s.cover.Events - events
+	isDue := over >= 0 && over%crashEvery == 0 && s.cover.Crashes < minCrashes
+	if isDue && s.tiers.enough() && s.sickness.enough() {
 		s.crashOne()
 	}
 }

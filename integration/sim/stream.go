@@ -25,6 +25,7 @@ type stream struct {
 // pipe is one direction.
 type pipe struct {
 	from, to *node
+	isReply  bool          // the node at its end has opened the connection
 	last     time.Duration // when the newest arrives
 	waiting  []func()      // they have come as far as the cut, or the paused process
 }
@@ -34,7 +35,7 @@ const resend = 100 * time.Millisecond
 
 func (p *pipe) send(arrive func()) {
 	s := p.from.s
-	at := s.now + s.net.latency()
+	at := s.now + s.net.latency() + netDelay(p.from, p.to)
 	if !s.healed && s.chance(s.plan.drop) {
 		at += resend
 	}
@@ -46,10 +47,18 @@ func (p *pipe) send(arrive func()) {
 	})
 }
 
+func (p *pipe) isCut() bool {
+	dialer, listener := p.from, p.to
+	if p.isReply {
+		dialer, listener = listener, dialer
+	}
+	return p.from.s.data.cuts[link{p.from.number, p.to.number}] > 0 || dialer.cannotConnect(listener)
+}
+
 func (p *pipe) deliver() {
 	s := p.from.s
 	for len(p.waiting) > 0 {
-		if s.data.cuts[link{p.from.number, p.to.number}] > 0 {
+		if p.isCut() {
 			s.after(resend, p.deliver)
 			return
 		}
@@ -93,7 +102,7 @@ func (r *replicas) callLeaders() {
 func (r *replicas) connect(leader *node) *stream {
 	s := r.n.s
 	to := leader.replicas
-	if r.n.broker.epoch == noEpoch || to == nil || to.ended() || !r.n.locatesBroker(leader) ||
+	if r.n.broker.epoch == noEpoch || to == nil || to.ended() || !r.n.locatesBroker(leader) || r.n.cannotConnect(leader) ||
 		s.data.cuts[link{r.n.number, leader.number}]+s.data.cuts[link{leader.number, r.n.number}] > 0 {
 		r.retry[leader] = s.now + s.about(50*time.Millisecond) + time.Millisecond
 		r.plan(r.retry[leader])
@@ -102,7 +111,7 @@ func (r *replicas) connect(leader *node) *stream {
 	s.cover.Sessions++
 	f := &stream{
 		from: r, to: to, session: r.manager.FollowVersion(leader.id, peer.FetchAheadReplicateVersion),
-		there: pipe{from: r.n, to: leader}, back: pipe{from: leader, to: r.n},
+		there: pipe{from: r.n, to: leader}, back: pipe{from: leader, to: r.n, isReply: true},
 		heard: s.now, wants: map[protocol.TopicIDPartition]protocol.Offset{},
 	}
 	if s.fetchAhead {
