@@ -34,6 +34,9 @@ type election struct {
 	changed  uint64 // the tick at which the state or the leader last changed
 	patience uint64 // in election timeouts; 0 means 1
 	writes   writeTimer
+
+	applied    uint64 // as of the last tick
+	progressed uint64 // the last tick at which entries had been applied, or none was waiting
 }
 
 // writeTimer tells how long this node's raft writes take from how late the next tick comes.
@@ -94,6 +97,9 @@ func (q *Machine) patience() uint64 {
 func (q *Machine) tickRaft() {
 	e := &q.election
 	every, asFollower := uint64(1), q.followerPatience()
+	if q.applied != e.applied || q.applied == q.lastIndex {
+		e.applied, e.progressed = q.applied, q.ticks
+	}
 	switch {
 	case e.state == raft.StateLeader:
 		q.keepSlowVotersActive()
@@ -124,6 +130,10 @@ func (q *Machine) keepSlowVotersActive() {
 	}
 	if !q.mayDecide() {
 		patience = maxPatience // the first append of a term takes the most syncs, and another term would repeat them
+	}
+	// A voter that cannot hear the leader keeps asking for votes, so it is never silent. Only commits show a majority.
+	if q.ticks-max(q.election.progressed, q.election.changed) >= patience*electionTicks {
+		return
 	}
 	allAnswer := true
 	for _, id := range slices.Concat(q.conf.GetVoters(), q.conf.GetVotersOutgoing()) {

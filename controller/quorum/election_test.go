@@ -118,6 +118,21 @@ func TestAPatientLeaderStillStepsDownWithoutAMajority(t *testing.T) {
 	}
 }
 
+func TestAPatientLeaderStepsDownIfItsOnlyVoterCannotHearIt(t *testing.T) {
+	const patience = 4
+	c := of(t, 429, 3)
+	l := c.leader()
+	followers := slices.DeleteFunc(slices.Clone(c.up()), func(n *node) bool { return n == l })
+	followers[0].kill()
+	l.election.patience = patience
+	c.lose = func(from, _ *node, _ *Message) bool { return from == l }
+	l.ask(propertyOf(1))
+	c.run((patience + 3) * electionTicks)
+	if l.leads {
+		t.Error("the node still leads, although it can commit nothing")
+	}
+}
+
 func TestQuickCommitsEndTheBackOff(t *testing.T) {
 	c := of(t, 421, 3)
 	for _, n := range c.nodes {

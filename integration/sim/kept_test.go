@@ -36,11 +36,12 @@ var keptTiered = []uint64{
 
 // keptSick is the same of sick runs.
 var keptSick = []uint64{
-	12,  // a stalled leader is alone in its ISR, and a healthy replica is in the ELR
-	141, // a stalled follower is in an ISR of two, and a recovering replica is outside
-	144, // a peer reports a broken link to the earlier process of a broker
-	186, // all nodes were slow, and two restart just as that ends
-	855, // every disk takes a second, so followers time out before a new leader has written
+	12,   // a stalled leader is alone in its ISR, and a healthy replica is in the ELR
+	141,  // a stalled follower is in an ISR of two, and a recovering replica is outside
+	144,  // a peer reports a broken link to the earlier process of a broker
+	186,  // all nodes were slow, and two restart just as that ends
+	855,  // every disk takes a second, so followers time out before a new leader has written
+	1158, // a voter at a new address keeps asking a patient leader for votes, and cannot hear it
 }
 
 func TestKeptSickSeeds(t *testing.T) {
