@@ -38,7 +38,7 @@ func (m *Member) leadsMajority() bool {
 func (m *Member) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = int32(m.id), m.epoch.Load(), int64(m.image().Offset())
-	req.WantShutdown = m.stopping.Load()
+	req.WantShutdown, req.WantFence = m.stopping.Load(), m.wantFence.Load()
 	for _, d := range m.o.Disks.FullDirectories() {
 		req.CordonedLogDirs = append(req.CordonedLogDirs, d) // a cordoned directory gets no replicas (KIP-1066)
 	}
@@ -78,6 +78,9 @@ func (m *Member) SetFitness(report *fitness.Report) {
 		m.self.wakeRun.raise()
 	}
 }
+
+// SetWantFence has the next heartbeats ask the controller to fence this broker, or no longer.
+func (m *Member) SetWantFence(want bool) { m.wantFence.Store(want) }
 
 // heartbeatLocally gives a heartbeat to the active controller if that is this node. The session of
 // that broker never expires, so it sends only heartbeats that change or report something.

@@ -56,6 +56,7 @@ type Member struct {
 	split      *splitState
 	wasFull    atomic.Bool // whether a disk was full at the last local heartbeat
 	cutOff     atomic.Bool // see SetCutOff
+	wantFence  atomic.Bool
 	fitness    atomic.Pointer[fitness.Report]
 	fitnessDue atomic.Bool // the report has changed since the last local heartbeat
 

@@ -67,3 +67,22 @@ func TestABrokerIsStaleOnlyWhileItIsDisplacedAndStuck(t *testing.T) {
 		}
 	}
 }
+
+func TestAStaleBrokerAsksToBeFencedOnlyAfterALongStandstill(t *testing.T) {
+	for isMarked, want := range map[bool][2]int64{false: {2, 12}, true: {10, 20}} {
+		s, got := Staleness{IsMarked: isMarked}, [2]int64{}
+		for second := range int64(30) {
+			now := time.Unix(second, 0)
+			isStale := s.Observe(now, 5, 6, true)
+			if !isStale {
+				got[0]++
+			}
+			if !isStale || !s.WantsFence(now) {
+				got[1]++
+			}
+		}
+		if got != want {
+			t.Errorf("marked %v: stale after %d s and fenced after %d s, want %v", isMarked, got[0], got[1], want)
+		}
+	}
+}

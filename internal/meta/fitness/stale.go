@@ -10,6 +10,9 @@ import (
 // mark leads next to nothing, so it gets the time that a slow disk may need.
 const staleAfter, staleAfterMark = 2 * time.Second, 10 * time.Second
 
+// fenceAfter is how long a broker is stale before it asks to be fenced. By then it is not slow, but as good as dead.
+const fenceAfter = 10 * time.Second
+
 // Staleness tells a broker that it has lost its leaderships, although it cannot apply the metadata that says so: its
 // disk hangs, or the active controller cannot reach it. Clients would otherwise wait for it until they time out.
 // The zero value is ready for use.
@@ -31,9 +34,16 @@ func (s *Staleness) Observe(now time.Time, applied, newest protocol.Offset, disp
 	if s.since.IsZero() || applied != s.applied {
 		s.applied, s.since = applied, now
 	}
-	limit := staleAfter
+	return displaced && now.Sub(s.since) >= s.limit()
+}
+
+// WantsFence reports whether a stale broker is to ask for its fencing, which takes it out of clients' metadata and
+// out of all ISRs.
+func (s *Staleness) WantsFence(now time.Time) bool { return now.Sub(s.since) >= s.limit()+fenceAfter }
+
+func (s *Staleness) limit() time.Duration {
 	if s.IsMarked {
-		limit = staleAfterMark
+		return staleAfterMark - Interval/2
 	}
-	return displaced && now.Sub(s.since) >= limit-Interval/2
+	return staleAfter - Interval/2
 }

@@ -90,6 +90,7 @@ func (m *Monitor) sample(ctx context.Context, now time.Time, cpuDelay time.Durat
 	m.staleness.IsMarked = img.Unfit(m.host.ID) != nil
 	isStale := m.staleness.Observe(now, img.Offset(), newest.Offset, newest.Displaced) &&
 		m.host.Settings().Bool("ottla.step.aside.enable")
+	m.host.Member.SetWantFence(isStale && m.staleness.WantsFence(now))
 	if isStale == m.isStale {
 		return
 	}
