@@ -163,7 +163,7 @@ func newAliveness() aliveness {
 
 // askedByBroker notes what a broker asks of a controller.
 func (j *judge) askedByBroker(r *request) {
-	if h, ok := r.body.(*kmsg.BrokerHeartbeatRequest); ok && h.WantShutdown {
+	if h, ok := r.body.(*kmsg.BrokerHeartbeatRequest); ok && (h.WantShutdown || h.WantFence) {
 		j.alive.stopping[incarnationOf(h)] = true
 	}
 }

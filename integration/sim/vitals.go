@@ -32,9 +32,10 @@ type vitals struct {
 	probe          roundTrip // of the disk
 	links          map[protocol.BrokerID]*pingLink
 
-	newest    peer.Pong
-	staleness fitness.Staleness
-	isStale   bool
+	newest     peer.Pong
+	staleness  fitness.Staleness
+	isStale    bool
+	wantsFence bool
 }
 
 // roundTrip times a call that is made again and again.
@@ -79,6 +80,7 @@ func (v *vitals) ended() bool { return v.n.vitals != v || !v.n.up }
 func (v *vitals) addTo(req *kmsg.BrokerHeartbeatRequest) {
 	if v != nil && v.report != nil {
 		v.report.AddTo(req)
+		req.WantFence = v.wantsFence
 	}
 }
 
@@ -183,7 +185,9 @@ func (n *node) pong(from protocol.BrokerID) peer.Pong {
 
 func (v *vitals) observeStaleness(img *image.Image) {
 	s, wasStale := v.n.s, v.isStale
+	v.staleness.IsMarked = img.Unfit(v.n.id) != nil
 	v.isStale = v.staleness.Observe(epoch.Add(s.now), img.Offset(), v.newest.Offset, v.newest.Displaced)
+	v.wantsFence = v.isStale && v.staleness.WantsFence(epoch.Add(s.now))
 	if v.isStale && !wasStale {
 		s.say("%d is stale, and sends its clients away", v.n.number)
 		s.cover.StaleBrokers++
