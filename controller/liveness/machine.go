@@ -212,6 +212,17 @@ func (m *Machine) Guessing(now time.Time) bool {
 	return false
 }
 
+// HasUnheard reports whether a broker in service has sent this leadership no heartbeat yet. That lasts a session at
+// most, because the broker is then fenced.
+func (m *Machine) HasUnheard() bool {
+	for id, s := range m.sessions {
+		if id != m.self.ID && !s.heard && !s.over && !m.fenced(id, s) {
+			return true
+		}
+	}
+	return false
+}
+
 // Followed implements decide.Sessions. It is false for as long as it is not known. The broker of this process need not say what it has applied, and in service it does not: an answer leaves when this
 // process has applied what was decided before it.
 func (m *Machine) Followed(id protocol.BrokerID) bool {

@@ -149,6 +149,55 @@ func TestQuickCommitsEndTheBackOff(t *testing.T) {
 	}
 }
 
+func TestNoBrokerStepsAsideWhileTheCrashedControllerCountsAsInService(t *testing.T) {
+	c := newCluster(t, 423)
+	c.govern, c.session = true, 2*time.Second
+	for n := range 3 {
+		c.add(n > 0)
+	}
+	for _, n := range c.nodes {
+		c.register(n)
+	}
+	c.until("three voters", func() bool { return len(c.voters()) == 3 && !c.leader().changing() })
+	epochs := map[*node]protocol.BrokerEpoch{}
+	for _, n := range c.nodes {
+		epochs[n] = c.registerBroker(n)
+	}
+	c.reportFitness(epochs, nil)
+	crashed := c.leader()
+	crashed.kill()
+	c.until("a successor", func() bool { return c.leader() != nil && c.leader().mayDecide() })
+	l := c.leader()
+	sick := slices.DeleteFunc(c.up(), func(n *node) bool { return n == l })[0]
+	for range 12 {
+		c.reportFitness(epochs, sick)
+		if l.shown.HasUnfit() && !l.shown.Broker(crashed.id).Fenced {
+			t.Fatal("the sick broker has left its ISRs to a dead one")
+		}
+	}
+	if l.shown.Unfit(sick.id) == nil {
+		t.Error("the sick broker has not stepped aside after the crashed one was fenced")
+	}
+}
+
+// reportFitness sends a heartbeat of each running node, and lets a quarter of a second pass. sick may be nil.
+func (c *cluster) reportFitness(epochs map[*node]protocol.BrokerEpoch, sick *node) {
+	for _, n := range c.up() {
+		latency := time.Millisecond
+		if n == sick {
+			latency = time.Second
+		}
+		req := kmsg.NewPtrBrokerHeartbeatRequest()
+		req.BrokerID, req.BrokerEpoch = int32(n.id), int64(epochs[n])
+		req.CurrentMetadataOffset = int64(n.shown.Offset())
+		steady := fitness.Latency{Sustained: latency, Typical: latency, Latest: latency}
+		disk := fitness.Gauge{Latency: steady, Capacity: 1}
+		(&fitness.Report{Disks: []fitness.Disk{{Gauge: disk}}}).AddTo(req)
+		c.request(req)
+	}
+	c.run(10)
+}
+
 func TestASickActiveControllerHandsOverAndIsMarkedByItsSuccessor(t *testing.T) {
 	c := newCluster(t, 422)
 	c.govern, c.session = true, 2*time.Second
@@ -166,20 +215,7 @@ func TestASickActiveControllerHandsOverAndIsMarkedByItsSuccessor(t *testing.T) {
 	sick := c.leader()
 	report := func(rounds int) {
 		for range rounds {
-			for _, n := range c.nodes {
-				latency := time.Millisecond
-				if n == sick {
-					latency = time.Second
-				}
-				req := kmsg.NewPtrBrokerHeartbeatRequest()
-				req.BrokerID, req.BrokerEpoch = int32(n.id), int64(epochs[n])
-				req.CurrentMetadataOffset = int64(n.shown.Offset())
-				steady := fitness.Latency{Sustained: latency, Typical: latency, Latest: latency}
-				disk := fitness.Gauge{Latency: steady, Capacity: 1}
-				(&fitness.Report{Disks: []fitness.Disk{{Gauge: disk}}}).AddTo(req)
-				c.request(req)
-			}
-			c.run(10)
+			c.reportFitness(epochs, sick)
 		}
 	}
 	c.watching = func() {

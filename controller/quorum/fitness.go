@@ -32,6 +32,9 @@ func (q *Machine) reviewFitness() {
 	if q.resignIfSick(changes) || len(changes) == 0 {
 		return
 	}
+	if q.o.Liveness.HasUnheard() {
+		return // that broker may have crashed, and then the ISRs cannot spare the sick one
+	}
 	var marks []*record.Record
 	for _, c := range changes {
 		b := q.speculative.Broker(c.Broker)
