@@ -38,6 +38,26 @@ func fuse() string {
 	return ""
 }
 
+// clusterOnModelledVolumes bootstraps a cluster in which each node has a modelled volume with the given limits.
+func (r *rig) clusterOnModelledVolumes(size int, limits model.Limits, set ...string) *cluster {
+	r.Helper()
+	var disks []*model.Volume
+	var dirs []string
+	for range size {
+		disk, err := model.Mount(filepath.Join(r.dir, r.name("volume")), "ext4")
+		r.must(err, "volume")
+		r.Cleanup(func() { r.must(disk.Close(), "remove the volume") })
+		r.must(disk.Limit(limits), "limit the volume")
+		disks = append(disks, disk)
+		dirs = append(dirs, filepath.Join(disk.Dir, "data"))
+	}
+	c := r.clusterOf("", dirs, set...)
+	for i, n := range c.nodes {
+		n.disk = disks[i]
+	}
+	return c
+}
+
 func changingLoadSurvives(r *rig, kind string) {
 	const partitions, producers = 12, 96
 	disk, err := model.Mount(filepath.Join(r.dir, "volume"), kind)

@@ -86,3 +86,16 @@ func (l *load) ackedOf(since time.Time) (n int) {
 	}
 	return n
 }
+
+// partitionsWritten counts the partitions that have acknowledged a record which a producer sent since a moment.
+func (l *load) partitionsWritten(producer int, since time.Time) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	written := map[int32]bool{}
+	for _, op := range l.heard[producer].ops {
+		if op.Outcome == history.OK && op.Invoke > int64(since.Sub(l.zero)) {
+			written[op.Partition] = true
+		}
+	}
+	return len(written)
+}

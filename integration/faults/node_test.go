@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"ottla/integration/process"
+	model "ottla/integration/volume"
 )
 
 // build makes the binary with a build tag ("" is the plain one), once.
@@ -59,6 +60,8 @@ type node struct {
 	others  []*node  // of the cluster that it is of, and itself
 	number  int32    // in that cluster
 	volume  *volume  // that its data is on; nil: the machine's disk
+
+	disk *model.Volume // set in place of volume by clusterOnModelledVolumes
 
 	conn    *rawConn // of raw
 	cmd     *exec.Cmd

@@ -52,7 +52,8 @@ type queueTopic struct {
 type shareLoad struct {
 	queueTopic
 	consumers []*shareConsumer
-	halt      func() // stops the producer
+	halt      func()        // stops the producer
+	lock      time.Duration // of an acquired record
 	// brokersFailed is set by a case that troubles brokers.
 	brokersFailed bool
 
@@ -70,9 +71,14 @@ type shareConsumer struct {
 
 func (c *cluster) shareLoad(consumers int) *shareLoad {
 	c.Helper()
+	return c.shareLoadWithLock(consumers, shareLock)
+}
+
+func (c *cluster) shareLoadWithLock(consumers int, lock time.Duration) *shareLoad {
+	c.Helper()
 	l := &shareLoad{
-		queueTopic: queueTopic{cluster: c, topic: c.name("jobs")},
-		fetches:    map[string]consumerEvent{}, confirmed: map[string]int{},
+		queueTopic: queueTopic{cluster: c, topic: c.name("jobs")}, lock: lock,
+		fetches: map[string]consumerEvent{}, confirmed: map[string]int{},
 		interrupted: map[string]map[int32]int{kafkaGroup: {}, orderedGroup: {}},
 	}
 	l.client = c.nodes[0].client(kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
@@ -108,7 +114,7 @@ func (l *queueTopic) createTopic(name string, configs map[string]*string) protoc
 func (l *shareLoad) createGroup(group string) {
 	l.Helper()
 	configs := map[string]any{
-		"share.record.lock.duration.ms": shareLock.Milliseconds(), "share.delivery.count.limit": shareLimit,
+		"share.record.lock.duration.ms": l.lock.Milliseconds(), "share.delivery.count.limit": shareLimit,
 		"errors.deadletterqueue.topic.name": "dlq." + group, "errors.deadletterqueue.copy.record.enable": true,
 	}
 	if group == orderedGroup {
@@ -253,16 +259,18 @@ func (l *shareLoad) awaitProgress(when string) {
 	l.mu.Lock()
 	clear(l.confirmed)
 	l.mu.Unlock()
+	var confirmed map[string]int
 	err := poll("confirmed acknowledgements", func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
+		confirmed = maps.Clone(l.confirmed)
 		enough := 0
 		for _, n := range l.confirmed {
 			enough += min(n/50, 1)
 		}
 		return enough == len(shareGroups)*sharePartitions
 	})
-	l.must(err, "%s\n%s\n%s", when, l.consumerLog(), l.nodes[0].tail())
+	l.must(err, "%s: only %v\n%s\n%s", when, confirmed, l.consumerLog(), l.nodes[0].tail())
 }
 
 // judge undoes the faults, lets the groups finish all jobs, and checks their histories.
@@ -322,7 +330,7 @@ func (l *shareLoad) history(group string) *history.Queue {
 	l.Helper()
 	q := &history.Queue{
 		DeliveryLimit: shareLimit, Jobs: l.jobs, Letters: l.deadLetters(group), Interrupted: l.interrupted[group],
-		BrokersFailed: l.brokersFailed, Lock: shareLock,
+		BrokersFailed: l.brokersFailed, Lock: l.lock,
 	}
 	if group == orderedGroup {
 		q.Backoff, q.Delays, q.KeyOrder = shareBackoff, true, true

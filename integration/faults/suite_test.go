@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,13 +24,19 @@ type fault struct {
 	run   func(r *rig)
 }
 
+// matches reports whether a word of CASE selects the case. The word is an id, or a pattern such as sick-*.
+func (f fault) matches(word string) bool {
+	matched, err := path.Match(strings.ToLower(word), strings.ToLower(f.id))
+	return err == nil && matched
+}
+
 // catalogue is every case, in the order in which they run.
 func catalogue() []fault {
 	return slices.Concat(killCases(), powerCases(), roomCases(), deviceCases(), tailCases(), fileCases(),
 		folderCases(), stepCases(), quorumCases(), sessionCases(), memberCases(), replicaCases(), directoryCases(),
 		leaderCases(), linkCases(), moveCases(), lossCases(), starvedCases(), damageCases(), startCases(),
 		groupCases(), shareCases(), transactionCases(), plantedCases(), proofCases(), readyCases(), hostCases(),
-		directCases(), burstCases(), cloudCases(), readerCases(), memoryLimitCases())
+		directCases(), burstCases(), cloudCases(), readerCases(), memoryLimitCases(), sickCases(), busyCases())
 }
 
 // TestFaults runs the cases that CASE names, without it all but those that have to be named, RUNS times each and for as long as FOR says where repeating makes sense.
@@ -37,7 +44,7 @@ func TestFaults(t *testing.T) {
 	cases := catalogue()
 	wanted := strings.FieldsFunc(os.Getenv("CASE"), func(c rune) bool { return c == ',' || c == ' ' })
 	for _, w := range wanted {
-		if !slices.ContainsFunc(cases, func(c fault) bool { return strings.EqualFold(c.id, w) }) {
+		if !slices.ContainsFunc(cases, func(c fault) bool { return c.matches(w) }) {
 			t.Fatalf("CASE=%s: there is no such case", w)
 		}
 	}
@@ -55,7 +62,8 @@ func TestFaults(t *testing.T) {
 	sum := newSummary(seed)
 	t.Cleanup(func() { sum.write(t) })
 	for _, c := range cases {
-		if len(wanted) == 0 && !c.named || slices.ContainsFunc(wanted, func(w string) bool { return strings.EqualFold(c.id, w) }) {
+		isDefault := len(wanted) == 0 && !c.named
+		if isDefault || slices.ContainsFunc(wanted, c.matches) {
 			playFor(t, least, c, seed, sum)
 		}
 	}

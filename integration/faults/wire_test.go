@@ -18,6 +18,7 @@ import (
 type weather struct {
 	loss   float64       // of frames, each way
 	late   time.Duration // each frame is late by another time, up to this one: some overtake others
+	delay  time.Duration // of every frame, each way; frames keep their order
 	speed  int           // bytes a second, each way; 0: as fast as the machine
 	mangle float64       // of the frames to the host that have a record in them: two words of it change places, which the checksums of IP and TCP do not see
 }
@@ -104,6 +105,9 @@ func (x *wire) end() {
 func (x *wire) pass(from, to *os.File, mangle float64, rnd *rand.Rand) {
 	frame := make([]byte, 64<<10)
 	var free time.Time // when what was sent before has gone
+	delayed := make(chan delayedFrame, 1<<14)
+	defer close(delayed)
+	x.passing.Go(func() { writeWhenDue(to, delayed) })
 	for {
 		n, err := from.Read(frame)
 		if err != nil {
@@ -129,12 +133,28 @@ func (x *wire) pass(from, to *os.File, mangle float64, rnd *rand.Rand) {
 		if x.weather.late > 0 {
 			late += time.Duration(rnd.Int64N(int64(x.weather.late)))
 		}
+		if x.weather.delay > 0 {
+			delayed <- delayedFrame{slices.Clone(frame[:n]), time.Now().Add(x.weather.delay + late)}
+			continue
+		}
 		if late == 0 {
 			_, _ = to.Write(frame[:n])
 			continue
 		}
 		sent := slices.Clone(frame[:n])
 		time.AfterFunc(late, func() { _, _ = to.Write(sent) })
+	}
+}
+
+type delayedFrame struct {
+	bytes []byte
+	due   time.Time
+}
+
+func writeWhenDue(to *os.File, frames <-chan delayedFrame) {
+	for f := range frames {
+		elapse(time.Until(f.due))
+		_, _ = to.Write(f.bytes) // a frame that cannot be written is lost
 	}
 }
 
