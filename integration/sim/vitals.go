@@ -187,7 +187,7 @@ func (v *vitals) observeStaleness(img *image.Image) {
 	s, wasStale := v.n.s, v.isStale
 	v.staleness.IsMarked = img.Unfit(v.n.id) != nil
 	v.isStale = v.staleness.Observe(epoch.Add(s.now), img.Offset(), v.newest.Offset, v.newest.Displaced)
-	v.wantsFence = v.isStale && v.staleness.WantsFence(epoch.Add(s.now))
+	v.wantsFence = (v.isStale && v.staleness.WantsFence(epoch.Add(s.now))) || v.report.WantsFence(img.Unfit(v.n.id))
 	if v.isStale && !wasStale {
 		s.say("%d is stale, and sends its clients away", v.n.number)
 		s.cover.StaleBrokers++

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/internal/node/safestop"
+	"ottla/internal/node/vitals"
 	"ottla/protocol/handlers"
 )
 
@@ -58,6 +59,10 @@ func (n *Node) AwaitSafeStop(ctx context.Context) {
 	defer status.obstacle.Store(nil)
 	var logged time.Time
 	for n.host.Failure.Err() == nil {
+		if n.gate.stale.Load() {
+			n.Logger.Info("not waiting for a safe stop", "reason", vitals.StaleReason)
+			return
+		}
 		stop, why := safestop.Decide(survey.view(ctx))
 		if stop && why == "" {
 			// Of two nodes that announce first and ask afterwards, at least one sees the other leave.

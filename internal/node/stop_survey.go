@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
+	"ottla/internal/meta/fitness"
 	"ottla/internal/node/safestop"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -86,7 +87,7 @@ func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
 		for _, p := range t.Partitions {
 			partition := safestop.Partition{Replicas: p.Replicas, MinISR: p.MinISR(configured)}
 			if p.Leader != protocol.NoBroker {
-				partition.ISR = p.ISR
+				partition.ISR = withoutSick(img, &p, v.Self)
 			}
 			v.Partitions = append(v.Partitions, partition)
 		}
@@ -105,6 +106,15 @@ func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
 		}
 	}
 	return nil
+}
+
+// withoutSick returns the ISR of p without the other replicas that are in it only because it cannot spare them.
+func withoutSick(img *image.Image, p *image.Partition, self protocol.BrokerID) []protocol.BrokerID {
+	isSick := func(id protocol.BrokerID) bool { return id != self && img.UnfitFor(p, id).Burden() >= fitness.Slows }
+	if !slices.ContainsFunc(p.ISR, isSick) {
+		return p.ISR
+	}
+	return slices.DeleteFunc(slices.Clone(p.ISR), isSick)
 }
 
 // nodeOfVoter returns NoBroker if the node has come back with an empty disk, which has another raft id.

@@ -18,7 +18,7 @@ import (
 )
 
 // CheckHealth returns the cluster's problems, the most severe first, and then notices. Without
-// a metadata quorum that is the only finding, because all other metadata is then out of date.
+// a metadata quorum it reports only that and stalled disks, because all metadata is then out of date.
 func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error) {
 	findings, err := checkHealthOnce(ctx, seeds)
 	if admin.WasClosed(err) { // a broker closes its connections when it finds that its metadata is stale
@@ -170,11 +170,16 @@ func (l *layout) downBrokers(q *Quorum) (findings []admin.Finding) {
 		}
 		f := admin.Finding{Kind: admin.KindDown, Node: id, Partitions: down[id], Message: message + ". "}
 		f.Message += l.whyDown(id)
-		if l.lostInRecovery(id) {
-			findings = append(findings, l.withRecoveryAdvice(f))
-		} else {
-			findings = append(findings, q.withRebuildAdvice(f))
+		switch {
+		case l.lostInRecovery(id):
+			f = l.withRecoveryAdvice(f)
+		case l.running[id] != nil:
+			f.Message += fmt.Sprintf("It returns by itself once that is repaired. "+
+				"If it is gone for good, run `ottla cluster decommission %d`", id)
+		default:
+			f = q.withRebuildAdvice(f)
 		}
+		findings = append(findings, f)
 	}
 	return findings
 }

@@ -73,14 +73,16 @@ func enter(ctx context.Context, s admin.Seeds) (entryPoint, error) {
 	}
 	e := entryPoint{probe: first}
 	e.report.Read(ctx, first.node, false)
-	if !isSick(e.report) {
+	if !isSick(e.report) && !first.isStale { // the user may not be allowed to read the report
 		return e, nil
 	}
 	known := newestMarks(e.report)
 	s.Addresses = nil
 	for _, b := range first.peers {
-		if b.NodeID != e.report.Report.ID && known[b.NodeID] == nil {
-			s.Addresses = append(s.Addresses, admin.JoinHostPort(b.Host, b.Port))
+		address := admin.JoinHostPort(b.Host, b.Port)
+		isFirst := address == first.address || (e.report.Report != nil && b.NodeID == e.report.Report.ID)
+		if !isFirst && known[b.NodeID] == nil {
+			s.Addresses = append(s.Addresses, address)
 		}
 	}
 	if other, err := firstToAnswer(ctx, s); err == nil {
@@ -100,10 +102,13 @@ func describeStale(r *report.Node) string {
 		cause = fmt.Sprintf("Its disk is slow or stalled: an fsync in %s takes %s. %s",
 			directories(r, func(d report.Disk) bool { return d.Probe.Slow }), milliseconds(disk.Seconds), remedies["disk_stalled"])
 	}
+	if !r.Fitness.Stale {
+		return "is running. " + cause
+	}
 	return fmt.Sprintf("is running, but %s. %s", refusesClients, cause)
 }
 
-// askFenced returns the reports of the fenced brokers that still run, and are stale.
+// askFenced returns the reports of the fenced brokers that still run, and are stale or have a stalled disk.
 func (l *layout) askFenced(ctx context.Context, s admin.Seeds) map[int32]*report.Node {
 	ctx, cancel := context.WithTimeout(ctx, sickTimeout)
 	defer cancel()
@@ -119,11 +124,34 @@ func (l *layout) askFenced(ctx context.Context, s admin.Seeds) map[int32]*report
 	})
 	running := map[int32]*report.Node{}
 	for i, n := range nodes {
-		if isStale(n) && n.Report.ID == l.brokers[i].id {
+		isStalled := directories(n.Report, isStalledDisk) != ""
+		if (isStale(n) || isStalled) && n.Report.ID == l.brokers[i].id {
 			running[n.Report.ID] = n.Report
 		}
 	}
 	return running
+}
+
+func isStalledDisk(d report.Disk) bool { return d.StalledMs > 0 }
+
+// stalledDisks asks the nodes that have answered. A probe may be nil.
+func stalledDisks(ctx context.Context, probes []*probe) (findings []admin.Finding) {
+	ctx, cancel := context.WithTimeout(ctx, sickTimeout)
+	defer cancel()
+	nodes := make([]admin.NodeReport, len(probes))
+	async.Each(probes, func(i int, p *probe) {
+		if p != nil {
+			nodes[i].Read(ctx, p.node, false)
+		}
+	})
+	for _, n := range nodes {
+		if paths := directories(n.Report, isStalledDisk); paths != "" {
+			findings = append(findings, admin.Finding{Kind: admin.KindDiskFailing, Node: n.Report.ID, Message: fmt.Sprintf(
+				"node %d is running, but its disk is stalled: a write or fsync in %s does not return. If it is a voter, "+
+					"the quorum may be waiting only for that disk. %s", n.Report.ID, paths, remedies["disk_stalled"])})
+		}
+	}
+	return findings
 }
 
 // whyDown continues the finding that a broker is down, if that is known to have been sick.

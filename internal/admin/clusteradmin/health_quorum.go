@@ -40,7 +40,8 @@ type probe struct {
 	close    func() // may be called more than once
 	isBroker bool
 	// peers are the brokers that the node knows of, or the controllers if it is not a broker.
-	peers []kmsg.DescribeClusterResponseBroker
+	peers   []kmsg.DescribeClusterResponseBroker
+	isStale bool // it refuses most requests
 }
 
 // connect returns a probe for the node at address if it answers in time. The probe works until ctx
@@ -67,6 +68,7 @@ func connect(ctx context.Context, s admin.Seeds, address string, timeout time.Du
 	}
 	p.peers = admin.AskIfStale(ctx, p.node, err)
 	if p.peers != nil {
+		p.isStale = true
 		return p, nil // it still gives its report
 	}
 	if err != nil {
@@ -174,6 +176,10 @@ func checkQuorum(ctx context.Context, s admin.Seeds, entry *probe) (quorumCheck,
 	}
 	probes, states := askAll(ctx, s, nodes)
 	var check quorumCheck
+	var stalls []admin.Finding
+	if !slices.ContainsFunc(states, func(q *Quorum) bool { return q != nil }) {
+		stalls = stalledDisks(ctx, probes[1:])
+	}
 	var silent []string
 	for i, p := range probes {
 		if p == nil && nodes[i].ID >= 0 {
@@ -187,7 +193,7 @@ func checkQuorum(ctx context.Context, s admin.Seeds, entry *probe) (quorumCheck,
 	}
 	switch {
 	case check.via == nil:
-		return quorumCheck{findings: []admin.Finding{admin.NoQuorum(silent)}}, ctx.Err()
+		return quorumCheck{findings: append([]admin.Finding{admin.NoQuorum(silent)}, stalls...)}, ctx.Err()
 	case states[0] == nil:
 		check.findings = []admin.Finding{isolated(entry, check.state)}
 	}

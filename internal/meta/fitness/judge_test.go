@@ -379,3 +379,20 @@ func TestALinkToAnEarlierProcessIsNotHeldAgainstItsSuccessor(t *testing.T) {
 		}
 	}
 }
+
+func TestABrokerAsksToBeFencedWhileAnyOfItsDisksHasLongBeenStalled(t *testing.T) {
+	b := newBench(t, 3)
+	h := b.hosts[1]
+	expect := func(after time.Duration, want bool) {
+		t.Helper()
+		b.pass(after)
+		if got := b.report(1).WantsFence(h.mark); got != want {
+			t.Errorf("after %s more: %v", after, got)
+		}
+	}
+	h.disks = []time.Duration{ms, broken}
+	expect(Window, false)
+	expect(fenceAfter, true)
+	h.disks[1] = 5 * time.Second
+	expect(Interval, false)
+}

@@ -1,6 +1,7 @@
 package fitness
 
 import (
+	"slices"
 	"time"
 
 	"ottla/protocol"
@@ -46,4 +47,11 @@ func (s *Staleness) limit() time.Duration {
 		return staleAfterMark - Interval/2
 	}
 	return staleAfter - Interval/2
+}
+
+// WantsFence reports whether a broker with the given mark, which may be nil, is to ask for its fencing because a disk
+// has long given no answer. If that disk does not hold the metadata log, the broker never becomes stale.
+func (r *Report) WantsFence(mark *Mark) bool {
+	hangs := func(d Disk) bool { return d.Latest >= Window+fenceAfter }
+	return mark != nil && mark.Cause == DiskStalled && slices.ContainsFunc(r.Disks, hangs)
 }

@@ -87,10 +87,11 @@ func (m *Monitor) sample(ctx context.Context, now time.Time, cpuDelay time.Durat
 	m.host.Member.SetFitness(report)
 
 	newest := m.pinger.newest()
-	m.staleness.IsMarked = img.Unfit(m.host.ID) != nil
+	mark := img.Unfit(m.host.ID)
+	m.staleness.IsMarked = mark != nil
 	isStale := m.staleness.Observe(now, img.Offset(), newest.Offset, newest.Displaced) &&
 		m.host.Settings().Bool("ottla.step.aside.enable")
-	m.host.Member.SetWantFence(isStale && m.staleness.WantsFence(now))
+	m.host.Member.SetWantFence((isStale && m.staleness.WantsFence(now)) || report.WantsFence(mark))
 	if isStale == m.isStale {
 		return
 	}
