@@ -35,6 +35,7 @@ func (l *link) use(ctx context.Context, c *client.Conn) {
 	done := func(body []byte, err error) { replies <- reply{body, err} }
 	calls := context.WithoutCancel(ctx) // they end with the connection
 	f := fetcher{session: l.session(version), replies: replies, send: func(body []byte) { c.Go(calls, peer.KeyReplicate, version, body, done) }}
+	f.session.truncations.isLive = true
 	if err := f.run(ctx); err != nil {
 		c.End(err)
 	}

@@ -8,7 +8,8 @@ import (
 )
 
 // A truncation waits for a checkpoint of all logs in its directory, and concurrent truncations share one.
-// So a link runs more of them at a time the more partitions it follows.
+// So a link runs more of them at a time the more partitions it follows. A broker that has stepped aside runs the most:
+// it has just lost its leaderships, each truncation may take it seconds, and the cluster may need it back.
 const (
 	followsPerTruncator = 100
 	maxTruncators       = 16
@@ -16,6 +17,8 @@ const (
 
 // truncations are those of one response that run in the background.
 type truncations struct {
+	isLive bool // the session has a real connection; a simulated one cannot replay goroutines
+
 	started map[protocol.TopicIDPartition]bool
 	running sync.WaitGroup
 }
@@ -27,6 +30,9 @@ func (t *truncations) take(l *link, o *peer.Portion) {
 	}
 	limit := min(int(l.follows.Load())/followsPerTruncator, maxTruncators)
 	onlyTruncates := o.DivergingEpoch >= 0 && o.ErrorCode == 0 && o.Restart == nil && len(o.Records) == 0
+	if onlyTruncates && t.isLive && l.manager.newest.Load().Unfit(l.manager.broker) != nil {
+		limit = maxTruncators
+	}
 	if !onlyTruncates || limit < 2 {
 		l.take(o)
 		return
