@@ -256,6 +256,11 @@ func (l *shareLoad) replaceConsumer(i int) {
 // awaitProgress waits for more confirmed acknowledgements in every partition of every group.
 func (l *shareLoad) awaitProgress(when string) {
 	l.Helper()
+	l.awaitConfirmed(50, when)
+}
+
+func (l *shareLoad) awaitConfirmed(count int, when string) {
+	l.Helper()
 	l.mu.Lock()
 	clear(l.confirmed)
 	l.mu.Unlock()
@@ -266,7 +271,7 @@ func (l *shareLoad) awaitProgress(when string) {
 		confirmed = maps.Clone(l.confirmed)
 		enough := 0
 		for _, n := range l.confirmed {
-			enough += min(n/50, 1)
+			enough += min(n/count, 1)
 		}
 		return enough == len(shareGroups)*sharePartitions
 	})

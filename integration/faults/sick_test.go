@@ -237,7 +237,12 @@ func (e *episode) awaitWrites(when string) {
 	records := time.Since(since)
 	e.must(e.bank.waitCommitted(2), "transactions %s", when)
 	transactions := time.Since(since)
-	e.queue.awaitProgress("the queue " + when)
+	if e.crashed == nil {
+		e.queue.awaitProgress("the queue " + when)
+	} else {
+		// Poison jobs get their last attempt one at a time, and each now waits for writes through the slow disk.
+		e.queue.awaitConfirmed(10, "the queue "+when)
+	}
 	e.Logf("progress %s: the producer after %.1f s, then transactions by %.1f s, then the queue by %.1f s",
 		when, records.Seconds(), transactions.Seconds(), time.Since(since).Seconds())
 }
