@@ -1,12 +1,12 @@
 package log
 
 import (
-	"strconv"
 	"sync/atomic"
 	"time"
-	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/base/metric"
 )
 
 // Metrics are the figures of all logs of a node together: their number does not grow with partitions. nil counts nothing.
@@ -125,10 +125,7 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 	c <- prometheus.MustNewConstMetric(m.files, prometheus.GaugeValue, float64(s.files.Open()))
 	for _, d := range s.dirs {
 		size, logs := d.figures()
-		path := d.path
-		if !utf8.ValidString(path) { // such a label would fail the whole scrape
-			path = strconv.Quote(path)
-		}
+		path := metric.PathLabel(d.path)
 		c <- prometheus.MustNewConstMetric(m.size, prometheus.GaugeValue, float64(size), path)
 		c <- prometheus.MustNewConstMetric(m.logs, prometheus.GaugeValue, float64(logs), path)
 		c <- prometheus.MustNewConstMetric(m.offline, prometheus.GaugeValue, one(d.err() != nil), path)

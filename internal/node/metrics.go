@@ -19,6 +19,7 @@ import (
 	"ottla/group/runtime"
 	"ottla/group/txn"
 	"ottla/internal/base/mem"
+	"ottla/internal/base/metric"
 	"ottla/internal/meta/fitness"
 	"ottla/internal/meta/report"
 	"ottla/internal/node/vitals"
@@ -227,7 +228,7 @@ func (c fitnessCollector) Collect(to chan<- prometheus.Metric) {
 	gauge(cpuDelay, measured.CPU.Typical.Seconds())
 	gauge(slowestLink, worstRoundTrip(measured).Seconds())
 	for _, d := range c.vitals.Disks() {
-		gauge(diskProbe, probeOf(measured, d.Directory).Typical.Seconds(), d.Path)
+		gauge(diskProbe, probeOf(measured, d.Directory).Typical.Seconds(), metric.PathLabel(d.Path))
 	}
 }
 

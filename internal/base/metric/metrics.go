@@ -3,6 +3,9 @@
 package metric
 
 import (
+	"strconv"
+	"unicode/utf8"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -20,4 +23,12 @@ func CounterVec(r prometheus.Registerer, name, help string, labels ...string) *p
 // Gauge returns a gauge without labels.
 func Gauge(r prometheus.Registerer, name, help string) prometheus.Gauge {
 	return promauto.With(r).NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
+}
+
+// PathLabel returns a path as the value of a label. It quotes one that is not UTF-8, which would fail the whole scrape.
+func PathLabel(path string) string {
+	if !utf8.ValidString(path) {
+		return strconv.Quote(path)
+	}
+	return path
 }
