@@ -16,6 +16,9 @@ const (
 	longestHold = 32 * time.Minute
 	// leastReportLife is how long a report counts, unless sessions are longer.
 	leastReportLife = 3 * time.Second
+	// reconnectTime is how long the links of a broker that has just come into service are not judged. They still
+	// show the outage from which it returns, until the dials that began during it have timed out.
+	reconnectTime = 8 * time.Second
 	// amendPause is the least time between two changes to the details of one mark.
 	amendPause = 2 * time.Second
 )
@@ -39,6 +42,8 @@ type Judge struct {
 	SessionTimeout time.Duration // of the brokers, whose heartbeats may be nearly that far apart
 
 	records map[protocol.BrokerID]*record
+	// inService says since when each broker has been in service. The time is zero for those of the first review.
+	inService map[protocol.BrokerID]time.Time
 }
 
 // record is what the judge remembers of one process of a broker.
@@ -60,10 +65,12 @@ type member struct {
 	*record
 	finding *Mark // what is wrong with it now
 	ails    bool  // it is marked, and not well enough to return
+	isNew   bool  // see reconnectTime
 }
 
 // Restart forgets the reports, which are out of date when this node becomes the active controller again.
 func (j *Judge) Restart() {
+	j.inService = nil
 	for _, r := range j.records {
 		r.report, r.wellSince = nil, time.Time{}
 	}
@@ -118,18 +125,31 @@ func (j *Judge) Review(now time.Time, brokers []Broker, controller protocol.Brok
 
 // gather returns the brokers that have a fresh report, and how many of them may be marked.
 func (j *Judge) gather(now time.Time, brokers []Broker) (members []*member, room int) {
+	j.noteService(now, brokers)
 	room = len(brokers) / 2
 	for _, b := range brokers {
 		r := j.records[b.ID]
 		hasReport := r != nil && r.epoch == b.Epoch && r.report != nil
 		if hasReport && now.Sub(r.heardAt) < max(leastReportLife, j.SessionTimeout) {
 			r.follow(now, b.Mark != nil)
-			members = append(members, &member{Broker: b, record: r})
+			members = append(members, &member{Broker: b, record: r, isNew: now.Sub(j.inService[b.ID]) < reconnectTime})
 		} else if b.Mark != nil {
 			room--
 		}
 	}
 	return members, room
+}
+
+func (j *Judge) noteService(now time.Time, brokers []Broker) {
+	inService := make(map[protocol.BrokerID]time.Time, len(brokers))
+	for _, b := range brokers {
+		since, known := j.inService[b.ID]
+		if !known && j.inService != nil {
+			since = now
+		}
+		inService[b.ID] = since
+	}
+	j.inService = inService
 }
 
 // follow notes that a broker has stepped aside or returned.

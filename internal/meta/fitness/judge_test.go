@@ -396,3 +396,17 @@ func TestABrokerAsksToBeFencedWhileAnyOfItsDisksHasLongBeenStalled(t *testing.T)
 	h.disks[1] = 5 * time.Second
 	expect(Interval, false)
 }
+
+func TestABrokerThatReturnsFromAnOutageIsNotBlamedForIt(t *testing.T) {
+	for reconnectsAfter, want := range map[time.Duration]string{5 * time.Second: "", time.Minute: "1 link_cut"} {
+		b := newBench(t, 3)
+		h := b.hosts[1]
+		h.down, h.links[2], h.links[3] = true, broken, broken
+		for range 20 {
+			b.pass(Interval)
+			b.report(1) // the fenced broker goes on measuring
+		}
+		h.down = false
+		b.expectAfter(reconnectsAfter, want)
+	}
+}

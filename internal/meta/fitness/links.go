@@ -18,7 +18,7 @@ type edge struct {
 	Latency
 }
 
-// network has the links between the members that have no other fault, which would explain a bad link.
+// network has the links between the members that have no other fault and are not new. Either would explain a bad link.
 type network struct {
 	members []*member
 	edges   []edge
@@ -28,7 +28,7 @@ func newNetwork(members []*member) network {
 	var n network
 	byID := map[protocol.BrokerID]*member{}
 	for _, m := range members {
-		if m.finding == nil {
+		if m.finding == nil && !m.isNew {
 			n.members, byID[m.ID] = append(n.members, m), m
 		}
 	}
