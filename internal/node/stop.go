@@ -36,7 +36,7 @@ func (s *stopStatus) risks() []report.Risk {
 
 // stopInquiry answers stopStateTag.
 func (n *Node) stopInquiry() handlers.Inquiry {
-	status, closing, host := &n.stopStatus, &n.stopping, n.host
+	status, closing, stale, host := &n.stopStatus, &n.stopping, &n.gate.stale, n.host
 	return func([]byte, feature.DescribeCheck) ([]byte, error) {
 		state := safestop.Running
 		switch {
@@ -46,6 +46,8 @@ func (n *Node) stopInquiry() handlers.Inquiry {
 			state = safestop.Unready
 		case status.waiting.Load():
 			state = safestop.Waiting
+		case stale.Load() || host.Logs.Stalled() != "":
+			state = safestop.Unready
 		}
 		return []byte{byte(state)}, nil
 	}

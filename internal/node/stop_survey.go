@@ -74,7 +74,7 @@ func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
 	}
 	img := s.host.Image()
 	for _, b := range img.Brokers() {
-		if b.Unfit == nil || b.Fenced || b.ID == v.Self {
+		if b.Unfit == nil || b.ID == v.Self {
 			continue
 		}
 		v.SteppedAside[b.ID] = b.Unfit.Reason()

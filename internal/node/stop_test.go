@@ -27,11 +27,12 @@ type stopTest struct {
 	nodes   map[int]*Node
 	stopped chan int
 	voters  int
+	disk    *vfs.Faulty // of all nodes
 }
 
 func newStopTest(t *testing.T, voters int) stopTest {
 	cluster := storageTestCluster{T: t, network: memnet.New(), fs: vfs.NewMem()}
-	return stopTest{cluster, map[int]*Node{}, make(chan int, 10), voters}
+	return stopTest{cluster, map[int]*Node{}, make(chan int, 10), voters, vfs.NewFaulty(cluster.fs)}
 }
 
 // withStopTest starts nodes that are all voters, and hold a partition that needs a majority of them in sync.
@@ -57,7 +58,7 @@ func (c stopTest) createTopic(name string, replicas, minISR int) {
 
 func (c stopTest) startAs(i int, roles string) {
 	config := Config{
-		Data: "/" + lagHost(i), FS: c.fs, Listen: lagHost(i) + ":9092", NodeID: new(int32(i + 1)),
+		Data: "/" + lagHost(i), FS: c.disk, Listen: lagHost(i) + ":9092", NodeID: new(int32(i + 1)),
 		Secret: strings.Repeat("secret", 8), DialFunc: c.network.Host(lagHost(i)),
 		Properties: map[string]string{"process.roles": roles, "ottla.quorum.voters": strconv.Itoa(c.voters)},
 		ListenFunc: func(_ context.Context, _, address string) (net.Listener, error) { return c.network.Listen(address) },
@@ -120,6 +121,27 @@ func TestASafeStopWaitsForANodeThatIsDown(t *testing.T) {
 			c.wantProduce("t", nil)
 		})
 	}
+}
+
+func TestASafeStopDoesNotCountOnAVoterWhoseDiskHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newStopTest(t, 3)
+		for i := range 3 {
+			c.startAs(i, bothRoles)
+		}
+		c.createTopic("t", 3, 1)
+		released := make(chan struct{})
+		c.disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: lagHost(2) + "/", Before: func() { <-released }})
+		time.Sleep(10 * time.Second)
+		c.signal(1)
+		c.expectStops(0, time.Minute)
+		if b := c.nodes[0].host.Image().Broker(3); !b.Fenced {
+			t.Error("the node with the hung disk is not fenced")
+		}
+		close(released)
+		c.expectStops(1, 2*time.Minute)
+		c.createTopic("needs-the-quorum", 1, 1)
+	})
 }
 
 func TestSafeStopsLeaveAMajority(t *testing.T) {

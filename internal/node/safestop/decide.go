@@ -18,7 +18,7 @@ type State byte
 // The states of a node.
 const (
 	Unreachable State = iota // it has not answered
-	Unready                  // it is starting, or has no contact with the quorum
+	Unready                  // it is starting, has no contact with the quorum, or cannot write
 	Running
 	Waiting // it was asked to stop, and still serves
 	Leaving // it stops, or is making sure that it may
@@ -146,7 +146,7 @@ func (v View) describe(id protocol.BrokerID) string {
 	switch state := v.Peers[id]; {
 	case id == protocol.NoBroker:
 		return "a voter has lost its disk"
-	case v.SteppedAside[id] != "":
+	case v.SteppedAside[id] != "" && state != Unreachable:
 		return fmt.Sprintf("node %d has stepped aside: %s", id, v.SteppedAside[id])
 	case state == Running || state == Waiting:
 		return fmt.Sprintf("node %d is not in sync", id)
