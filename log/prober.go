@@ -110,7 +110,8 @@ func (p *diskProbe) measure() (time.Duration, error) {
 	p.began = began
 	p.mu.Unlock()
 
-	err := overwriteBlock(p.dir.store.watch.FS, p.dir.join(probeName))
+	watch, name := p.dir.store.watch, p.dir.join(probeName)
+	err := watch.Track("fsync", name, func() error { return overwriteBlock(watch.FS, name) })
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

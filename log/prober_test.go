@@ -39,6 +39,10 @@ func TestEachDirectoryIsProbedAloneAndAHangShowsWhileItLasts(t *testing.T) {
 		}()
 		t.Cleanup(func() { <-stopped })
 		expect(0, 200*time.Millisecond, 3*time.Second)
+		expect(0, 200*time.Millisecond, 6*time.Second)
+		if usage := store.Usage(); usage[0].Stalled != 0 || usage[2].Stalled != 6*time.Second || store.Stalled() == "" {
+			t.Errorf("a hung probe is not a stall: %+v", usage)
+		}
 		close(released)
 		expect(0, 200*time.Millisecond, 0)
 	})
