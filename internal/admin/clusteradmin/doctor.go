@@ -262,8 +262,10 @@ func diagnoseHealth(findings []admin.Finding, err error, nodes []examined) (all 
 	if err != nil {
 		return []Diagnosis{wholeCluster.notChecked(checkHealth, "the cluster's health", err)}
 	}
-	// The disk check reports these.
-	findings = slices.DeleteFunc(slices.Clone(findings), func(f admin.Finding) bool { return f.Kind == admin.KindDiskFailing })
+	findings = slices.DeleteFunc(slices.Clone(findings), func(f admin.Finding) bool {
+		hasDiskCheck := func(n examined) bool { return n.ID == f.Node && n.Report != nil }
+		return f.Kind == admin.KindDiskFailing && slices.ContainsFunc(nodes, hasDiskCheck)
+	})
 	for _, f := range findings {
 		status := StatusProblem
 		switch {

@@ -174,10 +174,9 @@ func (l *layout) downBrokers(q *Quorum) (findings []admin.Finding) {
 		case l.lostInRecovery(id):
 			f = l.withRecoveryAdvice(f)
 		case l.running[id] != nil:
-			f.Message += fmt.Sprintf("It returns by itself once that is repaired. "+
-				"If it is gone for good, run `ottla cluster decommission %d`", id)
+			f = q.withRebuildAdvice(f, "Repair that so that it returns")
 		default:
-			f = q.withRebuildAdvice(f)
+			f = q.withRebuildAdvice(f, "Restart it")
 		}
 		findings = append(findings, f)
 	}

@@ -97,10 +97,12 @@ const refusesClients = "cannot apply the newest metadata, so it refuses clients"
 
 // describeStale continues a sentence that begins with "node N".
 func describeStale(r *report.Node) string {
-	cause := "Check its disk, and whether the other nodes can reach it"
-	if disk := slowestDisk(r); disk.Slow {
-		cause = fmt.Sprintf("Its disk is slow or stalled: an fsync in %s takes %s. %s",
-			directories(r, func(d report.Disk) bool { return d.Probe.Slow }), milliseconds(disk.Seconds), remedies["disk_stalled"])
+	cause := "Check whether the other nodes can reach it"
+	if paths := directories(r, isStalledDisk); paths != "" {
+		cause = fmt.Sprintf("A write or fsync in %s does not return. %s", paths, remedies["disk_stalled"])
+	} else if disk := slowestDisk(r); disk.Slow {
+		cause = fmt.Sprintf("Its disk is slow: an fsync in %s takes %s. %s",
+			directories(r, func(d report.Disk) bool { return d.Probe.Slow }), milliseconds(disk.Seconds), remedies["disk_slow"])
 	}
 	if !r.Fitness.Stale {
 		return "is running. " + cause

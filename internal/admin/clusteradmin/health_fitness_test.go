@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/meta/report"
+	"ottla/protocol"
 )
 
 // probed is the report of a broker whose one disk takes so many milliseconds for an fsync.
@@ -73,6 +74,10 @@ func TestAFencedBrokerThatIsSickIsNotSimplyDown(t *testing.T) {
 		running: map[int32]*report.Node{2: probed(2, 7000).Report},
 	}
 	expectText(t, l.downBrokers(nil)[0].Message, "because its disk is stalled", "is running", "in /d takes 7000.0 ms")
+	l.running[2].Disks[0].StalledMs = 7000
+	l.partitions = []partitionState{{replicas: []int32{2}}}
+	q := &Quorum{rebuilds: []protocol.Rebuild{{Broker: 2, State: protocol.RebuildWaiting, Wait: time.Minute}}}
+	expectText(t, l.downBrokers(q)[0].Message, "in /d does not return", "Repair that", "will be rebuilt")
 	if again := l.steppedAside([]admin.NodeReport{{ID: 2}}, time.Time{}); again != nil {
 		t.Errorf("it is reported twice: %+v", again)
 	}
@@ -103,4 +108,12 @@ func TestDoctorSeesADiskThatHasJustBecomeSlow(t *testing.T) {
 	member.Disks[0].Probe.Seconds = 0.2
 	expectDiagnoses(t, "in a cluster", diagnoseReport(member, peers{probe: 0.001}),
 		"warning fsync: took 200.0 ms, and 1.0 ms on its peers")
+}
+
+func TestDoctorKeepsTheFailingDiskOfANodeThatItHasNotExamined(t *testing.T) {
+	findings := []admin.Finding{{Kind: admin.KindDiskFailing, Node: 1}, {Kind: admin.KindDiskFailing, Node: 2}}
+	got := diagnoseHealth(findings, nil, []examined{{NodeReport: probed(1, 1)}})
+	if len(got) != 1 || got[0].Node != 2 {
+		t.Errorf("got %+v", got)
+	}
 }

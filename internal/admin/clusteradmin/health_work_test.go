@@ -119,7 +119,7 @@ func TestADiskThatTakesNoWritesIsAProblem(t *testing.T) {
 		got := failingServices([]admin.NodeReport{{ID: 2, Report: &report.Node{Disks: []report.Disk{low, disk}}}})
 		if len(got) != 1 || admin.Problems(got) != 1 || got[0].Node != 2 || !strings.Contains(got[0].Message, want) {
 			t.Errorf("want %q, got %+v", want, got)
-		} else if all := diagnoseHealth(got, nil, nil); len(all) != 1 || all[0].Status != StatusOK {
+		} else if all := diagnoseHealth(got, nil, []examined{{NodeReport: probed(2, 1)}}); len(all) != 1 || all[0].Status != StatusOK {
 			t.Errorf("the doctor repeats what its disk check says: %+v", all)
 		}
 	}
