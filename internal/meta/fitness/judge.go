@@ -183,6 +183,9 @@ func examine(members []*member, controller protocol.BrokerID) {
 	for m := range rest.blameSlowLinks(toReturn) {
 		m.ails = m.Mark != nil
 	}
+	for _, m := range rest.members {
+		m.ails = m.ails || rest.staysSlow(m)
+	}
 }
 
 // severity decides who steps aside if not all may.

@@ -410,3 +410,16 @@ func TestABrokerThatReturnsFromAnOutageIsNotBlamedForIt(t *testing.T) {
 		b.expectAfter(reconnectsAfter, want)
 	}
 }
+
+func TestASlowNetworkDoesNotSeemRecoveredWhileAPeerRestarts(t *testing.T) {
+	b := newBench(t, 3)
+	b.setLink(1, 2, 100*ms)
+	b.setLink(1, 3, 100*ms)
+	b.expectAfter(10*time.Second, "1 network_slow")
+	b.hosts[2].down = true
+	b.expectAfter(20*time.Second, "1 network_slow")
+	b.hosts[2].down = false
+	for range 30 {
+		b.expectAfter(Interval, "1 network_slow")
+	}
+}

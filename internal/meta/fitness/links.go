@@ -142,6 +142,15 @@ func (n network) blameSlowLinks(s standard) map[*member]*Mark {
 	return blamed
 }
 
+// staysSlow reports whether a broker that is marked for its network has a single peer left, as during a restart, and
+// a slow link to it. blameSlowLinks has nothing to compare that link with.
+func (n network) staysSlow(m *member) bool {
+	if m.Mark == nil || m.Mark.Cause != NetworkSlow || len(n.members) > 2 {
+		return false
+	}
+	return slices.ContainsFunc(n.edges, func(e edge) bool { return e.Typical >= slowLink/2 })
+}
+
 func markForSlowLinks(m *member, edges []edge, usual time.Duration, s standard) *Mark {
 	isSlow := map[*member]bool{} // by peer
 	var latencies []time.Duration
