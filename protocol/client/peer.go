@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
@@ -35,6 +36,9 @@ type Peer struct {
 	conn atomic.Pointer[Conn]
 	wake chan struct{}
 	last string // what the log was told of the last attempt
+
+	lastClose     string // the last cause that the log was told for the end of a connection, and when
+	lastCloseTime time.Time
 
 	dialing atomic.Pointer[attempt] // the latest one, which may have ended
 }
@@ -143,8 +147,11 @@ func (p *Peer) hold(ctx context.Context, conn *Conn) {
 	if p.o.Down != nil {
 		p.o.Down(cause)
 	}
-	if ctx.Err() != nil {
+	text := fmt.Sprint(conn.Node().ID, cause)
+	isRepeated := text == p.lastClose && time.Since(p.lastCloseTime) < time.Minute
+	if ctx.Err() != nil || isRepeated {
 		return
 	}
+	p.lastClose, p.lastCloseTime = text, time.Now()
 	p.o.Logger.Info("connection to node closed", "node", conn.Node().ID, "address", conn.Address(), "error", cause)
 }
