@@ -39,15 +39,16 @@ func (n *Node) stopInquiry() handlers.Inquiry {
 	status, closing, stale, host := &n.stopStatus, &n.stopping, &n.gate.stale, n.host
 	return func([]byte, feature.DescribeCheck) ([]byte, error) {
 		state := safestop.Running
+		cannotWrite := stale.Load() || host.Logs.Stalled() != ""
 		switch {
 		case status.leaving.Load() || closing.Load() || host.Failure.Err() != nil:
 			state = safestop.Leaving
-		case !status.ready.Load() || host.OutOfContact() > 0:
+		case cannotWrite && status.waiting.Load(): // it neither serves nor stays
+			state = safestop.Leaving
+		case cannotWrite || !status.ready.Load() || host.OutOfContact() > 0:
 			state = safestop.Unready
 		case status.waiting.Load():
 			state = safestop.Waiting
-		case stale.Load() || host.Logs.Stalled() != "":
-			state = safestop.Unready
 		}
 		return []byte{byte(state)}, nil
 	}

@@ -144,6 +144,22 @@ func TestASafeStopDoesNotCountOnAVoterWhoseDiskHangs(t *testing.T) {
 	})
 }
 
+func TestASafeStopDoesNotCountOnAStalledVoterThatWaitsToo(t *testing.T) {
+	withStopTest(t, 3, func(c stopTest) {
+		stalled := c.nodes[2]
+		released := make(chan struct{})
+		defer close(released)
+		c.disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: lagHost(2) + "/", Before: func() { <-released }})
+		time.Sleep(10 * time.Second)
+		for waits, want := range map[bool]safestop.State{false: safestop.Unready, true: safestop.Leaving} {
+			stalled.stopStatus.waiting.Store(waits)
+			if got, err := stalled.stopInquiry()(nil, nil); err != nil || safestop.State(got[0]) != want {
+				c.Errorf("waiting %v: state %v, want %v: %v", waits, got, want, err)
+			}
+		}
+	})
+}
+
 func TestSafeStopsLeaveAMajority(t *testing.T) {
 	for size, asked := range map[int][]int{3: {1, 2}, 5: {1, 2, 3, 4}} {
 		withStopTest(t, size, func(c stopTest) {

@@ -174,7 +174,7 @@ func (l *layout) downBrokers(q *Quorum) (findings []admin.Finding) {
 		case l.lostInRecovery(id):
 			f = l.withRecoveryAdvice(f)
 		case l.running[id] != nil:
-			f = q.withRebuildAdvice(f, "Repair that so that it returns")
+			f = q.withRebuildAdvice(f, "Repair its disk or network")
 		default:
 			f = q.withRebuildAdvice(f, "Restart it")
 		}

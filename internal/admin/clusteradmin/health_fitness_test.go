@@ -77,7 +77,7 @@ func TestAFencedBrokerThatIsSickIsNotSimplyDown(t *testing.T) {
 	l.running[2].Disks[0].StalledMs = 7000
 	l.partitions = []partitionState{{replicas: []int32{2}}}
 	q := &Quorum{rebuilds: []protocol.Rebuild{{Broker: 2, State: protocol.RebuildWaiting, Wait: time.Minute}}}
-	expectText(t, l.downBrokers(q)[0].Message, "in /d does not return", "Repair that", "will be rebuilt")
+	expectText(t, l.downBrokers(q)[0].Message, "in /d does not return", "Repair its disk", "will be rebuilt")
 	if again := l.steppedAside([]admin.NodeReport{{ID: 2}}, time.Time{}); again != nil {
 		t.Errorf("it is reported twice: %+v", again)
 	}

@@ -184,7 +184,11 @@ func examine(members []*member, controller protocol.BrokerID) {
 		m.ails = m.Mark != nil
 	}
 	for _, m := range rest.members {
-		m.ails = m.ails || rest.staysSlow(m)
+		if rest.staysSlow(m) {
+			unchanged := *m.Mark
+			unchanged.Recovering = false
+			m.finding = &unchanged
+		}
 	}
 }
 

@@ -422,4 +422,11 @@ func TestASlowNetworkDoesNotSeemRecoveredWhileAPeerRestarts(t *testing.T) {
 	for range 30 {
 		b.expectAfter(Interval, "1 network_slow")
 	}
+	b.hosts[2].down = true
+	b.setLink(1, 3, ms)
+	b.expectAfter(10*time.Second, "1 recovering")
+	b.setLink(1, 3, 100*ms)
+	b.expectAfter(10*time.Second, "1 network_slow")
+	b.setLink(1, 3, ms)
+	b.expectAfter(2*time.Minute, "")
 }

@@ -49,6 +49,8 @@ func (e edge) isBroken() bool { return e.Latest >= stalled && e.Sustained >= slo
 // moment, and the first report must not decide who is to blame.
 func (e edge) isBreaking() bool { return e.Latest >= stalled/2 }
 
+func (e edge) cpuExcuse() time.Duration { return e.from.report.cpuExcuse() + e.to.report.cpuExcuse() }
+
 func (e edge) touches(m *member) bool { return e.from == m || e.to == m }
 
 // blameBrokenLinks returns few brokers without which no broken link is left. If that takes more than half of them,
@@ -143,12 +145,14 @@ func (n network) blameSlowLinks(s standard) map[*member]*Mark {
 }
 
 // staysSlow reports whether a broker that is marked for its network has a single peer left, as during a restart, and
-// a slow link to it. blameSlowLinks has nothing to compare that link with.
+// a slow link to it. Only the mark then says what is usual.
 func (n network) staysSlow(m *member) bool {
 	if m.Mark == nil || m.Mark.Cause != NetworkSlow || len(n.members) > 2 {
 		return false
 	}
-	return slices.ContainsFunc(n.edges, func(e edge) bool { return e.Typical >= slowLink/2 })
+	return slices.ContainsFunc(n.edges, func(e edge) bool {
+		return toReturn.standsOut(e.Latency, e.cpuExcuse(), slowLink, m.Mark.PeerLatency)
+	})
 }
 
 func markForSlowLinks(m *member, edges []edge, usual time.Duration, s standard) *Mark {
@@ -159,8 +163,7 @@ func markForSlowLinks(m *member, edges []edge, usual time.Duration, s standard) 
 		if peer == m {
 			peer = e.from
 		}
-		excuse := e.from.report.cpuExcuse() + e.to.report.cpuExcuse()
-		slow := s.standsOut(e.Latency, excuse, slowLink, usual)
+		slow := s.standsOut(e.Latency, e.cpuExcuse(), slowLink, usual)
 		if slow && !isSlow[peer] {
 			latencies = append(latencies, e.Typical)
 		}
