@@ -22,7 +22,7 @@ const (
 	shortSickness, longSickness = 15 * time.Second, 50 * time.Second
 
 	recoveryTime = "until p99 is within twice the usual, s (50: never)"
-	resumeTime   = "from the crash until writes succeed, s"
+	resumeTime   = "from the crash until writes succeed, s (50: never)"
 	namingTime   = "until health names the node, s"
 )
 
@@ -205,10 +205,12 @@ func crashController(ctx context.Context, b *diskBed, p patient, topic string) (
 	}
 	p.controller.Kill()
 	killed := time.Now()
-	if err := b.touch(ctx, topic, testbedPartitions); err != nil {
+	limited, cancel := context.WithTimeout(ctx, longSickness)
+	defer cancel()
+	if err := b.touch(limited, topic, testbedPartitions); err != nil && (ctx.Err() != nil || limited.Err() == nil) {
 		return nil, err
 	}
-	took := time.Since(killed)
+	took := min(time.Since(killed), longSickness)
 	if err := b.limit(b.idleLimits()); err != nil {
 		return nil, err
 	}
