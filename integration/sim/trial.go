@@ -159,6 +159,12 @@ func (k *sickness) recovered() error {
 		return errors.New("a node is down")
 	}
 	img := s.judge.images[s.judge.end()]
+	// resolveLosses may still swap a node's disk for such a partition, which would be a second fault in the trial.
+	for t := range img.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p image.Partition) bool { return p.LostWith(img) != protocol.NoBroker }) {
+			return fmt.Errorf("a partition of %s waits for a removed disk", t.Name)
+		}
+	}
 	return k.eachPartition(func(l *ledger, p *image.Partition) error {
 		isBehind := func(id protocol.BrokerID) bool { return !slices.Contains(p.ISR, id) && img.Unfit(id) == nil }
 		if slices.ContainsFunc(p.Replicas, isBehind) {
