@@ -183,8 +183,12 @@ func examine(members []*member, controller protocol.BrokerID) {
 	for m := range rest.blameSlowLinks(toReturn) {
 		m.ails = m.Mark != nil
 	}
-	for _, m := range rest.members {
-		if rest.staysSlow(m) {
+	for _, m := range members {
+		if m.finding != nil || m.Mark == nil || m.Mark.Cause != NetworkSlow {
+			continue
+		}
+		m.ails = m.ails || m.isNew || rest.isSlowToOnlyPeer(m, toReturn) // the links of a new member prove nothing
+		if rest.isSlowToOnlyPeer(m, toStepAside) {
 			unchanged := *m.Mark
 			unchanged.Recovering = false
 			m.finding = &unchanged

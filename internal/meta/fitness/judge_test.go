@@ -430,3 +430,32 @@ func TestASlowNetworkDoesNotSeemRecoveredWhileAPeerRestarts(t *testing.T) {
 	b.setLink(1, 3, ms)
 	b.expectAfter(2*time.Minute, "")
 }
+
+func TestASlowNetworkDoesNotSeemRecoveredAfterItsBrokerWasFenced(t *testing.T) {
+	b := newBench(t, 3)
+	b.setLink(1, 2, 100*ms)
+	b.setLink(1, 3, 100*ms)
+	b.expectAfter(10*time.Second, "1 network_slow")
+	b.hosts[1].down = true
+	b.pass(time.Second)
+	b.hosts[1].down = false
+	for range 30 {
+		b.expectAfter(Interval, "1 network_slow")
+	}
+}
+
+func TestALinkThatWandersBelowTheLimitDoesNotFlipTheMark(t *testing.T) {
+	b := newBench(t, 3)
+	b.setLink(1, 2, 100*ms)
+	b.setLink(1, 3, 100*ms)
+	b.expectAfter(10*time.Second, "1 network_slow")
+	b.hosts[2].down = true
+	b.setLink(1, 3, 35*ms)
+	b.expectAfter(10*time.Second, "1 recovering")
+	for range 3 {
+		b.setLink(1, 3, 45*ms)
+		b.expectAfter(10*time.Second, "1 recovering")
+		b.setLink(1, 3, 35*ms)
+		b.expectAfter(10*time.Second, "1 recovering")
+	}
+}

@@ -144,14 +144,11 @@ func (n network) blameSlowLinks(s standard) map[*member]*Mark {
 	return blamed
 }
 
-// staysSlow reports whether a broker that is marked for its network has a single peer left, as during a restart, and
-// a slow link to it. Only the mark then says what is usual.
-func (n network) staysSlow(m *member) bool {
-	if m.Mark == nil || m.Mark.Cause != NetworkSlow || len(n.members) > 2 {
-		return false
-	}
-	return slices.ContainsFunc(n.edges, func(e edge) bool {
-		return toReturn.standsOut(e.Latency, e.cpuExcuse(), slowLink, m.Mark.PeerLatency)
+// isSlowToOnlyPeer reports whether a broker that is marked for its network has a single peer left, as during a
+// restart, and a slow link to it. Only the mark then says what is usual.
+func (n network) isSlowToOnlyPeer(m *member, s standard) bool {
+	return len(n.members) <= 2 && slices.ContainsFunc(n.edges, func(e edge) bool {
+		return e.touches(m) && s.standsOut(e.Latency, e.cpuExcuse(), slowLink, m.Mark.PeerLatency)
 	})
 }
 
