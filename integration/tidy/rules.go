@@ -220,6 +220,8 @@ var Rules = []Rule{
 	{"internal/admin/apply", []string{"protocol", "protocol/acl", "protocol/config", "protocol/quota", "protocol/sasl",
 		"internal/admin/...", "internal/registry/...", "internal/meta/mirror/api", "internal/meta/mirror/state",
 		"internal/meta/standing", "internal/base/local"}, "a client of the cluster, also inside a node"},
+	{"internal/meta/private", []string{"protocol", "internal/meta/..."},
+		"one table of the private admin requests, below both the handlers and the tools"},
 	{"internal/meta/standing", nil, "a wire format that nodes and tools share"},
 	{"internal/base/local", nil, "passes a connection from the root package to the binary"},
 	{"internal/admin/setup", []string{"protocol/config", "protocol/listener/certs", "protocol/sasl"},
@@ -354,7 +356,7 @@ var Waiting = []string{"internal/base/async", "internal/base/retry"}
 var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
 	"internal/base/tableconfig",
-	"internal/meta/trash",
+	"internal/meta/private", "internal/meta/trash",
 }
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the
