@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"net"
 	"slices"
@@ -13,13 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/retry"
-	"ottla/internal/base/tagged"
-	"ottla/internal/meta/mirror/api"
-	"ottla/internal/meta/topicrestore"
-	"ottla/internal/meta/trash"
-	"ottla/internal/registry/client"
-	"ottla/internal/storage/status"
-	"ottla/protocol"
+	"ottla/internal/meta/private"
 )
 
 // What a Watch knows about requests. A key that is not listed is a change that a certain broker makes.
@@ -45,8 +38,46 @@ var (
 	}
 )
 
-func needsQuorum(key kmsg.Key) bool {
-	return slices.Contains(forwarded, key) || key == kmsg.AlterConfigs || key == kmsg.IncrementalAlterConfigs
+// class is what a Watch must know about one request.
+type class struct {
+	change      bool // it may change something
+	needsQuorum bool
+	anyBroker   bool // it does not matter which broker gets it
+}
+
+// classify takes a whole frame, because franz-go shows a request to no hook before it is encoded.
+func classify(request []byte) class {
+	key := requestKey(request)
+	isForwarded, isCommonRead := slices.Contains(forwarded, key), slices.Contains(anyBrokerReads, key)
+	c := class{
+		change:      !isCommonRead && !slices.Contains(ownReads, key),
+		needsQuorum: isForwarded || key == kmsg.AlterConfigs || key == kmsg.IncrementalAlterConfigs,
+		anyBroker:   isForwarded || isCommonRead,
+	}
+	switch key {
+	case kmsg.InitProducerID: // getting an idempotent producer's id changes nothing
+		req := kmsg.NewPtrInitProducerIDRequest()
+		_, ok := parseRequest(request, req)
+		c.change = !ok || req.TransactionalID != nil
+	case kmsg.DescribeConfigs:
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		_, ok := parseRequest(request, req)
+		c.anyBroker = ok && !slices.ContainsFunc(req.Resources, namesBroker)
+	case kmsg.DescribeCluster:
+		req := kmsg.NewPtrDescribeClusterRequest()
+		_, ok := parseRequest(request, req)
+		c.anyBroker = ok && req.UnknownTags.Len() == 0
+		if row, body, found := private.Find(&req.UnknownTags); ok && found {
+			effect := row.Effect(body)
+			c = class{change: effect.Change != "", needsQuorum: effect.NeedsQuorum, anyBroker: row.AnyBroker}
+		}
+	}
+	return c
+}
+
+func namesBroker(r kmsg.DescribeConfigsRequestResource) bool {
+	return r.ResourceName != "" &&
+		(r.ResourceType == kmsg.ConfigResourceTypeBroker || r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger)
 }
 
 // link is the state of the connections to one address.
@@ -155,13 +186,13 @@ func requestKey(request []byte) kmsg.Key {
 }
 
 func (c *watchedConn) Write(request []byte) (int, error) {
-	key := requestKey(request)
-	if needsQuorum(key) || isMirrorCommand(request) || isTrashCommand(request) {
+	key, class := requestKey(request), classify(request)
+	if class.needsQuorum {
 		if err := c.watch.awaitQuorum(); err != nil {
 			return 0, err
 		}
 	}
-	if isChange(request) {
+	if class.change {
 		c.watch.mu.Lock()
 		c.watch.changeSent = true
 		c.watch.mu.Unlock()
@@ -230,7 +261,7 @@ type standIn struct {
 }
 
 func (s *standIn) Write(request []byte) (int, error) {
-	if anyBrokerAnswers(request) {
+	if classify(request).anyBroker {
 		s.unanswered.Add(1)
 		return s.watchedConn.Write(s.readdress(request))
 	}
@@ -241,28 +272,6 @@ func (s *standIn) Write(request []byte) (int, error) {
 		}
 	}
 	return 0, s.silent
-}
-
-// anyBrokerAnswers reports whether it does not matter which broker gets a request.
-func anyBrokerAnswers(request []byte) bool {
-	switch key := requestKey(request); key {
-	case kmsg.DescribeCluster: // a tag other than these asks for the broker's own report or view
-		req := kmsg.NewPtrDescribeClusterRequest()
-		_, ok := parseRequest(request, req)
-		_, forRegistry := client.RequestIn(req)
-		forMirrors, _ := mirrorTagsOf(req)
-		forUndo := tagged.Has(&req.UnknownTags, trash.Tag) || tagged.Has(&req.UnknownTags, topicrestore.ListTag)
-		return ok && (forRegistry || forMirrors || forUndo || req.UnknownTags.Len() == 0)
-	case kmsg.DescribeConfigs:
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		_, ok := parseRequest(request, req)
-		return ok && !slices.ContainsFunc(req.Resources, func(r kmsg.DescribeConfigsRequestResource) bool {
-			return r.ResourceName != "" &&
-				(r.ResourceType == kmsg.ConfigResourceTypeBroker || r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger)
-		})
-	default:
-		return slices.Contains(anyBrokerReads, key) || slices.Contains(forwarded, key)
-	}
 }
 
 // readdress puts the stand-in's id into an ApiVersions request that names the expected node (KIP-1242).
@@ -290,53 +299,6 @@ func parseRequest(request []byte, req kmsg.Request) (body int, ok bool) {
 	return body, body <= len(request) && req.ReadFrom(request[body:]) == nil
 }
 
-// isChange reports whether a request may change something. Getting an idempotent producer's id does not.
-func isChange(request []byte) bool {
-	key := requestKey(request)
-	if key == kmsg.InitProducerID {
-		req := kmsg.NewPtrInitProducerIDRequest()
-		_, ok := parseRequest(request, req)
-		return !ok || req.TransactionalID != nil
-	}
-	if key == kmsg.DescribeCluster {
-		req := kmsg.NewPtrDescribeClusterRequest()
-		_, ok := parseRequest(request, req)
-		carried, forRegistry := client.RequestIn(req)
-		changesRegistry := ok && forRegistry && client.IsChange(carried)
-		return changesRegistry || isMirrorCommand(request) || isTrashCommand(request) || isStorageChange(request)
-	}
-	return !slices.Contains(anyBrokerReads, key) && !slices.Contains(ownReads, key)
-}
-
-// carriedRequest decodes the JSON in a tag of a DescribeCluster request.
-func carriedRequest[T any](request []byte, tag uint32) (carried T, ok bool) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	_, ok = parseRequest(request, req)
-	body, found := tagged.Find(&req.UnknownTags, tag)
-	ok = ok && found && json.Unmarshal(body, &carried) == nil
-	return carried, ok
-}
-
-func isTrashCommand(request []byte) bool {
-	carried, ok := carriedRequest[trash.Request](request, trash.Tag)
-	return ok && carried.Action != trash.List
-}
-
-func isStorageChange(request []byte) bool {
-	if _, restores := carriedRequest[topicrestore.Request](request, topicrestore.Tag); restores {
-		return true
-	}
-	carried, ok := carriedRequest[status.Request](request, protocol.StorageCommandTag)
-	return ok && carried.Op.IsChange()
-}
-
-func isMirrorCommand(request []byte) bool {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	_, ok := parseRequest(request, req)
-	_, command := mirrorTagsOf(req)
-	return ok && command
-}
-
 // Read counts the responses. It stops at the end of each, so that none waits in franz-go's buffer.
 func (s *standIn) Read(p []byte) (int, error) {
 	if s.left == 0 {
@@ -351,13 +313,4 @@ func (s *standIn) Read(p []byte) (int, error) {
 		s.unanswered.Add(-1)
 	}
 	return n, err
-}
-
-// mirrorTagsOf reports whether a request is about mirrors, and whether it is a command.
-func mirrorTagsOf(req *kmsg.DescribeClusterRequest) (about, command bool) {
-	req.UnknownTags.Each(func(tag uint32, _ []byte) {
-		command = command || tag == protocol.MirrorCommandTag
-		about = about || command || tag == protocol.MirrorStatusTag || tag == api.MirroredTopicsTag
-	})
-	return about, command
 }

@@ -20,8 +20,8 @@ func TestWatchTellsRegistryWritesFromReads(t *testing.T) {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.UnknownTags.Set(protocol.RegistryTag, []byte(line+"\n"))
 		frame := kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)
-		if isChange(frame) != want || !anyBrokerAnswers(frame) {
-			t.Errorf("%s: is a change: %t; any broker answers: %t", line, isChange(frame), anyBrokerAnswers(frame))
+		if classify(frame).change != want || !classify(frame).anyBroker {
+			t.Errorf("%s: got %+v", line, classify(frame))
 		}
 	}
 }

@@ -13,12 +13,13 @@ import (
 func TestWatchTellsStorageChangesFromOtherOperations(t *testing.T) {
 	for op, want := range map[status.Op]bool{
 		status.RetryTable: true, status.DropTable: true, status.Release: true, status.PreviewLoss: false, status.Flush: false,
+		status.Adopt: true, status.Reclaim: true, status.AcceptLoss: true, status.ResumeRetry: true, status.Verify: false,
 	} {
-		if got := isChange(taggedFrame(protocol.StorageCommandTag, `{"op":"`+string(op)+`"}`)); got != want {
+		if got := classify(taggedFrame(protocol.StorageCommandTag, `{"op":"`+string(op)+`"}`)).change; got != want {
 			t.Errorf("%s: is a change: %t", op, got)
 		}
 	}
-	if !isChange(taggedFrame(topicrestore.Tag, `{"topic":"a","as":"b"}`)) {
+	if !classify(taggedFrame(topicrestore.Tag, `{"topic":"a","as":"b"}`)).change {
 		t.Error("the restore of a topic is no change")
 	}
 }

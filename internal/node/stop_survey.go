@@ -15,6 +15,7 @@ import (
 	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
 	"ottla/internal/meta/fitness"
+	"ottla/internal/meta/private"
 	"ottla/internal/node/safestop"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -23,7 +24,7 @@ import (
 
 const (
 	// stopStateTag, in DescribeCluster, asks a node for its safestop.State.
-	stopStateTag = 10_040
+	stopStateTag = private.StopStateTag
 	// surveyTimeout bounds the questions to the peers, and then that to the active controller.
 	surveyTimeout = 2 * time.Second
 )

@@ -7,9 +7,6 @@ package handlers
 // checks the ACLs of both.
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 	"ottla/protocol/server"
@@ -38,20 +35,13 @@ func (h *Handlers) registry(row *row, c *server.Call) {
 	release = h.Registry.StartForwarded(c.Body, parked.calledWith)
 }
 
-// askRegistry parks a DescribeCluster request that has protocol.RegistryTag, and reports whether req is one.
-func (r *request) askRegistry(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (asked bool) {
-	body, asked := tagged.Find(&req.UnknownTags, protocol.RegistryTag)
-	if !asked || r.Registry == nil {
-		return false
-	}
+// askRegistry answers protocol.RegistryTag. The registry audits its changes itself, as it does those over HTTP.
+func askRegistry(c *privateCall) (any, error) {
 	var release func()
-	parked := park(r, r.call.Received.Add(defaultTimeout), func(response []byte, err error) kmsg.Response {
+	return answerLater(c, defaultTimeout, func(done func([]byte, error)) {
+		release = c.Registry.Start(auditedClient(c.call), c.body, func(response []byte) { done(response, nil) })
+	}, func(response []byte, err error) (any, error) {
 		release()
-		if resp.ErrorCode = r.code(err); err == nil {
-			resp.UnknownTags.Set(protocol.RegistryTag, response)
-		}
-		return resp
+		return response, err
 	})
-	release = r.Registry.Start(auditedClient(r.call), body, parked.calledWith)
-	return true
 }

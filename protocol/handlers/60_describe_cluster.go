@@ -10,22 +10,13 @@ package handlers
 // A controller listener describes the controllers, to those who may Alter the cluster (else CLUSTER_AUTHORIZATION_FAILED), and the one that leads the quorum.
 //
 // Differs from Apache Kafka: the controller that a broker names is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker.
-// A request with protocol.ReportTag gets the node's report instead (report.go).
-// One with protocol.SeriesTag or protocol.ClientsTag gets the answer to its query (inquiry.go).
+// A request with a tag of private.Table is one of ottla's own admin requests, and gets its answer instead (private.go).
 // With protocol.ContactTag, a broker also says whether it is in contact with the quorum (contact.go).
-// protocol.RegistryTag carries a request to the schema registry (10008_registry.go).
-// protocol.MirrorStatusTag and protocol.MirrorCommandTag carry requests about mirrors (mirrors.go).
-// topicrestore.Tag restores a topic from the backup (topic_restore.go).
-// trash.Tag lists, restores and purges deleted topics (trash.go).
-// standing.Tag asks who the caller is, or compares a password (standing.go).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/base/tagged"
-	"ottla/internal/meta/topicrestore"
-	"ottla/internal/meta/trash"
 	"ottla/protocol"
 )
 
@@ -34,26 +25,8 @@ const brokerEndpoints, controllerEndpoints = 1, 2
 func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = operationsNotAsked
-	if r.tellReport(req, resp) || r.answerInquiry(req, resp) || r.tellStanding(req, resp) {
-		return resp
-	}
-	if r.tellTieredTopics(req, resp) || r.tellMirroredTopics(req, resp) || r.tellRestoringTopics(req, resp) {
-		return resp
-	}
-	if r.askRegistry(req, resp) {
-		return nil
-	}
-	if body, found := tagged.Find(&req.UnknownTags, trash.Tag); found && hasBroker(&r.Options) {
-		return r.askTrash(body, resp)
-	}
-	if tag, body := mirrorRequest(req); tag != 0 && r.Mirrors != nil {
-		return r.askMirrors(tag, body, resp)
-	}
-	if body, command, ok := storageRequest(req); ok && r.Storage != nil {
-		return r.askStorage(body, command, resp)
-	}
-	if body, ok := tagged.Find(&req.UnknownTags, topicrestore.Tag); ok && r.RestoreTopic != nil {
-		return r.askTopicRestore(body, resp)
+	if c := r.findPrivate(req); c != nil {
+		return c.answer(resp)
 	}
 	if err := r.checkEndpointType(req.EndpointType); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)

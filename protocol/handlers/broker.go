@@ -187,7 +187,7 @@ type Options struct {
 	Report func(history bool) ([]byte, error)
 	// ReportFor takes the place of Report, and must not name the resources for which mayDescribe is false.
 	ReportFor func(history bool, mayDescribe func(protocol.Resource) bool) ([]byte, error)
-	// Inquiries answer further tagged fields of DescribeCluster, by tag.
+	// Inquiries answer further tagged fields of DescribeCluster, by tag. Each of ottla's has a row in private.Table.
 	Inquiries map[uint32]Inquiry
 	// Storage is the broker's tiered storage; nil: its tagged fields are ignored.
 	Storage Storage

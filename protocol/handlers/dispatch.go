@@ -30,6 +30,7 @@ type Handlers struct {
 	// forwarded counts the queries that wait for the leaders of diskless partitions.
 	forwarded atomic.Int64
 	guesses   guessLimit
+	inquiring sync.Map // by tag, an *atomic.Int32 that counts the running inquiries
 
 	subscriptions      atomic.Pointer[subscriptionCheck]
 	autoCreateWarnedAt atomic.Int64 // Unix seconds

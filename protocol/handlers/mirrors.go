@@ -1,10 +1,7 @@
 package handlers
 
 import (
-	"encoding/json"
-
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	mirror "ottla/internal/meta/mirror/api"
 	"ottla/protocol"
@@ -23,67 +20,32 @@ type MirrorSources interface {
 	CheckNewTopics(names []string, automatic bool, done func(refused map[string]error))
 }
 
-// mirrorRequest returns a mirror tag of req with its value, or 0.
-func mirrorRequest(req *kmsg.DescribeClusterRequest) (tag uint32, body []byte) {
-	req.UnknownTags.Each(func(key uint32, value []byte) {
-		if key == protocol.MirrorStatusTag || key == protocol.MirrorCommandTag {
-			tag, body = key, value
-		}
-	})
-	return tag, body
-}
+func hasMirrors(o *Options) bool { return o.Mirrors != nil }
 
-func (r *request) askMirrors(tag uint32, body []byte, resp *kmsg.DescribeClusterResponse) kmsg.Response {
-	respond := func(answer mirror.Response, err error) kmsg.Response {
-		var encoded []byte
-		if err == nil {
-			r.hideMirrored(&answer)
-			encoded, err = json.Marshal(answer)
-		}
-		if err != nil {
-			resp.ErrorCode, resp.ErrorMessage = r.code(err), new(err.Error())
-			return resp
-		}
-		resp.ClusterID = r.Controller.Image().ClusterID()
-		resp.UnknownTags.Set(tag, encoded)
-		return resp
+// askMirrors answers protocol.MirrorStatusTag and protocol.MirrorCommandTag.
+func askMirrors(c *privateCall, req mirror.Request) (any, error) {
+	if c.kind.Tag == protocol.MirrorStatusTag && req.Op != mirror.Describe {
+		return nil, protocol.Errorf(kerr.InvalidRequest, "A command was sent as a request for a mirror's status.")
 	}
-	req, err := r.admitMirrorRequest(tag == protocol.MirrorCommandTag, body)
-	if err != nil {
-		return respond(mirror.Response{}, err)
+	if !c.managesMirrors() {
+		for _, topic := range req.Topics {
+			if !c.mayDescribe(protocol.ResourceTopic, topic) {
+				return nil, kerr.TopicAuthorizationFailed
+			}
+		}
 	}
-	audit, client := r.Audit, auditedClient(r.call)
-	return await(r, maxWait, func(done func(mirror.Response, error)) {
-		r.Mirrors.Ask(req, func(answer mirror.Response, err error) {
-			if req.Op != mirror.Describe && !req.DryRun { // here, because a command outlives its connection
-				audit.Changed(client, "Mirror", req.String(), mirrorFailure(answer, err))
+	audited := c.audited
+	return answerLater(c, maxWait, func(done func(mirror.Response, error)) {
+		c.Mirrors.Ask(req, func(answer mirror.Response, err error) {
+			if len(answer.Refused) > 0 {
+				audited.refusal = answer.Refused[0].Text
 			}
 			done(answer, err)
 		})
-	}, respond)
-}
-
-func (r *request) admitMirrorRequest(command bool, body []byte) (req mirror.Request, err error) {
-	needed := protocol.OpDescribe
-	if command {
-		needed = protocol.OpAlter
-	}
-	switch {
-	case !r.mayCluster(needed):
-		return req, kerr.ClusterAuthorizationFailed
-	case json.Unmarshal(body, &req) != nil: // its error could quote a secret
-		return req, protocol.Errorf(kerr.InvalidRequest, "The tagged field for mirrors is malformed.")
-	case !command && req.Op != mirror.Describe:
-		return req, protocol.Errorf(kerr.InvalidRequest, "A command was sent as a request for a mirror's status.")
-	}
-	if !r.managesMirrors() {
-		for _, topic := range req.Topics {
-			if !r.mayDescribe(protocol.ResourceTopic, topic) {
-				return req, kerr.TopicAuthorizationFailed
-			}
-		}
-	}
-	return req, nil
+	}, func(answer mirror.Response, err error) (any, error) {
+		c.hideMirrored(&answer)
+		return answer, err
+	})
 }
 
 // hideMirrored leaves out the topics and groups that the caller may not describe. A caller who may alter the
@@ -103,14 +65,4 @@ func (r *request) managesMirrors() bool {
 
 func (r *request) mayDescribe(of protocol.ResourceType, name string) bool {
 	return r.requesterOf(r.call).permits(protocol.OpDescribe, protocol.Resource{Type: of, Name: name})
-}
-
-func mirrorFailure(answer mirror.Response, err error) string {
-	switch {
-	case err != nil:
-		return err.Error()
-	case len(answer.Refused) > 0:
-		return answer.Refused[0].Text
-	}
-	return ""
 }

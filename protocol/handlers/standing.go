@@ -3,64 +3,42 @@ package handlers
 import (
 	"crypto/sha256"
 	"crypto/subtle"
-	"encoding/json"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/base/tagged"
 	"ottla/internal/meta/standing"
 	"ottla/protocol"
 )
 
-// tellStanding answers a DescribeCluster that has standing.Tag, and reports whether req is one.
-func (r *request) tellStanding(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) bool {
-	query, found := tagged.Find(&req.UnknownTags, standing.Tag)
-	if !found {
-		return false
-	}
-	answer, err := r.standing(query)
-	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
-		return true
-	}
-	resp.UnknownTags.Set(standing.Tag, answer)
-	return true
-}
-
-func (r *request) standing(query []byte) ([]byte, error) {
-	var question standing.Question
-	if json.Unmarshal(query, &question) != nil {
-		return nil, protocol.Errorf(kerr.InvalidRequest, "The question about the caller's standing is malformed.")
-	}
+// tellStanding answers standing.Tag.
+func tellStanding(c *privateCall, question standing.Question) (any, error) {
 	needed := protocol.OpDescribe
 	if question.User != "" {
 		needed = protocol.OpAlter
 	}
-	caller, img := r.requesterOf(r.call), r.Controller.Image()
-	if !caller.permits(needed, protocol.Cluster) {
-		r.auditDenial(r.call, needed, protocol.Cluster)
+	if !c.require(needed) {
 		return nil, kerr.ClusterAuthorizationFailed
 	}
+	caller, img := c.requesterOf(c.call), c.Controller.Image()
 	var answer standing.Answer
 	if question.User != "" {
-		answer.SuperUser = r.namedInSuperUsers(protocol.Principal{Type: "User", Name: question.User})
+		answer.SuperUser = c.namedInSuperUsers(protocol.Principal{Type: "User", Name: question.User})
 		if stored := img.ScramCredential(question.User, question.Mechanism); stored != nil {
 			digest := sha256.Sum256(stored.StoredKey)
 			answer.Salt = stored.Salt
 			answer.SamePassword = subtle.ConstantTimeCompare(digest[:], question.Digest) == 1
 		}
-		if len(question.Digest) > 0 && !r.guesses.admit(time.Now(), answer.SamePassword) {
+		if len(question.Digest) > 0 && !c.guesses.admit(time.Now(), answer.SamePassword) {
 			return nil, protocol.Errorf(kerr.ThrottlingQuotaExceeded, "Too many passwords have differed; try again.")
 		}
-		return json.Marshal(answer)
+		return answer, nil
 	}
 	answer.Principal = caller.principal.Type + ":" + caller.principal.Name
 	answer.MayAlter = caller.permits(protocol.OpAlter, protocol.Cluster)
-	answer.SuperUser = r.namedInSuperUsers(caller.principal)
-	return json.Marshal(answer)
+	answer.SuperUser = c.namedInSuperUsers(caller.principal)
+	return answer, nil
 }
 
 func (r *request) namedInSuperUsers(p protocol.Principal) bool {

@@ -1,7 +1,6 @@
 package handlers
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,7 +8,6 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/nullable"
-	"ottla/internal/base/tagged"
 	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -186,64 +184,30 @@ func splitTiering[In any, Resp kmsg.Response](
 	}}
 }
 
-// tellTieredTopics answers a request that has protocol.TieredTopicsTag, and reports whether req is one.
-func (r *request) tellTieredTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (asked bool) {
-	list, asked := tagged.Find(&req.UnknownTags, protocol.TieredTopicsTag)
-	if !asked {
-		return false
-	}
+// tellTieredTopics answers protocol.TieredTopicsTag.
+func tellTieredTopics(c *privateCall) (any, error) {
 	var topics []string
-	var err error
-	if r.mayCluster(protocol.OpDescribe) {
-		err = json.Unmarshal(list, &topics)
+	if !c.mayCluster(protocol.OpDescribe) {
+		return topics, nil
 	}
-	img := r.Controller.Image()
-	topics = slices.DeleteFunc(topics, func(name string) bool {
+	if err := c.decode(&topics); err != nil {
+		return nil, err
+	}
+	img := c.Controller.Image()
+	return slices.DeleteFunc(topics, func(name string) bool {
 		configs := img.Config(config.Topic, name)
 		return !config.Tiered(configs) && config.TableMode(configs) == config.TableDisabled
-	})
-	var answer []byte
-	if err == nil {
-		answer, err = json.Marshal(topics)
-	}
-	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = r.code(kerr.InvalidRequest), new("malformed list of topics: "+err.Error())
-		return true
-	}
-	resp.UnknownTags.Set(protocol.TieredTopicsTag, answer)
-	return true
+	}), nil
 }
 
-// storageRequest returns the value of a storage tag of req, if it has one.
-func storageRequest(req *kmsg.DescribeClusterRequest) (body []byte, command, ok bool) {
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == protocol.StorageStatusTag || tag == protocol.StorageCommandTag {
-			body, command, ok = slices.Clone(value), tag == protocol.StorageCommandTag, true
-		}
-	})
-	return body, command, ok
-}
+func hasStorage(o *Options) bool { return o.Storage != nil }
 
-func (r *request) askStorage(body []byte, command bool, resp *kmsg.DescribeClusterResponse) kmsg.Response {
-	tag, needed := uint32(protocol.StorageStatusTag), protocol.OpDescribe
-	if command {
-		tag, needed = protocol.StorageCommandTag, protocol.OpAlter
+// askStorage answers protocol.StorageStatusTag and protocol.StorageCommandTag.
+func askStorage(c *privateCall) (any, error) {
+	if isNode(c.call) { // the cluster's own decisions are not audited
+		c.audited.what = ""
 	}
-	if !r.mayCluster(needed) {
-		r.auditDenial(r.call, needed, protocol.Cluster)
-		resp.ErrorCode = r.code(kerr.ClusterAuthorizationFailed)
-		return resp
-	}
-	caller := r.requesterOf(r.call)
-	mayDescribe := func(on protocol.Resource) bool { return caller.permits(protocol.OpDescribe, on) }
-	ask := func(done func([]byte, error)) { r.Storage.Ask(mayDescribe, body, command, done) }
-	return await(r, maxWait, ask, func(answer []byte, err error) kmsg.Response {
-		if err != nil {
-			resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
-			return resp
-		}
-		resp.ClusterID = r.Controller.Image().ClusterID()
-		resp.UnknownTags.Set(tag, answer)
-		return resp
-	})
+	return answerLater(c, maxWait, func(done func([]byte, error)) {
+		c.Storage.Ask(c.describeCheck(), c.keptBody(), c.kind.Tag == protocol.StorageCommandTag, done)
+	}, asIs)
 }

@@ -2,92 +2,68 @@ package handlers
 
 import (
 	"cmp"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/base/tagged"
 	"ottla/internal/meta/topicrestore"
 	"ottla/protocol"
 )
 
-// tellRestoringTopics answers a request that has topicrestore.ListTag, and reports whether req is one.
-func (r *request) tellRestoringTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) bool {
-	if !tagged.Has(&req.UnknownTags, topicrestore.ListTag) {
-		return false
-	}
+// tellRestoringTopics answers topicrestore.ListTag.
+func tellRestoringTopics(c *privateCall) (any, error) {
 	var names []string
-	for _, t := range r.Controller.Image().RestoringTopics() {
-		if r.mayDescribe(protocol.ResourceTopic, t.Name) {
+	for _, t := range c.Controller.Image().RestoringTopics() {
+		if c.mayDescribe(protocol.ResourceTopic, t.Name) {
 			names = append(names, t.Name)
 		}
 	}
-	encoded, _ := json.Marshal(names) // strings always encode
-	resp.UnknownTags.Set(topicrestore.ListTag, encoded)
-	return true
+	return names, nil
 }
 
-// askTopicRestore answers the value of topicrestore.Tag.
-func (r *request) askTopicRestore(body []byte, resp *kmsg.DescribeClusterResponse) kmsg.Response {
-	respond := func(answer topicrestore.Response, err error) kmsg.Response {
-		var encoded []byte
-		if err == nil {
-			encoded, err = json.Marshal(answer)
-		}
-		if err != nil {
-			resp.ErrorCode, resp.ErrorMessage = r.code(err), new(err.Error())
-			return resp
-		}
-		resp.UnknownTags.Set(topicrestore.Tag, encoded)
-		return resp
+func hasTopicRestore(o *Options) bool { return o.RestoreTopic != nil }
+
+// askTopicRestore answers topicrestore.Tag.
+func askTopicRestore(c *privateCall, req topicrestore.Request) (any, error) {
+	if err := c.admitTopicRestore(req); err != nil {
+		return nil, err
 	}
-	req, err := r.admitTopicRestore(body)
-	if err != nil {
-		return respond(topicrestore.Response{}, err)
-	}
-	q := r.requesterOf(r.call)
+	q := c.requesterOf(c.call)
 	by := topicrestore.Caller{
-		Caller: r.caller(), Host: q.host,
+		Caller: c.caller(), Host: q.host,
 		Administrator: q.permits(protocol.OpAlter, protocol.Cluster),
 		SeesStore:     q.permits(protocol.OpDescribe, protocol.Cluster),
 	}
-	h, client := r.Handlers, auditedClient(r.call)
-	return await(r, maxWait, func(done func(topicrestore.Response, error)) {
+	h, audited := c.Handlers, c.audited
+	return answerLater(c, maxWait, func(done func(topicrestore.Response, error)) {
 		if !req.ID.IsZero() {
 			h.RestoreTopic(by, req, done)
 			return
 		}
 		h.beginTopicRestore(by, req, func(answer topicrestore.Response, err error) {
-			what := fmt.Sprintf("restore topic %s as %s from the backup", req.Topic, req.As)
-			if err != nil {
-				h.Audit.Changed(client, "RestoreTopic", what, err.Error())
-			} else if answer.Begun {
-				h.Audit.Changed(client, "RestoreTopic", what+" of "+answer.Origin.Time.UTC().Format(time.RFC3339), "")
+			if err == nil && answer.Begun {
+				audited.what += " of " + answer.Origin.Time.UTC().Format(time.RFC3339)
+			} else if err == nil { // an earlier request has begun it
+				audited.what = ""
 			}
 			done(answer, err)
 		})
-	}, respond)
+	}, asIs)
 }
 
-func (r *request) admitTopicRestore(body []byte) (req topicrestore.Request, _ error) {
-	if err := json.Unmarshal(body, &req); err != nil {
-		return req, protocol.Errorf(kerr.InvalidRequest, "The request to restore a topic is malformed: %v.", err)
-	}
+func (r *request) admitTopicRestore(req topicrestore.Request) error {
 	if err := cmp.Or(protocol.ValidateTopicName(req.Topic), protocol.ValidateTopicName(req.As)); err != nil {
-		return req, protocol.Errorf(kerr.InvalidTopicException, "%v", err)
+		return protocol.Errorf(kerr.InvalidTopicException, "%v", err)
 	}
 	switch {
 	case protocol.IsInternal(req.Topic) || protocol.IsInternal(req.As):
-		return req, protocol.Errorf(kerr.InvalidTopicException, "Only `ottla cluster restore` restores internal topics.")
+		return protocol.Errorf(kerr.InvalidTopicException, "Only `ottla cluster restore` restores internal topics.")
 	case !r.mayTopic(protocol.OpRead, req.Topic):
-		return req, protocol.Errorf(kerr.TopicAuthorizationFailed, "The restore needs Read on topic %s.", req.Topic)
+		return protocol.Errorf(kerr.TopicAuthorizationFailed, "The restore needs Read on topic %s.", req.Topic)
 	case !r.mayCluster(protocol.OpCreate) && !r.mayTopic(protocol.OpCreate, req.As):
-		return req, protocol.Errorf(kerr.TopicAuthorizationFailed, "The restore needs Create on topic %s.", req.As)
+		return protocol.Errorf(kerr.TopicAuthorizationFailed, "The restore needs Create on topic %s.", req.As)
 	}
-	return req, nil
+	return nil
 }
 
 // beginTopicRestore refuses a name that belongs to a mirror's source, as CreateTopics does.

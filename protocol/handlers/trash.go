@@ -4,7 +4,6 @@ package handlers
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"math"
 
@@ -33,46 +32,30 @@ func withTrashDefault(img *image.Image, d *config.Definition) *config.Definition
 	return &off
 }
 
-// askTrash answers a DescribeCluster that has trash.Tag.
-func (r *request) askTrash(body []byte, resp *kmsg.DescribeClusterResponse) kmsg.Response {
-	respond := func(answer []byte, err error) kmsg.Response {
-		if err != nil {
-			resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
-		} else {
-			resp.UnknownTags.Set(trash.Tag, answer)
-		}
-		return resp
-	}
-	var req trash.Request
-	if err := json.Unmarshal(body, &req); err != nil {
-		return respond(nil, protocol.Errorf(kerr.InvalidRequest, "The request about the trash is malformed: %v.", err))
-	}
+// askTrash answers trash.Tag.
+func askTrash(c *privateCall, req trash.Request) (any, error) {
 	if req.Action == trash.List {
 		// A restore or a purge by name must see a deletion that another broker has just answered.
-		return await(r, catchUpTimeout, func(done func(kmsg.Response, error)) {
-			r.Controller.Submit(protocol.Itself, quorumBarrier(), done)
-		}, func(_ kmsg.Response, err error) kmsg.Response {
-			answer := r.listTrash(r.Controller.Image().WithTrash())
+		return answerLater(c, catchUpTimeout, func(done func(kmsg.Response, error)) {
+			c.Controller.Submit(protocol.Itself, quorumBarrier(), done)
+		}, func(_ kmsg.Response, err error) (any, error) {
+			answer := c.listTrash(c.Controller.Image().WithTrash())
 			answer.Stale = err != nil
-			return respond(json.Marshal(answer))
+			return answer, nil
 		})
 	}
-	change, err := r.admitTrashChange(r.Controller.Image().WithTrash(), &req)
+	change, err := c.admitTrashChange(c.Controller.Image().WithTrash(), &req)
 	if err != nil {
-		return respond(nil, err)
+		return nil, err
 	}
-	audit, client := r.Audit, auditedClient(r.call)
-	return await(r, defaultTimeout, func(done func([]byte, error)) {
-		r.submitTrashChange(req, func(decided kmsg.Response, err error) {
-			if err != nil {
-				audit.Changed(client, "Trash", change, err.Error())
-				done(nil, err)
-				return
-			}
-			audit.Changed(client, "Trash", change, "")
-			done(decided.(*kmsg.EnvelopeResponse).ResponseData, nil)
-		})
-	}, respond)
+	c.audited.what = change
+	submit := func(done func(kmsg.Response, error)) { c.submitTrashChange(req, done) }
+	return answerLater(c, defaultTimeout, submit, func(decided kmsg.Response, err error) (any, error) {
+		if err != nil {
+			return nil, err
+		}
+		return decided.(*kmsg.EnvelopeResponse).ResponseData, nil
+	})
 }
 
 func (r *request) listTrash(img *image.Image) trash.Answer {

@@ -41,9 +41,3 @@ func OverKafka(cl kmsg.Requestor) Client {
 		return api.ParseResponse(answer)
 	}
 }
-
-// RequestIn returns the request that OverKafka has put into req, if there is one.
-func RequestIn(req *kmsg.DescribeClusterRequest) (api.Request, bool) {
-	r, err := api.ParseRequest(tagged.Value(&req.UnknownTags, protocol.RegistryTag))
-	return r, err == nil
-}

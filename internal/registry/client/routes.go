@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
+	"ottla/internal/meta/private"
 	"ottla/internal/registry/api"
 )
 
@@ -128,13 +128,7 @@ func (c Client) DeleteMode(ctx context.Context, subject string) error {
 }
 
 // IsChange reports whether a request may change the registry. Look-ups and checks are POSTs that do not.
-func IsChange(r api.Request) bool {
-	if r.Method != http.MethodPost {
-		return r.Method != http.MethodGet
-	}
-	path, _, _ := strings.Cut(r.Target, "?")
-	return strings.HasPrefix(path, "/subjects/") && strings.Count(path, "/") > 2
-}
+func IsChange(r api.Request) bool { return private.ChangesRegistry(r.Method, r.Target) }
 
 func call[T any](ctx context.Context, c Client, method, target string, in any) (out T, err error) {
 	err = c.Do(ctx, method, target, in, &out)

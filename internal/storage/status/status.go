@@ -11,7 +11,7 @@ type Op string
 // Describe does no I/O without Request.Look, and is the only operation that protocol.StorageStatusTag takes.
 const Describe Op = "describe"
 
-// The operations of protocol.StorageCommandTag.
+// The operations of protocol.StorageCommandTag. internal/meta/private lists those that are audited as changes.
 const (
 	// Identify reads the id of the store that the broker sees.
 	Identify Op = "identify"
@@ -37,15 +37,6 @@ const (
 	// Verify compares the catalog with the objects, for the partitions that the broker leads.
 	Verify Op = "verify"
 )
-
-// IsChange reports whether an operation does what the brokers would not do by themselves.
-func (op Op) IsChange() bool {
-	switch op {
-	case Adopt, Reclaim, Release, AcceptLoss, RetryTable, ResumeRetry, DropTable:
-		return true
-	}
-	return false
-}
 
 // Slow reports whether an operation can take minutes, so that brokers and tools give it their longer time limit.
 func (op Op) Slow() bool {
