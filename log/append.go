@@ -172,8 +172,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 			info.duplicates(original)
 			return nil
 		}
-		if err := l.producers.Admit(h, now); err != nil {
-			l.warnOfRefusedProducer(err, now)
+		if err := l.admitProducer(h, o.Floods, now); err != nil {
 			return err
 		}
 		l.producers.Resume(h)

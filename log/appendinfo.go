@@ -32,6 +32,8 @@ type AppendOptions struct {
 	Checker batch.Checker // of a Client: judges each record, before any lock is taken; may be nil
 	// SameEpoch refuses a Pointer whose header has an earlier leader epoch than Epoch: NOT_LEADER_OR_FOLLOWER.
 	SameEpoch bool
+	// Floods says that the writer has lately brought many producer ids; see producer.State.AdmitFlooding.
+	Floods bool
 
 	// Of a transactional batch (KIP-890):
 	Guard      Guard // what Enlisted gave before the coordinator was asked

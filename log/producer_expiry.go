@@ -3,8 +3,13 @@ package log
 import (
 	"cmp"
 	"log/slog"
+	"maps"
+	"slices"
+	"sync"
 
+	"ottla/log/batch"
 	"ottla/log/producer"
+	"ottla/protocol"
 )
 
 // expireProducers forgets the producers that have been silent for producer.id.expiration.ms. While the
@@ -61,14 +66,58 @@ func (l *Log) producerCount() int {
 	return l.producers.Len()
 }
 
-// warnOfRefusedProducer logs that a new producer id was refused, at most once a minute for the store. Its
-// client retries, and may report no more than a timeout.
-func (l *Log) warnOfRefusedProducer(cause error, nowMs int64) {
-	const intervalMs = 60_000
-	s := l.dir().store
-	last := s.producerWarnedMs.Load()
-	if (nowMs-last >= intervalMs || nowMs < last) && s.producerWarnedMs.CompareAndSwap(last, nowMs) {
-		s.logger.Warn("refusing new producer ids; look for an application that creates a producer for each record",
-			slog.String("partition", l.tp.String()), slog.Any("error", cause))
+// refusalMemoryMs is how long a store remembers that a partition has refused a producer id.
+const refusalMemoryMs = 60_000
+
+// producerRefusals has the times at which partitions have last refused a new producer id.
+type producerRefusals struct {
+	mu       sync.Mutex
+	lastMs   map[protocol.TopicPartition]int64
+	warnedMs int64
+}
+
+// forget drops the old refusals, and those from before the clock was set back. The caller holds mu.
+func (r *producerRefusals) forget(nowMs int64) {
+	maps.DeleteFunc(r.lastMs, func(_ protocol.TopicPartition, ms int64) bool {
+		return nowMs-ms >= refusalMemoryMs || ms-nowMs >= refusalMemoryMs
+	})
+}
+
+// RefusingProducers returns the partitions that have refused a new producer id within the last minute, sorted.
+func (s *Store) RefusingProducers() []protocol.TopicPartition {
+	r := &s.producerRefusals
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forget(nowMs())
+	return slices.SortedFunc(maps.Keys(r.lastMs), func(a, b protocol.TopicPartition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// admitProducer refuses a new producer id for which the partition has no space. It logs that at most once a
+// minute for the store: the client retries, and may report no more than a timeout. The caller holds mu.
+func (l *Log) admitProducer(h *batch.Header, floods bool, nowMs int64) error {
+	admit := l.producers.Admit
+	if floods {
+		admit = l.producers.AdmitFlooding
 	}
+	err := admit(h, nowMs)
+	if err == nil {
+		return nil
+	}
+	s := l.dir().store
+	r := &s.producerRefusals
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.lastMs == nil {
+		r.lastMs = map[protocol.TopicPartition]int64{}
+	}
+	r.lastMs[l.tp] = nowMs
+	if nowMs-r.warnedMs >= refusalMemoryMs || nowMs < r.warnedMs {
+		r.warnedMs = nowMs
+		r.forget(nowMs)
+		s.logger.Warn("refusing new producer ids; ottla top names the application that creates a producer for each record",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+	}
+	return err
 }

@@ -91,7 +91,7 @@ type Store struct {
 	localChecks localChecks
 	scrubber    scrubber
 
-	producerWarnedMs atomic.Int64 // see warnOfRefusedProducer
+	producerRefusals producerRefusals
 
 	cleaning atomic.Pointer[CleanerOptions]
 	pace     *compact.Pace

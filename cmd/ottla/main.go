@@ -65,8 +65,8 @@ name ends in a unit of time, such as retention.ms=7d.`,
 	addGroup(root, "Run", newServe(), newDemo())
 	addGroup(root, "Work with records", newProduce(), newConsume(), newTopic(), newGroup(), newQueue(), newSchema(),
 		newTxn(), newTrash())
-	addGroup(root, "Operate a cluster", newCluster(), newDoctor(), newConfig(), newStorage(), newBackup(),
-		newQuota(), newApply(), newExport())
+	addGroup(root, "Operate a cluster", newCluster(), newTop(), newDoctor(), newConfig(), newStorage(),
+		newBackup(), newQuota(), newApply(), newExport())
 	addGroup(root, "Secure a cluster", newSecurity(), newUser(), newACL())
 	addGroup(root, "Move from Kafka", newMirror(), newImport())
 	addGroup(root, "Inspect files, without a running node", newLog(), newDump())

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"ottla/internal/base/async"
 	"ottla/internal/base/tagged"
+	"ottla/internal/meta/private"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
@@ -32,6 +34,11 @@ func ReadSeries(ctx context.Context, cl *kgo.Client,
 // ListClients asks every broker for the connections of its clients; see report.ClientsQuery.
 func ListClients(ctx context.Context, cl *kgo.Client, search string) ([]BrokerAnswer[report.Clients], error) {
 	return inquire[report.Clients](ctx, cl, protocol.ClientsTag, report.ClientsQuery{Search: search})
+}
+
+// ReadUsage asks every broker who loads it.
+func ReadUsage(ctx context.Context, cl *kgo.Client) ([]BrokerAnswer[report.Usage], error) {
+	return inquire[report.Usage](ctx, cl, private.UsageTag, struct{}{})
 }
 
 // inquire returns the answers of all registered brokers, by id. It fails only if they cannot be listed.
@@ -74,4 +81,17 @@ func (a *BrokerAnswer[T]) read(ctx context.Context, broker kmsg.Requestor, tag u
 		return fmt.Errorf("cannot decode the broker's answer: %w", err)
 	}
 	return nil
+}
+
+// BrokerAbsence says why a broker has not answered, as the start of a sentence.
+func BrokerAbsence(id int32, err error) string {
+	switch {
+	case errors.Is(err, ErrNoReport):
+		return fmt.Sprintf("Node %d runs an older release", id)
+	case errors.Is(err, ErrFenced):
+		return fmt.Sprintf("Node %d is down", id)
+	case Unavailable(err):
+		return fmt.Sprintf("Node %d does not answer", id)
+	}
+	return fmt.Sprintf("The request to node %d has failed (%v)", id, err)
 }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -73,7 +72,7 @@ func (r *request) activityOf(kind report.Kind, answers []seriesAnswer, coordinat
 			return activity{Denied: true}
 		case b.Err != nil && coordinator != nil && b.Broker == *coordinator: // the others would say 0
 			return activity{Notes: []string{
-				brokerAbsence(b.Broker, b.Err) + ". It coordinates this group, so there is no chart.",
+				admin.BrokerAbsence(b.Broker, b.Err) + ". It coordinates this group, so there is no chart.",
 			}}
 		case b.Err == nil:
 			timelines = append(timelines, report.SeriesTimeline{Started: startOf(b), Series: b.Answer.Series})
@@ -109,7 +108,7 @@ func seriesNote(kind report.Kind, b seriesAnswer, first time.Time) string {
 	limit := fmt.Sprintf("Node %d keeps only the %d largest %s series", b.Broker, report.MaxSeries, kind)
 	switch {
 	case b.Err != nil:
-		return brokerAbsence(b.Broker, b.Err) + ", so the charts lack its share."
+		return admin.BrokerAbsence(b.Broker, b.Err) + ", so the charts lack its share."
 	case b.Answer.Omitted:
 		return limit + ". The charts have a gap where this one was not kept."
 	case b.Answer.Overflowed:
@@ -119,19 +118,6 @@ func seriesNote(kind report.Kind, b seriesAnswer, first time.Time) string {
 			formatDuration(time.Since(startOf(b))))
 	}
 	return ""
-}
-
-// brokerAbsence begins a sentence about the error of an admin.BrokerAnswer.
-func brokerAbsence(id int32, err error) string {
-	switch {
-	case errors.Is(err, admin.ErrNoReport):
-		return fmt.Sprintf("Node %d runs an older release", id)
-	case errors.Is(err, admin.ErrFenced):
-		return fmt.Sprintf("Node %d is down", id)
-	case admin.Unavailable(err):
-		return fmt.Sprintf("Node %d does not answer", id)
-	}
-	return fmt.Sprintf("The request to node %d has failed (%v)", id, err)
 }
 
 func seriesCharts(kind report.Kind, points []report.SeriesPoint, span time.Duration, now time.Time) []chart {

@@ -36,7 +36,7 @@ func listClients(r *request) error {
 		case denied(b.Err):
 			return admin.Cannot("list the clients", b.Err, "")
 		case b.Err != nil:
-			notes = append(notes, brokerAbsence(b.Broker, b.Err)+", so its clients are not listed.")
+			notes = append(notes, admin.BrokerAbsence(b.Broker, b.Err)+", so its clients are not listed.")
 		case b.Answer.Omitted > 0:
 			notes = append(notes, fmt.Sprintf("Node %d has %s, which were used less recently. A search covers them.",
 				b.Broker, plural(int64(b.Answer.Omitted), "more connection")))

@@ -71,7 +71,7 @@ func (r *request) readRates(topics []*topicLayout) (notes []string) {
 	answered := map[int32]bool{}
 	for _, b := range answers {
 		if answered[b.Broker] = b.Err == nil; errors.Is(b.Err, admin.ErrNoReport) {
-			notes = append(notes, brokerAbsence(b.Broker, b.Err)+", so the rates of its topics are not known.")
+			notes = append(notes, admin.BrokerAbsence(b.Broker, b.Err)+", so the rates of its topics are not known.")
 		}
 	}
 	for _, t := range topics {

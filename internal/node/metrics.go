@@ -20,6 +20,7 @@ import (
 	"ottla/group/txn"
 	"ottla/internal/base/mem"
 	"ottla/internal/base/metric"
+	"ottla/internal/base/usage"
 	"ottla/internal/meta/fitness"
 	"ottla/internal/meta/report"
 	"ottla/internal/node/vitals"
@@ -39,6 +40,7 @@ type metrics struct {
 	controller   *quorum.Metrics
 	replica      *replica.Metrics
 	server       *server.Metrics
+	usage        *usage.Table
 	groups       *runtime.Metrics
 	transactions *txn.Metrics
 	shareState   *runtime.Metrics // nil on a controller-only node
@@ -52,6 +54,7 @@ func newMetrics() *metrics {
 	return &metrics{
 		registry: r, log: log.NewMetrics(r), controller: quorum.NewMetrics(r), replica: replica.NewMetrics(r),
 		server: server.NewMetrics(r), groups: runtime.NewMetrics(r, group.Topic), transactions: txn.NewMetrics(r),
+		usage: usage.New(time.Now()),
 	}
 }
 

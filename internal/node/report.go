@@ -13,6 +13,7 @@ import (
 	"ottla/group"
 	"ottla/internal/base/limits"
 	"ottla/internal/feature"
+	"ottla/internal/meta/private"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -60,6 +61,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 		r.series = &seriesKeeper{host: n.host, started: r.started, coordinator: n.groups, shares: n.shares}
 		o.Inquiries[protocol.SeriesTag] = inquiryOf(r.series.answer)
 		o.Inquiries[protocol.ClientsTag] = inquiryOf(clientLister{n.server}.answer)
+		o.Inquiries[private.UsageTag] = inquiryOf(n.reportUsage)
 		r.lag = &lagSampler{measure: r.series.measureLag, changes: func() int64 {
 			return logs.appends() + int64(images.Image().Offset())
 		}}

@@ -8,13 +8,21 @@ import (
 
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
+	"ottla/protocol"
 	"ottla/protocol/server"
 )
+
+// reportUsage serves private.UsageTag.
+func (n *Node) reportUsage(_ struct{}, mayDescribe feature.DescribeCheck) (report.Usage, error) {
+	return n.metrics.usage.Report(time.Now(), func(topic string) bool {
+		return mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: topic})
+	}), nil
+}
 
 // maxListedName bounds a client id or a user's name in the list of connections, in bytes.
 const maxListedName = 200
 
-// clientLister serves protocol.ClientsTag.
+// clientLister serves protocol.ClientsTag, which the consoles of earlier releases send.
 type clientLister struct{ server *server.Server }
 
 func (l clientLister) answer(q report.ClientsQuery, _ feature.DescribeCheck) (report.Clients, error) {

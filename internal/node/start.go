@@ -91,7 +91,7 @@ func (n *Node) listen(ctx context.Context) error {
 		Dispatcher: n.gate, Settler: n.gate, Patience: n.gate, Early: n.gate.early, PeerEnded: n.gate.peerEnded,
 		MaxFrame: handlers.MaxFrame(frame), MaxPeerFrame: handlers.MaxPeerFrame(frame),
 		MemoryBudget: v.Int("ottla.memory.budget.bytes"), MaxPeers: n.budgets.Descriptors.Peers,
-		IdleTimeout: idleTimeout(v), Logger: n.Logger, Metrics: n.metrics.server,
+		IdleTimeout: idleTimeout(v), Logger: n.Logger, Metrics: n.metrics.server, Usage: n.metrics.usage,
 	})
 	n.stopServing = feature.Once(n.drain)
 	n.host.OnClose(n.stopServing)

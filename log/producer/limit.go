@@ -86,6 +86,44 @@ func (s *State) Admit(h *batch.Header, nowMs int64) error {
 		len(s.producers), s.fullUntilMs-nowMs)
 }
 
+// floodLimit is the number of recent producer ids from which a partition takes none from a flooding client.
+// The rest of maxProducers is kept for the other clients.
+const floodLimit = maxProducers * 3 / 4
+
+// census is an estimate of the producers that have written within RetryWindowMs. Counting them is expensive,
+// so it happens at most once a second.
+type census struct {
+	takenMs int64
+	recent  int // at takenMs, plus the ids of flooding clients since
+}
+
+// AdmitFlooding is Admit for a client that has lately brought many producer ids. It refuses earlier, so that
+// the limit stops the client that has used it up.
+func (s *State) AdmitFlooding(h *batch.Header, nowMs int64) error {
+	if len(s.producers) < floodLimit || h.BaseSequence < 0 || s.producers[h.ProducerID] != nil {
+		return nil
+	}
+	c := &s.census
+	if nowMs-c.takenMs >= 1000 || nowMs < c.takenMs {
+		*c = census{takenMs: nowMs}
+		for _, p := range s.producers {
+			p.seenMs = min(p.seenMs, nowMs) // the clock may have been set back
+			if nowMs-p.seenMs < RetryWindowMs {
+				c.recent++
+			}
+		}
+	}
+	if c.recent >= floodLimit {
+		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "the partition has %d recent producer ids, and this client "+
+			"keeps bringing new ones: reuse producers, or set enable.idempotence=false for short-lived ones", c.recent)
+	}
+	if err := s.Admit(h, nowMs); err != nil {
+		return err
+	}
+	c.recent++
+	return nil
+}
+
 // evictChecks makes space for a new verification. One that the coordinator has refused is never finished.
 func (s *State) evictChecks() {
 	if len(s.checks) < maxProducers {

@@ -58,6 +58,7 @@ type State struct {
 	postponed map[protocol.ProducerID]postponed
 
 	fullUntilMs int64 // see Admit
+	census      census
 }
 
 // producer is the state of one producer id.

@@ -39,6 +39,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/base/usage"
 	"ottla/internal/ingest"
 	"ottla/log"
 	"ottla/log/batch"
@@ -72,7 +73,8 @@ type produceCall struct {
 
 	scanner wire.ProduceScanner
 	request ingest.Request
-	batch   ingest.Batch // the one whose turn it is
+	batch   ingest.Batch   // the one whose turn it is
+	written usage.Transfer // to its topic
 	refused []wire.RecordError
 	leaders []wire.NodeEndpoint
 	failed  error // the first error of any partition
@@ -207,7 +209,7 @@ func (p *produceCall) run(whole error) {
 			continue // not in the answer, as in Apache Kafka's
 		}
 		err := whole
-		p.batch.Topic = ingest.Topic{}
+		p.batch.Topic, p.written = ingest.Topic{}, usage.Transfer{}
 		if err == nil {
 			p.batch.Topic, err = p.topic(name, id)
 		}
@@ -217,6 +219,9 @@ func (p *produceCall) run(whole error) {
 			b = p.partition(w, b, err)
 		}
 		b = w.EndTopic(b)
+		if err == nil {
+			p.c.Conn.Account().Wrote(p.c.Received, p.batch.Topic.Name, p.written)
+		}
 	}
 	p.c.Reply.SetBuf(w.End(b, p.h.throttle(p.c, p.img, quota.ProducerBytes, float64(len(p.c.Body))), p.leaders))
 }
@@ -263,12 +268,17 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 	p.batch.Replica = part
 	p.batch.Options = log.AppendOptions{
 		Origin: log.Client, Settles: true, Guard: verification.guard, Unverified: p.unverified,
-		Bumps: p.request.Transactional && p.request.AddsPartitions,
+		Bumps: p.request.Transactional && p.request.AddsPartitions, Floods: p.floods(),
 	}
-	switch pending, err := p.request.Write(&p.batch); {
-	case err != nil:
+	p.batch.Info.StoredBytes = 0 // only an append sets it
+	pending, err := p.request.Write(&p.batch)
+	if err != nil {
 		return p.refuse(w, b, err)
-	case pending != nil:
+	}
+	p.written.Bytes += int64(len(p.batch.Records))
+	p.written.Records += int64(p.batch.Header.LastOffsetDelta) + 1
+	p.written.Stored += int64(p.batch.Info.StoredBytes)
+	if pending != nil {
 		return p.awaitPending(w, b, pending)
 	}
 	info, r := &p.batch.Info, wire.ProduceResult{Index: p.batch.Partition}
@@ -282,9 +292,17 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 	return b
 }
 
+// floods reports whether p.batch is the first of a producer whose client has lately brought many producer ids.
+func (p *produceCall) floods() bool {
+	h := &p.batch.Header
+	first := p.batch.Parsed && h.HasProducer() && h.ProducerEpoch == 0 && h.BaseSequence == 0
+	return first && p.c.Conn.Account().FirstBatch(p.c.Received, p.batch.Topic.Name, h.ProducerID)
+}
+
 // refuse answers p.batch with an error, and lists the records that caused it.
 func (p *produceCall) refuse(w wire.ProduceWriter, b []byte, err error) []byte {
 	p.request.Refused(&p.batch, err)
+	p.written.Refused++
 	info, r := &p.batch.Info, wire.ProduceResult{Index: p.batch.Partition}
 	r.BaseOffset, r.LogAppendTime, r.LogStart = protocol.NoOffset, protocol.NoTimestamp, protocol.NoOffset
 	if tellsLogStart(err) {

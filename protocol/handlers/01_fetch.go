@@ -68,6 +68,8 @@ var errNoPartitions = errors.New("fetch request sent to a controller-only node: 
 
 // fetchCall is one Fetch request, read once, and again after each wait.
 type fetchCall struct {
+	countedAt time.Time // see countFetched
+
 	h   *Handlers
 	row *row
 	c   *server.Call
@@ -532,6 +534,7 @@ func (f *fetchCall) answer() {
 	}
 	w := wire.FetchWriter{Version: f.c.Version}
 	b := w.Begin(f.c.Reply.Buf(), throttleMs, 0, f.session.SessionID(), f.include())
+	f.countedAt = time.Time{}
 	for i := 0; i < len(f.reads); {
 		first := &f.reads[i]
 		if !first.included {

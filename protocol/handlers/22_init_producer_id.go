@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
 
@@ -33,6 +34,7 @@ func initProducerID(r *request, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	if err := r.checkProducer(req); err != nil {
 		return fail(err)
 	}
+	r.call.Conn.Account().Add(r.call.Received, report.UsedProducerIDs, 1)
 	if req.TransactionalID != nil {
 		return transact(r, req, fail, func(resp *kmsg.InitProducerIDResponse) kmsg.Response {
 			r.call.Reply.SetError(resp.ErrorCode)

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/usage"
 	"ottla/protocol"
 	"ottla/protocol/quota"
 	"ottla/protocol/sharefetch"
@@ -113,6 +114,7 @@ func (r *request) writeShareFetch(resp sharefetch.Response) {
 	reply.SetFlexible(true)
 	b := w.Begin(reply.Buf(), throttleMs, r.shareError(resp.Err), int32(resp.LockDuration.Milliseconds()), count)
 	for results := range topics {
+		r.countShared(results)
 		b = w.Topic(b, results[0].Partition.ID, len(results))
 		for i := range results {
 			p := &results[i]
@@ -132,4 +134,18 @@ func (r *request) writeShareFetch(resp sharefetch.Response) {
 		b = w.EndTopic(b)
 	}
 	reply.SetBuf(w.End(b, endpoints))
+}
+
+// countShared counts what a response delivers of one topic.
+func (r *request) countShared(results []sharefetch.Result) {
+	var read usage.Transfer
+	for i := range results {
+		read.Bytes += int64(results[i].Size())
+		for _, acquired := range results[i].Acquired {
+			read.Records += int64(acquired.Last-acquired.First) + 1
+		}
+	}
+	if topic := r.Controller.Image().TopicByID(results[0].Partition.ID); topic != nil {
+		r.call.Conn.Account().Read(time.Now(), topic.Name, read)
+	}
 }

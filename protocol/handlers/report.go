@@ -1,5 +1,11 @@
 package handlers
 
+import (
+	"time"
+
+	"ottla/internal/base/usage"
+)
+
 // FetchCounter is a Partition that counts what consumers are sent of it.
 type FetchCounter interface {
 	CountFetched(bytes, records int64)
@@ -10,9 +16,18 @@ func (f *fetchCall) countFetched(r *fetchRead) {
 	if _, isNode := f.c.Conn.Peer(); isNode {
 		return
 	}
+	read := usage.Transfer{Bytes: int64(r.result.RecordsSize), Records: max(0, int64(r.from.Next-r.asked.FetchOffset))}
 	if counter, ok := r.part.(FetchCounter); ok {
-		counter.CountFetched(int64(r.result.RecordsSize), max(0, int64(r.from.Next-r.asked.FetchOffset)))
+		counter.CountFetched(read.Bytes, read.Records)
 	}
+	if r.asked.FetchOffset <= r.result.LogStart || r.from.Next < r.result.LastStable {
+		read.Old = read.Bytes
+	}
+	// A fetch may have waited for long, and reading the clock for each partition would cost more than counting.
+	if f.countedAt.IsZero() {
+		f.countedAt = time.Now()
+	}
+	f.c.Conn.Account().Read(f.countedAt, r.asked.Topic, read)
 }
 
 func hasReport(o *Options) bool { return o.Report != nil || o.ReportFor != nil }

@@ -4,10 +4,17 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"ottla/internal/base/usage"
 )
 
-// traffic is when and how much a connection has been used. The connection's lock guards it.
+// traffic is when and how much a connection has been used.
 type traffic struct {
+	meter      usage.Meter
+	ofNode     bool  // the reader's: the connection has sent a request that only nodes send
+	loginError int16 // the writer's: the last error code before the connection had an account
+
+	// The connection's lock guards the other fields.
 	opened      time.Time
 	lastRequest time.Time // or opened
 	lastSent    time.Time // when bytes of a reply last left

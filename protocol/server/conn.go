@@ -167,6 +167,7 @@ func (c *Conn) Software() (name, version string) {
 // SetSoftware stores the client's name and version.
 func (c *Conn) SetSoftware(name, version string) {
 	c.software.Store(&software{strings.Clone(name[:min(len(name), maxSoftware)]), strings.Clone(version[:min(len(version), maxSoftware)])})
+	c.Account().SetSoftware(c.Software())
 }
 
 // maxSoftware is how much of a client's name and version is kept, in bytes: it stays for as long as the connection does.
@@ -203,6 +204,7 @@ func (c *Conn) run(listener *ListenerOptions) {
 	c.kill(err)
 	c.tellPeerEnded()
 	c.bury()
+	c.meterEnd(errors.As(err, new(*closeError)) || c.OnProbation())
 	c.logEnd()
 	c.server.forget(c)
 }

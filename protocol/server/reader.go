@@ -122,6 +122,7 @@ func (c *Conn) dispatch(frame []byte, received time.Time) error {
 	} else if received.Sub(c.in.lastUsed) >= c.server.o.PatientPause {
 		c.in.patient++
 	}
+	c.meterRequest(call, lengthSize+len(frame))
 	c.server.o.Dispatcher.Dispatch(call)
 	return c.publish(call)
 }

@@ -1,6 +1,10 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	"ottla/internal/meta/report"
+)
 
 // ring is the calls of a connection whose replies have not left, oldest first. It grows on demand up to its limit and starts over at its first slot whenever it
 // runs empty, so that a client with one request at a time uses one slot. The connection's lock guards it; the calls in it stay where they are in memory.
@@ -195,7 +199,9 @@ func (c *Conn) takeRole() bool {
 
 // throttle is Call.Throttle.
 func (c *Conn) throttle(d time.Duration) {
-	until := time.Now().Add(d)
+	now := time.Now()
+	c.Account().Add(now, report.UsedThrottleMs, d.Milliseconds())
+	until := now.Add(d)
 	c.mu.Lock()
 	if until.After(c.pauseTo) {
 		c.pauseTo = until

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"ottla/internal/base/mem"
+	"ottla/internal/base/usage"
 	"ottla/protocol/wire"
 )
 
@@ -33,7 +34,8 @@ type Options struct {
 	Settler    Settler  // nil: there is nothing to settle
 	Patience   Patience // nil: nobody is patient
 	Logger     *slog.Logger
-	Metrics    *Metrics // nil counts nothing
+	Metrics    *Metrics     // nil counts nothing
+	Usage      *usage.Table // of clients; nil counts nothing
 	// MaxFrame is the largest frame per API key in bytes, from the API table; for a key that it does not know it gives wire.MaxUnauthenticatedFrame.
 	MaxFrame func(key int16) int
 	// MemoryBudget bounds the bytes of frames held by the whole node; half as much again is for replies that have not left. Who waits for either, see pressure.go.
@@ -173,6 +175,7 @@ func (s *Server) admit(c *Conn) bool {
 	if err != nil {
 		s.o.Metrics.refuse()
 		s.refused.warn(s.log, "connection rejected", "listener", c.listener, "peer", c.nc.RemoteAddr().String(), "err", err)
+		c.meterEnd(true)
 		_ = c.nc.Close()
 		return false
 	}

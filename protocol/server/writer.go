@@ -69,6 +69,7 @@ func (c *Conn) retireClaimed() {
 	size := 0
 	for _, call := range c.out.claimed {
 		c.server.o.Metrics.answered(call.Key, call.Reply.errorCode, now.Sub(call.Received))
+		c.meterReply(call, now)
 		size += call.size
 		call.letGo()
 	}

@@ -1,0 +1,62 @@
+package server
+
+import (
+	"time"
+
+	"ottla/internal/base/usage"
+	"ottla/internal/meta/report"
+)
+
+// Account returns where the client's use of the broker is counted. It is nil for a node's connection, and
+// before the first request that follows the login.
+func (c *Conn) Account() *usage.Account { return c.traffic.meter.Account() }
+
+// meterRequest finds the account for a request that is about to be dispatched, and counts the request.
+func (c *Conn) meterRequest(call *Call, size int) {
+	t, table := &c.traffic, c.server.o.Usage
+	if table == nil || c.login.pending.Load() {
+		return
+	}
+	if call.Key >= knownKeys || c.peer.Load() != nil { // a node's handshake, or what follows it
+		t.ofNode = true
+		return
+	}
+	user := c.Principal().Name
+	account := t.meter.Current(call.Received, user, call.ClientID)
+	if account == nil {
+		account = t.meter.Resolve(table, call.Received, user, call.ClientID, c.IP())
+		account.SetSoftware(c.Software())
+	}
+	account.Request(call.Received, call.Key, size)
+}
+
+// meterReply counts a reply that has left. The caller has the writer's role.
+func (c *Conn) meterReply(call *Call, now time.Time) {
+	if account := c.Account(); account != nil {
+		account.Reply(now, call.Reply.errorCode, call.Reply.Len())
+	} else if call.Reply.errorCode != 0 {
+		c.traffic.loginError = call.Reply.errorCode
+	}
+}
+
+// meterEnd counts the end of a connection, when nothing reads or writes it any more. One that has no account
+// yet counts under its address, without a user.
+func (c *Conn) meterEnd(refused bool) {
+	t, now := &c.traffic, time.Now()
+	if t.meter.Account() == nil {
+		if c.server.o.Usage == nil || t.ofNode || c.peer.Load() != nil {
+			return
+		}
+		user := ""
+		if c.LoggedIn() {
+			user = c.Principal().Name
+		}
+		account := t.meter.Resolve(c.server.o.Usage, now, user, c.in.clientID, c.IP())
+		account.SetSoftware(c.Software())
+		account.Reply(now, t.loginError, 0)
+	}
+	if refused {
+		t.meter.Account().Add(now, report.UsedRefusals, 1)
+	}
+	t.meter.Close()
+}
