@@ -38,6 +38,17 @@ func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, in
 	return prepared, batch.ParseHeader(prepared, h) // an append time has changed the CRC
 }
 
+// AdmitFlooding returns the refusal, if any, that AppendOptions.Floods would bring a batch. The broker that receives
+// a diskless batch asks its own replica, because the leader does not know the client.
+func (l *Log) AdmitFlooding(h *batch.Header) error {
+	if err := l.ensure(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.admitProducer(h, true, nowMs())
+}
+
 // KnowsProducer reports whether this replica checks a producer's sequences. Any other may begin anywhere.
 func (l *Log) KnowsProducer(id protocol.ProducerID) bool {
 	if l.ensure() != nil {

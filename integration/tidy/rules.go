@@ -212,7 +212,7 @@ var Rules = []Rule{
 	{"internal/base/retry", nil, "pauses, and knows nothing of what is tried"},
 	{"internal/queue/sqs", []string{"protocol", "protocol/audit", "protocol/queueheader", "protocol/quota",
 		"internal/base/lru", "internal/httpserver", "internal/meta/lease", "internal/queue/sqs/api",
-		"internal/queue/sqs/sigv4"},
+		"internal/queue/sqs/sigv4", "internal/base/usage"},
 		"translates between SQS and records, and reaches the cluster through interfaces"},
 	{"internal/base/login", []string{"protocol/listener/certs", "protocol/sasl"},
 		"a client's settings, read by the broker's own parsers"},

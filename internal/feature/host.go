@@ -14,6 +14,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/membership"
 	"ottla/internal/base/limits"
+	"ottla/internal/base/usage"
 	"ottla/internal/httpserver"
 	"ottla/internal/ingest"
 	"ottla/log"
@@ -44,6 +45,7 @@ type Setup struct {
 	Addresses  listener.Plan
 	Logger     *slog.Logger
 	Metrics    *prometheus.Registry
+	Usage      *usage.Table // for a gateway that is not a Kafka client
 	Audit      *audit.Log
 	Authorizer *authz.Authorizer    // nil without ACLs
 	Static     func() config.Values // the node's properties

@@ -17,6 +17,11 @@ type preparer interface {
 	HasBatch(batch.Identity) bool
 }
 
+// floodGuard is a preparer that limits the producer ids of a client with log.AppendOptions.Floods.
+type floodGuard interface {
+	AdmitFlooding(*batch.Header) error
+}
+
 // FollowerWriter is a Writer that makes use of Topic.FollowerMayReceive.
 type FollowerWriter interface {
 	// AskLeader returns the result of the leader's Router.CheckNoAttempt. asked is false if b.Replica is the leader.
@@ -34,6 +39,11 @@ func (r *Request) describe(b *Batch) intake.Batch {
 
 // store validates a batch and hands it to the uploader. With acks=0 there is nothing to wait for.
 func (r *Request) store(b *Batch) (pending *Pending, err error) {
+	if guard, ok := b.Replica.(floodGuard); ok && b.Options.Floods {
+		if err := guard.AdmitFlooding(&b.Header); err != nil {
+			return nil, err
+		}
+	}
 	var prepared []byte
 	err = r.withChecker(&b.Topic, func(c batch.Checker) (err error) {
 		prepared, err = b.Replica.(preparer).Prepare(b.Records, &b.Header, c, &b.Info)

@@ -51,10 +51,12 @@ func newMetrics() *metrics {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	showMemoryBudget(r)
+	used := usage.New(time.Now())
+	r.MustRegister(used)
 	return &metrics{
 		registry: r, log: log.NewMetrics(r), controller: quorum.NewMetrics(r), replica: replica.NewMetrics(r),
 		server: server.NewMetrics(r), groups: runtime.NewMetrics(r, group.Topic), transactions: txn.NewMetrics(r),
-		usage: usage.New(time.Now()),
+		usage: used,
 	}
 }
 

@@ -128,7 +128,7 @@ func newNode(s *settings) *Node {
 			IsBroker: n.has(protocol.RoleBroker), IsController: n.has(protocol.RoleController),
 			Dirs: n.dirs, FS: n.FS, Addresses: n.addresses, Logger: n.Logger, Metrics: n.metrics.registry,
 			Static: n.static, Settings: n.configs.values, SettingsIn: n.configs.valuesIn,
-			OutOfContact: n.metrics.controller.OutOfContact, CheckWrite: n.gate.checkWrite,
+			OutOfContact: n.metrics.controller.OutOfContact, CheckWrite: n.gate.checkWrite, Usage: n.metrics.usage,
 		},
 		HTTP: feature.HTTP{Hosts: n.httpHosts, Policy: n.gatewayPolicy, Listen: new(net.ListenConfig).Listen},
 	}

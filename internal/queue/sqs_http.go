@@ -54,7 +54,7 @@ func (q *Queues) admitSQSClients(context.Context) error {
 			return cmp.Or(sqsGateError(q.CheckWrite(), write),
 				decide.RequireLevel(q.Image(), record.LevelOfLeases, "The SQS API"))
 		},
-		Allowed: q.allowed,
+		Allowed: q.allowed, Usage: q.Usage,
 		UseQuota: func(user audit.Client, kind quota.Kind, bytes int) time.Duration {
 			table := q.Image().Quotas()
 			if !table.Any(kind) {

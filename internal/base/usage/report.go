@@ -63,21 +63,6 @@ func (t *Table) Report(now time.Time, visible func(topic string) bool) report.Us
 	return u
 }
 
-// ClientRates yields the rates of all clients, in any order.
-func (t *Table) ClientRates(now time.Time) iter.Seq2[report.Subject, report.Rates] {
-	return func(yield func(report.Subject, report.Rates) bool) {
-		at := t.since(now)
-		for _, a := range t.clients.current(at) {
-			a.mu.Lock()
-			rates := a.rates(at)
-			a.mu.Unlock()
-			if !yield(a.subject, rates) {
-				return
-			}
-		}
-	}
-}
-
 // current returns the accounts that have not expired.
 func (l *ledger) current(at time.Duration) []*Account {
 	l.mu.RLock()
@@ -104,6 +89,12 @@ func (a *Account) window(at time.Duration) iter.Seq2[int, float64] {
 			}
 		}
 	}
+}
+
+func (a *Account) currentRates(at time.Duration) report.Rates {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.rates(at)
 }
 
 // rates needs mu.

@@ -214,9 +214,7 @@ func (l *ledger) sweep(at time.Duration) {
 	all := make([]weighed, 0, len(l.accounts))
 	var total report.Rates
 	for _, a := range l.accounts {
-		a.mu.Lock()
-		rates := a.rates(at)
-		a.mu.Unlock()
+		rates := a.currentRates(at)
 		total.Add(rates)
 		all = append(all, weighed{account: a, rates: rates})
 	}

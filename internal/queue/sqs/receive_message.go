@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/base/nullable"
+	"ottla/internal/base/usage"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
@@ -68,6 +69,7 @@ func (s *Server) receiveMessage(ctx context.Context, c *api.Call, r *receiveRequ
 	if err != nil {
 		return nil, err
 	}
+	account := s.countRequest(c, usage.SQSReceive, 0)
 	if err := s.awaitQuota(ctx, c, quota.ConsumerBytes); err != nil {
 		return nil, err
 	}
@@ -90,6 +92,9 @@ func (s *Server) receiveMessage(ctx context.Context, c *api.Call, r *receiveRequ
 		return nil, err
 	}
 	s.o.UseQuota(c.User, quota.ConsumerBytes, size)
+	now := time.Now()
+	account.Reply(now, 0, size)
+	account.Read(now, q.Topic, usage.Transfer{Bytes: int64(size), Records: int64(len(records))})
 	s.attempts.remember(attempt, records)
 	response := &receiveResponse{Messages: make([]incoming, len(records)), memory: s.responses, held: size}
 	for i := range records {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
+	"ottla/internal/base/usage"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/quota"
@@ -75,9 +77,16 @@ func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages [
 		size += messages[i].size()
 	}
 	s.o.UseQuota(c.User, quota.ProducerBytes, size)
+	var written usage.Transfer
 	for n, sent := range s.o.Sender.Send(ctx, q, records) {
 		m, result := &messages[valid[n]], &results[valid[n]]
 		errs[valid[n]] = sent.Err
+		if sent.Err != nil {
+			written.Refused++
+		} else {
+			written.Records++
+			written.Bytes += int64(m.size())
+		}
 		result.MessageID = cmp.Or(sent.OriginalID, result.MessageID)
 		result.MD5OfMessageBody = digest(m.MessageBody)
 		result.MD5OfMessageAttributes = m.MessageAttributes.digest()
@@ -86,6 +95,8 @@ func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages [
 			result.SequenceNumber = sequenceNumber(sent.Partition, sent.Offset)
 		}
 	}
+	written.Stored = written.Bytes
+	s.countRequest(c, usage.SQSSend, size).Wrote(time.Now(), q.Topic, written)
 	return results, errs
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/usage"
 	"ottla/internal/httpserver"
 	"ottla/internal/queue/sqs/api"
 	"ottla/internal/queue/sqs/sigv4"
@@ -47,6 +48,7 @@ type Options struct {
 	Audit    *audit.Log
 	Logger   *slog.Logger
 	Metrics  *Metrics
+	Usage    *usage.Table // may be nil
 }
 
 // Server answers the requests for which IsRequest is true. It has no goroutine.
@@ -178,6 +180,14 @@ func (s *Server) answer(ctx context.Context, c *api.Call, w http.ResponseWriter,
 		return s.o.Ready(write)
 	}
 	return s.actions[c.Action](ctx, c, data)
+}
+
+// countRequest counts a send or a receive for ottla top, and returns the caller's account.
+func (s *Server) countRequest(c *api.Call, action int16, bytes int) *usage.Account {
+	now := time.Now()
+	account := s.o.Usage.Client(now, c.User.Principal.Name, clientID, c.User.Address.Addr())
+	account.Request(now, action, bytes)
+	return account
 }
 
 // endpoint trusts the headers, because only the client that sent them gets the result.
