@@ -103,6 +103,13 @@ func statusProblem(code int) problem {
 		return problem{causeStatus, text, blameEither}
 	case http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
 		return problem{causeStatus, text, blameOnlyRecord}
+	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusForbidden, http.StatusNotFound,
+		http.StatusMethodNotAllowed, http.StatusProxyAuthRequired, http.StatusRequestTimeout, http.StatusGone,
+		http.StatusMisdirectedRequest, http.StatusUpgradeRequired: // these are about the URL or the credentials
+		return problem{causeStatus, text, blameRecord}
+	}
+	if code/100 == 4 {
+		return problem{causeStatus, text, blameRejected}
 	}
 	return problem{causeStatus, text, blameRecord}
 }

@@ -15,6 +15,9 @@ const (
 	firstProbePause     = 100 * time.Millisecond
 	maxProbePause       = time.Second
 	maxOutageProbePause = 10 * time.Second
+	// An endpoint that rejects records is up, so the pause is at most rejectionPause / rejections. The probes then
+	// double about every three seconds, and a good record's wait grows only with the logarithm of the bad ones.
+	rejectionPause = 4 * time.Second
 
 	logInterval = time.Minute
 )
@@ -37,6 +40,7 @@ const (
 	blameRecord blame = iota // probably not, so the pause between probes stays short
 	blameEither
 	blameEndpoint
+	blameRejected   // the endpoint says that the record is at fault, but it may say so of all
 	blameOnlyRecord // certainly not, so the failure does not slow the queue
 )
 
@@ -53,6 +57,7 @@ type health struct {
 	mu                      sync.Mutex
 	refusal, lease, request problem
 	failures                int // requests in a row
+	rejections              int // those of them with blameRejected
 	probePause              time.Duration
 	probedAt                time.Time
 	startedAt, loggedAt     time.Time
@@ -87,7 +92,7 @@ func (h *health) setLeaseError(err error) {
 func (h *health) reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.request, h.failures, h.probePause = problem{}, 0, firstProbePause
+	h.request, h.failures, h.rejections, h.probePause = problem{}, 0, 0, firstProbePause
 }
 
 // counts reports whether a delivery says something about the endpoint. It needs h.mu.
@@ -99,8 +104,12 @@ func (h *health) failed(d *delivery, p problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.set(&h.request, p)
-	if p.blame != blameOnlyRecord && h.counts(d) {
-		h.failures++
+	if p.blame == blameOnlyRecord || !h.counts(d) {
+		return
+	}
+	h.failures++
+	if p.blame == blameRejected {
+		h.rejections++
 	}
 }
 
@@ -122,10 +131,15 @@ func (h *health) admit(n int) (int, time.Duration) {
 	if h.failures < throttleAfter {
 		return n, 0
 	}
-	if h.request.blame == blameRecord || h.request.blame == blameOnlyRecord {
+	blame := h.request.blame
+	if blame != blameEither && blame != blameEndpoint {
 		h.probePause = min(h.probePause, maxProbePause)
 	}
-	if wait := h.probePause - time.Since(h.probedAt); wait > 0 {
+	pause := h.probePause
+	if h.rejections > 0 && (blame == blameRejected || blame == blameOnlyRecord) {
+		pause = min(pause, rejectionPause/time.Duration(h.rejections))
+	}
+	if wait := pause - time.Since(h.probedAt); wait > 0 {
 		return 0, wait
 	}
 	return min(n, 1), 0

@@ -134,6 +134,41 @@ func TestOnlyFailuresThatMayBeTheEndpointsSlowTheQueue(t *testing.T) {
 	}
 }
 
+func TestABurstOfRejectedRecordsDelaysAGoodOneOnlyBriefly(t *testing.T) {
+	for bad, within := range map[int]time.Duration{300: 15 * time.Second, 3000: 25 * time.Second} {
+		var requests atomic.Int32
+		endpoint := func(w http.ResponseWriter, _ *http.Request) {
+			if int(requests.Add(1)) <= bad {
+				w.WriteHeader(http.StatusBadRequest)
+			}
+		}
+		inWorld(t, endpoint, func(w *world) {
+			w.run(within, func() { w.backlog["q"] = bad + 1 })
+			w.expect(1, bad, "")
+		})
+	}
+}
+
+func TestAnOutageAfterRejectionsSparesTheBacklog(t *testing.T) {
+	const rejected = 200
+	for _, status := range []int{401, 403, 404, 429, 500, 502, 503} {
+		var requests atomic.Int32
+		endpoint := func(w http.ResponseWriter, _ *http.Request) {
+			if requests.Add(1) <= rejected {
+				w.WriteHeader(http.StatusBadRequest)
+			} else {
+				w.WriteHeader(status)
+			}
+		}
+		inWorld(t, endpoint, func(w *world) {
+			w.run(time.Minute, func() { w.backlog["q"] = 5000 })
+			if got := requests.Load() - rejected; got < 1 || got > 60 {
+				w.t.Errorf("status %d: %d deliveries were used up in a minute", status, got)
+			}
+		})
+	}
+}
+
 func TestLeadersDivideTheConcurrency(t *testing.T) {
 	for want, leaders := range map[int][]protocol.BrokerID{16: {1, 1, -1}, 5: {1, 2, 3}, 8: {1, 0}, 0: {2, 1}} {
 		inWorld(t, hang, func(w *world) {
