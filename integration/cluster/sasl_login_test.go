@@ -225,8 +225,8 @@ func TestUnknownUsersFailLikeWrongPasswords(t *testing.T) {
 func TestGuessingIsThrottledPerAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, start := startSASLNode(t, map[string]string{"connection.failed.authentication.delay.ms": "0"}), time.Now()
-		for range 80 {
-			if n.accepts(plain.Auth{User: "alice", Pass: "guess"}.AsMechanism()) {
+		for i := range 80 {
+			if n.accepts(plain.Auth{User: "alice", Pass: fmt.Sprint("guess", i)}.AsMechanism()) {
 				t.Fatal("a guess was accepted")
 			}
 		}

@@ -108,10 +108,10 @@ func (g *Guard) LogIn(w http.ResponseWriter, r *http.Request, trusted bool) (_ a
 	}
 	check := func() { client.Principal = users.Authenticate(r, client) }
 	starting := users.Starting != nil && users.Starting()
-	user, _, hasPassword := r.BasicAuth()
+	user, password, hasPassword := r.BasicAuth()
 	if !hasPassword {
 		check()
-	} else if !g.logins.run(r.Context(), loginSource{client.Address.Addr(), user}, check) {
+	} else if !g.logins.run(r.Context(), loginSource{client.Address.Addr(), user, password}, check) {
 		return client, http.StatusTooManyRequests, "too many logins of this user are waiting"
 	}
 	if client.Principal == (protocol.Principal{}) {

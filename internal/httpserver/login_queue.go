@@ -8,12 +8,13 @@ import (
 )
 
 const (
-	parallelLogins = 2 // of one user from one address
+	parallelLogins = 2 // of one loginSource
 	maxLoginWait   = 15 * time.Second
 )
 
-// loginQueues makes the password checks of one user from one address wait for each other. sasl.Throttle counts a
+// loginQueues makes the checks of one password from one address wait for each other. sasl.Throttle counts a
 // check as failed until it has succeeded, so it would refuse a burst of requests with the right password.
+// Requests with another password have another queue, so the right one does not wait behind an old one.
 // The zero value is ready for use.
 type loginQueues struct {
 	mu     sync.Mutex
@@ -21,8 +22,8 @@ type loginQueues struct {
 }
 
 type loginSource struct {
-	address netip.Addr
-	user    string
+	address        netip.Addr
+	user, password string
 }
 
 type loginQueue struct {

@@ -42,7 +42,9 @@ func (all Servers) CheckPassword(ctx context.Context, user, password string, fro
 		return Identity{}, ErrNoMechanism
 	}
 	s, c := all[first], caller{from, waitOn(ctx)}
-	err := s.o.Throttle.attempt(c, user, func() *Failure { return all.verifyPassword(user, password) })
+	err := s.o.Throttle.attempt(c, user, fingerprintOf(user, password), func() *Failure {
+		return all.verifyPassword(user, password)
+	})
 	if err != nil {
 		return Identity{}, s.failCheck(c, "Basic", err)
 	}

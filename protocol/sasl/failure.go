@@ -3,6 +3,7 @@ package sasl
 import (
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -35,7 +36,8 @@ type Failure struct {
 	Code    *kerr.Error
 	Message string
 
-	reported bool
+	reported  bool
+	holdUntil time.Time // the throttle wants no answer before this
 }
 
 func (f *Failure) Error() string { return "login failed: " + f.Cause }

@@ -63,7 +63,7 @@ func (e plainExchange) step(c caller, message []byte) ([]byte, *Identity, error)
 		return nil, nil, failure(Malformed, user, "empty password").
 			telling("Authentication failed: password not specified")
 	}
-	err := e.server.o.Throttle.attempt(c, user, func() *Failure {
+	err := e.server.o.Throttle.attempt(c, user, fingerprintOf(user, password), func() *Failure {
 		switch exists, matches := e.server.plain.verify(user, password); {
 		case !matches:
 			return wrongPassword(user, exists).telling("Authentication failed: Invalid username or password")

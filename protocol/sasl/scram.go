@@ -173,7 +173,7 @@ func (e *scramExchange) step(c caller, message []byte) ([]byte, *Identity, error
 	}
 	var answer []byte
 	var id *Identity
-	err = e.throttle.attempt(c, user, func() (f *Failure) {
+	err = e.throttle.attempt(c, user, 0, func() (f *Failure) {
 		answer, id, f = e.verify(final)
 		return f
 	})

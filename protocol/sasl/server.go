@@ -235,7 +235,7 @@ func (s *Server) fail(c caller, mechanism string, err error) error {
 		return err
 	}
 	s.report(c.from, mechanism, f)
-	if err := c.wait.sleep(s.failureDelay); err != nil {
+	if err := c.wait.sleep(max(s.failureDelay, time.Until(f.holdUntil))); err != nil {
 		return err
 	}
 	return f

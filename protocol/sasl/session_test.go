@@ -33,7 +33,7 @@ func TestParallelGuessesAreThrottledWithoutLockingOthersOut(t *testing.T) {
 		var guesses sync.WaitGroup
 		for i := range 1000 {
 			guesses.Go(func() {
-				f, _ := errors.AsType[*Failure](plainLogin(t, s, guesser(i), "bob", "guess"))
+				f, _ := errors.AsType[*Failure](plainLogin(t, s, guesser(i), "bob", fmt.Sprint("guess", i)))
 				if f.Reason != Throttled {
 					checked.Add(1)
 				}
@@ -75,8 +75,7 @@ func TestThrottleRemembersABoundedNumberOfSources(t *testing.T) {
 	for range maxSources + 100 {
 		address = address.Next()
 		from := source{address, "alice"}
-		_, charged := throttle.reserve(from, time.Time{})
-		throttle.succeeded(from, charged)
+		throttle.succeeded(from, 0, throttle.reserve(from, 0, time.Time{}))
 	}
 	if len(throttle.addresses) != maxSources || len(throttle.users) != maxSources {
 		t.Errorf("%d addresses and %d users", len(throttle.addresses), len(throttle.users))
