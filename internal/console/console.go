@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"ottla/internal/base/lru"
+	"ottla/internal/base/mem"
+	"ottla/internal/httpserver"
 	"ottla/internal/registry/client"
 	"ottla/protocol"
 )
@@ -61,6 +63,7 @@ type Console struct {
 	sessions sessions
 	jobs     jobs
 	undos    *lru.Cache[undoKey, *resetUndo]
+	forms    httpserver.Memory
 	requests chan struct{} // one element for each request that has a Kafka client
 	scans    chan struct{} // one element for each of those that reads records
 	exports  chan struct{} // one element for each download of a list of records
@@ -78,6 +81,7 @@ func New(o Options) *Console {
 		requests: make(chan struct{}, maxRequests), scans: make(chan struct{}, maxScans),
 		exports: make(chan struct{}, maxExports), undos: lru.New[undoKey, *resetUndo](maxUndoBytes),
 	}
+	c.forms.Max = max(mem.Share(16, 128<<20), formCopies*maxFormBytes*3/2)
 	for _, route := range routes() {
 		c.handle(route.method+" "+route.path, func(r *request) error { return r.serve(route) })
 	}
@@ -93,6 +97,7 @@ func New(o Options) *Console {
 func (c *Console) handle(pattern string, h handler) {
 	c.mux.HandleFunc(pattern, func(w http.ResponseWriter, httpRequest *http.Request) {
 		r := c.newRequest(w, httpRequest)
+		defer r.releaseForm()
 		if err := h(r); err != nil {
 			r.showError(err)
 		}

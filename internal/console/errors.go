@@ -40,8 +40,9 @@ var (
 		"This node is only a controller, and it knows of no broker that is up.", "Start a broker."}
 	errReadOnly = &problem{http.StatusForbidden, "The console is read-only",
 		"This node's console makes no changes, because ottla.console.read.only is true.", "Use the command line."}
-	errBusy = &problem{http.StatusTooManyRequests, "The console is busy",
-		"Too many pages, searches or live tails are being served by this node.", "Try again in a moment."}
+	errLoggedOut = &problem{Status: http.StatusUnauthorized, Title: "Not logged in", Text: "Log in to go on."}
+	errBusy      = &problem{http.StatusTooManyRequests, "The console is busy",
+		"Too many pages, large forms, searches or live tails are being served by this node.", "Try again in a moment."}
 )
 
 // denied reports whether err is a refusal by the ACLs.

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/admin"
 	"ottla/internal/httpserver"
 	"ottla/protocol"
 )
@@ -220,4 +221,34 @@ func TestRequestsAndScansAreBounded(t *testing.T) {
 			t.Errorf("status %d", got)
 		}
 	})
+}
+
+func TestLargeFormsOfOneAddressLeaveMemoryForOthers(t *testing.T) {
+	c := guardedConsole(Options{})
+	c.forms.Max = formCopies * maxFormBytes * 3 / 2
+	post := func(address string, size int) error {
+		form := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(strings.Repeat("x", size)))
+		form.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		form.RemoteAddr = address
+		r := c.newRequest(httptest.NewRecorder(), form)
+		t.Cleanup(r.releaseForm)
+		return r.readForm(maxFormBytes)
+	}
+	if first, second := post("192.0.2.1:1", maxFormBytes), post("192.0.2.1:2", 1<<20); first != nil || second != errBusy {
+		t.Errorf("two large forms got %v and %v", first, second)
+	}
+	if err := errors.Join(post("192.0.2.2:1", 1<<20), post("192.0.2.1:3", 1000)); err != nil {
+		t.Errorf("another address, and a small form: %v", err)
+	}
+}
+
+func TestARequestGetsNoRecordsAfterItsLoginIsRevoked(t *testing.T) {
+	for _, revoked := range []bool{false, true} {
+		r := &request{revoked: func() bool { return revoked }}
+		r.whileLoggedIn(func(f admin.Fetched, err error) {
+			if (len(f.Batches) == 0) != revoked || (err == errLoggedOut) != revoked {
+				t.Errorf("revoked %t: %d bytes, %v", revoked, len(f.Batches), err)
+			}
+		})(admin.Fetched{Batches: []byte{1}}, nil)
+	}
 }

@@ -47,16 +47,16 @@ func (r *request) authenticate() (ok bool, err error) {
 	}
 	if r.mayCarryCredentials() {
 		if login, ok := r.console.sessions.find(r.cookie("session"), time.Now()); ok {
-			r.caller.Principal, r.session = login.Principal, true
+			r.caller.Principal, r.session, r.revoked = login.Principal, true, login.Revoked
 			return true, nil
 		}
 		if principal, ok := users.OfRequest(r.http); ok {
-			r.caller.Principal = principal
+			r.caller.Principal, r.revoked = principal, users.Revoked(principal)
 			return true, nil
 		}
 	}
 	if r.fromScript() || r.http.Header.Get("Authorization") != "" {
-		return false, &problem{Status: http.StatusUnauthorized, Title: "Not logged in", Text: "Log in to go on."}
+		return false, errLoggedOut
 	}
 	next := ""
 	if r.http.Method == http.MethodGet && r.http.URL.Path != "/" {

@@ -18,13 +18,19 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/marker"
+	"ottla/internal/httpserver"
 	"ottla/protocol"
+	"ottla/protocol/audit"
 )
 
 const (
 	clientID       = marker.ConsoleClientID
 	requestTimeout = 20 * time.Second
 	maxFormBytes   = 4 << 20
+	// A byte of a form is also in a string, in a record and in a batch.
+	formCopies = 4
+	// freeFormBytes of memory count as a part of the connection, so that large forms cannot shut out logins.
+	freeFormBytes = 64 << 10
 )
 
 // request is one HTTP request, with a Kafka client that lives as long as it and acts as its user.
@@ -40,10 +46,12 @@ type request struct {
 	http       *http.Request
 	query      url.Values
 	caller     Caller
-	session    bool     // the caller has logged in on the login page
-	notice     string   // what the previous action did
-	problem    *problem // why this action failed
-	incomplete *problem // why a list lacks entries; see tolerate
+	session    bool             // the caller has logged in on the login page
+	revoked    func() bool      // reports whether the caller's password has been changed or deleted since; may be nil
+	form       *httpserver.Hold // nil until readForm
+	notice     string           // what the previous action did
+	problem    *problem         // why this action failed
+	incomplete *problem         // why a list lacks entries; see tolerate
 }
 
 func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
@@ -116,11 +124,21 @@ func (r *request) readForm(maxBytes int64) error {
 	if r.http.Method != http.MethodPost {
 		return nil
 	}
-	r.http.Body = http.MaxBytesReader(r.w, r.http.Body, maxBytes)
-	if err := r.http.ParseForm(); err != nil {
+	r.form = r.console.forms.Hold(audit.Client{Principal: r.caller.Principal, Address: r.caller.Address}, freeFormBytes)
+	r.http.Body = &httpserver.Body{ReadCloser: r.http.Body, Hold: r.form, Copies: formCopies, Limit: maxBytes}
+	switch err := r.http.ParseForm(); {
+	case errors.Is(err, httpserver.ErrNoMemory):
+		return errBusy
+	case err != nil:
 		return badInput("The form cannot be read: %v. It may hold at most %s.", err, formatBytes(float64(maxBytes)))
 	}
 	return nil
+}
+
+func (r *request) releaseForm() {
+	if r.form != nil {
+		r.form.Release()
+	}
 }
 
 // seeds describes the cluster to the functions of admin that make their own clients.

@@ -34,11 +34,22 @@ type wantedRecords struct {
 func (r *request) fetchRecords(wanted []wantedRecords, isolation int8) {
 	byLeader := map[int32][]wantedRecords{}
 	for _, w := range wanted {
+		w.answer = r.whileLoggedIn(w.answer)
 		byLeader[w.partition.Leader] = append(byLeader[w.partition.Leader], w)
 	}
 	askBrokers(r, byLeader, func(ctx context.Context, leader kmsg.Requestor, wanted []wantedRecords) {
 		fetchLoaded(ctx, r.ctx, leader, wanted, isolation)
 	})
+}
+
+// whileLoggedIn withholds records that arrive after the user was deleted or its password changed, as in a download.
+func (r *request) whileLoggedIn(answer func(admin.Fetched, error)) func(admin.Fetched, error) {
+	return func(f admin.Fetched, err error) {
+		if r.revoked != nil && r.revoked() {
+			f, err = admin.Fetched{}, errLoggedOut
+		}
+		answer(f, err)
+	}
 }
 
 // fetchLoaded fetches from one leader, and asks again for the records that it is loading from tiered

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -107,6 +108,24 @@ func TestRESTRefusesAChangedOrDeletedPasswordAtOnce(t *testing.T) {
 	tries("bob", "changed", "401")
 	c.answered(c.admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "ann", Mechanism: kadm.ScramSha256}}, nil))
 	tries("ann", "changed", "401")
+}
+
+func TestRESTSendsADeletedUserNoFurtherRecord(t *testing.T) {
+	c := startWithLogins(t)
+	ann := c.as("ann", "password")
+	c.answered(c.admin.CreateACLs(t.Context(), allowing("bob", kadm.OpWrite).Topics("t")))
+	in := ann.instance("g", "i", `"format":"json"`)
+	in.expect("POST /assignments", firstOfT, "204")
+	next := ann.follow("", "")
+	next("position *")
+	var poll sync.WaitGroup
+	poll.Go(func() { in.expect(longPoll, "", restError(40101, "")) }) // also if it arrives after the deletion
+	ann.expect("GET /topics", "", "200 *")
+	c.answered(c.admin.AlterUserSCRAMs(t.Context(), []kadm.DeleteSCRAM{{User: "ann", Mechanism: kadm.ScramSha256}}, nil))
+	c.as("bob", "password").post("t", 0, "1")
+	next(`problem {"error_code":40101,*`)
+	next("")
+	poll.Wait()
 }
 
 func TestRESTRefusesPagesOfOtherOrigins(t *testing.T) {

@@ -1,11 +1,13 @@
 package registry
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
 
+	"ottla/internal/httpserver"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
 	"ottla/protocol/audit"
@@ -14,14 +16,11 @@ import (
 // ServeUser answers an HTTP request of a user who has been admitted. root is the path under which the
 // registry is served, or "".
 func (r *Registry) ServeUser(w http.ResponseWriter, req *http.Request, root string, from audit.Client) {
-	memory := &holding{from: &r.bodies}
-	defer memory.release()
-	body, err := io.ReadAll(&chargedReader{from: req.Body, memory: memory})
+	memory := r.bodies.Hold(from, freeBytes) // first for the body, and then for the response
+	defer memory.Release()
+	body, err := io.ReadAll(&httpserver.Body{ReadCloser: req.Body, Hold: memory, Copies: 1, Limit: api.MaxRequestBytes})
 	if err != nil {
-		if api.CodeOf(err) == 0 {
-			err = api.Errorf(api.BadRequest, "Cannot read the request's body: %v.", err)
-		}
-		Refuse(w, req, err)
+		Refuse(w, req, explainReadError(err))
 		return
 	}
 	in := api.Request{Method: req.Method, Target: strings.TrimPrefix(targetOf(req), root), Body: body}
@@ -29,7 +28,7 @@ func (r *Registry) ServeUser(w http.ResponseWriter, req *http.Request, root stri
 		in.Method = http.MethodGet
 	}
 	resp := r.serve(req.Context(), from, in)
-	if !memory.resize(len(resp.Body)) {
+	if memory.Resize(len(resp.Body)) != nil {
 		resp = rest.ErrorResponse(errOverloaded)
 	}
 	write(w, req, resp)
@@ -68,20 +67,12 @@ func write(w http.ResponseWriter, req *http.Request, resp api.Response) {
 	_, _ = w.Write(resp.Body) // fails only if the client has gone
 }
 
-// chargedReader takes memory for a body as it arrives, so that announcing a large one takes none.
-type chargedReader struct {
-	from   io.Reader
-	memory *holding
-	read   int
-}
-
-func (c *chargedReader) Read(b []byte) (int, error) {
-	n, err := c.from.Read(b)
-	if c.read += n; c.read > api.MaxRequestBytes {
-		return 0, api.Errorf(api.SchemaTooLarge, "The request has more than %d bytes.", api.MaxRequestBytes)
+func explainReadError(err error) error {
+	if errors.Is(err, httpserver.ErrNoMemory) {
+		return errOverloaded
 	}
-	if !c.memory.resize(c.read) {
-		return 0, errOverloaded
+	if _, tooLong := errors.AsType[*http.MaxBytesError](err); tooLong {
+		return api.Errorf(api.SchemaTooLarge, "The request has more than %d bytes.", api.MaxRequestBytes)
 	}
-	return n, err
+	return api.Errorf(api.BadRequest, "Cannot read the request's body: %v.", err)
 }

@@ -22,7 +22,7 @@ import (
 // Start implements handlers.Registry.
 func (r *Registry) Start(from audit.Client, encoded []byte, done func([]byte)) (release func()) {
 	from.ClientID = "" // it lies in the request's buffer
-	return r.start(encoded, done, func(ctx context.Context, encoded []byte) api.Response {
+	return r.start(from, encoded, done, func(ctx context.Context, encoded []byte) api.Response {
 		in, err := api.ParseRequest(encoded)
 		if err != nil {
 			return rest.ErrorResponse(api.Errorf(api.BadRequest, "%v", err))
@@ -33,7 +33,7 @@ func (r *Registry) Start(from audit.Client, encoded []byte, done func([]byte)) (
 
 // StartForwarded implements handlers.Registry. It never passes the request on.
 func (r *Registry) StartForwarded(encoded []byte, done func([]byte)) (release func()) {
-	return r.start(encoded, done, func(ctx context.Context, encoded []byte) api.Response {
+	return r.start(audit.Client{}, encoded, done, func(ctx context.Context, encoded []byte) api.Response {
 		req, err := parseForwarded(encoded)
 		if err != nil {
 			return r.respond(nil, err)
@@ -54,23 +54,25 @@ func parseForwarded(encoded []byte) (req request, err error) {
 }
 
 // start runs serve on a goroutine, with a copy of encoded. The response counts against the budget until release.
-func (r *Registry) start(encoded []byte, done func([]byte), serve func(context.Context, []byte) api.Response) func() {
+func (r *Registry) start(
+	from audit.Client, encoded []byte, done func([]byte), serve func(context.Context, []byte) api.Response,
+) func() {
 	ctx, release := context.WithCancel(r.lifetime)
-	memory := &holding{from: &r.bodies}
+	memory := r.bodies.Hold(from, freeBytes)
 	err := errOverloaded
-	if memory.resize(len(encoded)) {
+	if memory.Resize(len(encoded)) == nil {
 		encoded = bytes.Clone(encoded)
 		err = r.spawn(func() {
 			resp := serve(ctx, encoded)
-			if !memory.resize(len(resp.Body)) {
+			if memory.Resize(len(resp.Body)) != nil {
 				resp = rest.ErrorResponse(errOverloaded)
 			}
-			context.AfterFunc(ctx, memory.release)
+			context.AfterFunc(ctx, memory.Release)
 			done(resp.AppendTo(nil))
 		})
 	}
 	if err != nil {
-		memory.release()
+		memory.Release()
 		done(rest.ErrorResponse(err).AppendTo(nil))
 	}
 	return release

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/base/lru"
 	"ottla/internal/base/mem"
+	"ottla/internal/httpserver"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/rest"
 	"ottla/internal/registry/store"
@@ -60,7 +61,7 @@ type Registry struct {
 	o       Options
 	parser  *rest.Parser
 	fetched *lru.Cache[string, []byte] // responses for ids, by target, for when the coordinator is away
-	bodies  mem.Semaphore              // bytes of the large requests and responses in flight
+	bodies  httpserver.Memory          // bytes of the large requests and responses in flight
 	started mem.Semaphore              // requests that have a goroutine of the registry
 
 	mu       sync.Mutex // orders running.Go and stop

@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net/http"
 	"strings"
 	"unicode/utf8"
+
+	"ottla/internal/httpserver"
 )
 
 const (
-	// freeBytes is the memory that a request may use as a part of its connection, and the step of its reservations.
+	// freeBytes is the memory that a request may use as a part of its connection.
 	freeBytes = 32 << 10
 	// A byte of a body is also in a decoder's buffer, in a record and in a batch.
 	bodyCopies  = 6
@@ -19,47 +22,40 @@ const (
 	controlBytes = 256 << 10
 )
 
-// charge accounts for memory until the request ends. It does not wait, so requests cannot block each other.
-func (r *request) charge(n int) error { return r.chargeLeaving(n, 0) }
+// charge accounts for memory until the request ends.
+func (r *request) charge(n int) error { return explainMemory(r.memory.Charge(n)) }
 
-func (r *request) chargeLeaving(n int, spare int64) error {
-	r.used += int64(n)
-	lacking := r.used - r.reserved - freeBytes
+// explainMemory gives a refusal of memory its status. Other errors pass.
+func explainMemory(err error) error {
 	switch {
-	case lacking <= 0:
-		return nil
-	case r.used > r.s.memory.Max/2:
+	case errors.Is(err, httpserver.ErrOverShare):
 		return errorf(tooLarge, "The request needs too much of the node's memory. Send fewer records at once.")
-	case !r.s.memory.TryAdd(lacking+freeBytes, spare):
+	case errors.Is(err, httpserver.ErrNoMemory):
 		return errorf(tooMany, "The node is busy with other large requests.")
 	}
-	r.reserved += lacking + freeBytes
-	return nil
+	return err
 }
 
-func (r *request) releaseMemory() {
-	if r.reserved > 0 {
-		r.s.memory.Add(-r.reserved)
-	}
-	r.used, r.reserved = 0, 0
+func lacksMemory(err error) bool {
+	return errors.Is(err, httpserver.ErrOverShare) || errors.Is(err, httpserver.ErrNoMemory)
+}
+
+func isTooLong(err error) bool {
+	_, is := errors.AsType[*http.MaxBytesError](err)
+	return is
 }
 
 // maxBody is the size of the largest body with records.
 func (r *request) maxBody() int64 { return min(16<<20, r.s.memory.Max/16) }
 
-// readBody takes memory as the bytes arrive, so a slow client holds little.
 func (r *request) readBody(limit int64) ([]byte, error) {
-	var body bytes.Buffer
-	for r.ContentLength <= limit {
-		n, err := body.ReadFrom(io.LimitReader(r.Body, freeBytes))
-		if err != nil {
+	if r.ContentLength <= limit {
+		body, err := io.ReadAll(&httpserver.Body{ReadCloser: r.Body, Hold: r.memory, Copies: bodyCopies, Limit: limit})
+		switch {
+		case err == nil, lacksMemory(err):
+			return body, explainMemory(err)
+		case !isTooLong(err):
 			return nil, errorf(badRequest, "The body is incomplete: %v.", err)
-		}
-		if int64(body.Len()) > limit {
-			break
-		}
-		if err := r.charge(bodyCopies * int(n)); err != nil || n < freeBytes {
-			return body.Bytes(), err
 		}
 	}
 	return nil, errorf(tooLarge, "The body is larger than %d bytes.", limit)

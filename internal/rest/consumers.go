@@ -168,7 +168,10 @@ func poll(r *request, in *instance) error {
 		out = []byte{','}
 	}
 	out[0] = '['
-	err = cmp.Or(r.Context().Err(), r.send(in.format.mediaType(), append(out, ']')))
+	err = r.logIn()
+	if err == nil {
+		err = cmp.Or(r.Context().Err(), r.send(in.format.mediaType(), append(out, ']')))
+	}
 	if err != nil {
 		in.consumer.Undo()
 	}

@@ -39,7 +39,7 @@ type instance struct {
 // addInstance takes a slot, and starts the instance's goroutine.
 func (r *request) addInstance(key instanceKey, config instanceConfig) error {
 	s := r.s
-	release, err := s.slots.take(key.owner)
+	release, err := s.slots.take(r.user)
 	if err != nil {
 		return err
 	}
@@ -112,9 +112,16 @@ func (s *service) tend(in *instance) bool {
 	return true
 }
 
-func (s *service) isSCRAMUser(user protocol.Principal) bool {
-	has := func(m sasl.ScramMechanism) bool { return s.Image().ScramCredential(user.Name, int8(m)) != nil }
-	return has(sasl.SHA256) || has(sasl.SHA512)
+func (s *service) isSCRAMUser(user protocol.Principal) bool { return s.storedKeys(user.Name) != "" }
+
+// storedKeys changes when a user's SCRAM credentials are changed or deleted.
+func (s *service) storedKeys(user string) (keys string) {
+	for _, m := range []sasl.ScramMechanism{sasl.SHA256, sasl.SHA512} {
+		if stored := s.Image().ScramCredential(user, int8(m)); stored != nil {
+			keys += string(stored.StoredKey)
+		}
+	}
+	return keys
 }
 
 // closeInstance needs the instance's lock.

@@ -13,13 +13,16 @@ import (
 	"time"
 
 	"ottla/internal/base/mem"
+	"ottla/internal/httpserver"
 )
 
 const (
 	streamIdleTime    = 5 * time.Minute
 	maxStreamedRecord = 2 << 20
-	// A stream reads this far ahead while earlier records are committed.
-	aheadBytes, aheadRecords = 512 << 10, 1000
+	// A stream stops reading while this much waits to be committed.
+	aheadBytes, aheadRecords = 1 << 20, 1000
+	// streamFreeBytes is the part of a stream's slot that pays for its body, so that small records are never refused.
+	streamFreeBytes = slotBytes * 3 / 4
 )
 
 var errNoRecords = errorf(invalidPayload, "The body has no record.")
@@ -67,30 +70,53 @@ func (r *request) splitJSON(text []byte) (values []json.RawMessage, _ error) {
 // recordStream passes records from the goroutine that reads the body.
 type recordStream struct {
 	records chan json.RawMessage
-	ahead   mem.Semaphore
-	err     error         // nil at the end of the body; set before ended is closed
-	ended   chan struct{} // closed before records
+	ahead   mem.Semaphore    // the bytes of the records that are read and not yet answered
+	memory  *httpserver.Hold // for those and the one that is being read
+	err     error            // nil at the end of the body; set before ended is closed
+	ended   chan struct{}    // closed before records
 }
 
-func (s *recordStream) read(ctx context.Context, body io.Reader, controller *http.ResponseController) error {
-	limited := &io.LimitedReader{R: body}
-	d := json.NewDecoder(limited)
+func newRecordStream(memory *httpserver.Hold) *recordStream {
+	s := &recordStream{records: make(chan json.RawMessage, aheadRecords), ended: make(chan struct{}), memory: memory}
+	s.ahead.Max, s.ahead.Fixed = aheadBytes, true
+	return s
+}
+
+func (s *recordStream) read(ctx context.Context, from io.ReadCloser, setDeadline func(time.Time) error) error {
+	body := &httpserver.Body{
+		ReadCloser: from, Hold: s.memory, Copies: bodyCopies, Limit: maxStreamedRecord,
+		Relieve: func() { s.awaitRoom(ctx, aheadBytes) }, // so a stream slows down before it is refused
+	}
+	d := json.NewDecoder(body)
 	for index := 0; ; index++ {
+		s.awaitRoom(ctx, 1)
 		// The deadline comes first, so that it cannot undo the one that follows the end of ctx.
-		err := controller.SetReadDeadline(time.Now().Add(streamIdleTime))
+		err := setDeadline(time.Now().Add(streamIdleTime))
 		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
 			return err
 		}
 		var text json.RawMessage
-		limited.N = maxStreamedRecord
+		start := d.InputOffset()
+		body.Restart()
 		switch err := d.Decode(&text); {
 		case err == nil:
-		case limited.N == 0:
+		case lacksMemory(err):
+			return inRecord(index, explainMemory(err))
+		case isTooLong(err):
 			return inRecord(index, errorf(tooLarge, "a record of a stream has at most %d bytes", maxStreamedRecord))
 		case err == io.EOF:
 			return nil
 		default:
 			return inRecord(index, errorf(badRequest, "the JSON is invalid or incomplete: %v", err))
+		}
+		consumed := int(d.InputOffset() - start)
+		s.memory.Refund(bodyCopies * (consumed - len(text))) // the space between records
+		if consumed > streamFreeBytes/bodyCopies {           // a decoder never shrinks its buffer
+			unread, err := io.ReadAll(d.Buffered())
+			if err != nil {
+				return err
+			}
+			d = json.NewDecoder(io.MultiReader(bytes.NewReader(unread), body))
 		}
 		if !s.ahead.Acquire(ctx, int64(len(text))) {
 			return context.Cause(ctx)
@@ -112,10 +138,22 @@ func (s *recordStream) next() (texts []json.RawMessage) {
 	for range len(s.records) {
 		texts = append(texts, <-s.records)
 	}
+	return texts
+}
+
+// release returns the memory of records that have been written.
+func (s *recordStream) release(texts []json.RawMessage) {
 	for _, text := range texts {
+		s.memory.Refund(bodyCopies * len(text))
 		s.ahead.Release(int64(len(text)))
 	}
-	return texts
+}
+
+// awaitRoom waits until n bytes of aheadBytes are free, or ctx ends.
+func (s *recordStream) awaitRoom(ctx context.Context, n int64) {
+	if s.ahead.Acquire(ctx, n) {
+		s.ahead.Release(n)
+	}
 }
 
 // endsSoon tells a single request that a library has sent in chunks from a stream.
@@ -134,12 +172,11 @@ func (r *request) openStream() (*recordStream, error) {
 		return nil, err
 	}
 	r.w.Header().Set("Connection", "close") // the stream may end in the middle of the body
-	s := &recordStream{records: make(chan json.RawMessage, aheadRecords), ended: make(chan struct{})}
-	s.ahead.Max, s.ahead.Fixed = aheadBytes, true
+	s := newRecordStream(r.s.memory.Hold(r.user, streamFreeBytes))
 	ctx, cancel := context.WithCancel(r.s.reading)
 	var running sync.WaitGroup
 	running.Go(func() {
-		s.err = s.read(ctx, r.Body, controller)
+		s.err = s.read(ctx, r.Body, controller.SetReadDeadline)
 		if s.err != nil && ctx.Err() != nil {
 			s.err = errStopping
 		}
@@ -153,6 +190,7 @@ func (r *request) openStream() (*recordStream, error) {
 	r.onFinish(func() {
 		cancel()
 		running.Wait()
+		s.memory.Release()
 	})
 	return s, nil
 }
@@ -169,7 +207,8 @@ func (r *request) produceStream() error {
 			return err
 		}
 		out, status := r.writeV3(count, texts)
-		r.releaseMemory()
+		r.memory.Release()
+		s.release(texts)
 		if count == 0 && status != http.StatusOK && s.endsSoon() {
 			r.begin(status, plainJSON)
 		}

@@ -134,8 +134,8 @@ func (p *plainReader) list(ctx context.Context) error {
 				p.left--
 			}
 		})
-		lacksMemory := err != nil && codeOf(err) == tooMany
-		if lacksMemory && time.Since(lastRead) < operationTimeout && retry.Sleep(ctx, 100*time.Millisecond) {
+		busy := err != nil && codeOf(err) == tooMany
+		if busy && time.Since(lastRead) < operationTimeout && retry.Sleep(ctx, 100*time.Millisecond) {
 			continue
 		}
 		lastRead = time.Now()
@@ -159,7 +159,7 @@ func (p *plainReader) read(ctx context.Context, mediaType string, add func(kafka
 	if err := p.logIn(); err != nil {
 		return err
 	}
-	defer p.releaseMemory()
+	defer p.memory.Release()
 	var renderErr error
 	err := p.reader.Read(ctx, time.Second, func(partition kafka.Partition, r *batch.Record) bool {
 		if len(p.out) >= bufferBytes || p.left == 0 {
@@ -173,6 +173,9 @@ func (p *plainReader) read(ctx context.Context, mediaType string, add func(kafka
 		return renderErr == nil
 	})
 	if len(p.out) > 0 {
+		if err := p.logIn(); err != nil {
+			return err
+		}
 		if err := p.send(mediaType, p.out); err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ func (r *request) chargeIfLarge(size int) error {
 	if size < bufferBytes/4 {
 		return nil
 	}
-	return r.chargeLeaving(4*size, r.s.memory.Max/4) // so that slow readers do not stop producers
+	return explainMemory(r.memory.ChargeLeaving(4*size, r.s.memory.Max/4)) // so that slow readers do not stop producers
 }
 
 // load prepares a record for a Decoder.

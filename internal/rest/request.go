@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/httpserver"
 	"ottla/internal/rest/kafka"
 	"ottla/protocol"
 	"ottla/protocol/audit"
@@ -17,7 +18,7 @@ import (
 const (
 	// sendTimeout is how long a client may take for one buffer of a response.
 	sendTimeout = 30 * time.Second
-	// loginInterval is how soon a stream ends after its password or token has.
+	// loginInterval is how soon a stream ends after its token has expired.
 	loginInterval = 10 * time.Second
 )
 
@@ -30,14 +31,14 @@ type request struct {
 	mediaType string // of a response in JSON
 	status    int    // 0 until the response has begun
 
-	user     audit.Client
-	loggedIn time.Time
+	user       audit.Client
+	loggedIn   time.Time
+	storedKeys string // of the user's SCRAM credentials at that time
 
 	// ctx bounds one operation. It outlasts the HTTP client, because its end would break connections that are shared.
 	ctx      context.Context
 	client   *kafka.Client
-	used     int64 // bytes of memory
-	reserved int64 // the part of them that is taken from the service's
+	memory   *httpserver.Hold
 	cleanups []func()
 }
 
@@ -47,7 +48,7 @@ func (r *request) finish() {
 	for _, f := range slices.Backward(r.cleanups) {
 		f()
 	}
-	r.releaseMemory()
+	r.memory.Release()
 }
 
 // beginOperation gives r.ctx a new timeout.
@@ -67,15 +68,18 @@ func (r *request) whileConnected() context.Context {
 	return ctx
 }
 
-// logIn checks the credentials, unless it has done so lately.
+// logIn checks the credentials, unless it has done so lately and the user's password is still the same.
+// A request that has waited for records calls it again before it sends them.
 func (r *request) logIn() error {
-	if time.Since(r.loggedIn) < loginInterval {
+	name, _, _ := r.BasicAuth()
+	keys := r.s.storedKeys(name) // read first, so that a change during the check is noticed later
+	if time.Since(r.loggedIn) < loginInterval && keys == r.storedKeys {
 		return nil
 	}
 	user, status, cause := r.s.admission.LogIn(r.w, r.Request)
 	switch status {
 	case 0:
-		r.user, r.loggedIn = user, time.Now()
+		r.user, r.loggedIn, r.storedKeys = user, time.Now(), keys
 		return nil
 	case http.StatusUnauthorized:
 		return errorf(unauthenticated, "%s", cause)
@@ -100,7 +104,7 @@ func (r *request) require(op protocol.Operation, kind protocol.ResourceType, nam
 
 // takeSlot counts the request as a stream.
 func (r *request) takeSlot() error {
-	release, err := r.s.slots.take(r.user.Principal)
+	release, err := r.s.slots.take(r.user)
 	if err == nil {
 		r.onFinish(release)
 	}

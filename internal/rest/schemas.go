@@ -146,12 +146,11 @@ func (r *request) encode(p part, data json.RawMessage) (encoded []byte, err erro
 
 func (r *request) encodeBySchema(e *serde.Encoder, data []byte) ([]byte, error) {
 	tree := 8 * len(data) // the parsed JSON, of one record at a time
-	err := r.charge(tree)
-	r.used -= int64(tree)
-	if err != nil {
+	if err := r.charge(tree); err != nil {
 		return nil, err
 	}
 	encoded, err := e.Encode(data)
+	r.memory.Refund(tree)
 	if err != nil {
 		return nil, errorf(badRequest, "it does not fit version %d of %s: %v", e.Schema.Version, e.Schema.Subject, err)
 	}

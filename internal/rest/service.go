@@ -7,9 +7,10 @@ import (
 
 	"ottla/internal/base/lru"
 	"ottla/internal/base/mem"
+	"ottla/internal/httpserver"
 	"ottla/internal/registry/serde"
 	"ottla/internal/rest/kafka"
-	"ottla/protocol"
+	"ottla/protocol/audit"
 )
 
 const (
@@ -31,7 +32,7 @@ type service struct {
 	instances instanceTable
 	atRisk    groupsAtRisk
 	slots     slots
-	memory    mem.Semaphore // for the bodies of requests
+	memory    httpserver.Memory // for the bodies of requests
 	decoders  *serde.Decoder
 	encoders  *lru.Cache[encoderKey, cachedEncoder]
 	metrics   metrics
@@ -47,6 +48,7 @@ func newService(g *Gateway, cluster *kafka.Cluster) *service {
 		metrics: newMetrics(g.Metrics),
 	}
 	s.memory.Max = mem.Share(8, 512<<20)
+	s.memory.PerRequest = s.memory.Max / 2
 	s.slots.max = int(mem.Share(4, 1000*slotBytes) / slotBytes)
 	s.clients.cluster, s.clients.max = cluster, 4*s.slots.max
 	s.writing, s.stopWriting = context.WithCancel(context.Background())
@@ -60,6 +62,7 @@ func (s *service) serve(r *request) {
 		return
 	}
 	defer s.running.RUnlock()
+	r.memory = s.memory.Hold(r.user, freeBytes)
 	defer r.finish()
 	if err := route(r); err != nil {
 		r.fail(err)
@@ -90,19 +93,20 @@ type slots struct {
 
 	mu     sync.Mutex
 	used   int
-	byUser map[protocol.Principal]int
+	byUser map[httpserver.Owner]int
 }
 
-// take leaves a quarter of the slots to other users.
-func (s *slots) take(user protocol.Principal) (release func(), _ error) {
+// take leaves a quarter of the slots to other users, or to other addresses on a node without logins.
+func (s *slots) take(from audit.Client) (release func(), _ error) {
+	user := httpserver.OwnerOf(from)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.used >= s.max || (user != protocol.Anonymous && s.byUser[user] >= s.max-s.max/4) {
+	if s.used >= s.max || s.byUser[user] >= s.max-s.max/4 {
 		return nil, errorf(tooMany, "The node has %d streams and consumer instances, and %d of them are yours. "+
 			"Close or delete some, or use another node.", s.used, s.byUser[user])
 	}
 	if s.byUser == nil {
-		s.byUser = map[protocol.Principal]int{}
+		s.byUser = map[httpserver.Owner]int{}
 	}
 	s.used++
 	s.byUser[user]++

@@ -22,6 +22,7 @@ import (
 	"ottla/controller/authz"
 	"ottla/controller/image"
 	"ottla/internal/base/mem"
+	"ottla/internal/httpserver"
 	"ottla/internal/storage/bucket"
 	"ottla/protocol/audit"
 	"ottla/protocol/config"
@@ -53,7 +54,8 @@ type Catalog struct {
 	routes   func() *http.ServeMux
 	tokenKey func() (cipher.AEAD, error)
 	barrier  barrier
-	memory   *mem.Semaphore // the bytes of metadata files that responses hold
+	memory   *mem.Semaphore    // the bytes of metadata files that responses hold
+	forms    httpserver.Memory // empty: a form is small enough to count as a part of its connection
 }
 
 // New returns a catalog. Its routes and its key are made when a request first needs them.

@@ -50,7 +50,9 @@ func (c *Catalog) serveToken(w http.ResponseWriter, r *http.Request) {
 	refuse := func(status int, code, description string) {
 		writeJSON(w, status, object{"error": code, "error_description": description})
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+	memory := c.forms.Hold(httpserver.Client(r.RemoteAddr), maxFormBytes)
+	defer memory.Release()
+	r.Body = &httpserver.Body{ReadCloser: r.Body, Hold: memory, Copies: 1, Limit: maxFormBytes}
 	if r.ParseForm() != nil { // its error could quote a password
 		refuse(http.StatusBadRequest, "invalid_request", "The form is malformed or too large.")
 		return
