@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/mirroradmin"
 	"ottla/protocol"
@@ -32,7 +34,8 @@ func newGroupExplain(to *connection) *cobra.Command {
 		Short: "Explain a group's state, members, last rebalance and lag",
 		Long: `Explain a consumer group: its state and members, which members a rebalance is waiting for, the
 reason for the last rebalance, and its lag. For consumer and streams groups it also shows which
-member has not yet revoked which partitions or tasks. --brokers may name any node of the cluster.
+member has not yet revoked which partitions or tasks. It names an open transaction that blocks
+the group. --brokers may name any node of the cluster.
 
 Apache Kafka does not report the details of members and rebalances, so against it the command
 prints a warning, the state and the lag.`,
@@ -68,6 +71,9 @@ func (f *explainFlags) run(c *cobra.Command, cl *kgo.Client, args []string) erro
 		}
 	}
 	r.Mirrored = mirroradmin.MirroredAmong(ctx, cl, slices.Sorted(maps.Keys(lags[0].Lag)))
+	if r.Blocking, err = clusteradmin.BlockingTxns(ctx, cl, lags[0].Lag); err != nil {
+		warnf(c, "open transactions that block the group may be missing: %v", err)
+	}
 	if f.out.json() {
 		return f.out.value(c, r)
 	}
@@ -95,6 +101,7 @@ func formatGroup(r *groupadmin.GroupReport, now time.Time) string {
 		writeRebalance(&b, e.Rebalance, now)
 	}
 	writeLag(&b, r)
+	writeBlocking(&b, r.Blocking, now)
 	for _, line := range mirroradmin.ExplainMirrored(r.Mirrored) {
 		fmt.Fprintf(&b, "\n%s\n", line)
 	}
@@ -206,6 +213,34 @@ func writeLag(b *strings.Builder, r *groupadmin.GroupReport) {
 		count(worst.Lag, "record"))
 	if note := r.UncommittedNote(); note != "" {
 		fmt.Fprintln(b, note)
+	}
+}
+
+// writeBlocking writes a paragraph for each transaction.
+func writeBlocking(b *strings.Builder, blocking []groupadmin.BlockingTxn, now time.Time) {
+	partitions, held := map[int64][]string{}, map[int64]int64{}
+	for _, t := range blocking {
+		partitions[t.Producer] = append(partitions[t.Producer], admin.PartitionName(t.Topic, t.Partition))
+		held[t.Producer] += t.HeldBack
+	}
+	for _, t := range blocking {
+		names := partitions[t.Producer]
+		if names == nil {
+			continue
+		}
+		delete(partitions, t.Producer)
+		who := fmt.Sprint("producer ", t.Producer)
+		if t.ID != "" {
+			who = protocol.Printable(t.ID)
+		}
+		fmt.Fprintf(b, "\nAn open transaction of %s holds back %s in %s from consumers with "+
+			"isolation.level=read_committed.\n", who, count(held[t.Producer], "record"), abridged(names))
+		if t.Began == nil {
+			b.WriteString("Its coordinator does not report it as open, or you may not describe its id.\n")
+			continue
+		}
+		fmt.Fprintf(b, "It began at %s, and times out in %s. To end it now, run `ottla txn abort %s`.\n",
+			pastTime(*t.Began, now), length(t.Deadline.Sub(now)), admin.ShellName(t.ID))
 	}
 }
 

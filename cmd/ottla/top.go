@@ -100,11 +100,8 @@ func (o *topOptions) read(ctx context.Context, cl *kgo.Client) (topView, error) 
 		return topView{}, err
 	}
 	v := topView{Clients: []usageadmin.Row{}, Topics: []usageadmin.Row{}, Notes: []string{}, Gaps: []string{}}
-	v.Gaps = append(v.Gaps, u.Gaps...)
 	if o.by == "topic" || o.by == "client" {
-		if err := u.ReadSizes(ctx, cl); err != nil {
-			v.Gaps = append(v.Gaps, fmt.Sprintf("The sizes of topics may be too small: %v.", err))
-		}
+		u.ReadSizes(ctx, cl)
 		v.Topics = u.Topics()
 	}
 	main := &v.Topics
@@ -115,7 +112,7 @@ func (o *topOptions) read(ctx context.Context, cl *kgo.Client) (topView, error) 
 	if o.limit > 0 && len(*main) > o.limit {
 		*main, v.Omitted = (*main)[:o.limit], len(*main)-o.limit
 	}
-	v.Notes = append(v.Notes, u.Notes(v.Clients)...)
+	v.Notes, v.Gaps = append(v.Notes, u.Notes()...), append(v.Gaps, u.Gaps...)
 	return v, nil
 }
 

@@ -199,9 +199,11 @@ func TestClientsOfAllBrokersAreListed(t *testing.T) {
 		}
 		b.open("/console/clients")
 		b.search("TILL")
-		b.press("Node")
-		b.see(id, "till 4.2 Node 1", "till 4.2 Node 2", "till 4.2 Node 3", "127.0.0.1:", "ListGroups")
-		b.search("ottla-console")
+		b.press("Open")
+		b.see(id, "till 4.2", "127.0.0.1")
+		b.press("Addresses")
+		b.see("127.0.0.1")
+		b.search("no such client")
 		b.see("Nothing matches")
 	})
 }

@@ -31,11 +31,6 @@ func ReadSeries(ctx context.Context, cl *kgo.Client,
 	return inquire[report.SeriesAnswer](ctx, cl, protocol.SeriesTag, query)
 }
 
-// ListClients asks every broker for the connections of its clients; see report.ClientsQuery.
-func ListClients(ctx context.Context, cl *kgo.Client, search string) ([]BrokerAnswer[report.Clients], error) {
-	return inquire[report.Clients](ctx, cl, protocol.ClientsTag, report.ClientsQuery{Search: search})
-}
-
 // ReadUsage asks every broker who loads it.
 func ReadUsage(ctx context.Context, cl *kgo.Client) ([]BrokerAnswer[report.Usage], error) {
 	return inquire[report.Usage](ctx, cl, private.UsageTag, struct{}{})

@@ -1,59 +1,76 @@
 package console
 
 import (
-	"cmp"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/admin"
-	"ottla/internal/meta/report"
+	"ottla/internal/admin/usageadmin"
 )
 
 func clientRoutes() []route { return []route{get(Prefix+"clients", listClients)} }
 
-type clientRow struct {
-	*report.Connection
-	Node int32
+// loadColumn is a column of ottla top.
+type loadColumn struct {
+	usageadmin.Column
+	Name string // for the parameter "sort"
 }
 
-func (c clientRow) Age() time.Duration  { return time.Duration(c.AgeMs) * time.Millisecond }
-func (c clientRow) Idle() time.Duration { return time.Duration(c.IdleMs) * time.Millisecond }
-func (c clientRow) LastRequest() string { return kmsg.NameForKey(c.LastKey) }
+// loadViews are the tabs of the page: a label, and the value of the parameter "by".
+var loadViews = [][2]string{
+	{"Clients", ""}, {"Users", "user"}, {"Client ids", "client-id"}, {"Addresses", "address"}, {"Topics", "topic"},
+}
 
+// listClients shows what ottla top does.
 func listClients(r *request) error {
-	answers, err := admin.ListClients(r.ctx, r.client, strings.TrimSpace(r.arg("q")))
-	if err != nil {
+	u, err := usageadmin.Read(r.ctx, r.client)
+	if err != nil && !errors.Is(err, usageadmin.ErrNoAnswer) { // then the gaps say why
 		return err
 	}
-	var rows []clientRow
-	var notes []string
-	for _, b := range answers {
-		switch {
-		case denied(b.Err):
-			return admin.Cannot("list the clients", b.Err, "")
-		case b.Err != nil:
-			notes = append(notes, admin.BrokerAbsence(b.Broker, b.Err)+", so its clients are not listed.")
-		case b.Answer.Omitted > 0:
-			notes = append(notes, fmt.Sprintf("Node %d has %s, which were used less recently. A search covers them.",
-				b.Broker, plural(int64(b.Answer.Omitted), "more connection")))
-		}
-		for i := range b.Answer.Connections {
-			rows = append(rows, clientRow{&b.Answer.Connections[i], b.Broker})
+	by := r.arg("by")
+	var rows []usageadmin.Row
+	shown := usageadmin.ClientColumns
+	if by == "topic" {
+		u.ReadSizes(r.ctx, r.client)
+		rows, shown = u.Topics(), usageadmin.TopicColumns
+	} else {
+		rows = u.Clients(by)
+	}
+	search := strings.ToLower(strings.TrimSpace(r.arg("q")))
+	rows = slices.DeleteFunc(rows, func(row usageadmin.Row) bool {
+		names := slices.Concat(row.Users, row.ClientIDs, row.Addresses, []string{row.Topic, row.Software})
+		return !slices.ContainsFunc(names, func(name string) bool { return strings.Contains(strings.ToLower(name), search) })
+	})
+	heads, keys := loadColumns(usageadmin.InUse(shown, rows))
+	var tabs []tab
+	for _, view := range loadViews {
+		tabs = append(tabs, tab{view[0], r.linkWith("by", view[1], "sort", "", "page", ""), by == view[1]})
+	}
+	return r.render(page{
+		Template: "clients", Section: "clients", Title: "Clients", Tabs: tabs,
+		Subtitle: "Who has loaded the cluster in the last 10 to 15 seconds. Clients that have left stay for a minute.",
+		Data: struct {
+			listing[usageadmin.Row]
+			Columns     []loadColumn
+			Notes, Gaps []string
+		}{paged(r, sorted(r, rows, keys)), heads, u.Notes(), u.Gaps},
+	})
+}
+
+// Of returns the text of a row's cell.
+func (c loadColumn) Of(row usageadmin.Row) string { return c.Text(&row) }
+
+func loadColumns(shown []usageadmin.Column) (heads []loadColumn, keys columns[usageadmin.Row]) {
+	keys = columns[usageadmin.Row]{}
+	for _, c := range shown {
+		name, _, _ := strings.Cut(strings.ReplaceAll(strings.ToLower(c.Title), " ", "-"), "/")
+		heads = append(heads, loadColumn{c, name})
+		keys[name] = func(row usageadmin.Row) sortKey {
+			if c.Value != nil {
+				return byNumber(c.Value(&row))
+			}
+			return byText(c.Text(&row))
 		}
 	}
-	slices.SortFunc(rows, func(a, b clientRow) int {
-		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Address, b.Address))
-	})
-	return r.render(page{
-		Template: "clients", Section: "clients", Title: "Clients",
-		Subtitle: "The open connections of all brokers, without those of nodes and consoles.",
-		Data: struct {
-			listing[clientRow]
-			Notes []string
-		}{paged(r, sorted(r, rows, clientColumns())), notes},
-	})
+	return heads, keys
 }

@@ -91,20 +91,6 @@ func brokerConfigColumns() columns[brokerConfig] {
 	}
 }
 
-func clientColumns() columns[clientRow] {
-	return columns[clientRow]{
-		"client-id": func(c clientRow) sortKey { return byText(c.ClientID) },
-		"user":      func(c clientRow) sortKey { return byText(c.User) },
-		"address":   func(c clientRow) sortKey { return byText(c.Address) },
-		"software":  func(c clientRow) sortKey { return byText(c.Software) },
-		"node":      func(c clientRow) sortKey { return byNumber(c.Node) },
-		"listener":  func(c clientRow) sortKey { return byText(c.Listener) },
-		"age":       func(c clientRow) sortKey { return byNumber(c.AgeMs) },
-		"requests":  func(c clientRow) sortKey { return byNumber(c.Requests) },
-		"idle":      func(c clientRow) sortKey { return byNumber(c.IdleMs) },
-	}
-}
-
 func userColumns() columns[*accessadmin.User] {
 	type row = *accessadmin.User
 	return columns[row]{

@@ -54,8 +54,8 @@ func TestEveryColumnHeadHasASortKey(t *testing.T) {
 		"overview": columnNames(overviewColumns()), "nodes": columnNames(nodeColumns()),
 		"node": columnNames(replicaColumns()), "reassignments": columnNames(reassignmentColumns()),
 		"balance": columnNames(moveColumns()), "broker_configs": columnNames(brokerConfigColumns()),
-		"clients": columnNames(clientColumns()), "users": columnNames(userColumns()),
-		"acls": columnNames(aclColumns()), "quotas": columnNames(quotaColumns()),
+		"users": columnNames(userColumns()),
+		"acls":  columnNames(aclColumns()), "quotas": columnNames(quotaColumns()),
 	} {
 		text, err := files.ReadFile("templates/" + template + ".html")
 		if err != nil || !head.Match(text) {

@@ -64,3 +64,36 @@ func TestANewProducerWaitsRatherThanEvictOneThatMayRetry(t *testing.T) {
 		}
 	}
 }
+
+func TestAFloodLeavesSpaceForOtherClients(t *testing.T) {
+	var s State
+	of := func(id int) *batch.Header {
+		h := at(protocol.Offset(id), data(0, 0, 1))
+		h.ProducerID = protocol.ProducerID(id)
+		return h
+	}
+	// The flood goes on for three retry windows, at 1,000 ids a second.
+	id := 0
+	for nowMs := int64(RetryWindowMs); nowMs < 4*RetryWindowMs; nowMs += 10_000 {
+		for range 10_000 {
+			id++
+			if err := s.AdmitFlooding(of(id), nowMs); errors.Is(err, kerr.ThrottlingQuotaExceeded) {
+				break
+			} else if err != nil {
+				t.Fatal(err)
+			}
+			s.Applied(of(id), nowMs)
+		}
+		id++
+		if err := s.Admit(of(id), nowMs); err != nil {
+			t.Fatalf("another client at %d ms, beside %d ids: %v", nowMs, s.Len(), err)
+		}
+		s.Applied(of(id), nowMs)
+		if err := s.AdmitFlooding(of(id), nowMs); err != nil {
+			t.Fatalf("a producer that the partition knows: %v", err)
+		}
+	}
+	if id < 2*floodLimit || id > 4*floodLimit {
+		t.Errorf("%d ids were tried in three windows, want about %d for each", id, floodLimit)
+	}
+}

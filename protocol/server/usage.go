@@ -32,6 +32,9 @@ func (c *Conn) meterRequest(call *Call, size int) {
 
 // meterReply counts a reply that has left. The caller has the writer's role.
 func (c *Conn) meterReply(call *Call, now time.Time) {
+	if call.answer == replyNever {
+		return
+	}
 	if account := c.Account(); account != nil {
 		account.Reply(now, call.Reply.errorCode, call.Reply.Len())
 	} else if call.Reply.errorCode != 0 {

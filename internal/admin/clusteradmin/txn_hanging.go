@@ -121,8 +121,10 @@ func (l *layout) describeProducers(in kadm.TopicsSet) map[int32]*kmsg.DescribePr
 	return requests
 }
 
-// unknownToCoordinator returns, with their ids, the open transactions that no coordinator is going to end.
-func unknownToCoordinator(ctx context.Context, adm *kadm.Client, open []HangingTxn) (unknown []HangingTxn, _ error) {
+// describeByProducer asks the coordinators about the producers of open transactions. If one is Unavailable, the rest
+// is returned with the error.
+func describeByProducer(ctx context.Context, adm *kadm.Client,
+	open []HangingTxn) (map[int64]kadm.DescribedTransaction, error) {
 	var producers []int64
 	for _, h := range open {
 		producers = append(producers, h.ProducerID)
@@ -144,6 +146,12 @@ func unknownToCoordinator(ctx context.Context, adm *kadm.Client, open []HangingT
 			byProducer[d.ProducerID] = d
 		}
 	}
+	return byProducer, incomplete
+}
+
+// unknownToCoordinator returns, with their ids, the open transactions that no coordinator is going to end.
+func unknownToCoordinator(ctx context.Context, adm *kadm.Client, open []HangingTxn) (unknown []HangingTxn, _ error) {
+	byProducer, incomplete := describeByProducer(ctx, adm, open)
 	for _, h := range open {
 		d, known := byProducer[h.ProducerID]
 		ended := d.State == "Empty" || d.State == "CompleteCommit" || d.State == "CompleteAbort"

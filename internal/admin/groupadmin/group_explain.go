@@ -36,9 +36,25 @@ type GroupReport struct {
 	Coordinator *handlers.GroupExplanation `json:"coordinator"`
 	// Mirrored has the group's topics that a mirror copies. Lag leaves out what has not been copied.
 	Mirrored []api.MirroredTopic `json:"mirrored_topics,omitempty"`
+	// Blocking has the open transactions that hold up consumers with isolation.level=read_committed.
+	Blocking []BlockingTxn `json:"blocking_transactions,omitempty"`
 
 	share       bool
 	uncommitted int64 // the part of Lag that is in partitions without a committed offset
+}
+
+// BlockingTxn is the oldest open transaction of a partition.
+type BlockingTxn struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	// ID is empty if no coordinator knows the producer, or the caller may not describe its id.
+	ID          string `json:"id,omitempty"`
+	Producer    int64  `json:"producer"`
+	FirstOffset int64  `json:"first_offset"`
+	HeldBack    int64  `json:"held_back"` // records of any producer, from FirstOffset on
+	// Began and Deadline are nil unless the coordinator reports the transaction as open.
+	Began    *time.Time `json:"began,omitempty"`
+	Deadline *time.Time `json:"deadline,omitempty"`
 }
 
 // UncommittedNote explains why Lag is more than the coordinator measures, or returns "" if it is not.

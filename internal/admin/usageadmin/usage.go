@@ -97,8 +97,18 @@ type topicSize struct {
 }
 
 // ReadSizes gives the rows of topics their size and growth, and adds the idle topics. What a broker does not
-// report is missing from the sizes; the error says so.
-func (u *Usage) ReadSizes(ctx context.Context, cl *kgo.Client) error {
+// report is missing from the sizes, and Gaps says so.
+func (u *Usage) ReadSizes(ctx context.Context, cl *kgo.Client) {
+	switch err := u.readSizes(ctx, cl); {
+	case err == nil:
+	case admin.Unavailable(err):
+		u.Gaps = append(u.Gaps, "The sizes of topics lack the replicas of a broker that does not answer.")
+	default:
+		u.Gaps = append(u.Gaps, fmt.Sprintf("The sizes of topics are incomplete: %v.", err))
+	}
+}
+
+func (u *Usage) readSizes(ctx context.Context, cl *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, admin.ReportTimeout)
 	defer cancel()
 	adm := kadm.NewClient(cl)
@@ -136,11 +146,25 @@ func (u *Usage) Clients(grouping string) []Row {
 		}
 		return s
 	})
+	if !slices.Contains(Groupings[1:], grouping) { // the sum of several applications behaves like none
+		u.remarkOn(rows)
+	}
+	return ranked(rows)
+}
+
+func (u *Usage) remarkOn(rows []Row) {
 	written := u.writtenBytes()
 	for i := range rows {
 		rows[i].Remarks = rows[i].remarks(written)
 	}
-	return ranked(rows)
+}
+
+// applications returns a row for each user and client id, whatever the address.
+func (u *Usage) applications() []Row { return group(u.clients, withoutAddress) }
+
+func withoutAddress(s report.Subject) report.Subject {
+	s.Address = ""
+	return s
 }
 
 // Topics returns one row for each topic, the busiest first, and then the idle ones by size.
@@ -226,17 +250,24 @@ func plus(sum, more map[string]float64) map[string]float64 {
 // without one do not count for the rank.
 var notable = report.Rates{
 	report.UsedBytesIn: 100 << 10, report.UsedBytesOut: 100 << 10, report.UsedOldBytes: 100 << 10,
-	report.UsedRequests: 50, report.UsedErrors: 5, report.UsedRefusals: 2, report.UsedThrottleMs: 100,
+	report.UsedRecordsIn: 1000,
+	report.UsedRequests:  50, report.UsedErrors: 5, report.UsedRefusals: 2, report.UsedThrottleMs: 100,
 	report.UsedConnections: 3, report.UsedProducerIDs: 1,
 }
 
-// ranked sorts rows by how close they come to the heaviest row in any one measure. So the client with the most
-// new connections is at the top beside the one with the most bytes. A remark doubles the weight.
+// ranked puts the heaviest row of each measure first, so the client with the most new connections stands beside the
+// one with the most bytes. Rows with a remark follow, and then the others, by how close they come to one of the first.
 func ranked(rows []Row) []Row {
-	most := notable
+	slices.SortFunc(rows, func(a, b Row) int {
+		return cmp.Or(cmp.Compare(b.size(), a.size()), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ClientID, b.ClientID),
+			cmp.Compare(a.User, b.User), cmp.Compare(a.Address, b.Address))
+	})
+	most, leaders := notable, map[int]int{}
 	for i := range rows {
 		for m, rate := range rows[i].Rates {
-			most[m] = max(most[m], rate)
+			if notable[m] > 0 && rate > most[m] {
+				most[m], leaders[m] = rate, i
+			}
 		}
 	}
 	weights := make(map[report.Subject]float64, len(rows))
@@ -248,15 +279,14 @@ func ranked(rows []Row) []Row {
 			}
 		}
 		if len(r.Remarks) > 0 {
-			weight = 2 * max(weight, 0.25)
+			weight++
 		}
 		weights[r.Subject] = weight
 	}
-	slices.SortFunc(rows, func(a, b Row) int {
-		return cmp.Or(cmp.Compare(weights[b.Subject], weights[a.Subject]), cmp.Compare(b.size(), a.size()),
-			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.User, b.User),
-			cmp.Compare(a.Address, b.Address))
-	})
+	for _, i := range leaders {
+		weights[rows[i].Subject] += 2
+	}
+	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(weights[b.Subject], weights[a.Subject]) })
 	return rows
 }
 

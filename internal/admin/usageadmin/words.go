@@ -41,18 +41,16 @@ func largest(rates map[string]float64) (name string, rate float64) {
 	return name, rate
 }
 
-// Who names the clients of a row for a sentence. It is safe for a terminal.
-func (r *Row) Who() string {
+// who names the clients of a row for a sentence. It is safe for a terminal.
+func (r *Row) who() string {
 	var who string
 	switch {
 	case r.ClientID == "*" && r.Folded && len(r.Users)+len(r.Addresses) == 0:
 		return "The rest of the clients"
 	case r.ClientID != "":
 		who = "Client " + protocol.Printable(r.ClientID)
-	case len(r.ClientIDs) == 1:
-		who = "Client " + protocol.Printable(r.ClientIDs[0])
 	default:
-		who = "A client"
+		who = "A client without an id"
 	}
 	if len(r.Users) == 1 && r.Users[0] != protocol.Anonymous.Name {
 		who += " of user " + protocol.Printable(r.Users[0])
@@ -164,12 +162,32 @@ func (r *Row) remarks(written map[string]float64) (remarks []string) {
 	return remarks
 }
 
-// Notes returns a sentence for each remark of the rows, and one about the producer that writes most of the
+// maxRemarked is how many clients Notes describes, so that the table still fits on a screen.
+const maxRemarked = 8
+
+// Notes returns a sentence for each remark about a client, and one about the producer that writes most of the
 // cluster's bytes, if there is one.
-func (u *Usage) Notes(rows []Row) (notes []string) {
-	for i := range rows {
-		for _, remark := range rows[i].Remarks {
-			notes = append(notes, rows[i].Who()+" "+remark+".")
+//
+// An application may run at many addresses. If one of them stands out alone, the note names that one. Otherwise it is
+// about their sum, which can be unusual although no instance is.
+func (u *Usage) Notes() (notes []string) {
+	remarked := map[report.Subject][]Row{}
+	for _, r := range u.Clients(Groupings[0]) {
+		if application := withoutAddress(r.Subject); len(r.Remarks) > 0 {
+			remarked[application] = append(remarked[application], r)
+		}
+	}
+	rows := u.applications()
+	u.remarkOn(rows)
+	for i, sum := range rows {
+		if instances := remarked[sum.Subject]; len(instances) == 1 || (len(instances) > 1 && len(sum.Remarks) == 0) {
+			rows[i] = instances[0]
+		}
+	}
+	rows = ranked(slices.DeleteFunc(rows, func(r Row) bool { return len(r.Remarks) == 0 }))
+	for _, r := range rows[:min(len(rows), maxRemarked)] {
+		for _, remark := range r.Remarks {
+			notes = append(notes, r.who()+" "+remark+".")
 		}
 	}
 	total := 0.0
@@ -181,7 +199,7 @@ func (u *Usage) Notes(rows []Row) (notes []string) {
 	if r := u.heaviest(func(r *Row) float64 { return r.Written[topic] }); r != nil {
 		if rate := r.Written[topic]; rate >= 1<<20 && rate > total/2 {
 			notes = append(notes, fmt.Sprintf("%s writes %s/s to %s, %.0f %% of all writes.",
-				r.Who(), formatBytes(rate), topic, min(100, 100*rate/total)))
+				r.who(), formatBytes(rate), topic, min(100, 100*rate/total)))
 		}
 	}
 	return notes
@@ -193,10 +211,7 @@ func (u *Usage) heaviest(weight func(*Row) float64) *Row {
 	if u == nil {
 		return nil
 	}
-	rows := ranked(group(u.clients, func(s report.Subject) report.Subject {
-		s.Address = ""
-		return s
-	}))
+	rows := ranked(u.applications())
 	var found *Row
 	most := 0.0
 	for i := range rows {
@@ -215,7 +230,7 @@ func (u *Usage) BlameWrites(topic string) string {
 		return ""
 	}
 	rate, total := r.Written[topic], u.writtenBytes()[topic]
-	text := fmt.Sprintf("%s writes %s/s to %s", r.Who(), formatBytes(rate), topic)
+	text := fmt.Sprintf("%s writes %s/s to %s", r.who(), formatBytes(rate), topic)
 	if rate < total*0.9 {
 		text += fmt.Sprintf(", of %s/s in all", formatBytes(total))
 	}
@@ -250,9 +265,9 @@ func (u *Usage) BlameProducerIDs(topic string) string {
 	if r == nil {
 		return ""
 	}
-	text := r.Who() + " has created many producer ids in the last minute"
+	text := r.who() + " has created many producer ids in the last minute"
 	if rate := r.Rates[report.UsedProducerIDs]; rate > 0 {
-		text = fmt.Sprintf("%s creates %s producer ids a second", r.Who(), formatRate(rate))
+		text = fmt.Sprintf("%s creates %s producer ids a second", r.who(), formatRate(rate))
 	}
 	return text + ", and should reuse one producer." + r.quotaAdvice("request_percentage=1")
 }

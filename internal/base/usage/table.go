@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	maxClients = 2500 // of up to 2.8 KB
+	maxClients = 2400 // of up to 3.3 KB
 	maxTopics  = 2000 // of 0.6 KB
 	maxName    = 128  // bytes of a client id that are kept; twice that of a user's name
 

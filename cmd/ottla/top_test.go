@@ -1,0 +1,90 @@
+package main
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin/usageadmin"
+	measures "ottla/internal/meta/report"
+)
+
+func TestTopNamesUsersAndFollowsTheACLs(t *testing.T) {
+	b := startSecuredBroker(t)
+	b.admin("topic create orders")
+	b.admin("topic create salaries")
+	password, _, _ := strings.Cut(b.admin("user create alice"), " ")
+	b.admin("acl allow alice read,write topic/orders")
+	b.must(b.as("alice", password, "produce orders")...)
+	b.must(b.as("alice", password, "consume orders --exit-at-end")...)
+	b.admin("produce salaries")
+	b.fails("rejected the credentials", b.as("alice", "wrong", "topic list")...)
+	b.fails("no ACL allows you that on the cluster", b.as("alice", password, "top")...)
+	b.admin("acl allow alice describe cluster")
+
+	for _, flags := range []string{"", "--by topic", "--by address", "--output json"} {
+		if out := b.must(b.as("alice", password, "top "+flags)...); strings.Contains(out, "salaries") {
+			t.Errorf("top %s shows a hidden topic:\n%s", flags, out)
+		}
+	}
+	var v topView
+	if err := json.Unmarshal([]byte(b.must(b.as("alice", password, "top --output json")...)), &v); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(v.Clients, func(r usageadmin.Row) bool { return r.User == "alice" && r.Software != "" }) {
+		t.Errorf("clients %+v", v.Clients)
+	}
+	at := slices.IndexFunc(v.Topics, func(r usageadmin.Row) bool { return r.Topic == "orders" })
+	if at < 0 {
+		t.Fatalf("topics %+v", v.Topics)
+	}
+	orders := v.Topics[at]
+	orders.Rates.Add(orders.Earlier) // on a slow machine, the window has passed
+	if orders.Rates[measures.UsedRecordsOut] == 0 || orders.Size == nil || *orders.Size == 0 {
+		t.Errorf("orders %+v", orders)
+	}
+}
+
+func TestTheLiveTableFitsTheScreen(t *testing.T) {
+	got := fitScreen("A long sentence.\nONE  TWO  THREE\n1  2\n3  4\n", 10, 5)
+	if want := "A long sen\ntence.\nONE  TWO  \n1  2\n"; got != want {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestExplainNamesATransactionThatBlocksTheGroup(t *testing.T) {
+	b := startBroker(t)
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.ottla(t, "", "topic", "create", "orders", "-p", "1")
+	b.ottla(t, "first\n", "produce", "orders")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.TransactionalID("checkout 1"))
+	check(err)
+	defer cl.Close()
+	check(cl.BeginTransaction())
+	check(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	b.ottla(t, "third\n", "produce", "orders")
+	explainAt := func(offset int64) string {
+		var offsets kadm.Offsets
+		offsets.AddOffset("orders", 0, offset, -1)
+		check(kadm.NewClient(cl).CommitAllOffsets(t.Context(), "billing", offsets))
+		return b.ottla(t, "", "group", "explain", "billing")
+	}
+	out := explainAt(1)
+	for _, want := range []string{"transaction of checkout 1 holds back 2 records in orders-0", "txn abort 'checkout 1'`"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is missing from:\n%s", want, out)
+		}
+	}
+	if out := explainAt(2); strings.Contains(out, "transaction") {
+		t.Errorf("a group that has read past the transaction:\n%s", out)
+	}
+}
