@@ -176,6 +176,7 @@ var outageCommands = map[string][2]string{
 	"queue list":           {"", "jobs(?s:.*)incomplete"},
 	"queue describe":       {"jobs", `\(total\)( +-){7}\n(?s:.*)does not answer`},
 	"queue explain":        {"jobs", "does not answer"},
+	"top":                  {"", "CLIENT ID(?s:.*)incomplete: .*its load is not counted"},
 	"quota list":           {"", "user=alice"},
 	"schema import":        {"--from-topic orders", "does not answer"}, // its first example names another host
 	"schema infer":         {"orders", "cannot read topic orders: .*does not answer"},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/marker"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
@@ -132,7 +133,10 @@ func (r *Row) remarks(written map[string]float64) (remarks []string) {
 		say("creates %s producer ids a second: it should reuse one producer", formatRate(ids))
 	}
 	// An application that has just started still has the connections that it has opened.
-	if above(report.UsedConnections) && connections*5 > float64(r.Open) {
+	reconnects := above(report.UsedConnections) && connections*5 > float64(r.Open)
+	// Each of our own commands and console pages connects anew.
+	ownTool := r.ClientID == "ottla" || r.ClientID == marker.ConsoleClientID
+	if reconnects && (!ownTool || connections >= 10*notable[report.UsedConnections]) {
 		say("opens %s connections a second: it should keep them open", formatRate(connections))
 	}
 	for _, api := range slices.Sorted(maps.Keys(r.APIs)) {
