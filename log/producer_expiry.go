@@ -97,11 +97,12 @@ func (s *Store) RefusingProducers() []protocol.TopicPartition {
 // admitProducer refuses a new producer id for which the partition has no space. It logs that at most once a
 // minute for the store: the client retries, and may report no more than a timeout. The caller holds mu.
 func (l *Log) admitProducer(h *batch.Header, floods bool, nowMs int64) error {
-	admit := l.producers.Admit
-	if floods {
-		admit = l.producers.AdmitFlooding
+	var err error
+	if floods { // a call through a func value would move h to the heap
+		err = l.producers.AdmitFlooding(h, nowMs)
+	} else {
+		err = l.producers.Admit(h, nowMs)
 	}
-	err := admit(h, nowMs)
 	if err == nil {
 		return nil
 	}

@@ -1,13 +1,17 @@
 package main
 
 import (
+	"encoding/binary"
 	"encoding/json"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin/usageadmin"
 	measures "ottla/internal/meta/report"
@@ -86,5 +90,50 @@ func TestExplainNamesATransactionThatBlocksTheGroup(t *testing.T) {
 	}
 	if out := explainAt(2); strings.Contains(out, "transaction") {
 		t.Errorf("a group that has read past the transaction:\n%s", out)
+	}
+}
+
+// firstBatch returns the first batch of an idempotent producer, with one empty record.
+func firstBatch(producer int64) []byte {
+	batch := kmsg.RecordBatch{Magic: 2, ProducerID: producer, NumRecords: 1, Records: []byte{12, 0, 0, 0, 1, 0, 0}}
+	b := batch.AppendTo(nil)
+	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
+	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	return b
+}
+
+func TestAFloodOfProducerIDsStopsOnlyItsClient(t *testing.T) {
+	b := startBroker(t)
+	b.ottla(t, "", "topic", "create", "audit", "-p", "1")
+	b.ottla(t, "first\n", "produce", "audit")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.ClientID("cron"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	topics, err := kadm.NewClient(cl).ListTopics(t.Context(), "audit")
+	if err != nil {
+		t.Fatal(err)
+	}
+	flood := kmsg.ProduceRequestTopic{Topic: "audit", TopicID: topics["audit"].ID}
+	for id := range int64(76_000) { // a request may name a partition many times
+		flood.Partitions = append(flood.Partitions, kmsg.ProduceRequestTopicPartition{Records: firstBatch(1_000_000 + id)})
+	}
+	req := kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{flood}}
+	resp, err := req.RequestWith(t.Context(), cl.SeedBrokers()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	codes := map[error]int{}
+	for _, p := range resp.Topics[0].Partitions {
+		codes[kerr.ErrorForCode(p.ErrorCode)]++
+	}
+	if codes[nil] != 74_999 || codes[kerr.ThrottlingQuotaExceeded] != 1001 {
+		t.Errorf("answers %v", codes)
+	}
+	b.ottla(t, "second\n", "produce", "audit")
+	u, err := usageadmin.Read(t.Context(), cl)
+	if got := u.BlameProducerIDs("audit"); err != nil || !strings.HasPrefix(got, "Client cron ") {
+		t.Errorf("blamed %q, error %v", got, err)
 	}
 }
