@@ -37,9 +37,10 @@ func listClients(r *request) error {
 		rows = u.Clients(by)
 	}
 	search := strings.ToLower(strings.TrimSpace(r.arg("q")))
+	matches := func(name string) bool { return strings.Contains(strings.ToLower(name), search) }
 	rows = slices.DeleteFunc(rows, func(row usageadmin.Row) bool {
 		names := slices.Concat(row.Users, row.ClientIDs, row.Addresses, []string{row.Topic, row.Software})
-		return !slices.ContainsFunc(names, func(name string) bool { return strings.Contains(strings.ToLower(name), search) })
+		return !slices.ContainsFunc(names, matches)
 	})
 	heads, keys := loadColumns(usageadmin.InUse(shown, rows))
 	var tabs []tab

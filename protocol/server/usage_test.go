@@ -29,7 +29,8 @@ func TestAConnectionCountsOnceUnderItsUserOrItsAddress(t *testing.T) {
 		got := map[string]counts{}
 		for _, l := range table.Report(time.Now(), nil).Clients { // no time has passed, so rates are counts
 			got[l.User] = counts{
-				int(l.Rates[report.UsedConnections]), int(l.Rates[report.UsedRequests]), int(l.Rates[report.UsedBytesOut]), l.Open,
+				int(l.Rates[report.UsedConnections]), int(l.Rates[report.UsedRequests]),
+				int(l.Rates[report.UsedBytesOut]), l.Open,
 			}
 		}
 		if len(got) != 2 || got["ANONYMOUS"] != (counts{1, 2, 6, 1}) || got[""] != (counts{1, 0, 0, 0}) {

@@ -66,7 +66,8 @@ func TestTheCulpritIsOnTheFirstScreen(t *testing.T) {
 		"reads old records of history at 5.0 MiB/s":    rereader,
 	} {
 		u := usageOf(t, append(healthy(), culprit)...)
-		if notes := u.Notes(); len(notes) != 1 || !strings.HasPrefix(notes[0], "Client culprit of user app at 10.0.0.1 "+want) {
+		notes := u.Notes()
+		if len(notes) != 1 || !strings.HasPrefix(notes[0], "Client culprit of user app at 10.0.0.1 "+want) {
 			t.Errorf("notes %q, want %q", notes, want)
 		}
 		if at := slices.IndexFunc(u.Clients("client"), func(r Row) bool { return r.ClientID == "culprit" }); at >= 10 {

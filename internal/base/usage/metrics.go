@@ -50,7 +50,8 @@ func (t *Table) Collect(to chan<- prometheus.Metric) {
 	clients := slices.Collect(maps.Keys(sums))
 	for m, desc := range gauges {
 		slices.SortFunc(clients, func(a, b labels) int {
-			return cmp.Or(cmp.Compare(sums[b][m], sums[a][m]), cmp.Compare(a.user, b.user), cmp.Compare(a.clientID, b.clientID))
+			return cmp.Or(cmp.Compare(sums[b][m], sums[a][m]),
+				cmp.Compare(a.user, b.user), cmp.Compare(a.clientID, b.clientID))
 		})
 		for i, c := range clients[:min(len(clients), seriesPerGauge)] {
 			if rate := sums[c][m]; rate > 0 || i == 0 { // one series stays, so that a chart shows 0
