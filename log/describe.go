@@ -1,6 +1,7 @@
 package log
 
 import (
+	"maps"
 	"slices"
 
 	"ottla/log/producer"
@@ -36,18 +37,33 @@ func (s *Store) Describe() []DirectoryInfo {
 		if space, err := d.fs.Space(d.path); err == nil {
 			i.Total, i.Free = space.Total, space.Free
 		}
-		d.mu.Lock()
-		logs := make([]*Log, 0, len(d.logs))
-		for _, l := range d.logs {
-			logs = append(logs, l)
-		}
-		d.mu.Unlock()
-		for _, l := range logs {
-			i.Logs = append(i.Logs, LogInfo{l.tp, l.Size(), l.cleaning.failure.Load()})
-		}
+		i.Logs = d.describeLogs(true)
 		list = append(list, i)
 	}
 	return list
+}
+
+// DescribeLoaded is Describe without I/O. It leaves out the free space, and the logs that are not loaded yet.
+func (s *Store) DescribeLoaded() []DirectoryInfo {
+	list := s.Paths()
+	for i, d := range s.dirs {
+		if list[i].Err == nil {
+			list[i].Logs = d.describeLogs(false)
+		}
+	}
+	return list
+}
+
+func (d *directory) describeLogs(load bool) (all []LogInfo) {
+	d.mu.Lock()
+	logs := slices.Collect(maps.Values(d.logs))
+	d.mu.Unlock()
+	for _, l := range logs {
+		if load || l.loaded.Load() {
+			all = append(all, LogInfo{l.tp, l.Size(), l.cleaning.failure.Load()})
+		}
+	}
+	return all
 }
 
 // Paths is Describe without what has to be looked at.

@@ -223,6 +223,8 @@ type Repair struct {
 	Alone     bool   // nobody else can take over: what is sound is served on
 	Why       string // empty once it was given up
 	Offline   bool   // the replica serves no reads and no writes
+	// RecordsIntact says that the replica has lost only its state of producers.
+	RecordsIntact bool
 }
 
 // Repairs are those that are not whole, in no order.
@@ -236,6 +238,7 @@ func (m *Manager) Repairs() (all []Repair) {
 			if why := p.log.Damage(); why != nil {
 				// The request that asks may itself have loaded the log, so e.alone may not be set yet.
 				r.Why, r.Offline, r.Alone = why.Error(), p.log.Err() != nil, r.Alone || !q.replaceable(p)
+				r.RecordsIntact = errors.Is(why, log.ErrProducerStateLost)
 			} else if r.Alone {
 				continue // the corrupt records were deleted, and the next look at the queue drops the entry
 			}

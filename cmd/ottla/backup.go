@@ -13,6 +13,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/marker"
+	"ottla/internal/health"
 	"ottla/protocol"
 )
 
@@ -87,6 +88,6 @@ func printBackup(w io.Writer, s *storageadmin.BackupStatus) {
 		line("size", "%s", admin.RoundedSize(window.Size()))
 	}
 	if s.Waiting != "" {
-		line("waiting", "%s", storageadmin.BackupWait(&s.Backup))
+		line("waiting", "%s", health.BackupWait(&s.Backup))
 	}
 }

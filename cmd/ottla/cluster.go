@@ -26,7 +26,7 @@ func newCluster() *cobra.Command {
 	c.AddCommand(
 		newClusterDescribe(&to), newClusterHealth(&to), newClusterBalance(&to), newClusterDrain(&to),
 		newClusterDecommission(&to), newClusterUnregister(&to), newClusterAddVoter(&to), newClusterRemoveVoter(&to),
-		newClusterFinalize(&to), newClusterRecover(), newClusterRestore(),
+		newClusterFinalize(&to), newClusterDismiss(&to), newClusterRecover(), newClusterRestore(),
 	)
 	return c
 }

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 )
 
 func newClusterHealth(to *connection) *cobra.Command {
@@ -25,7 +27,8 @@ coordinators that cannot load, dead letters that cannot be written, and an objec
 lags or lacks objects. Planned work counts until it has finished, such as the replicas that topics
 gain when brokers join. Each finding names the next step, the reason for a wait, or the time left.
 Without findings the command prints "all is well". Notices, such as load balancing or the features
-that wait for "ottla cluster finalize", follow that line and do not count as findings.
+that wait for "ottla cluster finalize", follow that line and do not count as findings. A notice about
+a past event ends with "ottla cluster dismiss". Advice about the set-up is in "ottla doctor".
 
 A mirror that has stopped or stalled is a finding, and so are writes to its source after a promotion.
 While it makes progress, its lag and other problems are notices, which replace
@@ -42,9 +45,9 @@ there is no finding, and 1 otherwise.`,
 			if err != nil {
 				return err
 			}
-			var ignored []string
+			var ignored []finding.Kind
 			if ignoreStalled {
-				ignored = []string{clusteradmin.KindMirrorFailing}
+				ignored = []finding.Kind{finding.MirrorFailing}
 			}
 			seeds := admin.Seeds{Addresses: to.brokers, Options: opts}
 			findings, err := clusteradmin.AwaitHealthy(c.Context(), seeds, timeout, ignored...)
@@ -52,7 +55,7 @@ there is no finding, and 1 otherwise.`,
 			if err == nil {
 				err = printFindings(c, &out, findings)
 			}
-			if problems := admin.Problems(findings); err == nil && problems > 0 && (check || c.Flags().Changed("wait")) {
+			if problems := finding.Problems(findings); err == nil && problems > 0 && (check || c.Flags().Changed("wait")) {
 				err = errors.New("the cluster is not healthy: " + count(int64(problems), "finding"))
 			}
 			if err != nil && timeout > 0 {
@@ -70,12 +73,12 @@ there is no finding, and 1 otherwise.`,
 	return c
 }
 
-func printFindings(c *cobra.Command, out *output, findings []admin.Finding) error {
+func printFindings(c *cobra.Command, out *output, findings []finding.Finding) error {
 	if out.json() {
 		return out.value(c, findings)
 	}
-	switch caveat := clusteradmin.MirrorCaveat(findings); {
-	case admin.Problems(findings) > 0:
+	switch caveat := finding.Caveat(findings); {
+	case finding.Problems(findings) > 0:
 	case caveat != "":
 		fmt.Fprintln(c.OutOrStdout(), caveat+", though every partition has a leader and its replicas are in sync")
 	default:
@@ -85,4 +88,32 @@ func printFindings(c *cobra.Command, out *output, findings []admin.Finding) erro
 		fmt.Fprintln(c.OutOrStdout(), f.Message)
 	}
 	return nil
+}
+
+func newClusterDismiss(to *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:   "dismiss KIND...",
+		Short: "End the notices about past events, such as records that a table has rejected",
+		Long: `End the findings of these kinds that "ottla cluster health" reports at present, if they are about
+past events. Their messages name the kind. They leave health, the console and the metric for all
+users, and come back only if the event happens again. A present problem cannot be dismissed.`,
+		Example: "  ottla cluster dismiss table_rejected",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			opts, err := to.options()
+			if err != nil {
+				return err
+			}
+			var kinds []finding.Kind
+			for _, arg := range args {
+				kinds = append(kinds, finding.Kind(arg))
+			}
+			ended, err := clusteradmin.Dismiss(c.Context(), admin.Seeds{Addresses: to.brokers, Options: opts}, cl, kinds)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintln(c.OutOrStdout(), "dismissed", count(int64(len(ended)), "finding"))
+			return nil
+		}),
+	}
 }

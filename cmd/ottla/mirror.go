@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/wording"
 )
 
 func newMirror() *cobra.Command {
@@ -58,7 +59,7 @@ func (f *connection) completeMirrors(c *cobra.Command, args []string, _ string) 
 		if len(args) == 0 {
 			names = append(names, m.Name)
 		} else if m.Name == args[0] && strings.Contains(c.Use, "TOPIC") {
-			names = mirroradmin.MirrorTopics(&m, func(t api.Topic) bool { return !slices.Contains(args[1:], t.Name) })
+			names = wording.MirrorTopics(&m, func(t api.Topic) bool { return !slices.Contains(args[1:], t.Name) })
 		}
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
@@ -74,7 +75,7 @@ func changeMirror(
 	}
 	refusal := mirroradmin.MirrorRefusal(r, resp)
 	if resp.Plan != nil {
-		warnEach(c, mirroradmin.FindingTexts(resp.Plan.Warnings))
+		warnEach(c, wording.FindingTexts(resp.Plan.Warnings))
 	}
 	switch {
 	case out.json():

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
+	"ottla/internal/meta/mirror/wording"
 )
 
 // formatPlan words the answer to "create" or "alter". Only a dry run lists the topics.
@@ -36,7 +37,7 @@ func formatPlan(r api.Request, resp api.Response) string {
 		fmt.Fprintf(&b, "Altered mirror %s.\n", cell(r.Mirror))
 	default:
 		fmt.Fprintf(&b, "Created mirror %s.\n\nNext: `%s`\n",
-			cell(r.Mirror), mirroradmin.MirrorCommand("status", r.Mirror, "--wait", "1h"))
+			cell(r.Mirror), wording.MirrorCommand("status", r.Mirror, "--wait", "1h"))
 	}
 	return b.String()
 }
@@ -74,7 +75,7 @@ func formatTransition(r api.Request, resp api.Response) string {
 	default:
 		w.linef("Promoted %s.", topicsIn(state.Promoted))
 		w.writeLosses()
-		w.writeList("Warnings", mirroradmin.FindingTexts(w.mirror.Warnings))
+		w.writeList("Warnings", wording.FindingTexts(w.mirror.Warnings))
 		w.linef("\nNext: move the remaining clients. `%s` reports records that the source gets from now on",
 			w.command("status"))
 	}

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
+	"ottla/internal/meta/mirror/wording"
 )
 
 // shownMirrorRows is the length to which a table or list is cut.
@@ -27,7 +28,7 @@ func (w *mirrorText) linef(format string, args ...any) { fmt.Fprintf(w, format+"
 
 // command returns a mirror command for the same topics as the one that runs.
 func (w *mirrorText) command(verb string, flags ...string) string {
-	return mirroradmin.MirrorCommand(verb, w.mirror.Name, slices.Concat(w.named, flags)...)
+	return wording.MirrorCommand(verb, w.mirror.Name, slices.Concat(w.named, flags)...)
 }
 
 // cut returns how many of n entries are shown, and the line that stands for the others.
@@ -64,7 +65,7 @@ func (w *mirrorText) writeStatus() {
 	w.writeGroups()
 	w.writeLosses()
 	w.writeList("Users to create with `ottla user create`, because passwords cannot be copied", cells(m.UsersToCreate))
-	w.writeList("Warnings", mirroradmin.FindingTexts(m.Warnings))
+	w.writeList("Warnings", wording.FindingTexts(m.Warnings))
 	w.writeList("Problems", mirroradmin.MirrorProblems(m))
 	w.writeList("In the way of a promotion", mirroradmin.MirrorBlockers(m))
 	w.linef("\nNext: %s", mirroradmin.NextMirrorStep(m, w.named))
@@ -97,7 +98,7 @@ func (w *mirrorText) writeSummary() {
 	}
 	w.linef("Topics: %s", cmp.Or(strings.Join(counts, ", "), "none"))
 	if mirroradmin.StillCopies(w.mirror) {
-		w.linef("Progress: %s", mirroradmin.MirrorProgress(w.mirror.Lag))
+		w.linef("Progress: %s", wording.MirrorProgress(w.mirror.Lag))
 	}
 }
 
@@ -110,7 +111,7 @@ func lagCells(phase state.Phase, l api.Lag) (records, seconds any) {
 // topicCondition returns a few words on a topic, and their rank: the lowest most needs attention.
 func topicCondition(t api.Topic) (rank int, words string) {
 	switch {
-	case mirroradmin.IsStopped(t):
+	case wording.IsStopped(t):
 		return 0, count(int64(t.Stopped), "partition") + " stopped"
 	case len(t.Problems) > 0:
 		return 1, "has a problem"

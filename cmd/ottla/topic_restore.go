@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/health"
 	"ottla/internal/meta/topicrestore"
 )
 
@@ -84,7 +85,7 @@ func awaitTopicRestore(c *cobra.Command, cl *kgo.Client, req topicrestore.Reques
 	err := storageadmin.AwaitTopicRestore(c.Context(), cl, req, func(p topicrestore.Progress) {
 		if p != shown && time.Since(shownAt) >= interval {
 			shown, shownAt = p, time.Now()
-			fmt.Fprintln(c.ErrOrStderr(), storageadmin.DescribeRestoreProgress(p))
+			fmt.Fprintln(c.ErrOrStderr(), health.DescribeRestoreProgress(p))
 		}
 	})
 	if err != nil && c.Context().Err() != nil {

@@ -44,7 +44,7 @@ func (d *decision) replacement(r *kmsg.AlterConfigsRequestResource) kmsg.Increme
 	for _, name := range sortedKeys(d.view.Config(config.Scope(r.ResourceType), r.ResourceName)) {
 		// The cluster sets these itself, so no client would repeat them.
 		own := name == config.StorageID || name == config.KeepUnlisted || name == config.RecoveryIncomplete ||
-			name == marker.AppliedFiles
+			name == marker.AppliedFiles || name == marker.Dismissed
 		if !kept[name] && !own {
 			add(name, nil, kmsg.IncrementalAlterConfigOpDelete)
 		}

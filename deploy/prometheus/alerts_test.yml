@@ -498,3 +498,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="OttlaTableRecordsRejected"}', value: 1}
           - {labels: '{alertname="OttlaTableRecordsSkipped"}', value: 1}
+
+  # Each severity of findings has an alert. A restart is none.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_health_findings{job="ottla", instance="a", kind="backup_damaged", severity="problem"}', values: 1x70}
+      - {series: 'ottla_health_findings{job="ottla", instance="b", kind="backup_damaged", severity="problem"}', values: 0x70}
+      - {series: 'ottla_health_findings{job="ottla", instance="a", kind="down", severity="problem"}', values: 0x63 1 0x6}
+      - {series: 'ottla_health_findings{job="ottla", instance="a", kind="drained", severity="warning"}', values: 1x70}
+      - {series: 'ottla_health_findings{job="ottla", instance="a", kind="table_rejected", severity="notice"}', values: 1x70}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="OttlaHealthProblem"}', value: 1}
+          - {labels: '{alertname="OttlaHealthWarning"}', value: 1}
+          - {labels: '{alertname="OttlaHealthNotice"}', value: 1}

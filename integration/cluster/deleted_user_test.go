@@ -15,6 +15,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/meta/finding"
 )
 
 // startNodeWithCarol returns the static user alice and the SCRAM user carol. The ACLs allow both everything.
@@ -30,7 +31,7 @@ func startNodeWithCarol(t *testing.T) (n *saslNode, alice, carol *node) {
 func (n *node) expectQueueProblems(t *testing.T, want ...string) {
 	t.Helper()
 	findings, err := clusteradmin.CheckHealth(t.Context(), admin.Seeds{Addresses: []string{n.Addr().String()}, Options: n.opts})
-	if err != nil || admin.Problems(findings) != len(want) {
+	if err != nil || finding.Problems(findings) != len(want) {
 		t.Fatalf("health finds %+v, want %q: %v", findings, want, err)
 	}
 	for _, text := range want {

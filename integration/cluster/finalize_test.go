@@ -16,8 +16,8 @@ import (
 	"ottla/controller/quorum"
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
-	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 	"ottla/log"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -82,7 +82,7 @@ func TestTheUpgradeClockSurvivesRestartsAndAChangeOfController(t *testing.T) {
 		start(0)
 		start(1, c.address(0))
 		start(2, c.address(0))
-		if notices := c.awaitHealthy(0); len(notices) != 1 || notices[0].Kind != admin.KindNotFinalized {
+		if notices := c.awaitHealthy(0); len(notices) != 1 || notices[0].Kind != finding.NotFinalized {
 			t.Errorf("health: %+v", notices)
 		}
 		due := c.upgradeState(0).AutomaticAt
@@ -108,8 +108,8 @@ func TestHealthSaysWhatAStoreLacksUntilTheUpgradeIsFinalized(t *testing.T) {
 			config.Storage = store
 			c.start(0, config)
 			notices := c.awaitHealthy(0)
-			warns := slices.ContainsFunc(notices, func(f admin.Finding) bool {
-				return f.Kind == admin.KindNotFinalized && strings.Contains(f.Message, "outdated copy")
+			warns := slices.ContainsFunc(notices, func(f finding.Finding) bool {
+				return f.Kind == finding.NotFinalized && strings.Contains(f.Message, "outdated copy")
 			})
 			if warns != (store != "") {
 				t.Errorf("with the store %q, health says %+v", store, notices)

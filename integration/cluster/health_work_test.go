@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
+	"ottla/internal/meta/finding"
 	"ottla/log/vfs"
 )
 
@@ -23,7 +23,7 @@ func TestADiskCanBeReplacedOnceAGrownClusterIsHealthy(t *testing.T) {
 		c.fill(c.nodes[0], "t", 0, 10)
 		c.start(1, c.config(1, c.address(0)))
 		c.start(2, c.config(2, c.address(0)))
-		if c.countFindings(1, admin.KindGrowing) != 1 {
+		if c.countFindings(1, finding.Growing) != 1 {
 			t.Errorf("health does not report the growth:\n%s", c.health(1))
 		}
 		c.awaitHealthy(1)

@@ -14,6 +14,7 @@ import (
 	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/log/vfs"
@@ -47,7 +48,7 @@ func (s *mirrorSide) failsHealthCheck(text string) bool {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return slices.ContainsFunc(findings, func(f admin.Finding) bool { return !f.Notice && strings.Contains(f.Message, text) })
+	return slices.ContainsFunc(findings, func(f finding.Finding) bool { return !f.Notice && strings.Contains(f.Message, text) })
 }
 
 // newSmallDiskRig gives the target's last node a disk of 64 MiB.
@@ -138,8 +139,8 @@ func TestHealthFailsOnlyForAMirrorThatHasStalled(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		same(t, "health fails without the source", r.target.failsHealthCheck("mirror old is failing"), true)
 		seeds := admin.Seeds{Addresses: r.target.addresses(), Options: r.target.all.opts}
-		findings, err := clusteradmin.AwaitHealthy(t.Context(), seeds, 0, clusteradmin.KindMirrorFailing)
-		if err != nil || admin.Problems(findings) > 0 || clusteradmin.MirrorCaveat(findings) == "" {
+		findings, err := clusteradmin.AwaitHealthy(t.Context(), seeds, 0, finding.MirrorFailing)
+		if err != nil || finding.Problems(findings) > 0 || finding.Caveat(findings) == "" {
 			t.Errorf("with stalled mirrors ignored: %+v, %v", findings, err)
 		}
 	})

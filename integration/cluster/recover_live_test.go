@@ -24,6 +24,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/setup"
+	"ottla/internal/meta/finding"
 	"ottla/log/vfs"
 	"ottla/protocol/config"
 )
@@ -43,14 +44,14 @@ func (c *cluster) expectRefusal(disk vfs.FS, want string) {
 }
 
 // countFindings returns how many problems of one kind the cluster of a node reports.
-func (c *cluster) countFindings(via int, kind string) int {
+func (c *cluster) countFindings(via int, kind finding.Kind) int {
 	c.t.Helper()
 	seeds := admin.Seeds{Addresses: []string{c.address(via)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
 	findings, err := clusteradmin.CheckHealth(c.t.Context(), seeds)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return admin.Problems(slices.DeleteFunc(findings, func(f admin.Finding) bool { return f.Kind != kind }))
+	return finding.Problems(slices.DeleteFunc(findings, func(f finding.Finding) bool { return f.Kind != kind }))
 }
 
 func TestARecoveredCopyNeverStopsAWorkingCluster(t *testing.T) {
@@ -70,8 +71,8 @@ func TestARecoveredCopyNeverStopsAWorkingCluster(t *testing.T) {
 		c.nodes, c.disks = append(c.nodes, nil), append(c.disks, backup)
 		c.start(3, c.config(3))
 		time.Sleep(15 * time.Second)
-		same(t, "second clusters", c.countFindings(0, admin.KindSecondCluster), 1)
-		same(t, "old nodes", c.countFindings(3, admin.KindOldNode), 2)
+		same(t, "second clusters", c.countFindings(0, finding.SecondCluster), 1)
+		same(t, "old nodes", c.countFindings(3, finding.OldNode), 2)
 
 		closeNode(t, c.nodes[1].Node) // neither a restart nor a time without a quorum stops a node
 		closeNode(t, c.nodes[0].Node)

@@ -18,6 +18,7 @@ import (
 	"ottla/controller/recovery"
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/memnet"
@@ -66,11 +67,11 @@ func (c *cluster) placedTopic(name string, replicas ...int32) {
 }
 
 // awaitHealthy returns the notices of a cluster once it has no problems.
-func (c *cluster) awaitHealthy(via int) []admin.Finding {
+func (c *cluster) awaitHealthy(via int) []finding.Finding {
 	c.t.Helper()
 	seeds := admin.Seeds{Addresses: []string{c.address(via)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
 	findings, err := clusteradmin.AwaitHealthy(c.t.Context(), seeds, time.Minute)
-	if err != nil || admin.Problems(findings) > 0 {
+	if err != nil || finding.Problems(findings) > 0 {
 		c.t.Fatalf("the cluster is not healthy: %v, %+v", err, findings)
 	}
 	return findings
@@ -180,8 +181,10 @@ func TestOldNodesStopWhenTheRecoveredNodeFindsThem(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		seeds := admin.Seeds{Addresses: []string{c.address(3)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
 		findings, err := clusteradmin.CheckHealth(t.Context(), seeds)
-		findings = slices.DeleteFunc(findings, func(f admin.Finding) bool { return !strings.HasPrefix(f.Kind, "old_node") })
-		if err != nil || len(findings) != 2 || admin.Problems(findings) != 0 {
+		findings = slices.DeleteFunc(findings, func(f finding.Finding) bool {
+			return f.Kind != finding.OldNode && f.Kind != finding.OldNodeStopped
+		})
+		if err != nil || len(findings) != 2 || finding.Problems(findings) != 0 {
 			t.Errorf("health: %v, %+v", err, findings)
 		}
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
-	"ottla/internal/admin"
+	"ottla/internal/meta/finding"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -94,7 +94,7 @@ func TestAnEmptyFirstNodeWithoutTheSecretTakesNoWrite(t *testing.T) {
 		c.start(0, rejoin)
 		c.expectBrokersAt(0, 1, 2)
 		time.Sleep(30 * time.Second)
-		same(t, "second clusters", c.countFindings(1, admin.KindSecondCluster), 0)
+		same(t, "second clusters", c.countFindings(1, finding.SecondCluster), 0)
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/storage/status"
 	"ottla/log/vfs"
 )
@@ -199,7 +200,7 @@ func TestObjectsInAnotherCopyOfTheStoreAreCopiedBackBeforeATrim(t *testing.T) {
 			matches(t, "verify", strings.Join(verified.Problems, "\n"), "^node 1: another copy.*Before any trim, copy")
 			seeds := admin.Seeds{Addresses: r.addresses(), Options: []kgo.Opt{kgo.Dialer(r.network.Dial)}}
 			findings, err := clusteradmin.AwaitHealthy(t.Context(), seeds, 5*time.Second)
-			if !slices.ContainsFunc(findings, func(f admin.Finding) bool { return f.Message == verified.Problems[0] }) {
+			if !slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Message == verified.Problems[0] }) {
 				t.Errorf("health: %+v, %v", findings, err)
 			}
 			_, err = storageadmin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: "end"})

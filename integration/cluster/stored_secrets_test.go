@@ -19,6 +19,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/accessadmin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/log/checkpoint"
@@ -240,7 +241,7 @@ func TestHealthNamesTheSecretsThatANodeCannotDecrypt(t *testing.T) {
 			}
 			got := ""
 			for _, f := range findings {
-				if f.Kind == clusteradmin.KindSecretsUnreadable && !f.Notice {
+				if f.Kind == finding.SecretsUnreadable && !f.Notice {
 					got, _, _ = strings.Cut(f.Message, ". Start the node once with the old secret")
 				}
 			}

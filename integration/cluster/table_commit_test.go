@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/txnclient"
-	"ottla/internal/admin/storageadmin"
 	"ottla/internal/iceberg/table"
+	"ottla/internal/meta/finding"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
@@ -209,7 +209,7 @@ func TestARestoredClusterReportsATableThatItsMetadataPredates(t *testing.T) {
 		reported := func() (messages string) {
 			time.Sleep(3 * time.Minute)
 			for _, f := range r.awaitHealthy(0) {
-				if f.Kind == storageadmin.KindTableForgotten {
+				if f.Kind == finding.TableForgotten {
 					messages += f.Message
 				}
 			}

@@ -14,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/base/tagged"
 	"ottla/internal/feature"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/trash"
 	"ottla/protocol/config"
 )
@@ -212,8 +212,8 @@ func TestTrashGivesWayToNewPartitionsAndRecords(t *testing.T) {
 		r.disk.SetCapacity(128 << 20)
 		r.startVoters()
 		expectNotice := func(text string) {
-			same(r.t, "notice about "+text, slices.ContainsFunc(r.awaitHealthy(0), func(f admin.Finding) bool {
-				return f.Kind == clusteradmin.KindTrashPurged && strings.Contains(f.Message, text)
+			same(r.t, "notice about "+text, slices.ContainsFunc(r.awaitHealthy(0), func(f finding.Finding) bool {
+				return f.Kind == finding.TrashPurged && strings.Contains(f.Message, text)
 			}), true)
 		}
 		for _, topic := range []string{"first", "big", "small"} {
@@ -389,7 +389,7 @@ func TestTrashThatBlocksATransactionIsReported(t *testing.T) {
 		_, err = r.request(trash.Request{Action: trash.Purge, ID: r.entries()[0].ID})
 		r.check(err)
 		transact("other", func() {})
-		same(r.t, "findings", r.countFindings(0, clusteradmin.KindTrashBlocking), 0)
+		same(r.t, "findings", r.countFindings(0, finding.TrashBlocking), 0)
 	})
 }
 
@@ -408,6 +408,6 @@ func TestTrashIsNotBlamedOnceItHasItsMarker(t *testing.T) {
 		r.awaitHealth(0, "the deleted topic deleted has an unavailable partition")
 		r.start(3, r.nodeConfig(3))
 		time.Sleep(10 * time.Second)
-		same(r.t, "findings", r.countFindings(0, clusteradmin.KindTrashBlocking), 0)
+		same(r.t, "findings", r.countFindings(0, finding.TrashBlocking), 0)
 	})
 }

@@ -17,8 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/integration/faults/history"
-	"ottla/internal/admin"
-	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 )
 
 // What a brokerEvent can be besides the cause for which a broker has stepped aside.
@@ -167,7 +166,7 @@ func (n *node) watchHealth(pause time.Duration) *healthWatch {
 	w := &healthWatch{named: map[int32]time.Time{}, slow: map[int32][]string{}}
 	w.stop = n.rig.every(pause, func(ctx context.Context) {
 		output, err := exec.CommandContext(ctx, binary, "cluster", "health", "-o", "json", "-b", n.kafka).Output()
-		var findings []admin.Finding
+		var findings []finding.Finding
 		if err == nil {
 			err = json.Unmarshal(output, &findings)
 		}
@@ -175,10 +174,10 @@ func (n *node) watchHealth(pause time.Duration) *healthWatch {
 		defer w.mu.Unlock()
 		w.latest = fmt.Sprintf("%s (error: %v)", output, err)
 		for _, f := range findings {
-			if f.Kind == clusteradmin.KindSlow {
+			if f.Kind == finding.Slow {
 				w.slow[f.Node] = append(w.slow[f.Node], f.Message)
 			}
-			isOut := f.Kind == clusteradmin.KindSteppedAside || f.Kind == admin.KindDown
+			isOut := f.Kind == finding.SteppedAside || f.Kind == finding.Down
 			if isOut && w.named[f.Node].IsZero() {
 				w.named[f.Node] = time.Now()
 			}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/meta/finding"
 )
 
 const (
@@ -25,13 +25,13 @@ const (
 // remedies are what the operator does about the advice of health. The first that matches a finding applies.
 var remedies = []struct {
 	advice *regexp.Regexp
-	follow func(h *history, f admin.Finding, match []string)
+	follow func(h *history, f finding.Finding, match []string)
 }{
-	{regexp.MustCompile("`ottla topic accept-loss (\\w+)"), func(h *history, _ admin.Finding, match []string) {
+	{regexp.MustCompile("`ottla topic accept-loss (\\w+)"), func(h *history, _ finding.Finding, match []string) {
 		h.acceptLoss(match[1])
 	}},
 	{regexp.MustCompile(`start an empty node under each of the ids \[([\d ]+)`),
-		func(h *history, _ admin.Finding, match []string) {
+		func(h *history, _ finding.Finding, match []string) {
 			for word := range strings.FieldsSeq(match[1]) {
 				id, err := strconv.Atoi(word)
 				h.must(err)
@@ -41,22 +41,22 @@ var remedies = []struct {
 			}
 		}},
 	{regexp.MustCompile(`unclean.leader.election.enable=true|--election-type unclean`),
-		func(h *history, f admin.Finding, _ []string) { h.electUnclean(f.Partitions) }},
-	{regexp.MustCompile("`ottla cluster decommission"), func(h *history, _ admin.Finding, _ []string) {
+		func(h *history, f finding.Finding, _ []string) { h.electUnclean(f.Partitions) }},
+	{regexp.MustCompile("`ottla cluster decommission"), func(h *history, _ finding.Finding, _ []string) {
 		h.finishDecommission()
 	}},
-	{regexp.MustCompile("`ottla storage reclaim"), func(h *history, _ admin.Finding, _ []string) {
+	{regexp.MustCompile("`ottla storage reclaim"), func(h *history, _ finding.Finding, _ []string) {
 		h.trace.count("advice: reclaim")
 		err := h.command("ottla storage reclaim", time.Minute, storageadmin.ReclaimStorage)
 		if advises(err, "--accept-loss") && h.storeDamaged() { // excuses nothing that has not vanished
 			_ = h.command("ottla storage reclaim --accept-loss", time.Minute, storageadmin.AcceptStorageLoss)
 		}
 	}},
-	{regexp.MustCompile("`ottla (storage verify|topic trim)"), func(h *history, _ admin.Finding, _ []string) {
+	{regexp.MustCompile("`ottla (storage verify|topic trim)"), func(h *history, _ finding.Finding, _ []string) {
 		h.flush()
 		h.giveUpDamaged()
 	}},
-	{regexp.MustCompile("`ottla storage flush"), func(h *history, _ admin.Finding, _ []string) { h.flush() }},
+	{regexp.MustCompile("`ottla storage flush"), func(h *history, _ finding.Finding, _ []string) { h.flush() }},
 }
 
 // repair follows the advice until health is well, every record can be read, and every topic takes writes.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/storage/restore"
 )
 
@@ -51,10 +51,10 @@ func (h *history) health() bool {
 	defer cancel()
 	findings, err := clusteradmin.CheckHealth(ctx, h.seeds())
 	if err != nil {
-		findings = append(findings, admin.Finding{Kind: admin.KindUnreachable, Message: err.Error()})
+		findings = append(findings, finding.Finding{Kind: finding.Unreachable, Message: err.Error()})
 	}
 	h.findings = findings
-	well := admin.Problems(findings) == 0
+	well := finding.Problems(findings) == 0
 	if well && time.Since(h.disturbedAt) > noticeWithin {
 		h.journalLost = false
 	}
@@ -64,14 +64,14 @@ func (h *history) health() bool {
 // awaitReplicas waits as the manual asks before a disk is replaced, and reports whether all nodes are up
 // and in sync. Problems of the store do not count.
 func (h *history) awaitReplicas() bool {
-	kinds := []string{
-		admin.KindNoQuorum, admin.KindIsolated, admin.KindVoterDown, admin.KindVotersChanging, admin.KindJoining,
-		admin.KindUnavailable, admin.KindDown, admin.KindUnreachable, admin.KindCatchingUp, admin.KindCopying,
-		admin.KindGrowing, admin.KindWaiting,
+	kinds := []finding.Kind{
+		finding.NoQuorum, finding.Isolated, finding.VoterDown, finding.VotersChanging, finding.Joining,
+		finding.Unavailable, finding.Down, finding.Unreachable, finding.CatchingUp, finding.Copying,
+		finding.Growing, finding.Waiting,
 	}
 	for range 20 {
 		h.health()
-		if !slices.ContainsFunc(h.findings, func(f admin.Finding) bool {
+		if !slices.ContainsFunc(h.findings, func(f finding.Finding) bool {
 			return !f.Notice && slices.Contains(kinds, f.Kind)
 		}) {
 			return true

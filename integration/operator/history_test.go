@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"ottla/internal/admin"
+	"ottla/internal/meta/finding"
 	"ottla/log/vfs"
 	"ottla/protocol/memnet"
 )
@@ -49,7 +49,7 @@ type history struct {
 
 	site
 	model
-	findings []admin.Finding // of the latest health check
+	findings []finding.Finding // of the latest health check
 }
 
 // site is the machines and the stores.
@@ -270,12 +270,12 @@ func (h *history) report(v *violation) string {
 		h.seed, v.invariant, v.detail, h.trace, describeFindings(h.findings))
 }
 
-func describeFindings(findings []admin.Finding) string {
+func describeFindings(findings []finding.Finding) string {
 	var lines []string
 	for _, f := range findings {
 		lines = append(lines, fmt.Sprintf("[%s] %s", f.Kind, f.Message))
 	}
-	if admin.Problems(findings) == 0 {
+	if finding.Problems(findings) == 0 {
 		lines = append(lines, "all is well")
 	}
 	return strings.Join(lines, "\n")

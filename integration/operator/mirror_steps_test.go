@@ -10,9 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
-	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/mirroradmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
@@ -196,7 +195,7 @@ func (m *migration) forgottenProducer() {
 	}
 	m.eventually(reportsAreTrue, noticeWithin, func() error {
 		m.health()
-		if !slices.ContainsFunc(m.findings, func(f admin.Finding) bool { return f.Kind == clusteradmin.KindMirrorDiverged }) {
+		if !slices.ContainsFunc(m.findings, func(f finding.Finding) bool { return f.Kind == finding.MirrorDiverged }) {
 			return errors.New("health does not report the records that the source has got after the promotion")
 		}
 		return nil

@@ -146,14 +146,16 @@ var Rules = []Rule{
 	{"group", []string{"protocol", "protocol/config", "log", "log/...", "controller/image", "group/...",
 		"internal/meta/mirror/position"},
 		"the coordinator meets replicas and controller through interfaces of its own"},
-	{"internal/admin/...", []string{"internal/meta/accesskey", "internal/meta/mirror/api", "internal/meta/mirror/state",
+	{"internal/admin/...", []string{"internal/health", "internal/meta/mirror/wording",
+		"internal/meta/accesskey", "internal/meta/mirror/api", "internal/meta/mirror/state",
 		"internal/base/bootstrap", "protocol", "protocol/handlers", "controller/placement", "controller/record",
 		"protocol/config", "protocol/queueheader", "protocol/sharestatus", "protocol/sasl", "protocol/acl",
 		"internal/meta/report", "internal/base/limits", "internal/storage/status", "log", "log/batch", "log/vfs",
 		"internal/registry/...", "internal/admin/...", "internal/meta/topicrestore",
 		"internal/meta/standing", "internal/meta/trash"},
 		"a client of the cluster: it returns data for the CLI and the console to show, and knows no running node"},
-	{"internal/console", []string{"protocol", "protocol/config", "protocol/queueheader", "protocol/sharestatus",
+	{"internal/console", []string{"internal/health", "internal/meta/mirror/wording",
+		"protocol", "protocol/config", "protocol/queueheader", "protocol/sharestatus",
 		"protocol/handlers", "log/batch", "internal/admin/...", "internal/meta/report", "internal/storage/status",
 		"internal/httpserver", "internal/registry/...", "internal/meta/mirror/api", "internal/meta/mirror/state",
 		"internal/meta/trash", "internal/base/lru", "protocol/audit"},
@@ -191,6 +193,12 @@ var Rules = []Rule{
 		"controller/image", "controller/record", "replica", "internal/base/jvm", "internal/base/login",
 		"internal/mirror/...", "internal/meta/mirror/...", "internal/meta/accesskey"},
 		"a client of the source, which reaches groups and the controller through interfaces"},
+	{"internal/base/phrase", []string{"protocol"}, "the words of messages"},
+	{"internal/meta/finding", nil, "the table of findings stands below all that raise one"},
+	{"internal/meta/mirror/wording", []string{"protocol", "internal/meta/mirror/..."}, "pure: a status in, sentences out"},
+	{"internal/health", []string{"protocol", "protocol/config", "protocol/sharestatus", "log", "controller/record",
+		"internal/base/bootstrap", "internal/meta/...", "internal/storage/status"},
+		"pure: reported state in, findings out, for nodes and tools alike"},
 	{"internal/meta/report", nil, "a format that nodes and tools share"},
 	{"internal/meta/topicrestore", []string{"protocol"}, "values that the metadata, nodes and tools share"},
 	{"internal/meta/accesskey", []string{"protocol"}, "a wire format that nodes and tools share"},
@@ -322,13 +330,14 @@ var Rules = []Rule{
 	{"internal/node", []string{"internal/feature", "protocol/...", "log/...", "controller/...", "replica", "group/...",
 		"internal/base/...", "internal/meta/...", "internal/ingest/...", "internal/httpserver", "internal/storage/...",
 		"internal/iceberg/...", "internal/registry/...", "internal/mirror/...", "internal/queue/...", "internal/console",
-		"internal/rest", "internal/node/..."},
+		"internal/rest", "internal/health", "internal/node/..."},
 		"the wiring: the only package that knows every concrete type"},
 	{"", []string{"internal/node", "protocol", "log/vfs", "controller/importer", "internal/base/local"},
 		"the root package is the embedding API and nothing else"},
 	{"internal/demo", []string{"internal/admin/...", "internal/registry/...", "protocol/config"},
 		"runs nodes as processes, and is their client"},
-	{"cmd/...", []string{"internal/meta/accesskey", "internal/demo", "internal/mirror/...", "internal/meta/mirror/...",
+	{"cmd/...", []string{"internal/health",
+		"internal/meta/accesskey", "internal/demo", "internal/mirror/...", "internal/meta/mirror/...",
 		"", "internal/admin/...", "internal/base/limits", "protocol", "protocol/...", "log", "log/...", "controller/record",
 		"controller/image", "controller/placement", "controller/kraft", "controller/membership", "controller/recovery",
 		"internal/base/login", "internal/base/local", "internal/meta/report", "internal/storage/...",
@@ -347,7 +356,7 @@ const opensFeature = "puts a feature's parts together on a feature.Host, and doe
 func featureRoot(more ...string) []string {
 	return append(more, "protocol/...", "log/...", "controller/decide", "controller/image", "controller/record",
 		"replica", "group/...", "internal/base/...", "internal/meta/...", "internal/ingest/...", "internal/feature",
-		"internal/httpserver")
+		"internal/httpserver", "internal/health")
 }
 
 // Waiting are the packages that sleep or block. Every package but the Pure ones may import them, whatever Rules says.
@@ -357,7 +366,7 @@ var Waiting = []string{"internal/base/async", "internal/base/retry"}
 // whatever Rules says.
 var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
-	"internal/base/tableconfig",
+	"internal/base/tableconfig", "internal/base/phrase", "internal/meta/finding",
 	"internal/meta/private", "internal/meta/trash",
 }
 
@@ -389,7 +398,8 @@ var ThirdParty = []Rule{
 		"internal/node", "cmd/...", "integration/...", "protocol/acl", "protocol/sasl", "protocol/sharestatus",
 		"internal/console", "internal/storage/restore", "internal/registry/client",
 		"internal/feature", "internal/queue", "internal/storage", "internal/storage/backup/restorer",
-		"internal/meta/trash", "internal/meta/private", "internal/rest/...", "internal/meta/fitness"},
+		"internal/meta/trash", "internal/meta/private", "internal/rest/...", "internal/meta/fitness",
+		"internal/health"},
 		"kmsg's types are how administrative requests travel; the server and the logs' hot paths do without"},
 	{"go.yaml.in/yaml/v3", []string{"internal/admin/apply", "integration/..."}, "the file of ottla apply"},
 	{"github.com/twmb/franz-go/pkg/kbin", []string{"internal/base/relay", "internal/queue/sqs/...",

@@ -137,16 +137,3 @@ func explainDenial(err error, explained *BrokerError) error {
 	}
 	return &rewordedError{strings.ReplaceAll(err.Error(), old, explained.Error()), errors.Join(explained, err)}
 }
-
-var plainShellWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// ShellName is ShellQuote for a name that a client chose, which may have control characters.
-func ShellName(name string) string { return ShellQuote(protocol.Printable(name)) }
-
-// ShellQuote quotes a word of a command that a message suggests, if a shell would change it.
-func ShellQuote(word string) string {
-	if plainShellWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}

@@ -5,8 +5,7 @@
 // decommission record their goal in the cluster's configs and the controller does the work, so a
 // caller that was interrupted can call the same function again.
 //
-// Each subject has a subpackage. Of these only clusteradmin imports others, to collect their findings.
-// This package has what they share:
+// Each subject has a subpackage. This package has what they share:
 //
 //	reports.go    the nodes' reports on their hosts, and the cluster's last hour
 //	inquiries.go  the last hour of a topic, group or queue, and the connected clients
@@ -19,6 +18,5 @@
 //	duration.go   durations with days, in flags and in the values of configs
 //	errors.go     Kafka's error codes with their cause and the next step
 //	phrases.go    lists, counts and sizes in messages
-//	finding.go    the findings of the health check, and their kinds
 //	requests.go   requests that several subjects send
 package admin

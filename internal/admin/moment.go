@@ -17,10 +17,6 @@ const (
 	maxClockSkew = time.Minute
 )
 
-// FormatMoment prints the time of a backup's moment. It keeps the milliseconds, so that the text selects that very
-// moment when it is passed to --at.
-func FormatMoment(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
-
 // ParseMoment reads the value of --at: one of MomentForms, or a time as the console prints it. It accepts the @ of a
 // Position, and "-90m" or "90m ago" for an age. It refuses a time without a zone, which could be off by hours.
 func ParseMoment(text string, now time.Time) (time.Time, error) {

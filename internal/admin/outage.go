@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/phrase"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 	"ottla/internal/registry/api"
 )
 
@@ -61,17 +64,9 @@ func (o Outage) Cause() string {
 	if len(o.Silent) == 1 {
 		parts = append(parts, o.Silent[0].Error())
 	} else if len(o.Silent) > 1 {
-		parts = append(parts, joinWithAnd(Abbreviate(o.silentNames()))+" do not answer")
+		parts = append(parts, phrase.JoinWithAnd(Abbreviate(o.silentNames()))+" do not answer")
 	}
 	return strings.Join(parts, "; ")
-}
-
-// joinWithAnd replaces the last comma of a complete list.
-func joinWithAnd(list string) string {
-	if i := strings.LastIndex(list, ", "); i >= 0 && !strings.HasSuffix(list, " more") {
-		return list[:i] + " and " + list[i+2:]
-	}
-	return list
 }
 
 // Effect says in a sentence what the outage means for the results that the caller shows.
@@ -85,8 +80,8 @@ func (o Outage) Effect() string {
 
 // LostQuorum returns what CheckHealth would find after its timeouts, if the quorum is lost. It names no
 // nodes, because a Watch asks neither the fenced brokers nor the nodes that are only controllers.
-func (o Outage) LostQuorum() (_ Finding, lost bool) {
-	return NoQuorum(nil), o.Stale() && !o.Isolated
+func (o Outage) LostQuorum() (_ []finding.Finding, lost bool) {
+	return finding.List([]finding.Raised{health.NoQuorum(nil)}, ""), o.Stale() && !o.Isolated
 }
 
 // Err is the error of an operation that needs the metadata quorum, or nil if the quorum can be reached.

@@ -8,6 +8,7 @@ import (
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
+	"ottla/internal/meta/mirror/wording"
 )
 
 const mirrorsPath = Prefix + "mirrors"
@@ -27,7 +28,7 @@ func newCopyProgress(lag api.Lag, topics ...api.Topic) copyProgress {
 	p := copyProgress{Lag: lag}
 	for _, t := range topics {
 		p.Copies = p.Copies || t.State != state.Promoted
-		p.Stopped = p.Stopped || mirroradmin.IsStopped(t)
+		p.Stopped = p.Stopped || wording.IsStopped(t)
 		p.Troubled = p.Troubled || len(t.Problems) > 0
 		p.Forced = p.Forced || t.Forced
 	}
@@ -158,7 +159,7 @@ func mirrorPage(r *request, m *api.Mirror) page {
 		Mirror: m, Progress: mirrorRow(m).Progress, NextStep: mirroradmin.NextMirrorStep(m, nil),
 		Topics:   paged(r, sorted(r, mirrorTopicRows(r, m), copyColumns())),
 		Problems: firstOf(mirroradmin.MirrorProblems(m), findings), Blockers: firstOf(mirroradmin.MirrorBlockers(m), findings),
-		Warnings: firstOf(mirroradmin.FindingTexts(m.Warnings), findings), Users: firstOf(m.UsersToCreate, pageSize),
+		Warnings: firstOf(wording.FindingTexts(m.Warnings), findings), Users: firstOf(m.UsersToCreate, pageSize),
 	}
 	groups := slices.DeleteFunc(slices.Clone(m.Groups), func(g api.Group) bool { return !r.matches(g.Name) })
 	d.Groups.Rows, d.Groups.Pager = paginateBy(r, "groups-page", sorted(r, groups, mirrorGroupColumns()))

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 )
 
@@ -34,7 +35,7 @@ func overviewRoutes() []route {
 type healthSummary struct {
 	Checked, Denied bool
 	Problems        int
-	Caveat          string // see clusteradmin.MirrorCaveat
+	Caveat          string // see finding.Caveat
 	Findings        []shownFinding
 	More            int // findings that are left out
 	Failure         *problem
@@ -44,9 +45,9 @@ type shownFinding struct{ Tone, Text string }
 
 // findings skips the timeouts of the health check for the overview, if the request knows already that
 // the quorum is lost. The health page waits for them, to name every node that does not answer.
-func (r *request) findings(ctx context.Context, brief bool) ([]admin.Finding, error) {
-	if finding, lost := r.outage().LostQuorum(); lost && brief {
-		return []admin.Finding{finding}, nil
+func (r *request) findings(ctx context.Context, brief bool) ([]finding.Finding, error) {
+	if findings, lost := r.outage().LostQuorum(); lost && brief {
+		return findings, nil
 	}
 	return clusteradmin.CheckHealth(ctx, r.seeds())
 }
@@ -54,23 +55,11 @@ func (r *request) findings(ctx context.Context, brief bool) ([]admin.Finding, er
 func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	findings, err := r.findings(ctx, limit == maxShownFindings)
 	h := healthSummary{Checked: true, Denied: denied(err), Failure: r.problemOf(err)}
-	h.Problems, h.More = admin.Problems(findings), max(0, len(findings)-limit)
-	h.Caveat = clusteradmin.MirrorCaveat(findings)
-	severe := []string{
-		admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged,
-		storageadmin.KindStoreFailing, storageadmin.KindHeld, storageadmin.KindObjectsDamaged,
-		clusteradmin.KindMirrorStopped, clusteradmin.KindMirrorDiverged, clusteradmin.KindMirrorFailing,
-	}
+	h.Problems, h.More = finding.Problems(findings), max(0, len(findings)-limit)
+	h.Caveat = finding.Caveat(findings)
+	tones := map[finding.Severity]string{finding.Problem: "bad", finding.Warning: "warn", finding.Notice: "info"}
 	for _, f := range findings[:len(findings)-h.More] {
-		shown := shownFinding{Tone: "warn", Text: asSentence(admin.PlainText(f.Message))}
-		switch {
-		case f.Notice && f.Kind != clusteradmin.KindMirrorFailing && f.Kind != clusteradmin.KindMirrorLagging &&
-			f.Kind != clusteradmin.KindMirrorMissed:
-			shown.Tone = "info"
-		case slices.Contains(severe, f.Kind):
-			shown.Tone = "bad"
-		}
-		h.Findings = append(h.Findings, shown)
+		h.Findings = append(h.Findings, shownFinding{Tone: tones[f.Severity], Text: asSentence(admin.PlainText(f.Message))})
 	}
 	return h
 }

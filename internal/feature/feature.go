@@ -8,6 +8,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group/runtime"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -24,7 +25,12 @@ type Feature struct {
 	Start func(context.Context) error
 	// Obstacle says why the started broker is not ready yet, or returns "".
 	Obstacle func() string
-	// Report adds the feature's findings to the node's report. It names only what the caller may describe.
+	// Findings raises what is wrong at present, whenever health or a scrape asks. It names only what the caller may
+	// describe, and returns when ctx ends. A finding about the whole cluster that needs other brokers is raised only
+	// if forAll is set, which it is on one broker.
+	Findings func(ctx context.Context, forAll bool, mayDescribe DescribeCheck) []finding.Raised
+	// Report adds the feature's state to the node's report, from which released clients derive their findings. It
+	// names only what the caller may describe.
 	Report func(to *report.Node, img *image.Image, mayDescribe DescribeCheck)
 	// Drain finishes the work in flight, while the broker still leads its partitions.
 	Drain func(context.Context) error

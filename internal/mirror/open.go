@@ -40,7 +40,7 @@ func (p *Parts) Open() feature.Feature {
 	p.Service = service
 	p.Metrics.MustRegister(service)
 	return feature.Feature{
-		Follow: service.Apply, Drain: service.Drain,
+		Follow: service.Apply, Drain: service.Drain, Findings: service.findings,
 		Serve: func(o *handlers.Options) { o.Mirrors = service },
 		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
 			to.HasMirrors = len(img.Mirrors()) > 0

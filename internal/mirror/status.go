@@ -12,6 +12,9 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/async"
+	"ottla/internal/feature"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/promotion"
@@ -150,22 +153,30 @@ func (f *facts) describe(m *state.Mirror, topics []*state.Topic) api.Mirror {
 }
 
 func (f *facts) warnings(topics []*state.Topic) []api.Finding {
-	var warnings promotion.Obstacles
+	var missed, others promotion.Obstacles
 	for _, t := range topics {
 		if t.Mirrored() || f.img.TopicByID(t.ID) == nil {
 			continue // the leaders report those of a mirrored topic
 		}
 		for partition, text := range t.Warnings {
-			warnings.Add(protocol.TopicPartition{Topic: t.Name, Partition: partition}, text)
+			missed.Add(protocol.TopicPartition{Topic: t.Name, Partition: partition}, text)
 		}
 	}
 	for _, p := range f.Partitions {
-		warnings.Add(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Warning)
+		to := &missed
+		if p.Warning == api.QuotaWarning {
+			to = &others
+		}
+		to.Add(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Warning)
 	}
 	if slices.ContainsFunc(topics, func(t *state.Topic) bool { return t.Forced }) {
-		warnings.Add(protocol.TopicPartition{}, skippedOutput)
+		others.Add(protocol.TopicPartition{}, skippedOutput)
 	}
-	return warnings.Findings()
+	warnings := missed.Findings()
+	for i := range warnings {
+		warnings[i].Missed = true
+	}
+	return append(others.Findings(), warnings...)
 }
 
 // skippedOutput cannot name the groups, because only an application knows which topics are its output.
@@ -215,4 +226,23 @@ func distinct(findings []api.Finding) []api.Finding {
 		seen[f] = true
 		return repeated
 	})
+}
+
+// findings is feature.Feature.Findings. A mirror's status covers all brokers.
+func (s *Service) findings(ctx context.Context, forAll bool, mayDescribe feature.DescribeCheck) (found []finding.Raised) {
+	if !forAll {
+		return nil
+	}
+	described, err := s.describe(ctx, api.Request{})
+	if err != nil {
+		return []finding.Raised{health.UnknownMirrors(int32(s.broker.ID), err)}
+	}
+	for i := range described.Mirrors {
+		m := &described.Mirrors[i]
+		m.Hide(func(of protocol.ResourceType, name string) bool {
+			return mayDescribe(protocol.Resource{Type: of, Name: name})
+		})
+		found = append(found, health.OfMirror(m)...)
+	}
+	return found
 }

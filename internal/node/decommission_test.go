@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 )
 
 func TestADecommissionInTwoStepsTakesTheSameIDsTwice(t *testing.T) {
@@ -26,7 +27,7 @@ func TestADecommissionInTwoStepsTakesTheSameIDsTwice(t *testing.T) {
 			c.check(err)
 			got := 0
 			for _, f := range findings {
-				if f.Kind == admin.KindDecommissioned {
+				if f.Kind == finding.Decommissioned {
 					got++
 				}
 			}

@@ -35,6 +35,7 @@ type reporter struct {
 	pauses       pauseFinder
 	risks        riskFinder
 	stop         *stopStatus
+	growth       diskGrowth
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -59,6 +60,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 		r.fitness = fitnessReporter{n.vitals, &n.gate.stale}
 		r.lastLag = report.UnknownLag
 		r.series = &seriesKeeper{host: n.host, started: r.started, coordinator: n.groups, shares: n.shares}
+		o.Inquiries[private.FindingsTag] = inquiryOf(r.answerFindings)
 		o.Inquiries[protocol.SeriesTag] = inquiryOf(r.series.answer)
 		o.Inquiries[protocol.ClientsTag] = inquiryOf(clientLister{n.server}.answer)
 		o.Inquiries[private.UsageTag] = inquiryOf(n.reportUsage)
@@ -66,6 +68,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 			return logs.appends() + int64(images.Image().Offset())
 		}}
 	}
+	n.metrics.registry.MustRegister(findingsCollector{r})
 	n.host.Run("history", r.run)
 	o.ReportFor = r.encode
 }
@@ -96,6 +99,7 @@ func (r *reporter) run(ctx context.Context) error {
 		}
 		var lag int64
 		if r.lag != nil {
+			r.growth.sample(time.Now(), r.host.Logs.Usage(), r.host.Logs.DescribeLoaded)
 			r.series.sampleTopics()
 			r.series.sampleQueues()
 			lag = r.lag.sample(ctx)
@@ -120,6 +124,16 @@ func (r *reporter) totals() report.Totals {
 }
 
 func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]byte, error) {
+	n, err := r.describe(mayDescribe)
+	if err != nil {
+		return nil, err
+	}
+	r.addHistory(n, history)
+	return json.Marshal(n)
+}
+
+// describe returns the report without the last hour.
+func (r *reporter) describe(mayDescribe feature.DescribeCheck) (*report.Node, error) {
 	n := report.Node{
 		ID: int32(r.host.ID), Roles: r.roles.String(), Version: report.Version,
 		Descriptors: report.Descriptors{
@@ -155,6 +169,11 @@ func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]by
 			return nil, err
 		}
 	}
+	return &n, nil
+}
+
+// addHistory adds the latencies of the last hour, and with history its samples.
+func (r *reporter) addHistory(n *report.Node, history bool) {
 	r.mu.Lock()
 	now := r.totals()
 	samples := r.ring.Samples(now)
@@ -164,7 +183,6 @@ func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]by
 	if history {
 		n.Samples = samples
 	}
-	return json.Marshal(n)
 }
 
 func (r *reporter) disks() (disks []report.Disk) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/meta/finding"
 	"ottla/protocol/config"
 )
 
@@ -28,13 +29,13 @@ func TestHealthReportsSlowedPushUntilARequestSucceeds(t *testing.T) {
 		}})
 		d.send("q", strings.Repeat("a ", 100))
 		time.Sleep(10 * time.Second)
-		held := d.findings(groupadmin.KindQueueHeld)
+		held := d.findings(finding.QueueHeld)
 		if len(held) != 1 || !strings.Contains(held[0].Message, "push has slowed") {
 			d.Errorf("while the endpoint fails: %+v", held)
 		}
 		repaired.Store(true)
 		time.Sleep(5 * time.Second)
-		if held := d.findings(groupadmin.KindQueueHeld); len(held) > 0 {
+		if held := d.findings(finding.QueueHeld); len(held) > 0 {
 			d.Errorf("after its repair: %+v", held)
 		}
 	})

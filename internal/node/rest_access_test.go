@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/base64"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -22,14 +23,17 @@ import (
 // startWithHTTP starts a node that serves its own HTTP address, on loopback.
 func startWithHTTP(t *testing.T, properties map[string]string) restClient {
 	c := storageTestCluster{T: t, network: memnet.New()}
-	n := mustStart(t, Config{
+	logged := new(heard)
+	n, err := Start(t.Context(), Config{
 		Data: "/data", FS: vfs.NewMem(), HTTP: "127.0.0.1:0", Properties: properties, DialFunc: c.network.Dial,
 		ListenFunc: func(_ context.Context, _, address string) (net.Listener, error) { return c.network.Listen(address) },
+		Logger:     slog.New(slog.NewTextHandler(logged, nil)),
 	})
+	c.check(err)
 	t.Cleanup(func() { c.stop(n) })
 	return restClient{
 		storageTestCluster: c, url: "http://" + n.http.listener.Addr().String() + "/rest",
-		http: &http.Client{Timeout: time.Minute}, admin: kadm.NewClient(c.client()),
+		http: &http.Client{Timeout: time.Minute}, admin: kadm.NewClient(c.client()), logged: logged,
 	}
 }
 

@@ -2,12 +2,11 @@ package node
 
 import (
 	"fmt"
-	"slices"
-	"strconv"
+	"regexp"
 	"strings"
 	"testing"
 
-	"ottla/internal/admin"
+	"ottla/internal/meta/finding"
 )
 
 const redelivering = `"redeliver.uncommitted":true`
@@ -87,7 +86,7 @@ func TestRESTRedeliveryStoresACommitBehindASeekButNotItsRepetition(t *testing.T)
 	})
 }
 
-func TestRESTHealthNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
+func TestRESTLogNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 	c := startWithHTTP(t, map[string]string{"listeners": "PLAINTEXT://10.0.0.1:9092", "offsets.topic.num.partitions": "1"})
 	c.create("t", 1)
 	c.post("t", 0, "0 1 2")
@@ -126,15 +125,16 @@ func TestRESTHealthNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 		for name := range strings.FieldsSeq(row.afterPoll) {
 			in.expect(requests[name][0], requests[name][1], "20*")
 		}
-		findings := c.findings("rest_may_skip")
-		namesGroup := func(f admin.Finding) bool { return f.Notice && strings.Contains(f.Message, strconv.Quote(group)) }
-		if slices.ContainsFunc(findings, namesGroup) != row.named {
-			t.Errorf("%s %+v: got %v", group, row, findings)
+		if c.loggedAsAtRisk(group) != row.named {
+			t.Errorf("%s %+v: the log has %s", group, row, c.logged)
 		}
+	}
+	if got := c.findings(finding.RESTMaySkip); len(got) > 0 {
+		t.Errorf("health reports a client's defaults: %+v", got)
 	}
 }
 
-func TestRESTHealthNamesAGroupAtTheEndOnlyIfItHasNoOffset(t *testing.T) {
+func TestRESTLogNamesAGroupAtTheEndOnlyIfItHasNoOffset(t *testing.T) {
 	c := startWithHTTP(t, map[string]string{"listeners": "PLAINTEXT://10.0.0.1:9092", "offsets.topic.num.partitions": "1"})
 	c.create("t", 1)
 	c.post("t", 0, "0")
@@ -143,5 +143,11 @@ func TestRESTHealthNamesAGroupAtTheEndOnlyIfItHasNoOffset(t *testing.T) {
 	resumed.expect("POST /offsets", offsetInT(0), "200 []")
 	resumed.expect("POST /assignments", firstOfT, "204")
 	c.instance("fresh", "i", latest).expect("POST /assignments", firstOfT, "204")
-	c.match("health", fmt.Sprint(c.findings("rest_may_skip")), `*hour: "fresh". *`)
+	if !c.loggedAsAtRisk("fresh") || c.loggedAsAtRisk("resumed") {
+		t.Errorf("the log has %s", c.logged)
+	}
+}
+
+func (c restClient) loggedAsAtRisk(group string) bool {
+	return regexp.MustCompile(`would skip records.* group=` + group + ` `).MatchString(c.logged.String())
 }

@@ -25,6 +25,7 @@ type restClient struct {
 	url     string
 	headers []string // names and values
 	admin   *kadm.Client
+	logged  *heard // set by startWithHTTP
 }
 
 // serveREST gives a node a gateway on the simulated network, because its own HTTP address is always a real socket.

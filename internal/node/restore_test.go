@@ -13,7 +13,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
-	"ottla/internal/admin/storageadmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
 	"ottla/protocol/config"
@@ -82,12 +82,12 @@ func TestARestoredClusterThatIsCompleteAdmitsAndReportsANodeWithMoreSuperUsers(t
 			c.start(i, sharedStore)
 		}
 		time.Sleep(2 * time.Minute)
-		if got := c.findings(storageadmin.KindSettingsDiffer); len(got) > 0 {
+		if got := c.findings(finding.SettingsDiffer); len(got) > 0 {
 			c.Errorf("with equal settings: %+v", got)
 		}
 		lax.start(3, sharedStore)
 		time.Sleep(time.Minute)
-		got := c.findings(storageadmin.KindSettingsDiffer)
+		got := c.findings(finding.SettingsDiffer)
 		if len(got) != 2 || strings.Contains(got[0].Message, "User:") {
 			c.Fatalf("%+v", got)
 		}
@@ -110,12 +110,12 @@ func (c storageTestCluster) restoreOneOfThree() {
 }
 
 // findings returns those of one kind that health reports.
-func (c storageTestCluster) findings(kind string) []admin.Finding {
+func (c storageTestCluster) findings(kind finding.Kind) []finding.Finding {
 	all, err := clusteradmin.CheckHealth(c.Context(), admin.Seeds{
 		Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)},
 	})
 	c.check(err)
-	return slices.DeleteFunc(all, func(f admin.Finding) bool { return f.Kind != kind })
+	return slices.DeleteFunc(all, func(f finding.Finding) bool { return f.Kind != kind })
 }
 
 func withSuperUsers(users string) map[string]string {

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol/config"
@@ -99,8 +100,8 @@ func TestHealthNamesAFIFOQueueWhoseOtherTopicHasGainedPartitions(t *testing.T) {
 				Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(d.network.Dial)},
 			})
 			d.check(err)
-			if want != slices.ContainsFunc(findings, func(f admin.Finding) bool {
-				return f.Kind == groupadmin.KindQueueNarrowed && strings.Contains(f.Message, "q.fifo")
+			if want != slices.ContainsFunc(findings, func(f finding.Finding) bool {
+				return f.Kind == finding.QueueNarrowed && strings.Contains(f.Message, "q.fifo")
 			}) {
 				d.Errorf("findings: %+v", findings)
 			}
@@ -159,7 +160,7 @@ func TestSQSFailingMessagesHoldUpNewOnesOnlyWithAFindingOfHealth(t *testing.T) {
 			return false
 		}
 		held := func() bool {
-			return admin.Problems(d.findings(groupadmin.KindQueueHeld)) > 0
+			return finding.Problems(d.findings(finding.QueueHeld)) > 0
 		}
 		for range failing / 1000 {
 			send("bad", 1000)

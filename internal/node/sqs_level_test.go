@@ -15,8 +15,8 @@ import (
 	"ottla/controller/quorum"
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
-	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/log"
@@ -85,7 +85,7 @@ func TestSQSMessagesDoNotRestBelowTheirLevel(t *testing.T) {
 			d.check(err)
 			left -= max(len(got), 100)
 		}
-		if admin.Problems(d.findings(groupadmin.KindQueueHeld)) == 0 {
+		if finding.Problems(d.findings(finding.QueueHeld)) == 0 {
 			d.Error("the failing messages have made room, or health does not report them")
 		}
 	})

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 	"ottla/internal/node/safestop"
 	"ottla/log/vfs"
 	"ottla/protocol/memnet"
@@ -109,7 +110,7 @@ func TestASafeStopWaitsForANodeThatIsDown(t *testing.T) {
 			findings, err := clusteradmin.CheckHealth(c.Context(),
 				admin.Seeds{Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}})
 			c.check(err)
-			if !slices.ContainsFunc(findings, func(f admin.Finding) bool { return f.Kind == "stop_waiting" }) {
+			if !slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Kind == "stop_waiting" }) {
 				c.Errorf("findings: %v", findings)
 			}
 			if losesDisk {

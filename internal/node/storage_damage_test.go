@@ -18,6 +18,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/meta/finding"
 )
 
 // damageTest is a cluster with a client for the topic t.
@@ -165,7 +166,7 @@ func TestDeletingRecordsEndsAHoldForADamagedFooter(t *testing.T) {
 		d.trimAcceptingLoss("2", "up to 2 records")
 		d.succeeds(d.cl.ProduceSync(c.Context(), kgo.KeyStringRecord("later", "1")).FirstErr())
 		d.wantKeys("later")
-		if health := d.health(); strings.Contains(health, "corrupt") || strings.Contains(health, storageadmin.KindHeld) {
+		if health := d.health(); strings.Contains(health, "corrupt") || strings.Contains(health, string(finding.Held)) {
 			c.Error(health)
 		}
 	})

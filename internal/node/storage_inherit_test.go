@@ -11,8 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/controller/recovery"
-	"ottla/internal/admin"
-	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/meta/finding"
 	"ottla/protocol/config"
 )
 
@@ -46,7 +45,7 @@ func (c storageTestCluster) recoverAfter(change func(*kadm.Client), lose func(ke
 
 func (c storageTestCluster) recoveryNotices() string {
 	var notices []string
-	for _, f := range c.findings(clusteradmin.KindRecoveryIncomplete) {
+	for _, f := range c.findings(finding.RecoveryIncomplete) {
 		notices = append(notices, f.Message)
 	}
 	return strings.Join(notices, "\n")
@@ -83,7 +82,7 @@ func TestARecoveryNamesTheDeletionsAndRevocationsThatItUndoes(t *testing.T) {
 		if strings.Contains(said, "kept") || strings.Contains(said, "complete journal") {
 			c.Error(said)
 		}
-		for _, f := range c.findings(clusteradmin.KindRecoveryIncomplete) {
+		for _, f := range c.findings(finding.RecoveryIncomplete) {
 			aboutTopics, general := strings.Contains(f.Message, "gone"), strings.Contains(f.Message, "from one node")
 			if f.Notice != (aboutTopics || general) {
 				c.Errorf("only known changes of access must fail health: %+v", f)
@@ -118,8 +117,8 @@ func TestARecoveryWithoutACompleteJournalIsReported(t *testing.T) {
 		inStorageCluster(t, func(c storageTestCluster) {
 			_, said := c.recoverAfter(func(*kadm.Client) {}, func(key string) bool { return strings.Contains(key, lost) })
 			c.wantCause(said, "Repeat the latest revocations")
-			findings := c.findings(clusteradmin.KindRecoveryIncomplete)
-			fails := slices.ContainsFunc(findings, func(f admin.Finding) bool { return !f.Notice })
+			findings := c.findings(finding.RecoveryIncomplete)
+			fails := slices.ContainsFunc(findings, func(f finding.Finding) bool { return !f.Notice })
 			if (len(findings) > 1) != want || fails != want || strings.Contains(said, "without a complete journal") != want {
 				c.Errorf("after the loss of %s: %+v", lost, findings)
 			}

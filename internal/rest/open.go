@@ -66,7 +66,7 @@ func (g *Gateway) Open(seeds func() []string, dial kafka.Dial) feature.Feature {
 		g.admission.Open(s, g.HTTP.Hosts())
 		return nil
 	}
-	return feature.Feature{Start: start, Report: s.atRisk.report, Drain: s.close}
+	return feature.Feature{Start: start, Drain: s.close}
 }
 
 func (g *Gateway) serve(w http.ResponseWriter, r *http.Request) {

@@ -30,7 +30,6 @@ type service struct {
 	cluster   *kafka.Cluster
 	clients   clientPool
 	instances instanceTable
-	atRisk    groupsAtRisk
 	slots     slots
 	memory    httpserver.Memory // for the bodies of requests
 	decoders  *serde.Decoder

@@ -4,10 +4,12 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
 )
@@ -69,6 +71,35 @@ func (s *Service) joinRehearsal(request status.Request) (*rehearsal, error) {
 			Bucket: s.o.Store.Bucket, URL: s.o.Store.url, At: request.At, Secret: s.o.Secret,
 			Progress: func(done, _ int64) { r.bytes.Store(done) },
 		})
+		switch {
+		case errors.Is(r.err, archive.ErrDamaged):
+			r.err = errors.Join(r.err, s.o.Backup.Suspect(ctx, r.err.Error()))
+		case r.err == nil && len(r.result.Problems) > 0:
+			if err := s.startRepair(ctx, r.result); err != nil {
+				r.result.Warnings = append(r.result.Warnings, "the repair has not begun; verify again: "+err.Error())
+			}
+		}
 	})
 	return r, nil
+}
+
+// startRepair passes the damage on to those who own the objects, so that they report it and write again what they
+// can: the backup's coordinator, and the leaders of tiered partitions.
+func (s *Service) startRepair(ctx context.Context, v *status.BackupVerification) error {
+	errs := []error{s.o.Backup.Suspect(ctx, v.Problems[0])}
+	img := s.o.Cluster.Image()
+	for _, suspect := range v.Suspects {
+		t := img.Topic(suspect.Topic)
+		if t == nil || int(suspect.Partition) >= len(t.Partitions) {
+			continue // only the backup has it
+		}
+		var err error
+		if leader := t.Partitions[suspect.Partition].Leader; leader == s.o.Broker {
+			_, err = s.run(ctx, suspect)
+		} else {
+			_, err = s.o.Cluster.Ask(ctx, leader, suspect)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -72,6 +73,7 @@ func (s *Store) describe() status.Store {
 	switch {
 	case !stats.FailingSince.IsZero():
 		d.Error, d.FailingMs = errorText(stats.LastError), msSince(stats.FailingSince)
+		d.OfTable = strings.HasPrefix(stats.LastSubject, "tables/")
 	case s.refusal != nil:
 		d.Error, d.FailingMs = s.refusal.Error(), msSince(s.refusedSince)
 	}

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/base/task"
 	"ottla/internal/feature"
 	"ottla/internal/iceberg"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 	"ottla/internal/storage/backup"
 	"ottla/internal/storage/bucket"
@@ -169,14 +170,22 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 	}
 	broker, namesStore := s.ID, s.Static().String(URLKey) != ""
 	restored := &restoredPartitions{broker: broker, images: s.Host, status: s.Tier.Status}
+	hasStore := func(img *image.Image) bool {
+		return namesStore || img.StorageID() != "" || backup.Enabled(s.SettingsIn(img))
+	}
 	return feature.Feature{
 		Follow: follow, Start: s.startJournal, Obstacle: restored.obstacle,
 		Serve: func(o *handlers.Options) {
 			o.Storage, o.Nodes.Catalog, o.AskLeader = s.Service, objects.coordinator, leaders.Call
 		},
+		Findings: func(ctx context.Context, forAll bool, _ feature.DescribeCheck) []finding.Raised {
+			if !hasStore(s.Image()) {
+				return nil
+			}
+			return s.Service.findings(ctx, forAll)
+		},
 		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
-			to.HasStore, to.CutOff = namesStore || img.StorageID() != "", img.CutOff(broker)
-			to.HasStore = to.HasStore || backup.Enabled(s.SettingsIn(img))
+			to.HasStore, to.CutOff = hasStore(img), img.CutOff(broker)
 			feature.ReportLoadFailures(to, objects.metrics.LoadFailures())
 		},
 	}, nil

@@ -25,6 +25,9 @@ var ottlaRows = []row{
 			" Manual reassignments have their own throttles."},
 	{"ottla.applied.files", List, "", ClusterWide, applied, nil,
 		"Digests of the files that ottla serve --apply has applied, so that no other node applies them again."},
+	{"ottla.health.dismissed", List, "", ClusterWide, applied, nil,
+		"Digests of the past events that health no longer reports. Set by 'ottla cluster dismiss'. Unset it to see " +
+			"them again."},
 	{"ottla.balance.enable", Boolean, "true", ClusterWide, applied, nil,
 		"Moves replicas and leaderships away from brokers with more than their share, a few at a time. 'ottla " +
 			"cluster balance --dry-run' shows what would move."},

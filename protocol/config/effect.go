@@ -23,7 +23,7 @@ var (
 		"ottla.drained", "ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms",
 		"ottla.step.aside.enable", "ottla.partitions.max", marker.TrashMs, marker.BackupEnable, marker.BackupRetentionMs,
 		LostNodes, RunningOldNodes, StoppedOldNodes, SecondClusters, SplitNodes, SplitClaimedBy, StorageID,
-		KeepUnlisted, NewTopicsDiskless, RecoveryIncomplete,
+		KeepUnlisted, NewTopicsDiskless, RecoveryIncomplete, marker.Dismissed,
 	}
 )
 

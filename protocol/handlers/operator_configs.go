@@ -19,6 +19,7 @@ import (
 var operatorConfigs = []string{
 	"ottla.drained", "ottla.decommissioned", "ottla.quorum.voters", "ottla.finalize.after.ms",
 	config.LostNodes, config.RunningOldNodes, config.StoppedOldNodes, config.PushAllow, marker.AppliedFiles,
+	marker.Dismissed,
 }
 
 // checkOperatorConfig refuses a change of one of operatorConfigs by a caller who lacks the permission.
@@ -72,7 +73,7 @@ func (r *request) checkOperatorReplacement(of configResource, values map[string]
 	current := r.Controller.Image().Config(config.Broker, of.name)
 	for _, name := range operatorConfigs {
 		value, named := values[name]
-		keptByController := !named && name == marker.AppliedFiles
+		keptByController := !named && (name == marker.AppliedFiles || name == marker.Dismissed)
 		if keptByController || nullable.OrEmpty(value) == current[name] {
 			continue
 		}

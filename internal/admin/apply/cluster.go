@@ -65,7 +65,7 @@ func readCluster(ctx context.Context, cl *kgo.Client, administrator bool) (*clus
 			c.aclMirror = m.Name
 		}
 		for _, t := range m.Topics {
-			if !mirroradmin.IsPromoted(t) {
+			if t.State != state.Promoted {
 				c.mirrored[t.Name] = m.Name
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/health"
 	"ottla/internal/storage/status"
 )
 
@@ -65,7 +66,7 @@ func custodyOfEmptyBroker(ctx context.Context, cl *kgo.Client, id int32) (*statu
 // longKept returns the refusal for a doubt that no election or upload has ended in time.
 func longKept(id int32, kept []status.Kept) error {
 	for _, k := range kept {
-		if k.FailingMs >= storageadmin.KeptGrace.Milliseconds() {
+		if k.FailingMs >= health.KeptGrace.Milliseconds() {
 			return fmt.Errorf("node %d may have the last copy of records of %s-%d: %s; keep it running, follow "+
 				"`ottla cluster health`, then run the command again", id, k.Topic, k.Partition, k.Error)
 		}

@@ -77,7 +77,7 @@ func (r Removal) releaseVote(ctx context.Context, cl *kgo.Client, id int32) erro
 	}
 }
 
-func (q *Quorum) mayLoseVoter() bool { return q.changing || len(q.nonVoters()) > 0 }
+func (q *Quorum) mayLoseVoter() bool { return q.facts.Changing || len(q.nonVoters()) > 0 }
 
 // awaitOthers waits while a controller of an older version could hand the vote of node id to a
 // decommissioned node, which its operator has been told to stop.

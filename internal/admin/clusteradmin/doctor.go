@@ -15,6 +15,8 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/async"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -94,10 +96,10 @@ func DiagnoseCluster(ctx context.Context, seeds admin.Seeds) ([]Diagnosis, error
 		return nil, err
 	}
 	defer entry.close()
-	var findings []admin.Finding
+	var findings []finding.Finding
 	var healthErr error
 	var checking sync.WaitGroup
-	checking.Go(func() { findings, healthErr = CheckHealth(bounded, seeds) })
+	checking.Go(func() { findings, healthErr = checkWithSetUp(bounded, seeds) })
 	all := diagnoseReplication(bounded, entry.probe)
 	quorum, _ := entry.askLeader(bounded, firstRoundTimeout) // the health check reports a quorum that does not answer
 	nodes := examineAll(bounded, seeds, entry.probe, quorum)
@@ -118,7 +120,7 @@ func DiagnoseCluster(ctx context.Context, seeds admin.Seeds) ([]Diagnosis, error
 
 // diagnoseVoters warns of several nodes that all depend on one. q may be nil.
 func diagnoseVoters(q *Quorum, nodes int) []Diagnosis {
-	if q == nil || len(q.Voters) != 1 || q.changing || nodes < 2 {
+	if q == nil || len(q.Voters) != 1 || q.facts.Changing || nodes < 2 {
 		return nil
 	}
 	return []Diagnosis{wholeCluster.finds(checkReplication, StatusWarning,
@@ -130,7 +132,7 @@ func diagnoseVoters(q *Quorum, nodes int) []Diagnosis {
 // diagnoseVoterRacks warns of a rack with a majority of the voters. With fewer than three racks that
 // cannot be avoided. q may be nil.
 func diagnoseVoterRacks(q *Quorum, brokers []kmsg.DescribeClusterResponseBroker) []Diagnosis {
-	if q == nil || len(q.Voters) == 1 || q.changing {
+	if q == nil || len(q.Voters) == 1 || q.facts.Changing {
 		return nil
 	}
 	racks, voters := map[string]bool{}, map[string]int{}
@@ -214,11 +216,11 @@ type peers struct {
 func peersOf(nodes []examined, own int) peers {
 	var probes []float64
 	for i, n := range nodes {
-		if i != own && n.Report != nil && slowestDisk(n.Report).Seconds > 0 {
-			probes = append(probes, slowestDisk(n.Report).Seconds)
+		if i != own && n.Report != nil && health.SlowestDisk(n.Report).Seconds > 0 {
+			probes = append(probes, health.SlowestDisk(n.Report).Seconds)
 		}
 	}
-	return peers{exist: len(nodes) > 1, probe: median(probes)}
+	return peers{exist: len(nodes) > 1, probe: health.Median(probes)}
 }
 
 // diagnose checks one node.
@@ -257,47 +259,27 @@ func (s subject) notChecked(check, what string, err error) Diagnosis {
 	return s.finds(check, StatusProblem, "%s could not be checked: %v", what, err)
 }
 
-// diagnoseHealth rates the findings of CheckHealth. Work that ends by itself is no problem.
-func diagnoseHealth(findings []admin.Finding, err error, nodes []examined) (all []Diagnosis) {
+// diagnoseHealth gives each finding the status of its severity.
+func diagnoseHealth(findings []finding.Finding, err error, nodes []examined) (all []Diagnosis) {
 	if err != nil {
 		return []Diagnosis{wholeCluster.notChecked(checkHealth, "the cluster's health", err)}
 	}
-	findings = slices.DeleteFunc(slices.Clone(findings), func(f admin.Finding) bool {
+	findings = slices.DeleteFunc(slices.Clone(findings), func(f finding.Finding) bool {
 		hasDiskCheck := func(n examined) bool { return n.ID == f.Node && n.Report != nil }
-		return f.Kind == admin.KindDiskFailing && slices.ContainsFunc(nodes, hasDiskCheck)
+		return f.Kind == finding.DiskFailing && slices.ContainsFunc(nodes, hasDiskCheck)
 	})
 	for _, f := range findings {
-		status := StatusProblem
-		switch {
-		case f.Kind == admin.KindUnreachable && slices.ContainsFunc(nodes, func(n examined) bool {
-			return n.ID == f.Node && (n.unreachable || n.Report != nil)
-		}):
+		hasOwnCheck := func(n examined) bool { return n.ID == f.Node && (n.unreachable || n.Report != nil) }
+		if f.Kind == finding.Unreachable && slices.ContainsFunc(nodes, hasOwnCheck) {
 			continue // the node's own checks say more, and one wrong address can disturb the health check's client
-		case f.Kind == KindMirrorFailing: // also as a notice
-		case f.Kind == storageadmin.KindSweepBlocked, f.Kind == storageadmin.KindSettingsDiffer,
-			f.Kind == storageadmin.KindJournalDamaged && f.Notice,
-			f.Kind == storageadmin.KindSecretsOmitted, f.Kind == storageadmin.KindObjectsSpared,
-			f.Kind == storageadmin.KindDeletionFailing, f.Kind == storageadmin.KindSweepBehind,
-			f.Kind == KindMirrorLagging, f.Kind == KindMirrorMissed, f.Kind == storageadmin.KindTableMaintenanceFailing:
-			status = StatusWarning
-		case f.Kind == KindSlow:
-			status = StatusWarning
-		case f.Notice, f.Kind == admin.KindCopying:
-			status = StatusNotice
-		case slices.Contains([]string{
-			admin.KindVotersChanging, admin.KindJoining, admin.KindRepairing, admin.KindCatchingUp, admin.KindDrained,
-			admin.KindDecommissioned, storageadmin.KindTopicRestoring,
-			admin.KindUncompacted, admin.KindGrowing, admin.KindWaiting,
-		}, f.Kind):
-			status = StatusWarning
 		}
 		check := checkHealth
-		if slices.Contains(storageadmin.StorageKinds, f.Kind) {
+		if f.Kind.IsAboutStorage() {
 			check = checkStorage
 		}
-		all = append(all, subject(f.Node).finds(check, status, "%s", f.Message))
+		all = append(all, subject(f.Node).finds(check, Status(f.Severity), "%s", f.Message))
 	}
-	if admin.Problems(findings) == 0 {
+	if finding.Problems(findings) == 0 {
 		all = append(all, wholeCluster.finds(checkHealth, StatusOK,
 			"every partition has a leader, and all its replicas are in sync"))
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 )
 
@@ -74,28 +76,22 @@ func (s subject) diagnoseMemory(m report.Memory) Diagnosis {
 }
 
 func (s subject) diagnoseDisk(d report.Disk, clustered bool) Diagnosis {
-	const makeSpace = "Grow the volume, lower retention or delete a topic with `ottla topic delete --purge`"
 	where := fmt.Sprintf("%s on %s", d.Path, s)
 	free := fmt.Sprintf("%s has %s free of %s", where, admin.RoundedSize(d.FreeBytes), admin.RoundedSize(d.TotalBytes))
 	low := d.TotalBytes / lowSpaceShare
 	if !clustered {
 		low = min(low, lowSpaceBytes)
 	}
+	if f, fails := health.FailingDisk(int32(s), where, d); fails {
+		return s.finds(checkDisk, StatusProblem, "%s", f.Fact).advise("%s", f.Advice)
+	}
 	switch {
-	case d.Offline != "":
-		return s.finds(checkDisk, StatusProblem, "%s is offline: %s", where, d.Offline).
-			advise("Repair or replace the disk, then restart the node")
-	case d.StalledMs > 0:
-		return s.finds(checkDisk, StatusProblem, "a write or fsync in %s has not returned for %s",
-			where, admin.RoundedDuration(time.Duration(d.StalledMs)*time.Millisecond)).advise("Check the device or volume")
 	case d.TotalBytes == 0:
 		return s.finds(checkDisk, StatusNotice, "the free space of %s is unknown", where)
-	case d.Full || d.FreeBytes < d.MinFreeBytes:
-		return s.finds(checkDisk, StatusProblem, "%s, so produce requests are refused", free).
-			advise("%s. A node needs %s free (ottla.disk.free.min.bytes)", makeSpace, admin.RoundedSize(d.MinFreeBytes))
 	case d.FreeBytes < max(low, 2*d.MinFreeBytes):
 		return s.finds(checkDisk, StatusWarning, "%s", free).
-			advise("%s. Below %s the node refuses produce requests", makeSpace, admin.RoundedSize(d.MinFreeBytes))
+			advise("%s. Below %s the node refuses produce requests",
+				finding.DiskFailing.Row().Advice, admin.RoundedSize(d.MinFreeBytes))
 	}
 	return s.finds(checkDisk, StatusOK, "%s", free)
 }
@@ -103,7 +99,7 @@ func (s subject) diagnoseDisk(d report.Disk, clustered bool) Diagnosis {
 // diagnoseNodeFsync puts the last seconds beside the last hour, whose median hides a disk that has just become slow.
 func (s subject) diagnoseNodeFsync(r *report.Node, others peers) Diagnosis {
 	d := s.diagnoseFsync(r.Fsync)
-	present := slowestDisk(r).Seconds
+	present := health.SlowestDisk(r).Seconds
 	if present == 0 && r.RecentFsync.Count >= minRecentFsyncs { // a single broker does not probe its disks
 		present = r.RecentFsync.MedianSeconds
 	}
@@ -112,17 +108,17 @@ func (s subject) diagnoseNodeFsync(r *report.Node, others peers) Diagnosis {
 	}
 	beside := ""
 	if others.probe > 0 {
-		beside = fmt.Sprintf(", and %s on its peers", milliseconds(others.probe))
+		beside = fmt.Sprintf(", and %s on its peers", health.Milliseconds(others.probe))
 	}
 	if present < slowFsync.Seconds() {
-		d.Message += fmt.Sprintf("; in the last seconds %s%s", milliseconds(present), beside)
+		d.Message += fmt.Sprintf("; in the last seconds %s%s", health.Milliseconds(present), beside)
 		return d
 	}
-	d = s.finds(checkFsync, StatusWarning, "in the last seconds an fsync on %s took %s%s", s, milliseconds(present), beside)
+	d = s.finds(checkFsync, StatusWarning, "in the last seconds an fsync on %s took %s%s", s, health.Milliseconds(present), beside)
 	if r.Fsync.Count >= minFsyncs {
-		d.Message += fmt.Sprintf("; its median of the last hour is %s", milliseconds(r.Fsync.MedianSeconds))
+		d.Message += fmt.Sprintf("; its median of the last hour is %s", health.Milliseconds(r.Fsync.MedianSeconds))
 	}
-	return d.advise("%s", remedies["disk_slow"])
+	return d.advise("%s", health.Remedies["disk_slow"])
 }
 
 // diagnoseFsync goes by the median, because a few large fsyncs take long on any disk.

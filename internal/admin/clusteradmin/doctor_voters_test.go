@@ -3,6 +3,8 @@ package clusteradmin
 import (
 	"strings"
 	"testing"
+
+	"ottla/internal/health"
 )
 
 func TestDoctorWarnsOfSeveralNodesWithOneVoter(t *testing.T) {
@@ -14,7 +16,7 @@ func TestDoctorWarnsOfSeveralNodesWithOneVoter(t *testing.T) {
 	for name, got := range map[string][]Diagnosis{
 		"one node": diagnoseVoters(q, 1), "no quorum": diagnoseVoters(nil, 2),
 		"three voters":    diagnoseVoters(&Quorum{Voters: make([]QuorumReplica, 3)}, 3),
-		"voters changing": diagnoseVoters(&Quorum{Voters: q.Voters, changing: true}, 3),
+		"voters changing": diagnoseVoters(&Quorum{Voters: q.Voters, facts: health.Quorum{Changing: true}}, 3),
 	} {
 		if len(got) > 0 {
 			t.Errorf("%s: %+v", name, got)

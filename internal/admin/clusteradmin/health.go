@@ -1,116 +1,178 @@
 package clusteradmin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/admin"
-	"ottla/internal/admin/groupadmin"
-	"ottla/internal/admin/storageadmin"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
-	"ottla/internal/meta/report"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
+	"ottla/protocol"
+	"ottla/protocol/handlers"
 )
 
 // CheckHealth returns the cluster's problems, the most severe first, and then notices. Without
 // a metadata quorum it reports only that and stalled disks, because all metadata is then out of date.
-func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error) {
-	findings, err := checkHealthOnce(ctx, seeds)
-	if admin.WasClosed(err) { // a broker closes its connections when it finds that its metadata is stale
-		return checkHealthOnce(ctx, seeds)
-	}
-	return findings, err
+func CheckHealth(ctx context.Context, seeds admin.Seeds) ([]finding.Finding, error) {
+	findings, err := checkWithSetUp(ctx, seeds)
+	return finding.WithoutSetUp(findings), err
 }
 
-func checkHealthOnce(ctx context.Context, seeds admin.Seeds) ([]admin.Finding, error) {
+// checkWithSetUp is CheckHealth with the advice about the set-up.
+func checkWithSetUp(ctx context.Context, seeds admin.Seeds) ([]finding.Finding, error) {
+	raised, dismissed, err := survey(ctx, seeds)
+	if admin.WasClosed(err) { // a broker closes its connections when it finds that its metadata is stale
+		raised, dismissed, err = survey(ctx, seeds)
+	}
+	return finding.List(raised, dismissed), err
+}
+
+// survey collects the brokers' findings, and adds what takes a view from outside.
+func survey(ctx context.Context, seeds admin.Seeds) (_ []finding.Raised, dismissed string, _ error) {
 	entry, err := enter(ctx, seeds)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	defer entry.close()
 	if isStale(entry.report) {
-		r := entry.report.Report
-		return []admin.Finding{{Kind: admin.KindIsolated, Node: r.ID, Message: fmt.Sprintf(
-			"node %d %s. This check has reached no other broker; give --brokers the address of one",
-			r.ID, describeStale(r))}}, nil
+		return []finding.Raised{health.Stale(entry.report.Report).
+			Advise("This check has reached no other broker; give --brokers the address of one")}, "", nil
 	}
 	quorum, err := checkQuorum(ctx, seeds, entry.probe)
 	if err != nil || quorum.via == nil {
-		return quorum.findings, err
+		return quorum.findings, "", err
 	}
 	via := quorum.via
 	defer via.close()
 	if !via.isBroker {
 		if len(quorum.findings) > 0 {
-			return quorum.findings, nil
+			return quorum.findings, "", nil
 		}
-		return nil, fmt.Errorf("the metadata quorum has a leader, but the node at %s is only a controller and cannot "+
-			"report on partitions; give --brokers the address of a broker", via.address)
+		return nil, "", fmt.Errorf("the metadata quorum has a leader, but the node at %s is only a controller and "+
+			"cannot report on partitions; give --brokers the address of a broker", via.address)
 	}
 	l, err := readLayout(ctx, via.node)
 	if err != nil {
-		return nil, err
-	}
-	l.marks = newestMarks(entry.report)
-	voters, err := l.silentVoters(ctx, via.node, quorum.state)
-	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if err := l.readLost(ctx, via.node); err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	l.running = l.askFenced(ctx, seeds)
+	l.marks = newestMarks(entry.report)
+	l.askFenced(ctx, seeds)
 	l.readLogDirs(ctx, via.client)
-	reports := l.readReports(ctx, via.client)
-	l.marks = newestMarks(append(reports, entry.report)...)
-	work, err := quorum.state.plannedWork()
+	ofBrokers := l.askBrokers(ctx, via.client)
+	l.marks = newestMarks(append(l.reports(), entry.report)...)
+	ofCluster, err := l.clusterFindings(ctx, via, quorum.state)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	copies, err := l.outOfSyncReplicas(ctx, via.client, balancedPartitions(work))
-	if err != nil {
-		return nil, err
-	}
-	upgrade, err := l.pendingUpgrade(ctx, via.client, quorum.state, reports)
-	if err != nil {
-		return nil, err
-	}
-	sick := l.steppedAside(reports, time.Now())
-	// Of a stale broker's report, only the disks are up to date.
-	for i, n := range reports {
-		if isStale(n) {
-			reports[i].Report = &report.Node{ID: n.ID, Disks: n.Report.Disks}
+	raised := l.marks.WithoutSymptoms(slices.Concat(quorum.findings, ofCluster, ofBrokers))
+	blameClients(ctx, via.client, raised)
+	return raised, l.defaults[marker.Dismissed], ctx.Err()
+}
+
+// clusterFindings follows askBrokers. q is nil for a cluster without a metadata quorum.
+func (l *layout) clusterFindings(ctx context.Context, via *probe, q *Quorum) ([]finding.Raised, error) {
+	c := l.forHealth()
+	if q != nil {
+		c.Quorum = &q.facts
+		var answering []int32
+		for _, b := range l.brokers {
+			if b.logDirs != nil {
+				answering = append(answering, b.id)
+			}
+		}
+		var err error
+		if q.facts.Upgrade, err = readUpgrade(ctx, via.client, q, answering); err != nil {
+			return nil, err
 		}
 	}
-	return withPlannedWork(l.marks.withoutSymptoms(slices.Concat(
-		quorum.findings, l.bootstrappedTwice(), l.secondClusters(), l.runningOldNodes(),
-		l.offlinePartitions(), sick, l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
-		joiningNodes(quorum.state), fullMetadata(quorum.state),
-		l.unreachableBrokers(), l.corruptReplicas(), failingServices(reports), groupadmin.QueueProblems(reports),
-		storageadmin.StorageHealth(storageadmin.DescribeStores(ctx, via.client, reports)),
-		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
-		mirrorHealth(ctx, via.client, reports), l.stoppedOldNodes(), recoveryNotices(reports), riskNotices(reports),
-		blockingTrash(reports), trashNotices(reports),
-		storageadmin.TopicRestoreHealth(reports), l.marks.slowBrokers(reports), l.leftoverMarks(), upgrade,
-	)), withReportedGrowth(work, reports)), ctx.Err()
+	if err := confirmSilentVoters(ctx, via.node, c); err != nil {
+		return nil, err
+	}
+	if c.HasCopies() {
+		c.Copies = l.sampleCopies(ctx, via.client)
+	}
+	return c.Findings(time.Now()), nil
+}
+
+func (l *layout) forHealth() *health.Cluster {
+	c := &health.Cluster{ID: l.clusterID, Configs: l.defaults, Marks: l.marks}
+	for _, b := range l.brokers {
+		c.Brokers = append(c.Brokers, health.Broker{
+			ID: b.id, Live: b.live, Drained: b.drained, Decommissioning: b.decommissioning,
+			Report: b.report.Report, Repairs: l.repairsOn(&b),
+		})
+	}
+	for _, p := range l.partitions {
+		c.Partitions = append(c.Partitions, health.Partition{
+			TopicPartition: p.TopicPartition, Leader: p.leader, Replicas: p.replicas, ISR: p.isr,
+			Adding: p.adding, LostOn: p.lostOn,
+		})
+	}
+	return c
+}
+
+// repairsOn returns the corrupt or unreadable replicas that a broker has reported to readLogDirs.
+func (l *layout) repairsOn(b *brokerState) (all []health.Repair) {
+	if b.logDirs == nil {
+		return nil
+	}
+	for _, r := range handlers.Repairs(b.logDirs) {
+		tp := protocol.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+		p := l.partition(tp)
+		all = append(all, health.Repair{
+			TopicPartition: tp, Alone: r.Alone, Replicated: p != nil && len(p.replicas) > 1, Offline: r.Offline, Why: r.Why,
+		})
+	}
+	return all
+}
+
+// copySampleInterval separates the two readings of replica sizes.
+const copySampleInterval = 2 * time.Second
+
+// sampleCopies follows readLogDirs, and reads the sizes again. It returns nil if ctx ends.
+func (l *layout) sampleCopies(ctx context.Context, cl *kgo.Client) *health.CopySample {
+	if !retry.Sleep(ctx, copySampleInterval) {
+		return nil
+	}
+	later := layout{brokers: slices.Clone(l.brokers), marks: l.marks}
+	later.readLogDirs(ctx, cl)
+	return &health.CopySample{Before: l.sizes(), After: later.sizes(), Elapsed: later.sizedAt.Sub(l.sizedAt)}
+}
+
+func (l *layout) sizes() health.ReplicaSizes {
+	sizes := health.ReplicaSizes{}
+	for _, b := range l.brokers {
+		sizes[b.id] = map[protocol.TopicPartition]int64{}
+		admin.EachReplica(b.logDirs, func(tp protocol.TopicPartition, replica *admin.ReplicaLog) {
+			sizes[b.id][tp] = replica.Size
+		})
+	}
+	return sizes
 }
 
 // AwaitHealthy repeats CheckHealth until it returns neither problems nor an error, or until timeout
 // has passed, and returns the last result. A check that has begun runs to its end. Findings of the
 // ignored kinds become notices.
-func AwaitHealthy(ctx context.Context, seeds admin.Seeds, timeout time.Duration, ignored ...string) ([]admin.Finding, error) {
+func AwaitHealthy(
+	ctx context.Context, seeds admin.Seeds, timeout time.Duration, ignored ...finding.Kind,
+) ([]finding.Finding, error) {
 	for deadline := time.Now().Add(timeout); ; {
 		findings, err := CheckHealth(ctx, seeds)
 		for i, f := range findings {
 			findings[i].Notice = f.Notice || slices.Contains(ignored, f.Kind)
 		}
 		left := time.Until(deadline)
-		if err == nil && admin.Problems(findings) == 0 || left <= 0 {
+		if err == nil && finding.Problems(findings) == 0 || left <= 0 {
 			return findings, err
 		}
 		if !retry.Sleep(ctx, min(admin.PollInterval, left)) {
@@ -119,114 +181,38 @@ func AwaitHealthy(ctx context.Context, seeds admin.Seeds, timeout time.Duration,
 	}
 }
 
-func (l *layout) offlinePartitions() (findings []admin.Finding) {
-	for i := range l.partitions {
-		p := &l.partitions[i]
-		if p.leader >= 0 {
-			continue
-		}
-		if len(p.lostOn) > 0 {
-			findings = append(findings, p.lostFinding())
-			continue
-		}
-		candidates := p.isr
-		if len(candidates) == 0 {
-			candidates = p.replicas
-		}
-		findings = append(findings, admin.Finding{
-			Kind: admin.KindUnavailable, Node: -1, Partitions: []string{p.String()},
-			Message: fmt.Sprintf("%s is offline: it has no leader, so it cannot be written or read. "+
-				"Bring back a replica that has all its records, on %s", p, admin.AnyOfNodes(candidates)) +
-				cmp.Or(l.offlineSinceRecovery(p), l.offlineSinceRemoval(p)),
-		})
+// Dismiss ends the past events of the given kinds that health reports at present, and returns their findings. The
+// same event does not come back, but a further one does.
+func Dismiss(ctx context.Context, seeds admin.Seeds, cl *kgo.Client, kinds []finding.Kind) ([]finding.Finding, error) {
+	raised, dismissed, err := survey(ctx, seeds)
+	if err != nil {
+		return nil, err
 	}
-	return findings
-}
-
-// downBrokers reports fenced brokers, and unregistered ones that are still assigned replicas.
-// q is nil for a cluster without a metadata quorum.
-func (l *layout) downBrokers(q *Quorum) (findings []admin.Finding) {
-	down := map[int32][]string{}
-	for _, b := range l.brokers {
-		if !b.live {
-			down[b.id] = nil
-		}
-	}
-	for i := range l.partitions {
-		for _, id := range l.partitions[i].replicas {
-			if !l.isLive(id) {
-				down[id] = append(down[id], l.partitions[i].String())
+	all := finding.List(raised, dismissed)
+	var ended []finding.Finding
+	var events []string
+	for _, kind := range kinds {
+		before := len(ended)
+		for _, f := range all {
+			if f.Kind == kind && len(f.Events) > 0 {
+				ended, events = append(ended, f), append(events, f.Events...)
 			}
 		}
+		if len(ended) == before {
+			return nil, nothingToDismiss(kind, all)
+		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(down)) {
-		message := fmt.Sprintf("node %d is down", id)
-		if names := down[id]; len(names) > 0 {
-			message += fmt.Sprintf(", which leaves %s under-replicated: %s",
-				admin.Quantity(len(names), "partition"), admin.Abbreviate(names))
-		}
-		if q != nil && q.voter(id) != nil {
-			message += fmt.Sprintf(". It is one of the metadata quorum's %d voters", len(q.Voters))
-		}
-		f := admin.Finding{Kind: admin.KindDown, Node: id, Partitions: down[id], Message: message + ". "}
-		f.Message += l.whyDown(id)
-		switch {
-		case l.lostInRecovery(id):
-			f = l.withRecoveryAdvice(f)
-		case l.running[id] != nil:
-			f = q.withRebuildAdvice(f, "Repair its disk or network")
-		default:
-			f = q.withRebuildAdvice(f, "Restart it")
-		}
-		findings = append(findings, f)
-	}
-	return findings
+	return ended, alterClusterConfig(ctx, cl, kadm.AlterConfig{
+		Name: marker.Dismissed, Value: new(finding.Dismiss(dismissed, events)),
+	})
 }
 
-func (l *layout) unreachableBrokers() (findings []admin.Finding) {
-	for _, b := range l.brokers {
-		if b.logDirsErr != nil {
-			findings = append(findings, admin.Finding{Kind: admin.KindUnreachable, Node: b.id, Message: fmt.Sprintf(
-				"node %d is registered as live but does not answer at %s: %v. "+
-					"Check that it is running and that clients can reach its advertised address",
-				b.id, b.address, b.logDirsErr)})
-		}
+func nothingToDismiss(kind finding.Kind, all []finding.Finding) error {
+	switch at := slices.IndexFunc(all, func(f finding.Finding) bool { return f.Kind == kind }); {
+	case at >= 0:
+		return fmt.Errorf("cannot dismiss %s, because it is no past event: %s", kind, all[at].Message)
+	case !kind.IsKnown():
+		return fmt.Errorf("%q is no kind of finding; `ottla cluster health --output json` shows the kinds", kind)
 	}
-	return findings
-}
-
-func (l *layout) drainedBrokers() (findings []admin.Finding) {
-	for _, b := range l.brokers {
-		switch {
-		case b.decommissioning:
-			replicas, _ := l.countOn(b.id)
-			findings = append(findings, admin.Finding{Kind: admin.KindDecommissioned, Node: b.id, Message: fmt.Sprintf(
-				"node %d is being decommissioned and holds %s. "+
-					"Finish with `ottla cluster decommission %[1]d`, or cancel with `ottla cluster drain --end %[1]d`",
-				b.id, admin.Quantity(replicas, "replica"))})
-		case b.drained:
-			findings = append(findings, admin.Finding{Kind: admin.KindDrained, Node: b.id, Message: fmt.Sprintf(
-				"node %d is drained: it gets no leaderships and no new replicas. "+
-					"Return it to service with `ottla cluster drain --end %[1]d`", b.id)})
-		}
-	}
-	return findings
-}
-
-// leftoverMarks reports the decommissions that have done everything but remove their mark.
-func (l *layout) leftoverMarks() (findings []admin.Finding) {
-	for listed := range strings.SplitSeq(l.defaults[decommissionedConfig], ",") {
-		parsed, err := strconv.ParseInt(listed, 10, 32)
-		if err != nil {
-			continue // the list is empty
-		}
-		id := int32(parsed)
-		if replicas, _ := l.countOn(id); replicas > 0 || l.broker(id) != nil {
-			continue
-		}
-		message := fmt.Sprintf("node %d is not registered as a broker, but is still marked as decommissioned, so a node "+
-			"with this id gets no replicas. To remove the mark, run `ottla cluster drain --end %[1]d`", id)
-		findings = append(findings, admin.Finding{Kind: admin.KindDecommissioned, Node: id, Notice: true, Message: message})
-	}
-	return findings
+	return fmt.Errorf("cannot dismiss %s, because health does not report it", kind)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/meta/finding"
 )
 
 func TestFailedCompactionIsReported(t *testing.T) {
@@ -22,7 +23,7 @@ func TestFailedCompactionIsReported(t *testing.T) {
 	l := layout{brokers: []brokerState{{id: 2, live: true, logDirs: resp}}}
 	const want = "compaction of t-3 on node 2 has been failing for 3h0m, so the log keeps growing: CRC is wrong. " +
 		"The next attempt is in 10m0s"
-	if found := l.failedCompactions(now); len(found) != 1 || found[0].Message != want {
+	if found := finding.List(l.deriveFromLogs(&l.brokers[0], now), ""); len(found) != 1 || found[0].Message != want {
 		t.Errorf("%+v", found)
 	}
 }

@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
 	"ottla/internal/base/marker"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 )
 
 type fullController struct{}
@@ -25,10 +27,13 @@ func TestFullMetadataIsAProblemWithItsSize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := fullMetadata(q); admin.Problems(got) != 1 || !strings.Contains(got[0].Message, "230 MiB") {
+	findings := func(q *health.Quorum) []finding.Finding {
+		return finding.List((&health.Cluster{Quorum: q}).Findings(time.Time{}), "")
+	}
+	if got := findings(&q.facts); finding.Problems(got) != 1 || !strings.Contains(got[0].Message, "230 MiB") {
 		t.Errorf("%+v", got)
 	}
-	if fullMetadata(nil) != nil || fullMetadata(&Quorum{}) != nil {
+	if findings(nil) != nil || findings(&health.Quorum{}) != nil {
 		t.Error("a finding without the tag")
 	}
 }

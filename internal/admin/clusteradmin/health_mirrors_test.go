@@ -5,8 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/admin"
 	"ottla/internal/admin/mirroradmin"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 )
@@ -20,7 +21,7 @@ func TestHealthReportsRecordsThatAMirrorHasMissed(t *testing.T) {
 		for _, topic := range []api.Topic{levelTopic, {State: state.Promoted}} {
 			findings := mirrorFindings(mirrorOf(topic, api.Report{Warnings: []api.Finding{{Topic: "orders", Text: text}}}))
 			doctor := diagnoseHealth(findings, nil, nil)[0].Status
-			if MirrorCaveat(findings) != "" != missed || doctor == StatusWarning != missed || admin.Problems(findings) > 0 {
+			if finding.Caveat(findings) != "" != missed || doctor == StatusWarning != missed || finding.Problems(findings) > 0 {
 				t.Errorf("%q: got %+v, which doctor rates %s", text, findings, doctor)
 			}
 		}
@@ -30,36 +31,36 @@ func TestHealthReportsRecordsThatAMirrorHasMissed(t *testing.T) {
 func TestHowHealthAndDoctorRateAMirror(t *testing.T) {
 	lagging := api.Topic{State: state.Forwarding, Lag: api.Lag{LagRecords: 9, LagMs: 90_000, RemainingMs: api.Unknown}}
 	stuck, gaining, idle := copyingTopic, copyingTopic, copyingTopic
-	idle.IdleMs = maxMirrorIdle.Milliseconds()
+	idle.IdleMs = 30_000
 	stuck.RemainingMs, gaining.LagMs = api.Unknown, time.Hour.Milliseconds()
 	diverged := api.Topic{State: state.Promoted, Problems: []string{"written since"}}
 	for _, c := range []struct {
 		mirror    *api.Mirror
-		kind      string
+		kind      finding.Kind
 		unhealthy bool
 		doctor    Status
 		next      string
 	}{
 		{mirrorOf(levelTopic, api.Report{}), "", false, StatusOK, "mirror forward old"},
-		{mirrorOf(copyingTopic, api.Report{}), KindMirrorCopying, false, StatusNotice, "status old --wait"},
-		{mirrorOf(lagging, api.Report{}), KindMirrorLagging, false, StatusWarning, "status old --wait"},
-		{mirrorOf(stuck, api.Report{}), KindMirrorLagging, false, StatusWarning, "status old --wait"},
-		{mirrorOf(gaining, api.Report{}), KindMirrorLagging, false, StatusWarning, "status old --wait"},
-		{mirrorOf(lagging, deadSource), KindMirrorFailing, false, StatusProblem, "fix the problems"},
-		{mirrorOf(idle, api.Report{}), KindMirrorFailing, true, StatusProblem, "status old --wait"},
-		{mirrorOf(stoppedTopic, api.Report{}), KindMirrorStopped, true, StatusProblem, "promote old orders --force"},
-		{mirrorOf(diverged, api.Report{}), KindMirrorDiverged, true, StatusProblem, "produce the missing records"},
+		{mirrorOf(copyingTopic, api.Report{}), finding.MirrorCopying, false, StatusNotice, "status old --wait"},
+		{mirrorOf(lagging, api.Report{}), finding.MirrorLagging, false, StatusWarning, "status old --wait"},
+		{mirrorOf(stuck, api.Report{}), finding.MirrorLagging, false, StatusWarning, "status old --wait"},
+		{mirrorOf(gaining, api.Report{}), finding.MirrorLagging, false, StatusWarning, "status old --wait"},
+		{mirrorOf(lagging, deadSource), finding.MirrorFailing, false, StatusProblem, "fix the problems"},
+		{mirrorOf(idle, api.Report{}), finding.MirrorFailing, true, StatusProblem, "status old --wait"},
+		{mirrorOf(stoppedTopic, api.Report{}), finding.MirrorStopped, true, StatusProblem, "promote old orders --force"},
+		{mirrorOf(diverged, api.Report{}), finding.MirrorDiverged, true, StatusProblem, "produce the missing records"},
 		{mirrorOf(api.Topic{State: state.Promoted, Stopped: 1}, api.Report{}), "", false, StatusOK, "mirror delete old"},
 	} {
-		findings, kinds := mirrorFindings(c.mirror), ""
+		findings, kinds := mirrorFindings(c.mirror), finding.Kind("")
 		for _, f := range findings {
 			kinds += f.Kind
 		}
-		if allIsWell := admin.Problems(findings) == 0 && MirrorCaveat(findings) == ""; allIsWell != (c.kind == "") {
+		if allIsWell := finding.Problems(findings) == 0 && finding.Caveat(findings) == ""; allIsWell != (c.kind == "") {
 			t.Errorf("all is well is %t with %+v", allIsWell, findings)
 		}
 		doctor, next := diagnoseHealth(findings, nil, nil)[0].Status, mirroradmin.NextMirrorStep(c.mirror, nil)
-		if kinds != c.kind || admin.Problems(findings) > 0 != c.unhealthy || doctor != c.doctor ||
+		if kinds != c.kind || finding.Problems(findings) > 0 != c.unhealthy || doctor != c.doctor ||
 			!strings.Contains(next, c.next) {
 			t.Errorf("want %q: got %+v, which doctor rates %s, and the next step %q", c.kind, findings, doctor, next)
 		}
@@ -78,3 +79,9 @@ var (
 	stoppedTopic = api.Topic{State: state.Mirroring, Stopped: 1, Problems: []string{"truncated"}}
 	deadSource   = api.Report{Problems: []api.Finding{{Text: "the source does not answer"}}}
 )
+
+// mirrorFindings takes the status of an earlier release.
+func mirrorFindings(m *api.Mirror) []finding.Finding {
+	markMissed(m)
+	return finding.List(health.OfMirror(m), "")
+}

@@ -17,6 +17,8 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 )
 
 // A node's own metadata cannot show that the quorum is lost, since recording a failure takes a
@@ -28,8 +30,6 @@ const (
 	// An election takes about a second, so both rounds together outlast several.
 	firstRoundTimeout  = 3 * time.Second
 	secondRoundTimeout = 2 * time.Second
-	// voterSilence is how long the leader may not have heard from a voter.
-	voterSilence = 2 * time.Second
 )
 
 // probe is a client that sends its requests to a single node.
@@ -158,7 +158,7 @@ func (p *probe) askLeader(ctx context.Context, timeout time.Duration) (*Quorum, 
 type quorumCheck struct {
 	via      *probe  // a node that reaches the leader, for the caller to close; nil if none does
 	state    *Quorum // nil if via is nil, or if the cluster has no metadata quorum
-	findings []admin.Finding
+	findings []finding.Raised
 }
 
 // checkQuorum looks for a node that reaches the leader of the metadata quorum, starting with entry.
@@ -176,7 +176,7 @@ func checkQuorum(ctx context.Context, s admin.Seeds, entry *probe) (quorumCheck,
 	}
 	probes, states := askAll(ctx, s, nodes)
 	var check quorumCheck
-	var stalls []admin.Finding
+	var stalls []finding.Raised
 	if !slices.ContainsFunc(states, func(q *Quorum) bool { return q != nil }) {
 		stalls = stalledDisks(ctx, probes[1:])
 	}
@@ -193,9 +193,9 @@ func checkQuorum(ctx context.Context, s admin.Seeds, entry *probe) (quorumCheck,
 	}
 	switch {
 	case check.via == nil:
-		return quorumCheck{findings: append([]admin.Finding{admin.NoQuorum(silent)}, stalls...)}, ctx.Err()
+		return quorumCheck{findings: append([]finding.Raised{health.NoQuorum(silent)}, stalls...)}, ctx.Err()
 	case states[0] == nil:
-		check.findings = []admin.Finding{isolated(entry, check.state)}
+		check.findings = []finding.Raised{isolated(entry, check.state)}
 	}
 	return check, nil
 }
@@ -217,10 +217,9 @@ func askAll(ctx context.Context, s admin.Seeds, nodes []Node) (probes []*probe, 
 	return probes, states
 }
 
-func isolated(entry *probe, q *Quorum) admin.Finding {
-	f := admin.Finding{Kind: admin.KindIsolated, Node: -1, Message: fmt.Sprintf(
-		"the node at %s cannot reach the leader of the metadata quorum (node %d), although other nodes can. "+
-			"Its metadata is out of date. Check the network between it and the controllers", entry.address, q.Leader)}
+func isolated(entry *probe, q *Quorum) finding.Raised {
+	f := finding.Isolated.At(finding.NoNode, "the node at %s cannot reach the leader of the metadata quorum (node %d), "+
+		"although other nodes can. Its metadata is out of date", entry.address, q.Leader)
 	for _, b := range entry.peers {
 		if admin.JoinHostPort(b.Host, b.Port) == entry.address {
 			f.Node = b.NodeID
@@ -229,74 +228,19 @@ func isolated(entry *probe, q *Quorum) admin.Finding {
 	return f
 }
 
-// silentVoters reports voters that the leader does not hear from, unless downBrokers covers them.
-// A new leader has not heard from every voter yet, so a finding has to hold in a second answer.
-func (l *layout) silentVoters(ctx context.Context, r kmsg.Requestor, q *Quorum) ([]admin.Finding, error) {
-	if q == nil || len(l.silentVotersIn(q)) == 0 {
-		return nil, nil
+// confirmSilentVoters asks again if a voter seems silent, because a new leader has not heard from every voter yet.
+func confirmSilentVoters(ctx context.Context, r kmsg.Requestor, c *health.Cluster) error {
+	if len(c.SilentVoters()) == 0 {
+		return nil
 	}
 	if !retry.Sleep(ctx, admin.PollInterval) {
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstRoundTimeout+secondRoundTimeout)
 	defer cancel()
 	q, err := describeQuorum(ctx, r)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		c.Quorum.Leader, c.Quorum.Voters = q.facts.Leader, q.facts.Voters
 	}
-	return l.silentVotersIn(q), nil
-}
-
-func (l *layout) silentVotersIn(q *Quorum) (findings []admin.Finding) {
-	leader := q.voter(q.Leader)
-	if leader == nil || leader.lastFetchMs < 0 {
-		return nil // DescribeQuorum version 0 has no timestamps
-	}
-	for _, v := range q.Voters {
-		heard := v.lastFetchMs >= 0 && leader.lastFetchMs-v.lastFetchMs <= voterSilence.Milliseconds()
-		if b := l.broker(v.ID); heard || (b != nil && !b.live) || l.marks[v.ID] != nil {
-			continue
-		}
-		message := fmt.Sprintf("node %d, one of the metadata quorum's %d voters, does not answer the quorum's leader. "+
-			"Restart it, or start another controller and run `ottla cluster remove-voter %[1]d`", v.ID, len(q.Voters))
-		if v.ID < 0 {
-			message = fmt.Sprintf("one of the metadata quorum's %d voters has lost its data directory. "+
-				"Start another controller, which takes over its vote", len(q.Voters))
-		}
-		findings = append(findings, admin.Finding{Kind: admin.KindVoterDown, Node: v.ID, Message: message})
-	}
-	return findings
-}
-
-// changingVoters reports a quorum that is still choosing its voters. A new cluster of three nodes has
-// one voter for a moment, and would not survive the loss of that node.
-func changingVoters(q *Quorum) []admin.Finding {
-	if q == nil || !q.changing {
-		return nil
-	}
-	return []admin.Finding{{Kind: admin.KindVotersChanging, Node: -1, Message: fmt.Sprintf(
-		"the metadata quorum is changing its voters, and has %d so far. That ends when every controller is up and "+
-			"has caught up; do not stop a node until then", len(q.Voters))}}
-}
-
-// joiningNodes reports a cluster that is still forming. Topics that are created meanwhile get fewer
-// replicas than they would a moment later.
-func joiningNodes(q *Quorum) []admin.Finding {
-	if q == nil || !q.joining {
-		return nil
-	}
-	return []admin.Finding{{Kind: admin.KindJoining, Node: -1, Message: "a node is joining the cluster and has not registered " +
-		"yet. That takes a few seconds; if the node does not appear, its log has the reason"}}
-}
-
-// KindMetadataFull is the Finding that the metadata is close to, or beyond, the size that nodes can fetch.
-const KindMetadataFull = "metadata_full"
-
-func fullMetadata(q *Quorum) []admin.Finding {
-	if q == nil || q.fullBytes == 0 {
-		return nil
-	}
-	return []admin.Finding{{Kind: KindMetadataFull, Node: -1, Message: fmt.Sprintf(
-		"the cluster metadata takes %d MiB, so new partitions are refused. Beyond 256 MiB, a node that is new or far "+
-			"behind cannot fetch it. Delete and purge unused topics, or delete configs and ACLs", q.fullBytes>>20)}}
+	return err
 }

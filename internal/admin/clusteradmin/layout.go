@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,7 +18,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/base/nullable"
 	"ottla/internal/base/retry"
-	"ottla/internal/meta/report"
+	"ottla/internal/health"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
@@ -31,9 +32,8 @@ type layout struct {
 	clusterID string
 	defaults  map[string]string // the cluster-wide broker configs
 
-	// Only the health check sets these two.
-	marks   marks
-	running map[int32]*report.Node // see askFenced
+	sizedAt time.Time    // of readLogDirs
+	marks   health.Marks // only the health check sets them
 }
 
 type brokerState struct {
@@ -47,6 +47,8 @@ type brokerState struct {
 	logDirs    *kmsg.DescribeLogDirsResponse
 	logDirsErr error
 	answers    bool // at least an ApiVersions request
+
+	report admin.NodeReport // only the health check sets it
 }
 
 // eligible reports whether the broker may lead partitions and receive replicas.
@@ -203,7 +205,7 @@ func (l *layout) readLogDirs(ctx context.Context, cl *kgo.Client) {
 	defer cancel()
 	async.Times(len(l.brokers), func(i int) {
 		if b := &l.brokers[i]; b.live {
-			ctx, cancel := l.marks.bound(ctx, b.id)
+			ctx, cancel := l.bound(ctx, b.id)
 			defer cancel()
 			if b.logDirsErr = checkAnswers(ctx, cl.Broker(int(b.id))); b.logDirsErr != nil {
 				b.logDirs = nil
@@ -218,6 +220,7 @@ func (l *layout) readLogDirs(ctx context.Context, cl *kgo.Client) {
 			}
 		}
 	})
+	l.sizedAt = time.Now()
 	for i := range l.brokers {
 		admin.EachReplica(l.brokers[i].logDirs, l.setLoad)
 	}

@@ -46,18 +46,6 @@ func (l *layout) readLost(ctx context.Context, r kmsg.Requestor) error {
 	return nil
 }
 
-func (p *partitionState) lostFinding() admin.Finding {
-	f := admin.Finding{Kind: admin.KindUnavailable, Node: -1, Partitions: []string{p.String()}, Message: fmt.Sprintf(
-		"%s is offline: its only complete copy is in a log directory that %s no longer has, because the disk was "+
-			"replaced or has failed. Start the node on that directory, or go on without it with "+
-			"`ottla topic accept-loss %s`, which first lists what would be lost. A tiered or diskless topic keeps "+
-			"what the object store has", p, admin.AnyOfNodes(p.lostOn), p.Topic)}
-	if len(p.lostOn) == 1 {
-		f.Node = p.lostOn[0]
-	}
-	return f
-}
-
 // findLosses lists the lost partitions of a topic.
 func findLosses(ctx context.Context, r kmsg.Requestor, topic string) (losses []Loss, _ error) {
 	l, err := readLayout(ctx, r)

@@ -16,15 +16,10 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/retry"
-	"ottla/internal/meta/report"
+	"ottla/internal/health"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
-
-// KindRecoveryIncomplete says that a recovery has undone changes, or could not check what it has lost. It is a
-// notice unless ACLs or credentials have changed, or the journal that would tell is incomplete.
-const KindRecoveryIncomplete = "recovery_incomplete"
 
 // onlinePatience is how long AwaitOnline waits for the new leaders, which may first read the object store.
 const onlinePatience = 30 * time.Second
@@ -132,7 +127,7 @@ func (l Loss) Forecast() string {
 		sentences = append(sentences, name+" would lose all records of the lost disk")
 	case s.Start < s.End:
 		sentences = append(sentences, fmt.Sprintf("%s would keep %s from the object store", name,
-			storageadmin.SpanOf(s.Start, s.End)))
+			health.SpanOf(s.Start, s.End)))
 	default:
 		sentences = append(sentences, name+" would keep no record from the object store")
 	}
@@ -164,7 +159,7 @@ func (l Loss) Result() string {
 	}
 	sentences := []string{name + " is online again, without the records of the lost disk"}
 	if kept.From < kept.Next {
-		sentences[0] = fmt.Sprintf("%s is online again, and has kept %s", name, storageadmin.SpanOf(kept.From, kept.Next))
+		sentences[0] = fmt.Sprintf("%s is online again, and has kept %s", name, health.SpanOf(kept.From, kept.Next))
 	}
 	if l.stored != nil {
 		sentences = append(sentences, lossSentences(l.stored, "has lost")...)
@@ -181,7 +176,7 @@ func lossSentences(s *status.Outlook, loses string) (sentences []string) {
 		sentences = append(sentences, fmt.Sprintf("It %s all other records, which the journal has not counted", loses))
 	case s.End < s.Committed:
 		sentences = append(sentences, fmt.Sprintf("It %s %s, and any written after %s", loses,
-			storageadmin.SpanOf(s.End, s.Committed), at))
+			health.SpanOf(s.End, s.Committed), at))
 	default:
 		sentences = append(sentences, fmt.Sprintf("It %s only records written after %s, if there were any", loses, at))
 	}
@@ -190,21 +185,4 @@ func lossSentences(s *status.Outlook, loses string) (sentences []string) {
 			"there: `ottla storage verify --deep` lists them", admin.Quantity(int(s.Unreadable), "record")))
 	}
 	return sentences
-}
-
-// recoveryNotices reports each notice once, although every broker has it.
-func recoveryNotices(nodes []admin.NodeReport) (findings []admin.Finding) {
-	var all []report.RecoveryNotice
-	for _, n := range nodes {
-		if n.Report != nil {
-			all = append(all, n.Report.RecoveryNotices...)
-		}
-	}
-	slices.SortFunc(all, func(a, b report.RecoveryNotice) int { return strings.Compare(a.Message, b.Message) })
-	for _, n := range slices.Compact(all) {
-		findings = append(findings, admin.Finding{Kind: KindRecoveryIncomplete, Node: -1, Notice: !n.Access, Message: fmt.Sprintf(
-			"%s. Once you have dealt with all findings about the recovery, run `ottla config unset cluster %s` to "+
-				"dismiss them", n.Message, config.RecoveryIncomplete)})
-	}
-	return findings
 }

@@ -4,7 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/admin"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
@@ -21,8 +22,8 @@ func TestTheLossOfTheCatalogIsNotDescribedAsALossOfRecords(t *testing.T) {
 
 func TestARecoveryNoticeOfAllBrokersIsReportedOnce(t *testing.T) {
 	r := &report.Node{RecoveryNotices: []report.RecoveryNotice{{Message: "a recovery lost ACLs"}}}
-	got := recoveryNotices([]admin.NodeReport{{ID: 1, Report: r}, {ID: 2}, {ID: 3, Report: r}})
-	if len(got) != 1 || got[0].Kind != KindRecoveryIncomplete || !strings.Contains(got[0].Message, "lost ACLs") {
+	got := finding.List(append(health.OfNode(r), health.OfNode(r)...), "")
+	if len(got) != 1 || got[0].Kind != finding.RecoveryIncomplete || !strings.Contains(got[0].Message, "lost ACLs") {
 		t.Errorf("%+v", got)
 	}
 }

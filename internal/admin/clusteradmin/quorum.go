@@ -14,7 +14,8 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
-	"ottla/protocol"
+	"ottla/internal/base/tagged"
+	"ottla/internal/health"
 )
 
 // Quorum is the metadata quorum as its leader sees it (KIP-595).
@@ -26,15 +27,9 @@ type Quorum struct {
 	Observers     []QuorumReplica `json:"observers"` // non-voters that the leader lists as controllers
 	Followers     []QuorumReplica `json:"followers"` // all other non-voters
 
-	addresses map[int32]string // of the controllers that the leader lists
-	changing  bool             // the quorum does not have its intended voters yet
-	joining   bool             // a node has begun to join, and has not registered yet
-	rebuilds  []protocol.Rebuild
-	work      []byte // the value of protocol.PlannedWorkTag; nil without one
-	upgrade   []byte // the value of protocol.UpgradeTag; nil without one
-
+	addresses  map[int32]string // of the controllers that the leader lists
+	facts      health.Quorum
 	successors []int32 // from marker.SuccessorsTag; nil without one
-	fullBytes  uint64  // from marker.MetadataFullTag; 0 without one
 }
 
 // QuorumReplica is one node's copy of the metadata log.
@@ -44,53 +39,28 @@ type QuorumReplica struct {
 	// CaughtUp is when the replica last had the leader's whole log; nil if that is unknown.
 	CaughtUp *time.Time `json:"caught_up"`
 
-	directory   [16]byte
-	lastFetchMs int64 // by the leader's clock; -1 if this leader has not heard from the replica
+	directory [16]byte
 }
 
 // describeQuorum asks the quorum's leader, to which any node forwards the request. Without a
 // leader the request waits until it times out.
 func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{
-		Topic: protocol.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: 0}},
-	}}
-	resp, err := req.RequestWith(ctx, r)
+	resp, err := health.QuorumRequest().RequestWith(ctx, r)
+	var facts *health.Quorum
 	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	switch {
-	case err != nil:
-	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
-		err = errors.New("the response does not describe exactly one partition")
-	default:
-		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		facts, err = health.ReadQuorum(resp)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("describe quorum: %w", err)
 	}
 	q := newQuorum(&resp.Topics[0].Partitions[0], resp.Nodes)
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		switch tag {
-		case protocol.VotersChangingTag:
-			q.changing = true
-		case marker.SuccessorsTag:
-			q.successors = make([]int32, len(value)/4)
-			for i := range q.successors {
-				q.successors[i] = int32(binary.BigEndian.Uint32(value[4*i:]))
-			}
-		case marker.MetadataFullTag:
-			q.fullBytes, _ = binary.Uvarint(value)
-		case protocol.JoiningTag:
-			q.joining = true
-		case protocol.UpgradeTag:
-			q.upgrade = value
-		case protocol.PlannedWorkTag:
-			q.work = value
-		case protocol.RebuildsTag:
-			q.rebuilds = protocol.ParseRebuilds(value)
+	q.facts = *facts
+	if value, found := tagged.Find(&resp.UnknownTags, marker.SuccessorsTag); found {
+		q.successors = make([]int32, len(value)/4)
+		for i := range q.successors {
+			q.successors[i] = int32(binary.BigEndian.Uint32(value[4*i:]))
 		}
-	})
+	}
 	return q, nil
 }
 
@@ -120,7 +90,7 @@ func quorumReplicas(states []kmsg.DescribeQuorumResponseTopicPartitionReplicaSta
 	replicas := []QuorumReplica{}
 	for _, s := range states {
 		r := QuorumReplica{
-			ID: s.ReplicaID, LogEnd: s.LogEndOffset, directory: s.ReplicaDirectoryID, lastFetchMs: s.LastFetchTimestamp,
+			ID: s.ReplicaID, LogEnd: s.LogEndOffset, directory: s.ReplicaDirectoryID,
 		}
 		if s.LastCaughtUpTimestamp >= 0 {
 			r.CaughtUp = new(time.UnixMilli(s.LastCaughtUpTimestamp).UTC())

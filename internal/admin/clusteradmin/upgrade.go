@@ -2,11 +2,9 @@ package clusteradmin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,6 +13,7 @@ import (
 	"ottla/controller/record"
 	"ottla/internal/admin"
 	"ottla/internal/base/async"
+	"ottla/internal/base/phrase"
 	"ottla/protocol"
 )
 
@@ -26,8 +25,6 @@ type Finalization struct {
 	// AutomaticAt is when the cluster finalizes by itself; nil if no such time is set.
 	AutomaticAt *time.Time `json:"automatic_at"`
 	Finalized   bool       `json:"finalized"`
-
-	down []int32 // fenced brokers
 }
 
 // Finalize raises the feature levels to the highest that the nodes support. With dryRun the controller
@@ -47,15 +44,22 @@ func Finalize(ctx context.Context, cl *kgo.Client, dryRun bool) (*Finalization, 
 			live = append(live, b.NodeID)
 		}
 	}
-	f, err := readUpgrade(ctx, cl, q, live)
-	switch {
-	case err != nil:
+	u, err := readUpgrade(ctx, cl, q, live)
+	if err != nil {
 		return nil, err
+	}
+	f := &Finalization{
+		Features: append([]protocol.PendingFeature{}, u.Features...), HeldBackBy: append([]int32{}, u.Outdated...),
+	}
+	if u.FinalizeAtMs > 0 {
+		f.AutomaticAt = new(time.UnixMilli(u.FinalizeAtMs).UTC().Truncate(time.Second))
+	}
+	switch {
 	case len(f.Features) == 0:
 		return f, nil
 	case len(f.HeldBackBy) > 0:
 		return f, fmt.Errorf("cannot finalize: an older version is registered for %s. Upgrade each node, or run "+
-			"`ottla cluster decommission NODE-ID` for one that is gone for good", allOfNodes(f.HeldBackBy))
+			"`ottla cluster decommission NODE-ID` for one that is gone for good", phrase.AllOfNodes(f.HeldBackBy))
 	}
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.ValidateOnly = dryRun
@@ -77,25 +81,15 @@ func Finalize(ctx context.Context, cl *kgo.Client, dryRun bool) (*Finalization, 
 
 // readUpgrade takes the state of the upgrade from the active controller's description of the quorum.
 // The first release does not describe it, so without a description the live brokers are asked.
-func readUpgrade(ctx context.Context, cl *kgo.Client, q *Quorum, live []int32) (*Finalization, error) {
-	var u protocol.Upgrade
-	var err error
-	if q.upgrade != nil {
-		err = json.Unmarshal(q.upgrade, &u)
-	} else {
-		u, err = askForUpgrade(ctx, cl, q, live)
+func readUpgrade(ctx context.Context, cl *kgo.Client, q *Quorum, live []int32) (*protocol.Upgrade, error) {
+	if q.facts.Upgrade != nil {
+		return q.facts.Upgrade, nil
 	}
+	u, err := askForUpgrade(ctx, cl, q, live)
 	if err != nil {
 		return nil, fmt.Errorf("describe the upgrade: %w", err)
 	}
-	f := &Finalization{
-		Features: append([]protocol.PendingFeature{}, u.Features...), HeldBackBy: append([]int32{}, u.Outdated...),
-		down: u.Down,
-	}
-	if u.FinalizeAtMs > 0 {
-		f.AutomaticAt = new(time.UnixMilli(u.FinalizeAtMs).UTC().Truncate(time.Second))
-	}
-	return f, nil
+	return &u, nil
 }
 
 // askForUpgrade compares the levels that brokers support with the finalized one. It fails only if no
@@ -131,67 +125,4 @@ func askForUpgrade(ctx context.Context, cl *kgo.Client, q *Quorum, ids []int32) 
 	}
 	slices.Sort(u.Outdated)
 	return u, nil
-}
-
-// pendingUpgrade reports the features that wait for finalization. It follows readLogDirs.
-func (l *layout) pendingUpgrade(
-	ctx context.Context, cl *kgo.Client, q *Quorum, reports []admin.NodeReport,
-) ([]admin.Finding, error) {
-	if q == nil {
-		return nil, nil
-	}
-	var answering []int32
-	for _, b := range l.brokers {
-		if b.logDirs != nil {
-			answering = append(answering, b.id)
-		}
-	}
-	f, err := readUpgrade(ctx, cl, q, answering)
-	if err != nil || len(f.Features) == 0 {
-		return nil, err
-	}
-	return []admin.Finding{{Kind: admin.KindNotFinalized, Node: -1, Notice: true,
-		Message: f.describe() + f.storeRisks(reports)}}, nil
-}
-
-// storeRisks returns a sentence about the protection that a cluster with an object store lacks, or "".
-func (f *Finalization) storeRisks(reports []admin.NodeReport) string {
-	hasStore := slices.ContainsFunc(reports, func(n admin.NodeReport) bool { return n.Report != nil && n.Report.HasStore })
-	unprotected := slices.ContainsFunc(f.Features, func(p protocol.PendingFeature) bool {
-		return p.Name == record.Feature && p.Level >= record.LevelOfTiering && p.Level < record.LevelOfCustody
-	})
-	if !hasStore || !unprotected {
-		return ""
-	}
-	return ". Until then, an outdated copy of the object store can go unnoticed, a crash after an unclean " +
-		"election can reuse the offsets of diskless records, and health does not show what a recovery undoes"
-}
-
-func (f *Finalization) describe() string {
-	var features []string
-	for _, p := range f.Features {
-		features = append(features, fmt.Sprintf("%s %d (now %d)", p.Name, p.Target, p.Level))
-	}
-	message := "the upgrade is not finalized, so the previous version can return. These features wait: " +
-		strings.Join(features, ", ") + ". "
-	switch {
-	case len(f.HeldBackBy) > 0:
-		return message + "Upgrade " + allOfNodes(f.HeldBackBy) + ", then run `ottla cluster finalize`"
-	case f.AutomaticAt == nil:
-		return message + "Automatic finalization is off: run `ottla cluster finalize` to turn them on"
-	}
-	message += "They are turned on at " + f.AutomaticAt.Format(time.RFC3339)
-	if len(f.down) > 0 {
-		message += " if no broker is down by then"
-	}
-	return message + ", or when you run `ottla cluster finalize`"
-}
-
-// allOfNodes returns "node 1" or "nodes 1, 2".
-func allOfNodes(ids []int32) string {
-	list := admin.JoinIDs(ids, ", ")
-	if len(ids) == 1 {
-		return "node " + list
-	}
-	return "nodes " + list
 }

@@ -3,6 +3,8 @@ package clusteradmin
 import (
 	"context"
 
+	"ottla/internal/health"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -16,11 +18,10 @@ func ExplainWaits(ctx context.Context, r kmsg.Requestor, node int32) (sentences 
 	if err != nil {
 		return nil, err
 	}
-	work, err := q.plannedWork()
-	for _, w := range work {
+	for _, w := range q.facts.Work {
 		if w.Waiting && w.Count > 0 && (node == AnyNode || w.Node == node) {
-			sentences = append(sentences, describeWork(w))
+			sentences = append(sentences, health.DescribeWork(w))
 		}
 	}
-	return sentences, err
+	return sentences, nil
 }

@@ -10,6 +10,8 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/retry"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 )
 
 // coordinatorPatience is how long an operation runs before the brokers are asked about their coordinators.
@@ -37,7 +39,7 @@ func WatchCoordinators(ctx context.Context, seeds admin.Seeds, warn func(message
 
 // failedCoordinators returns nothing if the brokers do not report: the operation has its own error. It
 // uses a client of its own, because a request that waits holds up the others on its connection.
-func failedCoordinators(ctx context.Context, s admin.Seeds) []admin.Finding {
+func failedCoordinators(ctx context.Context, s admin.Seeds) []finding.Finding {
 	own := []kgo.Opt{kgo.SeedBrokers(s.Addresses...), kgo.WithContext(ctx)}
 	cl, err := kgo.NewClient(slices.Concat(s.Options, own)...)
 	if err != nil {
@@ -48,6 +50,11 @@ func failedCoordinators(ctx context.Context, s admin.Seeds) []admin.Finding {
 	if err != nil {
 		return nil
 	}
-	findings := failingServices(reports.Nodes)
-	return slices.DeleteFunc(findings, func(f admin.Finding) bool { return f.Kind != admin.KindCoordinatorFailed })
+	var raised []finding.Raised
+	for _, n := range reports.Nodes {
+		if n.Report != nil {
+			raised = append(raised, health.FailedCoordinators(n.ID, n.Report.LoadFailures)...)
+		}
+	}
+	return finding.List(raised, "")
 }

@@ -14,13 +14,14 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/nullable"
 	"ottla/internal/base/retry"
+	"ottla/internal/health"
 	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
 )
 
 // redrivePrefix, followed by a queue's name, is the share group whose finished offsets are the queue's
 // handled dead letters: those sent back or discarded. Unlike a consumer group's offsets, they never expire.
-const redrivePrefix = "ottla.redrive."
+const redrivePrefix = health.RedrivePrefix
 
 // maxHandledRanges leaves room for concurrent callers below what a leader lists.
 const maxHandledRanges = sharestatus.MaxFinished / 2

@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/health"
 	"ottla/protocol"
 	"ottla/protocol/config"
-	"ottla/protocol/sharestatus"
 )
 
 const (
@@ -189,7 +189,7 @@ func (q *Queue) RetentionFindings() (findings []QueueFinding) {
 		}
 	}
 	for _, c := range causes {
-		why, advice := q.wordRetention(c.reason, c.group)
+		why, advice := health.ExplainRetention(c.reason, c.group, q.Name)
 		findings = append(findings, QueueFinding{
 			fmt.Sprintf("Topic %s keeps %s on disk %s.", c.topic, admin.Quantity(int(offsets[c]), "record"), why), advice})
 	}
@@ -206,44 +206,6 @@ func (q *Queue) adviceOnLosses() string {
 	}
 	return "The topic now keeps unfinished records. These were trimmed by hand or by an earlier retention, or the " +
 		"queue was created or reset too late to keep them."
-}
-
-func (q *Queue) wordRetention(reason, group string) (why, advice string) {
-	holder := "queue " + group
-	if queue, redrive := strings.CutPrefix(group, redrivePrefix); redrive {
-		holder, advice = "the redrive of queue "+queue, "Redrive or discard its dead letters."
-	} else if group == "" {
-		holder = "a queue that you may not describe"
-	} else if group != q.Name {
-		advice = fmt.Sprintf(`Run "ottla queue explain %s", or delete that queue if it is not needed.`, admin.ShellName(group))
-	}
-	switch reason {
-	case sharestatus.KeptUntilCheck:
-		return "until the next check for finished ones", ""
-	case sharestatus.KeptUnfinished:
-		return "because " + holder + " has not finished the oldest", advice
-	case sharestatus.KeptNotStarted:
-		return "because " + holder + " has no position there yet", advice
-	case sharestatus.KeptForLetters:
-		return "because the dead letters of " + holder + " hold only positions",
-			"Redrive the letters that you need, and then set " + deadLetterCopyConfig + "=true on that queue."
-	case sharestatus.KeptForDeduplication:
-		return "because " + holder + " needs the last 5 minutes for deduplication", ""
-	case sharestatus.KeptInTransaction:
-		return "because a transaction is open", `"ottla txn list" shows the transactions.`
-	case sharestatus.KeptForTable:
-		return "because its Iceberg table does not have the oldest yet", `"ottla storage status" shows the table's lag.`
-	case sharestatus.KeptDenied:
-		return "because the user who configured " + holder + " lacks Read on the topic, has been deleted, or is not known",
-			`Delete that queue if you do not know it. To delete the records that it has finished, run ` +
-				`"ottla queue create" for it again as a user who has Read.`
-	case sharestatus.KeptWithoutConsumer:
-		return "because " + holder + " has no position there, and no ACL lets a user consume the topic in it",
-			`Delete that queue if you do not know it, or give its consumers Read on the group and the topic.`
-	case sharestatus.KeptWithoutQueue:
-		return "because none of its share groups is a queue", `"ottla queue create" makes a share group a queue.`
-	}
-	return "because the leader cannot find out what is finished", `If that lasts, run "ottla cluster health".`
 }
 
 // FirstUnfinished returns, for each partition that a share group consumes, the lowest start offset of those groups.

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/wording"
 	"ottla/protocol"
 )
 
@@ -58,7 +59,7 @@ func MirrorRefusal(r api.Request, resp api.Response) error {
 	if len(resp.Refused) == 0 {
 		return nil
 	}
-	return fmt.Errorf("cannot %s:\n  %s", mirrorOperation(r), strings.Join(FindingTexts(resp.Refused), "\n  "))
+	return fmt.Errorf("cannot %s:\n  %s", mirrorOperation(r), strings.Join(wording.FindingTexts(resp.Refused), "\n  "))
 }
 
 // DescribeMirror returns the status of the mirror that r names. It sets r.Op.

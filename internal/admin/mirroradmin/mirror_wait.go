@@ -11,6 +11,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/mirror/api"
+	"ottla/internal/meta/mirror/wording"
 )
 
 // A fresh status makes every broker ask the source, so AwaitMirror asks for one less and less often.
@@ -32,7 +33,7 @@ func AwaitMirror(
 			return nil, err
 		}
 		if m != nil {
-			if stopped := MirrorTopics(m, IsStopped); len(stopped) > 0 {
+			if stopped := wording.MirrorTopics(m, wording.IsStopped); len(stopped) > 0 {
 				return m, fmt.Errorf("mirror %s cannot catch up: partitions of %s have stopped", m.Name, admin.Abbreviate(stopped))
 			}
 			err = checkCaughtUp(m)
@@ -65,7 +66,7 @@ func checkCaughtUp(m *api.Mirror) error {
 	case len(problems) > 0:
 		return fmt.Errorf("%s: %s", admin.Quantity(len(problems), "problem"), problems[0])
 	case !m.CaughtUp:
-		return errors.New(MirrorProgress(m.Lag))
+		return errors.New(wording.MirrorProgress(m.Lag))
 	case len(behind) > 0:
 		return fmt.Errorf("group offsets are behind: %s", admin.Abbreviate(behind))
 	}

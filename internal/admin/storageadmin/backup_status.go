@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
-	"ottla/internal/base/marker"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -45,9 +45,7 @@ func DescribeBackup(ctx context.Context, cl *kgo.Client) (*BackupStatus, error) 
 		}
 	}
 	s.Problems = append([]string{}, silent.Lines(admin.NodeList)...)
-	survey := storageSurvey{}
-	survey.addBackup(answers)
-	for _, f := range survey.findings() {
+	for _, f := range finding.List(withoutEvents(health.OfBackup(statuses(answers))), "") {
 		if f.Notice {
 			s.Warnings = append(s.Warnings, protocol.Printable(f.Message))
 		} else {
@@ -55,54 +53,6 @@ func DescribeBackup(ctx context.Context, cl *kgo.Client) (*BackupStatus, error) 
 		}
 	}
 	return s, nil
-}
-
-// mergeBackup returns the coordinator's status, completed by what the other brokers remember. It returns nil if the
-// cluster has no backup.
-func mergeBackup(answers []storageAnswer) *status.Backup {
-	var all []status.Backup
-	for _, a := range answers {
-		if a.Broker != nil && a.Broker.Backup != nil {
-			all = append(all, *a.Broker.Backup)
-		}
-	}
-	if len(all) == 0 {
-		return nil
-	}
-	freshest := slices.MaxFunc(all, func(a, b status.Backup) int {
-		none := &status.BackupWindow{}
-		return cmp.Or(a.Window, none).Newest.Compare(cmp.Or(b.Window, none).Newest)
-	})
-	merged := freshest
-	enabled := slices.ContainsFunc(all, func(b status.Backup) bool { return b.Enabled })
-	switch i := slices.IndexFunc(answers, func(a storageAnswer) bool { return a.node == merged.Coordinator }); {
-	case i < 0 || answers[i].Broker == nil:
-		merged.Waiting, merged.Failing = "the backup's coordinator does not answer", true
-	case answers[i].Broker.Backup != nil:
-		merged = *answers[i].Broker.Backup
-	case !enabled:
-		return nil
-	case !merged.Failing:
-		merged.Failing = true
-		merged.Waiting = fmt.Sprintf("the backup's coordinator lacks %s=true; set it for the cluster", marker.BackupEnable)
-	}
-	if merged.Window == nil {
-		merged.Window, merged.AgeMs = freshest.Window, freshest.AgeMs
-	}
-	merged.Enabled = enabled
-	for _, b := range all {
-		merged.RetentionMs = max(merged.RetentionMs, b.RetentionMs)
-	}
-	return &merged
-}
-
-// BackupWait says why the backup has no newer moment, with the progress of a long copy. It is empty if all is well.
-func BackupWait(b *status.Backup) string {
-	if b.RemainingBytes == 0 {
-		return withoutObjectKeys(b.Waiting)
-	}
-	return fmt.Sprintf("%s (%s copied, %s to go)", withoutObjectKeys(b.Waiting),
-		admin.RoundedSize(b.CopiedBytes), admin.RoundedSize(b.RemainingBytes))
 }
 
 // flushBackup waits for a new moment, across leader changes. It returns the zero time if the backup is off.
@@ -126,4 +76,8 @@ func flushBackup(ctx context.Context, cl *kgo.Client, brokers []int32) (_ time.T
 			return resp.Moment, nil
 		}
 	}
+}
+
+func mergeBackup(answers []storageAnswer) *status.Backup {
+	return health.MergeBackup(statuses(answers))
 }

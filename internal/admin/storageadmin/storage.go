@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -225,12 +224,6 @@ func leaderProblem(leader int32, err error) string {
 	return fmt.Sprintf("the leader, node %d, gave no result: %v", leader,
 		cmp.Or(err, errors.New("it has not begun to lead the partition as a tiered one")))
 }
-
-// objectKey matches the request in a store's error, such as "put KEY in " before the URL, or a key alone.
-var objectKey = regexp.MustCompile(`\b(put|get|list|delete) \S+ in | objects/[^\s:]+`)
-
-// withoutObjectKeys removes what differs between the errors of one store, so that one cause is one line.
-func withoutObjectKeys(text string) string { return objectKey.ReplaceAllString(text, "") }
 
 func firstFailure(operation string, answers []storageAnswer) error {
 	if err := denial(operation, answers); err != nil {

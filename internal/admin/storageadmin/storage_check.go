@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/health"
 	"ottla/internal/storage/status"
 )
 
@@ -98,7 +99,7 @@ func (c *storageChecker) step(ctx context.Context, ids []int32, op status.Op, fa
 	}
 	for _, a := range answers {
 		if a.err != nil {
-			c.failed.Add(failure+": "+withoutObjectKeys(a.err.Error()), a.node)
+			c.failed.Add(failure+": "+health.WithoutObjectKeys(a.err.Error()), a.node)
 			continue
 		}
 		record(c.brokers[a.node], a.Response)

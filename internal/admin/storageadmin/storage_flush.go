@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/health"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -89,7 +90,7 @@ func FlushStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageFl
 		result.Partitions = append(result.Partitions, p)
 	}
 	if result.BackupMoment, err = flushBackup(ctx, cl, r.layout.live); err != nil {
-		result.Problems = append(result.Problems, "the backup has no new moment: "+withoutObjectKeys(err.Error()))
+		result.Problems = append(result.Problems, "the backup has no new moment: "+health.WithoutObjectKeys(err.Error()))
 	} else if !result.BackupMoment.IsZero() {
 		result.Untiered = []string{}
 	}
@@ -150,7 +151,7 @@ func journalProblems(answers []storageAnswer, before, after *storageLayout) []st
 	var nodes admin.Causes[int32]
 	for _, a := range answers {
 		if a.err != nil {
-			nodes.Add("cannot flush the journal: "+withoutObjectKeys(a.err.Error()), a.node)
+			nodes.Add("cannot flush the journal: "+health.WithoutObjectKeys(a.err.Error()), a.node)
 		}
 	}
 	var partitions admin.Causes[string]

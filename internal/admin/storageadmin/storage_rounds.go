@@ -13,6 +13,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
+	"ottla/internal/health"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -91,7 +92,7 @@ func requireStore(answers []storageAnswer) error {
 		case a.Broker != nil && a.Broker.InUse:
 			return nil
 		case a.Broker != nil && a.Broker.Store.Error != "":
-			failed.Add("the object store is not in use: "+withoutObjectKeys(a.Broker.Store.Error), a.node)
+			failed.Add("the object store is not in use: "+health.WithoutObjectKeys(a.Broker.Store.Error), a.node)
 		}
 	}
 	if len(failed.Order) == 0 {
@@ -215,7 +216,7 @@ func (r *rounds) problems() []string {
 	var failed admin.Causes[string]
 	for _, tp := range r.partitions() {
 		if problem := r.outcomes[tp].problem; problem != "" {
-			failed.Add(withoutObjectKeys(problem), tp.String())
+			failed.Add(health.WithoutObjectKeys(problem), tp.String())
 		}
 	}
 	return failed.Lines(admin.Abbreviate)

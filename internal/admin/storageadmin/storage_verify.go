@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/health"
+	"ottla/internal/meta/finding"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -44,7 +46,7 @@ func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool)
 	result.Problems = append(result.Problems, wrongStores(answers)...)
 	for _, a := range asideCopies(answers, topic) {
 		if a.Lost {
-			result.Problems = append(result.Problems, fmt.Sprintf("%s. Before a trim, %s", a, saveAsideAdvice))
+			result.Problems = append(result.Problems, fmt.Sprintf("%s. Before a trim, %s", a, health.SaveAsideAdvice))
 		}
 	}
 	request := status.Request{Op: status.VerifyTables, Topic: topic, Deep: deep}
@@ -81,7 +83,7 @@ func (s *StorageVerification) addPartitions(ctx context.Context, cl *kgo.Client,
 	}
 	if ranges > 0 {
 		s.Problems = append(s.Problems, fmt.Sprintf("%s: the store cannot serve %s of offsets. %s",
-			admin.Abbreviate(damaged), admin.Quantity(ranges, "range"), damagedObjectAdvice))
+			admin.Abbreviate(damaged), admin.Quantity(ranges, "range"), finding.DamagedObjectAdvice))
 	}
 	return nil
 }
@@ -128,6 +130,3 @@ func (p *verifiedPages) absorb(request status.Request, resp status.Response) {
 		p.rounds.report(tp, outcome)
 	}
 }
-
-const damagedObjectAdvice = "Put the objects back from a backup, an earlier version in the bucket or another copy " +
-	"of the store, or give their records up with `ottla topic trim`"

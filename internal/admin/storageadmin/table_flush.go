@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/phrase"
+	"ottla/internal/health"
 	"ottla/internal/storage/status"
 	"ottla/protocol/config"
 )
@@ -129,7 +131,7 @@ func committerProblem(answers []storageAnswer) string {
 	var silent admin.Causes[int32]
 	for _, a := range answers {
 		if a.err != nil {
-			silent.Add(withoutObjectKeys(a.err.Error()), a.node)
+			silent.Add(health.WithoutObjectKeys(a.err.Error()), a.node)
 		}
 	}
 	const problem = "no broker has answered for the table"
@@ -146,16 +148,8 @@ func (f tableFlush) results() (tables []FlushedTable, problems []string) {
 	for _, topic := range slices.Sorted(maps.Keys(f)) {
 		t := f[topic]
 		if tables = append(tables, FlushedTable{topic, t.Rows, t.Rejected, t.Error}); t.Error != "" {
-			failed.Add(withoutObjectKeys(t.Error), topic)
+			failed.Add(health.WithoutObjectKeys(t.Error), topic)
 		}
 	}
-	return tables, failed.Lines(tableList)
-}
-
-// tableList returns "table a" or "tables a, b".
-func tableList(names []string) string {
-	if len(names) == 1 {
-		return "table " + names[0]
-	}
-	return "tables " + admin.Abbreviate(names)
+	return tables, failed.Lines(phrase.TableList)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/phrase"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -147,5 +148,5 @@ func describeTables(layout *storageLayout, answers []storageAnswer) (tables []Ta
 		}
 		unknown.Add("the table's lag is not known: "+cause, tp.String())
 	}
-	return tables, append(silent.Lines(tableList), unknown.Lines(admin.Abbreviate)...)
+	return tables, append(silent.Lines(phrase.TableList), unknown.Lines(admin.Abbreviate)...)
 }

@@ -2,11 +2,9 @@ package storageadmin
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 
-	"ottla/internal/admin"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -51,60 +49,6 @@ func TestATableIsUnknownUnlessItsCommitterAndAllLeadersAnswer(t *testing.T) {
 			(tables[0].LagRecords != nil) != (name == "no committer") {
 			t.Errorf("%s: got %+v, without %q", name, tables, missing)
 		}
-	}
-}
-
-func TestHealthFailsOnlyForWhatATableCanRecoverFrom(t *testing.T) {
-	type B = status.Broker
-	lasting := status.Failure{Error: "refused", FailingMs: tableFailureGrace.Milliseconds()}
-	for _, c := range []struct {
-		want     []string
-		problems int
-		change   func(*B)
-	}{
-		{nil, 0, func(b *B) { b.TablePartitions[0].LagRecords = 1e9 }},
-		{nil, 0, func(b *B) { b.Tables[0].TopicDeleted, b.Tables[0].Rejected = true, 1 }},
-		{[]string{KindTableOverdue}, 1, func(b *B) { b.TablePartitions[0].Overdue = true }},
-		{[]string{KindTableFailing}, 0, func(b *B) { b.Tables[0].Commit.Error = "the leader has changed" }},
-		{[]string{KindTableFailing, KindTableCatalogFailing, KindTableMaintenanceFailing}, 3, func(b *B) {
-			b.Tables[0].Commit, b.Tables[0].Catalog, b.Tables[0].Maintenance = lasting, lasting, lasting
-		}},
-		{[]string{KindStoreFailing, KindTableFailing, KindRetentionWaits}, 3, func(b *B) {
-			b.Store.Error, b.Tables[0].Commit, b.TablePartitions[0].HoldsRetention = "refused", lasting, true
-		}},
-		{[]string{KindTableDamaged}, 1, func(b *B) {
-			b.Tables[0].Maintenance = lasting
-			b.Tables[0].Maintenance.Damaged = true
-		}},
-		{[]string{KindTableDamaged}, 1, func(b *B) {
-			b.Tables[0].Commit = lasting
-			b.Tables[0].Commit.Damaged = true
-		}},
-		{[]string{KindTableSkipped, KindTableRejected, KindTableConflict}, 0, func(b *B) {
-			b.Tables[0].Skipped, b.Tables[0].Rejected, b.Tables[0].Conflicts = 1, 1, []string{"amount"}
-		}},
-		{[]string{KindTableRenamed}, 0, func(b *B) { b.Tables[0].Renames = []string{"price"} }},
-	} {
-		_, answers := tableOnTwoBrokers()
-		c.change(answers[0].Broker)
-		got := StorageHealth(answers)
-		hasKind := func(f admin.Finding, kind string) bool { return f.Kind == kind }
-		if admin.Problems(got) != c.problems || !slices.EqualFunc(got, c.want, hasKind) {
-			t.Errorf("got %+v, want %q with %d problems", got, c.want, c.problems)
-		}
-	}
-}
-
-func TestOneFailingDirectoryIsNoOutageOfTheStore(t *testing.T) {
-	_, answers := tableOnTwoBrokers()
-	b := answers[0].Broker
-	b.Store.Error, b.Garbage.Error = "put tables/t-1/data/f in s3://b: denied", "another cause"
-	if got := StorageHealth(answers); len(got) != 2 || !strings.Contains(got[0].Message, "files fail: put tables/t-1") {
-		t.Errorf("while the journal works: %+v", got)
-	}
-	b.Journal.Error = "denied"
-	if got := StorageHealth(answers); len(got) != 1 || !strings.Contains(got[0].Message, "Nothing is uploaded") {
-		t.Errorf("while the journal fails too: %+v", got)
 	}
 }
 

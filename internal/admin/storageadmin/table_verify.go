@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/phrase"
+	"ottla/internal/health"
 	"ottla/internal/storage/status"
 )
 
@@ -63,12 +65,12 @@ func (v tableVerification) results(incomplete string) (tables []status.VerifiedT
 			failed.Add("files are missing or corrupt, so queries can fail. Put them back from the old store or a "+
 				"backup, or give all rows up with `ottla storage drop-table`", name)
 		} else if t.Error != "" {
-			failed.Add(withoutObjectKeys(t.Error), name)
+			failed.Add(health.WithoutObjectKeys(t.Error), name)
 		}
 		t.Error = cmp.Or(t.Error, incomplete)
 		tables = append(tables, t)
 	}
-	return tables, failed.Lines(tableList)
+	return tables, failed.Lines(phrase.TableList)
 }
 
 // brokersWithTables leaves out the brokers of releases that have no tables.

@@ -1,11 +1,9 @@
 package storageadmin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -15,12 +13,8 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
-	"ottla/internal/meta/report"
 	"ottla/internal/meta/topicrestore"
 )
-
-// KindTopicRestoring is the finding that a topic is being restored from the backup.
-const KindTopicRestoring = "topic_restoring"
 
 func topicRestoreCall(timeout time.Duration) admin.TaggedCall[topicrestore.Response] {
 	return admin.TaggedCall[topicrestore.Response]{
@@ -76,38 +70,4 @@ func pollTopicRestore(ctx context.Context, cl *kgo.Client, req topicrestore.Requ
 		sum.Progress.Add(answers[i].Progress)
 	}
 	return sum, nil
-}
-
-// DescribeRestoreProgress returns a clause about how far a restore is, and why it waits.
-func DescribeRestoreProgress(p topicrestore.Progress) string {
-	text := fmt.Sprintf("%d of %d offsets are copied", p.Copied, p.Total)
-	if p.Problem != "" {
-		text += ", and the restore waits: " + p.Problem
-	}
-	return text
-}
-
-// TopicRestoreHealth returns a finding for each topic that is being restored.
-func TopicRestoreHealth(nodes []admin.NodeReport) (findings []admin.Finding) {
-	byID := map[string][]report.TopicRestore{}
-	for _, n := range nodes {
-		if n.Report == nil {
-			continue
-		}
-		for _, r := range n.Report.TopicRestores {
-			byID[r.ID] = append(byID[r.ID], r)
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		var sum topicrestore.Progress
-		for _, r := range byID[id] {
-			sum.Add(topicrestore.Progress{Copied: r.Copied, Total: r.Total, Problem: r.Problem})
-		}
-		first := byID[id][0]
-		findings = append(findings, admin.Finding{Kind: KindTopicRestoring, Node: -1, Message: fmt.Sprintf(
-			"topic %s is being restored from the backup of %s, and serves no client yet: %s. Deleting the topic "+
-				"cancels the restore",
-			cmp.Or(first.Topic, "(hidden)"), admin.FormatMoment(first.Moment), DescribeRestoreProgress(sum))})
-	}
-	return findings
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ottla/internal/admin"
+	"ottla/internal/health"
 	"ottla/internal/storage/status"
 )
 
@@ -53,11 +54,12 @@ func (e *TrimLoss) addOtherCopies(s trimSurvey) {
 		}
 	}
 	if len(aside) > 0 {
-		e.add(strings.Join(aside, "; "), "remove those segments (first "+saveAsideAdvice+")")
+		e.add(strings.Join(aside, "; "), "remove those segments (first "+health.SaveAsideAdvice+")")
 	}
 	// Any lost object counts here, because those of other partitions may not have been missed yet.
 	lacks := "topic " + s.topic + " lacks objects, and "
-	if nodes := otherCopyWriters(s.answers); len(nodes) > 0 && slices.ContainsFunc(s.answers, lacksObjects) {
+	stores := statuses(s.answers)
+	if nodes := health.OtherCopyWriters(stores); len(nodes) > 0 && slices.ContainsFunc(stores, health.LacksObjects) {
 		e.add(lacks+admin.NodeList(nodes)+" wrote to another copy of the store", "lose those that you can still copy back")
 	}
 	lost := e.lostObjects(s.answers)

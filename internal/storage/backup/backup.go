@@ -228,6 +228,12 @@ func (b *Backup) Flush(ctx context.Context) (time.Time, error) {
 	return resp.Moment, err
 }
 
+// Suspect has the coordinator report damage at once, check every object, and copy again what later moments need.
+func (b *Backup) Suspect(ctx context.Context, damage string) error {
+	_, err := b.call(ctx, b.o.Image().FirstWithStore(), request{Op: opSuspect, Damage: damage}, askTime)
+	return err
+}
+
 // FlushBeforeStop is a brief Flush, if the backup is on.
 func (b *Backup) FlushBeforeStop(ctx context.Context) {
 	if !b.policy().Enabled {

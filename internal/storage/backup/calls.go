@@ -26,6 +26,8 @@ type op string
 const (
 	opStatus op = "status" // carries the coordinator's status, and asks for the broker's settings
 	opFlush  op = "flush"  // asks the coordinator for a moment
+	// opSuspect tells the coordinator that a verification has found damage.
+	opSuspect op = "suspect"
 
 	// The passes of a round, in their order.
 	opAssign    op = "assign"    // lists which partitions to copy, and from where
@@ -40,6 +42,7 @@ const (
 type request struct {
 	Op      op             `json:"op"`
 	Status  *status.Backup `json:"status,omitempty"`
+	Damage  string         `json:"damage,omitempty"` // for opSuspect
 	Session int64          `json:"session,omitempty"`
 	Opens   bool           `json:"opens,omitempty"` // this is the session's first call
 	// Assigned has the changes since the session's last round.
@@ -159,6 +162,9 @@ func (b *Backup) answer(ctx context.Context, r request) (resp response, err erro
 			})
 		}
 		return response{Policy: b.policy()}, nil
+	case opSuspect:
+		b.update(func(s *status.Backup) { s.Suspected = r.Damage })
+		return resp, nil
 	case opFlush:
 		resp.Moment, err = b.awaitMoment(ctx)
 		return resp, err

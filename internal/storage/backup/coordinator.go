@@ -257,7 +257,14 @@ func (c *coordinator) expire(ctx context.Context, series *archive.Series) (gone 
 	for _, t := range img.RestoringTopics() {
 		policy.Pinned = append(policy.Pinned, archive.StepID(img.RestoreOrigin(t.ID).Moment))
 	}
-	return series.Maintain(ctx, policy)
+	if c.lastKnown().Suspected == "" {
+		return series.Maintain(ctx, policy)
+	}
+	if gone, err = series.MaintainAndCheckAll(ctx, policy); err == nil && !gone {
+		c.noteWindow(series.Window()) // which has the damage now
+		c.update(func(s *status.Backup) { s.Suspected = "" })
+	}
+	return gone, err
 }
 
 func errorText(err error) string {

@@ -33,6 +33,6 @@ func (s *store) deleteEach(ctx context.Context, keys []string) error {
 	if err == nil {
 		return nil
 	}
-	s.metrics.finish(OpDelete, outcomeOf(ctx, *err), *err) // a concurrent success may have cleared it
+	s.metrics.finish(OpDelete, "", outcomeOf(ctx, *err), *err) // a concurrent success may have cleared it
 	return *err
 }

@@ -38,6 +38,8 @@ type Stats struct {
 	BytesWritten, BytesRead int64
 	// LastError is that of the latest call that failed after its retries. It stays after a recovery.
 	LastError error
+	// LastSubject is the key or prefix of that call, or empty.
+	LastSubject string
 	// FailingSince is zero while the store works.
 	FailingSince time.Time
 }
@@ -102,7 +104,7 @@ func (m *Metrics) count(op Op, outcome Outcome, size int64) {
 }
 
 // finish records the result of a call, after its retries.
-func (m *Metrics) finish(op Op, outcome Outcome, err error) {
+func (m *Metrics) finish(op Op, subject string, outcome Outcome, err error) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -117,7 +119,7 @@ func (m *Metrics) finish(op Op, outcome Outcome, err error) {
 			f.first = now
 		}
 		m.failing[op] = failure{f.first, now}
-		m.stats.LastError = err
+		m.stats.LastError, m.stats.LastSubject = err, subject
 	}
 }
 

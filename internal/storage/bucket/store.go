@@ -145,7 +145,7 @@ func (s *store) call(ctx context.Context, op Op, subject string, size int64, req
 		if err != nil {
 			err = fmt.Errorf("%s %s in %s: %w", op, subject, s.url, err)
 		}
-		s.metrics.finish(op, outcome, err)
+		s.metrics.finish(op, subject, outcome, err)
 		return err
 	}
 }

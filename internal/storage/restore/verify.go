@@ -34,6 +34,12 @@ func Verify(ctx context.Context, o Options) (*status.BackupVerification, error) 
 		Moment: *r.Moment, Topics: r.Topics, Partitions: len(r.Partitions), Bytes: p.bytesRead,
 		DownloadBytes: r.DownloadBytes, Warnings: p.backup.ageWarnings(o.At), Problems: []string{},
 	}
+	for id, lost := range p.backup.lost {
+		part := p.partitions[id]
+		v.Suspects = append(v.Suspects, status.Request{
+			Op: status.Verify, Deep: true, Topic: part.Topic, Partition: part.Partition, Offset: int64(lost[0].Base),
+		})
+	}
 	for _, objection := range r.Objections {
 		if objection.Flag == damageFlag {
 			v.Problems = append(v.Problems, objection.Problem)

@@ -22,6 +22,8 @@ type Backup struct {
 	CopiedBytes    int64  `json:"copied_bytes,omitempty"`
 	RemainingBytes int64  `json:"remaining_bytes,omitempty"`
 	ExpiryError    string `json:"expiry_error,omitempty"`
+	// Suspected is what a verification has found damaged, until the coordinator has checked every object.
+	Suspected string `json:"suspected_damage,omitempty"`
 	// InLogDirectory says that the store lies inside a log directory of the broker.
 	InLogDirectory bool `json:"in_log_directory,omitempty"`
 }

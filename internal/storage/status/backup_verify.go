@@ -15,4 +15,7 @@ type BackupVerification struct {
 	DownloadBytes int64     `json:"download_bytes"` // that a restore writes to its disk
 	Warnings      []string  `json:"warnings"`
 	Problems      []string  `json:"problems"`
+
+	// Suspects has the requests with which leaders find the damaged objects of their tiered partitions.
+	Suspects []Request `json:"-"`
 }

@@ -143,6 +143,8 @@ type Store struct {
 	// cluster. It is empty while the store works.
 	Error     string `json:"error,omitempty"`
 	FailingMs int64  `json:"failing_ms,omitempty"`
+	// OfTable says that Error is that of a request for a table's file.
+	OfTable bool `json:"of_table,omitempty"`
 	// Waiting says that the broker writes nothing until earlier writers of the store are known to have ended.
 	Waiting bool `json:"waiting,omitempty"`
 	// WroteOtherCopy says that objects of this broker may be in a copy of the store, and not in the store.

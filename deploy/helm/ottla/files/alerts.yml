@@ -25,6 +25,40 @@ groups:
               and on (job) ottla_cluster_partitions{state="leaderless"} > 0
           )
 
+      # These three cover every kind of finding. The waits outlast a restart, and the catching up after it.
+      - alert: OttlaHealthProblem
+        expr: |
+          max by (job, kind) (ottla_health_findings{severity="problem"}) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaHealthProblem"}
+        for: 2m
+        keep_firing_for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Health reports the problem {{ $labels.kind }}. Run ottla cluster health."
+          runbook_url: docs/troubleshooting.md#ottlahealthproblem
+
+      - alert: OttlaHealthWarning
+        expr: |
+          max by (job, kind) (ottla_health_findings{severity="warning"}) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaHealthWarning"}
+        for: 15m
+        keep_firing_for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Health reports the warning {{ $labels.kind }}. Run ottla cluster health."
+          runbook_url: docs/troubleshooting.md#ottlahealthwarning
+
+      - alert: OttlaHealthNotice
+        expr: |
+          max by (job, kind) (ottla_health_findings{severity="notice"}) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaHealthNotice"}
+        for: 1h
+        keep_firing_for: 1m
+        labels: {severity: info}
+        annotations:
+          summary: "Health reports the notice {{ $labels.kind }}. Run ottla cluster health."
+          runbook_url: docs/troubleshooting.md#ottlahealthnotice
+
       - alert: OttlaNodeDown
         expr: up{job=~".*ottla.*"} == 0
         for: 1m

@@ -86,6 +86,8 @@ type Finding struct {
 	Topic string `json:"topic,omitempty"`
 	Group string `json:"group,omitempty"`
 	Text  string `json:"text"`
+	// Missed marks a warning that the copy may lack records.
+	Missed bool `json:"missed,omitempty"`
 }
 
 // Plan is what a mirror would copy.

@@ -1,14 +1,12 @@
 package api
 
-import "strings"
-
 // QuotaWarning is the only Partition.Warning that does not mean that the copy may differ from the source.
 const QuotaWarning = "a quota of the source slows the copy down"
 
-// Missed returns the warnings that copies have missed records, or may have. They begin with their partitions' names.
+// Missed returns the warnings that copies have missed records, or may have.
 func (m *Mirror) Missed() (missed []Finding) {
 	for _, f := range m.Warnings {
-		if f.Topic != "" && strings.HasPrefix(f.Text, f.Topic+"-") && !strings.HasSuffix(f.Text, QuotaWarning) {
+		if f.Missed {
 			missed = append(missed, f)
 		}
 	}

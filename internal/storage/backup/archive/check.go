@@ -58,8 +58,8 @@ func (p *pass) check(ctx context.Context) error {
 
 // sample returns the suspect objects, which have a size in unseen, and the others whose turn it is.
 func (p *pass) sample(unseen map[name]int64) map[name]int64 {
-	if len(unseen) == 0 {
-		return nil
+	if len(unseen) == 0 || p.upkeep.readsAll {
+		return maps.Collect(p.view.contents)
 	}
 	// A coordinator that often restarts must not read the same objects each time.
 	first := cmp.Or(p.upkeep.checked, rand.IntN(len(unseen))) % len(unseen)

@@ -31,6 +31,7 @@ type upkeep struct {
 	pause      time.Duration // the longest until the next one
 	untilCheck int           // passes
 	checked    int           // where the check goes on reading
+	readsAll   bool          // see MaintainAndCheckAll
 	verdicts   map[Pack]verdict
 	topics     map[protocol.TopicID]bool // of the previous pass's base
 }
@@ -76,6 +77,17 @@ func (s *Series) Maintain(ctx context.Context, policy Policy) (gone bool, _ erro
 		s.upkeep.pause = failurePause
 	}
 	return false, s.upkeep.failure
+}
+
+// MaintainAndCheckAll is Maintain with a pass that is due at once, unless the last one has failed, and whose check
+// reads every object.
+func (s *Series) MaintainAndCheckAll(ctx context.Context, policy Policy) (gone bool, _ error) {
+	if s.upkeep.failure == nil {
+		s.upkeep.lastPass = time.Time{}
+	}
+	s.upkeep.untilCheck, s.upkeep.readsAll = 0, true
+	defer func() { s.upkeep.readsAll = false }()
+	return s.Maintain(ctx, policy)
 }
 
 // base returns the last moment that is as old as the retention, or an earlier one that is pinned, or else the oldest.

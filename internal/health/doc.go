@@ -1,0 +1,13 @@
+// Package health raises findings from the state that nodes report. It has no I/O.
+//
+// A broker calls it with its own state, when a client or a scrape asks for its findings. The client calls it only for
+// what no broker has answered: Cluster, which also works with Apache Kafka, and brokers of earlier releases.
+//
+// A new kind needs no code here. Its feature raises it directly; see feature.Feature.Findings.
+//
+//	cluster*.go  brokers, partitions, the quorum and planned work, by the metadata
+//	node*.go     one broker's report
+//	logs.go      its corrupt and uncompacted replicas
+//	storage*.go  its use of the object store, the backup and tables
+//	mirrors.go   a mirror's status
+package health

@@ -1,0 +1,124 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"ottla/internal/base/phrase"
+	"ottla/internal/meta/finding"
+	"ottla/internal/meta/report"
+	"ottla/protocol"
+	"ottla/protocol/sharestatus"
+)
+
+// RedrivePrefix begins the name of the share group that keeps the position of a queue's redrive.
+const RedrivePrefix = "ottla.redrive."
+
+const undescribable = "(which you may not describe)"
+
+func queueFindings(r *report.Node) (found []finding.Raised) {
+	for _, f := range r.DeadLetterFailures {
+		names := partitionNames(f.Topic, f.Partitions)
+		found = append(found, finding.DeadLettersFailing.At(r.ID, "node %d cannot write the dead letters of share "+
+			"group %q for %s, and keeps the records until it can: %s",
+			r.ID, f.Group, phrase.Abbreviate(names), strings.TrimSuffix(f.Cause, ".")).On(names...).About(f.Group))
+	}
+	for _, held := range r.HeldQueues {
+		names := partitionNames(held.Topic, held.Partitions)
+		fact, advice := ExplainHold(held.Group, held.Cause, names)
+		found = append(found, finding.QueueHeld.At(r.ID, "%s", fact).On(names...).Advise("%s", advice))
+	}
+	if r.PushHeld != "" {
+		found = append(found, finding.PushHeld.At(r.ID, "node %d pushes no records, because %s", r.ID, r.PushHeld))
+	}
+	for _, name := range r.NarrowedQueues {
+		found = append(found, finding.QueueNarrowed.At(finding.NoNode, "FIFO queue %s finds duplicates only within a "+
+			"message group, because its topic has several partitions", cmp.Or(protocol.Printable(name), undescribable)))
+	}
+	for _, p := range r.QueueProblems {
+		found = append(found, describeQueueProblem(p))
+	}
+	return found
+}
+
+func partitionNames(topic string, partitions []int32) (names []string) {
+	for _, partition := range partitions {
+		names = append(names, phrase.PartitionName(topic, partition))
+	}
+	return names
+}
+
+func describeQueueProblem(p report.QueueProblem) finding.Raised {
+	group := protocol.Printable(p.Group)
+	if p.Cause != "" {
+		return finding.QueueOrphaned.At(finding.NoNode, "records of queue %s wait, because %s",
+			cmp.Or(group, undescribable), p.Cause)
+	}
+	why, advice := ExplainRetention(p.Kept, group, "")
+	return finding.RetentionBlocked.At(finding.NoNode, "topic %s deletes no finished records %s",
+		cmp.Or(p.Topic, undescribable), why).Advise("%s", strings.TrimSuffix(advice, "."))
+}
+
+// ExplainHold explains a report.HeldQueue.Cause.
+func ExplainHold(group, cause string, partitions []string) (fact, advice string) {
+	why, advice := "its leader has reached a limit", "Upgrade this program to see which."
+	switch name := phrase.ShellName(group); cause {
+	case report.HeldByRetries:
+		why = "too many records have failed and are not finished"
+		advice = fmt.Sprintf(`Repair the consumer, or let failing records go sooner: lower --max-deliveries (in SQS, `+
+			`maxReceiveCount) or --backoff with "ottla queue create %s", or use --on-failure continue.`, name)
+	case report.HeldByLeases:
+		why = "SQS workers or push hold as many records as the leader allows"
+		advice = "Let the workers delete or release their messages, shorten the visibility timeout, or add partitions."
+	case report.HeldByOldest:
+		why = "the oldest unfinished record is share.partition.max.record.locks offsets behind"
+		advice = fmt.Sprintf(`"ottla queue explain %s" names its consumer. Any queue feature lifts this limit, as in `+
+			`"ottla config set %s ottla.share.delay.enable=true".`, name, phrase.ShellName("group/"+group))
+	case report.HeldByPush:
+		why = "push has slowed down after many failures in a row"
+		advice = fmt.Sprintf(`"ottla queue explain %s" shows the last one. Repair the endpoint, or let it answer 422 `+
+			`to a bad record, which does not slow the queue.`, name)
+	}
+	return fmt.Sprintf("New records of share group %q wait in %s, because %s",
+		group, phrase.Abbreviate(partitions), why), advice
+}
+
+// ExplainRetention says why a group keeps records. subject is the queue that the reader has asked about, if any.
+func ExplainRetention(reason, group, subject string) (why, advice string) {
+	holder := "queue " + group
+	if queue, redrive := strings.CutPrefix(group, RedrivePrefix); redrive {
+		holder, advice = "the redrive of queue "+queue, "Redrive or discard its dead letters."
+	} else if group == "" {
+		holder = "a queue that you may not describe"
+	} else if group != subject {
+		advice = fmt.Sprintf(`Run "ottla queue explain %s", or delete that queue if it is not needed.`, phrase.ShellName(group))
+	}
+	switch reason {
+	case sharestatus.KeptUntilCheck:
+		return "until the next check for finished ones", ""
+	case sharestatus.KeptUnfinished:
+		return "because " + holder + " has not finished the oldest", advice
+	case sharestatus.KeptNotStarted:
+		return "because " + holder + " has no position there yet", advice
+	case sharestatus.KeptForLetters:
+		return "because the dead letters of " + holder + " hold only positions",
+			"Redrive the letters that you need, and then set errors.deadletterqueue.copy.record.enable=true on that queue."
+	case sharestatus.KeptForDeduplication:
+		return "because " + holder + " needs the last 5 minutes for deduplication", ""
+	case sharestatus.KeptInTransaction:
+		return "because a transaction is open", `"ottla txn list" shows the transactions.`
+	case sharestatus.KeptForTable:
+		return "because its Iceberg table does not have the oldest yet", `"ottla storage status" shows the table's lag.`
+	case sharestatus.KeptDenied:
+		return "because the user who configured " + holder + " lacks Read on the topic, has been deleted, or is not known",
+			`Delete that queue if you do not know it. To delete the records that it has finished, run ` +
+				`"ottla queue create" for it again as a user who has Read.`
+	case sharestatus.KeptWithoutConsumer:
+		return "because " + holder + " has no position there, and no ACL lets a user consume the topic in it",
+			`Delete that queue if you do not know it, or give its consumers Read on the group and the topic.`
+	case sharestatus.KeptWithoutQueue:
+		return "because none of its share groups is a queue", `"ottla queue create" makes a share group a queue.`
+	}
+	return "because the leader cannot find out what is finished", `If that lasts, run "ottla cluster health".`
+}

@@ -1,0 +1,217 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/internal/base/async"
+	"ottla/internal/base/marker"
+	"ottla/internal/feature"
+	"ottla/internal/health"
+	"ottla/internal/meta/drain"
+	"ottla/internal/meta/finding"
+	"ottla/internal/meta/report"
+	"ottla/internal/meta/trash"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// This file gathers a node's findings, for clients and for the metric.
+
+// findingsTimeout bounds the questions to other nodes.
+const findingsTimeout = 3 * time.Second
+
+// answerFindings serves private.FindingsTag. The client adds those of health.Cluster, from the metadata that its user
+// may see.
+func (r *reporter) answerFindings(_ struct{}, mayDescribe feature.DescribeCheck) (finding.Answer, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), findingsTimeout)
+	defer cancel()
+	own, err := r.describe(mayDescribe)
+	if err != nil {
+		return finding.Answer{}, err
+	}
+	return r.raise(ctx, own, mayDescribe), nil
+}
+
+// raise returns the findings of the node and its features.
+func (r *reporter) raise(ctx context.Context, own *report.Node, mayDescribe feature.DescribeCheck) finding.Answer {
+	answer := finding.Answer{Findings: health.OfNode(own)}
+	if r.host.Replicas == nil || own.Fitness.Stale {
+		return answer
+	}
+	answer.ForAll = r.host.Image().FirstUnfenced() == r.host.ID
+	if health.StalledDirectories(own) == "" { // the logs' locks may be held until the disk answers
+		answer.Findings = append(answer.Findings, r.logFindings(mayDescribe)...)
+	}
+	ofFeatures := async.Map(r.features, func(f feature.Feature) []finding.Raised {
+		if f.Findings == nil {
+			return nil
+		}
+		return f.Findings(ctx, answer.ForAll, mayDescribe)
+	})
+	answer.Findings = append(answer.Findings, slices.Concat(ofFeatures...)...)
+	return answer
+}
+
+func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Raised {
+	id, now, dirs := int32(r.host.ID), time.Now(), r.host.Logs.DescribeLoaded()
+	isShown := func(topic string) bool {
+		return !trash.IsHiddenName(topic) && mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: topic})
+	}
+	found := append(health.OfRepairs(id, r.repairs()), r.growth.findings(id, now, r.host.Logs.Usage(), dirs, isShown)...)
+	for _, tp := range r.host.Logs.RefusingProducers() {
+		f := finding.ProducerIDsFull.SharedAt(id, "new producers of a topic that you may not describe are refused", "")
+		if isShown(tp.Topic) {
+			f.Fact = "new producers are refused, because topic " + tp.Topic + " has too many recent producer ids"
+			f = f.On(tp.String()).About(tp.Topic)
+		}
+		found = append(found, f)
+	}
+	for _, d := range dirs {
+		for _, l := range d.Logs {
+			if l.Uncompacted != nil && !trash.IsHiddenName(l.Partition.Topic) {
+				found = append(found, health.Uncompacted(id, l.Partition, l.Uncompacted, now))
+			}
+		}
+	}
+	return found
+}
+
+func (r *reporter) repairs() (all []health.Repair) {
+	img := r.host.LiveImage()
+	for _, repair := range r.host.Replicas.Repairs() {
+		tp := repair.Partition
+		if t := img.Topic(tp.Topic); t != nil && int(tp.Partition) < len(t.Partitions) {
+			all = append(all, health.Repair{
+				TopicPartition: tp, Alone: repair.Alone, Replicated: len(t.Partitions[tp.Partition].Replicas) > 1,
+				Offline: repair.Offline, RecordsIntact: repair.RecordsIntact, Why: repair.Why,
+			})
+		}
+	}
+	return all
+}
+
+// clusterFindings raises what the metadata says. Only a broker itself knows why its replicas are out of sync, so each
+// leaves those of the others out.
+func (r *reporter) clusterFindings(ctx context.Context, own *report.Node) []finding.Raised {
+	img := r.host.LiveImage()
+	switch {
+	case img.ClusterID() == "" || r.host.OutOfContact() > 0:
+		return []finding.Raised{health.NoQuorum(nil)}
+	case own.Fitness.Stale:
+		return []finding.Raised{health.Stale(own)}
+	}
+	c := clusterOf(img)
+	for i := range c.Brokers {
+		if b := &c.Brokers[i]; b.ID == own.ID && b.Live {
+			b.Report, b.Repairs = own, r.repairs()
+		}
+	}
+	var err error
+	if c.Quorum, err = r.describeQuorum(ctx); err != nil { // as in an election; a longer one is OutOfContact
+		r.host.Logger.Debug("the findings lack the quorum's", "error", err)
+	}
+	return slices.DeleteFunc(c.Findings(time.Now()), func(f finding.Raised) bool {
+		return f.Node != own.ID && (f.Kind == finding.CatchingUp || f.Kind == finding.Copying)
+	})
+}
+
+func (r *reporter) describeQuorum(ctx context.Context) (*health.Quorum, error) {
+	req := health.QuorumRequest()
+	req.Version = req.MaxVersion()
+	resp, err := async.AwaitResult(ctx, func(done func(kmsg.Response, error)) {
+		r.host.Metadata.Submit(protocol.Itself, req, done)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return health.ReadQuorum(resp.(*kmsg.DescribeQuorumResponse))
+}
+
+func clusterOf(img *image.Image) *health.Cluster {
+	c := &health.Cluster{ID: img.ClusterID(), Configs: img.Config(config.Broker, "")}
+	c.Marks = health.NewestMarks(&report.Node{
+		Fitness: report.Fitness{SteppedAside: steppedAside(img), MetadataOffset: int64(img.Offset())},
+	})
+	configs := config.Values{DynamicDefault: c.Configs}
+	drained, leaving := drain.Drained(configs), drain.Decommissioned(configs)
+	for _, b := range img.Brokers() {
+		c.Brokers = append(c.Brokers, health.Broker{
+			ID: int32(b.ID), Live: !b.Fenced,
+			Drained: slices.Contains(drained, b.ID), Decommissioning: slices.Contains(leaving, b.ID),
+		})
+	}
+	isNotable := func(id protocol.BrokerID) bool {
+		b := img.Broker(id)
+		return b == nil || b.Fenced || slices.Contains(leaving, id)
+	}
+	for t := range img.Topics() {
+		for n := range t.Partitions {
+			p := &t.Partitions[n]
+			if p.Leader == protocol.NoBroker || len(p.ISR) < len(p.Replicas) || slices.ContainsFunc(p.Replicas, isNotable) {
+				c.Partitions = append(c.Partitions, partitionOf(protocol.TopicPartition{Topic: t.Name, Partition: int32(n)}, p))
+			}
+		}
+	}
+	return c
+}
+
+// partitionOf leaves out LostOn, which changes only the message.
+func partitionOf(tp protocol.TopicPartition, p *image.Partition) health.Partition {
+	numbers := func(ids []protocol.BrokerID) (all []int32) {
+		for _, id := range ids {
+			all = append(all, int32(id))
+		}
+		return all
+	}
+	state := health.Partition{TopicPartition: tp, Leader: int32(p.Leader), Replicas: numbers(p.Replicas), ISR: numbers(p.ISR)}
+	if p.Reassignment != nil {
+		state.Adding = numbers(p.Reassignment.Adding)
+	}
+	return state
+}
+
+var findingsDesc = prometheus.NewDesc("ottla_health_findings",
+	"Findings of `ottla cluster health` that this node raises, by kind and severity (problem, warning, notice). "+
+		"Every node raises those about the whole cluster that are in its metadata.",
+	[]string{"kind", "severity"}, nil)
+
+// findingsCollector gathers the findings at each scrape.
+type findingsCollector struct{ *reporter }
+
+func (findingsCollector) Describe(to chan<- *prometheus.Desc) { to <- findingsDesc }
+
+func (c findingsCollector) Collect(to chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), findingsTimeout)
+	defer cancel()
+	everything := func(protocol.Resource) bool { return true }
+	own, err := c.describe(everything)
+	if err != nil {
+		to <- prometheus.NewInvalidMetric(findingsDesc, err)
+		return
+	}
+	raised := append(c.clusterFindings(ctx, own), c.raise(ctx, own, everything).Findings...)
+
+	type series struct {
+		kind     finding.Kind
+		severity finding.Severity
+	}
+	counts := map[series]float64{}
+	for _, row := range finding.Rows() {
+		if !row.SetUp {
+			counts[series{row.Kind, row.Severity}] = 0
+		}
+	}
+	dismissed := c.host.Image().Config(config.Broker, "")[marker.Dismissed]
+	for _, f := range finding.WithoutSetUp(finding.List(raised, dismissed)) {
+		counts[series{f.Kind, f.Severity}]++
+	}
+	for s, count := range counts {
+		to <- prometheus.MustNewConstMetric(findingsDesc, prometheus.GaugeValue, count, string(s.kind), string(s.severity))
+	}
+}
