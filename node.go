@@ -3,6 +3,7 @@ package ottla
 import (
 	"context"
 	"net"
+	"net/http"
 	"strings"
 
 	"ottla/internal/base/local"
@@ -33,10 +34,12 @@ type runningNode interface {
 	Close(context.Context) error
 	AwaitSafeStop(context.Context)
 	LocalAdmin() (local.Admin, error)
+	Metrics() http.Handler
 }
 
 func init() {
 	local.AdminOf = func(n any) (local.Admin, error) { return n.(*Node).running.LocalAdmin() }
+	local.MetricsOf = func(n any) http.Handler { return n.(*Node).running.Metrics() }
 	local.AwaitSafeStop = func(ctx context.Context, n any) { n.(*Node).running.AwaitSafeStop(ctx) }
 	local.Check = func(ctx context.Context, c any, needsAdmin bool) error {
 		return node.Check(ctx, node.Config(c.(Config)), needsAdmin)

@@ -246,6 +246,7 @@ func (c *cluster) end() {
 		c.hear(history.Changes(m), history.Images(m))
 	}
 	c.note("metadata is judged")
+	c.awaitFindingsEnd()
 	c.stop()
 	c.note("all have stopped")
 }

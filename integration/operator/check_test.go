@@ -85,6 +85,7 @@ func (h *history) awaitReplicas() bool {
 func (h *history) audit() bool {
 	h.say("ottla cluster health; ottla consume  # every topic")
 	h.awaitBackgroundCheck()
+	h.checkAgreement()
 	var unreadable string
 	for deadline := time.Now().Add(noticeWithin); ; time.Sleep(3 * time.Second) {
 		wasWell := h.health()

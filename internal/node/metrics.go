@@ -81,6 +81,9 @@ func (m *metrics) handler() http.Handler {
 	})
 }
 
+// Metrics serves what /metrics does, also on a node without an HTTP address.
+func (n *Node) Metrics() http.Handler { return n.metrics.handler() }
+
 // memoryLimitsOf returns a function that reads the memory limits of the coordinators from their metrics.
 func memoryLimitsOf(groups *group.Coordinator, transactions *txn.Coordinator) func() ([]report.MemoryLimit, error) {
 	own := prometheus.NewRegistry() // gathering the node's registry would measure the lag of all groups

@@ -4,6 +4,7 @@ package local
 import (
 	"context"
 	"net"
+	"net/http"
 	"sync/atomic"
 )
 
@@ -21,6 +22,7 @@ type Admin struct {
 // Package ottla sets these to their counterparts in internal/node. node is an *ottla.Node, and config an ottla.Config.
 var (
 	AdminOf       func(node any) (Admin, error)
+	MetricsOf     func(node any) http.Handler
 	AwaitSafeStop func(ctx context.Context, node any)
 	Check         func(ctx context.Context, config any, needsAdmin bool) error
 )

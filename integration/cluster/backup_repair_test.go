@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/agreement"
+	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/storageadmin"
+	"ottla/internal/meta/finding"
+	"ottla/internal/storage/bucket"
+)
+
+func TestWhatBackupVerifyFindsIsReportedAtOnceAndRepaired(t *testing.T) {
+	for name, damage := range map[string]func(*momentRig, bucket.Info){
+		"deleted": func(r *momentRig, pack bucket.Info) {
+			r.check(r.store().Bucket.Delete(r.t.Context(), []string{pack.Key}))
+		},
+		"corrupt": func(r *momentRig, pack bucket.Info) {
+			content, err := bucket.ReadAll(r.t.Context(), r.store().Bucket, pack)
+			r.check(err)
+			content[len(content)-1]++
+			r.check(bucket.PutBytes(r.t.Context(), r.store().Bucket, pack.Key, content))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMomentRig(t, func(t *testing.T, r *momentRig) {
+				r.createTopic("a", 1)
+				r.advance(0, 3, "a")
+				r.moment()
+				for _, pack := range r.list("backup/packs/") {
+					damage(r, pack)
+				}
+				cl := r.nodes[0].client(t)
+				seeds := admin.Seeds{Addresses: []string{r.address(0)}, Options: []kgo.Opt{kgo.Dialer(r.network.Dial)}}
+				expect := func(when string, problems int, want ...finding.Severity) {
+					t.Helper()
+					v, err := storageadmin.VerifyBackup(t.Context(), cl, time.Time{}, func(int64) {})
+					if err != nil || len(v.Problems) != problems {
+						t.Fatalf("%s, verify gives %+v, %v", when, v, err)
+					}
+					findings, err := clusteradmin.CheckHealth(t.Context(), seeds)
+					r.check(err)
+					r.check(agreement.Check(findings, []string{agreement.Scrape(r.nodes[0].Node)}))
+					if !slices.EqualFunc(findings, want, func(f finding.Finding, s finding.Severity) bool {
+						return f.Kind == finding.BackupDamaged && f.Severity == s
+					}) {
+						t.Fatalf("%s, health has %+v", when, findings)
+					}
+				}
+				dismiss := func() error {
+					_, err := clusteradmin.Dismiss(t.Context(), seeds, cl, []finding.Kind{finding.BackupDamaged})
+					return err
+				}
+				expect("at first", 1, finding.Problem)
+				if dismiss() == nil {
+					t.Error("a present problem was dismissed")
+				}
+				time.Sleep(time.Minute)
+				expect("after the repair", 0, finding.Warning)
+				r.check(dismiss())
+				expect("after the dismissal", 0)
+			})
+		})
+	}
+}
