@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
@@ -176,42 +176,20 @@ func partitionOf(tp protocol.TopicPartition, p *image.Partition) health.Partitio
 	return state
 }
 
-var findingsDesc = prometheus.NewDesc("ottla_health_findings",
-	"Findings of `ottla cluster health` that this node raises, by kind and severity (problem, warning, notice). "+
-		"Every node raises those about the whole cluster that are in its metadata.",
-	[]string{"kind", "severity"}, nil)
-
-// findingsCollector gathers the findings at each scrape.
-type findingsCollector struct{ *reporter }
-
-func (findingsCollector) Describe(to chan<- *prometheus.Desc) { to <- findingsDesc }
-
-func (c findingsCollector) Collect(to chan<- prometheus.Metric) {
+// allFindings returns what this node knows of the findings that health shows a user with all rights.
+func (r *reporter) allFindings() ([]finding.Finding, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), findingsTimeout)
 	defer cancel()
 	everything := func(protocol.Resource) bool { return true }
-	own, err := c.describe(everything)
+	own, err := r.describe(everything)
 	if err != nil {
-		to <- prometheus.NewInvalidMetric(findingsDesc, err)
-		return
+		return nil, err
 	}
-	raised := append(c.clusterFindings(ctx, own), c.raise(ctx, own, everything).Findings...)
-
-	type series struct {
-		kind     finding.Kind
-		severity finding.Severity
-	}
-	counts := map[series]float64{}
-	for _, row := range finding.Rows() {
-		if !row.SetUp {
-			counts[series{row.Kind, row.Severity}] = 0
-		}
-	}
-	dismissed := c.host.Image().Config(config.Broker, "")[marker.Dismissed]
-	for _, f := range finding.WithoutSetUp(finding.List(raised, dismissed)) {
-		counts[series{f.Kind, f.Severity}]++
-	}
-	for s, count := range counts {
-		to <- prometheus.MustNewConstMetric(findingsDesc, prometheus.GaugeValue, count, string(s.kind), string(s.severity))
-	}
+	var ofCluster []finding.Raised
+	var asking sync.WaitGroup
+	asking.Go(func() { ofCluster = r.clusterFindings(ctx, own) })
+	raised := r.raise(ctx, own, everything).Findings
+	asking.Wait()
+	dismissed := r.host.Image().Config(config.Broker, "")[marker.Dismissed]
+	return finding.WithoutSetUp(finding.List(append(ofCluster, raised...), dismissed)), nil
 }

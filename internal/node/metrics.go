@@ -21,6 +21,7 @@ import (
 	"ottla/internal/base/mem"
 	"ottla/internal/base/metric"
 	"ottla/internal/base/usage"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/fitness"
 	"ottla/internal/meta/report"
 	"ottla/internal/node/vitals"
@@ -298,5 +299,35 @@ func showMemoryBudget(r prometheus.Registerer) {
 			Name: "ottla_memory_budget_bytes", ConstLabels: prometheus.Labels{"part": part},
 			Help: "The memory budget: its total (0 without a limit), what is reserved, and what else is measured.",
 		}, func() float64 { return float64(bytes()) }))
+	}
+}
+
+var findingsDesc = prometheus.NewDesc("ottla_health_findings",
+	"Findings of `ottla cluster health` that this node raises, by kind and severity (problem, warning, notice). "+
+		"Every node raises those about the whole cluster that are in its metadata.",
+	[]string{"kind", "severity"}, nil)
+
+// findingsCollector gathers the findings at each scrape.
+type findingsCollector func() ([]finding.Finding, error)
+
+func (findingsCollector) Describe(to chan<- *prometheus.Desc) { to <- findingsDesc }
+
+func (gather findingsCollector) Collect(to chan<- prometheus.Metric) {
+	findings, err := gather()
+	if err != nil {
+		to <- prometheus.NewInvalidMetric(findingsDesc, err)
+		return
+	}
+	counts := map[[2]string]float64{}
+	for _, row := range finding.Rows() {
+		if !row.SetUp {
+			counts[[2]string{string(row.Kind), string(row.Severity)}] = 0
+		}
+	}
+	for _, f := range findings {
+		counts[[2]string{string(f.Kind), string(f.Severity)}]++
+	}
+	for labels, count := range counts {
+		to <- prometheus.MustNewConstMetric(findingsDesc, prometheus.GaugeValue, count, labels[:]...)
 	}
 }

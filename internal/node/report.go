@@ -68,7 +68,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 			return logs.appends() + int64(images.Image().Offset())
 		}}
 	}
-	n.metrics.registry.MustRegister(findingsCollector{r})
+	n.metrics.registry.MustRegister(findingsCollector(r.allFindings))
 	n.host.Run("history", r.run)
 	o.ReportFor = r.encode
 }

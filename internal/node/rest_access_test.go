@@ -24,11 +24,12 @@ import (
 func startWithHTTP(t *testing.T, properties map[string]string) restClient {
 	c := storageTestCluster{T: t, network: memnet.New()}
 	logged := new(heard)
-	n, err := Start(t.Context(), Config{
+	config := quietly(Config{
 		Data: "/data", FS: vfs.NewMem(), HTTP: "127.0.0.1:0", Properties: properties, DialFunc: c.network.Dial,
 		ListenFunc: func(_ context.Context, _, address string) (net.Listener, error) { return c.network.Listen(address) },
-		Logger:     slog.New(slog.NewTextHandler(logged, nil)),
 	})
+	config.Logger = slog.New(slog.NewTextHandler(logged, nil))
+	n, err := Start(t.Context(), config)
 	c.check(err)
 	t.Cleanup(func() { c.stop(n) })
 	return restClient{

@@ -33,6 +33,7 @@ var differences = map[string]string{
 	"broker ottla.balance.bytes.per.second":                 "ours",
 	"broker ottla.decommissioned":                           "ours",
 	"broker ottla.applied.files":                            "ours",
+	"broker ottla.health.dismissed":                         "ours",
 	"broker ottla.trash.ms":                                 "ours",
 	"broker ottla.backup.enable":                            "ours",
 	"broker ottla.backup.retention.ms":                      "ours",
