@@ -16,6 +16,7 @@ import (
 	ottlaadmin "ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/meta/finding"
 )
 
 // changeConfig sets "NAME=VALUE", or deletes "NAME".
@@ -118,7 +119,7 @@ func (c *testCluster) expectBlocked(want string) {
 			kgo.Dialer(c.network.Host(clientHost)), kgo.SASL(plain.Auth{User: Admin, Pass: Password}.AsMechanism()),
 		},
 	})
-	if err != nil || !strings.Contains(fmt.Sprint(findings), want) || (want == "") != (ottlaadmin.Problems(findings) == 0) {
+	if err != nil || !strings.Contains(fmt.Sprint(findings), want) || (want == "") != (finding.Problems(findings) == 0) {
 		c.t.Errorf("health finds %+v, want %q: %v", findings, want, err)
 	}
 }

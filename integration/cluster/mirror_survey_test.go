@@ -150,7 +150,7 @@ func (r surveyRig) expectFindings(got []api.Finding, want ...string) {
 	r.t.Helper()
 	absent := func(text string) bool { return !strings.Contains(fmt.Sprint(got), text) }
 	if len(got) != len(want) || slices.ContainsFunc(want, absent) || !absent("hunter") {
-		r.t.Errorf("got %q, want %q", got, want)
+		r.t.Errorf("got %+v, want %q", got, want)
 	}
 }
 
