@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/marker"
 	"ottla/internal/storage/backup/archive"
@@ -73,7 +76,15 @@ func TestTheBackupNeedsAStoreThatAllBrokersSee(t *testing.T) {
 		c := newCluster(t, 2)
 		c.start(0, c.config(0))
 		expectClusterChange(t, c.nodes[0], marker.BackupEnable, "true", "")
-		c.awaitHealth(0, "the backup lies inside a log directory")
+		time.Sleep(time.Minute)
+		seeds := admin.Seeds{Addresses: []string{c.address(0)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)}}
+		diagnoses, err := clusteradmin.DiagnoseCluster(t.Context(), seeds)
+		if err != nil || !strings.Contains(fmt.Sprint(diagnoses), "the backup lies inside a log directory") {
+			t.Errorf("doctor says %+v, %v", diagnoses, err)
+		}
+		if findings := c.awaitHealthy(0); len(findings) > 0 {
+			t.Errorf("health has advice about the set-up: %+v", findings)
+		}
 		expectClusterChange(t, c.nodes[0], config.StorageID, "", "while ottla.backup.enable is true")
 		expectClusterChange(t, c.nodes[0], marker.BackupEnable, "", "")
 		expectClusterChange(t, c.nodes[0], config.StorageID, "", "")

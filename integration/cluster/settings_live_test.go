@@ -90,6 +90,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Read only when records are produced: see TestSchemaChecksFollowTheTopicsConfigs.
 				case d.Name == "ottla.applied.files":
 					// Read only by serve --apply: see TestServeOnANewDiskBringsNoDeletedUserBack in cmd/ottla.
+				case d.Name == "ottla.health.dismissed":
+					// Read only by health and a scrape: see TestWhatBackupVerifyFindsIsReportedAtOnceAndRepaired.
 				case d.Name == "ottla.trash.ms":
 					// Read only for a deleted topic: see TestTrashPausesRetentionAndExpires.
 				case d.Name == "ottla.push.allow":
