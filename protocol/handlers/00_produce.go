@@ -270,13 +270,15 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 		Origin: log.Client, Settles: true, Guard: verification.guard, Unverified: p.unverified,
 		Bumps: p.request.Transactional && p.request.AddsPartitions, Floods: p.floods(),
 	}
-	p.batch.Info.StoredBytes = 0 // only an append sets it
+	p.batch.Info.StoredBytes, p.batch.Info.Duplicate = 0, false // only an append sets them
 	pending, err := p.request.Write(&p.batch)
 	if err != nil {
 		return p.refuse(w, b, err)
 	}
 	p.written.Bytes += int64(len(p.batch.Records))
-	p.written.Records += int64(p.batch.Header.LastOffsetDelta) + 1
+	if !p.batch.Info.Duplicate {
+		p.written.Records += int64(p.batch.Header.LastOffsetDelta) + 1
+	}
 	p.written.Stored += int64(p.batch.Info.StoredBytes)
 	if pending != nil {
 		return p.awaitPending(w, b, pending)

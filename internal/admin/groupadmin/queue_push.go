@@ -49,7 +49,8 @@ func pushFinding(topic string, s *sharestatus.Push) (f QueueFinding, failing boo
 			"The records wait and lose no delivery attempt. Push resumes when the cause is removed."}, true
 	case s.Throttled:
 		return QueueFinding{fmt.Sprintf("Pushes to %s keep failing: %s.", s.Destination, s.Error),
-			"Check the endpoint. Until it accepts a record, the broker starts new ones at most once a second."}, true
+			"Check the endpoint. Until it accepts a record, the broker starts one new one a second, or up to " +
+				"20 if the endpoint rejects them."}, true
 	}
 	return QueueFinding{fmt.Sprintf("The last push to %s failed: %s.", s.Destination, s.Error),
 		"A record is tried again after its backoff, up to the queue's delivery limit."}, true

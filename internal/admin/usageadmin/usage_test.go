@@ -94,11 +94,10 @@ func TestAStormFromManyAddressesIsOneNote(t *testing.T) {
 
 func TestBlameGivesAQuotaThatCoversTheClient(t *testing.T) {
 	for want, subject := range map[string]report.Subject{
-		"it, run `ottla quota set user=app,client-id=logger":               {User: "app", ClientID: "logger"},
-		"it, run `ottla quota set 'client-id=a $b'":                        {User: "ANONYMOUS", ClientID: "a $b"},
-		"its user, run `ottla quota set user=app":                          {User: "app", ClientID: "job-*", Folded: true},
-		"its user, run `ottla quota set user=ops":                          {User: "ops", ClientID: "\x1b[2J"},
-		"all clients without a login, run `ottla quota set user=ANONYMOUS": {User: "ANONYMOUS"},
+		"it, run `ottla quota set user=app,client-id=logger": {User: "app", ClientID: "logger"},
+		"it, run `ottla quota set 'client-id=a $b'":          {User: "ANONYMOUS", ClientID: "a $b"},
+		"its user, run `ottla quota set user=app":            {User: "app", ClientID: "job-*", Folded: true},
+		"its user, run `ottla quota set user=ops":            {User: "ops", ClientID: "\x1b[2J"},
 	} {
 		l := writer("", "logs", 20<<20)
 		l.Subject = subject
@@ -107,6 +106,11 @@ func TestBlameGivesAQuotaThatCoversTheClient(t *testing.T) {
 		if !strings.HasSuffix(got, want) || strings.Contains(got, "\x1b") {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+	nameless := writer("", "logs", 20<<20)
+	nameless.Subject = report.Subject{User: "ANONYMOUS"}
+	if got := usageOf(t, append(healthy(), nameless)...).BlameWrites("logs"); !strings.HasSuffix(got, "alone: stop it.") {
+		t.Errorf("a quota for all clients without a login is no remedy: %q", got)
 	}
 	stopped := client("cron", report.Rates{}) // its one blocked producer retries
 	stopped.Floods = "audit"
@@ -139,5 +143,14 @@ func TestBrokersAreSummedAndAbsentOnesNamed(t *testing.T) {
 	}
 	if _, err := merge(answers[2:]); !errors.Is(err, ErrNoAnswer) {
 		t.Errorf("without any answer: %v", err)
+	}
+}
+
+func TestAProducerThatSpreadsItsWritesOverTopicsHasANote(t *testing.T) {
+	spread := writer("spread", "a", 300<<20)
+	spread.Written = map[string]float64{"a": 100 << 20, "b": 100 << 20, "c": 100 << 20}
+	notes := strings.Join(usageOf(t, append(healthy(), spread)...).Notes(), "\n")
+	if !strings.Contains(notes, "writes 300 MiB/s to a, b, c") {
+		t.Errorf("the notes are %q", notes)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/marker"
+	"ottla/internal/base/phrase"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
@@ -195,18 +196,24 @@ func (u *Usage) Notes() (notes []string) {
 		}
 	}
 	total := 0.0
-	written := u.writtenBytes()
-	for _, rate := range written {
+	for _, rate := range u.writtenBytes() {
 		total += rate
 	}
-	topic, _ := largest(written)
-	if r := u.heaviest(func(r *Row) float64 { return r.Written[topic] }); r != nil {
-		if rate := r.Written[topic]; rate >= 1<<20 && rate > total/2 {
+	if r := u.heaviest((*Row).writtenInAll); r != nil {
+		if rate := r.writtenInAll(); rate >= 1<<20 && rate > total/2 {
+			topics := phrase.Abbreviate(slices.Sorted(maps.Keys(r.Written)))
 			notes = append(notes, fmt.Sprintf("%s writes %s/s to %s, %.0f %% of all writes.",
-				r.who(), formatBytes(rate), topic, min(100, 100*rate/total)))
+				r.who(), formatBytes(rate), topics, min(100, 100*rate/total)))
 		}
 	}
 	return notes
+}
+
+func (r *Row) writtenInAll() (rate float64) {
+	for _, toTopic := range r.Written {
+		rate += toTopic
+	}
+	return rate
 }
 
 // heaviest returns the user and client id with the highest weight above 0, or nil. Quotas know no addresses, so it
@@ -273,7 +280,7 @@ func (u *Usage) BlameProducerIDs(topic string) string {
 	if rate := r.Rates[report.UsedProducerIDs]; rate > 0 {
 		text = fmt.Sprintf("%s creates %s producer ids a second", r.who(), formatRate(rate))
 	}
-	return text + ", and should reuse one producer." + r.quotaAdvice("request_percentage=1")
+	return text + ", and should reuse one producer. Only its new producers are refused while the partition has space."
 }
 
 // quotaAdvice returns a space and the sentence with the narrowest quota that covers a client, if there is one.
@@ -289,8 +296,8 @@ func (r *Row) quotaAdvice(quota string) string {
 		entity = "client-id=" + r.ClientID
 	case hasID:
 		entity = "user=" + r.User + ",client-id=" + r.ClientID
-	case anonymous:
-		whom, entity = "all clients without a login", "user="+r.User
+	case anonymous: // a quota for that user would hold for all clients
+		return " It has no login and no fixed client id, so no quota can limit it alone: stop it."
 	case hasUser:
 		whom, entity = "its user", "user="+r.User
 	default:

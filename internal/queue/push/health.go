@@ -16,8 +16,9 @@ const (
 	maxProbePause       = time.Second
 	maxOutageProbePause = 10 * time.Second
 	// An endpoint that rejects records is up, so the pause is at most rejectionPause / rejections. The probes then
-	// double about every three seconds, and a good record's wait grows only with the logarithm of the bad ones.
-	rejectionPause = 4 * time.Second
+	// double about every three seconds. It may reject everything after a bad release, so minRejectionPause still
+	// bounds how fast a backlog becomes dead letters.
+	rejectionPause, minRejectionPause = 4 * time.Second, 50 * time.Millisecond
 
 	logInterval = time.Minute
 )
@@ -137,7 +138,7 @@ func (h *health) admit(n int) (int, time.Duration) {
 	}
 	pause := h.probePause
 	if h.rejections > 0 && (blame == blameRejected || blame == blameOnlyRecord) {
-		pause = min(pause, rejectionPause/time.Duration(h.rejections))
+		pause = min(pause, max(rejectionPause/time.Duration(h.rejections), minRejectionPause))
 	}
 	if wait := pause - time.Since(h.probedAt); wait > 0 {
 		return 0, wait

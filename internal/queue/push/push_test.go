@@ -135,7 +135,7 @@ func TestOnlyFailuresThatMayBeTheEndpointsSlowTheQueue(t *testing.T) {
 }
 
 func TestABurstOfRejectedRecordsDelaysAGoodOneOnlyBriefly(t *testing.T) {
-	for bad, within := range map[int]time.Duration{300: 15 * time.Second, 3000: 25 * time.Second} {
+	for bad, within := range map[int]time.Duration{300: 20 * time.Second, 3000: 160 * time.Second} {
 		var requests atomic.Int32
 		endpoint := func(w http.ResponseWriter, _ *http.Request) {
 			if int(requests.Add(1)) <= bad {
@@ -147,6 +147,16 @@ func TestABurstOfRejectedRecordsDelaysAGoodOneOnlyBriefly(t *testing.T) {
 			w.expect(1, bad, "")
 		})
 	}
+}
+
+func TestAnEndpointThatRejectsEverythingGetsTwentyNewRecordsASecond(t *testing.T) {
+	endpoint := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadRequest) }
+	inWorld(t, endpoint, func(w *world) {
+		w.run(time.Minute, func() { w.backlog["q"] = 5000 })
+		if started := 5000 - w.backlog["q"]; started < 1000 || started > 1200 {
+			w.t.Errorf("%d records were started in a minute", started)
+		}
+	})
 }
 
 func TestAnOutageAfterRejectionsSparesTheBacklog(t *testing.T) {
