@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,4 +68,56 @@ func TestWhatBackupVerifyFindsIsReportedAtOnceAndRepaired(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestABackupThatVerifyFindsGoneIsReportedAtOnce(t *testing.T) {
+	withMomentRig(t, func(t *testing.T, r *momentRig) {
+		r.createTopic("a", 1)
+		r.advance(0, 3, "a")
+		r.moment()
+		r.removeAllBut("backup/", nil)
+		if v, err := storageadmin.VerifyBackup(t.Context(), r.nodes[0].client(t), time.Time{}, func(int64) {}); err == nil {
+			t.Fatalf("verify gives %+v", v)
+		}
+		if r.countFindings(0, finding.BackupDamaged) != 1 {
+			t.Errorf("health says: %s", r.health(0))
+		}
+		time.Sleep(time.Minute)
+		if said := r.health(0); !strings.Contains(said, "The repair waits") || !strings.Contains(said, "had-backup/") {
+			t.Errorf("health says: %s", said)
+		}
+		r.removeAllBut("backup/", nil)
+		r.removeAllBut("had-backup/", nil)
+		time.Sleep(5 * time.Minute)
+		v, err := storageadmin.VerifyBackup(t.Context(), r.nodes[0].client(t), time.Time{}, func(int64) {})
+		if err != nil || len(v.Problems) > 0 || r.countFindings(0, finding.BackupDamaged) > 0 {
+			t.Errorf("later, verify gives %+v, %v, and health says: %s", v, err, r.health(0))
+		}
+	})
+}
+
+func TestATableFileThatVerifyFindsCorruptIsReportedUntilItIsBack(t *testing.T) {
+	withMomentRig(t, func(t *testing.T, r *momentRig) {
+		r.createTopic("a", 1)
+		r.setMode("a", "key_value")
+		r.writeValues("a", 0, "one", "two")
+		r.flush("a")
+		time.Sleep(time.Minute)
+		files, store := r.list("tables/"), r.store().Bucket
+		file := files[slices.IndexFunc(files, func(i bucket.Info) bool { return strings.HasSuffix(i.Key, ".parquet") })]
+		content, err := bucket.ReadAll(t.Context(), store, file)
+		r.check(err)
+		r.check(bucket.PutBytes(t.Context(), store, file.Key, make([]byte, len(content))))
+		if v, err := storageadmin.VerifyStorage(t.Context(), r.nodes[0].client(t), "a", true); err != nil || len(v.Problems) != 1 {
+			t.Fatalf("verify gives %+v, %v", v, err)
+		}
+		for range 2 {
+			if said := r.health(0); !strings.Contains(said, "a file is missing or corrupt") {
+				t.Errorf("health says: %s", said)
+			}
+			time.Sleep(time.Minute)
+		}
+		r.check(bucket.PutBytes(t.Context(), store, file.Key, content))
+		r.awaitHealth(0, "")
+	})
 }

@@ -48,7 +48,11 @@ func OfBackup(stores []Store) (found []finding.Raised) {
 	const damaged = "objects of the backup are missing or corrupt, so some moments cannot be restored"
 	switch {
 	case b.Suspected != "":
-		found = append(found, finding.BackupDamaged.SharedAt(b.Coordinator, damaged, b.Suspected))
+		f := finding.BackupDamaged.SharedAt(b.Coordinator, damaged, b.Suspected)
+		if b.Failing {
+			f.Advice = "The repair waits, and `ottla backup status` says why"
+		}
+		found = append(found, f)
 	case len(w.Damage) > 0:
 		f := finding.BackupDamaged.SharedAt(b.Coordinator, damaged, phrase.Abbreviate(w.Damage))
 		if isRecent || !b.Enabled {

@@ -28,10 +28,11 @@ type committer struct {
 	closingSince protocol.Offset // of the last state.Closing that it has taken on; guarded by Service.mu
 
 	loaded atomic.Pointer[version] // a committed one, or nil
-	faults struct{ commit, merge, sweep, check, catalog fault }
+	faults struct{ commit, merge, sweep, check, verify, catalog fault }
 
 	notices       sync.Map    // an external.ErrMisplaced or ErrUnprotected by namespace
 	recheckWanted atomic.Bool // by a flush; see recheck
+	suspected     atomic.Bool // awaitRepair is running
 
 	lock      semaphore  // held during a round; it guards the remaining fields
 	directory string     // for the table, while that has not been created
@@ -53,6 +54,7 @@ func newCommitter(s *Service, id protocol.TopicID, topic string) *committer {
 	c.faults.merge.urgent = true
 	c.faults.sweep.logger = c.logger.With("work", "deleting files")
 	c.faults.check.logger = c.logger.With("work", "checking files")
+	c.faults.verify.logger = c.logger.With("work", "verifying files")
 	c.faults.catalog.logger = c.logger.With("work", "external catalog")
 	return c
 }

@@ -41,7 +41,8 @@ func (c *committer) describe() status.Table {
 	d := status.Table{
 		Name: c.name(), Topic: c.topic, TopicDeleted: img.TopicByID(c.id) == nil, Mode: modeOf(img, c.id),
 		Commit: c.faults.commit.status(), Catalog: c.faults.catalog.status(),
-		Maintenance: cmp.Or(c.faults.check.status(), c.faults.merge.status(), c.faults.sweep.status()),
+		Maintenance: cmp.Or(c.faults.check.status(), c.faults.verify.status(),
+			c.faults.merge.status(), c.faults.sweep.status()),
 	}
 	if c.s.o.External != nil {
 		d.ExternalName = c.s.o.External.NameOf(d.Name)

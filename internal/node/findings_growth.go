@@ -15,6 +15,8 @@ import (
 const (
 	// fillingWithin is the time left from which a disk counts as filling.
 	fillingWithin = time.Hour
+	// reprieve is how long the space lasts with the quota that the finding advises.
+	reprieve = 6 * time.Hour
 	// Retention frees space in steps. So only a fall below the lowest free space of troughSteps counts, and the last
 	// recentSteps of those are the fall itself.
 	troughSteps, recentSteps = int(30 * time.Minute / report.Step), int(time.Minute / report.Step)
@@ -113,7 +115,7 @@ func (g *diskGrowth) findings(
 			absolute(disk.Path), node, phrase.RoundedSize(disk.Free), left)
 		if isShown(fastest) {
 			f.Fact += fmt.Sprintf(". Topic %s grows by %s/s", fastest, phrase.RoundedSize(int64(perSecond(most))))
-			f.Name = fastest
+			f.Name, f.MaxWriteRate = fastest, float64(max(1, disk.Free-disk.FreeMin))/reprieve.Seconds()
 		}
 		found = append(found, f)
 	}

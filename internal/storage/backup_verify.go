@@ -71,8 +71,11 @@ func (s *Service) joinRehearsal(request status.Request) (*rehearsal, error) {
 			Bucket: s.o.Store.Bucket, URL: s.o.Store.url, At: request.At, Secret: s.o.Secret,
 			Progress: func(done, _ int64) { r.bytes.Store(done) },
 		})
+		known := s.o.Backup.Status()
+		hadMoments := known != nil && known.Window != nil && known.Window.Moments > 0
+		isGone := errors.Is(r.err, archive.ErrNoMoment) && request.At.IsZero() && hadMoments
 		switch {
-		case errors.Is(r.err, archive.ErrDamaged):
+		case isGone || errors.Is(r.err, archive.ErrDamaged):
 			r.err = errors.Join(r.err, s.o.Backup.Suspect(ctx, r.err.Error()))
 		case r.err == nil && len(r.result.Problems) > 0:
 			if err := s.startRepair(ctx, r.result); err != nil {
@@ -93,13 +96,7 @@ func (s *Service) startRepair(ctx context.Context, v *status.BackupVerification)
 		if t == nil || int(suspect.Partition) >= len(t.Partitions) {
 			continue // only the backup has it
 		}
-		var err error
-		if leader := t.Partitions[suspect.Partition].Leader; leader == s.o.Broker {
-			_, err = s.run(ctx, suspect)
-		} else {
-			_, err = s.o.Cluster.Ask(ctx, leader, suspect)
-		}
-		errs = append(errs, err)
+		errs = append(errs, s.tell(ctx, t.Partitions[suspect.Partition].Leader, suspect))
 	}
 	return errors.Join(errs...)
 }

@@ -195,6 +195,9 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		resp.FlushedTables, err = s.o.Tables.Retry(ctx, r.Topic, r.Op == status.ResumeRetry)
 	case status.VerifyTables:
 		resp.VerifiedTables, resp.After, err = s.o.Tables.Verify(ctx, r, verifyPage)
+		s.suspectTables(ctx, r, resp.VerifiedTables)
+	case status.SuspectTable:
+		err = s.o.Tables.Suspect(ctx, r)
 	case status.DropTable:
 		err = s.o.Tables.Drop(ctx, r.Topic)
 	case status.FlushJournal:

@@ -79,20 +79,20 @@ func (l *layout) reports() (all []admin.NodeReport) {
 // blameClients puts the client that causes a finding into its advice. The node that raises it may have only followers,
 // and so not know the client.
 func blameClients(ctx context.Context, cl *kgo.Client, raised []finding.Raised) {
-	blames := map[finding.Kind]func(*usageadmin.Usage, string) string{
-		finding.DiskFilling:     (*usageadmin.Usage).BlameWrites,
-		finding.ProducerIDsFull: (*usageadmin.Usage).BlameProducerIDs,
-	}
 	read := sync.OnceValues(func() (*usageadmin.Usage, error) { return usageadmin.Read(ctx, cl) })
 	for i, f := range raised {
-		if blames[f.Kind] == nil || f.Name == "" {
+		if (f.Kind != finding.DiskFilling && f.Kind != finding.ProducerIDsFull) || f.Name == "" {
 			continue
 		}
 		usage, err := read()
 		if err != nil {
 			return // the kinds' own advice is to run `ottla top`, which gives the error
 		}
-		if blame := blames[f.Kind](usage, f.Name); blame != "" {
+		blame := usage.BlameProducerIDs(f.Name)
+		if f.Kind == finding.DiskFilling {
+			blame = usage.BlameWrites(f.Name, f.MaxWriteRate)
+		}
+		if blame != "" {
 			raised[i].Advice = strings.TrimSuffix(blame, ".")
 		}
 	}

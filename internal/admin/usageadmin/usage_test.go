@@ -101,15 +101,18 @@ func TestBlameGivesAQuotaThatCoversTheClient(t *testing.T) {
 	} {
 		l := writer("", "logs", 20<<20)
 		l.Subject = subject
-		got := usageOf(t, append(healthy(), l)...).BlameWrites("logs")
+		got := usageOf(t, append(healthy(), l)...).BlameWrites("logs", 1e9)
 		want = " writes 20 MiB/s to logs. To limit " + want + " producer_byte_rate=2000000`."
 		if !strings.HasSuffix(got, want) || strings.Contains(got, "\x1b") {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+	if got := usageOf(t, writer("a", "logs", 20<<20)).BlameWrites("logs", 5000); !strings.Contains(got, "rate=5000`") {
+		t.Errorf("with little space: %q", got)
+	}
 	nameless := writer("", "logs", 20<<20)
 	nameless.Subject = report.Subject{User: "ANONYMOUS"}
-	if got := usageOf(t, append(healthy(), nameless)...).BlameWrites("logs"); !strings.HasSuffix(got, "alone: stop it.") {
+	if got := usageOf(t, append(healthy(), nameless)...).BlameWrites("logs", 1e9); !strings.HasSuffix(got, "alone: stop it.") {
 		t.Errorf("a quota for all clients without a login is no remedy: %q", got)
 	}
 	stopped := client("cron", report.Rates{}) // its one blocked producer retries
@@ -118,7 +121,7 @@ func TestBlameGivesAQuotaThatCoversTheClient(t *testing.T) {
 	if got := u.BlameProducerIDs("audit"); !strings.HasPrefix(got, "Client cron ") {
 		t.Errorf("%q", got)
 	}
-	if got := u.BlameWrites("idle") + u.BlameProducerIDs("orders") + (*Usage)(nil).BlameWrites("logs"); got != "" {
+	if got := u.BlameWrites("idle", 1e9) + u.BlameProducerIDs("orders") + (*Usage)(nil).BlameWrites("logs", 1e9); got != "" {
 		t.Errorf("%q", got)
 	}
 }

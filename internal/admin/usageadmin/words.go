@@ -234,8 +234,8 @@ func (u *Usage) heaviest(weight func(*Row) float64) *Row {
 }
 
 // BlameWrites returns sentences that name the heaviest producer of a topic, its rate, and the command that
-// limits it to a tenth of that. It returns "" if no client is known to write to the topic.
-func (u *Usage) BlameWrites(topic string) string {
+// limits it to a tenth of that, and at most maxRate. It returns "" if no client is known to write to the topic.
+func (u *Usage) BlameWrites(topic string, maxRate float64) string {
 	r := u.heaviest(func(r *Row) float64 { return r.Written[topic] })
 	if r == nil {
 		return ""
@@ -251,7 +251,7 @@ func (u *Usage) BlameWrites(topic string) string {
 			writers++
 		}
 	}
-	limit := max(1000, rate/10/float64(max(1, writers)))
+	limit := max(1000, min(rate/10, maxRate)/float64(max(1, writers)))
 	step := math.Pow10(int(math.Log10(limit)))
 	return text + "." + r.quotaAdvice(fmt.Sprintf("producer_byte_rate=%.0f", math.Round(limit/step)*step))
 }

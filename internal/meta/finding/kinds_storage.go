@@ -140,7 +140,7 @@ var (
 			"table lacked a [large unchanged " +
 			"value](../use/upsert-tables.md#copy-a-database-table-with-debezium).",
 		Advice: "Such a row has an incomplete_reason, and the record's bytes in the column value",
-		Ends:   "you dismiss it"})
+		Ends:   "you dismiss it; further values that do not fit do not bring it back"})
 	TableKeysChanged = storage.add("table_keys_changed", Row{Severity: Notice, Passes: true,
 		Meaning: "An upsert table may not [match new keys](../use/upsert-tables.md#which-record-is-the-latest) with " +
 			"old ones.",

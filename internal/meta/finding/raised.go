@@ -25,6 +25,9 @@ type Raised struct {
 	// SecondsLeft estimates the time to recovery at the current rate; nil if there is no estimate.
 	SecondsLeft *float64 `json:"seconds_left,omitempty"`
 
+	// MaxWriteRate is the bytes a second to which the producer of topic Name should be limited, or 0.
+	MaxWriteRate float64 `json:"max_write_rate,omitempty"`
+
 	// The message is "Fact. Advice". If Shared is set, the findings of all nodes with the same Fact and Advice become
 	// one: "partitions or tables on nodes: Fact: the first Detail. Advice".
 	Fact   string `json:"fact"`

@@ -42,7 +42,7 @@ const (
 func (op Op) Slow() bool {
 	switch op {
 	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, VerifyJournal, Inspect, Reclaim, Release, PreviewLoss,
-		FlushBackup, AcceptLoss, RetryTable, ResumeRetry:
+		FlushBackup, AcceptLoss, RetryTable, ResumeRetry, SuspectTable:
 		return true
 	}
 	return false

@@ -10,6 +10,8 @@ const (
 	ResumeRetry Op = "resume-retry"
 	// VerifyTables checks the files of the cluster's tables: those that Request.Topic names, or all.
 	VerifyTables Op = "verify-tables"
+	// SuspectTable has a table's committer repeat a VerifyTables that has found damage, and report it while it lasts.
+	SuspectTable Op = "suspect-table"
 	// DropTable deletes the table that the catalog calls Request.Topic, with its side table and its files.
 	DropTable Op = "drop-table"
 )
