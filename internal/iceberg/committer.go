@@ -32,7 +32,7 @@ type committer struct {
 
 	notices       sync.Map    // an external.ErrMisplaced or ErrUnprotected by namespace
 	recheckWanted atomic.Bool // by a flush; see recheck
-	suspected     atomic.Bool // awaitRepair is running
+	suspicion     suspicion
 
 	lock      semaphore  // held during a round; it guards the remaining fields
 	directory string     // for the table, while that has not been created
@@ -46,7 +46,7 @@ type committer struct {
 func newCommitter(s *Service, id protocol.TopicID, topic string) *committer {
 	c := &committer{
 		s: s, id: id, topic: topic, logger: s.o.Logger.With("topic", topic),
-		woken: make(chan struct{}, 1), lock: make(semaphore, 1),
+		woken: make(chan struct{}, 1), lock: make(semaphore, 1), suspicion: suspicion{lock: make(semaphore, 1)},
 	}
 	c.ctx, c.stop = context.WithCancel(s.ctx)
 	c.faults.commit.logger = c.logger.With("work", "commit")

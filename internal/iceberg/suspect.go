@@ -12,36 +12,59 @@ import (
 	"ottla/internal/storage/status"
 )
 
+// suspicion is what is left to check after a verification has found damage.
+type suspicion struct {
+	lock    semaphore       // held during a check
+	request *status.Request // nil unless awaitRepair is running
+}
+
 // Suspect implements status.SuspectTable. It returns once the status has the damage.
 func (s *Service) Suspect(ctx context.Context, r status.Request) error {
 	var errs []error
 	for _, c := range s.committersOf(r.Topic) {
-		err := s.findDamage(ctx, &r)
-		if !table.Damaged(err) {
-			errs = append(errs, err)
-			continue
-		}
-		c.faults.verify.record(ctx, err)
-		s.mu.Lock()
-		if s.ctx.Err() == nil && !c.suspected.Swap(true) {
-			s.running.Go(func() { c.awaitRepair(r) })
-		}
-		s.mu.Unlock()
+		errs = append(errs, c.suspect(ctx, r))
 	}
 	return errors.Join(errs...)
 }
 
+func (c *committer) suspect(ctx context.Context, r status.Request) error {
+	if err := c.suspicion.lock.acquire(ctx); err != nil {
+		return err
+	}
+	defer c.suspicion.lock.release()
+	if pending := c.suspicion.request; pending != nil {
+		pending.After, pending.Deep = min(pending.After, r.After), pending.Deep || r.Deep
+		return nil
+	}
+	err := c.s.findDamage(ctx, &r)
+	if !table.Damaged(err) {
+		return err
+	}
+	c.faults.verify.record(c.ctx, err)
+	c.suspicion.request = &r
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	if c.s.ctx.Err() == nil {
+		c.s.running.Go(c.awaitRepair)
+	}
+	return nil
+}
+
 // awaitRepair checks the first damaged file again and again, and once that is back the later ones.
-func (c *committer) awaitRepair(r status.Request) {
-	for retry.Sleep(c.ctx, shortestRecheck) {
-		switch err := c.s.findDamage(c.ctx, &r); {
-		case err == nil:
-			c.suspected.Store(false)
-			c.faults.verify.record(c.ctx, nil)
+func (c *committer) awaitRepair() {
+	for isRepaired := false; !isRepaired; {
+		if !retry.Sleep(c.ctx, shortestRecheck) || c.suspicion.lock.acquire(c.ctx) != nil {
 			return
-		case table.Damaged(err): // a failure of the store leaves the last result in place
+		}
+		err := c.s.findDamage(c.ctx, c.suspicion.request)
+		isRepaired = err == nil
+		if isRepaired || table.Damaged(err) { // a failure of the store leaves the last result in place
 			c.faults.verify.record(c.ctx, err)
 		}
+		if isRepaired {
+			c.suspicion.request = nil
+		}
+		c.suspicion.lock.release()
 	}
 }
 

@@ -73,7 +73,8 @@ func (s *Service) joinRehearsal(request status.Request) (*rehearsal, error) {
 		})
 		known := s.o.Backup.Status()
 		hadMoments := known != nil && known.Window != nil && known.Window.Moments > 0
-		isGone := errors.Is(r.err, archive.ErrNoMoment) && request.At.IsZero() && hadMoments
+		hasBegun := r.bytes.Load() > 0 // a moment can expire while it is read
+		isGone := errors.Is(r.err, archive.ErrNoMoment) && request.At.IsZero() && hadMoments && !hasBegun
 		switch {
 		case isGone || errors.Is(r.err, archive.ErrDamaged):
 			r.err = errors.Join(r.err, s.o.Backup.Suspect(ctx, r.err.Error()))

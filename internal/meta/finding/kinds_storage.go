@@ -61,7 +61,7 @@ var (
 		Meaning: "A [file of a table](../use/tables.md#maintenance) is missing or corrupt, so queries can fail. It " +
 			"is a notice for 30 seconds.",
 		Advice: "Take it from a backup. `ottla storage verify --deep` looks for others",
-		Ends:   "the file is back"})
+		Ends:   "the file is back; corruption that only `--deep` finds is forgotten when the committer changes"})
 	TableFailing = storage.add("table_failing", Row{Severity: Problem,
 		Meaning: "A table's commits fail. It is a notice for 30 seconds.",
 		Advice:  "The broker retries, and retention keeps the records meanwhile",
