@@ -159,10 +159,12 @@ func TestLeakedGroupIDsLeaveExistingGroupsAbleToCommit(t *testing.T) {
 		b.cluster.set("jobs", 1000)
 		b.setLimit("ottla.groups.max.bytes", 32<<10)
 		b.fill(func(id string) int16 { return b.commit(id, 0, "") }, kerr.InvalidCommitOffsetSize)
+		b.expectError(kerr.ErrorForCode(b.commit("another-application", 0, "")), nil)
 		partition := int32(0)
 		b.fill(func(string) int16 { partition++; return b.commit("id-0", partition, "") }, kerr.InvalidCommitOffsetSize)
 		b.expectError(kerr.ErrorForCode(b.commit("id-0", 1, "short")), nil)
 		b.expectError(kerr.ErrorForCode(b.commit("id-0", 1, strings.Repeat("x", 4000))), kerr.InvalidCommitOffsetSize)
+		b.expectError(kerr.ErrorForCode(b.commit("a-third-application", 0, "")), nil)
 
 		before := b.usage()
 		b.log.failing.Store(true)

@@ -193,6 +193,7 @@ var Rules = []Rule{
 		"controller/image", "controller/record", "replica", "internal/base/jvm", "internal/base/login",
 		"internal/mirror/...", "internal/meta/mirror/...", "internal/meta/accesskey"},
 		"a client of the source, which reaches groups and the controller through interfaces"},
+	{"internal/base/fair", nil, "counts under names"},
 	{"internal/base/phrase", []string{"protocol"}, "the words of messages"},
 	{"internal/meta/finding", nil, "the table of findings stands below all that raise one"},
 	{"internal/meta/mirror/wording", []string{"protocol", "internal/meta/mirror/..."}, "pure: a status in, sentences out"},
@@ -367,7 +368,7 @@ var Waiting = []string{"internal/base/async", "internal/base/retry"}
 var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
 	"internal/base/tableconfig", "internal/base/phrase", "internal/meta/finding",
-	"internal/meta/private", "internal/meta/trash",
+	"internal/meta/private", "internal/meta/trash", "internal/base/fair",
 }
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the

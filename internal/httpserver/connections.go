@@ -29,6 +29,7 @@ type connections struct {
 	busy     list.List     // in an authenticated request to the gateway; never displaced
 	idle     list.List     // after such a request; displaced only by another
 	drained  chan struct{} // if not nil, closed when busy is empty
+	busyOf   map[Owner]int // the length of busy, by client
 	victims  []*conn       // to be closed by unlock
 
 	maxUnproven int                 // zero until the gateway's first authenticated request
@@ -50,7 +51,8 @@ type conn struct {
 	// Guarded by connections.mu.
 	list    *list.List // nil once it is closed or displaced
 	element *list.Element
-	large   bool // its current request has a header over maxGatewayHeaderBytes
+	owner   Owner // while it is busy
+	large   bool  // its current request has a header over maxGatewayHeaderBytes
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -162,6 +164,12 @@ func (l *connections) move(c *conn, to *list.List) {
 	if c.list != nil {
 		c.list.Remove(c.element)
 	}
+	if c.list == &l.busy {
+		l.countBusy(c.owner, -1)
+	}
+	if to == &l.busy {
+		l.countBusy(c.owner, 1)
+	}
 	if l.inGateway(c.list) && !l.inGateway(to) {
 		l.gateway.Load().Descriptors.ReturnDescriptor()
 	}
@@ -174,6 +182,16 @@ func (l *connections) move(c *conn, to *list.List) {
 	if l.drained != nil && l.busy.Len() == 0 {
 		close(l.drained)
 		l.drained = nil
+	}
+}
+
+func (l *connections) countBusy(owner Owner, change int) {
+	if l.busyOf == nil {
+		l.busyOf = map[Owner]int{}
+	}
+	l.busyOf[owner] += change
+	if l.busyOf[owner] == 0 {
+		delete(l.busyOf, owner)
 	}
 }
 

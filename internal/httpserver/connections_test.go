@@ -18,6 +18,7 @@ type rig struct {
 	*testing.T
 	server            *Server
 	host              byte // of the next clients
+	oneUser           bool // for each address; otherwise four take turns
 	listener          pipeListener
 	stop              context.CancelFunc
 	release           chan struct{}
@@ -35,7 +36,11 @@ func (r *rig) ServeHTTP(_ http.ResponseWriter, req *http.Request) {
 	if req.URL.Path != "/poll" {
 		return
 	}
-	if !Reserve(req) {
+	from := AnonymousUser(req)
+	if !r.oneUser {
+		from.Principal.Name = fmt.Sprint(r.parked.Load() % 4)
+	}
+	if !Reserve(req, from) {
 		r.throttled.Add(1)
 		return
 	}
@@ -234,5 +239,16 @@ func TestTheFirstBurstWaitsForItsFirstLogin(t *testing.T) {
 		first.get("/poll")
 		held.get("/poll")
 		r.want("parked", r.parked.Load(), 3)
+	})
+}
+
+func TestAClientWithMostPollsLeavesTheLastConnectionsToOthers(t *testing.T) {
+	inRig(t, 2048+DefaultConnections, 5000, func(r *rig) {
+		r.oneUser = true
+		r.poll(2100)
+		r.want("parked", r.parked.Load(), 2048-64)
+		r.host++
+		r.poll(10)
+		r.want("parked with those of another address", r.parked.Load(), 2048-64+10)
 	})
 }

@@ -5,6 +5,9 @@ import (
 	"net/http"
 	"net/netip"
 	"time"
+
+	"ottla/internal/base/fair"
+	"ottla/protocol/audit"
 )
 
 // Gateway is a separate budget of connections for an API whose clients keep thousands of them open.
@@ -57,13 +60,13 @@ func (s *Server) OpenGateway(g Gateway) {
 }
 
 // Reserve moves the connection of an authenticated request to the Gateway's budget, where nothing displaces it
-// before the response. It returns false if such requests fill the budget.
-func Reserve(r *http.Request) bool {
+// before the response. It returns false if such requests fill the budget, or nearly fill it and most are the client's.
+func Reserve(r *http.Request, from audit.Client) bool {
 	c := connOf(r)
-	return c == nil || c.limit.reserve(c)
+	return c == nil || c.limit.reserve(c, OwnerOf(from))
 }
 
-func (l *connections) reserve(c *conn) bool {
+func (l *connections) reserve(c *conn, owner Owner) bool {
 	l.mu.Lock()
 	defer l.unlock()
 	g := l.gateway.Load()
@@ -72,7 +75,11 @@ func (l *connections) reserve(c *conn) bool {
 		return false
 	case g == nil || c.large:
 		return true
-	case c.list == &l.busy || c.list == &l.idle:
+	case c.list == &l.busy:
+		return true
+	case l.busyOf[owner] > g.reservable()/2 && l.busy.Len() >= g.reservable()-fair.Reserve(g.reservable()):
+		return false
+	case c.list == &l.idle:
 	case l.busy.Len()+l.idle.Len() >= g.reservable() && !l.displace(&l.idle):
 		return false
 	case c.list == &l.general:
@@ -86,6 +93,7 @@ func (l *connections) reserve(c *conn) bool {
 		l.maxUnproven, l.pauses = g.margin(), min(l.pauses+pausesEarned, maxPauses)
 	}
 	l.trust(c.from)
+	c.owner = owner
 	l.move(c, &l.busy)
 	return true
 }

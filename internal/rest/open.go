@@ -105,7 +105,7 @@ func (g *Gateway) admit(r *request) error {
 		return err
 	}
 	g.used.Store(true)
-	if !httpserver.Reserve(r.Request) {
+	if !httpserver.Reserve(r.Request, r.user) {
 		return errorf(tooMany, "The node has too many HTTP connections.")
 	}
 	return nil

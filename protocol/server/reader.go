@@ -122,8 +122,11 @@ func (c *Conn) dispatch(frame []byte, received time.Time) error {
 	} else if received.Sub(c.in.lastUsed) >= c.server.o.PatientPause {
 		c.in.patient++
 	}
-	c.meterRequest(call, lengthSize+len(frame))
-	c.server.o.Dispatcher.Dispatch(call)
+	if err := c.meterRequest(call, lengthSize+len(frame)); err != nil {
+		call.Close(err)
+	} else {
+		c.server.o.Dispatcher.Dispatch(call)
+	}
 	return c.publish(call)
 }
 

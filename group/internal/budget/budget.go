@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/fair"
 	"ottla/internal/base/mem"
 	"ottla/protocol"
 )
@@ -28,6 +29,7 @@ type Options struct {
 type Budget struct {
 	o        Options
 	used     atomic.Int64
+	tally    fair.Tally
 	refusals atomic.Int64
 	warnedAt atomic.Int64 // Unix seconds
 }
@@ -61,10 +63,9 @@ func (a *Account) Close() {
 
 // Request is a wish for more memory.
 type Request struct {
-	ID    string // of the group or the transactional producer, for the log
+	ID    string // of the group or the transactional producer
 	Bytes int64
-	// NewGroup restricts the request to three quarters of the limit. The rest is kept for existing
-	// groups, so that an application that leaks group ids does not stop the others.
+	// NewGroup is refused earlier, so that existing groups can still grow.
 	NewGroup bool
 	Refusal  *kerr.Error
 }
@@ -80,12 +81,10 @@ func (a *Account) Admit(now time.Time, r Request) error {
 		return nil
 	}
 	used, limit := b.used.Load(), b.o.Limit()
-	available, note := limit, ""
-	if r.NewGroup {
-		available, note = limit/4*3, ", of which a quarter is reserved for existing groups"
-	}
+	available, note := b.available(r, limit)
 	fits := used+r.Bytes <= available
 	if fits && !mem.Exhausted() {
+		b.tally.Grant(r.ID, r.Bytes, used, limit)
 		return nil
 	}
 	b.refusals.Add(1)
@@ -102,4 +101,19 @@ func (a *Account) Admit(now time.Time, r Request) error {
 			slog.String("cause", *protocol.ErrorMessage(err)))
 	}
 	return err
+}
+
+// available returns how much of the limit a request may use, and the words that explain the rest. An application
+// that leaks ids is stopped first, so that the others can still start.
+func (b *Budget) available(r Request, limit int64) (bytes int64, note string) {
+	heavy := b.tally.Heavy(r.ID, limit)
+	switch {
+	case heavy && r.NewGroup:
+		return limit - limit/4, ", of which a quarter is kept from ids like this one, because they are filling it"
+	case heavy:
+		return limit - limit/8, ", of which an eighth is kept from ids like this one, because they are filling it"
+	case r.NewGroup:
+		return limit - limit/16, ", of which a sixteenth is reserved for existing groups"
+	}
+	return limit, ""
 }

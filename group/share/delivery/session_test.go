@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"testing"
 
@@ -78,5 +79,25 @@ func TestReplacedSessionIsNotClosedByItsOldConnection(t *testing.T) {
 	mustEnter(t, c, fetchRequest("u", 0, []int32{0}, nil))
 	if _, removed := c.remove(old.session); removed || c.count() != 1 || c.partitions != 1 {
 		t.Fatalf("removed: %t; %d sessions with %d partitions", removed, c.count(), c.partitions)
+	}
+}
+
+func TestGroupsThatFillTheCacheLeaveSpaceForOthers(t *testing.T) {
+	for name, limits := range map[string][2]int{"sessions": {320, 1000}, "partitions": {1000, 320}} {
+		c := newSessions(limits[1])
+		c.maxSessions = limits[0]
+		open := func(group string) error {
+			req := fetchRequest("u", 0, []int32{0}, nil)
+			req.Group = group
+			_, err := c.enter(req, nil, 1)
+			return err
+		}
+		leaked := 0
+		for open(fmt.Sprint("leak-", leaked)) == nil {
+			leaked++
+		}
+		if err := open("jobs"); leaked != 310 || err != nil {
+			t.Errorf("%s: after %d leaked ones, another group gets %v", name, leaked, err)
+		}
 	}
 }

@@ -152,7 +152,7 @@ func (s *Server) answer(ctx context.Context, c *api.Call, w http.ResponseWriter,
 	if c.User, err = s.o.LogIn(r, read); err != nil {
 		return nil, err
 	}
-	if !httpserver.Reserve(r) {
+	if !httpserver.Reserve(r, c.User) {
 		return nil, api.RequestThrottled.Errorf("This node has no connection left for SQS clients. Use another node, " +
 			"or raise its limits of open files and memory.")
 	}

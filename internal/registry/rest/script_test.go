@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/base/fair"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/store"
 	"ottla/protocol"
@@ -206,4 +207,19 @@ func FuzzRequests(f *testing.F) {
 			t.Errorf("the first schema has become %s", got)
 		}
 	})
+}
+
+func TestSubjectsThatFillTheRegistryLeaveSpaceForOthers(t *testing.T) {
+	f := newFixture(t)
+	f.env.MaxBytes, f.env.Growth = 100_000, new(fair.Tally)
+	register := func(subject string) string {
+		return f.do("POST", "/subjects/"+subject+"/versions", `{"schema":"\"int\""}`)
+	}
+	got := "{}"
+	for i := 0; matches(got, "{...}"); i++ {
+		got = register(fmt.Sprint("run-", i))
+	}
+	if other := register("orders"); !matches(got, "error 42205 ...are filling it...") || !matches(other, "{...}") {
+		t.Errorf("the leaked subject gets %s, and another one %s", got, other)
+	}
 }

@@ -47,6 +47,9 @@ type Sender struct {
 	bytes   mem.Semaphore
 	windows windows
 
+	mu      sync.Mutex
+	bytesOf map[protocol.TopicID]int64 // only the queues that have messages in flight
+
 	sending  atomic.Int64 // calls of send
 	draining atomic.Bool
 }
@@ -54,7 +57,7 @@ type Sender struct {
 // New returns a Sender. Close must follow.
 func New(o Options) *Sender {
 	return &Sender{
-		o: o, bytes: mem.Semaphore{Max: max(o.MaxBytes, maxBatchBytes)},
+		o: o, bytes: mem.Semaphore{Max: max(o.MaxBytes, maxBatchBytes)}, bytesOf: map[protocol.TopicID]int64{},
 		windows: windows{
 			ids: mem.Semaphore{Max: o.MaxDeduplicationIDs, Fixed: true}, all: map[protocol.TopicIDPartition]*window{},
 		},
@@ -88,7 +91,7 @@ func (s *Sender) Send(ctx context.Context, q *api.Queue, outgoing []api.Outgoing
 	if t := s.o.Topic(q.TopicID); t == nil {
 		fail(messages, kerr.UnknownTopicID)
 	} else if len(messages) > 0 {
-		s.withinBudget(messages, func() { s.sendAll(ctx, split(q.TopicID, len(t.Partitions), messages)) })
+		s.withinBudget(q.TopicID, messages, func() { s.sendAll(ctx, split(q.TopicID, len(t.Partitions), messages)) })
 	}
 	sent := make([]api.Sent, len(messages))
 	for i, m := range messages {
@@ -103,19 +106,40 @@ func (s *Sender) Serve(ctx context.Context, encoded []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.withinBudget(r.messages, func() { s.write(ctx, r) })
+	s.withinBudget(r.to.ID, r.messages, func() { s.write(ctx, r) })
 	return encodeOutcomes(r.messages), nil
 }
 
 // withinBudget throttles rather than waits, because a waiting message takes as much memory.
-func (s *Sender) withinBudget(messages []*message, send func()) {
-	size := sizeOf(messages)
-	if !s.bytes.TryAdd(int64(size), 0) {
+func (s *Sender) withinBudget(queue protocol.TopicID, messages []*message, send func()) {
+	size := int64(sizeOf(messages))
+	if !s.acquire(queue, size) {
 		fail(messages, errBusy)
 		return
 	}
-	defer s.bytes.Add(-int64(size))
+	defer s.release(queue, size)
 	send()
+}
+
+// acquire leaves as much free as the queue holds, up to a quarter. So a stalled queue does not stop the others.
+func (s *Sender) acquire(queue protocol.TopicID, size int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.bytes.TryAdd(size, min(s.bytesOf[queue], s.bytes.Max/4)) {
+		return false
+	}
+	s.bytesOf[queue] += size
+	return true
+}
+
+func (s *Sender) release(queue protocol.TopicID, size int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes.Add(-size)
+	s.bytesOf[queue] -= size
+	if s.bytesOf[queue] == 0 {
+		delete(s.bytesOf, queue)
+	}
 }
 
 // unassigned is the partition of a request that any partition may take.

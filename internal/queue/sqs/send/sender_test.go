@@ -94,3 +94,15 @@ func TestDrainWaitsForSendsInFlightAndRefusesLaterOnes(t *testing.T) {
 		c.expect("NOT_LEADER_FOR_PARTITION", job("b"))
 	})
 }
+
+func TestAStalledQueueLeavesMemoryForOthers(t *testing.T) {
+	s := New(Options{MaxBytes: 4 * maxBatchBytes})
+	defer s.Close()
+	stalled, calls := protocol.TopicID{1}, 0
+	for s.acquire(stalled, maxBatchBytes) {
+		calls++
+	}
+	if calls != 3 || !s.acquire(protocol.TopicID{2}, maxBatchBytes) {
+		t.Errorf("the stalled queue got %d calls, or the other one none", calls)
+	}
+}
