@@ -15,6 +15,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/process"
 )
@@ -49,9 +52,40 @@ func TestPrometheusWatchesACluster(t *testing.T) {
 
 	c.Nodes[2].Kill()
 	retry(t, "the alerts of a dead node, and no others", func() error {
-		return p.expect(`ALERTS{alertstate="firing"}`, "alertname", "OttlaNodeDown", "OttlaPartitionsUnderReplicated")
+		return p.expect(`ALERTS{alertstate="firing"}`, "alertname",
+			"OttlaHealthProblem", "OttlaNodeDown", "OttlaPartitionsUnderReplicated")
 	})
 	noError(t, p.expect(`ALERTS{alertname="OttlaNodeDown"}`, "instance", c.httpAddresses[2]))
+}
+
+func TestPrometheusReportsAPackThatVerifyFindsMissing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	binary, store := filepath.Join(dir, "ottla"), filepath.Join(dir, "objects")
+	noError(t, process.Build(binary))
+	c := process.NewCluster(t, 1, process.Options{
+		Patience: time.Minute, Binary: binary, HTTP: true, Args: []string{"--storage", "file://" + store},
+	})
+	c.Form()
+	p := startPrometheus(t, []string{c.Nodes[0].HTTP})
+	c.Ottla("config", "set", "cluster", "ottla.backup.enable=true")
+	c.Ottla("topic", "create", "orders")
+	producer, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.DefaultProduceTopic("orders"))
+	noError(t, err)
+	defer producer.Close()
+	noError(t, producer.ProduceSync(t.Context(), kgo.StringRecord("one")).FirstErr())
+	c.Ottla("storage", "flush")
+	noError(t, os.RemoveAll(filepath.Join(store, "backup", "packs")))
+
+	if result := c.Try("backup", "verify"); result.Code != 1 {
+		t.Fatalf("backup verify: %v", result)
+	}
+	if result := c.Try("cluster", "health", "-o", "json"); !strings.Contains(result.Stdout, `"backup_damaged"`) {
+		t.Errorf("health: %v", result)
+	}
+	retry(t, "an alert about the backup", func() error {
+		return p.expect(`count by (kind) (ALERTS{alertstate="firing",kind="backup_damaged"})`, "kind", "backup_damaged")
+	})
 }
 
 // dashboardQueries returns the queries of all panels and variables, with every variable set to All.

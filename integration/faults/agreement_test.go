@@ -45,8 +45,11 @@ func (c *cluster) checkFindings(binary string) error {
 		return err
 	}
 	ended := []finding.Kind{
-		finding.NoQuorum, finding.Isolated, finding.Unreachable, finding.VoterDown, finding.Unavailable,
+		finding.NoQuorum, finding.Isolated, finding.Unreachable, finding.VoterDown,
 		finding.CatchingUp, finding.Repairing, finding.CoordinatorFailed,
+	}
+	if !c.wiped || c.operators == nil { // the operators' topics have one replica, which a wiped disk takes along
+		ended = append(ended, finding.Unavailable)
 	}
 	for _, f := range findings {
 		if slices.Contains(ended, f.Kind) {

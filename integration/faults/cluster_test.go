@@ -26,6 +26,7 @@ type cluster struct {
 	operators *operators
 	loads     []*load
 	banks     []*accounts
+	wiped     bool     // a disk has been replaced
 	troubles  []func() // what undoes those that go on
 }
 

@@ -100,6 +100,7 @@ func (c *cluster) replaceDisk(n *node) {
 	}
 	c.did("wipe the disk of node %d", n.number)
 	c.must(os.RemoveAll(n.data), "wipe")
+	c.wiped = true
 	old := n.number
 	n.number = int32(len(c.nodes)) + 1
 	n.args = c.arguments(0)
