@@ -164,12 +164,17 @@ func flapping(c *cluster) {
 func (c *cluster) epoch(l *load) (newest int64) {
 	c.Helper()
 	for _, n := range c.nodes {
-		conn, err := dialRaw(n.kafka)
-		c.must(err, "dial")
-		resp, err := conn.metadata(l.topic)
-		conn.close()
-		c.must(err, "metadata of node %d", n.number)
-		newest = max(newest, int64(resp.Topics[0].Partitions[0].LeaderEpoch))
+		// A node whose metadata is stale closes its clients' connections until it has caught up.
+		c.must(poll("an answer", func() bool {
+			conn, err := dialRaw(n.kafka)
+			c.must(err, "dial")
+			defer conn.close()
+			resp, err := conn.metadata(l.topic)
+			if err == nil {
+				newest = max(newest, int64(resp.Topics[0].Partitions[0].LeaderEpoch))
+			}
+			return err == nil
+		}), "metadata of node %d", n.number)
 	}
 	return newest
 }
