@@ -3,6 +3,7 @@ package group
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,8 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/internal/budget"
+	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/group/share"
+	"ottla/internal/base/fair"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -196,6 +199,11 @@ func (s *Shard) admit(now time.Time, group string, growth usage, refusal *kerr.E
 	}
 	s.publishUsage()
 	r := budget.Request{ID: group, NewGroup: !s.typeOf(group).Has(group), Refusal: refusal}
+	if r.NewGroup {
+		r.Leaks = func() bool {
+			return slices.ContainsFunc(s.types, func(t kind.Groups) bool { return fair.Dominates(group, t.IDs()) })
+		}
+	}
 	for p := range growth {
 		r.Bytes = growth[p]
 		if err := s.ledger.accounts[p].Admit(now, r); err != nil {

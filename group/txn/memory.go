@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/internal/budget"
+	"ottla/internal/base/fair"
 )
 
 // Bytes of memory apart from strings.
@@ -39,5 +40,16 @@ func bytesOf(id string, t *transaction) int64 {
 // admitID refuses a new transactional id that does not fit into the budget. Known ids are never refused.
 func (s *Shard) admitID(now time.Time, id string, t *transaction) error {
 	s.account.Publish(s.bytes.Get())
-	return s.account.Admit(now, budget.Request{ID: id, Bytes: bytesOf(id, t), Refusal: kerr.PolicyViolation})
+	return s.account.Admit(now, budget.Request{
+		ID: id, Bytes: bytesOf(id, t), Refusal: kerr.PolicyViolation,
+		Leaks: func() bool { return fair.Dominates(id, s.ids) },
+	})
+}
+
+func (s *Shard) ids(yield func(string) bool) {
+	for id := range s.all.All() {
+		if !yield(id) {
+			return
+		}
+	}
 }

@@ -193,7 +193,7 @@ var Rules = []Rule{
 		"controller/image", "controller/record", "replica", "internal/base/jvm", "internal/base/login",
 		"internal/mirror/...", "internal/meta/mirror/...", "internal/meta/accesskey"},
 		"a client of the source, which reaches groups and the controller through interfaces"},
-	{"internal/base/fair", nil, "counts under names"},
+	{"internal/base/fair", nil, "compares names"},
 	{"internal/base/phrase", []string{"protocol"}, "the words of messages"},
 	{"internal/meta/finding", nil, "the table of findings stands below all that raise one"},
 	{"internal/meta/mirror/wording", []string{"protocol", "internal/meta/mirror/..."}, "pure: a status in, sentences out"},

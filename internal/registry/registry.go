@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"sync"
 
-	"ottla/internal/base/fair"
 	"ottla/internal/base/lru"
 	"ottla/internal/base/mem"
 	"ottla/internal/httpserver"
@@ -64,7 +63,6 @@ type Registry struct {
 	fetched *lru.Cache[string, []byte] // responses for ids, by target, for when the coordinator is away
 	bodies  httpserver.Memory          // bytes of the large requests and responses in flight
 	started mem.Semaphore              // requests that have a goroutine of the registry
-	growth  fair.Tally                 // of the state, by subject
 
 	mu       sync.Mutex // orders running.Go and stop
 	lifetime context.Context

@@ -17,6 +17,7 @@ var memoryRows = []row{
 			"An application that fills it gets no new group from three quarters. Under a memory limit the default " +
 			"is at most a sixteenth of that limit."},
 	{"ottla.transactional.ids.max.bytes", Long, "1073741824", ClusterWide, applied, atLeast(0),
-		"Estimated memory for the transactional ids that a broker coordinates. Beyond it, new ids are refused. " +
+		"Estimated memory for the transactional ids that a broker coordinates. Beyond it, new ids are refused; " +
+			"those of an application that fills it, from seven eighths. " +
 			"Under a memory limit the default is at most an eighth of that limit."},
 }

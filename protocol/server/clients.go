@@ -12,7 +12,7 @@ import (
 type traffic struct {
 	meter      usage.Meter
 	ofNode     bool  // the reader's: the connection has sent a request that only nodes send
-	maxOpen    int   // the reader's, until its first request: see connections.shareOfNext
+	inReserve  bool  // the reader's: see checkReserve
 	loginError int16 // the writer's: the last error code before the connection had an account
 
 	// The connection's lock guards the other fields.

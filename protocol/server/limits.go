@@ -4,8 +4,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-
-	"ottla/internal/base/fair"
 )
 
 // connections counts the open connections, all and per address. The server's lock guards it.
@@ -29,7 +27,6 @@ var (
 	errTooManyConnections      = errors.New("too many connections (max.connections)")
 	errTooManyConnectionsPerIP = errors.New("too many connections from one address (max.connections.per.ip)")
 	errListenerFull            = errors.New("too many connections on this listener (listener.name.*.max.connections)")
-	errOverShare               = errors.New("the broker has nearly too many connections (max.connections), and this client has many")
 	errTooEarly                = errors.New("too many new connections from one address (connection_creation_rate)")
 )
 
@@ -50,27 +47,13 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 	case cs.listenerFull(c.listener):
 		evicted, err = cs.prove(c, errListenerFull)
 	default:
-		c.traffic.maxOpen = cs.shareOfNext(c.listener)
+		c.traffic.inReserve = cs.nearlyFull(c.listener)
 		cs.countClient(c)
 	}
 	if err == nil {
 		cs.open[c] = struct{}{}
 	}
 	return evicted, err
-}
-
-// shareOfNext returns how many connections the client of the next one may have, or 0 for any number. The last slots
-// of a limit are for clients that have few, so that an application that leaks connections locks out only itself.
-func (cs *connections) shareOfNext(listener string) int {
-	for _, l := range [...]struct{ used, limit int }{
-		{cs.clients, cs.max}, {cs.clients + cs.lent, cs.descriptors},
-		{cs.perListener[listener], cs.maxPerListener[listener]},
-	} {
-		if reserve := fair.Reserve(l.limit); reserve > 0 && l.used >= l.limit-reserve {
-			return 2 * reserve
-		}
-	}
-	return 0
 }
 
 // countClient gives c a client's slot.

@@ -122,7 +122,8 @@ func (c *Conn) dispatch(frame []byte, received time.Time) error {
 	} else if received.Sub(c.in.lastUsed) >= c.server.o.PatientPause {
 		c.in.patient++
 	}
-	if err := c.meterRequest(call, lengthSize+len(frame)); err != nil {
+	c.meterRequest(call, lengthSize+len(frame))
+	if err := c.checkReserve(call); err != nil {
 		call.Close(err)
 	} else {
 		c.server.o.Dispatcher.Dispatch(call)

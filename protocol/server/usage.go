@@ -11,30 +11,23 @@ import (
 // before the first request that follows the login.
 func (c *Conn) Account() *usage.Account { return c.traffic.meter.Account() }
 
-// meterRequest finds the account for a request that is about to be dispatched, and counts the request. It returns an
-// error if the connection must make way for other clients.
-func (c *Conn) meterRequest(call *Call, size int) error {
+// meterRequest finds the account for a request that is about to be dispatched, and counts the request.
+func (c *Conn) meterRequest(call *Call, size int) {
 	t, table := &c.traffic, c.server.o.Usage
 	if table == nil || c.login.pending.Load() {
-		return nil
+		return
 	}
 	if call.Key >= knownKeys || c.peer.Load() != nil { // a node's handshake, or what follows it
 		t.ofNode = true
-		return nil
+		return
 	}
 	user := c.Principal().Name
 	account := t.meter.Current(call.Received, user, call.ClientID)
 	if account == nil {
 		account = t.meter.Resolve(table, call.Received, user, call.ClientID, c.IP())
 		account.SetSoftware(c.Software())
-		if t.maxOpen > 0 && account.Open() > t.maxOpen {
-			c.server.o.Metrics.refuse()
-			return errOverShare
-		}
-		t.maxOpen = 0
 	}
 	account.Request(call.Received, call.Key, size)
-	return nil
 }
 
 // meterReply counts a reply that has left. The caller has the writer's role.

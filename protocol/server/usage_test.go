@@ -1,7 +1,6 @@
 package server
 
 import (
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,29 +35,6 @@ func TestAConnectionCountsOnceUnderItsUserOrItsAddress(t *testing.T) {
 		}
 		if len(got) != 2 || got["ANONYMOUS"] != (counts{1, 2, 6, 1}) || got[""] != (counts{1, 0, 0, 0}) {
 			t.Errorf("%+v", got)
-		}
-	})
-}
-
-func TestAClientThatLeaksConnectionsLeavesTheLastOnesToOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := startMem(t, Options{Dispatcher: dispatcherFunc(proving), Usage: usage.New(time.Now()), MaxConnections: 320})
-		defer f.shutdown()
-		served := func(clientID string) bool {
-			defer synctest.Wait()
-			c := f.dial()
-			send(t, c, requestFrom(clientID, keyEcho, 1, "hello"))
-			_, _, err := readReply(c)
-			return err == nil
-		}
-		leaked := 0
-		for i := range 400 {
-			if served(fmt.Sprint("producer-", i)) {
-				leaked++
-			}
-		}
-		if leaked != 310 || !served("billing") || !served("billing") {
-			t.Errorf("%d connections were leaked, or another client was refused", leaked)
 		}
 	})
 }

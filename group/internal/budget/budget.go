@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/internal/base/fair"
 	"ottla/internal/base/mem"
 	"ottla/protocol"
 )
@@ -29,7 +28,6 @@ type Options struct {
 type Budget struct {
 	o        Options
 	used     atomic.Int64
-	tally    fair.Tally
 	refusals atomic.Int64
 	warnedAt atomic.Int64 // Unix seconds
 }
@@ -63,11 +61,14 @@ func (a *Account) Close() {
 
 // Request is a wish for more memory.
 type Request struct {
-	ID    string // of the group or the transactional producer
+	ID    string // of the group or the transactional producer, for the log
 	Bytes int64
-	// NewGroup is refused earlier, so that existing groups can still grow.
+	// NewGroup leaves an eighth of the limit to existing groups.
 	NewGroup bool
-	Refusal  *kerr.Error
+	// Leaks, if set, reports whether ids like this one are filling the budget. They leave another eighth to the other
+	// applications. It is called only when that matters.
+	Leaks   func() bool
+	Refusal *kerr.Error
 }
 
 // warningInterval is the least time between two warnings of one budget, in seconds.
@@ -81,10 +82,15 @@ func (a *Account) Admit(now time.Time, r Request) error {
 		return nil
 	}
 	used, limit := b.used.Load(), b.o.Limit()
-	available, note := b.available(r, limit)
+	available, note := limit, ""
+	if r.NewGroup {
+		available, note = limit-limit/8, ", of which an eighth is reserved for existing groups"
+	}
+	if used+r.Bytes > available-limit/8 && r.Leaks != nil && r.Leaks() {
+		available, note = available-limit/8, ", and the rest is kept from ids like this one, which are filling it"
+	}
 	fits := used+r.Bytes <= available
 	if fits && !mem.Exhausted() {
-		b.tally.Grant(r.ID, r.Bytes, used, limit)
 		return nil
 	}
 	b.refusals.Add(1)
@@ -101,19 +107,4 @@ func (a *Account) Admit(now time.Time, r Request) error {
 			slog.String("cause", *protocol.ErrorMessage(err)))
 	}
 	return err
-}
-
-// available returns how much of the limit a request may use, and the words that explain the rest. An application
-// that leaks ids is stopped first, so that the others can still start.
-func (b *Budget) available(r Request, limit int64) (bytes int64, note string) {
-	heavy := b.tally.Heavy(r.ID, limit)
-	switch {
-	case heavy && r.NewGroup:
-		return limit - limit/4, ", of which a quarter is kept from ids like this one, because they are filling it"
-	case heavy:
-		return limit - limit/8, ", of which an eighth is kept from ids like this one, because they are filling it"
-	case r.NewGroup:
-		return limit - limit/16, ", of which a sixteenth is reserved for existing groups"
-	}
-	return limit, ""
 }

@@ -12,7 +12,7 @@ func (b *Budget) Register(r prometheus.Registerer) {
 			"Estimated memory of the coordinator state that a setting limits.")),
 			func() float64 { return float64(b.used.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("ottla_coordinator_memory_limit_bytes",
-			"The value of that setting. An application that fills it is refused from three quarters.")),
+			"The value of that setting. An application that leaks ids is refused before it is reached.")),
 			func() float64 { return float64(b.o.Limit()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts(opts("ottla_coordinator_memory_refusals_total",
 			"Requests that were refused because of that setting.")),

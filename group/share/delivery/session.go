@@ -52,7 +52,6 @@ type sessionPartition struct {
 // sessions is the cache of share sessions. It evicts none: a session ends with its connection.
 type sessions struct {
 	maxSessions, maxPartitions int
-	opened, added              fair.Tally // sessions and partitions, by group
 
 	mu         sync.Mutex
 	byMember   map[sessionKey]*session
@@ -109,7 +108,7 @@ func (c *sessions) enter(req *sharefetch.Request, r *request, tick uint64) (ente
 
 // open starts a session, in place of old if that is not nil. As in Kafka, the member keeps its records.
 func (c *sessions) open(req *sharefetch.Request, r *request, old *session, tick uint64) (entered, error) {
-	if old == nil && len(c.byMember) >= available(&c.opened, req.Group, c.maxSessions) {
+	if old == nil && !c.fits(req.Group, len(c.byMember)+1, c.maxSessions) {
 		return entered{}, kerr.ShareSessionLimitReached
 	}
 	s := &session{
@@ -123,19 +122,23 @@ func (c *sessions) open(req *sharefetch.Request, r *request, old *session, tick 
 	if old != nil {
 		old.replaced.Store(true)
 		e.previous = c.removeLocked(old)
-	} else {
-		c.opened.Grant(req.Group, 1, int64(len(c.byMember)), int64(c.maxSessions))
 	}
 	c.byMember[s.sessionKey] = s
 	return e, nil
 }
 
-// available returns how much of a limit a group may use. The groups that are filling it leave a reserve.
-func available(granted *fair.Tally, group string, limit int) int {
-	if granted.Heavy(group, int64(limit)) {
-		return limit - fair.Reserve(limit)
+// fits reports whether a group may raise the use of a limit to total. Groups that hold many sessions leave a reserve.
+func (c *sessions) fits(group string, total, limit int) bool {
+	return total <= limit-fair.Reserve(limit) || (total <= limit && !fair.Dominates(group, c.groups))
+}
+
+// groups yields the group of each session.
+func (c *sessions) groups(yield func(string) bool) {
+	for key := range c.byMember {
+		if !yield(key.group) {
+			return
+		}
 	}
-	return limit
 }
 
 func (c *sessions) errTooManyPartitions() error {
@@ -153,7 +156,7 @@ func (c *sessions) change(s *session, f *sharefetch.Fetch, tick uint64) bool {
 			added = append(added, &sessionPartition{TopicIDPartition: p, added: tick})
 		}
 	}
-	if len(added) > 0 && c.partitions+len(added) > available(&c.added, s.group, c.maxPartitions) {
+	if len(added) > 0 && !c.fits(s.group, c.partitions+len(added), c.maxPartitions) {
 		for _, p := range added {
 			delete(s.index, p.TopicIDPartition)
 		}
@@ -169,7 +172,6 @@ func (c *sessions) change(s *session, f *sharefetch.Fetch, tick uint64) bool {
 		_, kept := s.index[p.TopicIDPartition]
 		return !kept
 	})
-	c.added.Grant(s.group, int64(len(added)), int64(c.partitions), int64(c.maxPartitions))
 	c.partitions += len(next) - len(s.partitions)
 	s.partitions = next
 	return true

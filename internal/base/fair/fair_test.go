@@ -1,45 +1,33 @@
 package fair
 
 import (
-	"fmt"
-	"strings"
+	"slices"
 	"testing"
 )
 
-func TestOnlyTheStemThatFillsTheUpperHalfIsHeavy(t *testing.T) {
-	const limit = 3200
-	var tally Tally
-	used := int64(0)
-	grant := func(name string, n int64) {
-		tally.Grant(name, n, used, limit)
-		used += n
-	}
-	grant("billing", limit/2)
-	grant("shipping-1", 100)
-	for i := range 101 {
-		grant(fmt.Sprintf("console-consumer-%x7", i), 1)
-	}
-	for name, want := range map[string]bool{"console-consumer-9": true, "billing": false, "shipping-2": false} {
-		if got := tally.Heavy(name, limit); got != want {
-			t.Errorf("%s: heavy is %v", name, got)
+func TestNamesThatAnApplicationGeneratesAreOneFamily(t *testing.T) {
+	for family, names := range map[string][]string{
+		"console-consumer-": {"console-consumer-4711", "console-consumer-815"},
+		"app-":              {"app-f81d4fae-7dec", "app-xkqjz", "app-0-12"},
+		"worker":            {"worker", "worker7"},
+		"":                  {"f81d4fae-7dec", "12", "deadbeef"},
+	} {
+		for _, name := range names {
+			if got := Family(name); got != family {
+				t.Errorf("%s is of the family %q, want %q", name, got, family)
+			}
 		}
-	}
-	used = 0
-	grant("billing", 1)
-	if tally.Heavy("console-consumer-9", limit) {
-		t.Error("a stem stays heavy after the limit has emptied")
 	}
 }
 
-func TestManyStemsNeitherGrowTheTallyNorHideAHeavyOne(t *testing.T) {
-	const limit = 1 << 20
-	var tally Tally
-	tally.Grant("leak-1", limit/8, limit/2, limit)
-	for i := range 10 * maxStems {
-		letters := strings.Map(func(r rune) rune { return r - '0' + 'k' }, fmt.Sprint(i))
-		tally.Grant(letters, 1, limit/2, limit)
+func TestOnlyAFamilyWithAQuarterOfTheNamesDominates(t *testing.T) {
+	held := slices.Concat(slices.Repeat([]string{"leak-1"}, 10), []string{"billing-1", "billing-2", "shipping"})
+	for name, want := range map[string]bool{"leak-2": true, "billing-3": false, "shipping": false, "new": false} {
+		if got := Dominates(name, slices.Values(held)); got != want {
+			t.Errorf("%s: %v", name, got)
+		}
 	}
-	if len(tally.granted) > maxStems || !tally.Heavy("leak-2", limit) {
-		t.Errorf("%d stems, and %d for the heavy one", len(tally.granted), tally.granted["leak-"])
+	if Dominates("alone", slices.Values([]string{"alone"})) {
+		t.Error("a single name dominates")
 	}
 }

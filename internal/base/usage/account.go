@@ -232,16 +232,6 @@ func (a *Account) SetSoftware(name, version string) {
 	a.mu.Unlock()
 }
 
-// Open returns the number of a client's open connections, or 0 for the account that unrelated clients share.
-func (a *Account) Open() int {
-	if a == nil || a == a.table.clients.others {
-		return 0
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.client.open
-}
-
 func (a *Account) addOpen(connections int) {
 	if a == nil {
 		return

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
-	"ottla/internal/base/fair"
 	"ottla/internal/meta/report"
 )
 
@@ -59,7 +59,23 @@ type relatives struct {
 }
 
 func relativesOf(s report.Subject) (ofOrigin, ofStem relatives) {
-	return relatives{s.User, s.Address, "", true}, relatives{s.User, s.Address, fair.Stem(s.ClientID), false}
+	return relatives{s.User, s.Address, "", true}, relatives{s.User, s.Address, stem(s.ClientID), false}
+}
+
+// stem returns the part of a client id that the instances of an application are likely to share: what
+// precedes the first word with a digit, or the first digit if that is in the first word.
+func stem(clientID string) string {
+	digit := strings.IndexFunc(clientID, unicode.IsDigit)
+	if digit < 0 {
+		return clientID
+	}
+	if separator := strings.LastIndexAny(clientID[:digit], "-_.:/@ "); separator >= 0 {
+		return clientID[:separator+1]
+	}
+	if strings.Trim(clientID[:digit], "abcdefABCDEF") == "" { // a random number in hexadecimal
+		return ""
+	}
+	return clientID[:digit]
 }
 
 // New returns an empty table.

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/base/fair"
 	"ottla/internal/base/mem"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/schema"
@@ -27,7 +26,6 @@ type Environment struct {
 	Parser   *Parser
 	Losses   func() int32 // see store.State.NextID
 	MaxBytes int64        // ottla.registry.max.bytes
-	Growth   *fair.Tally  // of MaxBytes, by subject; nil treats all subjects alike
 	Now      time.Time
 
 	ClusterID string
@@ -204,17 +202,12 @@ func page[T any](c *Call, all []T) ([]T, error) {
 	return all, nil
 }
 
-// checkShare is checkSpace for a new version. The subjects that are filling the registry leave an eighth to others.
-func (c *Call) checkShare(subject string) error {
-	growth, used, limit := c.env.Growth, c.state.Size().Bytes, c.env.MaxBytes
-	if err := c.checkSpace(); err != nil || growth == nil {
-		return err
-	}
-	if used >= limit-limit/8 && growth.Heavy(subject, limit) {
+// checkSpaceFor is checkSpace for a new version. The subjects that are filling the registry leave an eighth to others.
+func (c *Call) checkSpaceFor(subject string) error {
+	used, limit := c.state.Size().Bytes, c.env.MaxBytes
+	if used >= limit-limit/8 && used < limit && c.state.Dominates(subject) {
 		return api.Errorf(api.NotPermitted, "The schema registry is nearly full, with %d bytes, and subjects like '%s' "+
 			"are filling it. Delete them permanently, or raise ottla.registry.max.bytes.", used, subject)
 	}
-	const versionOverhead = 600
-	growth.Grant(subject, int64(versionOverhead+len(c.body)), used, limit)
-	return nil
+	return c.checkSpace()
 }

@@ -202,5 +202,5 @@ func (c *Call) addVersion(v store.Version) (*store.Version, error) {
 	}
 	v.TimestampMs = cmp.Or(v.TimestampMs, c.env.Now.UnixMilli())
 	c.write(store.PutVersion(v))
-	return &v, c.checkShare(v.Subject)
+	return &v, c.checkSpaceFor(v.Subject)
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/base/fair"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/store"
 	"ottla/protocol"
@@ -211,7 +210,7 @@ func FuzzRequests(f *testing.F) {
 
 func TestSubjectsThatFillTheRegistryLeaveSpaceForOthers(t *testing.T) {
 	f := newFixture(t)
-	f.env.MaxBytes, f.env.Growth = 100_000, new(fair.Tally)
+	f.env.MaxBytes = 100_000
 	register := func(subject string) string {
 		return f.do("POST", "/subjects/"+subject+"/versions", `{"schema":"\"int\""}`)
 	}
