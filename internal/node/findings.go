@@ -45,6 +45,10 @@ func (r *reporter) raise(ctx context.Context, own *report.Node, mayDescribe feat
 		return answer
 	}
 	answer.ForAll = r.host.Image().FirstUnfenced() == r.host.ID
+	if time.Since(r.server.LastFull()) < time.Minute {
+		answer.Findings = append(answer.Findings,
+			finding.ConnectionsFull.At(own.ID, "broker %d has too many connections, and refuses new ones", own.ID))
+	}
 	if health.StalledDirectories(own) == "" { // the logs' locks may be held until the disk answers
 		answer.Findings = append(answer.Findings, r.logFindings(mayDescribe)...)
 	}

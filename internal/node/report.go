@@ -17,6 +17,7 @@ import (
 	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
+	"ottla/protocol/server"
 	"ottla/replica"
 )
 
@@ -26,6 +27,7 @@ type reporter struct {
 	roles   protocol.Roles
 	started time.Time
 	metrics *metrics
+	server  *server.Server
 	series  *seriesKeeper // nil on a controller-only node, and so is lag
 	lag     *lagSampler
 	// These three are unset on a controller-only node too.
@@ -45,7 +47,7 @@ type reporter struct {
 // openReporter starts sampling, and sets o.ReportFor and o.Inquiries.
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
-		host: n.host, roles: n.roles, started: time.Now(), metrics: n.metrics,
+		host: n.host, roles: n.roles, started: time.Now(), metrics: n.metrics, server: n.server,
 		features: n.features, risks: n.newRiskFinder(), stop: &n.stopStatus,
 	}
 	o.Inquiries = map[uint32]handlers.Inquiry{stopStateTag: n.stopInquiry()}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"time"
 )
 
 // connections counts the open connections, all and per address. The server's lock guards it.
@@ -21,6 +22,8 @@ type connections struct {
 	maxPerListener, perListener map[string]int // clients, by listener name
 
 	descriptors, lent int // Limits.Descriptors, and how many of them are borrowed
+
+	lastFull time.Time // see Server.LastFull
 }
 
 var (
@@ -39,12 +42,15 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 	case c.early > 0:
 		evicted, err = cs.prove(c, errTooEarly)
 	case cs.clients >= cs.max:
+		cs.lastFull = time.Now()
 		evicted, err = cs.prove(c, errTooManyConnections)
 	case cs.outOfDescriptors(0):
+		cs.lastFull = time.Now()
 		evicted, err = cs.prove(c, errNoDescriptors)
 	case cs.perIP[c.ip] >= cs.limitFor(c.ip):
 		evicted, err = cs.prove(c, errTooManyConnectionsPerIP)
 	case cs.listenerFull(c.listener):
+		cs.lastFull = time.Now()
 		evicted, err = cs.prove(c, errListenerFull)
 	default:
 		c.traffic.inReserve = cs.nearlyFull(c.listener)

@@ -4,6 +4,7 @@ package server
 
 import (
 	"errors"
+	"time"
 
 	"ottla/internal/base/fair"
 )
@@ -40,8 +41,19 @@ func (c *Conn) checkReserve(call *Call) error {
 	if related < len(sample)/4 || atAddress < len(sample)/64 {
 		return nil
 	}
-	c.server.o.Metrics.refuse()
+	s := c.server
+	s.o.Metrics.refuse()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns.lastFull = call.Received
 	return errOverShare
+}
+
+// LastFull returns when a connection last met a limit that all addresses share, or the zero time.
+func (s *Server) LastFull() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conns.lastFull
 }
 
 // sample returns some open connections at random.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestAClientThatLeaksConnectionsLeavesTheLastOnesToOthers(t *testing.T) {
@@ -17,6 +18,9 @@ func TestAClientThatLeaksConnectionsLeavesTheLastOnesToOthers(t *testing.T) {
 			_, _, err := readReply(c)
 			return err == nil
 		}
+		if !f.LastFull().IsZero() {
+			t.Error("an empty server was full")
+		}
 		leaked := 0
 		for i := range 400 {
 			if served(fmt.Sprint("producer-", i)) {
@@ -25,6 +29,9 @@ func TestAClientThatLeaksConnectionsLeavesTheLastOnesToOthers(t *testing.T) {
 		}
 		if leaked != 310 || !served("billing") || !served("billing") {
 			t.Errorf("%d connections were leaked, or another client was refused", leaked)
+		}
+		if !f.LastFull().Equal(time.Now()) {
+			t.Errorf("the last refusal was at %v", f.LastFull())
 		}
 	})
 }

@@ -120,6 +120,12 @@ var (
 		Meaning: "A node's [memory limit](limits.md#memory) is too low for its state, or for some stored records.",
 		Advice:  "Raise its memory limit",
 		Ends:    "there is enough memory; for records, after ten minutes"})
+	ConnectionsFull = cluster.add("connections_full", Row{Severity: Warning, Passes: true,
+		Caveat:  "new connections are being refused",
+		Meaning: "A broker has [too many connections](limits.md#who-is-refused), and refuses new ones.",
+		Advice: "Find the application that has the most with `ottla top`, or raise max.connections and the limit of " +
+			"open files",
+		Ends: "none was refused for a minute"})
 	StopWaiting = cluster.add("stop_waiting", Row{Severity: Notice, Passes: true,
 		Meaning: "A broker was asked to stop, and [waits until that is " +
 			"safe](../operate/operations.md#stopping-only-when-it-is-safe).",
