@@ -45,7 +45,7 @@ func listClients(r *request) error {
 	heads, keys := loadColumns(usageadmin.InUse(shown, rows))
 	var tabs []tab
 	for _, view := range loadViews {
-		tabs = append(tabs, tab{view[0], r.linkWith("by", view[1], "sort", "", "page", ""), by == view[1]})
+		tabs = append(tabs, tab{view[0], r.linkWith("by", view[1], "sort", "", "page", "", "q", ""), by == view[1]})
 	}
 	return r.render(page{
 		Template: "clients", Section: "clients", Title: "Clients", Tabs: tabs,
