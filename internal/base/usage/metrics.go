@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/meta/report"
+	"ottla/protocol"
 )
 
 // seriesPerGauge is how many clients each gauge has at a time.
@@ -41,7 +42,7 @@ func (t *Table) Collect(to chan<- prometheus.Metric) {
 	type labels struct{ user, clientID string }
 	sums, at := map[labels]*report.Rates{}, t.since(time.Now())
 	for _, a := range t.clients.current(at) {
-		client := labels{a.subject.User, a.subject.ClientID}
+		client := labels{protocol.Printable(a.subject.User), protocol.Printable(a.subject.ClientID)}
 		if sums[client] == nil {
 			sums[client] = new(report.Rates)
 		}
