@@ -2,6 +2,7 @@ package image
 
 import (
 	"strconv"
+	"time"
 
 	"ottla/controller/record"
 	"ottla/protocol"
@@ -19,6 +20,7 @@ const (
 	inheritedName      = "recovery.generation"
 	survivorOffsetName = "recovery.offset"
 	rewoundName        = "restore.generation"
+	rewoundMomentName  = "restore.moment"
 )
 
 // JournalUnread is the InheritedGeneration from a recovery until a broker has read the old cluster's journal.
@@ -83,4 +85,20 @@ func (i *Image) RewoundGeneration() int32 { return int32(i.recoveryNumber(rewoun
 // RewoundGenerationRecords returns the records that set RewoundGeneration.
 func (i *Image) RewoundGenerationRecords(g int32) []*record.Record {
 	return i.ownerRecords("", rewoundName, strconv.Itoa(int(g)))
+}
+
+// RewoundMoment is the moment that was restored in RewoundGeneration. It is zero below record.LevelOfLifetimes.
+func (i *Image) RewoundMoment() time.Time {
+	if ms := i.recoveryNumber(rewoundMomentName); ms != 0 {
+		return time.UnixMilli(int64(ms)).UTC()
+	}
+	return time.Time{}
+}
+
+// RewoundMomentRecords returns the records that set RewoundMoment.
+func (i *Image) RewoundMomentRecords(t time.Time) []*record.Record {
+	if i.MetadataLevel() < record.LevelOfLifetimes {
+		return nil
+	}
+	return i.ownerRecords("", rewoundMomentName, strconv.FormatInt(t.UnixMilli(), 10))
 }

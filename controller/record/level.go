@@ -141,5 +141,9 @@ const LevelOfCustody int16 = 8
 // LevelOfUndo is the level of Feature from which a cluster can have a trash and a continuous backup.
 const LevelOfUndo int16 = 8
 
+// LevelOfLifetimes is the level of Feature from which the backup has an index of its topics, and a restored cluster
+// records its moment.
+const LevelOfLifetimes int16 = 9
+
 // LevelOfFitness is the level of Feature from which brokers measure themselves, and a sick one steps aside.
 const LevelOfFitness int16 = 9

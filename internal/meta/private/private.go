@@ -58,6 +58,7 @@ var Table = []Row{
 	{Tag: protocol.TieredTopicsTag, Name: "tiered topics", Needs: OwnRights},
 	{Tag: mirror.MirroredTopicsTag, Name: "mirrored topics", Needs: OwnRights, AnyBroker: true},
 	{Tag: topicrestore.ListTag, Name: "restoring topics", Needs: OwnRights, AnyBroker: true},
+	{Tag: topicrestore.BackupTag, Name: "backup list", Needs: OwnRights, AnyBroker: true},
 	{Tag: protocol.RegistryTag, Name: "schema registry", Needs: OwnRights, AnyBroker: true, effect: registryEffect},
 	{Tag: trash.Tag, Name: "trash", Needs: OwnRights, AnyBroker: true, Audit: "Trash", effect: fromJSON(trashEffect)},
 	{Tag: protocol.MirrorCommandTag, Name: "mirror command", Needs: protocol.OpAlter, AnyBroker: true,

@@ -146,6 +146,7 @@ func (p *plan) rewindRecords() []*record.Record {
 	if p.backup == nil {
 		return nil
 	}
-	return append(p.image.RewoundGenerationRecords(int32(p.report.Generation)),
-		p.image.StorageEpochRecords(p.backup.last.Image.StorageEpoch())...)
+	return slices.Concat(p.image.RewoundGenerationRecords(int32(p.report.Generation)),
+		p.image.RewoundMomentRecords(p.backup.moment.Time),
+		p.image.StorageEpochRecords(p.backup.last.Image.StorageEpoch()))
 }

@@ -42,7 +42,7 @@ func (s *Series) Append(ctx context.Context, step Step) error {
 				return err
 			}
 		}
-		return s.putStep(ctx, l, stored)
+		return s.putStep(ctx, l, stored, step.Image)
 	})
 }
 
@@ -148,7 +148,7 @@ func (s *Series) putImage(ctx context.Context, step *storedStep, img *image.Imag
 	return put(ctx, s.o.Bucket, key, data)
 }
 
-func (s *Series) putStep(ctx context.Context, l *ledger, step *storedStep) error {
+func (s *Series) putStep(ctx context.Context, l *ledger, step *storedStep, img *image.Image) error {
 	data := step.encode()
 	step.size = int64(len(data))
 	if err := put(ctx, s.o.Bucket, step.name().key(), data); err != nil {
@@ -157,6 +157,7 @@ func (s *Series) putStep(ctx context.Context, l *ledger, step *storedStep) error
 	}
 	l = l.clone()
 	l.apply(step)
+	l.indexStep(step, img)
 	s.ledger.Store(l)
 	s.stepsLeft--
 	s.continues = true

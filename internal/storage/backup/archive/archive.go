@@ -102,12 +102,15 @@ type Moment struct {
 
 // Metadata reads the moment's image.
 func (m *Moment) Metadata(ctx context.Context) (*journal.Metadata, error) {
-	stored := m.info.image
-	d, err := frame.Read(ctx, m.archive.bucket, bucket.Info{Key: stored.name().key(), Size: stored.size})
+	return m.info.metadata(ctx, m.archive.bucket)
+}
+
+func (s stepInfo) metadata(ctx context.Context, b bucket.Bucket) (*journal.Metadata, error) {
+	d, err := frame.Read(ctx, b, bucket.Info{Key: s.image.name().key(), Size: s.image.size})
 	if err != nil {
 		return nil, asDamage(err)
 	}
-	metadata, err := journal.DecodeMetadata(m.Generation, stored.offset, d)
+	metadata, err := journal.DecodeMetadata(s.generation, s.image.offset, d)
 	return metadata, asDamage(err)
 }
 

@@ -211,6 +211,9 @@ func (l *ledger) encode(key string) []byte {
 	encodeByPartition(e, l.objects, encodeReferences)
 	encodeStrings(e, l.damage)
 	encodeSnapshot(e, l.snapshot)
+	if l.topics.to != 0 { // from record.LevelOfLifetimes on
+		encodeTopicIndex(e, l.topics)
+	}
 	return e.Finish()
 }
 
@@ -219,6 +222,9 @@ func decodeLedger(d *frame.Decoder, h head) (*ledger, error) {
 		head: h, nonce: d.Int(), clock: time.Duration(d.Int()), last: StepID(d.Int()),
 		steps: decodeList(d, decodeStepInfo), packs: decodeList(d, decodePack),
 		objects: decodeByPartition(d, decodeReferences), damage: decodeStrings(d), snapshot: decodeSnapshot(d),
+	}
+	if d.More() {
+		l.topics = decodeTopicIndex(d)
 	}
 	for p := range l.positions {
 		l.fillEntry(p)

@@ -25,6 +25,7 @@ type ledger struct {
 	packs   []Pack     // in the order of each chain's offsets
 	objects map[protocol.TopicIDPartition]references
 	damage  map[string]string // what is wrong with the object under each key
+	topics  topicIndex
 
 	snapshot
 }

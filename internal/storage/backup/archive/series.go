@@ -51,6 +51,9 @@ func Resume(ctx context.Context, o Options) (*Series, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := l.completeIndex(ctx, o.Bucket); err != nil {
+		return nil, err
+	}
 	if l.head.generation != s.session.generation { // the logs of this cluster need not continue the chains
 		l.snapshot = snapshot{positions: Positions{}}
 		for p, refs := range l.objects {

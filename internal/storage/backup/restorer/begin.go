@@ -65,7 +65,7 @@ func (s *service) refusal(by topicrestore.Caller, err error) error {
 	case by.SeesStore:
 		return protocol.Errorf(kerr.KafkaStorageError, "The backup cannot be read: %v", err)
 	}
-	s.Logger.Warn("cannot read the backup to restore a topic", slog.Any("error", err))
+	s.Logger.Warn("cannot read the backup", slog.Any("error", err))
 	return protocol.Errorf(kerr.KafkaStorageError, "The backup cannot be read. The log of node %d has the cause.", s.ID)
 }
 

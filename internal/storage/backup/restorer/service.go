@@ -39,6 +39,7 @@ type service struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	planning chan struct{} // held by the one request that has the backup open
+	listing  chan struct{} // the same for listings, which must not delay a restore
 
 	mu       sync.Mutex // guards the rest, and orders additions to running before cancel
 	jobs     map[protocol.TopicID]*job
@@ -49,11 +50,12 @@ type service struct {
 func Open(h *feature.Host, store bucket.Bucket, upload Upload) feature.Feature {
 	s := &service{
 		Host: h, store: store, upload: upload, planning: make(chan struct{}, 1), jobs: map[protocol.TopicID]*job{},
+		listing: make(chan struct{}, 1),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return feature.Feature{
 		Follow: s.follow, Report: s.report, Stop: feature.Closing(s.stop),
-		Serve: func(o *handlers.Options) { o.RestoreTopic = s.ask },
+		Serve: func(o *handlers.Options) { o.RestoreTopic, o.ListBackup = s.ask, s.askList },
 	}
 }
 
@@ -93,26 +95,36 @@ func (s *service) follow(img *image.Image, _ *image.Delta) {
 
 // ask implements handlers.Options.RestoreTopic.
 func (s *service) ask(by topicrestore.Caller, req topicrestore.Request, done func(topicrestore.Response, error)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() != nil || s.requests == maxRequests {
-		done(topicrestore.Response{}, protocol.Errorf(kerr.BrokerNotAvailable,
-			"The broker is stopping, or has too many requests about restores. Try again."))
-		return
-	}
-	s.requests++
-	s.running.Go(func() {
-		ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
-		defer cancel()
+	err := s.start(func(ctx context.Context) {
 		if req.ID.IsZero() {
 			done(s.begin(ctx, by, req))
 		} else {
 			done(s.describe(ctx, by, req))
 		}
+	})
+	if err != nil {
+		done(topicrestore.Response{}, err)
+	}
+}
+
+// start answers a request in a goroutine.
+func (s *service) start(answer func(context.Context)) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil || s.requests == maxRequests {
+		return protocol.Errorf(kerr.BrokerNotAvailable,
+			"The broker is stopping, or has too many requests about restores. Try again.")
+	}
+	s.requests++
+	s.running.Go(func() {
+		ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+		defer cancel()
+		answer(ctx)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.requests--
 	})
+	return nil
 }
 
 func (s *service) catchUp(ctx context.Context) error {

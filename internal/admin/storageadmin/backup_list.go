@@ -1,0 +1,24 @@
+package storageadmin
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/meta/topicrestore"
+)
+
+// ErrCannotListBackup says that the broker is older than `ottla backup list`.
+var ErrCannotListBackup = errors.New("the broker's version cannot list the backup; upgrade it")
+
+// ListBackup returns the topics of the backup that the caller may describe: all, or those with the name topic. The
+// listing is empty if the cluster has no backup. The broker reads the store, so the client needs
+// admin.StorageCommandTimeout.
+func ListBackup(ctx context.Context, cl *kgo.Client, topic string) (topicrestore.Listing, error) {
+	call := admin.TaggedCall[topicrestore.Listing]{
+		Tag: topicrestore.BackupTag, Timeout: admin.StorageCommandTimeout, Ignored: ErrCannotListBackup,
+	}
+	return call.Send(ctx, cl, topicrestore.ListRequest{Topic: topic})
+}
