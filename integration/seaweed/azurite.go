@@ -34,9 +34,17 @@ func startAzurite(t testing.TB) *Server {
 }
 
 func (s *Server) createContainer(ctx context.Context) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPut, s.Endpoint+"/"+Bucket+"?restype=container", nil)
+	return s.PutAtAzure(ctx, "?restype=container", nil)
+}
+
+// PutAtAzure sends a PUT without a body. The target follows the container's URL.
+func (s *Server) PutAtAzure(ctx context.Context, target string, header map[string]string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, s.Endpoint+"/"+Bucket+target, nil)
 	if err != nil {
 		return err
+	}
+	for name, value := range header {
+		request.Header.Set(name, value)
 	}
 	request.Header.Set("X-Ms-Date", time.Now().UTC().Format(http.TimeFormat))
 	bucket.SignForAzure(request, azureAccount, []byte(SecretKey))

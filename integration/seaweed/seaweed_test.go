@@ -45,10 +45,35 @@ func TestStore(t *testing.T) {
 			buckettest.CheckConformance(t, open(t, c))
 		})
 	}
+	if server.Kind == seaweed.Azurite {
+		t.Run("snapshots and leases", func(t *testing.T) { snapshotsAndLeases(t, server) })
+	}
 	t.Run("wrong settings are named", func(t *testing.T) { wrongSettings(t, server) })
 	t.Run("corruption in transit is refused", func(t *testing.T) { corruptionInTransit(t, server) })
 	t.Run("one of many clusters gets the prefix", func(t *testing.T) { racingClusters(t, server) })
 	t.Run("outage", func(t *testing.T) { outage(t, server) })
+}
+
+// snapshotsAndLeases checks that a blob goes with its snapshot, and that a leased blob keeps no other.
+func snapshotsAndLeases(t *testing.T, server *seaweed.Server) {
+	ctx, b := t.Context(), open(t, server.Config("held"))
+	keys := []string{"leased", "snapshotted", "plain"}
+	var err error
+	for _, key := range keys {
+		err = errors.Join(err, bucket.PutBytes(ctx, b, key, []byte("x")))
+	}
+	lease := map[string]string{"X-Ms-Lease-Action": "acquire", "X-Ms-Lease-Duration": "-1"}
+	err = errors.Join(err, server.PutAtAzure(ctx, "/held/leased?comp=lease", lease),
+		server.PutAtAzure(ctx, "/held/snapshotted?comp=snapshot", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := b.Delete(ctx, keys); !errors.Is(err, bucket.ErrUndeletable) {
+		t.Errorf("Delete returned %v", err)
+	}
+	if left, err := bucket.ListAll(ctx, b, ""); err != nil || len(left) != 1 || left[0].Key != "leased" {
+		t.Errorf("got %v, %v, want only the leased blob", left, err)
+	}
 }
 
 func wrongSettings(t *testing.T, server *seaweed.Server) {

@@ -20,7 +20,9 @@ type attempt struct {
 	cancel          context.CancelCauseFunc
 	stall, deadline *time.Timer
 	stallTimeout    time.Duration
-	throttled       bool // the store has answered with HTTP 429
+	status          int           // of the store's HTTP response, if that was a failure
+	throttled       bool          // the store has asked for fewer requests
+	retryAfter      time.Duration // the least pause that it has asked for
 
 	mu      sync.Mutex // held while the caller's body or buffer is in use
 	ended   bool

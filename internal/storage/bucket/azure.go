@@ -17,6 +17,8 @@ import (
 // azureVersion allows uploads of 5,000 MiB in one request, and marks directories in lists.
 const azureVersion = "2021-08-06"
 
+var errHasSnapshots = errors.New("the blob has snapshots (SnapshotsPresent)")
+
 // azure is the provider for Azure Blob Storage.
 type azure struct {
 	*cloud
@@ -123,6 +125,8 @@ func (z *azure) cause(e cloudRefusal) error {
 	switch {
 	case e.Code == "BlobNotFound":
 		return ErrNotFound
+	case e.Code == "SnapshotsPresent":
+		return errHasSnapshots
 	case e.Code == "ContainerNotFound":
 		return fmt.Errorf("container %s does not exist at %s: create it, or correct ottla.storage.url",
 			z.bucket, z.endpoint)

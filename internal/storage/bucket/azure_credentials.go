@@ -24,6 +24,9 @@ const azureResource = "https://storage.azure.com/"
 // chooseCredentials selects one source. No other is tried if that fails.
 func (z *azure) chooseCredentials(c Config) error {
 	kind, err := c.credentialsKind()
+	if kind == "instance" && err == nil {
+		err = checkAzureProxy()
+	}
 	if err != nil {
 		return err
 	}
@@ -84,16 +87,18 @@ func (z *azure) useEntra(c Config, source string, addProof func(url.Values) erro
 	if !strings.Contains(authority, "://") {
 		authority = "https://" + authority
 	}
+	service := tokenService{name: "Microsoft Entra ID, for " + source}
+	if proxy := variable(azureProxyVariable); proxy != "" && source == "AZURE_FEDERATED_TOKEN_FILE" {
+		authority, service.name, service.tls = proxy, "the proxy in "+azureProxyVariable, azureProxyTLS
+	}
 	endpoint := strings.TrimRight(authority, "/") + "/" + url.PathEscape(tenant) + "/oauth2/v2.0/token"
-	return z.useTokens(c, tokenService{
-		name: "Microsoft Entra ID, for " + source,
-		form: func() (string, url.Values, error) {
-			form := url.Values{
-				"grant_type": {"client_credentials"}, "client_id": {client}, "scope": {azureResource + ".default"},
-			}
-			return endpoint, form, addProof(form)
-		},
-	})
+	service.form = func() (string, url.Values, error) {
+		form := url.Values{
+			"grant_type": {"client_credentials"}, "client_id": {client}, "scope": {azureResource + ".default"},
+		}
+		return endpoint, form, addProof(form)
+	}
+	return z.useTokens(c, service)
 }
 
 func (z *azure) useManagedIdentity(c Config) error {

@@ -27,7 +27,8 @@ type Bucket interface {
 	// List calls visit for each object whose key begins with prefix, in no particular order, and stops
 	// at visit's first error.
 	List(ctx context.Context, prefix string, visit func(Info) error) error
-	// Delete removes the objects. A missing one is no error.
+	// Delete removes the objects, in no particular order. A missing one is no error. An object that the store
+	// refuses to delete does not keep the others: Delete goes on, and then fails with ErrUndeletable.
 	Delete(ctx context.Context, keys []string) error
 }
 
@@ -51,6 +52,9 @@ var (
 	ErrShort = errors.New("object is too short")
 	// ErrKept says that a guarded bucket has deleted only some of the objects, and keeps the others on purpose.
 	ErrKept = errors.New("the deletion is postponed")
+	// ErrUndeletable says that the store has refused to delete some of the objects, for example because of a lease or
+	// a legal hold. The others are gone.
+	ErrUndeletable = errors.New("the store refuses to delete an object")
 )
 
 // Op names a kind of request.

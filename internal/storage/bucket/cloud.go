@@ -138,12 +138,20 @@ func (c *cloud) list(prefix string) func(*attempt) (page, error) {
 func (c *cloud) deleteLimit() int { return 1 }
 
 func (c *cloud) delete(a *attempt, keys []string) error {
-	err := c.send(a, c.newRequest(http.MethodDelete, "/"+c.prefix+keys[0]), func(response *http.Response) error {
-		if response.StatusCode != c.deleteStatus {
-			return errOtherServer
-		}
-		return nil
-	})
+	send := func(header http.Header) error {
+		request := c.newRequest(http.MethodDelete, "/"+c.prefix+keys[0])
+		request.Header = header
+		return c.send(a, request, func(response *http.Response) error {
+			if response.StatusCode != c.deleteStatus {
+				return errOtherServer
+			}
+			return nil
+		})
+	}
+	err := send(http.Header{})
+	if errors.Is(err, errHasSnapshots) { // only then, since not every kind of account has snapshots
+		err = send(http.Header{"X-Ms-Delete-Snapshots": {"include"}})
+	}
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}

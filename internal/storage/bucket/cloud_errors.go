@@ -35,13 +35,13 @@ func (c *cloud) explain(a *attempt, status int, err error) error {
 // explainRefusal explains a response with an error status to a request that used keys.
 func (c *cloud) explainRefusal(a *attempt, response *http.Response, keys *lease) error {
 	status := response.StatusCode
-	a.throttled = status == http.StatusTooManyRequests
 	document, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	if err != nil {
 		return c.explain(a, status, err)
 	}
 	var e cloudRefusal
 	fromStore := xml.Unmarshal(document, &e) == nil && e.Code != ""
+	a.noteFailure(status, e.Code, response.Header.Get("Retry-After"))
 	e.text = fmt.Sprintf("HTTP %d %s: %s %s%s", status, e.Code, e.Message, e.Details, e.AuthenticationErrorDetail)
 	e.text = oneLine(hide(e.text, keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID))
 
@@ -59,7 +59,7 @@ func (c *cloud) explainRefusal(a *attempt, response *http.Response, keys *lease)
 		return c.explain(a, status, errPlainToTLS)
 	case !fromStore:
 		return c.explain(a, status, errOtherServer)
-	case busy(status):
+	case busy(status), a.throttled:
 		return transientError{fmt.Errorf("the store at %s is busy or has failed (%s)", c.endpoint, e.text)}
 	case !hasToken && status == http.StatusForbidden && dateErr == nil && skew > 15*time.Minute:
 		return fmt.Errorf("this node's clock differs from the store's by %s, so the store refuses its signatures: "+

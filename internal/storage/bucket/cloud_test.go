@@ -83,6 +83,10 @@ func TestCloudSettingsAreRefusedByName(t *testing.T) {
 		{environment, "AZURE_STORAGE_KEY=abcd AZURE_STORAGE_ACCOUNT=other", "AZURE_STORAGE_ACCOUNT must be"},
 		{instance, "AZURE_FEDERATED_TOKEN_FILE=token", "AZURE_TENANT_ID"},
 		{instance, "IDENTITY_ENDPOINT=http://" + tokenHost, "Container Apps"},
+		{instance, "AZURE_KUBERNETES_TOKEN_PROXY=http://" + tokenHost, "must have the form https://"},
+		{instance, "AZURE_KUBERNETES_TOKEN_PROXY=https://a:" + secret + "@" + tokenHost, "must have the form"},
+		{instance, "AZURE_KUBERNETES_TOKEN_PROXY=https://" + tokenHost, "needs AZURE_FEDERATED_TOKEN_FILE"},
+		{instance, "AZURE_KUBERNETES_CA_FILE=ca.pem", "no effect without AZURE_KUBERNETES_TOKEN_PROXY"},
 		{config{URL: gs}, "", "needs both"},
 		{config{URL: "gs://Logs"}, "", "bucket's name"},
 		{config{URL: gs, Credentials: "environment"}, "", "GOOGLE_APPLICATION_CREDENTIALS"},
@@ -108,11 +112,11 @@ func TestCloudRefusalsNameTheirCause(t *testing.T) {
 		{"az", 403, "AuthorizationPermissionMismatch", "Storage Blob Data Contributor", 1},
 		{"az", 409, "BlobArchived", "BlobArchived", 1},
 		{"az", 400, "Md5Mismatch", "intact", 4},
-		{"az", 503, "ServerBusy", "ServerBusy", 4},
+		{"az", 500, "InternalError", "InternalError", 4},
 		{"gs", 404, "NoSuchKey", "object not found", 1},
 		{"gs", 404, "NoSuchBucket", "bucket logs does not exist", 1},
 		{"gs", 403, "AccessDenied", "roles/storage.objectUser", 1},
-		{"gs", 429, "SlowDown", "SlowDown", 4},
+		{"gs", 502, "BadGateway", "BadGateway", 4},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var requests atomic.Int32

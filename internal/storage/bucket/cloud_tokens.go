@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ type tokenService struct {
 	header http.Header // likewise
 	// form returns a token endpoint and its form. It runs for each token, because the files that it reads are rotated.
 	form func() (endpoint string, _ url.Values, _ error)
+	// tls is optional. It too runs for each token.
+	tls func() (*tls.Config, error)
 }
 
 // useTokens makes the service the source of the store's credentials. Their SessionToken is the access token.
@@ -73,10 +76,16 @@ func (s tokenService) newRequest(ctx context.Context) (_ *http.Request, secrets 
 	return request, []string{form.Get("client_secret"), form.Get("client_assertion"), form.Get("assertion")}, nil
 }
 
-func (s tokenService) fetch(ctx context.Context, transport http.RoundTripper) (value credentials.Value, _ error) {
+func (s tokenService) fetch(ctx context.Context, transport *http.Transport) (value credentials.Value, _ error) {
 	request, secrets, err := s.newRequest(ctx)
 	if err != nil {
 		return value, err
+	}
+	if s.tls != nil {
+		transport = transport.Clone()
+		if transport.TLSClientConfig, err = s.tls(); err != nil {
+			return value, err
+		}
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {

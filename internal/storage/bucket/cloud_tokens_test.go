@@ -204,7 +204,8 @@ func TestGoogleKeyFile(t *testing.T) {
 			Iat, Exp int64
 		}
 		return rsa.VerifyPKCS1v15(&key.PublicKey, crypto.SHA256, digest[:], signature) == nil &&
-			json.Unmarshal(payload, &claims) == nil && claims.Iss == email && claims.Aud == tokenURL &&
+			json.Unmarshal(payload, &claims) == nil && claims.Iss == email &&
+			claims.Aud == "https://oauth2.googleapis.com/token" &&
 			claims.Exp > time.Now().Unix() && claims.Exp-claims.Iat <= 3600
 	}}
 	synctest.Test(t, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -339,16 +340,21 @@ func (d *directory) deleteLimit() int { return 100 }
 func (d *directory) delete(a *attempt, keys []string) error {
 	return d.run(a, func() error {
 		changed := map[string]bool{}
+		var refused error
 		for _, key := range keys {
 			// A delete that has been given up must stop, because its caller's checks have aged.
 			if err := a.progress(); err != nil {
 				return err
 			}
 			name := path.Join(d.root, key)
-			if err := d.fs.Remove(name); err != nil && !absent(err) {
+			switch err := d.fs.Remove(name); {
+			case err == nil || absent(err):
+				changed[path.Dir(name)] = true
+			case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EBUSY), errors.Is(err, syscall.ENOTEMPTY):
+				refused = undeletableError{err}
+			default:
 				return err
 			}
-			changed[path.Dir(name)] = true
 		}
 		for _, dir := range slices.Sorted(maps.Keys(changed)) {
 			if err := a.progress(); err != nil {
@@ -359,7 +365,7 @@ func (d *directory) delete(a *attempt, keys []string) error {
 			}
 			d.removeEmpty(dir)
 		}
-		return d.present()
+		return cmp.Or(d.present(), refused)
 	})
 }
 

@@ -18,6 +18,9 @@ import (
 	"time"
 )
 
+// googleAudience is the audience of an assertion, also if token_uri names a private endpoint or a proxy.
+const googleAudience = "https://oauth2.googleapis.com/token"
+
 // chooseCredentials selects one source. No other is tried if that fails.
 func (g *google) chooseCredentials(c Config) error {
 	kind, err := c.credentialsKind()
@@ -70,7 +73,7 @@ func googleTokenForm(keyFile string) (endpoint string, _ url.Values, _ error) {
 	}
 	issued := time.Now().Add(-time.Minute) // Google refuses a time that is ahead of its clock
 	assertion, err := signJWT(account.Key, map[string]any{
-		"iss": account.Email, "aud": account.TokenURL, "iat": issued.Unix(), "exp": issued.Add(time.Hour).Unix(),
+		"iss": account.Email, "aud": googleAudience, "iat": issued.Unix(), "exp": issued.Add(time.Hour).Unix(),
 		"scope": "https://www.googleapis.com/auth/devstorage.read_write",
 	})
 	if err != nil {

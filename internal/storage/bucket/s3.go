@@ -157,7 +157,7 @@ func (s *s3) request(a *attempt, op Op, send func(context.Context) error) error 
 		}
 		return nil
 	}
-	a.throttled = r.status == http.StatusTooManyRequests
+	a.noteFailure(r.status, minio.ToErrorResponse(err).Code, r.retryAfter)
 	explained := s.explain(a, op, r, err)
 	switch minio.ToErrorResponse(err).Code {
 	// Amazon answers a revoked session with AccessDenied.
@@ -306,22 +306,31 @@ func (s *s3) delete(a *attempt, keys []string) error {
 		objects <- minio.ObjectInfo{Key: s.prefix + key}
 	}
 	close(objects)
-	return s.request(a, OpDelete, func(ctx context.Context) (err error) {
+	allAnswered := false
+	err := s.request(a, OpDelete, func(ctx context.Context) (err error) {
 		confirmed := 0
 		for result := range s.client.RemoveObjectsWithResult(ctx, s.bucket, objects, minio.RemoveObjectsOptions{}) {
-			err = cmp.Or(err, unlessMissing(result.Err))
+			failure := unlessMissing(result.Err)
+			if err == nil || isThrottleCode(minio.ToErrorResponse(failure).Code) {
+				err = failure
+			}
 			confirmed++
 		}
+		allAnswered = confirmed == len(keys)
 		unsupported := []int{http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented}
 		refusal := minio.ToErrorResponse(err)
 		// minio-go drops some errors of single keys, which then are missing from the results.
-		if err == nil && confirmed < len(keys) ||
+		if err == nil && !allAnswered ||
 			slices.Contains(unsupported, refusal.StatusCode) && s.cause(OpDelete, reply{}, refusal) == nil {
 			s.singleDeletes.Store(true)
 			return errNoBulkDelete
 		}
 		return err
 	})
+	if err != nil && allAnswered && a.status == http.StatusOK && !a.throttled {
+		return undeletableError{err} // the error is that of a single key
+	}
+	return err
 }
 
 // unlessMissing ignores the error that some stores give for deleting a missing object.

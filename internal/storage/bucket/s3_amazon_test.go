@@ -139,7 +139,7 @@ func TestRefusalsAboutKMSAndAddressingNameTheRemedy(t *testing.T) {
 		{403, "AccessDenied", "an explicit deny", "policy demands SSE-KMS", 1},
 		{400, "KMS.DisabledException", "", "cannot use the KMS key (KMS.DisabledException", 1},
 		{501, "NotImplemented", "there is no KMS", "check ottla.storage.kms.key", 1},
-		{400, "KMS.ThrottlingException", "", "Bucket Key", 4},
+		{500, "KMS.KMSInternalException", "", "Bucket Key", 4},
 		{403, "SecondLevelDomainForbidden", "", "ottla.storage.addressing=virtual", 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -201,7 +201,7 @@ func TestSingleDeletesAreConcurrentAndEndAtAFailure(t *testing.T) {
 			case r.Method == http.MethodPost:
 				refuse(w, r, 501, "NotImplemented", "")
 			case begun.Add(1) == 150:
-				refuse(w, r, 403, "AccessDenied", "")
+				refuse(w, r, 404, "NoSuchBucket", "")
 			default:
 				time.Sleep(time.Second)
 				w.WriteHeader(http.StatusNoContent)
@@ -213,7 +213,7 @@ func TestSingleDeletesAreConcurrentAndEndAtAFailure(t *testing.T) {
 		if begun.Load() != 100 || time.Since(start) != 8*time.Second {
 			t.Errorf("%d requests in %s, want one and then 16 at a time", begun.Load(), time.Since(start))
 		}
-		wantError(t, b.Delete(t.Context(), keys), "s3:DeleteObject")
+		wantError(t, b.Delete(t.Context(), keys), "does not exist")
 		if stats := config.Metrics.Stats(); begun.Load() > 165 || stats.FailingSince.IsZero() {
 			t.Errorf("%d requests, and %+v", begun.Load(), stats)
 		}

@@ -30,7 +30,8 @@ type reply struct {
 	skew   time.Duration // this node's clock minus the store's
 	broken error         // why there was no usable response; minio-go rewrites some of these
 
-	encrypted bool // with SSE-KMS
+	encrypted  bool // with SSE-KMS
+	retryAfter string
 }
 
 type replyKey struct{}
@@ -50,7 +51,7 @@ func (t checkedTransport) RoundTrip(request *http.Request) (*http.Response, erro
 	r := request.Context().Value(replyKey{}).(*reply)
 	response, err := t.next.RoundTrip(request)
 	if err == nil {
-		r.status = response.StatusCode
+		r.status, r.retryAfter = response.StatusCode, response.Header.Get("Retry-After")
 		r.encrypted = strings.HasPrefix(response.Header.Get("X-Amz-Server-Side-Encryption"), "aws:kms")
 		if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
 			r.skew = time.Since(date)
@@ -177,10 +178,10 @@ func (s *s3) cause(op Op, r reply, e minio.ErrorResponse) error {
 		return fmt.Errorf("access denied: the identity behind %s needs %s on bucket %s (%s)%s",
 			keys.accessKeyName, permission, s.bucket, oneLine(keys.redact(e.Message)), policy)
 	case e.Code == "BadDigest", e.Code == "XAmzContentChecksumMismatch", e.Code == "IncompleteBody",
-		e.Code == "RequestTimeout":
+		e.Code == "RequestTimeout", e.Code == "RequestTimeoutException":
 		return errNotIntact(s.endpoint, e.Code)
-	case e.Code == "SlowDown":
-		return transientError{fmt.Errorf("the store at %s is throttling requests (SlowDown)", s.endpoint)}
+	case isThrottleCode(e.Code):
+		return transientError{fmt.Errorf("the store at %s is throttling requests (%s)", s.endpoint, e.Code)}
 	}
 	return nil
 }

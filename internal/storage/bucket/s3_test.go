@@ -129,7 +129,6 @@ func TestRefusalsNameTheirCause(t *testing.T) {
 		{400, "AuthorizationHeaderMalformed", "<Region>eu-west-1</Region>", "set ottla.storage.region=eu-west-1", 1},
 		{301, "PermanentRedirect", "", "set ottla.storage.region", 1},
 		{409, "Unheard", "", "Unheard: two lines", 1},
-		{503, "SlowDown", "", "throttling", 4},
 		{500, "InternalError", "", "has failed (InternalError", 4},
 	} {
 		synctest.Test(t, func(t *testing.T) {

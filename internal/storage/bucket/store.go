@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"ottla/internal/base/retry"
@@ -15,7 +14,8 @@ import (
 const (
 	maxAttempts  = 4
 	firstBackOff = 100 * time.Millisecond // tripled after each attempt
-	maxPageKeys  = 1000                   // of a list or a delete, as in S3
+	maxBackOff   = 5 * time.Second
+	maxPageKeys  = 1000 // of a list or a delete, as in S3
 )
 
 // backend makes single requests. Each returns soon after its attempt's context has ended.
@@ -91,35 +91,11 @@ func (s *store) List(ctx context.Context, prefix string, visit func(Info) error)
 	return nil
 }
 
-// Delete implements Bucket.
-func (s *store) Delete(ctx context.Context, keys []string) error {
-	if i := slices.IndexFunc(keys, func(key string) bool { return !ValidKey(key) }); i >= 0 {
-		return fmt.Errorf("delete %q: invalid key", keys[i])
-	}
-	for len(keys) > 0 {
-		if s.backend.deleteLimit() == 1 {
-			return s.deleteEach(ctx, keys)
-		}
-		batch := slices.Clone(keys[:min(len(keys), s.backend.deleteLimit())])
-		subject := batch[0]
-		if len(batch) > 1 {
-			subject = fmt.Sprintf("%s(+%d)", batch[0], len(batch)-1)
-		}
-		err := s.call(ctx, OpDelete, subject, 0, func(a *attempt) error { return s.backend.delete(a, batch) })
-		if err == nil {
-			keys = keys[len(batch):]
-		} else if !errors.Is(err, errNoBulkDelete) {
-			return err
-		}
-	}
-	return nil
-}
-
 // call makes a request that moves size bytes, and repeats it after transient failures. A request that
-// timed out is repeated only once.
+// timed out is repeated only once, and one that is throttled for throttlePatience.
 func (s *store) call(ctx context.Context, op Op, subject string, size int64, request func(*attempt) error) error {
-	timeouts := 0
-	for attempts, backOff := 1, firstBackOff; ; attempts, backOff = attempts+1, backOff*3 {
+	timeouts, start := 0, time.Now()
+	for attempts, backOff := 1, firstBackOff; ; attempts, backOff = attempts+1, min(backOff*3, maxBackOff) {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("%s %s in %s: %w", op, subject, s.url, err)
 		}
@@ -134,20 +110,31 @@ func (s *store) call(ctx context.Context, op Op, subject string, size int64, req
 		if outcome == TimedOut {
 			timeouts++
 		}
-		pause := backOff/2 + rand.N(backOff)
-		if a.throttled {
-			pause += googleWriteInterval + rand.N(googleWriteInterval)
-		}
-		transient := errors.As(err, new(transientError))
-		if transient && attempts < maxAttempts && timeouts < 2 && retry.Sleep(ctx, pause) {
-			continue
-		}
 		if err != nil {
 			err = fmt.Errorf("%s %s in %s: %w", op, subject, s.url, err)
+		}
+		pause := max(backOff/2+rand.N(backOff), a.retryAfter)
+		mayRetry := attempts < maxAttempts || (a.throttled && time.Since(start) < throttlePatience)
+		if isTransient(err) && mayRetry && timeouts < 2 && hasTimeFor(ctx, pause) {
+			if attempts >= maxAttempts {
+				s.metrics.finish(op, subject, outcome, err) // health reports the store while the call waits
+			}
+			if retry.Sleep(ctx, pause) {
+				continue
+			}
 		}
 		s.metrics.finish(op, subject, outcome, err)
 		return err
 	}
+}
+
+func isTransient(err error) bool { return errors.As(err, new(transientError)) }
+
+// hasTimeFor is false if the caller's deadline would pass during a pause. The caller then gets the store's error while
+// it can still report it.
+func hasTimeFor(ctx context.Context, pause time.Duration) bool {
+	deadline, limited := ctx.Deadline()
+	return !limited || time.Until(deadline) > pause
 }
 
 func outcomeOf(ctx context.Context, err error) Outcome {

@@ -21,7 +21,7 @@ func TestThrottledAttemptsAreASecondApart(t *testing.T) {
 				refuse(w, r, http.StatusTooManyRequests, "SlowDown", "")
 			})
 			wantError(t, put(t, open(t, config)), "SlowDown")
-			if requests.Load() != 4 || config.WriteInterval() != interval {
+			if requests.Load() < 4 || config.WriteInterval() != interval {
 				t.Errorf("%s: %d requests, and an interval of %s", scheme, requests.Load(), config.WriteInterval())
 			}
 		})

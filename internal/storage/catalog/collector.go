@@ -283,12 +283,16 @@ func (c *Collector) deleteDue(id int32, j *shardJob, garbage int) error {
 	if err != nil {
 		return err
 	}
-	for step := range slices.Chunk(keys, stepSize) {
+	err = bucket.DeleteInBatches(keys, stepSize, func(step []objectKey) error {
 		if err := c.deleteObjects(id, step); err != nil {
 			return err
 		}
 		garbage = max(garbage-len(step), 0)
 		c.report(j, garbage)
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	p.deleted = due
 	p.askAgain = time.Now().Add(min(max(c.o.Delay(), minAskInterval), maxAskInterval))

@@ -234,12 +234,12 @@ func (s *Series) deleteHeads(ctx context.Context, doomed func(head) bool) error 
 }
 
 func (s *Series) delete(ctx context.Context, keys []string) error {
-	for some := range slices.Chunk(keys, keysPerDelete) {
+	return bucket.DeleteInBatches(keys, keysPerDelete, func(some []string) error {
 		if err := s.o.Bucket.Delete(ctx, some); err != nil {
 			return fmt.Errorf("delete %d objects of the backup: %w", len(some), err)
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // erase removes the backup from the store. Its last checkpoint, an empty one, goes last. The caller holds turn.

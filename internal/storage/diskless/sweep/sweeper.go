@@ -288,7 +288,7 @@ func (s *Sweeper) abandonedBefore(ctx context.Context) (prefix.Generation, error
 
 func (s *Sweeper) delete(ctx context.Context, garbage []listedObject) error {
 	const keysPerRequest = 1000
-	for objects := range slices.Chunk(garbage, keysPerRequest) {
+	return bucket.DeleteInBatches(garbage, keysPerRequest, func(objects []listedObject) error {
 		var keys []string
 		var bytes int64
 		for _, o := range objects {
@@ -302,8 +302,8 @@ func (s *Sweeper) delete(ctx context.Context, garbage []listedObject) error {
 		s.listed.Bytes -= bytes
 		s.backlog -= int64(len(keys))
 		s.mu.Unlock()
-	}
-	return nil
+		return nil
+	})
 }
 
 func (s *Sweeper) deleteKeys(ctx context.Context, keys []string) error {
