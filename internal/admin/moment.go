@@ -9,10 +9,11 @@ import (
 )
 
 // MomentForms says what ParseMoment accepts, for help texts and errors.
-const MomentForms = "a time with its zone such as 2026-01-02T15:04:05Z, Unix milliseconds, or an age such as 90m or 2d"
+const MomentForms = "a time with its zone such as 2026-01-02T15:04:05Z, Unix seconds or milliseconds, " +
+	"or an age such as 90m or 2d"
 
 const (
-	unixMillisDigits = 13
+	unixSecondsDigits, unixMillisDigits = 10, 13
 	// maxClockSkew is how far the brokers' clocks, which date the moments, may be ahead of the caller's.
 	maxClockSkew = time.Minute
 )
@@ -33,18 +34,22 @@ func ParseMoment(text string, now time.Time) (time.Time, error) {
 }
 
 func parseMoment(text string, now time.Time) (time.Time, error) {
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && len(text) == unixMillisDigits {
-		return time.UnixMilli(ms), nil
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && len(text) == unixMillisDigits {
+		return time.UnixMilli(n), nil
+	} else if err == nil && len(text) == unixSecondsDigits {
+		return time.Unix(n, 0), nil
 	}
 	if age, err := ParseDuration(strings.TrimSuffix(text, " ago")); err == nil {
 		return now.Add(-age.Abs()), nil
 	}
-	text = strings.NewReplacer(" UTC", "Z", " ", "T").Replace(text)
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00"} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
+	text = strings.NewReplacer(" UTC", "Z", " +", "+", " -", "-", " ", "T").Replace(text)
+	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04"} {
+		for _, zone := range []string{"Z07:00", "Z0700", "Z07"} {
+			if t, err := time.Parse(layout+zone, text); err == nil {
+				return t, nil
+			}
 		}
-		if _, err := time.Parse(layout, text+"Z"); err == nil {
+		if _, err := time.Parse(layout, text); err == nil {
 			return time.Time{}, errors.New("it has no time zone; append Z for UTC, or an offset such as +02:00")
 		}
 	}

@@ -103,9 +103,12 @@ func (p *plainReader) span(from string, partitions ...kafka.Partition) (offsets,
 }
 
 func (p *plainReader) offsetsAtTime(from string, partitions []kafka.Partition) (kafka.Offsets, error) {
-	at, err := time.Parse(time.RFC3339, strings.ReplaceAll(from, " ", "+")) // a query turns a zone's + into a space
-	if err != nil {
-		at, err = admin.ParseMoment(from, time.Now())
+	withPlus := strings.ReplaceAll(from, " ", "+") // a query turns a zone's + into a space
+	at, err := time.Parse(time.RFC3339, withPlus)
+	for _, text := range []string{from, withPlus} {
+		if err != nil {
+			at, err = admin.ParseMoment(text, time.Now())
+		}
 	}
 	if err != nil {
 		return nil, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
