@@ -33,8 +33,8 @@ func newBackupStatus(to *connection) *cobra.Command {
 		Long: `Show the oldest and the newest moment that can be restored, the longest time between two moments,
 the backup's size, and what it waits for. The brokers answer from memory, also while the store is down.
 
-The exit code is 1 if the backup is on and fails to keep up, or if a broker does not answer. The
-command needs Describe on the cluster.`,
+The exit code is 1 if the backup fails to keep up, if it is off and about to be deleted, or if a
+broker does not answer. The command needs Describe on the cluster.`,
 		Example: "  ottla backup status\n  ottla backup status -o json",
 		Args:    cobra.NoArgs,
 		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, _ string) error {

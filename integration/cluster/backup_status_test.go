@@ -119,9 +119,10 @@ func TestTheBackupsStatusIsTrueThroughOutages(t *testing.T) {
 		}
 		expectClusterChange(t, r.all, marker.BackupEnable, "false", "")
 		time.Sleep(20 * time.Second)
-		if s := r.backupStatus(); s.Enabled || s.Window.Moments == 0 {
+		if s := r.backupStatus(); s.Enabled || s.Window.Moments == 0 || len(s.Problems) != 1 {
 			t.Fatalf("after switching off: %+v", s)
 		}
+		r.awaitHealth(1, "the backup is off: it has nothing after")
 		expectClusterChange(t, r.all, marker.BackupRetentionMs, "1000", "")
 		time.Sleep(20 * time.Second)
 		left, err := bucket.ListAll(t.Context(), r.store().Bucket, "backup/")

@@ -45,6 +45,12 @@ func OfBackup(stores []Store) (found []finding.Raised) {
 			"cannot check the backup or delete its expired parts", b.ExpiryError).Advise(checkStoreAdvice))
 	}
 	w := cmp.Or(b.Window, &status.BackupWindow{})
+	if !b.Enabled && w.Moments > 0 {
+		newest, retention := phrase.FormatMoment(w.Newest), time.Duration(b.RetentionMs)*time.Millisecond
+		fact := fmt.Sprintf("the backup is off: it has nothing after %s, and is deleted %s after that", newest,
+			phrase.RoundedDuration(retention))
+		found = append(found, finding.BackupOff.SharedAt(b.Coordinator, fact, "").Past(newest))
+	}
 	const damaged = "objects of the backup are missing or corrupt, so some moments cannot be restored"
 	switch {
 	case b.Suspected != "":

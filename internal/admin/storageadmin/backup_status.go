@@ -21,7 +21,7 @@ type BackupStatus struct {
 	status.Backup
 	Store    string   `json:"store"`
 	Warnings []string `json:"warnings"`
-	Problems []string `json:"problems"` // empty if the backup is off, or recent and intact
+	Problems []string `json:"problems"` // empty if the backup is recent and intact, or if there is none
 }
 
 // DescribeBackup asks all brokers, so that it works without the coordinator and without the store.

@@ -52,6 +52,10 @@ var (
 			"It is a notice while the first copy runs.",
 		Advice: "`ottla backup status` shows the progress",
 		Ends:   "there is a recent moment"})
+	BackupOff = storage.add("backup_off", Row{Severity: Warning,
+		Meaning: "The backup was switched off. The store still has it, until its retention has passed.",
+		Advice:  "Switch it on with `ottla config set cluster ottla.backup.enable=true`",
+		Ends:    "the backup is on or deleted, or you dismiss it"})
 	JournalStale = storage.add("journal_stale", Row{Severity: Problem,
 		Meaning: "A restore would lack more than 30 seconds and three journal intervals of changes. It is a notice " +
 			"while uploads fail but the journal is recent.",
