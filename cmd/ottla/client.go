@@ -95,6 +95,7 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	if err = cl.Ping(ctx); err == nil && keep() {
 		detour := watch.start(cl)
 		if detour == "" {
+			watch.noteEarlierTopics(cl)
 			return cl, nil
 		}
 		// The client has learned outdated brokers and an outdated controller from its seed.

@@ -21,6 +21,9 @@ type commandWatch struct {
 	stderr  io.Writer
 	stop    context.CancelFunc // ends the command's context
 
+	topics []string // that the command line names
+	noted  sync.Once
+
 	once  sync.Once
 	watch *admin.Watch // nil if the command has made no client
 	dial  admin.DialFunc
@@ -50,6 +53,7 @@ func explainOutages(c *cobra.Command) {
 			ctx, stop := context.WithCancel(outer)
 			defer stop()
 			w := &commandWatch{command: c, stderr: lockedWriter{new(sync.Mutex), c.ErrOrStderr()}, stop: stop}
+			w.topics = namedTopics(c, args)
 			c.SetContext(admin.WithOutage(context.WithValue(ctx, commandWatchKey{}, w), w.outage))
 			err := w.finish(outer, run(c, args))
 			return explainDenial(c, w.user, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/earlier"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/async"
 	"ottla/protocol"
@@ -66,7 +67,7 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 			Rates: byteRates{-1, -1}, outage: r.outage, Restoring: slices.Contains(restoring, *described.Topic)}
 		err := kerr.ErrorForCode(described.ErrorCode)
 		if err == kerr.UnknownTopicOrPartition || err == kerr.InvalidTopicException {
-			return nil, notFound("There is no topic %q.", t.Name)
+			return nil, notFound("There is no topic %q.%s", t.Name, r.earlierTopicNote(t.Name))
 		} else if err != nil {
 			return nil, admin.Cannot("describe topic "+t.Name, err, "")
 		}
@@ -79,6 +80,14 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 	}
 	slices.SortFunc(topics, func(a, b *topicLayout) int { return cmp.Compare(a.Name, b.Name) })
 	return topics, nil
+}
+
+// earlierTopicNote is empty, or a blank and a sentence about a deleted topic of the name.
+func (r *request) earlierTopicNote(name string) string {
+	if note := earlier.Notes(r.ctx, r.client, name)[name]; note != "" {
+		return " Note that " + note + "."
+	}
+	return ""
 }
 
 // readTopic returns the topic that the parameter "name" names.

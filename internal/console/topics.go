@@ -56,12 +56,14 @@ func topicPage(t *topicLayout, template, current string, data any) page {
 func showTopic(r *request, t *topicLayout) error {
 	r.readDetails(t)
 	rows, pages := paginate(r, sorted(r, slices.Clone(t.Partitions), partitionColumns()))
-	return r.render(topicPage(t, "topic", topicPath, struct {
+	p := topicPage(t, "topic", topicPath, struct {
 		Topic      *topicLayout
 		Rows       []*partitionLayout
 		Pager      pager
 		MirrorNote []string
-	}{t, rows, pages, mirroradmin.ExplainMirrored(mirroradmin.MirroredAmong(r.ctx, r.client, []string{t.Name}))}))
+	}{t, rows, pages, mirroradmin.ExplainMirrored(mirroradmin.MirroredAmong(r.ctx, r.client, []string{t.Name}))})
+	p.Subtitle = strings.TrimSpace(p.Subtitle + r.earlierTopicNote(t.Name))
+	return r.render(p)
 }
 
 func showNewTopic(r *request) error {
