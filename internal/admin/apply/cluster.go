@@ -36,6 +36,7 @@ type liveTopic struct {
 	partitions int32
 	replicas   int16 // of the partition with the fewest, after its reassignment
 	mayDelete  bool
+	mayRead    bool
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -100,8 +101,10 @@ func (c *cluster) readTopics(ctx context.Context) error {
 			}
 			fewest = min(fewest, replicas)
 		}
-		mayDelete := t.AuthorizedOperations&(1<<kmsg.ACLOperationDelete) != 0
-		c.topics[*t.Topic] = liveTopic{int32(len(t.Partitions)), int16(fewest), mayDelete}
+		may := func(op kmsg.ACLOperation) bool { return t.AuthorizedOperations&(1<<op) != 0 }
+		c.topics[*t.Topic] = liveTopic{
+			int32(len(t.Partitions)), int16(fewest), may(kmsg.ACLOperationDelete), may(kmsg.ACLOperationRead),
+		}
 	}
 	return nil
 }

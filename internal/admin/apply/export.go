@@ -72,7 +72,12 @@ func (e *exporter) exportCluster(ctx context.Context) error {
 }
 
 func (e *exporter) exportTopics(ctx context.Context) error {
+	owners := e.findOwners(ctx, sortedKeys(e.topics))
 	for _, name := range sortedKeys(e.topics) {
+		if o, owned := owners[name]; owned && !o.isGuess {
+			e.omit("topic %s, which %s", name, o)
+			continue
+		}
 		if mirror := e.mirrored[name]; mirror != "" {
 			e.omit("topic %s, which belongs to mirror %s", name, mirror)
 			continue

@@ -91,6 +91,7 @@ type planner struct {
 	// queueTopics are the topics that the file's queues need, and usedTopics those of all queues that stay.
 	queueTopics map[string]*topic
 	usedTopics  map[string]bool
+	toolTopics  map[string]owner // those that --prune keeps
 }
 
 // NewPlan changes nothing. Its error lists everything that the cluster is known to refuse.

@@ -251,7 +251,13 @@ func (p *schemaPlanner) prune(ctx context.Context) error {
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
 		topic := strings.TrimSuffix(strings.TrimSuffix(name, "-value"), "-key")
-		return p.listed[name] != nil || p.mirrored[topic] != ""
+		_, exists := p.topics[topic]
+		o := cmp.Or(p.toolTopics[topic], firstOwner(nameRules, topic))
+		ofTool := exists && o.tool != "" && p.listed[name] == nil
+		if ofTool {
+			p.warn(0, fmt.Sprintf("--prune keeps subject %q, because its topic %s", name, o))
+		}
+		return p.listed[name] != nil || p.mirrored[topic] != "" || ofTool
 	})
 	for {
 		at := slices.IndexFunc(names, func(name string) bool { return !p.registry.isReferenced(name) })

@@ -12,7 +12,6 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/loss"
-	"ottla/internal/admin/trashadmin"
 	"ottla/protocol/config"
 )
 
@@ -33,6 +32,7 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 		before = live.Layers.DynamicDefault
 		c.defaults = diffConfigs(config.Broker, before, p.file.Cluster.values(), p.Prune)
 		c.defaults.keep("min.insync.replicas") // the controller refuses to remove it
+		p.keepProtections("the cluster", before, c.defaults)
 	}
 	var losing []string // the topics that keep less only because of the defaults
 	var why string
@@ -70,26 +70,6 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 	return nil
 }
 
-// undoLoss says why the new defaults let less be restored. A new cluster has nothing to restore.
-func (c *configPlanner) undoLoss(ctx context.Context) (reason string) {
-	for _, before := range c.brokerLayers {
-		after := before
-		after.DynamicDefault = c.defaults.applyTo(before.DynamicDefault)
-		if ofBackup := loss.OfBackup(ctx, c.client, before, after); ofBackup != "" {
-			return ofBackup
-		}
-		reason = cmp.Or(reason, loss.OfTrash(before, after))
-	}
-	if reason == "" || len(c.topics) > 0 {
-		return reason
-	}
-	listed, err := trashadmin.ListCurrent(ctx, c.client)
-	if err == nil && len(listed.Topics) == 0 && c.checkSeesAllTopics(ctx) == nil {
-		return ""
-	}
-	return reason
-}
-
 // planTopic returns the loss of a topic that does not change itself.
 func (c *configPlanner) planTopic(ctx context.Context, t *topic) (inheritedLoss string, _ error) {
 	live, err := c.readConfigs(ctx, config.Topic, t.Name)
@@ -98,6 +78,7 @@ func (c *configPlanner) planTopic(ctx context.Context, t *topic) (inheritedLoss 
 	}
 	own := live.Layers.Override
 	e := diffConfigs(config.Topic, own, t.Configs.values(), c.Prune && !t.implied)
+	c.keepProtections("topic "+t.Name, own, e)
 	if c.usedTopics[t.Name] || c.queueTopics[t.Name] != nil {
 		e.keep(takesRedrives)
 		e.keep(takesDeadLetters)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
+	"ottla/internal/admin/earlier"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/base/retry"
@@ -61,6 +63,7 @@ func (p *planner) wantedTopics() map[string]*topic {
 func (p *planner) planTopics(ctx context.Context) error {
 	wanted := p.wantedTopics()
 	alike := map[string]string{}
+	var created []string
 	for _, name := range sortedKeys(wanted) {
 		t := wanted[name]
 		folded := strings.ReplaceAll(name, ".", "_")
@@ -71,6 +74,7 @@ func (p *planner) planTopics(ctx context.Context) error {
 		switch live, exists := p.topics[name]; {
 		case !exists:
 			p.planNewTopic(ctx, t)
+			created = append(created, name)
 		case p.mirrored[name] != "":
 			p.warn(t.line, fmt.Sprintf("topic %s is left to mirror %s until it is promoted", name, p.mirrored[name]))
 			delete(wanted, name)
@@ -86,11 +90,17 @@ func (p *planner) planTopics(ctx context.Context) error {
 		}
 		return trashadmin.Outlook(listed, err)
 	})
-	for _, name := range sortedKeys(p.topics) {
-		stays := wanted[name] != nil || p.usedTopics[name] || p.mirrored[name] != ""
-		if p.Prune && len(p.file.Topics) > 0 && !stays {
+	unlisted := slices.DeleteFunc(sortedKeys(p.topics), func(name string) bool {
+		return wanted[name] != nil || p.usedTopics[name] || p.mirrored[name] != ""
+	})
+	if p.Prune && len(p.file.Topics) > 0 {
+		for _, name := range p.spareToolTopics(ctx, unlisted) {
 			p.planTopicDeletion(name, outlook())
 		}
+	}
+	notes := earlier.Notes(ctx, p.client, created...)
+	for _, name := range sortedKeys(notes) {
+		p.warn(wanted[name].line, "topic "+name+" is created empty, but "+notes[name])
 	}
 	return p.planConfigs(ctx, wanted)
 }

@@ -145,6 +145,26 @@ func FindUnreadable(ctx context.Context, cl *kgo.Client, topic string, positions
 	return nil
 }
 
+// FirstRecord returns the oldest record of some partition of a topic, or nil if the topic has none. It does not wait
+// for a leader.
+func FirstRecord(ctx context.Context, cl *kgo.Client, topic string) (*kgo.Record, error) {
+	starts, err := kadm.NewClient(cl).ListStartOffsets(ctx, topic)
+	if err := cmp.Or(err, starts.Error()); err != nil {
+		return nil, err
+	}
+	r := newLogReader(cl)
+	for _, partition := range slices.Sorted(maps.Keys(starts[topic])) {
+		got, err := r.fetchOnce(ctx, topic, partition, starts[topic][partition].Offset)
+		if err != nil {
+			return nil, err
+		}
+		if len(got.records) > 0 {
+			return got.records[0], nil
+		}
+	}
+	return nil, nil
+}
+
 func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32, from int64) (fetchedRange, error) {
 	got := fetchedRange{topic: topic, partition: partition, from: from}
 	if r.leaders[topic] == nil {
