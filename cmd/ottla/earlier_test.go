@@ -51,3 +51,18 @@ func TestNoNoteNamesATopicThatTheACLsHide(t *testing.T) {
 		t.Errorf("got %v after %q", err, out)
 	}
 }
+
+func TestTheConsoleMentionsAnEarlierTopicOfTheName(t *testing.T) {
+	t.Parallel()
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	b.says(t, "", "topic create orders")
+	for _, step := range [][2]string{{"delete", "an earlier"}, {"create", "another"}} {
+		b.says(t, "", "topic "+step[0]+" orders")
+		_, body := n.browse(t, "/console/topic?name=orders", nil)
+		if !strings.Contains(body, "the trash has "+step[1]+" topic orders") {
+			t.Errorf("after topic %s:\n%s", step[0], body)
+		}
+	}
+}

@@ -50,6 +50,11 @@ func TestShorteningTheTrashIsALoss(t *testing.T) {
 
 func TestARestoreWarnsThatADeletedQueueHasLostItsPosition(t *testing.T) {
 	b := startBroker(t)
+	b.says(t, "", "topic create plain")
+	b.says(t, "", "topic delete plain")
+	if out := b.says(t, "", "trash restore plain"); strings.Contains(out, "queue") {
+		t.Errorf("a cluster without queues warns: %s", out)
+	}
 	for queue, topic := range map[string]string{"jobs": "jobs", "workers": "orders"} {
 		b.says(t, "", "queue create "+queue+" --topic "+topic)
 		b.says(t, "", "queue delete "+queue)

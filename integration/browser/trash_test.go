@@ -22,7 +22,6 @@ func TestADeletedTopicIsRestoredAndPurged(t *testing.T) {
 		b.fill("retention", "")
 		b.press("Restore topic")
 		b.see("Restored topic regained")
-		b.see("repeat finished jobs")
 		b.await("Records 3")
 
 		b.press("Delete")

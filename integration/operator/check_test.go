@@ -54,7 +54,8 @@ func (h *history) health() bool {
 		findings = append(findings, finding.Finding{Kind: finding.Unreachable, Message: err.Error()})
 	}
 	h.findings = findings
-	well := finding.Problems(findings) == 0
+	isIntended := func(f finding.Finding) bool { return f.Kind == finding.BackupOff }
+	well := finding.Problems(slices.DeleteFunc(slices.Clone(findings), isIntended)) == 0
 	if well && time.Since(h.disturbedAt) > noticeWithin {
 		h.journalLost = false
 	}

@@ -58,9 +58,8 @@ func (r *request) findTrashed() (trashRow, error) {
 
 func showRestore(r *request, t trashRow) error {
 	return r.render(page{Template: "trash_restore", Section: "topics", Title: "Restore " + t.Name, Data: t,
-		Subtitle: "Deleted at " + t.Deleted() + ". Its records, configs and the positions of its groups come back. " +
-			trashadmin.DeletedQueueWarning,
-		Crumbs: []crumb{{"Topics", topicsPath}, {"Trash", trashPath}}})
+		Subtitle: "Deleted at " + t.Deleted() + ". Its records, configs and the positions of its groups come back.",
+		Crumbs:   []crumb{{"Topics", topicsPath}, {"Trash", trashPath}}})
 }
 
 func restoreTopic(r *request, t trashRow) error {

@@ -35,10 +35,6 @@ const offHint = `The trash is off. Turn it on with "ottla config set cluster ` +
 const heldHint = `Held topics may have been in use when the quorum was lost. They do not expire until you dismiss ` +
 	`the recovery's notice in "ottla cluster health".`
 
-// DeletedQueueWarning goes with every restore, because a deleted queue leaves no trace of the topics that it read.
-const DeletedQueueWarning = "A deleted queue or group does not get its position back. If you create it again, " +
-	"reset it before its consumers start, or they may repeat finished jobs."
-
 var call = admin.TaggedCall[trash.Answer]{Tag: trash.Tag, Timeout: 30 * time.Second, Ignored: ErrNoTrash}
 
 // List returns the deleted topics that the caller may see, oldest first. The answer may be Stale, which Hint and
@@ -115,7 +111,7 @@ func Restore(ctx context.Context, cl *kgo.Client, e trash.Entry, name, retention
 	answer, err := call.Send(ctx, cl, request)
 	if err == nil {
 		awaitBrokers(ctx, cl, e.ID)
-		warnings = append([]string{DeletedQueueWarning}, answer.Warnings...)
+		warnings = append(queueWarnings(ctx, cl), answer.Warnings...)
 	}
 	err = admin.Cannot("restore topic "+e.Name, err, "")
 	return warnings, admin.Needs(err, "read,create", "topic", slices.Compact([]string{e.Name, name})...)
