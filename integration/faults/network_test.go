@@ -41,7 +41,9 @@ func (r *rig) lan() *lan {
 				r.Errorf("the bridge stays: %v", err)
 			}
 		})
-		r.mustShell("ip", "link", "add", bridge, "type", "bridge")
+		// Without an address of its own, a bridge takes the lowest of its ports'. That changes when a host gets weather,
+		// and a host whose ARP requests are reordered then answers the suite at an old address for about a minute.
+		r.mustShell("ip", "link", "add", bridge, "address", "02:00:00:00:00:01", "type", "bridge")
 		r.mustShell("ip", "addr", "add", "10.0.255.254/16", "dev", bridge)
 		r.mustShell("ip", "link", "set", bridge, "up")
 		r.network = &lan{rig: r}
