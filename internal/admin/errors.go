@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/nullable"
+	"ottla/internal/meta/private"
 	"ottla/protocol/sharestatus"
 )
 
@@ -52,7 +53,7 @@ func Cannot(operation string, err error, message string) error {
 	_, explained := errors.AsType[*BrokerError](err)
 	if code, ok := errors.AsType[*kerr.Error](err); ok && err == error(code) {
 		denial := denialText(code, operation)
-		if strings.Contains(message, "needs the permission Alter on") { // as a few configs do, beside AlterConfigs
+		if strings.Contains(message, private.AlterDenial) {
 			denial = denialText(code, "alter")
 		}
 		if strings.HasPrefix(message, sharestatus.BacklogDenial) {

@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/base/marker"
 	"ottla/internal/base/nullable"
+	"ottla/internal/meta/private"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -34,7 +35,7 @@ func (r *request) requireAlter(name string) error {
 	if r.mayCluster(protocol.OpAlter) {
 		return nil
 	}
-	return protocol.Errorf(kerr.ClusterAuthorizationFailed, "Changing %s needs the permission Alter on the cluster.", name)
+	return protocol.Errorf(kerr.ClusterAuthorizationFailed, "Changing %s %s.", name, private.AlterDenial)
 }
 
 // unsetOnlyConfigs are set by the cluster alone. Each has the advice for a client that tries to set it.
