@@ -3,7 +3,6 @@ package group
 import (
 	"encoding/binary"
 	"hash/maphash"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -199,18 +198,34 @@ func (s *Shard) admit(now time.Time, group string, growth usage, refusal *kerr.E
 	}
 	s.publishUsage()
 	r := budget.Request{ID: group, NewGroup: !s.typeOf(group).Has(group), Refusal: refusal}
-	if r.NewGroup {
-		r.Leaks = func() bool {
-			return slices.ContainsFunc(s.types, func(t kind.Groups) bool { return fair.Dominates(group, t.IDs()) })
-		}
-	}
 	for p := range growth {
 		r.Bytes = growth[p]
+		if r.NewGroup {
+			r.Leaks = func() bool { return s.fillsPool(group, pool(p)) }
+		}
 		if err := s.ledger.accounts[p].Admit(now, r); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// fillsPool reports whether groups with names like this one are a large part of those that use a pool.
+func (s *Shard) fillsPool(group string, p pool) bool {
+	var related, all int64
+	for _, t := range s.types {
+		isShare := t == kind.Groups(s.shares)
+		if p != memberPool && isShare != (p == sharePool) {
+			continue
+		}
+		count := 0
+		for range t.IDs() {
+			count++
+		}
+		related += fair.Held(group, fair.OneEach(t.IDs()), count)
+		all += int64(count)
+	}
+	return fair.Fills(related, all)
 }
 
 // admitEffects checks a decision that has been made. If it is refused, its effects fail like a write

@@ -179,6 +179,18 @@ func TestLeakedGroupIDsLeaveExistingGroupsAbleToCommit(t *testing.T) {
 	})
 }
 
+func TestASmallApplicationOfAnotherGroupTypeIsNotTakenForTheLeak(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.setLimit("ottla.groups.max.bytes", 128<<10)
+		for _, group := range []string{"billing-1", "billing-2"} {
+			b.expectError(kerr.ErrorForCode(b.joinConsumer(group, "a")), nil)
+		}
+		b.fill(func(id string) int16 { return b.commit(id, 0, "") }, kerr.InvalidCommitOffsetSize)
+		b.expectError(kerr.ErrorForCode(b.joinConsumer("billing-3", "a")), nil)
+		b.expectError(kerr.ErrorForCode(b.joinConsumer("id-1000", "a")), kerr.GroupMaxSizeReached)
+	})
+}
+
 func TestTaskOffsetsCountAndAreLeftOutBeyondTheLimit(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
 		const limit = 1 << 20

@@ -11,25 +11,42 @@ import (
 
 var errOverShare = errors.New("the broker is close to max.connections, and this application has many of them")
 
-// nearlyFull reports whether the next client of a listener gets a slot from the reserve of a limit.
-func (cs *connections) nearlyFull(listener string) bool {
+// reserve names the limit whose last slots a connection has taken.
+type reserve uint8
+
+const (
+	noReserve reserve = iota
+	brokerReserve
+	listenerReserve
+)
+
+// nextReserve returns the reserve from which the next client of a listener gets its slot.
+func (cs *connections) nextReserve(listener string) reserve {
 	reached := func(used, limit int) bool { return fair.Reserve(limit) > 0 && used >= limit-fair.Reserve(limit) }
-	return reached(cs.clients, cs.max) || reached(cs.clients+cs.lent, cs.descriptors) ||
-		reached(cs.perListener[listener], cs.maxPerListener[listener])
+	switch {
+	case reached(cs.perListener[listener], cs.maxPerListener[listener]):
+		return listenerReserve
+	case reached(cs.clients, cs.max), reached(cs.clients+cs.lent, cs.descriptors):
+		return brokerReserve
+	}
+	return noReserve
 }
 
 // checkReserve refuses a connection from the reserve at its first request after the login, if its application has a
-// quarter of all connections. Many applications keep their library's client id, so the address must have its part too.
+// quarter of the limit's connections. Many applications keep their library's client id, so the address must have its
+// part too.
 func (c *Conn) checkReserve(call *Call) error {
-	if !c.traffic.inReserve || c.login.pending.Load() {
+	taken := c.traffic.reserve
+	if taken == noReserve || c.login.pending.Load() {
 		return nil
 	}
-	c.traffic.inReserve = false
+	c.traffic.reserve = noReserve
 	if call.Key >= knownKeys || c.peer.Load() != nil { // a node's handshake, or what follows it
 		return nil
 	}
 	user, family := c.Principal(), fair.Family(call.ClientID)
-	sample, related, atAddress := c.server.sample(), 0, 0
+	sample := c.server.sample(func(other *Conn) bool { return taken == brokerReserve || other.listener == c.listener })
+	related, atAddress := 0, 0
 	for _, other := range sample {
 		if other != c && other.Principal() == user && fair.Family(other.Activity().ClientID) == family {
 			related++
@@ -56,8 +73,8 @@ func (s *Server) LastFull() time.Time {
 	return s.conns.lastFull
 }
 
-// sample returns some open connections at random.
-func (s *Server) sample() []*Conn {
+// sample returns some of the matching open connections at random.
+func (s *Server) sample(matches func(*Conn) bool) []*Conn {
 	sample := make([]*Conn, 0, fair.Sample)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +82,9 @@ func (s *Server) sample() []*Conn {
 		if len(sample) == fair.Sample {
 			break
 		}
-		sample = append(sample, c)
+		if matches(c) {
+			sample = append(sample, c)
+		}
 	}
 	return sample
 }

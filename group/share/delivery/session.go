@@ -108,7 +108,7 @@ func (c *sessions) enter(req *sharefetch.Request, r *request, tick uint64) (ente
 
 // open starts a session, in place of old if that is not nil. As in Kafka, the member keeps its records.
 func (c *sessions) open(req *sharefetch.Request, r *request, old *session, tick uint64) (entered, error) {
-	if old == nil && !c.fits(req.Group, len(c.byMember)+1, c.maxSessions) {
+	if old == nil && !c.fits(req.Group, len(c.byMember)+1, c.maxSessions, func(*session) int { return 1 }) {
 		return entered{}, kerr.ShareSessionLimitReached
 	}
 	s := &session{
@@ -127,18 +127,20 @@ func (c *sessions) open(req *sharefetch.Request, r *request, old *session, tick 
 	return e, nil
 }
 
-// fits reports whether a group may raise the use of a limit to total. Groups that hold many sessions leave a reserve.
-func (c *sessions) fits(group string, total, limit int) bool {
-	return total <= limit-fair.Reserve(limit) || (total <= limit && !fair.Dominates(group, c.groups))
-}
-
-// groups yields the group of each session.
-func (c *sessions) groups(yield func(string) bool) {
-	for key := range c.byMember {
-		if !yield(key.group) {
-			return
+// fits reports whether a group may raise the use of a limit to total. Groups that hold much of it leave a reserve.
+// use tells how much of the limit a session holds.
+func (c *sessions) fits(group string, total, limit int, use func(*session) int) bool {
+	if total <= limit-fair.Reserve(limit) {
+		return true
+	}
+	holders := func(yield func(string, int64) bool) {
+		for key, s := range c.byMember {
+			if !yield(key.group, int64(use(s))) {
+				return
+			}
 		}
 	}
+	return total <= limit && !fair.Fills(fair.Held(group, holders, len(c.byMember)), int64(total))
 }
 
 func (c *sessions) errTooManyPartitions() error {
@@ -156,7 +158,8 @@ func (c *sessions) change(s *session, f *sharefetch.Fetch, tick uint64) bool {
 			added = append(added, &sessionPartition{TopicIDPartition: p, added: tick})
 		}
 	}
-	if len(added) > 0 && !c.fits(s.group, c.partitions+len(added), c.maxPartitions) {
+	partitions := func(s *session) int { return len(s.partitions) }
+	if len(added) > 0 && !c.fits(s.group, c.partitions+len(added), c.maxPartitions, partitions) {
 		for _, p := range added {
 			delete(s.index, p.TopicIDPartition)
 		}

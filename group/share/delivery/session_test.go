@@ -101,3 +101,28 @@ func TestGroupsThatFillTheCacheLeaveSpaceForOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestThePartitionLimitStopsTheGroupThatHoldsThePartitions(t *testing.T) {
+	c := newSessions(320)
+	c.maxSessions = 1000
+	open := func(group, member string, partitions int) error {
+		indexes := make([]int32, partitions)
+		for i := range indexes {
+			indexes[i] = int32(i)
+		}
+		req := fetchRequest("u", 0, indexes, nil)
+		req.Group, req.Member = group, member
+		_, err := c.enter(req, nil, 1)
+		return err
+	}
+	err := open("wide", "a", 290)
+	for i := range 25 {
+		err = errors.Join(err, open("narrow", fmt.Sprint(i), 1))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := open("wide", "b", 1); !errors.Is(err, kerr.ShareSessionLimitReached) {
+		t.Errorf("the group with most partitions gets %v", err)
+	}
+}

@@ -13,11 +13,15 @@ import (
 // Sample is how many names are enough to judge by.
 const Sample = 256
 
-const separators = "-_.:/@ "
+const (
+	separators = "-_.:/@ "
+	maxPrefix  = 128 // bytes of a name that are read
+)
 
 // Family returns the part of a name that an application is likely to keep: what precedes the first word with a
 // digit, or else the last word. All names that begin with a hexadecimal number are one family.
 func Family(name string) string {
+	name = name[:min(len(name), maxPrefix)]
 	head := name
 	if digit := strings.IndexFunc(name, unicode.IsDigit); digit >= 0 {
 		head = name[:digit]
@@ -31,20 +35,35 @@ func Family(name string) string {
 	return head
 }
 
-// Dominates reports whether the family of name has a quarter of the held names, and at least two. It reads only the
-// first Sample of them, so their order must be random, as that of a map is.
-func Dominates(name string, held iter.Seq[string]) bool {
-	family, related, all := Family(name), 0, 0
-	for other := range held {
+// Held estimates how much the family of name holds. holders yields count names, each with what it holds. Only the
+// first Sample of them are read, so their order must be random, as that of a map is.
+func Held(name string, holders iter.Seq2[string, int64], count int) int64 {
+	family := Family(name)
+	var held, sampled int64
+	for other, amount := range holders {
 		if Family(other) == family {
-			related++
+			held += amount
 		}
-		all++
-		if all == Sample {
-			break
+		sampled++
+		if sampled == Sample {
+			return held * int64(count) / Sample
 		}
 	}
-	return related >= 2 && related >= all/4
+	return held
+}
+
+// Fills reports whether a family that holds so much of what is used counts as the one that fills the limit.
+func Fills(held, used int64) bool { return held >= 2 && held >= used/4 }
+
+// OneEach makes holders of names that hold one place each.
+func OneEach(names iter.Seq[string]) iter.Seq2[string, int64] {
+	return func(yield func(string, int64) bool) {
+		for name := range names {
+			if !yield(name, 1) {
+				return
+			}
+		}
+	}
 }
 
 // Reserve returns how many places of a counted limit are kept from an application that holds many. A small limit

@@ -20,14 +20,19 @@ func TestNamesThatAnApplicationGeneratesAreOneFamily(t *testing.T) {
 	}
 }
 
-func TestOnlyAFamilyWithAQuarterOfTheNamesDominates(t *testing.T) {
+func TestOnlyAFamilyWithAQuarterOfTheNamesFillsALimit(t *testing.T) {
+	fills := func(name string, names []string) bool {
+		return Fills(Held(name, OneEach(slices.Values(names)), len(names)), int64(len(names)))
+	}
 	held := slices.Concat(slices.Repeat([]string{"leak-1"}, 10), []string{"billing-1", "billing-2", "shipping"})
-	for name, want := range map[string]bool{"leak-2": true, "billing-3": false, "shipping": false, "new": false} {
-		if got := Dominates(name, slices.Values(held)); got != want {
-			t.Errorf("%s: %v", name, got)
+	for _, names := range [][]string{held, slices.Repeat(held, 100)} {
+		for name, want := range map[string]bool{"leak-2": true, "billing-3": false, "shipping": false, "new": false} {
+			if got := fills(name, names); got != want {
+				t.Errorf("%s among %d names: %v", name, len(names), got)
+			}
 		}
 	}
-	if Dominates("alone", slices.Values([]string{"alone"})) {
-		t.Error("a single name dominates")
+	if fills("alone", []string{"alone"}) {
+		t.Error("a single name fills the limit")
 	}
 }

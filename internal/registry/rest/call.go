@@ -207,7 +207,7 @@ func page[T any](c *Call, all []T) ([]T, error) {
 // checkSpaceFor is checkSpace for a new version. The subjects that are filling the registry leave an eighth to others.
 func (c *Call) checkSpaceFor(subject string) error {
 	used, limit := c.state.Size().Bytes, c.env.MaxBytes
-	if used >= limit-limit/8 && used < limit && c.state.Dominates(subject) {
+	if used >= limit-limit/8 && used < limit && c.state.IsFilledBy(subject) {
 		return api.Errorf(api.NotPermitted, "The schema registry is nearly full, with %d bytes, and subjects like '%s' "+
 			"are filling it. Delete them permanently, or raise ottla.registry.max.bytes.", used, subject)
 	}

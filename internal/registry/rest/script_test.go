@@ -222,3 +222,21 @@ func TestSubjectsThatFillTheRegistryLeaveSpaceForOthers(t *testing.T) {
 		t.Errorf("the leaked subject gets %s, and another one %s", got, other)
 	}
 }
+
+func TestASubjectThatLeaksVersionsLeavesSpaceForOthers(t *testing.T) {
+	f := newFixture(t)
+	f.env.MaxBytes = 100_000
+	register := func(subject string, version int) string {
+		return f.do("POST", "/subjects/"+subject+"/versions",
+			fmt.Sprintf(`{"schema":"{\"type\":\"record\",\"name\":\"r\",\"doc\":\"%d\",\"fields\":[]}"}`, version))
+	}
+	register("billing-key", 0)
+	got := register("billing-value", 0)
+	for i := 0; matches(got, "{...}"); i++ {
+		got = register("clicks-value", i)
+	}
+	other := register("billing-value", -1)
+	if !matches(got, "error 42205 ...are filling it...") || !matches(other, "{...}") {
+		t.Errorf("the leaking subject gets %s, and another one %s", got, other)
+	}
+}

@@ -2,7 +2,10 @@ package store
 
 // This file estimates the memory of the state, for ottla.registry.max.bytes.
 
-import "ottla/internal/registry/api"
+import (
+	"ottla/internal/base/fair"
+	"ottla/internal/registry/api"
+)
 
 // entryBytes is the cost of a small value under a name, with its share of the maps.
 func entryBytes(name string) int64 { return 200 + int64(len(name)) }
@@ -11,6 +14,29 @@ func (s *Schema) bytes() int64 {
 	n := 2*entryBytes(s.Context) + int64(len(s.Text)) + contractBytes(s.Metadata, s.RuleSet)
 	for _, r := range s.References {
 		n += entryBytes(r.Subject) + stringBytes(r.Name)
+	}
+	return n
+}
+
+// IsFilledBy reports whether a subject, or those with names like it, take a large part of the state.
+func (s *State) IsFilledBy(subject string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	subjects := func(yield func(string, int64) bool) {
+		for name := range s.versions {
+			if !yield(name, s.subjectBytes(name)) {
+				return
+			}
+		}
+	}
+	// The sample can miss a single large subject.
+	return fair.Fills(max(s.subjectBytes(subject), fair.Held(subject, subjects, len(s.versions))), s.bytes)
+}
+
+// subjectBytes divides a schema among the versions that have it. The caller holds mu.
+func (s *State) subjectBytes(subject string) (n int64) {
+	for _, v := range s.versions[subject] {
+		n += entryBytes(subject) + v.Schema.bytes()/int64(max(1, len(s.uses[v.Schema])))
 	}
 	return n
 }

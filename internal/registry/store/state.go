@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"ottla/internal/base/fair"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/schema"
 )
@@ -119,13 +118,6 @@ func (s *State) Uses(of *Schema) []api.SubjectVersion { return lookUp(s, s.uses,
 
 // Subjects returns the subjects of all contexts that have a version, in order.
 func (s *State) Subjects() []string { return sortedKeys(s, s.versions) }
-
-// Dominates reports whether subjects with names like this one are a large part of all.
-func (s *State) Dominates(subject string) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return fair.Dominates(subject, maps.Keys(s.versions))
-}
 
 // Versions returns the versions of a subject in ascending order, with the soft-deleted ones.
 func (s *State) Versions(subject string) []*Version { return lookUp(s, s.versions, subject) }
