@@ -212,20 +212,31 @@ func (s *Shard) admit(now time.Time, group string, growth usage, refusal *kerr.E
 
 // fillsPool reports whether groups with names like this one are a large part of those that use a pool.
 func (s *Shard) fillsPool(group string, p pool) bool {
-	var related, all int64
-	for _, t := range s.types {
-		isShare := t == kind.Groups(s.shares)
-		if p != memberPool && isShare != (p == sharePool) {
-			continue
+	var all int64
+	users := func(yield func(string, struct{}) bool) {
+		for _, t := range s.types {
+			for id := range t.IDs() {
+				if !s.usesPool(t, id, p) {
+					continue
+				}
+				all++
+				if !yield(id, struct{}{}) {
+					return
+				}
+			}
 		}
-		count := 0
-		for range t.IDs() {
-			count++
-		}
-		related += fair.Held(group, fair.OneEach(t.IDs()), count)
-		all += int64(count)
 	}
+	related := fair.Held(group, users, func(string, struct{}) int64 { return 1 })
 	return fair.Fills(related, all)
+}
+
+func (s *Shard) usesPool(t kind.Groups, group string, p pool) bool {
+	if p == memberPool {
+		_, empty := t.EmptySince(group)
+		return !empty
+	}
+	_, isShare := t.(*share.Groups)
+	return isShare == (p == sharePool)
 }
 
 // admitEffects checks a decision that has been made. If it is refused, its effects fail like a write

@@ -191,6 +191,17 @@ func TestASmallApplicationOfAnotherGroupTypeIsNotTakenForTheLeak(t *testing.T) {
 	})
 }
 
+func TestGroupsWithoutMembersDoNotHideALeakOfMembers(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.setLimit("ottla.group.members.max.bytes", 128<<10)
+		for i := range 400 {
+			b.expectError(kerr.ErrorForCode(b.commit(fmt.Sprint("nightly-", i), 0, "")), nil)
+		}
+		b.fill(func(id string) int16 { return b.joinConsumer(id, "a") }, kerr.GroupMaxSizeReached)
+		b.expectError(kerr.ErrorForCode(b.joinConsumer("billing-1", "a")), nil)
+	})
+}
+
 func TestTaskOffsetsCountAndAreLeftOutBeyondTheLimit(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
 		const limit = 1 << 20

@@ -42,13 +42,13 @@ func (s *Shard) admitID(now time.Time, id string, t *transaction) error {
 	s.account.Publish(s.bytes.Get())
 	return s.account.Admit(now, budget.Request{
 		ID: id, Bytes: bytesOf(id, t), Refusal: kerr.PolicyViolation,
-		Leaks: func() bool { return fair.Fills(fair.Held(id, s.ids, s.all.Len()), int64(s.all.Len())) },
+		Leaks: func() bool { return fair.Dominates(id, s.ids) },
 	})
 }
 
-func (s *Shard) ids(yield func(string, int64) bool) {
+func (s *Shard) ids(yield func(string) bool) {
 	for id := range s.all.All() {
-		if !yield(id, 1) {
+		if !yield(id) {
 			return
 		}
 	}

@@ -11,9 +11,9 @@ import (
 // traffic is when and how much a connection has been used.
 type traffic struct {
 	meter      usage.Meter
-	ofNode     bool    // the reader's: the connection has sent a request that only nodes send
-	reserve    reserve // the reader's: see checkReserve
-	loginError int16   // the writer's: the last error code before the connection had an account
+	ofNode     bool     // the reader's: the connection has sent a request that only nodes send
+	reserves   reserves // the reader's: see checkReserve
+	loginError int16    // the writer's: the last error code before the connection had an account
 
 	// The connection's lock guards the other fields.
 	opened      time.Time

@@ -53,7 +53,7 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 		cs.lastFull = time.Now()
 		evicted, err = cs.prove(c, errListenerFull)
 	default:
-		c.traffic.reserve = cs.nextReserve(c.listener)
+		c.traffic.reserves = cs.nextReserves(c.listener)
 		cs.countClient(c)
 	}
 	if err == nil {

@@ -11,41 +11,47 @@ import (
 
 var errOverShare = errors.New("the broker is close to max.connections, and this application has many of them")
 
-// reserve names the limit whose last slots a connection has taken.
-type reserve uint8
+// reserves tells of which limits a connection has taken one of the last slots.
+type reserves struct{ broker, listener bool }
 
-const (
-	noReserve reserve = iota
-	brokerReserve
-	listenerReserve
-)
-
-// nextReserve returns the reserve from which the next client of a listener gets its slot.
-func (cs *connections) nextReserve(listener string) reserve {
+// nextReserves returns the reserves from which the next client of a listener gets its slot.
+func (cs *connections) nextReserves(listener string) reserves {
 	reached := func(used, limit int) bool { return fair.Reserve(limit) > 0 && used >= limit-fair.Reserve(limit) }
-	switch {
-	case reached(cs.perListener[listener], cs.maxPerListener[listener]):
-		return listenerReserve
-	case reached(cs.clients, cs.max), reached(cs.clients+cs.lent, cs.descriptors):
-		return brokerReserve
+	return reserves{
+		broker:   reached(cs.clients, cs.max) || reached(cs.clients+cs.lent, cs.descriptors),
+		listener: reached(cs.perListener[listener], cs.maxPerListener[listener]),
 	}
-	return noReserve
 }
 
-// checkReserve refuses a connection from the reserve at its first request after the login, if its application has a
-// quarter of the limit's connections. Many applications keep their library's client id, so the address must have its
-// part too.
+// checkReserve refuses a connection from a reserve at its first request after the login, if its application fills that
+// limit.
 func (c *Conn) checkReserve(call *Call) error {
-	taken := c.traffic.reserve
-	if taken == noReserve || c.login.pending.Load() {
+	taken := c.traffic.reserves
+	if taken == (reserves{}) || c.login.pending.Load() {
 		return nil
 	}
-	c.traffic.reserve = noReserve
+	c.traffic.reserves = reserves{}
 	if call.Key >= knownKeys || c.peer.Load() != nil { // a node's handshake, or what follows it
 		return nil
 	}
-	user, family := c.Principal(), fair.Family(call.ClientID)
-	sample := c.server.sample(func(other *Conn) bool { return taken == brokerReserve || other.listener == c.listener })
+	s := c.server
+	fillsBroker := taken.broker && c.fills(call.ClientID, s.sample(func(*Conn) bool { return true }))
+	sameListener := func(other *Conn) bool { return other.listener == c.listener }
+	fillsListener := taken.listener && c.fills(call.ClientID, s.sample(sameListener))
+	if !fillsBroker && !fillsListener {
+		return nil
+	}
+	s.o.Metrics.refuse()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns.lastFull = call.Received
+	return errOverShare
+}
+
+// fills reports whether the connection's application has a quarter of the sample. Many applications keep their
+// library's client id, so the address must have its part too.
+func (c *Conn) fills(clientID string, sample []*Conn) bool {
+	user, family := c.Principal(), fair.Family(clientID)
 	related, atAddress := 0, 0
 	for _, other := range sample {
 		if other != c && other.Principal() == user && fair.Family(other.Activity().ClientID) == family {
@@ -55,15 +61,7 @@ func (c *Conn) checkReserve(call *Call) error {
 			}
 		}
 	}
-	if related < len(sample)/4 || atAddress < len(sample)/64 {
-		return nil
-	}
-	s := c.server
-	s.o.Metrics.refuse()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.conns.lastFull = call.Received
-	return errOverShare
+	return related >= len(sample)/4 && atAddress >= len(sample)/64
 }
 
 // LastFull returns when a connection last met a limit that all addresses share, or the zero time.

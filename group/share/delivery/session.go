@@ -108,7 +108,8 @@ func (c *sessions) enter(req *sharefetch.Request, r *request, tick uint64) (ente
 
 // open starts a session, in place of old if that is not nil. As in Kafka, the member keeps its records.
 func (c *sessions) open(req *sharefetch.Request, r *request, old *session, tick uint64) (entered, error) {
-	if old == nil && !c.fits(req.Group, len(c.byMember)+1, c.maxSessions, func(*session) int { return 1 }) {
+	one := func(string, *session) int64 { return 1 }
+	if old == nil && !c.fits(req.Group, len(c.byMember)+1, c.maxSessions, one) {
 		return entered{}, kerr.ShareSessionLimitReached
 	}
 	s := &session{
@@ -129,18 +130,20 @@ func (c *sessions) open(req *sharefetch.Request, r *request, old *session, tick 
 
 // fits reports whether a group may raise the use of a limit to total. Groups that hold much of it leave a reserve.
 // use tells how much of the limit a session holds.
-func (c *sessions) fits(group string, total, limit int, use func(*session) int) bool {
+func (c *sessions) fits(group string, total, limit int, use func(string, *session) int64) bool {
 	if total <= limit-fair.Reserve(limit) {
 		return true
 	}
-	holders := func(yield func(string, int64) bool) {
-		for key, s := range c.byMember {
-			if !yield(key.group, int64(use(s))) {
-				return
-			}
+	return total <= limit && !fair.Fills(fair.Held(group, c.byGroup, use), int64(total))
+}
+
+// byGroup yields each session with its group.
+func (c *sessions) byGroup(yield func(string, *session) bool) {
+	for key, s := range c.byMember {
+		if !yield(key.group, s) {
+			return
 		}
 	}
-	return total <= limit && !fair.Fills(fair.Held(group, holders, len(c.byMember)), int64(total))
 }
 
 func (c *sessions) errTooManyPartitions() error {
@@ -158,7 +161,7 @@ func (c *sessions) change(s *session, f *sharefetch.Fetch, tick uint64) bool {
 			added = append(added, &sessionPartition{TopicIDPartition: p, added: tick})
 		}
 	}
-	partitions := func(s *session) int { return len(s.partitions) }
+	partitions := func(_ string, s *session) int64 { return int64(len(s.partitions)) }
 	if len(added) > 0 && !c.fits(s.group, c.partitions+len(added), c.maxPartitions, partitions) {
 		for _, p := range added {
 			delete(s.index, p.TopicIDPartition)

@@ -1,7 +1,7 @@
 // Package fair tells which application is using up a shared limit, so that it can be refused before the others.
 //
-// An application that leaks connections, groups, transactional ids or subjects gives them similar names. So a sample
-// of the names that a limit holds shows the application, on any broker and without state of its own.
+// An application that leaks connections, groups, transactional ids or subjects gives them similar names. So the
+// names that a limit holds show the application, on any broker and without state of its own.
 package fair
 
 import (
@@ -35,36 +35,39 @@ func Family(name string) string {
 	return head
 }
 
-// Held estimates how much the family of name holds. holders yields count names, each with what it holds. Only the
-// first Sample of them are read, so their order must be random, as that of a map is.
-func Held(name string, holders iter.Seq2[string, int64], count int) int64 {
+// Dominates reports whether the family of name fills a limit of which each name holds about the same. It reads only
+// the first Sample names, so their order must be random, as that of a map is.
+func Dominates(name string, held iter.Seq[string]) bool {
 	family := Family(name)
-	var held, sampled int64
-	for other, amount := range holders {
-		if Family(other) == family {
-			held += amount
+	var related, all int64
+	for other := range held {
+		if isOf(family, other) {
+			related++
 		}
-		sampled++
-		if sampled == Sample {
-			return held * int64(count) / Sample
+		all++
+		if all == Sample {
+			break
+		}
+	}
+	return Fills(related, all)
+}
+
+// Held adds up what the family of name holds. It reads all names, because a sample would miss a large holder or
+// multiply it.
+func Held[V any](name string, holders iter.Seq2[string, V], amount func(name string, v V) int64) (held int64) {
+	family := Family(name)
+	for other, v := range holders {
+		if isOf(family, other) {
+			held += amount(other, v)
 		}
 	}
 	return held
 }
 
+func isOf(family, name string) bool { return strings.HasPrefix(name, family) && Family(name) == family }
+
 // Fills reports whether a family that holds so much of what is used counts as the one that fills the limit.
 func Fills(held, used int64) bool { return held >= 2 && held >= used/4 }
-
-// OneEach makes holders of names that hold one place each.
-func OneEach(names iter.Seq[string]) iter.Seq2[string, int64] {
-	return func(yield func(string, int64) bool) {
-		for name := range names {
-			if !yield(name, 1) {
-				return
-			}
-		}
-	}
-}
 
 // Reserve returns how many places of a counted limit are kept from an application that holds many. A small limit
 // stays exact, because a handful of places would help no one.

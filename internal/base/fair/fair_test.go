@@ -1,6 +1,8 @@
 package fair
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"testing"
 )
@@ -20,19 +22,26 @@ func TestNamesThatAnApplicationGeneratesAreOneFamily(t *testing.T) {
 	}
 }
 
-func TestOnlyAFamilyWithAQuarterOfTheNamesFillsALimit(t *testing.T) {
-	fills := func(name string, names []string) bool {
-		return Fills(Held(name, OneEach(slices.Values(names)), len(names)), int64(len(names)))
-	}
+func TestOnlyAFamilyWithAQuarterOfTheNamesDominates(t *testing.T) {
 	held := slices.Concat(slices.Repeat([]string{"leak-1"}, 10), []string{"billing-1", "billing-2", "shipping"})
-	for _, names := range [][]string{held, slices.Repeat(held, 100)} {
-		for name, want := range map[string]bool{"leak-2": true, "billing-3": false, "shipping": false, "new": false} {
-			if got := fills(name, names); got != want {
-				t.Errorf("%s among %d names: %v", name, len(names), got)
-			}
+	for name, want := range map[string]bool{"leak-2": true, "billing-3": false, "shipping": false, "new": false} {
+		if got := Dominates(name, slices.Values(held)); got != want {
+			t.Errorf("%s: %v", name, got)
 		}
 	}
-	if fills("alone", []string{"alone"}) {
-		t.Error("a single name fills the limit")
+	if Dominates("alone", slices.Values([]string{"alone"})) {
+		t.Error("a single name dominates")
+	}
+}
+
+func TestALargeHolderAmongManyCountsExactly(t *testing.T) {
+	holders := map[string]int64{"billing-value": 500, "billing-key": 7, "billing-eu-value": 90}
+	for i := range 10 * Sample {
+		holders[fmt.Sprint("leak-", i)] = 2
+	}
+	for name, want := range map[string]int64{"billing-value": 507, "leak-0": 20 * Sample, "new": 0} {
+		if got := Held(name, maps.All(holders), func(_ string, n int64) int64 { return n }); got != want {
+			t.Errorf("the family of %s holds %d, want %d", name, got, want)
+		}
 	}
 }

@@ -3,6 +3,8 @@ package store
 // This file estimates the memory of the state, for ottla.registry.max.bytes.
 
 import (
+	"maps"
+
 	"ottla/internal/base/fair"
 	"ottla/internal/registry/api"
 )
@@ -22,20 +24,12 @@ func (s *Schema) bytes() int64 {
 func (s *State) IsFilledBy(subject string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	subjects := func(yield func(string, int64) bool) {
-		for name := range s.versions {
-			if !yield(name, s.subjectBytes(name)) {
-				return
-			}
-		}
-	}
-	// The sample can miss a single large subject.
-	return fair.Fills(max(s.subjectBytes(subject), fair.Held(subject, subjects, len(s.versions))), s.bytes)
+	return fair.Fills(fair.Held(subject, maps.All(s.versions), s.subjectBytes), s.bytes)
 }
 
 // subjectBytes divides a schema among the versions that have it. The caller holds mu.
-func (s *State) subjectBytes(subject string) (n int64) {
-	for _, v := range s.versions[subject] {
+func (s *State) subjectBytes(subject string, versions []*Version) (n int64) {
+	for _, v := range versions {
 		n += entryBytes(subject) + v.Schema.bytes()/int64(max(1, len(s.uses[v.Schema])))
 	}
 	return n
