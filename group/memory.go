@@ -231,12 +231,15 @@ func (s *Shard) fillsPool(group string, p pool) bool {
 }
 
 func (s *Shard) usesPool(t kind.Groups, group string, p pool) bool {
-	if p == memberPool {
-		_, empty := t.EmptySince(group)
-		return !empty
+	shares, isShare := t.(*share.Groups)
+	switch {
+	case p != memberPool:
+		return isShare == (p == sharePool)
+	case isShare:
+		return shares.HasMembers(group)
 	}
-	_, isShare := t.(*share.Groups)
-	return isShare == (p == sharePool)
+	_, empty := t.EmptySince(group)
+	return !empty
 }
 
 // admitEffects checks a decision that has been made. If it is refused, its effects fail like a write

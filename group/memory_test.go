@@ -196,6 +196,8 @@ func TestGroupsWithoutMembersDoNotHideALeakOfMembers(t *testing.T) {
 		b.setLimit("ottla.group.members.max.bytes", 128<<10)
 		for i := range 400 {
 			b.expectError(kerr.ErrorForCode(b.commit(fmt.Sprint("nightly-", i), 0, "")), nil)
+			b.joinShare(fmt.Sprint("idle-", i), "a", 0)
+			b.expectError(kerr.ErrorForCode(b.joinShare(fmt.Sprint("idle-", i), "a", -1).ErrorCode), nil)
 		}
 		b.fill(func(id string) int16 { return b.joinConsumer(id, "a") }, kerr.GroupMaxSizeReached)
 		b.expectError(kerr.ErrorForCode(b.joinConsumer("billing-1", "a")), nil)

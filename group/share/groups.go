@@ -183,6 +183,12 @@ func (gs *Groups) HasMember(id, member string) bool {
 // IDs implements kind.Directory.
 func (gs *Groups) IDs() iter.Seq[string] { return kind.Keys(gs.groups) }
 
+// HasMembers reports whether a group exists and is not empty.
+func (gs *Groups) HasMembers(id string) bool {
+	g, ok := gs.groups.Get(id)
+	return ok && !g.isEmpty()
+}
+
 // Delete implements kind.Directory. It leaves the state in the share coordinator alone; see
 // BeginDeletion.
 func (gs *Groups) Delete(id string) (records []runtime.Record) {

@@ -61,7 +61,7 @@ func (c *Conn) fills(clientID string, sample []*Conn) bool {
 			}
 		}
 	}
-	return related >= len(sample)/4 && atAddress >= len(sample)/64
+	return fair.Fills(int64(related), int64(len(sample))) && atAddress >= len(sample)/64
 }
 
 // LastFull returns when a connection last met a limit that all addresses share, or the zero time.
