@@ -164,11 +164,6 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 		}
 	}
 	if h.HasProducer() && !h.Attributes.Control() {
-		if c.RestoredMs != 0 && h.BaseSequence == 0 {
-			if err := l.correctTimestamp(h.ProducerID, h.ProducerEpoch); err != nil {
-				return err
-			}
-		}
 		verdict, original, err := l.producers.Check(h, l.proof(&o))
 		if err != nil {
 			return err
@@ -210,6 +205,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 func (l *Log) proof(o *AppendOptions) producer.Proof {
 	return producer.Proof{
 		Needed: !o.Unverified, Guard: uint64(o.Guard), Bumps: o.Bumps, RestoredMs: l.config.Load().RestoredMs,
+		NoRetryOf: o.NoRetryOf,
 	}
 }
 

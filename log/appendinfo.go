@@ -34,6 +34,8 @@ type AppendOptions struct {
 	SameEpoch bool
 	// Floods says that the writer has lately brought many producer ids; see producer.State.AdmitFlooding.
 	Floods bool
+	// NoRetryOf is producer.Proof.NoRetryOf.
+	NoRetryOf protocol.Offset
 
 	// Of a transactional batch (KIP-890):
 	Guard      Guard // what Enlisted gave before the coordinator was asked

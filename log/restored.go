@@ -2,10 +2,7 @@ package log
 
 // This file tells a producer's retry from a new batch with the same sequences, for a topic that has been in the trash.
 
-import (
-	"ottla/log/batch"
-	"ottla/protocol"
-)
+import "ottla/log/batch"
 
 // ProducerStubs returns producer.State.Stubs.
 func (l *Log) ProducerStubs() ([]batch.Header, error) {
@@ -14,38 +11,29 @@ func (l *Log) ProducerStubs() ([]batch.Header, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range l.producers.Describe() {
-		if err := l.correctTimestamp(p.ID, p.Epoch); err != nil {
-			return nil, err
-		}
-	}
 	return l.producers.Stubs(nowMs()), nil
 }
 
-// FindBatch returns the last offset of the batch with an identity, or NoOffset if that is not among the latest of its
-// producer.
-func (l *Log) FindBatch(id batch.Identity) (protocol.Offset, error) {
+// FindBatch looks for the batch with an identity among the latest of its producer. If the local log no longer has
+// that batch, isLocal is false, and the header is that of an empty batch with its offsets and, unless the producers
+// were loaded from a snapshot since, its timestamp.
+func (l *Log) FindBatch(id batch.Identity) (h batch.Header, found, isLocal bool, _ error) {
 	if err := l.ensure(); err != nil {
-		return protocol.NoOffset, err
+		return h, false, false, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.Find(id), nil
-}
-
-// correctTimestamp reads the timestamp of a producer's last batch from the log. A snapshot has the time of the append
-// in its place. The caller holds mu.
-func (l *Log) correctTimestamp(id protocol.ProducerID, epoch protocol.ProducerEpoch) error {
-	last := l.producers.LastBatch(id, epoch)
-	if last == nil {
-		return nil
+	e, found := l.producers.Find(id)
+	if !found {
+		return h, false, false, nil
 	}
-	h, found, err := l.batchAt(last.LastOffset)
+	h, isLocal, err := l.batchAt(e.LastOffset)
 	if err != nil {
-		return storageError(err)
+		return h, false, false, storageError(err)
 	}
-	if found && h.LastOffset() == last.LastOffset {
-		last.Timestamp = h.MaxTimestamp
+	if isLocal && h.LastOffset() == e.LastOffset {
+		return h, true, true, nil
 	}
-	return nil
+	h = batch.Header{BaseOffset: e.FirstOffset(), LastOffsetDelta: e.OffsetDelta, MaxTimestamp: e.Timestamp}
+	return h, true, false, nil
 }

@@ -27,6 +27,11 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	} else if closing.Drained || !p.continuesTransaction(records) {
 		return p.closed()
 	}
+	if p.log.Config().RestoredMs != 0 {
+		if o.NoRetryOf, err = p.findOtherFirstBatch(epoch, records); err != nil {
+			return err
+		}
+	}
 	return p.appendIn(epoch, records, acks, o, info)
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/base/retry"
-	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -55,28 +54,6 @@ func (t *TableLeader) BelowMinISR() bool { return t.partition.flags.has(belowMin
 
 // Compacted reports whether the topic's cleanup.policy includes compact.
 func (t *TableLeader) Compacted() bool { return t.partition.log.Config().Compact }
-
-// ProducerStubs is log.Log.ProducerStubs.
-func (t *TableLeader) ProducerStubs() ([]batch.Header, error) {
-	stubs, err := t.partition.log.ProducerStubs()
-	return stubs, cmp.Or(err, t.check())
-}
-
-// StoresBatch reports whether a batch of another log is among the latest of its producer here. The timestamps must be
-// equal too, because a producer may count from 0 again. Only the batch itself has its own, so this may wait for tiered
-// storage.
-func (t *TableLeader) StoresBatch(ctx context.Context, h *batch.Header) (stored bool, _ error) {
-	at, err := t.partition.log.FindBatch(h.Identity())
-	if err != nil || at < t.partition.log.LogStartOffset() {
-		return false, cmp.Or(err, t.check())
-	}
-	err = t.Scan(ctx, at, at+1, func(own batch.Header, _ []byte, _ bool) bool {
-		// With LogAppendTime they differ. But a log with fewer offsets than the sequence has not seen it begin.
-		stored = own.MaxTimestamp == h.MaxTimestamp || protocol.Offset(h.BaseSequence) > h.BaseOffset
-		return false
-	})
-	return stored, err
-}
 
 // AwaitCommit returns when the high watermark has reached the log end offset, the leadership is over, or ctx ends.
 func (m *MirroredLeader) AwaitCommit(ctx context.Context) error {

@@ -111,16 +111,38 @@ func TestAMergeKnowsARetryOfABatchThatIsOnlyInTheStore(t *testing.T) {
 }
 
 func TestARestoredTopicKnowsARetryOfAProducersFirstBatch(t *testing.T) {
-	withSources(t, 1, func(r sourcesRig) {
-		id, createdAt := r.history().Live.ID, time.Now()
-		r.sendBatch(createdAt, 0, "a")
-		r.remove("t")
-		time.Sleep(time.Second)
-		same(r.t, "swaps", r.beginMerge(id), false)
-		r.sendBatch(createdAt, 0, "a")
-		r.sendBatch(time.Now(), 0, "b")
-		r.expectCommittedValues("t", "a", "b")
-	})
+	for name, configs := range map[string]map[string]string{
+		"local":           nil,
+		"only tiered":     {"remote.storage.enable": "true", "local.retention.ms": "1000"},
+		"log append time": {"message.timestamp.type": "LogAppendTime"},
+	} {
+		for _, sent := range []string{"before the deletion", "to the namesake"} {
+			t.Run(name+", "+sent, func(t *testing.T) {
+				withSources(t, 1, func(r sourcesRig) {
+					id, createdAt := r.history().Live.ID, time.Now()
+					merges := sent == "to the namesake"
+					for config, value := range configs {
+						r.set("t", config, value)
+					}
+					time.Sleep(time.Second)
+					if merges {
+						r.recreate()
+					}
+					r.sendBatch(createdAt, 0, "a")
+					if !merges {
+						time.Sleep(30 * time.Minute)
+						r.remove("t")
+					}
+					time.Sleep(time.Second)
+					same(r.t, "swaps", r.beginMerge(id), merges)
+					time.Sleep(5 * time.Second)
+					r.sendBatch(createdAt, 0, "a")
+					r.sendBatch(time.Now(), 0, "b")
+					r.expectCommittedValues("t", "a", "b")
+				})
+			})
+		}
+	}
 }
 
 func TestRecordsBehindAnOpenTransactionPrecedeThoseOfTheNextSource(t *testing.T) {

@@ -113,7 +113,7 @@ func (s *service) answer(ctx context.Context, req request) (resp response, err e
 	case opStores:
 		return s.stores(ctx, req)
 	case opStubs:
-		return s.stubs(req)
+		return s.stubs(ctx, req)
 	case opCopy, opCarry:
 		return s.copierOf(req.Swap).serve(ctx, req)
 	case opRewind:

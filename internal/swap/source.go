@@ -144,10 +144,10 @@ func (s *service) stores(ctx context.Context, req request) (resp response, _ err
 	return resp, err
 }
 
-func (s *service) stubs(req request) (resp response, _ error) {
+func (s *service) stubs(ctx context.Context, req request) (resp response, _ error) {
 	leader, err := s.Replicas.TableLeader(req.Topic, req.Partitions[0])
 	if err == nil {
-		resp.Stubs, err = leader.ProducerStubs()
+		resp.Stubs, err = leader.ProducerStubs(ctx)
 	}
 	return resp, err
 }

@@ -25,12 +25,14 @@ func TestAProducerMayCountFromZeroOnceAfterARestore(t *testing.T) {
 	}
 	s.Applied(at(0, data(0, 0, 2)), 0)
 	s.Applied(at(2, data(0, 2, 2)), 0)
-	expect(data(0, 0, 2), restored, Duplicate, nil) // a retry has the same timestamp
+	expect(data(0, 0, 2), restored, Duplicate, nil)
 	expect(stamped(3000, data(0, 0, 1)), Proof{}, Append, kerr.OutOfOrderSequenceNumber)
-	expect(stamped(3000, data(0, 0, 2)), restored, Append, nil)
+	expect(stamped(3000, data(0, 0, 1)), restored, Append, nil)
+	noRetry := Proof{RestoredMs: 2000, NoRetryOf: 2}
+	expect(stamped(3000, data(0, 0, 2)), noRetry, Append, nil)
 
 	s.Applied(at(4, stamped(3000, data(0, 0, 2))), 0)
-	expect(stamped(3000, data(0, 0, 2)), restored, Duplicate, nil)
+	expect(stamped(3000, data(0, 0, 2)), noRetry, Duplicate, nil) // it was compared with the first batch, not its own
 	expect(stamped(3001, data(0, 2, 2)), restored, Append, nil)
 	expect(stamped(3001, data(0, 0, 1)), restored, Append, kerr.OutOfOrderSequenceNumber)
 }

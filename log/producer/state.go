@@ -79,9 +79,7 @@ func (s *State) Knows(id protocol.ProducerID) bool { return s.producers[id] != n
 
 // Has reports whether Check would find a client's batch to be a Duplicate.
 func (s *State) Has(id batch.Identity) (found bool) {
-	if p := s.producers[id.ProducerID]; p != nil {
-		_, found = p.find(id)
-	}
+	_, found = s.Find(id)
 	return found
 }
 
@@ -96,7 +94,7 @@ func (s *State) Check(h *batch.Header, proof Proof) (v Verdict, duplicateOf Entr
 		return Append, Entry{}, nil
 	}
 	p := s.producers[h.ProducerID]
-	restarts := p != nil && p.restartsWith(h, proof.RestoredMs)
+	restarts := p != nil && p.restartsWith(h, &proof)
 	if p != nil && h.BaseSequence >= 0 && !restarts {
 		if e, ok := p.find(h.Identity()); ok {
 			return Duplicate, e, nil
