@@ -75,6 +75,12 @@ func (p platform) goCommand(args ...string) *exec.Cmd {
 	return cmd
 }
 
+// coldPackages handle no records. They are compiled without inlining, which makes the binary smaller.
+var coldPackages = []string{
+	"ottla/cmd/...", "ottla/internal/admin/...", "ottla/internal/console/...", "ottla/internal/health/...",
+	"github.com/spf13/...", "github.com/bufbuild/...", "go.yaml.in/...",
+}
+
 // stageFiles builds the platform's programs, and collects the licences of what they link.
 func (r release) stageFiles(p platform) error {
 	programs := []string{"./cmd/ottla"}
@@ -82,6 +88,9 @@ func (r release) stageFiles(p platform) error {
 		programs = append(programs, "./deploy/container")
 	}
 	build := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w " + r.ldflags, "-o", r.stage + "/"}
+	for _, pattern := range coldPackages {
+		build = append(build, "-gcflags="+pattern+"=-l")
+	}
 	if err := p.goCommand(slices.Concat(build, programs)...).Run(); err != nil {
 		return fmt.Errorf("go build: %w", err)
 	}
