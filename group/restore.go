@@ -67,7 +67,7 @@ func (c *Coordinator) RestoreOffsets(
 }
 
 // subscribers returns all members of a group if any of them reads a topic.
-func (s *Shard) subscribers(group, topic string) (members []string) {
+func (s *Shard) subscribers(group, topic string) []string {
 	t := s.typeOf(group)
 	if !t.Has(group) {
 		return nil
@@ -75,7 +75,11 @@ func (s *Shard) subscribers(group, topic string) (members []string) {
 	if reads, err := t.Subscriptions(group); err != nil || !reads(topic) { // fails for other members than consumers
 		return nil
 	}
-	view, _ := t.View(math.MaxInt64, group)
+	return memberIDs(t, math.MaxInt64, group)
+}
+
+func memberIDs(t kind.Groups, committed protocol.Offset, group string) (members []string) {
+	view, _ := t.View(committed, group)
 	for _, m := range view.Members {
 		members = append(members, m.ID)
 	}

@@ -83,11 +83,7 @@ func (s *Shard) findConsumers(committed protocol.Offset, r Rewind, to map[string
 		if err != nil || !(reads(r.Name) || s.hasConsumed(group, r)) {
 			continue
 		}
-		to[group] = nil
-		view, _ := t.View(committed, group)
-		for _, m := range view.Members {
-			to[group] = append(to[group], m.ID)
-		}
+		to[group] = memberIDs(t, committed, group)
 	}
 }
 

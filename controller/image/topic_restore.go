@@ -27,8 +27,11 @@ func (i *Image) Restoring(id protocol.TopicID) bool {
 }
 
 // RestoringTopics returns the topics that are Restoring.
-func (i *Image) RestoringTopics() (topics []*Topic) {
-	running := i.Config(internalScope, restorePartitions)
+func (i *Image) RestoringTopics() []*Topic { return i.topicsWith(restorePartitions) }
+
+// topicsWith returns the topics whose ids are the config names of an internal resource.
+func (i *Image) topicsWith(resource string) (topics []*Topic) {
+	running := i.Config(internalScope, resource)
 	if len(running) == 0 { // each change of the metadata asks, and sorting allocates
 		return nil
 	}

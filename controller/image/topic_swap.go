@@ -2,7 +2,6 @@ package image
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 
 	"ottla/controller/record"
@@ -27,18 +26,11 @@ func (i *Image) Swap(id protocol.TopicID) (swap *topicrestore.Swap) {
 }
 
 // SwappingTopics returns the topics that have a Swap, also for a Live view.
-func (i *Image) SwappingTopics() (topics []*Topic) {
-	running := i.Config(internalScope, restoreSwaps)
-	if len(running) == 0 {
+func (i *Image) SwappingTopics() []*Topic {
+	if len(i.Config(internalScope, restoreSwaps)) == 0 { // a view may allocate
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(running)) {
-		id, err := protocol.ParseID(name) // fails for the configs of a group that has the resource's name
-		if t := i.WithTrash().TopicByID(id); err == nil && t != nil {
-			topics = append(topics, t)
-		}
-	}
-	return topics
+	return i.WithTrash().topicsWith(restoreSwaps)
 }
 
 // SwapFor returns the topic that is about to get a name, or has only just got it, with its Swap. Both are nil if there

@@ -36,32 +36,11 @@ func withTrashDefault(img *image.Image, d *config.Definition) *config.Definition
 
 // askTrash answers trash.Tag.
 func askTrash(c *privateCall, req trash.Request) (any, error) {
-	if req.Action == trash.List {
+	if req.Action == trash.List || req.Action == trash.Status {
 		// A restore or a purge by name must see a deletion that another broker has just answered.
 		return answerLater(c, catchUpTimeout, func(done func(kmsg.Response, error)) {
 			c.Controller.Submit(protocol.Itself, quorumBarrier(), done)
-		}, func(_ kmsg.Response, err error) (any, error) {
-			img := c.Controller.Image().WithTrash()
-			answer := c.listTrash(img)
-			answer.Stale = err != nil
-			if req.As != "" {
-				answer.Live = new(protocol.TopicID)
-			}
-			if t := img.Live().Topic(req.As); t != nil && c.mayDescribe(protocol.ResourceTopic, req.As) {
-				*answer.Live = t.ID
-			}
-			return answer, nil
-		})
-	}
-	if req.Action == trash.Status { // likewise
-		return answerLater(c, catchUpTimeout, func(done func(kmsg.Response, error)) {
-			c.Controller.Submit(protocol.Itself, quorumBarrier(), done)
-		}, func(_ kmsg.Response, err error) (any, error) {
-			if err != nil {
-				return trash.Answer{Stale: true}, nil
-			}
-			return c.swapStatus(c.Controller.Image().WithTrash(), req)
-		})
+		}, func(_ kmsg.Response, err error) (any, error) { return c.describeTrash(req, err != nil) })
 	}
 	change, err := c.admitTrashChange(c.Controller.Image().WithTrash(), &req)
 	if err != nil {
@@ -75,6 +54,26 @@ func askTrash(c *privateCall, req trash.Request) (any, error) {
 		}
 		return decided.(*kmsg.EnvelopeResponse).ResponseData, nil
 	})
+}
+
+// describeTrash answers a List or a Status. stale says that this broker's metadata may be behind.
+func (r *request) describeTrash(req trash.Request, stale bool) (any, error) {
+	img := r.Controller.Image().WithTrash()
+	if req.Action == trash.Status {
+		if stale {
+			return trash.Answer{Stale: true}, nil
+		}
+		return r.swapStatus(img, req)
+	}
+	answer := r.listTrash(img)
+	answer.Stale = stale
+	if req.As != "" {
+		answer.Live = new(protocol.TopicID)
+	}
+	if t := img.Live().Topic(req.As); t != nil && r.mayDescribe(protocol.ResourceTopic, req.As) {
+		*answer.Live = t.ID
+	}
+	return answer, nil
 }
 
 func (r *request) listTrash(img *image.Image) trash.Answer {

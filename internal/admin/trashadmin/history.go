@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
@@ -79,7 +78,7 @@ func liveID(ctx context.Context, cl *kgo.Client, name string, listed trash.Answe
 	if listed.Live != nil {
 		return *listed.Live, nil
 	}
-	metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, cl)
+	metadata, err := admin.MetadataRequest(name).RequestWith(ctx, cl)
 	if err != nil {
 		return id, err
 	}

@@ -186,8 +186,9 @@ var (
 	TopicSwapping = upkeep.add("topic_swapping", Row{Severity: Warning,
 		Meaning: "A restored topic is [taking a live one's place](../operate/undo.md#when-the-name-is-taken). It is a " +
 			"problem if the name serves no client, and the restore does not advance.",
-		Advice: "The brokers go on by themselves. Deleting the topic cancels the restore, and leaves both in the trash",
-		Ends:   "the restore has finished"})
+		Advice: "The brokers go on by themselves. If a topic has the name, deleting it cancels the restore, and " +
+			"leaves both in the trash",
+		Ends: "the restore has finished"})
 	NotFinalized = upkeep.add("not_finalized", Row{Severity: Notice, Passes: true,
 		Meaning: "New features wait for [finalization](../operate/upgrade.md#finalize).",
 		Advice:  "Run `ottla cluster finalize`",

@@ -234,8 +234,8 @@ func (c *copier) publish(ctx context.Context, l *ledger) (keep map[string]bool, 
 			_, err = newest.Verify(ctx)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w. The copy keeps its moments. Run `ottla backup verify`, after which the brokers "+
-				"repair the backup, and copy again", err)
+			return nil, fmt.Errorf("%w. The copy keeps its moments. Run `ottla backup verify`, so that the brokers "+
+				"store again what later moments need. Copy again once `ottla backup status` shows a newer moment", err)
 		}
 	}
 	if err := prefix.CopyVotes(ctx, c.from, c.to); err != nil { // either store may have been claimed meanwhile
