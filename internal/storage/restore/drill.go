@@ -58,11 +58,15 @@ func CheckDrill(disk vfs.FS, dir string, joins bool, listeners []listener.Listen
 // mayServe reports whether a listener would get the connections to an address, if it were on that machine.
 func mayServe(listen, address string) bool {
 	host, port, err := net.SplitHostPort(listen)
-	if err != nil || !strings.HasSuffix(address, ":"+port) {
+	originalHost, samePort := strings.CutSuffix(address, ":"+port)
+	if err != nil || !samePort {
 		return false
 	}
-	ip := net.ParseIP(host)
-	return listen == address || host == "" || host == "localhost" || ip.IsUnspecified() || ip.IsLoopback()
+	ip, original := net.ParseIP(host), net.ParseIP(strings.Trim(originalHost, "[]"))
+	if ip == nil || original == nil { // a name can stand for any address
+		return true
+	}
+	return ip.Equal(original) || ip.IsUnspecified() || ip.IsLoopback()
 }
 
 // originalAddresses returns what the brokers of the original cluster advertise.
