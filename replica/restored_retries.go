@@ -68,19 +68,22 @@ func (p *Partition) findOtherFirstBatch(epoch protocol.LeaderEpoch, records []by
 // storage.
 func (t *TableLeader) StoresBatch(ctx context.Context, h *batch.Header) (bool, error) {
 	stored, found, err := t.findBatch(ctx, h.Identity())
-	isKept := found && stored.LastOffset() >= t.partition.log.LogStartOffset()
-	return err == nil && isKept && isRetryOf(&stored, h), err
+	if err != nil || !found || stored.LastOffset() < t.partition.log.LogStartOffset() {
+		return false, err
+	}
+	// Some clients give a retry new timestamps. But a log with fewer offsets than the sequence has not seen it begin.
+	return isRetryOf(&stored, h) || protocol.Offset(h.BaseSequence) > h.BaseOffset, nil
 }
 
 // ProducerStubs is log.Log.ProducerStubs. The stub of a batch that may still be retried gets the timestamp by which
-// isRetryOf knows that retry.
+// isRetryOf knows that retry. Clients are waiting, so tiered storage is not asked.
 func (t *TableLeader) ProducerStubs(ctx context.Context) ([]batch.Header, error) {
 	stubs, err := t.partition.log.ProducerStubs()
 	if err != nil {
 		return nil, err
 	}
 	for i := range stubs {
-		if stubs[i].BaseOffset == protocol.NoOffset {
+		if stubs[i].BaseOffset < t.partition.log.LocalStartOffset() {
 			continue
 		}
 		stored, found, err := t.findBatch(ctx, stubs[i].Identity())

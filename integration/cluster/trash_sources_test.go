@@ -3,7 +3,9 @@ package cluster
 // This file tests merges that meet a retried batch, several later topics or a broker whose metadata is behind.
 
 import (
+	"context"
 	"fmt"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -143,6 +146,55 @@ func TestARestoredTopicKnowsARetryOfAProducersFirstBatch(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestARetryWithNewTimestampsIsStoredOnce(t *testing.T) {
+	t.Run("after a restore", func(t *testing.T) {
+		withSources(t, 1, func(r sourcesRig) {
+			id := r.history().Live.ID
+			r.remove("t")
+			r.beginMerge(id)
+			time.Sleep(time.Hour)
+			for range 2 {
+				r.sendBatch(time.Now(), 0, "a")
+				r.sendBatch(time.Now(), 1, "b")
+				time.Sleep(time.Second)
+			}
+			r.expectCommittedValues("t", "a", "b")
+		})
+	})
+	t.Run("in a merge", func(t *testing.T) {
+		withSources(t, 1, func(r sourcesRig) {
+			id := r.history().Live.ID
+			r.sendBatch(time.Now(), 0, "a")
+			r.sendBatch(time.Now(), 1, "b")
+			r.recreate()
+			r.sendBatch(time.Now(), 1, "b")
+			r.beginMerge(id)
+			r.expectMerged(id, "a", "b")
+		})
+	})
+}
+
+func TestAReplacementDoesNotWaitForTheLiveTopicsStore(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id, cl := r.history().Live.ID, r.nodes[0].client(r.t)
+		r.recreate()
+		r.set("t", "remote.storage.enable", "true")
+		r.set("t", "local.retention.ms", "1000")
+		r.sendBatch(time.Now(), 0, "a")
+		time.Sleep(30 * time.Minute)
+		r.sendBatch(time.Now(), 1, "b")
+		r.faults.Set(vfs.Rule{Ops: vfs.OpOpen | vfs.OpRead | vfs.OpCreate, Path: "/store", Err: syscall.EIO})
+		defer r.faults.Set()
+		replace := trash.Request{As: "t", Displacement: topicrestore.Displacement{Replace: true}}
+		_, err := trashadmin.Restore(r.t.Context(), cl, trash.Entry{ID: id}, replace)
+		r.check(err)
+		ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
+		defer cancel()
+		_, err = trashadmin.AwaitSwap(ctx, cl, id, "t", func(string) {})
+		r.check(err)
+	})
 }
 
 func TestRecordsBehindAnOpenTransactionPrecedeThoseOfTheNextSource(t *testing.T) {

@@ -15,10 +15,12 @@ func (p *producer) restartsWith(h *batch.Header, proof *Proof) bool {
 	if proof.RestoredMs == 0 || h.BaseSequence != 0 || len(p.window) == 0 {
 		return false
 	}
-	if e, found := p.find(h.Identity()); found {
-		return e.LastOffset+1 == proof.NoRetryOf
+	if e, found := p.find(h.Identity()); found && e.LastOffset+1 != proof.NoRetryOf {
+		return false
 	}
-	return p.window[len(p.window)-1].Timestamp < proof.RestoredMs
+	// Only once, because some clients give each retry new timestamps. A replay makes seenMs too late, and a client's
+	// timestamp can be too.
+	return min(p.window[len(p.window)-1].Timestamp, p.seenMs) < proof.RestoredMs
 }
 
 // Find is Has, but returns the batch's entry.

@@ -31,7 +31,7 @@ func TestAProducerMayCountFromZeroOnceAfterARestore(t *testing.T) {
 	noRetry := Proof{RestoredMs: 2000, NoRetryOf: 2}
 	expect(stamped(3000, data(0, 0, 2)), noRetry, Append, nil)
 
-	s.Applied(at(4, stamped(3000, data(0, 0, 2))), 0)
+	s.Applied(at(4, stamped(3000, data(0, 0, 2))), 3000)
 	expect(stamped(3000, data(0, 0, 2)), noRetry, Duplicate, nil) // it was compared with the first batch, not its own
 	expect(stamped(3001, data(0, 2, 2)), restored, Append, nil)
 	expect(stamped(3001, data(0, 0, 1)), restored, Append, kerr.OutOfOrderSequenceNumber)
