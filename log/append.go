@@ -205,7 +205,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 func (l *Log) proof(o *AppendOptions) producer.Proof {
 	return producer.Proof{
 		Needed: !o.Unverified, Guard: uint64(o.Guard), Bumps: o.Bumps, RestoredMs: l.config.Load().RestoredMs,
-		NoRetryOf: o.NoRetryOf,
+		Lookalike: o.Lookalike,
 	}
 }
 

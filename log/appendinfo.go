@@ -2,6 +2,7 @@ package log
 
 import (
 	"ottla/log/batch"
+	"ottla/log/producer"
 	"ottla/protocol"
 )
 
@@ -34,8 +35,8 @@ type AppendOptions struct {
 	SameEpoch bool
 	// Floods says that the writer has lately brought many producer ids; see producer.State.AdmitFlooding.
 	Floods bool
-	// NoRetryOf is producer.Proof.NoRetryOf.
-	NoRetryOf protocol.Offset
+	// Lookalike lets a producer count from 0 again in a restored topic.
+	Lookalike producer.Lookalike
 
 	// Of a transactional batch (KIP-890):
 	Guard      Guard // what Enlisted gave before the coordinator was asked

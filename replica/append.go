@@ -28,7 +28,7 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 		return p.closed()
 	}
 	if p.log.Config().RestoredMs != 0 {
-		if o.NoRetryOf, err = p.findOtherFirstBatch(epoch, records); err != nil {
+		if o.Lookalike, err = p.findLookalike(epoch, records); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/batch"
+	"ottla/log/producer"
 	"ottla/protocol"
 )
 
@@ -44,35 +45,37 @@ func (t *TableLeader) findBatch(ctx context.Context, id batch.Identity) (stored 
 	return stored, true, err
 }
 
-// findOtherFirstBatch returns log.AppendOptions.NoRetryOf for a client's batch.
-func (p *Partition) findOtherFirstBatch(epoch protocol.LeaderEpoch, records []byte) (protocol.Offset, error) {
+// findLookalike returns log.AppendOptions.Lookalike for a client's batch.
+func (p *Partition) findLookalike(epoch protocol.LeaderEpoch, records []byte) (none producer.Lookalike, _ error) {
 	var h batch.Header
 	isValid := batch.ParseHeader(records, &h) == nil // the log refuses any other
 	if !isValid || h.BaseSequence != 0 || !p.log.HasBatch(h.Identity()) {
-		return 0, nil
+		return none, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), storedBatchTimeout)
 	defer cancel()
 	stored, found, err := (&TableLeader{partition: p, epoch: epoch}).findBatch(ctx, h.Identity())
 	if err != nil {
-		return 0, protocol.Errorf(kerr.NotLeaderForPartition,
+		return none, protocol.Errorf(kerr.NotLeaderForPartition,
 			"cannot tell yet whether %s has this batch of producer %d: %v", p.log.TopicPartition(), h.ProducerID, err)
 	}
 	if !found || isRetryOf(&stored, &h) {
-		return 0, nil
+		return none, nil
 	}
-	return stored.NextOffset(), nil
+	isEarlier := stored.Count == 0 || stored.BaseTimestamp < p.log.Config().RestoredMs
+	return producer.Lookalike{NextOffset: stored.NextOffset(), PredatesRestore: isEarlier}, nil
 }
 
 // StoresBatch reports whether a batch of another log is among the latest of its producer here. It may wait for tiered
-// storage.
-func (t *TableLeader) StoresBatch(ctx context.Context, h *batch.Header) (bool, error) {
+// storage. isNext says that the other log's topic had the name directly after this one.
+func (t *TableLeader) StoresBatch(ctx context.Context, h *batch.Header, isNext bool) (bool, error) {
 	stored, found, err := t.findBatch(ctx, h.Identity())
 	if err != nil || !found || stored.LastOffset() < t.partition.log.LogStartOffset() {
 		return false, err
 	}
 	// Some clients give a retry new timestamps. But a log with fewer offsets than the sequence has not seen it begin.
-	return isRetryOf(&stored, h) || protocol.Offset(h.BaseSequence) > h.BaseOffset, nil
+	continuesHere := isNext && protocol.Offset(h.BaseSequence) > h.BaseOffset
+	return continuesHere || isRetryOf(&stored, h), nil
 }
 
 // ProducerStubs is log.Log.ProducerStubs. The stub of a batch that may still be retried gets the timestamp by which

@@ -176,6 +176,20 @@ func TestARetryWithNewTimestampsIsStoredOnce(t *testing.T) {
 	})
 }
 
+func TestAMergeKeepsBatchesWhoseSequenceBeganAgainInAnEarlierSource(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id := r.history().Live.ID
+		r.sendBatch(time.Now(), 0, "a")
+		r.sendBatch(time.Now(), 1, "b")
+		r.recreate()
+		r.sendBatch(time.Now(), 0, "c")
+		r.recreate()
+		r.sendBatch(time.Now(), 1, "d")
+		r.beginMerge(id)
+		r.expectMerged(id, "a", "b", "c", "d")
+	})
+}
+
 func TestAReplacementDoesNotWaitForTheLiveTopicsStore(t *testing.T) {
 	withSources(t, 1, func(r sourcesRig) {
 		id, cl := r.history().Live.ID, r.nodes[0].client(r.t)

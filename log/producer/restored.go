@@ -9,18 +9,25 @@ import (
 	"ottla/protocol"
 )
 
+// Lookalike describes a stored batch that has a new batch's sequences, but other timestamps. The zero value is none.
+type Lookalike struct {
+	NextOffset      protocol.Offset
+	PredatesRestore bool // as far as its header tells
+}
+
 // restartsWith reports whether a batch begins the producer's sequence again. librdkafka forgets a partition that has
 // vanished, and then counts from 0 in the same epoch.
 func (p *producer) restartsWith(h *batch.Header, proof *Proof) bool {
 	if proof.RestoredMs == 0 || h.BaseSequence != 0 || len(p.window) == 0 {
 		return false
 	}
-	if e, found := p.find(h.Identity()); found && e.LastOffset+1 != proof.NoRetryOf {
-		return false
-	}
 	// Only once, because some clients give each retry new timestamps. A replay makes seenMs too late, and a client's
 	// timestamp can be too.
-	return min(p.window[len(p.window)-1].Timestamp, p.seenMs) < proof.RestoredMs
+	isFirstSince := min(p.window[len(p.window)-1].Timestamp, p.seenMs) < proof.RestoredMs
+	if e, found := p.find(h.Identity()); found {
+		return e.LastOffset+1 == proof.Lookalike.NextOffset && (isFirstSince || proof.Lookalike.PredatesRestore)
+	}
+	return isFirstSince
 }
 
 // Find is Has, but returns the batch's entry.

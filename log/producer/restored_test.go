@@ -28,13 +28,24 @@ func TestAProducerMayCountFromZeroOnceAfterARestore(t *testing.T) {
 	expect(data(0, 0, 2), restored, Duplicate, nil)
 	expect(stamped(3000, data(0, 0, 1)), Proof{}, Append, kerr.OutOfOrderSequenceNumber)
 	expect(stamped(3000, data(0, 0, 1)), restored, Append, nil)
-	noRetry := Proof{RestoredMs: 2000, NoRetryOf: 2}
+	noRetry := Proof{RestoredMs: 2000, Lookalike: Lookalike{NextOffset: 2}}
 	expect(stamped(3000, data(0, 0, 2)), noRetry, Append, nil)
 
 	s.Applied(at(4, stamped(3000, data(0, 0, 2))), 3000)
 	expect(stamped(3000, data(0, 0, 2)), noRetry, Duplicate, nil) // it was compared with the first batch, not its own
 	expect(stamped(3001, data(0, 2, 2)), restored, Append, nil)
 	expect(stamped(3001, data(0, 0, 1)), restored, Append, kerr.OutOfOrderSequenceNumber)
+}
+
+func TestALookalikeFromBeforeTheRestoreIsNoDuplicateAfterAReplay(t *testing.T) {
+	s := new(State)
+	s.Applied(at(0, stamped(2500, data(0, 0, 2))), 2500)
+	for predates, want := range map[bool]Verdict{true: Append, false: Duplicate} {
+		proof := Proof{RestoredMs: 2000, Lookalike: Lookalike{NextOffset: 2, PredatesRestore: predates}}
+		if got, _, err := s.Check(stamped(3000, data(0, 0, 2)), proof); got != want || err != nil {
+			t.Errorf("predates the restore: %v; got %v and %v", predates, got, err)
+		}
+	}
 }
 
 func TestStubsGiveAnotherLogTheSequences(t *testing.T) {

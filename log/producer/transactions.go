@@ -108,8 +108,7 @@ type Proof struct {
 	// RestoredMs is when the topic came back from the trash, or 0. A producer that has not written since may begin its
 	// sequence again.
 	RestoredMs int64
-	// NoRetryOf is the next offset of a stored batch that has this one's sequences but other records, or 0.
-	NoRetryOf protocol.Offset
+	Lookalike  Lookalike
 }
 
 // check is a question to the coordinator that is under way, or was answered and not used yet: whether a producer's transaction has this partition.
