@@ -67,15 +67,23 @@ func (p *Partition) findLookalike(epoch protocol.LeaderEpoch, records []byte) (n
 }
 
 // StoresBatch reports whether a batch of another log is among the latest of its producer here. It may wait for tiered
-// storage. isNext says that the other log's topic had the name directly after this one.
-func (t *TableLeader) StoresBatch(ctx context.Context, h *batch.Header, isNext bool) (bool, error) {
+// storage.
+func (t *TableLeader) StoresBatch(ctx context.Context, h *batch.Header) (bool, error) {
 	stored, found, err := t.findBatch(ctx, h.Identity())
 	if err != nil || !found || stored.LastOffset() < t.partition.log.LogStartOffset() {
 		return false, err
 	}
-	// Some clients give a retry new timestamps. But a log with fewer offsets than the sequence has not seen it begin.
-	continuesHere := isNext && protocol.Offset(h.BaseSequence) > h.BaseOffset
-	return continuesHere || isRetryOf(&stored, h), nil
+	isRetry := isRetryOf(&stored, h)
+	// Some clients give a retry new timestamps. Equal records alone could be a producer's new start with its usual ones,
+	// but a log with fewer offsets than the sequence has not seen that start.
+	if !isRetry && protocol.Offset(h.BaseSequence) > h.BaseOffset {
+		last := stored.LastOffset()
+		err = t.Scan(ctx, last, last+1, func(_ batch.Header, whole []byte, _ bool) bool {
+			isRetry = batch.SameRecords(whole, h)
+			return false
+		})
+	}
+	return isRetry, err
 }
 
 // ProducerStubs is log.Log.ProducerStubs. The stub of a batch that may still be retried gets the timestamp by which

@@ -43,7 +43,6 @@ type request struct {
 
 	Topic      protocol.TopicID `json:"topic,omitzero"`
 	Headers    []batch.Header   `json:"headers,omitempty"`
-	IsNext     bool             `json:"is_next,omitempty"` // Headers are of the source that directly follows Topic
 	Partitions []int32          `json:"partitions,omitempty"`
 	From       protocol.Offset  `json:"from,omitempty"`
 	To         protocol.Offset  `json:"to,omitempty"`

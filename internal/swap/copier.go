@@ -183,7 +183,7 @@ func (p *pass) distribute(
 		// The deletion may have cut off the response to a batch, which its producer has then sent to the source.
 		isRetry := false
 		if t.index == source.Partition && h.HasProducer() && err == nil {
-			isRetry, err = t.reader.StoresBatch(ctx, h, source.ID == p.swap.Sources[0].ID)
+			isRetry, err = t.reader.StoresBatch(ctx, h)
 		}
 		if isRetry {
 			t.builder.Reset()

@@ -107,27 +107,24 @@ func (s *service) read(ctx context.Context, req request, swap *topicrestore.Swap
 		resp.Next = h.NextOffset()
 		return false
 	})
-	for i, earlier := range swap.Sources {
+	for _, earlier := range swap.Sources {
 		if err != nil || earlier.ID == req.Topic {
 			break
 		}
 		partition := protocol.TopicIDPartition{ID: earlier.ID, Partition: req.Partitions[0]}
-		isNext := i+1 < len(swap.Sources) && swap.Sources[i+1].ID == req.Topic
-		ask := request{Op: opStores, Swap: req.Swap, Headers: headers, IsNext: isNext}
-		resp.Batches, headers, err = s.dropRetries(ctx, ask, partition, resp.Batches)
+		resp.Batches, headers, err = s.dropRetries(ctx, req.Swap, partition, resp.Batches, headers)
 	}
 	return resp, err
 }
 
 // dropRetries removes the batches that an earlier source has too, because its deletion has cut off their responses.
 func (s *service) dropRetries(
-	ctx context.Context, ask request, earlier protocol.TopicIDPartition, batches []byte,
+	ctx context.Context, id swapID, earlier protocol.TopicIDPartition, batches []byte, headers []batch.Header,
 ) (kept []byte, keptHeaders []batch.Header, _ error) {
-	headers := ask.Headers
 	if s.Image().Partition(earlier.ID, earlier.Partition) == nil {
 		return batches, headers, nil
 	}
-	resp, err := s.callLeader(ctx, earlier, ask)
+	resp, err := s.callLeader(ctx, earlier, request{Op: opStores, Swap: id, Headers: headers})
 	for i, isRetry := range resp.Stored {
 		size := headers[i].Size()
 		if !isRetry {
@@ -142,7 +139,7 @@ func (s *service) stores(ctx context.Context, req request) (resp response, _ err
 	leader, err := s.Replicas.TableLeader(req.Topic, req.Partitions[0])
 	resp.Stored = make([]bool, len(req.Headers))
 	for i := 0; i < len(req.Headers) && err == nil; i++ {
-		resp.Stored[i], err = leader.StoresBatch(ctx, &req.Headers[i], req.IsNext)
+		resp.Stored[i], err = leader.StoresBatch(ctx, &req.Headers[i])
 	}
 	return resp, err
 }

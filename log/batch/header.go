@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -184,6 +185,16 @@ func (h *Header) check() error {
 		return protocol.Errorf(kerr.UnsupportedCompressionType, "unknown compression type id: %d", h.Attributes.Codec())
 	}
 	return nil
+}
+
+// SameRecords reports whether the batch with header h has the records of b, whatever the timestamps in the headers.
+func SameRecords(b []byte, h *Header) bool {
+	if len(b) != h.Size() {
+		return false
+	}
+	b = slices.Clone(b)
+	h.encode(b)
+	return CheckCRC(b)
 }
 
 // CheckCRC tells whether the batch at the start of b is whole and its CRC is right. It trusts nothing in b.
