@@ -21,11 +21,25 @@ type returnTimes interface {
 	ReturnedAt(protocol.TopicID) time.Time
 }
 
+// retentionStarter is an optional part of kind.Cluster.
+type retentionStarter interface {
+	// OffsetRetentionStart is when the cluster was restored, or upgraded to strictExpiryLevel, or else the zero time.
+	OffsetRetentionStart() time.Time
+}
+
+// inFirstRetention reports whether it is too soon after a restore or an upgrade for anything to expire.
+func (s *Shard) inFirstRetention(cluster kind.Cluster, now time.Time) bool {
+	r, ok := cluster.(retentionStarter)
+	return ok && now.Sub(r.OffsetRetentionStart()) < s.settings.Retention
+}
+
 // expireOffsets deletes the abandoned offsets that nothing holds (KIP-211), and the empty groups that have none left.
 // What does not fit into one append waits for the next call, which is at once.
 func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 	s.nextCheck = now.Add(s.settings.RetentionCheck)
-	strict := s.settings.RetentionSet && s.shares.Cluster().Feature(protocol.MetadataFeature) >= strictExpiryLevel
+	cluster := s.shares.Cluster()
+	strict := s.settings.RetentionSet && cluster.Feature(protocol.MetadataFeature) >= strictExpiryLevel
+	tooSoon := s.inFirstRetention(cluster, now)
 	var records []runtime.Record
 	for _, id := range slices.Sorted(s.groupIDs) {
 		use := s.useOf(id, now)
@@ -34,7 +48,7 @@ func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 		}
 		rule := use.rule
 		rule.Held = func(tp protocol.TopicPartition, c offsets.Commit) bool {
-			return use.subscribes(tp.Topic) || s.held(now, id, tp, c, strict)
+			return tooSoon || use.subscribes(tp.Topic) || s.held(now, id, tp, c, strict)
 		}
 		gone := s.offsets.Expire(id, rule)
 		part, whole := atMost(append(records, gone...))

@@ -15,9 +15,11 @@ import (
 type clusterAtLevel struct {
 	noCluster
 	level int16
+	since time.Time
 }
 
-func (c clusterAtLevel) Feature(string) int16 { return c.level }
+func (c clusterAtLevel) Feature(string) int16            { return c.level }
+func (c clusterAtLevel) OffsetRetentionStart() time.Time { return c.since }
 
 type returnedTopics struct {
 	*fakeTopics
@@ -121,4 +123,20 @@ func TestAnAbandonedOffsetHasNoLagSeries(t *testing.T) {
 	b.now = b.now.Add(b.c.Settings.Retention)
 	b.commit("used", 0, 5)
 	b.expect(map[string]float64{"records used 0 t": 0, "seconds used 0 t": 0})
+}
+
+func TestTheRetentionStartsAgainWhenAnUpgradeIsFinalized(t *testing.T) {
+	b := newExpiryBench(t, true, 8)
+	b.commitAt("t", 7)
+	b.advance(5 * time.Hour)
+	finalized := clusterAtLevel{level: 9, since: b.now}
+	b.c.Cluster = func() kind.Cluster { return finalized }
+	b.load()
+	if b.advance(59 * time.Minute); !b.shard.offsets.Has("g") {
+		t.Error("the offset has expired early")
+	}
+	b.load()
+	if b.advance(2 * time.Minute); b.shard.offsets.Has("g") {
+		t.Error("the offset has not expired")
+	}
 }

@@ -49,7 +49,7 @@ func (c *Coordinator) PartitionsAdded() {
 // checkIdleShares is the share groups' part of the periodic check for expired offsets.
 func (s *Shard) checkIdleShares(now time.Time) {
 	s.scheduleShareUpkeep(now)
-	if s.shareUpkeep.expire == nil || s.shareUpkeep.expiring.Load() {
+	if s.shareUpkeep.expire == nil || s.shareUpkeep.expiring.Load() || s.inFirstRetention(s.shares.Cluster(), now) {
 		return
 	}
 	var idle []string

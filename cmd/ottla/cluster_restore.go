@@ -376,11 +376,7 @@ func printMoment(w io.Writer, r *restore.Report) {
 			"That takes space. Set them back once the moment has proved right, and the consumers have caught up:")
 	}
 	for _, e := range r.Extended {
-		if e.Resource == restore.Static {
-			fmt.Fprintf(w, "  delete the file ottla.restored, and restart the nodes with %s=%d\n", e.Name, e.From)
-		} else {
-			fmt.Fprintf(w, "  ottla config set %s %s=%d\n", admin.ShellQuote(e.Resource), e.Name, e.From)
-		}
+		fmt.Fprintf(w, "  ottla config set %s %s=%d\n", admin.ShellQuote(e.Resource), e.Name, e.From)
 	}
 }
 

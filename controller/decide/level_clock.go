@@ -68,8 +68,7 @@ func ReviewUpgrade(static map[string]string, v *image.Image, now time.Time) (_ [
 	afterMs := finalizeAfterMs(static, v)
 	sinceMs, running := upgradeClock(v, level)
 	switch {
-	case afterMs == 0:
-		return RaiseFormat(v), time.Time{}
+	case afterMs == 0: // nothing to wait for
 	case v.MetadataLevel() < firstReleasedLevel:
 		return raiseTo(v, min(level, firstReleasedLevel)), time.Time{}
 	case !running:
@@ -81,7 +80,16 @@ func ReviewUpgrade(static map[string]string, v *image.Image, now time.Time) (_ [
 	case len(fencedBrokers(v)) > 0: // it may be down because of the upgrade, or on its way back
 		return nil, time.Time{}
 	}
-	return RaiseFormat(v), time.Time{}
+	return append(RaiseFormat(v), restartOffsetRetention(v, level, now)...), time.Time{}
+}
+
+// restartOffsetRetention returns the records that go with raising ottla.metadata to level. They give idle groups a
+// whole retention in which to commit, before the stricter expiry applies to them.
+func restartOffsetRetention(v *image.Image, level int16, now time.Time) []*record.Record {
+	if v.MetadataLevel() >= record.LevelOfOffsetExpiry || level < record.LevelOfOffsetExpiry {
+		return nil
+	}
+	return v.OffsetRetentionRecords(now)
 }
 
 func fencedBrokers(v *image.Image) (ids []int32) {

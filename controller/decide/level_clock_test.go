@@ -178,3 +178,30 @@ func TestUpdateFeaturesRespectsDependenciesOnTheMetadataLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestFinalizationRestartsTheRetentionOfOffsets(t *testing.T) {
+	for name, finalize := range map[string]func(*upgrading){
+		"by itself": func(u *upgrading) { u.wantAfter(week, record.MaxLevel) },
+		"at once":   func(u *upgrading) { u.set("0") },
+		"on request": func(u *upgrading) {
+			req := &kmsg.UpdateFeaturesRequest{Version: 2, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+				{Feature: record.Feature, MaxVersionLevel: record.MaxLevel, UpgradeType: upgrade},
+			}}
+			outcome, err := Decide(Env{}, u.v, u.now, protocol.Itself, req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			u.apply(outcome.Records...)
+		},
+	} {
+		u := newUpgrading(t)
+		u.run(1, record.MaxLevel)
+		u.run(2, record.MaxLevel)
+		finalize(u)
+		want := u.now
+		finalize(u)
+		if got := u.v.OffsetRetentionStart(); !got.Equal(want) {
+			t.Errorf("%s: the retention starts at %v, want %v", name, got, want)
+		}
+	}
+}

@@ -49,6 +49,7 @@ func (d *decision) updateFeatures(req *kmsg.UpdateFeaturesRequest) (Outcome, err
 			}
 		}
 	}
+	d.records = append(d.records, restartOffsetRetention(d.view, metadataLevel, d.now)...)
 	if req.Version < 2 {
 		none := "NONE" // as Kafka says it
 		for n := range req.FeatureUpdates {

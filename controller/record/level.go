@@ -160,3 +160,6 @@ const LevelOfSwaps int16 = 9
 
 // LevelOfPins is the level of Feature from which an explicit placement keeps the balancer from its own topic only.
 const LevelOfPins int16 = 9
+
+// LevelOfOffsetExpiry is the level of Feature from which a set offsets.retention.minutes also expires usable offsets.
+const LevelOfOffsetExpiry int16 = 9

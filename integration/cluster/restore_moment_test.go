@@ -240,7 +240,7 @@ func TestAnOldMomentDoesNotExpireAtTheStart(t *testing.T) {
 		r.flushStore()
 		r.crash()
 		time.Sleep(2 * time.Hour)
-		if report := r.restore(restore.Options{}); len(report.Extended) != 4 {
+		if report := r.restore(restore.Options{}); len(report.Extended) != 3 {
 			t.Errorf("the extended limits are %+v", report.Extended)
 		}
 		time.Sleep(11 * time.Minute)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/controller/image"
 	"ottla/group/kind"
@@ -100,3 +101,6 @@ func (c *groupCluster) groupTopic(t *image.Topic) (kind.Topic, bool) {
 	mirrored := c.img.MirroredTopic(t.ID).Mirrored()
 	return kind.Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions)), Mirrored: mirrored}, true
 }
+
+// OffsetRetentionStart implements the group coordinator's retentionStarter.
+func (c *groupCluster) OffsetRetentionStart() time.Time { return c.img.OffsetRetentionStart() }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -152,9 +151,6 @@ func (p *plan) fitCommit(key commitKey, c commit) (_ runtime.Record, changed boo
 		return runtime.Record{Key: c.key}, true, nil
 	}
 	p.groups[key.group] = true
-	if v.CommitTimestamp > 0 {
-		p.oldestCommitAge = max(p.oldestCommitAge, p.now.Sub(time.UnixMilli(v.CommitTimestamp)))
-	}
 	part, exists := p.partitions[protocol.TopicIDPartition{ID: t.ID, Partition: key.partition}]
 	otherTopic := v.TopicID != [16]byte{} && v.TopicID != t.ID // the coordinator ignores such a commit
 	if !exists || otherTopic || move.From < 0 || part.Start < part.End && move.From <= part.End {

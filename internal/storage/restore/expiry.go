@@ -22,12 +22,9 @@ const (
 
 const maxGuessTime = 24 * time.Hour
 
-// Static is the Resource of a setting that each node has to be started with.
-const Static = "static"
-
 // Extension is a time limit that the restore has raised.
 type Extension struct {
-	Resource string `json:"resource"` // as `ottla config` names it, or Static
+	Resource string `json:"resource"` // as `ottla config` names it
 	Name     string `json:"name"`
 	From     int64  `json:"from"`
 	To       int64  `json:"to"`
@@ -57,14 +54,6 @@ func (p *plan) extendSafeguard(name, limit string) (_ string, extended bool) {
 		return p.extend("cluster", name, limit, time.Millisecond)
 	case name == marker.BackupRetentionMs && !p.o.At.IsZero():
 		return p.extendBackup(limit)
-	case name == safeguard.OffsetsRetention && limit == config.Lookup(config.Broker, name).Default:
-		// Left unset, it keeps every usable offset. To require a value would make the old ones expire.
-	case name == safeguard.OffsetsRetention:
-		// Each node needs this setting, so it is required only if an offset may expire within the hour.
-		minutes, err := strconv.ParseFloat(limit, 64)
-		if err == nil && p.oldestCommitAge > 0 && (p.oldestCommitAge+time.Hour).Minutes() > minutes {
-			return p.extend(Static, name, limit, time.Minute)
-		}
 	}
 	return limit, false
 }

@@ -114,7 +114,7 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 		// These are last, because they replace the old cluster's values.
 		last := slices.Concat(p.pushStopRecords(), p.unforwardRecords(), p.safeguards.records, p.purgeRecords(),
 			p.rewindRecords(), p.streamsNoticeRecords(), p.image.InheritedGenerationRecords(0),
-			p.image.CatalogLossRecords(0))
+			p.image.CatalogLossRecords(0), p.image.OffsetRetentionRecords(p.now))
 		losses := p.beyond(1, func(img *image.Image) int64 { return int64(img.RegistryLosses()) })
 		for _, r := range append(last, p.image.RegistryLossRecord(int32(losses)-p.image.RegistryLosses())) {
 			if !yield(r) {

@@ -53,8 +53,7 @@ type plan struct {
 	safeguards safeguards
 	inspection inspection
 
-	oldestCommitAge time.Duration
-	bytesRead       int64 // of the moment
+	bytesRead int64 // of the moment
 }
 
 // readPlan reads the journal for the cluster of the given generation, and writes its logs to t, if any.

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"ottla/controller/record"
 	"ottla/internal/base/marker"
@@ -136,7 +134,6 @@ func (p *plan) keepAllInDoubt() {
 	if wasCompacted && !cluster.IsSet(safeguard.CleanupPolicy) {
 		p.inherit(safeguard.CleanupPolicy, "") // neither deletes nor compacts
 	}
-	p.keepOldCommits()
 	text := fmt.Sprintf("the store has no record of the old brokers' static settings: it has lost that, or they ran "+
 		"below level %d of %s. Start the nodes with those settings, above all for retention, %s and %s",
 		record.LevelOfCustody, record.Feature, safeguard.CleanupPolicy, safeguard.OffsetsRetention)
@@ -145,18 +142,6 @@ func (p *plan) keepAllInDoubt() {
 			"have the right settings, run `ottla config unset cluster " + strings.Join(names, " ") + "`"
 	}
 	p.warn("%s", text)
-}
-
-// keepOldCommits gives the committed offsets one more default retention period, if the default could expire one at once.
-func (p *plan) keepOldCommits() {
-	const day = 24 * time.Hour
-	retention := time.Duration(config.Values{}.Int(safeguard.OffsetsRetention)) * time.Minute
-	if p.oldestCommitAge <= retention {
-		return
-	}
-	minutes := strconv.Itoa(int((p.oldestCommitAge.Truncate(day) + day + retention).Minutes()))
-	p.report.RequiredSettings[safeguard.OffsetsRetention] = minutes
-	p.safeguards.accepted[safeguard.OffsetsRetention] = []string{minutes}
 }
 
 // checkSafeguards refuses a node that is laxer than the old brokers in any safeguard.

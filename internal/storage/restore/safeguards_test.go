@@ -4,9 +4,6 @@ import (
 	"maps"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/record"
 	"ottla/internal/storage/catalog"
@@ -115,7 +112,7 @@ func TestARestoredNodeRefusesLaxerSettings(t *testing.T) {
 	})
 }
 
-func TestAJournalWithoutSettingsKeepsCompactedTopicsAndOldCommits(t *testing.T) {
+func TestAJournalWithoutSettingsKeepsCompactedTopics(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *lostCluster) {
 		c.apply(setting(config.Topic, "tiered", "retention.ms", "5"))
 		id := protocol.TopicIDPartition{ID: topicIDs["tiered"]}
@@ -128,12 +125,8 @@ func TestAJournalWithoutSettingsKeepsCompactedTopicsAndOldCommits(t *testing.T) 
 			t.Errorf("without a sign of other settings: %+v", p.report)
 		}
 		p.entries[id] = catalog.Entry{Cleaned: 100}
-		old := kmsg.OffsetCommitValue{Version: 3, CommitTimestamp: p.now.Add(-29*24*time.Hour - time.Hour).UnixMilli()}
-		_, _, err := p.fitCommit(commitKey{"group", "tiered", 0}, commit{value: old.AppendTo(nil)})
-		check(t, err)
 		p.keepAllInDoubt()
-		if !maps.Equal(p.report.InheritedConfigs, settings{"log.cleanup.policy": ""}) ||
-			!maps.Equal(p.report.RequiredSettings, settings{"offsets.retention.minutes": "53280"}) { // 37 days
+		if !maps.Equal(p.report.InheritedConfigs, settings{"log.cleanup.policy": ""}) || len(p.report.RequiredSettings) > 0 {
 			t.Errorf("%+v", p.report)
 		}
 	})
