@@ -1,6 +1,7 @@
 package group
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -37,6 +38,7 @@ func (s *Shard) inFirstRetention(cluster kind.Cluster, now time.Time) bool {
 // What does not fit into one append waits for the next call, which is at once.
 func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 	s.nextCheck = now.Add(s.settings.RetentionCheck)
+	s.noteMembers(now)
 	cluster := s.shares.Cluster()
 	strict := s.settings.RetentionSet && cluster.Feature(protocol.MetadataFeature) >= strictExpiryLevel
 	tooSoon := s.inFirstRetention(cluster, now)
@@ -64,6 +66,22 @@ func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 	return records
 }
 
+// noteMembers updates lastActive. Without it, a group that has long had nothing to commit on a quiet topic would
+// lose its offsets to a check that finds it empty during a restart of its consumers.
+func (s *Shard) noteMembers(now time.Time) {
+	active := map[string]time.Time{}
+	for _, t := range []kind.Groups{s.consumers, s.streams} {
+		for id := range t.IDs() {
+			if _, empty := t.EmptySince(id); !empty {
+				active[id] = now
+			} else if at, seen := s.lastActive[id]; seen {
+				active[id] = at
+			}
+		}
+	}
+	s.lastActive = active
+}
+
 // groupUse tells which offsets a group has abandoned: those that are past their retention, of topics to which no
 // member subscribes. It is valid during one turn of the shard.
 type groupUse struct {
@@ -72,11 +90,15 @@ type groupUse struct {
 	empty  bool
 	rule   offsets.Expiry          // without Held
 	reads  func(topic string) bool // set on first use, because that parses the members' metadata
+	state  string                  // set on first use too
 }
 
 func (s *Shard) useOf(group string, now time.Time) groupUse {
 	u := groupUse{id: group, groups: s.typeOf(group), rule: offsets.Expiry{Now: now, Retention: s.settings.Retention}}
 	u.rule.Since, u.empty = u.groups.EmptySince(group)
+	if u.empty && u.rule.Since.IsZero() {
+		u.rule.Since = s.lastActive[group]
+	}
 	return u
 }
 
@@ -84,7 +106,7 @@ func (u *groupUse) abandoned(topic string, c offsets.Commit) bool {
 	return u.rule.Expired(c) && !u.subscribes(topic)
 }
 
-// subscribes is also true if the members do not tell their topics.
+// subscribes is also true if the members do not tell their topics, and while members join or the group rebalances.
 func (u *groupUse) subscribes(topic string) bool {
 	if u.empty {
 		return false
@@ -96,7 +118,14 @@ func (u *groupUse) subscribes(topic string) bool {
 		}
 		u.reads = reads
 	}
-	return u.reads(topic)
+	if u.reads(topic) {
+		return true
+	}
+	if u.state == "" {
+		view, _ := u.groups.View(math.MaxInt64, u.id)
+		u.state = view.State
+	}
+	return u.state != "Stable"
 }
 
 // held reports whether an abandoned offset stays. With strict, the partition's records do not hold it.

@@ -51,6 +51,27 @@ func (b *bench) commitAt(topic string, offset int64) {
 	b.c.Submit(protocol.Client{}, req, func(kmsg.Response) {})
 }
 
+func subscribingJoin(version int16, topic string) *kmsg.JoinGroupRequest {
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Version, join.Group, join.ProtocolType = version, "g", "consumer"
+	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 10_000_000, 10_000_000
+	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{topic}}
+	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}}
+	return join
+}
+
+// joinFor makes the group stable with one member, whose id it returns.
+func (b *bench) joinFor(topic string) string {
+	sync := &kmsg.SyncGroupRequest{Group: "g"}
+	b.c.Submit(protocol.Client{}, subscribingJoin(3, topic), func(r kmsg.Response) {
+		joined := r.(*kmsg.JoinGroupResponse)
+		sync.MemberID, sync.Generation = joined.MemberID, joined.Generation
+	})
+	b.advance(time.Second)
+	b.c.Submit(protocol.Client{}, sync, func(kmsg.Response) {})
+	return sync.MemberID
+}
+
 func TestWhichOldOffsetsAreKept(t *testing.T) {
 	for name, c := range map[string]struct {
 		set    bool
@@ -79,12 +100,7 @@ func TestASetRetentionExpiresOnlyTheTopicsThatMembersHaveDropped(t *testing.T) {
 	b := newExpiryBench(t, true, 9)
 	b.commitAt("t", 7)
 	b.commitAt("u", 7)
-	join := kmsg.NewPtrJoinGroupRequest()
-	join.Version, join.Group, join.ProtocolType = 3, "g", "consumer"
-	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 10_000_000, 10_000_000
-	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
-	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}}
-	b.c.Submit(protocol.Client{}, join, func(kmsg.Response) {})
+	b.joinFor("t")
 	b.advance(2 * time.Hour)
 	subscribed := b.shard.offsets.IsOwn("g", protocol.TopicPartition{Topic: "t"}, b.topics.ids["t"])
 	if !subscribed || b.shard.offsets.Len("g") != 1 || !b.shard.hasMembers("g") {
@@ -137,6 +153,37 @@ func TestTheRetentionStartsAgainWhenAnUpgradeIsFinalized(t *testing.T) {
 	}
 	b.load()
 	if b.advance(2 * time.Minute); b.shard.offsets.Has("g") {
+		t.Error("the offset has not expired")
+	}
+}
+
+func TestAnOldOffsetSurvivesWhileItsConsumerRejoins(t *testing.T) {
+	b := newExpiryBench(t, true, 9)
+	b.commitAt("t", 10)
+	member := b.joinFor("t")
+	b.advance(2 * time.Hour)
+	b.c.Submit(protocol.Client{}, &kmsg.LeaveGroupRequest{Group: "g", MemberID: member}, func(kmsg.Response) {})
+	b.c.Submit(protocol.Client{}, subscribingJoin(4, "t"), func(kmsg.Response) {}) // MEMBER_ID_REQUIRED
+	if b.advance(2 * time.Minute); !b.shard.offsets.Has("g") {
+		t.Error("the offset has expired")
+	}
+}
+
+func TestAConsumerGroupsRetentionCountsFromItsLastMember(t *testing.T) {
+	b := newConsumerBench(t, "offsets.retention.minutes=10", "offsets.retention.check.interval.ms=60000")
+	b.cluster.level = strictExpiryLevel
+	b.cluster.set("t", 1)
+	b.commitAt("t", 0)
+	b.want(b.beat(consumerJoinOf("a", "t")), "2 [t0]")
+	for range 40 {
+		b.pass(30)
+		b.want(b.beat(beatOf("a", 2)), "2")
+	}
+	b.want(b.beat(beatOf("a", -1)), "-1")
+	if b.advance(8 * time.Minute); !b.shard.offsets.Has("g") {
+		t.Error("the offset has expired early")
+	}
+	if b.advance(3 * time.Minute); b.shard.offsets.Has("g") {
 		t.Error("the offset has not expired")
 	}
 }

@@ -55,6 +55,9 @@ type shardLists struct {
 
 	shareUpkeep shareUpkeep
 	ledger      ledger
+
+	// lastActive is when each consumer or streams group was last seen with members, which its records do not say.
+	lastActive map[string]time.Time
 }
 
 // NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard
@@ -138,6 +141,7 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 	s.loadedAt, s.nextCheck = now, now.Add(s.settings.RetentionCheck)
 	s.scheduleShareUpkeep(now)
 	s.rekeyDue = len(s.offsets.Rekey()) > 0
+	s.noteMembers(now)
 	s.logSkipped()
 	s.findShadowed()
 	var e runtime.Effects
