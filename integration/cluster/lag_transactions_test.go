@@ -24,7 +24,7 @@ func TestTheToolsShowNoLagInTimeBeforeMarkersAndAbortedRecords(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		producer := n.client(t, kgo.TransactionalID("p"))
+		producer := n.client(t, kgo.TransactionalID("p"), kgo.TransactionTimeout(10*time.Minute))
 		transact := func(end kgo.TransactionEndTry) {
 			check(producer.BeginTransaction())
 			check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
@@ -48,7 +48,12 @@ func TestTheToolsShowNoLagInTimeBeforeMarkersAndAbortedRecords(t *testing.T) {
 		same(t, "at a marker", minutesBehind(), 0)
 		transact(kgo.TryAbort)
 		same(t, "before an aborted record", minutesBehind(), 0)
-		transact(kgo.TryCommit)
-		same(t, "before a committed record", minutesBehind(), 1)
+		check(producer.BeginTransaction())
+		check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		time.Sleep(time.Minute)
+		same(t, "before an open transaction", minutesBehind(), 1)
+		check(producer.EndTransaction(t.Context(), kgo.TryCommit))
+		time.Sleep(time.Minute)
+		same(t, "before a committed record", minutesBehind(), 2)
 	})
 }

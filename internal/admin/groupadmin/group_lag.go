@@ -41,32 +41,59 @@ func GroupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.Des
 type UnreadTimes map[protocol.TopicPartition]time.Time
 
 // unreadTimeout is how long FirstUnread goes on without finding another record. A partition may end
-// in an open transaction, or in records that compaction has removed, and then none will come.
+// in records that compaction has removed, and then none will come.
 const unreadTimeout = 3 * time.Second
 
-// FirstUnread fetches one committed record from each partition on which the group lags. One that
-// returns none in time, or that the caller may not read, is left out. If ctx ends first, the times
-// found so far are returned with its error.
+// FirstUnread fetches one record from each partition on which the group lags. As for the lag metrics, the
+// records of an open transaction count, and aborted ones do not. A partition that returns none in time, or that
+// the caller may not read, is left out. If ctx ends first, the times found so far are returned with its error.
 func FirstUnread(ctx context.Context, newClient ClientFactory, l *kadm.DescribedGroupLag) (UnreadTimes, error) {
-	offsets, missing := map[string]map[int32]kgo.Offset{}, map[protocol.TopicPartition]bool{}
+	s := unreadSearch{newClient: newClient, lag: l.Lag, times: UnreadTimes{}}
+	from := map[protocol.TopicPartition]int64{}
 	for _, p := range l.Lag.Sorted() {
-		if p.Err != nil || p.Lag <= 0 {
-			continue
+		if p.Err == nil && p.Lag > 0 {
+			from[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = max(p.Commit.At, p.Start.Offset)
 		}
-		if offsets[p.Topic] == nil {
-			offsets[p.Topic] = map[int32]kgo.Offset{}
-		}
-		offsets[p.Topic][p.Partition] = kgo.NewOffset().At(max(p.Commit.At, p.Start.Offset))
-		missing[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = true
 	}
-	times := UnreadTimes{}
-	if len(missing) == 0 {
-		return times, nil
+	if len(from) == 0 {
+		return s.times, nil
+	}
+	for committed := false; len(from) > 0 && ctx.Err() == nil; committed = !committed {
+		var err error
+		if from, err = s.read(ctx, from, committed); err != nil {
+			return nil, err
+		}
+	}
+	return s.times, ctx.Err()
+}
+
+// unreadSearch alternates between the isolation levels: only read_committed drops aborted records, and only
+// read_uncommitted gets past the last stable offset.
+type unreadSearch struct {
+	newClient ClientFactory
+	lag       kadm.GroupLag
+	times     UnreadTimes
+}
+
+// read searches at one isolation level, and empties missing as it goes. It returns the offsets from which
+// partitions need the other level.
+func (s *unreadSearch) read(
+	ctx context.Context, missing map[protocol.TopicPartition]int64, committed bool,
+) (map[protocol.TopicPartition]int64, error) {
+	offsets, isolation := map[string]map[int32]kgo.Offset{}, kgo.ReadUncommitted()
+	if committed {
+		isolation = kgo.ReadCommitted()
+	}
+	for tp, at := range missing {
+		if offsets[tp.Topic] == nil {
+			offsets[tp.Topic] = map[int32]kgo.Offset{}
+		}
+		offsets[tp.Topic][tp.Partition] = kgo.NewOffset().At(at)
 	}
 	// A broker returns a larger batch too, but only for one partition of each request.
-	cl, err := newClient(ctx, kgo.ConsumePartitions(offsets), kgo.FetchMaxPartitionBytes(32<<10),
+	cl, err := s.newClient(ctx, kgo.ConsumePartitions(offsets), kgo.FetchMaxPartitionBytes(32<<10),
 		kgo.FetchMaxWait(100*time.Millisecond), kgo.DisableFetchSessions(),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+		kgo.FetchIsolationLevel(isolation), kgo.KeepControlRecords())
 	if err != nil {
 		return nil, err
 	}
@@ -75,30 +102,46 @@ func FirstUnread(ctx context.Context, newClient ClientFactory, l *kadm.Described
 	defer cancel()
 	timeout := time.AfterFunc(admin.LeaderWait(ctx, unreadTimeout), cancel)
 	defer timeout.Stop()
+	other := map[protocol.TopicPartition]int64{}
 	for len(missing) > 0 && polling.Err() == nil {
 		pause := map[string][]int32{}
-		fetches := cl.PollFetches(polling)
-		fetches.EachError(func(topic string, _ int32, err error) {
-			if errors.Is(err, kerr.TopicAuthorizationFailed) {
-				maps.DeleteFunc(missing, func(tp protocol.TopicPartition, _ bool) bool { return tp.Topic == topic })
+		cl.PollFetches(polling).EachPartition(func(p kgo.FetchTopicPartition) {
+			if errors.Is(p.Err, kerr.TopicAuthorizationFailed) {
+				maps.DeleteFunc(missing, func(tp protocol.TopicPartition, _ int64) bool { return tp.Topic == p.Topic })
 			}
-		})
-		fetches.EachRecord(func(r *kgo.Record) {
-			tp := protocol.TopicPartition{Topic: r.Topic, Partition: r.Partition}
-			isMarker := r.Attrs.IsControl()
-			if missing[tp] && (!isMarker || r.Offset+1 >= l.Lag[r.Topic][r.Partition].End.Offset) {
-				times[tp] = r.Timestamp
-				if isMarker {
-					times[tp] = time.Time{}
-				}
+			tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+			if _, wanted := missing[tp]; wanted && s.examine(tp, &p.FetchPartition, committed, other) {
 				delete(missing, tp)
-				pause[r.Topic] = append(pause[r.Topic], r.Partition)
+				pause[p.Topic] = append(pause[p.Topic], p.Partition)
 				timeout.Reset(admin.LeaderWait(ctx, unreadTimeout))
 			}
 		})
 		cl.PauseFetchPartitions(pause)
 	}
-	return times, ctx.Err()
+	return other, nil
+}
+
+// examine adds a partition to s.times or to other, and reports whether its records were enough for that.
+func (s *unreadSearch) examine(
+	tp protocol.TopicPartition, p *kgo.FetchPartition, committed bool, other map[protocol.TopicPartition]int64,
+) bool {
+	for _, r := range p.Records {
+		mayBeAborted := !committed && r.Attrs.IsTransactional() && r.Offset < p.LastStableOffset
+		switch isMarker := r.Attrs.IsControl(); {
+		case !isMarker && mayBeAborted:
+			other[tp] = r.Offset
+		case !isMarker:
+			s.times[tp] = r.Timestamp
+		case r.Offset+1 >= s.lag[tp.Topic][tp.Partition].End.Offset:
+			s.times[tp] = time.Time{}
+		case committed && r.Offset+1 >= p.LastStableOffset:
+			other[tp] = r.Offset + 1
+		default:
+			continue
+		}
+		return true
+	}
+	return false
 }
 
 // LagSeconds is the age of the partition's first unread record: 0 if the group has consumed
