@@ -42,12 +42,18 @@ unless you pass --include-pinned.`,
 				return err
 			}
 			if out.json() {
-				return out.value(c, map[string]int{
-					"replicas_moved": done.Replicas, "preferred_leaders_changed": done.PreferredLeaders,
-				})
+				return out.value(c, struct {
+					Leaders  int      `json:"preferred_leaders_changed"`
+					Replicas int      `json:"replicas_moved"`
+					Pinned   []string `json:"uneven_pinned_topics,omitempty"`
+				}{done.PreferredLeaders, done.Replicas, done.Pinned})
 			}
-			fmt.Fprintf(w, "%s moved, %s changed: the cluster is balanced\n",
-				count(int64(done.Replicas), "replica"), count(int64(done.PreferredLeaders), "preferred leader"))
+			result := "the cluster is balanced"
+			if len(done.Pinned) > 0 {
+				result = done.Obstacle() + "\n--include-pinned moves them too"
+			}
+			fmt.Fprintf(w, "%s moved, %s changed: %s\n", count(int64(done.Replicas), "replica"),
+				count(int64(done.PreferredLeaders), "preferred leader"), result)
 			return nil
 		}),
 	}

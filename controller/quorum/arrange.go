@@ -48,7 +48,8 @@ type arrangement struct {
 // deferral is the time until which uneven load is left alone.
 type deferral struct {
 	until  time.Time
-	paused bool // by a manual reassignment; otherwise the load has not been uneven for long enough
+	paused bool // by ottla.balance.not.before.ms
+	pinned bool // by manual reassignments. With neither, the load has not been uneven for long enough.
 }
 
 // stay is a broker's last time in service.
@@ -222,7 +223,7 @@ func (q *Machine) balanceUnpinned(spread *decide.Spread) {
 		return
 	}
 	if replicas, leaders := spread.Uneven(false); replicas || leaders {
-		a.deferred = deferral{until: end, paused: true}
+		a.deferred = deferral{until: end, pinned: true}
 	}
 }
 

@@ -407,7 +407,7 @@ func TestAnExplicitPlacementPinsOnlyItsOwnTopic(t *testing.T) {
 	if n := a.held(3); n != 4 {
 		t.Errorf("broker 3 has %d replicas, want one of each unpinned partition", n)
 	}
-	a.expectPlanned("balance 0: a manual reassignment has paused it")
+	a.expectPlanned("balance 0: manually reassigned topics are pinned")
 
 	const week = 7 * 24 * time.Hour
 	img := a.leader().shown

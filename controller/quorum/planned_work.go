@@ -121,9 +121,12 @@ func (q *Machine) awaitedBalance() []protocol.PlannedWork {
 	switch {
 	case left <= 0:
 		return nil
+	case d.pinned:
+		return []protocol.PlannedWork{waiting(protocol.WorkBalance, left,
+			"manually reassigned topics are pinned, and keep the load uneven; `ottla cluster balance` moves them")}
 	case d.paused:
 		return []protocol.PlannedWork{waiting(protocol.WorkBalance, left,
-			"a manual reassignment has paused it; `ottla cluster balance` ends the pause")}
+			"a manual reassignment has paused it, or an unfinished `ottla cluster balance`; that command ends the pause")}
 	}
 	return []protocol.PlannedWork{waiting(protocol.WorkBalance, left,
 		"the load has not been uneven for long; `ottla cluster balance` starts at once")}

@@ -54,6 +54,10 @@ func TestBytesAreBalanced(t *testing.T) {
 				t.Errorf("with includePinned=%t, the plan is %v: %v", includePinned, moves, err)
 			}
 		}
+		done, err := clusteradmin.Balance(t.Context(), n.client(t), false, func(int) {})
+		if err != nil || done.Replicas > 0 || fmt.Sprint(done.Pinned) != "[t]" {
+			t.Errorf("balancing around the pinned topic: %+v, %v", done, err)
+		}
 		unpin := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		unpin.UnknownTags.Set(protocol.BalancingTag, nil)
 		unpin.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{

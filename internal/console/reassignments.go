@@ -103,8 +103,12 @@ func balance(r *request) error {
 				plural(int64(moved), "replica"), replicas)})
 			moved += replicas
 		})
-		return fmt.Sprintf("The cluster is balanced: %s moved, %s changed.", plural(int64(done.Replicas), "replica"),
-			plural(int64(done.PreferredLeaders), "preferred leader")), err
+		changes := fmt.Sprintf("%s moved, %s changed", plural(int64(done.Replicas), "replica"),
+			plural(int64(done.PreferredLeaders), "preferred leader"))
+		if len(done.Pinned) > 0 {
+			return changes + ", but " + done.Obstacle() + ".", err
+		}
+		return "The cluster is balanced: " + changes + ".", err
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,8 +40,7 @@ func PlanBalance(ctx context.Context, cl *kgo.Client, includePinned bool) ([]Mov
 	if includePinned {
 		l.pinned = nil
 	}
-	const unlimited = 1 << 20
-	replicas, leaders := l.plan(false, unlimited)
+	replicas, leaders := l.plan(false, unlimitedMoves)
 	var moves []Move
 	for _, m := range replicas {
 		p := &l.partitions[m.Partition]
@@ -100,11 +100,42 @@ func (l *layout) plannerInput() (holders []placement.Holder, held []placement.He
 }
 
 // Balanced counts what Balance has changed.
-type Balanced struct{ Replicas, PreferredLeaders int }
+type Balanced struct {
+	Replicas, PreferredLeaders int
+	Pinned                     []string // the pinned topics that keep the load uneven, sorted
+}
+
+// Obstacle says that pinned topics keep the load uneven. It names the first few, of which there must be one.
+func (b Balanced) Obstacle() string {
+	const most = 5
+	names := strings.Join(b.Pinned[:min(len(b.Pinned), most)], ", ")
+	if len(b.Pinned) > most {
+		names += fmt.Sprintf(" and %d more", len(b.Pinned)-most)
+	}
+	return "the load stays uneven, because topics that were created with an explicit assignment are pinned: " + names
+}
+
+// pinnedObstacles returns the pinned topics that a plan without pins would move.
+func (l *layout) pinnedObstacles() (topics []string) {
+	free := *l
+	free.pinned = nil
+	replicas, leaders := free.plan(false, unlimitedMoves)
+	for _, m := range replicas {
+		topics = append(topics, l.partitions[m.Partition].Topic)
+	}
+	for _, m := range leaders {
+		topics = append(topics, l.partitions[m.Partition].Topic)
+	}
+	topics = slices.DeleteFunc(topics, func(name string) bool { return !l.pinned[name] })
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
 
 const (
 	// balanceBatch is how many partitions are reassigned at a time.
 	balanceBatch = 10
+	// unlimitedMoves is the limit of a plan that is not carried out.
+	unlimitedMoves = 1 << 20
 	// balancePauseConfig holds the time until which the controller does not balance by itself.
 	balancePauseConfig = "ottla.balance.not.before.ms"
 )
@@ -146,6 +177,7 @@ func Balance(ctx context.Context, cl *kgo.Client, includePinned bool, moving fun
 			}
 			done.PreferredLeaders += len(leaders)
 		default:
+			done.Pinned = l.pinnedObstacles()
 			return done, alterClusterConfig(ctx, cl, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: balancePauseConfig})
 		}
 		if err := l.reassign(ctx, cl, targets); err != nil {
