@@ -7,7 +7,6 @@ import (
 )
 
 const (
-	minProduceVersion    = 0
 	maxProduceVersion    = 13
 	produceThrottle      = 1
 	produceAppendTime    = 2
@@ -44,7 +43,7 @@ type ProduceScanner struct {
 // Reset starts on a body. The scanner and what it hands out alias it. ErrUnsupported or ErrMalformed leave a scanner without topics.
 func (s *ProduceScanner) Reset(version int16, body []byte) error {
 	*s = ProduceScanner{version: version}
-	if version < minProduceVersion || version > maxProduceVersion {
+	if version < 0 || version > maxProduceVersion {
 		return fmt.Errorf("produce version %d: %w", version, ErrUnsupported)
 	}
 	s.c.b = body

@@ -93,7 +93,7 @@ func compareProduce(t *testing.T, version int16, body []byte) error {
 
 func TestProduceScannerReadsWhatKmsgWrites(t *testing.T) {
 	r := random(t)
-	for version := int16(minProduceVersion); version <= maxProduceVersion; version++ {
+	for version := range int16(maxProduceVersion + 1) {
 		for range 50 {
 			if err := compareProduce(t, version, encoded(r, keyProduce, version)); err != nil {
 				t.Fatal(err)
@@ -110,7 +110,7 @@ func TestProduceScannerRefuses(t *testing.T) {
 			t.Errorf("version %d: %v", version, err)
 		}
 	}
-	for version := int16(minProduceVersion); version <= maxProduceVersion; version++ {
+	for version := range int16(maxProduceVersion + 1) {
 		body := encoded(r, keyProduce, version)
 		for n := range body {
 			if err := s.Reset(version, body[:n]); !errors.Is(err, ErrMalformed) {
@@ -177,7 +177,7 @@ func TestProduceScannerSkipsPartitions(t *testing.T) {
 
 func FuzzProduceScanner(f *testing.F) {
 	r := rand.New(rand.NewPCG(5, 6))
-	for version := int16(minProduceVersion); version <= maxProduceVersion; version++ {
+	for version := range int16(maxProduceVersion + 1) {
 		f.Add(version, encoded(r, keyProduce, version))
 	}
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {

@@ -72,7 +72,7 @@ func writeProduce(w ProduceWriter, b []byte, resp *kmsg.ProduceResponse) []byte 
 
 func TestProduceWriterWritesWhatKmsgWrites(t *testing.T) {
 	r := random(t)
-	for version := int16(minProduceVersion); version <= maxProduceVersion; version++ {
+	for version := range int16(maxProduceVersion + 1) {
 		for range 100 {
 			resp := randomResponse(r, kmsg.NewPtrProduceResponse(), version)
 			for i := range resp.Topics {
@@ -170,7 +170,7 @@ func TestWritersLeaveOutWhatTheVersionHasNot(t *testing.T) {
 	leader := CurrentLeader{ID: 1, Epoch: 2, Told: true}
 	end := EpochEnd{Epoch: 1, EndOffset: 2, Told: true}
 	endpoints := []NodeEndpoint{{NodeID: 1, Host: "h", Port: 2}}
-	for version := int16(minProduceVersion); version <= maxProduceVersion; version++ {
+	for version := range int16(maxProduceVersion + 1) {
 		w := ProduceWriter{version}
 		b, _ := w.Partition(w.Topic(w.Begin(nil, 1), []byte("t"), protocol.TopicID{}, 1), &ProduceResult{CurrentLeader: leader})
 		resp := kmsg.NewPtrProduceResponse()
