@@ -7,7 +7,7 @@ import (
 	"ottla/protocol"
 )
 
-// maxProducedMessages bounds the decompressed bytes of a producer's wrapper. The conversion holds them twice.
+// maxProducedMessages bounds a partition's messages, before and after decompression. The conversion holds them twice.
 const maxProducedMessages = 64 << 20
 
 // FromMessages converts what a Produce request before version 3 has for one partition: uncompressed messages of format
@@ -22,18 +22,29 @@ func FromMessages(data []byte) ([]byte, error) {
 		return data, nil
 	}
 	first, rest, err := parseMessage(data)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case first.attributes.Codec() == None:
-		return joinMessages(data, &first)
-	case len(rest) > 0:
+	}
+	compressed := first.attributes.Codec() != None
+	if compressed && len(rest) > 0 {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "a compressed message must be the only one for its partition")
 	}
+	if first.attributes.Codec() == Zstd {
+		return nil, protocol.Errorf(kerr.InvalidRecord, "messages of format 0 or 1 cannot be compressed with zstd")
+	}
+	join := func(limit int) ([]byte, error) {
+		switch {
+		case len(data) > limit:
+			return nil, protocol.Errorf(kerr.MessageTooLarge, "messages of format 0 or 1 exceed %d bytes", limit)
+		case compressed:
+			return joinWrapped(&first, limit)
+		}
+		return joinMessages(data, &first)
+	}
 	limit := int(mem.Share(16, maxProducedMessages))
-	out, err := joinWrapped(&first, min(smallWhole, limit))
+	out, err := join(min(smallWhole, limit))
 	if isLarge(err, limit) {
-		slowly(turns, func() { out, err = joinWrapped(&first, limit) })
+		slowly(turns, func() { out, err = join(limit) })
 	}
 	return out, err
 }

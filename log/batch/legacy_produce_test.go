@@ -55,8 +55,9 @@ func TestFromMessagesRefusesAllForOneFault(t *testing.T) {
 		"wrapper last":  {slices.Concat(good, wrapper), kerr.InvalidRecord},
 		"nested":        {wrapping(wrapper), kerr.InvalidRecord},
 		"empty wrapper": {wrapping(nil), kerr.InvalidRecord},
-		"zstd":          {oldWrapper(0, 1, Attributes(Zstd), 0), kerr.UnsupportedCompressionType},
+		"zstd":          {oldWrapper(0, 1, Attributes(Zstd), 0), kerr.InvalidRecord},
 		"bomb":          {wrapping(make([]byte, maxProducedMessages+1)), kerr.MessageTooLarge},
+		"huge":          {oldMessage(0, 1, 0, 0, nil, make([]byte, maxProducedMessages)), kerr.MessageTooLarge},
 	} {
 		if out, err := FromMessages(c.data); !errors.Is(err, c.want) || out != nil {
 			t.Errorf("%s: got %d bytes and %v, want %v", name, len(out), err, c.want)
