@@ -94,13 +94,14 @@ func TestAConsumerOfOldFormatsFailsAndIsNamed(t *testing.T) {
 		c.form()
 		n := c.nodes[0]
 		n.topic(t, "t", 1)
-		old := n.client(t, kgo.MaxVersions(kversion.V0_9_0()), kgo.ClientID("antique"), kgo.ConsumeTopics("t"))
+		// This client asks ApiVersions first, and sends only a version that is listed.
+		old := n.client(t, kgo.MaxVersions(kversion.V0_10_2()), kgo.ClientID("antique"), kgo.ConsumeTopics("t"))
 		if err := old.PollFetches(t.Context()).Err(); !errors.Is(err, kerr.UnsupportedVersion) {
 			t.Fatalf("the consumer got %v", err)
 		}
 		old.Close()
 		isNamed := func(text string) bool {
-			return strings.Contains(text, "antique") && strings.Contains(text, "Fetch version 1")
+			return strings.Contains(text, "antique") && strings.Contains(text, "Fetch version 3")
 		}
 		used, err := usageadmin.Read(t.Context(), n.client(t))
 		if err != nil || !slices.ContainsFunc(used.Notes(), isNamed) {

@@ -2,7 +2,8 @@ package handlers
 
 // Produce (key 0), versions 0 to 13: appends one batch to each partition named.
 //
-//	v0  messages of format 0 or 1, which become one batch (batch.FromMessages); a batch is accepted too
+//	v0  messages of format 0 or 1, which become one batch (batch.FromMessages); a batch is accepted too, and so is
+//	    an empty set of messages, which gets offset -1
 //	v1  throttle time (KIP-13)
 //	v2  log append time (KIP-32)
 //	v3  only magic 2 batches, transactional id (KIP-98)
@@ -271,6 +272,12 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 	}
 	if err := cmp.Or(err, p.check(), verification.err); err != nil {
 		return p.refuse(w, b, err)
+	}
+	if p.c.Version < onlyBatchesSince && p.batch.Records != nil && len(p.batch.Records) == 0 {
+		b, _ = w.Partition(b, &wire.ProduceResult{
+			Index: p.batch.Partition, BaseOffset: protocol.NoOffset, LogAppendTime: protocol.NoTimestamp,
+		})
+		return b
 	}
 	p.batch.Replica = part
 	p.batch.Options = log.AppendOptions{

@@ -187,7 +187,7 @@ func (p *parkedOffsets) response() kmsg.Response {
 
 	resp := kmsg.NewPtrListOffsetsResponse()
 	for _, t := range req.Topics {
-		if len(t.Partitions) == 0 {
+		if len(t.Partitions) == 0 && r.version() > 0 {
 			continue // not in the answer, as in Apache Kafka's
 		}
 		answer := kmsg.NewListOffsetsResponseTopic()

@@ -10,7 +10,8 @@ import (
 // start to read at the first.
 //
 // Differs from Apache Kafka, which lists the starts of segments, and for a time those that were last written before it.
-// Here the list has the answer of version 1, or the high watermark if no record is that new, and then the log start.
+// Here the list has the answer of version 1, and then the log start. If version 1 finds no record, only a time in the
+// future gets the high watermark: records of format 0 have no timestamp, and a client must not skip them.
 func (p *parkedOffsets) listOffsetsV0(id protocol.TopicID, q *offsetQuery) (
 	o kmsg.ListOffsetsResponseTopicPartition, err error,
 ) {
@@ -24,7 +25,10 @@ func (p *parkedOffsets) listOffsetsV0(id protocol.TopicID, q *offsetQuery) (
 	}
 	offsets := []int64{o.Offset}
 	if o.Offset == int64(protocol.NoOffset) {
-		offsets[0] = int64(before.HighWatermark)
+		offsets[0] = int64(before.LogStart)
+		if q.Timestamp >= p.call.Received.UnixMilli() {
+			offsets[0] = int64(before.HighWatermark)
+		}
 	}
 	if q.Timestamp != earliestTimestamp && int64(before.LogStart) < offsets[0] {
 		offsets = append(offsets, int64(before.LogStart))

@@ -3,7 +3,7 @@ package handlers
 // DescribeConfigs (key 32), versions 0 to 4: the configs of topics, groups, client metrics
 // subscriptions and this broker, and the dynamic defaults of all brokers (a broker with an empty name).
 //
-//	v0  whether a value is the default, which Kafka 3.9 never says
+//	v0  is_default, which is always false, as in Kafka 3.9
 //	v1  where each value comes from; synonyms, if asked for (KIP-226)
 //	v2  throttling after the response (KIP-219)
 //	v3  type; documentation, if asked for (KIP-569)
@@ -115,7 +115,7 @@ func describeConfig(d *config.Definition, v config.Values, req *kmsg.DescribeCon
 	value, source := v.Value(d)
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
 	c.Name, c.IsSensitive = d.Name, d.Sensitive
-	c.Source, c.IsDefault = kmsg.ConfigSource(source), source == config.Default
+	c.Source = kmsg.ConfigSource(source)
 	c.ConfigType = kmsg.ConfigType(d.Type)
 	c.ReadOnly = d.Scope == config.Broker && d.Mode == config.ReadOnly
 	if !d.Sensitive && (source != config.Default || d.HasDefault) {

@@ -21,6 +21,9 @@ func TestAPIVersions(t *testing.T) {
 			t.Fatalf("got %+v", resp)
 		}
 		for i, r := range rows {
+			if r.key == kmsg.Fetch.Int16() {
+				r.min = 0 // listed, and refused
+			}
 			if k := resp.ApiKeys[i]; k.ApiKey != r.key || k.MinVersion != r.min || k.MaxVersion != r.max {
 				t.Errorf("key %+v, want %+v", k, r.versions)
 			}
@@ -142,7 +145,7 @@ func TestDescribeConfigs(t *testing.T) {
 
 		isFrom := func(g kmsg.DescribeConfigsResponseResourceConfig, source kmsg.ConfigSource) bool {
 			if v == 0 {
-				return g.IsDefault == (source == kmsg.ConfigSourceDefaultConfig)
+				return !g.IsDefault // version 0 has no source
 			}
 			return g.Source == source
 		}

@@ -66,3 +66,16 @@ func TestOldProducersGetAStorageErrorThatTheyRetry(t *testing.T) {
 		}
 	})
 }
+
+func TestAnOldProduceWithoutMessagesAppendsNothing(t *testing.T) {
+	b := newBroker(t)
+	c := b.dial(t)
+	for v := range int16(3) {
+		req := populated(0, v).(*kmsg.ProduceRequest)
+		req.Topics[0].Partitions[0].Records = []byte{}
+		got := only(t, ask[*kmsg.ProduceResponse](c, v, req))
+		if got.ErrorCode != 0 || got.BaseOffset != -1 || b.p0.state().appends != 0 {
+			t.Errorf("version %d: %+v after %d appends", v, got, b.p0.state().appends)
+		}
+	}
+}

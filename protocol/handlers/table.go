@@ -310,6 +310,9 @@ func SupportTable(o Options) string {
 		if r.min == r.max {
 			v = fmt.Sprint(r.min)
 		}
+		if r.lowestListed() != r.min {
+			v += fmt.Sprintf(" (advertised from %d)", r.lowestListed())
+		}
 		answered := [...]string{now: "at once", later: "may wait"}[r.order]
 		fmt.Fprintf(&b, "| %d | %s | %s | %s | %s |\n", r.key, kmsg.NameForKey(r.key), v, r.access, answered)
 	}

@@ -6,8 +6,8 @@ package handlers
 //	Fetch v0 to v3                   need message formats 0 and 1; Kafka refuses them if down-conversion is off
 //	OffsetCommit v0, OffsetFetch v0  keep offsets in ZooKeeper; Kafka refuses them in KRaft mode
 //
-// ottla does not list them, so that a client which asks fails at its start. A client that is configured to send them
-// gets Kafka's error, because it would take a closed connection for a network fault and retry for ever.
+// A client that sends them gets Kafka's error, because it would take a closed connection for a network fault and retry
+// for ever.
 
 import (
 	"fmt"
@@ -29,6 +29,15 @@ func refusedTable() []row {
 }
 
 var refusedIndex = newIndex(refusedTable())
+
+// lowestListed is the lowest version in ApiVersions. It includes the refused versions of Fetch: a consumer that finds
+// none of its own there sends no Fetch, so the broker could not name it, and Java's 0.10.2 then polls without an error.
+func (r *row) lowestListed() int16 {
+	if r.key == kmsg.Fetch.Int16() {
+		return 0
+	}
+	return r.min
+}
 
 // refuseVersion answers or closes c, and notes its client for ottla top and the findings.
 func (h *Handlers) refuseVersion(c *server.Call) {
