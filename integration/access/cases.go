@@ -113,6 +113,7 @@ func recordCases(name string, id [16]byte) []testCase {
 	return []testCase{
 		send(name, produceTo(name, id, nil), on(topic, name, write)).in(0, lastByName),
 		send(name, fetchFrom(name, id), on(topic, name, read)).in(4, lastByName),
+		send(name+", refused", fetchFrom(name, id)).in(0, 3).asExtension(),
 		send(name, &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: name,
 			Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -2}}}}},
 			on(topic, name, describe)),
@@ -151,7 +152,7 @@ func metadataCases(f *fixture) []testCase {
 		send("of all topics", &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 100}).showing(orders, visible),
 		send("", &kmsg.DescribeClusterRequest{EndpointType: 1, IncludeClusterAuthorizedOperations: true}).
 			withOperations(cluster, clusterName),
-		send("", &kmsg.ApiVersionsRequest{ClientSoftwareName: "access", ClientSoftwareVersion: "1"}).in(0, 3),
+		send("", &kmsg.ApiVersionsRequest{ClientSoftwareName: "access", ClientSoftwareVersion: "1", NodeID: -1}),
 		send("", &kmsg.GetTelemetrySubscriptionsRequest{}),
 		send("", &kmsg.PushTelemetryRequest{}),
 	}
@@ -291,10 +292,11 @@ func configCases() (cases []testCase) {
 		{kmsg.ConfigResourceTypeClientMetrics, "acl_metrics", "interval.ms", cluster, clusterName},
 	} {
 		name, value := r.of.String()+" "+r.name, new("50000")
-		cases = append(cases,
-			send(name, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-				{ResourceType: r.of, ResourceName: r.name, ConfigNames: []string{r.config}}}},
-				on(r.guard, r.guardName, describeConfigs)),
+		describing := send(name, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+			{ResourceType: r.of, ResourceName: r.name, ConfigNames: []string{r.config}}}},
+			on(r.guard, r.guardName, describeConfigs))
+		describing.sinceKafka4 = r.guard == group
+		cases = append(cases, describing,
 			send(name, &kmsg.AlterConfigsRequest{ValidateOnly: true, Resources: []kmsg.AlterConfigsRequestResource{
 				{ResourceType: r.of, ResourceName: r.name,
 					Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: r.config, Value: value}}}}},
@@ -306,6 +308,7 @@ func configCases() (cases []testCase) {
 	}
 	listing := onCluster(describeConfigs)
 	return append(cases,
+		send("of client metrics", &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{16}}, listing),
 		send("", &kmsg.ListConfigResourcesRequest{}, listing).in(1, 0).showing(orders, listing),
 		send("", &kmsg.DescribeClientQuotasRequest{}, listing),
 		send("", &kmsg.AlterClientQuotasRequest{ValidateOnly: true, Entries: []kmsg.AlterClientQuotasRequestEntry{{
@@ -364,6 +367,9 @@ func securityCases(f *fixture) []testCase {
 			Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: absent}}}, inspect),
 		send("", &kmsg.AlterUserSCRAMCredentialsRequest{
 			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: absent, Mechanism: 1}}}, administer),
+		// The renewer is invalid, so that no token is created.
+		send("for oneself", &kmsg.CreateDelegationTokenRequest{
+			Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "Group", PrincipalName: absent}}}),
 		send("for another user", createToken(stranger), on(user, stranger, createTokens)).in(3, 0),
 		send("", &kmsg.RenewDelegationTokenRequest{HMAC: []byte("none")}),
 		send("", &kmsg.ExpireDelegationTokenRequest{HMAC: []byte("none")}),

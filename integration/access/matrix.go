@@ -124,14 +124,14 @@ type Result struct {
 	Requests int
 	// Denied holds all error codes of each denied request, by case, version and user.
 	Denied map[string][]int16
-	// Uncovered names the API keys that the broker serves and no case has.
+	// Uncovered names the versions that the broker lists and no case has.
 	Uncovered []string
 }
 
 // Run plays the matrix against a broker with Properties, whose ACLs it replaces. It fails the test wherever the broker
 // and the model disagree. The user without ACLs sends every version of each case, the others take
 // turns.
-func Run(t *testing.T, dial func() net.Conn) Result { return run(t, dial, allCases) }
+func Run(t *testing.T, dial func() net.Conn) Result { return run(t, dial, grants(), allCases) }
 
 // Kafka4MinVersions has the lowest version that Apache Kafka 4 serves of each key for which ottla answers older ones.
 var Kafka4MinVersions = map[int16]int16{
@@ -141,7 +141,7 @@ var Kafka4MinVersions = map[int16]int16{
 
 // RunOnKafka is Run without what Apache Kafka 4 lacks: ottla's extensions of the protocol, and the old versions.
 func RunOnKafka(t *testing.T, dial func() net.Conn) Result {
-	return run(t, dial, func(f *fixture) []testCase {
+	return run(t, dial, grants(), func(f *fixture) []testCase {
 		for key, served := range f.versions {
 			served.MinVersion = max(served.MinVersion, Kafka4MinVersions[key])
 			f.versions[key] = served
@@ -150,9 +150,21 @@ func RunOnKafka(t *testing.T, dial func() net.Conn) Result {
 	})
 }
 
-func run(t *testing.T, dial func() net.Conn, casesOf func(*fixture) []testCase) Result {
+// RunOldVersions is Run with only the versions that Apache Kafka 4 has removed, and only what Apache Kafka 3.9 knows.
+func RunOldVersions(t *testing.T, dial func() net.Conn) Result {
+	users := slices.DeleteFunc(grants(), func(g grant) bool { return g.op == twoPhaseCommit })
+	return run(t, dial, users, func(f *fixture) []testCase {
+		for key, served := range f.versions {
+			served.MaxVersion = Kafka4MinVersions[key] - 1
+			f.versions[key] = served
+		}
+		return slices.DeleteFunc(allCases(f), func(c testCase) bool { return c.extension || c.sinceKafka4 })
+	})
+}
+
+func run(t *testing.T, dial func() net.Conn, users []grant, casesOf func(*fixture) []testCase) Result {
 	f := newFixture(Login(t, dial(), Admin))
-	users, acls := grants(), []ACL(nil)
+	var acls []ACL
 	for i, g := range users {
 		acls = append(acls, g.acls(f, i+i/3)...)
 	}
@@ -163,16 +175,11 @@ func run(t *testing.T, dial func() net.Conn, casesOf func(*fixture) []testCase) 
 	f.admin.Eventually(3, describeAllACLs(), func(resp kmsg.Response) bool { return countACLs(resp) == len(acls) })
 
 	cases, result := casesOf(f), Result{Denied: map[string][]int16{}}
-	uncovered := maps.Clone(f.versions)
-	for _, key := range unauthorizedKeys {
-		delete(uncovered, int16(key))
-	}
+	result.Uncovered = uncovered(f, cases)
 	for i, g := range users {
 		conn, model := Login(t, dial(), g.user), Model{ACLs: g.acls(f, i+i/3), Principal: "User:" + g.user}
 		for _, c := range cases {
-			key := c.request().Key()
-			delete(uncovered, key)
-			versions := c.versions(f.versions[key])
+			versions := c.versions(f.versions[c.request().Key()])
 			if i > 0 && len(versions) > 0 {
 				versions = versions[i%len(versions):][:1]
 			}
@@ -182,10 +189,23 @@ func run(t *testing.T, dial func() net.Conn, casesOf func(*fixture) []testCase) 
 		}
 		_ = conn.Close()
 	}
-	for _, key := range slices.Sorted(maps.Keys(uncovered)) {
-		result.Uncovered = append(result.Uncovered, kmsg.NameForKey(key))
-	}
 	return result
+}
+
+func uncovered(f *fixture, cases []testCase) (names []string) {
+	covered := map[int16][]int16{}
+	for _, c := range cases {
+		key := c.request().Key()
+		covered[key] = append(covered[key], c.versions(f.versions[key])...)
+	}
+	for _, key := range slices.Sorted(maps.Keys(f.versions)) {
+		for v := f.versions[key].MinVersion; v <= f.versions[key].MaxVersion; v++ {
+			if !slices.Contains(covered[key], v) && !slices.Contains(unauthorizedKeys, kmsg.Key(key)) {
+				names = append(names, fmt.Sprintf("%s v%d", kmsg.NameForKey(key), v))
+			}
+		}
+	}
+	return names
 }
 
 // testCase is one request, and what the model expects of its response. A request that is allowed
@@ -202,8 +222,10 @@ type testCase struct {
 	operations func(Model) []int32
 	// restore undoes an allowed request.
 	restore func()
-	// extension marks a request whose tagged fields give it a meaning that Apache Kafka does not know.
+	// extension marks a request that means something else to Apache Kafka, mostly because of its tagged fields.
 	extension bool
+	// sinceKafka4 marks a request about a kind of resource that Apache Kafka 3.9 does not know.
+	sinceKafka4 bool
 }
 
 // need is a condition, and the error without it.

@@ -3,7 +3,7 @@
 // here run the matrix against ottla, and package clients runs it against Apache Kafka too, which
 // checks the model and the cases themselves.
 //
-// A new API key needs a case in cases.go, or the matrix fails.
+// A new API key or version needs a case in cases.go, or the matrix fails.
 package access
 
 import (
