@@ -29,7 +29,24 @@ import (
 
 // Apache Kafka and ottla get the same settings, ACLs and requests. At the end ottla imports Kafka.
 func TestACLsWorkAsOnKafka(t *testing.T) {
-	libs, properties := kafkaLibs(t), access.Properties()
+	libs := kafkaLibs(t)
+	peer, own := startWithACLs(t, libs)
+	t.Run("kafka-acls", func(t *testing.T) { sayTheSame(t, libs, nodes{peer}, nodes{own}, aclSteps(), nil) })
+	t.Run("validation", func(t *testing.T) {
+		theirs, ours := validateACLs(t, peer), validateACLs(t, own)
+		for i := range theirs {
+			if theirs[i] != ours[i] {
+				t.Errorf("Apache Kafka answers:\n%s\nottla answers:\n%s", theirs[i], ours[i])
+			}
+		}
+	})
+	t.Run("matrix", func(t *testing.T) { compareMatrix(t, peer, own, access.RunOnKafka) })
+	t.Run("import", func(t *testing.T) { importSecured(t, peer) })
+}
+
+// startWithACLs starts both brokers with the settings of the matrix.
+func startWithACLs(t *testing.T, libs kafka.Libs) (peer, own *broker) {
+	properties := access.Properties()
 	properties["super.users"] += ";User:ANONYMOUS" // Kafka's controller listener has no login
 	properties["sasl.enabled.mechanisms"] += ",SCRAM-SHA-256"
 	properties["listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config"] =
@@ -41,23 +58,11 @@ func TestACLsWorkAsOnKafka(t *testing.T) {
 	}
 	address, err := process.FreeAddress()
 	need(t, err)
-	peer := formKafkaOf(t, libs, kafka.Options{
+	peer = formKafkaOf(t, libs, kafka.Options{
 		Nodes: 1, Small: true, Listener: "SASL_PLAINTEXT://" + address, Properties: lines,
 	})[0]
 	peer.address = address
-	own := serveSecured(t, filepath.Join(t.TempDir(), "data"), flags)
-
-	t.Run("kafka-acls", func(t *testing.T) { sayTheSame(t, libs, nodes{peer}, nodes{own}, aclSteps(), nil) })
-	t.Run("validation", func(t *testing.T) {
-		theirs, ours := validateACLs(t, peer), validateACLs(t, own)
-		for i := range theirs {
-			if theirs[i] != ours[i] {
-				t.Errorf("Apache Kafka answers:\n%s\nottla answers:\n%s", theirs[i], ours[i])
-			}
-		}
-	})
-	t.Run("matrix", func(t *testing.T) { compareMatrix(t, peer, own) })
-	t.Run("import", func(t *testing.T) { importSecured(t, peer) })
+	return peer, serveSecured(t, filepath.Join(t.TempDir(), "data"), flags)
 }
 
 // serveSecured starts ottla with one SASL_PLAINTEXT listener.
@@ -86,11 +91,11 @@ func (b *broker) dialer(t *testing.T) func() net.Conn {
 
 // compareMatrix checks both brokers against the model, and that each denied request has the same
 // error codes in the same order.
-func compareMatrix(t *testing.T, peer, own *broker) {
+func compareMatrix(t *testing.T, peer, own *broker, run func(*testing.T, func() net.Conn) access.Result) {
 	var theirs, ours access.Result
 	var both sync.WaitGroup
-	both.Go(func() { t.Run("kafka", func(t *testing.T) { theirs = access.RunOnKafka(t, peer.dialer(t)) }) })
-	both.Go(func() { t.Run("ottla", func(t *testing.T) { ours = access.RunOnKafka(t, own.dialer(t)) }) })
+	both.Go(func() { t.Run("kafka", func(t *testing.T) { theirs = run(t, peer.dialer(t)) }) })
+	both.Go(func() { t.Run("ottla", func(t *testing.T) { ours = run(t, own.dialer(t)) }) })
 	both.Wait()
 	compared := 0
 	for _, name := range slices.Sorted(maps.Keys(theirs.Denied)) {

@@ -6,5 +6,6 @@
 //
 // ecosystem_test.go and debezium_test.go run Flink, Spark and Debezium against a node alone. Debezium
 // needs Debian's PostgreSQL. registry_*_test.go run the clients of the schema registry, from PyPI and npm.
-// rest_test.go runs two clients of the REST API, from PyPI.
+// rest_test.go runs two clients of the REST API, from PyPI. raw_old_test.go compares the versions that Kafka 4 has
+// removed with Kafka 3.9, and old_clients_test.go runs clients that send them.
 package clients

@@ -141,12 +141,16 @@ func (b batch) bytes() []byte {
 
 // oldMessage is a message set of one message of magic 0 or 1.
 func oldMessage(magic int8, value string) []byte {
-	body := []byte{byte(magic), 0}
+	return oldMessageOf(magic, 0, []byte("k"), []byte(value))
+}
+
+func oldMessageOf(magic int8, attributes byte, key, value []byte) []byte {
+	body := []byte{byte(magic), attributes}
 	if magic == 1 {
 		body = kbin.AppendInt64(body, rawTime)
 	}
-	body = kbin.AppendBytes(body, []byte("k"))
-	body = kbin.AppendBytes(body, []byte(value))
+	body = kbin.AppendNullableBytes(body, key)
+	body = kbin.AppendNullableBytes(body, value)
 	out := kbin.AppendInt64(nil, 0)
 	out = kbin.AppendInt32(out, int32(4+len(body)))
 	out = kbin.AppendUint32(out, crc32.ChecksumIEEE(body))

@@ -35,7 +35,8 @@ func rawCases() []rawCase {
 		offsetsCases(), recordsCases(), metadataCases(), describeCases(), configsCases(), electionCases(), operatorCases(), quotaCases(), clusterCases(), everything(), groupCases(), transactionalCases(), txnOffsetCases())
 }
 
-// each makes a case for every version of key that both brokers serve and that is at least from.
+// each makes a case for every version of key that both brokers serve and that is at least from. A case for all of
+// them is also made for the versions that only Apache Kafka 3.9 has (raw_old_test.go).
 func each(key int16, from int16, name string, talk func(x *exchange, version int16)) []rawCase {
 	r := rawKeys[key]
 	last := r.max
@@ -45,6 +46,9 @@ func each(key int16, from int16, name string, talk func(x *exchange, version int
 	var cases []rawCase
 	for v := max(from, r.min); v <= last; v++ {
 		cases = append(cases, rawCase{fmt.Sprintf("%s v%d", name, v), func(x *exchange) { talk(x, v) }})
+	}
+	if from <= r.min {
+		cases = append(cases, eachOld(key, name, talk)...)
 	}
 	return cases
 }
@@ -62,6 +66,11 @@ func TestRawRequestsGetTheSameAnswers(t *testing.T) {
 // answerTheSame leads both through the cases, side by side. differences is the file of what may differ, if anything may.
 func answerTheSame(t *testing.T, cases []rawCase, peer, own nodes, differences string) {
 	t.Helper()
+	compareAnswers(t, slices.DeleteFunc(cases, rawCase.isOld), peer, own, differences)
+}
+
+func compareAnswers(t *testing.T, cases []rawCase, peer, own nodes, differences string) {
+	t.Helper()
 	var kafka, ottla map[string][]rawTurn
 	var both sync.WaitGroup
 	both.Go(func() { kafka = minutes(t, cases, peer) })
@@ -75,7 +84,14 @@ func answerTheSame(t *testing.T, cases []rawCase, peer, own nodes, differences s
 	for _, c := range cases {
 		difference := difference(kafka[c.name], ottla[c.name])
 		entry := versionless.ReplaceAllString(c.name, "")
+		if _, listed := allowed[c.name]; listed {
+			entry = c.name
+		}
 		reason, expected := allowed[entry]
+		turns := differingTurns(kafka[c.name], ottla[c.name])
+		if strings.HasPrefix(reason, "turns ") {
+			expected = strings.HasPrefix(reason, turns+", ")
+		}
 		switch {
 		case brokenOff(kafka[c.name]):
 			t.Errorf("%q could not be held with Apache Kafka: %s", c.name, kafka[c.name][len(kafka[c.name])-1].answered)
@@ -85,7 +101,7 @@ func answerTheSame(t *testing.T, cases []rawCase, peer, own nodes, differences s
 			t.Logf("%q differs, as allowed: %s", c.name, reason)
 		case difference != "":
 			differ++
-			t.Errorf("%q differs.\n%s", c.name, difference)
+			t.Errorf("%q differs in %s.\n%s", c.name, turns, difference)
 		}
 	}
 	for name, reason := range allowed {
@@ -160,6 +176,18 @@ func difference(kafka, ottla []rawTurn) string {
 		shown = append(shown[:shownTurns], fmt.Sprintf("and %d turns more", more))
 	}
 	return strings.Join(shown, "\n")
+}
+
+// differingTurns numbers the turns that difference shows or counts, as in "turns 2 5". An allowed difference whose
+// reason begins like that holds for exactly those turns.
+func differingTurns(kafka, ottla []rawTurn) string {
+	turns := "turns"
+	for i := range max(len(kafka), len(ottla)) {
+		if i >= min(len(kafka), len(ottla)) || kafka[i].answered != ottla[i].answered {
+			turns += fmt.Sprint(" ", i+1)
+		}
+	}
+	return turns
 }
 
 func indentRaw(s string) string { return "    " + strings.ReplaceAll(s, "\n", "\n    ") }

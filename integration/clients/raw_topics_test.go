@@ -81,16 +81,16 @@ func topicsCases() []rawCase {
 		x.create(v, factor)
 	})...)
 	cases = append(cases, each(19, 2, "create topics: configs", func(x *exchange, v int16) {
-		for _, config := range []string{"no.such=1", "retention.ms=soon", "retention.ms=-2", "cleanup.policy=burn", "cleanup.policy=", "compression.type=lzo", "min.insync.replicas=0", "max.message.bytes=-1", "=1",
+		for i, config := range []string{"no.such=1", "retention.ms=soon", "retention.ms=-2", "cleanup.policy=burn", "cleanup.policy=", "compression.type=lzo", "min.insync.replicas=0", "max.message.bytes=-1", "=1",
 			"segment.bytes=1", "segment.bytes=1048575", "message.timestamp.type=Sometimes", "min.cleanable.dirty.ratio=2", "min.cleanable.dirty.ratio=x", "preallocate=maybe", "min.compaction.lag.ms=9223372036854775807",
 			"remote.storage.enable=true", "local.retention.ms=99999999999", "leader.replication.throttled.replicas=x", "compression.gzip.level=99", "message.format.version=2.8", "log.retention.ms=1", "index.interval.bytes=1e3",
 			"retention.bytes=99999999999999999999", " retention.ms=1", "retention.ms= 1 ", "unclean.leader.election.enable=TRUE", "cleanup.policy=delete,delete", "cleanup.policy=none", "cleanup.policy=compact, delete",
 			"min.insync.replicas=2", "max.compaction.lag.ms=1", "flush.messages=0"} {
-			req := createOf("create-config", 1, config)
+			req := createOf(fmt.Sprintf("create-config-%d-%d", v, i), 1, config) // version 0 creates it
 			req.ValidateOnly = true
 			x.create(v, req)
 		}
-		req := createOf("create-config", 1, "retention.ms=1", "retention.ms=2")
+		req := createOf(fmt.Sprint("create-config-twice-", v), 1, "retention.ms=1", "retention.ms=2")
 		req.ValidateOnly = true
 		x.create(v, req)
 		req = createOf("create-config", 1, "no.such=1", "retention.ms=x")

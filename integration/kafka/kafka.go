@@ -16,6 +16,9 @@ import (
 // Version is the one that answers count against.
 const Version = "4.4.0"
 
+// ReferenceOfOldVersions is the Kafka that answers count against in the request versions that Version has removed.
+const ReferenceOfOldVersions = "3.9.1"
+
 // Logger is the artifact that sends SLF4J 1 to Log4j 2, which the commands of Libs keep quiet.
 const Logger = "org.apache.logging.log4j:log4j-slf4j-impl:2.25.4"
 
