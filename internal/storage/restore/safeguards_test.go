@@ -126,7 +126,8 @@ func TestAJournalWithoutSettingsKeepsCompactedTopics(t *testing.T) {
 		}
 		p.entries[id] = catalog.Entry{Cleaned: 100}
 		p.keepAllInDoubt()
-		if !maps.Equal(p.report.InheritedConfigs, settings{"log.cleanup.policy": ""}) || len(p.report.RequiredSettings) > 0 {
+		if !maps.Equal(p.report.InheritedConfigs, settings{"log.cleanup.policy": ""}) ||
+			len(p.report.RequiredSettings) > 0 {
 			t.Errorf("%+v", p.report)
 		}
 	})
