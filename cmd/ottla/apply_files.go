@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,8 @@ import (
 
 // maxApplyBytes bounds all files of one run together.
 const maxApplyBytes = 32 << 20
+
+var strimziInJSON = regexp.MustCompile(`"apiVersion"\s*:\s*"kafka\.strimzi\.io`)
 
 // readApplyFiles takes files, directories, and "-" for standard input.
 func readApplyFiles(c *cobra.Command, names ...string) (*apply.File, error) {
@@ -59,7 +62,7 @@ func readInputs(names []string, stdin io.Reader) (inputs []apply.Input, _ error)
 			if size > maxApplyBytes {
 				return nil, fmt.Errorf("the files have more than %d bytes together", maxApplyBytes)
 			}
-			inputs = append(inputs, apply.Input{Name: shown, Text: text})
+			inputs = append(inputs, apply.Input{Name: shown, Text: text, Found: path != name})
 		}
 	}
 	return inputs, nil
@@ -90,6 +93,14 @@ func yamlFilesIn(dir string) (paths []string, _ error) {
 			paths = append(paths, below...)
 		case extension == ".yaml", extension == ".yml":
 			paths = append(paths, path)
+		case extension == ".json" && info.Size() > 0: // kubectl reads these too, but most are schemas
+			text, err := readTextFile(path, nil, maxApplyBytes)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", cell(path), err)
+			}
+			if strimziInJSON.MatchString(text) {
+				paths = append(paths, path)
+			}
 		}
 	}
 	return paths, nil

@@ -104,3 +104,29 @@ func TestApplyCheckFailsOnDriftAndChangesNothing(t *testing.T) {
 	b.prints(t, file+" --check", "nothing to change")
 	b.failsWith(t, file+" --check --prune", "the cluster differs: 1 change")
 }
+
+func TestApplyTakesAStrimziRepositoryAsItIs(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	const cluster = "apiVersion: kafka.strimzi.io/v1beta2\nkind: Kafka\nmetadata: {name: main}\n---\n" +
+		"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: metrics}\n"
+	named := func(name string) string { return strings.Replace(kafkaTopic, "orders", name, 1) }
+	unconfigured, _, _ := strings.Cut(named("bare"), "    retention.ms")
+	dir := directoryWith(t, map[string]string{
+		"cluster.yaml": cluster, "retired.yaml": "# kind: KafkaTopic\n", "bare.yaml": unconfigured,
+		"exported.yaml": named("old") + "    message.format.version: 2.8-IV1\n    leader.replication.throttled.replicas: ''\n",
+		"windows.yaml":  strings.ReplaceAll("\uFEFF"+named("a")+"---\n\uFEFF"+named("b"), "\n", "\r\n"),
+		"c.json":        `{"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "metadata": {"name": "c"}}`,
+		"schema.json":   `{"type": "object"}`,
+	})
+	b.prints(t, "apply -f "+dir, "topic a", "topic b", "topic bare", "topic c", "topic old", "made 5 changes")
+	b.prints(t, "apply --check --prune -f "+dir, "nothing to change")
+	for text, want := range map[string]string{
+		cluster: "nothing to apply", "{apiVersion: v1, kind: List, items: []}": "nothing to apply",
+		"{apiVersion: kustomize.config.k8s.io/v1beta1, kind: Kustomization}": "kubectl kustomize",
+		"{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopics}":               "cannot apply the kind",
+		"{apiVersion: v1, kind: KafkaTopic}":                                 "cannot apply the kind",
+	} {
+		b.failsWith(t, applying(t, text), want)
+	}
+}

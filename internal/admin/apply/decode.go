@@ -52,6 +52,7 @@ func (p *parser) decodeDocument(root *yaml.Node, f *File) {
 		p.decodeResource(root, f)
 		return
 	}
+	p.applicable++
 	p.decode(root, "the file", reflect.ValueOf(f).Elem())
 }
 

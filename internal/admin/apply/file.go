@@ -96,6 +96,7 @@ type parser struct {
 	defined map[string]int // the line of each entry, by kind and name
 
 	strimziCluster string // that the KafkaTopics are labeled with
+	applicable     int    // counts the KafkaTopics, and the documents in ottla's own format
 }
 
 // Parse reads one or more inputs as one file.
@@ -106,6 +107,9 @@ func Parse(inputs []Input, sources Sources) (*File, error) {
 		if err := p.decodeInput(in, f.layout[i].linesBefore, f); err != nil {
 			return nil, fmt.Errorf("%s: %w", in.Name, err)
 		}
+	}
+	if len(p.mistakes) == 0 && p.applicable == 0 {
+		p.failf(0, "there is nothing to apply: no section, and no KafkaTopic")
 	}
 	if len(p.mistakes) > 0 {
 		return nil, p.err()
@@ -127,13 +131,16 @@ func (p *parser) decodeInput(in Input, linesBefore int, f *File) error {
 		return fmt.Errorf("the export is truncated: it lacks the line %q", exportFooter)
 	}
 	f.complete = strings.HasSuffix(strings.TrimSpace(in.Text), "\n...")
-	documents, err := readDocuments(in.Text)
+	text := strings.ReplaceAll(in.Text, "\n\uFEFF", "\n") // the byte order marks of concatenated files
+	documents, err := readDocuments(text)
 	if err != nil {
-		p.syntaxError(in.Text, linesBefore, err)
+		p.syntaxError(text, linesBefore, err)
 		return nil
 	}
 	documents = slices.DeleteFunc(documents, func(root *yaml.Node) bool { return root.Tag == "!!null" })
-	if len(documents) == 0 {
+	if len(documents) == 0 && in.Found {
+		p.warn(linesBefore+1, "the file is skipped, because it has only comments")
+	} else if len(documents) == 0 {
 		return errors.New("the file is empty")
 	}
 	for _, root := range documents {

@@ -15,6 +15,8 @@ import (
 type Input struct {
 	Name string // paths in the text are relative to its directory
 	Text string // UTF-8 with line feeds
+	// Found is set for a file in a given directory, which may have only comments.
+	Found bool
 }
 
 // layout says where each input's lines begin.

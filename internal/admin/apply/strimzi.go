@@ -6,10 +6,19 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 )
+
+var adviceByKind = map[string]string{
+	"KafkaUser":     "write the user in the sections users, acls and quotas, and leave this resource out",
+	"Kustomization": `pass the output of "kubectl kustomize" to "-f -"`,
+}
+
+// obsoleteConfigs are in the exports of Kafka 2 and 3. They concern only the old message formats.
+var obsoleteConfigs = []string{"message.format.version", "message.downconversion.enable"}
 
 type kafkaTopicSpec struct {
 	position   `yaml:"-"`
@@ -55,7 +64,26 @@ func isResource(root *yaml.Node) bool {
 	return false
 }
 
-// decodeResource refuses other kinds, because a run that skipped a KafkaUser would seem to have applied its ACLs.
+// isDeployment reports whether a resource is known to describe neither topics nor access to them. Other kinds are
+// refused: a run that skipped a KafkaUser would seem to have applied its ACLs, and --prune would delete the topics of a
+// misspelled kind or a template.
+func isDeployment(kind, version string) bool {
+	group, _, _ := strings.Cut(version, "/")
+	switch group {
+	case "kafka.strimzi.io":
+		return slices.Contains([]string{
+			"Kafka", "KafkaNodePool", "KafkaConnect", "KafkaConnector", "KafkaBridge", "KafkaMirrorMaker",
+			"KafkaMirrorMaker2", "KafkaRebalance",
+		}, kind)
+	case "v1":
+		return slices.Contains([]string{"Namespace", "ConfigMap", "Secret", "Service", "ServiceAccount", "Pod"}, kind)
+	case "apps", "batch", "policy", "autoscaling", "networking.k8s.io", "rbac.authorization.k8s.io",
+		"monitoring.coreos.com":
+		return true
+	}
+	return false
+}
+
 func (p *parser) decodeResource(n *yaml.Node, f *File) {
 	kind := p.text(n, "kind")
 	if kind != "List" && kind != "KafkaTopicList" {
@@ -74,10 +102,16 @@ func (p *parser) decodeResource(n *yaml.Node, f *File) {
 
 func (p *parser) decodeKafkaTopic(n *yaml.Node, f *File) {
 	kind, version := p.text(n, "kind"), p.text(n, "apiVersion")
-	if kind != "KafkaTopic" || !strings.HasPrefix(version, "kafka.strimzi.io/") {
-		p.failf(n.Line, "cannot apply the kind %q of %q: the only supported resource is Strimzi's KafkaTopic", kind, version)
+	if isDeployment(kind, version) {
+		p.warn(n.Line, fmt.Sprintf("the %s %q is skipped", kind, p.text(n, "metadata", "name")))
 		return
 	}
+	if kind != "KafkaTopic" || !strings.HasPrefix(version, "kafka.strimzi.io/") {
+		advice := cmp.Or(adviceByKind[kind], "the only supported resource is Strimzi's KafkaTopic")
+		p.failf(n.Line, "cannot apply the kind %q of %q: %s", kind, version, advice)
+		return
+	}
+	p.applicable++
 	for _, pair := range p.pairs(n, kind, 0) {
 		switch pair.key {
 		case "apiVersion", "kind", "metadata", "spec", "status":
@@ -93,7 +127,7 @@ func (p *parser) decodeKafkaTopic(n *yaml.Node, f *File) {
 	}
 	var spec kafkaTopicSpec
 	if given := p.field(n, "spec"); given != nil {
-		p.decode(given, "spec", reflect.ValueOf(&spec).Elem())
+		p.decode(withoutEmptyConfig(given), "spec", reflect.ValueOf(&spec).Elem())
 	}
 	name := cmp.Or(spec.TopicName, p.text(n, "metadata", "name"))
 	isManaged := p.text(n, "metadata", "annotations", "strimzi.io/managed") != "false"
@@ -103,6 +137,12 @@ func (p *parser) decodeKafkaTopic(n *yaml.Node, f *File) {
 		f.unmanaged = append(f.unmanaged, name)
 		return
 	}
+	for _, key := range sortedKeys(spec.Config) {
+		if slices.Contains(obsoleteConfigs, key) || strings.HasSuffix(key, ".replication.throttled.replicas") {
+			p.warn(spec.Config[key].line, key+" is skipped, because it applies only to the cluster that it comes from")
+			delete(spec.Config, key)
+		}
+	}
 	at := position{n.Line, map[string]int{
 		"partitions":         cmp.Or(spec.lineOf("partitions"), n.Line),
 		"replication-factor": cmp.Or(spec.lineOf("replicas"), n.Line),
@@ -110,4 +150,16 @@ func (p *parser) decodeKafkaTopic(n *yaml.Node, f *File) {
 	f.Topics = append(f.Topics, &topic{
 		position: at, Name: name, Partitions: spec.Partitions, Replicas: spec.Replicas, Configs: spec.Config,
 	})
+}
+
+// withoutEmptyConfig drops a "config:" without a value, which templates render and Kubernetes ignores.
+func withoutEmptyConfig(spec *yaml.Node) *yaml.Node {
+	for i := 0; spec.Kind == yaml.MappingNode && i < len(spec.Content); i += 2 {
+		if spec.Content[i].Value == "config" && spec.Content[i+1].Tag == "!!null" {
+			trimmed := *spec
+			trimmed.Content = slices.Concat(spec.Content[:i], spec.Content[i+2:])
+			return &trimmed
+		}
+	}
+	return spec
 }
