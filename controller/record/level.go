@@ -163,3 +163,9 @@ const LevelOfPins int16 = 9
 
 // LevelOfOffsetExpiry is the level of Feature from which a set offsets.retention.minutes also expires usable offsets.
 const LevelOfOffsetExpiry int16 = 9
+
+// LevelOfRESTKeys is the level of Feature from which the REST API stores a JSON key as Confluent's proxy spells it.
+const LevelOfRESTKeys int16 = 9
+
+// LevelOfRESTForwarding is the level of Feature from which every broker answers for its REST consumer instances.
+const LevelOfRESTForwarding int16 = 9

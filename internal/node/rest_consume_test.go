@@ -20,8 +20,12 @@ func (c restClient) instance(group, name, config string) restClient {
 	c.Helper()
 	in := c
 	in.url += "/consumers/" + group + "/instances/" + url.PathEscape(name)
+	uri := in.url
+	if slices.Contains(c.headers, balancer) {
+		uri = "http://" + balancer + uri[strings.Index(uri, "/rest"):]
+	}
 	c.expect("POST /consumers/"+group, fmt.Sprintf(`{"name":%q,"auto.offset.reset":"earliest",%s}`, name, config),
-		fmt.Sprintf(`200 {"base_uri":%q,"instance_id":%q}`, in.url, name))
+		fmt.Sprintf(`200 {"base_uri":%q,"instance_id":%q}`, uri, name))
 	c.Cleanup(func() { in.call("DELETE ", "") })
 	return in
 }
@@ -56,7 +60,7 @@ func TestRESTInstancesCommitOnlyWhatTheClientConfirms(t *testing.T) {
 		manual := a.instance("g", "i", `"format":"json","auto.commit.enable":"false"`)
 		a.expect("POST /consumers/g", `{"name":"i"}`, restError(40902, ""))
 		a.expect("POST /consumers/g", `{"format":"xml"}`, restError(42204, "*xml"))
-		b.expect("GET /consumers/g/instances/other/records", "", restError(40403, ""))
+		b.expect("GET /consumers/g/instances/i/records", "", restError(40403, ""))
 		manual.expect("POST /subscription", `{"topics":["t"]}`, "204")
 		manual.polls(0, 1, 2)
 		manual.polls()
@@ -133,7 +137,7 @@ func TestRESTMembersHandOverPartitionsWithoutLossOrRepetition(t *testing.T) {
 			a.post("t", i%4, fmt.Sprint(i))
 			want = append(want, i)
 		}
-		first, second := a.instance("g", "j", `"format":"json"`), b.instance("g", "i", `"format":"json"`)
+		first, second := a.instance("g", "i", `"format":"json"`), b.instance("g", "i", `"format":"json"`)
 		first.expect("POST /subscription", `{"topics":["t"]}`, "204")
 		for round := range 30 {
 			ofFirst = append(ofFirst, first.numbers("GET /records?max_bytes=1")...)

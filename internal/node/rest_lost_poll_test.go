@@ -65,7 +65,7 @@ func TestRESTRedeliveryStoresACommitBehindASeekButNotItsRepetition(t *testing.T)
 	withREST(t, func(a, b restClient) {
 		a.post("t", 0, "0 1 2")
 		config := `"format":"json",` + redelivering
-		old, replacement := a.instance("g", "j", config), b.instance("g", "i", config)
+		old, replacement := a.instance("g", "i", config), b.instance("g", "i", config)
 		old.expect("POST /assignments", firstOfT, "204")
 		old.polls(0, 1, 2)
 		old.expect("POST /positions", offsetInT(2), "204")

@@ -80,6 +80,8 @@ func codeOf(err error) code {
 		return tooMany
 	case kerr.IsRetriable(err), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return retriableError
+	case errors.Is(err, kafka.ErrWithheld):
+		return retriableError
 	case errors.Is(err, kafka.ErrInDoubt): // a status below 500 promises that the record was not written
 		return kafkaError
 	case errors.Is(err, kafka.ErrDeleted):

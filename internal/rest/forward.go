@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/controller/record"
 	"ottla/internal/base/async"
 	"ottla/internal/base/relay"
 	"ottla/protocol"
@@ -42,6 +43,7 @@ type instanceCall struct {
 	Kind        callKind
 	User        audit.Client // whom the caller has authenticated
 	Group, Name string
+	Scope       string
 
 	Method, URI string
 	Header      http.Header
@@ -59,8 +61,8 @@ type instanceReply struct {
 	Unsettled bool // the instance waits for settlePoll
 }
 
-func (k instanceKey) call(kind callKind) instanceCall {
-	return instanceCall{Kind: kind, User: audit.Client{Principal: k.owner}, Group: k.group, Name: k.name}
+func (k instanceKey) call(kind callKind, scope string) instanceCall {
+	return instanceCall{Kind: kind, User: audit.Client{Principal: k.owner}, Group: k.group, Name: k.name, Scope: scope}
 }
 
 func encodeGob(v any) ([]byte, error) {
@@ -91,11 +93,11 @@ func (s *service) call(ctx context.Context, to protocol.BrokerID, c instanceCall
 type search struct {
 	owner   protocol.BrokerID   // or NoBroker
 	unasked []protocol.BrokerID // fenced, unreachable or silent
-	silence error               // of a broker that is connected and has not answered
+	silence error               // of a broker that is not fenced, and so may have the instance
 }
 
 // find asks all other brokers, and returns as soon as one has the instance.
-func (s *service) find(ctx context.Context, key instanceKey) search {
+func (s *service) find(ctx context.Context, key instanceKey, scope string) search {
 	type answer struct {
 		from  protocol.BrokerID
 		found bool
@@ -113,11 +115,12 @@ func (s *service) find(ctx context.Context, key instanceKey) search {
 		default:
 			asked++
 			go func() {
-				reply, err := s.call(ctx, b.ID, key.call(findInstance))
+				reply, err := s.call(ctx, b.ID, key.call(findInstance, scope))
 				answers <- answer{b.ID, reply.Found, err}
 			}()
 		}
 	}
+	allCanAnswer := s.Image().MetadataLevel() >= record.LevelOfRESTForwarding // an earlier release is not waited for
 	for range asked {
 		a := <-answers
 		if a.found {
@@ -126,7 +129,7 @@ func (s *service) find(ctx context.Context, key instanceKey) search {
 		if a.err != nil {
 			result.unasked = append(result.unasked, a.from)
 		}
-		if errors.Is(a.err, relay.ErrNoReply) {
+		if errors.Is(a.err, relay.ErrNoReply) || (a.err != nil && allCanAnswer) {
 			result.silence = a.err
 		}
 	}
@@ -141,7 +144,7 @@ func (s *service) evictNamesakes(in *instance) {
 		if b == nil || b.Fenced {
 			return b == nil
 		}
-		_, err := s.call(s.reading, id, in.key.call(evictInstance))
+		_, err := s.call(s.reading, id, in.key.call(evictInstance, in.scope))
 		return err == nil // the next heartbeat tries again
 	})
 	for i, evicted := range slices.Backward(done) {
@@ -151,9 +154,19 @@ func (s *service) evictNamesakes(in *instance) {
 	}
 }
 
+// locate returns the other broker that has an instance, or NoBroker.
+func (r *request) locate(key instanceKey) (protocol.BrokerID, error) {
+	ctx := r.whileConnected()
+	found := r.s.find(ctx, key, r.scope())
+	if err := cmp.Or(context.Cause(ctx), found.silence); err != nil {
+		return protocol.NoBroker, fmt.Errorf("cannot find the consumer instance: %w", err)
+	}
+	return found.owner, nil
+}
+
 // forward has the node that keeps an instance answer the request.
-func (r *request) forward(key instanceKey) (err error) {
-	c := key.call(serveRequest)
+func (r *request) forward(key instanceKey, owner protocol.BrokerID) (err error) {
+	c := key.call(serveRequest, r.scope())
 	c.User, c.Method, c.URI, c.Header, c.Ticket = r.user, r.Method, r.URL.RequestURI(), r.Header.Clone(), rand.Text()
 	c.Header.Del("Authorization")
 	c.Header.Del("Cookie")
@@ -161,19 +174,12 @@ func (r *request) forward(key instanceKey) (err error) {
 	if err != nil {
 		return err
 	}
-	ctx := r.whileConnected()
-	found := r.s.find(ctx, key)
-	switch {
-	case found.owner != protocol.NoBroker:
-	case found.silence != nil || ctx.Err() != nil:
-		return fmt.Errorf("cannot find the consumer instance: %w", cmp.Or(context.Cause(ctx), found.silence))
-	default:
-		return errNoInstance
-	}
-	reply, err := r.s.call(ctx, found.owner, c)
+	ctx, cancel := r.s.cluster.UntilFenced(r.whileConnected(), owner)
+	defer cancel()
+	reply, err := r.s.call(ctx, owner, c)
 	switch {
 	case err != nil:
-		r.settle(found.owner, c.Ticket, false)
+		r.settle(owner, c.Ticket, false)
 		return fmt.Errorf("cannot reach the consumer instance: %w", err)
 	case !reply.Found:
 		return errNoInstance
@@ -182,7 +188,7 @@ func (r *request) forward(key instanceKey) (err error) {
 		if err == nil {
 			err = r.send(reply.Header.Get("Content-Type"), reply.Body)
 		}
-		r.settle(found.owner, c.Ticket, err == nil)
+		r.settle(owner, c.Ticket, err == nil)
 		return err
 	}
 	maps.Copy(r.w.Header(), reply.Header)

@@ -42,13 +42,14 @@ func (s *service) answer(ctx context.Context, c instanceCall) (instanceReply, er
 		return instanceReply{}, nil
 	}
 	found, ok := s.instances.Load(instanceKey{c.User.Principal, c.Group, c.Name})
+	in, _ := found.(*instance)
+	ok = ok && in.answersIn(c.Scope)
 	switch {
 	case !ok, c.Kind == findInstance:
 		return instanceReply{Found: ok}, nil
 	case c.Kind == serveRequest:
 		return s.serveForwarded(ctx, c)
 	case c.Kind == evictInstance:
-		in := found.(*instance)
 		s.instances.CompareAndDelete(in.key, in) // tend closes it
 		return instanceReply{Found: true}, nil
 	}

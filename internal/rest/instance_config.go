@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
+	"net"
 	"net/url"
 	"strconv"
 	"strings"
@@ -128,4 +130,17 @@ func (r *request) baseURL() string {
 		}
 	}
 	return base + prefix
+}
+
+// scope is where the name of an instance is unique. Nodes behind one URL share it. Clients that each call a node at its
+// own address, or at localhost, have a scope each, and so may all use one name.
+func (r *request) scope() string {
+	base := strings.ToLower(r.baseURL())
+	_, port, _ := net.SplitHostPort(r.s.HTTP.Addr.String()) // of a TCP listener
+	for _, host := range []string{"localhost", "127.0.0.1", "::1"} {
+		if r.user.Address.Addr().IsLoopback() && strings.HasSuffix(base, "//"+net.JoinHostPort(host, port)+prefix) {
+			return fmt.Sprint("broker ", r.s.ID)
+		}
+	}
+	return base
 }

@@ -13,7 +13,8 @@ import (
 )
 
 var errNoInstance = errorf(instanceNotFound, "Consumer instance not found. An instance exists only for its user, "+
-	"until the node that created it stops, the user is deleted or the instance is idle for 5 minutes. Create a new one.")
+	"until the node that created it stops, the user is deleted or the instance is idle for 5 minutes. "+
+	"Other nodes find a named one only at its base_uri. Create a new one.")
 
 type instanceKey struct {
 	owner       protocol.Principal
@@ -26,6 +27,7 @@ type instance struct {
 	key instanceKey
 	instanceConfig
 	ofSCRAMUser bool
+	scope       string              // in which its name is unique, or "" if the node has chosen the name
 	unasked     []protocol.BrokerID // that may have an earlier instance with this key; only tend uses it
 
 	// lock guards the rest. It is a channel so that a wait for it can end.
@@ -35,6 +37,9 @@ type instance struct {
 	release  func()
 	closed   chan struct{}
 }
+
+// answersIn reports whether a request with that scope means this instance, and not a namesake on another node.
+func (in *instance) answersIn(scope string) bool { return in.scope == "" || in.scope == scope }
 
 // addInstance takes a slot, and starts the instance's goroutine.
 func (r *request) addInstance(key instanceKey, config instanceConfig) error {
@@ -53,6 +58,9 @@ func (r *request) addInstance(key instanceKey, config instanceConfig) error {
 		key: key, instanceConfig: config, lock: make(chan struct{}, 1), consumer: consumer,
 		lastUsed: time.Now(), release: release, closed: make(chan struct{}), ofSCRAMUser: s.isSCRAMUser(key.owner),
 	}
+	if config.id != "" || config.name != "" {
+		in.scope = r.scope()
+	}
 	if !s.running.TryRLock() {
 		s.closeInstance(in)
 		return errStopping
@@ -64,8 +72,8 @@ func (r *request) addInstance(key instanceKey, config instanceConfig) error {
 	}
 	// Asking after the store means that of two nodes that create a name at once, at least one sees the other.
 	others := search{owner: protocol.NoBroker}
-	if config.id != "" || config.name != "" {
-		others = s.find(r.ctx, key)
+	if in.scope != "" {
+		others = s.find(r.ctx, key, in.scope)
 	}
 	if others.owner != protocol.NoBroker {
 		s.instances.CompareAndDelete(key, in) // tend closes it
@@ -122,7 +130,7 @@ func (s *service) tend(in *instance) bool {
 	}
 	ctx, cancel := context.WithTimeout(s.reading, operationTimeout/3)
 	defer cancel()
-	if err := in.consumer.Maintain(ctx); err != nil { // the next poll meets the same error, and tells the client
+	if err := in.consumer.KeepAlive(ctx); err != nil { // the next poll meets the same error, and tells the client
 		s.Logger.Debug("heartbeat of a REST consumer instance failed", "group", in.key.group, "cause", err)
 	}
 	return true
@@ -155,14 +163,20 @@ func ofInstance(h func(*request, *instance) error) handler {
 		if err := r.require(protocol.OpRead, protocol.ResourceGroup, key.group); err != nil {
 			return err
 		}
-		found, ok := r.s.instances.Load(key)
-		if !ok && r.forwarded == nil {
-			return r.forward(key)
+		found, _ := r.s.instances.Load(key)
+		in, ok := found.(*instance)
+		if r.forwarded == nil && (!ok || !in.answersIn(r.scope())) {
+			owner, err := r.locate(key)
+			if err != nil {
+				return err
+			}
+			if owner != protocol.NoBroker {
+				return r.forward(key, owner)
+			}
 		}
 		if !ok {
 			return errNoInstance
 		}
-		in := found.(*instance)
 		if err := in.acquire(r.ctx); err != nil {
 			return err
 		}

@@ -12,6 +12,9 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"ottla/controller/record"
+	"ottla/internal/registry/schema"
 )
 
 const (
@@ -23,8 +26,14 @@ const (
 	escapedCharacters, escapeLetters = "\"\\\b\f\n\r\t", `"\bfnrt`
 )
 
+// respells waits for the feature level, so that a key moves to its new partition once, and on all nodes together.
+func (r *request) respells(p part) bool {
+	isJSONKey := p.name == "key" && (p.format == jsonFormat || schemaTypes[p.format] == schema.JSON)
+	return isJSONKey && r.s.Image().MetadataLevel() >= record.LevelOfRESTKeys
+}
+
 func (r *request) respellKey(data json.RawMessage) ([]byte, error) {
-	working := 3*len(data) + memberBytes*bytes.Count(data, []byte(`":`))
+	working := 3*len(data) + memberBytes*bytes.Count(data, []byte(":"))
 	if err := r.charge(working); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ package rest
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -145,19 +146,10 @@ func newRecord(t *image.Topic, partition *int32) (record *kafka.Record, err erro
 
 // produce answers 200 only if all records are committed. Otherwise the status is that of the gravest failure.
 func (r *request) produce(t *image.Topic, records []*kafka.Record, resp produceResponse) error {
-	withheld := r.foreseeFailure(t, records)
-	if !withheld {
-		defer r.beginOperation()()
-		r.client.Produce(r.ctx, t, records)
-	}
+	r.write(t, records)
 	resp.Offsets = make([]producedOffset, len(records))
-	status, written := http.StatusOK, 0
+	status, written, inDoubt := http.StatusOK, 0, false
 	for i, record := range records {
-		if record.Err == nil && withheld {
-			e := describe(errWithheld)
-			resp.Offsets[i] = producedOffset{ErrorCode: &e.Code, Error: &e.Message}
-			continue
-		}
 		if record.Err == nil {
 			resp.Offsets[i] = producedOffset{Partition: &record.Partition, Offset: &record.Offset}
 			written++
@@ -165,11 +157,15 @@ func (r *request) produce(t *image.Topic, records []*kafka.Record, resp produceR
 		}
 		e := describe(fmt.Errorf("partition %d: %w", record.Partition, record.Err))
 		resp.Offsets[i] = producedOffset{ErrorCode: &e.Code, Error: &e.Message}
-		if e.Code.status() > status {
+		inDoubt = inDoubt || errors.Is(record.Err, kafka.ErrInDoubt)
+		if e.Code.status() > status && !errors.Is(record.Err, kafka.ErrWithheld) {
 			status, resp.apiError = e.Code.status(), describe(inRecord(i, e))
 		}
 	}
-	if withheld || (resp.apiError != nil && written > 0) {
+	switch {
+	case resp.apiError == nil && written < len(records):
+		return errorf(retriableError, "The wait for the partitions has ended, and no record was written.")
+	case resp.apiError != nil && len(records) > 1 && (written > 0 || !inDoubt):
 		resp.Message += fmt.Sprintf(" (%d of %d records were written; see the offsets)", written, len(records))
 	}
 	return r.reply(status, resp)

@@ -4,6 +4,7 @@ package rest
 // foresee before it writes the first of several records. The leaders still check each batch themselves.
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -18,11 +19,18 @@ import (
 	"ottla/protocol/config"
 )
 
-// errWithheld is retriable, because nothing is wrong with the record.
-var errWithheld = errorf(retriableError, "the record was not written, because another one of the request failed")
+// write gives each record an offset or an error.
+func (r *request) write(t *image.Topic, records []*kafka.Record) {
+	if r.foreseeRefusal(t, records) || !r.awaitPartitions(t, records) {
+		kafka.Withhold(records)
+		return
+	}
+	defer r.beginOperation()()
+	r.client.ProduceTogether(r.ctx, t, records)
+}
 
-// foreseeFailure sets the error of each record that cannot be written, and reports whether there is one.
-func (r *request) foreseeFailure(t *image.Topic, records []*kafka.Record) (found bool) {
+// foreseeRefusal sets the error of each record that breaks a rule of its topic, and reports whether there is one.
+func (r *request) foreseeRefusal(t *image.Topic, records []*kafka.Record) (found bool) {
 	if len(records) == 1 {
 		return false
 	}
@@ -32,7 +40,16 @@ func (r *request) foreseeFailure(t *image.Topic, records []*kafka.Record) (found
 		record.Err = rules.refusal(record)
 		found = found || record.Err != nil
 	}
-	return found || !r.client.AwaitLeaders(r.ctx, t, records)
+	return found
+}
+
+// awaitPartitions ends when the client leaves. Otherwise each of its attempts would be written after an outage.
+func (r *request) awaitPartitions(t *image.Topic, records []*kafka.Record) bool {
+	waiting, cancel := context.WithCancel(r.ctx)
+	defer cancel()
+	defer context.AfterFunc(r.Context(), cancel)()
+	minISR := r.s.ConfigIn(r.s.cluster.Image(), config.Topic, t.Name).Int("min.insync.replicas")
+	return r.client.AwaitPartitions(r.ctx, waiting, t, records, int(minISR))
 }
 
 // topicRules checks records as a leader would, each in a batch of its own.

@@ -129,7 +129,7 @@ func (r *request) encode(p part, data json.RawMessage) (encoded []byte, err erro
 	if isNull(data) {
 		return nil, nil
 	}
-	if p.name == "key" && (p.format == jsonFormat || schemaTypes[p.format] == schema.JSON) {
+	if r.respells(p) {
 		data, err = r.respellKey(data)
 	}
 	switch {

@@ -38,6 +38,7 @@ type Cluster struct {
 
 	producers producerPool
 	throttles throttles
+	suspects  suspectTable
 }
 
 // Client has the connections of one user. It is safe for concurrent use.
@@ -67,15 +68,24 @@ func (c *Cluster) Connect(user audit.Client) (*Client, error) {
 	return &Client{cl, c, user, throttled}, err
 }
 
-func (c *Client) leaderOf(p Partition) (protocol.BrokerID, error) {
+// stateOf fails for a partition without a leader.
+func (c *Client) stateOf(p Partition) (*image.Partition, error) {
 	t := c.cluster.Image().TopicByID(p.ID)
 	switch {
 	case t == nil || t.Name != p.Topic:
-		return protocol.NoBroker, ErrDeleted
+		return nil, ErrDeleted
 	case t.Partitions[p.Index].Leader == protocol.NoBroker:
-		return protocol.NoBroker, protocol.Errorf(kerr.LeaderNotAvailable, "the partition has no leader")
+		return nil, protocol.Errorf(kerr.LeaderNotAvailable, "the partition has no leader")
 	}
-	return t.Partitions[p.Index].Leader, nil
+	return &t.Partitions[p.Index], nil
+}
+
+func (c *Client) leaderOf(p Partition) (protocol.BrokerID, error) {
+	state, err := c.stateOf(p)
+	if err != nil {
+		return protocol.NoBroker, err
+	}
+	return state.Leader, nil
 }
 
 // silenceError says that a broker has not answered. It is retriable.
@@ -96,7 +106,7 @@ func (silenceError) Unwrap() error { return kerr.NetworkException }
 
 // ask sends a request to one broker, once.
 func (c *Client) ask(ctx context.Context, broker protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {
-	attempt, cancel := c.cluster.untilFenced(ctx, broker)
+	attempt, cancel := c.cluster.UntilFenced(ctx, broker)
 	defer cancel()
 	resp, err := c.Broker(int(broker)).Request(attempt, req)
 	if _, hasCode := errors.AsType[*kerr.Error](err); err == nil || hasCode {
@@ -106,9 +116,9 @@ func (c *Client) ask(ctx context.Context, broker protocol.BrokerID, req kmsg.Req
 	return nil, silenceError{broker, isNotSent(err), ctx.Err() != nil && c.throttled.lately(broker)}
 }
 
-// untilFenced returns a context that ends soon after a broker is fenced. Otherwise, the requests for a silent broker
+// UntilFenced returns a context that ends soon after a broker is fenced. Otherwise, the requests for a silent broker
 // would each wait for a new connection, one after the other, and miss the new leader.
-func (c *Cluster) untilFenced(ctx context.Context, id protocol.BrokerID) (context.Context, context.CancelFunc) {
+func (c *Cluster) UntilFenced(ctx context.Context, id protocol.BrokerID) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	watch := time.AfterFunc(time.Second, func() {
 		for retry.Sleep(ctx, backoff) {

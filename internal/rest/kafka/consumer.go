@@ -14,7 +14,7 @@ import (
 	"ottla/protocol/audit"
 )
 
-// HeartbeatInterval is how often a Consumer's owner must call Maintain, unless a Poll runs.
+// HeartbeatInterval is how often a Consumer's owner must call KeepAlive, unless a Poll runs.
 const HeartbeatInterval = time.Second
 
 // NoReset is the ConsumerConfig.Reset with which a partition without a valid offset is an error.
@@ -176,13 +176,19 @@ func (c *Consumer) SetPositions(offsets map[Partition]int64) error {
 }
 
 // Maintain keeps the membership, and follows the group's assignment.
-func (c *Consumer) Maintain(ctx context.Context) error {
+func (c *Consumer) Maintain(ctx context.Context) error { return c.maintain(ctx, c.beat) }
+
+// KeepAlive is Maintain between the client's requests. It does not join a group that has removed the member, because
+// the client may have gone on with another Consumer, and this one would take partitions that nobody polls.
+func (c *Consumer) KeepAlive(ctx context.Context) error { return c.maintain(ctx, c.beatAsMember) }
+
+func (c *Consumer) maintain(ctx context.Context, beat func(context.Context) error) error {
 	interval := HeartbeatInterval / 2
 	if len(c.owned) == 0 {
 		interval = backoff
 	}
 	if c.epoch != notMember && time.Since(c.lastBeat) >= interval {
-		if err := c.beat(ctx); err != nil {
+		if err := beat(ctx); err != nil {
 			return err
 		}
 	}
@@ -191,13 +197,24 @@ func (c *Consumer) Maintain(ctx context.Context) error {
 
 // beat joins again if the group has removed the member.
 func (c *Consumer) beat(ctx context.Context) error {
+	if err := c.beatAsMember(ctx); err != nil || c.epoch != joining {
+		return err
+	}
+	return c.heartbeat(ctx, nil)
+}
+
+// beatAsMember gives up the partitions if the group has removed the member.
+func (c *Consumer) beatAsMember(ctx context.Context) error {
+	if c.epoch == joining {
+		return nil
+	}
 	err := c.heartbeat(ctx, c.owned)
-	if c.epoch == joining || !isAny(err, kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound) {
+	if !isAny(err, kerr.FencedMemberEpoch, kerr.UnknownMemberID, kerr.GroupIDNotFound) {
 		return err
 	}
 	c.epoch, c.target = joining, nil
 	c.dropPartitions()
-	return c.heartbeat(ctx, nil)
+	return nil
 }
 
 // wanted returns the partitions that the Consumer should have, as far as they exist in this node's metadata.

@@ -93,23 +93,6 @@ func partitionRecords(t *image.Topic, records []*Record) map[Partition][]*Record
 	return shares
 }
 
-// AwaitLeaders reports whether the partitions of all records have a leader before ctx ends. It sets the Err of the
-// records whose partition has none.
-func (c *Client) AwaitLeaders(ctx context.Context, t *image.Topic, records []*Record) bool {
-	ready := true
-	for p, share := range partitionRecords(t, records) {
-		err := retrying(ctx, func() error {
-			_, err := c.leaderOf(p)
-			return err
-		})
-		if err != nil {
-			fail(share, err)
-			ready = false
-		}
-	}
-	return ready
-}
-
 // partitionWriter has one batch in flight.
 type partitionWriter struct {
 	client   *Client
@@ -168,7 +151,10 @@ func isAny(err error, codes ...*kerr.Error) bool {
 }
 
 // afterAppend is the error of a batch that a leader has given an offset.
-type afterAppend struct{ error }
+type afterAppend struct {
+	error
+	offset int64
+}
 
 func (e afterAppend) Unwrap() error { return e.error }
 
@@ -179,16 +165,17 @@ func (w *partitionWriter) commit(ctx context.Context, b *batch.Builder, records 
 	}
 	inDoubt := false
 	err := retrying(ctx, func() error {
-		leader, err := w.client.leaderOf(w.to)
+		state, err := w.client.stateOf(w.to)
 		if err != nil {
 			return err
 		}
-		err = w.send(ctx, leader, b, records)
+		err = w.send(ctx, state.Leader, b, records)
 		forgotten := isAny(err, kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidProducerEpoch)
 		if forgotten && !inDoubt {
 			w.restart()
-			err = w.send(ctx, leader, b, records)
+			err = w.send(ctx, state.Leader, b, records)
 		}
+		w.client.cluster.suspects.note(w.to, state.LeaderEpoch, err)
 		unsent := isNotSent(err) || errors.Is(err, ErrThrottled)
 		refused := isBadRecord(err) || isAny(err, kerr.NotEnoughReplicas, kerr.TopicAuthorizationFailed,
 			kerr.InvalidTopicException, kerr.UnknownTopicID, kerr.PolicyViolation)
@@ -234,7 +221,7 @@ func (w *partitionWriter) send(ctx context.Context, to protocol.BrokerID, b *bat
 	}
 	if err := feature.ResponseError(answer.ErrorCode, answer.ErrorMessage); err != nil {
 		if answer.BaseOffset >= 0 {
-			return afterAppend{err}
+			return afterAppend{err, answer.BaseOffset}
 		}
 		return err
 	}
