@@ -64,6 +64,7 @@ func oldMessageCases() (cases []rawCase) {
 		return oldMessageOf(magic, byte(codec), nil, compressRaw(codec, slices.Concat(inner...)))
 	}
 	m0, m1, keyless := oldMessage(0, "zero"), oldMessage(1, "one"), oldMessageOf(1, 0, nil, nil)
+	marked := oldMessageOf(1, appendTimeBit, nil, nil)
 	corrupt := slices.Clone(m1)
 	corrupt[len(corrupt)-1]++
 	large := oldMessage(1, strings.Repeat("x", 600))
@@ -85,8 +86,8 @@ func oldMessageCases() (cases []rawCase) {
 			slices.Concat(large, large), oldMessage(1, strings.Repeat("x", 1200)),
 		}},
 		{"too old", "message.timestamp.before.max.ms=1000", [][]byte{m1, m0}},
-		{"marked as append time", "", [][]byte{oldMessageOf(1, appendTimeBit, nil, nil)}},
-		{"append time", "message.timestamp.type=LogAppendTime", [][]byte{m0, m1, oldMessageOf(1, appendTimeBit, nil, nil)}},
+		{"marked as append time", "", [][]byte{marked}},
+		{"append time", "message.timestamp.type=LogAppendTime", [][]byte{m0, m1, marked}},
 	} {
 		cases = append(cases, eachOld(0, "messages: "+c.name, func(x *exchange, v int16) {
 			name := fmt.Sprintf("messages-%d-%d", i, v)
@@ -196,7 +197,8 @@ func oldSecurityAnswers(t *testing.T, b *broker) (turns []rawTurn) {
 	}
 	created := admin.MustSucceed(0, create).(*kmsg.CreateDelegationTokenResponse)
 	listed, secret := awaitTokens(1), created.HMAC
-	created.TokenID, created.HMAC, listed.TokenDetails[0].TokenID, listed.TokenDetails[0].HMAC = "", nil, "", nil // random
+	created.TokenID, created.HMAC = "", nil // random
+	listed.TokenDetails[0].TokenID, listed.TokenDetails[0].HMAC = "", nil
 	note(create, created)
 	note(list, listed)
 	for _, hmac := range [][]byte{[]byte("none"), secret} {
