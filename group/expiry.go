@@ -3,6 +3,7 @@ package group
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"ottla/group/internal/trashview"
@@ -80,6 +81,16 @@ func (s *Shard) noteMembers(now time.Time) {
 		}
 	}
 	s.lastActive = active
+}
+
+// noteChange updates lastActive after a group's record, because members can come and go between two checks.
+func (s *Shard) noteChange(t kind.Groups, group string) {
+	if s.loadedAt.IsZero() || s.isClassic(t) || !t.Has(group) {
+		return
+	}
+	if _, empty := t.EmptySince(group); !empty {
+		s.lastActive[strings.Clone(group)] = s.nextCheck
+	}
 }
 
 // groupUse tells which offsets a group has abandoned: those that are past their retention, of topics to which no

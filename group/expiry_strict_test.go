@@ -187,3 +187,28 @@ func TestAConsumerGroupsRetentionCountsFromItsLastMember(t *testing.T) {
 		t.Error("the offset has not expired")
 	}
 }
+
+func TestAJobThatRunsOnlyBetweenChecksKeepsItsOffsets(t *testing.T) {
+	b := newConsumerBench(t, "offsets.retention.minutes=10", "offsets.retention.check.interval.ms=60000")
+	b.cluster.level = strictExpiryLevel
+	b.cluster.set("t", 1)
+	b.commitAt("t", 0)
+	for range 10 {
+		b.beat(consumerJoinOf("a", "t"))
+		b.want(b.beat(beatOf("a", -1)), "-1")
+		b.advance(3 * time.Minute)
+	}
+	if !b.shard.offsets.Has("g") {
+		t.Error("the offset has expired")
+	}
+}
+
+func TestTheLargestRetentionKeepsOffsets(t *testing.T) {
+	b := newConsumerBench(t, "offsets.retention.minutes=2147483647", "offsets.retention.check.interval.ms=60000")
+	b.cluster.level = strictExpiryLevel
+	b.cluster.set("t", 1)
+	b.commitAt("t", 0)
+	if b.advance(time.Hour); !b.shard.offsets.Has("g") {
+		t.Error("the offset has expired")
+	}
+}

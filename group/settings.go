@@ -22,6 +22,7 @@ type Settings struct {
 
 // SettingsOf reads a configuration.
 func SettingsOf(v config.Values) Settings {
+	minutes := min(v.Int("offsets.retention.minutes"), int64(config.Forever/time.Minute))
 	return Settings{
 		InitialRebalanceDelay: v.Millis("group.initial.rebalance.delay.ms"),
 		MinSession:            v.Millis("group.min.session.timeout.ms"),
@@ -29,7 +30,7 @@ func SettingsOf(v config.Values) Settings {
 		Linger:                v.Millis("group.coordinator.append.linger.ms"),
 		MaxSize:               int(v.Int("group.max.size")),
 		MaxMetadata:           int(v.Int("offset.metadata.max.bytes")),
-		Retention:             time.Duration(v.Int("offsets.retention.minutes")) * time.Minute,
+		Retention:             time.Duration(minutes) * time.Minute,
 		RetentionCheck:        v.Millis("offsets.retention.check.interval.ms"),
 		RetentionSet:          v.IsSet("offsets.retention.minutes"),
 	}

@@ -97,6 +97,7 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 		switch {
 		case err == nil:
 			s.applied(t, group, r.Value == nil)
+			s.noteChange(t, group)
 			s.ledger.apply(r)
 		case s.loadedAt.IsZero() && !s.isClassic(t):
 			s.skip(at, recordType, err.Error()) // for example a newer Kafka's version of the value
