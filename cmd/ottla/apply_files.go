@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"os"
@@ -93,15 +94,26 @@ func yamlFilesIn(dir string) (paths []string, _ error) {
 			paths = append(paths, below...)
 		case extension == ".yaml", extension == ".yml":
 			paths = append(paths, path)
-		case extension == ".json" && info.Size() > 0: // kubectl reads these too, but most are schemas
-			text, err := readTextFile(path, nil, maxApplyBytes)
+		case extension == ".json": // kubectl reads these too, but most are schemas
+			isResource, err := isStrimziJSON(path)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", cell(path), err)
 			}
-			if strimziInJSON.MatchString(text) {
+			if isResource {
 				paths = append(paths, path)
 			}
 		}
 	}
 	return paths, nil
+}
+
+// isStrimziJSON takes a file of any size or content, because it may have nothing to do with Kafka.
+func isStrimziJSON(path string) (bool, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(decodeText(bufio.NewReader(file)), maxApplyBytes))
+	return strimziInJSON.Match(text), err
 }

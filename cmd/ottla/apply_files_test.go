@@ -117,7 +117,7 @@ func TestApplyTakesAStrimziRepositoryAsItIs(t *testing.T) {
 		"exported.yaml": named("old") + "    message.format.version: 2.8-IV1\n    leader.replication.throttled.replicas: ''\n",
 		"windows.yaml":  strings.ReplaceAll("\uFEFF"+named("a")+"---\n\uFEFF"+named("b"), "\n", "\r\n"),
 		"c.json":        `{"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "metadata": {"name": "c"}}`,
-		"schema.json":   `{"type": "object"}`,
+		"schema.json":   `{"type": "object"}`, "blank.json": "\n", "latin1.json": "\"caf\xe9\"",
 	})
 	b.prints(t, "apply -f "+dir, "topic a", "topic b", "topic bare", "topic c", "topic old", "made 5 changes")
 	b.prints(t, "apply --check --prune -f "+dir, "nothing to change")
