@@ -272,3 +272,17 @@ func TestRESTLosesNoRecordWithASilentForwardingNode(t *testing.T) {
 		time.Sleep(30 * time.Second)
 	})
 }
+
+func TestRESTTakesTheCommitOfAnInstanceThatItsGroupHasRemoved(t *testing.T) {
+	withThreeRESTNodes(t, func(a, third restClient, isolate func(bool)) {
+		in := third.instance("g", "i", `"format":"json"`)
+		in.expect("POST /subscription", `{"topics":["t"]}`, "204")
+		a.post("t", 0, "0")
+		a.match("the records", fmt.Sprint(in.numbers(longPoll)), "[0]")
+		isolate(true)
+		time.Sleep(time.Minute)
+		isolate(false)
+		time.Sleep(time.Minute)
+		in.expect("POST /offsets", `{"offsets":[{"topic":"t","partition":0,"offset":0}]}`, "200*")
+	})
+}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/base/async"
+
 	"ottla/controller/image"
 	"ottla/protocol"
 )
@@ -130,5 +132,44 @@ func TestRESTBeginsNoRequestThatItsQuotaWouldInterrupt(t *testing.T) {
 		a.expect("POST /topics/t", recordsFor(sized(15_000), 0, 1), "200 *")
 		a.wantEnd(0, 2)
 		a.wantEnd(1, 2)
+	})
+}
+
+func TestRESTDividesAQuotaAmongWholeRequests(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		a := c.serveREST(0, c.start(0, "")).in("json")
+		a.create("t", 6)
+		all := []int{0, 1, 2, 3, 4, 5}
+		a.expect("POST /topics/t", recordsFor("1", all...), "200 *")
+		a.setQuota("producer_byte_rate", 1000)
+		sized := func(bytes int) string { return `"` + strings.Repeat("x", bytes) + `"` }
+		a.expect("POST /topics/t", recordsFor(sized(4500), all...), "200 *") // fits only with an idle user's burst
+		time.Sleep(time.Minute)
+		statuses := async.Map(make([]int, 4), func(int) int {
+			resp, err := a.http.Post(a.url+"/topics/t", "application/vnd.kafka.json.v2+json",
+				strings.NewReader(recordsFor(sized(2000), all...)))
+			a.check(err)
+			resp.Body.Close()
+			return resp.StatusCode
+		})
+		slices.Sort(statuses)
+		if !slices.Equal(statuses, []int{200, 200, 429, 429}) {
+			t.Errorf("the statuses are %v", statuses)
+		}
+		for _, p := range all {
+			a.wantEnd(p, 4)
+		}
+	})
+}
+
+func TestRESTOnlySlowsAClientThatSendsOneRequestAtATime(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		a := c.serveREST(0, c.start(0, "")).in("json")
+		a.create("t", 2)
+		a.expect("POST /topics/t", recordsFor("1", 0, 1), "200 *")
+		a.setQuota("producer_byte_rate", 200)
+		for range 300 {
+			a.expect("POST /topics/t", recordsFor("1", 0, 1), "200 *")
+		}
 	})
 }

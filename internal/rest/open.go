@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"ottla/controller/image"
 	"ottla/internal/base/relay"
@@ -65,7 +66,10 @@ func (g *Gateway) Open(seeds func() []string, dial kafka.Dial) feature.Feature {
 	if g.HTTP.Addr == nil || g.admission.Off != "" {
 		return feature.Feature{}
 	}
-	s := newService(g, &kafka.Cluster{Image: func() *image.Image { return g.Image().Live() }, Seeds: seeds, Dial: dial})
+	settings := g.Settings()
+	burst := time.Duration((settings.Int("quota.window.num")-1)*settings.Int("quota.window.size.seconds")) * time.Second
+	live := func() *image.Image { return g.Image().Live() }
+	s := newService(g, &kafka.Cluster{Image: live, Seeds: seeds, Dial: dial, QuotaBurst: burst})
 	start := func(context.Context) error {
 		if g.admission.Anonymous && !httpserver.IsLoopback(g.HTTP.Addr) {
 			g.Logger.Warn("everyone who can reach the REST API can read and write every topic, because the node has no "+

@@ -35,6 +35,8 @@ type Cluster struct {
 	Image func() *image.Image // without the trash
 	Seeds func() []string
 	Dial  Dial
+	// QuotaBurst is how much of its quota's time an idle user can use without being throttled.
+	QuotaBurst time.Duration
 
 	producers producerPool
 	throttles throttles

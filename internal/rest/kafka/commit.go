@@ -47,6 +47,11 @@ func (c *Consumer) store(ctx context.Context, offsets map[Partition]Committed) e
 		return nil
 	}
 	err := retrying(ctx, func() error {
+		if c.epoch == joining { // KeepAlive has left that to the client's next request
+			if err := c.beat(ctx); err != nil {
+				return err
+			}
+		}
 		err := c.commit(ctx, offsets)
 		if errors.Is(err, kerr.StaleMemberEpoch) && c.heartbeat(ctx, c.owned) == nil { // a response was lost
 			return c.commit(ctx, offsets)

@@ -71,7 +71,7 @@ func (l *lastThrottles) lately(broker protocol.BrokerID) bool {
 // throttles holds back the users who have a quota. A broker only mutes a connection, which would look like an outage,
 // and which a new connection escapes.
 type throttles struct {
-	mu    sync.Mutex // also guards each throttle's until
+	mu    sync.Mutex // also guards each throttle's times
 	byKey *lru.Cache[throttleKey, *throttle]
 }
 
@@ -84,6 +84,8 @@ type throttleKey struct {
 type throttle struct {
 	inFlight mem.Semaphore // one second of the quota, or one larger batch
 	until    time.Time
+	reserved time.Time     // when the quota has covered the requests that reserve has admitted
+	pending  time.Duration // the demand of those that have not ended
 }
 
 func (all *throttles) get(key throttleKey) *throttle {
@@ -107,6 +109,46 @@ func (all *throttles) extend(t *throttle, pause time.Duration) {
 	defer all.mu.Unlock()
 	if pause > max(0, time.Until(t.until)) {
 		t.until = time.Now().Add(pause)
+	}
+}
+
+// demand is how much of a quota's time a request takes at one leader.
+type demand struct{ all, beforeLast time.Duration }
+
+// timeFor is at most a day, so that a tiny quota causes no overflow.
+func (q Quota) timeFor(bytes int) time.Duration {
+	return time.Duration(min(float64(bytes)/q.byteRate, 24*60*60) * float64(time.Second))
+}
+
+// reserve admits a request at all its leaders or at none, so that concurrent requests do not count on the same time.
+// An idle user is ahead by up to burst.
+func (all *throttles) reserve(demands map[*throttle]demand, burst, patience time.Duration) error {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	now := time.Now()
+	wait := func(t *throttle) time.Duration {
+		throttled := t.until.Sub(now)
+		atMost := max(throttled, 0) + t.pending // or the errors of the estimates would add up
+		return max(throttled, min(t.reserved.Sub(now), atMost), -burst)
+	}
+	for t, d := range demands {
+		if excess := wait(t) + d.beforeLast - patience; excess > 0 {
+			return throttledFor(max(wait(t), excess))
+		}
+	}
+	for t, d := range demands {
+		t.reserved = now.Add(wait(t) + d.all)
+		t.pending += d.all
+	}
+	return nil
+}
+
+// release ends a request that reserve has admitted.
+func (all *throttles) release(demands map[*throttle]demand) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for t, d := range demands {
+		t.pending -= d.all
 	}
 }
 

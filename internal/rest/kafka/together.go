@@ -148,10 +148,12 @@ func (c *Client) probe(ctx context.Context, suspects map[Partition]suspect) map[
 // suspect partitions. If one of those fails again, it withholds the other records. ctx must have a deadline.
 func (c *Client) ProduceTogether(ctx context.Context, t *image.Topic, records []*Record) {
 	shares := partitionRecords(t, records)
-	if err := c.checkQuota(ctx, shares); err != nil {
+	demands, err := c.reserveQuota(ctx, shares)
+	if err != nil {
 		fail(records, err)
 		return
 	}
+	defer c.cluster.throttles.release(demands)
 	var first []*Record
 	for p := range c.cluster.suspects.among(shares) {
 		first = append(first, shares[p]...)
@@ -168,38 +170,36 @@ func (c *Client) ProduceTogether(ctx context.Context, t *image.Topic, records []
 	}
 }
 
-// checkQuota refuses records whose last batch would wait too long for the throttles that the others cause.
-func (c *Client) checkQuota(ctx context.Context, shares map[Partition][]*Record) error {
+// reserveQuota refuses records whose last batch would wait too long for the throttles that earlier ones cause.
+func (c *Client) reserveQuota(ctx context.Context, shares map[Partition][]*Record) (map[*throttle]demand, error) {
 	all, q := &c.cluster.throttles, c.cluster.ProduceQuota(c.user.Principal)
 	if q.byteRate == 0 {
-		return nil
+		return nil, nil
 	}
 	sizes := map[protocol.BrokerID][]int{} // of the batches for each leader
 	for p, share := range shares {
 		leader, err := c.leaderOf(p)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		sizes[leader] = append(sizes[leader], batchSizes(share)...)
 	}
 	deadline, _ := ctx.Deadline()
 	patience := time.Until(deadline) - answerTime
+	demands := map[*throttle]demand{}
 	for leader, batches := range sizes {
-		beforeLast := -slices.Min(batches) // any of them can be the last
+		total := 0
 		for _, size := range batches {
-			beforeLast += size
+			total += size
 		}
-		seconds := float64(beforeLast) / q.byteRate
-		if seconds > patience.Seconds() {
-			return protocol.Errorf(kerr.RecordListTooLarge, "the request needs %.0f seconds of the user's quota of %.0f "+
-				"bytes a second; send fewer records at once", seconds, q.byteRate)
+		d := demand{all: q.timeFor(total), beforeLast: q.timeFor(total - slices.Min(batches))} // any can be the last
+		if d.beforeLast > patience+c.cluster.QuotaBurst {
+			return nil, protocol.Errorf(kerr.RecordListTooLarge, "the request needs %.0f seconds of the user's quota of "+
+				"%.0f bytes a second; send fewer records at once", d.beforeLast.Seconds(), q.byteRate)
 		}
-		wait := all.left(all.get(throttleKey{c.user.Principal, leader, q}))
-		if wait.Seconds()+seconds > patience.Seconds() {
-			return throttledFor(wait)
-		}
+		demands[all.get(throttleKey{c.user.Principal, leader, q})] = d
 	}
-	return nil
+	return demands, all.reserve(demands, c.cluster.QuotaBurst, patience)
 }
 
 // batchSizes estimates the batches of one partition's records.
