@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -115,5 +116,8 @@ func isStrimziJSON(path string) (bool, error) {
 	}
 	defer file.Close()
 	text, err := io.ReadAll(io.LimitReader(decodeText(bufio.NewReader(file)), maxApplyBytes))
+	if errors.Is(err, errNeedsRaw) { // if it is a resource, reading it as one reports that
+		err = nil
+	}
 	return strimziInJSON.Match(text), err
 }

@@ -118,6 +118,7 @@ func TestApplyTakesAStrimziRepositoryAsItIs(t *testing.T) {
 		"windows.yaml":  strings.ReplaceAll("\uFEFF"+named("a")+"---\n\uFEFF"+named("b"), "\n", "\r\n"),
 		"c.json":        `{"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "metadata": {"name": "c"}}`,
 		"schema.json":   `{"type": "object"}`, "blank.json": "\n", "latin1.json": "\"caf\xe9\"",
+		"truncated.json": "\xff\xfe{",
 	})
 	b.prints(t, "apply -f "+dir, "topic a", "topic b", "topic bare", "topic c", "topic old", "made 5 changes")
 	b.prints(t, "apply --check --prune -f "+dir, "nothing to change")
