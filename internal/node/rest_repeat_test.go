@@ -145,6 +145,10 @@ func TestRESTDividesAQuotaAmongWholeRequests(t *testing.T) {
 		sized := func(bytes int) string { return `"` + strings.Repeat("x", bytes) + `"` }
 		a.expect("POST /topics/t", recordsFor(sized(4500), all...), "200 *") // fits only with an idle user's burst
 		time.Sleep(time.Minute)
+		a.expect("POST /topics/t", recordsFor(sized(9000), 0, 1, 2, 3), "200 *") // takes longer than estimated
+		time.Sleep(time.Minute)
+		a.expect("POST /topics/t", recordsFor("1", 4, 5), "200 *")
+		time.Sleep(time.Minute)
 		statuses := async.Map(make([]int, 4), func(int) int {
 			resp, err := a.http.Post(a.url+"/topics/t", "application/vnd.kafka.json.v2+json",
 				strings.NewReader(recordsFor(sized(2000), all...)))
@@ -157,7 +161,7 @@ func TestRESTDividesAQuotaAmongWholeRequests(t *testing.T) {
 			t.Errorf("the statuses are %v", statuses)
 		}
 		for _, p := range all {
-			a.wantEnd(p, 4)
+			a.wantEnd(p, 5)
 		}
 	})
 }

@@ -25,8 +25,7 @@ func (r *request) write(t *image.Topic, records []*kafka.Record) {
 		kafka.Withhold(records)
 		return
 	}
-	defer r.beginOperation()()
-	r.client.ProduceTogether(r.ctx, t, records)
+	r.client.ProduceTogether(r.s.writing, t, records, operationTimeout)
 }
 
 // foreseeRefusal sets the error of each record that breaks a rule of its topic, and reports whether there is one.

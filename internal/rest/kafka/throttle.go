@@ -132,7 +132,11 @@ func (all *throttles) reserve(demands map[*throttle]demand, burst, patience time
 		return max(throttled, min(t.reserved.Sub(now), atMost), -burst)
 	}
 	for t, d := range demands {
-		if excess := wait(t) + d.beforeLast - patience; excess > 0 {
+		needed := d.beforeLast
+		if t.pending > 0 { // the others' later batches can come after all of this request
+			needed = d.all
+		}
+		if excess := wait(t) + needed - patience; excess > 0 {
 			return throttledFor(max(wait(t), excess))
 		}
 	}

@@ -145,15 +145,20 @@ func (c *Client) probe(ctx context.Context, suspects map[Partition]suspect) map[
 }
 
 // ProduceTogether is Produce, except that it begins only if the user's quota covers all records, and begins with the
-// suspect partitions. If one of those fails again, it withholds the other records. ctx must have a deadline.
-func (c *Client) ProduceTogether(ctx context.Context, t *image.Topic, records []*Record) {
+// suspect partitions. If one of those fails again, it withholds the other records.
+func (c *Client) ProduceTogether(ctx context.Context, t *image.Topic, records []*Record, timeout time.Duration) {
 	shares := partitionRecords(t, records)
-	demands, err := c.reserveQuota(ctx, shares)
+	demands, err := c.reserveQuota(shares, timeout-answerTime)
 	if err != nil {
 		fail(records, err)
 		return
 	}
 	defer c.cluster.throttles.release(demands)
+	if len(demands) > 0 && len(records) > 1 {
+		timeout *= 3 // the wait was only estimated, and giving up would leave a part written
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	var first []*Record
 	for p := range c.cluster.suspects.among(shares) {
 		first = append(first, shares[p]...)
@@ -171,7 +176,7 @@ func (c *Client) ProduceTogether(ctx context.Context, t *image.Topic, records []
 }
 
 // reserveQuota refuses records whose last batch would wait too long for the throttles that earlier ones cause.
-func (c *Client) reserveQuota(ctx context.Context, shares map[Partition][]*Record) (map[*throttle]demand, error) {
+func (c *Client) reserveQuota(shares map[Partition][]*Record, patience time.Duration) (map[*throttle]demand, error) {
 	all, q := &c.cluster.throttles, c.cluster.ProduceQuota(c.user.Principal)
 	if q.byteRate == 0 {
 		return nil, nil
@@ -184,8 +189,6 @@ func (c *Client) reserveQuota(ctx context.Context, shares map[Partition][]*Recor
 		}
 		sizes[leader] = append(sizes[leader], batchSizes(share)...)
 	}
-	deadline, _ := ctx.Deadline()
-	patience := time.Until(deadline) - answerTime
 	demands := map[*throttle]demand{}
 	for leader, batches := range sizes {
 		total := 0
