@@ -6,6 +6,7 @@ package group
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -136,9 +137,36 @@ func (c *Coordinator) expel(ctx context.Context, group string, members []string,
 			t := s.typeOf(group)
 			if expels, ok := t.(expeller); ok && t.Has(group) {
 				e = expels.Expel(now, group, members, reason)
+				s.noteExpelled(now, group, members)
 			}
 			e.Ordered = true
 			return respond(e, error(nil), done, done)
 		}, done)
 	})
+}
+
+type groupMember struct{ group, member string }
+
+func (s *Shard) noteExpelled(now time.Time, group string, members []string) {
+	if s.expelled == nil {
+		s.expelled = map[groupMember]time.Time{}
+	}
+	for _, member := range members {
+		s.expelled[groupMember{group, member}] = now
+	}
+}
+
+// wasExpelled reports whether an OffsetFetch is from a member that may not know yet that it was removed. It gets its
+// offsets, because the Java consumer throws UNKNOWN_MEMBER_ID from poll. Its next heartbeat makes it rejoin.
+func (s *Shard) wasExpelled(g *kmsg.OffsetFetchRequestGroup) bool {
+	if g.MemberID == nil {
+		return false
+	}
+	_, found := s.expelled[groupMember{g.Group, *g.MemberID}]
+	return found
+}
+
+// forgetExpelled waits far longer than any heartbeat interval.
+func (s *Shard) forgetExpelled(now time.Time) {
+	maps.DeleteFunc(s.expelled, func(_ groupMember, at time.Time) bool { return now.Sub(at) > 5*time.Minute })
 }

@@ -193,6 +193,9 @@ func (s *Shard) checkCommit(now time.Time, c kind.Commit, topics []kmsg.OffsetCo
 
 // checkFetch fences an OffsetFetch.
 func (s *Shard) checkFetch(committed protocol.Offset, g *kmsg.OffsetFetchRequestGroup) error {
+	if s.wasExpelled(g) {
+		return nil
+	}
 	for _, t := range s.types {
 		if err := t.CheckFetch(committed, g.Group, g.MemberID, g.MemberEpoch); err != nil {
 			return err

@@ -1,0 +1,27 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestAMemberThatARestoreHasRemovedStillGetsItsOffsets(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		fetchAs := func(member string) error {
+			req := &kmsg.OffsetFetchRequest{Version: 9, Groups: []kmsg.OffsetFetchRequestGroup{
+				{Group: "g", MemberID: &member, MemberEpoch: 2},
+			}}
+			return kerr.ErrorForCode(b.ask(req).(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode)
+		}
+		b.expectError(kerr.ErrorForCode(b.commit("g", 0, "")), nil)
+		b.expectError(kerr.ErrorForCode(b.joinConsumer("g", "a")), nil)
+		_, err := b.c.Rewind(b.t.Context(), Rewind{Name: "jobs", ID: b.cluster.topics["jobs"].ID})
+		b.expectError(err, nil)
+		b.expectError(fetchAs("a"), nil)
+		b.expectError(fetchAs("stranger"), kerr.UnknownMemberID)
+		b.wait(3 * checkInterval)
+		b.expectError(fetchAs("a"), kerr.UnknownMemberID)
+	})
+}
