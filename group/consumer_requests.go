@@ -58,7 +58,7 @@ func (c *Coordinator) ConsumerHeartbeat(
 			}
 		}
 		if err != nil {
-			refuse(err)
+			refuse(s.refusalFor(groupMember{req.Group, req.MemberID}, req.MemberEpoch, err))
 			return runtime.Effects{}
 		}
 		if out.Resolve != nil {

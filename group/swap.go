@@ -5,11 +5,13 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/runtime"
@@ -164,6 +166,15 @@ func (s *Shard) wasExpelled(g *kmsg.OffsetFetchRequestGroup) bool {
 	}
 	_, found := s.expelled[groupMember{g.Group, *g.MemberID}]
 	return found
+}
+
+// refusalFor has a removed member rejoin also if its empty group has since expired or become a classic one. Clients
+// take GROUP_ID_NOT_FOUND for fatal.
+func (s *Shard) refusalFor(m groupMember, epoch int32, err error) error {
+	if _, found := s.expelled[m]; found && epoch > 0 && errors.Is(err, kerr.GroupIDNotFound) {
+		return kerr.UnknownMemberID
+	}
+	return err
 }
 
 // forgetExpelled waits far longer than any heartbeat interval.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
 )
 
 func TestAMemberThatARestoreHasRemovedStillGetsItsOffsets(t *testing.T) {
@@ -23,5 +25,20 @@ func TestAMemberThatARestoreHasRemovedStillGetsItsOffsets(t *testing.T) {
 		b.expectError(fetchAs("stranger"), kerr.UnknownMemberID)
 		b.wait(3 * checkInterval)
 		b.expectError(fetchAs("a"), kerr.UnknownMemberID)
+	})
+}
+
+func TestAMemberThatARestoreHasRemovedRejoinsAfterAClassicOne(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.expectError(kerr.ErrorForCode(b.joinConsumer("g", "a")), nil)
+		_, err := b.c.Rewind(b.t.Context(), Rewind{Name: "jobs", ID: b.cluster.topics["jobs"].ID})
+		b.expectError(err, nil)
+		b.expectError(kerr.ErrorForCode(b.askForMemberID("g")), nil)
+		for member, want := range map[string]*kerr.Error{"a": kerr.UnknownMemberID, "stranger": kerr.GroupIDNotFound} {
+			answers := make(chan kmsg.Response, 1)
+			b.c.ConsumerHeartbeat(protocol.Client{}, beatOf(member, 2), func(string) bool { return true },
+				func(r kmsg.Response) { answers <- r })
+			b.expectError(kerr.ErrorForCode((<-answers).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode), want)
+		}
 	})
 }
