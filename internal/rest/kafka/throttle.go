@@ -147,6 +147,18 @@ func (all *throttles) reserve(demands map[*throttle]demand, burst, patience time
 	return nil
 }
 
+// mayWait reports whether an admitted request is beyond what the quota lets through at once.
+func (all *throttles) mayWait(demands map[*throttle]demand) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for t := range demands {
+		if time.Until(t.reserved) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // release ends a request that reserve has admitted.
 func (all *throttles) release(demands map[*throttle]demand) {
 	all.mu.Lock()

@@ -154,7 +154,7 @@ func (c *Client) ProduceTogether(ctx context.Context, t *image.Topic, records []
 		return
 	}
 	defer c.cluster.throttles.release(demands)
-	if len(demands) > 0 && len(records) > 1 {
+	if len(records) > 1 && c.cluster.throttles.mayWait(demands) {
 		timeout *= 3 // the wait was only estimated, and giving up would leave a part written
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
