@@ -5,6 +5,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -160,9 +162,16 @@ func (l *live) takeMoment() (began, moment time.Time) {
 func (l *live) deleteOrders(purge bool) (deleted protocol.TopicID) {
 	l.succeed(fmt.Sprintf("ottla topic delete %s --purge=%t", ordersTopic, purge),
 		func(ctx context.Context, cl *kgo.Client) error {
-			results, err := storageadmin.DeleteTopics(ctx, cl, storageadmin.DeleteOptions{Purge: purge}, ordersTopic)
-			deleted = protocol.TopicID(results[ordersTopic].ID)
-			return cmp.Or(err, results[ordersTopic].Err)
+			for attempt := 1; ; attempt++ {
+				results, err := storageadmin.DeleteTopics(ctx, cl, storageadmin.DeleteOptions{Purge: purge}, ordersTopic)
+				deleted = protocol.TopicID(results[ordersTopic].ID)
+				// A broker asks for the id that it knows, so a topic that has taken the name meanwhile is left alone.
+				if !errors.Is(results[ordersTopic].Err, kerr.UnknownTopicID) || attempt == 3 {
+					return cmp.Or(err, results[ordersTopic].Err)
+				}
+				l.say("    -> another topic has just taken the name")
+				time.Sleep(time.Second)
+			}
 		})
 	return deleted
 }
