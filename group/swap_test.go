@@ -42,3 +42,21 @@ func TestAMemberThatARestoreHasRemovedRejoinsAfterAClassicOne(t *testing.T) {
 		}
 	})
 }
+
+func TestTheCommitOfAMemberThatARestoreHasRemovedMakesItRejoinAGroupThatIsGone(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.expectError(kerr.ErrorForCode(b.joinConsumer("g", "a")), nil)
+		_, err := b.c.Rewind(b.t.Context(), Rewind{Name: "jobs", ID: b.cluster.topics["jobs"].ID})
+		b.expectError(err, nil)
+		b.expectError(b.deleteGroup(), nil)
+		for member, want := range map[string]*kerr.Error{"a": kerr.UnknownMemberID, "stranger": kerr.GroupIDNotFound} {
+			answers := make(chan kmsg.Response, 1)
+			req := &kmsg.OffsetCommitRequest{Version: 9, Group: "g", MemberID: member, Generation: 2}
+			req.Topics = []kmsg.OffsetCommitRequestTopic{
+				{Topic: "jobs", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
+			}
+			b.c.commit(req, func(r kmsg.Response) { answers <- r })
+			b.expectError(kerr.ErrorForCode((<-answers).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode), want)
+		}
+	})
+}

@@ -179,7 +179,7 @@ func (s *Shard) checkCommit(now time.Time, c kind.Commit, topics []kmsg.OffsetCo
 	}
 	check, err := s.typeOf(c.Group).CheckCommit(now, c)
 	if err != nil || check == nil {
-		return err
+		return s.refusalFor(groupMember{c.Group, c.Member}, c.Epoch, err)
 	}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
