@@ -197,7 +197,7 @@ func (s *markerScan) add(c *segment.Cursor) (err error) {
 	if !batch.CheckCRC(s.buf) {
 		return c.Corrupt(errReplayCRC)
 	}
-	m, isMarker, err := batch.ParseMarker(s.buf, maxDecompressed)
+	m, isMarker, err := batch.ParseMarker(s.buf, batch.MaxDecompressed)
 	if err != nil || !isMarker {
 		return nil // it has ended no transaction: see apply
 	}

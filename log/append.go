@@ -15,9 +15,6 @@ import (
 	"ottla/protocol"
 )
 
-// maxDecompressed bounds what the records of one batch may inflate to.
-const maxDecompressed = 256 << 20
-
 // Append adds records to the end of the log and tells in info what it did. It returns once they are readable, and in the page cache unless they are Awaited; DurableEndOffset follows later. The bytes of
 // records are patched in place (offsets, epoch, append time) and not kept. It allocates nothing in steady state.
 //
@@ -87,7 +84,7 @@ func (l *Log) prepare(records []byte, h *batch.Header, o AppendOptions, c *Confi
 		return nil, err
 	}
 	if c.Recompress && c.Codec != h.Attributes.Codec() {
-		if records, err = batch.Recompress(records, c.Codec, c.Level, maxDecompressed); err != nil {
+		if records, err = batch.Recompress(records, c.Codec, c.Level, batch.MaxDecompressed); err != nil {
 			return nil, err
 		}
 		if err := batch.ParseHeader(records, h); err != nil {
@@ -132,7 +129,8 @@ func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c
 	info *AppendInfo,
 ) error {
 	// Half of what the node can decompress in one piece, unless the topic takes larger batches anyway.
-	limit := int(max(mem.Share(16, maxDecompressed), mem.Share(8, min(int64(c.MaxMessageBytes), maxDecompressed))))
+	largest := min(int64(c.MaxMessageBytes), batch.MaxDecompressed)
+	limit := int(max(mem.Share(16, batch.MaxDecompressed), mem.Share(8, largest)))
 	err := batch.Validate(records, h, batch.ValidateOptions{
 		Partition: l.tp, KeysRequired: c.Compact, Now: now, Timestamps: c.Timestamps, MaxDecompressed: limit,
 		MaxRecordBytes: c.MaxRecordBytes, TrustHeader: c.TrustHeader && !c.Recompress, Checker: checker,
@@ -140,7 +138,7 @@ func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c
 	if err == nil {
 		return nil // before the variable that follows, which is allocated
 	}
-	if limit < maxDecompressed && errors.Is(err, kerr.MessageTooLarge) {
+	if limit < batch.MaxDecompressed && errors.Is(err, kerr.MessageTooLarge) {
 		return protocol.Errorf(kerr.MessageTooLarge, "the record batch for %s decompresses to more than the broker's "+
 			"memory limit allows (at most %d bytes); send smaller batches, or give the broker more memory", l.tp, limit)
 	}
@@ -203,10 +201,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 }
 
 func (l *Log) proof(o *AppendOptions) producer.Proof {
-	return producer.Proof{
-		Needed: !o.Unverified, Guard: uint64(o.Guard), Bumps: o.Bumps, RestoredMs: l.config.Load().RestoredMs,
-		Lookalike: o.Lookalike,
-	}
+	return producer.Proof{Needed: !o.Unverified, Guard: uint64(o.Guard), Bumps: o.Bumps, RestartsAt: o.RestartsAt}
 }
 
 // duplicates gives a retried batch the answer of its original.

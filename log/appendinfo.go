@@ -2,7 +2,6 @@ package log
 
 import (
 	"ottla/log/batch"
-	"ottla/log/producer"
 	"ottla/protocol"
 )
 
@@ -35,8 +34,8 @@ type AppendOptions struct {
 	SameEpoch bool
 	// Floods says that the writer has lately brought many producer ids; see producer.State.AdmitFlooding.
 	Floods bool
-	// Lookalike lets a producer count from 0 again in a restored topic.
-	Lookalike producer.Lookalike
+	// RestartsAt lets a producer count from 0 again in a restored topic; see producer.Proof.
+	RestartsAt protocol.Offset
 
 	// Of a transactional batch (KIP-890):
 	Guard      Guard // what Enlisted gave before the coordinator was asked

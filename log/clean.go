@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ottla/log/batch"
 	"ottla/log/compact"
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -36,7 +37,9 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	}
 	stable := l.stable()
 	c := l.config.Load()
-	o := compact.Options{Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: maxDecompressed, Pace: pace}
+	o := compact.Options{
+		Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: batch.MaxDecompressed, Pace: pace,
+	}
 	o.End, o.Load = d.end, (&scanLoader{disk: l.dir().disk}).Load
 	if c.Mirrored() {
 		last := d.segs[len(d.segs)-1]

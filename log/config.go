@@ -32,8 +32,6 @@ type Config struct {
 	// UntilFinished says that only AdvanceLogStart deletes records, and that their space is freed at once.
 	UntilFinished bool
 	Mirror        Mirror // see SetMirror
-	// RestoredMs is when the topic last came back from the trash, or 0; see producer.Proof.
-	RestoredMs int64
 }
 
 // ConfigFrom reads the topic configurations that a log follows.

@@ -140,7 +140,7 @@ func (l *Log) IsForcedAbort(b []byte) bool {
 	if batch.ParseHeader(b, &h) != nil || !h.Attributes.Control() {
 		return false
 	}
-	m, ok, err := batch.ParseMarker(b, maxDecompressed)
+	m, ok, err := batch.ParseMarker(b, batch.MaxDecompressed)
 	return err == nil && ok && m.CoordinatorEpoch == l.forcedAbortEpoch()
 }
 

@@ -212,6 +212,6 @@ func (t timestampSearch) inBatch(
 		b = all[r.Position:]
 	}
 	wanted := func(r *batch.Record) bool { return r.Offset >= start && fits(r.Timestamp) }
-	found, ok, err := batch.Find(b, wanted, maxDecompressed)
+	found, ok, err := batch.Find(b, wanted, batch.MaxDecompressed)
 	return segment.Stamp{Timestamp: found.Timestamp, Offset: found.Offset, Epoch: h.LeaderEpoch}, ok, err
 }

@@ -24,7 +24,7 @@ func (sum *abortSum) add(id protocol.ProducerID, marker protocol.Offset) {
 
 // addMarker adds a control batch if it is an abort marker.
 func (sum *abortSum) addMarker(h *batch.Header, b []byte) {
-	if m, ok, err := batch.ParseMarker(b, maxDecompressed); err == nil && ok && m.Type == batch.MarkerAbort {
+	if m, ok, err := batch.ParseMarker(b, batch.MaxDecompressed); err == nil && ok && m.Type == batch.MarkerAbort {
 		sum.add(h.ProducerID, h.LastOffset())
 	}
 }

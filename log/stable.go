@@ -75,7 +75,7 @@ func apply(state *producer.State, s abortions, h *batch.Header, b []byte, now in
 	if !h.HasProducer() {
 		return
 	}
-	m, ok, err := batch.ParseMarker(b, maxDecompressed)
+	m, ok, err := batch.ParseMarker(b, batch.MaxDecompressed)
 	if err != nil || !ok {
 		return
 	}

@@ -53,7 +53,7 @@ func (l *Log) MaxTimestamp(limit protocol.Offset) (TimestampOffset, bool, error)
 		if latest == nil {
 			return segment.Stamp{}, false, nil
 		}
-		found, ok, err := latest.Latest(maxDecompressed)
+		found, ok, err := latest.Latest(batch.MaxDecompressed)
 		if ok || err != nil {
 			err = t.check(latest, found, err)
 		}
@@ -155,14 +155,14 @@ func (t timestampSearch) inStored(s *segment.Segment, ts int64, start protocol.O
 	)
 	newest, _, err := s.MaxTimestamp()
 	if err == nil && newest >= ts {
-		found, ok, err = s.FirstAtOrAfter(ts, start, maxDecompressed)
+		found, ok, err = s.FirstAtOrAfter(ts, start, batch.MaxDecompressed)
 	}
 	if t.log.corruption.segmentOf(err) != s {
 		return found, ok, err
 	}
 	for _, bad := range slices.Backward(t.log.corruption.ranges()) {
 		if bad.Base == s.Base() && bad.To <= start {
-			return s.SearchFrom(segment.Boundary{Offset: bad.To, Position: bad.End}, ts, start, maxDecompressed)
+			return s.SearchFrom(segment.Boundary{Offset: bad.To, Position: bad.End}, ts, start, batch.MaxDecompressed)
 		}
 	}
 	return found, ok, err

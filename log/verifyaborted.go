@@ -83,7 +83,7 @@ func (v *abortedVerifier) batch(position int64, h *batch.Header) error {
 	if _, err := file.ReadAt(b, position); err != nil {
 		return err
 	}
-	m, ok, err := batch.ParseMarker(b, maxDecompressed)
+	m, ok, err := batch.ParseMarker(b, batch.MaxDecompressed)
 	if err != nil || !ok || m.Type != batch.MarkerAbort || v.told || h.LastOffset() >= v.upTo {
 		return nil // a marker that does not parse is told of by others
 	}

@@ -27,10 +27,8 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	} else if closing.Drained || !p.continuesTransaction(records) {
 		return p.closed()
 	}
-	if p.log.Config().RestoredMs != 0 {
-		if o.Lookalike, err = p.findLookalike(epoch, records); err != nil {
-			return err
-		}
+	if p.restoredEpochs.Load() != nil {
+		return p.appendRestored(epoch, records, acks, o, info)
 	}
 	return p.appendIn(epoch, records, acks, o, info)
 }

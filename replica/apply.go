@@ -19,6 +19,7 @@ type topicSettings struct {
 	log                log.Config    // see logConfig
 	mirrored           *mirror.Topic // nil unless a mirror has created the topic
 	restoring          bool          // see image.Image.Unfinished
+	restoredEpochs     *[]protocol.LeaderEpoch
 	minInSync          int32
 	sending, receiving listed // replicas that are copied slowly
 	stranger           bool   // who is registered as this broker is an earlier process: what the image has it lead is not this one's
@@ -28,7 +29,7 @@ func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings 
 	s := m.configuredSettings(img, t.Name)
 	s.mirrored = img.MirroredTopic(t.ID)
 	s.restoring = img.Unfinished(t.ID)
-	s.log.RestoredMs = img.Return(t.ID).Ms
+	s.restoredEpochs = restoredEpochs(img, t)
 	s.log.Diskless.Pointers = img.HasPointers(t.Name)
 	if img.InheritedGeneration() == image.JournalUnread { // the topic may be tiered, and have another retention
 		s.keepAsTiered()

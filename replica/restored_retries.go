@@ -1,108 +1,190 @@
 package replica
 
-// This file tells a producer's retry from a new batch with the same sequences. librdkafka counts from 0 again in a
-// partition that had vanished, so in a restored topic the sequences alone do not say which it is.
+// This file compares a producer's batches with those that it wrote before its topic was deleted. See package lookalike.
 
 import (
 	"cmp"
 	"context"
+	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/controller/image"
+	"ottla/internal/meta/lookalike"
+	"ottla/log"
 	"ottla/log/batch"
-	"ottla/log/producer"
 	"ottla/protocol"
 )
 
-// storedBatchTimeout bounds how long a Produce request waits for one header from tiered storage.
-const storedBatchTimeout = 10 * time.Second
+// originalsTimeout bounds how long a Produce request waits for tiered storage.
+const originalsTimeout = 10 * time.Second
 
-// isRetryOf compares the timestamps of two batches with the same sequences. LogAppendTime leaves the base timestamp
-// alone. An empty batch has only one, which in a stub is the original's base timestamp.
-func isRetryOf(stored, h *batch.Header) bool {
-	return stored.MaxTimestamp == h.MaxTimestamp || createdMs(stored) == h.BaseTimestamp
+// PossibleDouble is a batch in a restored topic that was stored although it may be a retry.
+type PossibleDouble struct {
+	Partition   protocol.TopicPartition
+	First, Last protocol.Offset
+	At          time.Time
 }
 
-func createdMs(h *batch.Header) int64 {
-	if h.Count == 0 {
-		return h.MaxTimestamp
+// PossibleDouble returns the latest one that this process has appended, or nil.
+func (m *Manager) PossibleDouble() *PossibleDouble { return m.possibleDouble.Load() }
+
+// restoredEpochs returns each partition's first leader epoch since the topic's latest restore, or nil for a topic that
+// was never restored. A topic from the backup needs no epochs, because its producers have other ids in the log.
+func restoredEpochs(img *image.Image, t *image.Topic) *[]protocol.LeaderEpoch {
+	epochs := img.Return(t.ID).Epochs
+	if epochs == nil && img.RestoreOrigin(t.ID) == nil {
+		return nil
 	}
-	return h.BaseTimestamp
+	return new(epochs)
 }
 
-// findBatch is log.Log.FindBatch, but reads from tiered storage what the local log no longer has.
-func (t *TableLeader) findBatch(ctx context.Context, id batch.Identity) (stored batch.Header, found bool, _ error) {
-	stored, found, isLocal, err := t.partition.log.FindBatch(id)
-	last := stored.LastOffset()
-	if !found || isLocal || last < t.partition.log.LogStartOffset() {
-		return stored, found, cmp.Or(err, t.check())
-	}
-	err = t.Scan(ctx, last, last+1, func(h batch.Header, _ []byte, _ bool) bool {
-		stored = h
-		return false
-	})
-	return stored, true, err
-}
-
-// findLookalike returns log.AppendOptions.Lookalike for a client's batch.
-func (p *Partition) findLookalike(epoch protocol.LeaderEpoch, records []byte) (none producer.Lookalike, _ error) {
+// appendRestored is appendIn for a restored topic. A batch that may or may not be a retry is stored and reported,
+// because leaving it out could lose records.
+func (p *Partition) appendRestored(
+	epoch protocol.LeaderEpoch, records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo,
+) error {
 	var h batch.Header
-	isValid := batch.ParseHeader(records, &h) == nil // the log refuses any other
-	if !isValid || h.BaseSequence != 0 || !p.log.HasBatch(h.Identity()) {
-		return none, nil
+	isIdempotent := batch.ParseHeader(records, &h) == nil && h.HasProducer()
+	if !isIdempotent || (h.BaseSequence != 0 && p.log.KnowsProducer(h.ProducerID)) {
+		return p.appendIn(epoch, records, acks, o, info)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), storedBatchTimeout)
-	defer cancel()
-	stored, found, err := (&TableLeader{partition: p, epoch: epoch}).findBatch(ctx, h.Identity())
+	leader := &TableLeader{partition: p, epoch: epoch}
+	latest, err := leader.latestBatches(h.ProducerID)
 	if err != nil {
-		return none, protocol.Errorf(kerr.NotLeaderForPartition,
+		return err
+	}
+	if len(latest) == 0 || !p.predatesRestore(&latest[len(latest)-1]) {
+		return p.appendIn(epoch, records, acks, o, info)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), originalsTimeout)
+	defer cancel()
+	originals, err := leader.originals(ctx, latest, &h)
+	if err != nil {
+		return protocol.Errorf(kerr.NotLeaderForPartition,
 			"cannot tell yet whether %s has this batch of producer %d: %v", p.log.TopicPartition(), h.ProducerID, err)
 	}
-	if !found || isRetryOf(&stored, &h) {
-		return none, nil
+	likeness, err := lookalike.Closest(originals, &h, records)
+	if err != nil {
+		return protocol.Errorf(kerr.CorruptMessage, "cannot read the batch of producer %d: %v", h.ProducerID, err)
 	}
-	isEarlier := stored.Count == 0 || stored.BaseTimestamp < p.log.Config().RestoredMs
-	return producer.Lookalike{NextOffset: stored.NextOffset(), PredatesRestore: isEarlier}, nil
+	if likeness == lookalike.Identical { // the log would not know it by an id from the backup
+		stored := latest[slices.IndexFunc(latest, func(b batch.Header) bool { return lookalike.MayBeOriginal(&b, &h) })]
+		*info = log.AppendInfo{
+			Duplicate: true, BaseOffset: stored.BaseOffset, NextOffset: stored.NextOffset(),
+			LogAppendTime: stored.MaxTimestamp, LogStartOffset: p.log.LogStartOffset(),
+		}
+		return nil
+	}
+	o.RestartsAt = latest[len(latest)-1].NextOffset()
+	err = p.appendIn(epoch, records, acks, o, info)
+	if err == nil && likeness != lookalike.Unrelated && !info.Duplicate {
+		p.reportPossibleDouble(h.ProducerID, info)
+	}
+	return err
 }
 
-// StoresBatch reports whether a batch of another log is among the latest of its producer here. It may wait for tiered
-// storage.
-func (t *TableLeader) StoresBatch(ctx context.Context, h *batch.Header) (bool, error) {
-	stored, found, err := t.findBatch(ctx, h.Identity())
-	if err != nil || !found || stored.LastOffset() < t.partition.log.LogStartOffset() {
-		return false, err
+func (p *Partition) predatesRestore(stored *batch.Header) bool {
+	if stored.ProducerID&lookalike.RestoredProducerBit != 0 {
+		return true
 	}
-	isRetry := isRetryOf(&stored, h)
-	// Some clients give a retry new timestamps. Equal records alone could be a producer's new start with its usual ones,
-	// but a log with fewer offsets than the sequence has not seen that start.
-	if !isRetry && protocol.Offset(h.BaseSequence) > h.BaseOffset {
-		last := stored.LastOffset()
-		err = t.Scan(ctx, last, last+1, func(_ batch.Header, whole []byte, _ bool) bool {
-			isRetry = batch.SameRecords(whole, h)
-			return false
-		})
+	epochs, n := p.restoredEpochs.Load(), int(p.log.TopicPartition().Partition)
+	if epochs == nil || n >= len(*epochs) {
+		return false
 	}
-	return isRetry, err
+	_, end := p.log.EpochEnd((*epochs)[n] - 1)
+	return end == protocol.NoOffset || stored.BaseOffset < end // NoOffset: no later epoch has begun
 }
 
-// ProducerStubs is log.Log.ProducerStubs. The stub of a batch that may still be retried gets the timestamp by which
-// isRetryOf knows that retry. Clients are waiting, so tiered storage is not asked.
+func (p *Partition) reportPossibleDouble(id protocol.ProducerID, info *log.AppendInfo) {
+	d := &PossibleDouble{p.log.TopicPartition(), info.BaseOffset, info.NextOffset - 1, time.Now()}
+	p.manager.possibleDouble.Store(d)
+	p.manager.logger.Warn("stored a batch that may repeat records from before the topic was restored",
+		slog.String("partition", d.Partition.String()), slog.Int64("first_offset", int64(d.First)),
+		slog.Int64("last_offset", int64(d.Last)), slog.Int64("producer_id", int64(id)))
+}
+
+// latestBatches is log.Log.LatestBatches, also for a producer whose batches have come from the backup.
+func (t *TableLeader) latestBatches(id protocol.ProducerID) ([]batch.Header, error) {
+	latest, err := t.partition.log.LatestBatches(id)
+	if err == nil && len(latest) == 0 {
+		latest, err = t.partition.log.LatestBatches(id | lookalike.RestoredProducerBit)
+	}
+	return latest, cmp.Or(err, t.check())
+}
+
+// Originals returns the latest batches of a producer below an offset of which h, from another log, may be a retry. It
+// may wait for tiered storage.
+func (t *TableLeader) Originals(
+	ctx context.Context, h *batch.Header, below protocol.Offset,
+) ([]lookalike.Print, error) {
+	latest, err := t.latestBatches(h.ProducerID)
+	if err != nil {
+		return nil, err
+	}
+	for len(latest) > 0 && latest[len(latest)-1].BaseOffset >= below {
+		latest = latest[:len(latest)-1]
+	}
+	return t.originals(ctx, latest, h)
+}
+
+func (t *TableLeader) originals(
+	ctx context.Context, latest []batch.Header, h *batch.Header,
+) (prints []lookalike.Print, _ error) {
+	for i := range latest {
+		if !lookalike.MayBeOriginal(&latest[i], h) {
+			continue
+		}
+		stored, found, err := t.printOf(ctx, &latest[i])
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			prints = append(prints, stored)
+		}
+	}
+	return prints, nil
+}
+
+// printOf reads one of a producer's latest batches, also in an open transaction. It finds none that is deleted or
+// aborted, because a copy of that doubles nothing.
+func (t *TableLeader) printOf(ctx context.Context, stub *batch.Header) (p lookalike.Print, found bool, _ error) {
+	offsets, err := t.Offsets()
+	last := stub.LastOffset()
+	if err != nil || last < offsets.LogStart {
+		return p, false, err
+	}
+	var decodeErr error
+	err = t.scan(ctx, last, last+1, offsets.HighWatermark, func(h batch.Header, whole []byte, visible bool) bool {
+		if found = visible; found {
+			p, decodeErr = lookalike.Of(&h, whole)
+		}
+		return false
+	})
+	return p, found, cmp.Or(err, decodeErr)
+}
+
+// ProducerStubs is log.Log.ProducerStubs. The stub of a first batch that may still be retried gets the original's
+// lookalike.Print. Clients are waiting, so tiered storage is not asked.
 func (t *TableLeader) ProducerStubs(ctx context.Context) ([]batch.Header, error) {
 	stubs, err := t.partition.log.ProducerStubs()
 	if err != nil {
 		return nil, err
 	}
 	for i := range stubs {
-		if stubs[i].BaseOffset < t.partition.log.LocalStartOffset() {
+		stub := &stubs[i]
+		isReadable := stub.BaseOffset >= t.partition.log.LocalStartOffset() && !t.partition.HasPointers()
+		if stub.BaseSequence != 0 || !isReadable || stub.NextOffset() > t.partition.Offsets().HighWatermark {
 			continue
 		}
-		stored, found, err := t.findBatch(ctx, stubs[i].Identity())
+		original, found, err := t.printOf(ctx, stub)
 		if err != nil {
 			return nil, err
 		}
 		if found {
-			stubs[i].MaxTimestamp = createdMs(&stored)
+			original.Mark(stub)
 		}
 	}
 	return stubs, t.check()

@@ -116,11 +116,18 @@ func (t *TableLeader) Scan(
 	if err != nil {
 		return err
 	}
-	if to > offsets.LastStable {
-		return protocol.Errorf(kerr.OffsetNotAvailable, "cannot read %s up to offset %d: its last stable offset is %d",
-			t.partition.log.TopicPartition(), to, offsets.LastStable)
+	return t.scan(ctx, from, to, offsets.LastStable, visit)
+}
+
+// scan is Scan with another limit than the last stable offset.
+func (t *TableLeader) scan(
+	ctx context.Context, from, to, limit protocol.Offset, visit func(batch.Header, []byte, bool) bool,
+) (err error) {
+	if to > limit {
+		return protocol.Errorf(kerr.OffsetNotAvailable, "cannot read %s up to offset %d: it is stable up to offset %d",
+			t.partition.log.TopicPartition(), to, limit)
 	}
-	s := tableScan{leader: t, next: from, to: to, stable: offsets.LastStable, visit: visit}
+	s := tableScan{leader: t, next: from, to: to, stable: limit, visit: visit}
 	for s.next < to && err == nil {
 		if err = ctx.Err(); err == nil {
 			err = s.read()

@@ -45,6 +45,8 @@ type hostedTopic struct {
 
 	openAt    atomic.Int64 // the offset of an image in which the topic has no state.Closing
 	appending atomic.Int32 // appends in progress that have not seen a state.Closing
+
+	restoredEpochs atomic.Pointer[[]protocol.LeaderEpoch] // see the function of that name
 }
 
 func (t *hostedTopic) traffic() Traffic {

@@ -169,6 +169,7 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 	}
 	outcome := &topicrestore.Outcome{
 		Merged: swap.Merge, Records: step.Records, Misplaced: step.Misplaced, Keyless: step.Keyless,
+		Doubts:    step.Doubts,
 		Unchecked: step.Records > 0 && config.ChecksSchemas(d.view.Config(config.Topic, t.Name)),
 	}
 	for _, source := range swap.Sources {
@@ -182,6 +183,7 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 	}
 	back := d.view.Return(t.ID)
 	back.Starts, back.Unmerged, back.Outcome = nil, nil, outcome
+	back.Epochs = nextLeaderEpochs(t)
 	d.records = slices.Concat(d.records, d.view.SwapRecords(t.ID, nil), d.view.ReturnRecords(t.ID, back))
 	d.raiseLeaderEpochs(t)
 	return nil
@@ -210,4 +212,12 @@ func (d *decision) raiseLeaderEpochs(t *image.Topic) {
 	for n := range t.Partitions {
 		d.raiseLeaderEpoch(t, n)
 	}
+}
+
+// nextLeaderEpochs returns the epochs that raiseLeaderEpochs begins.
+func nextLeaderEpochs(t *image.Topic) (epochs []protocol.LeaderEpoch) {
+	for n := range t.Partitions {
+		epochs = append(epochs, t.Partitions[n].LeaderEpoch+1)
+	}
+	return epochs
 }

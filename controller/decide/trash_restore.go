@@ -79,8 +79,9 @@ func (d *decision) planRestore(t *image.Topic, name string, c trash.Change) (*to
 func (d *decision) giveName(t *image.Topic, name string) {
 	d.records = append(d.records, record.Of(&record.TopicRename{TopicId: t.ID[:], Name: name}))
 	if d.view.MetadataLevel() >= record.LevelOfSwaps {
-		back := topicrestore.Return{Ms: d.now.UnixMilli()}
+		back := topicrestore.Return{Ms: d.now.UnixMilli(), Epochs: nextLeaderEpochs(t)}
 		d.records = slices.Concat(d.records, d.view.ReturnRecords(t.ID, back), d.view.AutoCreatedRecords(t.ID, false))
+		d.raiseLeaderEpochs(t)
 	}
 }
 

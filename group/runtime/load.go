@@ -174,7 +174,7 @@ func (p *replay[M]) chunk(b []byte) error {
 		if !batch.CheckCRC(b) {
 			return protocol.Errorf(kerr.CorruptMessage, "batch after offset %d is corrupt", p.next)
 		}
-		if err := p.reader.Reset(b, maxDecompressed); err != nil {
+		if err := p.reader.Reset(b, batch.MaxDecompressed); err != nil {
 			return fmt.Errorf("batch after offset %d: %w", p.next, err)
 		}
 		h := p.reader.Header()
@@ -190,9 +190,6 @@ func (p *replay[M]) chunk(b []byte) error {
 	}
 	return nil
 }
-
-// maxDecompressed bounds what one batch may inflate to.
-const maxDecompressed = 256 << 20
 
 // batch applies one batch. A machine that takes no part in transactions has no use for what is in them.
 func (p *replay[M]) batch(h *batch.Header, whole []byte) error {
@@ -227,7 +224,7 @@ func (p *replay[M]) batch(h *batch.Header, whole []byte) error {
 
 // marker ends a transaction. Control batches of other kinds mean nothing here.
 func (p *replay[M]) marker(h *batch.Header, whole []byte) error {
-	m, ok, err := batch.ParseMarker(whole, maxDecompressed)
+	m, ok, err := batch.ParseMarker(whole, batch.MaxDecompressed)
 	if part, takes := any(p.machine).(Participant); ok && takes {
 		part.ApplyEnd(h.ProducerID, m.Type == batch.MarkerCommit)
 	}

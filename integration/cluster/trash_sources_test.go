@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
@@ -45,8 +44,18 @@ func (r sourcesRig) recreate() {
 // sendBatch writes as one idempotent producer whose batches are a minute old when they arrive.
 func (r sourcesRig) sendBatch(createdAt time.Time, sequence protocol.Sequence, value string) {
 	r.t.Helper()
+	r.sendInEpoch(0, createdAt, sequence, value)
+}
+
+func (r sourcesRig) sendInEpoch(
+	epoch protocol.ProducerEpoch, createdAt time.Time, sequence protocol.Sequence, values ...string,
+) {
+	r.t.Helper()
 	b := batchAt(sequence)
-	b.Add(createdAt.Add(-time.Minute).UnixMilli(), nil, []byte(value))
+	b.ProducerEpoch = epoch
+	for _, value := range values {
+		b.Add(createdAt.Add(-time.Minute).UnixMilli(), nil, []byte(value))
+	}
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build(nil)}}},
 	}}
@@ -70,13 +79,19 @@ func (r sourcesRig) beginMerge(id protocol.TopicID) (swaps bool) {
 
 func (r sourcesRig) expectMerged(id protocol.TopicID, want ...string) {
 	r.t.Helper()
+	same(r.t, "doubts", r.awaitMerged(id, want...).Doubts, topicrestore.Doubts{})
+}
+
+func (r sourcesRig) awaitMerged(id protocol.TopicID, want ...string) topicrestore.Outcome {
+	r.t.Helper()
 	cl := r.nodes[0].client(r.t)
-	_, err := trashadmin.AwaitSwap(r.t.Context(), cl, id, "t", func(string) {})
+	outcome, err := trashadmin.AwaitSwap(r.t.Context(), cl, id, "t", func(string) {})
 	r.check(err)
 	r.expectCommittedValues("t", want...)
 	listed, err := trashadmin.ListCurrent(r.t.Context(), cl)
 	r.check(err)
 	same(r.t, "topics in the trash", len(listed.Topics), 0)
+	return outcome
 }
 
 func TestAMergeTakesABatchOnceThatWasSentToTwoTopics(t *testing.T) {
@@ -117,6 +132,7 @@ func TestARestoredTopicKnowsARetryOfAProducersFirstBatch(t *testing.T) {
 	for name, configs := range map[string]map[string]string{
 		"local":           nil,
 		"only tiered":     {"remote.storage.enable": "true", "local.retention.ms": "1000"},
+		"diskless":        {"diskless.enable": "true"},
 		"log append time": {"message.timestamp.type": "LogAppendTime"},
 	} {
 		for _, sent := range []string{"before the deletion", "to the namesake"} {
@@ -230,10 +246,7 @@ func TestAMergeFromTheBackupTakesTheLaterTopicsInTheTrash(t *testing.T) {
 	withSources(t, 1, func(r sourcesRig) {
 		r.writeValues("t", 0, "a")
 		at := r.moment()
-		deleted, err := storageadmin.DeleteTopics(r.t.Context(), r.nodes[0].client(r.t),
-			storageadmin.DeleteOptions{Purge: true}, "t")
-		r.check(err)
-		r.check(deleted["t"].Err)
+		r.purge()
 		r.createOn(0, "t", 1)
 		r.writeValues("t", 0, "b")
 		r.remove("t")

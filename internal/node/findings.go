@@ -81,6 +81,11 @@ func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Rais
 		}
 		found = append(found, f)
 	}
+	if d := r.host.Replicas.PossibleDouble(); d != nil && now.Sub(d.At) < 24*time.Hour && isShown(d.Partition.Topic) {
+		f := finding.PossibleDouble.At(id, "offsets %d to %d of %s may repeat records from before the topic was restored",
+			d.First, d.Last, d.Partition)
+		found = append(found, f.On(d.Partition.String()).Past(d.Partition, d.First))
+	}
 	for _, d := range dirs {
 		for _, l := range d.Logs {
 			if l.Uncompacted != nil && !trash.IsHiddenName(l.Partition.Topic) {

@@ -16,6 +16,7 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/internal/base/async"
+	"ottla/internal/meta/lookalike"
 	"ottla/internal/meta/topicrestore"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -29,10 +30,11 @@ const (
 	opCheck  op = "check"  // fails if partitions of Topic could not commit the last records
 	opRead   op = "read"   // returns the committed records of one partition of Topic, From and To
 	opStubs  op = "stubs"  // returns the sequences of the producers in one partition of Topic
-	opStores op = "stores" // tells which of Headers are among their producers' last batches in such a partition
 	opCopy   op = "copy"   // appends the sources' records up to Ends to partitions of the restored topic
 	opCarry  op = "carry"  // appends the sources' stubs to such partitions
 	opRewind op = "rewind"
+	// opOriginals returns the batches in one partition of Topic of which Headers may be retries.
+	opOriginals op = "originals"
 )
 
 type request struct {
@@ -64,9 +66,11 @@ type response struct {
 	From       protocol.Offset  `json:"from,omitempty"` // records of Batches below it are deleted
 	Next       protocol.Offset  `json:"next,omitempty"` // where the next read goes on
 	Stubs      []batch.Header   `json:"stubs,omitempty"`
-	Stored     []bool           `json:"stored,omitempty"`
-	More       bool             `json:"more,omitempty"` // the copy has stopped before Ends
+	Verdicts   []verdict        `json:"verdicts,omitempty"` // one for each of Batches
+	More       bool             `json:"more,omitempty"`     // the copy has stopped before Ends
 	Shards     []int32          `json:"shards,omitempty"`
+	// Originals is by index in the request's Headers.
+	Originals map[int][]lookalike.Print `json:"originals,omitempty"`
 }
 
 type partitionState struct {
@@ -79,6 +83,8 @@ type partitionState struct {
 	Copied int64                `json:"copied,omitempty"` // records that it has got from the sources
 	// Keyless counts those of Copied that compaction will drop.
 	Keyless int64 `json:"keyless,omitempty"`
+	// Doubts are the copied batches that may be retries.
+	Doubts topicrestore.Doubts `json:"doubts,omitzero"`
 }
 
 var errEnded = errors.New("the restore has ended")
@@ -110,8 +116,8 @@ func (s *service) answer(ctx context.Context, req request) (resp response, err e
 		return resp, s.check(req, swap)
 	case opRead:
 		return s.read(ctx, req, swap)
-	case opStores:
-		return s.stores(ctx, req)
+	case opOriginals:
+		return s.originals(ctx, req)
 	case opStubs:
 		return s.stubs(ctx, req)
 	case opCopy, opCarry:

@@ -81,8 +81,9 @@ func (c *copier) serve(ctx context.Context, req request) (resp response, err err
 			t.next[id] = max(t.next[id], next)
 		}
 		at := t.leader.Offsets()
-		resp.Partitions = append(resp.Partitions,
-			partitionState{Index: t.index, Epoch: at.Epoch, Start: at.LogStart, Copied: t.copied, Keyless: t.keyless})
+		resp.Partitions = append(resp.Partitions, partitionState{
+			Index: t.index, Epoch: at.Epoch, Start: at.LogStart, Copied: t.copied, Keyless: t.keyless, Doubts: t.doubts,
+		})
 	}
 	return resp, nil
 }
@@ -142,12 +143,14 @@ func (p *pass) copy(ctx context.Context, source protocol.TopicIDPartition, end p
 		if err != nil {
 			return from, err
 		}
-		var h batch.Header
-		for rest := read.Batches; len(rest) > 0; rest = rest[h.Size():] {
-			if err := batch.ParseHeader(rest, &h); err != nil {
+		rest := read.Batches
+		for _, v := range read.Verdicts {
+			var b sourceBatch
+			if err := batch.ParseHeader(rest, &b.Header); err != nil {
 				return from, err
 			}
-			if err := p.distribute(ctx, &h, rest[:h.Size()], source, read.From, place); err != nil {
+			b.whole, rest = rest[:b.Size()], rest[b.Size():]
+			if err := p.distribute(&b, v, id, read.From, place); err != nil {
 				return from, err
 			}
 		}
@@ -161,15 +164,13 @@ func (p *pass) copy(ctx context.Context, source protocol.TopicIDPartition, end p
 
 // distribute gives each target its records of one batch, from an offset on.
 func (p *pass) distribute(
-	ctx context.Context, h *batch.Header, whole []byte, source protocol.TopicIDPartition, from protocol.Offset,
-	place func([]byte) int32,
+	b *sourceBatch, v verdict, id protocol.ProducerID, from protocol.Offset, place func([]byte) int32,
 ) error {
-	id := copyID(source)
-	if !batch.CheckCRC(whole) {
-		return protocol.Errorf(kerr.CorruptMessage, "the batch at offset %d has arrived corrupt", h.BaseOffset)
+	if !batch.CheckCRC(b.whole) {
+		return protocol.Errorf(kerr.CorruptMessage, "the batch at offset %d has arrived corrupt", b.BaseOffset)
 	}
 	var touched []*target
-	err := batch.Visit(whole, maxDecompressed, func(r *batch.Record) bool {
+	err := batch.Visit(b.whole, batch.MaxDecompressed, func(r *batch.Record) bool {
 		t := p.byIndex[place(r.Key)]
 		if t != nil && r.Offset >= max(from, t.next[id]) {
 			if t.builder.Count() == 0 {
@@ -180,17 +181,15 @@ func (p *pass) distribute(
 		return true
 	})
 	for _, t := range touched {
-		// The deletion may have cut off the response to a batch, which its producer has then sent to the source.
-		isRetry := false
-		if t.index == source.Partition && h.HasProducer() && err == nil {
-			isRetry, err = t.reader.StoresBatch(ctx, h)
-		}
-		if isRetry {
+		codec := b.Attributes.Codec()
+		switch v {
+		case isRetry:
 			t.builder.Reset()
-			t.endBatch(id, batch.None)
-		} else {
-			t.endBatch(id, h.Attributes.Codec())
+			codec = batch.None
+		case isDoubtful:
+			t.addDoubt(b.MaxTimestamp)
 		}
+		t.endBatch(id, codec)
 	}
 	return err
 }

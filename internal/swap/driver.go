@@ -299,6 +299,7 @@ func (d *driver) finish(ctx context.Context) error {
 	for _, p := range targets.Partitions {
 		step.Epochs, step.Records = append(step.Epochs, p.Epoch), step.Records+p.Copied
 		step.Keyless += p.Keyless
+		step.Doubts.Add(p.Doubts)
 		if d.swap.Merge {
 			rewind.Starts = append(rewind.Starts, p.Start)
 		}

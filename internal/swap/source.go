@@ -9,7 +9,6 @@ import (
 
 	"ottla/internal/meta/topicrestore"
 	"ottla/log/batch"
-	"ottla/protocol"
 	"ottla/replica"
 )
 
@@ -19,8 +18,6 @@ const (
 	readBatches = 4096
 	// sampledOffsets is how many of a partition's last records show its partitioner.
 	sampledOffsets = 200
-	// maxDecompressed is as in the log.
-	maxDecompressed = 256 << 20
 )
 
 func (s *service) survey(ctx context.Context, req request) (response, error) {
@@ -74,7 +71,7 @@ func (v votes) sample(ctx context.Context, leader *replica.TableLeader, p partit
 	from := max(p.Start, p.Stable-sampledOffsets)
 	err := leader.Scan(ctx, from, p.Stable, func(_ batch.Header, whole []byte, visible bool) bool {
 		if visible {
-			decodeErr = batch.Visit(whole, maxDecompressed, func(r *batch.Record) bool {
+			decodeErr = batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
 				v.add(r.Key, p.Index, partitions)
 				return true
 			})
@@ -84,7 +81,7 @@ func (v votes) sample(ctx context.Context, leader *replica.TableLeader, p partit
 	return cmp.Or(err, decodeErr)
 }
 
-// read leaves out markers, aborted batches, those of earlier sources, and what the partition has deleted.
+// read leaves out markers, aborted batches and what the partition has deleted.
 func (s *service) read(ctx context.Context, req request, swap *topicrestore.Swap) (resp response, _ error) {
 	leader, err := s.Replicas.TableLeader(req.Topic, req.Partitions[0])
 	if err != nil {
@@ -96,51 +93,26 @@ func (s *service) read(ctx context.Context, req request, swap *topicrestore.Swap
 	}
 	resp.Next = req.To
 	resp.From = max(req.From, at.LogStart)
-	var headers []batch.Header
+	var batches []sourceBatch
 	err = leader.Scan(ctx, resp.From, req.To, func(h batch.Header, whole []byte, visible bool) bool {
 		if visible && h.Count > 0 {
-			resp.Batches, headers = append(resp.Batches, whole...), append(headers, h)
+			resp.Batches, batches = append(resp.Batches, whole...), append(batches, sourceBatch{Header: h})
 		}
-		if len(resp.Batches) < readBytes && len(headers) < readBatches {
+		if len(resp.Batches) < readBytes && len(batches) < readBatches {
 			return true
 		}
 		resp.Next = h.NextOffset()
 		return false
 	})
-	for _, earlier := range swap.Sources {
-		if err != nil || earlier.ID == req.Topic {
-			break
-		}
-		partition := protocol.TopicIDPartition{ID: earlier.ID, Partition: req.Partitions[0]}
-		resp.Batches, headers, err = s.dropRetries(ctx, req.Swap, partition, resp.Batches, headers)
+	if err != nil {
+		return resp, err
 	}
-	return resp, err
-}
-
-// dropRetries removes the batches that an earlier source has too, because its deletion has cut off their responses.
-func (s *service) dropRetries(
-	ctx context.Context, id swapID, earlier protocol.TopicIDPartition, batches []byte, headers []batch.Header,
-) (kept []byte, keptHeaders []batch.Header, _ error) {
-	if s.Image().Partition(earlier.ID, earlier.Partition) == nil {
-		return batches, headers, nil
+	rest := resp.Batches
+	for i := range batches {
+		size := batches[i].Size()
+		batches[i].whole, rest = rest[:size], rest[size:]
 	}
-	resp, err := s.callLeader(ctx, earlier, request{Op: opStores, Swap: id, Headers: headers})
-	for i, isRetry := range resp.Stored {
-		size := headers[i].Size()
-		if !isRetry {
-			kept, keptHeaders = append(kept, batches[:size]...), append(keptHeaders, headers[i])
-		}
-		batches = batches[size:]
-	}
-	return kept, keptHeaders, err
-}
-
-func (s *service) stores(ctx context.Context, req request) (resp response, _ error) {
-	leader, err := s.Replicas.TableLeader(req.Topic, req.Partitions[0])
-	resp.Stored = make([]bool, len(req.Headers))
-	for i := 0; i < len(req.Headers) && err == nil; i++ {
-		resp.Stored[i], err = leader.StoresBatch(ctx, &req.Headers[i])
-	}
+	resp.Verdicts, err = s.judge(ctx, leader, req, swap, batches)
 	return resp, err
 }
 

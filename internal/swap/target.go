@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/base/retry"
+	"ottla/internal/meta/topicrestore"
 	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/replica"
@@ -15,6 +16,9 @@ import (
 
 // copyBits are set in the producer ids of copied batches. No cluster hands out such an id.
 const copyBits protocol.ProducerID = 3 << 61
+
+// doubtID is the producer id of an empty batch that precedes a copied one which may be a retry.
+const doubtID = copyBits | 1
 
 // copyID returns the producer id of the batches that are copied from a partition of a source. Their epoch and last
 // sequence are the high and low bits of the last copied offset, so the restored topic's log holds all progress.
@@ -30,6 +34,7 @@ type progress struct {
 	copied int64
 	// keyless counts the copied records without a key, if the topic is compacted.
 	keyless int64
+	doubts  topicrestore.Doubts
 }
 
 // target is a partition of the restored topic during one call.
@@ -62,12 +67,14 @@ func (t *target) catchUp(ctx context.Context, start protocol.Offset) error {
 	var decodeErr error
 	err = t.reader.Scan(ctx, max(t.end, at.LogStart), at.LogEnd, func(h batch.Header, whole []byte, _ bool) bool {
 		t.end, t.epoch = h.NextOffset(), h.LeaderEpoch
-		if h.HasProducer() && h.ProducerID&copyBits == copyBits && !h.Attributes.Control() {
+		if h.ProducerID == doubtID {
+			t.doubts.Add(topicrestore.Doubts{Batches: 1, At: []topicrestore.Position{{Partition: t.index, Offset: t.end}}})
+		} else if h.HasProducer() && h.ProducerID&copyBits == copyBits && !h.Attributes.Control() {
 			last := protocol.Offset(h.ProducerEpoch)<<31 | protocol.Offset(h.LastSequence())
 			t.next[h.ProducerID] = max(t.next[h.ProducerID], last+1)
 			t.copied += int64(h.Count)
 			if h.Count > 0 && t.reader.Compacted() {
-				decodeErr = batch.Visit(whole, maxDecompressed, t.countKeyless)
+				decodeErr = batch.Visit(whole, batch.MaxDecompressed, t.countKeyless)
 			}
 		}
 		return decodeErr == nil
@@ -104,7 +111,12 @@ func (t *target) endBatch(id protocol.ProducerID, codec batch.Codec) {
 
 func (t *target) addStub(stub batch.Header) {
 	stub.BaseOffset = t.base
-	t.pending, t.base = batch.AppendEmpty(t.pending, &stub), stub.NextOffset()
+	t.pending, t.base = batch.AppendStub(t.pending, stub), stub.NextOffset()
+}
+
+// addDoubt marks the next batch as one that may be a retry.
+func (t *target) addDoubt(timestamp int64) {
+	t.addStub(batch.Header{Magic: 2, ProducerID: doubtID, BaseTimestamp: protocol.NoTimestamp, MaxTimestamp: timestamp})
 }
 
 // addMarker ends the stubs with the marker of an empty transaction. Tools that read up to the log end offset, such as

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -187,14 +186,13 @@ func (h *Header) check() error {
 	return nil
 }
 
-// SameRecords reports whether the batch with header h has the records of b, whatever the timestamps in the headers.
-func SameRecords(b []byte, h *Header) bool {
-	if len(b) != h.Size() {
-		return false
-	}
-	b = slices.Clone(b)
-	h.encode(b)
-	return CheckCRC(b)
+// AppendStub appends a batch without records. Unlike AppendEmpty it keeps both timestamps.
+func AppendStub(dst []byte, h Header) []byte {
+	start := len(dst)
+	dst = append(dst, make([]byte, HeaderSize)...)
+	h.Count = 0
+	seal(dst[start:], &h)
+	return dst
 }
 
 // CheckCRC tells whether the batch at the start of b is whole and its CRC is right. It trusts nothing in b.

@@ -6,6 +6,9 @@ import (
 	"ottla/internal/base/mem"
 )
 
+// MaxDecompressed is how many bytes the records of a batch in a log may decompress to.
+const MaxDecompressed = 256 << 20
+
 // Visit calls visit for each record of the batch at the start of b, until it returns false. The record
 // is valid during the call only. Records that decompress to more than 1 MiB wait for the same lock as
 // in Recompress, so concurrent callers hold one large buffer between them; visit must not block.

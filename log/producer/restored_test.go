@@ -10,13 +10,8 @@ import (
 	"ottla/protocol"
 )
 
-func stamped(ms int64, h *batch.Header) *batch.Header {
-	h.MaxTimestamp = ms
-	return h
-}
-
-func TestAProducerMayCountFromZeroOnceAfterARestore(t *testing.T) {
-	s, restored := new(State), Proof{RestoredMs: 2000}
+func TestAProducerMayCountFromZeroOnlyAfterTheBatchThatTheProofNames(t *testing.T) {
+	s, restored := new(State), Proof{RestartsAt: 4}
 	expect := func(h *batch.Header, proof Proof, want Verdict, wantErr error) {
 		t.Helper()
 		if got, _, err := s.Check(h, proof); got != want || !errors.Is(err, wantErr) {
@@ -25,27 +20,16 @@ func TestAProducerMayCountFromZeroOnceAfterARestore(t *testing.T) {
 	}
 	s.Applied(at(0, data(0, 0, 2)), 0)
 	s.Applied(at(2, data(0, 2, 2)), 0)
-	expect(data(0, 0, 2), restored, Duplicate, nil)
-	expect(stamped(3000, data(0, 0, 1)), Proof{}, Append, kerr.OutOfOrderSequenceNumber)
-	expect(stamped(3000, data(0, 0, 1)), restored, Append, nil)
-	noRetry := Proof{RestoredMs: 2000, Lookalike: Lookalike{NextOffset: 2}}
-	expect(stamped(3000, data(0, 0, 2)), noRetry, Append, nil)
+	expect(data(0, 0, 2), Proof{}, Duplicate, nil)
+	expect(data(0, 0, 1), Proof{}, Append, kerr.OutOfOrderSequenceNumber)
+	expect(data(0, 0, 1), restored, Append, nil)
+	expect(data(0, 0, 2), restored, Append, nil)
+	expect(data(0, 2, 2), restored, Duplicate, nil)
 
-	s.Applied(at(4, stamped(3000, data(0, 0, 2))), 3000)
-	expect(stamped(3000, data(0, 0, 2)), noRetry, Duplicate, nil) // it was compared with the first batch, not its own
-	expect(stamped(3001, data(0, 2, 2)), restored, Append, nil)
-	expect(stamped(3001, data(0, 0, 1)), restored, Append, kerr.OutOfOrderSequenceNumber)
-}
-
-func TestALookalikeFromBeforeTheRestoreIsNoDuplicateAfterAReplay(t *testing.T) {
-	s := new(State)
-	s.Applied(at(0, stamped(2500, data(0, 0, 2))), 2500)
-	for predates, want := range map[bool]Verdict{true: Append, false: Duplicate} {
-		proof := Proof{RestoredMs: 2000, Lookalike: Lookalike{NextOffset: 2, PredatesRestore: predates}}
-		if got, _, err := s.Check(stamped(3000, data(0, 0, 2)), proof); got != want || err != nil {
-			t.Errorf("predates the restore: %v; got %v and %v", predates, got, err)
-		}
-	}
+	s.Applied(at(4, data(0, 0, 2)), 0)
+	expect(data(0, 0, 2), restored, Duplicate, nil) // a second attempt that was checked beside the first
+	expect(data(0, 2, 2), restored, Append, nil)
+	expect(data(0, 0, 1), restored, Append, kerr.OutOfOrderSequenceNumber)
 }
 
 func TestStubsGiveAnotherLogTheSequences(t *testing.T) {

@@ -79,7 +79,9 @@ func (s *State) Knows(id protocol.ProducerID) bool { return s.producers[id] != n
 
 // Has reports whether Check would find a client's batch to be a Duplicate.
 func (s *State) Has(id batch.Identity) (found bool) {
-	_, found = s.Find(id)
+	if p := s.producers[id.ProducerID]; p != nil {
+		_, found = p.find(id)
+	}
 	return found
 }
 

@@ -105,10 +105,8 @@ type Proof struct {
 	Guard  uint64 // what Enlist gave before the check; 0: it gave none
 	// Bumps says that the producer raises its epoch with every transaction: then its first batch has sequence 0, also where nothing is remembered of it.
 	Bumps bool
-	// RestoredMs is when the topic came back from the trash, or 0. A producer that has not written since may begin its
-	// sequence again.
-	RestoredMs int64
-	Lookalike  Lookalike
+	// RestartsAt lets a batch begin the producer's sequence again, if the producer's last batch ends there.
+	RestartsAt protocol.Offset
 }
 
 // check is a question to the coordinator that is under way, or was answered and not used yet: whether a producer's transaction has this partition.

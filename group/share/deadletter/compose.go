@@ -33,8 +33,6 @@ const (
 	maxBatchBytes = 1 << 20
 	// maxExcessBytes is how far a copy may exceed the topic's limit before it is compressed.
 	maxExcessBytes = 16 << 20
-	// maxDecompressed is what the log allows a produced batch to decompress to.
-	maxDecompressed = 256 << 20
 	// Upper bounds of what a record and a header take besides their keys and values.
 	recordOverhead = 32
 	headerOverhead = 10
@@ -170,7 +168,7 @@ func (c *composer) copyFrom(b []byte) error {
 		return protocol.Errorf(kerr.CorruptMessage, "its batch is corrupt")
 	}
 	c.epoch = h.LeaderEpoch
-	err := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
+	err := batch.Visit(b, batch.MaxDecompressed, func(r *batch.Record) bool {
 		if c.omitUpTo(r.Offset-1, omittedRemoved); c.wants(r.Offset) {
 			c.add(r, "")
 		}

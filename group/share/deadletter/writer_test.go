@@ -106,7 +106,7 @@ func (b *broker) Produce(_ context.Context, to protocol.TopicPartition, raw []by
 		return err
 	}
 	b.batches++
-	return batch.Visit(raw, maxDecompressed, func(r *batch.Record) bool {
+	return batch.Visit(raw, batch.MaxDecompressed, func(r *batch.Record) bool {
 		text := fmt.Sprintf("%s:%.5s(%d)", r.Key, r.Value, len(r.Value))
 		for name, value := range r.Headers.All() {
 			text += fmt.Sprintf(" %s=%s", bytes.TrimPrefix(name, []byte("__dlq.errors.")), value)

@@ -126,7 +126,7 @@ func withKeyedLeases(t *testing.T, key []byte, test func(*testing.T, *leaseBench
 	for i := range 100 {
 		builder.Add(1, key, fmt.Append(nil, i))
 	}
-	raw, err := batch.Recompress(builder.Build(nil), batch.Gzip, 1, maxDecompressed)
+	raw, err := batch.Recompress(builder.Build(nil), batch.Gzip, 1, batch.MaxDecompressed)
 	if err != nil {
 		t.Fatal(err)
 	}

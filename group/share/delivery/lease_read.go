@@ -117,7 +117,7 @@ func (p *partition) cacheFrom(r *reader, from protocol.Offset) (b []byte, last p
 		return b, key.last
 	}
 	space := maxCachedBatch / 2
-	part, err := batch.Thin(nil, r.Bytes, maxDecompressed, func(record *batch.Record) (this, later bool) {
+	part, err := batch.Thin(nil, r.Bytes, batch.MaxDecompressed, func(record *batch.Record) (this, later bool) {
 		if this = record.Offset >= from; this {
 			key.base, key.last, space = from, record.Offset, space-encodedBytes(record)
 		}
@@ -144,7 +144,7 @@ func encodedBytes(r *batch.Record) int {
 // fill deals with the records up to last, which are in the batch unless they are gone.
 func (f *filler) fill(b []byte, last protocol.Offset) error {
 	var refused error
-	err := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
+	err := batch.Visit(b, batch.MaxDecompressed, func(r *batch.Record) bool {
 		if f.passTo(r.Offset); len(f.left) > 0 && f.left[0].Offset == r.Offset {
 			if refused = copyContent(f.left[0], r); refused != nil {
 				return false

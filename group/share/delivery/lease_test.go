@@ -103,7 +103,7 @@ func TestAnUnreadableRecordWaitsAndACompactedOneIsSkipped(t *testing.T) {
 			t.Error("the waiter spins")
 		}
 		b.log.set(func() {
-			b.log.raw, b.log.failure = batch.Thin(nil, b.log.raw, maxDecompressed,
+			b.log.raw, b.log.failure = batch.Thin(nil, b.log.raw, batch.MaxDecompressed,
 				func(r *batch.Record) (bool, bool) { return r.Offset != 1, true })
 		})
 		b.expect(1, 0, 1)

@@ -11,9 +11,6 @@ import (
 	"ottla/protocol/sharefetch"
 )
 
-// maxDecompressed is the most that a log lets the records of one batch decompress to.
-const maxDecompressed = 256 << 20
-
 // reader walks the batches of one read of the log, which lie in one segment. The log checks each of
 // them, so a reader stops at corruption, and the offsets that it passes over were compacted away.
 type reader struct {

@@ -11,6 +11,7 @@ import (
 	"ottla/group/share/queue"
 	"ottla/group/share/scan"
 	"ottla/internal/base/mem"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -169,7 +170,7 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 // decodeBatch appends the entries of the reader's batch, up to scanEntries in all.
 func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) error {
 	var err error
-	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, maxDecompressed, from, to, scanEntries-len(b.entries))
+	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, batch.MaxDecompressed, from, to, scanEntries-len(b.entries))
 	if err == nil {
 		return nil
 	}

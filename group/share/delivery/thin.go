@@ -43,7 +43,7 @@ func (p *partition) thin(r *reader, ranges []queue.Acquired) []byte {
 	if whole == nil {
 		whole = r.Bytes
 	}
-	thinned, err := scan.Thin(nil, whole, ranges, maxDecompressed)
+	thinned, err := scan.Thin(nil, whole, ranges, batch.MaxDecompressed)
 	if err != nil || len(thinned) == 0 || len(thinned) >= h.Size() {
 		return nil // the client gets the original, and reports what is wrong with it
 	}

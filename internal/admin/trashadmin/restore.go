@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -103,6 +104,8 @@ func DescribeOutcome(o topicrestore.Outcome, name string) (notes []string) {
 	note(!o.Merged, "The replaced topic is in the trash. To undo this, run `ottla topic restore %s --replace`.", name)
 	note(o.Merged && o.Records > 0, "Another topic had the name meanwhile. The restored one has got its %s. Groups and "+
 		"queues get them again, also exactly-once applications.", phrase.Quantity(int(o.Records), "record"))
+	note(o.Doubts.Batches > 0, "A producer may have sent some records both before and after the deletion. They could "+
+		"also be new, so they were kept: %s.", describeDoubts(o.Doubts))
 	note(o.Incomplete, "A topic was purged before it was merged, so its records may be missing.")
 	note(o.Keyless > 0, "Compaction will drop %s without a key, so the other topic stays in the trash.",
 		phrase.Quantity(int(o.Keyless), "merged record"))
@@ -111,4 +114,15 @@ func DescribeOutcome(o topicrestore.Outcome, name string) (notes []string) {
 		"than their keys' earlier ones.")
 	return append(notes, "Restart consumers that keep their own positions, such as Flink and Spark, from positions in "+
 		"the restored topic.")
+}
+
+func describeDoubts(d topicrestore.Doubts) string {
+	var places []string
+	for _, at := range d.At {
+		places = append(places, fmt.Sprintf("the batch at offset %d of partition %d", at.Offset, at.Partition))
+	}
+	if more := d.Batches - int64(len(d.At)); more > 0 {
+		places = append(places, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(places, ", ")
 }

@@ -19,8 +19,6 @@ const (
 	shortestTurn = 500 * time.Millisecond
 	// readGrace is how much longer a job waits for a tiered record or a schema.
 	readGrace = 20 * time.Second
-	// maxDecompressed is the most that the log lets a stored batch inflate to.
-	maxDecompressed = 256 << 20
 	// usualRatio is how well ordinary data compresses. A record up to so many times its batch is never shortened.
 	usualRatio = 16
 )
@@ -95,7 +93,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 	// A record is in memory about four times on its way into a file.
 	limit := int(mem.Share(16, max(j.files.budget/4, usualRatio*int64(len(whole)))))
 	var stop error
-	malformed := batch.Stream(whole, maxDecompressed, limit, func(r *batch.Record, shortened bool) bool {
+	malformed := batch.Stream(whole, batch.MaxDecompressed, limit, func(r *batch.Record, shortened bool) bool {
 		if r.Offset < c.Next.Offset || (r.Timestamp >= 0 && r.Timestamp < j.expiredBeforeMs) {
 			return true
 		}

@@ -46,7 +46,7 @@ func exportBatch(t *testing.T, codec batch.Codec, values [][]byte) (main, side [
 	for _, v := range values {
 		b.Add(0, nil, v)
 	}
-	whole, err := batch.Recompress(b.Build(nil), codec, batch.DefaultLevel, maxDecompressed)
+	whole, err := batch.Recompress(b.Build(nil), codec, batch.DefaultLevel, batch.MaxDecompressed)
 	must(err)
 	l := oneBatch{whole: whole}
 	must(batch.ParseHeader(whole, &l.header))

@@ -15,7 +15,7 @@ func (e *Exporter) SampleKeys(ctx context.Context, r Request) (resp Response, _ 
 	var malformed error
 	visit := func(_ batch.Header, whole []byte, visible bool) bool {
 		if visible {
-			malformed = batch.Stream(whole, maxDecompressed, smallUpload, func(r *batch.Record, _ bool) bool {
+			malformed = batch.Stream(whole, batch.MaxDecompressed, smallUpload, func(r *batch.Record, _ bool) bool {
 				resp.SawRecord, resp.SawKey = true, r.Key != nil
 				return !resp.SawKey
 			})

@@ -65,6 +65,8 @@ func (s *Swap) HasSource(id protocol.TopicID) bool {
 // Return is what the metadata keeps about a topic that has left the trash, or was about to.
 type Return struct {
 	Ms int64 `json:"ms,omitempty"` // when it last got a name back
+	// Epochs has each partition's first leader epoch in which it served clients again.
+	Epochs []protocol.LeaderEpoch `json:"epochs,omitempty"`
 	// Starts are the log end offsets before an unfinished swap first appended to the topic.
 	Starts []protocol.Offset `json:"starts,omitempty"`
 	// Unmerged are the sources of a cancelled merge. They count as later topics, also if they were deleted earlier.
@@ -84,7 +86,27 @@ type Outcome struct {
 	// Unchecked says that the topic validates schemas, which the appended records have bypassed.
 	Unchecked bool `json:"unchecked,omitempty"`
 	// Incomplete says that a source was purged before the end of the merge.
-	Incomplete bool `json:"incomplete,omitempty"`
+	Incomplete bool   `json:"incomplete,omitempty"`
+	Doubts     Doubts `json:"doubts,omitzero"`
+}
+
+// Doubts are the appended batches that may be retries of records that the topic had, and may as well be new.
+type Doubts struct {
+	Batches int64      `json:"batches"`
+	At      []Position `json:"at"` // where the first of them begin
+}
+
+// Position is an offset in the restored topic.
+type Position struct {
+	Partition int32           `json:"partition"`
+	Offset    protocol.Offset `json:"offset"`
+}
+
+// Add counts other's batches, and keeps up to 20 positions.
+func (d *Doubts) Add(other Doubts) {
+	const mostPositions = 20
+	d.Batches += other.Batches
+	d.At = append(d.At, other.At[:min(len(other.At), mostPositions-len(d.At))]...)
 }
 
 // Step is the request with which the broker that drives a Swap advances it, or only updates it if To is its phase.
@@ -105,4 +127,5 @@ type Step struct {
 	Records   int64                  `json:"records,omitempty"`
 	Misplaced bool                   `json:"misplaced,omitempty"`
 	Keyless   int64                  `json:"keyless,omitempty"`
+	Doubts    Doubts                 `json:"doubts,omitzero"`
 }

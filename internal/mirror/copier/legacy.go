@@ -46,7 +46,7 @@ func convert(q query, r reply) reply {
 	data = dropBelow(data, q.offset)
 	var h batch.Header
 	if whole, _ := parseWhole(data, &h); whole && source.Converted(&h) && h.BaseOffset < q.offset {
-		r.data, r.invalid = batch.TrimBelow(nil, data, q.offset, source.MaxDecompressed)
+		r.data, r.invalid = batch.TrimBelow(nil, data, q.offset, batch.MaxDecompressed)
 	}
 	return r
 }
@@ -61,7 +61,7 @@ func compareRecords(ours, theirs []byte) (common int, differ bool, err error) {
 	var readers [2]batch.Reader
 	for i, data := range [][]byte{ours, theirs} {
 		defer readers[i].Close()
-		if err := readers[i].Reset(data, source.MaxDecompressed); err != nil {
+		if err := readers[i].Reset(data, batch.MaxDecompressed); err != nil {
 			return 0, false, err
 		}
 	}

@@ -31,8 +31,7 @@ func (r *Replay) Apply(at protocol.Offset, key, value []byte) error {
 
 // ApplyBatch is Apply for each record of a batch.
 func (r *Replay) ApplyBatch(b []byte) (err error) {
-	const maxDecompressed = 256 << 20 // as in the coordinators
-	malformed := batch.Visit(b, maxDecompressed, func(k *batch.Record) bool {
+	malformed := batch.Visit(b, batch.MaxDecompressed, func(k *batch.Record) bool {
 		err = r.Apply(k.Offset, k.Key, k.Value)
 		return err == nil
 	})

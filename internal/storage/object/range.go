@@ -64,9 +64,6 @@ type Footer struct {
 // BlockSize is the size that a block exceeds only if it is a single batch.
 const BlockSize = 4 << 20
 
-// MaxDecompressed is how many bytes the records of a stored batch may inflate to, as in the log.
-const MaxDecompressed = 256 << 20
-
 // Block is a run of whole batches, the unit in which objects are read, checked and cached.
 type Block struct {
 	Position     int64

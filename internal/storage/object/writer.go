@@ -99,7 +99,7 @@ func (w *Writer) track(h *batch.Header, b []byte) error {
 		}
 		return nil
 	}
-	m, ok, err := batch.ParseMarker(b, MaxDecompressed)
+	m, ok, err := batch.ParseMarker(b, batch.MaxDecompressed)
 	if err != nil || !ok {
 		return err
 	}
@@ -122,7 +122,7 @@ func hasTombstone(h *batch.Header, b []byte) bool {
 		return h.Count > 0
 	}
 	found := false
-	err := batch.Visit(b, MaxDecompressed, func(r *batch.Record) bool {
+	err := batch.Visit(b, batch.MaxDecompressed, func(r *batch.Record) bool {
 		found = r.Value == nil
 		return !found
 	})

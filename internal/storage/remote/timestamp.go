@@ -66,7 +66,7 @@ func (s *search) findRecord(
 		found := log.TimestampOffset{Timestamp: only.Timestamp, Offset: only.Offset, LeaderEpoch: h.LeaderEpoch}
 		return found, true, nil
 	}
-	found, ok, err := batch.Find(e.data[position:], wanted, object.MaxDecompressed)
+	found, ok, err := batch.Find(e.data[position:], wanted, batch.MaxDecompressed)
 	if err != nil {
 		// The cause is not wrapped, because its error code is meant for producers.
 		key := object.Key(e.partition, e.object.ID, e.object.Base)

@@ -81,7 +81,7 @@ func (c *commits) apply(h *batch.Header, b []byte) error {
 }
 
 func (c *commits) applyMarker(h *batch.Header, b []byte) error {
-	m, ok, err := batch.ParseMarker(b, maxDecompressed)
+	m, ok, err := batch.ParseMarker(b, batch.MaxDecompressed)
 	if !ok {
 		return err
 	}

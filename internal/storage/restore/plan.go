@@ -24,9 +24,6 @@ import (
 	"ottla/protocol/config"
 )
 
-// maxDecompressed bounds what one batch of an internal topic may inflate to, as in the coordinators.
-const maxDecompressed = 256 << 20
-
 // plan is one reading of the journal, or of a moment of the backup.
 type plan struct {
 	o        Options
@@ -234,7 +231,7 @@ func (p *plan) observe(id protocol.TopicIDPartition, h *batch.Header, b []byte) 
 }
 
 func eachRecord(b []byte, visit func(*batch.Record) error) (err error) {
-	malformed := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
+	malformed := batch.Visit(b, batch.MaxDecompressed, func(r *batch.Record) bool {
 		err = visit(r)
 		return err == nil
 	})

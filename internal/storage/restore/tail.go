@@ -133,7 +133,7 @@ func (t *tail) append(h *batch.Header, b []byte) error {
 		if h.Attributes.Transactional() {
 			t.producers.Applied(h, nowMs)
 		}
-	} else if m, ok, err := batch.ParseMarker(b, maxDecompressed); err != nil {
+	} else if m, ok, err := batch.ParseMarker(b, batch.MaxDecompressed); err != nil {
 		return err
 	} else if ok {
 		t.producers.AppliedMarker(h, m, nowMs)

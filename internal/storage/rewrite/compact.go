@@ -44,7 +44,7 @@ func (j *job) compact(ctx context.Context) (err error) {
 	// Producers stays empty: the footers have their state, so no batch has to stay for its sake.
 	nowMs := max(j.nowMs, time.Now().UnixMilli())
 	c.options = compact.Options{
-		Now: nowMs, DeleteRetention: min(j.deleteRetentionMs, math.MaxInt64/2), MaxDecompressed: object.MaxDecompressed,
+		Now: nowMs, DeleteRetention: min(j.deleteRetentionMs, math.MaxInt64/2), MaxDecompressed: batch.MaxDecompressed,
 		End: math.MaxInt64, HorizonLag: j.horizonLagMs,
 	}
 	if err := c.mapKeys(ctx); err != nil {

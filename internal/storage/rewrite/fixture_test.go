@@ -158,7 +158,7 @@ func (f *fixture) read() contents {
 			switch {
 			case h.Count == 0:
 			case h.Attributes.Control():
-				m, _, err := batch.ParseMarker(data, object.MaxDecompressed)
+				m, _, err := batch.ParseMarker(data, batch.MaxDecompressed)
 				must(f.t, err)
 				aborting[h.ProducerID] = aborting[h.ProducerID] && m.Type != batch.MarkerAbort
 				delete(c.open, h.ProducerID)
@@ -181,7 +181,7 @@ func recordsOf(t *testing.T, b []byte) (records []record) {
 		r      batch.Record
 	)
 	defer reader.Close()
-	must(t, reader.Reset(b, object.MaxDecompressed))
+	must(t, reader.Reset(b, batch.MaxDecompressed))
 	for {
 		ok, err := reader.Next(&r)
 		if must(t, err); !ok {

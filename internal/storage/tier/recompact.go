@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 
-	"ottla/internal/storage/object"
 	"ottla/log/batch"
 	"ottla/log/compact"
 	"ottla/log/segment"
@@ -51,7 +50,7 @@ func (c *recompaction) mapKeys(h *batch.Header, b []byte) error {
 		return nil
 	}
 	fits := true
-	err := batch.Visit(b, object.MaxDecompressed, func(r *batch.Record) bool {
+	err := batch.Visit(b, batch.MaxDecompressed, func(r *batch.Record) bool {
 		fits = r.Key == nil || c.keys.Put(r.Key, r.Offset)
 		return fits
 	})
@@ -68,7 +67,7 @@ func (c *recompaction) filter(h *batch.Header, b []byte) (_ []byte, err error) {
 		return b, nil
 	}
 	aborted := c.isAborted(h)
-	options := batch.FilterOptions{KeepEmpty: true, MaxDecompressed: object.MaxDecompressed}
+	options := batch.FilterOptions{KeepEmpty: true, MaxDecompressed: batch.MaxDecompressed}
 	c.buffer, _, err = batch.Filter(c.buffer[:0], b, options, func(r *batch.Record) batch.Verdict {
 		if aborted || r.Key != nil && c.keys.Last(r.Key) > r.Offset {
 			return batch.Drop

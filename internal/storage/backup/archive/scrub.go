@@ -11,11 +11,8 @@ import (
 	"ottla/protocol"
 )
 
-const (
-	// scrubsPerRetention bounds both how long an expired record stays, and how often it makes a pack be rewritten.
-	scrubsPerRetention = 2
-	maxDecompressed    = 256 << 20
-)
+// scrubsPerRetention bounds both how long an expired record stays, and how often it makes a pack be rewritten.
+const scrubsPerRetention = 2
 
 // baseAdvance returns the clocks of the previous pass's base, which is the oldest moment, and of this one's.
 func (p *pass) baseAdvance() (from, to time.Duration) {
@@ -67,7 +64,7 @@ func WithoutRecordsBelow(batches []byte, start protocol.Offset) (_ []byte, chang
 			continue
 		}
 		dropped := false
-		thinned, err := batch.Thin(nil, batches[:h.Size()], maxDecompressed, func(r *batch.Record) (this, later bool) {
+		thinned, err := batch.Thin(nil, batches[:h.Size()], batch.MaxDecompressed, func(r *batch.Record) (this, later bool) {
 			dropped = dropped || r.Offset < start
 			return r.Offset >= start, true
 		})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/base/retry"
+	"ottla/internal/meta/lookalike"
 	"ottla/internal/meta/topicrestore"
 	"ottla/log"
 	"ottla/log/batch"
@@ -13,15 +14,8 @@ import (
 	"ottla/replica"
 )
 
-const (
-	// restoredProducerBit is set in the producer ids of restored batches. No cluster hands out such an id. The original
-	// producers may still be running: with their own ids in the copy, the leader would refuse their next batch as out
-	// of order, or drop it as a duplicate.
-	restoredProducerBit protocol.ProducerID = 1 << 62
-
-	// commitTimeout is how long the followers may take before health reports the wait.
-	commitTimeout = 30 * time.Second
-)
+// commitTimeout is how long the followers may take before health reports the wait.
+const commitTimeout = 30 * time.Second
 
 // partition is a partition of the copy during one attempt. Its log end offset is all the progress that is kept.
 type partition struct {
@@ -45,7 +39,7 @@ func (p *partition) add(batches []byte) error {
 		}
 		p.pending = append(p.pending, batches[:h.Size()]...)
 		if h.HasProducer() {
-			batch.SetProducerID(p.pending[at:], h.ProducerID|restoredProducerBit)
+			batch.SetProducerID(p.pending[at:], h.ProducerID|lookalike.RestoredProducerBit)
 		}
 	}
 	return nil

@@ -20,9 +20,6 @@ import (
 	"ottla/protocol"
 )
 
-// maxDecompressed is what the coordinators allow a batch of their topics.
-const maxDecompressed = 256 << 20
-
 // replay passes on the batches of those of the topics that the moment has, in one pass over the packs.
 func (m *moment) replay(
 	ctx context.Context, topics []string, visit func(protocol.TopicPartition, *batch.Header, []byte) error,
@@ -51,7 +48,7 @@ func (m *moment) replay(
 }
 
 func eachRecord(whole []byte, apply func(protocol.Offset, runtime.Record) error) (failure error) {
-	err := batch.Visit(whole, maxDecompressed, func(r *batch.Record) bool {
+	err := batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
 		failure = apply(r.Offset, runtime.Record{Key: r.Key, Value: r.Value})
 		return failure == nil
 	})
@@ -103,7 +100,7 @@ func (p *pastPositions) addOffsets(shard int32, h *batch.Header, whole []byte) e
 	}
 	store := p.offsets[shard]
 	if h.Attributes.Control() {
-		marker, ok, err := batch.ParseMarker(whole, maxDecompressed)
+		marker, ok, err := batch.ParseMarker(whole, batch.MaxDecompressed)
 		if ok {
 			store.ApplyEnd(h.ProducerID, marker.Type == batch.MarkerCommit)
 		}

@@ -1,0 +1,202 @@
+package cluster
+
+// This file tests batches that look like those from before a topic's deletion.
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ottla/internal/admin/storageadmin"
+	"ottla/internal/admin/trashadmin"
+	"ottla/internal/meta/topicrestore"
+	"ottla/protocol"
+)
+
+type sentBatch struct {
+	epoch    protocol.ProducerEpoch
+	sequence protocol.Sequence
+	ms       int // its timestamp, from the start of the test
+	values   string
+}
+
+func (r sourcesRig) sendAll(start time.Time, batches []sentBatch) {
+	r.t.Helper()
+	for _, b := range batches {
+		r.sendInEpoch(b.epoch, start.Add(time.Duration(b.ms)*time.Millisecond), b.sequence, strings.Fields(b.values)...)
+	}
+}
+
+func (r sourcesRig) purge() {
+	r.t.Helper()
+	options := storageadmin.DeleteOptions{Purge: true}
+	deleted, err := storageadmin.DeleteTopics(r.t.Context(), r.nodes[0].client(r.t), options, "t")
+	r.check(err)
+	r.check(deleted["t"].Err)
+}
+
+var lookalikes = map[string]struct {
+	before, after []sentBatch
+	want          string
+	doubtful      bool
+}{
+	"a retry of the first batch": {
+		before: []sentBatch{{0, 0, 0, "a b"}}, after: []sentBatch{{0, 0, 0, "a b"}, {0, 2, 1, "c"}}, want: "a b c",
+	},
+	"two retries": {
+		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}, {0, 2, 2, "c"}},
+		after:  []sentBatch{{0, 1, 1, "b"}, {0, 2, 2, "c"}, {0, 3, 3, "d"}}, want: "a b c d",
+	},
+	"a new start": {
+		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}, after: []sentBatch{{0, 0, 2, "c"}, {0, 1, 3, "d"}},
+		want: "a b c d",
+	},
+	"a new start with the same timestamps": {
+		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 0, "b"}}, after: []sentBatch{{0, 0, 0, "c"}, {0, 1, 0, "d"}},
+		want: "a b c d",
+	},
+	"a new start with the same records": {
+		before: []sentBatch{{0, 0, 0, "a"}}, after: []sentBatch{{0, 0, 1, "a"}}, want: "a a", doubtful: true,
+	},
+	"a new epoch with new records": {
+		before: []sentBatch{{0, 0, 0, "a"}}, after: []sentBatch{{1, 0, 0, "b"}}, want: "a b",
+	},
+	"a new epoch with a later record of the same value": {
+		before: []sentBatch{{0, 0, 0, "a"}}, after: []sentBatch{{1, 0, 1, "a"}}, want: "a a",
+	},
+	"a new epoch that may resend a record": {
+		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}, after: []sentBatch{{1, 0, 1, "b c"}}, want: "a b b c",
+		doubtful: true,
+	},
+}
+
+func TestARestoredTopicStoresEveryNewBatchAndReportsPossibleDoubles(t *testing.T) {
+	restores := map[string]func(r sourcesRig){
+		"from the trash": func(r sourcesRig) {
+			id := r.history().Live.ID
+			r.remove("t")
+			r.beginMerge(id)
+		},
+		"from the trash, after a crash": func(r sourcesRig) {
+			id := r.history().Live.ID
+			r.remove("t")
+			r.beginMerge(id)
+			r.crashAll()
+			r.startVoters()
+		},
+		"from the backup": func(r sourcesRig) {
+			at := r.moment()
+			r.purge()
+			r.check(r.await(r.begin("t", "t", at)))
+		},
+	}
+	for how, restore := range restores {
+		for name, c := range lookalikes {
+			t.Run(name+", "+how, func(t *testing.T) {
+				withSources(t, 1, func(r sourcesRig) {
+					ahead := time.Now().Add(30 * time.Minute) // the client's clock
+					r.sendAll(ahead, c.before)
+					restore(r)
+					time.Sleep(5 * time.Second)
+					r.sendAll(ahead, c.after)
+					r.expectCommittedValues("t", strings.Fields(c.want)...)
+					same(r.t, "reported", strings.Contains(r.health(0), "may repeat records"), c.doubtful)
+				})
+			})
+		}
+	}
+}
+
+func TestAMergeKeepsEveryNewBatchAndReportsPossibleDoubles(t *testing.T) {
+	merges := map[string]func(r sourcesRig, sendAfter func()) protocol.TopicID{
+		"from the trash": func(r sourcesRig, sendAfter func()) protocol.TopicID {
+			id := r.history().Live.ID
+			r.remove("t")
+			r.createOn(0, "t", 1)
+			sendAfter()
+			r.beginMerge(id)
+			return id
+		},
+		"from the backup": func(r sourcesRig, sendAfter func()) protocol.TopicID {
+			at := r.moment()
+			r.purge()
+			r.createOn(0, "t", 1)
+			sendAfter()
+			merge := topicrestore.Displacement{Merge: true}
+			resp, err := r.try(topicrestore.Request{Topic: "t", As: "t", At: at, Displacement: merge})
+			r.check(err)
+			return resp.ID
+		},
+	}
+	for how, merge := range merges {
+		for name, c := range lookalikes {
+			t.Run(name+", "+how, func(t *testing.T) {
+				withSources(t, 1, func(r sourcesRig) {
+					start := time.Now()
+					r.sendAll(start, c.before)
+					id := merge(r, func() {
+						time.Sleep(time.Second)
+						r.sendAll(start, c.after)
+					})
+					outcome := r.awaitMerged(id, strings.Fields(c.want)...)
+					same(r.t, "reported", outcome.Doubts.Batches == 1, c.doubtful)
+				})
+			})
+		}
+	}
+}
+
+func TestAMergeKnowsARestampedRetryBehindOtherProducersRecords(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id := r.history().Live.ID
+		r.sendBatch(time.Now(), 0, "a")
+		r.sendBatch(time.Now(), 1, "b")
+		r.recreate()
+		r.writeValues("t", 0, "x", "y")
+		r.sendBatch(time.Now(), 1, "b")
+		r.beginMerge(id)
+		r.expectMerged(id, "a", "b", "x", "y")
+	})
+}
+
+func TestAMergeKeepsEqualRecordsAfterANewStartAndSaysWhereTheyAre(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id := r.history().Live.ID
+		r.sendBatch(time.Now(), 0, "a")
+		r.sendBatch(time.Now(), 1, "ping")
+		r.recreate()
+		r.sendBatch(time.Now(), 0, "b")
+		r.sendBatch(time.Now(), 1, "ping")
+		r.beginMerge(id)
+		notes := strings.Join(trashadmin.DescribeOutcome(r.awaitMerged(id, "a", "ping", "b", "ping"), "t"), "\n")
+		if want := "they were kept: the batch at offset 4 of partition 0."; !strings.Contains(notes, want) {
+			t.Errorf("the notes lack %q:\n%s", want, notes)
+		}
+	})
+}
+
+func TestAMergeKeepsEqualRecordsAfterANewStartInAnEarlierSource(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id := r.history().Live.ID
+		r.sendBatch(time.Now(), 0, "a")
+		r.sendBatch(time.Now(), 1, "ping")
+		r.recreate()
+		r.sendBatch(time.Now(), 0, "b")
+		r.recreate()
+		r.sendBatch(time.Now(), 1, "ping")
+		r.beginMerge(id)
+		same(r.t, "doubtful batches", r.awaitMerged(id, "a", "ping", "b", "ping").Doubts.Batches, int64(1))
+	})
+}
+
+func TestAStubTellsANewStartWithTheSameTimestampFromARetry(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id, createdAt := r.history().Live.ID, time.Now()
+		r.recreate()
+		r.sendBatch(createdAt, 0, "a")
+		r.beginMerge(id)
+		r.expectMerged(id, "a")
+		r.sendBatch(createdAt, 0, "b")
+		r.expectCommittedValues("t", "a", "end", "b")
+	})
+}
