@@ -26,3 +26,13 @@ func (l *Log) LatestBatches(id protocol.ProducerID) ([]batch.Header, error) {
 	defer l.mu.Unlock()
 	return l.producers.Latest(id), nil
 }
+
+// OldestKnownBatch returns producer.State.Oldest, or NoOffset if the log cannot be loaded.
+func (l *Log) OldestKnownBatch(id protocol.ProducerID) protocol.Offset {
+	if l.ensure() != nil {
+		return protocol.NoOffset
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.Oldest(id)
+}

@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/image"
 	mirror "ottla/internal/meta/mirror/state"
+	"ottla/internal/meta/topicrestore"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -16,10 +17,10 @@ import (
 
 // topicSettings is the part of a topic's configuration that is put to use here.
 type topicSettings struct {
-	log                log.Config    // see logConfig
-	mirrored           *mirror.Topic // nil unless a mirror has created the topic
-	restoring          bool          // see image.Image.Unfinished
-	restoredEpochs     *[]protocol.LeaderEpoch
+	log                log.Config           // see logConfig
+	mirrored           *mirror.Topic        // nil unless a mirror has created the topic
+	restoring          bool                 // see image.Image.Unfinished
+	restore            *topicrestore.Return // see latestRestore
 	minInSync          int32
 	sending, receiving listed // replicas that are copied slowly
 	stranger           bool   // who is registered as this broker is an earlier process: what the image has it lead is not this one's
@@ -29,12 +30,13 @@ func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings 
 	s := m.configuredSettings(img, t.Name)
 	s.mirrored = img.MirroredTopic(t.ID)
 	s.restoring = img.Unfinished(t.ID)
-	s.restoredEpochs = restoredEpochs(img, t)
+	s.restore = latestRestore(img, t)
 	s.log.Diskless.Pointers = img.HasPointers(t.Name)
 	if img.InheritedGeneration() == image.JournalUnread { // the topic may be tiered, and have another retention
 		s.keepAsTiered()
 	}
-	if t.Trashed != nil { // retention and compaction pause
+	if t.Trashed != nil { // retention and compaction pause, and a merge needs the producers' last batches
+		s.log.ProducerExpirationMs = math.MaxInt64 / 2
 		s.log.Delete, s.log.MinCompactionLagMs = false, math.MaxInt64/2
 	}
 	return s

@@ -87,7 +87,7 @@ type Manager struct {
 	hasRenames atomic.Bool
 	holds      atomic.Pointer[map[protocol.TopicID]int64] // see image.Image.SwapHolds; nil if there is none
 
-	possibleDouble atomic.Pointer[PossibleDouble]
+	doubles possibleDoubles
 
 	wake   chan struct{} // one token: Step has something new
 	agenda agenda

@@ -5,7 +5,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/meta/lookalike"
+	"ottla/internal/meta/topicrestore"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -21,24 +21,17 @@ import (
 // originalsTimeout bounds how long a Produce request waits for tiered storage.
 const originalsTimeout = 10 * time.Second
 
-// PossibleDouble is a batch in a restored topic that was stored although it may be a retry.
-type PossibleDouble struct {
-	Partition   protocol.TopicPartition
-	First, Last protocol.Offset
-	At          time.Time
-}
+// defaultProducerExpirationMs is that of producer.id.expiration.ms.
+const defaultProducerExpirationMs = 24 * 60 * 60 * 1000
 
-// PossibleDouble returns the latest one that this process has appended, or nil.
-func (m *Manager) PossibleDouble() *PossibleDouble { return m.possibleDouble.Load() }
-
-// restoredEpochs returns each partition's first leader epoch since the topic's latest restore, or nil for a topic that
-// was never restored. A topic from the backup needs no epochs, because its producers have other ids in the log.
-func restoredEpochs(img *image.Image, t *image.Topic) *[]protocol.LeaderEpoch {
-	epochs := img.Return(t.ID).Epochs
-	if epochs == nil && img.RestoreOrigin(t.ID) == nil {
+// latestRestore returns nil for a topic that was never restored. A topic from the backup needs no epochs, because its
+// producers have other ids in the log.
+func latestRestore(img *image.Image, t *image.Topic) *topicrestore.Return {
+	back := img.Return(t.ID)
+	if back.Epochs == nil && img.RestoreOrigin(t.ID) == nil {
 		return nil
 	}
-	return new(epochs)
+	return new(back)
 }
 
 // appendRestored is appendIn for a restored topic. A batch that may or may not be a retry is stored and reported,
@@ -47,8 +40,8 @@ func (p *Partition) appendRestored(
 	epoch protocol.LeaderEpoch, records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo,
 ) error {
 	var h batch.Header
-	isIdempotent := batch.ParseHeader(records, &h) == nil && h.HasProducer()
-	if !isIdempotent || (h.BaseSequence != 0 && p.log.KnowsProducer(h.ProducerID)) {
+	whole, err := batch.Single(records, &h)
+	if err != nil || !h.HasProducer() || !p.mayHaveOriginals(h.ProducerID) || !batch.CheckCRC(whole) {
 		return p.appendIn(epoch, records, acks, o, info)
 	}
 	leader := &TableLeader{partition: p, epoch: epoch}
@@ -56,54 +49,70 @@ func (p *Partition) appendRestored(
 	if err != nil {
 		return err
 	}
-	if len(latest) == 0 || !p.predatesRestore(&latest[len(latest)-1]) {
+	if len(latest) == 0 {
 		return p.appendIn(epoch, records, acks, o, info)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), originalsTimeout)
-	defer cancel()
-	originals, err := leader.originals(ctx, latest, &h)
-	if err != nil {
-		return protocol.Errorf(kerr.NotLeaderForPartition,
-			"cannot tell yet whether %s has this batch of producer %d: %v", p.log.TopicPartition(), h.ProducerID, err)
-	}
-	likeness, err := lookalike.Closest(originals, &h, records)
-	if err != nil {
-		return protocol.Errorf(kerr.CorruptMessage, "cannot read the batch of producer %d: %v", h.ProducerID, err)
-	}
-	if likeness == lookalike.Identical { // the log would not know it by an id from the backup
-		stored := latest[slices.IndexFunc(latest, func(b batch.Header) bool { return lookalike.MayBeOriginal(&b, &h) })]
+	end, fromBackup := latest[len(latest)-1].NextOffset(), latest[0].ProducerID != h.ProducerID
+	latest = slices.DeleteFunc(latest, func(b batch.Header) bool {
+		return !lookalike.MayBeOriginal(&b, &h) || !(fromBackup || p.predatesRestore(b.BaseOffset))
+	})
+	likeness, err := leader.compare(latest, &h, whole)
+	switch {
+	case err != nil:
+		return err
+	case likeness == lookalike.Identical && fromBackup: // the log does not know it by that id
 		*info = log.AppendInfo{
-			Duplicate: true, BaseOffset: stored.BaseOffset, NextOffset: stored.NextOffset(),
-			LogAppendTime: stored.MaxTimestamp, LogStartOffset: p.log.LogStartOffset(),
+			Duplicate: true, BaseOffset: latest[0].BaseOffset, NextOffset: latest[0].NextOffset(),
+			LogAppendTime: latest[0].MaxTimestamp, LogStartOffset: p.log.LogStartOffset(),
 		}
 		return nil
+	case likeness == lookalike.Unrelated && h.BaseSequence > 0 && len(latest) > 0 && !fromBackup:
+		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d has written other records with sequence %d "+
+			"before %s was restored", h.ProducerID, h.BaseSequence, p.log.TopicPartition())
+	case likeness != lookalike.Identical:
+		o.RestartsAt = end
 	}
-	o.RestartsAt = latest[len(latest)-1].NextOffset()
 	err = p.appendIn(epoch, records, acks, o, info)
 	if err == nil && likeness != lookalike.Unrelated && !info.Duplicate {
-		p.reportPossibleDouble(h.ProducerID, info)
+		p.reportPossibleDouble(h.ProducerID, info.BaseOffset)
 	}
 	return err
 }
 
-func (p *Partition) predatesRestore(stored *batch.Header) bool {
-	if stored.ProducerID&lookalike.RestoredProducerBit != 0 {
-		return true
-	}
-	epochs, n := p.restoredEpochs.Load(), int(p.log.TopicPartition().Partition)
-	if epochs == nil || n >= len(*epochs) {
-		return false
-	}
-	_, end := p.log.EpochEnd((*epochs)[n] - 1)
-	return end == protocol.NoOffset || stored.BaseOffset < end // NoOffset: no later epoch has begun
+// mayHaveOriginals reports whether the log may still know batches that a producer wrote before the restore.
+func (p *Partition) mayHaveOriginals(id protocol.ProducerID) bool {
+	oldest := p.log.OldestKnownBatch(id)
+	return oldest == protocol.NoOffset || p.predatesRestore(oldest)
 }
 
-func (p *Partition) reportPossibleDouble(id protocol.ProducerID, info *log.AppendInfo) {
-	d := &PossibleDouble{p.log.TopicPartition(), info.BaseOffset, info.NextOffset - 1, time.Now()}
-	p.manager.possibleDouble.Store(d)
-	p.manager.logger.Warn("stored a batch that may repeat records from before the topic was restored",
-		slog.String("partition", d.Partition.String()), slog.Int64("first_offset", int64(d.First)),
-		slog.Int64("last_offset", int64(d.Last)), slog.Int64("producer_id", int64(id)))
+// predatesRestore goes by the leader epochs. The log forgets those of deleted records, so any of these counts as
+// earlier until the producers from before the restore have expired.
+func (p *Partition) predatesRestore(offset protocol.Offset) bool {
+	back, n := p.restore.Load(), int(p.log.TopicPartition().Partition)
+	if back == nil || n >= len(back.Epochs) {
+		return false
+	}
+	if offset < p.log.LogStartOffset() {
+		return time.Now().UnixMilli()-back.Ms < cmp.Or(p.log.Config().ProducerExpirationMs, defaultProducerExpirationMs)
+	}
+	_, end := p.log.EpochEnd(back.Epochs[n] - 1)
+	return end == protocol.NoOffset || offset < end // NoOffset: no later epoch has begun
+}
+
+// compare returns how like a client's batch is to some of its producer's latest.
+func (t *TableLeader) compare(latest []batch.Header, h *batch.Header, whole []byte) (lookalike.Likeness, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), originalsTimeout)
+	defer cancel()
+	originals, err := t.originals(ctx, latest, h)
+	if err != nil {
+		return lookalike.Unrelated, protocol.Errorf(kerr.NotLeaderForPartition, "cannot tell yet whether %s has this "+
+			"batch of producer %d: %v", t.partition.log.TopicPartition(), h.ProducerID, err)
+	}
+	likeness, err := lookalike.Closest(originals, h, whole)
+	if err != nil {
+		return likeness, protocol.Errorf(kerr.InvalidRecord, "cannot read the batch of producer %d: %v", h.ProducerID, err)
+	}
+	return likeness, nil
 }
 
 // latestBatches is log.Log.LatestBatches, also for a producer whose batches have come from the backup.
@@ -124,9 +133,8 @@ func (t *TableLeader) Originals(
 	if err != nil {
 		return nil, err
 	}
-	for len(latest) > 0 && latest[len(latest)-1].BaseOffset >= below {
-		latest = latest[:len(latest)-1]
-	}
+	start := t.partition.log.LogStartOffset() // a merge must not leave out the only copy
+	latest = slices.DeleteFunc(latest, func(b batch.Header) bool { return b.BaseOffset >= below || b.LastOffset() < start })
 	return t.originals(ctx, latest, h)
 }
 
@@ -148,13 +156,17 @@ func (t *TableLeader) originals(
 	return prints, nil
 }
 
-// printOf reads one of a producer's latest batches, also in an open transaction. It finds none that is deleted or
-// aborted, because a copy of that doubles nothing.
+// printOf reads one of a producer's latest batches, also in an open transaction. It finds none that is aborted,
+// because a copy of that doubles nothing. Of a deleted one it knows only the stub.
 func (t *TableLeader) printOf(ctx context.Context, stub *batch.Header) (p lookalike.Print, found bool, _ error) {
 	offsets, err := t.Offsets()
 	last := stub.LastOffset()
-	if err != nil || last < offsets.LogStart {
+	if err != nil {
 		return p, false, err
+	}
+	if last < offsets.LogStart {
+		p, err = lookalike.Of(stub, nil)
+		return p, true, err
 	}
 	var decodeErr error
 	err = t.scan(ctx, last, last+1, offsets.HighWatermark, func(h batch.Header, whole []byte, visible bool) bool {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 	"ottla/log"
 	"ottla/protocol"
@@ -46,7 +47,7 @@ type hostedTopic struct {
 	openAt    atomic.Int64 // the offset of an image in which the topic has no state.Closing
 	appending atomic.Int32 // appends in progress that have not seen a state.Closing
 
-	restoredEpochs atomic.Pointer[[]protocol.LeaderEpoch] // see the function of that name
+	restore atomic.Pointer[topicrestore.Return] // see latestRestore
 }
 
 func (t *hostedTopic) traffic() Traffic {

@@ -60,9 +60,12 @@ func (d *decision) planSwap(r swapRequest) (*topicrestore.Swap, error) {
 	case !r.mayDisplace:
 		return nil, protocol.Errorf(kerr.TopicAuthorizationFailed, "Another topic has the name %s. To take its place, "+
 			"you need Read and Delete on it. Or choose another name with --as.", r.name)
-	case len(d.view.SwappingTopics()) >= maxTopicRestores || len(r.later) >= maxSwapSources:
-		return nil, protocol.Errorf(kerr.PolicyViolation, "At most %d topics can be restored at once, each with the "+
-			"records of %d others.", maxTopicRestores, maxSwapSources)
+	case len(d.view.SwappingTopics()) >= maxTopicRestores:
+		return nil, protocol.Errorf(kerr.PolicyViolation, "At most %d topics can be restored at once. Repeat the command "+
+			"when one has finished.", maxTopicRestores)
+	case len(r.later) >= maxSwapSources:
+		return nil, protocol.Errorf(kerr.PolicyViolation, "At most %d later topics can be merged. Restore some of them "+
+			"with --as, or purge them.", maxSwapSources)
 	case r.Replace && live != nil && !d.broker().Bool("delete.topic.enable"):
 		return nil, protocol.Errorf(kerr.TopicDeletionDisabled, "No topic can be replaced while delete.topic.enable is "+
 			"false. Choose another name with --as.")
@@ -183,7 +186,7 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 	}
 	back := d.view.Return(t.ID)
 	back.Starts, back.Unmerged, back.Outcome = nil, nil, outcome
-	back.Epochs = nextLeaderEpochs(t)
+	back.Epochs = t.NextLeaderEpochs()
 	d.records = slices.Concat(d.records, d.view.SwapRecords(t.ID, nil), d.view.ReturnRecords(t.ID, back))
 	d.raiseLeaderEpochs(t)
 	return nil
@@ -212,12 +215,4 @@ func (d *decision) raiseLeaderEpochs(t *image.Topic) {
 	for n := range t.Partitions {
 		d.raiseLeaderEpoch(t, n)
 	}
-}
-
-// nextLeaderEpochs returns the epochs that raiseLeaderEpochs begins.
-func nextLeaderEpochs(t *image.Topic) (epochs []protocol.LeaderEpoch) {
-	for n := range t.Partitions {
-		epochs = append(epochs, t.Partitions[n].LeaderEpoch+1)
-	}
-	return epochs
 }

@@ -79,9 +79,8 @@ func (d *decision) planRestore(t *image.Topic, name string, c trash.Change) (*to
 func (d *decision) giveName(t *image.Topic, name string) {
 	d.records = append(d.records, record.Of(&record.TopicRename{TopicId: t.ID[:], Name: name}))
 	if d.view.MetadataLevel() >= record.LevelOfSwaps {
-		back := topicrestore.Return{Ms: d.now.UnixMilli(), Epochs: nextLeaderEpochs(t)}
+		back := topicrestore.Return{Ms: d.now.UnixMilli(), Epochs: t.NextLeaderEpochs()} // the rename raises them
 		d.records = slices.Concat(d.records, d.view.ReturnRecords(t.ID, back), d.view.AutoCreatedRecords(t.ID, false))
-		d.raiseLeaderEpochs(t)
 	}
 }
 

@@ -82,6 +82,14 @@ func (t *Topic) HasOfflinePartition() bool {
 	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Leader == protocol.NoBroker })
 }
 
+// NextLeaderEpochs returns the leader epoch that each partition gets next.
+func (t *Topic) NextLeaderEpochs() (epochs []protocol.LeaderEpoch) {
+	for n := range t.Partitions {
+		epochs = append(epochs, t.Partitions[n].LeaderEpoch+1)
+	}
+	return epochs
+}
+
 // SwapRecords returns the records that set Swap, which may be nil.
 func (i *Image) SwapRecords(id protocol.TopicID, swap *topicrestore.Swap) []*record.Record {
 	return i.encodeRestore(restoreSwaps, id, swap)

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/meta/topicrestore"
@@ -72,15 +75,9 @@ var lookalikes = map[string]struct {
 
 func TestARestoredTopicStoresEveryNewBatchAndReportsPossibleDoubles(t *testing.T) {
 	restores := map[string]func(r sourcesRig){
-		"from the trash": func(r sourcesRig) {
-			id := r.history().Live.ID
-			r.remove("t")
-			r.beginMerge(id)
-		},
+		"from the trash": sourcesRig.deleteAndRestore,
 		"from the trash, after a crash": func(r sourcesRig) {
-			id := r.history().Live.ID
-			r.remove("t")
-			r.beginMerge(id)
+			r.deleteAndRestore()
 			r.crashAll()
 			r.startVoters()
 		},
@@ -169,7 +166,7 @@ func TestAMergeKeepsEqualRecordsAfterANewStartAndSaysWhereTheyAre(t *testing.T) 
 		r.sendBatch(time.Now(), 1, "ping")
 		r.beginMerge(id)
 		notes := strings.Join(trashadmin.DescribeOutcome(r.awaitMerged(id, "a", "ping", "b", "ping"), "t"), "\n")
-		if want := "they were kept: the batch at offset 4 of partition 0."; !strings.Contains(notes, want) {
+		if want := "check the batch at offset 4 of partition 0, and"; !strings.Contains(notes, want) {
 			t.Errorf("the notes lack %q:\n%s", want, notes)
 		}
 	})
@@ -198,5 +195,92 @@ func TestAStubTellsANewStartWithTheSameTimestampFromARetry(t *testing.T) {
 		r.expectMerged(id, "a")
 		r.sendBatch(createdAt, 0, "b")
 		r.expectCommittedValues("t", "a", "end", "b")
+	})
+}
+
+func (r sourcesRig) deleteAndRestore() {
+	id := r.history().Live.ID
+	r.remove("t")
+	r.beginMerge(id)
+	time.Sleep(5 * time.Second)
+}
+
+func TestANewStartLosesNothingIfItsSecondBatchArrivesFirst(t *testing.T) {
+	t.Run("with a stored sequence", func(t *testing.T) {
+		withSources(t, 1, func(r sourcesRig) {
+			r.sendAll(time.Now(), []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}})
+			r.deleteAndRestore()
+			r.nodes[0].expectProduce(r.t, kerr.OutOfOrderSequenceNumber, batchAt(1), []byte("d"))
+			r.sendAll(time.Now(), []sentBatch{{0, 0, 0, "c"}, {0, 1, 1, "d"}})
+			r.expectCommittedValues("t", "a", "b", "c", "d")
+		})
+	})
+	t.Run("with the next sequence", func(t *testing.T) {
+		withSources(t, 1, func(r sourcesRig) {
+			r.sendBatch(time.Now(), 0, "a")
+			r.deleteAndRestore()
+			r.sendAll(time.Now(), []sentBatch{{0, 1, 1, "d"}, {0, 1, 2, "d"}, {0, 0, 0, "c"}})
+			r.expectCommittedValues("t", "a", "d", "c")
+		})
+	})
+}
+
+func TestARestoredTopicKnowsTheRetryOfABatchThatWasDeleted(t *testing.T) {
+	for name, c := range map[string]struct{ wait, restamp time.Duration }{
+		"soon after the restore": {}, "restamped, after the producer expiration": {11 * time.Minute, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSources(t, 1, func(r sourcesRig) {
+				r.deleteAndRestore()
+				time.Sleep(c.wait)
+				createdAt := time.Now()
+				r.sendBatch(createdAt, 0, "a")
+				_, err := r.nodes[0].admin(r.t).DeleteRecords(r.t.Context(), kadm.OffsetsList{{Topic: "t", At: 1}}.Offsets())
+				r.check(err)
+				r.sendBatch(createdAt.Add(c.restamp), 0, "a")
+				r.expectCommittedValues("t")
+			}, "producer.id.expiration.ms", "600000")
+		})
+	}
+}
+
+func TestRetriesBeforeAndAfterTheSwapAreStoredOnce(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id, start, batches := r.history().Live.ID, time.Now(), []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}, {0, 2, 2, "c"}}
+		r.sendAll(start, batches[:2])
+		r.recreate()
+		r.sendAll(start, batches[:1])
+		r.beginMerge(id)
+		r.expectMerged(id, "a", "b")
+		r.sendAll(start, batches[1:])
+		r.expectCommittedValues("t", "a", "b", "end", "c")
+	})
+}
+
+func TestAMergeKnowsARetryAfterItsProducerWouldHaveExpired(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id, createdAt := r.history().Live.ID, time.Now()
+		r.sendBatch(createdAt, 0, "a")
+		r.recreate()
+		r.sendBatch(createdAt, 0, "a")
+		time.Sleep(40 * time.Minute)
+		r.beginMerge(id)
+		r.expectMerged(id, "a")
+	}, "producer.id.expiration.ms", "600000")
+}
+
+func TestAMergeKeepsEqualRecordsAfterANewStartInAPurgedTopic(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id := r.history().Live.ID
+		r.sendAll(time.Now(), []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "ping"}})
+		r.recreate()
+		time.Sleep(30 * time.Second) // librdkafka forgets the partition
+		r.sendBatch(time.Now(), 0, "b")
+		r.purge()
+		r.createOn(0, "t", 1)
+		time.Sleep(time.Second)
+		r.sendBatch(time.Now(), 1, "ping")
+		r.beginMerge(id)
+		same(r.t, "doubtful batches", r.awaitMerged(id, "a", "ping", "ping").Doubts.Batches, int64(1))
 	})
 }

@@ -130,10 +130,11 @@ func TestAMergeKnowsARetryOfABatchThatIsOnlyInTheStore(t *testing.T) {
 
 func TestARestoredTopicKnowsARetryOfAProducersFirstBatch(t *testing.T) {
 	for name, configs := range map[string]map[string]string{
-		"local":           nil,
-		"only tiered":     {"remote.storage.enable": "true", "local.retention.ms": "1000"},
-		"diskless":        {"diskless.enable": "true"},
-		"log append time": {"message.timestamp.type": "LogAppendTime"},
+		"local":                         nil,
+		"only tiered":                   {"remote.storage.enable": "true", "local.retention.ms": "1000"},
+		"diskless":                      {"diskless.enable": "true"},
+		"diskless with log append time": {"diskless.enable": "true", "message.timestamp.type": "LogAppendTime"},
+		"log append time":               {"message.timestamp.type": "LogAppendTime"},
 	} {
 		for _, sent := range []string{"before the deletion", "to the namesake"} {
 			t.Run(name+", "+sent, func(t *testing.T) {

@@ -104,7 +104,7 @@ var Rules = []Rule{
 	{"replica/sabotage", []string{"log/sabotage"}, "the names of bugs; the log's say how they are planted"},
 	{"replica", []string{"protocol", "protocol/config", "protocol/peer", "protocol/client", "log", "log/...",
 		"controller/image", "controller/record", "replica/sabotage", "internal/meta/iceberg/state",
-		"internal/meta/mirror/state", "internal/meta/lookalike"},
+		"internal/meta/mirror/state", "internal/meta/lookalike", "internal/meta/topicrestore"},
 		"replicas follow the image, and their leaders over a connection; how the image was decided is the controller's business"},
 	{"group/sabotage", []string{"log/sabotage"}, "the names of bugs; the log's say how they are planted"},
 	{"group/internal/budget", []string{"protocol"}, "counts bytes, and knows no coordinator"},

@@ -81,10 +81,12 @@ func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Rais
 		}
 		found = append(found, f)
 	}
-	if d := r.host.Replicas.PossibleDouble(); d != nil && now.Sub(d.At) < 24*time.Hour && isShown(d.Partition.Topic) {
-		f := finding.PossibleDouble.At(id, "offsets %d to %d of %s may repeat records from before the topic was restored",
-			d.First, d.Last, d.Partition)
-		found = append(found, f.On(d.Partition.String()).Past(d.Partition, d.First))
+	for _, d := range r.host.Replicas.PossibleDoubles() {
+		if now.Sub(d.At) < 24*time.Hour && isShown(d.Partition.Topic) {
+			f := finding.PossibleDouble.At(id, "the batch at offset %d of %s, and its producer's next four at most, may "+
+				"repeat records from before the topic was restored", d.Offset, d.Partition)
+			found = append(found, f.On(d.Partition.String()).Past(d.Partition, d.Offset))
+		}
 	}
 	for _, d := range dirs {
 		for _, l := range d.Logs {

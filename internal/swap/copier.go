@@ -208,10 +208,8 @@ func (p *pass) carry(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			for _, stub := range resp.Stubs {
-				if stub.ProducerID&copyBits == 0 { // restored and copied batches have no producer that could go on
-					t.addStub(stub)
-				}
+			if err := p.addStubs(ctx, t, resp.Stubs); err != nil {
+				return err
 			}
 		}
 	}
@@ -221,4 +219,19 @@ func (p *pass) carry(ctx context.Context) error {
 		}
 	}
 	return p.flush(ctx)
+}
+
+func (p *pass) addStubs(ctx context.Context, t *target, stubs []batch.Header) (err error) {
+	for _, stub := range stubs {
+		skips := stub.ProducerID&copyBits != 0 // restored and copied batches have no producer that could go on
+		if !skips && p.swap.Merge && stub.BaseOffset != protocol.NoOffset {
+			if skips, err = t.hasOriginal(ctx, &stub, p.starts[t.index]); err != nil {
+				return err
+			}
+		}
+		if !skips {
+			t.addStub(stub)
+		}
+	}
+	return nil
 }

@@ -88,7 +88,7 @@ func (b *sourceBatch) verdict(
 		return isNew, err
 	case likeness == lookalike.Identical:
 		return isRetry, nil
-	case likeness == lookalike.Resent || !inPredecessor:
+	case likeness == lookalike.Possible || !inPredecessor:
 		return isDoubtful, nil
 	}
 	continues, err := b.continuesSequence(ctx, leader)
@@ -141,4 +141,15 @@ func (s *service) originals(ctx context.Context, req request) (resp response, _ 
 		}
 	}
 	return resp, nil
+}
+
+// hasOriginal reports whether a stub stands for a retry of the target's own batch. The stub would replace the later
+// batches in the producer's window, whose retries may still come.
+func (t *target) hasOriginal(ctx context.Context, stub *batch.Header, start protocol.Offset) (bool, error) {
+	originals, err := t.reader.Originals(ctx, stub, start)
+	if err != nil {
+		return false, err
+	}
+	likeness, err := lookalike.Closest(originals, stub, nil)
+	return likeness == lookalike.Identical, err
 }

@@ -12,6 +12,14 @@ func (p *producer) restartsWith(h *batch.Header, proof *Proof) bool {
 	return h.BaseSequence == 0 && len(p.window) > 0 && p.window[len(p.window)-1].LastOffset+1 == proof.RestartsAt
 }
 
+// Oldest returns the offset of the first batch in a producer's window, or NoOffset.
+func (s *State) Oldest(id protocol.ProducerID) protocol.Offset {
+	if p := s.producers[id]; p != nil && len(p.window) > 0 {
+		return p.window[0].FirstOffset()
+	}
+	return protocol.NoOffset
+}
+
 // Latest returns the headers of empty batches with the offsets and sequences of a producer's window, oldest first.
 // After a snapshot was loaded, their timestamp is when the producer was last seen.
 func (s *State) Latest(id protocol.ProducerID) (stubs []batch.Header) {

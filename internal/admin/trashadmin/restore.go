@@ -91,8 +91,8 @@ func AwaitSwap(
 }
 
 // ClientAdvice says which clients do not follow a topic that has been deleted and restored.
-const ClientAdvice = "Restart franz-go clients that fail with UNKNOWN_TOPIC_ID, and Kafka Streams applications that " +
-	"have stopped. Java and librdkafka clients go on by themselves."
+const ClientAdvice = "Restart franz-go clients that fail with UNKNOWN_TOPIC_ID, and Kafka Streams applications and " +
+	"librdkafka 1.x producers that have stopped. Other Java and librdkafka clients go on by themselves."
 
 // DescribeOutcome returns the sentences that an operator needs after a swap.
 func DescribeOutcome(o topicrestore.Outcome, name string) (notes []string) {
@@ -105,7 +105,9 @@ func DescribeOutcome(o topicrestore.Outcome, name string) (notes []string) {
 	note(o.Merged && o.Records > 0, "Another topic had the name meanwhile. The restored one has got its %s. Groups and "+
 		"queues get them again, also exactly-once applications.", phrase.Quantity(int(o.Records), "record"))
 	note(o.Doubts.Batches > 0, "A producer may have sent some records both before and after the deletion. They could "+
-		"also be new, so they were kept: %s.", describeDoubts(o.Doubts))
+		"also be new, so they were kept. If doubles matter, check %s, and up to four later batches of the same "+
+		"producer.",
+		describeDoubts(o.Doubts))
 	note(o.Incomplete, "A topic was purged before it was merged, so its records may be missing.")
 	note(o.Keyless > 0, "Compaction will drop %s without a key, so the other topic stays in the trash.",
 		phrase.Quantity(int(o.Keyless), "merged record"))
@@ -122,7 +124,7 @@ func describeDoubts(d topicrestore.Doubts) string {
 		places = append(places, fmt.Sprintf("the batch at offset %d of partition %d", at.Offset, at.Partition))
 	}
 	if more := d.Batches - int64(len(d.At)); more > 0 {
-		places = append(places, fmt.Sprintf("and %d more", more))
+		places = append(places, fmt.Sprintf("%d more", more))
 	}
 	return strings.Join(places, ", ")
 }

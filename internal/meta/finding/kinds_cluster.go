@@ -191,8 +191,8 @@ var (
 		Ends: "the restore has finished"})
 	PossibleDouble = upkeep.add("possible_double", Row{Severity: Notice, Passes: true,
 		Meaning: "A restored topic has stored a batch that [may be a producer's retry](../operate/undo.md#retries).",
-		Advice:  "If doubles matter, compare them with the records before the restore. The log of broker {node} lists all",
-		Ends:    "a day has passed, or you dismiss it"})
+		Advice:  "If that matters, compare them with the earlier records. Broker {node} logs each as a possible double",
+		Ends:    "a day has passed, its broker has restarted, or you dismiss it"})
 	NotFinalized = upkeep.add("not_finalized", Row{Severity: Notice, Passes: true,
 		Meaning: "New features wait for [finalization](../operate/upgrade.md#finalize).",
 		Advice:  "Run `ottla cluster finalize`",

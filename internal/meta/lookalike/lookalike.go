@@ -18,8 +18,12 @@ import (
 // batch as out of order, or drop it as a duplicate.
 const RestoredProducerBit protocol.ProducerID = 1 << 62
 
-// unknown is the checksum of records that are not at hand.
-const unknown = -1
+const (
+	// unknown is a checksum that is not at hand. It is also the base timestamp of an ordinary empty batch.
+	unknown = protocol.NoTimestamp
+	// restampMs is how much later a Restamped batch can be. librdkafka takes as long to forget a partition.
+	restampMs = 30_000
+)
 
 // Likeness is how a batch relates to one that its producer has written earlier. A higher value is closer.
 type Likeness int8
@@ -27,39 +31,51 @@ type Likeness int8
 const (
 	// Unrelated batches have other sequences or other records.
 	Unrelated Likeness = iota
-	// Resent begins with the same record and timestamp, in a later epoch. It may have further records.
-	Resent
-	// Restamped has the same sequences, and no record is known to differ. It is a retry, unless the producer has begun
-	// its sequence again.
+	// Possible is a batch that may be a retry or new. It begins a later epoch with a stored batch's first record and
+	// timestamp, or has a stored batch's sequences, another timestamp, and no record that is known to differ.
+	Possible
+	// Restamped has the same sequences and records, and a slightly later timestamp. It is a retry, unless the producer
+	// has begun its sequence again.
 	Restamped
-	// Identical has the same sequences, records and timestamp.
+	// Identical has the same sequences and timestamp, and no record that is known to differ.
 	Identical
 )
 
 // Print is what is compared of a batch.
 type Print struct {
 	batch.Identity
-	CRC       uint32 // of the batch, also if only a pointer to it is at hand
-	CreatedMs int64  // the base timestamp, which LogAppendTime leaves alone
-	// Records and First are checksums of the keys, values and headers of all records and of the first, or unknown.
+	// CreatedMs is the base timestamp, which LogAppendTime leaves alone. An empty batch has only MaxTimestamp.
+	CreatedMs, MaxTimestamp int64
+	// Records and First are checksums of the keys, values and headers of all records and of the first.
 	Records, First int64
+	// CRC is that of the batch, if the broker has changed nothing below it. It is all that a pointer has.
+	CRC int64
 }
 
 // Of returns the Print of a whole batch, a stub or a pointer.
 func Of(h *batch.Header, whole []byte) (Print, error) {
-	p := Print{Identity: h.Identity(), CRC: h.CRC, CreatedMs: h.BaseTimestamp, Records: unknown, First: unknown}
-	switch {
-	case h.Attributes.Pointer():
-		pointer, err := batch.ParsePointer(whole)
-		p.CRC = pointer.CRC
-		return p, err
-	case h.Count == 0:
-		p.CreatedMs = h.MaxTimestamp
-		if h.BaseTimestamp >= 0 { // see Mark
-			p.Records, p.CRC = h.BaseTimestamp>>32, uint32(h.BaseTimestamp)
-		}
+	p := Print{
+		Identity: h.Identity(), CreatedMs: h.BaseTimestamp, MaxTimestamp: h.MaxTimestamp,
+		Records: unknown, First: unknown, CRC: unknown,
+	}
+	if h.Count == 0 {
+		p.CreatedMs, p.Records = h.MaxTimestamp, h.BaseTimestamp // see Mark
+	}
+	if h.Count <= h.LastOffsetDelta { // compaction has removed records, or all
 		return p, nil
-	case h.Count <= h.LastOffsetDelta: // compaction has removed some
+	}
+	crc := h.CRC
+	if h.Attributes.Pointer() {
+		pointer, err := batch.ParsePointer(whole)
+		if err != nil {
+			return p, err
+		}
+		crc = pointer.CRC
+	}
+	if !h.Attributes.LogAppendTime() && h.ProducerID&RestoredProducerBit == 0 {
+		p.CRC = int64(crc)
+	}
+	if h.Attributes.Pointer() {
 		return p, nil
 	}
 	var sum checksum
@@ -70,16 +86,13 @@ func Of(h *batch.Header, whole []byte) (Print, error) {
 		}
 		return true
 	})
-	p.Records = int64(sum >> 1) // 31 bits, for Mark
+	p.Records = int64(sum)
 	return p, err
 }
 
 // Mark stores a Print in the two timestamps of a stub, the empty batch that stands for the original in another log.
 func (p *Print) Mark(stub *batch.Header) {
-	stub.MaxTimestamp = p.CreatedMs
-	if p.Records != unknown {
-		stub.BaseTimestamp = p.Records<<32 | int64(p.CRC)
-	}
+	stub.MaxTimestamp, stub.BaseTimestamp = p.CreatedMs, p.Records
 }
 
 // MayBeOriginal reports whether a batch can be like a stored one, by their sequences. A new epoch aborts a
@@ -107,19 +120,22 @@ func Closest(originals []Print, h *batch.Header, whole []byte) (closest Likeness
 }
 
 func (p *Print) likeness(stored *Print) Likeness {
-	sameTime := p.CreatedMs == stored.CreatedMs
+	sameTime := p.CreatedMs == stored.CreatedMs || p.MaxTimestamp == stored.MaxTimestamp
+	sameRecords := p.Records == stored.Records && p.Records != unknown
 	switch {
 	case p.ProducerEpoch != stored.ProducerEpoch:
-		if sameTime && !differ(p.First, stored.First) {
-			return Resent
+		if p.CreatedMs == stored.CreatedMs && !differ(p.First, stored.First) {
+			return Possible
 		}
 		return Unrelated
 	case differ(p.Records, stored.Records):
 		return Unrelated
-	case sameTime && (p.CRC == stored.CRC || (p.Records != unknown && stored.Records != unknown)):
+	case sameTime && (sameRecords || !differ(p.CRC, stored.CRC)):
 		return Identical
+	case sameRecords && p.CreatedMs-stored.CreatedMs < restampMs:
+		return Restamped
 	}
-	return Restamped
+	return Possible
 }
 
 func differ(a, b int64) bool { return a != b && a != unknown && b != unknown }

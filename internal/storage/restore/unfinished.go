@@ -14,13 +14,16 @@ func (p *plan) cancelSwaps(context.Context) error {
 	for _, t := range p.image.SwappingTopics() {
 		swap := p.image.Swap(t.ID)
 		p.edit(p.image.SwapRecords(t.ID, nil)...)
+		back := p.image.Return(t.ID)
 		if swap.Merge && p.backup == nil { // the sources may stay in the trash, and the next merge needs their order
-			back := p.image.Return(t.ID)
 			for _, source := range swap.Sources {
 				back.Unmerged = append(back.Unmerged, source.ID)
 			}
-			p.edit(p.image.ReturnRecords(t.ID, back)...)
 		}
+		if swap.Phase == topicrestore.Swapped { // it keeps the name
+			back.Epochs = t.NextLeaderEpochs()
+		}
+		p.edit(p.image.ReturnRecords(t.ID, back)...)
 		switch {
 		case swap.Phase < topicrestore.Swapped:
 			p.warn("a restore had not yet brought the earlier topic %s back. Repeat its `ottla topic restore` on the "+
