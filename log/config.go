@@ -32,6 +32,7 @@ type Config struct {
 	// UntilFinished says that only AdvanceLogStart deletes records, and that their space is freed at once.
 	UntilFinished bool
 	Mirror        Mirror // see SetMirror
+	Restore       Restore
 }
 
 // ConfigFrom reads the topic configurations that a log follows.

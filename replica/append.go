@@ -27,7 +27,7 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	} else if closing.Drained || !p.continuesTransaction(records) {
 		return p.closed()
 	}
-	if p.restore.Load() != nil {
+	if p.wasRestored.Load() {
 		return p.appendRestored(epoch, records, acks, o, info)
 	}
 	return p.appendIn(epoch, records, acks, o, info)

@@ -12,6 +12,9 @@ import (
 // logConfig returns the configuration of one partition of the topic.
 func (t *topicSettings) logConfig(partition int32) log.Config {
 	c := t.log
+	if back := t.restore; back != nil && int(partition) < len(back.Epochs) {
+		c.Restore = log.Restore{Ms: back.Ms, Epoch: back.Epochs[partition]}
+	}
 	if m := t.mirrored; m.Mirrored() {
 		c.SetMirror(log.Mirror{Name: m.Mirror, Forced: m.Forced, Compacted: m.Compacted[partition]})
 	}
@@ -24,7 +27,7 @@ func (t *topicSettings) logConfig(partition int32) log.Config {
 // configure applies what has to be in force before a leadership of the same image begins.
 func (p *Partition) configure(c log.Config) {
 	p.configureTiering(&c)
-	if old := p.log.Config(); old.Mirror != c.Mirror || old.Diskless != c.Diskless {
+	if old := p.log.Config(); old.Mirror != c.Mirror || old.Diskless != c.Diskless || old.Restore != c.Restore {
 		p.log.SetConfig(c)
 	}
 }

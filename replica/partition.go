@@ -125,7 +125,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 		p.sourceStart = 0
 	}
 	p.durable.Store(t.log.Durable)
-	p.restore.Store(t.restore)
+	p.wasRestored.Store(t.restore != nil)
 	p.flags.set(inISR, slices.Contains(state.ISR, me))
 	p.flags.set(servesZone, t.log.Diskless.Enabled)
 	p.spare = isSpare(state, me)

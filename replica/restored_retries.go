@@ -21,9 +21,6 @@ import (
 // originalsTimeout bounds how long a Produce request waits for tiered storage.
 const originalsTimeout = 10 * time.Second
 
-// defaultProducerExpirationMs is that of producer.id.expiration.ms.
-const defaultProducerExpirationMs = 24 * 60 * 60 * 1000
-
 // latestRestore returns nil for a topic that was never restored. A topic from the backup needs no epochs, because its
 // producers have other ids in the log.
 func latestRestore(img *image.Image, t *image.Topic) *topicrestore.Return {
@@ -49,14 +46,13 @@ func (p *Partition) appendRestored(
 	if err != nil {
 		return err
 	}
-	if len(latest) == 0 {
+	fromBackup := len(latest) > 0 && latest[0].ProducerID != h.ProducerID
+	if len(latest) == 0 || !(fromBackup || p.mayHaveOriginals(h.ProducerID)) { // another attempt may have been appended
 		return p.appendIn(epoch, records, acks, o, info)
 	}
-	end, fromBackup := latest[len(latest)-1].NextOffset(), latest[0].ProducerID != h.ProducerID
-	latest = slices.DeleteFunc(latest, func(b batch.Header) bool {
-		return !lookalike.MayBeOriginal(&b, &h) || !(fromBackup || p.predatesRestore(b.BaseOffset))
-	})
-	likeness, err := leader.compare(latest, &h, whole)
+	end := latest[len(latest)-1].NextOffset()
+	latest = slices.DeleteFunc(latest, func(b batch.Header) bool { return !lookalike.MayBeOriginal(&b, &h) })
+	likeness, found, err := leader.compare(latest, &h, whole)
 	switch {
 	case err != nil:
 		return err
@@ -66,7 +62,7 @@ func (p *Partition) appendRestored(
 			LogAppendTime: latest[0].MaxTimestamp, LogStartOffset: p.log.LogStartOffset(),
 		}
 		return nil
-	case likeness == lookalike.Unrelated && h.BaseSequence > 0 && len(latest) > 0 && !fromBackup:
+	case likeness == lookalike.Unrelated && h.BaseSequence > 0 && found && !fromBackup:
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d has written other records with sequence %d "+
 			"before %s was restored", h.ProducerID, h.BaseSequence, p.log.TopicPartition())
 	case likeness != lookalike.Identical:
@@ -79,40 +75,42 @@ func (p *Partition) appendRestored(
 	return err
 }
 
-// mayHaveOriginals reports whether the log may still know batches that a producer wrote before the restore.
+// mayHaveOriginals reports whether a producer is unknown, or has batches from before the restore among its latest.
+// The leader epochs tell. The log forgets those of deleted records, so the time of the last append decides for these.
 func (p *Partition) mayHaveOriginals(id protocol.ProducerID) bool {
-	oldest := p.log.OldestKnownBatch(id)
-	return oldest == protocol.NoOffset || p.predatesRestore(oldest)
-}
-
-// predatesRestore goes by the leader epochs. The log forgets those of deleted records, so any of these counts as
-// earlier until the producers from before the restore have expired.
-func (p *Partition) predatesRestore(offset protocol.Offset) bool {
-	back, n := p.restore.Load(), int(p.log.TopicPartition().Partition)
-	if back == nil || n >= len(back.Epochs) {
+	oldest, seenMs := p.log.OldestKnownBatch(id)
+	restore := p.log.Config().Restore
+	switch {
+	case oldest == protocol.NoOffset:
+		return true
+	case restore.Ms == 0:
 		return false
+	case oldest < p.log.LogStartOffset():
+		return seenMs <= restore.Ms
 	}
-	if offset < p.log.LogStartOffset() {
-		return time.Now().UnixMilli()-back.Ms < cmp.Or(p.log.Config().ProducerExpirationMs, defaultProducerExpirationMs)
-	}
-	_, end := p.log.EpochEnd(back.Epochs[n] - 1)
-	return end == protocol.NoOffset || offset < end // NoOffset: no later epoch has begun
+	_, end := p.log.EpochEnd(restore.Epoch - 1)
+	return end == protocol.NoOffset || oldest < end // NoOffset: no later epoch has begun
 }
 
-// compare returns how like a client's batch is to some of its producer's latest.
-func (t *TableLeader) compare(latest []batch.Header, h *batch.Header, whole []byte) (lookalike.Likeness, error) {
+// compare returns how like a client's batch is to some of its producer's latest. found is false if all are aborted.
+func (t *TableLeader) compare(
+	latest []batch.Header, h *batch.Header, whole []byte,
+) (likeness lookalike.Likeness, found bool, _ error) {
+	if len(latest) == 0 {
+		return lookalike.Unrelated, false, nil
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), originalsTimeout)
 	defer cancel()
 	originals, err := t.originals(ctx, latest, h)
 	if err != nil {
-		return lookalike.Unrelated, protocol.Errorf(kerr.NotLeaderForPartition, "cannot tell yet whether %s has this "+
+		return likeness, false, protocol.Errorf(kerr.NotLeaderForPartition, "cannot tell yet whether %s has this "+
 			"batch of producer %d: %v", t.partition.log.TopicPartition(), h.ProducerID, err)
 	}
-	likeness, err := lookalike.Closest(originals, h, whole)
+	likeness, err = lookalike.Closest(originals, h, whole)
 	if err != nil {
-		return likeness, protocol.Errorf(kerr.InvalidRecord, "cannot read the batch of producer %d: %v", h.ProducerID, err)
+		err = protocol.Errorf(kerr.InvalidRecord, "cannot read the batch of producer %d: %v", h.ProducerID, err)
 	}
-	return likeness, nil
+	return likeness, len(originals) > 0, err
 }
 
 // latestBatches is log.Log.LatestBatches, also for a producer whose batches have come from the backup.
@@ -134,7 +132,9 @@ func (t *TableLeader) Originals(
 		return nil, err
 	}
 	start := t.partition.log.LogStartOffset() // a merge must not leave out the only copy
-	latest = slices.DeleteFunc(latest, func(b batch.Header) bool { return b.BaseOffset >= below || b.LastOffset() < start })
+	latest = slices.DeleteFunc(latest, func(b batch.Header) bool {
+		return b.BaseOffset >= below || b.LastOffset() < start
+	})
 	return t.originals(ctx, latest, h)
 }
 
@@ -157,17 +157,18 @@ func (t *TableLeader) originals(
 }
 
 // printOf reads one of a producer's latest batches, also in an open transaction. It finds none that is aborted,
-// because a copy of that doubles nothing. Of a deleted one it knows only the stub.
+// because a copy of that doubles nothing. Of a deleted or compacted one it knows only the stub.
 func (t *TableLeader) printOf(ctx context.Context, stub *batch.Header) (p lookalike.Print, found bool, _ error) {
 	offsets, err := t.Offsets()
 	last := stub.LastOffset()
 	if err != nil {
 		return p, false, err
 	}
-	if last < offsets.LogStart {
-		p, err = lookalike.Of(stub, nil)
+	p, err = lookalike.Of(stub, nil)
+	if err != nil || last < offsets.LogStart {
 		return p, true, err
 	}
+	found = true
 	var decodeErr error
 	err = t.scan(ctx, last, last+1, offsets.HighWatermark, func(h batch.Header, whole []byte, visible bool) bool {
 		if found = visible; found {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 	"ottla/log"
 	"ottla/protocol"
@@ -47,7 +46,7 @@ type hostedTopic struct {
 	openAt    atomic.Int64 // the offset of an image in which the topic has no state.Closing
 	appending atomic.Int32 // appends in progress that have not seen a state.Closing
 
-	restore atomic.Pointer[topicrestore.Return] // see latestRestore
+	wasRestored atomic.Bool
 }
 
 func (t *hostedTopic) traffic() Traffic {

@@ -186,7 +186,7 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 	}
 	back := d.view.Return(t.ID)
 	back.Starts, back.Unmerged, back.Outcome = nil, nil, outcome
-	back.Epochs = t.NextLeaderEpochs()
+	back.Ms, back.Epochs = d.now.UnixMilli(), t.NextLeaderEpochs()
 	d.records = slices.Concat(d.records, d.view.SwapRecords(t.ID, nil), d.view.ReturnRecords(t.ID, back))
 	d.raiseLeaderEpochs(t)
 	return nil

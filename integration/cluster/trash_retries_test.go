@@ -13,6 +13,7 @@ import (
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/meta/topicrestore"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -225,23 +226,63 @@ func TestANewStartLosesNothingIfItsSecondBatchArrivesFirst(t *testing.T) {
 	})
 }
 
-func TestARestoredTopicKnowsTheRetryOfABatchThatWasDeleted(t *testing.T) {
-	for name, c := range map[string]struct{ wait, restamp time.Duration }{
-		"soon after the restore": {}, "restamped, after the producer expiration": {11 * time.Minute, time.Second},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withSources(t, 1, func(r sourcesRig) {
-				r.deleteAndRestore()
-				time.Sleep(c.wait)
-				createdAt := time.Now()
-				r.sendBatch(createdAt, 0, "a")
-				_, err := r.nodes[0].admin(r.t).DeleteRecords(r.t.Context(), kadm.OffsetsList{{Topic: "t", At: 1}}.Offsets())
-				r.check(err)
-				r.sendBatch(createdAt.Add(c.restamp), 0, "a")
-				r.expectCommittedValues("t")
-			}, "producer.id.expiration.ms", "600000")
-		})
-	}
+func (r sourcesRig) trim() {
+	_, err := r.nodes[0].admin(r.t).DeleteRecords(r.t.Context(), kadm.OffsetsList{{Topic: "t", At: -1}}.Offsets())
+	r.check(err)
+}
+
+func TestAProducerThatBeginsAfterTheRestoreIsDeduplicatedAsEver(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		r.deleteAndRestore()
+		r.sendBatch(time.Now(), 0, "a")
+		r.trim()
+		r.sendBatch(time.Now().Add(time.Second), 0, "a")
+		for n := range protocol.Sequence(6) {
+			r.sendBatch(time.Now(), n+1, "b")
+		}
+		r.trim()
+		r.nodes[0].expectProduce(r.t, kerr.OutOfOrderSequenceNumber, batchAt(0), []byte("a"))
+		end, err := r.nodes[0].admin(r.t).ListEndOffsets(r.t.Context(), "t")
+		r.check(err)
+		same(r.t, "the log end offset", end["t"][0].Offset, int64(7))
+	})
+}
+
+func TestANewStartIsStoredAfterACrashAndTheDeletionOfTheEarlierRecords(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		r.sendBatch(time.Now().Add(30*time.Minute), 0, "a")
+		r.deleteAndRestore()
+		r.crashAll()
+		r.startVoters()
+		time.Sleep(5 * time.Second)
+		r.trim()
+		same(r.t, "the offset", r.nodes[0].expectProduce(r.t, nil, batchAt(0), []byte("b")).BaseOffset, int64(1))
+	})
+}
+
+func TestARestoredTopicKnowsRetriesOfBatchesThatCompactionHasRemoved(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		r.set("t", "cleanup.policy", "compact")
+		r.set("t", "segment.ms", "1000")
+		createdMs := time.Now().UnixMilli()
+		send := func(sequence protocol.Sequence) {
+			b := batchAt(sequence)
+			b.Add(createdMs, []byte("key"), []byte{byte(sequence)})
+			same(r.t, "the offset", r.send(b), int64(sequence))
+		}
+		for n := range protocol.Sequence(3) {
+			send(n)
+		}
+		r.deleteAndRestore()
+		other := batch.NewBuilder()
+		other.Add(time.Now().UnixMilli(), []byte("other"), nil)
+		r.send(other)
+		time.Sleep(10 * time.Minute)
+		same(r.t, "the first offset after compaction", r.nodes[0].consumeAll(r.t, "t", 1)[0].Offset, int64(2))
+		for _, n := range []protocol.Sequence{1, 0, 2} {
+			send(n)
+		}
+	})
 }
 
 func TestRetriesBeforeAndAfterTheSwapAreStoredOnce(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
+	"ottla/log/batch"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -56,10 +57,17 @@ func (r sourcesRig) sendInEpoch(
 	for _, value := range values {
 		b.Add(createdAt.Add(-time.Minute).UnixMilli(), nil, []byte(value))
 	}
+	r.send(b)
+}
+
+func (r sourcesRig) send(b *batch.Builder) (offset int64) {
+	r.t.Helper()
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build(nil)}}},
 	}}
-	r.check(kerr.ErrorForCode(r.nodes[0].ask(r.t, req, 11).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode))
+	answer := r.nodes[0].ask(r.t, req, 11).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	r.check(kerr.ErrorForCode(answer.ErrorCode))
+	return answer.BaseOffset
 }
 
 func (r sourcesRig) history() trashadmin.History {

@@ -12,12 +12,12 @@ func (p *producer) restartsWith(h *batch.Header, proof *Proof) bool {
 	return h.BaseSequence == 0 && len(p.window) > 0 && p.window[len(p.window)-1].LastOffset+1 == proof.RestartsAt
 }
 
-// Oldest returns the offset of the first batch in a producer's window, or NoOffset.
-func (s *State) Oldest(id protocol.ProducerID) protocol.Offset {
+// Oldest returns the offset of the first batch in a producer's window, or NoOffset, and when its last was applied.
+func (s *State) Oldest(id protocol.ProducerID) (_ protocol.Offset, seenMs int64) {
 	if p := s.producers[id]; p != nil && len(p.window) > 0 {
-		return p.window[0].FirstOffset()
+		return p.window[0].FirstOffset(), p.seenMs
 	}
-	return protocol.NoOffset
+	return protocol.NoOffset, 0
 }
 
 // Latest returns the headers of empty batches with the offsets and sequences of a producer's window, oldest first.
