@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/base/async"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/image"
+	"ottla/internal/base/async"
 	"ottla/protocol"
 )
 
@@ -174,6 +175,23 @@ func TestRESTOnlySlowsAClientThatSendsOneRequestAtATime(t *testing.T) {
 		a.setQuota("producer_byte_rate", 200)
 		for range 300 {
 			a.expect("POST /topics/t", recordsFor("1", 0, 1), "200 *")
+		}
+	})
+}
+
+func TestRESTFinishesARequestThatAnotherClientsUseOfTheQuotaSlows(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		a := c.serveREST(0, c.start(0, "")).in("json")
+		a.create("t", 4)
+		a.expect("POST /topics/t", recordsFor("1", 0, 1, 2), "200 *")
+		a.setQuota("producer_byte_rate", 1000)
+		other := c.client(kgo.ClientID("ottla-rest"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.ProducerBatchCompression(kgo.NoCompression()))
+		large := &kgo.Record{Topic: "t", Partition: 3, Value: make([]byte, 35_000)}
+		c.check(other.ProduceSync(c.Context(), large).FirstErr())
+		a.expect("POST /topics/t", recordsFor(`"`+strings.Repeat("x", 1000)+`"`, 0, 1, 2), "200 *")
+		for p := range 3 {
+			a.wantEnd(p, 2)
 		}
 	})
 }

@@ -21,8 +21,8 @@ import (
 	"ottla/protocol/memnet"
 )
 
-func (c storageTestCluster) client() *kgo.Client {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(lagHost(0)+":9092"), kgo.Dialer(c.network.Dial))
+func (c storageTestCluster) client(opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(lagHost(0)+":9092"), kgo.Dialer(c.network.Dial))...)
 	c.check(err)
 	c.Cleanup(cl.Close)
 	return cl

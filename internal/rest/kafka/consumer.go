@@ -179,7 +179,7 @@ func (c *Consumer) SetPositions(offsets map[Partition]int64) error {
 func (c *Consumer) Maintain(ctx context.Context) error { return c.maintain(ctx, c.beat) }
 
 // KeepAlive is Maintain between the client's requests. It does not join a group that has removed the member, because
-// the client may have gone on with another Consumer, and this one would take partitions that nobody polls.
+// the client may have gone on with another Consumer, and this one would take partitions that the client never polls.
 func (c *Consumer) KeepAlive(ctx context.Context) error { return c.maintain(ctx, c.beatAsMember) }
 
 func (c *Consumer) maintain(ctx context.Context, beat func(context.Context) error) error {

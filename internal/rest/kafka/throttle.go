@@ -147,16 +147,27 @@ func (all *throttles) reserve(demands map[*throttle]demand, burst, patience time
 	return nil
 }
 
-// mayWait reports whether an admitted request is beyond what the quota lets through at once.
-func (all *throttles) mayWait(demands map[*throttle]demand) bool {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for t := range demands {
-		if time.Until(t.reserved) > 0 {
-			return true
-		}
+// limit ends a request after timeout. One that can be written in part gets three times as long if a throttle has slowed
+// it: its wait was only estimated, and other nodes and clients use the same quota.
+func (all *throttles) limit(
+	ctx context.Context, demands map[*throttle]demand, timeout time.Duration, hasParts bool,
+) (context.Context, context.CancelFunc) {
+	if len(demands) == 0 || !hasParts {
+		return context.WithTimeout(ctx, timeout)
 	}
-	return false
+	ctx, cancel := context.WithTimeout(ctx, 3*timeout)
+	check := time.AfterFunc(timeout, func() {
+		for t := range demands {
+			if all.left(t) > -timeout {
+				return
+			}
+		}
+		cancel()
+	})
+	return ctx, func() {
+		check.Stop()
+		cancel()
+	}
 }
 
 // release ends a request that reserve has admitted.

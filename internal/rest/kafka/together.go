@@ -154,10 +154,7 @@ func (c *Client) ProduceTogether(ctx context.Context, t *image.Topic, records []
 		return
 	}
 	defer c.cluster.throttles.release(demands)
-	if len(records) > 1 && c.cluster.throttles.mayWait(demands) {
-		timeout *= 3 // the wait was only estimated, and giving up would leave a part written
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := c.cluster.throttles.limit(ctx, demands, timeout, len(records) > 1)
 	defer cancel()
 	var first []*Record
 	for p := range c.cluster.suspects.among(shares) {
