@@ -52,7 +52,8 @@ func ConfigFrom(v config.Values) Config {
 		MinCompactionLagMs: v.Int("min.compaction.lag.ms"), MaxCompactionLagMs: v.Int("max.compaction.lag.ms"),
 		Timestamps: batch.TimestampRule{
 			LogAppendTime: v.String("message.timestamp.type") == "LogAppendTime",
-			BeforeMaxMs:   v.Int("message.timestamp.before.max.ms"), AfterMaxMs: v.Int("message.timestamp.after.max.ms"),
+			BeforeMaxMs:   v.Int("message.timestamp.before.max.ms"),
+			AfterMaxMs:    v.Int("message.timestamp.after.max.ms"),
 		},
 	}
 	for _, policy := range v.List("cleanup.policy") {
@@ -65,6 +66,7 @@ func ConfigFrom(v config.Values) Config {
 	if v.IsSet("internal.segment.bytes") {
 		c.SegmentBytes = v.Int("internal.segment.bytes")
 	}
+	c.setTimestampDifference(v)
 	c.setCompression(v)
 	c.setUntilFinished(v)
 	c.setTiering(v)
@@ -134,4 +136,18 @@ func DefaultConfig() Config {
 		MinCleanableRatio: 0.5, DeleteRetentionMs: 24 * 3600 * 1000, MaxCompactionLagMs: math.MaxInt64,
 		Timestamps: batch.TimestampRule{BeforeMaxMs: math.MaxInt64, AfterMaxMs: 3_600_000},
 	}
+}
+
+// setTimestampDifference applies Kafka 3's limit for both directions to those that the topic does not limit (KIP-937).
+func (c *Config) setTimestampDifference(v config.Values) {
+	if !v.IsSet("message.timestamp.difference.max.ms") {
+		return
+	}
+	apply := func(name string, limitMs *int64) {
+		if _, isOwn := v.Override[name]; !isOwn || *limitMs == math.MaxInt64 {
+			*limitMs = v.Int("message.timestamp.difference.max.ms")
+		}
+	}
+	apply("message.timestamp.before.max.ms", &c.Timestamps.BeforeMaxMs)
+	apply("message.timestamp.after.max.ms", &c.Timestamps.AfterMaxMs)
 }

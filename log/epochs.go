@@ -74,7 +74,7 @@ func (e *epochs) cutStart(start protocol.Offset) {
 // endOf is where wanted ended in this log, whose end is logEnd, together with the largest epoch up to wanted that the log knows (KIP-279); (-1, -1) if wanted is unknown or newer than
 // all that is here.
 func (e *epochs) endOf(wanted protocol.LeaderEpoch, logEnd protocol.Offset) (protocol.LeaderEpoch, protocol.Offset) {
-	if wanted < 0 {
+	if wanted == protocol.NoLeaderEpoch {
 		return protocol.NoLeaderEpoch, protocol.NoOffset
 	}
 	if wanted == e.latest() {

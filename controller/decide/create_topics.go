@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/placement"
 	"ottla/controller/record"
 	"ottla/internal/base/tagged"
 	"ottla/internal/meta/topicrestore"
@@ -43,6 +44,9 @@ func (d *decision) createTopics(req *kmsg.CreateTopicsRequest) (Outcome, error) 
 			d.markAutoCreated(t.Topic, reply.TopicID)
 		}
 		reply.ErrorCode, reply.ErrorMessage = protocol.ErrorCode(err), words(err)
+		if req.Version < 2 && reply.ErrorMessage != nil { // as in Kafka 3.9, which cannot cordon
+			reply.ErrorMessage = new(strings.Replace(*reply.ErrorMessage, placement.OrCordoned, "", 1))
+		}
 		resp.Topics = append(resp.Topics, reply)
 	}
 	resp.ThrottleMillis = d.throttleMs()
@@ -99,7 +103,7 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 		return err
 	}
 	d.completeDiskless(t.Topic, configs)
-	if err := d.checkSQSConfigs(configs); err != nil {
+	if err := cmp.Or(d.checkKafka3Configs(configs), d.checkSQSConfigs(configs)); err != nil {
 		return err
 	}
 	if err := cmp.Or(d.checkRetention(t.Topic, configs), d.checkBackupExclusion(t.Topic, configs)); err != nil {
@@ -178,6 +182,15 @@ func newConfigs(list []kmsg.CreateTopicsRequestTopicConfig) (map[string]string, 
 		return nil, kind(kerr.InvalidConfig, err)
 	}
 	return configs, nil
+}
+
+func (d *decision) checkKafka3Configs(overrides map[string]string) error {
+	for _, name := range sortedKeys(overrides) {
+		if config.OnlyInKafka3(name, overrides[name]) {
+			return RequireLevel(d.view, record.LevelOfKafka3Configs, "The topic config "+name+"="+overrides[name])
+		}
+	}
+	return nil
 }
 
 // describeNew is every config of a new topic, by name, as version 5 of the reply tells them (KIP-525). Topics without configs of their own share one list.

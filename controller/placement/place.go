@@ -18,6 +18,9 @@ type Broker struct {
 	Fenced bool   // gets a replica only where the others do not suffice, and never leads
 }
 
+// OrCordoned is the part of Place's error that Kafka 4 has added.
+const OrCordoned = " or some brokers have all their log directories cordoned"
+
 // Place gives each new partition its replicas, the preferred leader first. As Kafka's striped placer does, it spreads over racks before it uses a rack
 // twice, and spreads load over the brokers of a rack: of n unfenced brokers each leads one of n partitions in a row. The order of brokers does not matter.
 // The error is INVALID_REPLICATION_FACTOR in Kafka's words.
@@ -35,8 +38,8 @@ func Place(brokers []Broker, partitions, factor int, r *rand.Rand) ([][]protocol
 		return nil, protocol.Errorf(kerr.InvalidReplicationFactor, "All brokers are currently fenced, or have all their log directories cordoned.")
 	case factor > len(brokers):
 		return nil, protocol.Errorf(kerr.InvalidReplicationFactor,
-			"The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.",
-			factor, len(brokers))
+			"The target replication factor of %d cannot be reached because only %d broker(s) are registered%s.",
+			factor, len(brokers), OrCordoned)
 	}
 	s := stripes{racks: racksOf(brokers), rand: r}
 	out := make([][]protocol.BrokerID, partitions)

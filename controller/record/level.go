@@ -164,6 +164,9 @@ const LevelOfPins int16 = 9
 // LevelOfOffsetExpiry is the level of Feature from which a set offsets.retention.minutes also expires usable offsets.
 const LevelOfOffsetExpiry int16 = 9
 
+// LevelOfKafka3Configs is the level of Feature from which a topic can have the configs that Kafka 4 refuses.
+const LevelOfKafka3Configs int16 = 9
+
 // LevelOfRESTKeys is the level of Feature from which the REST API stores a JSON key as Confluent's proxy spells it.
 const LevelOfRESTKeys int16 = 9
 

@@ -12,7 +12,7 @@ func TestValidateInKafkasWords(t *testing.T) {
 		{"retention.ms", " 5 ", ""},
 		{"retention.ms", "", "Invalid value  for configuration retention.ms: Not a number of type LONG"},
 		{"segment.bytes", "99999999999", "Invalid value 99999999999 for configuration segment.bytes: Not a number of type INT"},
-		{"segment.bytes", "1", "Invalid value 1 for configuration segment.bytes: Value must be at least 1048576"},
+		{"segment.bytes", "1", "Invalid value 1 for configuration segment.bytes: Value must be at least 14"},
 		{"segment.bytes", "+2000000", ""},
 		{"segment.bytes", "1e9", "Invalid value 1e9 for configuration segment.bytes: Not a number of type INT"},
 		{"cleanup.policy", "foo", "Invalid value foo for configuration cleanup.policy: String must be one of: compact, delete"},

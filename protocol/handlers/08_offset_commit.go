@@ -18,6 +18,8 @@ package handlers
 // and is not asked when nothing is left for it. Differs from Apache Kafka: a topic that is named twice is answered in one entry.
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -44,7 +46,7 @@ func offsetCommit(r *request, req *kmsg.OffsetCommitRequest) kmsg.Response {
 		}
 	}
 	if req.Topics = rest; len(rest) == 0 {
-		return &a.resp
+		return a.response()
 	}
 	failed := func(err error) kmsg.Response { return a.failed(req, err) }
 	return coordinateWrite(r, req, failed, func(resp *kmsg.OffsetCommitResponse) kmsg.Response {
@@ -55,7 +57,7 @@ func offsetCommit(r *request, req *kmsg.OffsetCommitRequest) kmsg.Response {
 			}
 			a.add(t.Topic, t.TopicID, t.Partitions)
 		}
-		return &a.resp
+		return a.response()
 	})
 }
 
@@ -117,6 +119,21 @@ func (a *commitAnswer) add(name string, id protocol.TopicID, partitions []commit
 	a.resp.Topics = append(a.resp.Topics, t)
 }
 
+// response has OffsetCommit 1 answer a repeated partition once, as Kafka 3.9 does.
+func (a *commitAnswer) response() kmsg.Response {
+	if a.call.Key != kmsg.OffsetCommit.Int16() || a.version() != 1 {
+		return &a.resp
+	}
+	for i := range a.resp.Topics {
+		t, seen := &a.resp.Topics[i], map[int32]bool{}
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p commitOut) (repeats bool) {
+			repeats, seen[p.Partition] = seen[p.Partition], true
+			return repeats
+		})
+	}
+	return &a.resp
+}
+
 // find is where the answer for a topic is. The map is made for the second topic: most requests have one.
 func (a *commitAnswer) find(key topicIdentity) (at int, known bool) {
 	if a.at == nil && len(a.resp.Topics) > 0 {
@@ -140,5 +157,5 @@ func (a *commitAnswer) failed(req *kmsg.OffsetCommitRequest, err error) kmsg.Res
 		t := &req.Topics[i]
 		a.add(t.Topic, t.TopicID, failAll(t.Partitions, err, func(p *commitIn, err error) commitOut { return a.fail(p.Partition, err) }))
 	}
-	return &a.resp
+	return a.response()
 }

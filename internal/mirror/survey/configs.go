@@ -138,6 +138,9 @@ func (c *topicConfigs) take(name string, s setting, here config.Values) (remark 
 		if d.Validate(s.value) != nil {
 			return fmt.Sprintf("ottla does not accept %s=%.100s, so %s applies", name, s.value, local)
 		}
+		if config.OnlyInKafka3(name, s.value) { // a copy's batches can be larger than the source's
+			return fmt.Sprintf("%s=%.100s is not copied, so %s applies", name, s.value, local)
+		}
 		c.values[name] = s.value
 	case state.InitialConfig(name) && (s.explicit || weaker(name, local, s.value)) && d.Validate(s.value) == nil:
 		c.initial[name] = s.value

@@ -1,0 +1,44 @@
+package config
+
+// This file has the topic configs that Kafka 3.9 accepts and Kafka 4 does not. Applications that create their own
+// topics set them.
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+var kafka3TopicRows = []topicRow{
+	{row{"message.downconversion.enable", Boolean, "false", ClusterWide, inert, nil,
+		"Lets consumers fetch in message formats 0 and 1."}, ""},
+	{row{"message.format.version", String, "3.0-IV1", ClusterWide, inert, kafkaVersion,
+		"The release of Kafka whose message format is stored. Kafka 3 ignores it too."}, ""},
+	{row{"message.timestamp.difference.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),
+		"Stands for message.timestamp.before.max.ms and message.timestamp.after.max.ms, unless the topic limits " +
+			"those itself. Milliseconds."}, ""},
+}
+
+var kafkaVersionPattern = regexp.MustCompile(`^\d+(\.\d+)+(-IV\d+)?$`)
+
+func kafkaVersion(value string) error {
+	if !kafkaVersionPattern.MatchString(value) {
+		return errors.New("it must be a version of Kafka, such as 2.8 or 3.0-IV1")
+	}
+	return nil
+}
+
+func isKafka3Config(name string) bool {
+	return slices.ContainsFunc(kafka3TopicRows, func(r topicRow) bool { return r.name == name })
+}
+
+// OnlyInKafka3 reports whether Kafka 4 refuses a valid topic config, as do the releases before ottla.metadata level 9.
+func OnlyInKafka3(name, value string) bool {
+	if name != "segment.bytes" {
+		return isKafka3Config(name)
+	}
+	size, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+	return err == nil && size < mebi
+}
