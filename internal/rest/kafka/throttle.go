@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -149,24 +150,29 @@ func (all *throttles) reserve(demands map[*throttle]demand, burst, patience time
 
 // limit ends a request after timeout. One that can be written in part gets three times as long if a throttle has slowed
 // it: its wait was only estimated, and other nodes and clients use the same quota.
-func (all *throttles) limit(
-	ctx context.Context, demands map[*throttle]demand, timeout time.Duration, hasParts bool,
-) (context.Context, context.CancelFunc) {
-	if len(demands) == 0 || !hasParts {
+func limit(ctx context.Context, timeout time.Duration, hasParts bool) (context.Context, context.CancelFunc) {
+	if !hasParts {
 		return context.WithTimeout(ctx, timeout)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*timeout)
+	slowed := new(atomic.Bool)
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, slowedKey{}, slowed), 3*timeout)
 	check := time.AfterFunc(timeout, func() {
-		for t := range demands {
-			if all.left(t) > -timeout {
-				return
-			}
+		if !slowed.Load() {
+			cancel()
 		}
-		cancel()
 	})
 	return ctx, func() {
 		check.Stop()
 		cancel()
+	}
+}
+
+type slowedKey struct{}
+
+// noteSlowed tells limit that a request waits for a throttle.
+func noteSlowed(ctx context.Context) {
+	if slowed, ok := ctx.Value(slowedKey{}).(*atomic.Bool); ok {
+		slowed.Store(true)
 	}
 }
 
@@ -200,7 +206,11 @@ func (c *Client) pace(ctx context.Context, to protocol.BrokerID, bytes int, send
 	deadline, _ := ctx.Deadline()
 	waiting, cancel := context.WithDeadline(ctx, deadline.Add(-answerTime))
 	defer cancel()
-	if !t.inFlight.TryAcquire(share) && !t.inFlight.Acquire(waiting, share) {
+	isAdmitted := t.inFlight.TryAcquire(share)
+	if !isAdmitted && all.left(t) > -answerTime { // it queues behind throttled requests
+		noteSlowed(ctx)
+	}
+	if !isAdmitted && !t.inFlight.Acquire(waiting, share) {
 		if all.left(t) < -answerTime && to != protocol.NoBroker { // no throttle explains the wait
 			return silenceError{broker: to, notSent: true}
 		}
@@ -208,11 +218,15 @@ func (c *Client) pace(ctx context.Context, to protocol.BrokerID, bytes int, send
 	}
 	defer t.inFlight.Release(share)
 	if wait := all.left(t); wait > 0 {
+		noteSlowed(ctx)
 		if wait+answerTime > time.Until(deadline) || !retry.Sleep(ctx, wait) {
 			return throttledFor(wait)
 		}
 	}
 	pause, err := send()
 	all.extend(t, pause)
+	if pause > 0 {
+		noteSlowed(ctx)
+	}
 	return err
 }

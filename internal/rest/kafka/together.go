@@ -154,7 +154,7 @@ func (c *Client) ProduceTogether(ctx context.Context, t *image.Topic, records []
 		return
 	}
 	defer c.cluster.throttles.release(demands)
-	ctx, cancel := c.cluster.throttles.limit(ctx, demands, timeout, len(records) > 1)
+	ctx, cancel := limit(ctx, timeout, len(demands) > 0 && len(records) > 1)
 	defer cancel()
 	var first []*Record
 	for p := range c.cluster.suspects.among(shares) {
