@@ -42,7 +42,7 @@ func (l *Log) LatestBatches(id protocol.ProducerID) ([]batch.Header, error) {
 }
 
 // OldestKnownBatch returns producer.State.Oldest, or NoOffset if the log cannot be loaded.
-func (l *Log) OldestKnownBatch(id protocol.ProducerID) (_ protocol.Offset, seenMs int64) {
+func (l *Log) OldestKnownBatch(id protocol.ProducerID) (_ protocol.Offset, byMs int64) {
 	if l.ensure() != nil {
 		return protocol.NoOffset, 0
 	}

@@ -76,9 +76,9 @@ func (p *Partition) appendRestored(
 }
 
 // mayHaveOriginals reports whether a producer is unknown, or has batches from before the restore among its latest.
-// The leader epochs tell. The log forgets those of deleted records, so the time of the last append decides for these.
+// The leader epochs tell. The log forgets those of deleted records, so the time of the append decides for these.
 func (p *Partition) mayHaveOriginals(id protocol.ProducerID) bool {
-	oldest, seenMs := p.log.OldestKnownBatch(id)
+	oldest, byMs := p.log.OldestKnownBatch(id)
 	restore := p.log.Config().Restore
 	switch {
 	case oldest == protocol.NoOffset:
@@ -86,7 +86,7 @@ func (p *Partition) mayHaveOriginals(id protocol.ProducerID) bool {
 	case restore.Ms == 0:
 		return false
 	case oldest < p.log.LogStartOffset():
-		return seenMs <= restore.Ms
+		return byMs <= restore.Ms
 	}
 	_, end := p.log.EpochEnd(restore.Epoch - 1)
 	return end == protocol.NoOffset || oldest < end // NoOffset: no later epoch has begun

@@ -224,6 +224,15 @@ func TestANewStartLosesNothingIfItsSecondBatchArrivesFirst(t *testing.T) {
 			r.expectCommittedValues("t", "a", "d", "c")
 		})
 	})
+	t.Run("after the earlier records were deleted", func(t *testing.T) {
+		withSources(t, 1, func(r sourcesRig) {
+			r.sendBatch(time.Now(), 0, "a")
+			r.deleteAndRestore()
+			r.trim()
+			r.sendBatch(time.Now(), 1, "d")
+			same(r.t, "the offset", r.nodes[0].expectProduce(r.t, nil, batchAt(0), []byte("c")).BaseOffset, int64(2))
+		})
+	})
 }
 
 func (r sourcesRig) trim() {

@@ -12,12 +12,17 @@ func (p *producer) restartsWith(h *batch.Header, proof *Proof) bool {
 	return h.BaseSequence == 0 && len(p.window) > 0 && p.window[len(p.window)-1].LastOffset+1 == proof.RestartsAt
 }
 
-// Oldest returns the offset of the first batch in a producer's window, or NoOffset, and when its last was applied.
-func (s *State) Oldest(id protocol.ProducerID) (_ protocol.Offset, seenMs int64) {
-	if p := s.producers[id]; p != nil && len(p.window) > 0 {
-		return p.window[0].FirstOffset(), p.seenMs
+// Oldest returns the offset of the first batch in a producer's window, or NoOffset. That batch was applied at byMs or
+// earlier, and exactly then if it has sequence 0.
+func (s *State) Oldest(id protocol.ProducerID) (_ protocol.Offset, byMs int64) {
+	p := s.producers[id]
+	switch {
+	case p == nil || len(p.window) == 0:
+		return protocol.NoOffset, 0
+	case p.window[0].FirstSequence() == 0:
+		return p.window[0].FirstOffset(), p.beganMs
 	}
-	return protocol.NoOffset, 0
+	return p.window[0].FirstOffset(), p.seenMs
 }
 
 // Latest returns the headers of empty batches with the offsets and sequences of a producer's window, oldest first.

@@ -184,6 +184,7 @@ func parseProducer(b []byte) (protocol.ProducerID, *producer, error) {
 		txnFirst:         protocol.Offset(be.Uint64(b[38:])),
 		lastMarker:       protocol.NoOffset,
 	}
+	p.beganMs = p.seenMs
 	last := Entry{
 		LastSequence: protocol.Sequence(be.Uint32(b[10:])),
 		LastOffset:   protocol.Offset(be.Uint64(b[14:])),

@@ -65,6 +65,7 @@ type State struct {
 type producer struct {
 	window           []Entry // oldest first, all of one epoch; empty after an epoch that only markers have
 	seenMs           int64   // when the last batch was applied
+	beganMs          int64   // when the window got its first batch
 	txnFirst         protocol.Offset
 	lastMarker       protocol.Offset // where the last transaction marker lies; NoOffset: none known
 	coordinatorEpoch int32           // of the last marker; -1: none
@@ -170,6 +171,9 @@ func (s *State) Applied(h *batch.Header, nowMs int64) {
 	p.enter(h.ProducerEpoch)
 	if h.BaseSequence == 0 && p.lastSequence() != math.MaxInt32 { // see restartsWith
 		p.window = p.window[:0]
+	}
+	if len(p.window) == 0 {
+		p.beganMs = nowMs
 	}
 	p.push(Entry{LastOffset: h.LastOffset(), Timestamp: h.MaxTimestamp, LastSequence: h.LastSequence(), OffsetDelta: h.LastOffsetDelta})
 	p.seenMs = nowMs
