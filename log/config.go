@@ -138,13 +138,13 @@ func DefaultConfig() Config {
 	}
 }
 
-// setTimestampDifference applies Kafka 3's limit for both directions to those that the topic does not limit (KIP-937).
+// setTimestampDifference applies Kafka 3's limit for both directions to those that no config limits (KIP-937).
 func (c *Config) setTimestampDifference(v config.Values) {
 	if !v.IsSet("message.timestamp.difference.max.ms") {
 		return
 	}
 	apply := func(name string, limitMs *int64) {
-		if _, isOwn := v.Override[name]; !isOwn || *limitMs == math.MaxInt64 {
+		if !v.IsSet(name) || *limitMs == math.MaxInt64 {
 			*limitMs = v.Int("message.timestamp.difference.max.ms")
 		}
 	}

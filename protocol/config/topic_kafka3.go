@@ -17,8 +17,8 @@ var kafka3TopicRows = []topicRow{
 	{row{"message.format.version", String, "3.0-IV1", ClusterWide, inert, kafkaVersion,
 		"The release of Kafka whose message format is stored. Kafka 3 ignores it too."}, ""},
 	{row{"message.timestamp.difference.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),
-		"Stands for message.timestamp.before.max.ms and message.timestamp.after.max.ms, unless the topic limits " +
-			"those itself. Milliseconds."}, ""},
+		"Stands for message.timestamp.before.max.ms and message.timestamp.after.max.ms, unless they are set to a " +
+			"limit. Milliseconds."}, ""},
 }
 
 var kafkaVersionPattern = regexp.MustCompile(`^\d+(\.\d+)+(-IV\d+)?$`)

@@ -28,7 +28,7 @@ const (
 // registrySegmentBytes is small too, but holds the largest batch that the schema registry writes.
 const registrySegmentBytes = 16 << 20
 
-// leastSegment is the least segment.bytes that a topic may have, though the broker's configuration may ask for less: Kafka's controller refuses such a topic, and there are no groups or transactions then.
+// leastSegment is Kafka 4's least segment.bytes. Internal topics get it if the broker's configuration asks for less.
 const leastSegment = 1 << 20
 
 func (h *Handlers) newTopic(name string) kmsg.CreateTopicsRequestTopic {

@@ -191,7 +191,9 @@ func modernize(settings map[string]setting) {
 	const difference = "message.timestamp.difference.max.ms"
 	if both, told := settings[difference]; told {
 		for _, name := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
-			if s, told := settings[name]; !told || number(s.value) == math.MaxInt64 {
+			s, told := settings[name]
+			isDefault := !s.explicit && s.value == config.Lookup(config.Topic, name).Default // ottla's is a limit
+			if !told || isDefault || number(s.value) == math.MaxInt64 {
 				settings[name] = both
 			}
 		}

@@ -44,6 +44,10 @@ func TestATopicBehavesAsOnTheSource(t *testing.T) {
 			defaults: timestamp + "before.max.ms" + unlimited + timestamp + "after.max.ms=7",
 			explicit: timestamp + "difference.max.ms=5", want: timestamp + "before.max.ms=5 " + timestamp + "after.max.ms=7",
 		},
+		"ottla with Kafka 3's limit": {
+			defaults: timestamp + "before.max.ms" + unlimited + timestamp + "after.max.ms=3600000",
+			explicit: timestamp + "difference.max.ms=5", want: timestamp + "before.max.ms=5 " + timestamp + "after.max.ms=5",
+		},
 		"throttle":       {explicit: "leader.replication.throttled.replicas=0:7"},
 		"unknown":        {explicit: "redpanda.remote.read=true", says: "no setting redpanda.remote.read"},
 		"invalid":        {explicit: "segment.bytes=10", says: "does not accept segment.bytes=10"},
