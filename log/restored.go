@@ -31,14 +31,14 @@ func (l *Log) ProducerStubs() ([]batch.Header, error) {
 	return l.producers.Stubs(nowMs()), nil
 }
 
-// LatestBatches returns producer.State.Latest.
-func (l *Log) LatestBatches(id protocol.ProducerID) ([]batch.Header, error) {
+// LatestBatches returns producer.State.Epoch and Latest.
+func (l *Log) LatestBatches(id protocol.ProducerID) (protocol.ProducerEpoch, []batch.Header, error) {
 	if err := l.ensure(); err != nil {
-		return nil, err
+		return protocol.NoProducerEpoch, nil, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.Latest(id), nil
+	return l.producers.Epoch(id), l.producers.Latest(id), nil
 }
 
 // OldestKnownBatch returns producer.State.Oldest, or NoOffset if the log cannot be loaded.

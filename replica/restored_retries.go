@@ -3,9 +3,7 @@ package replica
 // This file compares a producer's batches with those that it wrote before its topic was deleted. See package lookalike.
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,7 +40,7 @@ func (p *Partition) appendRestored(
 		return p.appendIn(epoch, records, acks, o, info)
 	}
 	leader := &TableLeader{partition: p, epoch: epoch}
-	latest, err := leader.latestBatches(h.ProducerID)
+	_, latest, err := leader.window(h.ProducerID)
 	if err != nil {
 		return err
 	}
@@ -51,23 +49,21 @@ func (p *Partition) appendRestored(
 		return p.appendIn(epoch, records, acks, o, info)
 	}
 	end := latest[len(latest)-1].NextOffset()
-	latest = slices.DeleteFunc(latest, func(b batch.Header) bool { return !lookalike.MayBeOriginal(&b, &h) })
-	likeness, found, err := leader.compare(latest, &h, whole)
+	likeness, matches, err := leader.compare(latest, &h, whole)
 	switch {
 	case err != nil:
 		return err
-	case likeness == lookalike.Identical && fromBackup: // the log does not know it by that id
+	case likeness == lookalike.Identical: // the log's window may lack it, or have it under an id from the backup
 		*info = log.AppendInfo{
-			Duplicate: true, BaseOffset: latest[0].BaseOffset, NextOffset: latest[0].NextOffset(),
-			LogAppendTime: latest[0].MaxTimestamp, LogStartOffset: p.log.LogStartOffset(),
+			Duplicate: true, BaseOffset: matches[0].BaseOffset, NextOffset: matches[0].NextOffset(),
+			LogAppendTime: matches[0].MaxTimestamp, LogStartOffset: p.log.LogStartOffset(),
 		}
 		return nil
-	case likeness == lookalike.Unrelated && h.BaseSequence > 0 && found && !fromBackup:
+	case likeness == lookalike.Unrelated && h.BaseSequence > 0 && len(matches) > 0 && !fromBackup:
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d has written other records with sequence %d "+
 			"before %s was restored", h.ProducerID, h.BaseSequence, p.log.TopicPartition())
-	case likeness != lookalike.Identical:
-		o.RestartsAt = end
 	}
+	o.RestartsAt = end
 	err = p.appendIn(epoch, records, acks, o, info)
 	if err == nil && likeness != lookalike.Unrelated && !info.Duplicate {
 		p.reportPossibleDouble(h.ProducerID, info.BaseOffset)
@@ -92,113 +88,27 @@ func (p *Partition) mayHaveOriginals(id protocol.ProducerID) bool {
 	return end == protocol.NoOffset || oldest < end // NoOffset: no later epoch has begun
 }
 
-// compare returns how like a client's batch is to some of its producer's latest. found is false if all are aborted.
+// compare returns how like a client's batch is to its producer's latest, and those of them that may be its original.
 func (t *TableLeader) compare(
 	latest []batch.Header, h *batch.Header, whole []byte,
-) (likeness lookalike.Likeness, found bool, _ error) {
-	if len(latest) == 0 {
-		return lookalike.Unrelated, false, nil
-	}
+) (likeness lookalike.Likeness, matches []batch.Header, _ error) {
 	ctx, cancel := context.WithTimeout(context.Background(), originalsTimeout)
 	defer cancel()
-	originals, err := t.originals(ctx, latest, h)
+	var originals []lookalike.Print
+	matches, err := t.candidates(ctx, latest, h)
+	if err == nil {
+		originals, err = t.originals(ctx, matches)
+	}
 	if err != nil {
-		return likeness, false, protocol.Errorf(kerr.NotLeaderForPartition, "cannot tell yet whether %s has this "+
+		return likeness, nil, protocol.Errorf(kerr.NotLeaderForPartition, "cannot tell yet whether %s has this "+
 			"batch of producer %d: %v", t.partition.log.TopicPartition(), h.ProducerID, err)
+	}
+	if len(originals) == 0 { // all are aborted
+		return lookalike.Unrelated, nil, nil
 	}
 	likeness, err = lookalike.Closest(originals, h, whole)
 	if err != nil {
 		err = protocol.Errorf(kerr.InvalidRecord, "cannot read the batch of producer %d: %v", h.ProducerID, err)
 	}
-	return likeness, len(originals) > 0, err
-}
-
-// latestBatches is log.Log.LatestBatches, also for a producer whose batches have come from the backup.
-func (t *TableLeader) latestBatches(id protocol.ProducerID) ([]batch.Header, error) {
-	latest, err := t.partition.log.LatestBatches(id)
-	if err == nil && len(latest) == 0 {
-		latest, err = t.partition.log.LatestBatches(id | lookalike.RestoredProducerBit)
-	}
-	return latest, cmp.Or(err, t.check())
-}
-
-// Originals returns the latest batches of a producer below an offset of which h, from another log, may be a retry. It
-// may wait for tiered storage.
-func (t *TableLeader) Originals(
-	ctx context.Context, h *batch.Header, below protocol.Offset,
-) ([]lookalike.Print, error) {
-	latest, err := t.latestBatches(h.ProducerID)
-	if err != nil {
-		return nil, err
-	}
-	start := t.partition.log.LogStartOffset() // a merge must not leave out the only copy
-	latest = slices.DeleteFunc(latest, func(b batch.Header) bool {
-		return b.BaseOffset >= below || b.LastOffset() < start
-	})
-	return t.originals(ctx, latest, h)
-}
-
-func (t *TableLeader) originals(
-	ctx context.Context, latest []batch.Header, h *batch.Header,
-) (prints []lookalike.Print, _ error) {
-	for i := range latest {
-		if !lookalike.MayBeOriginal(&latest[i], h) {
-			continue
-		}
-		stored, found, err := t.printOf(ctx, &latest[i])
-		if err != nil {
-			return nil, err
-		}
-		if found {
-			prints = append(prints, stored)
-		}
-	}
-	return prints, nil
-}
-
-// printOf reads one of a producer's latest batches, also in an open transaction. It finds none that is aborted,
-// because a copy of that doubles nothing. Of a deleted or compacted one it knows only the stub.
-func (t *TableLeader) printOf(ctx context.Context, stub *batch.Header) (p lookalike.Print, found bool, _ error) {
-	offsets, err := t.Offsets()
-	last := stub.LastOffset()
-	if err != nil {
-		return p, false, err
-	}
-	p, err = lookalike.Of(stub, nil)
-	if err != nil || last < offsets.LogStart {
-		return p, true, err
-	}
-	found = true
-	var decodeErr error
-	err = t.scan(ctx, last, last+1, offsets.HighWatermark, func(h batch.Header, whole []byte, visible bool) bool {
-		if found = visible; found {
-			p, decodeErr = lookalike.Of(&h, whole)
-		}
-		return false
-	})
-	return p, found, cmp.Or(err, decodeErr)
-}
-
-// ProducerStubs is log.Log.ProducerStubs. The stub of a first batch that may still be retried gets the original's
-// lookalike.Print. Clients are waiting, so tiered storage is not asked.
-func (t *TableLeader) ProducerStubs(ctx context.Context) ([]batch.Header, error) {
-	stubs, err := t.partition.log.ProducerStubs()
-	if err != nil {
-		return nil, err
-	}
-	for i := range stubs {
-		stub := &stubs[i]
-		isReadable := stub.BaseOffset >= t.partition.log.LocalStartOffset() && !t.partition.HasPointers()
-		if stub.BaseSequence != 0 || !isReadable || stub.NextOffset() > t.partition.Offsets().HighWatermark {
-			continue
-		}
-		original, found, err := t.printOf(ctx, stub)
-		if err != nil {
-			return nil, err
-		}
-		if found {
-			original.Mark(stub)
-		}
-	}
-	return stubs, t.check()
+	return likeness, matches, err
 }

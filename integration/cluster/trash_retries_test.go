@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
@@ -333,4 +335,77 @@ func TestAMergeKeepsEqualRecordsAfterANewStartInAPurgedTopic(t *testing.T) {
 		r.beginMerge(id)
 		same(r.t, "doubtful batches", r.awaitMerged(id, "a", "ping", "ping").Doubts.Batches, int64(1))
 	})
+}
+
+func TestAMergeKnowsARetryInATransactionThatHasEndedSince(t *testing.T) {
+	retryInTransaction(t, func(sourcesRig) {}, func(r sourcesRig, id protocol.TopicID) { r.expectMerged(id, "a") })
+}
+
+func TestAMergeReportsARetryWhoseOriginalIsBeyondItsSearch(t *testing.T) {
+	bury := func(r sourcesRig) {
+		b := batch.NewBuilder()
+		b.Add(time.Now().UnixMilli(), nil, make([]byte, 1_000_000))
+		for range 30 {
+			r.send(b)
+		}
+	}
+	retryInTransaction(t, bury, func(r sourcesRig, id protocol.TopicID) {
+		outcome, err := trashadmin.AwaitSwap(r.t.Context(), r.nodes[0].client(r.t), id, "t", func(string) {})
+		r.check(err)
+		same(r.t, "doubtful batches", outcome.Doubts.Batches, int64(1))
+	})
+}
+
+func retryInTransaction(t *testing.T, beforeDeletion func(sourcesRig), check func(sourcesRig, protocol.TopicID)) {
+	withSources(t, 1, func(r sourcesRig) {
+		id, n := r.history().Live.ID, r.nodes[0]
+		producer, epoch, err := n.client(r.t, kgo.TransactionalID("x")).ProducerID(r.t.Context())
+		r.check(err)
+		b := batch.NewBuilder()
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence = protocol.ProducerID(producer), protocol.ProducerEpoch(epoch), 0
+		b.Transactional = true
+		b.Add(time.Now().UnixMilli(), nil, []byte("a"))
+		send := func() {
+			req := &kmsg.ProduceRequest{TransactionID: new("x"), Acks: -1, TimeoutMillis: 10_000}
+			req.Topics = []kmsg.ProduceRequestTopic{
+				{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build(nil)}}},
+			}
+			r.check(kerr.ErrorForCode(n.ask(r.t, req, 12).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode))
+		}
+		send()
+		beforeDeletion(r)
+		r.recreate()
+		send()
+		end := &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: producer, ProducerEpoch: epoch, Commit: true}
+		r.check(kerr.ErrorForCode(n.ask(r.t, end, 5).(*kmsg.EndTxnResponse).ErrorCode))
+		time.Sleep(time.Second)
+		r.beginMerge(id)
+		check(r, id)
+	})
+}
+
+// A snapshot of the producers, which a restart loads, has only the last batch of each.
+func TestRetriesOfBatchesBeforeASnapshotAreStoredOnce(t *testing.T) {
+	for _, merges := range []bool{false, true} {
+		withSources(t, 1, func(r sourcesRig) {
+			r.set("t", "segment.bytes", "100")
+			time.Sleep(time.Second)
+			id, start := r.history().Live.ID, time.Now()
+			batches := []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}, {0, 2, 2, "c"}}
+			r.sendAll(start, batches)
+			r.writeValues("t", 0, "x")
+			r.remove("t")
+			closeNode(r.t, r.nodes[0].Node)
+			r.startVoters()
+			if merges {
+				r.createOn(0, "t", 1)
+				time.Sleep(time.Second)
+				r.sendAll(start, batches)
+			}
+			r.beginMerge(id)
+			time.Sleep(5 * time.Second)
+			r.sendAll(start, batches)
+			r.expectCommittedValues("t", "a", "b", "c", "x")
+		})
+	}
 }

@@ -25,6 +25,14 @@ func (s *State) Oldest(id protocol.ProducerID) (_ protocol.Offset, byMs int64) {
 	return p.window[0].FirstOffset(), p.seenMs
 }
 
+// Epoch returns that of a producer's last batch or marker, or NoProducerEpoch.
+func (s *State) Epoch(id protocol.ProducerID) protocol.ProducerEpoch {
+	if p := s.producers[id]; p != nil {
+		return p.epoch
+	}
+	return protocol.NoProducerEpoch
+}
+
 // Latest returns the headers of empty batches with the offsets and sequences of a producer's window, oldest first.
 // After a snapshot was loaded, their timestamp is when the producer was last seen.
 func (s *State) Latest(id protocol.ProducerID) (stubs []batch.Header) {
