@@ -5,6 +5,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"ottla/internal/meta/lookalike"
@@ -99,7 +100,7 @@ func (t *TableLeader) batchesBefore(
 	if retry.ProducerEpoch == of.ProducerEpoch && mayPrecede && end > offsets.LogStart && !isWhole() {
 		unseen := *retry
 		unseen.BaseOffset, unseen.Count = protocol.NoOffset, 0
-		unseen.BaseTimestamp, unseen.MaxTimestamp = protocol.NoTimestamp, protocol.NoTimestamp
+		unseen.BaseTimestamp, unseen.MaxTimestamp = protocol.NoTimestamp, math.MinInt64 // equal to no batch's
 		return append([]batch.Header{unseen}, found...), nil
 	}
 	return found[max(0, len(found)-maxInFlight):], nil
