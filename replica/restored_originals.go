@@ -13,12 +13,8 @@ import (
 	"ottla/protocol"
 )
 
-const (
-	// maxInFlight is how many batches of a producer can be unanswered.
-	maxInFlight = 5
-	// tailBytes is how far a search goes back for them.
-	tailBytes = 16 << 20
-)
+// tailBytes is how far a search goes back for a transaction's last batches.
+const tailBytes = 16 << 20
 
 // window is log.Log.LatestBatches, also for a producer whose batches have come from the backup.
 func (t *TableLeader) window(id protocol.ProducerID) (known batch.Identity, latest []batch.Header, err error) {
@@ -39,71 +35,51 @@ func (t *TableLeader) Originals(
 	known, latest, err := t.window(h.ProducerID)
 	if err == nil && h.Attributes.Transactional() && h.ProducerEpoch < known.ProducerEpoch {
 		// The marker of h's transaction has raised the epoch, and so emptied the window.
-		known.ProducerEpoch = h.ProducerEpoch
-		latest, err = t.batchesBefore(ctx, known, min(below, t.partition.Offsets().HighWatermark), h)
-	}
-	if err == nil {
-		latest, err = t.candidates(ctx, latest, h)
+		latest, err = t.searchTransaction(ctx, known.ProducerID, h, below)
 	}
 	if err != nil {
 		return nil, err
 	}
 	start := t.partition.log.LogStartOffset() // a merge must not leave out the only copy
 	return t.originals(ctx, slices.DeleteFunc(latest, func(b batch.Header) bool {
-		return b.BaseOffset >= below || (b.BaseOffset != protocol.NoOffset && b.LastOffset() < start)
+		isDeleted := b.BaseOffset != protocol.NoOffset && b.LastOffset() < start
+		return isDeleted || b.BaseOffset >= below || !lookalike.MayBeOriginal(&b, h)
 	}))
 }
 
-// candidates returns the batches that may be h's original, of a producer's latest. A window that stems from a
-// snapshot has only the last one, so it looks for the others in the log.
-func (t *TableLeader) candidates(ctx context.Context, latest []batch.Header, h *batch.Header) ([]batch.Header, error) {
-	isShort := len(latest) > 0 && len(latest) < maxInFlight && latest[0].BaseOffset != protocol.NoOffset
-	if isShort && latest[0].BaseSequence > 0 {
-		first := &latest[0]
-		precedes := h.ProducerEpoch == first.ProducerEpoch && h.BaseSequence < first.BaseSequence
-		if precedes || (h.ProducerEpoch > first.ProducerEpoch && lookalike.MayBeOriginal(first, h)) {
-			earlier, err := t.batchesBefore(ctx, first.Identity(), first.BaseOffset, h)
-			if err != nil {
-				return nil, err
-			}
-			latest = append(earlier, latest...)
-		}
-	}
-	return slices.DeleteFunc(latest, func(b batch.Header) bool { return !lookalike.MayBeOriginal(&b, h) }), nil
-}
-
-// batchesBefore returns stubs for the last batches of a producer's epoch in the local log below an offset. If
-// retry's original may lie beyond the search, a stub without offset and timestamp stands for it.
-func (t *TableLeader) batchesBefore(
-	ctx context.Context, of batch.Identity, end protocol.Offset, retry *batch.Header,
+// searchTransaction looks backwards through the local log for the batch of a producer with retry's sequences, and
+// returns its stub. If that may lie beyond the search, the stub has neither offset nor timestamp.
+func (t *TableLeader) searchTransaction(
+	ctx context.Context, id protocol.ProducerID, retry *batch.Header, below protocol.Offset,
 ) (found []batch.Header, _ error) {
 	offsets := t.partition.Offsets()
-	start := max(offsets.LogStart, t.partition.log.LocalStartOffset())
-	isWhole := func() bool { return len(found) >= maxInFlight || (len(found) > 0 && found[0].BaseSequence == 0) }
-	for step, read := protocol.Offset(8), 0; end > start && read < tailBytes && !isWhole(); step *= 2 {
-		var some []batch.Header
+	start, end := max(offsets.LogStart, t.partition.log.LocalStartOffset()), min(below, offsets.HighWatermark)
+	isOver, read := false, 0
+	for step := protocol.Offset(8); end > start && read <= tailBytes && !isOver; step *= 2 {
 		from := max(start, end-step)
 		err := t.scan(ctx, from, end, offsets.HighWatermark, func(h batch.Header, _ []byte, _ bool) bool {
 			from, read = min(from, h.BaseOffset), read+h.Size()
-			if h.ProducerID == of.ProducerID && h.ProducerEpoch == of.ProducerEpoch && !h.Attributes.Control() {
-				h.Count, h.BaseTimestamp = 0, protocol.NoTimestamp
-				some = append(some[max(0, len(some)+1-maxInFlight):], h)
+			if h.ProducerID == id && h.ProducerEpoch == retry.ProducerEpoch && !h.Attributes.Control() {
+				isOver = isOver || h.BaseSequence <= retry.BaseSequence
+				if h.BaseSequence == retry.BaseSequence {
+					h.Count, h.BaseTimestamp = 0, protocol.NoTimestamp
+					found = append(found, h)
+				}
 			}
-			return true
+			return read <= tailBytes
 		})
 		if err != nil {
 			return nil, err
 		}
-		found, end = append(some, found...), from
+		end = from
 	}
-	mayPrecede := len(found) == 0 || retry.BaseSequence < found[0].BaseSequence
-	if retry.ProducerEpoch == of.ProducerEpoch && mayPrecede && end > offsets.LogStart && !isWhole() {
+	if len(found) == 0 && (read > tailBytes || (!isOver && end > offsets.LogStart)) {
 		unseen := *retry
 		unseen.BaseOffset, unseen.Count = protocol.NoOffset, 0
 		unseen.BaseTimestamp, unseen.MaxTimestamp = protocol.NoTimestamp, math.MinInt64 // equal to no batch's
-		return append([]batch.Header{unseen}, found...), nil
+		found = append(found, unseen)
 	}
-	return found[max(0, len(found)-maxInFlight):], nil
+	return found, nil
 }
 
 func (t *TableLeader) originals(ctx context.Context, stubs []batch.Header) (prints []lookalike.Print, _ error) {

@@ -4,6 +4,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -53,7 +54,7 @@ func (p *Partition) appendRestored(
 	switch {
 	case err != nil:
 		return err
-	case likeness == lookalike.Identical: // the log's window may lack it, or have it under an id from the backup
+	case likeness == lookalike.Identical: // the log would not know it by an id from the backup
 		*info = log.AppendInfo{
 			Duplicate: true, BaseOffset: matches[0].BaseOffset, NextOffset: matches[0].NextOffset(),
 			LogAppendTime: matches[0].MaxTimestamp, LogStartOffset: p.log.LogStartOffset(),
@@ -92,13 +93,13 @@ func (p *Partition) mayHaveOriginals(id protocol.ProducerID) bool {
 func (t *TableLeader) compare(
 	latest []batch.Header, h *batch.Header, whole []byte,
 ) (likeness lookalike.Likeness, matches []batch.Header, _ error) {
+	matches = slices.DeleteFunc(latest, func(b batch.Header) bool { return !lookalike.MayBeOriginal(&b, h) })
+	if len(matches) == 0 {
+		return lookalike.Unrelated, nil, nil
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), originalsTimeout)
 	defer cancel()
-	var originals []lookalike.Print
-	matches, err := t.candidates(ctx, latest, h)
-	if err == nil {
-		originals, err = t.originals(ctx, matches)
-	}
+	originals, err := t.originals(ctx, matches)
 	if err != nil {
 		return likeness, nil, protocol.Errorf(kerr.NotLeaderForPartition, "cannot tell yet whether %s has this "+
 			"batch of producer %d: %v", t.partition.log.TopicPartition(), h.ProducerID, err)

@@ -232,6 +232,8 @@ func TestANewStartLosesNothingIfItsSecondBatchArrivesFirst(t *testing.T) {
 			r.deleteAndRestore()
 			r.trim()
 			r.sendBatch(time.Now(), 1, "d")
+			closeNode(r.t, r.nodes[0].Node)
+			r.startVoters()
 			same(r.t, "the offset", r.nodes[0].expectProduce(r.t, nil, batchAt(0), []byte("c")).BaseOffset, int64(2))
 		})
 	})
@@ -384,8 +386,7 @@ func retryInTransaction(t *testing.T, beforeDeletion func(sourcesRig), check fun
 	})
 }
 
-// A snapshot of the producers, which a restart loads, has only the last batch of each.
-func TestRetriesOfBatchesBeforeASnapshotAreStoredOnce(t *testing.T) {
+func TestRetriesAreStoredOnceAfterARestartInTheTrash(t *testing.T) {
 	for _, merges := range []bool{false, true} {
 		withSources(t, 1, func(r sourcesRig) {
 			r.set("t", "segment.bytes", "100")

@@ -6,7 +6,6 @@ package swap
 import (
 	"context"
 	"math"
-	"slices"
 
 	"ottla/internal/meta/lookalike"
 	"ottla/internal/meta/topicrestore"
@@ -17,6 +16,9 @@ import (
 
 // restartSearchBytes bounds the search for a producer's first batch. A retry follows the deletion far sooner.
 const restartSearchBytes = 64 << 20
+
+// maxInFlight is how many batches of a producer can be unanswered.
+const maxInFlight = 5
 
 // verdict is what a merge does with a batch.
 type verdict int8
@@ -39,10 +41,16 @@ func (s *service) judge(
 ) ([]verdict, error) {
 	verdicts := make([]verdict, len(batches))
 	ask := request{Op: opOriginals, Swap: req.Swap, Phase: req.Phase}
-	for _, b := range batches {
-		ask.Headers = append(ask.Headers, b.Header)
+	var asked []int // the indexes of ask.Headers in batches
+	seen := map[batch.Identity]int{}
+	for i, b := range batches {
+		of := batch.Identity{ProducerID: b.ProducerID, ProducerEpoch: b.ProducerEpoch}
+		seen[of]++
+		if b.HasProducer() && seen[of] <= maxInFlight { // retries precede a producer's new batches
+			ask.Headers, asked = append(ask.Headers, b.Header), append(asked, i)
+		}
 	}
-	if !slices.ContainsFunc(batches, func(b sourceBatch) bool { return b.HasProducer() }) {
+	if len(asked) == 0 {
 		return verdicts, nil
 	}
 	earlier := topicsBefore(req.Topic, req.Swap.Topic, swap)
@@ -54,7 +62,8 @@ func (s *service) judge(
 		if err != nil {
 			return nil, err
 		}
-		for i, originals := range resp.Originals {
+		for at, originals := range resp.Originals {
+			i := asked[at]
 			v, err := batches[i].verdict(ctx, leader, originals, n == len(earlier)-1)
 			if err != nil {
 				return nil, err

@@ -12,8 +12,8 @@ func (p *producer) restartsWith(h *batch.Header, proof *Proof) bool {
 	return h.BaseSequence == 0 && len(p.window) > 0 && p.window[len(p.window)-1].LastOffset+1 == proof.RestartsAt
 }
 
-// Oldest returns the offset of the first batch in a producer's window, or NoOffset. That batch was applied at byMs or
-// earlier, and exactly then if it has sequence 0.
+// Oldest returns the offset of the first batch in a producer's window, or NoOffset. byMs is when a batch with
+// sequence 0 was applied, or 0 if a snapshot has lost that. For any other it is when the last batch was.
 func (s *State) Oldest(id protocol.ProducerID) (_ protocol.Offset, byMs int64) {
 	p := s.producers[id]
 	switch {

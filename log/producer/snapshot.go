@@ -156,6 +156,9 @@ func parseEarlier(b []byte, all []*producer) error {
 		if n >= windowSize || n > 0 && len(p.window) == 0 || n*earlierEntry > len(b) {
 			return fmt.Errorf("%w: %d earlier batches in %d bytes", ErrSnapshot, n, len(b))
 		}
+		if n > 0 {
+			p.beganMs = 0 // unknown
+		}
 		last := p.window
 		p.window = nil
 		for ; n > 0; n, b = n-1, b[earlierEntry:] {

@@ -65,7 +65,7 @@ type State struct {
 type producer struct {
 	window           []Entry // oldest first, all of one epoch; empty after an epoch that only markers have
 	seenMs           int64   // when the last batch was applied
-	beganMs          int64   // when the window got its first batch
+	beganMs          int64   // when the window got its first batch; 0 if that is unknown
 	txnFirst         protocol.Offset
 	lastMarker       protocol.Offset // where the last transaction marker lies; NoOffset: none known
 	coordinatorEpoch int32           // of the last marker; -1: none
