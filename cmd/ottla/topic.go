@@ -106,7 +106,7 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 	c.Flags().BoolVar(&diskless, "diskless", false,
 		"write records straight to the object store; sets diskless.enable=true")
 	c.Flags().StringVar(&tableMode, "iceberg", "",
-		"also write the records to an Iceberg table; sets ottla.iceberg.mode to `MODE`, key_value or schema")
+		"also write the records to an Iceberg table; sets ottla.iceberg.mode to `MODE`: key_value, schema or json")
 	c.Flags().Lookup("iceberg").NoOptDefVal = config.TableKeyValue
 	out.flag(c)
 	return c
@@ -123,9 +123,9 @@ func enableConfig(configs map[string]*string, flag, key string) error {
 
 // setTableMode adds the config of --iceberg to those of --config.
 func setTableMode(configs map[string]*string, mode string, topics []string) error {
-	modes := []string{config.TableKeyValue, config.TableSchema}
+	modes := []string{config.TableKeyValue, config.TableSchema, config.TableJSON}
 	if !slices.Contains(modes, mode) {
-		return fmt.Errorf("invalid --iceberg=%s: use key_value or schema", protocol.Printable(mode))
+		return fmt.Errorf("invalid --iceberg=%s: use key_value, schema or json", protocol.Printable(mode))
 	}
 	for _, name := range topics {
 		if slices.Contains(modes, name) { // pflag takes an optional value only after "="

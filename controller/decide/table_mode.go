@@ -25,6 +25,11 @@ func (d *decision) checkTableMode(topic string, overrides map[string]string) err
 	if err := RequireLevel(d.view, record.LevelOfTables, "The topic config "+config.IcebergMode); err != nil {
 		return err
 	}
+	if config.TableFollowsJSON(overrides) {
+		if err := RequireLevel(d.view, record.LevelOfWidening, config.IcebergMode+"=json"); err != nil {
+			return err
+		}
+	}
 	if t := d.view.Topic(topic); t != nil && config.TableMode(overrides) != config.TableDisabled {
 		if table := d.view.Table(t.ID); table != nil && table.Topic != topic {
 			return protocol.Errorf(kerr.InvalidConfig,

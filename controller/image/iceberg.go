@@ -92,3 +92,6 @@ func (d *Delta) addTables(old, next *Image, ids iter.Seq[protocol.TopicID]) {
 
 // TablesKeepLegacyNames reports whether earlier releases must still be able to read the names of metadata files.
 func (i *Image) TablesKeepLegacyNames() bool { return i.MetadataLevel() < record.LevelOfCustody }
+
+// TablesMayWiden reports whether every broker can widen a table's columns by rewriting its files.
+func (i *Image) TablesMayWiden() bool { return i.MetadataLevel() >= record.LevelOfWidening }

@@ -167,6 +167,9 @@ const LevelOfOffsetExpiry int16 = 9
 // LevelOfKafka3Configs is the level of Feature from which a topic can have the configs that Kafka 4 refuses.
 const LevelOfKafka3Configs int16 = 9
 
+// LevelOfWidening is the level of Feature from which a table can follow JSON, and widen columns by rewriting its files.
+const LevelOfWidening int16 = 9
+
 // LevelOfRESTKeys is the level of Feature from which the REST API stores a JSON key as Confluent's proxy spells it.
 const LevelOfRESTKeys int16 = 9
 

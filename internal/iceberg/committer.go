@@ -33,6 +33,7 @@ type committer struct {
 	notices       sync.Map    // an external.ErrMisplaced or ErrUnprotected by namespace
 	recheckWanted atomic.Bool // by a flush; see recheck
 	suspicion     suspicion
+	widening      atomic.Pointer[string] // describes the one in progress
 
 	lock      semaphore  // held during a round; it guards the remaining fields
 	directory string     // for the table, while that has not been created

@@ -26,6 +26,8 @@ type layout struct {
 	tableconfig.Settings
 	mode   string
 	level7 bool // brokers of that release may still write the table
+	// followsJSON, in the mode schema, stands for the config's value json.
+	followsJSON, mayWiden bool
 }
 
 func layoutOf(img *image.Image, id protocol.TopicID) layout {
@@ -37,11 +39,14 @@ func layoutOf(img *image.Image, id protocol.TopicID) layout {
 }
 
 func layoutWith(img *image.Image, overrides map[string]string) layout {
-	return layout{tableconfig.Of(overrides), config.TableMode(overrides), img.TablesKeepLegacyNames()}
+	return layout{
+		Settings: tableconfig.Of(overrides), mode: config.TableMode(overrides), level7: img.TablesKeepLegacyNames(),
+		followsJSON: config.TableFollowsJSON(overrides), mayWiden: img.TablesMayWiden(),
+	}
 }
 
 func (l layout) rules() columns.Rules {
-	return columns.Rules{Mode: l.mode, WithoutID: !l.level7, Upsert: l.Upsert}
+	return columns.Rules{Mode: l.mode, WithoutID: !l.level7, Upsert: l.Upsert, FollowsJSON: l.followsJSON}
 }
 
 // baseColumns returns the schema that a table needs before it takes rows.
@@ -84,6 +89,7 @@ func (l layout) prepare(base, next *version, main *table.Change) (changed bool, 
 	if err := base.CheckUpsertMode(next.UpsertMode); err != nil {
 		return false, err
 	}
+	next.history.Widens = base.history.Widens || l.followsJSON || (base.Version == 0 && l.mayWiden)
 	current, _ := base.main.Schema()
 	schema := l.baseColumns(current)
 	if len(schema.Fields) > len(current.Fields) {
@@ -97,7 +103,8 @@ func (l layout) prepare(base, next *version, main *table.Change) (changed bool, 
 	if !spec.HasFieldOf(base.main.Spec()) {
 		main.Spec = &spec
 	}
-	return main.Schema != nil || main.Spec != nil || next.UpsertMode != base.UpsertMode, nil
+	hasNewRules := next.UpsertMode != base.UpsertMode || next.history.Widens != base.history.Widens
+	return main.Schema != nil || main.Spec != nil || hasNewRules, nil
 }
 
 // request returns the part of an export.Request that all leaders get.
@@ -107,7 +114,7 @@ func (l layout) request(base *version) export.Request {
 		Main: base.main.Target(base.Version + 1), Side: base.side.Target(base.Version + 1),
 	}
 	r.Schema, _ = base.main.Schema()
-	r.RawKeys = base.history.Keys.Raw
+	r.RawKeys, r.Widens, r.Fixed = base.history.Keys.Raw, base.history.Widens, base.history.Fixed
 	if !l.level7 {
 		age := time.Since(time.UnixMilli(base.CreatedMs))
 		r.MainPartitioning, r.SidePartitioning = partitioningOf(base.main, age), partitioningOf(base.side, age)
@@ -184,9 +191,11 @@ func (s *Service) checkPartitioning(
 		return nil, err
 	}
 	schema = converter.Proposal()
-	decides := func(f typed.Field) bool { return !columns.IsBase(f) || f.Name == l.Partitioning.Column }
+	isSource := func(f typed.Field) bool { return f.Name == l.Partitioning.Column }
+	decides := func(f typed.Field) bool { return !columns.IsBase(f) || isSource(f) }
 	_, err := l.spec(schema)
-	if err == nil || (l.mode == config.TableSchema && !slices.ContainsFunc(schema.Fields, decides)) {
+	mayCome := l.followsJSON && !slices.ContainsFunc(schema.Fields, isSource)
+	if err == nil || mayCome || (l.mode == config.TableSchema && !slices.ContainsFunc(schema.Fields, decides)) {
 		return nil, nil
 	}
 	return fmt.Errorf("%s does not fit: %w", tableconfig.PartitionBy, err), nil

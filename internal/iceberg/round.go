@@ -67,6 +67,7 @@ type draft struct {
 	partitions []export.Progress
 	moved      bool  // next differs from base, even without a change to its tables
 	retries    bool  // the round belongs to a retry
+	widens     bool  // main has a widening, and nothing else
 	skipped    error // why the compaction of an upsert table has left work out
 }
 
@@ -92,6 +93,9 @@ func (c *committer) planAndCommit(ctx context.Context, img *image.Image, d *draf
 	base := d.base
 	l := layoutOf(img, c.id)
 	err := c.collect(ctx, img, l, d)
+	if err == nil {
+		err = c.widenIfProposed(ctx, d)
+	}
 	if err == nil && base.UpsertMode != "" && (len(d.main.Files) > 0 || base.main.Moved()) {
 		c.s.rounds.without(func() { err = c.upsert(ctx, l, d) })
 	}
@@ -102,9 +106,11 @@ func (c *committer) planAndCommit(ctx context.Context, img *image.Image, d *draf
 	for _, change := range []*table.Change{&d.main, &d.side} {
 		change.Version, change.Now, change.Policy = d.next.Version, time.Now(), c.s.policy()
 	}
-	err = errors.Join(d.skipped, c.upkeepBoth(ctx, l, d))
-	if !c.faults.merge.backingOff() {
-		c.faults.merge.record(ctx, err)
+	if !d.widens {
+		err = errors.Join(d.skipped, c.upkeepBoth(ctx, l, d))
+		if !c.faults.merge.backingOff() {
+			c.faults.merge.record(ctx, err)
+		}
 	}
 	result := outcome{partitions: d.partitions, err: firstError(d.partitions), again: d.retries || c.retry != nil}
 	if !d.moved && !changes(base.side, &d.side) && !changes(base.main, &d.main) {

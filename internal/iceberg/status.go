@@ -10,6 +10,7 @@ import (
 	"ottla/internal/iceberg/external"
 	"ottla/internal/iceberg/upsert"
 	"ottla/internal/storage/status"
+	"ottla/protocol/config"
 )
 
 // Status describes the tables that this broker commits, and the partitions that it leads. An empty topic stands
@@ -44,6 +45,9 @@ func (c *committer) describe() status.Table {
 		Maintenance: cmp.Or(c.faults.check.status(), c.faults.verify.status(),
 			c.faults.merge.status(), c.faults.sweep.status()),
 	}
+	if layoutOf(img, c.id).followsJSON {
+		d.Mode = config.TableJSON
+	}
 	if c.s.o.External != nil {
 		d.ExternalName = c.s.o.External.NameOf(d.Name)
 		d.Misplaced, d.Unprotected = c.notice(external.ErrMisplaced), c.notice(external.ErrUnprotected)
@@ -56,7 +60,7 @@ func (c *committer) describe() status.Table {
 		schema, _ := v.main.Schema()
 		d.Loaded, d.Location, d.Conflicts = true, v.main.Metadata().Location, columns.Conflicts(schema)
 		d.Renames, d.Incomplete = columns.Renames(schema), columns.HasIncompleteRows(schema)
-		d.Upsert, d.Cleared = v.UpsertMode != "", v.history.Cleared
+		d.Upsert, d.Cleared, d.Widenings = v.UpsertMode != "", v.history.Cleared, c.wideningNotes(v)
 		if _, err := layoutOf(img, c.id).spec(schema); err != nil && main.Rows > 0 {
 			d.Unpartitioned = err.Error()
 		}

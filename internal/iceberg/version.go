@@ -42,6 +42,9 @@ type history struct {
 	Keys        columns.SeenKeys           `json:"keys,omitzero"`         // of an upsert table
 	Cleared     int64                      `json:"cleared,omitempty"`     // rows that have left the side table
 	Unavailable int64                      `json:"unavailable,omitempty"` // see upsert.Result
+	// Widens and Fixed are as in columns.Rules. A table from before level 9 widens once it has followed JSON.
+	Widens bool             `json:"widens,omitempty"`
+	Fixed  map[int32]string `json:"fixed,omitempty"`
 }
 
 // byNamespace returns those of the two tables that exist. The main one is first, because a restore finds a version

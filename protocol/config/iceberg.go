@@ -14,20 +14,31 @@ const (
 	TableDisabled = "disabled"
 	TableKeyValue = "key_value"
 	TableSchema   = "schema"
+	TableJSON     = "json"
 )
 
-// TableMode returns the IcebergMode of a topic with these overrides. No broker default can change it.
+// TableMode returns the IcebergMode of a topic with these overrides. No broker default can change it. TableJSON
+// counts as TableSchema, from which it differs only for values that have no schema.
 func TableMode(overrides map[string]string) string {
+	if TableFollowsJSON(overrides) {
+		return TableSchema
+	}
 	if mode := strings.TrimSpace(overrides[IcebergMode]); mode == TableKeyValue || mode == TableSchema {
 		return mode
 	}
 	return TableDisabled
 }
 
+// TableFollowsJSON reports whether a topic with these overrides has the IcebergMode TableJSON.
+func TableFollowsJSON(overrides map[string]string) bool {
+	return strings.TrimSpace(overrides[IcebergMode]) == TableJSON
+}
+
 var icebergTopicRows = []topicRow{
-	{row{IcebergMode, String, TableDisabled, ClusterWide, applied, oneOf(TableDisabled, TableKeyValue, TableSchema),
+	{row{IcebergMode, String, TableDisabled, ClusterWide, applied,
+		oneOf(TableDisabled, TableKeyValue, TableSchema, TableJSON),
 		"Copies the committed records to the Iceberg table ottla.TOPIC in the object store: 'key_value' keeps keys " +
-			"and values as bytes, and 'schema' makes columns from their schemas."}, ""},
+			"and values as bytes, 'schema' makes columns from their schemas, and 'json' also from JSON that has none."}, ""},
 	{row{tableconfig.Upsert, Boolean, "false", ClusterWide, applied, nil,
 		"Gives the Iceberg table one row for each key. Tombstones and Debezium's deletes remove it."}, ""},
 	{row{tableconfig.PartitionBy, String, "day", ClusterWide, applied, tableconfig.CheckPartitioning,

@@ -3,7 +3,8 @@
 // The base columns hold the parts of a record. In mode schema, the fields of its value and key follow them. Each of
 // these columns remembers the identities of its fields: their names, aliases or field numbers. A column is never
 // removed or renamed, so that queries keep working, and so that old and new producers can alternate. A field whose
-// type or unit does not suit its column gets a sibling: another column with the same identity.
+// type or unit does not suit its column gets a sibling: another column with the same identity. JSON may widen the
+// column instead (widening.go), and needs no schema (follow.go).
 //
 // Evolution converges: once a table has the columns for a schema, that schema uses the same columns in all later
 // versions of the table, and changes nothing. Three rules ensure it:

@@ -30,6 +30,11 @@ type Rules struct {
 	// RawKeys identifies all keys of an upsert table by their bytes, because an early one began with an id that was
 	// unknown then. Otherwise a key that names or carries a schema is identified by its content.
 	RawKeys bool `json:"raw_keys,omitempty"`
+	// FollowsJSON makes columns from the values that have no schema. It needs Widens, and both need level 9.
+	FollowsJSON bool `json:"follows_json,omitempty"`
+	// Widens lets JSON change a column's type through a Widening. Fixed has, by id, why some columns cannot.
+	Widens bool             `json:"widens,omitempty"`
+	Fixed  map[int32]string `json:"fixed,omitempty"`
 }
 
 // Record is a record of a topic. A nil Key or Value is null.
@@ -54,9 +59,10 @@ type Row struct {
 type Converter struct {
 	rules            Rules
 	schema, proposal typed.Type
-	contentAt        int      // -1 if the schema is not ready for the mode
-	typeAt           int      // -1 without typeColumn
-	values, keys     *sources // nil if those are not decoded
+	contentAt        int       // -1 if the schema is not ready for the mode
+	typeAt           int       // -1 without typeColumn
+	values, keys     *sources  // nil if those are not decoded
+	follower         *follower // nil until it is needed
 
 	hasKeyColumns  bool
 	seen           SeenKeys
@@ -82,6 +88,9 @@ func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Con
 		c.values = newSources(s, subject{topic, "value"})
 		if c.typeAt >= 0 {
 			c.keys, c.hasKeyColumns = newSources(s, subject{topic, "key"}), slices.ContainsFunc(schema.Fields, isKeyColumn)
+			if rules.FollowsJSON && !c.hasKeyColumns {
+				c.keys.noNewest = errNoKeySchema
+			}
 		}
 	} else if rules.Upsert {
 		c.keys = newSources(s, subject{topic, "key"})
@@ -94,7 +103,7 @@ func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Con
 func (c *Converter) ProposeLatest(ctx context.Context) (err error) {
 	defer catchPanic(&err)
 	for _, from := range []*sources{c.values, c.keys} {
-		if from == nil {
+		if from == nil || c.rules.FollowsJSON {
 			continue
 		}
 		s, err := from.latest(ctx)
@@ -110,7 +119,12 @@ func (c *Converter) ProposeLatest(ctx context.Context) (err error) {
 
 // Proposal returns the schema with the columns for the records that have got ErrNeedsColumns, as far as they fit into
 // one table.
-func (c *Converter) Proposal() typed.Type { return c.proposal }
+func (c *Converter) Proposal() typed.Type {
+	if c.WantsSample() {
+		c.proposeSampled()
+	}
+	return c.proposal
+}
 
 // Convert returns the row of a record. An error other than ErrNeedsColumns means that the registry has not answered.
 func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {

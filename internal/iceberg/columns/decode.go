@@ -46,6 +46,9 @@ func catchPanic(err *error) {
 }
 
 func (c *Converter) decodeValue(ctx context.Context, r *Record) error {
+	if c.isFollowed(r) {
+		return c.follow(ctx, r)
+	}
 	var d decoded
 	if err := c.locate(ctx, c.values, r.Value, r.Headers.Last(schema.ValueHeader), &d); err != nil {
 		return err
@@ -63,7 +66,12 @@ func (c *Converter) decodeValue(ctx context.Context, r *Record) error {
 	if c.typeAt >= 0 {
 		setNullable(&c.row[c.typeAt], d.typeName(d.payload))
 	}
-	err := c.fill(ctx, &d)
+	return c.fillValue(ctx, r, &d)
+}
+
+// fillValue is fill, and keeps the bytes of a value whose columns lack a part.
+func (c *Converter) fillValue(ctx context.Context, r *Record, d *decoded) error {
+	err := c.fill(ctx, d)
 	if d.misfit != nil && (err == nil || errors.Is(err, ErrNeedsColumns)) {
 		return cmp.Or(c.markIncomplete(r, d.misfit), err)
 	}

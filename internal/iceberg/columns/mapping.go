@@ -48,10 +48,10 @@ func (m *mapping) spread(columns, fields []typed.Value, arena *typed.Arena) erro
 }
 
 // convert leaves from as it is, because a reader may share it between records.
-func (m *mapping) convert(to, from *typed.Value, arena *typed.Arena) error {
+func (m *mapping) convert(to, from *typed.Value, arena *typed.Arena) (err error) {
 	if m.kind == typed.Double {
-		*to = typed.OfFloat(float64(from.Int))
-		return nil
+		*to, err = exactDouble(from.Int)
+		return err
 	}
 	// A struct is one entry, a list has one for each element, and a map has one for each key.
 	entries := len(from.Items) / len(m.parts)

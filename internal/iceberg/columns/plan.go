@@ -68,9 +68,16 @@ func (c *Converter) prepare(p *plan, indexes []byte) (err error) {
 	} else if p.shape, err = valueShape(p.reader.Type(), c.rules.Upsert); err != nil {
 		return err
 	}
-	e, err := evolve(c.schema, withFormerNames(p.shape.typ, nil)) // a column keeps every name that it has matched
+	e, err := c.evolve(p, c.schema, withFormerNames(p.shape.typ, nil)) // a column keeps every name that it has matched
 	p.mapping, p.needsColumns = e.mapping, e.changed
 	return err
+}
+
+func (c *Converter) evolve(p *plan, table, value typed.Type) (evolution, error) {
+	if p.source.format == schema.JSON && p.source.owner == c.values {
+		return c.rules.evolveJSON(table, value, false)
+	}
+	return evolve(table, value)
 }
 
 // propose leaves out columns that exceed a limit only together with the proposed ones, which may never be committed.
@@ -88,9 +95,9 @@ func (c *Converter) propose(ctx context.Context, p *plan) error {
 		}
 	}
 	p.proposed = true
-	e, err := evolve(c.proposal, withFormerNames(value, former))
+	e, err := c.evolve(p, c.proposal, withFormerNames(value, former))
 	if err != nil { // perhaps only the former names exceed a limit
-		e, err = evolve(c.proposal, withFormerNames(value, nil))
+		e, err = c.evolve(p, c.proposal, withFormerNames(value, nil))
 	}
 	if err == nil {
 		c.proposal = e.schema

@@ -38,12 +38,15 @@ type File struct {
 	DeletesFrom string `json:"-"`
 }
 
+// MaxColumns is how many columns of a file have statistics.
+const MaxColumns = 100
+
 // Stats describes the content of a file.
 type Stats struct {
 	Size      int64    `json:"size"`
 	Rows      int64    `json:"rows"`
 	RowGroups []int64  `json:"row_groups"` // the position of each
-	Columns   []Column `json:"columns"`    // the first 100 primitive ones outside lists and maps
+	Columns   []Column `json:"columns"`    // the first MaxColumns primitive ones outside lists and maps
 }
 
 // Timestamps returns the range of the column timestamp. Null counts as the highest value.

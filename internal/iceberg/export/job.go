@@ -50,6 +50,7 @@ func (j *job) run(ctx context.Context, cursors []cursor) {
 		switch err := j.readPartition(reading, ctx, c); {
 		case errors.Is(err, columns.ErrNeedsColumns):
 			j.needsColumns = true
+			c.fail(j.sampleAhead(reading, c))
 		case !errors.Is(err, errEnough):
 			c.fail(err)
 		}
@@ -90,8 +91,7 @@ func (j *job) readPartition(reading, storing context.Context, c *cursor) (stop e
 }
 
 func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.Header, whole []byte) error {
-	// A record is in memory about four times on its way into a file.
-	limit := int(mem.Share(16, max(j.files.budget/4, usualRatio*int64(len(whole)))))
+	limit := j.recordLimit(whole)
 	var stop error
 	malformed := batch.Stream(whole, batch.MaxDecompressed, limit, func(r *batch.Record, shortened bool) bool {
 		if r.Offset < c.Next.Offset || (r.Timestamp >= 0 && r.Timestamp < j.expiredBeforeMs) {
@@ -121,4 +121,33 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 		j.files.add(storing, j.converter.RejectBatch(&j.record, h.LastOffset(), malformed))
 	}
 	return stop
+}
+
+// sampleAhead shows the converter the records behind one that needs columns. So one commit adds the columns of many,
+// and their types fit most values.
+func (j *job) sampleAhead(ctx context.Context, c *cursor) error {
+	const mostBytes = 4 << 20 // of batches, which may have nothing for the sample
+	more, read := j.converter.WantsSample(), 0
+	if !more {
+		return nil
+	}
+	return c.log.Scan(ctx, c.Next.Offset, c.End, func(_ batch.Header, whole []byte, visible bool) bool {
+		if visible {
+			// readBatch rejects a malformed batch when it gets there.
+			_ = batch.Stream(whole, batch.MaxDecompressed, j.recordLimit(whole), func(r *batch.Record, shortened bool) bool {
+				if r.Offset > c.Next.Offset && !shortened {
+					more = j.converter.Sample(&columns.Record{Value: r.Value, Headers: r.Headers})
+				}
+				return more
+			})
+		}
+		read += len(whole)
+		return more && read < mostBytes
+	})
+}
+
+// recordLimit is the size from which a record of a batch is shortened. It is in memory about four times on its way
+// into a file.
+func (j *job) recordLimit(whole []byte) int {
+	return int(mem.Share(16, max(j.files.budget/4, usualRatio*int64(len(whole)))))
 }

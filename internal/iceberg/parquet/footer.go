@@ -21,7 +21,7 @@ const (
 	blankChecksum  = "00000000"
 	checksumPrefix = checksumKey + "\x18\x08" // with Thrift's header of the value
 
-	maxReportedColumns = 100
+	maxReportedColumns = datafile.MaxColumns
 )
 
 // footer describes the row groups that have ended.

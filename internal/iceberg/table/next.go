@@ -39,10 +39,19 @@ type Overwrite struct {
 	// Keyed is for an upsert table, which changes in no other way. If that has Moved, all its delete files must be
 	// replaced. Other tables take no Overwrite then.
 	Keyed bool
+	// SameRows lets readers of the table's changes skip the snapshot.
+	SameRows bool
 }
 
 // Empty reports whether there is nothing to commit.
 func (o Overwrite) Empty() bool { return len(o.Removed)+len(o.Added) == 0 }
+
+func (o Overwrite) operation() string {
+	if o.SameRows {
+		return "replace"
+	}
+	return "overwrite"
+}
 
 // RemovedRows returns by how many rows a table without keys shrinks.
 func (o Overwrite) RemovedRows() (rows int64) {

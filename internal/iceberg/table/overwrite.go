@@ -139,7 +139,7 @@ func (t *Table) writeManifests(ctx context.Context, d *draft, l label, entries [
 
 // overwrite adds a snapshot that replaces some files of a table without keys.
 func (t *Table) overwrite(ctx context.Context, o Overwrite, now time.Time) error {
-	d := t.newDraft("overwrite", t.version, now)
+	d := t.newDraft(o.operation(), t.version, now)
 	if len(o.Added) == 0 {
 		d.summary.Operation = "delete"
 	}
@@ -168,7 +168,7 @@ func (t *Table) overwriteKeyed(ctx context.Context, o Overwrite, now time.Time) 
 	if err := t.checkFiles(o.Added); err != nil {
 		return err
 	}
-	d := t.newDraft("overwrite", t.version, now)
+	d := t.newDraft(o.operation(), t.version, now)
 	r := t.newRemoval(&d, o.Removed)
 	var entries []entry
 	for _, m := range t.manifests {

@@ -208,3 +208,10 @@ func (p partitionType) rangeOf(m manifest) (first, last datafile.Partition) {
 	}
 	return p.fromBound(r.Lower), p.fromBound(r.Upper)
 }
+
+// PartitionsBy reports whether any of the table's partition specs uses a column.
+func (t *Table) PartitionsBy(columnID int32) bool {
+	return slices.ContainsFunc(t.metadata.PartitionSpecs, func(s PartitionSpec) bool {
+		return len(s.Fields) > 0 && s.Fields[0].SourceID == columnID
+	})
+}

@@ -21,6 +21,9 @@ const deadShare = 3
 
 // pick returns the files to rewrite. Their size grows with that of the new ones, so that compaction keeps up.
 func (r *rewriter) pick(ctx context.Context) (picked []*file) {
+	if r.Widening != nil {
+		return slices.DeleteFunc(slices.Clone(r.files), func(f *file) bool { return !r.Widening.Affects(f.File) })
+	}
 	budget, tiers := 2*r.FileBytes, map[int]int{}
 	isSmall := func(f *file) bool { return f.Size < r.FileBytes/16 }
 	for _, f := range r.files {
@@ -50,7 +53,7 @@ func (c *committer) compact(ctx context.Context) error {
 		switch err := r.copyRows(ctx, f); {
 		case err == nil:
 			f.rewritten = true
-		case table.Damaged(err) && r.added == before && !f.isNew:
+		case table.Damaged(err) && r.added == before && !f.isNew && c.Widening == nil:
 			c.result.Skipped = err
 		default:
 			return err
@@ -76,13 +79,22 @@ func (r *rewriter) copyRows(ctx context.Context, f *file) error {
 			return err
 		}
 	}
-	return r.store.ReadRows(ctx, f.File, r.schema, func(at int, row []typed.Value) error {
+	schema := r.schema
+	if r.Widening != nil {
+		schema = r.Widening.From
+	}
+	return r.store.ReadRows(ctx, f.File, schema, func(at int, row []typed.Value) error {
 		key, stays := index.At(at), !f.dead.has(int32(at))
 		if key.Effect == datafile.Delete { // a new one stays, because the leaders name their ends at different moments
 			stays = f.isNew || !r.mayDropTombstones(ctx) || r.rejected[key.Hash]
 		}
 		if !stays {
 			return nil
+		}
+		if r.Widening != nil {
+			if err := r.Widening.Convert(row); err != nil {
+				return err
+			}
 		}
 		return r.add(ctx, row, key)
 	})

@@ -92,7 +92,7 @@ func (c *committer) writeDeletes(ctx context.Context, f *file) error {
 }
 
 func (c *committer) upload(ctx context.Context, w *parquet.Writer) (datafile.File, error) {
-	f, err := c.store.Upload(ctx, w, c.Main.Target(c.Version), datafile.Unpartitioned)
+	f, err := c.store.Upload(ctx, w, c.target, datafile.Unpartitioned)
 	c.written = append(c.written, f)
 	return f, err
 }

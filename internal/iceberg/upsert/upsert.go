@@ -50,6 +50,8 @@ type Commit struct {
 	CaughtUp  bool
 	FileBytes int64
 	Limit     Limit
+	// Widening, without Files, has the commit rewrite the files that it affects.
+	Widening *columns.Widening
 }
 
 // Result is the change to the main table.
@@ -90,6 +92,7 @@ type committer struct {
 	Commit
 	store   table.Store
 	schema  typed.Type
+	target  datafile.Target
 	files   []*file
 	written []datafile.File
 	result  Result
@@ -101,6 +104,11 @@ func Apply(ctx context.Context, commit Commit) (Result, error) {
 	c := &committer{Commit: commit, store: commit.Main.Store()}
 	c.result.Keyed = true
 	c.schema, _ = c.Main.Schema()
+	c.target = c.Main.Target(c.Version)
+	if c.Widening != nil {
+		c.schema = c.Widening.To
+		c.target.SchemaID++
+	}
 	for _, step := range []func(context.Context) error{c.list, c.resolve, c.checkLimit, c.compact, c.finish} {
 		if err := step(ctx); err != nil {
 			datafile.Discard(ctx, c.store.Bucket, c.written)

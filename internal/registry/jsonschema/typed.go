@@ -22,6 +22,9 @@ type column struct {
 	slots      map[string]int // the indexes of the properties
 	open       bool           // the field _extra follows the properties
 	loose      bool           // _extra also takes the properties that do not fit their columns
+
+	followed bool // it belongs to a Follower
+	grows    bool // a Follower may add properties to it, or widen it
 }
 
 // Typed returns the reader of records as rows. It checks only that each value fits its column.
@@ -100,18 +103,25 @@ func (p *planner) structColumn(o objectOutline, open bool) *column {
 		n := o.properties[name]
 		property := p.column(n)
 		c.slots[name], c.properties = len(c.properties), append(c.properties, property)
-		c.typ.Fields = append(c.typ.Fields, typed.Field{
-			Name: name, Type: property.typ, Doc: shorten(n.source.textOf("description")),
-			Identities: []string{"name:" + name},
-		})
+		field := propertyField(name, property.typ)
+		field.Doc = shorten(n.source.textOf("description"))
+		c.typ.Fields = append(c.typ.Fields, field)
 	}
 	if c.open {
-		c.typ.Fields = append(c.typ.Fields, typed.Field{
-			Name: "_extra", Type: typed.JSONText(), Doc: "The undeclared properties, as a JSON object",
-			Identities: []string{"json:_extra"},
-		})
+		c.typ.Fields = append(c.typ.Fields, extraField())
 	}
 	return c
+}
+
+func propertyField(name string, t typed.Type) typed.Field {
+	return typed.Field{Name: name, Type: t, Identities: []string{"name:" + name}}
+}
+
+func extraField() typed.Field {
+	return typed.Field{
+		Name: "_extra", Type: typed.JSONText(), Doc: "The undeclared properties, as a JSON object",
+		Identities: []string{"json:_extra"},
+	}
 }
 
 // hint is an annotation that narrows a scalar: a format, or a type of Kafka Connect.

@@ -22,6 +22,7 @@ type rowReader struct {
 	payload []byte // the same memory as text
 	arena   *typed.Arena
 	misfits int
+	drifts  bool // see Follower.Read
 }
 
 // view returns b as a string, which must not outlive the call of Read.
@@ -68,7 +69,7 @@ func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
 	case c.expects == nullType:
 		err = r.skip(depth)
 		*v = typed.OfBytes(r.payload[start:r.at])
-	case found == stringType && c.typ.Kind == typed.Decimal:
+	case found == stringType && c.typ.Kind == typed.Decimal && !c.followed:
 		*v, err = r.fromUnscaled(&c.typ)
 	case found == stringType && c.namesInfinity:
 		*v, err = r.fromInfinite()
@@ -78,12 +79,16 @@ func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
 		*v, err = typed.OfBool(r.text[start] == 't'), r.skip(depth)
 	case found == numberType:
 		*v, err = r.fromNumber(&c.typ)
+		r.drifts = r.drifts || (err != nil && c.grows)
 	case found == stringType:
 		*v, err = r.fromString(c.typ.Kind)
+		r.drifts = r.drifts || (err != nil && c.grows)
 	case found == arrayType:
 		*v, err = r.list(c.element, depth+1)
 	case c.typ.Kind == typed.Map:
 		*v, err = r.entries(c.element, depth+1)
+	case c.followed:
+		*v, err = r.followedFields(c, depth+1)
 	default:
 		*v, err = r.fields(c, depth+1)
 	}

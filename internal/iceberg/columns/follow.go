@@ -1,0 +1,218 @@
+package columns
+
+// This file lets a table follow JSON that names no schema. Its columns are all that is known of earlier records.
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ottla/internal/registry/connect"
+	"ottla/internal/registry/jsonschema"
+	"ottla/internal/registry/schema"
+	"ottla/internal/registry/typed"
+)
+
+// New columns are chosen from a sample of at most this size. A larger record adds none, because that takes many times
+// its size in memory.
+const maxSampleRecords, maxSampleBytes = 1000, 2 << 20
+
+// follower is a Converter's state for such records.
+type follower struct {
+	*jsonschema.Follower
+	plan plan
+
+	sample      [][]byte // the first of them needs columns
+	sampleBytes int
+}
+
+func (c *Converter) loadFollower() *follower {
+	if c.follower == nil {
+		f := &follower{Follower: jsonschema.NewFollower(followedType(c.schema), slices.Collect(maps.Keys(c.rules.Fixed)))}
+		e, err := evolve(c.schema, f.Type())
+		f.plan = plan{mapping: e.mapping, needsColumns: e.changed, refusal: err}
+		c.follower = f
+	}
+	return c.follower
+}
+
+// followedType returns the fields of a struct of columns, under their names in JSON.
+func followedType(columns typed.Type) typed.Type {
+	t, seen := typed.Type{Kind: typed.Struct}, map[string]bool{}
+	for _, c := range columns.Fields {
+		name, isNamed := jsonName(c)
+		if !isNamed || seen[name] {
+			continue
+		}
+		if f, ok := followedField(c, unitOf(c)); ok {
+			f.Name, seen[name] = name, true
+			t.Fields = append(t.Fields, f)
+		}
+	}
+	return t
+}
+
+func jsonName(column typed.Field) (name string, found bool) {
+	for _, identity := range column.Identities {
+		if name, found = strings.CutPrefix(identity, "name:"); found {
+			break
+		}
+	}
+	return name, found
+}
+
+// followedField returns false for a column of another format whose type JSON lacks.
+func followedField(c typed.Field, unit typed.Unit) (_ typed.Field, ok bool) {
+	switch c.Type.Kind {
+	case typed.Struct:
+		c.Type = followedType(c.Type)
+		return c, true
+	case typed.List, typed.Map:
+		last := len(c.Type.Fields) - 1
+		c.Type.Fields = slices.Clone(c.Type.Fields)
+		c.Type.Fields[last], ok = followedField(c.Type.Fields[last], unit)
+		return c, ok && (last == 0 || c.Type.Fields[0].Type.Kind == typed.String)
+	case typed.Int:
+		c.Type.Kind = typed.Long
+	case typed.Float:
+		c.Type.Kind = typed.Double
+	case typed.Binary:
+		c.Type.Kind = typed.String
+	}
+	c.Type.Unit = unit
+	return c, c.Type.Kind != typed.Timestamp && (unit == "" || unit == typed.JSON)
+}
+
+// isFollowed reports whether the table follows a record's value, which then neither names nor carries a schema.
+func (c *Converter) isFollowed(r *Record) bool {
+	if !c.rules.FollowsJSON || r.Headers.Last(schema.ValueHeader) != nil {
+		return false
+	}
+	if len(r.Value) > 0 && r.Value[0] != '{' {
+		if _, _, err := schema.CutID(r.Value); err == nil {
+			return false
+		}
+	}
+	carried, _, _ := c.values.carried(r.Value) // decodeValue meets the same error
+	return carried == nil
+}
+
+// follow is decodeValue for such a record.
+func (c *Converter) follow(ctx context.Context, r *Record) error {
+	f := c.loadFollower()
+	object, err := c.objectOf(r.Value)
+	if object == nil {
+		c.deletes = err == nil
+		return err
+	}
+	value, drifts, err := f.Read(object, &c.arena)
+	if err = cmp.Or(err, f.plan.refusal); err != nil {
+		return err
+	}
+	if drifts && len(object) <= maxSampleBytes {
+		if _, changes := c.grown(c.schema, [][]byte{object}); changes {
+			f.addSample(object)
+			return ErrNeedsColumns
+		}
+	}
+	if f.plan.needsColumns {
+		c.proposal, _ = c.grown(c.proposal, nil)
+		return ErrNeedsColumns
+	}
+	return c.fillValue(ctx, r, &decoded{plan: &f.plan, fields: value.Items})
+}
+
+// grown returns a schema with the columns for some objects, and whether that differs.
+func (c *Converter) grown(table typed.Type, objects [][]byte) (_ typed.Type, changed bool) {
+	value, changed := c.follower.Grown(objects)
+	if !changed && !c.follower.plan.needsColumns {
+		return table, false
+	}
+	e, err := c.rules.evolveJSON(table, value, true)
+	if err != nil { // the table is full, so the values stay in _extra
+		return table, false
+	}
+	return e.schema, e.changed
+}
+
+func (f *follower) addSample(object []byte) (more bool) {
+	more = len(f.sample) < maxSampleRecords && f.sampleBytes+len(object) <= maxSampleBytes
+	if more {
+		f.sample, f.sampleBytes = append(f.sample, bytes.Clone(object)), f.sampleBytes+len(object)
+	}
+	return more
+}
+
+// WantsSample reports whether the Proposal gains from the records after one that has got ErrNeedsColumns.
+func (c *Converter) WantsSample() bool { return c.follower != nil && len(c.follower.sample) > 0 }
+
+// Sample takes such a record, and reports whether there is room for more.
+func (c *Converter) Sample(r *Record) (more bool) {
+	c.arena.Reset()
+	if r.Value == nil || !c.isFollowed(r) {
+		return true
+	}
+	object, err := c.objectOf(r.Value)
+	if object != nil {
+		_, _, err = c.follower.Read(object, &c.arena)
+	}
+	return object == nil || err != nil || c.follower.addSample(object) // Convert will report the error
+}
+
+// proposeSampled makes sure that the table changes, even if the other records outvote the first.
+func (c *Converter) proposeSampled() {
+	f := c.follower
+	next, changed := c.grown(c.proposal, f.sample)
+	if !changed {
+		next, _ = c.grown(c.proposal, f.sample[:1])
+	}
+	c.proposal, f.sample, f.sampleBytes = next, nil, 0
+}
+
+// objectOf returns the JSON with a row's fields. It is nil for a value that deletes its key from an upsert table.
+func (c *Converter) objectOf(value []byte) ([]byte, error) {
+	value = connect.WithoutNullSchema(bytes.TrimPrefix(value, []byte("\ufeff")))
+	if len(value) == 0 {
+		return nil, errors.New("the value is empty")
+	}
+	isChange := bytes.Contains(value, []byte(`"op"`)) || bytes.Contains(value, []byte(`"__deleted"`))
+	if !c.rules.Upsert || !isChange {
+		return value, nil
+	}
+	var op, after, deleted []byte
+	hasContext := false
+	err := jsonschema.Members(value, &c.arena, func(name, member []byte) {
+		switch string(name) {
+		case "op":
+			op = member
+		case "after":
+			after = member
+		case "__deleted":
+			deleted = member
+		case "before", "source":
+			hasContext = hasContext || member[0] == '{'
+		}
+	})
+	isEnvelope := hasContext && bytes.HasPrefix(op, []byte(`"`)) && (after != nil || string(op) == `"d"`)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the value is no JSON object: %w", err)
+	case string(deleted) == "true", string(deleted) == `"true"`, isEnvelope && string(op) == `"d"`:
+		return nil, nil
+	case !isEnvelope:
+		return value, nil
+	case after[0] == '{':
+		return after, nil
+	}
+	var document string // as MongoDB's connector has it
+	if json.Unmarshal(after, &document) != nil || document == "" {
+		return nil, fmt.Errorf("the change event with op %.20s has no row in its field after", op)
+	}
+	return []byte(document), nil
+}
