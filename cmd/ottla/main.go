@@ -64,7 +64,7 @@ name ends in a unit of time, such as retention.ms=7d.`,
 	}
 	addGroup(root, "Run", newServe(), newDemo())
 	addGroup(root, "Work with records", newProduce(), newConsume(), newTopic(), newGroup(), newQueue(), newSchema(),
-		newTxn(), newTrash())
+		newTable(), newTxn(), newTrash())
 	addGroup(root, "Operate a cluster", newCluster(), newTop(), newDoctor(), newConfig(), newStorage(),
 		newBackup(), newQuota(), newApply(), newExport())
 	addGroup(root, "Secure a cluster", newSecurity(), newUser(), newACL())

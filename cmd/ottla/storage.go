@@ -23,7 +23,8 @@ func newStorage() *cobra.Command {
 	}
 	to.flag(c)
 	c.AddCommand(newStorageCheck(&to), newStorageStatus(&to), newStorageFlush(&to), newStorageVerify(&to),
-		newStorageReclaim(&to), newStorageRelease(&to), newStorageDropTable(&to), newStorageRetryTable(&to))
+		newStorageReclaim(&to), newStorageRelease(&to),
+		newTableDrop(&to, "storage", "drop-table"), newTableRetry(&to, "storage", "retry-table"))
 	return c
 }
 

@@ -13,45 +13,63 @@ import (
 	"ottla/protocol/config"
 )
 
-func newStorageDropTable(to *connection) *cobra.Command {
+// newTableDrop returns `ottla table drop`, or the same command under another name.
+func newTableDrop(to *connection, parent, name string) *cobra.Command {
+	var out output
 	var yes bool
 	c := &cobra.Command{
-		Use:   "drop-table NAME",
+		Use:   name + " NAME",
 		Short: "Delete an Iceberg table and its files",
-		Long: `Delete an Iceberg table, its side table and their files. NAME is as "ottla storage status" shows it,
-without the namespace. The topic must be deleted or have ottla.iceberg.mode=disabled. Its records are
-not touched, but rows that it no longer has are gone for good.
+		Long: `Delete an Iceberg table, its side table and their files. NAME is as "ottla table list" shows it. The
+topic must be deleted or have ottla.iceberg.mode=disabled. Its records are not touched.
 
-Without --yes the command changes nothing. It needs Describe and Alter on the cluster.`,
-		Example: "  ottla storage drop-table orders --yes",
+The command first says what the topic can no longer rebuild. Rows whose records are deleted or compacted
+are gone for good, and a new upsert table can get deleted rows back. On a terminal it then asks.
+Elsewhere it changes nothing without --yes.
+
+It needs Describe and Alter on the cluster, and for its warnings Describe and DescribeConfigs on the topic.`,
+		Example: fmt.Sprintf("  ottla %s %s orders --yes", parent, name),
 		Args:    cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			if args[0] == "" {
-				return usageErrorf(c, "the table's name is empty")
-			}
+		RunE: to.withTable(func(c *cobra.Command, cl *kgo.Client, name string) error {
+			forecast := storageadmin.ForecastDrop(c.Context(), cl, name)
+			warnEach(c, forecast.Warnings)
 			if !yes {
-				return fmt.Errorf("nothing was changed: add --yes to delete table %s, its side table and their files "+
-					"for good", cell(args[0]))
+				if err := confirmDrop(c, name, forecast.Refusal); err != nil {
+					return err
+				}
 			}
-			return to.withStorageClient(dropTable)(c, args)
-		},
+			if err := storageadmin.DropTable(c.Context(), cl, name); err != nil {
+				return err
+			}
+			if out.json() {
+				return out.value(c, map[string]any{"table": name, "dropped": true, "warnings": forecast.Warnings})
+			}
+			fmt.Fprintf(c.OutOrStdout(), "dropped table %s; \"ottla table list\" shows it until its files are deleted\n", name)
+			return nil
+		}),
 	}
-	c.Flags().BoolVar(&yes, "yes", false, "delete the table")
+	c.Flags().BoolVar(&yes, "yes", false, "delete the table without asking")
+	out.flag(c)
 	return c
 }
 
-func dropTable(c *cobra.Command, cl *kgo.Client, name string) error {
-	if err := storageadmin.DropTable(c.Context(), cl, name); err != nil {
-		return err
+// confirmDrop asks a person. Unlike confirmLoss it stops a script, because a table has no trash.
+func confirmDrop(c *cobra.Command, name string, refusal error) error {
+	if refusal != nil {
+		return fmt.Errorf("nothing was changed: %w", refusal)
 	}
-	fmt.Fprintf(c.OutOrStdout(), "dropped table %s; \"ottla storage status\" lists it until its files are deleted\n", name)
-	return nil
+	if !printsJSON(c) && leadsTerminal(c) && !hasOwnTerminal() {
+		return askForYes(c, c.ErrOrStderr(), "Type yes to go on: ")
+	}
+	return fmt.Errorf("nothing was changed: add --yes to delete table %s, its side table and their files for good",
+		cell(name))
 }
 
-func newStorageRetryTable(to *connection) *cobra.Command {
+// newTableRetry returns `ottla table retry`, or the same command under another name.
+func newTableRetry(to *connection, parent, name string) *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use:   "retry-table TOPIC",
+		Use:   name + " TOPIC",
 		Short: "Try the records in an Iceberg side table again",
 		Long: `Decode the rejected records of a topic again, after you have registered or corrected a schema, and
 then flush its table. Those that decode move from the side table to the table, even if the topic no
@@ -60,16 +78,16 @@ has changed since is dropped.
 
 The brokers go on if you interrupt the command, and it is safe to repeat. It needs Describe and Alter
 on the cluster, and DescribeConfigs on the topic.`,
-		Example:           "  ottla storage retry-table orders",
+		Example:           fmt.Sprintf("  ottla %s %s orders", parent, name),
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeTopics,
-		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, topic string) error {
+		RunE: to.withTable(func(c *cobra.Command, cl *kgo.Client, topic string) error {
 			t, err := storageadmin.RetryTable(c.Context(), cl, topic)
 			if err != nil {
 				return err
 			}
 			if t.Rejected > 0 {
-				warnf(c, "some records are still rejected; the column reason of ottla_errors.%s says why", topic)
+				warnf(c, `some records are still rejected; "ottla table rejected %s" says why`, topic)
 			}
 			if out.json() {
 				return out.value(c, t)
@@ -181,6 +199,6 @@ func (g *tableGuard) explain(err error) error {
 func (g *tableGuard) remark(c *cobra.Command, topic string) {
 	if g.modes[topic] != "" {
 		fmt.Fprintf(c.ErrOrStderr(), "the Iceberg table of topic %s stays, with all its rows; "+
-			"see \"ottla storage drop-table --help\"\n", topic)
+			"see \"ottla table drop --help\"\n", topic)
 	}
 }

@@ -29,12 +29,13 @@ func TestStorageCommandsFollowATable(t *testing.T) {
 	b.prints(t, "cluster health --wait 1m", "table t (1 record)", "ottla_errors")
 	b.prints(t, "storage verify t", "verified 1 object")
 
-	b.failsWith(t, "storage drop-table t", "add --yes")
+	b.failsWith(t, "storage drop-table t", "nothing was changed")
 	b.failsWith(t, "storage drop-table t --yes", "cannot drop table t")
 	b.failsWith(t, "storage drop-table absent --yes", "cannot drop table absent")
 	b.prints(t, "topic alter t --set ottla.iceberg.mode=disabled")
 	b.prints(t, "storage status t", "disabled", "/tables/t")
 	b.failsWith(t, "storage flush t", "is not written to a table")
+	b.failsWith(t, "storage drop-table t", "add --yes")
 	b.prints(t, "storage drop-table t --yes", "dropped table t")
 }
 
@@ -206,8 +207,8 @@ func TestTableConfigsThatDoNotFitAreRefused(t *testing.T) {
 	b.prints(t, enable)
 	b.prints(t, "storage flush t")
 	b.prints(t, "cluster health --wait 1m", "the rows of their keys may be outdated")
-	b.failsWith(t, "topic alter t --set ottla.iceberg.upsert=false", "drop-table t")
-	b.failsWith(t, "topic alter t --set ottla.iceberg.mode=schema", "drop-table t")
+	b.failsWith(t, "topic alter t --set ottla.iceberg.upsert=false", "table drop t")
+	b.failsWith(t, "topic alter t --set ottla.iceberg.mode=schema", "table drop t")
 
 	b.prints(t, "topic create e --iceberg -c ottla.iceberg.retention.ms=3600000")
 	b.ottla(t, "v\n", "produce", "e")

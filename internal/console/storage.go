@@ -86,7 +86,8 @@ func showStorage(r *request) error {
 type topicTable struct {
 	Topic    *topicLayout
 	Table    *tableRow // nil if the topic has none, or if Denied
-	Denied   bool      // the topic has a table, but the user may not describe the cluster
+	Denied   bool      // the topic has a table, but the user may neither read it nor describe the cluster
+	Content  tableContent
 	Notes    []string
 	Catalog  string // its URL, as this browser reaches the node
 	NoSchema bool   // the subject of its values is known to have no version
@@ -101,6 +102,11 @@ func showTopicTable(r *request, t *topicLayout) error {
 	switch s, err := storageadmin.DescribeStoredTopic(r.ctx, r.client, t.Name); {
 	case errors.Is(err, storageadmin.ErrNotStored):
 	case denied(err):
+		if v := data.Content.read(r, t.Name); v != nil {
+			data.Table = &tableRow{v.TableStatus}
+			data.Notes = storageNotes(&storageadmin.StorageStatus{Missing: v.Missing, Warnings: v.Warnings})
+			break
+		}
 		if modes, modesErr := storageadmin.TableModes(r.ctx, r.client, t.Name); len(modes) == 0 {
 			return errors.Join(err, modesErr)
 		}
@@ -110,6 +116,7 @@ func showTopicTable(r *request, t *topicLayout) error {
 	default:
 		if i := slices.IndexFunc(s.Tables, func(t storageadmin.TableStatus) bool { return !t.TopicDeleted }); i >= 0 {
 			data.Table, data.Notes = &tableRow{s.Tables[i]}, storageNotes(s)
+			data.Content.read(r, t.Name)
 		}
 	}
 	if !t.Internal {

@@ -21,7 +21,7 @@ func (s *Service) Drop(ctx context.Context, name string) error {
 	img := s.image.Load()
 	t := img.TableNamed(name)
 	if t == nil {
-		return fmt.Errorf("there is no table %.300s; `ottla storage status` lists the tables", name)
+		return fmt.Errorf("there is no table %.300s; `ottla table list` shows the tables", name)
 	}
 	if modeOf(img, t.ID) != config.TableDisabled {
 		return fmt.Errorf("topic %s still writes to the table: set its ottla.iceberg.mode to disabled first", t.Topic)

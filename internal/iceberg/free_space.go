@@ -41,7 +41,7 @@ func (b *sparingBucket) Put(ctx context.Context, key string, body io.ReaderAt, s
 		if b.writing.Add(size) > b.room() {
 			return fmt.Errorf("the disk of %s is too full for the table's files. "+
 				"Grow the volume, or set the topic's ottla.iceberg.mode to disabled, which lets retention delete "+
-				"records that the table lacks. `ottla storage drop-table` then frees the table's own space", b.dir)
+				"records that the table lacks. `ottla table drop` then frees the table's own space", b.dir)
 		}
 	}
 	return b.Bucket.Put(ctx, key, body, size)

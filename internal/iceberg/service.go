@@ -58,6 +58,8 @@ type Service struct {
 	image    atomic.Pointer[image.Image]
 	lags     lagMonitor
 
+	summaries summaries
+
 	rounds, publications, merges, sweeps, upserts semaphore
 
 	ctx     context.Context

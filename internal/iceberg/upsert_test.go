@@ -280,7 +280,7 @@ func TestATableWithRowsDoesNotBecomeAnUpsertTable(t *testing.T) {
 		w.put(0, 0, "k", "v")
 		w.flush()
 		w.setConfig(tableconfig.Upsert, "true")
-		if got, err := w.service(0).Flush(w.Context(), "t"); err != nil || !strings.Contains(got[0].Error, "drop-table") {
+		if got, err := w.service(0).Flush(w.Context(), "t"); err != nil || !strings.Contains(got[0].Error, "table drop") {
 			t.Errorf("flush: %+v, %v", got, err)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/iceberg"
+	"ottla/internal/meta/private"
 	"ottla/internal/storage/backup"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/custody"
@@ -250,4 +251,9 @@ func (s *Service) CheckTables(overrides map[string]map[string]string, done func(
 // SaveTable is iceberg.Service.Save, for the handlers that delete records.
 func (s *Service) SaveTable(ctx context.Context, id protocol.TopicID) (held bool, err error) {
 	return s.o.Tables.Save(ctx, id)
+}
+
+// ViewTables is iceberg.Service.View, for the handlers.
+func (s *Service) ViewTables(rights private.TableRights, question []byte, done func([]byte, error)) {
+	s.o.Tables.View(rights, question, done)
 }

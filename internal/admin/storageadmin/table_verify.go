@@ -63,7 +63,7 @@ func (v tableVerification) results(incomplete string) (tables []status.VerifiedT
 		t := v[name]
 		if t.Damaged > 0 {
 			failed.Add("files are missing or corrupt, so queries can fail. Put them back from the old store or a "+
-				"backup, or give all rows up with `ottla storage drop-table`", name)
+				"backup, or give all rows up with `ottla table drop`", name)
 		} else if t.Error != "" {
 			failed.Add(health.WithoutObjectKeys(t.Error), name)
 		}

@@ -71,6 +71,7 @@ var Table = []Row{
 	{Tag: protocol.StorageCommandTag, Name: "storage command", Needs: protocol.OpAlter,
 		Audit: "Storage", effect: fromJSON(storageEffect)},
 	{Tag: protocol.StorageStatusTag, Name: "storage status", Needs: protocol.OpDescribe},
+	{Tag: TablesTag, Name: "tables", Needs: OwnRights},
 	{Tag: topicrestore.Tag, Name: "topic restore", Needs: OwnRights,
 		Audit: "RestoreTopic", effect: fromJSON(restoreEffect)},
 	{Tag: topicrestore.SchemasTag, Name: "schema restore", Needs: OwnRights, AnyBroker: true,

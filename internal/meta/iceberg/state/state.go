@@ -51,8 +51,8 @@ func (t *Table) CheckUpsertMode(wanted string) error {
 	if t.UpsertMode != "" {
 		has = "ottla.iceberg.upsert=true and ottla.iceberg.mode=" + t.UpsertMode
 	}
-	return fmt.Errorf("table %s was filled with %s. To build a new one from the records that the topic still has, "+
-		"set ottla.iceberg.mode=disabled and run `ottla storage drop-table %[1]s` first", t.Name(), has)
+	return fmt.Errorf("table %s was filled with %s. A new one gets only the records that the topic still has. For "+
+		"that, first set ottla.iceberg.mode=disabled and run `ottla table drop %[1]s`, which says what is lost", t.Name(), has)
 }
 
 // Name is the table's name in the catalog, without the namespace.
