@@ -5,6 +5,7 @@ package columns
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/registry/connect"
@@ -112,12 +113,22 @@ func (c *Converter) keyOf(r *Record) datafile.Key {
 		return k
 	}
 	for i := headersAt + 1; i < len(c.row); i++ {
-		if connect.IsUnavailable(&c.row[i]) {
+		v := &c.row[i]
+		mayBeExtra := len(v.Bytes) > 0 && v.Bytes[0] == '{' && HoldsUndeclared(c.schema.Fields[i])
+		if connect.IsUnavailable(v) || (mayBeExtra && connect.HasUnavailableMember(v.Bytes)) {
 			k.Effect = datafile.Patch
 		}
 	}
 	return k
 }
+
+// HoldsUndeclared reports whether a column is _extra: a JSON object of the fields that are in no other column.
+func HoldsUndeclared(column typed.Field) bool {
+	return slices.Contains(column.Identities, "json:_extra")
+}
+
+// HoldsJSONText reports whether a column's values, or the elements of its lists, are JSON text.
+func HoldsJSONText(column typed.Field) bool { return unitOf(column) == typed.JSON }
 
 // RejectedKey returns the key that a retry would give a row of the side table, if any. It fails if that depends on
 // a schema that the registry does not give now.

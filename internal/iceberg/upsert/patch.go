@@ -9,7 +9,6 @@ import (
 	"slices"
 	"unsafe"
 
-	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/registry/connect"
 	"ottla/internal/registry/typed"
@@ -17,28 +16,14 @@ import (
 
 var errTooManyPatches = errors.New("the rows do not fit into memory together")
 
-// partialRow is a new row with placeholders.
-type partialRow struct {
-	values []typed.Value
-	gaps   []gap
-}
-
-// gap is a column with a placeholder.
-type gap struct {
-	column      int
-	placeholder typed.Value
-	filled      bool
-	from        place // of the latest row that has decided its value
-}
-
 // patch replaces rows with complete copies, as many at a time as memory allows. A placeholder stays if the table
 // never had the value.
 func (c *committer) patch(ctx context.Context, partial []candidate) error {
 	out := output{committer: c}
 	defer out.close()
-	files := c.files
+	files, layout := c.files, layoutOf(c.schema)
 	for n := len(partial); len(partial) > 0; {
-		p := patcher{committer: c, inputs: files, candidates: partial[:min(n, len(partial))]}
+		p := patcher{committer: c, layout: layout, inputs: files, candidates: partial[:min(n, len(partial))]}
 		if err := p.run(ctx); errors.Is(err, errTooManyPatches) {
 			n = len(p.candidates) / 2
 			continue
@@ -47,7 +32,7 @@ func (c *committer) patch(ctx context.Context, partial []candidate) error {
 		}
 		for i, w := range p.candidates {
 			row := p.rows[i]
-			if slices.ContainsFunc(row.gaps, func(g gap) bool { return connect.IsUnavailable(&row.values[g.column]) }) {
+			if !layout.complete(row) {
 				c.result.Unavailable++
 			}
 			c.kill(w.rowID)
@@ -63,6 +48,7 @@ func (c *committer) patch(ctx context.Context, partial []candidate) error {
 // patcher completes some rows.
 type patcher struct {
 	*committer
+	layout     rowLayout
 	inputs     []*file
 	candidates []candidate
 	rows       []partialRow // for each candidate
@@ -119,27 +105,25 @@ func (p *patcher) visit(
 
 func (p *patcher) begin(to *partialRow, _ rowID, values []typed.Value) {
 	to.values = p.clone(typed.OfItems(values)).Items
-	for i := range values {
-		if connect.IsUnavailable(&values[i]) && !columns.IsBase(p.schema.Fields[i]) {
-			to.gaps = append(to.gaps, gap{column: i, placeholder: to.values[i]})
-		}
-	}
+	to.gaps = p.layout.gapsIn(to.values)
 }
 
 // fill takes the earlier rows of a key in any order.
 func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 	from := placeIn(values)
 	isTombstone := p.inputs[id.file].isNew && p.keyOf(id).Effect == datafile.Delete
+	extra := p.layout.extra(values)
 	for i := range to.gaps {
 		g := &to.gaps[i]
-		if connect.IsUnavailable(&values[g.column]) || (g.filled && g.from.isAfter(from)) {
+		found := p.layout.find(g, values, extra)
+		if connect.IsUnavailable(&found.value) || (g.decided && g.from.isAfter(from)) {
 			continue
 		}
-		g.filled, g.from = true, from
-		to.values[g.column] = g.placeholder
-		if !isTombstone {
-			to.values[g.column] = p.clone(values[g.column])
-		}
+		mayHaveMisfit := !found.value.Valid && p.layout.isIncomplete(values)
+		found.value = p.clone(found.value)
+		p.held += int64(len(found.member.Written) + len(found.member.Value))
+		g.decided, g.from = true, from
+		g.known, g.earlier = !isTombstone && !mayHaveMisfit, found
 	}
 }
 
