@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -20,33 +19,42 @@ func newSchemaInfer(f *schemaFlags) *cobra.Command {
 		Use:   "infer TOPIC",
 		Short: "Propose a JSON Schema from a topic's records",
 		Long: `Print a JSON Schema that fits up to 10,000 committed records from the start and the end of a topic's
-partitions. It requires no property and allows further ones. Remarks go to standard error. With
---output json, the schema is a string in an object, as "ottla schema get" prints it.`,
+partitions. It requires no property and allows further ones. If the subject has a JSON Schema, the
+proposal only adds to that. Remarks go to standard error. With --output json, the schema is a string
+in an object, as "ottla schema get" prints it.`,
 		Example: `  ottla schema infer visits > visits.json
   ottla schema infer visits --register`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
-			if f.registry.given() && !register {
-				return usageErrorf(c, "--registry needs --register")
-			}
 			topic, part := args[0], "value"
 			if key {
 				part = "key"
 			}
 			return f.to.use(c, func(cl *kgo.Client) error {
-				proposal, err := infer.Schema(c.Context(), cl, topic, part)
+				registry, done, err := f.registry.connect(c.Context(), &f.to)
 				if err != nil {
 					return err
+				}
+				defer done()
+				proposal, err := infer.SchemaIn(c.Context(), cl, registry, topic, part)
+				if err != nil {
+					return err
+				}
+				s := api.Schema{Subject: topic + "-" + part}
+				s.Type, s.Text, s.References = schema.JSON, proposal.Text, proposal.References
+				operation := "register the schema for subject " + s.Subject
+				if register && proposal.Refusal != nil {
+					return cannotInRegistry(operation, proposal.Refusal)
 				}
 				for _, note := range proposal.Notes {
 					c.PrintErrln(escapeControls(note))
 				}
-				s := api.Schema{Subject: topic + "-" + part, Content: api.Content{Type: schema.JSON, Text: proposal.Text}}
 				if register {
-					if err := f.registerInferred(c, &s); err != nil {
-						return err
+					if s.Version, s.ID, err = registerInferred(c, registry, s, proposal.OnlyAdds); err != nil {
+						return cannotInRegistry(operation, err)
 					}
+					c.PrintErrf("registered as version %d of subject %s\n", s.Version, s.Subject)
 				}
 				if register && !key && !f.registry.given() {
 					hintAtTable(c, cl, topic)
@@ -60,19 +68,18 @@ partitions. It requires no property and allows further ones. Remarks go to stand
 	return c
 }
 
-// registerInferred fills in the version and the id.
-func (f *schemaFlags) registerInferred(c *cobra.Command, s *api.Schema) error {
-	return f.use(c, "register the schema for subject "+s.Subject, func(ctx context.Context, r client.Client) error {
-		registered, err := registerSchema(ctx, r, *s, false, fmt.Sprintf(`
+func registerInferred(
+	c *cobra.Command, registry client.Client, s api.Schema, onlyAdds bool,
+) (version int32, id *int32, _ error) {
+	level := "none" // added properties fail BACKWARD, and wider types fail FORWARD
+	if onlyAdds {
+		level = "forward"
+	}
+	registered, err := registerSchema(c.Context(), registry, s, false, fmt.Sprintf(`
 You can keep the current version: if it is an open JSON Schema, a table puts new properties in _extra.
-Or run this and try again, with none in place of forward if more has changed than added properties:
-  ottla schema config %s --compatibility forward`, s.Subject))
-		if err == nil {
-			s.Version, s.ID = registered.Version, registered.ID
-			c.PrintErrf("registered as version %d of subject %s\n", s.Version, s.Subject)
-		}
-		return err
-	})
+The proposal only adds properties and widens types. To allow that, run this and try again:
+  ottla schema config %s --compatibility %s`, s.Subject, level))
+	return registered.Version, registered.ID, err
 }
 
 func hintAtTable(c *cobra.Command, cl *kgo.Client, topic string) {

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -64,4 +67,56 @@ func TestTheConsoleInfersAsItsUser(t *testing.T) {
 		u.sees(n, "topic/table/infer?name=t", "", 200, offer)
 		newQueueUser(b, "guest", "describe topic/t").sees(n, "topic/table/infer?name=t", "", 403, "Cannot read")
 	}
+}
+
+func TestInferAddsToTheRegisteredSchemaAndItsAdviceWorks(t *testing.T) {
+	s := transcript{t, startBroker(t)}
+	s.prints(`{"amount":1,"gone":"x","later":null}`, "produce t", "")
+	s.prints("", "schema infer t --register", "/later gets no type yet")
+	s.prints("", "topic trim t --all", "")
+	s.prints(`{"amount":9.5,"gone":null}`, "produce t", "")
+	s.prints("", "schema infer t --register", "version 2 of") // wider types pass the default level
+	s.prints("", "topic trim t --all", "")
+	s.prints(`{"amount":null,"gone":7,"later":true}`+"\n"+`{"amount":2}`, "produce t", "")
+	const advice = "schema config t-value --compatibility none"
+	s.fails("", "schema infer t --register", advice)
+	s.prints("", advice, "")
+	s.prints("", "schema infer t --register", "/gone keeps its registered type")
+	s.prints("", "schema get t-value", `"amount": { "type": [ "number", "null" ] }, `+
+		`"gone": { "type": [ "string", "null" ] }, "later": { "type": "boolean" }`)
+
+	s.prints(`{"a":1}`, "produce avro", "")
+	s.prints("", "schema register avro-value "+inputFile(t, `"long"`)+" --type avro", "")
+	s.prints("", "schema config avro-value --compatibility none", "")
+	s.prints("", "schema infer avro", "ignores subject avro-value")
+	s.fails("", "schema infer avro --register", "has the format AVRO")
+}
+
+func TestInferNamesWhyMostLinesAreNotJSON(t *testing.T) {
+	s := transcript{t, startBroker(t)}
+	const lines = `{"a":1}` + "\n" + `{"a":2}` + "\n" + `{"a":3}` + "\n"
+	var zipped bytes.Buffer
+	w := gzip.NewWriter(&zipped)
+	if _, err := w.Write([]byte(lines)); err != nil || w.Close() != nil {
+		t.Fatal("cannot compress")
+	}
+	wide := strings.Join(strings.Split(lines, ""), "\x00") + "\x00"
+	for i, c := range []struct{ file, cause string }{
+		{"[\n" + `{"a":1},` + "\n" + `{"a":2}` + "\n]\n", "one array"},
+		{"[\n  {\n    \"a\": 1\n  },\n  {\n    \"a\": 2\n  }\n]\n", "one array"},
+		{`[{"a":1},{"a":2}]`, "one array"},
+		{"{\n  \"a\": [\n    1,\n    2\n  ],\n  \"b\": [\n    {}\n  ]\n}\n", "pretty-printed"},
+		{"\xff\xfe" + wide, "UTF-16"},
+		{"\x00" + wide, "UTF-16"},
+		{zipped.String(), "gzip"},
+		{"id;name\r\n1;a\r\n" + `{"a":1}`, "CSV"},
+		{"{'a': 1}\n", "single quotes"},
+		{"[INFO] started\n", "plain text"},
+	} {
+		topic := fmt.Sprint("t", i)
+		s.prints(c.file, "produce --raw "+topic, "")
+		s.fails("", "schema infer "+topic, c.cause)
+	}
+	s.prints("\ufeff"+strings.ReplaceAll(lines, "\n", "\r\n"), "produce --raw windows", "")
+	s.prints("", "schema infer windows", "used 3 of 3")
 }

@@ -23,7 +23,7 @@ const (
 // name the places that get no typed column.
 func Infer(records [][]byte) (text []byte, notes []string) {
 	in := inference{fieldsLeft: typed.MaxFields}
-	keywords := in.keywords(records, "", 0)
+	keywords := cmp.Or(in.keywords(records, "", 0), `"properties":{}`)
 	return fmt.Appendf(nil, `{"$schema":"http://json-schema.org/draft-07/schema#",%s}`, keywords), in.notes
 }
 
@@ -52,20 +52,18 @@ func (in *inference) typesOf(values [][]byte) (types []jsonType, nullable bool) 
 	return types, nullable
 }
 
-// keywords returns the subschema for the values of one place, without its braces.
+// keywords returns the subschema for the values of one place, without its braces. It is empty if they are all
+// null or empty. Such a place stays undeclared, so that a table makes no column before its type is known.
 func (in *inference) keywords(values [][]byte, place string, depth int) string {
 	types, nullable := in.typesOf(values)
 	if len(types) == 0 {
-		return in.anyValue(place, "no value for it")
+		return ""
 	}
 	if len(types) > 1 {
 		return in.anyValue(place, fmt.Sprintf("both %ss and %ss", types[0], types[1]))
 	}
 	t, more := types[0], ""
-	fit := func(kind typed.Kind) bool {
-		c := scalarColumn(t, kind)
-		return !slices.ContainsFunc(values, func(v []byte) bool { return in.reader(v).read(c, new(typed.Value), 0) != nil })
-	}
+	fit := func(kind typed.Kind) bool { return in.fit(values, t, kind) }
 	switch t {
 	case numberType:
 		kind := typed.Double // also for 1.0, whose producer has a floating-point type
@@ -92,10 +90,14 @@ func (in *inference) keywords(values [][]byte, place string, depth int) string {
 			return in.anyValue(place, "too many levels or fields")
 		}
 		in.fieldsLeft--
-		if t == arrayType {
-			more = `,"items":{` + in.keywords(in.childrenOf(values).all, place+"/*", depth+1) + "}"
-		} else {
+		if t == objectType {
 			more = in.object(in.childrenOf(values), place, depth)
+		} else {
+			more = subschema("items", in.keywords(in.childrenOf(values).all, place+"/*", depth+1))
+		}
+		if more == "" {
+			in.fieldsLeft++
+			return ""
 		}
 	}
 	if nullable {
@@ -104,8 +106,26 @@ func (in *inference) keywords(values [][]byte, place string, depth int) string {
 	return fmt.Sprintf(`"type":"%s"%s`, t, more)
 }
 
+// fit reports whether a column of a kind holds all values, which have type t or are null.
+func (in *inference) fit(values [][]byte, t jsonType, kind typed.Kind) bool {
+	c := scalarColumn(t, kind)
+	return !slices.ContainsFunc(values, func(v []byte) bool { return in.reader(v).read(c, new(typed.Value), 0) != nil })
+}
+
+// subschema returns a keyword after a comma, or nothing for a subschema without keywords.
+func subschema(name, keywords string) string {
+	if keywords == "" {
+		return ""
+	}
+	return `,"` + name + `":{` + keywords + "}"
+}
+
+func (in *inference) note(place, remark string) {
+	in.notes = append(in.notes, placeName(place)+" "+remark)
+}
+
 func (in *inference) anyValue(place, found string) string {
-	in.notes = append(in.notes, placeName(place)+" stays JSON text in a table: the sample has "+found)
+	in.note(place, "stays JSON text in a table: the sample has "+found)
 	return `"description":"Any value: the sample has ` + found + `"`
 }
 
@@ -160,25 +180,55 @@ func (c *sampledChildren) nameLast(k propertyKey) {
 	c.byName[name] = append(c.byName[name], c.all[len(c.all)-1])
 }
 
-// object returns the keywords of a map or a struct, after a comma.
-func (in *inference) object(c *sampledChildren, place string, depth int) string {
+// isMap reports whether the names of some objects are data.
+func (in *inference) isMap(c *sampledChildren, depth int) bool {
 	types, _ := in.typesOf(c.all)
 	sparse := len(c.names) >= minMapNames && len(types) == 1 && len(c.all)*mapSparseness <= len(c.names)*c.parents
 	wide := len(c.names) > maxStructNames && depth > 0 // a wide record keeps its first columns
 	hasCommon := slices.ContainsFunc(c.names, func(name string) bool { return 2*len(c.byName[name]) > c.parents })
-	if ((sparse && !hasCommon) || wide) && !c.inexact {
+	return ((sparse && !hasCommon) || wide) && !c.inexact
+}
+
+// object returns the keywords of a map or a struct, after a comma, or nothing if no property has a type.
+func (in *inference) object(c *sampledChildren, place string, depth int) string {
+	if in.isMap(c, depth) {
 		in.fieldsLeft--
-		return `,"additionalProperties":{` + in.keywords(c.all, place+"/*", depth+1) + "}"
+		return subschema("additionalProperties", in.keywords(c.all, place+"/*", depth+1))
 	}
-	names := c.names[:min(len(c.names), in.fieldsLeft)]
+	return subschema("properties", in.properties(c, c.names, place, depth))
+}
+
+// properties returns the subschemas for some of the names in c, without the braces around them.
+func (in *inference) properties(c *sampledChildren, wanted []string, place string, depth int) string {
+	names := wanted[:min(len(wanted), max(in.fieldsLeft, 0))]
 	in.fieldsLeft -= len(names)
-	if c.undeclared || len(names) < len(c.names) {
-		in.notes = append(in.notes, placeName(place)+" has too many or unusable names: a table keeps those in _extra")
+	if c.undeclared || len(names) < len(wanted) {
+		in.note(place, "has too many or unusable names: a table keeps those in _extra")
 	}
-	b := []byte(`,"properties":{`)
-	for i, name := range names {
-		b = appendString(appendComma(b, i), name)
-		b = fmt.Appendf(b, ":{%s}", in.keywords(c.byName[name], place+pointerStep(name), depth+1))
+	var b []byte
+	for _, name := range names {
+		keywords := in.keywords(in.valuesOf(c, name, depth), place+pointerStep(name), depth+1)
+		if keywords == "" {
+			in.fieldsLeft++
+			in.note(place+pointerStep(name), "gets no type yet: the sample has only null or empty values")
+			continue
+		}
+		b = appendString(appendComma(b, len(b)), name)
+		b = fmt.Appendf(b, ":{%s}", keywords)
 	}
-	return string(b) + "}"
+	return string(b)
+}
+
+// valuesOf returns the values of a property. An upsert table recognizes Debezium's envelope only if the schema declares
+// after, and before or source. So where the sample has only nulls for one row of the envelope, the other stands in.
+func (in *inference) valuesOf(c *sampledChildren, name string, depth int) [][]byte {
+	values := c.byName[name]
+	needed := name == "after" || (name == "before" && c.byName["source"] == nil)
+	if depth > 0 || !needed || c.byName["op"] == nil {
+		return values
+	}
+	if types, _ := in.typesOf(values); len(types) > 0 {
+		return values
+	}
+	return slices.Concat(c.byName["before"], c.byName["after"])
 }
