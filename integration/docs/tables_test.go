@@ -14,7 +14,8 @@ const tablesPage, jsonLines = "docs/use/tables.md", "From JSON lines to typed co
 
 func TestTablesFromTheShell(t *testing.T) {
 	runSections(t, newShell(t), gettingStarted+" "+tablesPage+" docs/use/upsert-tables.md", "Start a node",
-		"Fill a table", jsonLines, "Modes", "Retention and lag", "Deleting", "Keep the latest value of each key")
+		"Fill a table", jsonLines, "Modes", "Retention and lag", "Deleting", "Keep the latest value of each key",
+		"Copy a database table with Debezium")
 }
 
 // commitATable makes a node export the metrics of tables.
