@@ -86,7 +86,7 @@ func hintAtTable(c *cobra.Command, cl *kgo.Client, topic string) {
 	modes, _ := storageadmin.TableModes(c.Context(), cl, topic) // the command has succeeded even without a hint
 	switch modes[topic] {
 	case "schema":
-		c.PrintErrf("to add the records that the table has rejected, run: ottla storage retry-table %s\n", topic)
+		c.PrintErrf("to add the records that the table has rejected, run: ottla table retry %s\n", topic)
 	case "":
 		c.PrintErrf("for a table with these columns, run: ottla topic alter %s --set ottla.iceberg.mode=schema\n", topic)
 	case "key_value":

@@ -38,6 +38,14 @@ var icebergWorkloads = []workload{
 		variants: ottlaOnly, sandboxed: tableUpserts{}.load, cold: true,
 	},
 	{
+		name: "tables-json", what: "a table that follows steady JSON, beside one with a registered schema",
+		variants: ottlaOnly, sandboxed: loadFollowing, targets: map[string]figureTarget{followingCost: {atMost: 1.2}},
+	},
+	{
+		name: "tables-widening", what: "the widening of a column with 1 and with 10 million rows",
+		variants: ottlaOnly, sandboxed: loadWidening, cold: true,
+	},
+	{
 		name: "tables-memory", what: "the memory of a node with 10 and with 100 busy topics, without and with tables",
 		variants: ottlaOnly, sandboxed: loadTableMemory, cold: true,
 	},

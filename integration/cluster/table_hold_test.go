@@ -180,7 +180,7 @@ func TestATableLeavesRoomOnItsDiskAndNamesTheWayOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newFullTableRig(t, 1<<20, 1)
 		r.all.expectKeptFrom(t, 0)
-		if tables, _ := r.status(); !strings.Contains(tables["t"].Commit.Error, "drop-table") {
+		if tables, _ := r.status(); !strings.Contains(tables["t"].Commit.Error, "table drop") {
 			t.Fatalf("got %+v", tables)
 		}
 		r.setMode("t", config.TableDisabled)

@@ -98,6 +98,39 @@ func TestATypedTableKeepsItsColumnsAfterAnUpgrade(t *testing.T) {
 	})
 }
 
+func TestATableOfAReleaseWidensOnlyInTheModeJSON(t *testing.T) {
+	forEachReleaseWithAStore(t, func(h *storeHistory, old build) {
+		n, rows := h.newNode(), 0
+		n.start(old)
+		n.ottla(old, 0, "", "topic", "create", "pay", "--iceberg=schema")
+		flush := func(b build, want string) {
+			rows++
+			n.ottla(b, 0, fmt.Sprintf(`pay +%d +0 `, rows), "storage", "flush", "pay")
+			want = `"name":"amount","required":false,"type":"` + want + `"`
+			if got := currentColumns(h.t, strings.TrimPrefix(h.url, "file://")); !strings.Contains(got, want) {
+				h.t.Errorf("after %d rows the columns are %s, want %s", rows, got, want)
+			}
+		}
+		write := func(b build, jsonType, amount string) {
+			n.pipe(b, `{"type": "object", "properties": {"amount": {"type": "`+jsonType+`"}}}`,
+				"schema", "register", "pay-value", "-", "--type", "json")
+			n.pipe(b, `{"amount": `+amount+"}\n", "produce", "pay", "--schema", "pay-value")
+			flush(b, "long")
+		}
+		write(old, "integer", "10")
+		n.stop()
+		n.start(h.now)
+		n.ottla(h.now, 1, "finalize", "topic", "alter", "pay", "--set", "ottla.iceberg.mode=json")
+		n.awaitClock()
+		n.ottla(h.now, 0, "the upgrade is finalized", "cluster", "finalize")
+		write(h.now, "number", "9.5")
+
+		n.ottla(h.now, 0, "", "topic", "alter", "pay", "--set", "ottla.iceberg.mode=json")
+		n.pipe(h.now, `{"amount": 0.5}`+"\n", "produce", "pay")
+		flush(h.now, "double")
+	})
+}
+
 // currentColumns returns the fields of the only table in a store.
 func currentColumns(t *testing.T, store string) string {
 	t.Helper()

@@ -118,6 +118,12 @@ func uploads(r *http.Request, file string) bool {
 // duringUpload holds a node's next upload of such a file while act runs, and returns the file's key.
 func (c *cluster) duringUpload(n *process.Node, file string, act func()) (key string) {
 	c.t.Helper()
+	return c.duringUploadAfter(func() {}, n, file, act)
+}
+
+// duringUploadAfter is duringUpload for an upload that cause brings about.
+func (c *cluster) duringUploadAfter(cause func(), n *process.Node, file string, act func()) (key string) {
+	c.t.Helper()
 	held, release := make(chan string), make(chan struct{})
 	defer close(release)
 	c.proxies[n].Intercept(func(r *http.Request) seaweed.Fault {
@@ -130,6 +136,7 @@ func (c *cluster) duringUpload(n *process.Node, file string, act func()) (key st
 		}
 		return seaweed.NoFault
 	})
+	cause()
 	select {
 	case key = <-held:
 		act()

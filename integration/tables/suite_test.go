@@ -40,6 +40,8 @@ func TestTables(t *testing.T) {
 		run    func(*testing.T, *cluster)
 	}{
 		{"faults", []string{inS3}, eachRecordIsThereOnce},
+		{"drift", []string{inS3}, everyValueOfDriftingJSONIsFound(false)},
+		{"drift-upsert", []string{inS3}, everyValueOfDriftingJSONIsFound(true)},
 		{"commits", []string{inDirectory}, aThousandCommitsLeaveFewFiles},
 		{"key-value", both, rowsEqualTheCommittedRecords},
 		{"avro", both, rowsEqualTheDecodedRecords("AVRO")},

@@ -66,7 +66,7 @@ func TestATableIsSweptDroppedAndFilledAgainWhateverFails(t *testing.T) {
 				w.memory.Set(old.Main.Key, make([]byte, old.Main.Size))
 				w.restart(0)
 				w.settle()
-				if tables, _ := w.service(0).Status("t"); !strings.Contains(tables[0].Commit.Error, "drop-table t") {
+				if tables, _ := w.service(0).Status("t"); !strings.Contains(tables[0].Commit.Error, "table drop t") {
 					t.Errorf("the status is %+v", tables)
 				}
 			}
@@ -94,7 +94,7 @@ func TestADeletedDirectoryFailsFlushesAndCommits(t *testing.T) {
 			}
 			flushed, err := w.service(0).Flush(t.Context(), "t")
 			after := w.service(0).image.Load().Table(worldTopic)
-			if w.check(err); !strings.Contains(flushed[0].Error, "drop-table") || !after.Equal(before) {
+			if w.check(err); !strings.Contains(flushed[0].Error, "table drop") || !after.Equal(before) {
 				t.Errorf("the flush reports %+v of %+v", flushed, after)
 			}
 		})

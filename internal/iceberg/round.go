@@ -47,7 +47,7 @@ func (c *committer) round(ctx context.Context) outcome {
 	}
 	base, err := c.current(ctx, t)
 	if table.Damaged(err) {
-		err = fmt.Errorf("%w; put the file back, or disable the mode and run `ottla storage drop-table %s`", err, t.Name())
+		err = fmt.Errorf("%w; put the file back, or disable the mode and run `ottla table drop %s`", err, t.Name())
 	}
 	if err != nil {
 		return outcome{err: err}

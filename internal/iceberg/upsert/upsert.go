@@ -153,7 +153,7 @@ func (c *committer) checkLimit(context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("the upsert table would have %d keys in %d MiB, and its limits are %d keys and %d MiB. Set "+
-		"ottla.iceberg.mode=disabled, drop the table, and build it again without ottla.iceberg.upsert",
+		"ottla.iceberg.mode=disabled, and see what `ottla table drop` would lose; a table without upserts has no limit",
 		size.Rows, size.Bytes>>20, c.Limit.Rows, c.Limit.Bytes>>20)
 }
 

@@ -25,15 +25,15 @@ type Follower struct {
 
 // NewFollower returns a reader for a struct that has no fields _extra. The fields with the ids fixed cannot widen.
 func NewFollower(t typed.Type, fixed []int32) *Follower {
-	f := &Follower{fixed: fixed, fields: countFields(t)}
+	f := &Follower{fixed: fixed, fields: countColumns(t)}
 	f.root = f.column(typed.Field{Type: t}, 0)
 	return f
 }
 
-// countFields includes each struct's _extra.
-func countFields(t typed.Type) (n int) {
+// countColumns includes each struct's _extra.
+func countColumns(t typed.Type) (n int) {
 	for _, f := range t.Fields {
-		n += 1 + countFields(f.Type)
+		n += 1 + countColumns(f.Type)
 	}
 	if t.Kind == typed.Struct {
 		n++
