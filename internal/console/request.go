@@ -125,8 +125,8 @@ func (r *request) readForm(maxBytes int64) error {
 		return nil
 	}
 	r.form = r.console.forms.Hold(audit.Client{Principal: r.caller.Principal, Address: r.caller.Address}, freeFormBytes)
-	r.http.Body = &httpserver.Body{ReadCloser: r.http.Body, Hold: r.form, Copies: formCopies, Limit: maxBytes}
-	switch err := r.http.ParseForm(); {
+	body := httpserver.Body{ReadCloser: r.http.Body, Hold: r.form, Copies: formCopies, Limit: maxBytes}
+	switch err := body.ParseForm(r.http); {
 	case errors.Is(err, httpserver.ErrNoMemory):
 		return errBusy
 	case err != nil:

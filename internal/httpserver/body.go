@@ -3,10 +3,12 @@ package httpserver
 // This file accounts for the memory of bodies. Nothing in it waits, so requests cannot block each other.
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"sync"
 
 	"ottla/internal/base/mem"
@@ -169,4 +171,40 @@ func (b *Body) Read(p []byte) (int, error) {
 		return 0, b.err
 	}
 	return n, err
+}
+
+// ReadAll returns the rest of the body as it was sent, and a Decoder for it. A decoded body has the limit and the
+// cost of a plain one, and the bytes that were sent then count once.
+func (b *Body) ReadAll(h http.Header) ([]byte, Decoder, error) {
+	sent, err := io.ReadAll(b)
+	paid := b.Copies * len(sent)
+	reserve := func(n int) error {
+		cost := len(sent) + b.Copies*n
+		err := b.Hold.Charge(cost - paid)
+		if err == nil {
+			paid = cost
+		}
+		return err
+	}
+	return sent, Decoder{Header: h, Limit: int(b.Limit), Reserve: reserve}, err
+}
+
+// ReadText returns the rest of the body, decompressed and as UTF-8.
+func (b *Body) ReadText(h http.Header) ([]byte, error) {
+	sent, decoder, err := b.ReadAll(h)
+	if err != nil {
+		return nil, err
+	}
+	return decoder.Decode(sent)
+}
+
+// ParseForm is r.ParseForm for a request with this body.
+func (b *Body) ParseForm(r *http.Request) error {
+	text, err := b.ReadText(r.Header)
+	if err != nil {
+		r.PostForm = url.Values{} // so that a later FormValue does not take the rest of the body for a form
+		return err
+	}
+	r.Body = io.NopCloser(bytes.NewReader(text))
+	return r.ParseForm()
 }

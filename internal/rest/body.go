@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 	"unicode/utf8"
@@ -48,22 +47,46 @@ func isTooLong(err error) bool {
 // maxBody is the size of the largest body with records.
 func (r *request) maxBody() int64 { return min(16<<20, r.s.memory.Max/16) }
 
-func (r *request) readBody(limit int64) ([]byte, error) {
-	if r.ContentLength <= limit {
-		body, err := io.ReadAll(&httpserver.Body{ReadCloser: r.Body, Hold: r.memory, Copies: bodyCopies, Limit: limit})
-		switch {
-		case err == nil, lacksMemory(err):
-			return body, explainMemory(err)
-		case !isTooLong(err):
-			return nil, errorf(badRequest, "The body is incomplete: %v.", err)
-		}
+// readBody returns the body decompressed, and its decoder for a caller that takes it as text.
+func (r *request) readBody(limit int64) ([]byte, httpserver.Decoder, error) {
+	if r.ContentLength > limit {
+		return nil, httpserver.Decoder{}, explainBody(&http.MaxBytesError{Limit: limit})
 	}
-	return nil, errorf(tooLarge, "The body is larger than %d bytes.", limit)
+	in := httpserver.Body{ReadCloser: r.Body, Hold: r.memory, Copies: bodyCopies, Limit: limit}
+	body, decoder, err := in.ReadAll(r.Header)
+	if err == nil {
+		body, err = decoder.Decompress(body)
+	}
+	return body, decoder, explainBody(err)
+}
+
+// readText returns the body decompressed and as UTF-8.
+func (r *request) readText(limit int64) ([]byte, error) {
+	body, decoder, err := r.readBody(limit)
+	if err != nil {
+		return nil, err
+	}
+	text, err := decoder.Text(body)
+	return text, explainBody(err)
+}
+
+// explainBody gives a failure to read or decode a body its status.
+func explainBody(err error) error {
+	if err == nil || lacksMemory(err) {
+		return explainMemory(err)
+	}
+	if e, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return errorf(tooLarge, "The body is larger than %d bytes, as sent or once it is decoded.", e.Limit)
+	}
+	if e, ok := errors.AsType[*httpserver.DecodeError](err); ok {
+		return errorf(code(e.Status), "Cannot read the body: %v.", e)
+	}
+	return errorf(badRequest, "The body is incomplete: %v.", err)
 }
 
 // decodeBody leaves v as it is if the body is empty.
 func (r *request) decodeBody(v any) error {
-	body, err := r.readBody(controlBytes)
+	body, err := r.readText(controlBytes)
 	if err != nil || len(bytes.TrimSpace(body)) == 0 {
 		return err
 	}
@@ -74,7 +97,7 @@ func (r *request) decode(text []byte, v any) error {
 	if !utf8.Valid(text) {
 		return errorf(badRequest, "The JSON is not UTF-8.")
 	}
-	if err := r.charge(recordBytes * countItems(text)); err != nil {
+	if err := r.charge(recordBytes * countItems(text, 2)); err != nil {
 		return err
 	}
 	return decodeStrictly(text, v)
@@ -120,8 +143,9 @@ func unquoteNumber(b []byte) []byte {
 	return b
 }
 
-// countItems returns about how many items the members of a JSON object have. Each becomes a struct, however short it is.
-func countItems(text []byte) int {
+// countItems returns about how many items JSON has at a level, where 1 is that of the outermost array or object. Each
+// becomes a struct, however short it is.
+func countItems(text []byte, level int) int {
 	items, depth, quoted := 1, 0, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -134,7 +158,7 @@ func countItems(text []byte) int {
 			depth++
 		case c == '}', c == ']':
 			depth--
-		case c == ',' && depth == 2:
+		case c == ',' && depth == level:
 			items++
 		}
 	}

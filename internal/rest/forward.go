@@ -170,7 +170,8 @@ func (r *request) forward(key instanceKey, owner protocol.BrokerID) (err error) 
 	c.User, c.Method, c.URI, c.Header, c.Ticket = r.user, r.Method, r.URL.RequestURI(), r.Header.Clone(), rand.Text()
 	c.Header.Del("Authorization")
 	c.Header.Del("Cookie")
-	c.Body, err = r.readBody(controlBytes)
+	c.Header.Del("Content-Encoding")
+	c.Body, _, err = r.readBody(controlBytes)
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func TestCountItemsCountsRecordsAndNotTheirContent(t *testing.T) {
 		`{"topics":["a,[","b\",{","c\\","d"]}`:    4,
 		`{"records":[{},"\`:                       2,
 	} {
-		if got := countItems([]byte(text)); got != want {
+		if got := countItems([]byte(text), 2); got != want {
 			t.Errorf("%s: got %d, want %d", text, got, want)
 		}
 	}

@@ -94,7 +94,7 @@ func produceV2(r *request) error {
 
 // readProduceRequest decodes an invalid body again, record by record, to name the one at fault.
 func (r *request) readProduceRequest() (body produceRequest, _ error) {
-	text, err := r.readBody(r.maxBody())
+	text, err := r.readText(r.maxBody())
 	if err != nil || len(text) == 0 {
 		return body, err
 	}

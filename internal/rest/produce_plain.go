@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
+	"ottla/internal/httpserver"
 	"ottla/internal/rest/kafka"
+	"ottla/log/batch"
 )
 
 // parameters returns the query of a plain route, where a misspelled parameter must not be ignored.
@@ -27,16 +31,32 @@ func (r *request) parameters(known ...string) (url.Values, error) {
 	return query, nil
 }
 
+// plainBody is what a request to the plain route has to store. Only CloudEvents have more than values.
+type plainBody struct {
+	values      []json.RawMessage
+	keys        [][]byte // one for each value
+	attributes  []batch.RecordHeader
+	contentType string
+}
+
 func producePlain(r *request) error {
-	query, queryErr := r.parameters("key", "partition", "schema")
+	query, queryErr := r.parameters("key", "partition", "schema", "headers")
 	partition, err := parsePartition(query.Get("partition"))
-	if err := cmp.Or(queryErr, err, r.mayWrite()); err != nil {
+	headers, headersErr := r.keptHeaders(query.Get("headers"))
+	if err := cmp.Or(queryErr, err, headersErr, r.mayWrite()); err != nil {
 		return err
 	}
-	values, err := r.readValues()
+	body, err := r.readPlainBody(query.Has("headers"))
 	if err != nil {
 		return err
 	}
+	if len(body.values) == 0 { // an empty batch of CloudEvents is valid
+		return r.ok(produceResponse{Offsets: []producedOffset{}})
+	}
+	if body.contentType != "" && !query.Has("schema") { // a schema changes the value's format
+		headers = withHeader(headers, "content-type", body.contentType)
+	}
+	headers = append(headers, body.attributes...)
 	defer r.beginOperation()()
 	value := part{name: "value"}
 	if query.Has("schema") {
@@ -56,45 +76,82 @@ func producePlain(r *request) error {
 	if query.Has("key") {
 		key = []byte(query.Get("key"))
 	}
+	values, sharedBytes := body.values, headerBytes(headers)
 	records := make([]*kafka.Record, len(values))
 	for i := range values {
+		if body.keys != nil && !query.Has("key") {
+			key = body.keys[i]
+		}
 		records[i], err = newRecord(t, partition)
 		if err == nil && value.encoder != nil {
 			values[i], err = r.encode(value, values[i])
 		}
-		if err := cmp.Or(err, r.charge(len(key))); err != nil {
+		if err := cmp.Or(err, r.charge(len(key)+sharedBytes)); err != nil {
 			return inRecord(i, err)
 		}
-		records[i].Key, records[i].Value = key, values[i]
+		records[i].Key, records[i].Value, records[i].Headers = key, values[i], headers
 	}
 	return r.produce(t, records, produceResponse{ValueSchemaID: value.schemaID()})
 }
 
+// readPlainBody leaves the white space around a single JSON value if the body may be signed.
+func (r *request) readPlainBody(signed bool) (plainBody, error) {
+	if strings.HasPrefix(r.contentType(), eventMediaType) {
+		return r.readStructuredEvents()
+	}
+	attributes, key, err := r.eventAttributes()
+	if err != nil {
+		return plainBody{}, err
+	}
+	if len(attributes) > 0 {
+		body, err := r.readBinaryEvent(key)
+		body.attributes = attributes
+		return body, err
+	}
+	values, err := r.readValues(signed)
+	return plainBody{values: values}, err
+}
+
+var binaryMediaType = regexp.MustCompile(`^(image|audio|video)/|[/+.-](octet-stream|protobuf|avro|msgpack|cbor|binary)$`)
+
 // readValues returns the body as one value, unless it is JSON lines. Those need no media type if they are objects, and
 // no line breaks, which `curl -d @FILE` removes.
-func (r *request) readValues() (values []json.RawMessage, _ error) {
+func (r *request) readValues(signed bool) (values []json.RawMessage, _ error) {
 	mediaType := r.contentType()
 	if strings.HasPrefix(mediaType, "application/vnd.kafka") || strings.HasPrefix(mediaType, "multipart/") {
 		return nil, errorf(wrongMediaType, "This path stores the body as it is, so it takes no %.100s. Requests of v2 go "+
 			"to %s/topics/TOPIC.", mediaType, prefix)
 	}
-	body, err := r.readBody(r.maxBody())
+	body, decoder, err := r.readBody(r.maxBody())
 	if err != nil {
 		return nil, err
 	}
-	text := bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\uFEFF")))
-	declared := mediaType == plainJSON || strings.HasSuffix(mediaType, "ndjson") || strings.Contains(mediaType, "jsonl")
-	switch {
-	case mediaType == octetStream:
+	if binaryMediaType.MatchString(mediaType) {
 		return []json.RawMessage{append([]byte{}, body...)}, nil
-	case len(text) == 0:
-		return nil, errorf(invalidPayload, "The body is empty.")
-	case !declared && !beginsWithObject(text):
-		return []json.RawMessage{body}, nil
 	}
-	values, err = r.splitJSON(text)
+	declared := mediaType == plainJSON || strings.HasSuffix(mediaType, "ndjson") || strings.Contains(mediaType, "jsonl")
+	text, err := decoder.Text(body)
+	_, notText := errors.AsType[*httpserver.DecodeError](err)
+	trimmed := bytes.TrimSpace(text)
+	switch {
+	case notText && !declared && mediaType != "text/plain":
+		return []json.RawMessage{body}, nil
+	case err != nil:
+		return nil, explainBody(err)
+	case len(trimmed) == 0:
+		return nil, errorf(invalidPayload, "The body is empty.")
+	case declared, beginsWithObject(trimmed):
+	case mediaType == "text/plain" && !signed:
+		return []json.RawMessage{text}, nil
+	default: // it may only look like UTF-16, or name its own encoding as XML does
+		return []json.RawMessage{body}, r.charge(bodyCopies * max(len(body)-len(text), 0))
+	}
+	values, err = r.splitJSON(trimmed)
 	if err != nil && codeOf(err) == badRequest {
 		err = fmt.Errorf("%w; to store the body as it is, send it as %s", err, octetStream)
+	}
+	if signed && len(values) == 1 {
+		values[0] = text
 	}
 	return values, err
 }

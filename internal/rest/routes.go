@@ -2,7 +2,6 @@ package rest
 
 import (
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -85,9 +84,6 @@ func (r *request) matches(pattern string, segments []string) bool {
 }
 
 func (r *request) run(h handler) error {
-	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" && r.Body != http.NoBody {
-		return errorf(wrongMediaType, "A body cannot have the Content-Encoding %.20q.", encoding)
-	}
 	client, release, err := r.s.clients.borrow(r.user)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/base/mem"
+	"ottla/internal/httpserver"
 	"ottla/internal/queue/sqs/api"
 )
 
@@ -84,7 +85,7 @@ func (m *memory) release(size int) {
 	}
 }
 
-// requestBody reads the body of a request once.
+// requestBody reads the body of a request once. A signature covers it as it was sent, so it is decoded after the login.
 type requestBody struct {
 	memory  *memory
 	request *http.Request
@@ -109,7 +110,7 @@ func (b *requestBody) read(ctx context.Context) ([]byte, error) {
 		if b.poll {
 			return nil, errPollTooLarge
 		}
-		if size < 0 {
+		if size < 0 || httpserver.IsEncoded(b.request.Header, buffer.Bytes()) {
 			size = maxRequestBytes
 		}
 		if !b.memory.acquire(ctx, int(size)) {
@@ -127,11 +128,38 @@ func (b *requestBody) read(ctx context.Context) ([]byte, error) {
 		return nil, api.Serialization.Errorf("The body of the request is incomplete: %v.", err)
 	case buffer.Len() > maxRequestBytes:
 		return nil, errRequestTooLarge
-	case !isQueryProtocol(b.request) && hasTooManyValues(buffer.Bytes()):
-		return nil, errTooManyValues
 	}
 	b.data = buffer.Bytes()
 	return b.data, nil
+}
+
+// decode returns the body decompressed and as UTF-8. A large one costs as much as a body of unknown length.
+func (b *requestBody) decode(ctx context.Context) ([]byte, error) {
+	sent, err := b.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	decoder := httpserver.Decoder{Header: b.request.Header, Limit: freeBytes, Reserve: func(int) error { return nil }}
+	data, err := decoder.Decode(sent)
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		if b.poll {
+			return nil, errPollTooLarge
+		}
+		if b.held == 0 && !b.memory.acquire(ctx, maxRequestBytes) { // otherwise read has reserved as much
+			return nil, errNoMemory
+		}
+		b.held, decoder.Limit = maxRequestBytes, maxRequestBytes
+		data, err = decoder.Decode(sent)
+	}
+	switch _, tooLarge := errors.AsType[*http.MaxBytesError](err); {
+	case tooLarge:
+		return nil, errRequestTooLarge
+	case err != nil:
+		return nil, api.Serialization.Errorf("Cannot read the body of the request: %v.", err)
+	case !isQueryProtocol(b.request) && hasTooManyValues(data):
+		return nil, errTooManyValues
+	}
+	return data, nil
 }
 
 func (b *requestBody) release() { b.memory.release(b.held) }

@@ -156,7 +156,7 @@ func (s *Server) answer(ctx context.Context, c *api.Call, w http.ResponseWriter,
 		return nil, api.RequestThrottled.Errorf("This node has no connection left for SQS clients. Use another node, " +
 			"or raise its limits of open files and memory.")
 	}
-	data, err := read()
+	data, err := body.decode(ctx)
 	if err == nil && c.Action == "" {
 		err = readForm(c, r, data)
 	}
