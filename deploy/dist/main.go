@@ -75,10 +75,24 @@ func (p platform) goCommand(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// coldPackages handle no records. They are compiled without inlining, which makes the binary smaller.
+// coldPackages do no work for each record. They are compiled without inlining, which makes the binary smaller.
 var coldPackages = []string{
-	"ottla/cmd/...", "ottla/internal/admin/...", "ottla/internal/console/...", "ottla/internal/health/...",
-	"github.com/spf13/...", "github.com/bufbuild/...", "go.yaml.in/...",
+	// The CLI and the console.
+	"ottla/cmd/...", "ottla/internal/admin/...", "ottla/internal/console/...", "ottla/internal/demo",
+	"github.com/spf13/...", "go.yaml.in/...", "github.com/twmb/franz-go/pkg/kadm", "html/template", "text/template/...",
+	// Health and diagnostics.
+	"ottla/internal/health/...", "ottla/internal/meta/finding", "ottla/internal/meta/mirror/wording",
+	"github.com/prometheus/procfs/...", "internal/profile", "net/http/pprof",
+	// A node's start and membership, imports and recovery.
+	"ottla/controller/membership", "ottla/controller/importer", "ottla/controller/kraft", "ottla/controller/recovery",
+	"ottla/internal/storage/restore", "ottla/internal/registry/importer", "ottla/internal/node/keystores",
+	"ottla/internal/node/safestop", "ottla/internal/node/purger", "ottla/internal/base/jvm",
+	// The management of schemas, mirrors and catalogs.
+	"ottla/internal/registry/rest", "ottla/internal/registry/client", "github.com/bufbuild/...",
+	"ottla/internal/mirror/survey", "ottla/internal/mirror/promotion", "ottla/internal/mirror/groups",
+	"ottla/internal/iceberg/rest", "ottla/internal/iceberg/external",
+	// The S3 client works for each request. Other packages hash and copy the bytes.
+	"github.com/minio/minio-go/...", "github.com/tinylib/msgp/...", "gopkg.in/ini.v1",
 }
 
 // stageFiles builds the platform's programs, and collects the licences of what they link.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/meta/topicrestore"
 )
@@ -14,7 +15,7 @@ func listBackup(r *request) error {
 		return err
 	}
 	l.Topics = slices.DeleteFunc(l.Topics, func(t topicrestore.Lifetime) bool { return !r.matches(t.Name) })
-	slices.SortStableFunc(l.Topics, func(a, b topicrestore.Lifetime) int { return cmp.Compare(a.Name, b.Name) })
+	admin.SortStable(l.Topics, func(a, b topicrestore.Lifetime) int { return cmp.Compare(a.Name, b.Name) })
 	data := struct {
 		Backup topicrestore.Listing
 		Topics listing[topicrestore.Lifetime]

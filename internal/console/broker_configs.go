@@ -111,7 +111,7 @@ func (l configLayer) read(r *request) (rows []brokerConfig, _ error) {
 			rows = append(rows, row)
 		}
 	}
-	slices.SortFunc(rows, func(a, b brokerConfig) int {
+	admin.Sort(rows, func(a, b brokerConfig) int {
 		return cmp.Or(cmp.Compare(a.bySource().number, b.bySource().number), cmp.Compare(a.Name, b.Name))
 	})
 	return rows, nil

@@ -225,7 +225,7 @@ func (s groupSection) showMembers(r *request, listed groupadmin.ListedGroup) err
 			rows = append(rows, row)
 		}
 	}
-	slices.SortFunc(rows, func(a, b memberRow) int { return strings.Compare(a.MemberID, b.MemberID) })
+	admin.Sort(rows, func(a, b memberRow) int { return strings.Compare(a.MemberID, b.MemberID) })
 	return renderGroup(r, s, "group_members", listed, paged(r, sorted(r, rows, memberColumns())))
 }
 

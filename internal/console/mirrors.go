@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
@@ -173,7 +174,7 @@ func mirrorTopicRows(r *request, m *api.Mirror) (rows []copyRow) {
 				copyRow{Name: t.Name, State: t.State, Parts: t.PartitionCount, Progress: newCopyProgress(t.Lag, t)})
 		}
 	}
-	slices.SortStableFunc(rows, func(a, b copyRow) int {
+	admin.SortStable(rows, func(a, b copyRow) int {
 		return cmp.Compare(a.Progress.urgency().number, b.Progress.urgency().number)
 	})
 	return rows

@@ -224,7 +224,7 @@ func (o *overview) addNodes(brokers []admin.NodeReport, cluster *clusteradmin.Cl
 			byID[n.ID].Controller = n.ID == cluster.Controller
 		}
 	}
-	slices.SortFunc(o.Nodes, func(a, b *overviewNode) int { return cmp.Compare(a.ID, b.ID) })
+	admin.Sort(o.Nodes, func(a, b *overviewNode) int { return cmp.Compare(a.ID, b.ID) })
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			for _, id := range p.Replicas {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/accessadmin"
 	"ottla/protocol"
 )
@@ -75,7 +76,7 @@ func (r *request) quotaRows() ([]*quotaRow, error) {
 	var rows []*quotaRow
 	byQuery := map[string]*quotaRow{}
 	for _, q := range quotas {
-		slices.SortFunc(q.Entity, func(a, b kadm.ClientQuotaEntityComponent) int {
+		admin.Sort(q.Entity, func(a, b kadm.ClientQuotaEntityComponent) int {
 			return slices.Index(entityTypes, a.Type) - slices.Index(entityTypes, b.Type)
 		})
 		query := entityQuery(q.Entity)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ottla/internal/admin"
 )
 
 // columns gives a row's sort key for each column of a list. The parameter "sort" names a column, with
@@ -88,7 +90,7 @@ func sorted[T any](r *request, rows []T, by columns[T]) []T {
 			unknown = append(unknown, i)
 		}
 	}
-	slices.SortFunc(known, func(a, b int) int {
+	admin.Sort(known, func(a, b int) int {
 		order := cmp.Or(cmp.Compare(keys[a].number, keys[b].number), cmp.Compare(keys[a].text, keys[b].text))
 		if descending {
 			order = -order

@@ -80,7 +80,7 @@ func showTopicConfig(r *request, t *topicLayout) error {
 			data.Rows = append(data.Rows, row)
 		}
 	}
-	slices.SortFunc(data.Rows, func(a, b topicConfig) int {
+	admin.Sort(data.Rows, func(a, b topicConfig) int {
 		return cmp.Or(cmp.Compare(byFirst(a.Own).number, byFirst(b.Own).number), cmp.Compare(a.Name, b.Name))
 	})
 	data.Rows = sorted(r, data.Rows, topicConfigColumns())

@@ -75,10 +75,10 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 			t.Partitions = append(t.Partitions,
 				&partitionLayout{MetadataResponseTopicPartition: p, topic: t, Size: -1, RemoteSize: -1})
 		}
-		slices.SortFunc(t.Partitions, func(a, b *partitionLayout) int { return cmp.Compare(a.Partition, b.Partition) })
+		admin.Sort(t.Partitions, func(a, b *partitionLayout) int { return cmp.Compare(a.Partition, b.Partition) })
 		topics = append(topics, t)
 	}
-	slices.SortFunc(topics, func(a, b *topicLayout) int { return cmp.Compare(a.Name, b.Name) })
+	admin.Sort(topics, func(a, b *topicLayout) int { return cmp.Compare(a.Name, b.Name) })
 	return topics, nil
 }
 

@@ -101,7 +101,7 @@ func DescribeACL(a ACL) string {
 
 // SortACLs orders ACLs by principal, resource, operation, permission and host.
 func SortACLs(acls []ACL) {
-	slices.SortFunc(acls, func(a, b ACL) int {
+	admin.Sort(acls, func(a, b ACL) int {
 		if a.Principal != b.Principal {
 			return cmp.Compare(a.Principal, b.Principal)
 		}

@@ -96,7 +96,7 @@ func ListQuotas(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
 			quotas = append(quotas, Quota{q.Entity, v.Key, v.Value})
 		}
 	}
-	slices.SortFunc(quotas, func(a, b Quota) int {
+	admin.Sort(quotas, func(a, b Quota) int {
 		return cmp.Or(cmp.Compare(FormatEntity(a.Entity), FormatEntity(b.Entity)), cmp.Compare(a.Key, b.Key))
 	})
 	return quotas, nil

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"ottla/internal/admin"
 	"ottla/internal/registry/schema"
 	"ottla/protocol/config"
 )
@@ -78,7 +79,7 @@ func (f *findings) warn(line int, warnings ...string) {
 
 func (f *findings) err() error {
 	const most = 50
-	slices.SortStableFunc(f.mistakes, func(a, b mistake) int { return cmp.Compare(a.line, b.line) })
+	admin.SortStable(f.mistakes, func(a, b mistake) int { return cmp.Compare(a.line, b.line) })
 	var all []error
 	for _, m := range f.mistakes[:min(most, len(f.mistakes))] {
 		all = append(all, fmt.Errorf("%s: %w", f.place(m.line), m.err))

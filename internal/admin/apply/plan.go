@@ -115,7 +115,7 @@ func NewPlan(ctx context.Context, cl *kgo.Client, f *File, o Options) (*Plan, er
 	if err := p.err(); err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(p.changes, func(a, b *Change) int { return cmp.Compare(a.phase, b.phase) })
+	admin.SortStable(p.changes, func(a, b *Change) int { return cmp.Compare(a.phase, b.phase) })
 	return &Plan{Changes: p.changes, Warnings: p.warnings, layout: f.layout, options: o, brokers: len(c.brokers)}, nil
 }
 

@@ -105,5 +105,5 @@ func (c *Cluster) addNodes(brokers []kmsg.DescribeClusterResponseBroker, control
 	for id, address := range controllers {
 		c.Nodes = append(c.Nodes, Node{ID: id, Roles: protocol.RoleController.String(), Address: address})
 	}
-	slices.SortFunc(c.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	admin.Sort(c.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }

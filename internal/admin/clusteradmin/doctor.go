@@ -112,7 +112,7 @@ func DiagnoseCluster(ctx context.Context, seeds admin.Seeds) ([]Diagnosis, error
 	for i := range nodes {
 		all = append(all, nodes[i].diagnose(peersOf(nodes, i))...)
 	}
-	slices.SortStableFunc(all, func(a, b Diagnosis) int {
+	admin.SortStable(all, func(a, b Diagnosis) int {
 		return cmp.Compare(slices.Index(checkOrder, a.Check), slices.Index(checkOrder, b.Check))
 	})
 	return all, ctx.Err()
@@ -179,7 +179,7 @@ func examineAll(ctx context.Context, s admin.Seeds, entry *probe, q *Quorum) []e
 			}
 		}
 	}
-	slices.SortFunc(nodes, func(a, b examined) int { return cmp.Compare(a.ID, b.ID) })
+	admin.Sort(nodes, func(a, b examined) int { return cmp.Compare(a.ID, b.ID) })
 	async.Times(len(nodes), func(i int) {
 		if n := &nodes[i]; n.Err == nil {
 			examine(ctx, s, n)

@@ -88,7 +88,7 @@ func readLayout(ctx context.Context, r kmsg.Requestor) (*layout, error) {
 		state.rack = nullable.OrEmpty(b.Rack)
 		l.brokers = append(l.brokers, state)
 	}
-	slices.SortFunc(l.brokers, func(a, b brokerState) int { return cmp.Compare(a.id, b.id) })
+	admin.Sort(l.brokers, func(a, b brokerState) int { return cmp.Compare(a.id, b.id) })
 	if err := l.readDrains(ctx, r); err != nil {
 		return nil, fmt.Errorf("describe cluster-wide broker configs: %w", err)
 	}
@@ -152,7 +152,7 @@ func (l *layout) readPartitions(ctx context.Context, r kmsg.Requestor) error {
 			})
 		}
 	}
-	slices.SortFunc(l.partitions, func(a, b partitionState) int {
+	admin.Sort(l.partitions, func(a, b partitionState) int {
 		return admin.ComparePartitions(a.TopicPartition, b.TopicPartition)
 	})
 	return nil

@@ -72,7 +72,7 @@ func DescribeNodes(ctx context.Context, cl *kgo.Client, o admin.Outage) ([]*Node
 			}
 		}
 	}
-	slices.SortFunc(nodes, func(a, b *NodeState) int { return cmp.Compare(a.ID, b.ID) })
+	admin.Sort(nodes, func(a, b *NodeState) int { return cmp.Compare(a.ID, b.ID) })
 	return nodes, nil
 }
 

@@ -95,7 +95,7 @@ func minISRWarnings(ctx context.Context, adm *kadm.Client, topics []string, fact
 	if err != nil {
 		return nil, admin.Cannot("read min.insync.replicas", err, "")
 	}
-	slices.SortFunc(described, func(a, b kadm.ResourceConfig) int { return strings.Compare(a.Name, b.Name) })
+	admin.Sort(described, func(a, b kadm.ResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	for _, r := range described {
 		if r.Err != nil {
 			return nil, admin.Cannot("read min.insync.replicas of topic "+r.Name, r.Err, r.ErrMessage)

@@ -55,7 +55,7 @@ func readReplicaMap(ctx context.Context, cl *kgo.Client) (*replicaMap, error) {
 			m.partitions = append(m.partitions, s)
 		}
 	}
-	slices.SortFunc(m.partitions, func(a, b replicaSet) int {
+	admin.Sort(m.partitions, func(a, b replicaSet) int {
 		return admin.ComparePartitions(a.TopicPartition, b.TopicPartition)
 	})
 	return m, nil

@@ -36,7 +36,7 @@ func BlockingTxns(ctx context.Context, cl *kgo.Client, lag kadm.GroupLag) ([]gro
 	if len(open) == 0 {
 		return nil, err
 	}
-	slices.SortFunc(open, func(a, b HangingTxn) int {
+	admin.Sort(open, func(a, b HangingTxn) int {
 		return cmp.Or(admin.ComparePartitions(a.TopicPartition, b.TopicPartition),
 			cmp.Compare(a.CurrentTxnStartOffset, b.CurrentTxnStartOffset))
 	})

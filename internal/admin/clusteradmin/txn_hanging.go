@@ -56,7 +56,7 @@ func FindHangingTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (_ 
 		return nil, 0, err
 	}
 	hanging := slices.DeleteFunc(suspects, func(h HangingTxn) bool { return !slices.ContainsFunc(open, h.same) })
-	slices.SortFunc(hanging, func(a, b HangingTxn) int {
+	admin.Sort(hanging, func(a, b HangingTxn) int {
 		return cmp.Or(admin.ComparePartitions(a.TopicPartition, b.TopicPartition), cmp.Compare(a.ProducerID, b.ProducerID))
 	})
 	return hanging, unchecked, incomplete

@@ -45,7 +45,7 @@ func ListGroups(ctx context.Context, cl *kgo.Client, states, types []string) ([]
 			}
 		}
 	}
-	slices.SortFunc(groups, func(a, b ListedGroup) int { return strings.Compare(a.Group, b.Group) })
+	admin.Sort(groups, func(a, b ListedGroup) int { return strings.Compare(a.Group, b.Group) })
 	return slices.CompactFunc(groups, func(a, b ListedGroup) bool { return a.Group == b.Group }), failure
 }
 

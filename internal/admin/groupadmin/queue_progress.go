@@ -95,7 +95,7 @@ func pendingLetters(ctx context.Context, cl *kgo.Client, q *Queue) ([]*letterSpa
 			spans = append(spans, s)
 		}
 	}
-	slices.SortFunc(spans, func(a, b *letterSpan) int { return cmp.Compare(a.partition, b.partition) })
+	admin.Sort(spans, func(a, b *letterSpan) int { return cmp.Compare(a.partition, b.partition) })
 	return spans, nil
 }
 

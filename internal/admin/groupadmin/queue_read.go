@@ -66,7 +66,7 @@ func topicLeaders(ctx context.Context, cl *kgo.Client, topics ...string) ([]part
 			leaders = append(leaders, partitionLeader{partitionID{t.TopicID, p.Partition}, *t.Topic, p.Leader})
 		}
 	}
-	slices.SortFunc(leaders, func(a, b partitionLeader) int {
+	admin.Sort(leaders, func(a, b partitionLeader) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index))
 	})
 	return leaders, nil

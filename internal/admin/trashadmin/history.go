@@ -101,7 +101,7 @@ func (h *History) addLifetimes(lifetimes []topicrestore.Lifetime) {
 			h.Earlier = append(h.Earlier, Holder{ID: life.ID, Backup: &life})
 		}
 	}
-	slices.SortStableFunc(h.Earlier, func(a, b Holder) int { return a.Until().Compare(b.Until()) })
+	admin.SortStable(h.Earlier, func(a, b Holder) int { return a.Until().Compare(b.Until()) })
 }
 
 // Candidates returns the earlier holders that a restore without an id or a time can mean. That is each one in the

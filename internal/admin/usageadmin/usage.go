@@ -259,7 +259,7 @@ var notable = report.Rates{
 // ranked puts the heaviest row of each measure first, so the client with the most new connections stands beside the
 // one with the most bytes. Rows with a remark follow, and then the others, by how close they come to one of the first.
 func ranked(rows []Row) []Row {
-	slices.SortFunc(rows, func(a, b Row) int {
+	admin.Sort(rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(b.size(), a.size()), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.ClientID, b.ClientID),
 			cmp.Compare(a.User, b.User), cmp.Compare(a.Address, b.Address))
 	})
@@ -287,7 +287,7 @@ func ranked(rows []Row) []Row {
 	for _, i := range leaders {
 		weights[rows[i].Subject] += 2
 	}
-	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(weights[b.Subject], weights[a.Subject]) })
+	admin.SortStable(rows, func(a, b Row) int { return cmp.Compare(weights[b.Subject], weights[a.Subject]) })
 	return rows
 }
 
