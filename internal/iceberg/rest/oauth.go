@@ -52,8 +52,8 @@ func (c *Catalog) serveToken(w http.ResponseWriter, r *http.Request) {
 	}
 	memory := c.forms.Hold(httpserver.Client(r.RemoteAddr), maxFormBytes)
 	defer memory.Release()
-	r.Body = &httpserver.Body{ReadCloser: r.Body, Hold: memory, Copies: 1, Limit: maxFormBytes}
-	if r.ParseForm() != nil { // its error could quote a password
+	body := httpserver.Body{ReadCloser: r.Body, Hold: memory, Copies: 1, Limit: maxFormBytes}
+	if body.ParseForm(r) != nil { // its error could quote a password
 		refuse(http.StatusBadRequest, "invalid_request", "The form is malformed or too large.")
 		return
 	}
