@@ -37,7 +37,7 @@ in an object, as "ottla schema get" prints it.`,
 					return err
 				}
 				defer done()
-				proposal, err := infer.SchemaIn(c.Context(), cl, registry, topic, part)
+				proposal, err := infer.Schema(c.Context(), cl, registry, topic, part)
 				if err != nil {
 					return err
 				}

@@ -124,8 +124,8 @@ func printTables(w io.Writer, tables []storageadmin.TableStatus) {
 		for _, conflict := range t.Conflicts {
 			fmt.Fprintf(w, "schema conflict in %s: %s\n", t.Name, cell(conflict))
 		}
-		for _, note := range t.Widenings {
-			fmt.Fprintf(w, "widening in %s: %s\n", t.Name, cell(note))
+		for _, note := range t.ColumnNotes {
+			fmt.Fprintf(w, "columns of %s: %s\n", t.Name, cell(note))
 		}
 		for _, rename := range t.Renames {
 			fmt.Fprintf(w, "renamed field in %s: %s\n", t.Name, cell(rename))

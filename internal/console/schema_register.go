@@ -55,8 +55,12 @@ func proposeSchema(r *request, t *topicLayout) error {
 		return err
 	}
 	defer end()
-	proposal, err := infer.Schema(r.ctx, r.client, t.Name, "value")
-	if errors.Is(err, infer.ErrNoSample) {
+	proposal, err := infer.Schema(r.ctx, r.client, r.registry(), t.Name, "value")
+	if err == nil && len(proposal.References) > 0 { // the form has none
+		proposal.Refusal = errors.New("the subject's schema has references, so use `ottla schema infer --register`")
+	}
+	if errors.Is(err, infer.ErrNoSample) || proposal.Refusal != nil {
+		err = cmp.Or(err, proposal.Refusal)
 		return &problem{Status: http.StatusConflict, Title: "No schema to propose", Text: asSentence(err.Error())}
 	} else if err != nil {
 		return err

@@ -166,12 +166,12 @@ func (w *world) expectObjects(want ...string) {
 	}
 }
 
-func describeColumns(fields []typed.Field) string {
+func outline(fields []typed.Field) string {
 	var all []string
 	for _, f := range fields {
 		text := f.Name + ":" + f.Type.Kind.String()
 		if f.Type.Kind.Nested() {
-			text = f.Name + "(" + describeColumns(f.Type.Fields) + ")"
+			text = f.Name + "(" + outline(f.Type.Fields) + ")"
 		}
 		if f.Name != "_extra" {
 			all = append(all, text)
@@ -182,7 +182,7 @@ func describeColumns(fields []typed.Field) string {
 
 func (w *world) columns() string {
 	schema, _ := w.objects()
-	return describeColumns(slices.DeleteFunc(slices.Clone(schema.Fields), func(f typed.Field) bool {
+	return outline(slices.DeleteFunc(slices.Clone(schema.Fields), func(f typed.Field) bool {
 		return len(f.Identities) == 0
 	}))
 }
@@ -194,9 +194,9 @@ func (w *world) expectColumns(want string) {
 	}
 }
 
-func (w *world) widenings() string {
+func (w *world) notes() string {
 	tables, _ := w.service(0).Status("t")
-	return strings.Join(tables[0].Widenings, " ")
+	return strings.Join(tables[0].ColumnNotes, " ")
 }
 
 func TestATableHasEveryValueOfDriftingJSONUnderRandomFaults(t *testing.T) {
@@ -269,6 +269,37 @@ func TestAFollowedTableHasALimitedNumberOfColumns(t *testing.T) {
 		if columns := w.columns(); strings.Count(columns, "top") != 499 || strings.Count(columns, "inner") != 127 {
 			w.Errorf("the columns are %s", columns)
 		}
+		if !strings.Contains(w.notes(), "as many columns as it can have") {
+			w.Errorf("the notes are %q", w.notes())
+		}
+		w.expectObjects(values...)
+	})
+}
+
+func TestALargeFieldLeavesColumnsForTheOthers(t *testing.T) {
+	followJSON(t, 1, false, func(w *world) {
+		var parts []string
+		for n := range 100 {
+			parts = append(parts, fmt.Sprintf(`"part%d":{"a":1,"b":1,"c":1,"d":1,"e":1,"f":1,"g":1,"h":1,"i":1,"j":1}`, n))
+		}
+		value := `{"detail":{` + strings.Join(parts, ",") + `},"amount":5}`
+		w.putAll(value)
+		if columns := w.columns(); !strings.HasSuffix(columns, " amount:long") {
+			w.Errorf("the columns are %s", columns)
+		}
+		w.expectObjects(value)
+	})
+}
+
+func TestAFollowedTableGuessesNoZoneAndKeepsTheNameOfExtra(t *testing.T) {
+	followJSON(t, 1, false, func(w *world) {
+		values := []string{
+			`{"_extra":3,"local":"2024-01-01 10:00:00","at":"2024-01-01T10:00:00Z","large":"__debezium_unavailable_value"}`,
+			`{"at":"2024-01-01T10:00:00"}`,
+		}
+		w.putAll(values[0])
+		w.putAll(values[1])
+		w.expectColumns("local:string at:timestamptz")
 		w.expectObjects(values...)
 	})
 }
@@ -282,9 +313,9 @@ func TestAColumnIsNotWidenedIfThatWouldRoundOrRepartition(t *testing.T) {
 		w.putAll(values[1])
 		w.expectColumns("id:long shop:long sum:double")
 		w.expectObjects(values...)
-		for _, note := range []string{"a double would round 9007199254740993", "files are partitioned by it"} {
-			if !strings.Contains(w.widenings(), note) {
-				w.Errorf("the notes lack %q: %s", note, w.widenings())
+		for _, note := range []string{"9007199254740993 is beyond 2^53", "files are partitioned by it", "_extra: 2 so far"} {
+			if !strings.Contains(w.notes(), note) {
+				w.Errorf("the notes lack %q: %s", note, w.notes())
 			}
 		}
 	})
@@ -337,7 +368,7 @@ func TestAFollowedUpsertTableTakesDebeziumsEvents(t *testing.T) {
 			{"2", `{"after":{"v":2},"source":{},"op":"c"}`},
 			{"2", `{"before":{"v":2},"after":null,"op":"d"}`},
 			{"3", `{"after":"{\"v\": 3.5}","source":{"connector":"mongodb"},"op":"u"}`},
-			{"4", `{"v":4,"op":"d"}`},
+			{"4", `{"v":4,"op":"d","before":{"v":1},"source":{}}`},
 			{"5", `{"v":5}`},
 			{"5", `{"v":5,"__deleted":"true"}`},
 			{"1", `{"after":null,"source":{},"op":"t"}`},
@@ -345,7 +376,7 @@ func TestAFollowedUpsertTableTakesDebeziumsEvents(t *testing.T) {
 			w.put(0, int64(i), keyAndValue[0], keyAndValue[1])
 		}
 		w.flush()
-		w.expectObjects(`{"v":1}`, `{"v":3.5}`, `{"v":4,"op":"d"}`)
+		w.expectObjects(`{"v":1}`, `{"v":3.5}`, `{"v":4,"op":"d","before":{"v":1},"source":{}}`)
 		w.retry(1)
 	})
 }

@@ -53,7 +53,7 @@ func (c *committer) gather(ctx context.Context, topic *image.Topic, l layout, ba
 		resp := <-responses
 		all.Main, all.Side = append(all.Main, resp.Main...), append(all.Side, resp.Side...)
 		all.Partitions, all.Proposal = append(all.Partitions, resp.Partitions...), cmp.Or(all.Proposal, resp.Proposal)
-		all.Keys = all.Keys.Join(resp.Keys)
+		all.Keys, all.Misfits = all.Keys.Join(resp.Keys), all.Misfits+resp.Misfits
 	}
 	slices.SortFunc(all.Partitions, func(a, b export.Progress) int { return cmp.Compare(a.Partition, b.Partition) })
 	return all

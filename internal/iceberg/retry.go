@@ -121,7 +121,7 @@ func (c *committer) planRetry(ctx context.Context, l layout, d *draft) {
 		d.main.Schema, c.retry.hasTurn = got.Proposal, true
 	default:
 		d.main.Files, d.side.Overwrite = got.Main, table.Overwrite{Removed: files, Added: got.Side}
-		d.next.history.Keys = d.base.history.Keys.Join(got.Keys)
+		d.next.history.add(&got)
 	}
 }
 

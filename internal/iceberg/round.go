@@ -146,7 +146,7 @@ func (c *committer) collect(ctx context.Context, img *image.Image, l layout, d *
 	c.s.rounds.without(func() { got = c.gather(ctx, img.TopicByID(c.id), l, d.base) })
 	d.main.Schema, d.main.Files, d.side.Files = got.Proposal, got.Main, got.Side
 	d.partitions, d.moved = got.Partitions, d.next.move(got.Partitions)
-	d.next.history.Keys = d.base.history.Keys.Join(got.Keys)
+	d.next.history.add(&got)
 	return nil
 }
 

@@ -45,7 +45,8 @@ func (c *committer) describe() status.Table {
 		Maintenance: cmp.Or(c.faults.check.status(), c.faults.verify.status(),
 			c.faults.merge.status(), c.faults.sweep.status()),
 	}
-	if layoutOf(img, c.id).followsJSON {
+	followsJSON := layoutOf(img, c.id).followsJSON
+	if followsJSON {
 		d.Mode = config.TableJSON
 	}
 	if c.s.o.External != nil {
@@ -60,7 +61,7 @@ func (c *committer) describe() status.Table {
 		schema, _ := v.main.Schema()
 		d.Loaded, d.Location, d.Conflicts = true, v.main.Metadata().Location, columns.Conflicts(schema)
 		d.Renames, d.Incomplete = columns.Renames(schema), columns.HasIncompleteRows(schema)
-		d.Upsert, d.Cleared, d.Widenings = v.UpsertMode != "", v.history.Cleared, c.wideningNotes(v)
+		d.Upsert, d.Cleared, d.ColumnNotes = v.UpsertMode != "", v.history.Cleared, c.columnNotes(v, followsJSON)
 		if _, err := layoutOf(img, c.id).spec(schema); err != nil && main.Rows > 0 {
 			d.Unpartitioned = err.Error()
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ottla/internal/iceberg/columns"
+	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/meta/iceberg/state"
 )
@@ -43,8 +44,13 @@ type history struct {
 	Cleared     int64                      `json:"cleared,omitempty"`     // rows that have left the side table
 	Unavailable int64                      `json:"unavailable,omitempty"` // see upsert.Result
 	// Widens and Fixed are as in columns.Rules. A table from before level 9 widens once it has followed JSON.
-	Widens bool             `json:"widens,omitempty"`
-	Fixed  map[int32]string `json:"fixed,omitempty"`
+	Widens  bool             `json:"widens,omitempty"`
+	Fixed   map[int32]string `json:"fixed,omitempty"`
+	Misfits int64            `json:"misfits,omitempty"` // see columns.Converter.Misfits
+}
+
+func (h *history) add(got *export.Response) {
+	h.Keys, h.Misfits = h.Keys.Join(got.Keys), h.Misfits+got.Misfits
 }
 
 // byNamespace returns those of the two tables that exist. The main one is first, because a restore finds a version

@@ -145,8 +145,14 @@ func (c *committer) widenFile(
 	return c.s.store.Upload(ctx, out, target, f.Partition)
 }
 
-// wideningNotes describes the widening in progress, and those that were refused.
-func (c *committer) wideningNotes(v *version) (notes []string) {
+// columnNotes says why values may be missing from a table's columns.
+func (c *committer) columnNotes(v *version, followsJSON bool) (notes []string) {
+	if n := v.history.Misfits; n > 0 {
+		notes = append(notes, "The values that did not fit their column are in _extra: "+fmt.Sprint(n)+" so far.")
+	}
+	if schema, _ := v.main.Schema(); followsJSON && columns.IsFull(schema) {
+		notes = append(notes, "The table has as many columns as it can have, so new fields stay in _extra.")
+	}
 	if what := c.widening.Load(); what != nil {
 		notes = append(notes, "New records wait while the files are rewritten to widen "+*what+".")
 	}

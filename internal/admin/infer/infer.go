@@ -46,14 +46,9 @@ type Proposal struct {
 	OnlyAdds bool
 }
 
-// Schema is SchemaIn for the cluster's own registry.
-func Schema(ctx context.Context, cl *kgo.Client, topic, part string) (Proposal, error) {
-	return SchemaIn(ctx, cl, client.OverKafka(cl), topic, part)
-}
-
-// SchemaIn proposes a schema for the committed records of a topic. part is "key" or "value". The proposal only adds to
+// Schema proposes a schema for the committed records of a topic. part is "key" or "value". The proposal only adds to
 // the latest version of the topic's subject in a registry.
-func SchemaIn(ctx context.Context, cl *kgo.Client, registry client.Client, topic, part string) (Proposal, error) {
+func Schema(ctx context.Context, cl *kgo.Client, registry client.Client, topic, part string) (Proposal, error) {
 	anyJSON, err := jsonschema.Parse(schema.Source{Text: "{}"})
 	if err != nil {
 		return Proposal{}, err

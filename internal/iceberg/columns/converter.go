@@ -63,6 +63,7 @@ type Converter struct {
 	typeAt           int       // -1 without typeColumn
 	values, keys     *sources  // nil if those are not decoded
 	follower         *follower // nil until it is needed
+	misfits          int64
 
 	hasKeyColumns  bool
 	seen           SeenKeys

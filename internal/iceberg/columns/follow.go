@@ -111,11 +111,11 @@ func (c *Converter) follow(ctx context.Context, r *Record) error {
 		c.deletes = err == nil
 		return err
 	}
-	value, drifts, err := f.Read(object, &c.arena)
+	value, left, err := f.Read(object, &c.arena)
 	if err = cmp.Or(err, f.plan.refusal); err != nil {
 		return err
 	}
-	if drifts && len(object) <= maxSampleBytes {
+	if left.Drifts && len(object) <= maxSampleBytes {
 		if _, changes := c.grown(c.schema, [][]byte{object}); changes {
 			f.addSample(object)
 			return ErrNeedsColumns
@@ -125,7 +125,19 @@ func (c *Converter) follow(ctx context.Context, r *Record) error {
 		c.proposal, _ = c.grown(c.proposal, nil)
 		return ErrNeedsColumns
 	}
-	return c.fillValue(ctx, r, &decoded{plan: &f.plan, fields: value.Items})
+	err = c.fillValue(ctx, r, &decoded{plan: &f.plan, fields: value.Items})
+	if err == nil {
+		c.misfits += int64(left.Misfits)
+	}
+	return err
+}
+
+// Misfits returns how many values of followed JSON have gone to _extra although they have a column.
+func (c *Converter) Misfits() int64 { return c.misfits }
+
+// IsFull reports whether new fields of followed JSON would get no column.
+func IsFull(schema typed.Type) bool {
+	return jsonschema.NewFollower(followedType(schema), nil).IsFull()
 }
 
 // grown returns a schema with the columns for some objects, and whether that differs.
@@ -134,7 +146,7 @@ func (c *Converter) grown(table typed.Type, objects [][]byte) (_ typed.Type, cha
 	if !changed && !c.follower.plan.needsColumns {
 		return table, false
 	}
-	e, err := c.rules.evolveJSON(table, value, true)
+	e, err := c.rules.evolveWidening(table, value, typed.Double, typed.Decimal, typed.String)
 	if err != nil { // the table is full, so the values stay in _extra
 		return table, false
 	}
@@ -186,20 +198,27 @@ func (c *Converter) objectOf(value []byte) ([]byte, error) {
 		return value, nil
 	}
 	var op, after, deleted []byte
-	hasContext := false
+	hasRow, hasOthers, hasConnector := false, false, false
 	err := jsonschema.Members(value, &c.arena, func(name, member []byte) {
 		switch string(name) {
 		case "op":
 			op = member
 		case "after":
-			after = member
+			after, hasRow = member, true
+		case "before":
+			hasRow = true
+		case "source":
+			hasConnector = bytes.Contains(member, []byte(`"connector"`))
 		case "__deleted":
 			deleted = member
-		case "before", "source":
-			hasContext = hasContext || member[0] == '{'
+		case "ts_ms", "ts_us", "ts_ns", "transaction":
+		default:
+			hasOthers = true
 		}
 	})
-	isEnvelope := hasContext && bytes.HasPrefix(op, []byte(`"`)) && (after != nil || string(op) == `"d"`)
+	// Only the row is kept of an envelope, so an application's record that resembles one must not count.
+	isOp := len(op) == len(`"c"`) && op[0] == '"' && strings.ContainsRune("cudrtm", rune(op[1]))
+	isEnvelope := isOp && (hasConnector || (hasRow && !hasOthers))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the value is no JSON object: %w", err)
@@ -207,7 +226,7 @@ func (c *Converter) objectOf(value []byte) ([]byte, error) {
 		return nil, nil
 	case !isEnvelope:
 		return value, nil
-	case after[0] == '{':
+	case bytes.HasPrefix(after, []byte("{")):
 		return after, nil
 	}
 	var document string // as MongoDB's connector has it

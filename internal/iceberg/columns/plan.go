@@ -73,9 +73,14 @@ func (c *Converter) prepare(p *plan, indexes []byte) (err error) {
 	return err
 }
 
+// evolve widens for a JSON Schema, in whose records 10 and 9.5 are values of one field. It does so only to double,
+// because earlier versions would need another column for the other types.
 func (c *Converter) evolve(p *plan, table, value typed.Type) (evolution, error) {
-	if p.source.format == schema.JSON && p.source.owner == c.values {
-		return c.rules.evolveJSON(table, value, false)
+	switch isValue := p.source.owner == c.values; {
+	case isValue && c.rules.Widens && p.source.format == schema.JSON:
+		return c.rules.evolveWidening(table, value, typed.Double)
+	case isValue && c.rules.FollowsJSON: // other records may have widened its columns
+		return c.rules.evolveWidening(table, value)
 	}
 	return evolve(table, value)
 }

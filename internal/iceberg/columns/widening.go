@@ -20,13 +20,9 @@ func needsRewrite(from, to typed.Kind) bool {
 	return from == typed.Date && to == typed.String
 }
 
-// evolveJSON is evolve for a type that stems from JSON, in which 10 and 9.5 are values of one field. A schema widens
-// only to double, because its earlier versions would need another column for the other types.
-func (r *Rules) evolveJSON(table, value typed.Type, isFollowed bool) (evolution, error) {
-	if !r.Widens {
-		return evolve(table, value)
-	}
-	w := widener{fixed: r.Fixed, anyKind: isFollowed}
+// evolveWidening is evolve, but widens columns to these kinds, and lets double columns take whole numbers.
+func (r *Rules) evolveWidening(table, value typed.Type, to ...typed.Kind) (evolution, error) {
+	w := widener{fixed: r.Fixed, to: to}
 	table, value = clone(table), clone(asStruct(value))
 	w.fit(&typed.Field{Type: table}, &value)
 	e, err := evolve(table, value)
@@ -35,8 +31,9 @@ func (r *Rules) evolveJSON(table, value typed.Type, isFollowed bool) (evolution,
 }
 
 type widener struct {
-	fixed            map[int32]string
-	anyKind, changed bool
+	fixed   map[int32]string
+	to      []typed.Kind
+	changed bool
 }
 
 // fit widens a column for a field, or has a double column take the field's whole numbers.
@@ -56,7 +53,7 @@ func (w *widener) fit(column *typed.Field, field *typed.Type) {
 		w.fit(&column.Type.Fields[last], &field.Fields[last].Type)
 	case from == typed.Double && to == typed.Long:
 		field.Kind = typed.Int // which suits the column; mapping.convert refuses to round
-	case needsRewrite(from, to) && (w.anyKind || to == typed.Double) && w.fixed[column.ID] == "":
+	case needsRewrite(from, to) && slices.Contains(w.to, to) && w.fixed[column.ID] == "":
 		column.Type, w.changed = typed.Type{Kind: to, Precision: field.Precision}, true
 	}
 }
@@ -64,7 +61,7 @@ func (w *widener) fit(column *typed.Field, field *typed.Type) {
 func exactDouble(n int64) (typed.Value, error) {
 	const limit = 1 << 53
 	if n < -limit || n > limit {
-		return typed.Value{}, fmt.Errorf("a double would round %d", n)
+		return typed.Value{}, fmt.Errorf("%d is beyond 2^53, where a double rounds whole numbers", n)
 	}
 	return typed.OfFloat(float64(n)), nil
 }

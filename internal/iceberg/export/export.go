@@ -97,6 +97,7 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 		return Response{}, err
 	}
 	resp.Main, resp.Side, resp.Keys = j.files.main.stored, j.files.side.stored, j.converter.SeenKeys()
+	resp.Misfits = j.converter.Misfits()
 	if j.needsColumns {
 		resp.Proposal = new(j.converter.Proposal())
 	}

@@ -90,7 +90,8 @@ type Response struct {
 	// Proposal is a schema with the columns for which a partition waits.
 	Proposal *typed.Type `json:"proposal,omitempty"`
 
-	Keys columns.SeenKeys `json:"keys,omitzero"` // of an upsert table
+	Keys    columns.SeenKeys `json:"keys,omitzero"`     // of an upsert table
+	Misfits int64            `json:"misfits,omitempty"` // see columns.Converter.Misfits
 
 	// These answer Request.SampleKeys.
 	SawRecord bool `json:"saw_record,omitempty"`

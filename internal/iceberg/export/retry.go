@@ -29,7 +29,9 @@ func (e *Exporter) Retry(ctx context.Context, r Request, rejected []table.Listed
 		j.files.discard(ctx)
 		return Response{Proposal: new(j.converter.Proposal())}, err
 	}
-	return Response{Main: j.files.main.stored, Side: j.files.side.stored, Keys: j.converter.SeenKeys()}, nil
+	return Response{
+		Main: j.files.main.stored, Side: j.files.side.stored, Keys: j.converter.SeenKeys(), Misfits: j.converter.Misfits(),
+	}, nil
 }
 
 func (j *job) retryFile(ctx context.Context, f datafile.File) error {

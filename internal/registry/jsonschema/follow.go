@@ -3,17 +3,20 @@ package jsonschema
 // This file reads JSON objects that have no schema, into the columns that a table has so far.
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"ottla/internal/registry/typed"
 )
 
-// A followed object gets no further column beyond one of these widths, nor any beyond typed.MaxFields in all.
-const maxTopLevelWidth, maxNestedWidth = 500, 128
+// A followed object gets no further column beyond one of these widths, nor any beyond typed.MaxFields in all. The last
+// of those are reserved for the top level, so that one large field does not take them from all others.
+const maxTopLevelWidth, maxNestedWidth, reservedFields = 500, 128, 250
 
 // Follower reads objects whose type follows from the records so far. A value that has no column, or does not fit it,
 // goes to the field _extra of the nearest object. It is not safe for concurrent use.
@@ -52,7 +55,7 @@ func (f *Follower) column(field typed.Field, depth int) *column {
 			c.typ.Fields = append(c.typ.Fields, propertyField(property.Name, c.properties[i].typ))
 		}
 		c.typ.Fields = append(c.typ.Fields, extraField())
-		c.grows = f.fields < typed.MaxFields && len(t.Fields) < maxWidth(depth)
+		c.grows = hasRoom(depth, len(t.Fields), typed.MaxFields-f.fields)
 	case typed.List:
 		c.expects, c.element = arrayType, f.column(t.Fields[0], depth+1)
 		c.typ = typed.ListOf(c.element.typ)
@@ -75,33 +78,43 @@ func (f *Follower) column(field typed.Field, depth int) *column {
 	return c
 }
 
-func maxWidth(depth int) int {
+// hasRoom reports whether a struct can get another field.
+func hasRoom(depth, width, fieldsLeft int) bool {
 	if depth == 0 {
-		return maxTopLevelWidth
+		return width < maxTopLevelWidth && fieldsLeft > 0
 	}
-	return maxNestedWidth
+	return width < maxNestedWidth && fieldsLeft > reservedFields
 }
+
+// IsFull reports whether new top-level fields get no column.
+func (f *Follower) IsFull() bool { return !f.root.grows }
 
 // Type is the type of Read's values.
 func (f *Follower) Type() typed.Type { return f.root.typ }
 
-// Read is as for a typed.Reader. drifts says that Grown may have a column for a value that went to _extra.
-func (f *Follower) Read(payload []byte, arena *typed.Arena) (v typed.Value, drifts bool, _ error) {
+// Leftovers describes the values of a record that went to _extra.
+type Leftovers struct {
+	Drifts  bool // Grown may have a column for one
+	Misfits int  // how many have a column that cannot hold them
+}
+
+// Read is as for a typed.Reader.
+func (f *Follower) Read(payload []byte, arena *typed.Arena) (v typed.Value, left Leftovers, _ error) {
 	if err := checkSize(payload); err != nil {
-		return v, false, err
+		return v, left, err
 	}
 	r := rowReader{reader: reader{text: view(payload)}, payload: payload, arena: arena}
 	if found := r.peek(); found != objectType {
 		if err := r.skip(0); err != nil || r.end() != nil {
-			return v, false, fmt.Errorf("the value is not JSON: %w", cmp.Or(err, r.end()))
+			return v, left, fmt.Errorf("the value is not JSON: %w", cmp.Or(err, r.end()))
 		}
-		return v, false, fmt.Errorf("the value is a JSON %s, and a row needs an object", found)
+		return v, left, fmt.Errorf("the value is a JSON %s, and a row needs an object", found)
 	}
 	v, err := r.followedFields(f.root, 1)
 	if err = cmp.Or(err, r.end()); err != nil {
-		return v, false, fmt.Errorf("the value is not JSON: %w", err)
+		return v, left, fmt.Errorf("the value is not JSON: %w", err)
 	}
-	return v, r.drifts, nil
+	return v, Leftovers{r.drifts, r.misfits}, nil
 }
 
 // followedFields fails only for invalid JSON, or if the arena is full.
@@ -126,12 +139,13 @@ func (r *rowReader) followedFields(c *column, depth int) (typed.Value, error) {
 				return nil
 			}
 			r.at, items[i] = start, typed.Value{}
+			r.misfits++
 		}
 		if err := r.skip(depth); err != nil || found == nullType {
 			return err
 		}
 		if !declared && c.grows && !r.drifts {
-			r.drifts = isFieldName(view(k.name)) && hasValue(r.payload[start:r.at])
+			r.drifts = isFieldName(view(k.name)) && showsType(r.payload[start:r.at])
 		}
 		extra = r.appendMember(extra, r.payload[k.start:r.at])
 		return nil
@@ -143,10 +157,13 @@ func (r *rowReader) followedFields(c *column, depth int) (typed.Value, error) {
 	return typed.OfItems(items), err
 }
 
-// isFieldName is false for the names that look like data, such as ids, dates, addresses and paths.
+// isFieldName is false for the names that look like data, such as ids, dates, addresses and paths, and for _extra.
 func isFieldName(name string) bool {
 	const maxDigits = 4
 	if name == "" || len(name) > maxInferredNameBytes || strings.ContainsRune(name, utf8.RuneError) {
+		return false
+	}
+	if strings.EqualFold(name, extraName) {
 		return false
 	}
 	digits := 0
@@ -161,6 +178,14 @@ func isFieldName(name string) bool {
 	}
 	return true
 }
+
+// showsType is hasValue, but false for Debezium's placeholder of an unchanged value.
+func showsType(v []byte) bool {
+	return hasValue(v) && !bytes.Contains(v, []byte("__debezium_unavailable_value"))
+}
+
+// hasZone reports whether the string of a time has a zone.
+func hasZone(quoted []byte) bool { return bytes.LastIndexAny(quoted, "Zz+-") > len(`"`+time.DateOnly) }
 
 // hasValue reports whether valid JSON has more than nulls, names and brackets.
 func hasValue(v []byte) bool {

@@ -44,6 +44,9 @@ func (g *growth) misfits(expects jsonType, t typed.Type, values [][]byte) [][]by
 // grow returns the type of an existing column for these values.
 func (g *growth) grow(c *column, values [][]byte, depth int) typed.Type {
 	values = g.only(c.expects, values)
+	if len(values) == 0 {
+		return c.typ
+	}
 	switch c.typ.Kind {
 	case typed.List:
 		return typed.ListOf(g.grow(c.element, g.childrenOf(values).all, depth+1))
@@ -79,11 +82,11 @@ func (g *growth) grow(c *column, values [][]byte, depth int) typed.Type {
 // extend returns a struct of the fields, and of those among the children that can have a column.
 func (g *growth) extend(fields []typed.Field, children *sampledChildren, depth int) typed.Type {
 	for _, name := range children.names {
-		if g.fieldsLeft <= 0 || len(fields) >= maxWidth(depth) {
+		if !hasRoom(depth, len(fields), g.fieldsLeft) {
 			break
 		}
 		isKnown := slices.ContainsFunc(fields, func(f typed.Field) bool { return f.Name == name })
-		values := slices.DeleteFunc(children.byName[name], func(v []byte) bool { return isKnown || !hasValue(v) })
+		values := slices.DeleteFunc(children.byName[name], func(v []byte) bool { return isKnown || !showsType(v) })
 		if len(values) > 0 && isFieldName(name) {
 			g.fieldsLeft--
 			g.changed = true
@@ -101,7 +104,7 @@ func (g *growth) infer(values [][]byte, depth int) typed.Type {
 	if t != arrayType && t != objectType {
 		return g.scalar(t, values)
 	}
-	if depth >= typed.MaxLevels || g.fieldsLeft < 2 {
+	if depth >= typed.MaxLevels || g.fieldsLeft < reservedFields+2 {
 		return typed.JSONText()
 	}
 	g.fieldsLeft--

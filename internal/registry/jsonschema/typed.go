@@ -117,9 +117,11 @@ func propertyField(name string, t typed.Type) typed.Field {
 	return typed.Field{Name: name, Type: t, Identities: []string{"name:" + name}}
 }
 
+const extraName = "_extra"
+
 func extraField() typed.Field {
 	return typed.Field{
-		Name: "_extra", Type: typed.JSONText(), Doc: "The undeclared properties, as a JSON object",
+		Name: extraName, Type: typed.JSONText(), Doc: "The undeclared properties, as a JSON object",
 		Identities: []string{"json:_extra"},
 	}
 }

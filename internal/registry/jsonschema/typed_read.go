@@ -82,6 +82,9 @@ func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
 		r.drifts = r.drifts || (err != nil && c.grows)
 	case found == stringType:
 		*v, err = r.fromString(c.typ.Kind)
+		if c.followed && c.typ.Kind == typed.TimestampTZ && err == nil && !hasZone(r.payload[start:r.at]) {
+			err = errors.New("the time has no zone") // and no schema says that it is UTC
+		}
 		r.drifts = r.drifts || (err != nil && c.grows)
 	case found == arrayType:
 		*v, err = r.list(c.element, depth+1)

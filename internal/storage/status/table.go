@@ -40,8 +40,8 @@ type Table struct {
 	Renames     []string `json:"renames,omitempty"`   // the columns that take Protobuf fields of several names
 	Cleared     int64    `json:"cleared,omitempty"`   // rows that a retry or expiry has taken from the side table
 	Upsert      bool     `json:"upsert,omitempty"`
-	// Widenings has a sentence for the widening of columns in progress, and for each that was refused.
-	Widenings []string `json:"widenings,omitempty"`
+	// ColumnNotes tell of values in _extra, and of widenings that are in progress or were refused.
+	ColumnNotes []string `json:"column_notes,omitempty"`
 	// LimitPercent is how much of its limit of keys or bytes an upsert table uses.
 	LimitPercent int64 `json:"limit_percent,omitempty"`
 	// KeysChanged names the forms of an upsert table's keys, if they have had several, such as two record types.
