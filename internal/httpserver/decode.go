@@ -61,9 +61,13 @@ func IsEncoded(h http.Header, head []byte) bool {
 	return compression(h) != "" || utf16Order(h, head) != nil
 }
 
-// Decode returns a body that has to be text as UTF-8.
-func (d Decoder) Decode(body []byte) ([]byte, error) {
-	body, err := d.Decompress(body)
+// Decode returns a body that has to be text as UTF-8. It ignores an unknown Content-Encoding on a body that is UTF-8
+// already, because some clients put a charset there.
+func (d Decoder) Decode(sent []byte) ([]byte, error) {
+	body, err := d.Decompress(sent)
+	if e, ok := errors.AsType[*DecodeError](err); ok && e.Status == http.StatusUnsupportedMediaType && utf8.Valid(sent) {
+		return d.Text(sent)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +151,7 @@ func (d Decoder) Text(body []byte) ([]byte, error) {
 		return nil, undecodable(http.StatusBadRequest, "the body is compressed; send Content-Encoding: gzip or zstd")
 	case hasPrefix(body, "\xff\xfe\x00\x00", "\x00\x00\xfe\xff"):
 		return nil, undecodable(http.StatusUnsupportedMediaType, "the body is UTF-32; save it as UTF-8")
-	case order == nil:
+	case order == nil, bytes.IndexByte(body, 0) < 0 && utf8.Valid(body): // the charset may be wrong
 		return bytes.TrimPrefix(body, []byte(ByteOrderMark)), nil
 	}
 	if err := d.Reserve(min(len(body)/2*3, d.Limit)); err != nil {
@@ -167,10 +171,20 @@ func (d Decoder) Text(body []byte) ([]byte, error) {
 	return bytes.TrimPrefix(out, []byte(ByteOrderMark)), d.Reserve(len(out))
 }
 
+// GuessesUTF16 reports whether Text takes a body for UTF-16 only because it begins as JSON does in that encoding.
+func (d Decoder) GuessesUTF16(body []byte) bool {
+	return hasPrefix(body, "{\x00", "[\x00", "\x00{", "\x00[") && !strings.HasPrefix(charsetOf(d.Header), "utf-16")
+}
+
+// charsetOf returns the Content-Type from its charset on, in lower case.
+func charsetOf(h http.Header) string {
+	_, charset, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), "charset=")
+	return strings.TrimPrefix(charset, `"`)
+}
+
 // utf16Order returns nil unless the text is UTF-16 by its byte order mark, by beginning as JSON, or by its charset.
 func utf16Order(h http.Header, text []byte) binary.ByteOrder {
-	_, charset, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), "charset=")
-	charset = strings.TrimPrefix(charset, `"`)
+	charset := charsetOf(h)
 	switch {
 	case hasPrefix(text, "\xff\xfe", "{\x00", "[\x00"):
 		return binary.LittleEndian

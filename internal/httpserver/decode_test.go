@@ -100,7 +100,10 @@ func TestTextBecomesUTF8OrIsRefusedWithTheCause(t *testing.T) {
 		{sent: in(le, "["+text), want: "[" + text},
 		{sent: in(le, text), charset: "UTF-16", want: text},
 		{sent: in(be, text), charset: "utf-16", want: text},
-		{sent: in(be, "東"), charset: `"utf-16BE"`, want: "東"},
+		{sent: in(be, "東京"), charset: `"utf-16BE"`, want: "東京"},
+		{sent: text, charset: "utf-16", want: text},
+		{sent: "even", charset: "utf-16le", want: "even"},
+		{sent: text, encoding: "ISO-8859-1", want: text},
 		{sent: compressions(t, in(le, ByteOrderMark+text))[0].body, encoding: "gzip", want: text},
 		{sent: gzipped + gzipped, encoding: "gzip", want: text + text},
 		{sent: text, encoding: "UTF-8", want: text},
@@ -110,7 +113,7 @@ func TestTextBecomesUTF8OrIsRefusedWithTheCause(t *testing.T) {
 		{sent: "\xff\xfe\x00\x00a\x00\x00\x00", cause: "UTF-32"},
 		{sent: in(le, ByteOrderMark+strings.Repeat("東", 400)), cause: "too large"},
 		{sent: gzipped, cause: "send Content-Encoding"},
-		{sent: text, encoding: "br", cause: `"br" is not supported`},
+		{sent: "\x1b\xff", encoding: "br", cause: `"br" is not supported`},
 		{sent: gzipped, encoding: "gzip,gzip", cause: "not supported"},
 	} {
 		h := http.Header{"Content-Encoding": {row.encoding}, "Content-Type": {"text/plain; charset=" + row.charset}}

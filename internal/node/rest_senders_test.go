@@ -35,10 +35,11 @@ func asPowerShellSaves(text string) string {
 func TestRESTStoresCloudEventsAsTheirKafkaBindingSays(t *testing.T) {
 	const structured, batch = "application/cloudevents+json", "application/cloudevents-batch+json"
 	withREST(t, func(a, _ restClient) {
-		binary := a.with("ce-id", "caf%C3%A9+1", "CE-Subject", `"50% \"off\""`, "ce-partitionkey", "k",
+		event := a.with("ce-specversion", "1.0")
+		binary := event.with("ce-id", "caf%C3%A9+1", "CE-Subject", `"50% \"off\""`, "ce-partitionkey", "k",
 			"Content-Type", "application/json")
 		attributes := storedHeaders("content-type", "application/json", "ce_id", "café+1", "ce_partitionkey", "k",
-			"ce_subject", `50% "off"`)
+			"ce_specversion", "1.0", "ce_subject", `50% "off"`)
 		typed := storedHeaders("content-type", structured+"; charset=UTF-8")
 		for i, row := range []struct {
 			sender            restClient
@@ -48,7 +49,9 @@ func TestRESTStoresCloudEventsAsTheirKafkaBindingSays(t *testing.T) {
 			{binary, "?key=url", "", `"key":"url","value":null` + attributes},
 			{binary.with("Content-Type", "application/json; charset=utf-16"), "", asPowerShellSaves("[1]"),
 				`"value":[1]` + attributes},
-			{a.with("ce-id", "1"), "", "\xff\xfea\x00", `"key":null,"value":{"base64":"//5hAA=="}` + storedHeaders("ce_id", "1")},
+			{event.with("ce-x", "100%ab"), "", "\xff\xfea\x00",
+				`"key":null,"value":{"base64":"//5hAA=="}` + storedHeaders("ce_specversion", "1.0", "ce_x", "100%ab")},
+			{a.with("ce-partitionkey", "k"), "", "{}{}", `"key":null,"value":{}}` + "\n" + `*"key":null,"value":{}}`},
 			{a.with("Content-Type", structured), "", `{"partitionkey":"k"}`, `"key":"k","value":{"partitionkey":"k"}` + typed},
 			{a.with("Content-Type", batch), "", `[{"partitionkey":7}, {"id":"2"}]`,
 				`"key":"7","value":{"partitionkey":7}` + typed + "\n" + `*"key":null,"value":{"id":"2"}` + typed},
@@ -59,7 +62,10 @@ func TestRESTStoresCloudEventsAsTheirKafkaBindingSays(t *testing.T) {
 		}
 		a.create("t", 1)
 		const post = "POST /topics/t/records"
-		a.with("ce-id", "%C0%A0").expect(post, "x", restError(400, "*Ce-Id*UTF-8"))
+		event.in("json").expect(post, `{"records":[]}`, restError(415, "*v2"))
+		a.with("Content-Type", "application/cloudevents+avro").expect(post, "", "422 *empty*")
+		a.with("Content-Type", structured).expect(post, "", restError(400, "*JSON object"))
+		a.with("Content-Type", structured).expect(post, `{"partitionkey":"`+"\xfc\"}", restError(400, "*UTF-8"))
 		a.with("Content-Type", structured).expect(post, "[{}]", restError(400, "*cloudevents-batch"))
 		a.with("Content-Type", batch).expect(post, "{}", restError(400, "*array"))
 		a.with("Content-Type", batch).expect(post, "[{},null]", restError(400, "records[1]"))
@@ -83,10 +89,17 @@ func TestRESTKeepsTraceContextAndNamedHeadersButNoCredentials(t *testing.T) {
 		in.expect(longPoll, "", `200 *"value":"IHt9Cg=="*`) // the signed bytes
 
 		for name := range strings.FieldsSeq("Authorization Proxy-Authorization cookie X-API-Key apikey X-Gitlab-Token " +
-			"X-Amz-Security-Token X-Webhook-Secret Cf-Access-Jwt-Assertion X-Secret-Event-Key") {
+			"X-Amz-Security-Token X-Webhook-Secret Cf-Access-Jwt-Assertion X-Secret-Event-Key X-Pass X-OTP " +
+			"X-Access-Code Sec-WebSocket-Protocol") {
 			hook.expect("POST /topics/t/records?headers=a,"+name, "{}", restError(400, "*credential"))
 		}
 		hook.expect("POST /topics/t/records?headers=x-*", "{}", restError(400, "*names"))
+
+		zipped := hook.with("Content-Encoding", "gzip")
+		zipped.expect("POST /topics/z/records?headers=Content-Encoding,X-Bypass", a.gzipped("{}"), "200 *")
+		a.expect("GET /topics/z/records", "", "200 *{}"+traced)
+		zipped.with("tracestate", strings.Repeat("x", 15_000)).expect("POST /topics/z/records",
+			a.gzipped(strings.Repeat("{}\n", 6000)), restError(413, "*headers"))
 	})
 }
 
@@ -97,6 +110,11 @@ func TestRESTDecodesBodiesButChangesNoBinaryOne(t *testing.T) {
 			{"", lines, valueLines(`{"a":1}`, `{"a":2}`)},
 			{"text/plain", asPowerShellSaves("hi"), valueLines(`"hi"`)},
 			{"", "\xff\xfea\x00", valueLines(`{"base64":"//5hAA=="}`)},
+			{"text/plain; charset=utf-16", "even", valueLines(`"even"`)},
+			{"text/plain", "\x1f\x8b\x08", valueLines(`{"base64":"H4sI"}`)},
+			{"text/plain", "{\x00\xff\x01", valueLines(`{"base64":"ewD/AQ=="}`)},
+			{"text/plain", "\x00[\xff", valueLines(`{"base64":"AFv/"}`)},
+			{"", "\xfe\xff\x00 ", valueLines(`{"base64":"/v8AIA=="}`)},
 			{"", "\xff\xfea", valueLines(`{"base64":"//5h"}`)},
 			{"application/octet-stream", asPowerShellSaves("{}"), valueLines(`{"base64":"//57AH0A"}`)},
 			{"application/x-protobuf", "\n{}{}", valueLines(`"\n{}{}"`)},
@@ -105,6 +123,7 @@ func TestRESTDecodesBodiesButChangesNoBinaryOne(t *testing.T) {
 			a.with("Content-Type", row.mediaType, "Content-Encoding", "gzip").expect("POST "+path, a.gzipped(row.body), "200 *")
 			a.expect("GET "+path, "", row.want)
 		}
+		a.with("Content-Type", "image/png").expect("POST /topics/t/records", "", "422 *empty*")
 		zipped := a.with("Content-Encoding", "gzip")
 		zipped.in("json").expect("POST /topics/t", a.gzipped(asPowerShellSaves(`{"records":[{"value":1}]}`)), "200 *")
 		zipped.expect("POST /topics/t/records", a.gzipped(strings.Repeat(" ", 16<<20+1)), restError(413, "*decoded"))

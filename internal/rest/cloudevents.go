@@ -1,7 +1,7 @@
 package rest
 
 // This file turns the three modes of CloudEvents' HTTP binding into records of its Kafka binding (version 1.0.2).
-// It does not require any attribute, and never changes the mode of an event.
+// It requires only the ce-specversion that marks binary mode, and never changes the mode of an event.
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ const (
 var quotedPair = regexp.MustCompile(`\\(.)`)
 
 // eventAttributes returns the ce-* headers of binary mode as ce_* headers, and the attribute partitionkey.
-func (r *request) eventAttributes() (headers []batch.RecordHeader, key []byte, _ error) {
+func (r *request) eventAttributes() (headers []batch.RecordHeader, key []byte) {
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 		attribute, ok := strings.CutPrefix(name, "Ce-")
 		if !ok {
@@ -34,18 +34,16 @@ func (r *request) eventAttributes() (headers []batch.RecordHeader, key []byte, _
 		if len(value) > 1 && value[0] == '"' && value[len(value)-1] == '"' {
 			value = quotedPair.ReplaceAllString(value[1:len(value)-1], "$1")
 		}
-		if decoded, err := url.PathUnescape(value); err == nil { // several SDKs do not encode, and send "50% off"
+		// Several SDKs do not encode, and send "50% off" or "100%ab".
+		if decoded, err := url.PathUnescape(value); err == nil && utf8.ValidString(decoded) {
 			value = decoded
-		}
-		if !utf8.ValidString(value) {
-			return nil, nil, errorf(badRequest, "The header %.50q is not percent-encoded UTF-8.", name)
 		}
 		headers = append(headers, batch.RecordHeader{Key: "ce_" + strings.ToLower(attribute), Value: []byte(value)})
 		if attribute == "Partitionkey" {
 			key = []byte(value)
 		}
 	}
-	return headers, key, nil
+	return headers, key
 }
 
 // readBinaryEvent returns the body as one value. An event without data has no value.
@@ -75,11 +73,18 @@ func (r *request) readStructuredEvents() (plainBody, error) {
 	case !isJSON && isBatch:
 		return plainBody{}, errorf(wrongMediaType, "A batch of CloudEvents must be %s+json.", batchMediaType)
 	case !isJSON:
-		return r.readBinaryEvent(nil) // its bytes and its media type are all that a consumer needs
+		out, err := r.readBinaryEvent(nil) // its bytes and its media type are all that a consumer needs
+		if err == nil && out.values[0] == nil {
+			err = errorf(invalidPayload, "The body is empty.")
+		}
+		return out, err
 	}
 	text, err := r.readText(r.maxBody())
 	if err != nil {
 		return plainBody{}, err
+	}
+	if !utf8.Valid(text) { // encoding/json would replace the bytes, and so change the key
+		return plainBody{}, errorf(badRequest, "The JSON is not UTF-8.")
 	}
 	out := plainBody{contentType: eventMediaType + "+json; charset=UTF-8"}
 	if isBatch {

@@ -15,7 +15,8 @@ var (
 	headerName = regexp.MustCompile(`^[a-z0-9_.-]+$`)
 	// Every reader of a topic would see a credential. Vendors invent their own names, so any likely word counts.
 	credentialName = regexp.MustCompile(`auth|cookie|token|secret|passw|passphrase|pwd|credential|key|jwt|bearer|` +
-		`session|assertion|oidc|csrf|xsrf`)
+		`session|assertion|oidc|csrf|xsrf|(access|pass|security|verification)[_.-]?code|websocket-protocol|` +
+		`(^|[_.-])(pass|[ht]?otp|pin|mfa|2fa)($|[_.-])`)
 	// harmlessEnd is the part of a name that has such a word, and that senders use for something else.
 	harmlessEnd = regexp.MustCompile(`(idempotency|event|partition|routing|message)-?key$|key-id$|auth-algo$`)
 )
@@ -30,6 +31,8 @@ func (r *request) keptHeaders(list string) (headers []batch.RecordHeader, _ erro
 		case credentialName.MatchString(harmlessEnd.ReplaceAllString(name, "")):
 			return nil, errorf(badRequest, "The header %.50q may hold a credential, which every reader of the topic "+
 				"would see. Remove it from the parameter headers.", name)
+		case name == "content-encoding": // the stored value is decompressed
+			continue
 		}
 		names = append(names, name)
 	}

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"ottla/internal/httpserver"
 	"ottla/internal/rest/kafka"
@@ -57,6 +58,9 @@ func producePlain(r *request) error {
 		headers = withHeader(headers, "content-type", body.contentType)
 	}
 	headers = append(headers, body.attributes...)
+	if err := r.checkStoredSize(body.values, headers); err != nil {
+		return err
+	}
 	defer r.beginOperation()()
 	value := part{name: "value"}
 	if query.Has("schema") {
@@ -94,16 +98,30 @@ func producePlain(r *request) error {
 	return r.produce(t, records, produceResponse{ValueSchemaID: value.schemaID()})
 }
 
+// checkStoredSize applies the limit of a body to its values and their headers, of which each record gets a copy.
+func (r *request) checkStoredSize(values []json.RawMessage, headers []batch.RecordHeader) error {
+	size := int64(len(values)) * int64(headerBytes(headers))
+	for _, value := range values {
+		size += int64(len(value))
+	}
+	if size > r.maxBody() {
+		return errorf(tooLarge, "With a copy of the headers in each record, the body is larger than %d bytes. Send "+
+			"fewer records at once.", r.maxBody())
+	}
+	return nil
+}
+
 // readPlainBody leaves the white space around a single JSON value if the body may be signed.
 func (r *request) readPlainBody(signed bool) (plainBody, error) {
-	if strings.HasPrefix(r.contentType(), eventMediaType) {
+	mediaType, isEvent := r.contentType(), r.Header.Get("Ce-Specversion") != ""
+	switch {
+	case strings.HasPrefix(mediaType, "application/vnd.kafka"), strings.HasPrefix(mediaType, "multipart/") && !isEvent:
+		return plainBody{}, errorf(wrongMediaType, "This path stores the body as it is, so it takes no %.100s. Requests "+
+			"of v2 go to %s/topics/TOPIC.", mediaType, prefix)
+	case strings.HasPrefix(mediaType, eventMediaType):
 		return r.readStructuredEvents()
-	}
-	attributes, key, err := r.eventAttributes()
-	if err != nil {
-		return plainBody{}, err
-	}
-	if len(attributes) > 0 {
+	case isEvent:
+		attributes, key := r.eventAttributes()
 		body, err := r.readBinaryEvent(key)
 		body.attributes = attributes
 		return body, err
@@ -118,30 +136,27 @@ var binaryMediaType = regexp.MustCompile(`^(image|audio|video)/|[/+.-](octet-str
 // no line breaks, which `curl -d @FILE` removes.
 func (r *request) readValues(signed bool) (values []json.RawMessage, _ error) {
 	mediaType := r.contentType()
-	if strings.HasPrefix(mediaType, "application/vnd.kafka") || strings.HasPrefix(mediaType, "multipart/") {
-		return nil, errorf(wrongMediaType, "This path stores the body as it is, so it takes no %.100s. Requests of v2 go "+
-			"to %s/topics/TOPIC.", mediaType, prefix)
-	}
 	body, decoder, err := r.readBody(r.maxBody())
 	if err != nil {
 		return nil, err
 	}
-	if binaryMediaType.MatchString(mediaType) {
+	declared := mediaType == plainJSON || strings.HasSuffix(mediaType, "ndjson") || strings.Contains(mediaType, "jsonl")
+	isBinary := binaryMediaType.MatchString(mediaType) || (!declared && decoder.GuessesUTF16(body))
+	if mediaType == octetStream || (isBinary && len(body) > 0) {
 		return []json.RawMessage{append([]byte{}, body...)}, nil
 	}
-	declared := mediaType == plainJSON || strings.HasSuffix(mediaType, "ndjson") || strings.Contains(mediaType, "jsonl")
 	text, err := decoder.Text(body)
 	_, notText := errors.AsType[*httpserver.DecodeError](err)
 	trimmed := bytes.TrimSpace(text)
 	switch {
-	case notText && !declared && mediaType != "text/plain":
+	case notText && !declared:
 		return []json.RawMessage{body}, nil
 	case err != nil:
 		return nil, explainBody(err)
-	case len(trimmed) == 0:
+	case len(trimmed) == 0 && (declared || utf8.Valid(body)): // other bytes may only look like blank UTF-16
 		return nil, errorf(invalidPayload, "The body is empty.")
 	case declared, beginsWithObject(trimmed):
-	case mediaType == "text/plain" && !signed:
+	case mediaType == "text/plain" && !signed && len(trimmed) > 0:
 		return []json.RawMessage{text}, nil
 	default: // it may only look like UTF-16, or name its own encoding as XML does
 		return []json.RawMessage{body}, r.charge(bodyCopies * max(len(body)-len(text), 0))
