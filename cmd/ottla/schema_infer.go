@@ -11,6 +11,7 @@ import (
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/schema"
+	"ottla/protocol/config"
 )
 
 func newSchemaInfer(f *schemaFlags) *cobra.Command {
@@ -85,6 +86,9 @@ The proposal only adds properties and widens types. To allow that, run this and 
 func hintAtTable(c *cobra.Command, cl *kgo.Client, topic string) {
 	modes, _ := storageadmin.TableModes(c.Context(), cl, topic) // the command has succeeded even without a hint
 	switch modes[topic] {
+	case config.TableJSON:
+		c.PrintErrf("the table takes its columns from the records; to use this schema instead, run: ottla topic alter %s "+
+			"--set ottla.iceberg.mode=schema\n", topic)
 	case "schema":
 		c.PrintErrf("to add the records that the table has rejected, run: ottla table retry %s\n", topic)
 	case "":

@@ -49,7 +49,11 @@ func TestADropSaysWhatIsLost(t *testing.T) {
 	b.prints(t, "topic trim t --all")
 	b.ottla(t, strings.Repeat("a\n", 10), "produce", "t")
 	b.prints(t, "storage flush t")
-	b.failsWith(t, "table drop t", "still writes to it")
+	for name, refusal := range map[string]string{"t": "still writes to it", "absent": "no such table"} {
+		if out := b.failsWith(t, "table drop "+name, refusal); strings.Contains(out, "gone for good") {
+			t.Errorf("the refused drop of %s warns of a loss:\n%s", name, out)
+		}
+	}
 	b.prints(t, "topic alter t --set ottla.iceberg.mode=disabled")
 	for _, line := range []string{"table drop t", "storage drop-table t"} {
 		if out := b.failsWith(t, line, "add --yes"); !strings.Contains(out, "at least 90 of these 100") {
@@ -57,7 +61,7 @@ func TestADropSaysWhatIsLost(t *testing.T) {
 		}
 	}
 	b.prints(t, "topic delete t")
-	b.prints(t, "table drop t --yes -o json", "it can rebuild none of the rows", `"dropped": true`)
+	b.prints(t, "table drop t --yes -o json", "it can rebuild none of the rows", "topic restore t", `"dropped": true`)
 }
 
 func TestADropWarnsThatAKeyInTwoPartitionsComesBack(t *testing.T) {
@@ -115,4 +119,12 @@ func TestLookingAtATableNeedsReadOnItsTopic(t *testing.T) {
 	monitor.isDenied("table rejected payroll")
 	reader.allow("alter cluster")
 	reader.says("table rejected payroll", "salary")
+}
+
+func TestInferSaysThatATableInTheModeJSONIgnoresTheSchema(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.prints(t, "topic create t --iceberg=json")
+	b.ottla(t, `{"n": 1}`+"\n", "produce", "t")
+	b.prints(t, "schema infer t --register", "takes its columns from the records")
 }

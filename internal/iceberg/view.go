@@ -107,7 +107,7 @@ func (s *Service) overview(v viewer, name string) (answer status.TableAnswer, na
 	for _, id := range s.topicIDs() {
 		t, mode := v.img.TopicByID(id), modeOf(v.img, id)
 		if mode != config.TableDisabled && (name == "" || name == t.Name) && v.maySee(id, t.Name) {
-			answer.Modes[t.Name] = mode
+			answer.Modes[t.Name] = config.TableModeAsSet(v.img.Config(config.Topic, t.Name))
 		}
 		if t := v.img.Table(id); t != nil && (name == "" || name == t.Name()) && v.maySee(id, t.Topic) {
 			answer.Names = append(answer.Names, t.Name())

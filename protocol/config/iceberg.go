@@ -29,6 +29,14 @@ func TableMode(overrides map[string]string) string {
 	return TableDisabled
 }
 
+// TableModeAsSet is TableMode for display: it tells TableJSON from TableSchema.
+func TableModeAsSet(overrides map[string]string) string {
+	if TableFollowsJSON(overrides) {
+		return TableJSON
+	}
+	return TableMode(overrides)
+}
+
 // TableFollowsJSON reports whether a topic with these overrides has the IcebergMode TableJSON.
 func TableFollowsJSON(overrides map[string]string) bool {
 	return strings.TrimSpace(overrides[IcebergMode]) == TableJSON

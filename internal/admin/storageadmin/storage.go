@@ -148,7 +148,7 @@ func readStorageLayout(ctx context.Context, r kmsg.Requestor, topic string) (*st
 }
 
 func (t *storageLayout) addTopic(mt kmsg.MetadataResponseTopic, configs map[string]string) {
-	mode := config.TableMode(configs)
+	mode := config.TableModeAsSet(configs)
 	for _, p := range mt.Partitions {
 		tp, l := protocol.TopicPartition{Topic: *mt.Topic, Partition: p.Partition}, leadership{p.Leader, p.LeaderEpoch}
 		if mt.IsInternal {

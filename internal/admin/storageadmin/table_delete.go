@@ -28,7 +28,7 @@ func TableModes(ctx context.Context, cl *kgo.Client, topics ...string) (map[stri
 		if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) && !errors.Is(err, kerr.InvalidTopicException) {
 			return nil, err
 		}
-		if mode := config.TableMode(configs[topic]); mode != config.TableDisabled {
+		if mode := config.TableModeAsSet(configs[topic]); mode != config.TableDisabled {
 			modes[topic] = mode
 		}
 	}

@@ -20,7 +20,8 @@ import (
 // DropForecast is what the drop of a table would cost.
 type DropForecast struct {
 	Warnings []string
-	// Refusal says why the brokers would refuse the drop, as far as that is known.
+	// Refusal says why the brokers would refuse the drop, as far as that is known. A refused drop loses nothing,
+	// so it has no Warnings.
 	Refusal error
 }
 
@@ -31,10 +32,12 @@ func ForecastDrop(ctx context.Context, cl *kgo.Client, name string) (f DropForec
 	v, err := ViewTable(ctx, cl, name, false)
 	if errors.Is(err, ErrNoTable) {
 		f.Refusal = fmt.Errorf("cannot drop %s: %w", subject, ErrNoTable)
+		return f
 	}
 	if err == nil && v.Mode != config.TableDisabled {
 		f.Refusal = fmt.Errorf(`cannot drop %s: its topic still writes to it; first run "ottla topic alter %s --set `+
 			`%s=disabled"`, subject, v.Topic, config.IcebergMode)
+		return f
 	}
 	if err == nil && v.Loaded {
 		f.Warnings = append(f.Warnings, fmt.Sprintf("the drop deletes %s with %s and %s", subject,
@@ -55,7 +58,8 @@ func ForecastDrop(ctx context.Context, cl *kgo.Client, name string) (f DropForec
 func forecastLosses(ctx context.Context, cl *kgo.Client, v *TableView) ([]string, error) {
 	switch {
 	case v.TopicDeleted:
-		return []string{fmt.Sprintf("topic %s is deleted, so it can rebuild none of the rows", v.Topic)}, nil
+		return []string{fmt.Sprintf("topic %s is deleted, so it can rebuild none of the rows, unless it is still in "+
+			`the trash and you run "ottla topic restore %[1]s"`, v.Topic)}, nil
 	case v.Content == nil:
 		return nil, errors.New("no broker has loaded the table")
 	}

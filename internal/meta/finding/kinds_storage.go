@@ -134,7 +134,7 @@ var (
 	TableRejected = storage.add("table_rejected", Row{Severity: Notice, Passes: true,
 		Meaning: "Records are in a table's side table.",
 		Advice: "`ottla table rejected` shows the reasons, and the table of the same name in the namespace " +
-			"ottla_errors has their bytes. Once their schema is right, run `ottla table retry`",
+			"ottla_errors has their bytes. Once the cause is fixed, run `ottla table retry`",
 		Ends: "the side table is empty, or you dismiss it"})
 	TableConflict = storage.add("table_conflict", Row{Severity: Notice, Passes: true,
 		Meaning: "A field has a second column, because its type has changed.",
