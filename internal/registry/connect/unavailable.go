@@ -52,9 +52,10 @@ func IsUnavailable(v *typed.Value) bool {
 	return found
 }
 
-// isByte takes an integer, a double or JSON text.
+// isByte takes an integer, a double, a whole decimal or JSON text.
 func isByte(v typed.Value, b byte) bool {
-	return v.Int == int64(b) || v.Float() == float64(b) || string(v.Bytes) == strconv.Itoa(int(b))
+	isDecimal := len(v.Bytes) == 1 && v.Bytes[0] == b
+	return v.Int == int64(b) || v.Float() == float64(b) || isDecimal || string(v.Bytes) == strconv.Itoa(int(b))
 }
 
 func isPlaceholderText(text []byte) bool {
