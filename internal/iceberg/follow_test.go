@@ -380,3 +380,21 @@ func TestAFollowedUpsertTableTakesDebeziumsEvents(t *testing.T) {
 		w.retry(1)
 	})
 }
+
+func TestAFollowedUpsertTableKeepsUnchangedLargeValuesOrCountsThem(t *testing.T) {
+	followJSON(t, 1, true, func(w *world) {
+		const gap = `"__debezium_unavailable_value"`
+		w.put(0, 1, "kept", `{"v":1,"body":"text","misfit":1}`)
+		w.put(0, 2, "never seen", `{"v":1}`)
+		w.flush()
+		w.put(0, 3, "kept", `{"v":2,"body":"text","misfit":"large"}`)
+		w.flush()
+		w.put(0, 4, "kept", `{"v":2.5,"body":`+gap+`,"misfit":`+gap+`}`)
+		w.put(0, 5, "never seen", `{"v":2,"body":`+gap+`}`)
+		w.flush()
+		w.expectObjects(`{"v":2.5,"body":"text","misfit":"large"}`, `{"v":2,"body":`+gap+`}`)
+		if tables, _ := w.service(0).Status("t"); tables[0].Unavailable != 1 {
+			w.Errorf("%d values count as unavailable", tables[0].Unavailable)
+		}
+	})
+}

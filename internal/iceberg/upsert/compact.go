@@ -124,7 +124,7 @@ func (r *rewriter) readRejected(ctx context.Context) error {
 		}
 		bytes += MemoryFor(f)
 		if bytes > r.FileBytes {
-			return errors.New("it has too many; correct the schema, and run `ottla table retry`")
+			return errors.New("it has too many; fix the cause, and run `ottla table retry`")
 		}
 		err := r.store.ReadRows(ctx, f, columns.Side(), func(_ int, row []typed.Value) error {
 			if r.unsure {
