@@ -18,7 +18,7 @@ import (
 func TestStorageCommandsFollowATable(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
-	b.failsWith(t, "topic create t --iceberg=json", "use key_value or schema")
+	b.failsWith(t, "topic create t --iceberg=csv", "use key_value, schema or json")
 	b.failsWith(t, "topic create t --iceberg schema", "write --iceberg=schema")
 	b.failsWith(t, "topic create t --iceberg -c ottla.iceberg.mode=disabled", "contradicts")
 	b.prints(t, "topic create t --iceberg=schema")
@@ -223,7 +223,7 @@ func TestRetryTableTakesTheRecordsThatANewSchemaDecodes(t *testing.T) {
 	b.failsWith(t, "storage retry-table t", "writes to no table")
 	b.prints(t, "topic alter t --set ottla.iceberg.mode=schema")
 	b.prints(t, "storage retry-table t -o json", `"rows": 0`, `"rejected": 3`)
-	b.prints(t, "schema infer t --register", "retry-table")
+	b.prints(t, "schema infer t --register", "table retry")
 	b.prints(t, "topic trim t --all")
 	b.prints(t, "storage retry-table t -o json", `"rows": 2`, `"rejected": 1`)
 }

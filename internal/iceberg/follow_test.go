@@ -269,7 +269,7 @@ func TestAFollowedTableHasALimitedNumberOfColumns(t *testing.T) {
 		if columns := w.columns(); strings.Count(columns, "top") != 499 || strings.Count(columns, "inner") != 127 {
 			w.Errorf("the columns are %s", columns)
 		}
-		if !strings.Contains(w.notes(), "as many columns as it can have") {
+		if !strings.Contains(w.notes(), "its limit of columns") {
 			w.Errorf("the notes are %q", w.notes())
 		}
 		w.expectObjects(values...)
@@ -369,6 +369,7 @@ func TestAFollowedUpsertTableTakesDebeziumsEvents(t *testing.T) {
 			{"2", `{"before":{"v":2},"after":null,"op":"d"}`},
 			{"3", `{"after":"{\"v\": 3.5}","source":{"connector":"mongodb"},"op":"u"}`},
 			{"4", `{"v":4,"op":"d","before":{"v":1},"source":{}}`},
+			{"6", `{"v":6,"op":"d","source":"connector"}`},
 			{"5", `{"v":5}`},
 			{"5", `{"v":5,"__deleted":"true"}`},
 			{"1", `{"after":null,"source":{},"op":"t"}`},
@@ -376,7 +377,8 @@ func TestAFollowedUpsertTableTakesDebeziumsEvents(t *testing.T) {
 			w.put(0, int64(i), keyAndValue[0], keyAndValue[1])
 		}
 		w.flush()
-		w.expectObjects(`{"v":1}`, `{"v":3.5}`, `{"v":4,"op":"d","before":{"v":1},"source":{}}`)
+		w.expectObjects(`{"v":1}`, `{"v":3.5}`, `{"v":4,"op":"d","before":{"v":1},"source":{}}`,
+			`{"v":6,"op":"d","source":"connector"}`)
 		w.retry(1)
 	})
 }
@@ -385,7 +387,6 @@ func TestAFollowedUpsertTableKeepsUnchangedLargeValuesOrCountsThem(t *testing.T)
 	followJSON(t, 1, true, func(w *world) {
 		const gap = `"__debezium_unavailable_value"`
 		w.put(0, 1, "kept", `{"v":1,"body":"text","misfit":1}`)
-		w.put(0, 2, "never seen", `{"v":1}`)
 		w.flush()
 		w.put(0, 3, "kept", `{"v":2,"body":"text","misfit":"large"}`)
 		w.flush()

@@ -40,14 +40,13 @@ func (s *Service) committersOf(topic string) (found []*committer) {
 func (c *committer) describe() status.Table {
 	img := c.s.image.Load()
 	d := status.Table{
-		Name: c.name(), Topic: c.topic, TopicDeleted: img.TopicByID(c.id) == nil, Mode: modeOf(img, c.id),
+		Name: c.name(), Topic: c.topic, TopicDeleted: img.TopicByID(c.id) == nil, Mode: config.TableDisabled,
 		Commit: c.faults.commit.status(), Catalog: c.faults.catalog.status(),
 		Maintenance: cmp.Or(c.faults.check.status(), c.faults.verify.status(),
 			c.faults.merge.status(), c.faults.sweep.status()),
 	}
-	followsJSON := layoutOf(img, c.id).followsJSON
-	if followsJSON {
-		d.Mode = config.TableJSON
+	if t := img.TopicByID(c.id); t != nil {
+		d.Mode = config.TableModeAsSet(img.Config(config.Topic, t.Name))
 	}
 	if c.s.o.External != nil {
 		d.ExternalName = c.s.o.External.NameOf(d.Name)
@@ -61,7 +60,8 @@ func (c *committer) describe() status.Table {
 		schema, _ := v.main.Schema()
 		d.Loaded, d.Location, d.Conflicts = true, v.main.Metadata().Location, columns.Conflicts(schema)
 		d.Renames, d.Incomplete = columns.Renames(schema), columns.HasIncompleteRows(schema)
-		d.Upsert, d.Cleared, d.ColumnNotes = v.UpsertMode != "", v.history.Cleared, c.columnNotes(v, followsJSON)
+		d.Upsert, d.Cleared = v.UpsertMode != "", v.history.Cleared
+		d.ColumnNotes = c.columnNotes(v, d.Mode == config.TableJSON)
 		if _, err := layoutOf(img, c.id).spec(schema); err != nil && main.Rows > 0 {
 			d.Unpartitioned = err.Error()
 		}

@@ -132,7 +132,7 @@ func TestAnUnchangedValueSurvivesWhenItsFieldMovesToAnotherColumn(t *testing.T) 
 		w.expectByKey("retyped", only(`"e"`))
 		w.expectByKey("retyped_string", only(""))
 		w.expectByKey("_extra", map[string]string{
-			"moves": `{"new":2,"misfit":{"c":1}}`, "empty": `{"leaves":` + gap + `}`,
+			"moves": `{"new":2,"misfit":{"c":1}}`, "empty": "",
 			"incomplete": `{"day":` + gap + `}`, "unknown": `{"other":` + gap + `}`,
 		})
 		_, rows := w.mainRows()
@@ -142,6 +142,6 @@ func TestAnUnchangedValueSurvivesWhenItsFieldMovesToAnotherColumn(t *testing.T) 
 				t.Errorf("got the list %v", list)
 			}
 		}
-		w.expectUnavailable(3)
+		w.expectUnavailable(2)
 	})
 }

@@ -151,7 +151,7 @@ func (c *committer) columnNotes(v *version, followsJSON bool) (notes []string) {
 		notes = append(notes, "The values that did not fit their column are in _extra: "+fmt.Sprint(n)+" so far.")
 	}
 	if schema, _ := v.main.Schema(); followsJSON && columns.IsFull(schema) {
-		notes = append(notes, "The table has as many columns as it can have, so new fields stay in _extra.")
+		notes = append(notes, "The table is at or near its limit of columns, so new fields may be JSON text or in _extra.")
 	}
 	if what := c.widening.Load(); what != nil {
 		notes = append(notes, "New records wait while the files are rewritten to widen "+*what+".")

@@ -54,6 +54,9 @@ func (r *request) readBinaryEvent(key []byte) (plainBody, error) {
 		sent := body
 		body, err = decoder.Text(sent)
 		err = explainBody(err)
+		if len(body) == 0 { // a mark alone is no reason for a tombstone
+			body = sent
+		}
 		if !bytes.Equal(body, sent) {
 			out.contentType = mediaType // without the old charset
 		}

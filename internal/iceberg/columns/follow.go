@@ -135,7 +135,7 @@ func (c *Converter) follow(ctx context.Context, r *Record) error {
 // Misfits returns how many values of followed JSON have gone to _extra although they have a column.
 func (c *Converter) Misfits() int64 { return c.misfits }
 
-// IsFull reports whether new fields of followed JSON would get no column.
+// IsFull is jsonschema.Follower.IsFull for a table.
 func IsFull(schema typed.Type) bool {
 	return jsonschema.NewFollower(followedType(schema), nil).IsFull()
 }
@@ -208,7 +208,8 @@ func (c *Converter) objectOf(value []byte) ([]byte, error) {
 		case "before":
 			hasRow = true
 		case "source":
-			hasConnector = bytes.Contains(member, []byte(`"connector"`))
+			note := func(name, _ []byte) { hasConnector = hasConnector || string(name) == "connector" }
+			_ = jsonschema.Members(member, &c.arena, note) // a source that is no object has none
 		case "__deleted":
 			deleted = member
 		case "ts_ms", "ts_us", "ts_ns", "transaction":
@@ -218,7 +219,7 @@ func (c *Converter) objectOf(value []byte) ([]byte, error) {
 	})
 	// Only the row is kept of an envelope, so an application's record that resembles one must not count.
 	isOp := len(op) == len(`"c"`) && op[0] == '"' && strings.ContainsRune("cudrtm", rune(op[1]))
-	isEnvelope := isOp && (hasConnector || (hasRow && !hasOthers))
+	isEnvelope := isOp && ((hasRow && !hasOthers) || (hasConnector && (hasRow || !hasOthers)))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the value is no JSON object: %w", err)

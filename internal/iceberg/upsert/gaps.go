@@ -30,7 +30,7 @@ type gap struct {
 
 	decided bool
 	from    place // of the latest row that has decided its value
-	known   bool  // that row has the value
+	known   bool  // that row has the value, which may be null
 	earlier fieldValue
 }
 
@@ -43,12 +43,17 @@ type fieldValue struct {
 
 // rowLayout has the columns of a table.
 type rowLayout struct {
-	fields  []typed.Field
-	extraAt int // -1 if there is no such column
+	fields                []typed.Field
+	extraAt, incompleteAt int // -1 if there is no such column
 }
 
 func layoutOf(schema typed.Type) rowLayout {
-	return rowLayout{fields: schema.Fields, extraAt: slices.IndexFunc(schema.Fields, columns.HoldsUndeclared)}
+	isReason := func(f typed.Field) bool { return columns.IsBase(f) && f.Name == "incomplete_reason" }
+	return rowLayout{
+		fields:       schema.Fields,
+		extraAt:      slices.IndexFunc(schema.Fields, columns.HoldsUndeclared),
+		incompleteAt: slices.IndexFunc(schema.Fields, isReason),
+	}
 }
 
 func (l rowLayout) extra(row []typed.Value) []connect.Member {
@@ -56,6 +61,10 @@ func (l rowLayout) extra(row []typed.Value) []connect.Member {
 		return nil
 	}
 	return connect.Members(row[l.extraAt].Bytes)
+}
+
+func (l rowLayout) isIncomplete(row []typed.Value) bool {
+	return l.incompleteAt >= 0 && row[l.incompleteAt].Valid
 }
 
 func (l rowLayout) gapsIn(row []typed.Value) (gaps []gap) {
@@ -127,6 +136,9 @@ func (l rowLayout) complete(row partialRow) (all bool) {
 			extra, extraChanged = slices.DeleteFunc(extra, g.isMember), true
 		} else {
 			row.values[g.column] = typed.Value{}
+		}
+		if !g.earlier.value.Valid {
+			continue
 		}
 		if g.earlier.column != l.extraAt {
 			row.values[g.earlier.column] = g.earlier.value

@@ -119,10 +119,11 @@ func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 		if connect.IsUnavailable(&found.value) || (g.decided && g.from.isAfter(from)) {
 			continue
 		}
+		mayHaveMisfit := !found.value.Valid && p.layout.isIncomplete(values)
 		found.value = p.clone(found.value)
 		p.held += int64(len(found.member.Written) + len(found.member.Value))
 		g.decided, g.from = true, from
-		g.known, g.earlier = !isTombstone && found.value.Valid, found // a placeholder never stands for null
+		g.known, g.earlier = !isTombstone && !mayHaveMisfit, found
 	}
 }
 

@@ -86,8 +86,8 @@ func hasRoom(depth, width, fieldsLeft int) bool {
 	return width < maxNestedWidth && fieldsLeft > reservedFields
 }
 
-// IsFull reports whether new top-level fields get no column.
-func (f *Follower) IsFull() bool { return !f.root.grows }
+// IsFull reports whether some new fields get no typed column, because the table has too many.
+func (f *Follower) IsFull() bool { return !f.root.grows || typed.MaxFields-f.fields < reservedFields+2 }
 
 // Type is the type of Read's values.
 func (f *Follower) Type() typed.Type { return f.root.typ }
@@ -139,10 +139,12 @@ func (r *rowReader) followedFields(c *column, depth int) (typed.Value, error) {
 				return nil
 			}
 			r.at, items[i] = start, typed.Value{}
-			r.misfits++
 		}
 		if err := r.skip(depth); err != nil || found == nullType {
 			return err
+		}
+		if declared && showsType(r.payload[start:r.at]) {
+			r.misfits++
 		}
 		if !declared && c.grows && !r.drifts {
 			r.drifts = isFieldName(view(k.name)) && showsType(r.payload[start:r.at])
