@@ -17,7 +17,8 @@ func TestATableShowsItsColumnsAndWhyRecordsAreRejected(t *testing.T) {
 		"schema", "register", "t-value", "-", "--type", "json")
 	b.prints(t, "topic create t --iceberg=schema")
 	b.prints(t, "table rejected t", "no record is rejected")
-	b.ottla(t, `{"n": 1}`+"\n"+`{"n": x}`+"\n"+`{"n":   y}`+"\n"+`{"n": "`+strings.Repeat("z", 300)+`"}`+"\n", "produce", "t")
+	b.ottla(t, `{"n": 1}`+"\n"+`{"n": x}`+"\n"+`{"n":   y}`+"\n"+`{"n": "`+strings.Repeat("z", 300)+`"}`+"\n",
+		"produce", "t")
 	b.prints(t, "storage flush t")
 	b.prints(t, "table list -o json", `"rows": 1`, `"rejected": 3`, `"lag_records": 0`)
 	b.prints(t, "table describe t", "to.tags.element", "2 records rejected", `value:  {"n": x}`, "... (309 bytes)")

@@ -97,6 +97,13 @@ func readThroughAnExternalCatalog(t *testing.T, c *cluster) {
 	}
 	c.expectOffsets("ottla.visits", "page = 'cart'", 2, func(offset int) bool { return offset == 1 })
 
+	c.create("amounts", 1, jsonMode)
+	for _, amount := range []string{"10", "9.5"} { // the column gets a new id
+		c.produce(c.client(), &kgo.Record{Topic: "amounts", Value: []byte(`{"amount":` + amount + `}`)})
+		c.flush("amounts")
+	}
+	c.expectOffsets("ottla.amounts", "amount > 9", 2, func(int) bool { return true })
+
 	c.create("latest", 1, keyValueMode, keepForever, "ottla.iceberg.upsert=true")
 	for _, keys := range []int{20_000, 10} {
 		c.produce(c.client(), batch("latest", 1, keys, "plain", day(0))...)

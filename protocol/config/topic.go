@@ -109,7 +109,8 @@ var topicRows = []topicRow{
 	{row{"retention.ms", Long, "604800000", ClusterWide, applied, atLeast(-1),
 		"How long records are kept before their segment is deleted. Milliseconds; -1 is forever."}, "log.retention.ms"},
 	{row{"segment.bytes", Int, "1073741824", ClusterWide, applied, atLeast(14),
-		"Size at which a new segment file begins. Retention works by whole segments, and no batch may be larger."}, "log.segment.bytes"},
+		"Size at which a new segment file begins. Retention works by whole segments, and no batch may be " +
+			"larger."}, "log.segment.bytes"},
 	{row{"segment.index.bytes", Int, "10485760", ClusterWide, applied, atLeast(4),
 		"Largest offset index of a segment, in bytes; a full index begins a new segment."}, "log.index.size.max.bytes"},
 	{row{"segment.jitter.ms", Long, "0", ClusterWide, applied, atLeast(0),
