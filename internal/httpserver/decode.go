@@ -143,8 +143,8 @@ func openInflater(name string, body []byte) inflater {
 	}
 }
 
-// isControl is true for the high bytes of UTF-16 in most alphabets.
-func isControl(r rune) bool { return r < ' ' && r != '\t' && r != '\n' && r != '\r' }
+// isHighByte is true for those of UTF-16 from Latin to Arabic, which no text in UTF-8 has.
+func isHighByte(r rune) bool { return r <= 6 }
 
 // Text converts UTF-16 to UTF-8, and removes a byte order mark. Other text stays as it is.
 func (d Decoder) Text(body []byte) ([]byte, error) {
@@ -154,7 +154,7 @@ func (d Decoder) Text(body []byte) ([]byte, error) {
 		return nil, undecodable(http.StatusBadRequest, "the body is compressed; send Content-Encoding: gzip or zstd")
 	case hasPrefix(body, "\xff\xfe\x00\x00", "\x00\x00\xfe\xff"):
 		return nil, undecodable(http.StatusUnsupportedMediaType, "the body is UTF-32; save it as UTF-8")
-	case order == nil, !bytes.ContainsFunc(body, isControl) && utf8.Valid(body): // the charset may be wrong
+	case order == nil, !bytes.ContainsFunc(body, isHighByte) && utf8.Valid(body): // the charset may be wrong
 		return bytes.TrimPrefix(body, []byte(ByteOrderMark)), nil
 	}
 	if err := d.Reserve(min(len(body)/2*3, d.Limit)); err != nil {

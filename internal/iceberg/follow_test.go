@@ -370,6 +370,8 @@ func TestAFollowedUpsertTableTakesDebeziumsEvents(t *testing.T) {
 			{"3", `{"after":"{\"v\": 3.5}","source":{"connector":"mongodb"},"op":"u"}`},
 			{"4", `{"v":4,"op":"d","before":{"v":1},"source":{}}`},
 			{"6", `{"v":6,"op":"d","source":"connector"}`},
+			{"7", `{"v":7}`},
+			{"7", `{"op":"d","source":{"connector":"mongodb"},"filter":"x"}`},
 			{"5", `{"v":5}`},
 			{"5", `{"v":5,"__deleted":"true"}`},
 			{"1", `{"after":null,"source":{},"op":"t"}`},
@@ -386,15 +388,17 @@ func TestAFollowedUpsertTableTakesDebeziumsEvents(t *testing.T) {
 func TestAFollowedUpsertTableKeepsUnchangedLargeValuesOrCountsThem(t *testing.T) {
 	followJSON(t, 1, true, func(w *world) {
 		const gap = `"__debezium_unavailable_value"`
+		w.put(0, 1, "renamed", `{"v":3,"body":"text"}`)
 		w.put(0, 1, "kept", `{"v":1,"body":"text","misfit":1}`)
 		w.flush()
 		w.put(0, 3, "kept", `{"v":2,"body":"text","misfit":"large"}`)
 		w.flush()
 		w.put(0, 4, "kept", `{"v":2.5,"body":`+gap+`,"misfit":`+gap+`}`)
 		w.put(0, 5, "never seen", `{"v":2,"body":`+gap+`}`)
+		w.put(0, 6, "renamed", `{"v":3,"content":`+gap+`}`)
 		w.flush()
-		w.expectObjects(`{"v":2.5,"body":"text","misfit":"large"}`, `{"v":2,"body":`+gap+`}`)
-		if tables, _ := w.service(0).Status("t"); tables[0].Unavailable != 1 {
+		w.expectObjects(`{"v":2.5,"body":"text","misfit":"large"}`, `{"v":2,"body":`+gap+`}`, `{"v":3,"content":`+gap+`}`)
+		if tables, _ := w.service(0).Status("t"); tables[0].Unavailable != 2 {
 			w.Errorf("%d values count as unavailable", tables[0].Unavailable)
 		}
 	})

@@ -119,7 +119,7 @@ func TestAnUnchangedValueSurvivesWhenItsFieldMovesToAnotherColumn(t *testing.T) 
 		w.restartAll()
 		w.put(0, 0, "moves", fmt.Sprintf(`{"arrives":%s,"list":[%[1]s],"misfit":%[1]s,"leaves":%[1]s,"retyped":%[1]s,`+
 			`"new":2}`, gap))
-		w.put(0, 0, "empty", `{"leaves":`+gap+`}`)
+		w.put(0, 0, "empty", `{"id":1,"leaves":`+gap+`}`)
 		w.put(0, 0, "incomplete", `{"day":`+gap+`}`)
 		w.put(0, 0, "unknown", `{"other":`+gap+`}`)
 		w.flush()

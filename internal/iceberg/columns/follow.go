@@ -219,7 +219,7 @@ func (c *Converter) objectOf(value []byte) ([]byte, error) {
 	})
 	// Only the row is kept of an envelope, so an application's record that resembles one must not count.
 	isOp := len(op) == len(`"c"`) && op[0] == '"' && strings.ContainsRune("cudrtm", rune(op[1]))
-	isEnvelope := isOp && ((hasRow && !hasOthers) || (hasConnector && (hasRow || !hasOthers)))
+	isEnvelope := isOp && (hasConnector || (hasRow && !hasOthers))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the value is no JSON object: %w", err)

@@ -67,6 +67,25 @@ func (l rowLayout) isIncomplete(row []typed.Value) bool {
 	return l.incompleteAt >= 0 && row[l.incompleteAt].Valid
 }
 
+// dropsField reports whether a row lacks a field that an earlier one had, as after the renaming of a database's column.
+func (l rowLayout) dropsField(earlier, row []typed.Value) bool {
+	had, has := l.fieldNames(earlier), l.fieldNames(row)
+	return slices.ContainsFunc(had, func(name string) bool { return !slices.Contains(has, name) })
+}
+
+// fieldNames returns the names of the fields that are not null.
+func (l rowLayout) fieldNames(row []typed.Value) (names []string) {
+	for i, f := range l.fields {
+		if row[i].Valid {
+			names = append(names, namesOf(f)...)
+		}
+	}
+	for _, m := range l.extra(row) {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
 func (l rowLayout) gapsIn(row []typed.Value) (gaps []gap) {
 	for i, f := range l.fields {
 		if i != l.extraAt && !columns.IsBase(f) && connect.IsUnavailable(&row[i]) {

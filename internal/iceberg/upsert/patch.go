@@ -119,11 +119,12 @@ func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 		if connect.IsUnavailable(&found.value) || (g.decided && g.from.isAfter(from)) {
 			continue
 		}
-		mayHaveMisfit := !found.value.Valid && p.layout.isIncomplete(values)
+		// Oracle's connector also sends a placeholder for a null. Otherwise the value is elsewhere in the earlier row.
+		mayBeElsewhere := !found.value.Valid && (p.layout.isIncomplete(values) || p.layout.dropsField(values, to.values))
 		found.value = p.clone(found.value)
 		p.held += int64(len(found.member.Written) + len(found.member.Value))
 		g.decided, g.from = true, from
-		g.known, g.earlier = !isTombstone && !mayHaveMisfit, found
+		g.known, g.earlier = !isTombstone && !mayBeElsewhere, found
 	}
 }
 

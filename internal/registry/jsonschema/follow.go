@@ -86,8 +86,11 @@ func hasRoom(depth, width, fieldsLeft int) bool {
 	return width < maxNestedWidth && fieldsLeft > reservedFields
 }
 
+// hasRoomForNested counts a map's key and value, or a struct's first field and _extra.
+func hasRoomForNested(fieldsLeft int) bool { return fieldsLeft-2 >= reservedFields }
+
 // IsFull reports whether some new fields get no typed column, because the table has too many.
-func (f *Follower) IsFull() bool { return !f.root.grows || typed.MaxFields-f.fields < reservedFields+2 }
+func (f *Follower) IsFull() bool { return !f.root.grows || !hasRoomForNested(typed.MaxFields-f.fields) }
 
 // Type is the type of Read's values.
 func (f *Follower) Type() typed.Type { return f.root.typ }
@@ -143,7 +146,7 @@ func (r *rowReader) followedFields(c *column, depth int) (typed.Value, error) {
 		if err := r.skip(depth); err != nil || found == nullType {
 			return err
 		}
-		if declared && showsType(r.payload[start:r.at]) {
+		if declared && !hasPlaceholder(r.payload[start:r.at]) {
 			r.misfits++
 		}
 		if !declared && c.grows && !r.drifts {
@@ -182,9 +185,9 @@ func isFieldName(name string) bool {
 }
 
 // showsType is hasValue, but false for Debezium's placeholder of an unchanged value.
-func showsType(v []byte) bool {
-	return hasValue(v) && !bytes.Contains(v, []byte("__debezium_unavailable_value"))
-}
+func showsType(v []byte) bool { return hasValue(v) && !hasPlaceholder(v) }
+
+func hasPlaceholder(v []byte) bool { return bytes.Contains(v, []byte("__debezium_unavailable_value")) }
 
 // hasZone reports whether the string of a time has a zone.
 func hasZone(quoted []byte) bool { return bytes.LastIndexAny(quoted, "Zz+-") > len(`"`+time.DateOnly) }

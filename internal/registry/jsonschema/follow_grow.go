@@ -104,7 +104,7 @@ func (g *growth) infer(values [][]byte, depth int) typed.Type {
 	if t != arrayType && t != objectType {
 		return g.scalar(t, values)
 	}
-	if depth >= typed.MaxLevels || g.fieldsLeft < reservedFields+2 {
+	if depth >= typed.MaxLevels || !hasRoomForNested(g.fieldsLeft) {
 		return typed.JSONText()
 	}
 	g.fieldsLeft--
