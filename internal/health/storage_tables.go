@@ -101,7 +101,7 @@ func (s *storeSurvey) addTableEvents(t *status.Table) {
 	}
 	if t.Unavailable > 0 {
 		add(s.ofTable(finding.TableIncomplete, counted(t.Unavailable, "update"), "updates left out a large value that "+
-			"the table lacked, so their rows got Debezium's placeholder or perhaps an older value", "").
+			"the table lacked under its name, so their rows got Debezium's placeholder or perhaps an older value", "").
 			Advise("Have Debezium take a new snapshot. With REPLICA IDENTITY FULL, PostgreSQL always sends such values"),
 			t.Unavailable)
 	}

@@ -143,8 +143,8 @@ func openInflater(name string, body []byte) inflater {
 	}
 }
 
-// isHighByte is true for those of UTF-16 from Latin to Arabic, which no text in UTF-8 has.
-func isHighByte(r rune) bool { return r <= 6 }
+// isHighByte is true for those of UTF-16 in most alphabets, but not for the control characters of terminals.
+func isHighByte(r rune) bool { return r < ' ' && !strings.ContainsRune("\a\b\t\n\r\x1b", r) }
 
 // Text converts UTF-16 to UTF-8, and removes a byte order mark. Other text stays as it is.
 func (d Decoder) Text(body []byte) ([]byte, error) {

@@ -69,19 +69,29 @@ func (l rowLayout) isIncomplete(row []typed.Value) bool {
 
 // dropsField reports whether a row lacks a field that an earlier one had, as after the renaming of a database's column.
 func (l rowLayout) dropsField(earlier, row []typed.Value) bool {
-	had, has := l.fieldNames(earlier), l.fieldNames(row)
-	return slices.ContainsFunc(had, func(name string) bool { return !slices.Contains(has, name) })
+	has := l.largeFields(row)
+	for name := range l.largeFields(earlier) {
+		if !has[name] {
+			return true
+		}
+	}
+	return false
 }
 
-// fieldNames returns the names of the fields that are not null.
-func (l rowLayout) fieldNames(row []typed.Value) (names []string) {
+// largeFields returns the names of the fields whose values are of a type that can be large.
+func (l rowLayout) largeFields(row []typed.Value) map[string]bool {
+	names := map[string]bool{}
 	for i, f := range l.fields {
-		if row[i].Valid {
-			names = append(names, namesOf(f)...)
+		if len(row[i].Bytes)+len(row[i].Items) > 0 {
+			for _, name := range namesOf(f) {
+				names[name] = true
+			}
 		}
 	}
 	for _, m := range l.extra(row) {
-		names = append(names, m.Name)
+		if bytes.ContainsAny(m.Value, `"[`) {
+			names[m.Name] = true
+		}
 	}
 	return names
 }

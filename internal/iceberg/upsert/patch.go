@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"unsafe"
 
 	"ottla/internal/iceberg/datafile"
@@ -113,6 +114,7 @@ func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 	from := placeIn(values)
 	isTombstone := p.inputs[id.file].isNew && p.keyOf(id).Effect == datafile.Delete
 	extra := p.layout.extra(values)
+	dropsField := sync.OnceValue(func() bool { return p.layout.dropsField(values, to.values) })
 	for i := range to.gaps {
 		g := &to.gaps[i]
 		found := p.layout.find(g, values, extra)
@@ -120,7 +122,7 @@ func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 			continue
 		}
 		// Oracle's connector also sends a placeholder for a null. Otherwise the value is elsewhere in the earlier row.
-		mayBeElsewhere := !found.value.Valid && (p.layout.isIncomplete(values) || p.layout.dropsField(values, to.values))
+		mayBeElsewhere := !found.value.Valid && (p.layout.isIncomplete(values) || dropsField())
 		found.value = p.clone(found.value)
 		p.held += int64(len(found.member.Written) + len(found.member.Value))
 		g.decided, g.from = true, from
