@@ -207,10 +207,15 @@ func (d *decision) describeNew(configs map[string]string) []kmsg.CreateTopicsRes
 }
 
 func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
-	all := config.All(config.Topic)
-	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(all))
-	texts := make([]string, len(all)) // one allocation for all values
-	for i, def := range all {
+	all, count := config.All(config.Topic), 0
+	for _, def := range all {
+		if values.Describes(def) {
+			count++
+		}
+	}
+	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, count)
+	texts := make([]string, count) // one allocation for all values
+	for _, def := range all {
 		if !values.Describes(def) {
 			continue
 		}
@@ -218,8 +223,8 @@ func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Source, c.IsSensitive = def.Name, int8(source), def.Sensitive
 		if !def.Sensitive && (source != config.Default || def.HasDefault) {
-			texts[i] = value
-			c.Value = &texts[i]
+			texts[len(out)] = value
+			c.Value = &texts[len(out)]
 		}
 		out = append(out, c)
 	}
