@@ -313,7 +313,7 @@ func TestAColumnIsNotWidenedIfThatWouldRoundOrRepartition(t *testing.T) {
 		w.putAll(values[1])
 		w.expectColumns("id:long shop:long sum:double")
 		w.expectObjects(values...)
-		for _, note := range []string{"9007199254740993 is beyond 2^53", "files are partitioned by it", "_extra: 2 so far"} {
+		for _, note := range []string{"a whole number is beyond 2^53", "files are partitioned by it", "_extra: 2 so far"} {
 			if !strings.Contains(w.notes(), note) {
 				w.Errorf("the notes lack %q: %s", note, w.notes())
 			}

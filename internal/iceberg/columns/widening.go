@@ -4,6 +4,7 @@ package columns
 // proposes the new type under the column's id. The committer gives the column a new id, and rewrites its values.
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -58,10 +59,13 @@ func (w *widener) fit(column *typed.Field, field *typed.Type) {
 	}
 }
 
+// errWouldRound quotes no value, because users who may not read the topic can see a table's status.
+var errWouldRound = errors.New("a whole number is beyond 2^53, where a double would round it")
+
 func exactDouble(n int64) (typed.Value, error) {
 	const limit = 1 << 53
 	if n < -limit || n > limit {
-		return typed.Value{}, fmt.Errorf("%d is beyond 2^53, where a double rounds whole numbers", n)
+		return typed.Value{}, errWouldRound
 	}
 	return typed.OfFloat(float64(n)), nil
 }
