@@ -316,7 +316,12 @@ type fakeTopics struct {
 	ids        map[string]protocol.TopicID
 	bounds     map[protocol.TopicPartition][2]protocol.Offset
 	timestamps map[protocol.TopicPartition]int64
+	swappedAt  time.Time // of all topics
 }
+
+func (f *fakeTopics) Swapping(protocol.TopicID) bool { return false }
+
+func (f *fakeTopics) SwappedAt(protocol.TopicID) time.Time { return f.swappedAt }
 
 func newFakeTopics() *fakeTopics {
 	return &fakeTopics{ids: map[string]protocol.TopicID{}, bounds: map[protocol.TopicPartition][2]protocol.Offset{}, timestamps: map[protocol.TopicPartition]int64{}}

@@ -30,7 +30,7 @@ func (c *Coordinator) commit(req *kmsg.OffsetCommitRequest, done func(kmsg.Respo
 		}
 		if err := s.checkCommit(now, sender, req.Topics); err != nil {
 			refuse(err)
-			return runtime.Effects{}
+			return s.rewindRefused(now, sender, err)
 		}
 		if err := s.admitCommit(now, req); err != nil {
 			refuse(err)
@@ -70,9 +70,11 @@ func (c *Coordinator) fillName(name *string, id protocol.TopicID) {
 }
 
 // fetch answers an OffsetFetch: groups of several shards are put together.
-func (c *Coordinator) fetch(req *kmsg.OffsetFetchRequest, done func(kmsg.Response)) {
+func (c *Coordinator) fetch(client protocol.Client, req *kmsg.OffsetFetchRequest, done func(kmsg.Response)) {
 	if req.Version < versionOfManyGroups {
-		c.fetchRefreshed(req.Version, req.RequireStable, oldFetch(req),
+		g := oldFetch(req)
+		c.noteFetch(client, &g)
+		c.fetchRefreshed(req.Version, req.RequireStable, g,
 			func(g kmsg.OffsetFetchResponseGroup) { done(oldFetched(req, g)) })
 		return
 	}
@@ -84,6 +86,7 @@ func (c *Coordinator) fetch(req *kmsg.OffsetFetchRequest, done func(kmsg.Respons
 		fetch = c.fetchGroup
 	}
 	for n, g := range req.Groups {
+		c.noteFetch(client, &req.Groups[n])
 		fetch(req.Version, req.RequireStable, g, func(g kmsg.OffsetFetchResponseGroup) {
 			resp.Groups[n] = g
 			whole()

@@ -158,7 +158,7 @@ func (c *Coordinator) Submit(client protocol.Client, req kmsg.Request, done func
 	case *kmsg.TxnOffsetCommitRequest:
 		c.commitInTransaction(req, done)
 	case *kmsg.OffsetFetchRequest:
-		c.fetch(req, done)
+		c.fetch(client, req, done)
 	case *kmsg.JoinGroupRequest:
 		c.join(client, req, done)
 	case *kmsg.HeartbeatRequest:

@@ -40,7 +40,7 @@ func (s *Shard) inFirstRetention(cluster kind.Cluster, now time.Time) bool {
 func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 	s.nextCheck = now.Add(s.settings.RetentionCheck)
 	s.noteMembers(now)
-	s.forgetExpelled(now)
+	s.forgetRewound(now)
 	cluster := s.shares.Cluster()
 	strict := s.settings.RetentionSet && cluster.Feature(protocol.MetadataFeature) >= strictExpiryLevel
 	tooSoon := s.inFirstRetention(cluster, now)

@@ -58,8 +58,8 @@ type shardLists struct {
 
 	// lastActive is when each consumer or streams group was last seen with members, which its records do not say.
 	lastActive map[string]time.Time
-	// expelled has the members that a restore has removed, and when; see wasExpelled.
-	expelled map[groupMember]time.Time
+	// rewound has the members that a swap has removed, or that have fetched offsets since; see checkRewound.
+	rewound map[groupMember]rewoundMember
 }
 
 // NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard

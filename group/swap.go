@@ -5,13 +5,10 @@ package group
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/runtime"
@@ -24,6 +21,8 @@ import (
 type swapWatcher interface {
 	// Swapping reports whether a topic has just taken another one's name, and serves no client yet.
 	Swapping(id protocol.TopicID) bool
+	// SwappedAt is when a topic last took another one's name. It is long ago if the topic never has.
+	SwappedAt(id protocol.TopicID) time.Time
 }
 
 // expeller is a kind.Groups whose members keep positions of their own.
@@ -135,49 +134,26 @@ func (s *Shard) missingOffsets(group string, r Rewind) position.Set {
 
 func (c *Coordinator) expel(ctx context.Context, group string, members []string, reason string) error {
 	return async.AwaitError(ctx, func(done func(error)) {
-		c.write(group, func(s *Shard, now time.Time) (e runtime.Effects) {
-			t := s.typeOf(group)
-			if expels, ok := t.(expeller); ok && t.Has(group) {
-				e = expels.Expel(now, group, members, reason)
-				s.noteExpelled(now, group, members)
-			}
+		c.write(group, func(s *Shard, now time.Time) runtime.Effects {
+			e := s.expel(now, group, members, reason)
 			e.Ordered = true
 			return respond(e, error(nil), done, done)
 		}, done)
 	})
 }
 
-type groupMember struct{ group, member string }
-
-func (s *Shard) noteExpelled(now time.Time, group string, members []string) {
-	if s.expelled == nil {
-		s.expelled = map[groupMember]time.Time{}
+func (s *Shard) expel(now time.Time, group string, members []string, reason string) runtime.Effects {
+	t := s.typeOf(group)
+	expels, ok := t.(expeller)
+	if !ok || !t.Has(group) {
+		return runtime.Effects{}
 	}
-	for _, member := range members {
-		s.expelled[groupMember{group, member}] = now
+	note := func() {
+		for _, member := range members {
+			s.noteRewound(groupMember{group, member}, rewoundMember{at: now, expelled: true})
+		}
 	}
-}
-
-// wasExpelled reports whether an OffsetFetch is from a member that may not know yet that it was removed. It gets its
-// offsets, because the Java consumer throws UNKNOWN_MEMBER_ID from poll. Its next heartbeat makes it rejoin.
-func (s *Shard) wasExpelled(g *kmsg.OffsetFetchRequestGroup) bool {
-	if g.MemberID == nil {
-		return false
-	}
-	_, found := s.expelled[groupMember{g.Group, *g.MemberID}]
-	return found
-}
-
-// refusalFor has a removed member rejoin also if its empty group has since expired or become a classic one. Clients
-// take GROUP_ID_NOT_FOUND for fatal.
-func (s *Shard) refusalFor(m groupMember, epoch int32, err error) error {
-	if _, found := s.expelled[m]; found && epoch > 0 && errors.Is(err, kerr.GroupIDNotFound) {
-		return kerr.UnknownMemberID
-	}
-	return err
-}
-
-// forgetExpelled waits far longer than any heartbeat interval.
-func (s *Shard) forgetExpelled(now time.Time) {
-	maps.DeleteFunc(s.expelled, func(_ groupMember, at time.Time) bool { return now.Sub(at) > 5*time.Minute })
+	note()
+	// An OffsetFetch still finds the members until their removal is committed, and must not count.
+	return runtime.Join(expels.Expel(now, group, members, reason), runtime.Effects{Committed: note})
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,5 +59,96 @@ func TestTheCommitOfAMemberThatARestoreHasRemovedMakesItRejoinAGroupThatIsGone(t
 			b.c.commit(req, func(r kmsg.Response) { answers <- r })
 			b.expectError(kerr.ErrorForCode((<-answers).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode), want)
 		}
+	})
+}
+
+// swapJobs has the topic "jobs" take its name now.
+func (b *shareBench) swapJobs() {
+	b.cluster.names.swappedAt = time.Now()
+	_, err := b.c.Rewind(b.t.Context(), Rewind{Name: "jobs", ID: b.cluster.topics["jobs"].ID})
+	b.expectError(err, nil)
+}
+
+// rejoin returns the epoch with which a consumer has joined the group "g".
+func (b *shareBench) rejoin(member string) int32 {
+	answers := make(chan kmsg.Response, 1)
+	b.c.ConsumerHeartbeat(protocol.Client{ID: "client"}, consumerJoinOf(member, "jobs"), func(string) bool { return true },
+		func(r kmsg.Response) { answers <- r })
+	return (<-answers).(*kmsg.ConsumerGroupHeartbeatResponse).MemberEpoch
+}
+
+func (b *shareBench) commitAs(group, member string, epoch int32) error {
+	req := &kmsg.OffsetCommitRequest{Group: group, MemberID: member, Generation: epoch, RetentionTimeMillis: -1}
+	req.Topics = []kmsg.OffsetCommitRequestTopic{
+		{Topic: "jobs", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
+	}
+	return kerr.ErrorForCode(b.ask(req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+}
+
+func (b *shareBench) fetchAs(client string, member *string, epoch int32) {
+	req := &kmsg.OffsetFetchRequest{Version: 9, Groups: []kmsg.OffsetFetchRequestGroup{{
+		Group: "g", MemberID: member, MemberEpoch: epoch,
+		Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "jobs", Partitions: []int32{0}}},
+	}}}
+	answers := make(chan kmsg.Response, 1)
+	b.c.Submit(protocol.Client{ID: client}, req, func(r kmsg.Response) { answers <- r })
+	b.expectError(kerr.ErrorForCode((<-answers).(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode), nil)
+}
+
+func TestAMemberCommitsInASwappedTopicOnlyWhenItHasRejoinedAndFetchedOffsets(t *testing.T) {
+	for name, member := range map[string]*string{"java": new("a"), "librdkafka": nil} {
+		t.Run(name, func(t *testing.T) {
+			withShareBench(t, func(b *shareBench) {
+				fetch := func(epoch int32) {
+					if member == nil {
+						epoch = -1
+					}
+					b.fetchAs("client", member, epoch)
+				}
+				epoch := b.rejoin("a")
+				b.expectError(b.commitAs("g", "a", epoch), nil)
+				b.swapJobs()
+				fetch(epoch)
+				b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
+				b.expectError(b.commitAs("g", "a", -1), kerr.UnknownMemberID)
+
+				epoch = b.rejoin("a")
+				b.fetchAs("monitor", nil, -1)
+				b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
+				fetch(epoch)
+				b.expectError(b.commitAs("g", "a", epoch), nil)
+			})
+		})
+	}
+}
+
+func TestANewCoordinatorRewindsTheMembersOfASwappedTopicOnce(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.rejoin("a")
+		b.swapJobs()
+		b.failOver()
+		b.expectError(b.commitAs("g", "a", -1), kerr.UnknownMemberID)
+
+		epoch := b.rejoin("a")
+		b.failOver()
+		b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
+		b.fetchAs("client", new("a"), epoch)
+		b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID) // it was removed
+
+		epoch = b.rejoin("a")
+		b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
+		b.fetchAs("client", new("a"), epoch)
+		b.expectError(b.commitAs("g", "a", epoch), nil)
+	})
+}
+
+func TestASwapDoesNotKeepToolsOrLaterMembersFromCommitting(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.rejoin("a")
+		b.swapJobs()
+		b.expectError(b.commitAs("g", "", -1), nil)
+		b.expectError(b.commitAs("assigned", "never-joined", -1), nil)
+		b.wait(rewindTime)
+		b.expectError(b.commitAs("g", "a", b.rejoin("a")), nil)
 	})
 }

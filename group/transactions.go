@@ -126,7 +126,7 @@ func (c *Coordinator) writeInTransaction(shard int32, t runtime.Transaction, req
 		}
 		if err := s.checkCommit(now, sender, commit.Topics); err != nil {
 			refuse(err)
-			return runtime.Effects{}
+			return s.rewindRefused(now, sender, err)
 		}
 		if err := s.admitCommit(now, commit); err != nil {
 			refuse(err)

@@ -178,8 +178,11 @@ func (s *Shard) checkCommit(now time.Time, c kind.Commit, topics []kmsg.OffsetCo
 		return kerr.CoordinatorLoadInProgress
 	}
 	check, err := s.typeOf(c.Group).CheckCommit(now, c)
-	if err != nil || check == nil {
+	if err != nil {
 		return s.refusalFor(groupMember{c.Group, c.Member}, c.Epoch, err)
+	}
+	if err := s.checkRewound(now, c, topics); err != nil || check == nil {
+		return err
 	}
 	for _, t := range topics {
 		for _, p := range t.Partitions {

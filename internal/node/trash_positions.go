@@ -110,6 +110,15 @@ func (g groupTopics) Swapping(id protocol.TopicID) bool {
 	return swap != nil && swap.Phase == topicrestore.Swapped
 }
 
+// SwappedAt implements the group coordinator's swapWatcher.
+func (g groupTopics) SwappedAt(id protocol.TopicID) time.Time {
+	back := g.host.Image().Return(id)
+	if back.Outcome == nil && !g.Swapping(id) {
+		return time.Time{}
+	}
+	return time.UnixMilli(back.Ms)
+}
+
 // MergeStart implements the share groups' mergeView.
 func (c *groupCluster) MergeStart(id protocol.TopicID, partition int32) protocol.Offset {
 	swap, starts := c.img.Swap(id), c.img.Return(id).Starts
