@@ -83,12 +83,10 @@ func (r *Reader) filter(dst, b []byte, o FilterOptions, judge func(*Record) Verd
 
 // AppendEmpty appends a batch of which no record is left, but offsets and producer. It keeps no codec and no times but the largest, as Kafka leaves it.
 func AppendEmpty(dst []byte, of *Header) []byte {
-	h, start := *of, len(dst)
-	dst = append(dst, make([]byte, HeaderSize)...)
+	h := *of
 	h.Attributes &^= codecBits | deleteHorizonBit
-	h.Count, h.BaseTimestamp = 0, protocol.NoTimestamp
-	seal(dst[start:], &h)
-	return dst
+	h.BaseTimestamp = protocol.NoTimestamp
+	return AppendStub(dst, h)
 }
 
 // filter is the records of one batch, judged.
