@@ -61,6 +61,7 @@ func (c *Coordinator) ConsumerHeartbeat(
 			refuse(s.refusalFor(groupMember{req.Group, req.MemberID}, req.MemberEpoch, err))
 			return runtime.Effects{}
 		}
+		s.noteHeartbeat(now, req)
 		if out.Resolve != nil {
 			c.resolve(out.Resolve, mayDescribe)
 		}

@@ -21,7 +21,7 @@ import (
 type swapWatcher interface {
 	// Swapping reports whether a topic has just taken another one's name, and serves no client yet.
 	Swapping(id protocol.TopicID) bool
-	// SwappedAt is when a topic last took another one's name. It is long ago if the topic never has.
+	// SwappedAt is when a topic last took another one's name. It is zero if the topic never has.
 	SwappedAt(id protocol.TopicID) time.Time
 }
 
@@ -150,7 +150,7 @@ func (s *Shard) expel(now time.Time, group string, members []string, reason stri
 	}
 	note := func() {
 		for _, member := range members {
-			s.noteRewound(groupMember{group, member}, rewoundMember{at: now, expelled: true})
+			s.noteExpelled(now, groupMember{group, member})
 		}
 	}
 	note()

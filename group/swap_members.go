@@ -17,9 +17,13 @@ import (
 	"ottla/protocol"
 )
 
-// rewindTime is how long after a swap a member may still be processing records of the previous topic. It is the
-// default of max.poll.interval.ms.
-const rewindTime = 5 * time.Minute
+const (
+	// rewindTime is how long after a swap a member may still be processing records of the previous topic, unless it has
+	// sent a longer rebalance timeout. It is the default of max.poll.interval.ms.
+	rewindTime = 5 * time.Minute
+	// rejoinTime is how long a member that an earlier coordinator has removed may take to rejoin.
+	rejoinTime = time.Minute
+)
 
 // errNotRewound is an error that no client retries with the same offsets.
 var errNotRewound = protocol.Errorf(kerr.UnknownMemberID, "The member has not fetched its offsets since the restore.")
@@ -28,44 +32,68 @@ type groupMember struct{ group, member string }
 
 // rewoundMember is what this coordinator has seen of a member since a swap.
 type rewoundMember struct {
-	at       time.Time
+	until    time.Time // when it has finished the previous topic's records at the latest
 	expelled bool
-	fetched  bool // it has fetched offsets as a member, after any removal
+	// assigned and fetched say that it has acknowledged an assignment and fetched offsets, after any removal.
+	assigned, fetched bool
 }
 
-func (s *Shard) noteRewound(m groupMember, r rewoundMember) {
+func (s *Shard) noteRewound(now time.Time, m groupMember, change func(*rewoundMember)) {
 	if s.rewound == nil {
 		s.rewound = map[groupMember]rewoundMember{}
 	}
-	s.rewound[m] = r
+	seen, known := s.rewound[m]
+	if !known {
+		seen.until = now.Add(rewindTime)
+	}
+	change(&seen)
+	s.rewound[m] = seen
 }
 
-// forgetRewound keeps an entry beyond rewindTime, which counts from the end of the swap by the controller's clock.
+func (s *Shard) noteExpelled(now time.Time, m groupMember) {
+	s.noteRewound(now, m, func(seen *rewoundMember) { *seen = rewoundMember{until: now.Add(rewindTime), expelled: true} })
+}
+
+// forgetRewound keeps an entry for longer than any check needs it, also by the controller's clock.
 func (s *Shard) forgetRewound(now time.Time) {
-	maps.DeleteFunc(s.rewound, func(_ groupMember, r rewoundMember) bool { return now.Sub(r.at) > 2*rewindTime })
+	maps.DeleteFunc(s.rewound, func(_ groupMember, seen rewoundMember) bool { return now.Sub(seen.until) > rewindTime })
 }
 
-func swappedLately(topics Topics, id protocol.TopicID, now time.Time) bool {
-	w, ok := topics.(swapWatcher)
-	return ok && now.Sub(w.SwappedAt(id)) < rewindTime
+func swappedAt(topics Topics, id protocol.TopicID) time.Time {
+	if w, ok := topics.(swapWatcher); ok {
+		return w.SwappedAt(id)
+	}
+	return time.Time{}
+}
+
+// mayHaveMissedRemovals reports whether an earlier coordinator may have removed members for a recent swap.
+func (s *Shard) mayHaveMissedRemovals(now, swapped time.Time) bool {
+	return now.Sub(swapped) < rewindTime && s.loadedAt.After(swapped.Add(-rejoinTime))
 }
 
 // checkRewound refuses a commit that its group type would accept, if the offsets may be those of the previous topic.
 // Java's consumer of KIP-848 stamps a commit when it sends it. So old positions arrive without an epoch once it knows
-// of its removal, which an empty group accepts, and with the new epoch once its background thread has rejoined. It
-// fetches offsets only in poll, when the application has finished the old records.
+// of its removal, which an empty group accepts, and with the new epoch once its background thread has rejoined. The
+// application has finished the old records when it polls again. Only then does the consumer fetch offsets by itself,
+// and its newer versions acknowledge an assignment.
 func (s *Shard) checkRewound(now time.Time, c kind.Commit, topics []kmsg.OffsetCommitRequestTopic) error {
-	swapped := func(t kmsg.OffsetCommitRequestTopic) bool { return swappedLately(s.topics, t.TopicID, now) }
-	if c.Member == "" || !slices.ContainsFunc(topics, swapped) {
+	if c.Member == "" {
 		return nil
 	}
-	seen, isMember := s.rewound[groupMember{c.Group, c.Member}], c.Epoch >= 0
-	rewound := isMember && seen.fetched
-	if s.isClassic(s.typeOf(c.Group)) { // also that of a librdkafka consumer that has a member id, and has never joined
-		rewound = isMember || !seen.expelled
-	}
-	if !rewound {
-		return errNotRewound
+	seen := s.rewound[groupMember{c.Group, c.Member}]
+	expelled := seen.expelled && now.Before(seen.until)
+	for _, t := range topics {
+		swapped, stale := swappedAt(s.topics, t.TopicID), false
+		switch {
+		case swapped.IsZero():
+		case c.Epoch < 0: // in a classic group, librdkafka sends an id that has never joined
+			stale = expelled || (now.Sub(swapped) < rewindTime && !s.isClassic(s.typeOf(c.Group)))
+		case s.consumers.UsesConsumerProtocol(c.Group, c.Member) && !(seen.assigned && seen.fetched):
+			stale = expelled || s.mayHaveMissedRemovals(now, swapped)
+		}
+		if stale {
+			return errNotRewound
+		}
 	}
 	return nil
 }
@@ -79,40 +107,68 @@ func (s *Shard) rewindRefused(now time.Time, c kind.Commit, refusal error) runti
 	return s.expel(now, c.Group, []string{c.Member}, "a topic was restored")
 }
 
-// noteFetch records that a member asks for its offsets in a topic that was swapped lately.
+// noteHeartbeat takes a heartbeat that the group has accepted.
+func (s *Shard) noteHeartbeat(now time.Time, req *kmsg.ConsumerGroupHeartbeatRequest) {
+	m := groupMember{req.Group, req.MemberID}
+	_, known := s.rewound[m]
+	matters := func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool {
+		return len(t.Partitions) > 0 && (known || s.mayHaveMissedRemovals(now, swappedAt(s.topics, t.TopicID)))
+	}
+	switch {
+	case req.MemberEpoch == 0 && known:
+		timeout := max(time.Duration(req.RebalanceTimeoutMillis)*time.Millisecond, rewindTime)
+		s.noteRewound(now, m, func(seen *rewoundMember) { seen.until = now.Add(timeout) })
+	case req.MemberEpoch > 0 && slices.ContainsFunc(req.Topics, matters):
+		s.noteRewound(now, m, func(seen *rewoundMember) { seen.assigned = true })
+	}
+}
+
+// noteFetch records that a member asks for its offsets in a topic that has been swapped.
 func (c *Coordinator) noteFetch(client protocol.Client, g *kmsg.OffsetFetchRequestGroup) {
-	now := time.Now()
-	swapped := func(t kmsg.OffsetFetchRequestGroupTopic) bool {
+	var last time.Time
+	for _, t := range g.Topics {
 		if t.TopicID == (protocol.TopicID{}) {
 			t.TopicID, _ = c.Topics.ID(t.Topic)
 		}
-		return swappedLately(c.Topics, t.TopicID, now)
+		if at := swappedAt(c.Topics, t.TopicID); at.After(last) {
+			last = at
+		}
 	}
-	if !slices.ContainsFunc(g.Topics, swapped) {
+	if last.IsZero() {
 		return
 	}
-	group, member := g.Group, g.MemberID
-	c.read(group, func(s *Shard, committed protocol.Offset, now time.Time) {
-		s.noteFetched(committed, now, group, func(m kind.Member) bool {
-			if member == nil { // librdkafka leaves it out
-				return m.Client.ID == client.ID
+	request, swapped := *g, last
+	c.read(g.Group, func(s *Shard, committed protocol.Offset, now time.Time) {
+		missed := s.mayHaveMissedRemovals(now, swapped)
+		if !missed && len(s.rewound) == 0 {
+			return
+		}
+		for _, id := range s.sendersOf(committed, client, request) {
+			m := groupMember{request.Group, id}
+			if _, known := s.rewound[m]; known || missed {
+				s.noteRewound(now, m, func(seen *rewoundMember) { seen.fetched = true })
 			}
-			return m.ID == *member
-		})
+		}
 	}, func(error) {}) // the OffsetFetch fails likewise
 }
 
-func (s *Shard) noteFetched(committed protocol.Offset, now time.Time, group string, isSender func(kind.Member) bool) {
-	t := s.typeOf(group)
-	if s.isClassic(t) {
-		return
+// sendersOf returns the members of a consumer group that may have sent an OffsetFetch. librdkafka names none.
+func (s *Shard) sendersOf(
+	committed protocol.Offset, client protocol.Client, g kmsg.OffsetFetchRequestGroup,
+) (ids []string) {
+	if g.MemberID != nil {
+		if s.consumers.Has(g.Group) && s.consumers.CheckFetch(committed, g.Group, g.MemberID, g.MemberEpoch) == nil {
+			ids = append(ids, *g.MemberID)
+		}
+		return ids
 	}
-	view, _ := t.View(committed, group)
+	view, _ := s.consumers.View(committed, g.Group)
 	for _, m := range view.Members {
-		if key := (groupMember{group, m.ID}); isSender(m) {
-			s.noteRewound(key, rewoundMember{at: now, expelled: s.rewound[key].expelled, fetched: true})
+		if m.Client == client {
+			ids = append(ids, m.ID)
 		}
 	}
+	return ids
 }
 
 // wasExpelled reports whether an OffsetFetch is from a member that may not know yet that it was removed. It gets its

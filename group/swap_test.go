@@ -69,12 +69,23 @@ func (b *shareBench) swapJobs() {
 	b.expectError(err, nil)
 }
 
+func (b *shareBench) consumerBeat(req *heartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
+	answers := make(chan kmsg.Response, 1)
+	b.c.ConsumerHeartbeat(protocol.Client{ID: "client"}, req, func(string) bool { return true },
+		func(r kmsg.Response) { answers <- r })
+	return (<-answers).(*kmsg.ConsumerGroupHeartbeatResponse)
+}
+
 // rejoin returns the epoch with which a consumer has joined the group "g".
 func (b *shareBench) rejoin(member string) int32 {
-	answers := make(chan kmsg.Response, 1)
-	b.c.ConsumerHeartbeat(protocol.Client{ID: "client"}, consumerJoinOf(member, "jobs"), func(string) bool { return true },
-		func(r kmsg.Response) { answers <- r })
-	return (<-answers).(*kmsg.ConsumerGroupHeartbeatResponse).MemberEpoch
+	return b.consumerBeat(consumerJoinOf(member, "jobs")).MemberEpoch
+}
+
+// acknowledge tells the coordinator that a member has taken its assignment.
+func (b *shareBench) acknowledge(member string, epoch int32) {
+	req := beatOf(member, epoch)
+	req.Topics = []ownedTopic{{TopicID: b.cluster.topics["jobs"].ID, Partitions: []int32{0, 1, 2}}}
+	b.expectError(kerr.ErrorForCode(b.consumerBeat(req).ErrorCode), nil)
 }
 
 func (b *shareBench) commitAs(group, member string, epoch int32) error {
@@ -113,6 +124,7 @@ func TestAMemberCommitsInASwappedTopicOnlyWhenItHasRejoinedAndFetchedOffsets(t *
 				b.expectError(b.commitAs("g", "a", -1), kerr.UnknownMemberID)
 
 				epoch = b.rejoin("a")
+				b.acknowledge("a", epoch)
 				b.fetchAs("monitor", nil, -1)
 				b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
 				fetch(epoch)
@@ -136,19 +148,36 @@ func TestANewCoordinatorRewindsTheMembersOfASwappedTopicOnce(t *testing.T) {
 		b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID) // it was removed
 
 		epoch = b.rejoin("a")
-		b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
 		b.fetchAs("client", new("a"), epoch)
+		b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID) // the application may have called committed()
+		b.acknowledge("a", epoch)
 		b.expectError(b.commitAs("g", "a", epoch), nil)
 	})
 }
 
-func TestASwapDoesNotKeepToolsOrLaterMembersFromCommitting(t *testing.T) {
+func TestASwapDoesNotKeepToolsOrNewMembersFromCommitting(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
+		b.wait(rejoinTime)
 		b.rejoin("a")
 		b.swapJobs()
 		b.expectError(b.commitAs("g", "", -1), nil)
 		b.expectError(b.commitAs("assigned", "never-joined", -1), nil)
-		b.wait(rewindTime)
-		b.expectError(b.commitAs("g", "a", b.rejoin("a")), nil)
+		b.expectError(b.commitAs("g", "new", b.rejoin("new")), nil)
+	})
+}
+
+func TestAMemberThatFetchesNoOffsetsAfterASwapCommitsAfterItsRebalanceTimeout(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.rejoin("a")
+		b.swapJobs()
+		join := consumerJoinOf("a", "jobs")
+		join.RebalanceTimeoutMillis = int32(30 * time.Minute / time.Millisecond)
+		epoch := b.consumerBeat(join).MemberEpoch
+		for range 60 {
+			b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
+			b.wait(30 * time.Second)
+			b.acknowledge("a", epoch)
+		}
+		b.expectError(b.commitAs("g", "a", epoch), nil)
 	})
 }

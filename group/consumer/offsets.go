@@ -46,6 +46,16 @@ func (s *Groups) CheckCommit(_ time.Time, c kind.Commit) (kind.PartitionCheck, e
 	}, nil
 }
 
+// UsesConsumerProtocol reports whether a group has a member, and that is no classic one.
+func (s *Groups) UsesConsumerProtocol(group, member string) bool {
+	g := s.group(group)
+	if g == nil {
+		return false
+	}
+	m := g.member(member)
+	return m != nil && m.classic == nil
+}
+
 func wrongEpoch(m *member) error {
 	if m.classic != nil {
 		return kerr.IllegalGeneration

@@ -113,7 +113,7 @@ func (g groupTopics) Swapping(id protocol.TopicID) bool {
 // SwappedAt implements the group coordinator's swapWatcher.
 func (g groupTopics) SwappedAt(id protocol.TopicID) time.Time {
 	back := g.host.Image().Return(id)
-	if back.Outcome == nil && !g.Swapping(id) {
+	if back.Ms == 0 || (back.Outcome == nil && !g.Swapping(id)) {
 		return time.Time{}
 	}
 	return time.UnixMilli(back.Ms)
