@@ -148,12 +148,9 @@ func (s *Shard) expel(now time.Time, group string, members []string, reason stri
 	if !ok || !t.Has(group) {
 		return runtime.Effects{}
 	}
-	note := func() {
-		for _, member := range members {
-			s.noteExpelled(now, groupMember{group, member})
-		}
+	var notes runtime.Effects
+	for _, member := range members {
+		notes = runtime.Join(notes, s.noteExpelled(now, groupMember{group, member}))
 	}
-	note()
-	// An OffsetFetch still finds the members until their removal is committed, and must not count.
-	return runtime.Join(expels.Expel(now, group, members, reason), runtime.Effects{Committed: note})
+	return runtime.Join(expels.Expel(now, group, members, reason), notes)
 }

@@ -19,7 +19,7 @@ import (
 
 const (
 	// rewindTime is how long after a swap a member may still be processing records of the previous topic, unless it has
-	// sent a longer rebalance timeout. It is the default of max.poll.interval.ms.
+	// a longer rebalance timeout. It is the default of max.poll.interval.ms.
 	rewindTime = 5 * time.Minute
 	// rejoinTime is how long a member that an earlier coordinator has removed may take to rejoin.
 	rejoinTime = time.Minute
@@ -50,8 +50,17 @@ func (s *Shard) noteRewound(now time.Time, m groupMember, change func(*rewoundMe
 	s.rewound[m] = seen
 }
 
-func (s *Shard) noteExpelled(now time.Time, m groupMember) {
-	s.noteRewound(now, m, func(seen *rewoundMember) { *seen = rewoundMember{until: now.Add(rewindTime), expelled: true} })
+// noteExpelled is called before a member's removal is decided, and returns what follows from its outcome.
+func (s *Shard) noteExpelled(now time.Time, m groupMember) runtime.Effects {
+	timeout, _ := s.consumers.RebalanceTimeout(m.group, m.member)
+	note := func() {
+		s.noteRewound(now, m, func(seen *rewoundMember) {
+			*seen = rewoundMember{until: now.Add(max(timeout, rewindTime)), expelled: true}
+		})
+	}
+	note()
+	// An OffsetFetch still finds the member until its removal is committed, and must not count.
+	return runtime.Effects{Committed: note, Failed: func(error) { delete(s.rewound, m) }}
 }
 
 // forgetRewound keeps an entry for longer than any check needs it, also by the controller's clock.
@@ -88,8 +97,9 @@ func (s *Shard) checkRewound(now time.Time, c kind.Commit, topics []kmsg.OffsetC
 		case swapped.IsZero():
 		case c.Epoch < 0: // in a classic group, librdkafka sends an id that has never joined
 			stale = expelled || (now.Sub(swapped) < rewindTime && !s.isClassic(s.typeOf(c.Group)))
-		case s.consumers.UsesConsumerProtocol(c.Group, c.Member) && !(seen.assigned && seen.fetched):
-			stale = expelled || s.mayHaveMissedRemovals(now, swapped)
+		case !(seen.assigned && seen.fetched):
+			_, rejoinsInBackground := s.consumers.RebalanceTimeout(c.Group, c.Member)
+			stale = rejoinsInBackground && (expelled || s.mayHaveMissedRemovals(now, swapped))
 		}
 		if stale {
 			return errNotRewound
@@ -114,11 +124,7 @@ func (s *Shard) noteHeartbeat(now time.Time, req *kmsg.ConsumerGroupHeartbeatReq
 	matters := func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool {
 		return len(t.Partitions) > 0 && (known || s.mayHaveMissedRemovals(now, swappedAt(s.topics, t.TopicID)))
 	}
-	switch {
-	case req.MemberEpoch == 0 && known:
-		timeout := max(time.Duration(req.RebalanceTimeoutMillis)*time.Millisecond, rewindTime)
-		s.noteRewound(now, m, func(seen *rewoundMember) { seen.until = now.Add(timeout) })
-	case req.MemberEpoch > 0 && slices.ContainsFunc(req.Topics, matters):
+	if req.MemberEpoch > 0 && slices.ContainsFunc(req.Topics, matters) {
 		s.noteRewound(now, m, func(seen *rewoundMember) { seen.assigned = true })
 	}
 }

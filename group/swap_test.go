@@ -168,16 +168,44 @@ func TestASwapDoesNotKeepToolsOrNewMembersFromCommitting(t *testing.T) {
 
 func TestAMemberThatFetchesNoOffsetsAfterASwapCommitsAfterItsRebalanceTimeout(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
-		b.rejoin("a")
-		b.swapJobs()
 		join := consumerJoinOf("a", "jobs")
 		join.RebalanceTimeoutMillis = int32(30 * time.Minute / time.Millisecond)
+		b.consumerBeat(join)
+		b.swapJobs()
+		b.wait(20 * time.Minute)
+		b.expectError(b.commitAs("g", "a", -1), kerr.UnknownMemberID)
 		epoch := b.consumerBeat(join).MemberEpoch
-		for range 60 {
+		for range 20 {
 			b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
 			b.wait(30 * time.Second)
 			b.acknowledge("a", epoch)
 		}
 		b.expectError(b.commitAs("g", "a", epoch), nil)
+	})
+}
+
+func TestARejoinedMemberRepeatsAnOffsetFetchWithAnOldEpoch(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.rejoin("a")
+		b.swapJobs()
+		epoch := b.rejoin("a")
+		req := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{
+			{Group: "g", MemberID: new("a"), MemberEpoch: epoch - 1},
+		}}
+		b.expectError(kerr.ErrorForCode(b.ask(req).(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode), kerr.StaleMemberEpoch)
+	})
+}
+
+func TestANewCoordinatorRepeatsARemovalThatHasFailed(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.swapJobs()
+		epoch := b.rejoin("a")
+		b.failOver()
+		for _, failing := range []bool{true, false} {
+			b.acknowledge("a", epoch)
+			b.log.failing.Store(failing)
+			b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
+		}
+		b.expectError(kerr.ErrorForCode(b.consumerBeat(beatOf("a", epoch)).ErrorCode), kerr.UnknownMemberID)
 	})
 }

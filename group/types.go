@@ -1,6 +1,7 @@
 package group
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -196,11 +197,9 @@ func (s *Shard) checkCommit(now time.Time, c kind.Commit, topics []kmsg.OffsetCo
 
 // checkFetch fences an OffsetFetch.
 func (s *Shard) checkFetch(committed protocol.Offset, g *kmsg.OffsetFetchRequestGroup) error {
-	if s.wasExpelled(g) {
-		return nil
-	}
 	for _, t := range s.types {
-		if err := t.CheckFetch(committed, g.Group, g.MemberID, g.MemberEpoch); err != nil {
+		err := t.CheckFetch(committed, g.Group, g.MemberID, g.MemberEpoch)
+		if err != nil && !(errors.Is(err, kerr.UnknownMemberID) && s.wasExpelled(g)) {
 			return err
 		}
 	}

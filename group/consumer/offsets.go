@@ -46,14 +46,17 @@ func (s *Groups) CheckCommit(_ time.Time, c kind.Commit) (kind.PartitionCheck, e
 	}, nil
 }
 
-// UsesConsumerProtocol reports whether a group has a member, and that is no classic one.
-func (s *Groups) UsesConsumerProtocol(group, member string) bool {
+// RebalanceTimeout returns a member's max.poll.interval.ms. found is false for a classic member too.
+func (s *Groups) RebalanceTimeout(group, member string) (timeout time.Duration, found bool) {
 	g := s.group(group)
 	if g == nil {
-		return false
+		return 0, false
 	}
 	m := g.member(member)
-	return m != nil && m.classic == nil
+	if m == nil || m.classic != nil {
+		return 0, false
+	}
+	return time.Duration(m.rebalanceTimeoutMs) * time.Millisecond, true
 }
 
 func wrongEpoch(m *member) error {
