@@ -49,7 +49,7 @@ func (s *Service) forEachTable(
 }
 
 func (c *committer) flushed(ctx context.Context, err error) status.FlushedTable {
-	now := c.describe()
+	now := c.describe(false)
 	result := status.FlushedTable{Topic: c.topic, Rows: now.Rows, Rejected: now.Rejected}
 	if v := c.loaded.Load(); v != nil {
 		result.Version = v.Version

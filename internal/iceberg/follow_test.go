@@ -195,8 +195,7 @@ func (w *world) expectColumns(want string) {
 }
 
 func (w *world) notes() string {
-	tables, _ := w.service(0).Status("t")
-	return strings.Join(tables[0].ColumnNotes, " ")
+	return strings.Join(w.service(0).committersOf("t")[0].describe(true).ColumnNotes, " ")
 }
 
 func TestATableHasEveryValueOfDriftingJSONUnderRandomFaults(t *testing.T) {
@@ -317,6 +316,11 @@ func TestAColumnIsNotWidenedIfThatWouldRoundOrRepartition(t *testing.T) {
 			if !strings.Contains(w.notes(), note) {
 				w.Errorf("the notes lack %q: %s", note, w.notes())
 			}
+		}
+		tables, _ := w.service(0).Status("t")
+		notes := strings.Join(tables[0].ColumnNotes, " ")
+		if strings.Contains(notes, "shop") || !strings.Contains(notes, "could not be widened") {
+			w.Errorf("without Read, the notes are %q", notes)
 		}
 	})
 }

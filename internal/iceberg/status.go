@@ -17,7 +17,7 @@ import (
 // for all. It does not use the store.
 func (s *Service) Status(topic string) (tables []status.Table, partitions []status.TablePartition) {
 	for _, c := range s.committersOf(topic) {
-		tables = append(tables, c.describe())
+		tables = append(tables, c.describe(false))
 	}
 	other := func(p status.TablePartition) bool { return topic != "" && p.Topic != topic }
 	return tables, slices.DeleteFunc(s.measureLag(), other)
@@ -37,7 +37,8 @@ func (s *Service) committersOf(topic string) (found []*committer) {
 	return found
 }
 
-func (c *committer) describe() status.Table {
+// describe takes whether the caller may read the table's records.
+func (c *committer) describe(mayRead bool) status.Table {
 	img := c.s.image.Load()
 	d := status.Table{
 		Name: c.name(), Topic: c.topic, TopicDeleted: img.TopicByID(c.id) == nil, Mode: config.TableDisabled,
@@ -61,7 +62,7 @@ func (c *committer) describe() status.Table {
 		d.Loaded, d.Location, d.Conflicts = true, v.main.Metadata().Location, columns.Conflicts(schema)
 		d.Renames, d.Incomplete = columns.Renames(schema), columns.HasIncompleteRows(schema)
 		d.Upsert, d.Cleared = v.UpsertMode != "", v.history.Cleared
-		d.ColumnNotes = c.columnNotes(v, d.Mode == config.TableJSON)
+		d.ColumnNotes = c.columnNotes(v, d.Mode == config.TableJSON, mayRead)
 		if _, err := layoutOf(img, c.id).spec(schema); err != nil && main.Rows > 0 {
 			d.Unpartitioned = err.Error()
 		}

@@ -121,7 +121,7 @@ func (s *Service) overview(v viewer, name string) (answer status.TableAnswer, na
 		if name != "" && c.name() != name || !v.maySee(c.id, c.topic) {
 			continue
 		}
-		answer.Tables = append(answer.Tables, v.redact(c.describe()))
+		answer.Tables = append(answer.Tables, v.redact(c.describe(v.mayRead(c.id, c.topic))))
 		if inCatalog != nil && inCatalog.ID == c.id && !inCatalog.Dropped {
 			named = c.loaded.Load()
 		}

@@ -49,7 +49,7 @@ func (c *committer) widenIfProposed(ctx context.Context, d *draft) (err error) {
 		d.next.history.Fixed = maps.Collect(maps.All(base.history.Fixed))
 		d.next.history.Fixed[refusal.Column.ID] = refusal.Error()
 	case err != nil:
-		return fmt.Errorf("cannot widen %s: %w", describeWidening(w), err)
+		return fmt.Errorf("cannot rewrite the files to widen a column: %w", err)
 	default:
 		d.main.Schema = &w.To
 	}
@@ -77,7 +77,8 @@ func (c *committer) widen(ctx context.Context, base *version, w *columns.Widenin
 		o, err = c.rewriteWidened(ctx, base, w, files)
 	}
 	if table.Damaged(err) { // the table must not stop for that
-		err = &columns.WideningError{Column: w.Columns[0], Cause: err}
+		c.logger.Warn("cannot read a file of the Iceberg table", "cause", err)
+		err = &columns.WideningError{Column: w.Columns[0], Cause: errors.New("one of its files is lost or corrupt")}
 	}
 	return o, err
 }
@@ -145,8 +146,9 @@ func (c *committer) widenFile(
 	return c.s.store.Upload(ctx, out, target, f.Partition)
 }
 
-// columnNotes says why values may be missing from a table's columns.
-func (c *committer) columnNotes(v *version, followsJSON bool) (notes []string) {
+// columnNotes says why values may be missing from a table's columns. Their names stem from the records, so only a
+// caller that may read those gets them.
+func (c *committer) columnNotes(v *version, followsJSON, mayRead bool) (notes []string) {
 	if n := v.history.Misfits; n > 0 {
 		notes = append(notes, "The values that did not fit their column are in _extra: "+fmt.Sprint(n)+" so far.")
 	}
@@ -154,7 +156,13 @@ func (c *committer) columnNotes(v *version, followsJSON bool) (notes []string) {
 		notes = append(notes, "The table is at or near its limit of columns, so new fields may be JSON text or in _extra.")
 	}
 	if what := c.widening.Load(); what != nil {
+		if !mayRead {
+			what = new("a column")
+		}
 		notes = append(notes, "New records wait while the files are rewritten to widen "+*what+".")
+	}
+	if !mayRead && len(v.history.Fixed) > 0 {
+		return append(notes, "A column could not be widened. With Read on the topic, `ottla table describe` says why.")
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.history.Fixed)) {
 		notes = append(notes, "The "+v.history.Fixed[id]+". Values that do not fit it are in _extra or a second column.")

@@ -166,25 +166,35 @@ func (c *Converter) WantsSample() bool { return c.follower != nil && len(c.follo
 
 // Sample takes such a record, and reports whether there is room for more.
 func (c *Converter) Sample(r *Record) (more bool) {
+	object, err := c.sampleOf(r)
+	return object == nil || err != nil || c.follower.addSample(object) // Convert will report the error
+}
+
+func (c *Converter) sampleOf(r *Record) (object []byte, err error) {
+	defer catchPanic(&err)
 	c.arena.Reset()
 	if r.Value == nil || !c.isFollowed(r) {
-		return true
+		return nil, nil
 	}
-	object, err := c.objectOf(r.Value)
-	if object != nil {
+	if object, err = c.objectOf(r.Value); object != nil {
 		_, _, err = c.follower.Read(object, &c.arena)
 	}
-	return object == nil || err != nil || c.follower.addSample(object) // Convert will report the error
+	return object, err
 }
 
 // proposeSampled makes sure that the table changes, even if the other records outvote the first.
 func (c *Converter) proposeSampled() {
 	f := c.follower
-	next, changed := c.grown(c.proposal, f.sample)
-	if !changed {
-		next, _ = c.grown(c.proposal, f.sample[:1])
+	if changed, err := c.proposeFor(f.sample); !changed || err != nil {
+		c.proposal, _ = c.grown(c.proposal, f.sample[:1]) // follow has tried this one
 	}
-	c.proposal, f.sample, f.sampleBytes = next, nil, 0
+	f.sample, f.sampleBytes = nil, 0
+}
+
+func (c *Converter) proposeFor(objects [][]byte) (changed bool, err error) {
+	defer catchPanic(&err)
+	c.proposal, changed = c.grown(c.proposal, objects)
+	return changed, nil
 }
 
 // objectOf returns the JSON with a row's fields. It is nil for a value that deletes its key from an upsert table.
@@ -193,8 +203,7 @@ func (c *Converter) objectOf(value []byte) ([]byte, error) {
 	if len(value) == 0 {
 		return nil, errors.New("the value is empty")
 	}
-	isChange := bytes.Contains(value, []byte(`"op"`)) || bytes.Contains(value, []byte(`"__deleted"`))
-	if !c.rules.Upsert || !isChange {
+	if !c.rules.Upsert || !(bytes.Contains(value, []byte(`"op"`)) || bytes.Contains(value, []byte(`"__deleted"`))) {
 		return value, nil
 	}
 	var op, after, deleted []byte
