@@ -92,7 +92,7 @@ func describeLosses(v *TableView, spans map[int32]admin.Span, compacted bool) (l
 	case held > kept:
 		say("no longer has the records of at least %d of these %d, which are gone for good", held-kept, held)
 	case gone > 0:
-		say("has deleted its first %s by retention or a trim, and rows from there are gone for good",
+		say("has deleted its first %s by retention or a trim, and any rows from there are gone for good",
 			admin.Quantity(int(gone), "offset"))
 	}
 	if v.Rewound > 0 {
@@ -105,14 +105,15 @@ func describeLosses(v *TableView, spans map[int32]admin.Span, compacted bool) (l
 	case compacted:
 		say("is compacted, so the rows of all but the latest record of each key may be gone for good")
 	}
-	// Retention and compaction work on each partition alone, so one can forget a key that another still has.
-	if v.Upsert && len(spans) > 1 && (compacted || gone > 0) {
-		say("may have removed tombstones and updates while another partition keeps older records of their keys, as " +
-			"after partitions were added. A new table would bring those deleted or outdated rows back")
-	}
 	if len(losses) == 0 {
 		say("still has the offsets of all rows. A new table gets their records, except those that the topic deletes " +
-			"until then, or has compacted under an earlier cleanup.policy")
+			"until then or has compacted under an earlier cleanup.policy, and rejects those whose schemas were deleted")
+	}
+	// Retention and compaction work on each partition alone, so one can forget a key that another still has. The topic
+	// may have been compacted earlier, and a new table may meet a key's records in another order.
+	if v.Upsert && len(spans) > 1 {
+		say("may have a key in several partitions, as after partitions were added. A new table can then have another " +
+			"row for that key or none, and can bring deleted or outdated rows back")
 	}
 	return losses
 }

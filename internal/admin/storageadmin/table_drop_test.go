@@ -23,7 +23,8 @@ func TestADropNamesWhatTheTopicCannotRebuild(t *testing.T) {
 		"compacted":        {status.Table{Rows: 200}, []int64{0, 0}, true, "all but the latest", returns},
 		"rewound":          {status.Table{Rows: 50, Rewound: 3}, []int64{0}, false, "has lost 3 offsets", "still has"},
 		"one partition":    {status.Table{Rows: 5, Upsert: true}, []int64{0}, true, "Debezium", returns},
-		"whole upsert":     {status.Table{Rows: 5, Upsert: true}, []int64{0, 0}, false, "still has", returns},
+		"whole upsert":     {status.Table{Rows: 5, Upsert: true}, []int64{0}, false, "still has", returns},
+		"once compacted":   {status.Table{Rows: 5, Upsert: true}, []int64{0, 0}, false, returns, "gone for good"},
 		"compacted upsert": {status.Table{Rows: 5, Upsert: true}, []int64{0, 0}, true, returns, "still has"},
 		"trimmed upsert":   {status.Table{Rows: 5, Upsert: true}, []int64{0, 1}, false, returns, "still has"},
 	} {
