@@ -201,6 +201,9 @@ func (b *Body) ReadText(h http.Header) ([]byte, error) {
 // ParseForm is r.ParseForm for a request with this body.
 func (b *Body) ParseForm(r *http.Request) error {
 	text, err := b.ReadText(r.Header)
+	if err == nil {
+		text, err = FormText(text)
+	}
 	if err != nil {
 		r.PostForm = url.Values{} // so that a later FormValue does not take the rest of the body for a form
 		return err

@@ -174,6 +174,15 @@ func (d Decoder) Text(body []byte) ([]byte, error) {
 	return bytes.TrimPrefix(out, []byte(ByteOrderMark)), d.Reserve(len(out))
 }
 
+// FormText returns a decoded body as a form. An editor's line end would become a part of the last value, and binary data
+// would be a form without any known field.
+func FormText(body []byte) ([]byte, error) {
+	if bytes.IndexByte(body, 0) >= 0 || !utf8.Valid(body) {
+		return nil, undecodable(http.StatusBadRequest, "the form is not UTF-8 text; name its Content-Encoding or charset")
+	}
+	return bytes.TrimRight(body, "\r\n"), nil
+}
+
 // GuessesUTF16 reports whether Text takes a body for UTF-16 only because it begins as JSON does in that encoding.
 func (d Decoder) GuessesUTF16(body []byte) bool {
 	return hasPrefix(body, "{\x00", "[\x00", "\x00{", "\x00[") && !strings.HasPrefix(charsetOf(d.Header), "utf-16")

@@ -131,8 +131,19 @@ func TestTextBecomesUTF8OrIsRefusedWithTheCause(t *testing.T) {
 func TestAFormMayBeCompressed(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "/", nil)
 	r.Header = http.Header{"Content-Encoding": {"gzip"}, "Content-Type": {"application/x-www-form-urlencoded"}}
-	err := bodyOf(t, &Memory{Max: 1 << 20}, compressions(t, ByteOrderMark+"a=b")[0].body, 1000).ParseForm(r)
+	err := bodyOf(t, &Memory{Max: 1 << 20}, compressions(t, ByteOrderMark+"a=b\r\n")[0].body, 1000).ParseForm(r)
 	if err != nil || r.PostForm.Get("a") != "b" {
 		t.Errorf("got %v, %v", r.PostForm, err)
+	}
+}
+
+func TestBinaryDataIsNoForm(t *testing.T) {
+	for _, body := range []string{"a\x00=\x00b\x00", "x\x9cK\xb4M\x02"} {
+		r := httptest.NewRequest(http.MethodPost, "/", nil)
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		err := bodyOf(t, &Memory{Max: 1 << 20}, body, 1000).ParseForm(r)
+		if err == nil || !strings.Contains(err.Error(), "not UTF-8") {
+			t.Errorf("%q: got %v, %v", body, r.PostForm, err)
+		}
 	}
 }

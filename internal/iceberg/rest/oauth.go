@@ -14,6 +14,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -45,6 +47,17 @@ func (c *Catalog) deriveTokenKey() (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
+// formFault does not pass on the parser's errors, which could quote a password.
+func formFault(err error) string {
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return fmt.Sprintf("it has more than %d bytes", maxFormBytes)
+	}
+	if _, undecodable := errors.AsType[*httpserver.DecodeError](err); undecodable || errors.Is(err, httpserver.ErrNoMemory) {
+		return err.Error()
+	}
+	return "it is incomplete, or not URL-encoded"
+}
+
 // serveToken answers in the forms of RFC 6749.
 func (c *Catalog) serveToken(w http.ResponseWriter, r *http.Request) {
 	refuse := func(status int, code, description string) {
@@ -53,8 +66,8 @@ func (c *Catalog) serveToken(w http.ResponseWriter, r *http.Request) {
 	memory := c.forms.Hold(httpserver.Client(r.RemoteAddr), maxFormBytes)
 	defer memory.Release()
 	body := httpserver.Body{ReadCloser: r.Body, Hold: memory, Copies: 1, Limit: maxFormBytes}
-	if body.ParseForm(r) != nil { // its error could quote a password
-		refuse(http.StatusBadRequest, "invalid_request", "The form is malformed or too large.")
+	if err := body.ParseForm(r); err != nil {
+		refuse(http.StatusBadRequest, "invalid_request", "The form cannot be read: "+formFault(err)+".")
 		return
 	}
 	if grant := r.PostForm.Get("grant_type"); grant != credentialsGrant && grant != exchangeGrant {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ottla/internal/httpserver"
 	"ottla/internal/queue/sqs/api"
 )
 
@@ -49,6 +50,10 @@ func readForm(c *api.Call, r *http.Request, body []byte) error {
 func parseForm(query string, body []byte) (f form, _ error) {
 	if strings.Contains(query, ";") { // net/url drops such a parameter, so the signature would not cover it
 		return nil, api.MalformedQueryString.Errorf("A semicolon in the URL must be written as %%3B.")
+	}
+	body, err := httpserver.FormText(body)
+	if err != nil {
+		return nil, api.MalformedQueryString.Errorf("The body cannot be read: %v.", err)
 	}
 	if strings.Count(query, "&")+bytes.Count(body, []byte("&")) >= maxValues {
 		return nil, api.InvalidParameterValue.Errorf("The request has more than %d parameters.", maxValues)
