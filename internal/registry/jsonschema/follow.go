@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"ottla/internal/registry/connect"
 	"ottla/internal/registry/typed"
 )
 
@@ -146,7 +147,7 @@ func (r *rowReader) followedFields(c *column, depth int) (typed.Value, error) {
 		if err := r.skip(depth); err != nil || found == nullType {
 			return err
 		}
-		if declared && !hasPlaceholder(r.payload[start:r.at]) {
+		if declared && !isPlaceholder(r.payload[start:r.at]) {
 			r.misfits++
 		}
 		if !declared && c.grows && !r.drifts {
@@ -185,9 +186,9 @@ func isFieldName(name string) bool {
 }
 
 // showsType is hasValue, but false for Debezium's placeholder of an unchanged value.
-func showsType(v []byte) bool { return hasValue(v) && !hasPlaceholder(v) }
+func showsType(v []byte) bool { return hasValue(v) && !isPlaceholder(v) }
 
-func hasPlaceholder(v []byte) bool { return bytes.Contains(v, []byte("__debezium_unavailable_value")) }
+func isPlaceholder(v []byte) bool { return connect.Member{Value: bytes.TrimSpace(v)}.IsUnavailable() }
 
 // hasZone reports whether the string of a time has a zone.
 func hasZone(quoted []byte) bool { return bytes.LastIndexAny(quoted, "Zz+-") > len(`"`+time.DateOnly) }
