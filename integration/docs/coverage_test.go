@@ -1,6 +1,8 @@
 package docs
 
 import (
+	"go/parser"
+	"go/token"
 	"path"
 	"regexp"
 	"strings"
@@ -17,13 +19,33 @@ func productFiles(t *testing.T) (found []string) {
 	return found
 }
 
-func TestArchitectureListsEveryPackage(t *testing.T) {
-	_, packages, _ := strings.Cut(read(t, "docs/architecture.md"), "\n## Packages\n")
-	packages, _, _ = strings.Cut(packages, "\n## ")
+func TestEveryPackageHasADocComment(t *testing.T) {
+	documented := map[string]bool{}
 	for _, file := range productFiles(t) {
-		if name := code(path.Dir(file)); !strings.Contains(packages, name) {
-			t.Errorf("docs/architecture.md lacks the package %s", name)
-			packages += name
+		parsed, err := parser.ParseFile(token.NewFileSet(), file, read(t, file), parser.PackageClauseOnly|parser.ParseComments)
+		must(t, err)
+		dir := path.Dir(file)
+		documented[dir] = documented[dir] || parsed.Doc.Text() != ""
+	}
+	for dir, hasComment := range documented {
+		if !hasComment {
+			t.Errorf("the package %s has no doc comment", dir)
+		}
+	}
+}
+
+func TestArchitectureListsPackagesThatExist(t *testing.T) {
+	exists := map[string]bool{}
+	for _, file := range files(t, "*.go") {
+		exists[path.Dir(file)] = true
+	}
+	rows := regexp.MustCompile("(?m)^\\| \\[?`([^`]+)`").FindAllStringSubmatch(read(t, "docs/architecture.md"), -1)
+	if len(rows) == 0 {
+		t.Fatal("docs/architecture.md lists no package")
+	}
+	for _, row := range rows {
+		if !exists[row[1]] {
+			t.Errorf("docs/architecture.md lists the package %s, which does not exist", row[1])
 		}
 	}
 }
