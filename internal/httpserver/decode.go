@@ -178,7 +178,7 @@ func (d Decoder) Text(body []byte) ([]byte, error) {
 // would be a form without any known field.
 func FormText(body []byte) ([]byte, error) {
 	if bytes.IndexByte(body, 0) >= 0 || !utf8.Valid(body) {
-		return nil, undecodable(http.StatusBadRequest, "the form is not UTF-8 text; name its Content-Encoding or charset")
+		return nil, undecodable(http.StatusBadRequest, "the form is not UTF-8 text; convert it, or name its compression")
 	}
 	return bytes.TrimRight(body, "\r\n"), nil
 }
