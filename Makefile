@@ -28,12 +28,13 @@ demo: build
 cluster: build
 	.ci/cluster
 
-# `ottla version` names the commit (see cmd/ottla/version.go), and VERSION=1.2.3 replaces the version. The test for .git
-# keeps a source archive from taking the commit of a repository around it.
+# `ottla version` names the commit (see cmd/ottla/version.go). VERSION=1.2.3 replaces the version, and so does the tag
+# v1.2.3 on an unchanged tree. The test for .git keeps a source archive from taking the commit of a repository around it.
 VERSION =
 GIT_COMMIT = $(if $(wildcard .git),$(shell git show -s --no-show-signature --format=%H:%ct HEAD 2>/dev/null))
 GIT_STAMP = $(if $(GIT_COMMIT),$(GIT_COMMIT)$(if $(shell git --no-optional-locks status --porcelain),:dirty))
-STAMP = -X 'main.gitStamp=$(GIT_STAMP)' -X 'main.packagedVersion=$(VERSION)'
+GIT_TAG = $(if $(filter-out %:dirty,$(GIT_STAMP)),$(shell git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null))
+STAMP = -X 'main.gitStamp=$(GIT_STAMP)' -X 'main.packagedVersion=$(or $(VERSION),$(GIT_TAG:v%=%))'
 BUILD = $(GO) build -buildvcs=false -ldflags "$(if $(DEBUG),,-w )$(STAMP)"
 build:
 	$(BUILD) -o bin/ottla ./cmd/ottla

@@ -1,6 +1,6 @@
 # Builds the image that `make dist` writes as a file. From the repository's root:
 #
-#   docker build -f deploy/Dockerfile -t ottla:0.1.0-dev .
+#   docker build -f deploy/Dockerfile -t ottla:1.0.0 .
 #
 # It uses no feature of BuildKit, so Docker's classic builder and podman work too.
 FROM docker.io/library/golang:1.26 AS build

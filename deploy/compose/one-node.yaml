@@ -5,7 +5,7 @@
 name: ottla
 services:
   ottla:
-    image: ottla:0.1.0-dev
+    image: ottla:1.0.0
     ports:
       - 127.0.0.1:9092:9092
       - 127.0.0.1:9080:9080
