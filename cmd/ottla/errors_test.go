@@ -28,6 +28,7 @@ func TestErrorsNameTheCauseAndTheNextStep(t *testing.T) {
 		"group delete nope":              noGroup,
 		"txn describe nope":              noTxn,
 		"txn abort nope":                 noTxn,
+		"topics list -b x":               "unknown command \"topics\"; did you mean \"topic\"?\nSee \"ottla --help\"",
 		"topic craete t":                 "unknown command \"craete\"; did you mean \"create\"?\nSee \"ottla topic --help\"",
 		"topic create":                   "missing argument NAME\nSee \"ottla topic create --help\"",
 		"config get cluster":             "missing argument KEY",

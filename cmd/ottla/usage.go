@@ -46,7 +46,7 @@ func explainUsageErrors(c *cobra.Command) {
 		c.Args, c.RunE = cobra.NoArgs, showHelp
 	}
 	c.SuggestionsMinimumDistance = 2
-	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usageErrorf(c, "%w", err) })
+	c.SetFlagErrorFunc(flagError)
 	if check := c.Args; check != nil {
 		c.Args = func(c *cobra.Command, args []string) error {
 			if err := check(c, args); err != nil {
@@ -58,6 +58,14 @@ func explainUsageErrors(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		explainUsageErrors(sub)
 	}
+}
+
+// flagError names a mistyped command in place of a flag after it, which only the intended command knows.
+func flagError(c *cobra.Command, err error) error {
+	if before := c.Flags().Args(); onlyGroupsCommands(c) && len(before) > 0 {
+		return argumentError(c, before, err)
+	}
+	return usageErrorf(c, "%w", err)
 }
 
 // onlyGroupsCommands reports whether c has subcommands and takes no arguments of its own.
