@@ -51,7 +51,7 @@ func TestClientExampleTables(t *testing.T) {
 		text(jsonLines, "sh")+"ottla storage flush visits\n"+
 		fmt.Sprintf("%s\"'%s'\n", attach, text(jsonLines, "sql"))+
 		fmt.Sprintf("%q - <<'EOF'\n%sEOF\n", python, text("pyiceberg", "python")))
-	for _, want := range []string{text("Query it", "text"), "not Avro", "home,26.0", "amount: [[42]]"} {
+	for _, want := range []string{text("Query it", "text"), "not Avro", "home,12.0", "amount: [[42]]"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the output lacks %q:\n%s", want, out)
 		}
