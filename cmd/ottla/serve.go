@@ -14,6 +14,7 @@ import (
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/internal/admin/apply"
 	"ottla/internal/base/limits"
 	"ottla/internal/base/local"
 	"ottla/log/batch"
@@ -34,6 +35,7 @@ type serveFlags struct {
 	drain      time.Duration
 
 	check, stopWhenSafe bool
+	throwaway           throwawayFlags
 }
 
 func newServe() *cobra.Command {
@@ -49,8 +51,12 @@ Every other setting is a Kafka property. From weakest to strongest, properties c
 from KAFKA_* and OTTLA_* variables such as KAFKA_LOG_DIRS, and from --set. The log goes to standard
 error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at once. With
 --stop-when-safe, the first signal waits until the cluster can spare the node, the second stops it
-cleanly, and the third at once.`,
+cleanly, and the third at once.
+
+--throwaway is a Kafka for tests. It has no ballast, no trash and no delay for a group's first join,
+ignores KAFKA_* and OTTLA_* variables, logs only problems, and removes its data when it ends.`,
 		Example: `  ottla serve
+  ottla serve --throwaway --nodes 3
   ottla serve --data /var/lib/ottla --listen :9092 --advertise broker.example.org:9092
   ottla serve --config server.properties --set log.retention.hours=24
   ottla serve --data d2 --listen :9192 --http "" --join localhost:9092 --secret-file d1/cluster.secret`,
@@ -95,6 +101,7 @@ cleanly, and the third at once.`,
 		"check the settings as for an empty data directory, and exit; uses no port, network or data directory")
 	c.Flags().BoolVar(&f.stopWhenSafe, "stop-when-safe", false,
 		"after SIGTERM or SIGINT, keep serving until a stop costs neither the metadata quorum nor min.insync.replicas")
+	f.throwaway.add(c)
 	return c
 }
 
@@ -167,30 +174,45 @@ func (f *serveFlags) secret() (string, error) {
 }
 
 func (f *serveFlags) run(c *cobra.Command) error {
+	if f.throwaway != (throwawayFlags{}) || c.Flags().Changed("nodes") {
+		return f.runThrowaway(c)
+	}
 	if f.check && !c.Flags().Changed("log-level") {
 		f.logLevel = "warn"
 	}
-	logger, err := f.logger()
-	if err != nil {
-		return err
-	}
-	f.node.Logger = logger
-	if f.node.Properties, err = f.properties(); err != nil {
-		return err
-	}
-	if f.node.Secret, err = f.secret(); err != nil {
-		return err
-	}
-	if c.Flags().Changed("node-id") {
-		f.node.NodeID = &f.nodeID
-	}
-	wanted, err := f.fileToApply(c)
+	wanted, err := f.resolve(c)
 	if err != nil {
 		return err
 	}
 	if f.check {
 		return f.checkSettings(c)
 	}
+	return f.serve(c, wanted, func(n *ottla.Node) error {
+		f.printAddresses(c, n)
+		return nil
+	})
+}
+
+// resolve completes the node's configuration, and returns the file of --apply, if any.
+func (f *serveFlags) resolve(c *cobra.Command) (_ *apply.File, err error) {
+	if f.node.Logger, err = f.logger(); err != nil {
+		return nil, err
+	}
+	if f.node.Properties, err = f.properties(); err != nil {
+		return nil, err
+	}
+	if f.node.Secret, err = f.secret(); err != nil {
+		return nil, err
+	}
+	if c.Flags().Changed("node-id") {
+		f.node.NodeID = &f.nodeID
+	}
+	return f.fileToApply(c)
+}
+
+// serve runs the node until the command's context ends. It calls announce once the node serves clients.
+func (f *serveFlags) serve(c *cobra.Command, wanted *apply.File, announce func(*ottla.Node) error) error {
+	logger := f.node.Logger
 	patience := c.Context()
 	if f.stopWhenSafe {
 		var release func()
@@ -221,6 +243,22 @@ func (f *serveFlags) run(c *cobra.Command) error {
 		return errors.Join(err, n.Close(c.Context()))
 	}
 	defer stopApplying()
+	if err := announce(n); err != nil {
+		return errors.Join(err, n.Close(c.Context()))
+	}
+	select {
+	case <-c.Context().Done():
+		if f.stopWhenSafe {
+			local.AwaitSafeStop(patience, n)
+		}
+	case <-n.Done(): // it ended by itself: Close tells why
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), f.drain)
+	defer cancel()
+	return n.Close(ctx)
+}
+
+func (f *serveFlags) printAddresses(c *cobra.Command, n *ottla.Node) {
 	fmt.Fprintf(c.OutOrStdout(), "listening on %s\n", n.Addr())
 	if a := n.HTTPAddr(); a != nil {
 		fmt.Fprintf(c.OutOrStdout(), "http on %s\n", a)
@@ -239,16 +277,6 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	if f.kafkaReady {
 		fmt.Fprintln(c.OutOrStdout(), kafkaReadyLine(n.NodeID(), f.node.Properties["process.roles"]))
 	}
-	select {
-	case <-c.Context().Done():
-		if f.stopWhenSafe {
-			local.AwaitSafeStop(patience, n)
-		}
-	case <-n.Done(): // it ended by itself: Close tells why
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), f.drain)
-	defer cancel()
-	return n.Close(ctx)
 }
 
 func (f *serveFlags) checkSettings(c *cobra.Command) error {

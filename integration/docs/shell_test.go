@@ -49,7 +49,9 @@ type shell struct {
 // wrapper stands for ottla on the PATH. It moves the default addresses of `serve`; a flag of the
 // manual comes later on the command line, and so wins.
 const wrapper = `#!/bin/sh
-if [ "$1" = serve ] && [ "$2" != --config ]; then shift; set -- serve --listen 127.0.0.1:9092 --http 127.0.0.1:9080 "$@"; fi
+if [ "$1" = serve ] && [ "$2" != --config ] && [ "$2" != --throwaway ]; then
+  shift; set -- serve --listen 127.0.0.1:9092 --http 127.0.0.1:9080 "$@"
+fi
 exec "$OTTLA_BINARY" "$@"
 `
 

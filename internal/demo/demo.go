@@ -1,6 +1,6 @@
 // Package demo runs the throw-away cluster of `ottla demo`, and the clients of a small shop that keep it busy.
 //
-// The nodes are ordinary `ottla serve` processes on loopback, so that the user can kill one. The shop uses only the
+// The nodes are the processes of a throwaway.Cluster, so that the user can kill one. The shop uses only the
 // Kafka protocol.
 package demo
 
@@ -9,9 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"os"
 	"sync"
 	"time"
+
+	"ottla/internal/throwaway"
 )
 
 // startTimeout bounds the start of the nodes and the first records together.
@@ -22,33 +23,39 @@ type Options struct {
 	Binary    string        // the path of ottla
 	Nodes     int           // at least 1
 	FreePorts bool          // do not try the usual ports first
+	Listen    string        // the first node's HOST:PORT for Kafka clients; may be empty
+	HTTP      string        // likewise for the console
 	Downtime  time.Duration // after which a stopped node is started again
 	Out       *log.Logger   // gets the guide, and what happens to the nodes and the clients
 }
 
 // Run runs a demo until ctx ends, which is no error. It leaves no process and no file behind.
 func Run(ctx context.Context, o Options) error {
-	dir, err := os.MkdirTemp("", "ottla-demo-")
+	addresses, err := planAddresses(o)
 	if err != nil {
-		return fmt.Errorf("cannot create the demo's directory; $TMPDIR chooses its place: %w", err)
+		return err
 	}
-	o.Out.Printf("Starting the demo in %s ...", dir)
-	failure := runIn(ctx, dir, o)
+	nodesLog := new(logTail)
+	cluster, err := throwaway.NewCluster(throwaway.Options{Binary: o.Binary, Nodes: addresses, Args: flags, Log: nodesLog})
+	if err != nil {
+		return err
+	}
+	o.Out.Printf("Starting the demo in %s ...", cluster.Addresses().Data)
+	failure := runOn(ctx, cluster, o)
 	if ctx.Err() != nil {
 		failure = nil
 	}
-	if err := errors.Join(failure, os.RemoveAll(dir)); err != nil {
+	if _, inNode := errors.AsType[nodeFailure](failure); inNode {
+		failure = fmt.Errorf("%w. The nodes' log ends with:\n%s", failure, nodesLog)
+	}
+	if err := errors.Join(failure, cluster.Close()); err != nil {
 		return err
 	}
 	o.Out.Print("\nThe demo has stopped, and its data is deleted. \"ottla serve\" runs a node that keeps its data.")
 	return nil
 }
 
-func runIn(ctx context.Context, dir string, o Options) error {
-	nodes, err := planNodes(dir, o)
-	if err != nil {
-		return err
-	}
+func runOn(ctx context.Context, cluster *throwaway.Cluster, o Options) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
@@ -57,16 +64,14 @@ func runIn(ctx context.Context, dir string, o Options) error {
 		fmt.Errorf("the demo has not started within %s", startTimeout))
 	defer cancel()
 
-	for _, n := range nodes {
-		running.Go(func() { fail(n.supervise(ctx, o)) })
-	}
 	// No client connects before this, because until then a port could belong to another broker.
+	if err := cluster.Start(starting); err != nil {
+		return nodeFailure{err}
+	}
+	nodes := cluster.Nodes
+	text := guide(nodes, o.Downtime)
 	for _, n := range nodes {
-		select {
-		case <-n.ready:
-		case <-starting.Done():
-			return context.Cause(starting)
-		}
+		running.Go(func() { fail(supervise(ctx, n, o)) })
 	}
 
 	s := &shop{brokers: kafkaAddresses(nodes), out: o.Out}
@@ -83,7 +88,7 @@ func runIn(ctx context.Context, dir string, o Options) error {
 	if err := s.awaitResults(starting); err != nil {
 		return errors.Join(context.Cause(starting), err)
 	}
-	o.Out.Print(guide(nodes, o.Downtime))
+	o.Out.Print(text)
 	<-ctx.Done()
 	return context.Cause(ctx)
 }

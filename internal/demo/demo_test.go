@@ -11,18 +11,13 @@ import (
 )
 
 func TestATakenPortIsLeftToItsServer(t *testing.T) {
-	server, err := net.Listen("tcp", loopback(0))
+	server, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	reserved, err := reserve(server.Addr().(*net.TCPAddr).Port, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reserved.Close()
-	if reserved.Addr().String() == server.Addr().String() {
-		t.Errorf("the demo takes %s too", server.Addr())
+	if address := ifFree(server.Addr().(*net.TCPAddr).Port); address != "" {
+		t.Errorf("the demo takes %s too", address)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/throwaway"
 )
 
 const guideText = `
@@ -40,14 +41,14 @@ Then kill node %d, and watch the console. The others take over, and the node ret
 `
 
 // guide tells the user what the demo has, in commands that can be pasted.
-func guide(nodes []*node, downtime time.Duration) string {
+func guide(nodes []*throwaway.Node, downtime time.Duration) string {
 	text := guideText
 	if last := nodes[len(nodes)-1]; len(nodes) > 1 {
-		text += fmt.Sprintf(clusterText, last.id, downtime, last.pid.Load())
+		text += fmt.Sprintf(clusterText, last.ID, downtime, last.Process().Pid)
 	}
 	brokers := strings.Join(kafkaAddresses(nodes), ",")
 	return strings.NewReplacer(
-		"{ottla}", admin.ShellQuote(os.Args[0]), "{http}", nodes[0].http, "{brokers}", brokers,
-		"{flags}", " -b "+nodes[0].kafka, // always, because the other terminal's variables may name a real cluster
+		"{ottla}", admin.ShellQuote(os.Args[0]), "{http}", reachable(nodes[0].HTTP), "{brokers}", brokers,
+		"{flags}", " -b "+reachable(nodes[0].Kafka), // always, because the other terminal's variables may name a real cluster
 	).Replace(text) + "\nCtrl-C stops the demo, and deletes its data."
 }

@@ -1,22 +1,16 @@
 package demo
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"net"
-	"net/url"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ottla/internal/base/retry"
+	"ottla/internal/throwaway"
 )
 
 // The ports of the first node. Each further node adds 100, as in the manual.
@@ -25,144 +19,103 @@ const (
 	usualHTTPPort  = 9080
 )
 
-// settings make a demo start quickly and take little room.
-var settings = []string{
-	"group.initial.rebalance.delay.ms=0",
-	"offsets.topic.num.partitions=3",
-	"share.coordinator.state.topic.num.partitions=3",
-	"ottla.ballast.bytes=0",
-	"ottla.disk.free.min.bytes=67108864",
-	"ottla.iceberg.commit.interval.ms=10000",
+// flags keep the trash, which the console shows, and fill the table soon.
+var flags = []string{"--set", "ottla.trash.ms=86400000", "--set", "ottla.iceberg.commit.interval.ms=10000"}
+
+// planAddresses leaves an address empty where any free port will do.
+func planAddresses(o Options) ([]throwaway.NodeAddresses, error) {
+	nodes := make([]throwaway.NodeAddresses, o.Nodes)
+	for i := range nodes {
+		if !o.FreePorts {
+			nodes[i].Kafka, nodes[i].HTTP = ifFree(usualKafkaPort+100*i), ifFree(usualHTTPPort+100*i)
+		}
+	}
+	for _, address := range []string{o.Listen, o.HTTP} {
+		if _, port, err := net.SplitHostPort(address); address != "" && (err != nil || port == "0" || port == "") {
+			return nil, fmt.Errorf("invalid address %q: use HOST:PORT or :PORT, or --free-ports for any port", address)
+		}
+	}
+	nodes[0].Kafka, nodes[0].HTTP = cmp.Or(o.Listen, nodes[0].Kafka), cmp.Or(o.HTTP, nodes[0].HTTP)
+	return nodes, nil
 }
 
-// node is an `ottla serve` process, across its restarts.
-type node struct {
-	id          int
-	kafka, http string // HOST:PORT
-	args, env   []string
-	logPath     string
-
-	pid       atomic.Int64
-	ready     chan struct{} // closed when the node first serves clients
-	readyOnce sync.Once
-}
-
-// planNodes chooses the nodes' ports and command lines.
-func planNodes(dir string, o Options) ([]*node, error) {
-	dir, err := filepath.Abs(dir)
+// ifFree returns a port's address on loopback, or "" if the port is taken. It also finds a server on all interfaces,
+// beside which macOS would let the demo bind, and take its local clients.
+func ifFree(port int) string {
+	address := fmt.Sprint("127.0.0.1:", port)
+	if conn, err := net.DialTimeout("tcp", address, time.Second); err == nil {
+		defer conn.Close()
+		return ""
+	}
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, err
+		return ""
 	}
-	var nodes []*node
-	for i := range o.Nodes {
-		n := &node{id: i + 1, ready: make(chan struct{})}
-		for port, address := range map[int]*string{usualKafkaPort: &n.kafka, usualHTTPPort: &n.http} {
-			listener, err := reserve(port+100*i, o.FreePorts)
-			if err != nil {
-				return nil, fmt.Errorf("cannot find a free port: %w", err)
-			}
-			defer listener.Close() // only at the end, so that all ports differ
-			*address = listener.Addr().String()
-		}
-		nodes = append(nodes, n)
+	defer listener.Close()
+	return address
+}
+
+// reachable turns an address on all interfaces into one that clients on this machine can use.
+func reachable(address string) string {
+	host, port, _ := net.SplitHostPort(address) // planAddresses has checked it
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		return "127.0.0.1:" + port
 	}
-	env := append(slices.DeleteFunc(os.Environ(), configuresANode), "OTTLA_SECRET="+rand.Text())
-	store := url.URL{Scheme: "file", Path: filepath.Join(dir, "store")}
+	return address
+}
+
+func kafkaAddresses(nodes []*throwaway.Node) (addresses []string) {
 	for _, n := range nodes {
-		data := filepath.Join(dir, fmt.Sprint("node", n.id))
-		n.env, n.logPath = env, data+".log"
-		n.args = []string{"serve", "--node-id", strconv.Itoa(n.id), "--data", data, "--storage", store.String(),
-			"--listen", n.kafka, "--http", n.http}
-		if len(nodes) > 1 {
-			n.args = append(n.args, "--join", strings.Join(kafkaAddresses(nodes), ","),
-				"--bootstrap-expect", strconv.Itoa(len(nodes)))
-		}
-		for _, setting := range settings {
-			n.args = append(n.args, "--set", setting)
-		}
-	}
-	return nodes, os.Mkdir(store.Path, 0o700)
-}
-
-// reserve listens on loopback: on the usual port if it may and can, or else on a free one.
-func reserve(usualPort int, avoidUsual bool) (net.Listener, error) {
-	if !avoidUsual && !answers(usualPort) {
-		if listener, err := net.Listen("tcp", loopback(usualPort)); err == nil {
-			return listener, nil
-		}
-	}
-	return net.Listen("tcp", loopback(0))
-}
-
-// answers finds a server on all interfaces too. macOS would let the demo bind beside it, and take its local clients.
-func answers(port int) bool {
-	conn, err := net.DialTimeout("tcp", loopback(port), time.Second)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	return true
-}
-
-func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
-
-// configuresANode reports whether a variable could point a node at the user's real directories, cluster or bucket.
-func configuresANode(variable string) bool {
-	return slices.ContainsFunc([]string{"KAFKA_", "OTTLA_", "CLUSTER_ID"}, func(prefix string) bool {
-		return strings.HasPrefix(variable, prefix)
-	})
-}
-
-func kafkaAddresses(nodes []*node) (addresses []string) {
-	for _, n := range nodes {
-		addresses = append(addresses, n.kafka)
+		addresses = append(addresses, reachable(n.Kafka))
 	}
 	return addresses
 }
 
-// supervise runs the node until ctx ends, and starts it again whenever the user has stopped it. It returns an error if
-// the node fails by itself.
-func (n *node) supervise(ctx context.Context, o Options) error {
-	logFile, err := os.Create(n.logPath)
-	if err != nil {
-		return err
-	}
-	defer logFile.Close()
-	for restarted := false; ; restarted = true {
-		cmd := exec.CommandContext(ctx, o.Binary, n.args...)
-		cmd.Env, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = n.env, n, logFile, endWithParent()
-		if err := cmd.Start(); err != nil {
-			return fmt.Errorf("cannot start node %d: %w", n.id, err)
+// supervise starts a running node again whenever the user has stopped it, until ctx ends. It returns an error if the
+// node fails by itself.
+func supervise(ctx context.Context, n *throwaway.Node, o Options) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-n.Process().Exited:
 		}
-		n.pid.Store(int64(cmd.Process.Pid))
-		if restarted {
-			o.Out.Printf("Node %d is starting again, as process %d.", n.id, cmd.Process.Pid)
+		if state := n.Process().State; state.ExitCode() > 0 { // a signal gives 0 or -1
+			return nodeFailure{fmt.Errorf("node %d has failed (%s)", n.ID, state)}
 		}
-		err := cmd.Wait()
-		if ctx.Err() != nil {
+		if !retry.Sleep(ctx, 100*time.Millisecond) { // Ctrl-C reaches the nodes too
 			return nil
 		}
-		if cmd.ProcessState.ExitCode() > 0 { // a signal gives 0 or -1
-			return fmt.Errorf("node %d has failed (%w). Its log ends with:\n%s", n.id, err, n.logTail())
-		}
-		o.Out.Printf("Node %d has stopped. The demo starts it again in %s.", n.id, o.Downtime)
+		o.Out.Printf("Node %d has stopped. The demo starts it again in %s.", n.ID, o.Downtime)
 		if !retry.Sleep(ctx, o.Downtime) {
 			return nil
 		}
+		if _, err := n.Launch(); err != nil {
+			return err
+		}
+		o.Out.Printf("Node %d is starting again, as process %d.", n.ID, n.Process().Pid)
 	}
 }
 
-// Write takes the standard output of `ottla serve`, which prints nothing there until it serves clients.
-func (n *node) Write(p []byte) (int, error) {
-	n.readyOnce.Do(func() { close(n.ready) })
+// nodeFailure is an error that the nodes' log explains.
+type nodeFailure struct{ error }
+
+// logTail keeps the last lines that the nodes have logged.
+type logTail struct {
+	mu   sync.Mutex
+	text string
+}
+
+func (l *logTail) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lines := strings.SplitAfter(l.text+string(p), "\n")
+	l.text = strings.Join(lines[max(len(lines)-9, 0):], "")
 	return len(p), nil
 }
 
-func (n *node) logTail() string {
-	text, err := os.ReadFile(n.logPath)
-	if err != nil {
-		return err.Error()
-	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return strings.Join(lines[max(len(lines)-5, 0):], "\n")
+func (l *logTail) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.TrimSpace(l.text)
 }

@@ -1,0 +1,202 @@
+package main
+
+// This file has `ottla serve --throwaway`: one node in this process, or with --nodes a cluster of child processes.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"ottla"
+	"ottla/internal/base/local"
+	"ottla/internal/throwaway"
+)
+
+const maxThrowawayNodes = 9
+
+// throwawayFlags are those of serveFlags that this file reads.
+type throwawayFlags struct {
+	on       bool
+	nodes    int
+	memberOf int // see throwaway.MemberFlag
+}
+
+func (t *throwawayFlags) add(c *cobra.Command) {
+	c.Flags().BoolVar(&t.on, "throwaway", false,
+		"for tests: use free loopback ports and a temporary directory, never sync, print the addresses as JSON, "+
+			"and end with the parent process")
+	c.Flags().IntVar(&t.nodes, "nodes", 0,
+		"with --throwaway, run `N` nodes, and take the commands \"kill ID\" and \"restart ID\" on standard input")
+	c.Flags().IntVar(&t.memberOf, throwaway.MemberFlag, 0, "")
+	c.Flags().Lookup(throwaway.MemberFlag).Hidden = true
+}
+
+// check refuses the flags that would have no effect, or would tie the node to a real cluster.
+func (t *throwawayFlags) check(c *cobra.Command) (err error) {
+	mode, allowed := "--throwaway", []string{"throwaway", "data", "config", "set", "apply", "log-level", "log-json"}
+	switch hasNodes := c.Flags().Changed("nodes"); {
+	case !t.on:
+		return usageErrorf(c, "--nodes needs --throwaway")
+	case hasNodes && (t.nodes < 1 || t.nodes > maxThrowawayNodes):
+		return usageErrorf(c, "invalid --nodes %d: use 1 to %d", t.nodes, maxThrowawayNodes)
+	case hasNodes:
+		mode, allowed = "--nodes", append(allowed, "nodes")
+	default:
+		allowed = append(allowed, "listen", "advertise", "http", "node-id", "registry", "storage")
+	}
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if !slices.Contains(allowed, f.Name) {
+			err = usageErrorf(c, "--%s cannot be used with %s", f.Name, mode)
+		}
+	})
+	return err
+}
+
+// untilStopped returns a context that ends with a signal or the parent process. A second signal, a closed terminal or
+// a closed pipe does not end the process before it has cleaned up.
+func untilStopped(ctx context.Context, parent int) (context.Context, context.CancelFunc) {
+	signal.Ignore(syscall.SIGPIPE)
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(ctx, signals...)
+	if parent == 0 {
+		return ctx, stop
+	}
+	ctx, cancel := throwaway.UntilOrphaned(ctx, parent)
+	return ctx, func() {
+		cancel()
+		stop()
+	}
+}
+
+func (f *serveFlags) runThrowaway(c *cobra.Command) error {
+	parent := f.throwaway.memberOf
+	if parent == 0 {
+		parent = os.Getppid()
+		if err := errors.Join(f.throwaway.check(c), throwaway.ClearEnvironment()); err != nil {
+			return err
+		}
+	}
+	ctx, stop := untilStopped(c.Context(), parent)
+	defer stop()
+	c.SetContext(ctx)
+	if !c.Flags().Changed("log-level") {
+		f.logLevel = "warn"
+	}
+	wanted, err := f.resolve(c)
+	if err == nil {
+		f.node.Properties, err = throwaway.Properties(f.node.Properties)
+	}
+	if err != nil {
+		return err
+	}
+	if f.throwaway.nodes > 0 {
+		return f.runThrowawayCluster(c)
+	}
+
+	dir := filepath.Dir(f.node.Data)
+	if f.throwaway.memberOf == 0 {
+		if dir, err = throwaway.MakeDirectory(f.node.Data); err != nil {
+			return err
+		}
+		f.node.Data = dir
+	}
+	if f.node.Listen == "" && f.node.Properties["listeners"] == "" {
+		f.node.Listen = "127.0.0.1:0"
+	}
+	if !c.Flags().Changed("http") {
+		f.node.HTTP = "127.0.0.1:0"
+	}
+	f.node.FS, f.drain = throwaway.UnsyncedFS(), time.Second
+	err = f.serve(c, wanted, func(n *ottla.Node) error {
+		return json.NewEncoder(c.OutOrStdout()).Encode(throwaway.AddressesOf(dir, addressesOf(n)))
+	})
+	if ctx.Err() != nil && errors.Is(err, context.DeadlineExceeded) { // nothing depends on a clean stop
+		err = nil
+	}
+	if f.throwaway.memberOf == 0 || os.Getppid() != parent {
+		err = errors.Join(err, os.RemoveAll(dir))
+	}
+	return err
+}
+
+func addressesOf(n *ottla.Node) throwaway.NodeAddresses {
+	text := func(a net.Addr) string {
+		if a == nil {
+			return ""
+		}
+		return a.String()
+	}
+	return throwaway.NodeAddresses{
+		ID: int(n.NodeID()), Kafka: text(n.Addr()), HTTP: text(n.HTTPAddr()), Registry: text(n.RegistryAddr()),
+	}
+}
+
+func (f *serveFlags) runThrowawayCluster(c *cobra.Command) (err error) {
+	for _, name := range []string{"listeners", "advertised.listeners", "node.id", "broker.id", "ottla.storage.url"} {
+		if _, isSet := f.node.Properties[name]; isSet {
+			return fmt.Errorf("--nodes chooses each node's id, ports and object store, so remove the setting %s", name)
+		}
+	}
+	if err := local.Check(c.Context(), f.node, f.applyFile != ""); err != nil { // its warnings are printed only once
+		return err
+	}
+	if !c.Flags().Changed("log-level") {
+		f.logLevel = "error" // a test that kills a node expects that the others miss it
+	}
+	o := throwaway.Options{
+		Parent: f.node.Data, Nodes: make([]throwaway.NodeAddresses, f.throwaway.nodes), Log: os.Stderr,
+		Args: []string{"--log-level", f.logLevel, fmt.Sprint("--log-json=", f.logJSON)},
+	}
+	for flag, values := range map[string][]string{"--set": f.set, "--config": {f.file}, "--apply": {f.applyFile}} {
+		for _, value := range values {
+			if value != "" {
+				o.Args = append(o.Args, flag, value)
+			}
+		}
+	}
+	if o.Binary, err = ownBinary(); err != nil {
+		return err
+	}
+	// A program that sends commands may be killed together with its process group, and then someone must clean up.
+	if in, err := os.Stdin.Stat(); err == nil && in.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0 {
+		_ = syscall.Setpgid(0, 0) // fails only in a session's leader, which has its own group
+	}
+	cluster, err := throwaway.NewCluster(o)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Close()) }()
+	if err := cluster.Start(c.Context()); err != nil {
+		if c.Context().Err() != nil {
+			return nil
+		}
+		return err
+	}
+	if err := json.NewEncoder(c.OutOrStdout()).Encode(cluster.Addresses()); err != nil {
+		return err
+	}
+	return cluster.Serve(c.Context(), c.InOrStdin(), c.OutOrStdout())
+}
+
+func ownBinary() (string, error) {
+	path, err := os.Executable()
+	if err != nil {
+		return "", fmt.Errorf("cannot find the ottla binary, which runs the nodes: %w", err)
+	}
+	return path, nil
+}
