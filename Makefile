@@ -16,7 +16,7 @@ UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run demo cluster build test test-slow check lint api race race-unit verify fuzz
 .PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy kubernetes diskless
-.PHONY: histories sim operator sabotage clients franz-go faults skew storage tables mirror hostile gates microbench bench generate
+.PHONY: histories sim operator sabotage clients franz-go faults skew storage tables mirror hostile soak gates microbench bench generate
 
 run: build
 	bin/ottla serve
@@ -92,7 +92,7 @@ check: lint test
 
 # Format, vet and staticcheck, over the suites behind build tags too. The node's failpoint files are checked without
 # their package, for which that tag would compile nearly everything a second time. `make faults` builds the whole.
-SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,mirror,skew,storage,tables
+SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,mirror,skew,soak,storage,tables
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...
@@ -234,6 +234,13 @@ DURATION ?= 5m
 CONNECTIONS ?= 5000
 hostile:
 	DURATION=$(DURATION) CONNECTIONS=$(CONNECTIONS) $(GO) test -v -count=1 -timeout 60m -tags hostile -run '^TestSiege$$' ./integration/hostile
+
+# Three nodes with every feature on, under faults, for FOR (needs root and FUSE). SEED chooses the faults. The report,
+# the samples, profiles and logs go to bin/soak.
+soak: build
+	rm -rf bin/soak
+	$(GO) test -v -vet=off -count=1 -timeout 0 -tags soak -run '^TestSoak$$' ./integration/soak \
+		-for $(or $(FOR),2h) -seed $(SEED)
 
 # What a request may cost in allocations, bytes on disk and system calls (needs strace for the last), against integration/gates/testdata/figures.txt. GATES=-rewrite accepts what
 # it costs now.

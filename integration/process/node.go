@@ -3,6 +3,7 @@ package process
 import (
 	"cmp"
 	"context"
+	"io"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -24,6 +25,8 @@ type Node struct {
 	OwnListeners   bool // the settings open Address, so the node gets no --listen
 	EndsWithParent bool // see EndWithParent
 
+	Log io.Writer // if set, it gets the standard error, which the Process then does not keep in memory
+
 	started []*Process
 }
 
@@ -38,6 +41,7 @@ func (n *Node) Command(ctx context.Context, args ...string) *exec.Cmd {
 	}
 	cmd := exec.CommandContext(ctx, cmp.Or(n.Binary, Binary), slices.Concat(serve, n.Args, args)...)
 	cmd.Env = n.Env
+	cmd.Stderr = n.Log
 	if n.EndsWithParent {
 		EndWithParent(cmd)
 	}
