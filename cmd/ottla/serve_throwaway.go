@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla"
+	"ottla/internal/admin/apply"
 	"ottla/internal/base/local"
 	"ottla/internal/throwaway"
 )
@@ -54,7 +55,7 @@ func (t *throwawayFlags) check(c *cobra.Command) (err error) {
 	case hasNodes:
 		mode, allowed = "--nodes", append(allowed, "nodes")
 	default:
-		allowed = append(allowed, "listen", "advertise", "http", "node-id", "registry", "storage")
+		allowed = append(allowed, "listen", "advertise", "http", "node-id", "registry")
 	}
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if !slices.Contains(allowed, f.Name) {
@@ -83,11 +84,11 @@ func untilStopped(ctx context.Context, parent int) (context.Context, context.Can
 	}
 }
 
-func (f *serveFlags) runThrowaway(c *cobra.Command) error {
+func (f *serveFlags) runThrowaway(c *cobra.Command) (err error) {
 	parent := f.throwaway.memberOf
 	if parent == 0 {
-		parent = os.Getppid()
-		if err := errors.Join(f.throwaway.check(c), throwaway.ClearEnvironment()); err != nil {
+		parent, err = throwaway.Parent()
+		if err := errors.Join(err, f.throwaway.check(c), throwaway.ClearEnvironment()); err != nil {
 			return err
 		}
 	}
@@ -107,13 +108,22 @@ func (f *serveFlags) runThrowaway(c *cobra.Command) error {
 	if f.throwaway.nodes > 0 {
 		return f.runThrowawayCluster(c)
 	}
+	return f.runThrowawayNode(c, wanted, parent)
+}
 
-	dir := filepath.Dir(f.node.Data)
-	if f.throwaway.memberOf == 0 {
-		if dir, err = throwaway.MakeDirectory(f.node.Data); err != nil {
-			return err
-		}
-		f.node.Data = dir
+func (f *serveFlags) runThrowawayNode(c *cobra.Command, wanted *apply.File, parent int) (err error) {
+	var dir *throwaway.Directory
+	isMember := f.throwaway.memberOf != 0
+	if isMember {
+		dir, err = throwaway.DirectoryOfMember(f.node.Data)
+	} else {
+		dir, err = throwaway.MakeDirectory(f.node.Data)
+	}
+	if err != nil {
+		return err
+	}
+	if !isMember {
+		f.node.Data = filepath.Join(dir.Path, "node")
 	}
 	if f.node.Listen == "" && f.node.Properties["listeners"] == "" {
 		f.node.Listen = "127.0.0.1:0"
@@ -123,13 +133,16 @@ func (f *serveFlags) runThrowaway(c *cobra.Command) error {
 	}
 	f.node.FS, f.drain = throwaway.UnsyncedFS(), time.Second
 	err = f.serve(c, wanted, func(n *ottla.Node) error {
-		return json.NewEncoder(c.OutOrStdout()).Encode(throwaway.AddressesOf(dir, addressesOf(n)))
+		if access, err := local.AdminOf(n); wanted != nil && (err != nil || access.Unapplied.Load()) {
+			return errors.New("cannot apply the file of --apply: it is refused, or needs more nodes")
+		}
+		return json.NewEncoder(c.OutOrStdout()).Encode(throwaway.AddressesOf(dir.Path, addressesOf(n)))
 	})
-	if ctx.Err() != nil && errors.Is(err, context.DeadlineExceeded) { // nothing depends on a clean stop
+	if c.Context().Err() != nil && errors.Is(err, context.DeadlineExceeded) { // nothing depends on a clean stop
 		err = nil
 	}
-	if f.throwaway.memberOf == 0 || os.Getppid() != parent {
-		err = errors.Join(err, os.RemoveAll(dir))
+	if !isMember || os.Getppid() != parent {
+		err = errors.Join(err, dir.Remove())
 	}
 	return err
 }
@@ -147,9 +160,9 @@ func addressesOf(n *ottla.Node) throwaway.NodeAddresses {
 }
 
 func (f *serveFlags) runThrowawayCluster(c *cobra.Command) (err error) {
-	for _, name := range []string{"listeners", "advertised.listeners", "node.id", "broker.id", "ottla.storage.url"} {
+	for _, name := range []string{"listeners", "advertised.listeners", "node.id", "broker.id", "ottla.registry.address"} {
 		if _, isSet := f.node.Properties[name]; isSet {
-			return fmt.Errorf("--nodes chooses each node's id, ports and object store, so remove the setting %s", name)
+			return fmt.Errorf("--nodes chooses each node's id and ports, so remove the setting %s", name)
 		}
 	}
 	if err := local.Check(c.Context(), f.node, f.applyFile != ""); err != nil { // its warnings are printed only once

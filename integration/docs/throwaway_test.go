@@ -55,11 +55,22 @@ func TestTheNodesOfAThrowawayClusterCleanUpAfterItsKill(t *testing.T) {
 }
 
 func TestAThrowawayNodeRefusesWhatIsReal(t *testing.T) {
-	runThrowaway(t, `mkdir full; touch full/data
+	runThrowaway(t, `mkdir full; touch full/data; unset KAFKA_LOG_DIRS
+echo "topics: [{name: t, replication-factor: 3}]" > three.yaml
 for flags in '--data full' '--nodes 3 --data full' '--join 127.0.0.1:1' '--set log.dirs=real' '--nodes 3 --listen :0' \
-  '--nodes 3 --set num.partitions=x'; do
+  '--nodes 3 --set num.partitions=x' '--set ottla.storage.url=file:///real' '--apply three.yaml' \
+  '--throwaway-member 1 --data full/node'; do
   if ottla serve --throwaway $flags 2>&1; then exit 1; fi
 done
 test -e full/data -a -z "$(ls tmp)"`, "full is not empty", "--join cannot be used with --throwaway",
-		"remove the setting log.dirs", "--listen cannot be used with --nodes", "num.partitions")
+		"remove the setting log.dirs", "--listen cannot be used with --nodes", "num.partitions",
+		"remove the setting ottla.storage.url", "needs more nodes", "only for the nodes that --nodes starts")
+}
+
+func TestAThrowawayNodeRemovesTheDirectoryOfAKilledOne(t *testing.T) {
+	runThrowaway(t, `mkdir tmp/ottla-throwaway-mine
+start; kill -9 $(cat pid); wait $runner; first=$(ls -d tmp/*[0-9])
+start; test ! -e $first; second=$(ls -d tmp/*[0-9]); other=$runner
+start; test -e $second
+rmdir tmp/ottla-throwaway-mine; kill -9 $other $runner; gone`, "bootstrap_servers")
 }

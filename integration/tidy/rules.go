@@ -442,7 +442,8 @@ var ThirdParty = []Rule{
 	{"github.com/bufbuild/protocompile", []string{"internal/registry/protobuf", "integration/clients"},
 		"the parser of .proto text"},
 	{"golang.org/x/sys/unix", []string{"log/vfs", "log/batch#turn_linux.go", "protocol/server",
-		"internal/node#dial_linux.go", "cmd/ottla#threads_linux.go", "cmd/ottla#confirm.go", "integration/..."},
+		"internal/node#dial_linux.go", "cmd/ottla#threads_linux.go", "cmd/ottla#confirm.go", "integration/...",
+		"internal/throwaway#throwaway.go"},
 		"system calls behind two seams: the disk and the socket; the wiring sets socket options, threads that " +
 			"inflate large batches lower their priority, the binary tunes its threads and inspects its " +
 			"terminal, and suites for what a process is"},

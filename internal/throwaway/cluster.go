@@ -38,7 +38,7 @@ type Options struct {
 type Cluster struct {
 	Nodes []*Node
 
-	dir   string
+	dir   *Directory
 	ports []*os.File
 }
 
@@ -88,7 +88,7 @@ func (c *Cluster) plan(o Options) error {
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
-	store := url.URL{Scheme: "file", Path: filepath.Join(c.dir, "store")}
+	store := url.URL{Scheme: "file", Path: filepath.Join(c.dir.Path, "store")}
 	env := os.Environ()
 	if len(c.Nodes) > 1 { // a single node with a secret first waits for a cluster that it may have belonged to
 		env = append(env, "OTTLA_SECRET="+rand.Text())
@@ -97,7 +97,7 @@ func (c *Cluster) plan(o Options) error {
 		n.env = env
 		n.args = append([]string{
 			"serve", "--" + MemberFlag, strconv.Itoa(os.Getpid()), "--node-id", strconv.Itoa(n.ID),
-			"--data", filepath.Join(c.dir, fmt.Sprint("node", n.ID)), "--listen", n.Kafka, "--http", n.HTTP,
+			"--data", filepath.Join(c.dir.Path, fmt.Sprint("node", n.ID)), "--listen", n.Kafka, "--http", n.HTTP,
 			"--storage", store.String(),
 		}, o.Args...)
 		if len(c.Nodes) > 1 {
@@ -117,7 +117,7 @@ func (c *Cluster) Addresses() Addresses {
 	for _, n := range c.Nodes {
 		nodes = append(nodes, n.NodeAddresses)
 	}
-	return AddressesOf(c.dir, nodes...)
+	return AddressesOf(c.dir.Path, nodes...)
 }
 
 // Start returns when all nodes serve clients, or with the first failure.
@@ -140,7 +140,7 @@ func (c *Cluster) Close() (err error) {
 	for _, n := range c.Nodes {
 		err = errors.Join(err, n.Kill())
 	}
-	return errors.Join(err, c.releasePorts(), os.RemoveAll(c.dir))
+	return errors.Join(err, c.releasePorts(), c.dir.Remove())
 }
 
 func (c *Cluster) releasePorts() (err error) {

@@ -8,12 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"ottla/internal/base/retry"
 )
@@ -30,12 +30,17 @@ var defaults = map[string]string{
 	"ottla.trash.ms":                               "0",
 }
 
-// Properties lays the user's properties over the defaults. It refuses those that reach a real directory or cluster.
+// lasting are the properties that reach a directory, cluster or object store that would outlive the node.
+var lasting = []string{
+	"log.dir", "log.dirs", "metadata.log.dir", "controller.quorum.voters", "controller.quorum.bootstrap.servers",
+	"ottla.storage.url",
+}
+
+// Properties lays the user's properties over the defaults.
 func Properties(given map[string]string) (map[string]string, error) {
-	for name := range given {
-		isDirectory := name == "log.dir" || name == "log.dirs" || name == "metadata.log.dir"
-		if isDirectory || name == "controller.quorum.voters" || name == "controller.quorum.bootstrap.servers" {
-			return nil, fmt.Errorf("--throwaway chooses its own directory and cluster, so remove the setting %s", name)
+	for _, name := range lasting {
+		if _, isSet := given[name]; isSet {
+			return nil, fmt.Errorf("--throwaway has its own directory, cluster and store, so remove the setting %s", name)
 		}
 	}
 	all := maps.Clone(defaults)
@@ -43,52 +48,40 @@ func Properties(given map[string]string) (map[string]string, error) {
 	return all, nil
 }
 
-// ClearEnvironment unsets the variables that could point a node at the user's real directories, cluster or bucket.
+// ClearEnvironment unsets the variables that could point a node at the user's real directories, cluster or bucket,
+// and the JVM options, which are meant for the test.
 func ClearEnvironment() (err error) {
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
-		if strings.HasPrefix(name, "KAFKA_") || strings.HasPrefix(name, "OTTLA_") || name == "CLUSTER_ID" {
+		isSetting := strings.HasPrefix(name, "KAFKA_") || strings.HasPrefix(name, "OTTLA_") || name == "CLUSTER_ID"
+		if isSetting || (strings.Contains(name, "JAVA") && strings.HasSuffix(name, "_OPTIONS")) || name == "EXTRA_ARGS" {
 			err = errors.Join(err, os.Unsetenv(name))
 		}
 	}
 	return err
 }
 
-// MakeDirectory creates a new directory, and returns its absolute path. It is below parent, which must be empty or
-// absent, or else below $TMPDIR.
-func MakeDirectory(parent string) (string, error) {
-	if parent != "" {
-		entries, err := os.ReadDir(parent)
-		if errors.Is(err, fs.ErrNotExist) {
-			err = os.MkdirAll(parent, 0o700)
-		}
-		if err != nil {
-			return "", fmt.Errorf("cannot use --data: %w", err)
-		}
-		if len(entries) > 0 {
-			return "", fmt.Errorf("%s is not empty, and a throw-away node keeps no data: remove --data or --throwaway", parent)
-		}
+// Parent returns the id of the process that has started this one. It fails if that has ended already, which shows in a
+// new parent from another session.
+func Parent() (int, error) {
+	parent := os.Getppid()
+	own, _ := unix.Getsid(0) // cannot fail for the caller itself
+	if other, err := unix.Getsid(parent); err == nil && other != own && own != os.Getpid() {
+		return 0, errors.New("the process that started this one has ended, and a throw-away node ends with it")
 	}
-	dir, err := os.MkdirTemp(parent, "ottla-throwaway-")
-	if err != nil {
-		return "", fmt.Errorf("cannot create a temporary directory; $TMPDIR chooses its place: %w", err)
-	}
-	return filepath.Abs(dir)
+	return parent, nil
 }
-
-// ErrOrphaned is the cause of a context that has ended with the parent process.
-var ErrOrphaned = errors.New("the process that started this one has ended")
 
 // UntilOrphaned returns a context that ends when parent is no longer this process's parent. It polls, because Linux's
 // signal for that comes when the parent's thread ends, which in Java and Python may be long before the process does.
 func UntilOrphaned(ctx context.Context, parent int) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		for os.Getppid() == parent && retry.Sleep(ctx, 100*time.Millisecond) {
 		}
-		cancel(ErrOrphaned)
+		cancel()
 	}()
-	return ctx, func() { cancel(nil) }
+	return ctx, cancel
 }
 
 // Addresses is the line of JSON that says that all nodes serve clients.
