@@ -197,14 +197,14 @@ var (
 		Advice:  "Stop the node, copy the store to a bucket or another disk, and start with --storage URL",
 		Ends:    "the store has moved"})
 	TableCatalogLocation = storage.add("table_catalog_location", Row{Severity: Notice, Passes: true, SetUp: true,
-		Meaning: "The external catalog has another [location](../use/tables.md#vended-credentials) for a table, so " +
+		Meaning: "The external catalog has another [location](table-readers.md#vended-credentials) for a table, so " +
 			"its vended credentials cannot read the files.",
 		Advice: "Give readers their own credentials, or allow the location in the catalog. If that cannot move a " +
 			"table, drop it there with purgeRequested=false (in Lakekeeper also force=true), and ottla creates " +
 			"it again",
 		Ends: "the catalog has the table's location"})
 	TableCatalogUnprotected = storage.add("table_catalog_unprotected", Row{Severity: Notice, Passes: true, SetUp: true,
-		Meaning: "The brokers cannot [protect](../use/tables.md#an-external-catalog) a table in Lakekeeper, so a " +
+		Meaning: "The brokers cannot [protect](table-readers.md#external-catalogs) a table in Lakekeeper, so a " +
 			"`DROP TABLE` there may delete its files.",
 		Advice: "Let the brokers reach Lakekeeper's /management API and set the protection of their tables",
 		Ends:   "the table is protected"})
