@@ -253,7 +253,7 @@ microbench:
 
 # Measures the main workloads beside Apache Kafka, and rewrites their table and charts in docs/performance.md (needs
 # Linux, Java, Maven, 15 GB of disk and about 75 minutes). BENCH=-list names all workloads, and BENCH='-run failover'
-# runs some without touching the docs. integration/bench/README.md has the targets.
+# runs some without touching the docs. integration/bench/README.md has the methods.
 BENCH ?= -run headline -rounds 3 -steady 90s -docs docs
 bench: build
 	$(GO) run ./integration/bench -json bin/bench.json $(BENCH)

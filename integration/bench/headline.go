@@ -276,6 +276,7 @@ func (r *report) writeManual(dir string) error {
 	if err != nil {
 		return err
 	}
+	fmt.Println(r.targetsTable()) // the docs have figures, and no targets
 	generated := strings.Join([]string{
 		run, "![ottla's CPU time and throughput as a share of Apache Kafka's](images/comparison.svg)\n",
 		r.headlineTable(),
@@ -286,7 +287,6 @@ func (r *report) writeManual(dir string) error {
 		os.WriteFile(filepath.Join(dir, "images", "comparison.svg"), r.comparisonChart(), 0o644),
 		os.WriteFile(filepath.Join(dir, "images", "latency.svg"), r.latencyChart(), 0o644),
 		replaceGenerated(filepath.Join(dir, "performance.md"), generated),
-		replaceGenerated(filepath.Join(dir, "..", "integration", "bench", "README.md"),
-			r.targetsTable()+"\n"+r.limitsTable()),
+		replaceGenerated(filepath.Join(dir, "..", "integration", "bench", "README.md"), r.limitsTable()),
 	)
 }
