@@ -6,7 +6,8 @@ import "ottla/internal/base/marker"
 var undoRows = []row{
 	{marker.TrashMs, Long, "86400000", ClusterWide, applied, atLeast(0),
 		"How long a deleted topic stays in the trash, from which 'ottla topic restore' brings it back. 0 turns the " +
-			"trash off. A cluster that was upgraded has no trash until this is set. Milliseconds."},
+			"trash off. A cluster that was upgraded from 0.3 or earlier has no trash until this is set. " +
+			"Milliseconds."},
 	{marker.BackupEnable, Boolean, "false", ClusterWide, applied, nil,
 		"Continuously copies every topic and the cluster's state to the object store."},
 	{marker.BackupRetentionMs, Long, "604800000", ClusterWide, applied, atLeast(1000),

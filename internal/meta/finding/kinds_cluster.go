@@ -165,7 +165,7 @@ var (
 	RecoveryIncomplete = upkeep.add("recovery_incomplete", Row{Severity: Problem,
 		Meaning: "A [recovery](../operate/lost-quorum.md#tiered-and-diskless-topics) has undone deletions or changes" +
 			" of access, or could not check what the store has lost. It is a notice unless ACLs or credentials " +
-			"are affected. It needs level 8 of `ottla.metadata`, names at most 100 each of the topics, ACLs and" +
+			"are affected. It names at most 100 each of the topics, ACLs and" +
 			" credentials, and misses the changes of the last 10 seconds.",
 		Advice: "Once you have dealt with all findings about the recovery, run `ottla config unset cluster " +
 			"ottla.recovery.incomplete` to dismiss them",

@@ -50,7 +50,7 @@ var (
 		Advice: "Let the endpoints skip repeats by Ottla-Record-Id",
 		Ends:   "no queue pushes, or the disk has both"})
 	RESTMaySkip = service.add("rest_may_skip", Row{Severity: Notice, Passes: true, SetUp: true,
-		Meaning: "Only earlier releases raise it: REST consumers use defaults with which they [can skip " +
+		Meaning: "Only brokers of 0.4 raise it: REST consumers use defaults with which they [can skip " +
 			"records](../use/rest.md#lost-poll-responses).",
 		Advice: "Commit explicit offsets",
 		Ends:   "the broker is upgraded"})
