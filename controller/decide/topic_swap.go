@@ -18,8 +18,7 @@ const maxSwapSources = 16
 
 // markAutoCreated notes that a client's request has created a topic, if an earlier one of the name may come back.
 func (d *decision) markAutoCreated(name string, id protocol.TopicID) {
-	hadName := func(t *image.Topic) bool { return t.Trashed.Name == name }
-	mayReturn := d.view.StorageID() != "" || slices.ContainsFunc(d.view.Trash(), hadName)
+	mayReturn := d.view.StorageID() != "" || len(d.view.TrashedAs(name)) > 0
 	if mayReturn && d.view.MetadataLevel() >= record.LevelOfSwaps && !protocol.IsInternal(name) {
 		d.records = append(d.records, d.view.AutoCreatedRecords(id, true)...)
 	}

@@ -44,7 +44,7 @@ func (i *Image) edit(at protocol.Offset, term protocol.Term) *editor {
 		}},
 		topics: edit(i.topics), byID: edit(i.byID), alike: edit(i.alike), configs: edit(i.configs),
 		scram: edit(i.scram), tokens: edit(i.tokens), accessKeys: edit(i.accessKeys),
-		tables: edit(i.tables), tableIDs: edit(i.tableIDs),
+		tables: edit(i.tables), tableIDs: edit(i.tableIDs), returns: edit(i.returns),
 	}
 }
 
@@ -52,6 +52,7 @@ func (e *editor) end() (*Image, *Delta) {
 	e.next.topics, e.next.byID, e.next.alike, e.next.configs = e.topics.table, e.byID.table, e.alike.table, e.configs.table
 	e.next.scram, e.next.tokens, e.next.accessKeys = e.scram.table, e.tokens.table, e.accessKeys.table
 	e.next.tables, e.next.tableIDs = e.tables.table, e.tableIDs.table
+	e.next.returns = e.returns.table
 	if e.topics.owned == nil { // no topic has changed, so the next reader need not sort them again
 		e.next.byName.Store(e.old.byName.Load())
 	}
@@ -80,6 +81,7 @@ type editor struct {
 	byID    tableEdit[protocol.TopicID, *Topic]
 	alike   tableEdit[string, *Topic]
 	configs tableEdit[resource, map[string]string]
+	returns tableEdit[protocol.TopicID, returnSummary]
 	quotas  *quota.Edit // nil: unchanged
 	acls    *aclEdit    // nil: unchanged
 	mirrors *mirrorEdit // nil: unchanged
@@ -198,6 +200,9 @@ func (e *editor) feature(f *record.FeatureLevel) {
 
 func (e *editor) setConfig(c *record.Config) {
 	r := resource{config.Scope(c.ResourceType), c.ResourceName}
+	if r == (resource{internalScope, restoreReturns}) {
+		e.indexReturn(c)
+	}
 	m, owned := e.ownedConfigs[r]
 	if !owned {
 		if m = maps.Clone(e.configs.shard(r.hash())[r]); m == nil {

@@ -38,7 +38,6 @@ type contents struct {
 	topics      table[string, *Topic]
 	byID        table[protocol.TopicID, *Topic]
 	alike       table[string, *Topic] // names with '.' or '_' in them, by what Kafka makes of both in metric names
-	trash       []*Topic              // oldest first
 	partitions  int
 	configs     table[resource, map[string]string]
 	brokers     []*Broker     // sorted by id
@@ -54,6 +53,12 @@ type contents struct {
 	mirrors     mirrors
 	tables      table[protocol.TopicID, *state.Table]
 	tableIDs    table[string, protocol.TopicID] // by the name in the catalog
+
+	// These indexes follow from topics and configs.
+	trash           []*Topic                // oldest first
+	trashByName     table[string, []*Topic] // by Trashed.Name, oldest first
+	trashPartitions int
+	returns         table[protocol.TopicID, returnSummary]
 
 	// These are the node's, and no part of the state; see secrets.go.
 	sealer            *Sealer

@@ -108,6 +108,35 @@ func (i *Image) Return(id protocol.TopicID) topicrestore.Return {
 	return r
 }
 
+// returnSummary is the part of a Return that each offset commit needs, decoded once.
+type returnSummary struct {
+	ms         int64
+	hasOutcome bool
+}
+
+// ReturnTime returns the Ms of a topic's Return, and whether that has an Outcome. It allocates nothing.
+func (i *Image) ReturnTime(id protocol.TopicID) (ms int64, hasOutcome bool) {
+	r := i.returns.shard(hashID(id))[id]
+	return r.ms, r.hasOutcome
+}
+
+// indexReturn follows a config of restoreReturns.
+func (e *editor) indexReturn(c *record.Config) {
+	id, err := protocol.ParseID(c.Name)
+	if err != nil {
+		e.bug("cannot note the restore of topic id %q: %v", c.Name, err)
+	}
+	if c.GetValue() == "" {
+		e.returns.remove(hashID(id), id)
+		return
+	}
+	var r topicrestore.Return
+	if err := json.Unmarshal([]byte(c.GetValue()), &r); err != nil {
+		e.bug("cannot note the restore of topic id %v: %v", id, err)
+	}
+	e.returns.set(hashID(id), id, returnSummary{ms: r.Ms, hasOutcome: r.Outcome != nil})
+}
+
 // ReturnRecords returns the records that set Return.
 func (i *Image) ReturnRecords(id protocol.TopicID, r topicrestore.Return) []*record.Record {
 	return i.encodeRestore(restoreReturns, id, r)

@@ -2,6 +2,7 @@ package image
 
 import (
 	"cmp"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"strings"
@@ -9,7 +10,6 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/meta/trash"
-	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -39,6 +39,11 @@ func (t *Trashed) record() *record.Trashed {
 
 // Trash returns the topics in the trash, oldest first, also for a Live view. Not to be modified.
 func (i *Image) Trash() []*Topic { return i.trash }
+
+// TrashedAs returns the part of Trash that had a name. Not to be modified.
+func (i *Image) TrashedAs(name string) []*Topic {
+	return i.trashByName.shard(maphash.String(seed, name))[name]
+}
 
 // Live returns the image as clients see it: the topics in the trash and their configs do not exist.
 // It allocates nothing, and returns the same pointer each time. Nil stays nil.
@@ -135,34 +140,75 @@ func (e *editor) moveConfigs(scope config.Scope, from, to string, moves func(nam
 	}
 }
 
-// indexTrash completes the next image with its list of the trash and its Live view.
+// indexTrash completes the next image with its indexes of the trash and its Live view. It visits only the topics
+// that have changed.
 func (e *editor) indexTrash() {
-	next, topicsChanged := e.next, e.topics.owned != nil
-	next.trash = e.old.trash
-	if topicsChanged {
-		next.trash = changedTrash(next, e.ownedTopics)
+	next := e.next
+	next.trash, next.trashByName, next.trashPartitions = e.old.trash, e.old.trashByName, e.old.trashPartitions
+	changed := map[*Topic]bool{} // a set, because an entry may delete a topic and use its id again
+	note := func(t *Topic, sign int) {
+		if t != nil && t.Trashed != nil && !changed[t] {
+			changed[t] = true
+			next.trashPartitions += sign * len(t.Partitions)
+		}
+	}
+	for _, t := range e.deletedTopics {
+		note(t, -1)
+	}
+	for id, t := range e.ownedTopics {
+		note(e.old.TopicByID(id), -1)
+		note(t, +1)
+	}
+	if len(changed) > 0 {
+		next.changeTrash(slices.Collect(maps.Keys(changed)))
 	}
 	if len(next.trash) == 0 {
 		return
 	}
 	next.live = &Image{contents: next.contents, full: next}
-	for _, t := range next.trash {
-		next.live.partitions -= len(t.Partitions)
-	}
-	if !topicsChanged {
+	next.live.partitions -= next.trashPartitions
+	if e.topics.owned == nil {
 		next.live.byName.Store(e.old.Live().byName.Load())
 	}
 }
 
-func changedTrash(next *Image, changed map[protocol.TopicID]*Topic) []*Topic {
-	list := slices.DeleteFunc(slices.Clone(next.trash), func(t *Topic) bool { return next.TopicByID(t.ID) != t })
+// changeTrash takes the versions of topics that leave the trash, and those that enter it.
+func (i *Image) changeTrash(changed []*Topic) {
+	slices.SortFunc(changed, compareTrashed)
+	i.trash = toggled(i.trash, changed)
+
+	changedByName := map[string][]*Topic{}
 	for _, t := range changed {
-		if t.Trashed != nil {
-			list = append(list, t)
+		changedByName[t.Trashed.Name] = append(changedByName[t.Trashed.Name], t)
+	}
+	byName := edit(i.trashByName)
+	for name, topics := range changedByName {
+		hash := maphash.String(seed, name)
+		if list := toggled(i.TrashedAs(name), topics); len(list) > 0 {
+			byName.set(hash, name, list)
+		} else {
+			byName.remove(hash, name)
 		}
 	}
-	slices.SortFunc(list, func(a, b *Topic) int {
-		return cmp.Or(cmp.Compare(a.Trashed.DeletedMs, b.Trashed.DeletedMs), strings.Compare(a.Name, b.Name))
-	})
-	return list
+	i.trashByName = byName.table
+}
+
+// toggled returns a copy of list without the changed topics that it has, and with the others. All three are sorted by
+// compareTrashed.
+func toggled(list, changed []*Topic) []*Topic {
+	next := make([]*Topic, 0, len(list)+len(changed))
+	for _, t := range changed {
+		at, found := slices.BinarySearchFunc(list, t, compareTrashed)
+		next, list = append(next, list[:at]...), list[at:]
+		if found && list[0] == t {
+			list = list[1:]
+		} else {
+			next = append(next, t)
+		}
+	}
+	return slices.Clip(append(next, list...))
+}
+
+func compareTrashed(a, b *Topic) int {
+	return cmp.Or(cmp.Compare(a.Trashed.DeletedMs, b.Trashed.DeletedMs), strings.Compare(a.Name, b.Name))
 }

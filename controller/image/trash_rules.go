@@ -110,9 +110,9 @@ func (i *Image) ACLDigest(topic string) string {
 // LaterInTrash returns the topics that have had a name after the one with an id had it at a time, oldest first.
 func (i *Image) LaterInTrash(id protocol.TopicID, ms int64, name string) []*Topic {
 	unmerged := i.Return(id).Unmerged
-	return slices.DeleteFunc(slices.Clone(i.Trash()), func(other *Topic) bool {
+	return slices.DeleteFunc(slices.Clone(i.TrashedAs(name)), func(other *Topic) bool {
 		isLater := other.Trashed.DeletedMs > ms || slices.Contains(unmerged, other.ID)
-		return other.ID == id || other.Trashed.Name != name || !isLater
+		return other.ID == id || !isLater
 	})
 }
 

@@ -52,7 +52,6 @@ func (m *groupMetadata) apply(img *image.Image, d *image.Delta) {
 	if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
 		return c.Old == nil || c.New == nil || c.Renamed() || len(c.Old.Partitions) != len(c.New.Partitions)
 	}) {
-		next.lastTrashed = lastTrashed(img)
 		next.versions.Topics++
 	}
 	if d.Mirrors || slices.ContainsFunc(d.Configs, func(c image.ConfigChange) bool { return c.Scope != config.Topic }) {
@@ -67,8 +66,6 @@ type groupCluster struct {
 	acls     *image.ACLs // only to notice a change
 	host     *feature.Host
 	versions kind.Versions
-
-	lastTrashed map[string]protocol.TopicID
 }
 
 func (c *groupCluster) Versions() kind.Versions   { return c.versions }

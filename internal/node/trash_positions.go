@@ -23,21 +23,18 @@ func (c *groupCluster) Locate(id protocol.TopicID) (name string, partitions int3
 }
 
 // LastTrashed implements trashview.View.
-func (c *groupCluster) LastTrashed(name string) protocol.TopicID { return c.lastTrashed[name] }
+func (c *groupCluster) LastTrashed(name string) protocol.TopicID { return lastTrashed(c.img, name) }
 
 // HiddenName implements trashview.View.
 func (*groupCluster) HiddenName(id protocol.TopicID) string { return trash.HiddenName(id) }
 
-// lastTrashed returns the newest topic in the trash for each former name.
-func lastTrashed(img *image.Image) map[string]protocol.TopicID {
-	if len(img.Trash()) == 0 {
-		return nil
+// lastTrashed returns the newest topic in the trash that had a name, or zero.
+func lastTrashed(img *image.Image, name string) protocol.TopicID {
+	topics := img.TrashedAs(name)
+	if len(topics) == 0 {
+		return protocol.TopicID{}
 	}
-	ids := map[string]protocol.TopicID{}
-	for _, t := range img.Trash() {
-		ids[t.Trashed.Name] = t.ID
-	}
-	return ids
+	return topics[len(topics)-1].ID
 }
 
 // UsesTrash implements the group coordinator's restorer.
@@ -72,7 +69,7 @@ func (c *txnCluster) Identify(name string) protocol.TopicID {
 	if t := img.Topic(name); t != nil {
 		return t.ID
 	}
-	return lastTrashed(img)[name]
+	return lastTrashed(img, name)
 }
 
 // MarkerName implements the transaction coordinator's identifier.
@@ -112,11 +109,11 @@ func (g groupTopics) Swapping(id protocol.TopicID) bool {
 
 // SwappedAt implements the group coordinator's swapWatcher.
 func (g groupTopics) SwappedAt(id protocol.TopicID) time.Time {
-	back := g.host.Image().Return(id)
-	if back.Ms == 0 || (back.Outcome == nil && !g.Swapping(id)) {
+	ms, hasOutcome := g.host.Image().ReturnTime(id)
+	if ms == 0 || (!hasOutcome && !g.Swapping(id)) {
 		return time.Time{}
 	}
-	return time.UnixMilli(back.Ms)
+	return time.UnixMilli(ms)
 }
 
 // MergeStart implements the share groups' mergeView.
@@ -130,5 +127,6 @@ func (c *groupCluster) MergeStart(id protocol.TopicID, partition int32) protocol
 
 // ReturnedAt implements the group coordinator's returnTimes.
 func (g groupTopics) ReturnedAt(id protocol.TopicID) time.Time {
-	return time.UnixMilli(g.host.Image().Return(id).Ms)
+	ms, _ := g.host.Image().ReturnTime(id)
+	return time.UnixMilli(ms)
 }
