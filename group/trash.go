@@ -96,11 +96,14 @@ func lacksOffset(resp kmsg.OffsetFetchResponseGroup) bool {
 	return false
 }
 
-// TopicsRenamed says that topics have moved into or out of the trash. No answer depends on this call.
-func (c *Coordinator) TopicsRenamed() {
+// TopicsRenamed says that topics have moved into or out of the trash. Without ids, it may be any topics.
+// No answer depends on this call.
+func (c *Coordinator) TopicsRenamed(ids ...protocol.TopicID) {
 	for shard := range c.Topics.GroupPartitions() {
 		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
-			s.rekeyDue = true
+			if len(ids) == 0 || slices.ContainsFunc(ids, s.offsets.MayHaveTopic) { // Rekey visits every offset
+				s.rekeyDue = true
+			}
 			s.scheduleShareUpkeep(now)
 			return runtime.Effects{}
 		}, func(error) {}) // the shard's next load or periodic check does the same

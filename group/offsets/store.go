@@ -24,7 +24,9 @@ type Store struct {
 	topics map[string]string
 	// keyNames has the names that the keys of each topic's offsets have had; see keyOf.
 	keyNames map[protocol.TopicID][]string
-	trash    func() trashview.View
+	// sawNoID says that an offset without a topic id was applied. It may belong to any topic.
+	sawNoID bool
+	trash   func() trashview.View
 }
 
 type partitions = timeline.Map[protocol.TopicPartition, Commit]
@@ -93,6 +95,7 @@ func (s *Store) decode(at protocol.Offset, key, value []byte) (k kmsg.OffsetComm
 		return k, c, fmt.Errorf("group %q, %s-%d: %w", k.Group, k.Topic, k.Partition, err)
 	}
 	c.At, c.Metadata = at, strings.Clone(c.Metadata)
+	s.sawNoID = s.sawNoID || c.TopicID.IsZero()
 	if names := s.keyNames[c.TopicID]; !c.TopicID.IsZero() && !slices.Contains(names, k.Topic) {
 		s.keyNames[c.TopicID] = append(names, s.topic(k.Topic))
 	}

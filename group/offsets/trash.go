@@ -123,6 +123,9 @@ func (s *Store) HasAnyOf(group string, topics []protocol.TopicID) (found bool) {
 	return found
 }
 
+// MayHaveTopic is false only if no group has a committed or pending offset in a topic. It visits no offset.
+func (s *Store) MayHaveTopic(id protocol.TopicID) bool { return s.sawNoID || len(s.keyNames[id]) > 0 }
+
 // Rekey moves offsets to the present name of their topic, and deletes those whose topic was purged, as far as that goes
 // into one write. It skips the keys that wait for a transaction, because only the producer could write those again.
 func (s *Store) Rekey() (records []runtime.Record) {

@@ -126,3 +126,20 @@ func TestOffsetsFollowTheirTopicThroughRenamesThatTheStoreMisses(t *testing.T) {
 		}
 	}
 }
+
+func TestStoreKnowsWhichRenamesConcernIt(t *testing.T) {
+	committed, pending, other := protocol.TopicID{1}, protocol.TopicID{2}, protocol.TopicID{3}
+	h := &renamingHistory{t: t, store: New(timeline.New()), topics: renamedTopics{committed: "a", pending: "b", {}: "c"}}
+	h.want, h.pending = map[protocol.TopicID]int64{}, map[protocol.TopicID]int64{}
+	h.commit(committed, false)
+	h.commit(pending, true)
+	for id, want := range map[protocol.TopicID]bool{committed: true, pending: true, other: false} {
+		if got := h.store.MayHaveTopic(id); got != want {
+			t.Errorf("MayHaveTopic(%v) = %t, want %t", id, got, want)
+		}
+	}
+	h.commit(protocol.TopicID{}, false)
+	if !h.store.MayHaveTopic(other) {
+		t.Error("an offset without a topic id was ruled out")
+	}
+}

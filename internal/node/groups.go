@@ -58,8 +58,14 @@ func (n *Node) openGroups() {
 				groups.TopicDeleted(c.Old.Name, c.Old.ID)
 			}
 		}
-		if slices.ContainsFunc(d.Topics, image.TopicChange.Renamed) {
-			groups.TopicsRenamed()
+		var renamed []protocol.TopicID
+		for _, c := range d.Topics {
+			if c.Renamed() {
+				renamed = append(renamed, c.ID())
+			}
+		}
+		if len(renamed) > 0 {
+			groups.TopicsRenamed(renamed...)
 		}
 		if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
 			return c.New != nil && (c.Old == nil || len(c.New.Partitions) > len(c.Old.Partitions))
