@@ -65,7 +65,7 @@ func (n *Node) openGroups() {
 			}
 		}
 		if len(renamed) > 0 {
-			groups.TopicsRenamed(renamed...)
+			groups.TheseTopicsRenamed(renamed)
 		}
 		if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
 			return c.New != nil && (c.Old == nil || len(c.New.Partitions) > len(c.Old.Partitions))
