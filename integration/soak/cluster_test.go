@@ -68,6 +68,7 @@ func startCluster(t *testing.T) *cluster {
 		login := c.FreeAddress()
 		c.volumes, c.logins = append(c.volumes, v), append(c.logins, login)
 		n.Data, n.EndsWithParent = filepath.Join(v.Dir, "data"), true
+		n.Env = append(os.Environ(), "GODEBUG=memprofilerate=16384") // so that a heap profile shows small leaks
 		n.Log = create(t, fmt.Sprintf("node-%d.log", n.NodeID))
 		n.Args = append(n.Args, process.Set(
 			"listeners=PLAINTEXT://"+n.Address+",SASL_PLAINTEXT://"+login, "sasl.enabled.mechanisms=SCRAM-SHA-256",

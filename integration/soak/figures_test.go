@@ -71,9 +71,10 @@ func (f *figures) keep(owner, name string, content []byte) error {
 
 func (f *figures) sampleProcess(ctx context.Context, owner string, n *process.Node) error {
 	var body []byte
-	// The heap profile forces a collection, so the metrics that follow have the live heap.
+	// A heap profile forces a collection, and two empty the pools. So the metrics have the live heap.
 	for _, page := range [][2]string{
 		{"goroutines.txt", "/debug/pprof/goroutine?debug=1"},
+		{"heap.pprof", "/debug/pprof/heap?gc=1"},
 		{"heap.pprof", "/debug/pprof/heap?gc=1"},
 		{"metrics.txt", "/metrics"},
 	} {

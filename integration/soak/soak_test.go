@@ -34,9 +34,10 @@ type soak struct {
 	*cluster
 	queues
 
-	load       context.Context // ends when no more rounds are to begin
-	running    sync.WaitGroup
-	activities []*activity
+	load         context.Context // ends when no more rounds are to begin
+	running      sync.WaitGroup
+	activities   []*activity
+	failedRounds *log.Logger
 }
 
 // activity is a kind of work that is repeated in rounds.
@@ -47,6 +48,7 @@ type activity struct {
 
 func TestSoak(t *testing.T) {
 	s := &soak{T: t, cluster: startCluster(t)}
+	s.failedRounds = log.New(create(t, "failed-rounds.log"), "", log.LstdFlags)
 	streams := s.createStreams()
 	s.createQueues()
 
@@ -104,7 +106,7 @@ func (s *soak) repeat(name string, pause time.Duration, round func(ctx context.C
 				succeeded = time.Now()
 			} else {
 				a.failures++
-				log.Printf("%s-%d: %v", name, i, err)
+				s.failedRounds.Printf("%s-%d: %v", name, i, err)
 			}
 			if time.Since(succeeded) > 2*patience {
 				s.fail("%s has stopped working: %v", name, err)
