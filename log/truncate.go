@@ -266,7 +266,7 @@ func (l *Log) remove(s *segment.Segment) error {
 
 // removeAborted deletes the transaction indexes of segments that were deleted.
 func (l *Log) removeAborted(segs []*segment.Segment) error {
-	segs = slices.DeleteFunc(slices.Clone(segs), func(s *segment.Segment) bool { return !s.HasAborted() })
+	segs = slices.DeleteFunc(slices.Clone(segs), func(s *segment.Segment) bool { return !s.HasAbortedFile() })
 	if len(segs) == 0 {
 		return nil
 	}

@@ -60,6 +60,7 @@ type abortedIndex struct {
 	tail  []Aborted
 	dirty bool // not all is durable
 
+	exists  bool            // the file was found or written, perhaps without entries
 	absent  bool            // the segment was found on disk without the file, or with an empty one
 	copied  bool            // the entries were copied or truncated from a file, and are no more reliable than that
 	checked *checkedAborted // nil until CheckAborted is called
@@ -78,7 +79,8 @@ func (x *abortedIndex) learn() error {
 	}
 	filed, last := 0, protocol.NoOffset
 	h, err := x.acquire()
-	if err == nil {
+	found := err == nil
+	if found {
 		defer h.Release()
 		var size int64
 		if size, err = h.file.Size(); err == nil && size >= AbortedEntrySize {
@@ -95,7 +97,7 @@ func (x *abortedIndex) learn() error {
 	defer x.mu.Unlock()
 	if !x.known {
 		x.known, x.filed, x.last = true, filed, last
-		x.absent = filed == 0
+		x.exists, x.absent = found, filed == 0
 	}
 	return nil
 }
@@ -168,7 +170,7 @@ func (x *abortedIndex) write() (*Handle, error) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.filed, x.more = filed+len(tail), false
+	x.filed, x.more, x.exists = filed+len(tail), false, true
 	x.tail = append([]Aborted(nil), x.tail[len(tail):]...)
 	return h, nil
 }
@@ -379,11 +381,19 @@ func (s *Segment) ReplaceAborted(all []Aborted) {
 	x.known, x.filed, x.more, x.last, x.tail, x.dirty = true, 0, true, last, all, true
 }
 
-// HasAborted tells whether there is, or may be, a file of transactions that were aborted.
+// HasAborted tells whether there is, or may be, a file with transactions that were aborted.
 func (s *Segment) HasAborted() bool {
 	s.aborted.mu.Lock()
 	defer s.aborted.mu.Unlock()
 	return !s.aborted.known || s.aborted.filed > 0 || s.aborted.more
+}
+
+// HasAbortedFile is HasAborted, and also true for an empty file, which a truncation leaves.
+func (s *Segment) HasAbortedFile() bool {
+	x := &s.aborted
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return !x.known || x.filed > 0 || x.more || x.exists
 }
 
 // DeleteAborted is Delete for that file. It goes when the deletion of the others is durable: records that a crash brings back would be believed to have no aborted ones among them.
