@@ -1,0 +1,31 @@
+# Runs .ci/run, which defines what a change must pass.
+name: ci
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # `make api` builds the earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
+      # The runner has python3 and npm. Only the installation of missing packages needs root.
+      - run: sudo env "PATH=$PATH" .ci/install ci
+      - run: .ci/run
