@@ -1,6 +1,9 @@
 package vfs
 
-import "errors"
+import (
+	"errors"
+	"io"
+)
 
 // ReadAside reads as io.ReaderAt does, and leaves in the page cache only what was there before: whoever reads all data once must not drive out what others read again.
 func ReadAside(f File, p []byte, off int64) (int, error) {
@@ -73,7 +76,12 @@ func Prefetch(f File, from, to int64) error {
 	if !residentRange(int(fd), to-1, to) {
 		return errors.ErrUnsupported
 	}
-	return nil
+	if residentRange(int(fd), from, to) {
+		return nil
+	}
+	// The disk has answered the last request before an earlier one.
+	_, err := io.Copy(io.Discard, io.NewSectionReader(f, from, to-from))
+	return err
 }
 
 // LargestFolio is how many bytes the page cache may keep in one piece. Such a piece goes as a whole or not at all.

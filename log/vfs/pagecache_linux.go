@@ -21,23 +21,41 @@ func prefetch(fd int, off, n int64) { _ = unix.Fadvise(fd, off, n, unix.FADV_WIL
 func evict(fd int, off, n int64)    { _ = unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) }
 
 // resident tells whether the page cache has the byte at off; true if the kernel does not tell.
-func resident(fd int, off int64) bool {
-	page, err := unix.Mmap(fd, off-off%int64(unix.Getpagesize()), 1, unix.PROT_READ, unix.MAP_SHARED)
-	if err != nil {
-		return true
+func resident(fd int, off int64) bool { return allPagesResident(fd, off, off+1) }
+
+// allPagesResident is resident for every page of a range. The last page alone says little, because a fetch has just
+// read the batch header that follows its range.
+func allPagesResident(fd int, from, to int64) bool {
+	var states [1024]byte // one for each page
+	page := int64(unix.Getpagesize())
+	step := int64(len(states)) * page
+	for at := from - from%page; at < to; at += step {
+		size := min(to-at, step)
+		mapped, err := unix.Mmap(fd, at, int(size), unix.PROT_READ, unix.MAP_SHARED)
+		if err != nil {
+			return true
+		}
+		_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(size),
+			uintptr(unsafe.Pointer(&states[0])))
+		if unix.Munmap(mapped) != nil || errno != 0 {
+			return true
+		}
+		for _, state := range states[:(size+page-1)/page] {
+			if state&1 == 0 {
+				return false
+			}
+		}
 	}
-	var state byte
-	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&page[0])), 1, uintptr(unsafe.Pointer(&state)))
-	return unix.Munmap(page) != nil || errno != 0 || state&1 == 1
+	return true
 }
 
 // residentRange tells whether the page cache has the bytes from one position up to another, or is
-// reading them. Without cachestat, which Linux has from 6.5 and a sandbox may deny, it goes by the
-// last byte.
+// reading them. Without cachestat, which Linux has from 6.5 and a sandbox may deny, bytes that are
+// being read count as missing.
 func residentRange(fd int, from, to int64) bool {
 	cached, known := allPagesCached(fd, from, to)
 	if !known {
-		return resident(fd, to-1)
+		return allPagesResident(fd, from, to)
 	}
 	return cached
 }
