@@ -15,7 +15,7 @@ export GOFLAGS := $(strip $(BUILD_FLAGS) $(shell $(GO) env GOFLAGS 2>/dev/null) 
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run demo cluster build test test-slow check lint api race race-unit verify fuzz
-.PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy kubernetes diskless
+.PHONY: install uninstall portable cross cross-vet arm64 docs dist image-root browser deploy kubernetes diskless
 .PHONY: histories sim operator sabotage clients franz-go faults skew storage tables mirror hostile soak gates microbench bench generate
 
 run: build
@@ -80,6 +80,13 @@ cross:
 cross-vet:
 	for p in $(PLATFORMS); do GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet ./... || exit; done
 
+# The arm64 build in an emulator: the tests of log and protocol, and nodes beside those of amd64 (needs Linux on amd64,
+# and qemu-user-static).
+arm64: build
+	$(MAKE) cross PLATFORMS=linux/arm64
+	GOARCH=arm64 $(GO) test -exec qemu-aarch64-static -v -vet=off -count=1 -timeout 30m ./log/... ./protocol/...
+	$(GO) test -v -vet=off -count=1 -timeout 15m -tags emulated ./integration/emulated
+
 # For after every change: the unit tests, and the manual's commands on real nodes and clusters.
 test:
 	@GO=$(GO) .ci/test quick
@@ -92,7 +99,7 @@ check: lint test
 
 # Format, vet and staticcheck, over the suites behind build tags too. The node's failpoint files are checked without
 # their package, for which that tag would compile nearly everything a second time. `make faults` builds the whole.
-SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,mirror,skew,soak,storage,tables
+SUITE_TAGS := api,browser,clients,deploy,emulated,faults,franzgo,gates,hostile,mirror,skew,soak,storage,tables
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...

@@ -18,3 +18,7 @@ func allocated(f func()) int64 {
 	}
 	return least
 }
+
+// zstdDoublesAFullBuffer: the zstd decoder grows a buffer that a block overflows, and only then reports that it was too
+// small. Its code for arm64 doubles that buffer, and its code for amd64 adds far less.
+const zstdDoublesAFullBuffer = runtime.GOARCH == "arm64"

@@ -202,7 +202,11 @@ func TestBombsAreBounded(t *testing.T) {
 			if err == nil {
 				t.Fatal("accepted")
 			}
-			if most := int64(4*len(bomb.src) + 4*(limit+zstdBlock)); bytes > most {
+			buffers := 4
+			if bomb.codec == Zstd && zstdDoublesAFullBuffer {
+				buffers = 5
+			}
+			if most := int64(4*len(bomb.src) + buffers*(limit+zstdBlock)); bytes > most {
 				t.Fatalf("%d bytes inflated under a limit of %d cost %d bytes", len(bomb.src), limit, bytes)
 			}
 			b := NewBuilder()

@@ -37,7 +37,11 @@ func TestBombsShareABuffer(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	if spent > 4<<20 {
+	most := int64(4 << 20)
+	if zstdDoublesAFullBuffer {
+		most = 6 << 20
+	}
+	if spent > most {
 		t.Errorf("the second bomb cost %d bytes", spent)
 	}
 }

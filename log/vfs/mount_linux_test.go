@@ -6,11 +6,18 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestLinkIntoAnotherFileSystemIsNotItsRoot(t *testing.T) {
 	if _, err := os.Stat("/proc/self/mountinfo"); err != nil || !syncfsTells() {
 		t.Skip("/proc is not mounted, or the kernel is too old")
+	}
+	var x unix.Statx_t
+	must(t, unix.Statx(unix.AT_FDCWD, "/proc", 0, unix.STATX_MNT_ID, &x))
+	if x.Mnt_id == 0 {
+		t.Skip("statx gives no mount id, as under qemu-user 7.2")
 	}
 	for target, want := range map[string]bool{"/proc": true, "/proc/self": false} {
 		link := filepath.Join(t.TempDir(), "data")
