@@ -87,13 +87,15 @@ func systemCalls(t *testing.T, filter string) (calls []string) {
 	return calls
 }
 
-// testRPM uses Debian's rpm, whose database is empty, so the dependencies cannot be checked.
+// testRPM uses Debian's rpm, whose database is empty, so the dependencies cannot be checked. The package must
+// sort above that of release 0.4.
 func testRPM(t *testing.T, rpm string) {
 	out := onScratchSystem(t, rpm, `
+		rpm --eval "order: %{lua:print(rpm.vercmp('$(rpm -qp --qf %{VERSION} /package)', '0.1.0~dev+20270102.2202fd1'))}"
 		rpm --install --nodeps /package
 		`+serveAsUnit+`
 		rpm --erase ottla
 		test ! -e /usr/bin/ottla
 		test -s /var/lib/ottla/greetings-0/00000000000000000000.log`)
-	wantText(t, out, "read: hello", "owner: ottla /var/lib/ottla/meta.properties")
+	wantText(t, out, "order: 1", "read: hello", "owner: ottla /var/lib/ottla/meta.properties")
 }

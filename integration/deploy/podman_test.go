@@ -80,6 +80,13 @@ func newMachine(t *testing.T, dir string) string {
 
 // newEngine returns an engine that has the image of the archive.
 func newEngine(t *testing.T, archive string) *engine {
+	e := newEmptyEngine(t)
+	loaded := strings.Fields(e.podman("load", "--quiet", "--input", archive))
+	e.podman("tag", loaded[len(loaded)-1], "docker.io/library/"+imageName)
+	return e
+}
+
+func newEmptyEngine(t *testing.T) *engine {
 	dir, err := os.MkdirTemp("", "ottla-podman") // t.TempDir is too long for podman's sockets
 	noError(t, err)
 	t.Cleanup(func() {
@@ -100,8 +107,6 @@ func newEngine(t *testing.T, archive string) *engine {
 		e.podman("pod", "rm", "--all", "--force", "--time", "0")
 		e.podman("rm", "--all", "--force", "--time", "0")
 	})
-	loaded := strings.Fields(e.podman("load", "--quiet", "--input", archive))
-	e.podman("tag", loaded[len(loaded)-1], "docker.io/library/"+imageName)
 	return e
 }
 

@@ -63,6 +63,7 @@ func TestRelease(t *testing.T) {
 		{"dockerfile", ".oci.tar", testDockerfile},
 		{"archive", ".tar.gz", testArchive},
 		{"deb", ".deb", testDeb},
+		{"systemd", ".deb", testDebUnderSystemd},
 		{"rpm", ".rpm", testRPM},
 	} {
 		path := file(c.extension)
