@@ -1,6 +1,6 @@
 package log
 
-// The level 7 release wrote no snapshot when it restarted a tiered log without producers. A load takes a missing
+// Release 0.3 wrote no snapshot when it restarted a tiered log without producers. A load takes a missing
 // snapshot for lost, so a log directory that comes from that release first gets empty ones.
 
 import (
@@ -17,7 +17,7 @@ import (
 )
 
 // snapshotsComplete is a row of the local start offsets that says that every tiered log was given its snapshot. No
-// such partition can exist, so the level 7 release drops the row when it next writes the table.
+// such partition can exist, so release 0.3 drops the row when it next writes the table.
 var snapshotsComplete = protocol.TopicPartition{Topic: "__producer_snapshots", Partition: math.MaxInt32}
 
 // readLocalStarts reads the table, and whether completeSnapshots has work to do.

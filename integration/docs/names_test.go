@@ -27,7 +27,7 @@ func spans(page string) (found []string) {
 var (
 	ownSetting = regexp.MustCompile(`(?:^|[ =])(ottla(?:\.[a-z]+){2,})(?:$|[ =])`)
 	ownMetric  = regexp.MustCompile(`\bottla_\w*[a-z]\b`)
-	makeTarget = regexp.MustCompile(`^(?:sudo )?make ([a-z-]+)`)
+	makeTarget = regexp.MustCompile(`^(?:sudo )?make ([a-z0-9-]+)`)
 	commandUse = regexp.MustCompile(`(?:^|[|;&(] *)(?:bin/)?ottla ([^|;&#]*)`)
 	flagUse    = regexp.MustCompile(`^--[a-z-]+`)
 	quoted     = regexp.MustCompile(`'[^']*'|"[^"]*"`)
