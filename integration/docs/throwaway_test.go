@@ -74,3 +74,13 @@ start; test ! -e $first; second=$(ls -d tmp/*[0-9]); other=$runner
 start; test -e $second
 rmdir tmp/ottla-throwaway-mine; kill -9 $other $runner; gone`, "bootstrap_servers")
 }
+
+func TestARestartedThrowawayNodeIsInSync(t *testing.T) {
+	runThrowaway(t, `start --nodes 3
+echo before | ottla produce t -b $brokers
+ask kill 3
+echo during | ottla produce t -b $brokers
+ask restart 3
+ottla topic describe t -b ${brokers##*,} | awk 'NR == 2 { print "in sync:", NF - 9 }'
+kill -9 $runner; gone`, "in sync: 3")
+}

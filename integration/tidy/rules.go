@@ -406,7 +406,7 @@ var ThirdParty = []Rule{
 		"internal/console", "internal/storage/restore", "internal/registry/client",
 		"internal/feature", "internal/queue", "internal/storage", "internal/storage/backup/restorer", "internal/swap",
 		"internal/meta/trash", "internal/meta/private", "internal/rest/...", "internal/meta/fitness",
-		"internal/health"},
+		"internal/health", "internal/throwaway#insync.go"},
 		"kmsg's types are how administrative requests travel; the server and the logs' hot paths do without"},
 	{"go.yaml.in/yaml/v3", []string{"internal/admin/apply", "integration/..."}, "the file of ottla apply"},
 	{"github.com/twmb/franz-go/pkg/kbin", []string{"internal/base/relay", "internal/queue/sqs/...",

@@ -64,7 +64,10 @@ func (c *Cluster) execute(ctx context.Context, command string) error {
 		_, err := n.Launch()
 		return err
 	}
-	return n.Start(ctx)
+	if err := n.Start(ctx); err != nil {
+		return err
+	}
+	return n.awaitInSync(ctx)
 }
 
 func (c *Cluster) running() (count int) {
