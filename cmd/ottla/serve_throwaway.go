@@ -131,6 +131,9 @@ func (f *serveFlags) runThrowawayNode(c *cobra.Command, wanted *apply.File, pare
 	if !c.Flags().Changed("http") {
 		f.node.HTTP = "127.0.0.1:0"
 	}
+	if f.throwaway.memberOf != 0 && len(f.node.Join) == 0 {
+		listenAsOnRandomPort(&f.node)
+	}
 	f.node.FS, f.drain = throwaway.UnsyncedFS(), time.Second
 	err = f.serve(c, wanted, func(n *ottla.Node) error {
 		if access, err := local.AdminOf(n); wanted != nil && (err != nil || access.Unapplied.Load()) {
@@ -145,6 +148,16 @@ func (f *serveFlags) runThrowawayNode(c *cobra.Command, wanted *apply.File, pare
 		err = errors.Join(err, dir.Remove())
 	}
 	return err
+}
+
+// listenAsOnRandomPort tells a node that its port is random, as it is when the parent has reserved it. On a fixed port,
+// an empty node holds the first writes, so that a cluster that expects it there can claim it.
+func listenAsOnRandomPort(node *ottla.Config) {
+	reserved := node.Listen
+	node.Listen = "127.0.0.1:0"
+	node.ListenFunc = func(ctx context.Context, network, _ string) (net.Listener, error) {
+		return new(net.ListenConfig).Listen(ctx, network, reserved)
+	}
 }
 
 func addressesOf(n *ottla.Node) throwaway.NodeAddresses {
