@@ -14,7 +14,7 @@ export GOFLAGS := $(strip $(BUILD_FLAGS) $(shell $(GO) env GOFLAGS 2>/dev/null) 
 # The packages of the unit tests. Those below integration run whole nodes.
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
-.PHONY: run demo cluster build test test-slow check lint api race race-unit verify fuzz
+.PHONY: run demo cluster build test test-slow check lint lint-packages api race race-unit verify fuzz
 .PHONY: install uninstall portable cross cross-vet arm64 docs dist image-root browser deploy kubernetes diskless
 .PHONY: histories sim operator sabotage clients franz-go faults skew storage tables mirror hostile soak gates microbench bench generate
 
@@ -51,12 +51,13 @@ install: $(if $(and $(SUDO_USER),$(wildcard bin/ottla)),$(if $(VERSION)$(TAGS)$(
 uninstall:
 	rm -f "$(BINDIR)/ottla"
 
-# Writes archives, deb and rpm packages, OCI images and their checksums into DIST. Files get the commit's time.
+# Writes archives, deb and rpm packages, OCI images, wheels, npm packages, jars (which need a JDK and Maven) and their
+# checksums into DIST. Files get the commit's time.
 DIST = dist
 DIST_PLATFORMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 DIST_TOOL = $(GO) run ./deploy/dist -ldflags "$(STAMP)" -time $(or $(word 2,$(subst :, ,$(GIT_COMMIT))),0)
 dist: build
-	rm -f "$(DIST)"/ottla_*
+	rm -f "$(DIST)"/ottla_* "$(DIST)"/ottla-*.whl
 	$(DIST_TOOL) -out "$(DIST)" -version "$$(bin/ottla --version | cut -d ' ' -f 3)" $(DIST_PLATFORMS)
 
 # Unpacks the image's files into ROOT, for deploy/Dockerfile.
@@ -107,6 +108,11 @@ lint:
 	$(GO) vet -tags failpoint $$(grep -l '^//go:build failpoint' internal/node/*.go)
 	$(GO) vet -tags sabotage ./log/sabotage
 	$(GO) tool staticcheck -tags $(SUITE_TAGS) ./...
+
+# Ruff, mypy, Biome, tsc, javac and Checkstyle over the wheel, the npm package and the jar (needs python3-venv, npm, a JDK
+# and Maven).
+lint-packages:
+	.ci/lint-packages
 
 # Checks that each release's Go API, commands, flags, metrics and settings remain (needs the git history).
 api:

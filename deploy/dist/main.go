@@ -1,5 +1,5 @@
-// Command dist builds the release files: archives, deb and rpm packages, OCI images and their checksums. `make dist`
-// runs it from the repository's root. The same commit and Go version give the same bytes.
+// Command dist builds the release files: archives, deb and rpm packages, OCI images, wheels, npm packages, jars and
+// their checksums. `make dist` runs it from the repository's root. The same commit, Go and JDK give the same bytes.
 package main
 
 import (
@@ -46,6 +46,9 @@ func (r release) run(platforms []string, rootOnly bool) (err error) {
 	if len(platforms) == 0 || r.version == "" && !rootOnly {
 		return errors.New("usage: dist -version VERSION OS/ARCH [OS/ARCH ...]")
 	}
+	if !rootOnly && !semanticVersion.MatchString(r.version) {
+		return fmt.Errorf("pip and npm need a version such as 1.2.3 or 1.2.3-rc.1, not %q", r.version)
+	}
 	if err := os.MkdirAll(r.out, 0o755); err != nil {
 		return err
 	}
@@ -53,9 +56,14 @@ func (r release) run(platforms []string, rootOnly bool) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(r.stage)) }()
-	steps := []func(platform) error{r.stageFiles, r.writeArchive, r.writePackages, r.writeImage}
+	steps := []func(platform) error{r.stageFiles, r.writeArchive, r.writePackages, r.writeImage,
+		r.writeWheel, r.writeNPMPackage}
 	if rootOnly {
 		steps = []func(platform) error{r.stageFiles, r.writeRootFS}
+	} else if err := findJavaTools(); err != nil {
+		fmt.Fprintf(os.Stderr, "dist: leaving out the jars, which need a JDK (11 or newer) and Maven:\n%v\n", err)
+	} else {
+		steps = append(steps, r.writeJar)
 	}
 	for _, name := range platforms {
 		goos, arch, _ := strings.Cut(name, "/")
@@ -64,6 +72,9 @@ func (r release) run(platforms []string, rootOnly bool) (err error) {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 		}
+	}
+	if rootOnly {
+		return nil
 	}
 	return r.writeChecksums()
 }
@@ -128,9 +139,14 @@ func (r release) documents(dir string) []entry {
 	}
 }
 
+// binary is the ottla program under a name.
+func (r release) binary(name string) entry {
+	return entry{name: name, source: filepath.Join(r.stage, "ottla"), mode: 0o755}
+}
+
 func (r release) writeArchive(p platform) error {
 	dir := r.name(p)
-	entries := append(r.documents(dir), entry{name: dir + "/ottla", source: filepath.Join(r.stage, "ottla"), mode: 0o755})
+	entries := append(r.documents(dir), r.binary(dir+"/ottla"))
 	archive, err := tarball(entries, r.time)
 	if err != nil {
 		return err
@@ -173,7 +189,7 @@ func (r release) writeChecksums() error {
 	}
 	var sums []byte
 	for _, f := range files {
-		if !strings.HasPrefix(f.Name(), "ottla_"+r.version+"_") {
+		if !strings.HasPrefix(f.Name(), "ottla_"+r.version+"_") && !strings.HasPrefix(f.Name(), r.wheelPrefix()) {
 			continue
 		}
 		path := filepath.Join(r.out, f.Name())

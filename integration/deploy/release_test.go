@@ -35,14 +35,14 @@ func TestRelease(t *testing.T) {
 		mustRun(t, "make", "-C", repository, "dist", "DIST="+dist, "DIST_PLATFORMS=linux/"+runtime.GOARCH)
 	}
 	file := func(extension string) string {
-		found, err := filepath.Glob(filepath.Join(dist, "ottla_*"+extension))
+		found, err := filepath.Glob(filepath.Join(dist, "ottla*"+extension))
 		if err != nil || len(found) != 1 {
 			t.Fatalf("want one %s file, found %v: %v", extension, found, err)
 		}
 		return found[0]
 	}
-	if out := mustRun(t, "sh", "-c", `cd "$0" && sha256sum -c SHA256SUMS`, dist); strings.Count(out, ": OK") != 4 {
-		t.Errorf("want checksums of four files:\n%s", out)
+	if out := mustRun(t, "sh", "-c", `cd "$0" && sha256sum -c SHA256SUMS`, dist); strings.Count(out, ": OK") != 7 {
+		t.Errorf("want checksums of seven files:\n%s", out)
 	}
 	for _, c := range []struct {
 		name, extension string
@@ -65,6 +65,9 @@ func TestRelease(t *testing.T) {
 		{"deb", ".deb", testDeb},
 		{"systemd", ".deb", testDebUnderSystemd},
 		{"rpm", ".rpm", testRPM},
+		{"wheel", ".whl", testWheel},
+		{"npm", ".npm.tgz", testNPMPackage},
+		{"jar", ".jar", testJar},
 	} {
 		path := file(c.extension)
 		t.Run(c.name, func(t *testing.T) {
