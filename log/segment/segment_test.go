@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 
 	"ottla/log/batch"
 	"ottla/log/vfs"
@@ -248,7 +249,10 @@ func TestReadersOutliveTheSegment(t *testing.T) {
 }
 
 // TestShortenInPlace: the file is cut, nothing is copied, and the indexes are those of what is left. Who still reads what would go keeps it.
-func TestShortenInPlace(t *testing.T) {
+// The bubble keeps a slow machine from using up CutOff's millisecond of patience.
+func TestShortenInPlace(t *testing.T) { synctest.Test(t, testShortenInPlace) }
+
+func testShortenInPlace(t *testing.T) {
 	for _, read := range []bool{false, true} {
 		files := NewFiles(vfs.NewMem(), 8)
 		s, headers, positions := filled(t, files, rand.New(rand.NewPCG(3, 3)), 50, 200)
