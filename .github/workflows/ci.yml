@@ -26,6 +26,6 @@ jobs:
         with:
           distribution: temurin
           java-version: 17
-      # The runner has python3 and npm. Only the installation of missing packages needs root.
+      # The runner has python3, npm and Maven. Only the installation of missing packages needs root.
       - run: sudo env "PATH=$PATH" .ci/install ci
       - run: .ci/run
