@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -154,7 +155,7 @@ func (f *serveFlags) runThrowawayNode(c *cobra.Command, wanted *apply.File, pare
 // an empty node holds the first writes, so that a cluster that expects it there can claim it.
 func listenAsOnRandomPort(node *ottla.Config) {
 	reserved := node.Listen
-	node.Listen = "127.0.0.1:0"
+	node.Listen = reserved[:strings.LastIndex(reserved, ":")+1] + "0" // the host decides what the node advertises
 	node.ListenFunc = func(ctx context.Context, network, _ string) (net.Listener, error) {
 		return new(net.ListenConfig).Listen(ctx, network, reserved)
 	}
