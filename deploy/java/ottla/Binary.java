@@ -35,7 +35,8 @@ final class Binary {
             // The remover gets its own process group, so that it survives a signal to the JVM's. macOS has no setsid.
             ProcessBuilder command = "linux".equals(os)
                 ? new ProcessBuilder("setsid", "sh", "-c", REMOVE_AT_END_OF_INPUT, directory.toString())
-                : new ProcessBuilder("sh", "-mc", "(" + REMOVE_AT_END_OF_INPUT + ") & wait", directory.toString());
+                : new ProcessBuilder("sh", "-c", "set -m; (" + REMOVE_AT_END_OF_INPUT + ") <&0 & wait",
+                    directory.toString());
             remover = command.start();
             if (remover.getInputStream().read() < 0) {
                 throw new IOException("cannot start the shell that removes " + directory);
