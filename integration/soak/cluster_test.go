@@ -39,7 +39,7 @@ var shortLives = process.Set(
 	"ottla.storage.upload.interval.ms=20000", "ottla.storage.delete.delay.ms=30000", "ottla.storage.cache.bytes=4194304",
 	"ottla.diskless.sweep.interval.ms=30000", "ottla.iceberg.commit.interval.ms=15000",
 	"ottla.iceberg.snapshot.retention.ms=120000", "ottla.registry.cache.bytes=1048576", "ottla.scrub.period.ms=300000",
-	"ottla.ballast.bytes=1048576",
+	"ottla.ballast.bytes=1048576", "log.cleaner.min.cleanable.ratio=0.02",
 )
 
 // cluster is the three nodes, with what surrounds them.

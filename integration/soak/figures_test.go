@@ -9,7 +9,9 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,10 +24,13 @@ import (
 // hour whatever the settings say, so a shorter run's second quarter is still filling.
 const judgedFrom = 2 * time.Hour
 
+// spared is the node that is never restarted. The figures of the others' processes would show no leak.
+const spared = "node 1"
+
 // slack is what a figure may grow by beyond the tolerance, by the end of its name.
 var slack = map[string]float64{
 	"live heap, MB": 1, "resident, MB": 10, "goroutines": 5, "descriptors": 5, "series": 10,
-	"disk, MB": 8, "files": 10, "size, MB": 1, "objects": 10,
+	"disk, MB": 1, "files": 10, "size, MB": 1, "objects": 10,
 }
 
 // figures has the samples of a run by the name of their figure, such as "node 1: goroutines".
@@ -47,10 +52,9 @@ func (s *soak) startSampling() *figures {
 	s.repeat("sample", pause, func(ctx context.Context, _ string) error {
 		errs := f.sampleDirectory("store", s.store, "size, MB", "objects")
 		for _, n := range s.Nodes {
-			node := fmt.Sprint("node ", n.NodeID)
-			errs = errors.Join(errs, f.sampleProcess(ctx, node, n), f.sampleDirectory(node, n.Data, "disk, MB", "files"))
+			errs = errors.Join(errs, f.sampleDirectory(fmt.Sprint("node ", n.NodeID), n.Data, "disk, MB", "files"))
 		}
-		return errs
+		return errors.Join(errs, f.sampleMetrics(ctx), f.sampleHeap(ctx))
 	})
 	return f
 }
@@ -63,50 +67,59 @@ func (f *figures) add(owner, figure string, value float64) error {
 }
 
 // keep saves the latest version of a listing or profile in each quarter, to show what has grown.
-func (f *figures) keep(owner, name string, content []byte) error {
-	quarter := min(4, 4*time.Since(f.began) / *length + 1)
-	file := fmt.Sprintf("%s-quarter-%d-%s", strings.ReplaceAll(owner, " ", "-"), quarter, name)
-	return os.WriteFile(outPath(file), content, 0o644)
+func (f *figures) keep(owner, name string, content []byte) (path string, _ error) {
+	quarter := min(4, 4*time.Since(f.began) / *length+1)
+	path = outPath(fmt.Sprintf("%s-quarter-%d-%s", strings.ReplaceAll(owner, " ", "-"), quarter, name))
+	return path, os.WriteFile(path, content, 0o644)
 }
 
-func (f *figures) sampleProcess(ctx context.Context, owner string, n *process.Node) error {
-	var body []byte
-	// A heap profile forces a collection, and two empty the pools. So the metrics have the live heap.
-	for _, page := range [][2]string{
-		{"goroutines.txt", "/debug/pprof/goroutine?debug=1"},
-		{"heap.pprof", "/debug/pprof/heap?gc=1"},
-		{"heap.pprof", "/debug/pprof/heap?gc=1"},
-		{"metrics.txt", "/metrics"},
-	} {
-		var err error
-		if body, err = call(ctx, "GET", "http://"+n.HTTP+page[1], "", ""); err != nil {
-			return err
-		}
-		if err := f.keep(owner, page[0], body); err != nil {
-			return err
-		}
+// fetch gets a page of the spared node, and keeps it.
+func (f *figures) fetch(ctx context.Context, page, name string) (body []byte, path string, err error) {
+	if body, err = call(ctx, "GET", "http://"+f.Nodes[0].HTTP+page, "", ""); err == nil {
+		path, err = f.keep(spared, name, body)
 	}
-	series := map[string]string{}
+	return body, path, err
+}
+
+var profileTotal = regexp.MustCompile(`of (\d+)B total`)
+
+// sampleHeap takes the live heap from a profile, because the node's metrics include garbage.
+func (f *figures) sampleHeap(ctx context.Context) error {
+	_, path, err := f.fetch(ctx, "/debug/pprof/heap?gc=1", "heap.pprof")
+	if err != nil {
+		return err
+	}
+	r := process.Run(exec.CommandContext(ctx, "go", "tool", "pprof", "-top", "-nodecount=1", "-unit=B", path))
+	total := profileTotal.FindStringSubmatch(r.Stdout)
+	if total == nil {
+		return fmt.Errorf("go tool pprof has printed no total: %v", r)
+	}
+	bytes, err := strconv.ParseFloat(total[1], 64)
+	return errors.Join(err, f.add(spared, "live heap, MB", bytes/1e6))
+}
+
+func (f *figures) sampleMetrics(ctx context.Context) error {
+	_, _, goroutinesErr := f.fetch(ctx, "/debug/pprof/goroutine?debug=1", "goroutines.txt")
+	body, _, err := f.fetch(ctx, "/metrics", "metrics.txt")
+	if err := errors.Join(goroutinesErr, err); err != nil {
+		return err
+	}
+	series := map[string]float64{}
 	for line := range strings.Lines(string(body)) {
 		if space := strings.LastIndexByte(line, ' '); space > 0 && line[0] != '#' {
-			series[line[:space]] = strings.TrimSpace(line[space:])
+			if series[line[:space]], err = strconv.ParseFloat(strings.TrimSpace(line[space:]), 64); err != nil {
+				return err
+			}
 		}
 	}
-	errs := f.add(owner, "series", float64(len(series)))
-	for figure, metric := range map[string]string{
-		"live heap, MB": "go_memstats_heap_alloc_bytes", "resident, MB": "process_resident_memory_bytes",
-		"goroutines": "go_goroutines", "descriptors": "process_open_fds",
-	} {
-		value, err := strconv.ParseFloat(series[metric], 64)
-		if err != nil {
-			return fmt.Errorf("%s: %w", metric, err)
-		}
-		if strings.HasSuffix(figure, "MB") {
-			value /= 1e6
-		}
-		errs = errors.Join(errs, f.add(owner, figure, value))
+	// The profiler's table of stacks grows with each new one, and is not the node's doing.
+	resident := series["process_resident_memory_bytes"] - series["go_memstats_buck_hash_sys_bytes"]
+	goroutines, descriptors := series["go_goroutines"], series["process_open_fds"]
+	if min(resident, goroutines, descriptors) <= 0 {
+		return errors.New("the metrics of the process are missing")
 	}
-	return errs
+	return errors.Join(f.add(spared, "series", float64(len(series))), f.add(spared, "resident, MB", resident/1e6),
+		f.add(spared, "goroutines", goroutines), f.add(spared, "descriptors", descriptors))
 }
 
 // sampleDirectory counts directories as files, because empty ones can pile up too.
@@ -131,8 +144,8 @@ func (f *figures) sampleDirectory(owner, dir, sizeFigure, countFigure string) er
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.add(owner, sizeFigure, size/1e6), f.add(owner, countFigure, count),
-		f.keep(owner, "files.txt", listing))
+	_, err = f.keep(owner, "files.txt", listing)
+	return errors.Join(err, f.add(owner, sizeFigure, size/1e6), f.add(owner, countFigure, count))
 }
 
 // judge fails the test for each figure that has grown, and returns a table of all.
@@ -141,15 +154,12 @@ func (f *figures) judge() string {
 	for _, name := range slices.Sorted(maps.Keys(f.samples)) {
 		second, okSecond := quarterMedian(f.samples[name], *length, 2)
 		last, okLast := quarterMedian(f.samples[name], *length, 4)
-		owner, figure, _ := strings.Cut(name, ": ")
-		survivesRestarts := owner == "store" || figure == "disk, MB" || figure == "files"
+		_, figure, _ := strings.Cut(name, ": ")
 		verdict := "level"
 		switch {
 		case !okSecond || !okLast:
 			verdict = "no samples"
 			f.fail("%s has no samples in a quarter", name)
-		case owner != "node 1" && !survivesRestarts:
-			verdict = "not judged: the node restarts"
 		case hasGrown(second, last, slack[figure]) && *length < judgedFrom:
 			verdict = "grows; not judged in so short a run"
 		case hasGrown(second, last, slack[figure]):

@@ -57,6 +57,8 @@ func (s *soak) createQueues() {
 		})
 		return err
 	}))
+	// The SQS API keeps records for half a day longer than the queue's period, for the sake of leases.
+	s.Ottla("topic", "alter", "messages.fifo", "--set", fmt.Sprint("retention.ms=", retention.Milliseconds()), "--yes")
 }
 
 func (s *soak) startJobs() {

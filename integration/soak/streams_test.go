@@ -55,7 +55,7 @@ func (s *soak) createStreams() []*stream {
 			st.groupOptions = []kgo.Opt{kgo.ServerSideBalancer()}
 		}
 		if st.compacted {
-			st.configs = append(st.configs, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.1",
+			st.configs = append(st.configs, "cleanup.policy=compact",
 				fmt.Sprint("min.compaction.lag.ms=", compactionLag.Milliseconds()))
 		}
 		if st.mirrored {
