@@ -60,17 +60,22 @@ func (p *tailPruner) garbage(ctx context.Context, v *View, current prefix.Genera
 	return keys, nil
 }
 
-// catalogJournaledSince reports whether each partition of the catalog has kept its leader since the last run, and
-// that leader has begun and finished a round since.
+// catalogJournaledSince reports whether the leader of each partition of the catalog has begun and finished a round
+// since the last run. A leader that was elected meanwhile must also have a chain of this leadership: either that round
+// has continued the chain, or the chain is a newer copy.
 func (p *tailPruner) catalogJournaledSince(v *View, current prefix.Generation, img *image.Image) bool {
 	t := img.Topic(protocol.CatalogTopic)
 	if p.image == nil || t == nil {
 		return false
 	}
 	for n, state := range t.Partitions {
-		was, s := p.image.Partition(t.ID, int32(n)), v.chains[protocol.TopicIDPartition{ID: t.ID, Partition: int32(n)}]
-		if was == nil || was.LeaderEpoch != state.LeaderEpoch || s == nil || s.id.generation != current ||
-			s.id.broker != state.Leader || s.beat.CopiedAfter <= p.pulses[s.id].beats {
+		shard := protocol.TopicIDPartition{ID: t.ID, Partition: int32(n)}
+		was, s := p.image.Partition(t.ID, int32(n)), v.chains[shard]
+		if was == nil || s == nil || s.id.generation != current || s.id.broker != state.Leader {
+			return false
+		}
+		ofThisLeadership := was.LeaderEpoch == state.LeaderEpoch || s.manifest.chains[shard].epoch == state.LeaderEpoch
+		if !ofThisLeadership || s.beat.CopiedAfter <= p.pulses[s.id].beats {
 			return false
 		}
 	}

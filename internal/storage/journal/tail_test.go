@@ -297,3 +297,34 @@ func TestTailObjectsStayUntilTheJournaledCatalogHasTheirBatches(t *testing.T) {
 	c.apply(record.Of(&record.TopicDeletion{TopicId: orders.ID[:]}))
 	prune(0, j, catalogLeader)
 }
+
+func TestTailObjectsAreDeletedWhileTheCatalogKeepsChangingItsLeader(t *testing.T) {
+	c, l, first, second := newDisklessCluster(t)
+	work := func(j *Journal) {
+		j.sendHeartbeat(t.Context(), time.Second)
+		c.round(j)
+		j.sendHeartbeat(t.Context(), time.Second)
+	}
+	prune := func(want int) {
+		t.Helper()
+		err := first.prune(t.Context())
+		if left := c.store.Keys(tailsPrefix); len(left) != want || err != nil {
+			t.Fatalf("%q are left, want %d: %v", left, want, err)
+		}
+	}
+	l.point("ab")
+	work(first)
+	l.tiered = 2
+	work(first)
+	prune(1)
+
+	// The store has only the chain of this broker's earlier leadership, though it has completed a round since.
+	c.elect(catalogShard, 2)
+	work(first)
+	c.elect(catalogShard, 1)
+	prune(1)
+
+	c.elect(catalogShard, 2)
+	work(second)
+	prune(0)
+}
