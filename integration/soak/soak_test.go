@@ -180,14 +180,18 @@ func (s *soak) whileDown(n *process.Node, end func(), lasts time.Duration) {
 
 // finalHealth waits until health has neither a finding nor a notice, and returns its output.
 func (s *soak) finalHealth() (output string) {
-	err := s.retry(func(context.Context) error {
+	check := func(context.Context) error {
 		r := s.Try("cluster", "health", "--check")
 		output = r.Stdout
 		if r.Err == nil && strings.Count(output, "\n") != 1 {
 			return fmt.Errorf("more than one line:\n%s", output)
 		}
 		return r.Err
-	})
+	}
+	err := s.retry(check)
+	if err != nil { // leaderships of internal topics return five minutes after a fault, which exceeds patience
+		err = s.retry(check)
+	}
 	if err != nil {
 		s.fail("health: %v", err)
 	}
