@@ -43,6 +43,9 @@ func (i *Image) StoreWriterRecords(at protocol.Offset, incarnations ...protocol.
 	}
 	ended := map[string]int64{}
 	for name, value := range known {
+		if _, err := protocol.ParseID(name); err != nil {
+			continue // a config of a group or a topic that has the resource's name
+		}
 		ended[name], _ = strconv.ParseInt(value, 10, 64) // only this function writes the values
 	}
 	for _, b := range i.Brokers() {

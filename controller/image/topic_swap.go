@@ -124,7 +124,7 @@ func (i *Image) ReturnTime(id protocol.TopicID) (ms int64, hasOutcome bool) {
 func (e *editor) indexReturn(c *record.Config) {
 	id, err := protocol.ParseID(c.Name)
 	if err != nil {
-		e.bug("cannot note the restore of topic id %q: %v", c.Name, err)
+		return // a config of a group that has the resource's name
 	}
 	if c.GetValue() == "" {
 		e.returns.remove(hashID(id), id)

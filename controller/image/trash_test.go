@@ -113,3 +113,21 @@ func BenchmarkCreateAndDeleteBesideTrash(b *testing.B) {
 		})
 	}
 }
+
+func TestAGroupMayHaveTheNameOfAnInternalResource(t *testing.T) {
+	owner := protocol.Principal{Type: "User", Name: "alice"}
+	for _, group := range []string{
+		restoreReturns, restoreSwaps, restoreOrigins, restorePartitions, autoCreated, pins, offsetRetention, storeWriters,
+	} {
+		i := Empty()
+		i, _ = i.Apply(1, 1, i.FilterOwnerRecords(group, &owner))
+		var writers []protocol.ID
+		for n := range maxStoreWriters {
+			writers = append(writers, protocol.ID{1, byte(n >> 8), byte(n)})
+		}
+		i, _ = i.Apply(2, 1, i.StoreWriterRecords(2, writers...))
+		if got, _ := i.FilterOwner(group); got != owner || len(i.SwappingTopics())+len(i.RestoringTopics()) > 0 {
+			t.Errorf("group %s has the owner %v, or a topic is being restored", group, got)
+		}
+	}
+}
