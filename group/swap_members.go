@@ -53,14 +53,25 @@ func (s *Shard) noteRewound(now time.Time, m groupMember, change func(*rewoundMe
 // noteExpelled is called before a member's removal is decided, and returns what follows from its outcome.
 func (s *Shard) noteExpelled(now time.Time, m groupMember) runtime.Effects {
 	timeout, _ := s.consumers.RebalanceTimeout(m.group, m.member)
+	until, earlier := now.Add(max(timeout, rewindTime)), s.rewound[m]
 	note := func() {
 		s.noteRewound(now, m, func(seen *rewoundMember) {
-			*seen = rewoundMember{until: now.Add(max(timeout, rewindTime)), expelled: true}
+			*seen = rewoundMember{until: seen.until, expelled: true}
+			if until.After(seen.until) { // the swap of another topic may hold the member for longer
+				seen.until = until
+			}
 		})
+	}
+	undo := func(error) {
+		if earlier.expelled {
+			s.rewound[m] = earlier
+		} else {
+			delete(s.rewound, m)
+		}
 	}
 	note()
 	// An OffsetFetch still finds the member until its removal is committed, and must not count.
-	return runtime.Effects{Committed: note, Failed: func(error) { delete(s.rewound, m) }}
+	return runtime.Effects{Committed: note, Failed: undo}
 }
 
 // forgetRewound keeps an entry for longer than any check needs it, also by the controller's clock.

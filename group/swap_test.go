@@ -209,3 +209,30 @@ func TestANewCoordinatorRepeatsARemovalThatHasFailed(t *testing.T) {
 		b.expectError(kerr.ErrorForCode(b.consumerBeat(beatOf("a", epoch)).ErrorCode), kerr.UnknownMemberID)
 	})
 }
+
+func TestASecondRemovalDoesNotShortenTheHoldOfAMember(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		join := consumerJoinOf("a", "jobs")
+		join.RebalanceTimeoutMillis = int32(30 * time.Minute / time.Millisecond)
+		b.consumerBeat(join)
+		b.swapJobs()
+		b.expectError(b.c.expel(b.t.Context(), "g", []string{"a"}, "another topic was restored"), nil)
+		b.wait(20 * time.Minute)
+		b.expectError(b.commitAs("g", "a", -1), kerr.UnknownMemberID)
+	})
+}
+
+func TestAFailedRemovalKeepsTheEarlierHoldOfAMember(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.wait(2 * rejoinTime) // so that the coordinator has missed no removal
+		b.rejoin("a")
+		b.swapJobs()
+		epoch := b.rejoin("a")
+		b.log.failing.Store(true)
+		if b.c.expel(b.t.Context(), "g", []string{"a"}, "another topic was restored") == nil {
+			t.Fatal("the removal has not failed")
+		}
+		b.log.failing.Store(false)
+		b.expectError(b.commitAs("g", "a", epoch), kerr.UnknownMemberID)
+	})
+}
