@@ -68,6 +68,9 @@ func (p *tailPruner) catalogJournaledSince(v *View, current prefix.Generation, i
 	if p.image == nil || t == nil {
 		return false
 	}
+	if p.image.CatalogLoss() != img.CatalogLoss() { // the marks may have tiered ends that the catalog has forgotten
+		return false
+	}
 	for n, state := range t.Partitions {
 		shard := protocol.TopicIDPartition{ID: t.ID, Partition: int32(n)}
 		was, s := p.image.Partition(t.ID, int32(n)), v.chains[shard]

@@ -324,7 +324,13 @@ func TestTailObjectsAreDeletedWhileTheCatalogKeepsChangingItsLeader(t *testing.T
 	c.elect(catalogShard, 1)
 	prune(1)
 
+	// After an unclean election, the partitions' leaders get the time of one run to list their objects again.
+	c.apply(c.Image().CatalogLossRecords(c.Image().Offset() + 1)...)
 	c.elect(catalogShard, 2)
 	work(second)
+	prune(1)
+
+	c.elect(catalogShard, 1)
+	work(first)
 	prune(0)
 }
