@@ -26,7 +26,8 @@ import (
 	"ottla/internal/throwaway"
 )
 
-const maxThrowawayNodes = 9
+// maxThrowawayNodes keeps every node a voter, on which the answer to "restart" relies.
+const maxThrowawayNodes = 3
 
 // throwawayFlags are those of serveFlags that this file reads.
 type throwawayFlags struct {
@@ -40,7 +41,7 @@ func (t *throwawayFlags) add(c *cobra.Command) {
 		"for tests: use free loopback ports and a temporary directory, never sync, print the addresses as JSON, "+
 			"and end with the parent process")
 	c.Flags().IntVar(&t.nodes, "nodes", 0,
-		"with --throwaway, run `N` nodes, and take the commands \"kill ID\" and \"restart ID\" on standard input")
+		"with --throwaway, run `N` nodes (1 to 3), and take \"kill ID\" and \"restart ID\" on standard input")
 	c.Flags().IntVar(&t.memberOf, throwaway.MemberFlag, 0, "")
 	c.Flags().Lookup(throwaway.MemberFlag).Hidden = true
 }
@@ -69,7 +70,8 @@ func (t *throwawayFlags) check(c *cobra.Command) (err error) {
 // untilStopped returns a context that ends with a signal or the parent process. A second signal, a closed terminal or
 // a closed pipe does not end the process before it has cleaned up.
 func untilStopped(ctx context.Context, parent int) (context.Context, context.CancelFunc) {
-	signal.Ignore(syscall.SIGPIPE)
+	// SIGTTIN would suspend a background job that reads its commands from a terminal.
+	signal.Ignore(syscall.SIGPIPE, syscall.SIGTTIN)
 	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
 		signals = append(signals, syscall.SIGHUP)
@@ -199,10 +201,7 @@ func (f *serveFlags) runThrowawayCluster(c *cobra.Command) (err error) {
 	if o.Binary, err = ownBinary(); err != nil {
 		return err
 	}
-	// A program that sends commands may be killed together with its process group, and then someone must clean up.
-	if in, err := os.Stdin.Stat(); err == nil && in.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0 {
-		_ = syscall.Setpgid(0, 0) // fails only in a session's leader, which has its own group
-	}
+	leaveTestRunnersGroup()
 	cluster, err := throwaway.NewCluster(o)
 	if err != nil {
 		return err
@@ -218,6 +217,19 @@ func (f *serveFlags) runThrowawayCluster(c *cobra.Command) (err error) {
 		return err
 	}
 	return cluster.Serve(c.Context(), c.InOrStdin(), c.OutOrStdout())
+}
+
+// leaveTestRunnersGroup lets this process clean up after a test runner that is killed with its whole process group.
+// A runner has pipes to both standard streams. A shell's pipeline stays in its group, where Ctrl-C reaches it.
+func leaveTestRunnersGroup() {
+	for _, stream := range []*os.File{os.Stdin, os.Stdout} {
+		if info, err := stream.Stat(); err != nil || info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) == 0 {
+			return
+		}
+	}
+	if group, err := syscall.Getpgid(os.Getppid()); err == nil && group == syscall.Getpgrp() {
+		_ = syscall.Setpgid(0, 0) // fails only in a session's leader, which has its own group
+	}
 }
 
 func ownBinary() (string, error) {

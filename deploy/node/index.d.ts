@@ -1,5 +1,5 @@
 export interface Options {
-  /** The number of nodes. The default is 1. */
+  /** The number of nodes, 1 to 3. The default is 1. */
   nodes?: number;
   /** Broker settings, such as `{ "num.partitions": 3 }`. */
   settings?: Record<string, string | number | boolean>;

@@ -54,17 +54,29 @@ func TestTheNodesOfAThrowawayClusterCleanUpAfterItsKill(t *testing.T) {
 	runThrowaway(t, `start --nodes 3; ask kill 2; kill -9 $(cat pid); gone`, `{"ok":true}`)
 }
 
+func TestAThrowawayClusterIsNotSuspendedInTheBackground(t *testing.T) {
+	runThrowaway(t, `start --nodes 1; kill -TTIN $(cat pid); ask kill 1; kill -9 $runner; gone`, `{"ok":true}`)
+}
+
+func TestAThrowawayClusterInAPipelineGetsTheSignalsOfItsJob(t *testing.T) {
+	runThrowaway(t, `mkfifo out; set -m
+echo "kill 1" | ottla serve --throwaway --nodes 1 > out &
+exec 4< out; read -r line <&4; read -r line <&4; echo "$line"
+kill -TERM -- -$(jobs -p); gone`, `{"ok":true}`)
+}
+
 func TestAThrowawayNodeRefusesWhatIsReal(t *testing.T) {
 	runThrowaway(t, `mkdir full; touch full/data; unset KAFKA_LOG_DIRS
 echo "topics: [{name: t, replication-factor: 3}]" > three.yaml
 for flags in '--data full' '--nodes 3 --data full' '--join 127.0.0.1:1' '--set log.dirs=real' '--nodes 3 --listen :0' \
   '--nodes 3 --set num.partitions=x' '--set ottla.storage.url=file:///real' '--apply three.yaml' \
-  '--throwaway-member 1 --data full/node'; do
+  '--nodes 4' '--throwaway-member 1 --data full/node'; do
   if ottla serve --throwaway $flags 2>&1; then exit 1; fi
 done
 test -e full/data -a -z "$(ls tmp)"`, "full is not empty", "--join cannot be used with --throwaway",
 		"remove the setting log.dirs", "--listen cannot be used with --nodes", "num.partitions",
-		"remove the setting ottla.storage.url", "needs more nodes", "only for the nodes that --nodes starts")
+		"remove the setting ottla.storage.url", "needs more nodes", "only for the nodes that --nodes starts",
+		"invalid --nodes 4: use 1 to 3")
 }
 
 func TestAThrowawayNodeRemovesTheDirectoryOfAKilledOne(t *testing.T) {

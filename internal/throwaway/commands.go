@@ -6,10 +6,15 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+	"syscall"
+	"time"
+
+	"ottla/internal/base/retry"
 )
 
 // reply is the line of JSON that answers a command.
@@ -22,15 +27,7 @@ type reply struct {
 // a background job no input.
 func (c *Cluster) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	commands := make(chan string)
-	go func() {
-		for lines := bufio.NewScanner(in); lines.Scan(); {
-			select {
-			case commands <- lines.Text():
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
+	go readLines(ctx, in, commands)
 	for {
 		select {
 		case <-ctx.Done():
@@ -43,6 +40,23 @@ func (c *Cluster) Serve(ctx context.Context, in io.Reader, out io.Writer) error 
 			if err := json.NewEncoder(out).Encode(answer); err != nil {
 				return fmt.Errorf("cannot answer a command: %w", err)
 			}
+		}
+	}
+}
+
+// readLines keeps trying while a terminal refuses reads with EIO, which it does until the job is in the foreground.
+func readLines(ctx context.Context, in io.Reader, to chan<- string) {
+	for {
+		lines := bufio.NewScanner(in)
+		for lines.Scan() {
+			select {
+			case to <- lines.Text():
+			case <-ctx.Done():
+				return
+			}
+		}
+		if !errors.Is(lines.Err(), syscall.EIO) || !retry.Sleep(ctx, 200*time.Millisecond) {
+			return
 		}
 	}
 }

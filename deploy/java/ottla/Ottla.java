@@ -17,7 +17,7 @@ import org.junit.jupiter.api.extension.ParameterResolver;
 @Retention(RetentionPolicy.RUNTIME)
 @ExtendWith(Ottla.Extension.class)
 public @interface Ottla {
-    /** The number of nodes. */
+    /** The number of nodes, 1 to 3. */
     int nodes() default 1;
 
     /** Flags of {@code ottla serve}, such as {@code --set=num.partitions=3} and {@code --apply=topics.yaml}. */
