@@ -66,19 +66,34 @@ func (s *soak) roundTrip(ctx context.Context, name, value string, options ...kgo
 		if err := client.ProduceSync(ctx, r).FirstErr(); err != nil {
 			return err
 		}
-		client.AddConsumeTopics(name)
-		fetches := client.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
+		if err := s.expectOnly(ctx, client, name, value); err != nil {
 			return err
-		}
-		if got := fetches.Records(); len(got) != 1 || string(got[0].Value) != value {
-			s.fail("%s has %d records, the first %q; want only %q", name, len(got), got[0].Value, value)
 		}
 		if group, _ := client.OptValue(kgo.ConsumerGroup).(string); group == "" {
 			return nil
 		}
 		return client.CommitUncommittedOffsets(ctx)
 	}, options...)
+}
+
+// expectOnly reads a topic that must have exactly one record.
+func (s *soak) expectOnly(ctx context.Context, client *kgo.Client, topic, value string) error {
+	client.AddConsumeTopics(topic)
+	var got []*kgo.Record
+	for len(got) == 0 { // a leader change or a rebalance can empty a poll
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			if ctx.Err() != nil { // no fault lasts as long as a round may
+				s.fail("the acknowledged record of %s has not arrived: %v", topic, err)
+			}
+			return err
+		}
+		got = fetches.Records()
+	}
+	if len(got) != 1 || string(got[0].Value) != value {
+		s.fail("%s has %d records, the first %q; want only %q", topic, len(got), got[0].Value, value)
+	}
+	return nil
 }
 
 // churnTopic has a new group read a new topic of any kind. A static member vanishes without leaving.
@@ -103,7 +118,10 @@ func (s *soak) churnTopic(ctx context.Context, name string) error {
 	if err := s.Try("topic", "delete", name).Err; err != nil {
 		return err
 	}
-	return s.Try("topic", "restore", name).Err
+	if err := s.Try("topic", "restore", name).Err; err != nil {
+		return err
+	}
+	return s.withClient(name, func(client *kgo.Client) error { return s.expectOnly(ctx, client, name, name) })
 }
 
 func (s *soak) churnTable(ctx context.Context, name string) error {

@@ -20,8 +20,8 @@ import (
 	"ottla/integration/process"
 )
 
-// judgedFrom is the shortest run whose growth is judged. The nodes keep some things for up to half an
-// hour whatever the settings say, so a shorter run's second quarter is still filling.
+// judgedFrom is the shortest run whose growth is judged. The nodes keep some things for an hour
+// whatever the settings say, so a shorter run's second quarter is still filling.
 const judgedFrom = 2 * time.Hour
 
 // spared is the node that is never restarted. The figures of the others' processes would show no leak.
@@ -68,7 +68,7 @@ func (f *figures) add(owner, figure string, value float64) error {
 
 // keep saves the latest version of a listing or profile in each quarter, to show what has grown.
 func (f *figures) keep(owner, name string, content []byte) (path string, _ error) {
-	quarter := min(4, 4*time.Since(f.began) / *length+1)
+	quarter := min(4, 4*time.Since(f.began) / *length + 1)
 	path = outPath(fmt.Sprintf("%s-quarter-%d-%s", strings.ReplaceAll(owner, " ", "-"), quarter, name))
 	return path, os.WriteFile(path, content, 0o644)
 }
