@@ -28,4 +28,6 @@ jobs:
           java-version: 17
       # The runner has python3, npm and Maven. Only the installation of missing packages needs root.
       - run: sudo env "PATH=$PATH" .ci/install ci
+      # `make gates` attaches strace to a running node, which Ubuntu forbids by default.
+      - run: sudo sysctl kernel.yama.ptrace_scope=0
       - run: .ci/run
