@@ -220,7 +220,7 @@ func (f *serveFlags) runThrowawayCluster(c *cobra.Command) (err error) {
 }
 
 // leaveTestRunnersGroup lets this process clean up after a test runner that is killed with its whole process group.
-// A runner has pipes to both standard streams. A shell's pipeline stays in its group, where Ctrl-C reaches it.
+// A runner has pipes to both standard streams. An interactive shell's job stays in its group, where Ctrl-C reaches it.
 func leaveTestRunnersGroup() {
 	for _, stream := range []*os.File{os.Stdin, os.Stdout} {
 		if info, err := stream.Stat(); err != nil || info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) == 0 {
