@@ -34,6 +34,11 @@ var keptTiered = []uint64{
 	4462, // a new leader's log was truncated below its earlier high watermark
 }
 
+// keptDiskless is the same of diskless runs.
+var keptDiskless = []uint64{
+	254, // after an unclean election, both leaders append a retried record at the same offset
+}
+
 // keptSick is the same of sick runs.
 var keptSick = []uint64{
 	12,   // a stalled leader is alone in its ISR, and a healthy replica is in the ELR
@@ -46,6 +51,10 @@ var keptSick = []uint64{
 
 func TestKeptSickSeeds(t *testing.T) {
 	withSickShare(t, 1, func(t *testing.T) { playKept(t, keptSick) })
+}
+
+func TestKeptDisklessSeeds(t *testing.T) {
+	withDiskless(t, func(t *testing.T) { playKept(t, keptDiskless) })
 }
 
 func TestKeptTieredSeeds(t *testing.T) {

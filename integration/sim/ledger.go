@@ -144,6 +144,9 @@ func (l *ledger) committedRecordsNeverChange(at protocol.Offset, e entry, how st
 	if l.mayLose(was.told) && !l.mayLose(e.told) {
 		was.epoch = -1 // it may have been lost, and written again at the same offset
 	}
+	if l.mayLose(e.told) && !l.mayLose(was.told) {
+		e.epoch = -1 // a deposed leader has its own copy of a retried record at that offset
+	}
 	was.value, was.epoch, was.told = e.value, max(was.epoch, e.epoch), max(was.told, e.told)
 	l.idempotentRecordsAreStoredOnce(at, e.value)
 }
