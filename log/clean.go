@@ -41,6 +41,11 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 		Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: batch.MaxDecompressed, Pace: pace,
 	}
 	o.End, o.Load = d.end, (&scanLoader{disk: l.dir().disk}).Load
+	// A replica that lags may have a value or an open transaction, and must still get the tombstone or the marker.
+	// If none lags now, all have the records below d.end, which was committed earlier.
+	if w, ok := l.observer.(ISRWatcher); ok {
+		o.IgnoreHorizons = w.UnderReplicated()
+	}
 	if c.Mirrored() {
 		last := d.segs[len(d.segs)-1]
 		newest, err := last.Newest()

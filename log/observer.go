@@ -24,6 +24,13 @@ type Replicator interface {
 	HighWatermark() (high protocol.Offset, stalled bool)
 }
 
+// ISRWatcher may be an Observer that knows the partition's other replicas. Without it the log counts as the only one.
+type ISRWatcher interface {
+	// UnderReplicated reports whether a replica is outside the ISR, and so may lack committed records. It is called
+	// with no lock held.
+	UnderReplicated() bool
+}
+
 // Mender may be an Observer that can have the log replaced.
 type Mender interface {
 	// Damaged says that some of l's records are bad, or cannot be read; Log.Damage tells which. The others are served as before. It is called by whoever has found them, with the log's token taken: it must not use the log.

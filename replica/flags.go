@@ -23,6 +23,8 @@ const (
 	completeLog
 	// servesZone: the topic is diskless, so each follower may stand in for the leader in its zone.
 	servesZone
+	// fullISR: every assigned replica is in the ISR.
+	fullISR
 )
 
 func (f *flags) has(bit flagBit) bool { return flagBit(f.bits.Load())&bit != 0 }

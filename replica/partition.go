@@ -60,6 +60,7 @@ var (
 	_ log.Observer   = (*observer)(nil)
 	_ log.Committer  = (*observer)(nil)
 	_ log.Replicator = (*observer)(nil)
+	_ log.ISRWatcher = (*observer)(nil)
 	_ log.Mender     = (*observer)(nil)
 )
 
@@ -86,6 +87,9 @@ func (o *observer) Damaged(l *log.Log) { (*Partition)(o).manager.mendings.found(
 
 // Committed bounds compaction.
 func (o *observer) Committed(*log.Log) protocol.Offset { return o.offsets().LastStable }
+
+// UnderReplicated keeps compaction from removing tombstones and markers.
+func (o *observer) UnderReplicated() bool { return !o.flags.has(fullISR) }
 
 // HighWatermark bounds retention.
 func (o *observer) HighWatermark() (high protocol.Offset, stalled bool) {
@@ -127,6 +131,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	p.durable.Store(t.log.Durable)
 	p.wasRestored.Store(t.restore != nil)
 	p.flags.set(inISR, slices.Contains(state.ISR, me))
+	p.flags.set(fullISR, len(state.ISR) == len(state.Replicas))
 	p.flags.set(servesZone, t.log.Diskless.Enabled)
 	p.spare = isSpare(state, me)
 	paced := p.pacedAs(state, &t)

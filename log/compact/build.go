@@ -28,12 +28,14 @@ type Options struct {
 	Aborted []segment.Aborted
 	// HorizonLag is how many milliseconds before Now a delete horizon must lie to count as passed.
 	HorizonLag int64
+	// IgnoreHorizons keeps tombstones and markers although their delete horizon has passed.
+	IgnoreHorizons bool
 	// Load is called before a span of a segment is read, unless it is nil.
 	Load func(*segment.Segment, segment.Span)
 }
 
 func (o *Options) horizonPassed(h *batch.Header) bool {
-	return h.Attributes.DeleteHorizon() && h.BaseTimestamp <= o.Now-o.HorizonLag
+	return !o.IgnoreHorizons && h.Attributes.DeleteHorizon() && h.BaseTimestamp <= o.Now-o.HorizonLag
 }
 
 var errCRC = errors.New("CRC is wrong")
