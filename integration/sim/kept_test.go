@@ -19,7 +19,6 @@ var keptReplicated = []uint64{1, 2, 3, 5, 603, 693, 806, 886, 16024, 20118, 2012
 
 // keptTiered is the same of tiered runs.
 var keptTiered = []uint64{
-	1379, // a replica outside the ISR has an open transaction whose marker is due for removal
 	1823, // a follower has diverged below its leader's log start offset
 	1959, // a follower lags behind its leader's cleaner
 	2051, // the entry of an empty log has to reach its end
