@@ -86,10 +86,11 @@ func ring(c *cluster) {
 	c.wantVoters(3) // so that all can stop in order
 }
 
-// wantVoters has the quorum grow or shrink to so many.
+// wantVoters has the quorum grow or shrink to so many. It asks the active controller, because a node that has been
+// cut off from that closes its clients' connections until its metadata has caught up.
 func (c *cluster) wantVoters(count int) {
 	c.Helper()
-	conn, err := dialRaw(c.nodes[0].kafka)
+	conn, err := dialRaw(c.active().kafka)
 	c.must(err, "dial")
 	defer conn.close()
 	c.must(conn.setBrokers("ottla.quorum.voters", fmt.Sprint(count)), "%d voters", count)
