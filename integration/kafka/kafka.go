@@ -136,6 +136,11 @@ func (l Libs) ProgramWith(ctx context.Context, options []string, classes, class 
 	return java(ctx, l.jars()+":"+classes, append(l.quick("256m"), options...), class, args)
 }
 
+// cleanOutput keeps the JVM's own warnings out of the standard output, which the suites parse. JVMs that start at the
+// same moment can also lock each other's file of performance data, and warn about that.
+var cleanOutput = []string{"-Xlog:disable", "-Xlog:all=warning:stderr", "-XX:-UsePerfData"}
+
 func java(ctx context.Context, classpath string, options []string, class string, args []string) *exec.Cmd {
-	return exec.CommandContext(ctx, "java", slices.Concat(options, []string{"-cp", classpath, class}, args)...)
+	words := slices.Concat(cleanOutput, options, []string{"-cp", classpath, class}, args)
+	return exec.CommandContext(ctx, "java", words...)
 }
