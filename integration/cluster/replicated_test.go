@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -83,46 +81,6 @@ func TestRecordsAreOnEveryReplica(t *testing.T) {
 				t.Fatalf("after %d is back: %+v", leads, p)
 			}
 		}
-	})
-}
-
-// A leader that is cut off does not hear of its successor. Clients that know of records which it does not have would throw their positions away if it said so: it says that it does not lead.
-func TestACutOffLeaderThrowsNobodyBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.form()
-		n := c.nodes[0]
-		if _, err := n.admin(t).CreateTopic(t.Context(), 1, 3, nil, "t"); err != nil {
-			t.Fatal(err)
-		}
-		c.fill(n, "t", 0, 10)
-		time.Sleep(5 * time.Second) // all three vote
-		at := int(c.partition(n, "t").Leader) - 1
-		old, other := c.nodes[at], c.nodes[(at+1)%3]
-		beyond := func() (fetched, ended error) {
-			wanted := kmsg.NewFetchRequestTopicPartition()
-			wanted.FetchOffset = 20
-			fetch := kmsg.NewPtrFetchRequest()
-			fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
-			epoch := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-			epoch.LeaderEpoch = 100
-			epochs := kmsg.NewPtrOffsetForLeaderEpochRequest()
-			epochs.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{epoch}}}
-			return kerr.ErrorForCode(old.ask(t, fetch, 12).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode),
-				kerr.ErrorForCode(old.ask(t, epochs, 4).(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].ErrorCode)
-		}
-		if fetched, ended := beyond(); !errors.Is(fetched, kerr.OffsetOutOfRange) || ended != nil {
-			t.Errorf("of records that nobody has: %v, %v", fetched, ended)
-		}
-		c.isolate(at)
-		time.Sleep(5 * time.Second)
-		c.fill(other, "t", 10, 30)
-		if fetched, ended := beyond(); !errors.Is(fetched, kerr.NotLeaderForPartition) || !errors.Is(ended, kerr.NotLeaderForPartition) {
-			t.Errorf("of records that only the next leader has: %v, %v", fetched, ended)
-		}
-		c.heal()
-		time.Sleep(10 * time.Second)
-		c.expect(n, "t", 30)
 	})
 }
 

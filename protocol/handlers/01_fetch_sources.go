@@ -14,6 +14,7 @@ package handlers
 
 import (
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"ottla/controller/image"
@@ -28,6 +29,8 @@ type fetchSources struct {
 	// resolvedBytes of the response come from shared objects. full says that there is no memory for more.
 	resolvedBytes int
 	full          bool
+	// caughtUp is nil unless a consumer is ahead of a leader's log (confirm_leader.go).
+	caughtUp *atomic.Bool
 }
 
 // readSource is what the sources keep about the read of one partition.
@@ -52,6 +55,9 @@ func (f *fetchCall) firstPass() {
 	f.read(len(f.postponed) == 0)
 	if f.zone.forwarding != nil {
 		f.checkPositions()
+	}
+	if f.caughtUp != nil {
+		f.startCatchUp()
 	}
 	if f.tiered != nil {
 		f.chooseOverdue()
@@ -80,8 +86,8 @@ func (f *fetchCall) readFromSource(r *fetchRead, o log.ReadOptions) (answered bo
 	}
 	if r.standsIn {
 		err = f.readAsZoneReplica(r, &o, o.Prefetch)
-	} else {
-		err = r.part.Read(o, &f.out)
+	} else if err = r.part.Read(o, &f.out); isAheadOfLog(o.From, f.out.Offsets, err) {
+		err = f.confirmAhead(r, o.Prefetch, err)
 	}
 	if err != nil && f.stall(r, o, err) {
 		return true, nil

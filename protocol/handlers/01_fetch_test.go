@@ -93,6 +93,13 @@ func TestFetchErrors(t *testing.T) {
 		p.CurrentLeaderEpoch = e
 		return p
 	}
+	quorumAnswers := func(err error) func(*broker, *kmsg.FetchRequest) {
+		return func(b *broker, _ *kmsg.FetchRequest) {
+			with(func() {
+				b.controller.decide = func(req kmsg.Request) (kmsg.Response, error) { return req.ResponseKind(), err }
+			})
+		}
+	}
 	breakDisk := func(b *broker, _ *kmsg.FetchRequest) { with(func() { b.p0.err = kerr.KafkaStorageError }) }
 	for _, tt := range []struct {
 		name    string
@@ -107,7 +114,10 @@ func TestFetchErrors(t *testing.T) {
 		{"deleted meanwhile", 10, func(b *broker, _ *kmsg.FetchRequest) { with(func() { b.partitions.deleted = true }) }, fetchOf("t", 0, 0), kerr.UnknownTopicOrPartition},
 		{"deleted meanwhile, by id", 13, func(b *broker, _ *kmsg.FetchRequest) { with(func() { b.partitions.deleted = true }) }, fetchOf("t", 0, 0), kerr.UnknownTopicOrPartition},
 		{"led elsewhere", 11, nil, fetchOf("t", 2, 0), kerr.NotLeaderForPartition},
-		{"out of range", 11, nil, fetchOf("t", 0, 1), kerr.OffsetOutOfRange},
+		{"out of range", 11, quorumAnswers(nil), fetchOf("t", 0, 1), kerr.OffsetOutOfRange},
+		{"out of range, without a quorum", 11, quorumAnswers(kerr.RequestTimedOut), fetchOf("t", 0, 1),
+			kerr.NotLeaderForPartition},
+		{"below the log start, which needs no quorum", 11, nil, fetchOf("t", 0, -1), kerr.OffsetOutOfRange},
 		{"fenced", 11, nil, withEpoch(4), kerr.FencedLeaderEpoch},
 		{"unknown epoch", 11, nil, withEpoch(6), kerr.UnknownLeaderEpoch},
 		{"denied", 11, func(b *broker, _ *kmsg.FetchRequest) { b.authorizer.deny(protocol.OpRead, protocol.ResourceTopic, "t") }, fetchOf("t", 0, 0), kerr.TopicAuthorizationFailed},

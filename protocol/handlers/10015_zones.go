@@ -80,11 +80,15 @@ func (h *Handlers) answerQuery(ctx context.Context, q *leaderQuery) (found log.T
 	case kmsg.Produce:
 		err = h.router().CheckNoAttempt(part, q.Partition, q.CurrentEpoch, q.Batch)
 	case kmsg.Fetch:
-		return checkPosition(part, q)
+		return h.checkPosition(part, q)
 	case kmsg.ListOffsets:
 		return awaitLookup(ctx, part, q)
 	case kmsg.OffsetForLeaderEpoch:
+		term := leadership{q.Partition.ID, q.Partition.Partition, part.Offsets().Epoch}
 		found.LeaderEpoch, found.Offset, err = part.EpochEnd(q.CurrentEpoch, q.Epoch)
+		if isUnknownEpoch(q.Epoch, found, err) && !(h.catchUp() && h.stillHas(term)) {
+			err = kerr.NotLeaderForPartition
+		}
 	case kmsg.DeleteRecords:
 		found.Offset, err = part.DeleteRecords(q.Offset)
 		if behind, ok := errors.AsType[tableBehind](err); ok {
@@ -105,13 +109,17 @@ func (h *Handlers) answerQuery(ctx context.Context, q *leaderQuery) (found log.T
 
 // checkPosition returns where a consumer diverges from the leader's log, or OFFSET_OUT_OF_RANGE. If neither is the
 // case, the zone replica lacks committed records and cannot be in the ISR, so the consumer must look for another.
-func checkPosition(leader Partition, q *leaderQuery) (log.TimestampOffset, error) {
+func (h *Handlers) checkPosition(leader Partition, q *leaderQuery) (log.TimestampOffset, error) {
 	var out log.ReadResult
 	err := leader.Read(log.ReadOptions{From: q.Offset, CurrentEpoch: q.CurrentEpoch, LastFetchedEpoch: q.Epoch}, &out)
 	if out.Range.Source != nil {
 		out.Range.Source.Release()
 	}
 	if !out.Diverging.Found && !errors.Is(err, kerr.OffsetOutOfRange) {
+		err = kerr.NotLeaderForPartition
+	}
+	term := leadership{q.Partition.ID, q.Partition.Partition, out.Offsets.Epoch}
+	if isAheadOfLog(q.Offset, out.Offsets, err) && !(h.catchUp() && h.stillHas(term)) {
 		err = kerr.NotLeaderForPartition
 	}
 	return log.TimestampOffset{Offset: out.Diverging.EndOffset, LeaderEpoch: out.Diverging.Epoch}, err

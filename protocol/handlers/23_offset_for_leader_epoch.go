@@ -10,9 +10,11 @@ package handlers
 //
 // A client's zone replica of a diskless partition asks the leader (zones_forward.go).
 //
-// Describe on the topic is enough, or ClusterAction as for a broker. Differs from Apache Kafka: nothing known.
+// Describe on the topic is enough, or ClusterAction as for a broker.
+// Differs from Apache Kafka: a leader answers -1 only after it has confirmed that it still leads (confirm_leader.go).
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/log"
@@ -32,7 +34,7 @@ func offsetForLeaderEpoch(r *request, req *kmsg.OffsetForLeaderEpochRequest) kms
 
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	var toLeaders forwarding
-	forwarded := map[*out]*forwardedQuery{}
+	forwarded, unconfirmed := map[*out]*forwardedQuery{}, map[*out]leadership{}
 	for _, t := range req.Topics {
 		answer := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		answer.Topic = t.Topic
@@ -45,7 +47,11 @@ func offsetForLeaderEpoch(r *request, req *kmsg.OffsetForLeaderEpochRequest) kms
 			var end log.TimestampOffset
 			part, err := r.leader(topic, allowed, p.Partition)
 			if err == nil {
+				term := leadership{topic.ID, p.Partition, part.Offsets().Epoch}
 				end.LeaderEpoch, end.Offset, err = part.EpochEnd(current, wanted)
+				if isUnknownEpoch(wanted, end, err) {
+					unconfirmed[o] = term
+				}
 			} else if allowed {
 				query := leaderQuery{API: kmsg.OffsetForLeaderEpoch, CurrentEpoch: current, Epoch: wanted}
 				if q := r.forwardIfZoned(&toLeaders, r.call, img, topic, p.Partition, query); q != nil {
@@ -57,11 +63,19 @@ func offsetForLeaderEpoch(r *request, req *kmsg.OffsetForLeaderEpochRequest) kms
 		}
 		resp.Topics = append(resp.Topics, answer)
 	}
-	if toLeaders == nil {
+	if toLeaders == nil && len(unconfirmed) == 0 {
 		return resp
 	}
-	send := func(done func(struct{}, error)) { r.sendForwarded(toLeaders, 0, func() { done(struct{}{}, nil) }) }
-	return await(r, defaultTimeout, send, func(struct{}, error) kmsg.Response {
+	h := r.Handlers
+	send := func(done func(caughtUp bool, _ error)) {
+		h.sendForwarded(toLeaders, 0, func() { done(len(unconfirmed) > 0 && h.catchUp(), nil) })
+	}
+	return await(r, defaultTimeout, send, func(caughtUp bool, _ error) kmsg.Response {
+		for o, term := range unconfirmed {
+			if !caughtUp || !h.stillHas(term) {
+				set(o, noTimestampOffset, kerr.NotLeaderForPartition)
+			}
+		}
 		for o, q := range forwarded {
 			end, err := q.result()
 			set(o, end, err)
