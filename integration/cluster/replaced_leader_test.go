@@ -17,13 +17,12 @@ import (
 	"ottla/protocol"
 )
 
-// fetchError fetches from topic t as a client without leader epochs in its metadata does.
-func (n *node) fetchError(t *testing.T, rack string, offset int64, lastEpoch int32) error {
+// fetchError fetches from topic t. An epoch of -1 is none.
+func (n *node) fetchError(t *testing.T, offset int64, currentEpoch, lastEpoch int32) error {
 	t.Helper()
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.FetchOffset, p.LastFetchedEpoch = offset, lastEpoch
+	p.FetchOffset, p.CurrentLeaderEpoch, p.LastFetchedEpoch = offset, currentEpoch, lastEpoch
 	req := kmsg.NewPtrFetchRequest()
-	req.Rack = rack
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	return kerr.ErrorForCode(n.ask(t, req, 12).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode)
 }
@@ -38,7 +37,7 @@ func (n *node) askAhead(t *testing.T) (offset, lastEpoch, epochEnd error) {
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{
 		{Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}},
 	}
-	return n.fetchError(t, "", 20, -1), n.fetchError(t, "", 5, 100),
+	return n.fetchError(t, 20, -1, -1), n.fetchError(t, 5, -1, 100),
 		kerr.ErrorForCode(n.ask(t, req, 4).(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
@@ -118,8 +117,8 @@ func TestALeaderWithLateMetadataResetsNoConsumer(t *testing.T) {
 	}
 }
 
-// A client without a rack was never sent to a follower, so it takes the broker that it asks for the leader.
-func TestAFormerLeaderResetsNoConsumerWithoutARack(t *testing.T) {
+// A client that sends no leader epoch may take a follower for the leader.
+func TestAFormerLeaderResetsNoConsumerWithoutAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.form()
@@ -132,8 +131,9 @@ func TestAFormerLeaderResetsNoConsumerWithoutARack(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		c.nodes[2].expectNotLeader(t)
-		if err := c.nodes[2].fetchError(t, "a", 20, -1); !errors.Is(err, kerr.OffsetOutOfRange) {
-			t.Errorf("with a rack: %v", err)
+		epoch := c.partition(n, "t").LeaderEpoch
+		if err := c.nodes[2].fetchError(t, 20, epoch, -1); !errors.Is(err, kerr.OffsetOutOfRange) {
+			t.Errorf("with the current epoch: %v", err)
 		}
 		n.expectOutOfRange(t)
 	})

@@ -40,7 +40,7 @@ package handlers
 // Differs from Apache Kafka: the answer by which a client goes beyond its quota is sent, where Kafka sends none that would. max_wait_ms beyond five minutes counts as five minutes, and a node that is short of memory does not let a fetch wait. Answers hold whole batches only, where Kafka cuts the last one off at the limit and clients drop the piece. An unknown isolation level is INVALID_REQUEST instead
 // of UNKNOWN_SERVER_ERROR. zstd batches are sent to clients before v10, which cannot read them, where Kafka answers UNSUPPORTED_COMPRESSION_TYPE: batches are not looked at here.
 // A consumer that is ahead of the log gets OFFSET_OUT_OF_RANGE only from a confirmed leader, or from a follower if it
-// names a rack. Otherwise it gets NOT_LEADER_OR_FOLLOWER (confirm_leader.go).
+// names the current leader epoch. Otherwise it gets NOT_LEADER_OR_FOLLOWER (confirm_leader.go).
 // Only the principal that opened a fetch session can use or close it.
 // Batches that compaction has emptied are omitted, except the last visible one (see log.Log.Fetch).
 // With protocol.FetchCheckedTag they are sent, and every batch is checked first.
@@ -437,6 +437,9 @@ func (f *fetchCall) fail(r *fetchRead, topic *image.Topic, err error) {
 	}
 	if topic != nil && f.c.Version >= leadersSince && (errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.FencedLeaderEpoch)) {
 		r.result.CurrentLeader, f.leaders = f.h.currentLeader(f.leaders, topic.ID, r.asked.Index, f.c)
+		if r.part != nil && r.result.CurrentLeader.ID == f.h.Broker && errors.Is(err, kerr.NotLeaderForPartition) {
+			r.result.CurrentLeader = wire.CurrentLeader{} // an unconfirmed leader: the client needs new metadata
+		}
 	}
 }
 

@@ -29,7 +29,8 @@ type fetchSources struct {
 	// resolvedBytes of the response come from shared objects. full says that there is no memory for more.
 	resolvedBytes int
 	full          bool
-	// caughtUp is nil unless a consumer is ahead of a leader's log (confirm_leader.go).
+	// caughtUp is nil unless the consumer is ahead of a leader's log. It becomes true once this node has the quorum's
+	// metadata (confirm_leader.go).
 	caughtUp *atomic.Bool
 }
 

@@ -115,7 +115,7 @@ func TestFetchErrors(t *testing.T) {
 		{"deleted meanwhile, by id", 13, func(b *broker, _ *kmsg.FetchRequest) { with(func() { b.partitions.deleted = true }) }, fetchOf("t", 0, 0), kerr.UnknownTopicOrPartition},
 		{"led elsewhere", 11, nil, fetchOf("t", 2, 0), kerr.NotLeaderForPartition},
 		{"out of range", 11, quorumAnswers(nil), fetchOf("t", 0, 1), kerr.OffsetOutOfRange},
-		{"out of range, without a quorum", 11, quorumAnswers(kerr.RequestTimedOut), fetchOf("t", 0, 1),
+		{"out of range, without a quorum", 16, quorumAnswers(kerr.RequestTimedOut), fetchOf("t", 0, 1),
 			kerr.NotLeaderForPartition},
 		{"below the log start, which needs no quorum", 11, nil, fetchOf("t", 0, -1), kerr.OffsetOutOfRange},
 		{"fenced", 11, nil, withEpoch(4), kerr.FencedLeaderEpoch},
@@ -139,6 +139,9 @@ func TestFetchErrors(t *testing.T) {
 			got := fetched(t, ask[*kmsg.FetchResponse](b.dial(t), tt.version, req))
 			if got.ErrorCode != tt.want.Code || got.HighWatermark != -1 || got.LastStableOffset != -1 || got.LogStartOffset != -1 || len(got.RecordBatches) != 0 {
 				t.Errorf("got %+v, want code %d", got, tt.want.Code)
+			}
+			if tt.want == kerr.NotLeaderForPartition && got.CurrentLeader.LeaderID == int32(self) {
+				t.Error("the broker refuses, and names itself as the leader")
 			}
 		})
 	}

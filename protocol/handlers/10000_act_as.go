@@ -19,7 +19,7 @@ import (
 	"ottla/protocol/server"
 )
 
-// catchUpTimeout bounds a quorumBarrier. Without a quorum the node goes on with the metadata that it has.
+// catchUpTimeout bounds the wait for a quorumBarrier, which does not complete without a quorum.
 const catchUpTimeout = time.Second
 
 var (

@@ -1,18 +1,15 @@
 package handlers
 
-// A consumer that is ahead of a log gives up its position when it is told so, and processes records twice. But the log
-// may be that of a leader that has not yet heard of its successor: a slow disk delays a node's metadata while its
-// heartbeats go on. So a broker gives that answer only after it has caught up with the quorum and still leads.
+// A consumer that gets OFFSET_OUT_OF_RANGE resets its position, and may process records twice. A leader that has not
+// yet heard of its successor lacks the newest records: a slow disk delays a node's metadata while its heartbeats go on.
+// So a leader tells a consumer that it is ahead of the log only after it has caught up with the quorum and still leads.
 
 import (
-	"context"
 	"errors"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/base/async"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -22,16 +19,6 @@ type leadership struct {
 	topic     protocol.TopicID
 	partition int32
 	epoch     protocol.LeaderEpoch
-}
-
-// catchUp waits for a quorumBarrier, and reports whether it has completed in time.
-func (h *Handlers) catchUp() bool {
-	ctx, cancel := context.WithTimeout(context.Background(), catchUpTimeout)
-	defer cancel()
-	_, err := async.AwaitResult(ctx, func(done func(kmsg.Response, error)) {
-		h.Controller.Submit(protocol.Itself, quorumBarrier(), done)
-	})
-	return err == nil
 }
 
 // stillHas reports whether a leadership is the current one in this node's metadata.
@@ -50,10 +37,11 @@ func isUnknownEpoch(wanted protocol.LeaderEpoch, end log.TimestampOffset, err er
 	return err == nil && wanted >= 0 && end.Offset == protocol.NoOffset
 }
 
-// confirmAhead decides what a consumer that is ahead of the log is told. A nil result is an empty read, which the
-// second pass replaces.
+// confirmAhead decides what a consumer that is ahead of the log is told. A nil result is an empty read, which stands
+// until the next pass, or until the next fetch if this one cannot wait.
 func (f *fetchCall) confirmAhead(r *fetchRead, canWait bool, outOfRange error) error {
 	isLeader := f.h.stillHas(leadership{r.asked.ID, r.asked.Index, f.out.Offsets.Epoch})
+	p := f.img.Partition(r.asked.ID, r.asked.Index)
 	switch {
 	case isLeader && canWait:
 		if f.caughtUp == nil {
@@ -63,8 +51,8 @@ func (f *fetchCall) confirmAhead(r *fetchRead, canWait bool, outOfRange error) e
 		return nil
 	case isLeader && f.caughtUp != nil && f.caughtUp.Load():
 		return outOfRange
-	case f.out.Offsets.Epoch == protocol.NoLeaderEpoch && f.rack != "" && f.caughtUp == nil:
-		return outOfRange // a consumer that was sent to a follower goes back to the leader (KIP-392)
+	case p != nil && p.Leader != f.h.Broker && p.LeaderEpoch == r.asked.CurrentLeaderEpoch:
+		return outOfRange // the consumer knows that it asks a follower, and goes back to the leader (KIP-392)
 	}
 	return kerr.NotLeaderForPartition
 }

@@ -30,6 +30,7 @@ type Handlers struct {
 	skipped                   skippedReads
 	// forwarded counts the queries that wait for the leaders of diskless partitions.
 	forwarded atomic.Int64
+	barriers  sharedBarriers
 	guesses   guessLimit
 	inquiring sync.Map // by tag, an *atomic.Int32 that counts the running inquiries
 
