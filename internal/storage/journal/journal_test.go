@@ -376,6 +376,30 @@ func TestTheMetadataPrecedesCommitsAndMarks(t *testing.T) {
 	}
 }
 
+func TestTheMarksOfADeletedTopicStayForTwoRunsOfThePruner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.elect(orders, 1)
+		j := c.journal(1)
+		c.round(j)
+		c.apply(record.Of(&record.TopicDeletion{TopicId: orders.ID[:]}))
+		c.round(j)
+		isMarkedAfter := func(pause time.Duration) bool {
+			time.Sleep(pause)
+			c.logs[catalogShard].commit("a") // so that the round writes a manifest
+			c.round(j)
+			_, marked := c.view().Position(orders)
+			return marked
+		}
+		if !isMarkedAfter(2*pruneInterval - time.Second) {
+			t.Error("the mark is gone while an older image may have the topic")
+		}
+		if isMarkedAfter(2 * time.Second) {
+			t.Error("the mark outlasts the images that have the topic")
+		}
+	})
+}
+
 func TestANewInternalPartitionIsToldFromALostOne(t *testing.T) {
 	c := newCluster(t)
 	id := protocol.TopicID{9}

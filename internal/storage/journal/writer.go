@@ -269,6 +269,10 @@ func (w *writer) read(l Log, from, limit protocol.Offset) (chunk, error) {
 	return k, nil
 }
 
+// deletedMarkTime is how long the marks of a deleted topic stay in every manifest. Only a restore that falls back on an
+// older image needs them, and the pruner deletes such images, and the rest of the topic's journal, within two runs.
+const deletedMarkTime = 2 * pruneInterval
+
 // readMarks notes where the led partitions without pointers stand, and forgets deleted topics.
 func (w *writer) readMarks(img *image.Image) {
 	now := time.Now().UnixMilli()
@@ -276,7 +280,7 @@ func (w *writer) readMarks(img *image.Image) {
 		switch state := img.Partition(p.ID, p.Partition); {
 		case k.untilMs == 0 && (state == nil || state.Leader != w.j.o.BrokerID):
 			w.freeze(p)
-		case state == nil && now-k.untilMs > copyInterval.Milliseconds(): // a restore no longer knows the topic
+		case state == nil && now-k.untilMs > deletedMarkTime.Milliseconds():
 			delete(w.manifest.marks, p)
 		}
 	}
