@@ -392,10 +392,10 @@ func TestTheMarksOfADeletedTopicStayForTwoRunsOfThePruner(t *testing.T) {
 			return marked
 		}
 		if !isMarkedAfter(2*pruneInterval - time.Second) {
-			t.Error("the mark is gone while an older image may have the topic")
+			t.Error("the mark is gone before the second run")
 		}
 		if isMarkedAfter(2 * time.Second) {
-			t.Error("the mark outlasts the images that have the topic")
+			t.Error("the mark outlasts the second run")
 		}
 	})
 }

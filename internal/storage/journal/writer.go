@@ -269,8 +269,9 @@ func (w *writer) read(l Log, from, limit protocol.Offset) (chunk, error) {
 	return k, nil
 }
 
-// deletedMarkTime is how long the marks of a deleted topic stay in every manifest. Only a restore that falls back on an
-// older image needs them, and the pruner deletes such images, and the rest of the topic's journal, within two runs.
+// deletedMarkTime is how long after its last reading the mark of a deleted topic stays in every manifest. That is as
+// long as the pruner normally leaves the rest of the topic's journal. A restore that brings the topic back, from the
+// backup or past a damaged image, takes the last end offsets from the marks, and without them calls its loss unknown.
 const deletedMarkTime = 2 * pruneInterval
 
 // readMarks notes where the led partitions without pointers stand, and forgets deleted topics.
