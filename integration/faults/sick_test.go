@@ -11,12 +11,16 @@ import (
 	model "ottla/integration/volume"
 )
 
+// staleTime is how long a node without metadata refuses clients before it asks to be fenced.
+const staleTime = 10 * time.Second
+
 // sickness is one way in which a node of three is sick, and what must come of it.
 type sickness struct {
 	id, name string
 	needs    need // besides modelled volumes and hosts; may be nil
 	inject   func(e *episode)
 	causes   []string         // for which the node may step aside
+	isStale  bool             // the node gets no metadata, and so asks to be fenced after staleTime
 	then     func(e *episode) // goes on when the node has stepped aside; may be nil
 	once     bool             // there is no second case in which the sick node is the active controller
 }
@@ -38,10 +42,10 @@ func sicknesses() []sickness {
 		{id: "sick-1s", name: "syncs take 1 s", inject: slowDisk(time.Second), causes: verySlow},
 		{id: "sick-cpu", name: "it gets 3 % of a core", needs: cpuCgroups, causes: []string{"cpu_starved"},
 			inject: func(e *episode) { e.starve(e.sick, 3) }},
-		{id: "sick-hung", name: "its disk hangs", causes: []string{"disk_stalled"},
+		{id: "sick-hung", name: "its disk hangs", causes: []string{"disk_stalled"}, isStale: true,
 			inject: func(e *episode) { e.hangDisk(e.sick) }},
 		{id: "sick-unreachable", name: "its peers cannot reach it", needs: routingRules, causes: []string{"unreachable"},
-			inject: func(e *episode) { e.firewall(e.sick) }},
+			isStale: true, inject: func(e *episode) { e.firewall(e.sick) }},
 		{id: "sick-link", name: "its link to one broker is cut", causes: []string{"link_cut"},
 			inject: (*episode).cutOneLink},
 		{id: "sick-delay", name: "its network adds 100 ms", needs: taps, causes: []string{"network_slow"},
@@ -273,8 +277,9 @@ func (e *episode) prolong() {
 // judgeEvents fails the case if a healthy node has stepped aside or was fenced, if the sick one has done so for a
 // wrong cause, or if it has returned while it is sick.
 func (e *episode) judgeEvents() {
-	for _, event := range slices.DeleteFunc(e.witness.brokerEvents(), e.isOfCrash) {
-		isExpected := slices.Contains(e.sickness.causes, event.what) || (e.mayBeFenced && event.what == wasFenced)
+	for i, event := range slices.DeleteFunc(e.witness.brokerEvents(), e.isOfCrash) {
+		mayBeFenced := e.mayBeFenced || (e.sickness.isStale && i > 0 && event.at.Sub(e.began) >= staleTime)
+		isExpected := slices.Contains(e.sickness.causes, event.what) || (mayBeFenced && event.what == wasFenced)
 		if event.broker != e.sick.number || !isExpected {
 			e.Errorf("want only node %d with %v, but: %s", e.sick.number, e.sickness.causes, event.line)
 		}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ type brokerEvent struct {
 	broker int32
 	what   string
 	line   string
+	at     time.Time
 }
 
 func (e brokerEvent) isStepAside() bool { return e.what != wasFenced && e.what != hasReturned }
@@ -47,6 +49,9 @@ func (n *node) brokerEvents() (events []brokerEvent) {
 		id, err := strconv.ParseInt(match[2], 10, 32)
 		n.rig.must(err, "%s", match[0])
 		e := brokerEvent{broker: int32(id), what: match[3], line: match[0]}
+		stamp, _, _ := strings.Cut(strings.TrimPrefix(e.line, "time="), " ")
+		e.at, err = time.Parse(time.RFC3339, stamp)
+		n.rig.must(err, "%s", e.line)
 		switch match[1] {
 		case "is down;":
 			e.what = wasFenced
