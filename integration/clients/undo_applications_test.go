@@ -65,7 +65,8 @@ type orderApplications struct {
 	stopping atomic.Bool
 	sent     atomic.Int64
 	// stopFranz closes the franz-go clients.
-	stopFranz func()
+	stopFranz    func()
+	startStreams func()
 }
 
 func startOrderApplications(ctx context.Context, t *testing.T, seeds []string) *orderApplications {
@@ -78,7 +79,9 @@ func startOrderApplications(ctx context.Context, t *testing.T, seeds []string) *
 	libs, servers := kafkaLibs(t), strings.Join(seeds, ",")
 	classes := compiled(t, libs)
 	a.start(libs.Program(ctx, classes, "Orders", servers))
-	a.start(libs.Program(ctx, classes, "Orders", servers, t.TempDir()))
+	stateDir := t.TempDir()
+	a.startStreams = func() { a.start(libs.Program(ctx, classes, "Orders", servers, stateDir)) }
+	a.startStreams()
 	python, err := kafka.Python(ctx)
 	if err != nil {
 		t.Fatal(err)

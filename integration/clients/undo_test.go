@@ -46,6 +46,7 @@ func deleteAndRestoreOrders(t *testing.T, kill bool) {
 	c.kafkaTopics("--delete", "--topic", "orders")
 	time.Sleep(time.Minute)
 	t.Logf("acknowledged at the start %v, and before the restore %v", from, a.acknowledged())
+	streamsStopped := a.streamsMissedItsTopic()
 	restore := startMember(t, exec.CommandContext(ctx, process.Binary, "topic", "restore", "orders",
 		"-b", strings.Join(seeds, ",")), "")
 	if kill {
@@ -60,6 +61,13 @@ func deleteAndRestoreOrders(t *testing.T, kill bool) {
 	}
 	a.stopFranz()
 	a.startFranz()
+	if streamsStopped {
+		t.Log("the deletion has stopped the Streams application")
+		if !strings.Contains(restore.String(), "Kafka Streams") {
+			t.Error("the command does not name Kafka Streams")
+		}
+		a.startStreams()
+	}
 	a.awaitProgress("after the restore")
 	a.stopProducing()
 	a.await("at the end", func() []string {
@@ -68,6 +76,19 @@ func deleteAndRestoreOrders(t *testing.T, kill bool) {
 	})
 	a.expectStoredOnce(c.run("consume orders --exit-at-end")) // an aborted value is never acknowledged
 	t.Log(c.run("cluster health"))
+}
+
+// streamsMissedItsTopic reports whether Kafka Streams has stopped, as it does if it looks for its source topic between
+// the deletion and the moment at which another client creates the topic again.
+func (b *orderBook) streamsMissedItsTopic() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for text := range b.errors {
+		if strings.HasPrefix(text, "streams has stopped") && strings.Contains(text, "MissingSourceTopicException") {
+			return true
+		}
+	}
+	return false
 }
 
 func (a *orderApplications) killDuringSwap(b *broker) {

@@ -91,8 +91,9 @@ func AwaitSwap(
 }
 
 // ClientAdvice says which clients do not follow a topic that has been deleted and restored.
-const ClientAdvice = "Restart franz-go clients that fail with UNKNOWN_TOPIC_ID, and exactly-once applications and " +
-	"librdkafka 1.x producers that have stopped. Other Java and librdkafka clients go on by themselves."
+const ClientAdvice = "Restart franz-go clients that fail with UNKNOWN_TOPIC_ID, and Kafka Streams applications, " +
+	"exactly-once applications and librdkafka 1.x producers that have stopped. Other Java and librdkafka clients go " +
+	"on by themselves."
 
 // DescribeOutcome returns the sentences that an operator needs after a swap.
 func DescribeOutcome(o topicrestore.Outcome, name string) (notes []string) {
