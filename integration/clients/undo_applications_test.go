@@ -61,7 +61,7 @@ type orderApplications struct {
 	t        *testing.T
 	ctx      context.Context
 	seeds    []string
-	inputs   []io.Writer
+	inputs   []io.Writer // of the programs that produce
 	stopping atomic.Bool
 	sent     atomic.Int64
 	// stopFranz closes the franz-go clients.
@@ -78,7 +78,7 @@ func startOrderApplications(ctx context.Context, t *testing.T, seeds []string) *
 	}
 	libs, servers := kafkaLibs(t), strings.Join(seeds, ",")
 	classes := compiled(t, libs)
-	a.start(libs.Program(ctx, classes, "Orders", servers))
+	a.inputs = append(a.inputs, a.start(libs.Program(ctx, classes, "Orders", servers)))
 	stateDir := t.TempDir()
 	a.startStreams = func() { a.start(libs.Program(ctx, classes, "Orders", servers, stateDir)) }
 	a.startStreams()
@@ -86,13 +86,13 @@ func startOrderApplications(ctx context.Context, t *testing.T, seeds []string) *
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.start(exec.CommandContext(ctx, python, "testdata/orders.py", servers))
+	a.inputs = append(a.inputs, a.start(exec.CommandContext(ctx, python, "testdata/orders.py", servers)))
 	a.startFranz()
 	go a.consume(ctx, "streams", a.client(kgo.ConsumeTopics("shipped"), kgo.FetchIsolationLevel(kgo.ReadCommitted())))
 	return a
 }
 
-func (a *orderApplications) start(cmd *exec.Cmd) {
+func (a *orderApplications) start(cmd *exec.Cmd) io.Writer {
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		a.t.Fatal(err)
@@ -104,13 +104,13 @@ func (a *orderApplications) start(cmd *exec.Cmd) {
 	if err := cmd.Start(); err != nil {
 		a.t.Fatal(err)
 	}
-	a.inputs = append(a.inputs, input)
 	go func() {
 		for lines := bufio.NewScanner(output); lines.Scan(); {
 			a.report(lines.Text())
 		}
 		a.report(fmt.Sprintf("error %s has ended: %v", cmd.Path, cmd.Wait()))
 	}()
+	return input
 }
 
 func (a *orderApplications) client(opts ...kgo.Opt) *kgo.Client {
