@@ -45,7 +45,7 @@ func (n *node) expectOutOfRange(t *testing.T) {
 	t.Helper()
 	offset, lastEpoch, epochEnd := n.askAhead(t)
 	if !errors.Is(offset, kerr.OffsetOutOfRange) || !errors.Is(lastEpoch, kerr.OffsetOutOfRange) || epochEnd != nil {
-		t.Errorf("for records that nobody has: %v, %v, %v", offset, lastEpoch, epochEnd)
+		t.Errorf("for records that no replica has: %v, %v, %v", offset, lastEpoch, epochEnd)
 	}
 }
 

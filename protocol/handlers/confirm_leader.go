@@ -37,7 +37,7 @@ func isUnknownEpoch(wanted protocol.LeaderEpoch, end log.TimestampOffset, err er
 	return err == nil && wanted >= 0 && end.Offset == protocol.NoOffset
 }
 
-// confirmAhead decides what a consumer that is ahead of the log is told. A nil result is an empty read, which stands
+// confirmAhead returns the error for a consumer that is ahead of the log. Nil means an empty read, which is the result
 // until the next pass, or until the next fetch if this one cannot wait.
 func (f *fetchCall) confirmAhead(r *fetchRead, canWait bool, outOfRange error) error {
 	isLeader := f.h.stillHas(leadership{r.asked.ID, r.asked.Index, f.out.Offsets.Epoch})
