@@ -59,9 +59,14 @@ func kcatCodecs() []step {
 			step{name: "kcat: read bit by bit, " + codec, tool: kcat, args: "-b $B -C -p 0 -o 1900 -e -q -f %o,%k\\n -X fetch.message.max.bytes=1000 -X fetch.max.bytes=1000000 -t " + topic},
 		)
 	}
+	// If the metadata arrives before kcat has read its input, librdkafka refuses the record at once and in other words.
+	// The next two steps are repeated in that case.
+	const deliveryReport = "Delivery failed"
 	return append(steps,
-		step{name: "kcat: a partition that is not there", tool: kcat, stdin: "x\n", args: "-b $B -P -t " + kcatTopic + " -p 9 -X message.timeout.ms=3000"},
-		step{name: "kcat: a topic that is none", tool: kcat, stdin: "x\n", args: "-b $B -P -t kr/none -p 0 -X message.timeout.ms=3000"},
+		step{name: "kcat: a partition that is not there", tool: kcat, stdin: "x\n", settles: deliveryReport,
+			args: "-b $B -P -t " + kcatTopic + " -p 9 -X message.timeout.ms=3000"},
+		step{name: "kcat: a topic that is none", tool: kcat, stdin: "x\n", settles: deliveryReport,
+			args: "-b $B -P -t kr/none -p 0 -X message.timeout.ms=3000"},
 		step{name: "kcat: topic of small records", tool: topics, args: "--bootstrap-server $B --create --topic kr-small --config max.message.bytes=1000"},
 		step{name: "kcat: idempotent, too large", tool: kcat, stdin: strings.Repeat("x", 3000), args: "-b $B -P -t kr-small -p 0 -X enable.idempotence=true"},
 		step{name: "kcat: batches too large", tool: kcat, stdin: strings.Repeat(strings.Repeat("x", 400)+"\n", 10), args: "-b $B -P -t kr-small -p 0 -X linger.ms=500"},

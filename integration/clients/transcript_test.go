@@ -72,21 +72,34 @@ func (r *reader) read(s step) string {
 	case s.alone:
 		return run(r.tools.Libs.Tool(ctx, "256m", s.tool, args...), s.stdin)
 	case s.tool == kcat || filepath.IsAbs(s.tool):
-		return run(exec.CommandContext(ctx, s.tool, args...), s.stdin)
+		return s.askUntilSettled(func() (string, bool) {
+			return run(exec.CommandContext(ctx, s.tool, args...), s.stdin), ctx.Err() == nil
+		})
 	case s.tool == librdkafka:
 		return run(exec.CommandContext(ctx, "/usr/bin/python3", append([]string{librdkafka}, args...)...), "") // the one that has Debian's packages
 	default:
-		said, code, err := r.tools.Run(ctx, s.stdin, s.tool, args)
-		for began, look := time.Now(), time.Tick(50*time.Millisecond); err == nil && !strings.Contains(string(said), s.settles) && time.Since(began) < settleWithin; {
-			<-look
-			said, code, err = r.tools.Run(ctx, s.stdin, s.tool, args)
-		}
+		said := s.askUntilSettled(func() (string, bool) {
+			out, code, err := r.tools.Run(ctx, s.stdin, s.tool, args)
+			return ended(string(out), code, err), err == nil
+		})
 		if len(r.nodes) > 1 && changes.MatchString(s.args) {
 			r.nodes.settle(ctx)
 		}
-		return ended(string(said), code, err)
+		return said
 	}
 	return ""
+}
+
+// askUntilSettled repeats ask until its output contains s.settles, the tool cannot run or the time is up. It returns
+// the last output.
+func (s step) askUntilSettled(ask func() (said string, ran bool)) string {
+	said, ran := ask()
+	deadline, tick := time.Now().Add(settleWithin), time.Tick(50*time.Millisecond)
+	for ran && !strings.Contains(said, s.settles) && time.Now().Before(deadline) {
+		<-tick
+		said, ran = ask()
+	}
+	return said
 }
 
 // changes finds the invocations that change metadata.
