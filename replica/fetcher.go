@@ -31,6 +31,7 @@ func (l *link) use(ctx context.Context, c *client.Conn) {
 	}
 	l.up.Store(true)
 	defer l.up.Store(false)
+	defer l.buffers.releaseAll()
 	replies := make(chan reply, maxCalls)
 	done := func(body []byte, err error) { replies <- reply{body, err} }
 	calls := context.WithoutCancel(ctx) // they end with the connection
@@ -110,7 +111,7 @@ func (f *fetcher) take(r reply) error {
 	l := f.session.link
 	l.silence.end()
 	err := f.session.Take(r.body)
-	l.memory.put(r.body)
+	l.buffers.put(r.body, time.Now())
 	l.manager.store.Settle()
 	f.heard = time.Now()
 	l.silence.begin(f.heard)

@@ -107,7 +107,7 @@ type link struct {
 	wake    chan struct{} // one token: there is something to tell
 	follows atomic.Int64  // partitions
 	up      atomic.Bool   // it has a connection, which ends if the leader is silent
-	memory  memory
+	buffers replyBuffers
 	silence leaderSilence
 
 	// Its goroutine's.
@@ -123,38 +123,10 @@ type link struct {
 	acknowledgements []*follow // those that have fetched ahead, and flushed since
 }
 
-// memory is used again for large replies: they come all the time, and would keep the collector busy.
-type memory struct {
-	mu   sync.Mutex
-	free [][]byte
-}
-
-// usual is what large replies take; larger ones are rare.
-const usual = maxReply + 64<<10
-
-func (m *memory) take(size int) []byte {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if n := len(m.free); n > 0 && size <= usual {
-		b := m.free[n-1]
-		m.free = m.free[:n-1]
-		return b
-	}
-	return make([]byte, max(size, usual))
-}
-
-func (m *memory) put(b []byte) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if cap(b) == usual && len(m.free) < maxCalls {
-		m.free = append(m.free, b[:usual])
-	}
-}
-
 func newLink(m *Manager, leader protocol.BrokerID) *link {
 	l := &link{manager: m, leader: leader, wake: make(chan struct{}, 1)}
 	o := m.leaders.Connection
-	o.ClientID, o.MaxReply, o.Memory = "ottla-replica", maxReply+replyOverhead, l.memory.take
+	o.ClientID, o.MaxReply, o.Memory = "ottla-replica", maxReply+replyOverhead, l.buffers.take
 	l.peer = client.NewPeer(client.PeerOptions{Options: o, Target: l.target, Use: l.use, Backoff: 10 * time.Millisecond, MaxBackoff: 250 * time.Millisecond, Logger: m.logger.With("purpose", "replica")})
 	return l
 }
