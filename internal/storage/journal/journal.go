@@ -163,14 +163,7 @@ func (j *Journal) Run(ctx context.Context) error {
 	var background sync.WaitGroup
 	background.Go(func() { j.keepBeating(ctx) }) // apart from the rounds, which may take long
 	background.Go(func() { j.checkInBackground(ctx) })
-	background.Go(func() {
-		for pause := pruneInterval; retry.Sleep(ctx, pause); {
-			pause = pruneInterval
-			if errors.Is(j.prune(ctx), errDamaged) { // to see soon that it is repaired
-				pause = j.checkPause()
-			}
-		}
-	})
+	background.Go(func() { j.keepPruning(ctx) })
 	for ctx.Err() == nil {
 		began := time.Now()
 		j.awaitRound(ctx, began, j.round(ctx, false))
@@ -321,6 +314,18 @@ func (j *Journal) noteRound(began time.Time, err error) {
 		j.o.Logger.Warn("cannot upload the journal, so a restore would lack recent changes; retrying", "error", err)
 	case err == nil && before != nil:
 		j.o.Logger.Info("the journal is up to date again")
+	}
+}
+
+// keepPruning leaves pruneInterval between two runs. It tries again sooner if there was no run, so that a short
+// absence of the designated broker does not cost a whole interval, and after damage, to see soon that it is repaired.
+func (j *Journal) keepPruning(ctx context.Context) {
+	for pause := pruneInterval; retry.Sleep(ctx, pause); {
+		before := j.pruner.runs
+		err := j.prune(ctx)
+		if pause = pruneInterval; j.pruner.runs == before || errors.Is(err, errDamaged) {
+			pause = j.checkPause()
+		}
 	}
 }
 

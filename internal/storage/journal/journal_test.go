@@ -293,6 +293,38 @@ func TestSupersededObjectsAreDeletedAndNoOthers(t *testing.T) {
 	})
 }
 
+func TestAMissedRunOfThePrunerIsMadeUpSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		setFenced := func(fenced bool) {
+			c.apply(record.Of(&record.BrokerFencing{Id: 1, Epoch: int64(c.img.Broker(1).Epoch), Fenced: fenced}))
+		}
+		j := c.journal(1)
+		for range keptImages + 1 {
+			c.apply(registration(2, 2)) // for a new image
+			c.round(j)
+		}
+		oldest := slices.Min(c.store.Keys(imagesPrefix))
+		go j.keepPruning(t.Context())
+		isKeptAfter := func(pause time.Duration) bool {
+			time.Sleep(pause)
+			synctest.Wait()
+			return slices.Contains(c.store.Keys(imagesPrefix), oldest)
+		}
+		setFenced(true)
+		if !isKeptAfter(pruneInterval + time.Second) {
+			t.Fatal("a broker that is not designated has pruned")
+		}
+		setFenced(false)
+		if !isKeptAfter(j.checkPause() + pruneInterval - 2*time.Second) {
+			t.Fatal("two runs were less than an interval apart")
+		}
+		if isKeptAfter(2 * time.Second) {
+			t.Fatal("the missed run has waited for a whole interval")
+		}
+	})
+}
+
 // foreignOwner has not noticed yet that another cluster has claimed the store.
 type foreignOwner struct{}
 
