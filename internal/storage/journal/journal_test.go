@@ -312,7 +312,7 @@ func TestAMissedRunOfThePrunerIsMadeUpSoon(t *testing.T) {
 			return slices.Contains(c.store.Keys(imagesPrefix), oldest)
 		}
 		setFenced(true)
-		if !isKeptAfter(pruneInterval + time.Second) {
+		if !isKeptAfter(pruneInterval+time.Second) || j.pruner.runs != 0 {
 			t.Fatal("a broker that is not designated has pruned")
 		}
 		setFenced(false)
