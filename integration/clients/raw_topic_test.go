@@ -13,10 +13,13 @@ import (
 
 // What cases stand on: topics, records and producer ids that have to be there before the questions begin.
 
+// setupTimeout is long enough for Apache Kafka to create and load an internal topic on a busy machine.
+const setupTimeout = 30 * time.Second
+
 // patiently repeats try until it reports success: brokers apply what they have acknowledged a moment later.
 func patiently(what string, try func() error) {
 	var err error
-	for deadline := time.Now().Add(rawSilence); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(setupTimeout); time.Now().Before(deadline); {
 		if err = try(); err == nil {
 			return
 		}
