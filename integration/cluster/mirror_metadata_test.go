@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,6 +39,8 @@ func TestProducersFromBeforeTheMirrorMustRestartToWriteToItsTopics(t *testing.T)
 			}
 		}
 		produceIn(t, r.target.all.client(t, options...), 1, true, "restarted")
+		// The coordinator answers a commit before it has written the marker.
+		time.Sleep(time.Second)
 		r.target.all.expectEndOffset(t, "t", 3) // two records, and only the new instance's marker
 	})
 }
