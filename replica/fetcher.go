@@ -111,9 +111,9 @@ func (f *fetcher) take(r reply) error {
 	l := f.session.link
 	l.silence.end()
 	err := f.session.Take(r.body)
-	l.buffers.put(r.body, time.Now())
 	l.manager.store.Settle()
 	f.heard = time.Now()
+	l.buffers.put(r.body, f.heard)
 	l.silence.begin(f.heard)
 	return err
 }
