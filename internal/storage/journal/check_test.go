@@ -123,14 +123,14 @@ func TestAnEndedSessionsDamageCountsUntilItsPartitionsAreJournaledAgain(t *testi
 		c.round(second)
 		c.apply(record.Of(&record.BrokerFencing{Id: 1, Epoch: int64(c.img.Broker(1).Epoch), Fenced: true}))
 		_, problems := c.restored(catalogShard)
-		if len(problems) == 0 || !errors.Is(second.prune(t.Context()), errDamaged) ||
+		if len(problems) == 0 || !errors.Is(pruneOnce(t, second), errDamaged) ||
 			second.Status().Damage == nil {
 			t.Fatalf("%s: the only copy of a partition is lost unnoticed: %q", name, problems)
 		}
 		c.elect(offsetsShard, 2)
 		c.round(second)
 		c.expect(catalogShard, "a")
-		err := errors.Join(second.prune(t.Context()), second.prune(t.Context()), second.Status().Damage)
+		err := errors.Join(pruneOnce(t, second), pruneOnce(t, second), second.Status().Damage)
 		if err != nil || len(c.store.Keys(first.writer.session.directory())) > 0 {
 			t.Fatalf("%s: left %q: %v", name, c.store.Keys(sessionsPrefix), err)
 		}

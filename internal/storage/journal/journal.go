@@ -317,33 +317,30 @@ func (j *Journal) noteRound(began time.Time, err error) {
 	}
 }
 
-// keepPruning leaves pruneInterval between two runs. It tries again sooner if there was no run, so that a short
-// absence of the designated broker does not cost a whole interval, and after damage, to see soon that it is repaired.
 func (j *Journal) keepPruning(ctx context.Context) {
 	for pause := pruneInterval; retry.Sleep(ctx, pause); {
-		before := j.pruner.runs
-		err := j.prune(ctx)
-		if pause = pruneInterval; j.pruner.runs == before || errors.Is(err, errDamaged) {
-			pause = j.checkPause()
-		}
+		pause = j.prune(ctx)
 	}
 }
 
-// prune records its own failures for Status, and returns the one that stands.
-func (j *Journal) prune(ctx context.Context) error {
-	if err := j.acquire(ctx); err != nil {
-		return err
+// prune records its failures for Status, and returns the pause before the next attempt. That is pruneInterval after
+// a run. It is shorter if there was no run, so that a short absence of the designated broker does not cost a whole
+// interval, and after damage, to see soon that it is repaired.
+func (j *Journal) prune(ctx context.Context) time.Duration {
+	pause := j.checkPause()
+	if j.acquire(ctx) != nil { // the journal is stopping
+		return pause
 	}
 	// What was journaled for a deleted topic stays until the store's metadata lacks the topic too.
 	img, err := j.writer.prepare(ctx, false)
 	j.release()
 	if err != nil { // the rounds report it
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		return j.pruneErr
+		return pause
 	}
 	if j.designated(img) {
-		err = j.pruner.run(ctx, j.o.Bucket, j.o.Owner, img)
+		if err = j.pruner.run(ctx, j.o.Bucket, j.o.Owner, img); !errors.Is(err, errDamaged) {
+			pause = pruneInterval
+		}
 	}
 	if err != nil && ctx.Err() == nil {
 		if !errors.Is(err, errDamaged) {
@@ -354,7 +351,7 @@ func (j *Journal) prune(ctx context.Context) error {
 	j.mu.Lock()
 	j.pruneErr = err
 	j.mu.Unlock()
-	return err
+	return pause
 }
 
 // designated reports whether this broker uploads the metadata and prunes: it is the first that can

@@ -293,6 +293,12 @@ func TestSupersededObjectsAreDeletedAndNoOthers(t *testing.T) {
 	})
 }
 
+// pruneOnce returns the failure that the journal's status would report.
+func pruneOnce(t *testing.T, j *Journal) error {
+	j.prune(t.Context())
+	return j.pruneErr
+}
+
 func TestAMissedRunOfThePrunerIsMadeUpSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -312,7 +318,7 @@ func TestAMissedRunOfThePrunerIsMadeUpSoon(t *testing.T) {
 			return slices.Contains(c.store.Keys(imagesPrefix), oldest)
 		}
 		setFenced(true)
-		if !isKeptAfter(pruneInterval+time.Second) || j.pruner.runs != 0 {
+		if !isKeptAfter(pruneInterval+time.Second) || j.pruner.superseded != nil {
 			t.Fatal("a broker that is not designated has pruned")
 		}
 		setFenced(false)

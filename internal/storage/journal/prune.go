@@ -24,12 +24,10 @@ var errDamaged = errors.New("a broker's last objects are lost")
 type pruner struct {
 	superseded map[string]bool
 	tails      tailPruner
-	runs       int // failed ones too
 }
 
 // run needs img to be in the store.
 func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, img *image.Image) error {
-	p.runs++
 	v, err := Open(ctx, b)
 	if err != nil {
 		return err

@@ -307,7 +307,7 @@ func TestTailObjectsAreDeletedWhileTheCatalogKeepsChangingItsLeader(t *testing.T
 	}
 	prune := func(want int) {
 		t.Helper()
-		err := first.prune(t.Context())
+		err := pruneOnce(t, first)
 		if left := c.store.Keys(tailsPrefix); len(left) != want || err != nil {
 			t.Fatalf("%q are left, want %d: %v", left, want, err)
 		}
