@@ -60,7 +60,7 @@ func alter(kind kmsg.ConfigResourceType, resource string, ops ...string) *kmsg.I
 
 // overrides notes the topic's own configs once the broker has applied those that say so.
 func (x *exchange) overrides(topic string, want ...string) {
-	patiently(topic+" has its configs", func() error {
+	x.patiently(topic+" has its configs", func() error {
 		r := must[*kmsg.DescribeConfigsResponse](x, 4, configsOf(ofTopic, topic)).Resources[0]
 		for _, c := range r.Configs {
 			for _, w := range want {
@@ -215,7 +215,7 @@ func dynamicCases() []rawCase {
 		{"alter configs: cluster default", func(x *exchange) {
 			x.topic("alter-default", 1)
 			x.ask(1, alter(ofBroker, "", "log.retention.ms=7200000", "num.recovery.threads.per.data.dir=2"))
-			patiently("the default is in force", func() error {
+			x.patiently("the default is in force", func() error {
 				r := must[*kmsg.DescribeConfigsResponse](x, 4, configsOf(ofTopic, "alter-default", "retention.ms")).Resources[0]
 				if len(r.Configs) != 1 || r.Configs[0].Value == nil || *r.Configs[0].Value != "7200000" {
 					return fmt.Errorf("retention.ms is something else")

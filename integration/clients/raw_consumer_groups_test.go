@@ -304,7 +304,7 @@ func leaveGroupsBehind(x *exchange) {
 	x.beat(consumerJoinOf(shownGroup, "b", func(r *consumerBeat) {
 		r.SubscribedTopicNames, r.SubscribedTopicRegex = nil, new("shown.*")
 	}))
-	patiently("the regex is resolved", func() error {
+	x.patiently("the regex is resolved", func() error {
 		if x.describedConsumers(1, shownGroup).Groups[0].Epoch != 3 {
 			return errors.New("the group epoch has not changed")
 		}

@@ -20,7 +20,7 @@ func followerCases() []rawCase {
 		x.fill(name, 0, batchOf("a", "b").from(producer, epoch, 0))
 		for node := 1; node <= 3; node++ {
 			x.to(node)
-			patiently(fmt.Sprintf("node %d knows what is committed", node), func() error {
+			x.patiently(fmt.Sprintf("node %d knows what is committed", node), func() error {
 				if topics := must[*kmsg.MetadataResponse](x, 12, metadataOf(name)).Topics; topics[0].ErrorCode != 0 {
 					return fmt.Errorf("error %d", topics[0].ErrorCode)
 				}

@@ -27,7 +27,7 @@ func near(key, v int16) int16 {
 
 // coordinated waits until the broker answers for a group. Apache Kafka creates the topic of groups when first asked, and then loads its partitions.
 func (x *exchange) coordinated(group string) {
-	patiently(group+" has a coordinator", func() error {
+	x.patiently(group+" has a coordinator", func() error {
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.CoordinatorKey = group
 		if c := must[*kmsg.FindCoordinatorResponse](x, 0, find).ErrorCode; c != 0 {
@@ -41,7 +41,7 @@ func (x *exchange) coordinated(group string) {
 
 // visible waits until a group that somebody joined is committed: until then nobody sees it.
 func (x *exchange) visible(group string) {
-	patiently(group+" is visible", func() error {
+	x.patiently(group+" is visible", func() error {
 		if g := must[*kmsg.DescribeGroupsResponse](x, 0, describeGroup(group)).Groups[0]; g.State == "Dead" {
 			return errors.New("it is dead")
 		}
@@ -157,7 +157,7 @@ func deleteGroupsCases() []rawCase {
 func (x *exchange) inGroup(group string, v int16) (member string, generation int32) {
 	x.coordinated(group)
 	join := joinOf(group)
-	patiently("a member of "+group, func() error {
+	x.patiently("a member of "+group, func() error {
 		r := must[*kmsg.JoinGroupResponse](x, v, join)
 		join.MemberID = r.MemberID
 		member, generation = r.MemberID, r.Generation

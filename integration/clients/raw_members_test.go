@@ -147,7 +147,7 @@ func lateSyncCases() []rawCase {
 		// begin has one member begin a rebalance, and returns its answer's wait once the other is told so.
 		begin := func(one, other string) func() *kmsg.JoinGroupResponse {
 			joined := meanwhile[*kmsg.JoinGroupResponse](x, joinVersion, joining(one))
-			patiently(group+" rebalances", func() error {
+			x.patiently(group+" rebalances", func() error {
 				if code := must[*kmsg.HeartbeatResponse](x, 0, heartbeatOf(group, other, generation)).ErrorCode; code != kerr.RebalanceInProgress.Code {
 					return fmt.Errorf("a heartbeat is answered with %d", code)
 				}

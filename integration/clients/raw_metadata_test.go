@@ -55,7 +55,7 @@ func metadataCases() []rawCase {
 		req := metadataOf(name)
 		req.AllowAutoTopicCreation = true
 		must[*kmsg.MetadataResponse](x, v, req)
-		patiently(name+" is there", func() error {
+		x.patiently(name+" is there", func() error {
 			t := must[*kmsg.MetadataResponse](x, 12, metadataOf(name)).Topics[0]
 			if t.ErrorCode == 0 {
 				x.known.topic(t.TopicID, name)

@@ -104,7 +104,7 @@ func (x *exchange) spread(name string, partitions int, configs ...string) [16]by
 		for p := range on {
 			req, led := listOf(name, -1), on[p][0] == int32(id+1)
 			req.Topics[0].Partitions[0].Partition = int32(p)
-			patiently(fmt.Sprintf("%s-%d is known to node %d", name, p, id+1), func() error {
+			x.patiently(fmt.Sprintf("%s-%d is known to node %d", name, p, id+1), func() error {
 				code := must[*kmsg.ListOffsetsResponse](x, 1, req).Topics[0].Partitions[0].ErrorCode
 				if code == kerr.NotLeaderForPartition.Code && !led {
 					return nil

@@ -13,13 +13,17 @@ import (
 
 // What cases stand on: topics, records and producer ids that have to be there before the questions begin.
 
-// setupTimeout is long enough for Apache Kafka to create and load an internal topic on a busy machine.
-const setupTimeout = 30 * time.Second
+// kafkaSetupTimeout is long enough for Apache Kafka to create and load an internal topic on a busy machine.
+const kafkaSetupTimeout = 30 * time.Second
 
 // patiently repeats try until it reports success: brokers apply what they have acknowledged a moment later.
-func patiently(what string, try func() error) {
+func (x *exchange) patiently(what string, try func() error) {
+	timeout := rawSilence
+	if x.broker.name == "kafka" {
+		timeout = kafkaSetupTimeout
+	}
 	var err error
-	for deadline := time.Now().Add(setupTimeout); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); {
 		if err = try(); err == nil {
 			return
 		}
@@ -58,7 +62,7 @@ func (x *exchange) settled(name string, partitions int32) {
 		more.Partition = p + 1
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, more)
 	}
-	patiently(name+" has leaders", func() error {
+	x.patiently(name+" has leaders", func() error {
 		for _, p := range must[*kmsg.ListOffsetsResponse](x, 1, req).Topics[0].Partitions {
 			if p.ErrorCode != 0 {
 				return kerr.ErrorForCode(p.ErrorCode)
@@ -78,7 +82,7 @@ func (x *exchange) drop(name string) {
 
 // gone waits until the broker knows name no more. Apache Kafka's answers to ListOffsets follow the metadata, those to Fetch the replicas, which are removed a moment later.
 func (x *exchange) gone(name string) {
-	patiently(name+" is gone", func() error {
+	x.patiently(name+" is gone", func() error {
 		listed := must[*kmsg.ListOffsetsResponse](x, 1, listOf(name, -1)).Topics[0].Partitions[0].ErrorCode
 		fetched := must[*kmsg.FetchResponse](x, 12, fetchOf(name, [16]byte{}, 0)).Topics[0].Partitions[0].ErrorCode
 		for _, c := range []int16{listed, fetched} {
@@ -124,7 +128,7 @@ func (x *exchange) fill(topic string, partition int32, batches ...batch) {
 
 // producerID takes a new producer id and names it.
 func (x *exchange) producerID(name string) (id int64, epoch int16) {
-	patiently("a producer id", func() error {
+	x.patiently("a producer id", func() error {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		r := must[*kmsg.InitProducerIDResponse](x, 4, req)
 		id, epoch = r.ProducerID, r.ProducerEpoch

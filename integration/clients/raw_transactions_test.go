@@ -40,7 +40,7 @@ func (x *exchange) concluded(version int16, req kmsg.Request) kmsg.Response {
 	var resp kmsg.Response
 	var leftOver int
 	var failed error
-	patiently("an answer to "+kmsg.NameForKey(req.Key()), func() error {
+	x.patiently("an answer to "+kmsg.NameForKey(req.Key()), func() error {
 		if resp, leftOver, failed = x.call(version, req); failed != nil {
 			return nil // noted below
 		}
@@ -96,9 +96,9 @@ func initOf(id string) *kmsg.InitProducerIDRequest {
 func (x *exchange) transact(id string) *instance {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey, find.CoordinatorType = id, 1
-	patiently(id+" has a coordinator", func() error { return kerr.ErrorForCode(must[*kmsg.FindCoordinatorResponse](x, 1, find).ErrorCode) })
+	x.patiently(id+" has a coordinator", func() error { return kerr.ErrorForCode(must[*kmsg.FindCoordinatorResponse](x, 1, find).ErrorCode) })
 	i := &instance{exchange: x, id: id}
-	patiently(id+" has a producer id", func() error {
+	x.patiently(id+" has a producer id", func() error {
 		r := must[*kmsg.InitProducerIDResponse](x, 4, initOf(id))
 		i.producer, i.epoch = r.ProducerID, r.ProducerEpoch
 		if passing(r.ErrorCode) {
@@ -132,7 +132,7 @@ func (i *instance) produce(version int16, topic string, id [16]byte, partition i
 
 // seen is what consumers of either kind find, when the partition has as many records as it will have, markers included.
 func (x *exchange) seen(topic string, id [16]byte, end int64) {
-	patiently("the end of "+topic, func() error {
+	x.patiently("the end of "+topic, func() error {
 		r := must[*kmsg.ListOffsetsResponse](x, 5, listOf(topic, -1))
 		if got := r.Topics[0].Partitions[0].Offset; got < end {
 			time.Sleep(5 * time.Millisecond)
@@ -208,7 +208,7 @@ func endingCases() []rawCase {
 func (i *instance) awaitState(state string) {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{i.id}
-	patiently(i.id+" is "+state, func() error {
+	i.patiently(i.id+" is "+state, func() error {
 		if s := must[*kmsg.DescribeTransactionsResponse](i.exchange, 0, req).TransactionStates[0]; s.State != state {
 			time.Sleep(5 * time.Millisecond)
 			return errors.New(s.State)

@@ -37,7 +37,7 @@ func (x *exchange) stable(v int16, group, topic string, id [16]byte, ended bool,
 	req := fetchOffsets(v, group, topic, id, partitions...)
 	req.RequireStable = true
 	if ended {
-		patiently("the offsets of "+group+" are stable", func() error {
+		x.patiently("the offsets of "+group+" are stable", func() error {
 			for _, t := range must[*kmsg.OffsetFetchResponse](x, 9, req).Groups[0].Topics {
 				for _, p := range t.Partitions {
 					if p.ErrorCode == kerr.UnstableOffsetCommit.Code {
