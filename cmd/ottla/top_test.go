@@ -119,7 +119,8 @@ func TestAFloodOfProducerIDsStopsOnlyItsClient(t *testing.T) {
 	for id := range int64(76_000) { // a request may name a partition many times
 		flood.Partitions = append(flood.Partitions, kmsg.ProduceRequestTopicPartition{Records: firstBatch(1_000_000 + id)})
 	}
-	req := kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{flood}}
+	// The broker waits this long for the sync, and the client for the response. The race detector needs many seconds.
+	req := kmsg.ProduceRequest{TimeoutMillis: 300_000, Topics: []kmsg.ProduceRequestTopic{flood}}
 	resp, err := req.RequestWith(t.Context(), cl.SeedBrokers()[0])
 	if err != nil {
 		t.Fatal(err)
