@@ -96,7 +96,9 @@ func initOf(id string) *kmsg.InitProducerIDRequest {
 func (x *exchange) transact(id string) *instance {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey, find.CoordinatorType = id, 1
-	x.patiently(id+" has a coordinator", func() error { return kerr.ErrorForCode(must[*kmsg.FindCoordinatorResponse](x, 1, find).ErrorCode) })
+	x.patiently(id+" has a coordinator", func() error {
+		return kerr.ErrorForCode(must[*kmsg.FindCoordinatorResponse](x, 1, find).ErrorCode)
+	})
 	i := &instance{exchange: x, id: id}
 	x.patiently(id+" has a producer id", func() error {
 		r := must[*kmsg.InitProducerIDResponse](x, 4, initOf(id))
