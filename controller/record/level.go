@@ -13,6 +13,7 @@ package record
 //	   partition; and the schema registry: they would neither protect its topic nor check records
 //	8  the trash, and what protects the last copy of a record in the object store; FORMAT.md lists it
 //	9  the mark of a broker that has stepped aside
+//	10 the defaults that are safer than Kafka's, where all nodes must agree on them; FORMAT.md lists them
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -27,7 +28,7 @@ const (
 // The levels that this build reads and writes.
 const (
 	MinLevel int16 = 1
-	MaxLevel int16 = 9
+	MaxLevel int16 = 10
 )
 
 // The levels of Feature from which a cluster can store ACLs, SCRAM credentials and delegation
@@ -175,3 +176,7 @@ const LevelOfRESTKeys int16 = 9
 
 // LevelOfRESTForwarding is the level of Feature from which every broker answers for its REST consumer instances.
 const LevelOfRESTForwarding int16 = 9
+
+// LevelOfSafeDefaults is the level of Feature from which a cluster applies the defaults that all nodes must agree on,
+// and writes the formats that they need.
+const LevelOfSafeDefaults int16 = 10

@@ -13,7 +13,7 @@ import (
 
 var (
 	// before lists the versions that clusters are upgraded from: by default, every release.
-	before = flag.String("before", "5ca6ea7,3d1223e,44850e5,2202fd19",
+	before = flag.String("before", "5ca6ea7,3d1223e,44850e5,2202fd19,3a787ce9",
 		"commits of the earlier nodes, separated by commas")
 	// first is the last commit that writes metadata records of level 1 only. It knows no other nodes.
 	first = flag.String("first", "ca0f824", "commit of the first format")
