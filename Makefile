@@ -114,7 +114,7 @@ lint:
 lint-packages:
 	.ci/lint-packages
 
-# Checks that each release's Go API, commands, flags, metrics and settings remain (needs the git history).
+# Checks that each release's documented Go API, commands, flags, metrics and settings remain (needs git history).
 api:
 	$(GO) test -v -count=1 -vet=off -tags api ./integration/api
 

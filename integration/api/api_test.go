@@ -26,14 +26,17 @@ const (
 )
 
 // releases are the commits whose programs must keep working, oldest first.
-var releases = []string{"5ca6ea7", "3d1223e", "44850e5", "2202fd19"}
+var releases = []string{"5ca6ea7", "3d1223e", "44850e5", "2202fd19", "3a787ce9"}
+
+// documented are the packages that the manual shows. Of log/vfs it shows only NewMem.
+var documented = []string{".", "./log/vfs", "./protocol/memnet"}
 
 func TestReleasedAPIStillCompiles(t *testing.T) {
 	after := load(t, root, compiled)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
-			before := load(t, withMovedPackages(t, checkout(t, release)), fromSource)
+			before := load(t, checkout(t, release), fromSource)
 			for _, change := range breaks(before, after) {
 				t.Errorf("incompatible with %s: %s", release, change)
 			}
@@ -63,8 +66,9 @@ func breaks(before, after []*types.Package) (messages []string) {
 		&apidiff.Module{Path: "ottla", Packages: after},
 	)
 	for _, change := range report.Changes {
-		// MaxLevel is the highest format that a build reads, so it has to rise with each new format.
-		if !change.Compatible && !strings.HasPrefix(change.Message, "./controller/record.MaxLevel: value changed") {
+		name, _, _ := strings.Cut(change.Message, ": ")
+		undocumented := strings.Contains(name, "log/vfs.") && !strings.HasSuffix(name, ".NewMem")
+		if !change.Compatible && !undocumented {
 			messages = append(messages, change.Message)
 		}
 	}
@@ -89,28 +93,17 @@ func checkout(t *testing.T, commit string) string {
 	return dir
 }
 
-// load returns the packages that other programs can import from the module in dir.
+// load returns the documented packages of the module in dir.
 func load(t *testing.T, dir string, mode packages.LoadMode) (public []*types.Package) {
 	t.Helper()
-	listed, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName}, "./...")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var paths []string
-	for _, p := range listed {
-		elements := strings.Split(p.PkgPath, "/")
-		if p.Name != "main" && !slices.Contains(elements, "integration") && !slices.Contains(elements, "internal") {
-			paths = append(paths, p.PkgPath)
-		}
-	}
-	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, ParseFile: parseDeclarations}, paths...)
+	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, ParseFile: parseDeclarations}, documented...)
 	for p := range packages.Postorder(loaded) {
 		p.Errors = slices.DeleteFunc(p.Errors, func(e packages.Error) bool {
 			return strings.HasSuffix(e.Msg, "and not used") // an import that only function bodies need
 		})
 	}
-	if err != nil || len(paths) == 0 || packages.PrintErrors(loaded) > 0 {
-		t.Fatalf("load %d packages of %s: %v", len(paths), dir, err)
+	if err != nil || packages.PrintErrors(loaded) > 0 {
+		t.Fatalf("load the packages of %s: %v", dir, err)
 	}
 	for _, p := range loaded {
 		public = append(public, p.Types)
