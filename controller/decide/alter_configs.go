@@ -265,7 +265,7 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 				return err
 			}
 		}
-		if err := cmp.Or(d.checkKafka3Configs(after), d.checkSQSConfigs(after)); err != nil {
+		if err := cmp.Or(d.checkConfigLevels(after), d.checkSQSConfigs(after)); err != nil {
 			return err
 		}
 		if err := d.checkRetention(r.ResourceName, after); err != nil {

@@ -103,7 +103,7 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 		return err
 	}
 	d.completeDiskless(t.Topic, configs)
-	if err := cmp.Or(d.checkKafka3Configs(configs), d.checkSQSConfigs(configs)); err != nil {
+	if err := cmp.Or(d.checkConfigLevels(configs), d.checkSQSConfigs(configs)); err != nil {
 		return err
 	}
 	if err := cmp.Or(d.checkRetention(t.Topic, configs), d.checkBackupExclusion(t.Topic, configs)); err != nil {
@@ -184,7 +184,11 @@ func newConfigs(list []kmsg.CreateTopicsRequestTopicConfig) (map[string]string, 
 	return configs, nil
 }
 
-func (d *decision) checkKafka3Configs(overrides map[string]string) error {
+// checkConfigLevels refuses the topic configs that a node of an earlier release would not know.
+func (d *decision) checkConfigLevels(overrides map[string]string) error {
+	if _, set := overrides[config.CompactedGrowth]; set {
+		return RequireLevel(d.view, record.LevelOfSafeDefaults, "The topic config "+config.CompactedGrowth)
+	}
 	for _, name := range sortedKeys(overrides) {
 		if config.OnlyInKafka3(name, overrides[name]) {
 			return RequireLevel(d.view, record.LevelOfKafka3Configs, "The topic config "+name+"="+overrides[name])
@@ -222,6 +226,7 @@ func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
 		value, source := values.Value(def)
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Source, c.IsSensitive = def.Name, int8(source), def.Sensitive
+		c.ReadOnly = values.DescribedReadOnly(def)
 		if !def.Sensitive && (source != config.Default || def.HasDefault) {
 			texts[len(out)] = value
 			c.Value = &texts[len(out)]

@@ -197,7 +197,7 @@ func printConfigs(list []kmsg.CreateTopicsResponseTopicConfig) string {
 	}
 	var b strings.Builder
 	for _, c := range list {
-		if c.Source != int8(config.Default) || c.ReadOnly {
+		if c.Source != int8(config.Default) {
 			fmt.Fprintf(&b, " %s=%s(%d)", c.Name, *c.Value, c.Source)
 		}
 	}

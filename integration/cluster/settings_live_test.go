@@ -96,6 +96,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Read only for a deleted topic: see TestTrashPausesRetentionAndExpires.
 				case d.Name == "ottla.push.allow":
 					// Read only for a push queue: see TestQueuePush in cmd/ottla.
+				case d.Name == config.CompactedGrowth:
+					// Read only by CreatePartitions: see TestACompactedTopicGrowsOnlyIfEmptyOrAllowed.
 				case d.Name == "ottla.partitions.max":
 					// Read only when partitions are created: see controller/decide/testdata/partition_limit.txt.
 				case d.Name == config.SplitNodes, d.Name == config.SplitClaimedBy:

@@ -45,10 +45,11 @@ func (v Values) listenerDefinitions() []*Definition {
 
 // Describes reports whether DescribeConfigs shows a config. As in Kafka, an internal config is shown only
 // if a layer sets it. The same holds for the group configs that Kafka lacks, and for the topic configs of
-// Confluent, of Kafka 3, of queues and of diskless topics.
+// Confluent, of Kafka 3, of queues and of diskless topics, and for CompactedGrowth.
 func (v Values) Describes(d *Definition) bool {
 	foreign := d.Scope == Group && groupRowOf(d.Name).extension || strings.HasPrefix(d.Name, "confluent.") ||
-		d.Scope == Topic && (strings.HasPrefix(d.Name, SQSPrefix) || d.Name == Retention || d.Name == DisklessEnable)
+		d.Scope == Topic && (strings.HasPrefix(d.Name, SQSPrefix) || d.Name == Retention || d.Name == DisklessEnable) ||
+		d.Name == CompactedGrowth
 	if !d.Internal && !foreign && !isKafka3Config(d.Name) {
 		return true
 	}

@@ -13,6 +13,9 @@ type topicRow struct {
 	fallback string // empty: none. Its group of alike configs counts as a whole
 }
 
+// CompactedGrowth is the topic config that lets a compacted topic with records gain partitions.
+const CompactedGrowth = "ottla.compacted.growth.enable"
+
 var compressionTypes = []string{"uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"}
 
 var topicRows = []topicRow{
@@ -79,6 +82,9 @@ var topicRows = []topicRow{
 	{row{marker.BackupExclude, Boolean, "false", ClusterWide, applied, nil,
 		"Leaves the topic's records out of the continuous backup from now on. Earlier moments keep them until they " +
 			"expire, or until 'ottla backup purge'."}, ""},
+	{row{CompactedGrowth, Boolean, "false", ClusterWide, applied, nil,
+		"Allows adding partitions to a compacted topic that has records. Keys then move to other partitions, and " +
+			"their old values stay where no later value or tombstone removes them."}, ""},
 	{row{"ottla.durability", String, "durable", ClusterWide, applied, oneOf(durabilities...),
 		"When a write is acknowledged and visible: 'durable' once every in-sync replica has synced it to disk, " +
 			"'memory' once it is in their page cache, as in Apache Kafka."}, "ottla.durability"},

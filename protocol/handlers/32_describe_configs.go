@@ -15,6 +15,7 @@ package handlers
 // A group or a subscription need not exist: it then has the defaults. Broker loggers are INVALID_REQUEST.
 // Differs from Apache Kafka: a resource that is named again is answered once, as a megabyte of names would else be gigabytes of answer; a resource type without a meaning
 // fails alone and not the whole request. Configs that belong to Java classes or to ZooKeeper are not in the table.
+// A topic config that Kafka may refuse is marked read-only, so that MirrorMaker 2 does not copy it.
 
 import (
 	"slices"
@@ -117,7 +118,7 @@ func describeConfig(d *config.Definition, v config.Values, req *kmsg.DescribeCon
 	c.Name, c.IsSensitive = d.Name, d.Sensitive
 	c.Source = kmsg.ConfigSource(source)
 	c.ConfigType = kmsg.ConfigType(d.Type)
-	c.ReadOnly = d.Scope == config.Broker && d.Mode == config.ReadOnly
+	c.ReadOnly = v.DescribedReadOnly(d)
 	if !d.Sensitive && (source != config.Default || d.HasDefault) {
 		c.Value = &value
 	}

@@ -8,9 +8,11 @@ package handlers
 //	v3  THROTTLING_QUOTA_EXCEEDED (KIP-599) for a client whose controller_mutation_rate is used up; before that it is only told to wait
 //
 // Alter on the topic is needed. Names that come more than once are INVALID_REQUEST. The answer waits until this broker has applied the change.
-// Differs from Apache Kafka: nothing known.
+// Differs from Apache Kafka: POLICY_VIOLATION for a compacted topic with records (compacted_growth.go).
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -45,11 +47,14 @@ func createPartitions(r *request, req *kmsg.CreatePartitionsRequest) kmsg.Respon
 	if len(rest) == 0 {
 		return resp
 	}
-	return submit(r, req.TimeoutMillis, req, func(decided *kmsg.CreatePartitionsResponse, err error) kmsg.Response {
+	start := func(done func(kmsg.Response, error)) { r.submitGrowth(req, done) }
+	timeout := time.Duration(req.TimeoutMillis) * time.Millisecond
+	return await(r, timeout, start, func(answer kmsg.Response, err error) kmsg.Response {
 		if err != nil {
 			resp.Topics = append(resp.Topics, failAll(rest, err, fail)...)
 			return resp
 		}
+		decided := answer.(*kmsg.CreatePartitionsResponse)
 		resp.ThrottleMillis = r.rest(decided.ThrottleMillis)
 		for i := range decided.Topics {
 			r.call.Reply.SetError(decided.Topics[i].ErrorCode)

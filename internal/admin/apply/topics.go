@@ -142,9 +142,16 @@ func (p *planner) planPartitions(ctx context.Context, t *topic, live liveTopic) 
 		return admin.Cannot("add partitions to topic "+t.Name, cmp.Or(err, result.Err), result.ErrMessage)
 	}
 	adm, count := kadm.NewClient(p.client), int(t.Partitions)
-	p.check(line, outcome(adm.ValidateUpdatePartitions(ctx, count, t.Name)))
+	trial, when := outcome(adm.ValidateUpdatePartitions(ctx, count, t.Name)), alterTopics
+	if strings.EqualFold(t.Configs[config.CompactedGrowth].value, "true") {
+		when = createTopics // once that config is set
+		if trial != nil && strings.Contains(trial.Error(), config.CompactedGrowth) {
+			trial = nil
+		}
+	}
+	p.check(line, trial)
 	detail := fmt.Sprintf("partitions=%d (was %d)", count, live.partitions)
-	p.add(alterTopics, line, Change{Action: "change", Kind: "topic", Name: t.Name, Detail: detail},
+	p.add(when, line, Change{Action: "change", Kind: "topic", Name: t.Name, Detail: detail},
 		func(ctx context.Context) error { return outcome(adm.UpdatePartitions(ctx, count, t.Name)) })
 }
 
