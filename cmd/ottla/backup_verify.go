@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/base/phrase"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
 )
@@ -43,7 +44,7 @@ reads the store itself and needs no cluster. That also tests your copy of the cl
 			return errors.Join(err, storageFailure(moment+" cannot be restored whole", v.Problems))
 		},
 	}
-	c.Flags().StringVar(&f.at, "at", "", "verify the last moment up to `TIME` (default: the newest): "+admin.MomentForms)
+	c.Flags().StringVar(&f.at, "at", "", "verify the last moment up to `TIME` (default: the newest): "+phrase.TimeForms)
 	c.Flags().StringVar(&f.from, "from", "", "read the store at this `URL` or directory, and ask no broker")
 	c.Flags().StringVar(&f.serve.file, "config", "", "with --from: a server.properties `FILE`, for ottla.storage.*")
 	c.Flags().StringVar(&f.serve.secretFile, "secret-file", "",

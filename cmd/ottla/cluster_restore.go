@@ -17,6 +17,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/base/limits"
+	"ottla/internal/base/phrase"
 	"ottla/internal/storage"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
@@ -83,7 +84,7 @@ func newClusterRestore() *cobra.Command {
 		"the new node's server.properties `FILE`, for the ottla.storage.* settings and node.id")
 	c.Flags().StringVar(&f.serve.secretFile, "secret-file", "",
 		"`FILE` with the old cluster's secret, which the new one keeps (default: the secret in $OTTLA_SECRET)")
-	c.Flags().StringVar(&f.at, "at", "", "restore the backup's last moment up to `TIME`: "+admin.MomentForms)
+	c.Flags().StringVar(&f.at, "at", "", "restore the backup's last moment up to `TIME`: "+phrase.TimeForms)
 	c.Flags().StringVar(&f.source, "source", "",
 		"the `SOURCE` to restore: backup or journal (default: backup if it was on)")
 	c.Flags().BoolVar(&f.acceptOldAccess, "accept-old-access", false,

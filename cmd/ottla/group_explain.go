@@ -244,10 +244,10 @@ func writeBlocking(b *strings.Builder, blocking []groupadmin.BlockingTxn, now ti
 	}
 }
 
-// pastTime is "2026-01-02 11:59:00 (1m0s ago)".
+// pastTime is "2026-01-02T11:59:00Z (1m0s ago)".
 func pastTime(t, now time.Time) string { return fmt.Sprintf("%s (%s)", clock(t), ago(now.Sub(t))) }
 
-func clock(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05") }
+func clock(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 func ago(d time.Duration) string { return length(d) + " ago" }
 

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/loss"
+	"ottla/internal/base/phrase"
 )
 
 // resetFlags is where to move a group's offsets.
@@ -43,8 +44,8 @@ is printed to standard error, except with --output json.`,
 	c.Flags().StringSliceVarP(&f.topics, "topic", "t", nil,
 		"reset only these `TOPICS` (default: every topic for which the group has offsets)")
 	c.Flags().StringVar(&f.where, "to", "",
-		"new `POSITION`: start, end, an offset, -N (N before the end of each partition) or @TIME (RFC "+
-			"3339, or Unix milliseconds)")
+		"new `POSITION`: start, end, an offset, -N (N before the end of each partition) or @TIME, which is "+
+			phrase.TimeForms)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the new offsets without committing them")
 	c.Flags().StringArrayVar(&f.exact, "offsets", nil,
 		"instead of --to, a `LIST` of one topic's partitions and offsets, such as orders:0=15,1=none; repeatable")

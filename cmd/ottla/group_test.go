@@ -12,7 +12,7 @@ import (
 	"ottla/protocol/handlers"
 )
 
-var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.Local)
+var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
 // lagOf makes a group without members that reads partitions of "t".
 func lagOf(partitions ...kadm.GroupMemberLag) *kadm.DescribedGroupLag {
@@ -72,13 +72,13 @@ func TestExplainInWords(t *testing.T) {
 	}{
 		"stable": {groupadmin.GroupReport{Group: "g", State: "Stable", Members: 2,
 			Coordinator: inside(func(*handlers.GroupExplanation) {})},
-			`Group g has been Stable since 2026-01-02 11:59:00 (1m0s ago), with 2 members. Every member has its assignment.
+			`Group g has been Stable since 2026-01-02T11:59:00Z (1m0s ago), with 2 members. Every member has its assignment.
 
 Members in generation 4:
-  m1, client "app" at 10.0.0.1, joined 2026-01-02 09:00:00 (3h0m ago)
+  m1, client "app" at 10.0.0.1, joined 2026-01-02T09:00:00Z (3h0m ago)
   m2, client "app" at 10.0.0.2, instance "i1"
 
-The last rebalance started at 2026-01-02 11:58:55 (1m5s ago) and took 5s. Reason: member m3 left.
+The last rebalance started at 2026-01-02T11:58:55Z (1m5s ago) and took 5s. Reason: member m3 left.
 
 The group has no lag.
 `},
@@ -88,14 +88,14 @@ The group has no lag.
 				e.State, e.Members[1].Awaited = "PreparingRebalance", true
 				e.Rebalance = &handlers.ExplainedRebalance{Reason: "member m1 joined", Began: noon.Add(-time.Minute), Deadline: noon.Add(4 * time.Minute)}
 			})},
-			`Group g has been PreparingRebalance since 2026-01-02 11:59:00 (1m0s ago), with 2 members. The coordinator is waiting for the members to join.
+			`Group g has been PreparingRebalance since 2026-01-02T11:59:00Z (1m0s ago), with 2 members. The coordinator is waiting for the members to join.
 
 The rebalance is waiting for 1 of 2 members:
   m2, client "app" at 10.0.0.2, instance "i1"
-Members that have not responded by 2026-01-02 12:04:00 (in 4m0s) are removed from the group.
+Members that have not responded by 2026-01-02T12:04:00Z (in 4m0s) are removed from the group.
 A static member stays until its session times out.
 
-The current rebalance started at 2026-01-02 11:59:00 (1m0s ago). Reason: member m1 joined.
+The current rebalance started at 2026-01-02T11:59:00Z (1m0s ago). Reason: member m1 joined.
 
 The lag is 1 record, or 1m15s in time. Partition t-3 is furthest behind, by 1 record.
 `},
@@ -104,13 +104,13 @@ The lag is 1 record, or 1m15s in time. Partition t-3 is furthest behind, by 1 re
 				e.State, e.Members, e.Generation = "PreparingRebalance", e.Members[:1], 0
 				e.Rebalance = &handlers.ExplainedRebalance{Reason: "m1 came", Began: noon.Add(-time.Minute), Deadline: noon.Add(2 * time.Second)}
 			})},
-			`Group g has been PreparingRebalance since 2026-01-02 11:59:00 (1m0s ago), with 1 member. The coordinator is waiting for the members to join.
+			`Group g has been PreparingRebalance since 2026-01-02T11:59:00Z (1m0s ago), with 1 member. The coordinator is waiting for the members to join.
 
 Members in generation 0:
-  m1, client "app" at 10.0.0.1, joined 2026-01-02 09:00:00 (3h0m ago)
-All have joined. The coordinator waits for more members until at least 2026-01-02 12:00:02 (in 2s).
+  m1, client "app" at 10.0.0.1, joined 2026-01-02T09:00:00Z (3h0m ago)
+All have joined. The coordinator waits for more members until at least 2026-01-02T12:00:02Z (in 2s).
 
-The current rebalance started at 2026-01-02 11:59:00 (1m0s ago). Reason: m1 came.
+The current rebalance started at 2026-01-02T11:59:00Z (1m0s ago). Reason: m1 came.
 
 The group has no lag.
 `},
@@ -119,9 +119,9 @@ The group has no lag.
 			e.State, e.Members = "Empty", nil
 			e.Rebalance = &handlers.ExplainedRebalance{Reason: "removing member m1 on heartbeat expiration.", Began: noon.Add(-time.Minute), Ended: noon.Add(-time.Minute)}
 		})},
-			`Group g has had no members since 2026-01-02 11:59:00 (1m0s ago). No consumer is running.
+			`Group g has had no members since 2026-01-02T11:59:00Z (1m0s ago). No consumer is running.
 
-The last rebalance started at 2026-01-02 11:59:00 (1m0s ago) and took 0s. Reason: removing member m1 on heartbeat expiration.
+The last rebalance started at 2026-01-02T11:59:00Z (1m0s ago) and took 0s. Reason: removing member m1 on heartbeat expiration.
 
 The group has no lag.
 `},

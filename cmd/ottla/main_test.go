@@ -129,7 +129,7 @@ func TestLinesInAndOut(t *testing.T) {
 			t.Errorf("--offset %s gave %q", c.offset, got)
 		}
 	}
-	for offset, want := range map[string]string{"99": "past the end", "soon": "use start, end", "@soon": "use an RFC 3339 time"} {
+	for offset, want := range map[string]string{"99": "past the end", "soon": "use start, end", "@soon": "not a time"} {
 		if _, err := run(t.Context(), nil, "consume", "t", "-b", b.address, "-s", offset); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("--offset %s: %v", offset, err)
 		}

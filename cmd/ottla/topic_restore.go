@@ -12,6 +12,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
+	"ottla/internal/base/phrase"
 	"ottla/internal/health"
 	"ottla/internal/meta/topicrestore"
 	"ottla/protocol"
@@ -63,7 +64,7 @@ to wait for it or cancel it.`,
 		},
 	}
 	c.Flags().StringVar(&at, "at", "",
-		"take the backup's last moment at or before `TIME`: "+admin.MomentForms+" (default: the last with the topic)")
+		"take the backup's last moment at or before `TIME`: "+phrase.TimeForms+" (default: the last with the topic)")
 	c.Flags().BoolVar(&positions, "positions", false, "from the backup, give groups and queues their positions of that "+
 		"moment (default: yes, unless the copy has another name and NAME still exists)")
 	r.add(c)

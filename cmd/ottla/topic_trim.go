@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/base/phrase"
 	"ottla/protocol"
 )
 
@@ -46,7 +48,7 @@ object that may still have a copy, such as on a broker that is down.`,
 	}
 	c.Flags().StringVar(&o.offset, "before-offset", "", "delete the records before this `OFFSET`")
 	c.Flags().StringVar(&o.time, "before-time", "",
-		"delete the records before this `TIME` (RFC 3339 or Unix milliseconds)")
+		"delete the records before this `TIME`: "+phrase.TimeForms)
 	c.Flags().BoolVar(&o.all, "all", false, "delete all records")
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "trim only these `PARTITIONS` (default: all)")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
@@ -70,23 +72,16 @@ func (o *trimOptions) position(c *cobra.Command) (admin.Position, error) {
 		chosen = append(chosen, admin.Position{Text: o.offset, Name: "--before-offset"})
 	}
 	if c.Flags().Changed("before-time") {
-		if _, err := time.Parse(time.RFC3339, o.time); err != nil && !isUnixMillis(o.time) {
-			return admin.Position{}, fmt.Errorf("invalid --before-time %q: use an RFC 3339 time such as "+
-				"2026-01-02T15:04:05Z, or Unix milliseconds, which have 13 digits", o.time)
+		if _, err := phrase.ParseTime(o.time, time.Now()); err != nil {
+			return admin.Position{}, fmt.Errorf("invalid --before-time %q: %w", o.time, err)
 		}
-		chosen = append(chosen, admin.Position{Text: "@" + o.time, Name: "--before-time"})
+		text := "@" + strings.TrimPrefix(o.time, "@")
+		chosen = append(chosen, admin.Position{Text: text, Name: "--before-time"})
 	}
 	if len(chosen) != 1 {
 		return admin.Position{}, errors.New("give exactly one of --before-offset, --before-time and --all")
 	}
 	return chosen[0], nil
-}
-
-// isUnixMillis accepts the years 1973 to 5138. Other numbers are most likely seconds, which would delete
-// nothing, or microseconds, which would delete everything.
-func isUnixMillis(text string) bool {
-	ms, err := strconv.ParseInt(text, 10, 64)
-	return err == nil && ms >= 1e11 && ms < 1e14
 }
 
 func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error {

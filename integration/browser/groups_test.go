@@ -96,7 +96,7 @@ func TestAResetCommitsExactlyItsPreview(t *testing.T) {
 		for _, preview := range [][3]string{
 			{"start", "", "rewind 0 4 0 4 read again"},
 			{"time", "2001-01-01 10:00", "rewind 0 4 0"},
-			{"time", "yesterday", "Write the time in UTC"},
+			{"time", "yesterday", "not a time"},
 			{"back", "3", "rewind 0 4 7 3 skipped"},
 			{"offset", "11", "past the end"},
 			{"end", "", "rewind 0 4 10 6 skipped"},

@@ -105,12 +105,12 @@ func TestGroupCommands(t *testing.T) {
 	same(t, "describe", p.table(t, []string{"group", "topic", "partition", "committed", "end", "lag"}, "group", "describe", "g"), [][]any{{"g", "t", 0., 10., 15., 5.}, {"g", "t", 1., nil, 0., 0.}})
 	same(t, "members", p.table(t, []string{"group", "instance", "client", "partitions"}, "group", "describe", "g", "--members"), [][]any{{"g", nil, "the-reader", 2.}})
 	text, _, _ := p.run(t, "group", "explain", "g")
-	matches(t, "explain", text, `^Group g has been Stable since \S+ \S+ \(\S+ ago\), with 1 member. Every member has its assignment.
+	matches(t, "explain", text, `^Group g has been Stable since \S+ \(\S+ ago\), with 1 member. Every member has its assignment.
 
 Members in generation 1:
-  the-reader-\S+, client "the-reader" at 127.0.0.1, joined \S+ \S+ \(\S+ ago\)
+  the-reader-\S+, client "the-reader" at 127.0.0.1, joined \S+ \(\S+ ago\)
 
-The last rebalance started at \S+ \S+ \(\S+ ago\) and took \S+. Reason: Adding new member the-reader-\S+ .*
+The last rebalance started at \S+ \(\S+ ago\) and took \S+. Reason: Adding new member the-reader-\S+ .*
 
 The lag is 5 records, or \S+ in time. Partition t-0 is furthest behind, by 5 records.
 $`)
@@ -126,8 +126,8 @@ $`)
 		return rows, reflect.DeepEqual(rows, [][]any{{"g", "Empty"}})
 	})
 	text, _, _ = p.run(t, "group", "explain", "g")
-	matches(t, "explain of an empty group", text, "^Group g has had no members since \\S+ \\S+ \\(\\S+ ago\\). No consumer is running.\n"+
-		"\nThe last rebalance started at \\S+ \\S+ \\(\\S+ ago\\) and took 0s. Reason: explicit `LeaveGroup` request for \\(the-reader-\\S+\\) members; client reason: .*\n"+
+	matches(t, "explain of an empty group", text, "^Group g has had no members since \\S+ \\(\\S+ ago\\). No consumer is running.\n"+
+		"\nThe last rebalance started at \\S+ \\(\\S+ ago\\) and took 0s. Reason: explicit `LeaveGroup` request for \\(the-reader-\\S+\\) members; client reason: .*\n"+
 		"\nThe lag is 5 records, or \\S+ in time. Partition t-0 is furthest behind, by 5 records.\n$")
 
 	columns := []string{"topic", "partition", "before", "after"}

@@ -35,7 +35,7 @@ func TestTxnCommands(t *testing.T) {
 	same(t, "describe", p.table(t, []string{"id", "topic", "partition", "first_offset", "held_back"}, "txn", "describe", "shop"), [][]any{{"shop", "t", 0., 3., 5.}})
 	text, _, _ := p.run(t, "txn", "explain", "shop")
 	matches(t, "explain", text, `^Transactional id shop has producer id \d+ and epoch 1. Its coordinator is broker 1.
-A transaction has been open since \S+ \S+ \(\S+ ago\). It times out and is aborted in \S+ unless its producer ends it.
+A transaction has been open since \S+ \(\S+ ago\). It times out and is aborted in \S+ unless its producer ends it.
 
 Partitions:
   t-0: first offset 3, last write \S+ ago; 5 records held back from read_committed consumers

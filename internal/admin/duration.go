@@ -1,35 +1,10 @@
 package admin
 
 import (
-	"errors"
-	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 )
-
-var leadingDays = regexp.MustCompile(`^([+-]?)(\d+(?:\.\d+)?)d(\d.*)?$`)
-
-// ParseDuration is time.ParseDuration with the unit d, which is 24 hours and comes first: 7d, 1d12h.
-func ParseDuration(text string) (time.Duration, error) {
-	invalid := errors.New("use a number with a unit (ms, s, m, h or d), such as 30s, 7d or 1d12h, of at most 292 years")
-	m := leadingDays.FindStringSubmatch(text)
-	if m == nil {
-		m = []string{text, "", "0", text}
-	} else if m[3] == "" {
-		m[3] = "0"
-	}
-	daysAsHours, daysErr := time.ParseDuration(m[2] + "h")
-	rest, restErr := time.ParseDuration(m[3])
-	if daysErr != nil || restErr != nil || daysAsHours > (math.MaxInt64-max(rest, 0))/24 {
-		return 0, invalid
-	}
-	if m[1] == "-" {
-		return -(24*daysAsHours + rest), nil
-	}
-	return 24*daysAsHours + rest, nil
-}
 
 var configUnits = map[string]time.Duration{
 	"ms": time.Millisecond, "seconds": time.Second, "secs": time.Second, "minutes": time.Minute, "hours": time.Hour,

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/base/phrase"
 )
 
 // Position is a place in each partition of a topic.
 type Position struct {
-	// Text is start, end, an offset, -N (N before the end) or @TIME (RFC 3339 or Unix milliseconds).
+	// Text is start, end, an offset, -N (N before the end) or @TIME (see phrase.ParseTime).
 	Text string
 	// Name is what errors call the position, such as the flag that gave it.
 	Name string
@@ -82,11 +84,12 @@ func (p Position) locator(ctx context.Context, adm *kadm.Client,
 	topic string, partitions []int32) (func(partition int32, end int64) int64, error) {
 	if text, isTime := strings.CutPrefix(p.Text, "@"); isTime {
 		ms, err := strconv.ParseInt(text, 10, 64)
-		if t, timeErr := time.Parse(time.RFC3339, text); timeErr == nil {
+		if isSpecial := err == nil && ms < 0 && ms >= lowestSpecialTimestamp; !isSpecial {
+			t, err := phrase.ParseTime(p.Text, time.Now())
+			if err != nil {
+				return nil, fmt.Errorf("invalid %s %q: %w", p.Name, p.Text, err)
+			}
 			ms = max(t.UnixMilli(), 0)
-		} else if err != nil || ms < lowestSpecialTimestamp {
-			return nil, fmt.Errorf("invalid %s %q: use an RFC 3339 time such as @2026-01-02T15:04:05Z, "+
-				"or Unix milliseconds", p.Name, p.Text)
 		}
 		at, err := adm.ListOffsetsAfterMilli(ctx, ms, topic)
 		return func(n int32, _ int64) int64 { return at[topic][n].Offset }, listError(topic, partitions, at, err)

@@ -108,12 +108,8 @@ func resetPosition(choice, value string) (string, error) {
 		n, err := parseInt("The number of records", value, 1, math.MaxInt64)
 		return fmt.Sprint(-n), err
 	case "time":
-		for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
-			if t, err := time.Parse(layout, strings.TrimSuffix(value, " UTC")); err == nil && t.Unix() >= 0 {
-				return fmt.Sprint("@", t.UnixMilli()), nil
-			}
-		}
-		return "", badInput("Write the time in UTC, such as 2026-01-02 15:04:05.")
+		t, err := parseTime(value)
+		return "@" + t.Format(time.RFC3339Nano), err
 	}
 	return "", badInput("Choose a position from the list.")
 }

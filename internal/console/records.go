@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/phrase"
 )
 
 const recordsPath = topicPath + "/records"
@@ -247,7 +248,7 @@ func (r *request) startPositions(partitions []*partitionLayout, from string, iso
 }
 
 func (r *request) positionsAtTime(partitions []*partitionLayout, isolation int8) (map[int32]int64, error) {
-	at, err := parseUTC(r.arg("time"))
+	at, err := parseTime(r.arg("time"))
 	if err != nil {
 		return nil, err
 	}
@@ -264,14 +265,13 @@ func (r *request) positionsAtTime(partitions []*partitionLayout, isolation int8)
 	return positions, nil
 }
 
-// parseUTC reads what a datetime-local field sends as UTC, and also RFC 3339.
-func parseUTC(text string) (time.Time, error) {
-	for _, layout := range []string{"2006-01-02T15:04", "2006-01-02T15:04:05", time.RFC3339} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
+// parseTime reads a field whose label says that it is in UTC.
+func parseTime(text string) (time.Time, error) {
+	t, err := phrase.ParseTimeInUTC(text, time.Now())
+	if err != nil {
+		return t, badInput("Invalid time %.50q: %v.", text, err)
 	}
-	return time.Time{}, badInput("Enter a date and a time, such as 2026-01-02T15:04:05.")
+	return t, nil
 }
 
 // parseCursor reads PARTITION_OFFSET pairs with dots between them.

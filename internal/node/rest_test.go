@@ -174,6 +174,7 @@ func TestRESTReadsTheChosenPartOfATopic(t *testing.T) {
 		for query, want := range map[string]string{
 			"": valueLines(`"a"`, `"b"`, `"c"`), "from=start&limit=1": valueLines(`"a"`),
 			"from=2": last, "from=-1": last, "from=5s": last, "from=" + between: last,
+			"from=2000-01-01T02:00:00+02:00&limit=1": valueLines(`"a"`), "from=@2026": restError(400, "*10 digits"),
 			"from=end": "200", "from=99": "200", "from=2001-01-01T00:00:00Z": "200", "partition=0": "200",
 			"partition=2": restError(40402, ""), "from=soon": restError(400, "*soon"),
 			"limit=0": restError(400, "*limit"), "form=end": restError(400, "*form"),

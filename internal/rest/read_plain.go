@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/admin"
+	"ottla/internal/base/phrase"
 	"ottla/internal/base/retry"
 	"ottla/internal/registry/serde"
 	"ottla/internal/rest/kafka"
@@ -103,16 +103,13 @@ func (p *plainReader) span(from string, partitions ...kafka.Partition) (offsets,
 }
 
 func (p *plainReader) offsetsAtTime(from string, partitions []kafka.Partition) (kafka.Offsets, error) {
-	withPlus := strings.ReplaceAll(from, " ", "+") // a query turns a zone's + into a space
-	at, err := time.Parse(time.RFC3339, withPlus)
-	for _, text := range []string{from, withPlus} {
-		if err != nil {
-			at, err = admin.ParseMoment(text, time.Now())
-		}
+	at, err := phrase.ParseTime(from, time.Now())
+	if i := strings.LastIndex(from, " "); err != nil && i >= 0 { // a query turns a zone's + into a space
+		at, err = phrase.ParseTime(from[:i]+"+"+from[i+1:], time.Now())
 	}
 	if err != nil {
-		return nil, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, an age "+
-			"such as 90m, or a time such as 2026-01-02T15:04:05Z, not %.50q.", from)
+		return nil, errorf(badRequest, "The parameter from must be start, end, an offset, -N for the last N, or "+
+			"@TIME, which is %s; it is %.50q.", phrase.TimeForms, from)
 	}
 	return p.reader.ListOffsets(p.ctx, max(at.UnixMilli(), 0), kafka.ReadCommitted, partitions...)
 }

@@ -9,6 +9,8 @@ import (
 type Field struct {
 	// Number is set for a field that is always a number. It converts a string that the field is compared with.
 	Number func(text string) (int64, error)
+	// ConvertsNumbers also passes numbers to Number, for a field that takes several units.
+	ConvertsNumbers bool
 }
 
 // ParseFields compiles a filter whose names are the caller's fields instead of headers. It calls declare once
@@ -36,7 +38,8 @@ func (p *parser) convertLiteral(field Field) {
 	if p.declare != nil && (word == "true" || word == "false") {
 		p.next.kind, p.next.text = tokenString, word
 	}
-	if field.Number == nil || p.next.kind != tokenString {
+	converts := p.next.kind == tokenString || (p.next.kind == tokenNumber && field.ConvertsNumbers)
+	if field.Number == nil || !converts {
 		return
 	}
 	number, err := field.Number(p.next.text)

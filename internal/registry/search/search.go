@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/base/phrase"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/serde"
 	"ottla/protocol/filter"
@@ -50,7 +51,7 @@ func (q *Query) declare(name string) (filter.Field, error) {
 	case name == "partition", name == "offset":
 		return filter.Field{Number: parseInteger}, nil
 	case name == "timestamp":
-		return filter.Field{Number: parseTime}, nil
+		return filter.Field{Number: parseTime, ConvertsNumbers: true}, nil
 	case part == "headers" && path != "":
 	case part != "key" && part != "value":
 		return filter.Field{}, fmt.Errorf("a record has no %q; use value, value.FIELD, key, key.FIELD, "+
@@ -73,12 +74,11 @@ func parseInteger(text string) (int64, error) {
 
 // parseTime returns Unix milliseconds. A time without a zone is in UTC.
 func parseTime(text string) (int64, error) {
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t.UnixMilli(), nil
-		}
+	t, err := phrase.ParseTimeInUTC(text, time.Now())
+	if err != nil {
+		return 0, fmt.Errorf("invalid timestamp %q: %w", text, err)
 	}
-	return 0, fmt.Errorf("%q is not a time such as '2026-01-02' or '2026-01-02T15:04:05Z'", text)
+	return t.UnixMilli(), nil
 }
 
 // ReadsKey reports whether Match looks at the key, which otherwise need not be decoded.

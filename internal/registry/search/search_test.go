@@ -52,6 +52,8 @@ func TestFieldsOfPlainAndDecodedRecords(t *testing.T) {
 		"partition = 2 AND offset > '9'":             true,
 		"timestamp = '2026-01-02T13:00:00+01:00'":    true,
 		"timestamp < '2026-01-02'":                   false,
+		"timestamp = 1767355200":                     true,
+		"timestamp = '2026-01-02 12:00'":             true,
 		"timestamp = 1767355200000":                  true,
 	} {
 		if matches(t, source, &plain, nil, nil) != want ||
@@ -73,6 +75,7 @@ func TestSearchThatCannotMatchIsAnError(t *testing.T) {
 		"value.items[0] = 1":        "value.items.0",
 		"partition = true":          "not a whole number",
 		"timestamp > 'yesterday'":   "not a time",
+		"timestamp > 2026":          "not a time",
 		"timestamp LIKE '2026%'":    "LIKE does not apply",
 		"":                          "expected a field name",
 	} {
