@@ -167,7 +167,7 @@ func (f *connection) use(c *cobra.Command, run func(*kgo.Client) error, opts ...
 }
 
 // completeTopics offers the names of the cluster's topics to the shell.
-func (f *connection) completeTopics(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+func (f *connection) completeTopics(c *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 	cl, err := f.client(c.Context())
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
@@ -177,5 +177,11 @@ func (f *connection) completeTopics(c *cobra.Command, _ []string, _ string) ([]s
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	return topics.Names(), cobra.ShellCompDirectiveNoFileComp
+	return offer(topics.Names(), typed)
+}
+
+// offer returns the names that complete a word. The shell reads them from a pipe, and prints them as they are.
+func offer(names []string, typed string) ([]string, cobra.ShellCompDirective) {
+	unfit := func(name string) bool { return !strings.HasPrefix(name, typed) || cell(name) != name }
+	return slices.DeleteFunc(names, unfit), cobra.ShellCompDirectiveNoFileComp
 }

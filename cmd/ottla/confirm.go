@@ -60,7 +60,7 @@ func leadsTerminal(c *cobra.Command) bool {
 		leader = unix.Getpgrp()
 	}
 	for _, stream := range []any{c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()} {
-		file, ok := stream.(*os.File)
+		file, ok := fileOf(stream)
 		if !ok {
 			return false
 		}

@@ -29,9 +29,16 @@ func TestTerminalChild(*testing.T) {
 	}
 }
 
-// onTerminal runs a command on a pseudo-terminal, into which the answer has been typed. It presses Ctrl-C if the
-// command offers that. The error has the terminal's text.
+// onTerminal is screenOf for a caller that needs only the error.
 func (b broker) onTerminal(t *testing.T, shell, answer, line string) error {
+	t.Helper()
+	_, err := b.screenOf(t, shell, answer, line)
+	return err
+}
+
+// screenOf runs a command on a pseudo-terminal, into which the answer has been typed. It presses Ctrl-C if the
+// command offers that. It returns the terminal's text, which is also in the error.
+func (b broker) screenOf(t *testing.T, shell, answer, line string) (string, error) {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -64,10 +71,10 @@ func (b broker) onTerminal(t *testing.T, shell, answer, line string) error {
 			fmt.Fprint(keyboard, "\x03")
 		}
 	}
-	if err := c.Wait(); err != nil {
-		return fmt.Errorf("%w: %q", err, screen)
+	if err = c.Wait(); err != nil {
+		err = fmt.Errorf("%w: %q", err, screen)
 	}
-	return nil
+	return strings.Join(screen, "\n"), err
 }
 
 func TestATerminalIsAskedBeforeRecordsAreDeleted(t *testing.T) {

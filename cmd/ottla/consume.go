@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +13,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/base/phrase"
 )
 
 // consumeFlags is what to read and how to print it.
@@ -100,8 +100,8 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 	}
 	f.to.flag(c)
 	c.Flags().StringVarP(&f.offset, "offset", "s", "start",
-		"`POSITION` to start at: start, end, an offset, -N (the last N offsets of each partition) or @TIME (RFC "+
-			"3339, or Unix milliseconds)")
+		"`POSITION` to start at: start, end, an offset, -N (the last N offsets of each partition) or @TIME, which is "+
+			phrase.TimeForms)
 	c.Flags().Int32SliceVarP(&f.partitions, "partition", "p", nil, "consume only these `PARTITIONS` (default: all)")
 	c.Flags().Lookup("partition").DefValue = "" // or the help shows "(default [])"
 	c.Flags().Int64VarP(&f.count, "count", "c", 0, "exit after this many records; 0 means no limit")
@@ -165,7 +165,7 @@ func (f *consumeFlags) poll(
 	ctx context.Context, cl *kgo.Client, topic string, out *bufio.Writer, spans map[int32]*span, p *progress,
 ) error {
 	var printed int64
-	stalls, positions := newStallReporter(os.Stderr), positionsOf(spans)
+	stalls, positions := newStallReporter(stderr), positionsOf(spans)
 	for {
 		poll, cancel := context.WithTimeout(ctx, firstStallCheck)
 		fetches := cl.PollFetches(poll)

@@ -133,7 +133,7 @@ func (d *decoding) read(ctx context.Context, r *kgo.Record, name string, decode 
 	}
 	p.failure = err.Error()
 	if d.failures++; d.failures <= decodeWarnings {
-		warnf(d.command, "%s %s", place, escapeControls(p.failure))
+		warnf(d.command, "%s %s", place, p.failure)
 	}
 	return nil
 }

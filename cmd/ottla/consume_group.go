@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"sync"
 	"time"
 
@@ -179,7 +178,7 @@ func (f *consumeFlags) pollGroup(
 	p *progress,
 ) error {
 	var printed int64
-	stalls := newStallReporter(os.Stderr)
+	stalls := newStallReporter(stderr)
 	diagnose := func(ctx context.Context) error {
 		resets, _ := f.spans(ctx, cl, topic) // for partitions without a committed offset
 		positions := positionsOf(resets)

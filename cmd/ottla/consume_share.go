@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -90,7 +89,7 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 	p := startProgress("consumed", s.progress)
 	defer p.end()
 	drained := false
-	stalls := newStallReporter(os.Stderr)
+	stalls := newStallReporter(stderr)
 	for printed := int64(0); s.count <= 0 || printed < s.count; {
 		wait, cancel := context.WithTimeout(ctx, shareIdle)
 		fetches := s.cl.PollRecords(wait, int(max(s.count-printed, 0)))

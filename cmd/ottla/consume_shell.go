@@ -55,7 +55,7 @@ func runShellCommand(ctx context.Context, command string, job *groupadmin.Job) e
 	cmd := exec.CommandContext(ctx, jobShell, "-c", command)
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, recordPrefix) })
 	cmd.Env = append(inherited, recordVariables(job)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(job.Record.Value), os.Stdout, os.Stderr
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(job.Record.Value), stdout, stderr
 	// A pipe ends with the worker, and the command would take a part of the value for all of it. It has to
 	// do where no file can be written, as in a read-only container.
 	if input, err := unnamedFile(job.Record.Value); err == nil {

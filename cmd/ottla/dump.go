@@ -315,7 +315,7 @@ func (d *dumper) index(name string, r io.Reader, width int) error {
 		}
 		if err == io.ErrUnexpectedEOF {
 			d.bad++
-			_, err = fmt.Fprintf(os.Stderr, "%s: the index is truncated: its last entry is incomplete\n", name)
+			_, err = fmt.Fprintf(stderr, "%s: the index is truncated: its last entry is incomplete\n", name)
 			return err
 		}
 		if err != nil {

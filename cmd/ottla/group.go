@@ -9,7 +9,6 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
-	"ottla/protocol"
 )
 
 func newGroup() *cobra.Command {
@@ -167,11 +166,5 @@ func (f *connection) completeGroups(c *cobra.Command, _ []string, typed string) 
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	var names []string
-	for _, name := range groups.Groups() {
-		if strings.HasPrefix(name, typed) && protocol.Printable(name) == name {
-			names = append(names, name)
-		}
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
+	return offer(groups.Groups(), typed)
 }

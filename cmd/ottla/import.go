@@ -95,7 +95,7 @@ func printImportResult(w io.Writer, o ottla.ImportOptions, done *ottla.Imported)
 		command += " --config " + admin.ShellQuote(done.ConfigFile)
 	} else {
 		fmt.Fprintln(w, "the command below listens on loopback only, because Kafka's listeners are not known")
-		command += " --listen " + done.Listen
+		command += " --listen " + admin.ShellQuote(done.Listen)
 	}
 	if done.Properties["log.retention.ms"] == "-1" && o.Properties == nil {
 		fmt.Fprintln(w, "the command below turns off the default retention; keep its --set options at every start "+

@@ -181,8 +181,8 @@ func askPassword(user string) (string, error) {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return "", fmt.Errorf("no password for %s: give --sasl-password-file or set $OTTLA_CLIENT_PASSWORD", cell(user))
 	}
-	fmt.Fprintf(os.Stderr, "Password for %s: ", cell(user))
-	defer fmt.Fprintln(os.Stderr)
+	fmt.Fprintf(stderr, "Password for %s: ", cell(user))
+	defer fmt.Fprintln(stderr)
 	password, err := term.ReadPassword(int(os.Stdin.Fd()))
 	return string(password), err
 }

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"os/signal"
 	"syscall"
@@ -23,10 +24,11 @@ func main() {
 	// second signal ends the process at once.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
+	log.SetOutput(stderr) // for slog.Default and for libraries
 	root := newRoot()
 	checkBuiltInCommands(root)
 	err := root.ExecuteContext(ctx)
-	os.Exit(report(os.Stderr, err, ctx.Err() != nil))
+	os.Exit(report(stderr, err, ctx.Err() != nil))
 }
 
 // report prints a command's error and returns the exit code: 130 if a signal has stopped the command.
@@ -62,6 +64,8 @@ name ends in a unit of time, such as retention.ms=7d.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
+	root.SetOut(stdout)
+	root.SetErr(stderr)
 	addGroup(root, "Run", newServe(), newDemo())
 	addGroup(root, "Work with records", newProduce(), newConsume(), newTopic(), newGroup(), newQueue(), newSchema(),
 		newTable(), newTxn(), newTrash())

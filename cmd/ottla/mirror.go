@@ -44,7 +44,9 @@ func (f *connection) withMirrorClient(
 }
 
 // completeMirrors offers the mirrors to the shell, and then that mirror's topics if the command takes any.
-func (f *connection) completeMirrors(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+func (f *connection) completeMirrors(
+	c *cobra.Command, args []string, typed string,
+) ([]string, cobra.ShellCompDirective) {
 	cl, err := f.client(c.Context())
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
@@ -62,7 +64,7 @@ func (f *connection) completeMirrors(c *cobra.Command, args []string, _ string) 
 			names = wording.MirrorTopics(&m, func(t api.Topic) bool { return !slices.Contains(args[1:], t.Name) })
 		}
 	}
-	return names, cobra.ShellCompDirectiveNoFileComp
+	return offer(names, typed)
 }
 
 // changeMirror sends a command, and prints the answer as JSON or as format words it. A refusal is an error.

@@ -77,7 +77,7 @@ func settingsAsFlags(s state.Settings) string {
 		{"--topics", s.Topics}, {"--exclude-topics", s.ExcludeTopics}, {"--groups", s.Groups},
 	} {
 		if pattern[1] != "" {
-			words = append(words, pattern[0], admin.ShellQuote(cell(pattern[1])))
+			words = append(words, pattern[0], admin.ShellQuote(pattern[1]))
 		}
 	}
 	if s.SkipACLs {

@@ -122,7 +122,7 @@ func encodeKey(encoder *serde.Encoder, key []byte) ([]byte, error) {
 // mismatch does not wrap cause, which may be an io.EOF that would pass for the end of the input.
 func (s *schemaChoice) mismatch(part string, line int64, cause error) error {
 	return fmt.Errorf("line %d: the %s does not fit version %d of subject %s: %s",
-		line, part, s.encoder.Schema.Version, cell(s.subject), escapeControls(cause.Error()))
+		line, part, s.encoder.Schema.Version, cell(s.subject), cause)
 }
 
 // refusalText explains INVALID_RECORD, because franz-go drops the reason that the broker gives.

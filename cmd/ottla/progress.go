@@ -23,7 +23,7 @@ type progress struct {
 
 // fileMode returns the mode of a stream that is an open file other than the null device, or else 0.
 func fileMode(stream any) os.FileMode {
-	f, ok := stream.(*os.File)
+	f, ok := fileOf(stream)
 	if !ok {
 		return 0
 	}

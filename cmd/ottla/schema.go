@@ -198,7 +198,7 @@ func (f *schemaFlags) printSchema(c *cobra.Command, s api.Schema) error {
 	if indented := new(bytes.Buffer); json.Indent(indented, text, "", "  ") == nil {
 		text = indented.Bytes()
 	}
-	_, err := fmt.Fprintln(c.OutOrStdout(), escapeControls(string(bytes.TrimSpace(text))))
+	_, err := fmt.Fprintln(c.OutOrStdout(), string(bytes.TrimSpace(text)))
 	return err
 }
 

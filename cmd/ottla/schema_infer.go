@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/admin/infer"
 	"ottla/internal/admin/storageadmin"
+	"ottla/internal/base/phrase"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/schema"
@@ -49,7 +50,7 @@ in an object, as "ottla schema get" prints it.`,
 					return cannotInRegistry(operation, proposal.Refusal)
 				}
 				for _, note := range proposal.Notes {
-					c.PrintErrln(escapeControls(note))
+					c.PrintErrln(note)
 				}
 				if register {
 					if s.Version, s.ID, err = registerInferred(c, registry, s, proposal.OnlyAdds); err != nil {
@@ -79,7 +80,7 @@ func registerInferred(
 	registered, err := registerSchema(c.Context(), registry, s, false, fmt.Sprintf(`
 You can keep the current version: if it is an open JSON Schema, a table puts new properties in _extra.
 The proposal only adds properties and widens types. To allow that, run this and try again:
-  ottla schema config %s --compatibility %s`, s.Subject, level))
+  ottla schema config %s --compatibility %s`, phrase.ShellQuote(s.Subject), level))
 	return registered.Version, registered.ID, err
 }
 

@@ -99,7 +99,7 @@ func (f *schemaFlags) printVerdict(c *cobra.Command, verdict api.Verdict) error 
 			"compatible": verdict.Compatible, "messages": append([]string{}, verdict.Messages...),
 		})
 	}
-	_, err := fmt.Fprintln(c.OutOrStdout(), escapeControls(verdictText(verdict)))
+	_, err := fmt.Fprintln(c.OutOrStdout(), verdictText(verdict))
 	return err
 }
 

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/pflag"
 
@@ -120,7 +119,7 @@ type registryError struct{ cause error }
 func (e *registryError) Unwrap() error { return e.cause }
 
 func (e *registryError) Error() string {
-	text, code := strings.TrimSuffix(escapeControls(e.cause.Error()), "."), api.CodeOf(e.cause)
+	text, code := strings.TrimSuffix(e.cause.Error(), "."), api.CodeOf(e.cause)
 	if code.Status() != int(code) {
 		text += fmt.Sprintf(" (error %d)", code)
 	}
@@ -142,18 +141,4 @@ func (e *registryError) Error() string {
 		return text + "; check the URL, which on the HTTP address of an ottla node ends in /registry"
 	}
 	return text
-}
-
-// escapeControls keeps text of several lines from controlling a terminal. Its escapes are those of strings
-// in JSON and Protobuf, so a schema keeps its meaning.
-func escapeControls(text string) string {
-	var b strings.Builder
-	for _, c := range strings.ReplaceAll(text, "\r\n", "\n") {
-		if unicode.IsControl(c) && c != '\n' && c != '\t' {
-			fmt.Fprintf(&b, `\u%04x`, c)
-		} else {
-			b.WriteRune(c)
-		}
-	}
-	return b.String()
 }

@@ -32,10 +32,10 @@ func schemasFor(name string) *trashadmin.Schemas {
 
 func printSchemas(c *cobra.Command, s *trashadmin.Schemas) {
 	for _, note := range s.Notes {
-		printNotes(c, escapeControls(note))
+		printNotes(c, note)
 	}
 	for _, problem := range s.Problems {
-		warnf(c, "%s", escapeControls(problem))
+		warnf(c, "%s", problem)
 	}
 }
 

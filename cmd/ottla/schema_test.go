@@ -149,7 +149,7 @@ func TestRegistryConfigFileLogsInOverTLS(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := run(t.Context(), nil, "schema", "get", "s", "--registry-config", file); got != want+"\\u001b\n" {
+		if got, err := run(t.Context(), nil, "schema", "get", "s", "--registry-config", file); got != want+"\x1b\n" {
 			t.Errorf("%s: got %q, %v", setting, got, err)
 		}
 	}

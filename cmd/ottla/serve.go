@@ -112,9 +112,9 @@ func (f *serveFlags) logger() (*slog.Logger, error) {
 	}
 	o := &slog.HandlerOptions{Level: level}
 	if f.logJSON {
-		return slog.New(slog.NewJSONHandler(os.Stderr, o)), nil
+		return slog.New(slog.NewJSONHandler(stderr, o)), nil
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, o)), nil
+	return slog.New(slog.NewTextHandler(stderr, o)), nil
 }
 
 // properties reads --config and lays the environment and then --set over it.

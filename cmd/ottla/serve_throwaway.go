@@ -188,7 +188,7 @@ func (f *serveFlags) runThrowawayCluster(c *cobra.Command) (err error) {
 		f.logLevel = "error" // a test that kills a node expects that the others miss it
 	}
 	o := throwaway.Options{
-		Parent: f.node.Data, Nodes: make([]throwaway.NodeAddresses, f.throwaway.nodes), Log: os.Stderr,
+		Parent: f.node.Data, Nodes: make([]throwaway.NodeAddresses, f.throwaway.nodes), Log: stderr,
 		Args: []string{"--log-level", f.logLevel, fmt.Sprint("--log-json=", f.logJSON)},
 	}
 	for flag, values := range map[string][]string{"--set": f.set, "--config": {f.file}, "--apply": {f.applyFile}} {

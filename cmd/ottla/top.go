@@ -76,8 +76,8 @@ type topView struct {
 }
 
 func (o *topOptions) run(c *cobra.Command, cl *kgo.Client) error {
-	if file, ok := c.OutOrStdout().(*os.File); ok && term.IsTerminal(int(file.Fd())) && !o.once && !o.out.json() {
-		return o.watch(c.Context(), cl, file)
+	if terminal, ok := c.OutOrStdout().(*terminalWriter); ok && !o.once && !o.out.json() {
+		return o.watch(c.Context(), cl, terminal.file)
 	}
 	v, err := o.read(c.Context(), cl)
 	if err != nil {
@@ -137,8 +137,9 @@ func (o *topOptions) watch(ctx context.Context, cl *kgo.Client, terminal *os.Fil
 		if err != nil {
 			return fmt.Errorf("cannot read the size of the terminal: %w; use --once", err)
 		}
+		escaped, _ := escapeControls([]byte(text)) // nothing is left, because the text ends with a newline
 		const clearScreen = "\x1b[H\x1b[2J"
-		if _, err := fmt.Fprint(terminal, clearScreen+fitScreen(text, width, height)); err != nil {
+		if _, err := fmt.Fprint(terminal, clearScreen+fitScreen(string(escaped), width, height)); err != nil {
 			return err
 		}
 		if !retry.Sleep(ctx, topInterval) {

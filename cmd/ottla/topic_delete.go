@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
+	"ottla/internal/base/phrase"
 	"ottla/internal/meta/trash"
 )
 
@@ -77,8 +78,5 @@ func explainDeletion(c *cobra.Command, topic string, d storageadmin.Deletion, be
 	if hasNamesake || before.Stale {
 		words = append(words, "--id="+d.ID.String())
 	}
-	if strings.HasPrefix(topic, "-") {
-		words = append(words, "--")
-	}
-	fmt.Fprintln(w, "To undo that, run: ottla topic restore", strings.Join(append(words, topic), " "))
+	fmt.Fprintln(w, "To undo that, run: ottla topic restore", strings.Join(append(words, phrase.ShellName(topic)), " "))
 }

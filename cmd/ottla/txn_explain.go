@@ -93,6 +93,6 @@ func writeTxnPartitions(b *strings.Builder, r *clusteradmin.TxnReport, now time.
 	holdsBack := slices.ContainsFunc(r.Partitions, func(p clusteradmin.TxnPartition) bool { return p.HeldBack > 0 })
 	if holdsBack && r.State == "Ongoing" {
 		fmt.Fprintf(b, "\nTo abort it now and fence its producer, run: ottla txn abort %s\n",
-			admin.ShellQuote(protocol.Printable(r.ID)))
+			admin.ShellName(r.ID))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ottla/controller/raftlog"
+	"ottla/internal/base/phrase"
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -211,5 +212,6 @@ func SupersededError(dirs []string, by checkpoint.Successor) error {
 		"recover` has replaced it with cluster %s, which runs at %s. To join that cluster with this node's "+
 		"partitions, run `ottla cluster recover --data %s --join %[2]s --cluster-id %[1]s`; or empty the data "+
 		"directory and start the node with --join %[2]s. If that cluster is a rehearsal or a mistake, stop it and "+
-		"delete %[4]s", by.ClusterID, by.Address, strings.Join(dirs, ","), path.Join(dirs[0], checkpoint.SupersededName))
+		"delete %[4]s", by.ClusterID, by.Address, phrase.ShellQuote(strings.Join(dirs, ",")),
+		path.Join(dirs[0], checkpoint.SupersededName))
 }

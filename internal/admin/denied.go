@@ -96,7 +96,7 @@ func (k deniedKind) text(operations string, names []string) string {
 			if strings.Contains(name, "*") { // "ottla acl" would read it as a pattern, and allow more
 				name = "NAME"
 			}
-			words = append(words, ShellQuote(k.prefix+"/"+protocol.Printable(name)))
+			words = append(words, ShellQuote(k.prefix+"/"+name))
 		}
 		subject, resources = k.noun+" "+protocol.Printable(strings.Join(names, " or ")), strings.Join(words, " ")
 	}

@@ -55,7 +55,7 @@ func describeQueueProblem(p report.QueueProblem) finding.Raised {
 		return finding.QueueOrphaned.At(finding.NoNode, "records of queue %s wait, because %s",
 			cmp.Or(group, undescribable), p.Cause)
 	}
-	why, advice := ExplainRetention(p.Kept, group, "")
+	why, advice := ExplainRetention(p.Kept, p.Group, "")
 	return finding.RetentionBlocked.At(finding.NoNode, "topic %s deletes no finished records %s",
 		cmp.Or(p.Topic, undescribable), why).Advise("%s", strings.TrimSuffix(advice, "."))
 }
@@ -74,7 +74,7 @@ func ExplainHold(group, cause string, partitions []string) (fact, advice string)
 	case report.HeldByOldest:
 		why = "the oldest unfinished record is share.partition.max.record.locks offsets behind"
 		advice = fmt.Sprintf(`"ottla queue explain %s" names its consumer. Any queue feature lifts this limit, as in `+
-			`"ottla config set %s ottla.share.delay.enable=true".`, name, phrase.ShellName("group/"+group))
+			`"ottla config set %s ottla.share.delay.enable=true".`, name, phrase.ShellQuote("group/"+group))
 	case report.HeldByPush:
 		why = "push has slowed down after many failures in a row"
 		advice = fmt.Sprintf(`"ottla queue explain %s" shows the last one. Repair the endpoint, or let it answer 422 `+
@@ -86,9 +86,9 @@ func ExplainHold(group, cause string, partitions []string) (fact, advice string)
 
 // ExplainRetention says why a group keeps records. subject is the queue that the reader has asked about, if any.
 func ExplainRetention(reason, group, subject string) (why, advice string) {
-	holder := "queue " + group
+	holder := "queue " + protocol.Printable(group)
 	if queue, redrive := strings.CutPrefix(group, RedrivePrefix); redrive {
-		holder, advice = "the redrive of queue "+queue, "Redrive or discard its dead letters."
+		holder, advice = "the redrive of queue "+protocol.Printable(queue), "Redrive or discard its dead letters."
 	} else if group == "" {
 		holder = "a queue that you may not describe"
 	} else if group != subject {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"ottla/internal/base/phrase"
 	"ottla/internal/storage/prefix"
 )
 
@@ -17,8 +18,8 @@ func (s *Store) adviseRestore(err error) error {
 	}
 	data := filepath.Clean(s.o.LogDir) + "-restored"
 	return restoreAdvice{fmt.Errorf("%w. If this node replaces that cluster, whose disks are lost, stop it and get the "+
-		"topics back with `ottla cluster restore --from %q --data %q`; add the node's --config, and the old "+
-		"cluster's --secret-file", err, s.url, data)}
+		"topics back with `ottla cluster restore --from %s --data %s`; add the node's --config, and the old "+
+		"cluster's --secret-file", err, phrase.ShellQuote(s.url), phrase.ShellQuote(data))}
 }
 
 // restoreAdvice marks the errors of adviseRestore.

@@ -96,7 +96,7 @@ func (p *planner) planUsers(ctx context.Context) error {
 			return admin.Cannot("alter user "+name, err, "")
 		}
 		if p.isCaller(name) || about.SuperUser { // the nodes may log in as a super user
-			p.warn(0, "--prune keeps user "+admin.ShellName(name)+", who is you or a super user")
+			p.warn(0, "--prune keeps user "+admin.ShellQuote(name)+", who is you or a super user")
 			continue
 		}
 		p.addAccessChange(revokeLogins, 0, Change{Action: "delete", Kind: "user", Name: name},

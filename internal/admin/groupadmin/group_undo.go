@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/admin"
-	"ottla/protocol"
 )
 
 // maxListBytes keeps a line of the undo command below what a terminal takes as one line of input.
@@ -38,9 +37,6 @@ func (p ResetPlan) Undo() (lists []string) {
 // UndoCommand returns the shell command that undoes the reset. flags say how to reach the cluster.
 func (p ResetPlan) UndoCommand(group string, flags ...string) string {
 	name := admin.ShellQuote(group)
-	if protocol.Printable(group) != group {
-		name = `$'\x` + strings.ReplaceAll(fmt.Sprintf("% x", group), " ", `\x`) + "'"
-	}
 	start, end := "ottla group reset-offsets "+name, ""
 	if strings.HasPrefix(group, "-") {
 		start, end = "ottla group reset-offsets", " -- "+name

@@ -217,7 +217,7 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 
 func (q *Queue) startConsumer(topic string) string {
 	return fmt.Sprintf(`Start a share consumer with the group id %s, or try "ottla consume %s --share --group %[1]s".`,
-		admin.ShellName(q.Name), topic)
+		admin.ShellQuote(q.Name), topic)
 }
 
 func unanswered(p *QueuePartition) QueueFinding {
@@ -242,7 +242,7 @@ func (q *Queue) notStarted(partitions []string) QueueFinding {
 	f := QueueFinding{Problem: "No consumer has fetched from " + admin.Abbreviate(partitions) + " yet."}
 	if q.effective[offsetResetConfig] == "latest" {
 		f.Advice = fmt.Sprintf(`The first fetch skips the records that are there. To get them, run `+
-			`"ottla config set %s %s=earliest" before it.`, admin.ShellName("group/"+q.Name), offsetResetConfig)
+			`"ottla config set %s %s=earliest" before it.`, admin.ShellQuote("group/"+q.Name), offsetResetConfig)
 	}
 	return f
 }

@@ -82,7 +82,8 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 	}
 	if q.DeadLetterTopic == "" {
 		return nil, fmt.Errorf(`queue %s has no dead-letter topic; `+
-			`"ottla queue create %s --dead-letter-topic %s" adds one`, name, admin.ShellName(name), admin.ShellName("dlq."+name))
+			`"ottla queue create %s --dead-letter-topic %s" adds one`,
+			name, admin.ShellName(name), admin.ShellQuote("dlq."+name))
 	}
 	return q, nil
 }

@@ -61,7 +61,7 @@ func (s *Schemas) Check(ctx context.Context, cl *kgo.Client) {
 func (s *Schemas) Command() string {
 	again := "ottla schema restore " + s.Request.Topic
 	if s.Request.From != "" {
-		again += " --from " + s.Request.From
+		again += " --from " + admin.ShellQuote(s.Request.From)
 	}
 	if !s.Request.At.IsZero() {
 		again += " --at " + admin.FormatMoment(s.Request.At)

@@ -1,4 +1,4 @@
-// Package phrase puts lists, counts, sizes and times into the words of a message.
+// Package phrase puts lists, counts, sizes and times into the words of a message, and reads times back.
 package phrase
 
 import (
@@ -119,15 +119,25 @@ func JoinWithAnd(list string) string {
 	return list
 }
 
-var plainShellWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+var plainShellWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./-]*$`) // zsh expands a leading =
 
-// ShellName is ShellQuote for a name that a client chose, which may have control characters.
-func ShellName(name string) string { return ShellQuote(protocol.Printable(name)) }
+// ShellName is ShellQuote for a command's last argument, which must not be taken for a flag.
+func ShellName(name string) string {
+	if strings.HasPrefix(name, "-") {
+		return "-- " + ShellQuote(name)
+	}
+	return ShellQuote(name)
+}
 
-// ShellQuote quotes a word of a command that a message suggests, if a shell would change it.
+// ShellQuote quotes a word of a command that a message suggests, if a shell would change it. The result is printable.
 func ShellQuote(word string) string {
-	if plainShellWord.MatchString(word) {
+	switch {
+	case plainShellWord.MatchString(word):
 		return word
+	case strings.Contains(word, "\x00"): // a shell would cut the word there, and so name something else
+		return "NAME"
+	case protocol.Printable("'"+word) != "'"+word: // the prefix keeps a leading " from counting
+		return `$'\x` + strings.ReplaceAll(fmt.Sprintf("% x", word), " ", `\x`) + "'"
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

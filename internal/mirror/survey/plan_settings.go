@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/phrase"
 	"ottla/internal/mirror/source"
 	"ottla/protocol/config"
 )
@@ -134,7 +135,7 @@ func canonical(value string) string {
 
 func howToSet(name, value string) string {
 	if config.Lookup(config.Broker, name).Mode == config.ClusterWide {
-		return fmt.Sprintf("run `ottla config set cluster %s=%s`", name, value)
+		return fmt.Sprintf("run `ottla config set cluster %s`", phrase.ShellQuote(name+"="+value))
 	}
-	return fmt.Sprintf("restart each node with `ottla serve --set %s=%s`", name, value)
+	return fmt.Sprintf("restart each node with `ottla serve --set %s`", phrase.ShellQuote(name+"="+value))
 }

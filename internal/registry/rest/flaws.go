@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/base/phrase"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/format"
 	"ottla/internal/registry/schema"
@@ -87,7 +88,7 @@ func withRemedy(subject string, err error) error {
 	if api.CodeOf(err) != api.InvalidSchema {
 		return err
 	}
-	quoted := "'" + strings.ReplaceAll(subject, "'", `'\''`) + "'"
 	return api.Errorf(api.InvalidSchema, "%v. To register it all the same, set validateNewSchemas "+
-		"to false in the subject's config: ottla schema config %s --validate-new-schemas=false", err, quoted)
+		"to false in the subject's config: ottla schema config %s --validate-new-schemas=false",
+		err, phrase.ShellQuote(subject))
 }

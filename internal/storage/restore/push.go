@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ottla/controller/record"
+	"ottla/internal/base/phrase"
 	"ottla/protocol/config"
 )
 
@@ -37,7 +38,7 @@ func (p *plan) warnOfStoppedPush() {
 	}
 	command := "unset cluster " + config.PushAllow
 	if list := p.image.Config(config.Broker, "")[config.PushAllow]; list != "" {
-		command = fmt.Sprintf("set cluster %s='%s'", config.PushAllow, list)
+		command = fmt.Sprintf("set cluster %s=%s", config.PushAllow, phrase.ShellQuote(list))
 	}
 	p.warn("the new cluster's queues push nothing, in case this is a rehearsal. To resume, run `ottla config %s`", command)
 }

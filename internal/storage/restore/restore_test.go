@@ -328,7 +328,7 @@ func TestARestoredClusterPushesNothing(t *testing.T) {
 		o := c.options(disk)
 		o.Secret = oldSecret
 		warnings := restore(t, o).Warnings
-		if len(warnings) != 1 || !strings.Contains(warnings[0], "set cluster ottla.push.allow='a.test'") {
+		if len(warnings) != 1 || !strings.Contains(warnings[0], "set cluster ottla.push.allow=a.test`") {
 			t.Errorf("the warnings are %q", warnings)
 		}
 		img := readDirectory(t, disk).img

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"ottla/internal/base/phrase"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/safeguard"
 	"ottla/log/vfs"
@@ -77,7 +78,8 @@ func CheckStart(disk vfs.FS, dir, storage string, security journal.Security, nod
 // unmet names every requirement that a node does not meet, because deleting the file gives all of them up.
 func (r requirements) unmet(storage string, security journal.Security, node safeguard.Values) (all []string) {
 	if r.Storage != "" && storage == "" {
-		all = append(all, "this node was restored from a store that has its records: start it with --storage "+r.Storage)
+		all = append(all, "this node was restored from a store that has its records: start it with --storage "+
+			phrase.ShellQuote(r.Storage))
 	}
 	if r.Authorizer && !security.Authorizer {
 		all = append(all, "this node was restored from a cluster that enforced ACLs: start it with that cluster's "+

@@ -18,6 +18,7 @@ import (
 	"ottla/controller/record"
 	"ottla/group/runtime"
 	"ottla/internal/base/limits"
+	"ottla/internal/base/phrase"
 	"ottla/internal/storage/bucket"
 	"ottla/log"
 	"ottla/log/batch"
@@ -97,10 +98,10 @@ func checkStoreLocation(o Options) error {
 	store := path.Clean(u.Path)
 	for dir := path.Dir(store); dir != path.Dir(dir); dir = path.Dir(dir) {
 		if _, err := o.FS.Stat(path.Join(dir, "meta.properties")); err == nil {
-			moved := path.Join(o.Data, defaultStore)
+			moved := phrase.ShellQuote(path.Join(o.Data, defaultStore))
 			return fmt.Errorf("the store is inside the old data directory %s, and deleting that would delete the new "+
-				"cluster's records. Stop the old node, move the store with `mkdir -p %q && mv %q %q`, and restore "+
-				"with --from %q", dir, o.Data, store, moved, moved)
+				"cluster's records. Stop the old node, move the store with `mkdir -p %s && mv %s %s`, and restore "+
+				"with --from %s", dir, phrase.ShellQuote(o.Data), phrase.ShellQuote(store), moved, moved)
 		}
 	}
 	return nil
