@@ -10,7 +10,7 @@ var (
 	JoinIDs, PartitionName       = phrase.JoinIDs, phrase.PartitionName
 	ShellName, ShellQuote        = phrase.ShellName, phrase.ShellQuote
 	FormatMoment                 = phrase.FormatMoment
-	ParseDuration = phrase.ParseDuration
+	ParseDuration                = phrase.ParseDuration
 )
 
 // Causes groups nodes or partitions by what is wrong with them.

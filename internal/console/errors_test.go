@@ -13,7 +13,7 @@ import (
 func TestARefusalNamesTheUserUnlessThatAllowsEverybody(t *testing.T) {
 	denied := admin.Cannot("delete topic t", kerr.TopicAuthorizationFailed, "")
 	for user, want := range map[string]string{
-		"alice": "alice", "CN=a b": "'CN=a b'", "-a": "User:-a", "$(a)\x01": `'"$(a)\x01"'`,
+		"alice": "alice", "CN=a b": "'CN=a b'", "-a": "User:-a", "$(a)\x01": `$'\x24\x28\x61\x29\x01'`,
 		"*": "PRINCIPAL", "ANONYMOUS": "PRINCIPAL",
 	} {
 		r := &request{caller: Caller{Principal: protocol.Principal{Type: "User", Name: user}}}

@@ -73,12 +73,12 @@ func ExplainHold(group, cause string, partitions []string) (fact, advice string)
 		advice = "Let the workers delete or release their messages, shorten the visibility timeout, or add partitions."
 	case report.HeldByOldest:
 		why = "the oldest unfinished record is share.partition.max.record.locks offsets behind"
-		advice = fmt.Sprintf(`"ottla queue explain %s" names its consumer. Any queue feature lifts this limit, as in `+
-			`"ottla config set %s ottla.share.delay.enable=true".`, name, phrase.ShellQuote("group/"+group))
+		advice = fmt.Sprintf(`Run "ottla queue explain %s" to see its consumer. Any queue feature lifts this limit, `+
+			`as in "ottla config set %s ottla.share.delay.enable=true".`, name, phrase.ShellQuote("group/"+group))
 	case report.HeldByPush:
 		why = "push has slowed down after many failures in a row"
-		advice = fmt.Sprintf(`"ottla queue explain %s" shows the last one. Repair the endpoint, or let it answer 422 `+
-			`to a bad record, which does not slow the queue.`, name)
+		advice = fmt.Sprintf(`Run "ottla queue explain %s" to see the last one. Repair the endpoint, or let it `+
+			`answer 422 to a bad record, which does not slow the queue.`, name)
 	}
 	return fmt.Sprintf("New records of share group %q wait in %s, because %s",
 		group, phrase.Abbreviate(partitions), why), advice
