@@ -143,7 +143,7 @@ func (l *Log) setDirectoryAside(segs []*segment.Segment) error {
 		from, next = l.firstBaseOnDisk(), math.MaxInt64
 	}
 	d, a := l.dir(), l.newAside(from, next)
-	err := d.fs.Rename(l.path(), a.Path)
+	err := d.renameOwned(l.tp, a.Path)
 	if err == nil {
 		a.list()
 		err = d.syncIfSpace(d.path)

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"path"
 	"slices"
 	"strings"
+	"syscall"
 
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -48,6 +48,9 @@ func (s *Store) delete(logs []*Log, setAside bool) (err error) {
 func (d *directory) deleteLogs(logs []*Log, setAside bool) (first error) {
 	d.start()
 	defer d.report()
+	if len(logs) > 1 && slices.ContainsFunc(logs, func(l *Log) bool { return d.isYoung(l.tp) }) {
+		_ = logs[0].checkpointNow() // it spares keepProof a sync for each; a directory that fails is reported
+	}
 	var closed []*Log
 	var partitions []protocol.TopicPartition
 	for _, l := range logs {
@@ -131,6 +134,9 @@ func (d *directory) disownListed(partitions []protocol.TopicPartition) error {
 	if !slices.ContainsFunc(partitions, d.vouched) {
 		return nil
 	}
+	if err := d.keepProof(partitions); err != nil {
+		return err
+	}
 	return d.disown(partitions...)
 }
 
@@ -142,14 +148,14 @@ func (d *directory) deleteFolder(partitions ...protocol.TopicPartition) (first e
 	var deleted []protocol.TopicPartition
 	var renamed []string
 	for _, tp := range partitions {
-		from, to := d.join(tp.String()), d.join(deletedFolder(tp, protocol.NewID()))
-		err := d.fs.Rename(from, to)
+		to := d.join(deletedFolder(tp, protocol.NewID()))
+		err := d.renameOwned(tp, to)
 		if gone(err) { // never written to, or set aside
 			deleted = append(deleted, tp)
 			continue
 		}
-		if vfs.DiskFull(err) {
-			err = d.removeInPlace(from)
+		if vfs.DiskFull(err) || errors.Is(err, syscall.EBUSY) {
+			err = d.removeInPlace(d.join(tp.String()))
 		}
 		if err != nil {
 			first = cmp.Or(first, d.deletionFailed(err))
@@ -172,24 +178,25 @@ func (d *directory) deleteFolder(partitions ...protocol.TopicPartition) (first e
 	return first
 }
 
-// removeInPlace removes a partition's directory that a full disk cannot rename. By the order of the names, the
-// oldest segment goes first, so that a load after a crash drops the rest (Log.dropHeadless). The topic id goes last,
-// so that no later topic of the same name takes the rest for its own.
-func (d *directory) removeInPlace(dir string) error {
-	entries, err := d.fs.ReadDir(dir)
-	if err != nil {
-		return err
+// renameOwned renames a partition's directory. It returns fs.ErrNotExist if the node has none of that name.
+func (d *directory) renameOwned(tp protocol.TopicPartition, to string) error {
+	if owned, err := d.owns(tp); !owned {
+		return cmp.Or(err, fs.ErrNotExist)
 	}
-	for _, e := range entries {
-		err := d.fs.RemoveAll(path.Join(dir, e.Name()))
-		if err == nil && strings.HasSuffix(e.Name(), segment.LogSuffix) {
+	return d.fs.Rename(d.join(tp.String()), to)
+}
+
+// removeInPlace removes a partition's directory that a full disk cannot rename, or that is a mount point. By the order
+// of the names, the oldest segment goes first, so that a load after a crash drops the rest (Log.dropHeadless). The
+// topic id goes last, so that no later topic of the same name takes the rest for its own.
+func (d *directory) removeInPlace(dir string) error {
+	return d.removeFolder(dir, func(file string) error {
+		err := d.fs.RemoveAll(file)
+		if err == nil && strings.HasSuffix(file, segment.LogSuffix) {
 			err = d.syncIfSpace(dir)
 		}
-		if err != nil {
-			return err
-		}
-	}
-	return d.fs.RemoveAll(dir)
+		return err
+	})
 }
 
 // syncIfSpace syncs a directory between deletions. Those must go on if the disk is too full for the sync.

@@ -69,6 +69,9 @@ type directory struct {
 	futures []protocol.TopicPartition        // what was on its way here when the last run ended
 	asides  []Aside
 
+	unproven map[protocol.TopicPartition]bool // folders that may not be the node's; see Store.ResolveUnproven
+	inTheWay sync.Map                         // the partitions for which nameTaken has logged its error
+
 	// unlisted are the logs that the last checkpoint has recorded before they were in the manifest.
 	unlisted map[*Log]bool
 
@@ -87,7 +90,7 @@ func newDirectory(s *Store, name string) *directory {
 		logs: map[protocol.TopicPartition]*Log{}, lowered: offsetTable{}, vouch: map[protocol.TopicPartition]protocol.TopicID{},
 	}
 	d.unseated.dir = d
-	d.sealed = map[protocol.TopicPartition]bool{}
+	d.sealed, d.unproven = map[protocol.TopicPartition]bool{}, map[protocol.TopicPartition]bool{}
 	d.starts = startTables{offsetTable{}, offsetTable{}}
 	d.fullSeals = fullSeals
 	d.flusher = newFlusher(d)
@@ -201,7 +204,7 @@ func (d *directory) readNames() error {
 	return nil
 }
 
-// openManifest reads which folders should be there, and learns the topic ids: from the manifest, else from the folder itself.
+// openManifest reads which partition directories should be there.
 func (d *directory) openManifest() (err error) {
 	d.manifest, err = checkpoint.OpenManifest(d.fs, d.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -212,15 +215,17 @@ func (d *directory) openManifest() (err error) {
 			d.vouch[f.Partition] = f.ID
 		}
 	}
+	return nil
+}
+
+// identifyFolders learns the topic ids, and which directories are the node's. All manifests are open.
+func (d *directory) identifyFolders() error {
 	for tp := range d.folders {
-		id := d.vouch[tp]
-		if id.IsZero() {
-			id, err = checkpoint.ReadPartition(d.fs, d.join(tp.String()))
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("log directory %s: %w", d.path, err)
-			}
+		if id := d.vouch[tp]; !id.IsZero() {
+			d.folders[tp] = id
+		} else if err := d.identify(tp); err != nil {
+			return fmt.Errorf("log directory %s: %w", d.path, err)
 		}
-		d.folders[tp] = id
 	}
 	return nil
 }
@@ -256,13 +261,8 @@ func (d *directory) prepare() error {
 			return err
 		}
 	}
-	if d.manifest == nil {
-		if err := d.syncParents(); err != nil {
-			return err
-		}
-		if err := d.createManifest(); err != nil {
-			return err
-		}
+	if err := d.completeManifest(); err != nil {
+		return err
 	}
 	d.completeSnapshots()
 	return d.removeDeleted()
@@ -282,19 +282,22 @@ func (d *directory) syncParents() error {
 	return nil
 }
 
-// createManifest vouches for what is there: the directory is new, or comes from Kafka.
-func (d *directory) createManifest() (err error) {
+// completeManifest lists what identify has found: in a log directory that is new or comes from Kafka, or moved here.
+func (d *directory) completeManifest() (err error) {
 	var found []checkpoint.Folder
-	for tp, id := range d.folders {
+	d.mu.Lock()
+	for tp, id := range d.vouch {
 		found = append(found, checkpoint.Folder{Partition: tp, ID: id})
 	}
-	if d.manifest, err = checkpoint.CreateManifest(d.fs, d.path, found); err != nil {
+	d.mu.Unlock()
+	if d.manifest != nil {
+		return d.manifest.Add(found...)
+	}
+	if err := d.syncParents(); err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	maps.Copy(d.vouch, d.folders)
-	return nil
+	d.manifest, err = checkpoint.CreateManifest(d.fs, d.path, found)
+	return err
 }
 
 // removeDeleted has the folders removed that an earlier run has renamed, and copies that it has not finished.
@@ -371,6 +374,17 @@ func (d *directory) record(added []*flush) error {
 	for i, w := range added {
 		folders[i] = checkpoint.Folder{Partition: w.l.tp, ID: w.l.id}
 	}
+	if err := d.list(folders); err != nil {
+		return err
+	}
+	for _, f := range folders {
+		_ = d.fs.Remove(d.marker(f.Partition)) // one that stays is still true, and goes with the directory
+	}
+	return nil
+}
+
+// list adds partition directories to the manifest, durably.
+func (d *directory) list(folders []checkpoint.Folder) error {
 	d.manifestTurn <- struct{}{}
 	defer func() { <-d.manifestTurn }()
 	if err := d.manifest.Add(folders...); err != nil {

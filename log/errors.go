@@ -49,7 +49,8 @@ func damaged(err error) error {
 // passing tells whether err is transient: a lack of space or descriptors, or a name that is taken.
 // Nothing is lost by these. Any other error of a write takes its log directory offline.
 func passing(err error) bool {
-	return vfs.DiskFull(err) || noDescriptor(err) || errors.Is(err, vfs.ErrCaseCollision)
+	return vfs.DiskFull(err) || noDescriptor(err) || errors.Is(err, vfs.ErrCaseCollision) ||
+		errors.Is(err, errNameTaken)
 }
 
 // noDescriptor tells whether err is about open files: nothing was done.

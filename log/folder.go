@@ -15,6 +15,7 @@ type Folder struct {
 	ID        protocol.TopicID // zero if the folder does not say
 	Directory string           // path of the log directory
 	Missing   bool             // the folder was made durable once, and is gone
+	Unproven  bool             // it looks like a partition's, but may not be the node's; see Store.ResolveUnproven
 }
 
 // deletedSuffix ends the name of a folder that is to be removed.
@@ -50,23 +51,22 @@ func futureFolder(tp protocol.TopicPartition, unique protocol.ID) string {
 }
 
 // parseFuture reads that name.
-func parseFuture(name string) (protocol.TopicPartition, bool) {
-	name, future := strings.CutSuffix(name, futureSuffix)
+func parseFuture(name string) (protocol.TopicPartition, bool) { return parseUnique(name, futureSuffix) }
+
+// isDeletedFolder recognizes the name that deletedFolder returns.
+func isDeletedFolder(name string) bool {
+	_, ok := parseUnique(name, deletedSuffix)
+	return ok
+}
+
+// parseUnique reads topic-partition.unique+suffix. The 128 random bits tell it from a name that a person has chosen,
+// such as orders-0.to-delete.
+func parseUnique(name, suffix string) (protocol.TopicPartition, bool) {
+	name, ok := strings.CutSuffix(name, suffix)
 	at := strings.LastIndexByte(name, '.')
-	if !future || at < 0 {
+	unique := name[at+1:]
+	if !ok || at < 0 || len(unique) != 2*len(protocol.ID{}) || strings.Trim(unique, "0123456789abcdef") != "" {
 		return protocol.TopicPartition{}, false
 	}
 	return parseFolder(name[:at])
-}
-
-// isDeletedFolder recognizes topic-partition.unique-delete. A directory such as "to-delete" is
-// not the node's, and must stay.
-func isDeletedFolder(name string) bool {
-	name, deleted := strings.CutSuffix(name, deletedSuffix)
-	at := strings.LastIndexByte(name, '.')
-	if !deleted || at < 0 {
-		return false
-	}
-	_, ok := parseFolder(name[:at])
-	return ok
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -24,19 +25,17 @@ var metadataLog = protocol.TopicPartition{Topic: protocol.MetadataTopic}
 func (s *Store) home(known protocol.DirectoryID, tp protocol.TopicPartition, id protocol.TopicID) (*directory, error) {
 	var found, lost []*directory
 	var best *directory
-	fewest := 0
+	var fewest int64
 	for _, d := range s.dirs {
 		d.mu.Lock()
 		onDisk, ok := d.folders[tp]
 		_, vouched := d.vouch[tp]
-		n := max(len(d.folders), len(d.logs)) // few are in one of them alone
+		n := int64(max(len(d.folders), len(d.logs))) // few are in one of them alone
 		if d.logs[metadataLog] != nil {
 			n-- // as Apache Kafka counts
 		}
 		d.mu.Unlock()
-		if f := s.options.Cordoned; f != nil && len(s.dirs) > 1 && f(d.path) {
-			n += math.MaxInt32 // the others come first
-		}
+		n += s.reluctance(d) * math.MaxInt32
 		switch {
 		case ok && !onDisk.IsZero() && onDisk != id:
 			return nil, protocol.Errorf(kerr.InconsistentTopicID,
@@ -60,6 +59,28 @@ func (s *Store) home(known protocol.DirectoryID, tp protocol.TopicPartition, id 
 		return nil, storageError(fmt.Errorf("log directory %s is not online", known))
 	}
 	return nil, storageError(errors.New("no log directory is online"))
+}
+
+// reluctance ranks the directories for a new replica. One with a higher rank gets it only if no other is online. The
+// caller holds mu.
+func (s *Store) reluctance(d *directory) int64 {
+	switch {
+	case len(s.dirs) == 1:
+	case s.options.Cordoned != nil && s.options.Cordoned(d.path):
+		return 3
+	case d.room.refusal.Load() != nil:
+		return 2
+	case slices.Contains(s.slow, d.meta.DirectoryID):
+		return 1
+	}
+	return 0
+}
+
+// SetSlow names the directories that the cluster has marked slow. New replicas avoid them.
+func (s *Store) SetSlow(dirs []protocol.DirectoryID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.slow = dirs
 }
 
 // newest is the directory whose folder counts, of those that have one. What the others have or miss goes.

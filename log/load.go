@@ -178,7 +178,7 @@ func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 			}
 			continue
 		}
-		if leftover(e.Name()) {
+		if leftover(e.Name()) && isPartitionFile(e) {
 			if err := l.dir().fs.Remove(path.Join(l.path(), e.Name())); err != nil {
 				return nil, false, err
 			}

@@ -92,6 +92,9 @@ func (s *Store) beginMove(l *Log, to protocol.DirectoryID, o MoveOptions) (*move
 const tries = 20
 
 func (m *move) run(ctx context.Context) error {
+	if err := m.to.checkVacant(m.l.tp); err != nil {
+		return m.toFailed(err)
+	}
 	if err := m.to.fs.MkdirAll(m.path); err != nil {
 		return m.toFailed(err)
 	}
@@ -155,6 +158,9 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 		return false, storageError(err)
 	}
 	next, err := m.complete()
+	if err == nil {
+		err = m.to.checkVacant(l.tp) // the copy may have taken hours
+	}
 	if err == nil {
 		err = m.to.adopt(l)
 		m.adopted = err == nil

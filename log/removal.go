@@ -104,7 +104,7 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 			time.Sleep(r.pause(took, time.Now()))
 			return piece
 		}
-		if err := vfs.RemoveGently(s.fs, r.path, gently); err != nil {
+		if err := r.dir.removeOwned(r.path, gently); err != nil {
 			s.logger.Warn("cannot remove deleted file", slog.String("path", r.path), slog.Any("error", err))
 		}
 		s.removals.unfinished.Add(-1)

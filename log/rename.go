@@ -210,6 +210,13 @@ func (d *directory) rename(names map[protocol.TopicID]string) error {
 		d.forgetListed(outdated)
 		return nil
 	}
+	for _, r := range plan {
+		if owned, err := d.owns(r.to); !owned {
+			if err = cmp.Or(err, d.checkVacant(r.to)); err != nil {
+				return err
+			}
+		}
+	}
 	d.checkpointTurn <- struct{}{} // another checkpoint would drop the names that have no directory yet
 	defer func() { <-d.checkpointTurn }()
 	if err := d.copyCheckpoints(plan); err != nil {

@@ -93,6 +93,9 @@ func (r *restarter) parseProducers() error {
 
 // reset is for a log that is not tiered. A crash may leave a part of the old segments.
 func (r *restarter) reset() error {
+	if err := vfs.AwaitSpace(r.log.makeFolder); err != nil { // the checkpoints name only the node's own directories
+		return err
+	}
 	old := r.publish()
 	if err := vfs.AwaitSpace(r.log.checkpointNewEnd); err != nil {
 		return err
@@ -143,12 +146,11 @@ func (r *restarter) publish() []*segment.Segment {
 
 // replaceFiles deletes the old segments, and durably creates an empty one with the epochs and producers.
 func (r *restarter) replaceFiles(old []*segment.Segment) error {
-	l, d := r.log, r.log.dir()
+	l := r.log
 	old = slices.Concat(l.takeUndeleted(), old)
 	// The segments go before the snapshots, without which the producer state of segments that a crash
 	// leaves could not be restored. The snapshots go before the new segment, which would believe them.
 	return vfs.AwaitSpace(
-		func() error { return d.fs.MkdirAll(l.path()) },
 		r.forgetOldState,
 		func() error { return r.deleteSegments(old) },
 		l.syncDir,
@@ -304,7 +306,7 @@ func (r *restarter) writeIntent() error {
 	be.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
 
 	fsys, name := l.dir().fs, path.Join(l.path(), restartName)
-	if err := fsys.MkdirAll(l.path()); err != nil {
+	if err := l.makeFolder(); err != nil {
 		return err
 	}
 	if err := vfs.ReplaceFile(fsys, name, b); err != nil || sabotage.On(sabotage.RestartEarly) {

@@ -70,7 +70,7 @@ func (l *Log) full(active *segment.Segment, size int64, h *batch.Header, c *Conf
 
 // begin makes the folder and its first segment. The caller holds mu.
 func (l *Log) begin(base protocol.Offset, c *Config, now int64) (*segment.Segment, error) {
-	if err := l.dir().fs.MkdirAll(l.path()); err != nil {
+	if err := l.makeFolder(); err != nil {
 		return nil, l.fileFailed(err)
 	}
 	l.pending.folder = true

@@ -106,6 +106,7 @@ type Store struct {
 	logs     map[protocol.TopicPartition]*Log
 	removals removals
 	stale    []stale // see home.go
+	slow     []protocol.DirectoryID
 	moves    map[protocol.TopicPartition]*move
 	// preferred is where partitions are to begin that are not here yet.
 	preferred map[protocol.TopicPartition]protocol.DirectoryID
@@ -149,6 +150,11 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	for _, d := range s.dirs {
 		if err == nil && d.err() == nil {
 			err = d.openManifest()
+		}
+	}
+	for _, d := range s.dirs {
+		if err == nil && d.err() == nil {
+			err = d.identifyFolders()
 		}
 	}
 	if err != nil {
@@ -213,7 +219,9 @@ func (s *Store) Folders() []Folder {
 	for _, d := range s.dirs {
 		d.mu.Lock()
 		for tp, id := range d.folders {
-			out = append(out, Folder{Topic: tp.Topic, Partition: tp.Partition, ID: id, Directory: d.path})
+			out = append(out, Folder{
+				Topic: tp.Topic, Partition: tp.Partition, ID: id, Directory: d.path, Unproven: d.unproven[tp],
+			})
 		}
 		for tp, id := range d.vouch {
 			if _, ok := d.folders[tp]; !ok {

@@ -244,7 +244,7 @@ func (p *partitionVerifier) checkIdentity() error {
 		p.found(Damage, checkpoint.PartitionName, -1, protocol.NoOffset, "%v", err)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
-	case err == nil && p.vouched && p.v.ids[p.tp] != id:
+	case err == nil && !p.v.ids[p.tp].IsZero() && p.v.ids[p.tp] != id:
 		p.found(Damage, checkpoint.PartitionName, -1, protocol.NoOffset, "topic id %s, but %s has %s", id, checkpoint.ManifestName, p.v.ids[p.tp])
 	}
 	return nil

@@ -79,7 +79,13 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 		m.setRates(img)
 		m.setHolds(img)
 	}
+	if mark := img.Unfit(m.broker); mark != nil {
+		m.store.SetSlow(mark.Directories)
+	} else {
+		m.store.SetSlow(nil)
+	}
 	if first {
+		m.store.ResolveUnproven(func(f log.Folder) bool { return m.belongs(img, f) })
 		m.findRenames(img)
 		m.removeStrays(img, func(f log.Folder) bool { return m.renames.pending[f.ID] == nil })
 	}

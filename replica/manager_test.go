@@ -233,3 +233,25 @@ func TestManyPartitionsCostNothingOnDisk(t *testing.T) {
 		b.stop(t)
 	})
 }
+
+func TestAnOperatorsCopyIsNeitherAStrayNorARename(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		b := launch(t, fs, topic("t", 1)...)
+		b.leader(t, "t", 0).mustAppend(t, 1, acksAll)
+		synctest.Wait()
+		killed := fs.CrashClone(nil, 1)
+		b.stop(t)
+		for _, dir := range []string{"data/t-1", "data/t-copy-0"} {
+			if err := errors.Join(killed.MkdirAll(dir), checkpoint.WritePartition(killed, dir, topicID("t"))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		b = launch(t, killed, topic("t", 1)...)
+		time.Sleep(2 * time.Minute)
+		if names := folders(t, killed); fmt.Sprint(names) != "[t-0 t-1 t-copy-0]" {
+			t.Errorf("folders %v", names)
+		}
+		b.stop(t)
+	})
+}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/log"
+	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -27,7 +29,8 @@ func (r *reports) Assign(_ protocol.DirectoryID, replicas []protocol.TopicIDPart
 // opened anew would make that the leader, empty.
 func TestOnlyAnUnlocatedReplicaThatIsOnDiskIsReported(t *testing.T) {
 	disk, directory, process := vfs.NewMem(), protocol.DirectoryID{0: 1}, protocol.ID{0: 2}
-	if err := disk.MkdirAll("data/t-1"); err != nil {
+	err := errors.Join(disk.MkdirAll("data/t-1"), checkpoint.WritePartition(disk, "data/t-1", topicID("t")))
+	if err != nil {
 		t.Fatal(err)
 	}
 	store, err := log.OpenStore(log.StoreOptions{FS: disk, Dirs: []string{"data"}, Logger: quiet})

@@ -163,14 +163,15 @@ func (n *node) readReplicas() (*replicas, error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			topic, known := topics[e.Name()]
-			if !known && e.IsDir() && strings.Contains(e.Name(), "-") {
+			topic, listed := topics[e.Name()]
+			if topic.IsZero() && e.IsDir() && strings.Contains(e.Name(), "-") {
+				delete(r.missing, keyOf(e.Name(), topic))
 				topic, err = checkpoint.ReadPartition(n.fs, path.Join(d.path, e.Name()))
-				if known = err == nil; !known && !errors.Is(err, fs.ErrNotExist) {
+				if err != nil && (listed && !errors.Is(err, fs.ErrNotExist) || vfs.DiskFailed(err)) {
 					return nil, err
 				}
 			}
-			if known {
+			if !topic.IsZero() {
 				r.found[keyOf(e.Name(), topic)] = d.meta.DirectoryID
 			}
 		}

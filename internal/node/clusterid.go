@@ -55,7 +55,7 @@ func knowsAny(img *image.Image, folders []log.Folder) bool {
 		if img.TopicByID(f.ID) != nil {
 			return true
 		}
-		none = none && f.Topic == protocol.MetadataTopic
+		none = none && (f.Topic == protocol.MetadataTopic || f.Unproven)
 	}
 	return none
 }

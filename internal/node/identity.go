@@ -24,6 +24,7 @@ type identity struct {
 	clusterID                      string
 	directory                      protocol.DirectoryID // of the first log directory
 	formatted                      bool                 // a log directory had a meta.properties at the start
+	formattedDirs                  []string             // those that had one
 	hasQuorum                      bool                 // the first log directory had the quorum's state at the start
 	preformatted                   bool                 // the first log directory had a meta.properties, and no node had opened it
 	precaution                     bootstrap.Precaution // of a node that is empty and has no seeds
@@ -138,7 +139,7 @@ func (n *Node) readMeta() (formatted []string, err error) {
 		}
 		formatted = append(formatted, dir)
 	}
-	n.formatted = n.clusterID != ""
+	n.formatted, n.formattedDirs = n.clusterID != "", formatted
 	return formatted, nil
 }
 
@@ -205,22 +206,26 @@ func (n *Node) checkRoles() error {
 // bootstrapped cluster would not know. A former broker-only node has partitions and no quorum state,
 // and may gain the controller role: it joins the quorum that it has been following.
 func (n *Node) checkPartitions() error {
-	var problem string
-	switch {
-	case !n.has(protocol.RoleBroker):
-		problem = "process.roles is controller, which serves none: start it with both roles, " +
-			"or reassign the partitions first"
-	case n.hasQuorum || n.formatted && n.discovery.MustJoin():
-		return nil
-	default:
-		problem = n.dirs[0] + " holds no metadata quorum: the quorum's files were lost, " +
-			"or another broker wrote the partitions (use ottla import for Apache Kafka's)"
-	}
+	hasCluster := n.hasQuorum || n.formatted && n.discovery.MustJoin()
 	for _, f := range n.store.Folders() {
-		if f.Topic != protocol.MetadataTopic {
-			return fmt.Errorf("log directory %s holds partitions (%s-%d), but %s",
-				f.Directory, f.Topic, f.Partition, problem)
+		var problem string
+		switch {
+		case f.Topic == protocol.MetadataTopic || (f.Unproven && hasCluster):
+			continue
+		case !n.has(protocol.RoleBroker):
+			problem = "process.roles is controller, which serves none: start it with both roles, " +
+				"or reassign the partitions first"
+		case !hasCluster:
+			problem = n.dirs[0] + " holds no metadata quorum: the quorum's files were lost, " +
+				"or another broker wrote the partitions (use ottla import for Apache Kafka's)"
+		case !slices.Contains(n.formattedDirs, f.Directory):
+			problem = "no " + checkpoint.MetaName + ", so they may be another cluster's: restore that file, " +
+				"or use an empty directory"
+		default:
+			continue
 		}
+		return fmt.Errorf("log directory %s holds partitions (%s-%d), but %s",
+			f.Directory, f.Topic, f.Partition, problem)
 	}
 	return nil
 }

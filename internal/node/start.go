@@ -175,9 +175,10 @@ func (n *Node) openStore(context.Context) error {
 	if err := n.openSealer(); err != nil {
 		return err
 	}
-	err = errors.Join(n.checkPartitions(), n.discovery.Save(n.FS, n.Secret),
-		store.Format(n.clusterID, n.id, n.directory))
-	if err != nil {
+	if err := n.checkPartitions(); err != nil { // once formatted, the directory would pass at the next start
+		return err
+	}
+	if err := errors.Join(n.discovery.Save(n.FS, n.Secret), store.Format(n.clusterID, n.id, n.directory)); err != nil {
 		return err
 	}
 	n.host.Run("log store", store.Run)

@@ -27,6 +27,19 @@ func Name(base protocol.Offset, suffix string) string {
 	return fmt.Sprintf("%0*d%s", digits, base, suffix)
 }
 
+// IsFile reports whether name is that of a segment's file or a producer snapshot, at any step of its life.
+func IsFile(name string) bool {
+	_, suffix, _ := ParseName(name)
+	for _, step := range []string{DeletedSuffix, swapSuffix, cleanedSuffix} {
+		suffix = strings.TrimSuffix(suffix, step)
+	}
+	switch suffix {
+	case LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, SnapshotSuffix:
+		return true
+	}
+	return false
+}
+
 // ParseName reads Name's form; ok is false for every other file.
 func ParseName(name string) (base protocol.Offset, suffix string, ok bool) {
 	if len(name) <= digits || strings.IndexByte(name, '.') != digits {

@@ -297,7 +297,7 @@ func copyBytes(to, from *Handle, at, end int64) error {
 func Leftover(name string) bool {
 	switch path.Ext(name) {
 	case DeletedSuffix, swapSuffix, cleanedSuffix:
-		return true
+		return IsFile(name)
 	}
 	return false
 }

@@ -2,7 +2,7 @@ package vfs
 
 import (
 	"errors"
-	"path"
+	"io/fs"
 	"time"
 )
 
@@ -15,22 +15,16 @@ const (
 // Pause is called before a piece of a file goes, with the time that the one before has taken (0 before the first), and says how many bytes it has.
 type Pause func(took time.Duration) (piece int64)
 
-// RemoveGently removes a file, or a folder of files, as fsys.RemoveAll does. Large files give back their room piece by piece: a file system that frees hundreds of megabytes in one transaction lets all syncs wait for that,
-// for a tenth of a second and more where it tells the disk of them (the mount option discard).
+// RemoveGently removes a file, if it exists. A large one gives back its space piece by piece: a file system that frees
+// hundreds of megabytes in one transaction lets all syncs wait for that, for a tenth of a second and more where it
+// tells the disk of them (the mount option discard).
 func RemoveGently(fsys FS, name string, pause Pause) error {
 	info, err := fsys.Stat(name)
-	if err != nil {
-		return fsys.RemoveAll(name) // which says whether there is something
+	if err == nil {
+		err = shrink(fsys, name, info.Size(), pause)
 	}
-	if !info.IsDir() {
-		return errors.Join(shrink(fsys, name, info.Size(), pause), fsys.RemoveAll(name))
-	}
-	entries, err := fsys.ReadDir(name)
-	for _, e := range entries {
-		file, gone := e.Info()
-		if gone == nil && !e.IsDir() {
-			err = errors.Join(err, shrink(fsys, path.Join(name, e.Name()), file.Size(), pause))
-		}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
 	}
 	return errors.Join(err, fsys.RemoveAll(name))
 }

@@ -24,10 +24,10 @@ func TestRemoveGently(t *testing.T) {
 	defer read.Close()
 	must(t, mustCreate(t, OS{}, path.Join(dir, "small")).Close())
 	pieces := 0
-	must(t, RemoveGently(OS{}, dir, func(time.Duration) int64 { pieces++; return LargePiece }))
-	if _, err := (OS{}).Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the folder: %v", err)
+	for _, name := range []string{"alone", "read", "small"} {
+		must(t, RemoveGently(OS{}, path.Join(dir, name), func(time.Duration) int64 { pieces++; return LargePiece }))
 	}
+	must(t, OS{}.Remove(dir)) // it is empty
 	wantPieces := 3
 	if !linuxCalls {
 		wantPieces = 0 // other readers cannot be ruled out
