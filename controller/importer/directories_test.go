@@ -153,6 +153,30 @@ func TestACancelledImportLeavesNothing(t *testing.T) {
 	}
 }
 
+// addsFile is a cancelledAt during which another program writes a file.
+type addsFile struct {
+	cancelledAt
+	name string
+}
+
+func (a addsFile) Err() error {
+	if err := a.cancelledAt.Err(); err != nil {
+		return errors.Join(err, os.WriteFile(a.name, nil, 0o600))
+	}
+	return nil
+}
+
+func TestAFailedImportKeepsAForeignFile(t *testing.T) {
+	k := newKafka(t)
+	k.topic("a", batches(0, 3, farAhead))
+	data := k.options.Data
+	ctx := addsFile{cancelledAt{t.Context(), filepath.Join(data, "a-0")}, filepath.Join(data, "notes.txt")}
+	_, err := ottla.Import(ctx, k.options)
+	if left, _ := os.ReadDir(data); err == nil || len(left) != 1 || left[0].Name() != "notes.txt" {
+		t.Errorf("the import ends with %v, and leaves %v", err, left)
+	}
+}
+
 func TestAKilledImportIsNeitherServedNorOverwritten(t *testing.T) {
 	k := newKafka(t)
 	k.topic("a", batches(0, 3, farAhead))

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"ottla/log"
 	"ottla/log/checkpoint"
 	"ottla/protocol"
 )
@@ -124,12 +125,18 @@ func (j *job) commit(context.Context) error {
 	return j.fs.SyncDir(j.Data)
 }
 
-// clear empties the data directory, which held nothing but lost+found when it was claimed.
+// clear removes what the import has written. Anything else has come since the data directory was claimed, and stays.
 func (j *job) clear() error {
+	written := map[string]bool{stagingDir: true, j.quorumDir: true, configFileName: true}
+	for _, r := range j.replicas {
+		written[r.tp.String()] = true
+	}
 	entries, err := os.ReadDir(j.Data)
 	var paths []string
 	for _, e := range entries {
-		if e.Name() != lostAndFound {
+		isOwn, readErr := log.IsStoreEntry(j.fs, j.Data, e)
+		err = errors.Join(err, readErr)
+		if isOwn || written[e.Name()] {
 			paths = append(paths, filepath.Join(j.Data, e.Name()))
 		}
 	}

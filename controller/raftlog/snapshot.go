@@ -8,7 +8,6 @@ import (
 	"io"
 	"iter"
 	"path"
-	"strings"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -46,6 +45,12 @@ func IDOf(m *pb.SnapshotMetadata) SnapshotID {
 // fileName has Kafka's form.
 func (id SnapshotID) fileName() string {
 	return fmt.Sprintf("%020d-%010d%s", id.End, id.Term, snapshotSuffix)
+}
+
+func isSnapshotName(name string) bool {
+	var id SnapshotID
+	_, err := fmt.Sscanf(name, "%d-%d", &id.End, &id.Term)
+	return err == nil && id.fileName() == name
 }
 
 func snapshotName(m *pb.SnapshotMetadata) string { return IDOf(m).fileName() }
@@ -133,7 +138,7 @@ func (s *Storage) snapshotNames() ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), snapshotSuffix) {
+		if isSnapshotName(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}

@@ -308,7 +308,8 @@ func (s *Storage) removeTemporary() error {
 		return err
 	}
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), temporarySuffix) {
+		name, isTemporary := strings.CutSuffix(e.Name(), temporarySuffix)
+		if isTemporary && (name == stateName || isSnapshotName(name)) {
 			if err := s.fs.Remove(path.Join(s.dir, e.Name())); err != nil {
 				return err
 			}

@@ -260,3 +260,20 @@ func TestRecentIsBounded(t *testing.T) {
 		t.Errorf("%d entries within 250 KiB, %v", len(es), err)
 	}
 }
+
+func TestOnlyOwnFilesCountAsSnapshotsOrTemporary(t *testing.T) {
+	fs := vfs.NewMem()
+	own := SnapshotID{End: 7, Term: 2}.fileName()
+	foreign := []string{"0-old.checkpoint", "copy-of-" + own, "notes.tmp"}
+	for _, name := range append([]string{own, own + temporarySuffix, stateName}, foreign...) {
+		if err := vfs.WriteFile(fs, name, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join((&Storage{fs: fs, dir: "."}).removeTemporary(), Erase(fs, ".")); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := fs.ReadDir("."); err != nil || len(left) != len(foreign) {
+		t.Errorf("left are %v (%v), want %v", left, err, foreign)
+	}
+}

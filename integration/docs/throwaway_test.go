@@ -82,7 +82,8 @@ test -e full/data -a -z "$(ls tmp)"`, "full is not empty", "--join cannot be use
 func TestAThrowawayNodeRemovesTheDirectoryOfAKilledOne(t *testing.T) {
 	runThrowaway(t, `mkdir tmp/ottla-throwaway-mine
 start; kill -9 $(cat pid); wait $runner; first=$(ls -d tmp/*[0-9])
-start; test ! -e $first; second=$(ls -d tmp/*[0-9]); other=$runner
+cp -r $first $first.saved
+start; test ! -e $first; rm -r $first.saved; second=$(ls -d tmp/*[0-9]); other=$runner
 start; test -e $second
 rmdir tmp/ottla-throwaway-mine; kill -9 $other $runner; gone`, "bootstrap_servers")
 }

@@ -87,7 +87,9 @@ func (s *Service) deleteProbes(ctx context.Context, name string) error {
 	}
 	var keys []string
 	for _, o := range all {
-		if o.Key == s.ownProbes()+name || newest.Sub(o.Modified) > probeMaxAge {
+		// A probe's content is its key.
+		isProbe := probeName.MatchString(strings.TrimPrefix(o.Key, s.ownProbes())) && o.Size == int64(len(o.Key))
+		if o.Key == s.ownProbes()+name || (isProbe && newest.Sub(o.Modified) > probeMaxAge) {
 			keys = append(keys, o.Key)
 		}
 	}

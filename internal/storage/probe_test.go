@@ -16,6 +16,7 @@ func TestACheckDeletesOldProbesButNotThoseOfAConcurrentCheck(t *testing.T) {
 		defer s.Close()
 		put := func(name string) { m.Set(s.ownProbes()+name, []byte(s.ownProbes()+name)) }
 		put("interrupted")
+		m.Set("probes/1-mars", []byte("another program's"))
 		time.Sleep(2 * probeMaxAge)
 		put("slow")
 		time.Sleep(time.Minute)
@@ -23,7 +24,7 @@ func TestACheckDeletesOldProbesButNotThoseOfAConcurrentCheck(t *testing.T) {
 		if err := s.deleteProbes(t.Context(), "fast"); err != nil {
 			t.Fatal(err)
 		}
-		if left := m.Keys(probesPrefix); !slices.Equal(left, []string{"probes/1-slow"}) {
+		if left := m.Keys(probesPrefix); !slices.Equal(left, []string{"probes/1-mars", "probes/1-slow"}) {
 			t.Errorf("the probes %q are left", left)
 		}
 	})

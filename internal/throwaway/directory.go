@@ -79,7 +79,9 @@ func sweep(parent string) {
 }
 
 func isThrowaway(path string) bool {
-	if !strings.HasPrefix(filepath.Base(path), directoryPrefix) {
+	// os.MkdirTemp appends digits. A directory that a person has renamed or copied has the mark too.
+	number, ok := strings.CutPrefix(filepath.Base(path), directoryPrefix)
+	if !ok || strings.Trim(number, "0123456789") != "" {
 		return false
 	}
 	mark, err := os.Lstat(filepath.Join(path, markName))

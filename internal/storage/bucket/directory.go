@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -30,6 +31,9 @@ const (
 	maxFileCalls = 64
 	chunkBytes   = 256 << 10
 )
+
+// tempName matches what rand.Text returns. tempDir may be older than the store, and hold a person's files.
+var tempName = regexp.MustCompile(`^[A-Z2-7]{26,}$`)
 
 var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
@@ -231,7 +235,8 @@ func (d *directory) sweep() {
 	}
 	entries, _ := d.fs.ReadDir(path.Join(d.root, tempDir))
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && now.Sub(info.ModTime()) >= tempMaxAge {
+		info, err := e.Info()
+		if err == nil && now.Sub(info.ModTime()) >= tempMaxAge && tempName.MatchString(e.Name()) {
 			_ = d.fs.Remove(path.Join(d.root, tempDir, e.Name()))
 		}
 	}
@@ -372,8 +377,8 @@ func (d *directory) delete(a *attempt, keys []string) error {
 // removeEmpty removes dir and its ancestors below the root, as far as they are empty.
 func (d *directory) removeEmpty(dir string) {
 	for ; dir != d.root; dir = path.Dir(dir) {
-		// Remove takes files too, and a key's prefix may name one.
-		if info, err := d.fs.Stat(dir); err != nil || !info.IsDir() || d.fs.Remove(dir) != nil {
+		// Remove takes files too, and a key's prefix may name one. The slash keeps it from taking a symbolic link.
+		if info, err := d.fs.Stat(dir); err != nil || !info.IsDir() || d.fs.Remove(dir+"/") != nil {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -118,17 +119,31 @@ func TestTemporaryFilesAreRemoved(t *testing.T) {
 		wantEntries(t, disk, root+"/.tmp", 0)
 
 		faulty.Set()
-		for _, name := range []string{"crashed", "in-use-by-another-broker"} {
+		crashed, inUseByAnotherBroker := strings.Repeat("A", 26), strings.Repeat("B", 26)
+		for _, name := range []string{"notes.txt", crashed, inUseByAnotherBroker} {
 			time.Sleep(2 * time.Hour)
 			f, err := disk.Create(root + "/.tmp/" + name)
 			must(t, err)
 			must(t, f.Close())
 		}
 		must(t, bucket.PutBytes(t.Context(), b, "key", []byte("x")))
-		wantEntries(t, disk, root+"/.tmp", 1)
-		_, err := disk.Stat(root + "/.tmp/in-use-by-another-broker")
-		must(t, err)
+		wantEntries(t, disk, root+"/.tmp", 2)
+		for _, name := range []string{"notes.txt", inUseByAnotherBroker} {
+			_, err := disk.Stat(root + "/.tmp/" + name)
+			must(t, err)
+		}
 	})
+}
+
+func TestDeleteKeepsALinkToAnotherDisk(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.Symlink(t.TempDir(), filepath.Join(dir, "a")))
+	b := open(t, bucket.Config{URL: bucket.DirectoryURL(dir)})
+	for _, key := range []string{"a/deleted", "a/kept"} {
+		must(t, bucket.PutBytes(t.Context(), b, key, []byte("x")))
+	}
+	must(t, b.Delete(t.Context(), []string{"a/deleted"}))
+	wantEntries(t, vfs.OS{}, filepath.Join(dir, "a"), 1)
 }
 
 func TestVanishedDirectoryIsNeitherEmptyNorCreatedAgain(t *testing.T) {

@@ -136,7 +136,8 @@ type tailObject struct {
 func listTails(ctx context.Context, b bucket.Bucket) (all []*tailObject, err error) {
 	err = bucket.Each(ctx, b, tailsPrefix, func(info bucket.Info) {
 		o := &tailObject{key: info.Key}
-		_, err := fmt.Sscanf(o.key, tailFormat, &o.generation, new(int32), new([]byte), new(int64), &o.batchBytes)
+		_, err := fmt.Sscanf(o.key+"\x00", tailFormat+"\x00", // the NUL anchors the end
+			&o.generation, new(int32), new([]byte), new(int64), &o.batchBytes)
 		if err == nil && o.batchBytes >= 0 && o.batchBytes <= frame.MaxBytes {
 			o.indexBytes = max(info.Size-o.batchBytes, 0)
 			all = append(all, o)

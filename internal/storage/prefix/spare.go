@@ -23,23 +23,25 @@ func Spare(ctx context.Context, b bucket.Bucket, g Generation) error {
 	return nil
 }
 
-// SparedBefore returns the highest generation that was passed to Spare, or 0.
-func SparedBefore(ctx context.Context, b bucket.Bucket) (g Generation, _ error) {
-	err := bucket.Each(ctx, b, SpareDir, func(info bucket.Info) {
+// eachSpare visits the objects that Spare has written.
+func eachSpare(ctx context.Context, b bucket.Bucket, visit func(key string, g Generation)) error {
+	return bucket.Each(ctx, b, SpareDir, func(info bucket.Info) {
 		if n, err := strconv.ParseInt(strings.TrimPrefix(info.Key, SpareDir), 10, 32); err == nil {
-			g = max(g, Generation(n))
+			visit(info.Key, Generation(n))
 		}
 	})
-	return g, err
+}
+
+// SparedBefore returns the highest generation that was passed to Spare, or 0.
+func SparedBefore(ctx context.Context, b bucket.Bucket) (highest Generation, _ error) {
+	err := eachSpare(ctx, b, func(_ string, g Generation) { highest = max(highest, g) })
+	return highest, err
 }
 
 // Release undoes every Spare.
 func Release(ctx context.Context, b bucket.Bucket) error {
 	var keys []string
-	err := b.List(ctx, SpareDir, func(info bucket.Info) error {
-		keys = append(keys, info.Key)
-		return nil
-	})
+	err := eachSpare(ctx, b, func(key string, _ Generation) { keys = append(keys, key) })
 	if err == nil && len(keys) > 0 {
 		err = b.Delete(ctx, keys)
 	}

@@ -300,6 +300,19 @@ func TestAPowerCutAtAnySyncLeavesADirectoryThatCanBeRestoredAgain(t *testing.T) 
 	})
 }
 
+func TestARepeatedRestoreDeletesNoForeignFile(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *lostCluster) {
+		c.flush()
+		for _, dir := range []string{"", "/backup-2026-10-12", "/saved"} {
+			disk := vfs.NewMem()
+			check(t, disk.MkdirAll(dataDir+"/"+stagingDir))
+			check(t, disk.MkdirAll(dataDir+dir))
+			check(t, vfs.WriteFile(disk, dataDir+dir+"/db.sql", nil))
+			c.refused(c.options(disk), "is not empty")
+		}
+	})
+}
+
 func TestTheJournalIsReadAgainAfterTheClaim(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *lostCluster) {
 		c.flush()

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -55,7 +56,7 @@ func leftovers(o Options) (names []string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("cannot use --data: %w", err)
 	}
-	interrupted, started := false, false
+	interrupted, foreign := false, ""
 	for _, e := range entries {
 		switch name := e.Name(); {
 		case name == stagingDir:
@@ -64,12 +65,19 @@ func leftovers(o Options) (names []string, err error) {
 			return nil, fmt.Errorf("%s is not empty: it contains %s, which is not the store of --from; choose an "+
 				"empty or new directory for --data", o.Data, name)
 		case name != lostAndFound && name != defaultStore:
-			names, started = append(names, name), started || name == quorumDir
+			isOwn, err := log.IsStoreEntry(o.FS, o.Data, e)
+			if err != nil {
+				return nil, fmt.Errorf("cannot use --data: %w", err)
+			}
+			names = append(names, name)
+			if !isOwn && name != drillStore {
+				foreign = name
+			}
 		}
 	}
-	if len(names) > 0 && (!interrupted || started) {
+	if len(names) > 0 && (!interrupted || foreign != "") {
 		return nil, fmt.Errorf("%s is not empty: it contains %s; choose an empty or new directory for --data",
-			o.Data, names[0])
+			o.Data, cmp.Or(foreign, names[0]))
 	}
 	return names, nil
 }

@@ -258,7 +258,10 @@ func (c *copier) publish(ctx context.Context, l *ledger) (keep map[string]bool, 
 // deleteAllBut deletes the earlier checkpoints first.
 func (c *copier) deleteAllBut(ctx context.Context, keep map[string]bool) error {
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(c.present)), func(key string) bool { // heads sort first
-		return keep[key] || !isCopied(key)
+		_, isHead := parseHead(key)
+		_, isNamed := parseName(key)
+		_, _, _, isRange := object.ParseKey(key)
+		return keep[key] || !(isHead || isNamed || isRange)
 	})
 	return bucket.DeleteInBatches(keys, keysPerDelete, func(some []string) error {
 		if err := c.to.Delete(ctx, some); err != nil {

@@ -193,6 +193,11 @@ func TestACopyRefusesAStoreThatHasSomethingElse(t *testing.T) {
 			second.Remove(key)
 		}
 		second.mustCopy()
+		second.Set(KeyPrefix+"db.sql", []byte("x"))
+		second.mustCopy()
+		if len(second.Keys(KeyPrefix+"db.sql")) == 0 {
+			w.Error("the copy has deleted a foreign object")
+		}
 		if _, err := Copy(w.Context(), second, w.store, func(int64) {}); err == nil {
 			w.Error("the original was taken for a copy")
 		}

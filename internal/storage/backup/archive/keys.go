@@ -67,6 +67,12 @@ func (h head) key(copyNumber int) string {
 	return fmt.Sprintf(headFormat, h.generation, h.term, h.nonce, h.revision, copyNumber)
 }
 
+func parseHead(key string) (h head, ok bool) {
+	var copyNumber int
+	_, err := fmt.Sscanf(key, headFormat, &h.generation, &h.term, &h.nonce, &h.revision, &copyNumber)
+	return h, err == nil && h.key(copyNumber) == key
+}
+
 func (h head) compare(other head) int {
 	return cmp.Or(cmp.Compare(h.generation, other.generation), cmp.Compare(h.term, other.term),
 		cmp.Compare(h.nonce, other.nonce), cmp.Compare(h.revision, other.revision))
@@ -80,10 +86,7 @@ type listedHead struct {
 // listHeads returns the highest first.
 func listHeads(ctx context.Context, b bucket.Bucket) (all []listedHead, _ error) {
 	err := bucket.Each(ctx, b, headsPrefix, func(info bucket.Info) {
-		var h head
-		var copyNumber int
-		_, err := fmt.Sscanf(info.Key, headFormat, &h.generation, &h.term, &h.nonce, &h.revision, &copyNumber)
-		if err == nil && h.key(copyNumber) == info.Key {
+		if h, ok := parseHead(info.Key); ok {
 			all = append(all, listedHead{h, info})
 		}
 	})

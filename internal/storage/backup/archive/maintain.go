@@ -260,7 +260,7 @@ func (s *Series) erase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = bucket.Each(ctx, s.o.Bucket, markerPrefix, func(info bucket.Info) { keys = append(keys, info.Key) })
+	markers, err := listMarkers(ctx, s.o.Bucket)
 	if err != nil {
 		return err
 	}
@@ -272,7 +272,7 @@ func (s *Series) erase(ctx context.Context) error {
 		return err
 	}
 	s.stepsLeft = 0
-	if err := s.delete(ctx, keys); err != nil {
+	if err := s.delete(ctx, append(keys, markers...)); err != nil {
 		return err
 	}
 	if err := s.deleteHeads(ctx, func(h head) bool { return h.compare(l.head) < 0 }); err != nil {

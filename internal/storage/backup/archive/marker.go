@@ -5,6 +5,7 @@ package archive
 import (
 	"context"
 	"fmt"
+	"regexp"
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/frame"
@@ -13,12 +14,23 @@ import (
 // markerPrefix has an object from a backup's first pass until erase removes the backup.
 const markerPrefix = "had-backup/"
 
+var markerKey = regexp.MustCompile("^" + markerPrefix + "-?[0-9a-f]{15,16}$")
+
+func listMarkers(ctx context.Context, b bucket.Bucket) (keys []string, _ error) {
+	err := bucket.Each(ctx, b, markerPrefix, func(info bucket.Info) {
+		if markerKey.MatchString(info.Key) {
+			keys = append(keys, info.Key)
+		}
+	})
+	return keys, err
+}
+
 // mark puts the marker, unless the store has one. It must follow a checkpoint.
 func (p *pass) mark(ctx context.Context) error {
 	if !p.policy.Enabled { // another coordinator may just have erased the backup
 		return nil
 	}
-	if marked, err := hasKeys(ctx, p.o.Bucket, markerPrefix); marked || err != nil {
+	if markers, err := listMarkers(ctx, p.o.Bucket); len(markers) > 0 || err != nil {
 		return err
 	}
 	key := fmt.Sprintf("%s%016x", markerPrefix, p.session.nonce)
@@ -32,8 +44,8 @@ func loadUnlessDeleted(ctx context.Context, b bucket.Bucket, known *ledger) (_ *
 	if err != nil || l.head.revision > 0 {
 		return l, contested, err
 	}
-	marked, err := hasKeys(ctx, b, markerPrefix)
-	if marked {
+	markers, err := listMarkers(ctx, b)
+	if len(markers) > 0 {
 		err = withoutCheckpoint(fmt.Errorf("%w: %s was deleted", ErrDamaged, KeyPrefix))
 	}
 	return l, contested, err

@@ -46,7 +46,7 @@ func (s *Sweeper) readNotes(ctx context.Context, g prefix.Generation) (d delays,
 	err := bucket.Each(ctx, s.o.Bucket, NotePrefix, func(info bucket.Info) {
 		var n note
 		switch _, err := fmt.Sscanf(info.Key, noteFormat, &n.generation, &n.floor, &n.unixMs); {
-		case err != nil || n.generation > g:
+		case err != nil || n.key() != info.Key || n.generation > g:
 		case n.generation < g || n.floor > batch.StorageEpoch(s.o.Image().StorageEpoch()): // from another history
 			d.spent = append(d.spent, info.Key)
 		default:
