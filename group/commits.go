@@ -24,6 +24,10 @@ func (c *Coordinator) commit(req *kmsg.OffsetCommitRequest, done func(kmsg.Respo
 	for n := range req.Topics {
 		c.identify(&req.Topics[n])
 	}
+	if err := c.checkCommitSize(req); err != nil {
+		refuse(err)
+		return
+	}
 	c.writeLater(req.Group, func(s *Shard, now time.Time) runtime.Effects {
 		sender := kind.Commit{
 			Group: req.Group, Member: req.MemberID, Instance: req.InstanceID, Epoch: req.Generation, Version: req.Version,
@@ -114,11 +118,19 @@ func (c *Coordinator) readOffsets(
 	c.read(g.Group, func(s *Shard, committed protocol.Offset, _ time.Time) {
 		if err := s.checkFetch(committed, &g); err != nil {
 			done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
-		} else if g.Topics == nil {
-			done(s.offsets.FetchAll(committed, g.Group, c.Topics.ID, byID, stable))
-		} else {
-			done(s.offsets.Fetch(committed, g, stable))
+			return
 		}
+		var resp kmsg.OffsetFetchResponseGroup
+		if g.Topics == nil {
+			resp = s.offsets.FetchAll(committed, g.Group, c.Topics.ID, byID, stable)
+		} else {
+			resp = s.offsets.Fetch(committed, g, stable)
+		}
+		if added := s.addedAnswers(committed, resp); len(added) > 0 {
+			c.answerWithStarts(g, stable, resp, added, done)
+			return
+		}
+		done(resp)
 	}, func(err error) {
 		done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
 	})

@@ -48,6 +48,8 @@ type Options struct {
 	OutOfContact func() time.Duration
 	// Mirrors copy the groups of other clusters. It may be nil.
 	Mirrors position.Mirrors
+	// MaxWrite returns the most bytes of records that one request may write. nil: runtime.DefaultMaxBatch.
+	MaxWrite func() int
 }
 
 func (o Options) withDefaults() Options {
@@ -55,6 +57,9 @@ func (o Options) withDefaults() Options {
 		o.NewID = uuid
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	if o.MaxWrite == nil {
+		o.MaxWrite = func() int { return runtime.DefaultMaxBatch }
+	}
 	if o.Cluster == nil {
 		o.Cluster = func() kind.Cluster { return noCluster{} }
 	}
@@ -72,6 +77,8 @@ type Coordinator struct {
 
 	consumerSettings      consumer.Settings
 	regexJobs, expiryJobs *backgroundJobs
+	startJobs             *backgroundJobs // see answerWithStarts
+	refusals              refusals
 	background            func(job func(context.Context)) // regexJobs.add; tests run the jobs by hand
 	shareTasks            *shareTasks
 	budgets               [pools]*budget.Budget
@@ -96,7 +103,7 @@ type shards interface {
 func New(o Options) *Coordinator {
 	o = o.withDefaults()
 	c := &Coordinator{Options: o, consumerSettings: consumer.SettingsOf(o.Cluster().Config(""))}
-	c.regexJobs, c.expiryJobs = newBackgroundJobs(), newBackgroundJobs()
+	c.regexJobs, c.expiryJobs, c.startJobs = newBackgroundJobs(), newBackgroundJobs(), newBackgroundJobs()
 	c.background, c.shareTasks = c.regexJobs.add, newShareTasks()
 	c.budgets = newBudgets(o)
 	c.runtime = runtime.New(runtime.Options[*Shard]{
@@ -119,10 +126,12 @@ func New(o Options) *Coordinator {
 			}
 			return s
 		},
-		Logger:  o.Logger,
-		Metrics: o.Metrics,
-		Linger:  o.Settings.Linger,
-		Settle:  o.Settle,
+		Logger:    o.Logger,
+		Metrics:   o.Metrics,
+		Linger:    o.Settings.Linger,
+		Settle:    o.Settle,
+		MaxWrite:  o.MaxWrite,
+		Oversized: c.refuseRecords,
 	})
 	c.shards = c.runtime
 	return c
@@ -145,6 +154,7 @@ func (c *Coordinator) Hasten() { c.runtime.Hasten() }
 // Close answers whoever waits with NOT_COORDINATOR.
 func (c *Coordinator) Close(ctx context.Context) error {
 	c.regexJobs.close()
+	defer c.startJobs.close()
 	defer c.expiryJobs.close() // after the share tasks, because a job may wait for one of their decisions
 	defer c.shareTasks.close()
 	return c.runtime.Close(ctx)

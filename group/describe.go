@@ -57,6 +57,7 @@ func (c *Coordinator) View(ctx context.Context, group string) (classic.View, err
 // Explain is View with what only consumer and streams groups have, such as pending revocations.
 func (c *Coordinator) Explain(ctx context.Context, group string) (kind.View, error) {
 	d, err := c.inspect(ctx, group)
+	d.view.Refusal = c.refusals.of(group)
 	return d.view, err
 }
 
@@ -79,6 +80,7 @@ func (c *Coordinator) inspect(ctx context.Context, group string) (inspection, er
 			answers <- answer{err: err}
 			return
 		}
+		v.PendingOffsets = s.offsets.Pending(group)
 		detail, ok := s.groups.View(committed, group)
 		if !ok {
 			detail = asClassic(v)

@@ -51,7 +51,16 @@ func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 			continue
 		}
 		rule := use.rule
+		var lastCommits map[protocol.TopicID]int64
 		rule.Held = func(tp protocol.TopicPartition, c offsets.Commit) bool {
+			if c.AtStart && !strict { // an added partition may get its first record long after the group has stopped
+				if lastCommits == nil {
+					lastCommits = s.offsets.LastCommits(id, s.topics.ID)
+				}
+				if lastCommits[c.TopicID] > 0 {
+					return true
+				}
+			}
 			return tooSoon || use.subscribes(tp.Topic) || s.held(now, id, tp, c, strict)
 		}
 		gone := s.offsets.Expire(id, rule)
@@ -154,7 +163,7 @@ func (s *Shard) held(now time.Time, group string, tp protocol.TopicPartition, c 
 		return true // the group could not commit while the topic was in the trash
 	}
 	// The age of a mirror's copy does not tell when the group was last active at the source.
-	if strict && s.offsets.IsOwn(group, tp, id) {
+	if strict && (c.AtStart || s.offsets.IsOwn(group, tp, id)) {
 		return false
 	}
 	start, end, known := s.topics.Bounds(tp)

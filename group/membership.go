@@ -14,7 +14,7 @@ import (
 
 const versionOfNamedProtocol = 5 // of SyncGroup: KIP-559 makes the protocol's type and name mandatory
 
-// maxSaid bounds, in bytes, what is kept of a member's protocols. One protocol of such a size could not be written: a group's record has a megabyte for all of its members.
+// maxSaid bounds, in bytes, what is kept of a member's protocols.
 const maxSaid = 4 << 20
 
 // join answers a JoinGroup: when the generation is complete, or at once with an error.
@@ -30,7 +30,7 @@ func (c *Coordinator) join(client protocol.Client, req *kmsg.JoinGroupRequest, d
 	}
 	session := time.Duration(req.SessionTimeoutMillis) * time.Millisecond
 	switch {
-	case req.Group == "":
+	case req.Group == "" || len(req.Group) > math.MaxInt16:
 		refuse(kerr.InvalidGroupID)
 		return
 	case session < c.Settings.MinSession || session > c.Settings.MaxSession:
@@ -46,8 +46,8 @@ func (c *Coordinator) join(client protocol.Client, req *kmsg.JoinGroupRequest, d
 		said += len(req.Protocols[n].Name) + len(req.Protocols[n].Metadata)
 	}
 	if said > maxSaid {
-		refuse(protocol.Errorf(kerr.InvalidRequest,
-			"the member's protocol metadata has %d bytes, more than the limit of %d", said, maxSaid))
+		refuse(c.noteRefusal(req.Group, protocol.Errorf(kerr.InvalidRequest, "A member's protocol metadata has %d "+
+			"bytes, but the limit is %d. Subscribe to fewer topics, or configure fewer assignors.", said, maxSaid)))
 		return
 	}
 	for n := range req.Protocols {

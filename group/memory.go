@@ -79,9 +79,11 @@ type recordCost struct {
 
 const sharePartitionsRecord = 15
 
-// recordCosts has Kafka's record types of groups. Offsets are counted by offsets.Store.
+// recordCosts has the record types of groups. Offsets are counted by offsets.Store.
 var recordCosts = map[int16]recordCost{
 	groupKey: {groupPool, 0, never}, // its value lists the members; see costOf
+
+	partitionCountKey: {groupPool, 0, ifNew},
 
 	3: {groupPool, 1, ifNew}, 6: {groupPool, 1, never}, // consumer groups: epoch, assignment epoch
 	5: {memberPool, 3, always}, 16: {memberPool, 3, never}, // subscription, resolved regular expression

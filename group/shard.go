@@ -55,6 +55,7 @@ type shardLists struct {
 
 	shareUpkeep shareUpkeep
 	ledger      ledger
+	counts      partitionCounts
 
 	// lastActive is when each consumer or streams group was last seen with members, which its records do not say.
 	lastActive map[string]time.Time
@@ -71,12 +72,13 @@ func NewShard(s Settings, topics Topics, newID func() string, t *timeline.Timeli
 func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
 	s := &Shard{settings: o.Settings, topics: o.Topics, mirrors: o.Mirrors, logger: o.Logger, offsets: offsets.New(t)}
-	s.shardLists = &shardLists{ledger: newLedger(t)}
+	s.shardLists = &shardLists{ledger: newLedger(t), counts: newPartitionCounts(t)}
 	s.leadership, s.resign = context.WithCancel(context.Background())
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
 	})
 	s.offsets.FollowTrash(func() trashview.View { return trashview.Of(o.Cluster()) })
+	s.offsets.Observe(s.noteOffset)
 	s.addTypes(o, t)
 	return s
 }
@@ -91,6 +93,14 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 		group, err := s.offsets.Apply(at, r.Key, r.Value)
 		return s.offsetApplied(at, r, group, err)
 	}
+	if recordType == partitionCountKey {
+		if err := s.counts.apply(r); err != nil {
+			s.skip(at, recordType, err.Error())
+		} else {
+			s.ledger.apply(r)
+		}
+		return nil
+	}
 	for _, t := range s.types {
 		if !t.Replays(recordType) {
 			continue
@@ -100,6 +110,7 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 		case err == nil:
 			s.applied(t, group, r.Value == nil)
 			s.noteChange(t, group)
+			s.scheduleRecount(group)
 			s.ledger.apply(r)
 		case s.loadedAt.IsZero() && !s.isClassic(t):
 			s.skip(at, recordType, err.Error()) // for example a newer Kafka's version of the value
@@ -147,6 +158,7 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 	s.noteMembers(now)
 	s.logSkipped()
 	s.findShadowed()
+	s.scheduleRecounts()
 	var e runtime.Effects
 	for _, t := range s.types {
 		e = runtime.Join(e, t.Loaded(now))
@@ -158,7 +170,7 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 // every turn, so this is also where the shard publishes its size.
 func (s *Shard) Deadline() time.Time {
 	s.publishUsage()
-	if len(s.shadowed) > 0 || s.rekeyDue {
+	if len(s.shadowed) > 0 || s.rekeyDue || len(s.counts.due) > 0 {
 		return s.loadedAt
 	}
 	next := s.nextCheck
@@ -188,6 +200,11 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 			return translated(e)
 		}
 	}
+	if len(s.counts.due) > 0 {
+		if e = runtime.Join(e, s.recount(now)); len(e.Records) > 0 {
+			return translated(e)
+		}
+	}
 	if !s.shareUpkeep.due.IsZero() {
 		if e = runtime.Join(e, s.keepSharesUp(now)); len(e.Records) > 0 {
 			return translated(e)
@@ -199,6 +216,7 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 	}
 	if !s.rekeyDue && !now.Before(s.nextCheck) {
 		s.checkIdleShares(now)
+		s.scheduleRecounts()
 		e.Records = s.expireOffsets(now)
 	}
 	return translated(e)

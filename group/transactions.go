@@ -119,6 +119,10 @@ func enlistError(err error, version int16) error {
 func (c *Coordinator) writeInTransaction(shard int32, t runtime.Transaction, req *kmsg.TxnOffsetCommitRequest, done func(kmsg.Response)) {
 	refuse := func(err error) { done(refusedInTransaction(req, err)) }
 	commit := c.plainCommit(req)
+	if err := c.checkCommitSize(commit); err != nil {
+		refuse(err)
+		return
+	}
 	c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
 		sender := kind.Commit{
 			Group: req.Group, Member: req.MemberID, Instance: req.InstanceID, Epoch: req.Generation,

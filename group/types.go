@@ -27,7 +27,7 @@ func (s *Shard) addTypes(o Options, t *timeline.Timeline) {
 	s.shares = share.New(t, share.Options{Cluster: o.Cluster, Exists: exists, HasWork: func(string) {}})
 	s.consumers = consumer.New(t, consumer.Options{
 		Settings: consumer.SettingsOf(o.Cluster().Config("")), Cluster: o.Cluster, NewID: o.NewID, Classic: s.groups,
-		Exists: exists, Vacate: s.vacate,
+		Exists: exists, Vacate: s.vacate, MaxWrite: o.MaxWrite,
 	})
 	s.types = []kind.Groups{classic.Kind{Groups: s.groups, HasOffsets: s.offsets.Has}, s.consumers, s.streams, s.shares}
 }

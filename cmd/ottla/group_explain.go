@@ -35,7 +35,7 @@ func newGroupExplain(to *connection) *cobra.Command {
 		Long: `Explain a consumer group: its state and members, which members a rebalance is waiting for, the
 reason for the last rebalance, and its lag. For consumer and streams groups it also shows which
 member has not yet revoked which partitions or tasks. It names an open transaction that blocks
-the group. --brokers may name any node of the cluster.
+the group or holds its offsets. --brokers may name any node of the cluster.
 
 Apache Kafka does not report the details of members and rebalances, so against it the command
 prints a warning, the state and the lag.`,
@@ -74,6 +74,9 @@ func (f *explainFlags) run(c *cobra.Command, cl *kgo.Client, args []string) erro
 	if r.Blocking, err = clusteradmin.BlockingTxns(ctx, cl, lags[0].Lag); err != nil {
 		warnf(c, "open transactions that block the group may be missing: %v", err)
 	}
+	if r.OffsetTxns, err = clusteradmin.OffsetTxns(ctx, cl, r.Coordinator); err != nil {
+		warnf(c, "the ids of the transactions that hold the group's offsets may be missing: %v", err)
+	}
 	if f.out.json() {
 		return f.out.value(c, r)
 	}
@@ -99,9 +102,17 @@ func formatGroup(r *groupadmin.GroupReport, now time.Time) string {
 	if e != nil {
 		writeMembers(&b, e, now)
 		writeRebalance(&b, e.Rebalance, now)
+		if refusal := e.Refusal; refusal != nil {
+			fmt.Fprintf(&b, "\nAt %s the coordinator refused a request. %s\n", pastTime(refusal.At, now), refusal.Cause)
+		}
 	}
 	writeLag(&b, r)
 	writeBlocking(&b, r.Blocking, now)
+	for _, t := range r.OffsetTxns {
+		fmt.Fprintf(&b, "\nAn open transaction of %s holds the group's offsets in %s. Consumers cannot start to read "+
+			"there until it ends.\n", txnOwner(t.ID, t.Producer), abridged(t.Partitions))
+		writeTxnEnd(&b, t.ID, t.Began, t.Deadline, now)
+	}
 	for _, line := range mirroradmin.ExplainMirrored(r.Mirrored) {
 		fmt.Fprintf(&b, "\n%s\n", line)
 	}
@@ -229,19 +240,28 @@ func writeBlocking(b *strings.Builder, blocking []groupadmin.BlockingTxn, now ti
 			continue
 		}
 		delete(partitions, t.Producer)
-		who := fmt.Sprint("producer ", t.Producer)
-		if t.ID != "" {
-			who = protocol.Printable(t.ID)
-		}
 		fmt.Fprintf(b, "\nAn open transaction of %s holds back %s in %s from consumers with "+
-			"isolation.level=read_committed.\n", who, count(held[t.Producer], "record"), abridged(names))
-		if t.Began == nil {
-			b.WriteString("Its coordinator does not report it as open, or you may not describe its id.\n")
-			continue
-		}
-		fmt.Fprintf(b, "It began at %s, and times out in %s. To end it now, run `ottla txn abort %s`.\n",
-			pastTime(*t.Began, now), length(t.Deadline.Sub(now)), admin.ShellName(t.ID))
+			"isolation.level=read_committed.\n", txnOwner(t.ID, t.Producer), count(held[t.Producer], "record"),
+			abridged(names))
+		writeTxnEnd(b, t.ID, t.Began, t.Deadline, now)
 	}
+}
+
+func txnOwner(id string, producer int64) string {
+	if id == "" {
+		return fmt.Sprint("producer ", producer)
+	}
+	return protocol.Printable(id)
+}
+
+// writeTxnEnd says when a transaction ends by itself, and how to end it sooner.
+func writeTxnEnd(b *strings.Builder, id string, began, deadline *time.Time, now time.Time) {
+	if began == nil {
+		b.WriteString("Its coordinator does not report it as open, or you may not describe its id.\n")
+		return
+	}
+	fmt.Fprintf(b, "It began at %s, and times out in %s. To end it now, run `ottla txn abort %s`.\n",
+		pastTime(*began, now), length(deadline.Sub(now)), admin.ShellName(id))
 }
 
 // pastTime is "2026-01-02T11:59:00Z (1m0s ago)".

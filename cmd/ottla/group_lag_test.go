@@ -51,6 +51,7 @@ func TestLagAndStateSayWhatTheyMean(t *testing.T) {
 	b.says(t, "", "group reset-offsets g --topic t --to start")
 	b.says(t, "", "topic alter t --partitions 2")
 	b.says(t, "c\nd\ne\n", "produce t -p 1")
+	b.says(t, "", "group reset-offsets g --offsets t:1=none") // the group was at the start of the added partition
 	b.says(t, "", "group describe g", "The lag of 5 includes 3 in partitions without a committed offset", "count 2")
 	b.says(t, "", "queue create t")
 	b.says(t, "", "queue list", "t Empty", "Records may be waiting")

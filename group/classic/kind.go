@@ -2,6 +2,8 @@ package classic
 
 import (
 	"iter"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -100,6 +102,14 @@ func (Kind) CheckFetch(protocol.Offset, string, *string, int32) error { return n
 
 // Subscriptions implements kind.Offsets.
 func (k Kind) Subscriptions(id string) (func(topic string) bool, error) { return k.MayForget(id) }
+
+// SubscribedTopics implements kind.Offsets. A rebalance changes them when its members have joined.
+func (k Kind) SubscribedTopics(id string) []string {
+	if g := k.liveGroup(id); g != nil {
+		return slices.Collect(maps.Keys(g.topics))
+	}
+	return nil
+}
 
 // Has reports whether the group exists, if only as a simple group.
 func (s *Groups) Has(id string) bool {

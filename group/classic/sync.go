@@ -94,7 +94,7 @@ func (s *Groups) assign(t *turn, g *group, req *kmsg.SyncGroupRequest) {
 // assignFailed starts over with the rebalance: everybody is told why.
 func (s *Groups) assignFailed(g *group, err error) {
 	s.clearAssignments(g, err)
-	s.interrupt(s.now, g, fmt.Sprintf("Error %v when storing group assignment during SyncGroup", err))
+	s.interrupt(s.now, g, fmt.Sprintf("Error when storing group assignment during SyncGroup: %v", err))
 	s.deadlines.Set(g.joinTimer, s.now.Add(g.rebalanceTimeout()))
 }
 

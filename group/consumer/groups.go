@@ -20,6 +20,8 @@ type Options struct {
 	Exists func(group string) bool
 	// Vacate frees an unused id, or that of an empty classic group, for which it returns tombstones.
 	Vacate func(group string) (records []runtime.Record, ok bool)
+	// MaxWrite returns the most bytes of records that one request may write.
+	MaxWrite func() int
 }
 
 // Groups is the consumer groups of one shard. It implements kind.Groups.

@@ -17,8 +17,9 @@ import (
 	"ottla/protocol"
 )
 
-// maxMigrationBytes bounds the records of a migration, which must be written at once.
-const maxMigrationBytes = 700 << 10
+// maxMigrationBytes bounds the records of a migration, which must be written at once, together with those of the
+// heartbeat that causes it.
+func (s *Groups) maxMigrationBytes() int { return s.MaxWrite() / 3 * 2 }
 
 func sizeOf(records []runtime.Record) (size int) {
 	for _, r := range records {
@@ -83,8 +84,8 @@ func (s *Groups) convert(id string, from classic.Snapshot) (c *change, obstacle 
 	for _, m := range members {
 		c.writeProgress(m)
 	}
-	if sizeOf(c.records) > maxMigrationBytes {
-		return nil, fmt.Sprintf("its members and assignments take more than %d bytes", maxMigrationBytes)
+	if limit := s.maxMigrationBytes(); sizeOf(c.records) > limit {
+		return nil, fmt.Sprintf("its members and assignments take more than %d bytes", limit)
 	}
 	// The heartbeat is decided on a scratch group that has these records applied.
 	for _, m := range members {
@@ -177,7 +178,7 @@ func (c *change) downgrade(departed, reason string) (e runtime.Effects, ok bool)
 		to.Members = append(to.Members, classicMember)
 		size += len(m.id) + len(encodeSubscription(&m.subscription)) + len(classicMember.Assignment)
 	}
-	if size > maxMigrationBytes {
+	if size > c.s.maxMigrationBytes() {
 		return runtime.Effects{}, false
 	}
 	c.records = tombstones

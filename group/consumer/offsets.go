@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -85,6 +86,16 @@ func (s *Groups) CheckFetch(committed protocol.Offset, group string, member *str
 // Subscriptions implements kind.Offsets.
 func (s *Groups) Subscriptions(group string) (func(topic string) bool, error) {
 	return s.group(group).subscribed, nil
+}
+
+// SubscribedTopics implements kind.Offsets.
+func (s *Groups) SubscribedTopics(group string) []string {
+	g := s.group(group)
+	topics := slices.Collect(kind.Keys(g.topics))
+	for _, matched := range g.matches.All() {
+		topics = append(topics, matched...)
+	}
+	return topics
 }
 
 // EmptySince implements kind.Offsets. The records do not say when the last member left, so retention

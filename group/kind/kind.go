@@ -69,6 +69,9 @@ type Offsets interface {
 	CheckFetch(committed protocol.Offset, group string, member *string, epoch int32) error
 	// Subscriptions returns a test for the topics whose offsets OffsetDelete must leave alone.
 	Subscriptions(group string) (subscribed func(topic string) bool, err error)
+	// SubscribedTopics returns the topics that the members are known to subscribe to, in no order, and possibly
+	// repeated. There are none if the type has no committed offsets.
+	SubscribedTopics(group string) []string
 	// EmptySince reports whether an existing group has no members, and from when the retention of
 	// its offsets counts. A zero time means from each commit.
 	EmptySince(group string) (since time.Time, empty bool)

@@ -21,6 +21,16 @@ type View struct {
 	Leader          string // member id; only classic groups have one
 	Members         []Member
 	Rebalance       Rebalance // the current or last one
+	// PendingOffsets has the partitions whose offsets wait for each producer's transaction, sorted. The coordinator
+	// fills it in, and Refusal too.
+	PendingOffsets map[protocol.ProducerID][]protocol.TopicPartition
+	Refusal        Refusal
+}
+
+// Refusal says when and why the coordinator last refused a request of the group for its size.
+type Refusal struct {
+	At    time.Time // zero if it has not lately
+	Cause string
 }
 
 // Member is one member of a View.

@@ -25,7 +25,7 @@ func (s *Store) Positions(
 	add := func(key protocol.TopicPartition, c Commit) {
 		tp, visible := s.locate(key, c)
 		origin := position.Own
-		if c.copied {
+		if c.copied || c.AtStart {
 			origin = position.Copied
 		}
 		if id, exists := ids(tp.Topic); visible && exists && c.Meant(id) {
@@ -40,7 +40,7 @@ func (s *Store) Positions(
 // IsOwn reports whether a group's offset in a partition of the topic with this id was committed in this cluster.
 func (s *Store) IsOwn(group string, tp protocol.TopicPartition, id protocol.TopicID) bool {
 	c, ok := s.at(group, s.keyOf(latest, group, tp, id))
-	return ok && !c.copied && c.Meant(id)
+	return ok && !c.copied && !c.AtStart && c.Meant(id)
 }
 
 // Copy returns the records for as many of a mirror's offsets as go into one write, and the memory that they add.

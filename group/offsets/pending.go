@@ -139,3 +139,26 @@ func (p *pending) of(group string, yield func(protocol.TopicPartition, Commit)) 
 		}
 	}
 }
+
+// Pending returns the partitions in which a group's offsets wait for each producer's transaction, sorted. It leaves
+// out the topics in the trash.
+func (s *Store) Pending(group string) map[protocol.ProducerID][]protocol.TopicPartition {
+	open, ok := s.pending.open.Get(group)
+	if !ok {
+		return nil
+	}
+	all := map[protocol.ProducerID][]protocol.TopicPartition{}
+	for key, producers := range open.All() {
+		for _, id := range producers {
+			t, _ := s.pending.commits.Get(id)
+			c, _ := t.Get(place{group, key})
+			if tp, visible := s.locate(key, c); visible {
+				all[id] = append(all[id], tp)
+			}
+		}
+	}
+	for _, partitions := range all {
+		slices.SortFunc(partitions, byName)
+	}
+	return all
+}

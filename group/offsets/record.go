@@ -28,7 +28,10 @@ type Commit struct {
 	LeaderEpoch protocol.LeaderEpoch
 	copied      bool // see copiedTag
 	needsID     bool // its key does not identify its topic; only for the encoder
-	Metadata    string
+	// AtStart marks the offset 0 that the coordinator gives a group in an added partition. It stands for the log start
+	// offset until the group commits.
+	AtStart  bool
+	Metadata string
 	// CommitMs is when it was committed; ExpireMs when it expires, protocol.NoTimestamp if the group's rules say. Milliseconds since 1970.
 	CommitMs, ExpireMs int64
 	// TopicID is the topic that was meant; zero if it is not known.
@@ -67,6 +70,9 @@ func (e *encoder) commit(tp protocol.TopicPartition, c Commit) {
 	}
 	if c.copied {
 		v.UnknownTags.Set(copiedTag, nil)
+	}
+	if c.AtStart {
+		v.UnknownTags.Set(atStartTag, nil)
 	}
 	key := e.key(tp)
 	start := len(e.buf)
@@ -110,6 +116,8 @@ func decodeCommit(b []byte) (Commit, error) {
 		switch {
 		case tag == copiedTag:
 			c.copied = true
+		case tag == atStartTag:
+			c.AtStart = true
 		case tag == expireTag && len(field) == 8:
 			c.ExpireMs = int64(binary.BigEndian.Uint64(field))
 		}

@@ -39,7 +39,7 @@ func (s *Store) Restore(
 		}
 		e.commit(key, Commit{
 			Offset: c.Offset, LeaderEpoch: protocol.NoLeaderEpoch, Metadata: c.Metadata, TopicID: id,
-			CommitMs: now.UnixMilli(), ExpireMs: protocol.NoTimestamp,
+			CommitMs: now.UnixMilli(), ExpireMs: protocol.NoTimestamp, AtStart: c.AtStart,
 		})
 		growth += commitBytes(c.Metadata)
 	}

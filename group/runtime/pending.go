@@ -98,11 +98,11 @@ func (w *worker[M]) do(s *shard[M], e Effects, own bool) {
 		return
 	}
 	size, most := sizeOf(e.Records), w.runtime.MaxBatch
-	if size > most-batch.HeaderSize {
-		w.fail(s, &e, own, protocol.Errorf(kerr.MessageTooLarge,
-			"a write to %s-%d has %d bytes, more than the limit of %d",
-			w.runtime.Topic, s.id, size, most-batch.HeaderSize))
-		return
+	if alone := size + batch.HeaderSize; alone > most {
+		if limit := w.runtime.MaxWrite(); alone > limit {
+			w.fail(s, &e, own, w.runtime.Oversized(e.Records[0], alone, limit))
+			return
+		}
 	}
 	if len(w.batch.decided) > 0 && (e.Transaction != nil || size > most-w.batch.builder.Size()) {
 		if err := w.append(s); err != nil {

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -22,16 +24,23 @@ type Options[M Machine] struct {
 	NewMachine func(shard int32, t *timeline.Timeline) M
 	Logger     *slog.Logger
 	Metrics    *Metrics      // nil: counted, but shown nowhere
-	MaxBatch   int           // bytes of one append, and so of one operation's records; 0: 1 MiB, which Kafka's topics take
+	MaxBatch   int           // bytes of an append that operations share; 0: DefaultMaxBatch
 	MaxQueue   int           // operations of one shard that wait, for their turn or for the high watermark; 0: 100,000
 	Workers    int           // shards that work at a time; 0: one a processor, at least 2
 	Linger     time.Duration // how long what came by WriteLater lingers; negative: up to the runtime, which has it linger only while much comes
 	Settle     func()        // called when workers have nothing to do at the moment: the flush that Append asked for may be left to it. nil: nothing
 	Loads      int           // shards that load at a time; 0: 2
+	// MaxWrite returns the most bytes of one operation's records. It is asked only about those that exceed MaxBatch,
+	// which get an append of their own. nil: MaxBatch.
+	MaxWrite func() int
+	// Oversized returns the error of an operation whose records exceed that limit. nil: MESSAGE_TOO_LARGE.
+	Oversized func(first Record, size, limit int) error
 }
 
+// DefaultMaxBatch is the size of a batch that Kafka's topics take by default.
+const DefaultMaxBatch = 1 << 20
+
 const (
-	defaultMaxBatch = 1 << 20
 	defaultMaxQueue = 100_000
 	defaultLoads    = 2
 )
@@ -55,7 +64,16 @@ func New[M Machine](o Options[M]) *Runtime[M] {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil, o.Topic)
 	}
-	o.MaxBatch = cmp.Or(o.MaxBatch, defaultMaxBatch)
+	o.MaxBatch = cmp.Or(o.MaxBatch, DefaultMaxBatch)
+	if o.MaxWrite == nil {
+		o.MaxWrite = func() int { return o.MaxBatch }
+	}
+	if o.Oversized == nil {
+		o.Oversized = func(_ Record, size, limit int) error {
+			return protocol.Errorf(kerr.MessageTooLarge, "a write to %s has %d bytes, more than the limit of %d",
+				o.Topic, size, limit)
+		}
+	}
 	o.MaxQueue = cmp.Or(o.MaxQueue, defaultMaxQueue)
 	o.Workers = cmp.Or(o.Workers, max(goruntime.GOMAXPROCS(0), 2)) // one may be held up by Settle
 	o.Loads = cmp.Or(o.Loads, defaultLoads)

@@ -218,6 +218,9 @@ func (*Groups) Subscriptions(id string) (func(topic string) bool, error) {
 	return nil, kind.NotOfType(id, "consumer")
 }
 
+// SubscribedTopics implements kind.Offsets.
+func (*Groups) SubscribedTopics(string) []string { return nil }
+
 // EmptySince implements kind.Offsets. A share group never counts as empty there, because it must not
 // give way to a classic group, and expires only together with its state; see Idle.
 func (*Groups) EmptySince(string) (time.Time, bool) { return time.Time{}, false }

@@ -7,6 +7,8 @@ package streams
 
 import (
 	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -140,15 +142,25 @@ func (gs *Groups) CheckFetch(committed protocol.Offset, group string, member *st
 
 // Subscriptions implements kind.Offsets. A group with members reads its topology's input topics.
 func (gs *Groups) Subscriptions(group string) (func(topic string) bool, error) {
-	g, _ := gs.groups.Get(group)
-	var readers map[string]string
-	if t := g.header.Get().topology; t != nil && g.members.Len() > 0 {
-		readers = t.readers
-	}
+	readers := gs.readers(group)
 	return func(topic string) bool {
 		_, read := readers[topic]
 		return read
 	}, nil
+}
+
+// SubscribedTopics implements kind.Offsets.
+func (gs *Groups) SubscribedTopics(group string) []string {
+	return slices.Collect(maps.Keys(gs.readers(group)))
+}
+
+// readers returns the subtopology that reads each topic, or nil if the group has no members.
+func (gs *Groups) readers(group string) map[string]string {
+	g, _ := gs.groups.Get(group)
+	if t := g.header.Get().topology; t != nil && g.members.Len() > 0 {
+		return t.readers
+	}
+	return nil
 }
 
 // EmptySince implements kind.Offsets. As in Kafka, retention counts from each commit.

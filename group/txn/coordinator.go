@@ -32,6 +32,8 @@ type Options struct {
 	Settle   func()   // see runtime.Options
 	// MaxBytes returns ottla.transactional.ids.max.bytes. nil: there is no limit.
 	MaxBytes func() int64
+	// MaxWrite returns the most bytes of a transaction's record. nil: runtime.DefaultMaxBatch.
+	MaxWrite func() int
 	// Retired reports whether a producer id is to be replaced when its producer next starts. nil: none is.
 	Retired func(protocol.ProducerID) bool
 }
@@ -74,6 +76,7 @@ func New(o Options) *Coordinator {
 		Logger:     o.Logger,
 		Metrics:    o.Metrics.Metrics,
 		Settle:     o.Settle,
+		MaxWrite:   o.MaxWrite,
 	})
 	c.shards = c.runtime
 	return c

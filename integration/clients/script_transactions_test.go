@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"ottla/protocol"
 )
@@ -40,11 +41,13 @@ func librdkafkaSteps() []step {
 	}
 	transactionLog := dump("transaction-log", "__transaction_state", "rd")
 	transactionLog.deviation = withoutTopicID
+	offsets := dump("offsets", "__consumer_offsets", "rd-group")
+	offsets.only, offsets.deviation = " key: ", withoutPartitionCounts
 	return []step{
 		{name: "librdkafka: topic", tool: topics, args: "--bootstrap-server $B --create --topic rt"},
 		{name: "librdkafka: transactions", tool: librdkafka, args: "$B rt rd-group"},
 		transactionLog,
-		dump("offsets", "__consumer_offsets", "rd-group"),
+		offsets,
 	}
 }
 
@@ -58,4 +61,25 @@ func withoutTopicID(dump string) string {
 		size, _ := strconv.Atoi(parts[1]) // the pattern admits only a number
 		return fmt.Sprintf("valueSize: %d%s", size-fieldBytes, parts[2])
 	})
+}
+
+var dumpedOffset = regexp.MustCompile(`^\| offset: (\d{1,9})`)
+
+// withoutPartitionCounts takes ottla's own records, which Kafka's tool skips, out of a dump of __consumer_offsets, and
+// renumbers the others.
+func withoutPartitionCounts(dump string) string {
+	var kept []string
+	skipped := 0
+	for line := range strings.SplitSeq(dump, "\n") {
+		if strings.Contains(line, "Unknown record type 10000") {
+			skipped++
+			continue
+		}
+		if parts := dumpedOffset.FindStringSubmatch(line); parts != nil {
+			offset, _ := strconv.Atoi(parts[1]) // the pattern admits only a number
+			line = fmt.Sprintf("| offset: %d%s", offset-skipped, line[len(parts[0]):])
+		}
+		kept = append(kept, line)
+	}
+	return strings.Join(kept, "\n")
 }

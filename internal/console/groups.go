@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -145,6 +146,9 @@ func showGroup(r *request, listed groupadmin.ListedGroup) (err error) {
 	}
 	if g.Type != "share" { // share groups do not rebalance in steps
 		body.Coordinator, err = groupadmin.ExplainGroup(r.ctx, r.client, listed.Coordinator, g.Group)
+		if err == nil {
+			body.OffsetTxns, err = clusteradmin.OffsetTxns(r.ctx, r.client, body.Coordinator)
+		}
 		body.Unexplained = r.problemOf(err)
 	}
 	if e := body.Coordinator; e != nil {

@@ -23,6 +23,7 @@ type groupRecordKey struct {
 	Partition *int32 `json:"partition,omitempty"`
 	Member    string `json:"member,omitempty"`
 	Regex     string `json:"regex,omitempty"`
+	TopicID   string `json:"topicId,omitempty"`
 	Type      string `json:"type"`
 }
 
@@ -40,6 +41,8 @@ func decodeGroupRecord(record *kgo.Record, part string) ([]byte, error) {
 		key.Topic, key.Partition = r.String(), new(r.Int32())
 	case "member":
 		key.Member = r.String()
+	case "topic id":
+		key.TopicID = r.String()
 	case "regex":
 		key.Regex = r.String()
 	}

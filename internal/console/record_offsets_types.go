@@ -11,7 +11,7 @@ import (
 // groupRecordType is a record type of __consumer_offsets.
 type groupRecordType struct {
 	name   string
-	per    string // what the key names after the group: "partition", "member", "regex" or nothing
+	per    string // what the key names after the group: "partition", "member", "regex", "topic id" or nothing
 	decode func(value []byte) (any, error)
 }
 
@@ -38,6 +38,8 @@ var groupRecordTypes = sync.OnceValue(func() map[int16]groupRecordType {
 		21: {"StreamsGroupTargetAssignmentMember", "member", flexible(readTasks)},
 		22: {"StreamsGroupCurrentMemberAssignment", "member", flexible(readStreamsAssignment)},
 		23: {"StreamsGroupTopology", "", flexible(readEpoch)},
+
+		10_000: {"OttlaPartitionCount", "topic id", flexible(readPartitionCount)},
 	}
 })
 
@@ -76,6 +78,8 @@ func readStructs(r *kbin.Reader, read func() jsonObject) []jsonObject {
 func readTopicID(r *kbin.Reader) string { return protocol.TopicID(r.Uuid()).String() }
 
 func readEpoch(r *kbin.Reader) jsonObject { return jsonObject{"epoch": r.Int32()} }
+
+func readPartitionCount(r *kbin.Reader) jsonObject { return jsonObject{"partitions": r.Int32()} }
 
 func readRegexMatches(r *kbin.Reader) jsonObject {
 	return jsonObject{"topics": readArray(r, r.CompactString)}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,6 +37,7 @@ func (n *Node) openGroups() {
 		ShareState:   n.shareState.client,
 		OutOfContact: n.metrics.controller.OutOfContact,
 		Mirrors:      n.mirrors.Groups,
+		MaxWrite:     maxWrite(n.host, group.Topic),
 	})
 	n.mirrors.Groups.Store = groups.Positions()
 	codec := configs.values().Int("offsets.topic.compression.codec")
@@ -46,6 +48,7 @@ func (n *Node) openGroups() {
 		},
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+		levelChanged := cluster.snapshot().Feature(protocol.MetadataFeature) != img.MetadataLevel()
 		cluster.apply(img, d)
 		shards.Apply(img, d)
 		for _, c := range d.Live().Topics {
@@ -71,6 +74,11 @@ func (n *Node) openGroups() {
 			return c.New != nil && (c.Old == nil || len(c.New.Partitions) > len(c.Old.Partitions))
 		}) {
 			groups.PartitionsAdded()
+		}
+		if levelChanged || slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
+			return c.Old != nil && c.New != nil && len(c.New.Partitions) > len(c.Old.Partitions)
+		}) {
+			groups.RecountPartitions()
 		}
 	})
 	n.groups = groups
@@ -211,6 +219,16 @@ func (e explainer) Explain(ctx context.Context, name string) (handlers.GroupExpl
 			}
 		}
 		out.Members = append(out.Members, shown)
+	}
+	if !v.Refusal.At.IsZero() {
+		out.Refusal = &handlers.ExplainedRefusal{At: v.Refusal.At, Cause: v.Refusal.Cause}
+	}
+	for _, producer := range slices.Sorted(maps.Keys(v.PendingOffsets)) {
+		pending := handlers.PendingOffsets{Producer: int64(producer)}
+		for _, tp := range v.PendingOffsets[producer] {
+			pending.Partitions = append(pending.Partitions, tp.String())
+		}
+		out.PendingOffsets = append(out.PendingOffsets, pending)
 	}
 	if r := v.Rebalance; !r.Began.IsZero() {
 		out.Rebalance = &handlers.ExplainedRebalance{

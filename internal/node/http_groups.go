@@ -19,11 +19,12 @@ func (e authorizedExplainer) Explain(ctx context.Context, group string) (handler
 	if err != nil {
 		return explanation, err
 	}
-	for _, topic := range explanation.Topics() {
-		if !httpserver.Allowed(ctx, protocol.OpDescribe, protocol.Resource{Type: protocol.ResourceTopic, Name: topic}) {
-			return handlers.GroupExplanation{}, protocol.Errorf(kerr.TopicAuthorizationFailed,
-				"this route needs the permission Describe on the group's topics")
-		}
+	mayDescribe := func(topic string) bool {
+		return httpserver.Allowed(ctx, protocol.OpDescribe, protocol.Resource{Type: protocol.ResourceTopic, Name: topic})
+	}
+	if !explanation.Authorize(mayDescribe) {
+		return handlers.GroupExplanation{}, protocol.Errorf(kerr.TopicAuthorizationFailed,
+			"this route needs the permission Describe on the group's topics")
 	}
 	return explanation, nil
 }

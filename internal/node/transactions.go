@@ -29,7 +29,7 @@ func (n *Node) openTransactions(router *txn.Router) {
 	configs := n.configs
 	coordinator := txn.New(txn.Options{
 		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,
-		Logger: n.Logger, Metrics: n.metrics.transactions,
+		Logger: n.Logger, Metrics: n.metrics.transactions, MaxWrite: maxWrite(n.host, txn.Topic),
 		MaxBytes: func() int64 { return configs.values().Int("ottla.transactional.ids.max.bytes") },
 		Retired: func(id protocol.ProducerID) bool {
 			return cluster.host.Image().ProducerIDRetired(id) || cluster.PredatesRecovery(id)

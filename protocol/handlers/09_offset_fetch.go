@@ -16,7 +16,8 @@ package handlers
 // Describe on the group, else GROUP_AUTHORIZATION_FAILED. Describe on the topic, else its partitions are TOPIC_AUTHORIZATION_FAILED, behind the others'; where all topics are asked for, it is left
 // out. Whether a topic exists is not looked at: a partition without an offset has -1. In version 10 an id without a topic is UNKNOWN_TOPIC_ID, and where all are asked for, topics that are gone are left out.
 // Differs from Apache Kafka: while a mirror has yet to copy a consumer's offsets, the answer is
-// UNSTABLE_OFFSET_COMMIT or COORDINATOR_LOAD_IN_PROGRESS.
+// UNSTABLE_OFFSET_COMMIT or COORDINATOR_LOAD_IN_PROGRESS. In a partition that was added while the group read the
+// topic, the group has the log start offset until it commits.
 
 import (
 	"slices"

@@ -34,6 +34,23 @@ type GroupExplanation struct {
 	Type            string `json:"type,omitempty"`
 	AssignmentEpoch int32  `json:"assignment_epoch,omitempty"`
 	Assignor        string `json:"assignor,omitempty"`
+	// PendingOffsets has the open transactions that hold offsets of the group, by producer id.
+	PendingOffsets []PendingOffsets `json:"pending_offsets,omitempty"`
+	// Refusal is nil unless the coordinator has refused a request of the group for its size in the last hour.
+	Refusal *ExplainedRefusal `json:"refusal,omitempty"`
+}
+
+// PendingOffsets names the partitions ("orders-3") whose offsets wait for a producer's transaction. A consumer that
+// requires stable offsets cannot start to read them (KIP-447).
+type PendingOffsets struct {
+	Producer   int64    `json:"producer"`
+	Partitions []string `json:"partitions"`
+}
+
+// ExplainedRefusal is a request that was too large.
+type ExplainedRefusal struct {
+	At    time.Time `json:"at"`
+	Cause string    `json:"cause"`
 }
 
 // ExplainedMember is one member of a group.

@@ -56,7 +56,7 @@ func (e explainingGroups) attach(resp *kmsg.DescribeGroupsResponse) error {
 	if err != nil {
 		return err
 	}
-	if !e.maySee(explanation) {
+	if !explanation.Authorize(e.caller.mayDescribe) {
 		return kerr.TopicAuthorizationFailed
 	}
 	b, err := json.Marshal(explanation)
@@ -66,21 +66,27 @@ func (e explainingGroups) attach(resp *kmsg.DescribeGroupsResponse) error {
 	return err
 }
 
-// maySee applies the rule of ConsumerGroupDescribe to the topics that an explanation names.
-func (e explainingGroups) maySee(explanation GroupExplanation) bool {
-	return !slices.ContainsFunc(explanation.Topics(), func(topic string) bool { return !e.caller.mayDescribe(topic) })
-}
-
-// Topics returns the topics that the explanation names, sorted. Its reader needs Describe on them.
-func (e GroupExplanation) Topics() (topics []string) {
+// Authorize reports whether a reader may have the explanation, by the rule of ConsumerGroupDescribe for the topics of
+// its members. As OffsetFetch does, it leaves out the offsets of the topics that the reader may not describe.
+func (e *GroupExplanation) Authorize(mayDescribe func(topic string) bool) bool {
+	hidden := func(partition string) bool {
+		return !mayDescribe(partition[:max(strings.LastIndexByte(partition, '-'), 0)])
+	}
 	for _, m := range e.Members {
 		if m.Pending == nil || e.Type != "consumer" { // a streams group names tasks
 			continue
 		}
-		for _, partition := range slices.Concat(m.Pending.Revoking, m.Pending.Awaiting) {
-			topics = append(topics, partition[:max(strings.LastIndexByte(partition, '-'), 0)])
+		if slices.ContainsFunc(slices.Concat(m.Pending.Revoking, m.Pending.Awaiting), hidden) {
+			return false
 		}
 	}
-	slices.Sort(topics)
-	return slices.Compact(topics)
+	var visible []PendingOffsets
+	for _, p := range e.PendingOffsets {
+		p.Partitions = slices.DeleteFunc(p.Partitions, hidden)
+		if len(p.Partitions) > 0 {
+			visible = append(visible, p)
+		}
+	}
+	e.PendingOffsets = visible
+	return true
 }

@@ -27,13 +27,13 @@ func table() []row {
 			asks(onTopic(protocol.OpDescribe), onTopic(protocol.OpCreate),
 				optional(onCluster(protocol.OpCreate)), optional(onCluster(protocol.OpDescribe))), metadata).when(hasBroker),
 		api(upTo(1, 10), everywhere, metadataFrame, later, asks(onGroup(protocol.OpRead), onTopic(protocol.OpRead)), offsetCommit).when(hasGroups),
-		api(upTo(1, 10), everywhere, adminFrame, later, asks(onGroup(protocol.OpDescribe), onTopic(protocol.OpDescribe)), offsetFetch).when(hasGroups),
+		api(upTo(1, 10), everywhere, metadataFrame, later, asks(onGroup(protocol.OpDescribe), onTopic(protocol.OpDescribe)), offsetFetch).when(hasGroups),
 		api(upTo(0, 6), everywhere, adminFrame, later,
 			asks(onGroup(protocol.OpDescribe), onTransactionalID(protocol.OpDescribe), onCluster(protocol.OpClusterAction)), findCoordinator).when(hasGroups),
-		api(upTo(0, 9), everywhere, metadataFrame, later, asks(onGroup(protocol.OpRead)), joinGroup).when(hasGroups),
+		api(upTo(0, 9), everywhere, dataFrame, later, asks(onGroup(protocol.OpRead)), joinGroup).when(hasGroups),
 		api(upTo(0, 4), everywhere, adminFrame, later, asks(onGroup(protocol.OpRead)), heartbeat).when(hasGroups),
 		api(upTo(0, 5), everywhere, adminFrame, later, asks(onGroup(protocol.OpRead)), leaveGroup).when(hasGroups),
-		api(upTo(0, 5), everywhere, metadataFrame, later, asks(onGroup(protocol.OpRead)), syncGroup).when(hasGroups),
+		api(upTo(0, 5), everywhere, dataFrame, later, asks(onGroup(protocol.OpRead)), syncGroup).when(hasGroups),
 		api(upTo(0, 6), everywhere, adminFrame, later, asks(onGroup(protocol.OpDescribe)), describeGroups).when(hasGroups),
 		api(upTo(0, 5), everywhere, adminFrame, later,
 			asks(optional(onCluster(protocol.OpDescribe)), optional(onGroup(protocol.OpDescribe))), listGroups).when(hasGroups),
@@ -286,7 +286,8 @@ func (x index) row(key int16) *row {
 	return x[key]
 }
 
-// MaxFrame returns the largest request per key, in bytes without the length, as the server asks for it. dataFrame bounds Produce (socket.request.max.bytes).
+// MaxFrame returns the largest request per key, in bytes without the length, as the server asks for it.
+// dataFrame bounds Produce, JoinGroup and SyncGroup (socket.request.max.bytes).
 func MaxFrame(data int) func(key int16) int {
 	x := newIndex(table())
 	return func(key int16) int {

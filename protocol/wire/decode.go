@@ -15,7 +15,7 @@ func Decode(req kmsg.Request, version int16, body []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	if limit := max(decodeFactor*len(body), decodeFloor); allocates > limit {
+	if limit := max(min(decodeFactor*len(body), len(body)+decodeExcess), decodeFloor); allocates > limit {
 		return fmt.Errorf("API key %d version %d would allocate %d bytes for a body of %d bytes: %w",
 			req.Key(), version, allocates, len(body), ErrTooLarge)
 	}

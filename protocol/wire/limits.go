@@ -9,7 +9,7 @@ const (
 	// MaxMetadataFrame holds for calls that grow with the number of partitions asked about. Fetch is one: more than 100,000 partitions fit, and what a fetch session keeps
 	// of each is several times what it takes on the wire.
 	MaxMetadataFrame = 4 << 20
-	// MaxDataFrame holds for Produce: the default of Kafka's socket.request.max.bytes.
+	// MaxDataFrame holds for Produce, JoinGroup and SyncGroup: the default of Kafka's socket.request.max.bytes.
 	MaxDataFrame = 100 << 20
 )
 
@@ -19,7 +19,8 @@ const (
 	// MaxTags and MaxTagBytes bound one section of tagged fields. They are Envoy's figures; no client sends more than a handful.
 	MaxTags     = 64
 	MaxTagBytes = 64 << 10
-	// decodeFactor and decodeFloor bound what a decode may allocate: max(factor * body, floor).
+	// These bound what a decode may allocate: max(min(factor * body, body + excess), floor).
+	decodeExcess = 16 << 20
 	decodeFactor = 4
 	decodeFloor  = 4 << 20
 )

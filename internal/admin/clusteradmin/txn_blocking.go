@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/protocol/handlers"
 )
 
 // longOpen is the age from which a transaction is named even if the group's commit is still before it. Aborted
@@ -51,9 +52,9 @@ func BlockingTxns(ctx context.Context, cl *kgo.Client, lag kadm.GroupLag) ([]gro
 			FirstOffset: o.CurrentTxnStartOffset, HeldBack: max(0, p.End.Offset-o.CurrentTxnStartOffset),
 		}
 		age := time.Since(time.UnixMilli(o.LastTimestamp))
-		if openFor, isOpen := TxnOpenFor(&d, time.Now()); isOpen {
-			age, b.Began = openFor, new(time.UnixMilli(d.StartTimestamp))
-			b.Deadline = new(b.Began.Add(time.Duration(d.TimeoutMillis) * time.Millisecond))
+		b.Began, b.Deadline = txnTimes(&d)
+		if b.Began != nil {
+			age = time.Since(*b.Began)
 		}
 		next := p.End.Offset - p.Lag
 		reached := next+1 >= b.FirstOffset // the marker of an earlier transaction takes an offset
@@ -63,4 +64,35 @@ func BlockingTxns(ctx context.Context, cl *kgo.Client, lag kadm.GroupLag) ([]gro
 		}
 	}
 	return blocking, admin.Cannot("describe transactions", err, "")
+}
+
+// OffsetTxns returns the transactions that hold the pending offsets in a group's explanation, which may be nil. After
+// an error they lack their ids.
+func OffsetTxns(ctx context.Context, cl *kgo.Client, e *handlers.GroupExplanation) ([]groupadmin.OffsetTxn, error) {
+	if e == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, admin.ReportTimeout)
+	defer cancel()
+	open := make([]HangingTxn, len(e.PendingOffsets))
+	for n, p := range e.PendingOffsets {
+		open[n].ProducerID = p.Producer
+	}
+	described, err := describeByProducer(ctx, kadm.NewClient(cl), open)
+	var txns []groupadmin.OffsetTxn
+	for _, p := range e.PendingOffsets {
+		d := described[p.Producer]
+		began, deadline := txnTimes(&d)
+		txns = append(txns, groupadmin.OffsetTxn{PendingOffsets: p, ID: d.TxnID, Began: began, Deadline: deadline})
+	}
+	return txns, admin.Cannot("describe transactions", err, "")
+}
+
+// txnTimes returns when a transaction began and when it times out, or nil if it is not open.
+func txnTimes(d *kadm.DescribedTransaction) (began, deadline *time.Time) {
+	if _, isOpen := TxnOpenFor(d, time.Now()); !isOpen {
+		return nil, nil
+	}
+	began = new(time.UnixMilli(d.StartTimestamp))
+	return began, new(began.Add(time.Duration(d.TimeoutMillis) * time.Millisecond))
 }

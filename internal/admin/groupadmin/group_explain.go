@@ -38,6 +38,8 @@ type GroupReport struct {
 	Mirrored []api.MirroredTopic `json:"mirrored_topics,omitempty"`
 	// Blocking has the open transactions that hold up consumers with isolation.level=read_committed.
 	Blocking []BlockingTxn `json:"blocking_transactions,omitempty"`
+	// OffsetTxns has the open transactions that hold pending offsets of the group.
+	OffsetTxns []OffsetTxn `json:"offset_transactions,omitempty"`
 
 	share       bool
 	uncommitted int64 // the part of Lag that is in partitions without a committed offset
@@ -53,6 +55,14 @@ type BlockingTxn struct {
 	FirstOffset int64  `json:"first_offset"`
 	HeldBack    int64  `json:"held_back"` // records of any producer, from FirstOffset on
 	// Began and Deadline are nil unless the coordinator reports the transaction as open.
+	Began    *time.Time `json:"began,omitempty"`
+	Deadline *time.Time `json:"deadline,omitempty"`
+}
+
+// OffsetTxn is an open transaction with offsets of a group. ID, Began and Deadline are as in BlockingTxn.
+type OffsetTxn struct {
+	handlers.PendingOffsets
+	ID       string     `json:"id,omitempty"`
 	Began    *time.Time `json:"began,omitempty"`
 	Deadline *time.Time `json:"deadline,omitempty"`
 }

@@ -46,6 +46,7 @@ type pastOffset struct {
 	Partition int32
 	Offset    protocol.Offset
 	Metadata  []byte
+	AtStart   bool // see offsets.Commit
 }
 
 // planPositions decides whether the copy gets the positions of the original, and notes that for the caller.
@@ -150,7 +151,7 @@ func (j *job) restoreOffsets(
 	var list []pastOffset
 	for n, p := range partitions {
 		if c, ok := commits[int32(n)]; ok {
-			list = append(list, pastOffset{int32(n), min(c.Offset, p.End), []byte(c.Metadata)})
+			list = append(list, pastOffset{int32(n), min(c.Offset, p.End), []byte(c.Metadata), c.AtStart})
 		}
 	}
 	for part := range slices.Chunk(list, offsetsPerCall) {
@@ -218,7 +219,7 @@ func (s *service) servePositions(ctx context.Context, request []byte) ([]byte, e
 	}
 	commits := map[int32]offsets.Commit{}
 	for _, o := range call.Offsets {
-		commits[o.Partition] = offsets.Commit{Offset: o.Offset, Metadata: string(o.Metadata)}
+		commits[o.Partition] = offsets.Commit{Offset: o.Offset, Metadata: string(o.Metadata), AtStart: o.AtStart}
 	}
 	return nil, s.peers.Groups.RestoreOffsets(ctx, string(call.Group), call.Topic, commits)
 }

@@ -1,0 +1,54 @@
+package offsets
+
+import (
+	"ottla/group/runtime"
+	"ottla/protocol"
+)
+
+// atStartTag is an empty tagged field in the value of an offset with Commit.AtStart.
+const atStartTag = 10_002
+
+// Observe sets the function that is called for every record, with the topic id of its offset, or zero if it has none.
+// The group aliases the record's key.
+func (s *Store) Observe(observe func(group string, id protocol.TopicID)) { s.observe = observe }
+
+// LastCommits returns the topics in which a group has offsets, also pending ones and those in the trash, each with the
+// CommitMs of its latest offset. That is 0 if all of them are AtStart. ids is as for FetchAll.
+func (s *Store) LastCommits(group string, ids func(topic string) (protocol.TopicID, bool)) map[protocol.TopicID]int64 {
+	last := map[protocol.TopicID]int64{}
+	s.each(group, func(key protocol.TopicPartition, c Commit) {
+		id := s.owner(key, c)
+		if id.IsZero() {
+			id, _ = ids(key.Topic)
+		}
+		if c.AtStart {
+			c.CommitMs = 0
+		}
+		last[id] = max(last[id], c.CommitMs)
+	})
+	return last
+}
+
+// StartAdded returns the record that puts a group at the start of an added partition, and the memory that it adds.
+// There is none if the group has an offset in the partition.
+func (s *Store) StartAdded(
+	group string, tp protocol.TopicPartition, id protocol.TopicID, commitMs int64,
+) (_ []runtime.Record, growth int64) {
+	key := s.keyOf(latest, group, tp, id)
+	if s.holds(latest, group, key, func(c Commit) bool { return c.Meant(id) }) {
+		return nil, 0
+	}
+	e := newEncoder(group, 1)
+	e.commit(key, Commit{
+		AtStart: true, LeaderEpoch: protocol.NoLeaderEpoch, TopicID: id,
+		CommitMs: commitMs, ExpireMs: protocol.NoTimestamp,
+	})
+	return e.records, commitBytes("")
+}
+
+// IsAtStart reports whether a group's offset in a partition has Commit.AtStart, as of committed.
+func (s *Store) IsAtStart(
+	committed protocol.Offset, group string, tp protocol.TopicPartition, id protocol.TopicID,
+) bool {
+	return s.holds(committed, group, s.keyOf(committed, group, tp, id), func(c Commit) bool { return c.AtStart })
+}
