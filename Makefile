@@ -157,8 +157,8 @@ endif
 
 # N histories of an operator's commands on whole nodes, from SEED on, on all cores: see integration/DESIGN.md. SEED
 # alone repeats one, and prints its steps and the nodes' logs. WITHOUT='trim,move store' leaves steps out, and
-# KINDS=store, migration, undo or live plays only one kind of history.
-KINDS ?= store,migration,undo,live
+# KINDS=store, migration, undo, live or growth plays only one kind of history.
+KINDS ?= store,migration,undo,live,growth
 OPERATOR := $(GO) test -count=1 -vet=off -timeout 6h -v -run '^TestHistories$$' ./integration/operator \
 	-seed $(SEED) -without '$(WITHOUT)' -kinds $(KINDS)
 operator:

@@ -32,6 +32,8 @@ const (
 	oneHistory invariant = "OneHistory"
 	// A queue or a group goes on here where it was at the source, whatever it has done in a rehearsal.
 	positionsMove invariant = "PositionsMove"
+	// A group that resets to the latest offset gets every record of a partition that was added to its topic.
+	addedPartitionsAreRead invariant = "AddedPartitionsAreRead"
 	// A table has each record of its topic once, also if the records or the topic are deleted.
 	tablesAreWhole invariant = "TablesAreWhole"
 	// The trash, the backup and the undo of a reset give back what was there: records, offsets, configs and positions.

@@ -21,7 +21,7 @@ var (
 	shards    = flag.Int("shards", 1, "how many processes play them")
 	shard     = flag.Int("shard", -1, "which of those processes this is")
 	without   = flag.String("without", "", "the names of steps to leave out, with commas between them")
-	kinds     = flag.String("kinds", "store,migration,undo,live", "the kinds of history that each seed plays")
+	kinds     = flag.String("kinds", "store,migration,undo,live,growth", "the kinds of history that each seed plays")
 	watch     = flag.Bool("watch", false, "print the steps and the nodes' logs as they happen")
 )
 
@@ -64,7 +64,7 @@ func TestHistories(t *testing.T) {
 // run plays one history in a bubble of its own.
 func run(t *testing.T, kind string, p plan, counts map[string]int) (v *violation) {
 	play := map[string]func(plan, *trace) *violation{
-		"store": play, "migration": playMigration, "undo": playUndo, "live": playLive,
+		"store": play, "migration": playMigration, "undo": playUndo, "live": playLive, "growth": playGrowth,
 	}[kind]
 	if play == nil {
 		t.Fatalf("%q is no kind of history", kind)
