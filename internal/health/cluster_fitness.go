@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/base/phrase"
 	"ottla/internal/meta/finding"
+	"ottla/internal/meta/fitness"
 	"ottla/internal/meta/report"
 )
 
@@ -27,7 +28,39 @@ func NewestMarks(reports ...*report.Node) Marks {
 	for i, s := range newest.SteppedAside {
 		m[s.Node] = &newest.SteppedAside[i]
 	}
+	for _, r := range reports {
+		if r != nil && m.contradictsRecovery(r) {
+			mark := *m[r.ID]
+			mark.Recovering, mark.NoBetterPeers = false, true
+			m[r.ID] = &mark
+		}
+	}
 	return m
+}
+
+// contradictsRecovery reports whether a broker that is marked as recovering still measures itself as slow. An active
+// controller of release 1.0 or earlier sets that mark as soon as the broker's peers are as slow.
+func (m Marks) contradictsRecovery(own *report.Node) bool {
+	mark := m[own.ID]
+	if mark == nil || !mark.Recovering {
+		return false
+	}
+	switch mark.Cause {
+	case fitness.DiskSlow.String():
+		return slices.ContainsFunc(own.Disks, func(d report.Disk) bool { return d.SteppedAside && d.Probe.Slow })
+	case fitness.DiskStalled.String():
+		return slices.ContainsFunc(own.Disks, isStalledDisk)
+	case fitness.CPUStarved.String():
+		return own.Fitness.CPUDelay.Slow
+	case fitness.NetworkSlow.String():
+		for _, other := range m {
+			if other.Cause == mark.Cause && !other.Recovering && !other.NoBetterPeers {
+				return false // a report has only the slowest link, which may lead to that broker
+			}
+		}
+		return own.Fitness.RoundTripSeconds >= fitness.NetworkSlow.SlowLimit().Seconds()
+	}
+	return false
 }
 
 // WithoutSymptoms removes the findings that only follow from a broker's sickness, and would suggest other remedies.
@@ -84,9 +117,13 @@ func describeSteppedAside(mark *report.SteppedAside, own *report.Node, now time.
 	if own != nil && own.Fitness.Stale {
 		f.Fact += ". It " + refusesClients
 	}
-	if remedy := Remedies[mark.Cause]; mark.Recovering {
+	switch remedy := Remedies[mark.Cause]; {
+	case mark.Recovering:
 		f.Advice = "It has recovered, and returns by itself if it stays well"
-	} else if remedy != "" {
+	case mark.NoBetterPeers:
+		f.Fact += ". It is still slow, but so are its peers, and it will return to work because no better node is left"
+		f.Advice = remedy + ", and the same on the other nodes"
+	case remedy != "":
 		f.Advice = remedy + "; it returns by itself once it has been well for a while"
 	}
 	return f
@@ -95,9 +132,11 @@ func describeSteppedAside(mark *report.SteppedAside, own *report.Node, now time.
 // StalledDirectories lists the log directories in which a write does not return. r may be nil.
 func StalledDirectories(r *report.Node) string { return directories(r, isStalledDisk) }
 
-// slowBrokers reports slow disks and CPUs whose brokers have not stepped aside.
+// slowBrokers reports slow disks and CPUs whose brokers have not stepped aside, or are about to return.
 func (c *Cluster) slowBrokers() (found []finding.Raised) {
-	reports := slices.DeleteFunc(c.reports(), func(n *report.Node) bool { return c.Marks[n.ID] != nil })
+	reports := slices.DeleteFunc(c.reports(), func(n *report.Node) bool {
+		return c.Marks[n.ID] != nil && !c.Marks[n.ID].NoBetterPeers
+	})
 	for _, r := range resources {
 		found = append(found, r.notices(reports)...)
 	}

@@ -80,3 +80,24 @@ func TestSlowDisksThatHaveNotSteppedAsideAreNotices(t *testing.T) {
 		t.Errorf("a broker that has stepped aside has a notice too: %+v", got)
 	}
 }
+
+func TestABrokerIsCalledRecoveredOnlyIfItsOwnReportAgrees(t *testing.T) {
+	for cause, slow := range map[string]report.Node{
+		"disk_slow":    {Disks: []report.Disk{{SteppedAside: true, Probe: report.Figure{Seconds: 0.2, Slow: true}}}},
+		"disk_stalled": {Disks: []report.Disk{{StalledMs: 9000}}},
+		"cpu_starved":  {Fitness: report.Fitness{CPUDelay: report.Figure{Seconds: 0.2, Slow: true}}},
+		"network_slow": {Fitness: report.Fitness{RoundTripSeconds: 0.2}},
+	} {
+		slow.ID = 2
+		peer := &report.Node{ID: 1, Fitness: report.Fitness{
+			MetadataOffset: 7, SteppedAside: []report.SteppedAside{{Node: 2, Cause: cause, Recovering: true}},
+		}}
+		mark := NewestMarks(peer, nil, &slow)[2]
+		text := mark.Label() + message(describeSteppedAside(mark, &slow, time.Time{}))
+		if strings.Contains(text, "recover") || !strings.Contains(text, "no better node is left") {
+			t.Errorf("%s: %q", cause, text)
+		}
+		mark = NewestMarks(peer, &report.Node{ID: 2})[2]
+		expectText(t, message(describeSteppedAside(mark, nil, time.Time{})), "It has recovered")
+	}
+}

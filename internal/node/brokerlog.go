@@ -31,7 +31,12 @@ func logFitnessChange(logger *slog.Logger, change image.BrokerChange) {
 	case is != nil && (was == nil || was.Cause != is.Cause):
 		logger.Warn("broker has stepped aside; other replicas take over its partitions",
 			"broker", change.New.ID, "cause", is.Cause.String(), "reason", is.Reason())
-	case is == nil && was != nil:
+	case is != nil || was == nil:
+	case was.Recovering:
 		logger.Info("broker has returned after stepping aside", "broker", change.New.ID)
+	default:
+		logger.Warn("broker is still sick, but returns to work: no better broker is left to take its place, or "+
+			"ottla.step.aside.enable is false",
+			"broker", change.New.ID, "cause", was.Cause.String(), "reason", was.Reason())
 	}
 }

@@ -67,7 +67,8 @@ func steppedAside(img *image.Image) (all []report.SteppedAside) {
 		}
 		s := report.SteppedAside{
 			Node: int32(b.ID), Cause: mark.Cause.String(), Since: time.UnixMilli(mark.SinceMs).UTC(),
-			Reason: mark.Reason(), Recovering: mark.Recovering, Partial: len(mark.Directories) > 0,
+			Reason: mark.Reason(), Recovering: mark.Recovering, NoBetterPeers: mark.HasNoBetterPeers(),
+			Partial: len(mark.Directories) > 0,
 		}
 		s.Leads, s.Follows = countWaitingFor(img, b.ID)
 		all = append(all, s)

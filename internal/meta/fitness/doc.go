@@ -9,6 +9,7 @@
 //	compare.go  which disks and CPUs stand out
 //	links.go    which broker is to blame for slow or broken links
 //	judge.go    who steps aside, and who returns
+//	recovery.go whether a marked broker has become quicker, or its peers slower
 //	mark.go     what the metadata holds
 //	stale.go    how a broker learns of a mark that it cannot apply
 package fitness

@@ -98,14 +98,16 @@ func (j *Judge) Review(now time.Time, brokers []Broker, controller protocol.Brok
 	}
 	examine(members, controller)
 
-	candidates := slices.DeleteFunc(members, func(m *member) bool { return m.finding == nil && m.Mark == nil })
+	candidates := slices.DeleteFunc(slices.Clone(members), func(m *member) bool {
+		return m.finding == nil && m.Mark == nil
+	})
 	slices.SortFunc(candidates, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(b.severity(), a.severity()), compareBool(b.Mark != nil, a.Mark != nil),
 			cmp.Compare(a.ID, b.ID))
 	})
 	var returns, marks []Change
 	for _, m := range candidates {
-		next := m.nextMark(now)
+		next := m.nextMark(now, members)
 		if room <= 0 {
 			next = nil
 		}
@@ -208,7 +210,7 @@ func (m *member) severity() int {
 }
 
 // nextMark returns m.Mark itself if that is to stay as it is.
-func (m *member) nextMark(now time.Time) *Mark {
+func (m *member) nextMark(now time.Time, members []*member) *Mark {
 	if m.Mark == nil {
 		m.finding.SinceMs = now.UnixMilli()
 		return m.finding
@@ -222,7 +224,7 @@ func (m *member) nextMark(now time.Time) *Mark {
 	case now.Sub(m.wellSince) >= m.hold:
 		return nil
 	}
-	next := m.amended(isWell)
+	next := m.amended(isWell, members)
 	if next.hasSameCause(m.Mark) || now.Sub(m.amendedAt) < amendPause {
 		return m.Mark
 	}
@@ -231,12 +233,14 @@ func (m *member) nextMark(now time.Time) *Mark {
 }
 
 // amended returns the mark that fits the present state of a broker that stays aside.
-func (m *member) amended(isWell bool) *Mark {
+func (m *member) amended(isWell bool, members []*member) *Mark {
 	next := *m.Mark
 	switch {
 	case m.finding != nil:
 		next = *m.finding
 		next.SinceMs = m.Mark.SinceMs
+	case m.isStillSlow() && (isWell || next.Burden() != Slows), m.ails && next.HasNoBetterPeers():
+		return m.remeasured(members)
 	case isWell || next.Cause.blocks(): // what has blocked it is over, so it may be needed
 		next.Recovering = true
 	}

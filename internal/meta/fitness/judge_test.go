@@ -118,6 +118,8 @@ func (b *bench) expectAfter(d time.Duration, want string) {
 	for _, id := range b.up() {
 		if m := b.hosts[id].mark; m != nil && m.Recovering {
 			marks = append(marks, fmt.Sprint(id, " recovering"))
+		} else if m != nil && m.HasNoBetterPeers() {
+			marks = append(marks, fmt.Sprint(id, " ", m.Cause, " like its peers"))
 		} else if m != nil {
 			marks = append(marks, fmt.Sprint(id, " ", m.Cause))
 		}
@@ -458,4 +460,44 @@ func TestALinkThatWandersBelowTheLimitDoesNotFlipTheMark(t *testing.T) {
 		b.setLink(1, 3, 35*ms)
 		b.expectAfter(10*time.Second, "1 recovering")
 	}
+}
+
+func TestABrokerHasNotRecoveredBecauseItsPeersAreAsSlow(t *testing.T) {
+	for cause, slowDown := range map[string]func(b *bench, id int, by time.Duration){
+		"disk_slow":   func(b *bench, id int, by time.Duration) { b.hosts[id].disks[0] += by },
+		"cpu_starved": func(b *bench, id int, by time.Duration) { b.hosts[id].cpu += by },
+		"network_slow": func(b *bench, id int, by time.Duration) {
+			for _, peer := range b.up() {
+				if peer != id {
+					b.setLink(id, peer, b.hosts[id].links[peer]+by)
+				}
+			}
+		},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			b := newBench(t, 3)
+			slowDown(b, 1, 200*ms)
+			b.expectAfter(10*time.Second, "1 "+cause)
+			slowDown(b, 2, 200*ms)
+			b.expectAfter(10*time.Second, "1 "+cause+" like its peers")
+			slowDown(b, 2, -200*ms)
+			b.expectAfter(time.Minute, "1 "+cause)
+			slowDown(b, 1, -200*ms)
+			b.expectAfter(10*time.Second, "1 recovering")
+			slowDown(b, 1, 200*ms)
+			slowDown(b, 2, 200*ms)
+			b.expectAfter(10*time.Second, "1 "+cause+" like its peers")
+			b.expectAfter(FirstHold, "")
+		})
+	}
+}
+
+func TestAStalledDiskHasNotRecoveredBecauseAnotherStalls(t *testing.T) {
+	b := newBench(t, 3)
+	b.hosts[1].disks[0] = broken
+	b.expectAfter(Window, "1 disk_stalled")
+	b.hosts[2].disks[0] = broken
+	b.expectAfter(15*time.Second, "1 disk_stalled like its peers")
+	b.hosts[1].disks[0], b.hosts[2].disks[0] = 200*ms, 200*ms
+	b.expectAfter(Window, "1 disk_slow like its peers")
 }

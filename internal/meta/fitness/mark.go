@@ -40,16 +40,22 @@ type Mark struct {
 	// applies to the whole broker.
 	Directories []protocol.DirectoryID
 	Unreached   []protocol.BrokerID // the brokers that it cannot connect to, in ascending order
-	// Latency is the broker's figure when the cause was found, and PeerLatency that of its peers.
+	// Latency is the broker's figure when the cause was found, and PeerLatency that of its peers. Both are
+	// measured again when HasNoBetterPeers changes.
 	Latency, PeerLatency time.Duration
 	SinceMs              int64 // when the broker stepped aside, since the Unix epoch
-	// Recovering says that the broker no longer stands out, and returns if it stays so.
+	// Recovering says that the broker's own figure has improved, and that it returns if that lasts.
 	Recovering bool
 }
 
 // Covers reports whether the mark applies to the replicas in a log directory.
 func (m *Mark) Covers(dir protocol.DirectoryID) bool {
 	return len(m.Directories) == 0 || slices.Contains(m.Directories, dir)
+}
+
+// HasNoBetterPeers reports whether the broker is still slow, but no longer stands out. It returns if that lasts.
+func (m *Mark) HasNoBetterPeers() bool {
+	return !m.Recovering && 2*m.Latency < outlierRatio*m.PeerLatency
 }
 
 // ISRFloor is the size below which stepping aside never takes an ISR.
@@ -98,6 +104,7 @@ func (m *Mark) SlowsQuorum(dirs []protocol.DirectoryID) bool {
 
 func (m *Mark) hasSameCause(other *Mark) bool {
 	return m.Cause == other.Cause && m.Recovering == other.Recovering &&
+		m.HasNoBetterPeers() == other.HasNoBetterPeers() &&
 		slices.Equal(m.Directories, other.Directories) && slices.Equal(m.Unreached, other.Unreached)
 }
 

@@ -33,6 +33,8 @@ type SteppedAside struct {
 	// Reason is a clause about the broker, with its figure beside that of its peers.
 	Reason     string `json:"reason"`
 	Recovering bool   `json:"recovering,omitempty"`
+	// NoBetterPeers says that the broker is still slow, and is about to return because its peers are slow too.
+	NoBetterPeers bool `json:"no_better_peers,omitempty"`
 	// Partial says that only some log directories have stepped aside. The broker's own report marks those Disks.
 	Partial bool `json:"partial,omitempty"`
 	// Leads and Follows count the partitions that still wait for the broker, as their leader or as an in-sync follower.
@@ -45,5 +47,9 @@ func (s *SteppedAside) Label() string {
 	if s.Recovering {
 		return "recovering"
 	}
-	return strings.NewReplacer("_", " ", "cpu", "CPU").Replace(s.Cause)
+	label := strings.NewReplacer("_", " ", "cpu", "CPU").Replace(s.Cause)
+	if s.NoBetterPeers {
+		label += ", like its peers"
+	}
+	return label
 }
