@@ -61,18 +61,20 @@ groups:
       - record: kafka_server_brokertopicmetrics_messagesin_total
         expr: ottla_topic_records_in_total or ottla_broker_records_in_total
 
-      # Requests
+      # Requests. As in Kafka, a request has failed only if the append or the read has, for an unforeseen reason.
+      # So a change of leaders, a timeout, a denial or an offset out of range does not count.
       - record: kafka_server_brokertopicmetrics_totalproducerequests_total
         expr: sum without (api, error) (ottla_requests_total{api="Produce"})
       - record: kafka_server_brokertopicmetrics_failedproducerequests_total
         expr: |
-          sum without (api, error) (ottla_requests_total{api="Produce", error!="NONE"})
+          sum without (api, error) (ottla_requests_total{api="Produce",
+            error=~"UNKNOWN_SERVER_ERROR|NOT_ENOUGH_REPLICAS|INVALID_(RECORD|TIMESTAMP|PRODUCER_EPOCH)|OUT_OF_ORDER_SEQUENCE_NUMBER|POLICY_VIOLATION"})
           or 0 * sum without (api, error) (ottla_requests_total{api="Produce"})
       - record: kafka_server_brokertopicmetrics_totalfetchrequests_total
         expr: sum without (api, error) (ottla_requests_total{api="Fetch"})
       - record: kafka_server_brokertopicmetrics_failedfetchrequests_total
         expr: |
-          sum without (api, error) (ottla_requests_total{api="Fetch", error!="NONE"})
+          sum without (api, error) (ottla_requests_total{api="Fetch", error=~"UNKNOWN_SERVER_ERROR|CORRUPT_MESSAGE"})
           or 0 * sum without (api, error) (ottla_requests_total{api="Fetch"})
       - record: kafka_network_requestmetrics_requests_total
         expr: sum without (api, error) (label_replace(ottla_requests_total, "request", "$1", "api", "(.*)"))
