@@ -22,16 +22,20 @@ import (
 
 // Adopt implements handlers.Storage. Where the cluster cannot use a store at all, it leaves the
 // refusal to the controller.
-func (s *Service) Adopt(validateOnly bool, done func(summary string, err error)) {
+func (s *Service) Adopt(validateOnly bool, within time.Duration, done func(summary string, err error)) {
 	if s.checkAllowed() != nil {
 		done("", nil)
 		return
 	}
-	err := s.start(checkTimeout, func(ctx context.Context) {
+	within = min(within, checkTimeout)
+	err := s.start(within, func(ctx context.Context) {
 		err := s.adopt(ctx, validateOnly)
 		if err == nil {
 			done("", nil)
 			return
+		}
+		if errors.Is(err, context.DeadlineExceeded) && !errors.As(err, new(summarizedError)) {
+			err = fmt.Errorf("the object store %s gives no answer within %v: %w", s.o.Store.url, within, err)
 		}
 		s.o.Logger.Warn("the object store cannot be used for tiered topics or tables", "cause", err)
 		done(s.summarize(err), err)
@@ -104,7 +108,7 @@ func (s *Service) adopt(ctx context.Context, validateOnly bool) error {
 	case s.adopting <- struct{}{}:
 		defer func() { <-s.adopting }()
 	case <-ctx.Done():
-		return fmt.Errorf("%s does not answer: %w", s.o.Store.url, ctx.Err())
+		return fmt.Errorf("an earlier check of %s has not ended: %w", s.o.Store.url, ctx.Err())
 	}
 	img, store := s.o.Cluster.Image(), s.o.Store
 	if img.NeedsStore() {

@@ -82,7 +82,7 @@ func (s *Parts) repeatSwitch(ctx context.Context, id protocol.TopicID) error {
 		return err
 	}
 	refusal, err := async.Await(ctx, func(done func(error)) { // it may be the first topic that needs the store
-		s.Service.Adopt(false, func(_ string, err error) { done(err) })
+		s.Service.Adopt(false, checkTimeout, func(_ string, err error) { done(err) })
 	})
 	if err := cmp.Or(err, refusal); err != nil {
 		return err

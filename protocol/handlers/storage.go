@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,8 +18,9 @@ import (
 // their own.
 type Storage interface {
 	// Adopt makes sure that all brokers see the same object store, and records it as the cluster's. With
-	// validateOnly it writes nothing. Unlike err, summary does not reveal the store's settings.
-	Adopt(validateOnly bool, done func(summary string, err error))
+	// validateOnly it writes nothing. Unlike err, summary does not reveal the store's settings. A store
+	// that has not answered within the given time has failed.
+	Adopt(validateOnly bool, within time.Duration, done func(summary string, err error))
 	// Ask answers the value of protocol.StorageCommandTag if command is set, else of
 	// protocol.StorageStatusTag. It calls mayDescribe only before it returns.
 	Ask(mayDescribe func(protocol.Resource) bool, request []byte, command bool, done func([]byte, error))
@@ -47,7 +49,7 @@ func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, err
 	}
 	detailed := r.requesterOf(r.call).permits(protocol.OpDescribeConfigs, protocol.Cluster)
 	disconnected := r.call.Conn.Disconnected()
-	r.Storage.Adopt(t.validateOnly, func(cause string, err error) {
+	r.Storage.Adopt(t.validateOnly, storeCheckTime(req), func(cause string, err error) {
 		select {
 		case <-disconnected: // the client may have retried elsewhere and made later changes, which req would undo
 			done(nil, kerr.RequestTimedOut)
@@ -73,6 +75,16 @@ func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, err
 			done(resp, err)
 		})
 	})
+}
+
+// storeCheckTime is how long the check of the store may take, so that the client of req still waits to learn the cause
+// of a failure.
+func storeCheckTime(req kmsg.Request) time.Duration {
+	patience := 10 * time.Second // of franz-go, for a request without a timeout of its own
+	if create, ok := req.(*kmsg.CreateTopicsRequest); ok && create.TimeoutMillis > 0 {
+		patience = time.Duration(create.TimeoutMillis) * time.Millisecond
+	}
+	return patience * 9 / 10
 }
 
 // tiering is a request that switches tiered storage or a table on for some topics.

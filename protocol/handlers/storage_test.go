@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -41,7 +42,7 @@ type slowStore struct {
 	checks chan func(string, error)
 }
 
-func (s slowStore) Adopt(_ bool, done func(string, error)) { s.checks <- done }
+func (s slowStore) Adopt(_ bool, _ time.Duration, done func(string, error)) { s.checks <- done }
 
 func TestAChangeIsDroppedIfItsClientLeavesDuringTheCheckOfTheStore(t *testing.T) {
 	for leaves, want := range map[bool]int{false: 1, true: 0} {
