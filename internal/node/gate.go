@@ -156,6 +156,13 @@ func (g *gate) peerEnded(c *server.Conn, cause error) {
 	}
 }
 
+// oversized implements server.Options.Oversized.
+func (g *gate) oversized(c *server.Conn, size int, start []byte, cause error) {
+	if h := g.handlers.Load(); h != nil {
+		h.LogOversized(c, size, start, cause)
+	}
+}
+
 // Unsettled and Settle pass the server's group commit on to the store.
 
 func (g *gate) Unsettled() bool {

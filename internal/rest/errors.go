@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/rest/kafka"
+	"ottla/protocol/audit"
 )
 
 // code is Confluent's error code: an HTTP status, perhaps with two further digits.
@@ -99,6 +100,18 @@ func codeOf(err error) code {
 		return unprocessable
 	}
 	return kafkaError
+}
+
+// logRefusal logs err if this node refuses a request to produce, or one of its records, for its content. The leaders
+// log what they refuse.
+func (r *request) logRefusal(bytes int64, err error) {
+	c, topic := codeOf(err), r.PathValue("topic")
+	isFinal := c.status() < http.StatusInternalServerError && !c.isTransient()
+	if r.Method == http.MethodPost && topic != "" && isFinal && c != forbidden && c != unauthenticated {
+		r.s.Audit.Refused(r.user, audit.Refusal{
+			Request: r.route, Topic: topic, Bytes: bytes, Code: fmt.Sprint(c), Reason: err.Error(),
+		})
+	}
 }
 
 // fail answers with an error. After the first byte of a response, it can only break the connection.

@@ -254,6 +254,7 @@ func (r *request) produceStream() error {
 	case count == 0:
 		return cmp.Or(s.err, errNoRecords)
 	case s.err != nil:
+		r.logRefusal(r.ContentLength, s.err)
 		return r.send(plainJSON, appendReport(nil, describe(s.err)))
 	}
 	return nil

@@ -67,6 +67,7 @@ func (r *request) writeV3(first int, texts []json.RawMessage) (out []byte, statu
 		}
 		if err != nil {
 			records[i] = &kafka.Record{Err: err}
+			r.logRefusal(int64(len(text)), err)
 			continue
 		}
 		valid = append(valid, records[i])

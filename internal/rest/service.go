@@ -65,6 +65,7 @@ func (s *service) serve(r *request) {
 	r.memory = s.memory.Hold(r.user, freeBytes)
 	defer r.finish()
 	if err := route(r); err != nil {
+		r.logRefusal(r.ContentLength, err)
 		r.fail(err)
 	}
 }

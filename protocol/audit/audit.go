@@ -1,4 +1,4 @@
-// Package audit logs failed logins, denied requests and administrative changes.
+// Package audit logs failed logins, denied requests, refused batches and administrative changes.
 //
 // Each event is one structured line with the attribute "audit", which names its kind. Strings that
 // a client chose are escaped and cut to a fixed length. No method takes a secret, and callers must
@@ -29,18 +29,19 @@ type Client struct {
 
 // Log writes audit events. It is safe for concurrent use. A nil *Log discards everything.
 type Log struct {
-	logger                          *slog.Logger
-	logins, denials, changes, fails limiter
+	logger                                    *slog.Logger
+	logins, denials, changes, fails, refusals limiter
 }
 
 // New returns a log that writes to logger. It starts no goroutine.
 func New(logger *slog.Logger) *Log {
 	return &Log{
-		logger:  logger,
-		logins:  limiter{logger: logger, kind: "login_failed", perClient: 10, total: 200},
-		denials: limiter{logger: logger, kind: "denied", perClient: 20, total: 200},
-		changes: limiter{logger: logger, kind: "change", perClient: 10_000, total: 20_000},
-		fails:   limiter{logger: logger, kind: "change_failed", perClient: 20, total: 200},
+		logger:   logger,
+		logins:   limiter{logger: logger, kind: "login_failed", perClient: 10, total: 200},
+		denials:  limiter{logger: logger, kind: "denied", perClient: 20, total: 200},
+		changes:  limiter{logger: logger, kind: "change", perClient: 10_000, total: 20_000},
+		fails:    limiter{logger: logger, kind: "change_failed", perClient: 20, total: 200},
+		refusals: limiter{logger: logger, kind: "refused", perClient: 50, total: 200},
 	}
 }
 
@@ -62,6 +63,25 @@ func (l *Log) Denied(c Client, request string, op protocol.Operation, on protoco
 	}
 	l.write(slog.LevelWarn, "request denied", &l.denials, c, text("request", request),
 		slog.String("operation", op.Name()), slog.String("resource_type", on.Type.Name()), text("resource", on.Name))
+}
+
+// Refusal describes records that were not written, and that their client will not send again.
+type Refusal struct {
+	Request string // the Kafka API, the HTTP route or the SQS action
+	Topic   string // empty if the request was refused before it was read that far
+	Bytes   int64  // of the batch, the record or the whole request; -1 if that is unknown
+	Code    string // the error that the client gets
+	Reason  string
+}
+
+// Refused records a refusal. Applications often share a host and a user, so each client id has its own share of the
+// rate limit, and within that each topic and error.
+func (l *Log) Refused(c Client, r Refusal) {
+	if l == nil || !l.refusals.admit(c, share{clientID: c.ClientID, limit: 20}, share{c.ClientID, r.Topic, r.Code, 3}) {
+		return
+	}
+	l.write(slog.LevelWarn, "batch refused", &l.refusals, c, text("request", r.Request), text("topic", r.Topic),
+		slog.Int64("bytes", r.Bytes), text("error", r.Code), text("reason", r.Reason))
 }
 
 // Unknown is the failure to pass to Changed when the wait for the result has ended, but the change
@@ -89,7 +109,7 @@ func (l *Log) Close() {
 	if l == nil {
 		return
 	}
-	for _, limit := range []*limiter{&l.logins, &l.denials, &l.changes, &l.fails} {
+	for _, limit := range []*limiter{&l.logins, &l.denials, &l.changes, &l.fails, &l.refusals} {
 		limit.report()
 	}
 }

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"strings"
@@ -50,6 +51,35 @@ func TestManyClientsTogetherAreLimitedAndCloseReportsThem(t *testing.T) {
 		l.Close()
 		if got := out.String(); strings.Count(got, "\n") != 201 || !strings.HasSuffix(got, "suppressed=50\n") {
 			t.Errorf("logged:\n%s", got)
+		}
+	})
+}
+
+func TestANoisyProducerHidesNoOtherRefusals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		l := New(slog.New(slog.NewTextHandler(&out, nil)))
+		refuse := func(host byte, clientID, topic, code string) {
+			c := from(host, 1)
+			c.ClientID = clientID
+			l.Refused(c, Refusal{Topic: topic, Code: code})
+		}
+		for i := range 1000 {
+			refuse(1, "repeats", "t", "A")
+			refuse(1, "roams", fmt.Sprint(i), "A")
+			refuse(2, fmt.Sprint("renames", i), "t", "A")
+		}
+		refuse(1, "repeats", "t", "B")
+		refuse(1, "neighbor", "t", "A")
+		refuse(3, "stranger", "t", "A")
+		l.Close()
+		for text, want := range map[string]int{
+			"=repeats": 4, "=roams": 20, "=renames": 50, "error=B": 1, "=neighbor": 1, "=stranger": 1,
+			"suppressed=2927": 1,
+		} {
+			if got := strings.Count(out.String(), text); got != want {
+				t.Errorf("%q is logged %d times, want %d", text, got, want)
+			}
 		}
 	})
 }

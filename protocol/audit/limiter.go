@@ -3,6 +3,7 @@ package audit
 import (
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,6 +20,17 @@ type source struct {
 	host      netip.Addr
 }
 
+// share is a part of a source's events that has a limit of its own. Without names, it is all of them.
+type share struct {
+	clientID, topic, code string
+	limit                 int
+}
+
+type sourceShare struct {
+	source
+	share
+}
+
 // limiter is the rate limit of one kind of event.
 type limiter struct {
 	logger           *slog.Logger
@@ -28,22 +40,26 @@ type limiter struct {
 	mu         sync.Mutex
 	windowEnd  time.Time
 	admitted   int
-	bySource   map[source]int // admitted events; at most total entries
+	bySource   map[sourceShare]int // admitted events; at most total entries for each share
 	suppressed int
 	timer      *time.Timer // set while suppressed > 0
 }
 
-// admit reports whether an event of c may be logged, and counts it if not.
-func (l *limiter) admit(c Client) bool {
+// admit reports whether an event of c may be logged, and counts it if not. It must fit each of the shares too.
+func (l *limiter) admit(c Client, shares ...share) bool {
 	from, now := source{c.Principal, c.Address.Addr()}, time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !now.Before(l.windowEnd) {
-		l.windowEnd, l.admitted, l.bySource = now.Add(window), 0, map[source]int{}
+		l.windowEnd, l.admitted, l.bySource = now.Add(window), 0, map[sourceShare]int{}
 	}
-	if l.admitted < l.total && l.bySource[from] < l.perClient {
+	shares = append(shares, share{limit: l.perClient})
+	isUsedUp := func(s share) bool { return l.bySource[sourceShare{from, s}] >= s.limit }
+	if l.admitted < l.total && !slices.ContainsFunc(shares, isUsedUp) {
 		l.admitted++
-		l.bySource[from]++
+		for _, s := range shares {
+			l.bySource[sourceShare{from, s}]++
+		}
 		return true
 	}
 	l.suppressed++

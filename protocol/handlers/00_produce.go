@@ -101,6 +101,7 @@ type produceWait struct {
 	leadershipLostMeanwhile bool
 	pending                 *ingest.Pending // if the batch was not appended here
 	end                     int             // of its provisional answer
+	bytes                   int             // of a pending batch
 }
 
 func (h *Handlers) produce(row *row, c *server.Call) {
@@ -112,6 +113,7 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 			p.scanner.AllPartitions, maxProducePartitions)
 	}
 	if err != nil {
+		h.logRefusedRequest(c, len(c.Body), kerr.InvalidRequest, err.Error())
 		c.Close(err)
 		p.end()
 		return
@@ -221,6 +223,9 @@ func (p *produceCall) run(whole error) {
 		b = w.Topic(b, name, id, p.scanner.Partitions())
 		for index, records, ok := p.scanner.NextPartition(); ok; index, records, ok = p.scanner.NextPartition() {
 			p.batch.Reset(index, records)
+			if err != nil {
+				p.logRefusal(p.h.topicName(name, id), len(records), err)
+			}
 			b = p.partition(w, b, err)
 		}
 		b = w.EndTopic(b)
@@ -328,6 +333,9 @@ func (p *produceCall) floods() bool {
 func (p *produceCall) refuse(w wire.ProduceWriter, b []byte, err error) []byte {
 	p.request.Refused(&p.batch, err)
 	p.written.Refused++
+	if t := p.batch.Topic.Topic; t != nil { // run logs the batches of a refused topic
+		p.logRefusal(t.Name, len(p.batch.Records), err, p.batch.Info.RecordErrors...)
+	}
 	info, r := &p.batch.Info, wire.ProduceResult{Index: p.batch.Partition}
 	r.BaseOffset, r.LogAppendTime, r.LogStart = protocol.NoOffset, protocol.NoTimestamp, protocol.NoOffset
 	if tellsLogStart(err) {

@@ -3,6 +3,7 @@ package handlers
 // This file connects Produce to package ingest, which has the rules of each kind of topic.
 
 import (
+	"cmp"
 	"net"
 	"slices"
 
@@ -85,7 +86,9 @@ func (p *produceCall) awaitPending(w wire.ProduceWriter, b []byte, pending *inge
 		p.startWaiting()
 		p.waiter.Offset(&pending.Finished, 1)
 	}
-	p.waits = append(p.waits, produceWait{partition: p.batch.ID(), pending: pending, at: at, end: len(b)})
+	p.waits = append(p.waits, produceWait{
+		partition: p.batch.ID(), pending: pending, at: at, end: len(b), bytes: len(p.batch.Records),
+	})
 	return b
 }
 
@@ -102,6 +105,7 @@ func (p *produceCall) answerPending(w wire.ProduceWriter, wait *produceWait, out
 		if ours && !tellsLogStart(err) {
 			r.LogStart = protocol.NoOffset
 		}
+		p.logRefusal(p.h.topicName(nil, wait.partition.ID), wait.bytes, err)
 		p.fail(&r, p.h.Controller.Image().TopicByID(wait.partition.ID), err)
 	}
 	answer, _ := w.Partition(make([]byte, 0, wait.end-wait.at), &r)
@@ -112,8 +116,9 @@ func (p *produceCall) answerPending(w wire.ProduceWriter, wait *produceWait, out
 // such a producer down, and only Dispatch can close its connection after an error.
 func (p *produceCall) awaitUnacknowledged() {
 	for _, w := range p.waits {
-		if err := p.request.Await(w.pending); p.failed == nil {
-			p.failed = err
+		if err := p.request.Await(w.pending); err != nil {
+			p.logRefusal(p.h.topicName(nil, w.partition.ID), w.bytes, err)
+			p.failed = cmp.Or(p.failed, err)
 		}
 	}
 }

@@ -91,8 +91,12 @@ func (c *Conn) frameSize(b []byte) (int, error) {
 	}
 	key := int16(binary.BigEndian.Uint16(b[lengthSize:]))
 	if limit := c.maxFrame(key); int64(length) > int64(limit) {
-		return 0, fmt.Errorf("request size %d exceeds the limit of %d bytes for API key %d: the request is too large, "+
+		err := fmt.Errorf("request size %d exceeds the limit of %d bytes for API key %d: the request is too large, "+
 			"or the client uses TLS or another protocol", length, limit, key)
+		if tell := c.server.o.Oversized; tell != nil {
+			tell(c, int(length), b[lengthSize:], err)
+		}
+		return 0, err
 	}
 	return lengthSize + int(length), nil
 }

@@ -38,6 +38,9 @@ type Options struct {
 	Usage      *usage.Table // of clients; nil counts nothing
 	// MaxFrame is the largest frame per API key in bytes, from the API table; for a key that it does not know it gives wire.MaxUnauthenticatedFrame.
 	MaxFrame func(key int16) int
+	// Oversized is told of a frame that exceeds its limit, before the connection is closed. start is what has arrived
+	// after the frame's length, at least the key and version. It is valid only during the call. Nil: nobody is told.
+	Oversized func(c *Conn, size int, start []byte, cause error)
 	// MemoryBudget bounds the bytes of frames held by the whole node; half as much again is for replies that have not left. Who waits for either, see pressure.go.
 	MemoryBudget                        int64
 	MaxConnections, MaxConnectionsPerIP int // until SetLimits is called

@@ -76,6 +76,19 @@ func (s *ProduceScanner) validate() bool {
 	return !s.c.bad
 }
 
+// FirstProduceTopic reads the first topic from the beginning of a Produce body. It returns zero values if that ends
+// too soon.
+func FirstProduceTopic(version int16, body []byte) (name []byte, id protocol.TopicID) {
+	s := ProduceScanner{version: version, c: cursor{b: body}, topics: 1}
+	if version >= produceTransactions {
+		s.c.nullableString(s.flexible())
+	}
+	s.c.take(2 + 4) // acks and timeout_ms
+	s.c.length(s.flexible(), true)
+	name, id, _ = s.NextTopic()
+	return name, id
+}
+
 // Rewind goes back to before the first topic.
 func (s *ProduceScanner) Rewind() {
 	s.c = cursor{b: s.first}

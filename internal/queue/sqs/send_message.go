@@ -3,12 +3,14 @@ package sqs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"ottla/internal/base/usage"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
+	"ottla/protocol/audit"
 	"ottla/protocol/quota"
 )
 
@@ -32,7 +34,7 @@ func (s *Server) sendMessage(ctx context.Context, c *api.Call, r *sendRequest) (
 		return nil, err
 	}
 	if err := r.checkRequiredIDs(q); err != nil {
-		return nil, err
+		return nil, s.refused(c, q.Topic, r.size(), err)
 	}
 	results, errs := s.send(ctx, c, q, []outgoing{r.outgoing})
 	return results[0], errs[0]
@@ -46,13 +48,13 @@ func (s *Server) sendMessageBatch(ctx context.Context, c *api.Call, r *batchRequ
 	size := 0
 	for _, m := range r.Entries {
 		if err := m.checkRequiredIDs(q); err != nil { // as in SQS, this fails the whole batch
-			return nil, api.InvalidParameterValue.Errorf("%v", err)
+			return nil, s.refused(c, q.Topic, m.size(), api.InvalidParameterValue.Errorf("%v", err))
 		}
 		size += m.size()
 	}
 	if size > api.MaxMessageBytes {
-		return nil, api.BatchRequestTooLong.Errorf("Batch requests cannot be longer than %d bytes. You have sent %d bytes.",
-			api.MaxMessageBytes, size)
+		return nil, s.refused(c, q.Topic, size, api.BatchRequestTooLong.Errorf(
+			"Batch requests cannot be longer than %d bytes. You have sent %d bytes.", api.MaxMessageBytes, size))
 	}
 	results, errs := s.send(ctx, c, q, r.Entries)
 	return answerBatch(s, c, results, errs)
@@ -66,6 +68,11 @@ func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages [
 		results[i].entryID, errs[i] = messages[i].entryID, cmp.Or(messages[i].check(q), throttled)
 	}
 	s.enableDelays(ctx, c, q, messages, errs)
+	for i, err := range errs {
+		if err != nil {
+			errs[i] = s.refused(c, q.Topic, messages[i].size(), err)
+		}
+	}
 	valid := withoutError(errs)
 	if len(valid) == 0 {
 		return results, errs
@@ -80,8 +87,8 @@ func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages [
 	var written usage.Transfer
 	for n, sent := range s.o.Sender.Send(ctx, q, records) {
 		m, result := &messages[valid[n]], &results[valid[n]]
-		errs[valid[n]] = sent.Err
 		if sent.Err != nil {
+			errs[valid[n]] = s.refused(c, q.Topic, m.size(), sent.Err)
 			written.Refused++
 		} else {
 			written.Records++
@@ -98,6 +105,20 @@ func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages [
 	written.Stored = written.Bytes
 	s.countRequest(c, usage.SQSSend, size).Wrote(time.Now(), q.Topic, written)
 	return results, errs
+}
+
+// refused logs the error of a message if SDKs do not retry it, and returns the error.
+func (s *Server) refused(c *api.Call, topic string, bytes int, err error) error {
+	kind := kindOf(err)
+	if e, ok := errors.AsType[*api.Error](err); ok {
+		kind = e.Kind
+	}
+	if kind.SenderFault() && kind != api.RequestThrottled {
+		s.o.Audit.Refused(c.User, audit.Refusal{
+			Request: c.Action, Topic: topic, Bytes: int64(bytes), Code: kind.Code, Reason: err.Error(),
+		})
+	}
+	return err
 }
 
 // enableDelays fails the delayed messages if the queue would deliver them at once, and cannot be changed.

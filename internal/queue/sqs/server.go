@@ -5,6 +5,7 @@ package sqs
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -92,6 +93,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Endpoint: endpoint(r), Region: sigv4.Region(r), KeyID: sigv4.KeyID(r), Trace: r.Header.Get("X-Amzn-Trace-Id"),
 	}
 	response, err := s.answer(ctx, call, w, r)
+	if errors.Is(err, errRequestTooLarge) { // its queue is in the body, which was not read
+		call.User.Address = httpserver.Client(r.RemoteAddr).Address // a signed request has failed in its login
+		err = s.refused(call, "", int(r.ContentLength), err)
+	}
 	name := call.Action
 	if s.actions[name] == nil {
 		name = "unknown"
