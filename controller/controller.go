@@ -58,7 +58,7 @@ func Open(o Options) (*Controller, error) {
 		return nil, fmt.Errorf("open metadata: %w", err)
 	}
 	c.machine, err = quorum.Open(quorum.Options{
-		Storage: c.storage, NodeID: o.NodeID, ClusterID: o.ClusterID, Publish: c.publish, Features: o.Features, Defaults: o.Defaults, Founding: o.Founding, Static: o.Static,
+		Storage: c.storage, NodeID: o.NodeID, ClusterID: o.ClusterID, Publish: c.publish, Features: o.Features, Founding: o.Founding, Static: o.Static,
 		NewTopicID: protocol.NewID, Rand: o.Rand, Logger: o.Logger, Metrics: o.Metrics, SnapshotEntries: o.SnapshotEntries, SnapshotBytes: o.SnapshotBytes,
 		Join: o.Join, Govern: o.Govern, Joining: o.Joining, Liveness: o.Liveness, Sealer: o.Sealer,
 	})

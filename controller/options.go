@@ -42,8 +42,6 @@ type Options struct {
 	Published Subscriber
 	// Features are finalized when the cluster is founded: name to level.
 	Features map[string]int16
-	// Defaults are the cluster-wide broker configs that it is founded with.
-	Defaults map[string]string
 	// Founding are further records that the cluster is founded with: topics that were imported. They ride in one list (record.MaxCount, record.MaxSize).
 	Founding []*record.Record
 	// Static is this node's broker properties, for the defaults of what is decided. Only read.

@@ -21,13 +21,14 @@ type topicSettings struct {
 	mirrored           *mirror.Topic        // nil unless a mirror has created the topic
 	restoring          bool                 // see image.Image.Unfinished
 	restore            *topicrestore.Return // see latestRestore
-	minInSync          int32
-	sending, receiving listed // replicas that are copied slowly
-	stranger           bool   // who is registered as this broker is an earlier process: what the image has it lead is not this one's
+	minInSync          int32                // see image.Image.ConfiguredMinISR
+	sending, receiving listed               // replicas that are copied slowly
+	stranger           bool                 // who is registered as this broker is an earlier process: what the image has it lead is not this one's
 }
 
 func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings {
 	s := m.configuredSettings(img, t.Name)
+	s.minInSync = int32(img.ConfiguredMinISR(t.Name))
 	s.mirrored = img.MirroredTopic(t.ID)
 	s.restoring = img.Unfinished(t.ID)
 	s.restore = latestRestore(img, t)
@@ -56,7 +57,7 @@ func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettin
 	v.DynamicDefault, v.DynamicBroker = img.Config(config.Broker, ""), img.Config(config.Broker, m.name)
 	v.Override = override
 	b := img.Broker(m.broker)
-	s := topicSettings{log: log.ConfigFrom(v), minInSync: int32(v.Int("min.insync.replicas")), stranger: b != nil && b.Incarnation != m.process}
+	s := topicSettings{log: log.ConfigFrom(v), stranger: b != nil && b.Incarnation != m.process}
 	if override == nil {
 		m.standard = &s
 		return s
@@ -274,7 +275,9 @@ func hosts(state *image.Partition, broker protocol.BrokerID) bool {
 
 // reconfigure applies changed configs to open partitions: those of a topic, or of all if the broker's changed.
 func (m *Manager) reconfigure(img *image.Image, d *image.Delta) {
-	all := img.InheritedGeneration() != m.image.Load().InheritedGeneration()
+	before := m.image.Load()
+	all := img.InheritedGeneration() != before.InheritedGeneration() ||
+		img.ConfiguredMinISR("") != before.ConfiguredMinISR("")
 	for _, c := range d.Configs {
 		all = all || c.Scope == config.Broker && (c.Name == "" || c.Name == m.name)
 	}

@@ -134,15 +134,15 @@ func TestMinInSyncReplicas(t *testing.T) {
 		if o := p.Offsets(); o.HighWatermark != 1 {
 			t.Errorf("with a follower that has vouched for nothing: %+v", o)
 		}
-		// What the topic does not set comes from the broker's configs, this one's before those of all.
+		// What the topic does not set comes from the cluster.
 		unset := record.Of(&record.Config{ResourceType: int32(config.Topic), ResourceName: "t", Name: "min.insync.replicas"})
 		b.apply(unset, setConfig(config.Broker, "", "min.insync.replicas", "3"))
 		if err := p.Append(records(1), acksAll, log.AppendOptions{}, &info); !errors.Is(err, kerr.NotEnoughReplicas) {
 			t.Errorf("by the default of all brokers: %v", err)
 		}
-		b.apply(setConfig(config.Broker, "1", "min.insync.replicas", "2"))
+		b.apply(setConfig(config.Broker, "", "min.insync.replicas", "2"))
 		if err := p.Append(records(1), acksAll, log.AppendOptions{}, &info); err != nil {
-			t.Errorf("by this broker's own config: %v", err)
+			t.Errorf("by a lower default of all brokers: %v", err)
 		}
 		b.stop(t)
 	})

@@ -45,6 +45,7 @@ func startLostQuorum(t *testing.T) *lostQuorum {
 	b.ottla(t, "", "cluster", "health", "--wait", "2m")
 	b.ottla(t, "", "topic", "create", "orders", "-p", "3", "-r", "3")
 	b.ottla(t, "", "queue", "create", "jobs", "--partitions", "3")
+	b.ottla(t, "", "config", "set", "cluster", "log.cleaner.threads=2")
 	b.ottla(t, "", "user", "create", "alice")
 	b.ottla(t, "", "quota", "set", "user=alice", "producer_byte_rate=1000")
 	l := &lostQuorum{}
@@ -160,7 +161,7 @@ var outageCommands = map[string][2]string{
 	"cluster drain":        {"DEAD", notDone},
 	"cluster decommission": {"DEAD", "too few|" + notDone},
 	"config get":           {"topic/orders retention.ms", "604800000"},
-	"config list":          {"cluster", "min.insync.replicas"},
+	"config list":          {"cluster", "log.cleaner.threads"},
 	"consume":              {"orders", `cannot list the offsets of topic orders: node \d .* does not answer`},
 	"doctor":               {"", "problem"},
 	"group list":           {"", "GROUP(?s:.*)incomplete"},

@@ -91,21 +91,33 @@ func (d *decision) target(t *image.Topic, n int32, wanted []int32, fixed bool) (
 		return nil, protocol.Errorf(kerr.InvalidReplicaAssignment,
 			"The replication factor must be 1 until every node is upgraded to a version that supports replication.")
 	}
-	if factor != len(wanted) && t.ReplicationChosen {
-		d.takeChoice(t)
+	if factor != len(wanted) {
+		d.setReplicationChosen(t, len(wanted) < factor && d.isAllThatRemain(len(wanted)))
 	}
 	reassign(next, brokerIDs(wanted), false)
 	return next, nil
 }
 
-// takeChoice says that the replication factor of a topic is an administrator's from now on: the cluster would raise it again.
-func (d *decision) takeChoice(t *image.Topic) {
-	if !d.taken[t.ID] {
+// isAllThatRemain reports whether a low replication factor is just the number of brokers that are not drained. Such a
+// factor is a step in shrinking the cluster, and must not outlast that.
+func (d *decision) isAllThatRemain(factor int) bool {
+	remaining := 0
+	for _, b := range d.view.Brokers() {
+		if !d.drained(b.ID) {
+			remaining++
+		}
+	}
+	return factor == remaining && factor < standardFactor && remaining < len(d.view.Brokers())
+}
+
+// setReplicationChosen says whether the cluster raises a topic's replication factor when it has more brokers.
+func (d *decision) setReplicationChosen(t *image.Topic, chosen bool) {
+	if chosen != t.ReplicationChosen && !d.taken[t.ID] {
 		if d.taken == nil {
 			d.taken = map[protocol.TopicID]bool{}
 		}
 		d.taken[t.ID] = true
-		d.records = append(d.records, record.Of(&record.TopicChange{TopicId: t.ID[:]}))
+		d.records = append(d.records, record.Of(&record.TopicChange{TopicId: t.ID[:], ReplicationChosen: chosen}))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/meta/mirror/state"
 	"ottla/protocol"
@@ -36,7 +37,7 @@ func (d *decision) alterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (Outco
 		reply.ErrorCode, reply.ErrorMessage = protocol.ErrorCode(err), protocol.ErrorMessage(err)
 		resp.Resources = append(resp.Resources, reply)
 	}
-	if slices.ContainsFunc(d.records, func(r *record.Record) bool { return r.GetConfig().GetName() == minISRConfig }) {
+	if slices.ContainsFunc(d.records, func(r *record.Record) bool { return r.GetConfig().GetName() == image.MinISRConfig }) {
 		d.releaseELRs()
 	}
 	return d.outcome(resp, req.ValidateOnly)
@@ -80,7 +81,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		if has {
 			k.Value = &value
 		}
-		if err := checkMinISR(k); err != nil {
+		if err := d.checkMinISR(k); err != nil {
 			return err
 		}
 		changes = append(changes, record.Of(k))
@@ -114,6 +115,9 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	}
 	if scope == config.Broker && r.ResourceName == "" && slices.ContainsFunc(r.Configs, dismissesNotices) {
 		d.records = append(d.records, d.view.RecoveryDismissalRecords()...)
+	}
+	if scope == config.Broker && r.ResourceName == "" && slices.ContainsFunc(r.Configs, setsMinISR) {
+		d.records = append(d.records, d.view.MinISRMarkRecords()...)
 	}
 	if scope == config.Topic {
 		d.countTable(r.ResourceName, after)

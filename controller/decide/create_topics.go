@@ -128,8 +128,9 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 			return err
 		}
 	}
-	if _, set := configs[minISRConfig]; !set && protocol.IsInternal(t.Topic) && len(assignments[0].replicas) >= standardFactor {
-		configs[minISRConfig] = internalMinISR
+	factor := len(assignments[0].replicas)
+	if protocol.IsInternal(t.Topic) && factor >= standardFactor && d.view.MetadataLevel() < record.LevelOfSafeDefaults {
+		configs[image.MinISRConfig] = cmp.Or(configs[image.MinISRConfig], "2") // the default is still 1
 	}
 	if err := d.admitPartitions(t.Topic, len(assignments)); err != nil {
 		return err
@@ -156,8 +157,8 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	}
 	reply.TopicID = id
 	reply.NumPartitions = int32(len(assignments))
-	reply.ReplicationFactor = int16(len(assignments[0].replicas))
-	reply.Configs = d.describeNew(configs)
+	reply.ReplicationFactor = int16(factor)
+	reply.Configs = d.describeNew(configs, factor)
 	return nil
 }
 
@@ -198,19 +199,22 @@ func (d *decision) checkConfigLevels(overrides map[string]string) error {
 }
 
 // describeNew is every config of a new topic, by name, as version 5 of the reply tells them (KIP-525). Topics without configs of their own share one list.
-func (d *decision) describeNew(configs map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
-	if d.standard == nil {
-		d.standard = describe(d.broker())
-	}
-	if len(configs) == 0 {
-		return d.standard
-	}
+func (d *decision) describeNew(configs map[string]string, factor int) []kmsg.CreateTopicsResponseTopicConfig {
 	values := d.broker()
-	values.Override = configs
-	return describe(values)
+	if len(configs) > 0 {
+		values.Override = configs
+		return d.describe(values, factor)
+	}
+	if d.standard == nil {
+		d.standard = map[int][]kmsg.CreateTopicsResponseTopicConfig{}
+	}
+	if d.standard[factor] == nil {
+		d.standard[factor] = d.describe(values, factor)
+	}
+	return d.standard[factor]
 }
 
-func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
+func (d *decision) describe(values config.Values, factor int) []kmsg.CreateTopicsResponseTopicConfig {
 	all, count := config.All(config.Topic), 0
 	for _, def := range all {
 		if values.Describes(def) {
@@ -223,6 +227,7 @@ func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
 		if !values.Describes(def) {
 			continue
 		}
+		def, values := d.view.WithMinISR(def, values, factor)
 		value, source := values.Value(def)
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Source, c.IsSensitive = def.Name, int8(source), def.Sensitive

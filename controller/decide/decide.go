@@ -136,9 +136,9 @@ type decision struct {
 	dry     bool          // CreateTopics or a change of configs only validates
 	wait    time.Duration // until the caller may create or delete more partitions
 
-	standard []kmsg.CreateTopicsResponseTopicConfig // the configs of a topic that sets none; nil until wanted
-	drain    *drains                                // nil until wanted
-	taken    map[protocol.TopicID]bool              // topics whose replication factor this decision makes an administrator's
+	standard map[int][]kmsg.CreateTopicsResponseTopicConfig // the configs of a topic that sets none, by its factor
+	drain    *drains                                        // nil until wanted
+	taken    map[protocol.TopicID]bool                      // topics whose ReplicationChosen this decision changes
 
 	newPartitions int  // that the records create
 	tables        *int // see tableCount; nil until wanted

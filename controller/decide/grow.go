@@ -9,11 +9,10 @@ import (
 	"ottla/controller/record"
 	"ottla/internal/base/nullable"
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
 
 // Grow gives partitions another replica where the cluster chose their number and has more brokers by now: up to standardFactor. A few are copied at a time; the others wait until those are in sync. It never takes
-// a replica away. Topics of the brokers' own that have become large enough want two replicas in sync from then on.
+// a replica away.
 func Grow(env Env, v *image.Image, most int, rested func(protocol.BrokerID) bool) []*record.Record {
 	g := growth{decision: &decision{Env: env, view: v}, load: map[protocol.BrokerID]int{}, leads: map[protocol.BrokerID]int{}}
 	for _, b := range v.Brokers() {
@@ -27,7 +26,6 @@ func Grow(env Env, v *image.Image, most int, rested func(protocol.BrokerID) bool
 		if !t.ReplicationChosen {
 			continue
 		}
-		g.secure(t)
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if len(p.Replicas) < want && most > copying() && p.Reassignment == nil && g.whole(p) && g.add(t, n) {
@@ -97,24 +95,6 @@ func (g *growth) add(t *image.Topic, n int) bool {
 		TopicId: t.ID[:], Partition: int32(n), Replicas: brokerList(replicas), Directories: directoryBytes(directories),
 	}))
 	return true
-}
-
-// secure sets min.insync.replicas of a topic of the brokers' own as if it had been created with as many replicas as it has by now.
-func (g *growth) secure(t *image.Topic) {
-	if !g.lacksMinISR(t) {
-		return
-	}
-	g.records = append(g.records, record.Of(&record.Config{ResourceType: int32(config.Topic), ResourceName: t.Name, Name: minISRConfig, Value: new(internalMinISR)}))
-}
-
-// lacksMinISR reports whether an internal topic has finished growing and has no min.insync.replicas yet.
-func (d *decision) lacksMinISR(t *image.Topic) bool {
-	if _, set := d.view.Config(config.Topic, t.Name)[minISRConfig]; set || !d.view.IsInternal(t.Name) {
-		return false
-	}
-	return !slices.ContainsFunc(t.Partitions, func(p image.Partition) bool {
-		return len(p.Replicas) < standardFactor || len(p.ISR) < len(p.Replicas)
-	})
 }
 
 // placed is a broker as placement sees it. Who is about to stop is as good as gone.

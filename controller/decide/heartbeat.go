@@ -28,6 +28,7 @@ func (d *decision) heartbeat(req *kmsg.BrokerHeartbeatRequest) (Outcome, error) 
 		resp.ErrorCode = kerr.StaleBrokerEpoch.Code
 		return d.outcome(resp, false)
 	}
+	d.noteStaticMinISR(b.ID, staticMinISRIn(req))
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= int64(b.Epoch)
 	resp.IsFenced = b.Fenced
 	switch {

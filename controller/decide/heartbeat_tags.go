@@ -24,6 +24,9 @@ const (
 	cutOffTag = 10_004
 	// Tag 10,005 of a heartbeat is the report of package fitness.
 
+	// minISRTag is a field of a heartbeat: the min.insync.replicas of the broker's properties as a uvarint.
+	minISRTag = 10_006
+
 	// sessionTag is a field of the responses to heartbeats and registrations: the controller's
 	// broker.session.timeout.ms as a uvarint.
 	sessionTag = 10_000
@@ -43,6 +46,19 @@ func SetStaticCompact(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(co
 // StaticCompact tells whether SetStaticCompact marked the heartbeat.
 func StaticCompact(req *kmsg.BrokerHeartbeatRequest) bool {
 	return tagged.Has(&req.UnknownTags, compactTag)
+}
+
+// SetStaticMinISR adds min.insync.replicas to a heartbeat, if the broker's properties set it.
+func SetStaticMinISR(req *kmsg.BrokerHeartbeatRequest, properties map[string]string) {
+	if value := staticMinISR(properties); value > 0 {
+		req.UnknownTags.Set(minISRTag, binary.AppendUvarint(nil, uint64(value)))
+	}
+}
+
+// staticMinISRIn returns what SetStaticMinISR wrote, or 0.
+func staticMinISRIn(req *kmsg.BrokerHeartbeatRequest) int {
+	value, _ := binary.Uvarint(tagged.Value(&req.UnknownTags, minISRTag))
+	return int(min(value, math.MaxInt32))
 }
 
 // SetCutOff marks a heartbeat of a broker that is cut off from the object store.

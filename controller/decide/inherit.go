@@ -48,8 +48,9 @@ type inheritedTopic struct {
 	Pointers   bool
 	Configs    map[string]string
 
-	Name       string
-	Partitions []inheritedPartition
+	Name              string
+	ReplicationChosen bool
+	Partitions        []inheritedPartition
 }
 
 type inheritedPartition struct {
@@ -110,7 +111,7 @@ func InheritRequestFrom(
 		}
 		topic := inheritedTopic{
 			ID: t.ID, Activation: old.TieringActivations(t.Name), Pointers: old.HasPointers(t.Name), Configs: configs,
-			Name: t.Name,
+			Name: t.Name, ReplicationChosen: t.ReplicationChosen,
 		}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, inheritedPartition{p.Replicas, p.LeaderEpoch})
@@ -188,7 +189,8 @@ func (d *decision) inheritPartitions(old inheritedTopic, broker protocol.BrokerI
 	case len(old.Partitions) == 0 || d.view.Topic(old.Name) != nil || trash.IsHiddenName(old.Name):
 		return false
 	default:
-		d.records = append(d.records, record.Of(&record.Topic{Name: old.Name, Id: old.ID[:]}))
+		k := &record.Topic{Name: old.Name, Id: old.ID[:], ReplicationChosen: old.ReplicationChosen}
+		d.records = append(d.records, record.Of(k))
 	}
 	for n := known; n < len(old.Partitions); n++ {
 		p := old.Partitions[n]

@@ -137,11 +137,6 @@ func (d *decision) eligible(t *image.Topic, p, next *image.Partition) []protocol
 	})
 }
 
-// minISR is how many replicas have to be in sync for anything to be committed.
-func (d *decision) minISR(t *image.Topic, p *image.Partition) int {
-	return p.MinISR(int(d.settings(t).Int(minISRConfig)))
-}
-
 // inMemory tells whether the broker's replicas of a topic answer for records that are in the page cache only.
 func (s *standing) inMemory(t *image.Topic) bool {
 	v := s.settings(t)
@@ -215,6 +210,9 @@ func (d *decision) serves(p *image.Partition, id protocol.BrokerID) bool {
 
 // change adds the record that makes of a partition what next is.
 func (d *decision) change(t *image.Topic, n int32, next *image.Partition) *record.PartitionChange {
+	if len(next.ELR) > 0 && len(next.ISR) >= d.minISR(t, next) { // other replicas can lower the minimum
+		next.ELR = nil
+	}
 	k := d.zonedDifference(t, &t.Partitions[n], next)
 	k.TopicId, k.Partition = t.ID[:], n
 	d.records = append(d.records, record.Of(k))

@@ -37,7 +37,7 @@ func (d *decision) followTopics(m *state.Mirror, topics []state.SourceTopic) err
 		}
 	}
 	if slices.ContainsFunc(topics, func(t state.SourceTopic) bool {
-		return known[t.Name] != nil && t.Initial[minISRConfig] != ""
+		return known[t.Name] != nil && t.Initial[image.MinISRConfig] != ""
 	}) {
 		d.releaseELRs()
 	}

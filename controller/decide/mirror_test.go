@@ -163,7 +163,7 @@ func TestBadChangesOfMirrorsAreRefused(t *testing.T) {
 		"a cannot be mirrored: Exc":  following("a", 1<<30, nil),
 		"orders cannot be mirrored":  following("orders", 1<<30, nil),
 		"retention.ms":               following("orders", 2, map[string]string{"retention.ms": "soon"}),
-		"cannot take min.insync":     following("orders", 2, map[string]string{minISRConfig: "1"}),
+		"cannot take min.insync":     following("orders", 2, map[string]string{image.MinISRConfig: "1"}),
 	} {
 		b.refuses(c, want)
 	}
@@ -222,12 +222,12 @@ func TestOnlyTheMirrorChangesWhatItFollows(t *testing.T) {
 			t.Errorf("change %d is not refused in the mirror's name", n)
 		}
 	}
-	if set("retention.ms", "5000") != nil || set(minISRConfig, "2") != nil {
+	if set("retention.ms", "5000") != nil || set(image.MinISRConfig, "2") != nil {
 		t.Error("an unchanged or a local config is refused")
 	}
 	b.change(following("orders", 3, map[string]string{"cleanup.policy": "compact"}))
 	configs, partitions := b.img.Config(config.Topic, "orders"), b.img.Topic("orders").Partitions
-	if !maps.Equal(configs, map[string]string{"cleanup.policy": "compact", minISRConfig: "2"}) ||
+	if !maps.Equal(configs, map[string]string{"cleanup.policy": "compact", image.MinISRConfig: "2"}) ||
 		len(partitions) != 3 || len(partitions[2].Replicas) != 3 {
 		t.Errorf("configs %v, partitions %v", configs, partitions)
 	}

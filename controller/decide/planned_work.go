@@ -38,11 +38,6 @@ func PlannedWork(env Env, v *image.Image, pacing Pacing) []protocol.PlannedWork 
 			s.visit(t, n)
 			s.visitLeader(t, n)
 		}
-		if t.ReplicationChosen && s.lacksMinISR(t) {
-			for n := range t.Partitions {
-				s.add(protocol.WorkGrowth, protocol.NoBroker, cause{kind: minISRNext}, t, n)
-			}
-		}
 	}
 	return s.work
 }
@@ -72,7 +67,6 @@ type causeKind int8
 
 const (
 	startsNext causeKind = iota
-	minISRNext
 	electionNext
 	beingCopied
 	// From here on the work waits.
@@ -96,7 +90,6 @@ const (
 // causeTexts have %d for the node, if they name one.
 var causeTexts = map[causeKind]string{
 	startsNext:     "the controller starts the next copies in a moment",
-	minISRNext:     "the controller raises min.insync.replicas of the internal topics in a moment",
 	electionNext:   "the controller elects other leaders in a moment",
 	successorFull:  "the disk of node %d, which is to lead, is full; free some space",
 	beingCopied:    "node %d is copying",

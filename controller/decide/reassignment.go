@@ -80,7 +80,7 @@ func (d *decision) complete(t *image.Topic, p *image.Partition) bool {
 		return synced == len(stay)
 	}
 	come := len(filter(stay, func(id protocol.BrokerID) bool { return d.view.Broker(id) != nil }))
-	return synced > 0 && synced >= min(come, max(2, int(d.settings(t).Int(minISRConfig))))
+	return synced > 0 && synced >= min(come, max(2, d.view.ConfiguredMinISR(t.Name)))
 }
 
 // hold gives p other replicas. Those that it has stay where they are, the others are to be copied.

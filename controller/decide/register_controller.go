@@ -12,6 +12,7 @@ import (
 	"ottla/controller/record"
 	"ottla/internal/base/tagged"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // memberTag is the tagged field of ControllerRegistration in which a node of ours says which member of the quorum it is:
@@ -108,5 +109,16 @@ func (d *decision) unregisterController(req *kmsg.UnregisterControllerRequest) (
 	resp.ErrorMessage = new("")
 	d.retire(id, c.Directory)
 	d.records = append(d.records, record.Of(&record.ControllerUnregistration{NodeId: req.ControllerID}))
+	d.endSingleVoter()
 	return d.outcome(resp, false)
+}
+
+// endSingleVoter unsets ottla.quorum.voters=1 when the third last controller leaves. Two controllers have one voter
+// anyway, and the setting would leave a cluster that grows again with a quorum that survives no failure.
+func (d *decision) endSingleVoter() {
+	const name = "ottla.quorum.voters"
+	v := config.Values{DynamicDefault: d.view.Config(config.Broker, "")}
+	if len(d.view.Controllers()) <= 3 && v.Int(name) == 1 {
+		d.records = append(d.records, record.Of(&record.Config{ResourceType: int32(config.Broker), Name: name}))
+	}
 }

@@ -50,7 +50,7 @@ func TestABrokerStepsAsideAsFarAsTheISRCanSpareIt(t *testing.T) {
 	hung := &fitness.Mark{Cause: fitness.DiskStalled, Latency: time.Minute}
 	well := &fitness.Mark{Cause: fitness.DiskStalled, Latency: time.Hour, Recovering: true}
 	elsewhere := &fitness.Mark{Cause: fitness.DiskSlow, Directories: []protocol.DirectoryID{{9}}}
-	minISR := []*record.Config{{ResourceType: int32(config.Topic), ResourceName: "t", Name: minISRConfig, Value: new("3")}}
+	minISR := []*record.Config{{ResourceType: int32(config.Topic), ResourceName: "t", Name: image.MinISRConfig, Value: new("3")}}
 	drained := []*record.Config{{ResourceType: int32(config.Broker), Name: "ottla.drained", Value: new("2")}}
 	for name, c := range map[string]struct {
 		replicas idList
@@ -139,7 +139,7 @@ func TestAMarkedBrokerJoinsInPlaceOfASickerFollower(t *testing.T) {
 }
 
 func TestAnEligibleReplicaTakesOverFromALeaderThatNoneCanCopy(t *testing.T) {
-	minISR := &record.Config{ResourceType: int32(config.Topic), ResourceName: "t", Name: minISRConfig, Value: new("2")}
+	minISR := &record.Config{ResourceType: int32(config.Topic), ResourceName: "t", Name: image.MinISRConfig, Value: new("2")}
 	for cause, want := range map[fitness.Cause]string{fitness.DiskStalled: "3 [3] [1]", fitness.DiskSlow: "1 [1] [3]"} {
 		img := withPartition(idList{1, 2, 3}, minISR)
 		id := img.Topic("t").ID

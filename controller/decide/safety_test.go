@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/protocol"
 )
 
@@ -80,7 +81,7 @@ type end struct {
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{cluster: newCluster(t), r: rand.New(rand.NewPCG(seed, 77)), seed: seed, memory: seed%2 == 0, leaders: map[protocol.LeaderEpoch]string{}}
 	w.unchecked = true
-	w.run("feature ottla.metadata level=4")
+	w.run(fmt.Sprintf("feature ottla.metadata level=%d", record.LevelOfSafeDefaults))
 	w.run(fmt.Sprintf("controller %d", 1+8*w.r.IntN(2))) // 9 is no broker
 	count := 2 + w.r.IntN(3)
 	for n := range count {
@@ -90,10 +91,20 @@ func newWorld(t *testing.T, seed uint64) *world {
 		w.beat(h)
 		if n == 0 && seed%5 == 0 || n == count-1 && seed%5 != 0 { // else it grows
 			durability := map[bool]string{true: "memory", false: "durable"}[w.memory]
-			w.decides(fmt.Sprintf("create-topics\n  t partitions=1 set:min.insync.replicas=%d set:ottla.durability=%s", 1+w.r.IntN(3), durability))
+			w.decides("create-topics\n  t partitions=1 set:ottla.durability=" + durability)
+			w.changeMinISR()
 		}
 	}
 	return w
+}
+
+// changeMinISR sets the topic's min.insync.replicas, or leaves it to the default.
+func (w *world) changeMinISR() {
+	change := "delete:min.insync.replicas"
+	if value := w.r.IntN(5); value < 3 {
+		change = fmt.Sprintf("set:min.insync.replicas=%d", 1+value)
+	}
+	w.decides("alter-configs\n  topic name=t " + change)
 }
 
 // decides runs a command and keeps the state that comes of it.
@@ -138,7 +149,7 @@ func (w *world) step() {
 	case n < 97:
 		w.decides([]string{"grow 10", "give-back 10"}[w.r.IntN(2)])
 	case n < 98:
-		w.decides(fmt.Sprintf("alter-configs\n  topic name=t set:min.insync.replicas=%d", 1+w.r.IntN(3)))
+		w.changeMinISR()
 	default:
 		if w.end(h, w.r.IntN(20)); w.r.IntN(2) == 0 { // and back before anybody has noticed
 			w.begin(h)
@@ -167,7 +178,7 @@ func (w *world) begin(h *host) {
 			h.excused = !slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), func(id protocol.BrokerID) bool { return id != h.id })
 		}
 	}
-	w.decides(fmt.Sprintf("register %d incarnation=%d quiet previous=%d dirs=d%d\n  ottla.metadata min=1 max=4", h.id, h.process, previous, h.disk))
+	w.decides(fmt.Sprintf("register %d incarnation=%d quiet previous=%d dirs=d%d\n  ottla.metadata min=1 max=%d", h.id, h.process, previous, h.disk, record.MaxLevel))
 	h.epoch, h.powered, h.leaving, h.leads, h.seen = w.live.Broker(h.id).Epoch, true, false, protocol.NoLeaderEpoch, len(w.images)-1
 	w.forget(h)
 	w.lead(h)
@@ -316,8 +327,7 @@ func (w *world) commit(h *host) {
 	if !w.memory {
 		h.safe = len(h.log)
 	}
-	p, most := w.partition(h.seen), 0
-	_, _ = fmt.Sscan(w.images[h.seen].Config(2, "t")["min.insync.replicas"], &most)
+	p, most := w.partition(h.seen), w.images[h.seen].ConfiguredMinISR("t")
 	if len(p.ISR) < p.MinISR(most) || h.leads < w.lossy {
 		return
 	}

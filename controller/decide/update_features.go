@@ -50,6 +50,7 @@ func (d *decision) updateFeatures(req *kmsg.UpdateFeaturesRequest) (Outcome, err
 		}
 	}
 	d.records = append(d.records, restartOffsetRetention(d.view, metadataLevel, d.now)...)
+	d.records = append(d.records, dropImpliedMinISR(d.view, metadataLevel)...)
 	if req.Version < 2 {
 		none := "NONE" // as Kafka says it
 		for n := range req.FeatureUpdates {

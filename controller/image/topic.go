@@ -49,18 +49,6 @@ var Copying = protocol.DirectoryID{15: 10}
 // id of a directory that is gone.
 var Lost = protocol.DirectoryID{15: 1}
 
-// MinISR is how many replicas have to be in sync for anything to be committed, where min.insync.replicas is configured: of fewer replicas all. One that is still being copied does not raise it: nothing
-// would be committed until it has caught up. Leaders and the controller both go by this.
-func (p *Partition) MinISR(configured int) int {
-	replicas := len(p.Replicas)
-	for _, d := range p.Directories {
-		if d == Copying {
-			replicas--
-		}
-	}
-	return min(configured, replicas)
-}
-
 // Broker is one registered broker. Immutable.
 type Broker struct {
 	ID          protocol.BrokerID

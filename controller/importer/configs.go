@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ottla/controller/image"
 	"ottla/controller/kraft"
 	"ottla/protocol/config"
 )
@@ -85,6 +86,10 @@ func (j *job) chooseTopicDefaults() (map[string]bool, error) {
 	kafka := config.Values{
 		Static: j.Properties, DynamicDefault: j.state.Configs[clusterResource],
 		DynamicBroker: j.state.Configs[j.nodeResource()],
+	}
+	if kafka.DynamicDefault[image.MinISRConfig] == "1" { // Kafka 4 stores that default by itself
+		kafka.DynamicDefault = maps.Clone(kafka.DynamicDefault)
+		delete(kafka.DynamicDefault, image.MinISRConfig)
 	}
 	j.report.Defaults = map[string]string{}
 	handled := map[string]bool{}

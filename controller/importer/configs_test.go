@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"ottla"
 	"ottla/protocol/config"
 )
 
@@ -72,17 +71,12 @@ func TestTheFilesDefaultsHoldWithoutTheFile(t *testing.T) {
 	n.wantOffsets("a", 0, 3) // with acks=all, although there is one replica
 }
 
-func TestAnUnknownMinISRIsLeftToTheFileOfServe(t *testing.T) {
+func TestTheMinISRThatKafkaStoresByItselfIsLeftToTheFileOfServe(t *testing.T) {
 	k := newKafka(t)
 	k.topic("a", nil)
+	k.config(config.Broker, "", "min.insync.replicas", "1")
 	k.imported()
-	first, err := ottla.Start(t.Context(), ottla.Config{
-		Data: k.options.Data, Listen: "127.0.0.1:0", Logger: quiet, Properties: settings{"min.insync.replicas": "2"},
-	})
-	must(t, err)
-	must(t, first.Close(t.Context()))
-	// It is the cluster's default from then on: nodes with other files must not disagree about it.
-	k.serve(nil).wantConfig("a", "min.insync.replicas", "2")
+	k.serve(settings{"min.insync.replicas": "2"}).wantConfig("a", "min.insync.replicas", "2")
 }
 
 func TestAnInvalidDefaultInTheFileIsRefused(t *testing.T) {

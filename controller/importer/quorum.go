@@ -83,7 +83,7 @@ type offlineObserver struct {
 func (o offlineObserver) Offline(_ *log.Log, err error) { o.end(fmt.Errorf("metadata log: %w", err)) }
 
 // records returns the imported metadata as ottla's records. Each partition begins a
-// new leader epoch, in which this node is its only replica.
+// new leader epoch, in which this node is its only replica until others join.
 func (j *job) records(dir protocol.DirectoryID) ([]*record.Record, error) {
 	node := []int32{int32(j.meta.NodeID)}
 	var out []*record.Record
@@ -93,7 +93,7 @@ func (j *job) records(dir protocol.DirectoryID) ([]*record.Record, error) {
 		size += len(record.Encode([]*record.Record{r}))
 	}
 	for _, t := range j.state.Sorted() {
-		add(record.Of(&record.Topic{Name: t.Name, Id: t.ID[:]}))
+		add(record.Of(&record.Topic{Name: t.Name, Id: t.ID[:], ReplicationChosen: true}))
 		for n, p := range t.Partitions {
 			add(record.Of(&record.Partition{TopicId: t.ID[:], Partition: int32(n), Replicas: node, Directories: dir[:],
 				Isr: node, Leader: node[0], LeaderEpoch: int32(p.LeaderEpoch) + 1}))

@@ -52,6 +52,7 @@ func (m *Member) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	if config.Compacted(static) {
 		decide.SetStaticCompact(req)
 	}
+	decide.SetStaticMinISR(req, static.Static)
 	if m.cutOff.Load() {
 		decide.SetCutOff(req)
 	}

@@ -147,9 +147,6 @@ func TestReplicasComeWithNodes(t *testing.T) {
 			t.Errorf("broker %d leads %d of 30", id+1, n)
 		}
 	}
-	if got := a.leader().shown.Config(2, "__consumer_offsets")["min.insync.replicas"]; got != "2" {
-		t.Errorf("min.insync.replicas=%s", got)
-	}
 	if !a.leader().arrangeAt().IsZero() {
 		t.Error("there is still something to arrange")
 	}

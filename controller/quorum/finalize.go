@@ -10,6 +10,20 @@ import (
 	"ottla/protocol"
 )
 
+// reviewStaticMinISR keeps the metadata's copy of the properties' min.insync.replicas current. It runs before
+// reviewUpgrade, which compares that copy with the cluster's value.
+func (q *Machine) reviewStaticMinISR() {
+	if !q.o.Govern || !q.mayDecide() || !q.mayPropose() {
+		return
+	}
+	env := decide.Env{At: protocol.Offset(q.lastIndex + 1), Static: q.o.Static}
+	if rs := decide.ReviewStaticMinISR(env, q.speculative); len(rs) > 0 {
+		if err := q.proposeAll(pending{}, rs, true); err != nil {
+			q.o.Logger.Warn("failed to store min.insync.replicas of the properties", "error", err)
+		}
+	}
+}
+
 // reviewUpgrade keeps the upgrade clock, and finalizes an upgrade whose time has come. It must run
 // before waiting requests are decided; see decide.ReviewUpgrade.
 func (q *Machine) reviewUpgrade() {

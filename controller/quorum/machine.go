@@ -230,6 +230,7 @@ func (q *Machine) Ready(now time.Time) (Ready, error) {
 		q.keepSessions()
 		q.fenceExpired()
 		q.reviewFitness()
+		q.reviewStaticMinISR()
 		q.reviewUpgrade()
 		q.decideWaiting()
 		q.electUnclean()

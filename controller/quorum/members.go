@@ -40,7 +40,6 @@ func (q *Machine) reviewMembers() {
 		return
 	}
 	q.review.at, q.review.due = q.ticks, false
-	q.storeMissingDefaults()
 	g, want := q.newRoster(q.committed.Controllers()), q.wantedVoters()
 	q.o.Metrics.showVotersChanging(g.votersChanging(want))
 	if changes := g.plan(want); len(changes) > 0 {
@@ -49,16 +48,6 @@ func (q *Machine) reviewMembers() {
 				q.o.Logger.Warn("failed to change metadata quorum membership", "changes", changes, "error", err)
 			}
 		})
-	}
-}
-
-// storeMissingDefaults proposes those of Options.Defaults that the cluster lacks. An imported cluster
-// may start without min.insync.replicas, on which all nodes must agree.
-func (q *Machine) storeMissingDefaults() {
-	if rs := q.o.defaultsMissingFrom(q.speculative.Config(config.Broker, "")); len(rs) > 0 {
-		if err := q.propose(pending{}, rs); err != nil {
-			q.o.Logger.Warn("failed to store cluster-wide default configs", "error", err)
-		}
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
 
 // Options of a machine. Storage, NodeID, ClusterID, Publish, NewTopicID, Rand, Logger and Metrics are needed.
@@ -38,9 +37,6 @@ type Options struct {
 
 	// Features are finalized when the cluster is founded: name to level.
 	Features map[string]int16
-	// Defaults are the cluster-wide broker configs that it is bootstrapped with. With Govern, the
-	// leader also stores any that the cluster lacks.
-	Defaults map[string]string
 	// Founding are further records that the cluster is founded with: topics that were imported. They ride in one list (record.MaxCount, record.MaxSize).
 	Founding []*record.Record
 	// Static is this node's broker properties, for the defaults of what is decided. Only read.
@@ -85,16 +81,5 @@ func (o *Options) founding() []*record.Record {
 	for _, name := range slices.Sorted(maps.Keys(o.Features)) {
 		rs = append(rs, record.Of(&record.FeatureLevel{Name: name, Level: int32(o.Features[name])}))
 	}
-	return slices.Concat(rs, o.defaultsMissingFrom(nil), o.Founding)
-}
-
-// defaultsMissingFrom returns the records that set the Defaults which are not among the stored ones.
-func (o *Options) defaultsMissingFrom(stored map[string]string) (rs []*record.Record) {
-	for _, name := range slices.Sorted(maps.Keys(o.Defaults)) {
-		if _, set := stored[name]; !set {
-			c := &record.Config{ResourceType: int32(config.Broker), Name: name, Value: new(o.Defaults[name])}
-			rs = append(rs, record.Of(c))
-		}
-	}
-	return rs
+	return append(rs, o.Founding...)
 }

@@ -76,7 +76,10 @@ func TestGrowthIsPlannedFromTheRegistrationUntilItHasFinished(t *testing.T) {
 	finished := false
 	a.pass(15*time.Second, func() {
 		planned := strings.Contains(a.planned(), "growth")
-		finished = a.leader().shown.Config(2, "__consumer_offsets")["min.insync.replicas"] == "2"
+		finished = true
+		for _, p := range a.leader().shown.Topic("__consumer_offsets").Partitions {
+			finished = finished && len(p.ISR) == 3
+		}
 		if planned == finished {
 			t.Fatalf("growth is planned: %v, and has finished: %v", planned, finished)
 		}

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/integration/kafka"
 	"ottla/integration/process"
 )
@@ -49,6 +52,24 @@ func startKafka(t *testing.T, libs kafka.Libs) *broker {
 func startOttla(t *testing.T, args ...string) *broker {
 	t.Helper()
 	return serveOttla(t, filepath.Join(t.TempDir(), "data"), args...)
+}
+
+// storeKafkasMinISR sets the cluster-wide default that Apache Kafka stores at its first start, and that tools list.
+func (b *broker) storeKafkasMinISR(t *testing.T) {
+	t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: new("1")}},
+	}}
+	if resp, err := req.RequestWith(t.Context(), cl.SeedBrokers()[0]); err != nil || resp.Resources[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
 }
 
 // serveOttla is startOttla over a folder.

@@ -19,6 +19,7 @@ func TestJavaClientsSayTheSame(t *testing.T) {
 	libs := kafkaLibs(t)
 	classes := compiled(t, libs)
 	peer, own := startKafka(t, libs), startOttla(t, "--set", "group.initial.rebalance.delay.ms=0")
+	own.storeKafkasMinISR(t)
 	var theirs, ours map[string]string
 	var names, same []string
 	var both sync.WaitGroup

@@ -61,6 +61,7 @@ func formOttla(t *testing.T, count int) nodes {
 	t.Helper()
 	settings := []string{"--set", "group.initial.rebalance.delay.ms=0", "--set", "default.replication.factor=1", "--set", "auto.leader.rebalance.enable=false", "--set", "ottla.balance.enable=false"} // as Apache Kafka comes, which gives leaderships back after minutes, and moves nothing
 	first := startOttla(t, settings...)
+	first.storeKafkasMinISR(t)
 	first.another = func(t *testing.T) *broker {
 		b := startOttla(t, append(settings, process.JoinArgs(first.address, first.data)...)...)
 		t.Cleanup(b.Kill) // who ends last would wait for others to take over

@@ -60,6 +60,7 @@ func TestRawRequestsGetTheSameAnswers(t *testing.T) {
 	// Kafka has no store to tier to, so both run with tiered storage disabled.
 	ours := startOttla(t, "--set", "group.initial.rebalance.delay.ms=0",
 		"--set", "remote.log.storage.system.enable=false")
+	ours.storeKafkasMinISR(t)
 	answerTheSame(t, rawCases(), nodes{peer}, nodes{ours}, "raw_differences.txt")
 }
 

@@ -217,11 +217,7 @@ func (c *cluster) expectChangesRead(admin *kadm.Client, d *config.Definition, la
 			t.Errorf("%s=%s was set in layer %d, and no node has read it", d.Name, value, layer)
 		}
 	}
-	var original *string
-	if d.Name == "min.insync.replicas" && layer == config.DynamicDefault {
-		original = &d.Default // the cluster's default cannot be removed
-	}
-	mustAlter(t, admin, layer, 1, d.Name, original)
+	mustAlter(t, admin, layer, 1, d.Name, nil)
 }
 
 // exercise makes the requests that have a node read the configs that it reads at use.

@@ -118,8 +118,9 @@ func (d *data) create(t *topic) {
 		req.Version = 7
 		k := kmsg.NewCreateTopicsRequestTopic()
 		k.Topic, k.NumPartitions, k.ReplicationFactor = t.name, int32(t.partitions), int16(d.plan.replicas)
-		k.Configs = []kmsg.CreateTopicsRequestTopicConfig{
-			property("min.insync.replicas", strconv.Itoa(t.minInSync)), property("ottla.durability", t.durability()),
+		k.Configs = []kmsg.CreateTopicsRequestTopicConfig{property("ottla.durability", t.durability())}
+		if t.minInSync != image.DefaultMinISR {
+			k.Configs = append(k.Configs, property(image.MinISRConfig, strconv.Itoa(t.minInSync)))
 		}
 		k.Configs = append(k.Configs, t.tiered.configs()...)
 		req.Topics = append(req.Topics, k)

@@ -28,7 +28,7 @@ func (d *data) reassign() {
 	k := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	k.Partition = int32(s.dice.IntN(t.partitions))
 	if s.dice.IntN(5) > 0 {
-		for _, node := range s.dice.Perm(len(s.nodes))[:min(len(s.nodes), t.minInSync+s.dice.IntN(3))] {
+		for _, node := range s.dice.Perm(len(s.nodes))[:min(len(s.nodes), max(t.minInSync, 1)+s.dice.IntN(3))] {
 			k.Replicas = append(k.Replicas, int32(s.nodes[node].id))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -33,6 +34,7 @@ func play(t *testing.T, n uint64, watch io.Writer) (r Result) {
 		cryptotest.SetGlobalRandom(t, n)
 		o := Options{Events: *events, Watch: watch, Tiered: *tiered || *disklessRun, Diskless: *disklessRun}
 		o.FetchAhead = !isKept(n)
+		o.DefaultMinISR = n%3 == 0 && !isKept(n) && !slices.Contains(keptDiskless, n) && !slices.Contains(keptSick, n)
 		if *sickShare == 1 || !isKept(n) {
 			o.SickShare = *sickShare
 		}

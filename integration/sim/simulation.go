@@ -23,6 +23,8 @@ type Options struct {
 	SickShare float64
 	// FetchAhead lets followers fetch before they have flushed.
 	FetchAhead bool
+	// DefaultMinISR has the topics set no min.insync.replicas.
+	DefaultMinISR bool
 	// Watch, if not nil, is told every event.
 	Watch io.Writer
 }
@@ -82,6 +84,9 @@ func Run(seed uint64, o Options) (r Result) {
 	}
 	if o.Diskless {
 		s.plan.makeDiskless(rand.New(rand.NewPCG(seed, disklessStream)))
+	}
+	if o.DefaultMinISR {
+		s.plan.leaveMinISRUnset()
 	}
 	s.plan.drawHealing(rand.New(rand.NewPCG(seed, 4)))
 	if o.Replicated && !o.Tiered {

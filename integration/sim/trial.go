@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -257,7 +258,7 @@ func (k *sickness) failHealthyNode(e *episode) {
 				return nil // the only complete copy is down
 			case len(p.ISR) < min(left, l.isrFloor(p)):
 				return errors.New("has a short ISR")
-			case left < min(l.topic.minInSync, len(p.Replicas)):
+			case left < min(cmp.Or(l.topic.minInSync, 2), len(p.Replicas)):
 				return nil
 			}
 			return k.takesWrites(l, p)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 
@@ -57,8 +56,7 @@ func (n *Node) openController() error {
 		Join: n.discovery.MustJoin(), Govern: true, Joining: n.member.Peers.Joining,
 		Liveness: liveness.New(n.member.SessionTimeout(), liveness.Self{ID: n.id, Incarnation: n.self.Incarnation()}),
 		Features: decide.Founding(), Founding: append(users, assignment, image.TrashMark()),
-		Defaults: initialDefaults(n.Properties),
-		Send:     n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,
+		Send: n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,
 		LeaderChanged: n.member.LeaderChanged, Published: n.member.Published, Sealer: n.sealer,
 		SnapshotBytes: v.Int("metadata.log.max.record.bytes.between.snapshots"),
 		Static:        n.Properties, Logger: n.clusterLogger(), Metrics: n.metrics.controller,
@@ -69,13 +67,6 @@ func (n *Node) openController() error {
 	n.metadata = n.controller
 	n.member.AttachQuorum(n.controller)
 	return nil
-}
-
-// initialDefaults are the cluster-wide configs of a new cluster. Kafka sets the same one when
-// eligible leader replicas are enabled (KIP-966), as they are here, and tools display it.
-func initialDefaults(properties map[string]string) map[string]string {
-	const name = "min.insync.replicas"
-	return map[string]string{name: cmp.Or(properties[name], "1")}
 }
 
 // metadataLogObserver fails the node when the metadata log goes offline: without it the node can

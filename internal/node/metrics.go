@@ -219,7 +219,7 @@ func (leaderCollector) Describe(to chan<- *prometheus.Desc) {
 
 func (c leaderCollector) Collect(to chan<- prometheus.Metric) {
 	img := c.host.Image()
-	led, states := countLedPartitions(img, c.host.ID, c.host.SettingsIn(img))
+	led, states := countLedPartitions(img, c.host.ID)
 	to <- prometheus.MustNewConstMetric(ledPartitions, prometheus.GaugeValue, float64(led))
 	collectCounts(to, ledStates, states, c.isStale(img))
 }

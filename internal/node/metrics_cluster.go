@@ -43,11 +43,10 @@ func countBrokerStates(img *image.Image) map[string]int {
 }
 
 // countLedPartitions counts the partitions that a broker leads, in total and by state.
-func countLedPartitions(img *image.Image, broker protocol.BrokerID, settings config.Values) (int, map[string]int) {
+func countLedPartitions(img *image.Image, broker protocol.BrokerID) (int, map[string]int) {
 	var led, under, underMin, atMin, reassigning, notPreferred int
 	for t := range img.Live().Topics() {
-		settings.Override = img.Config(config.Topic, t.Name)
-		configured := int(settings.Int("min.insync.replicas"))
+		configured := img.ConfiguredMinISR(t.Name)
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if p.Leader != broker {

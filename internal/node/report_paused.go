@@ -35,7 +35,7 @@ func (f pauseFinder) find(img *image.Image) []report.Pause {
 			uncompacted = append(uncompacted,
 				report.Pause{Cause: cleanerOff, Topic: t.Name, Compacted: true, ForMs: uptimeMs})
 		}
-		if inSync := f.stalledISR(t, v); inSync > 0 {
+		if inSync := f.stalledISR(t, img.ConfiguredMinISR(t.Name)); inSync > 0 {
 			uncommitted = append(uncommitted, report.Pause{Cause: report.BelowMinISR, Topic: t.Name, InSync: inSync})
 		}
 	}
@@ -65,11 +65,10 @@ func (f pauseFinder) hasReplica(t *image.Topic) bool {
 
 // stalledISR returns the size of the smallest ISR among the partitions that this broker leads, and that have records
 // which too few replicas are in sync to commit. It returns 0 if there is none.
-func (f pauseFinder) stalledISR(t *image.Topic, v config.Values) (smallest int) {
+func (f pauseFinder) stalledISR(t *image.Topic, configured int) (smallest int) {
 	for n := range t.Partitions {
 		p := &t.Partitions[n]
-		if p.Leader != f.host.ID || len(p.ISR) == len(p.Replicas) ||
-			len(p.ISR) >= p.MinISR(int(v.Int(report.BelowMinISR))) {
+		if p.Leader != f.host.ID || len(p.ISR) == len(p.Replicas) || len(p.ISR) >= p.MinISR(configured) {
 			continue
 		}
 		led, err := f.host.Replicas.Leadership(t.ID, int32(n), p.LeaderEpoch)

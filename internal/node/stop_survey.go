@@ -19,7 +19,6 @@ import (
 	"ottla/internal/node/safestop"
 	"ottla/protocol"
 	"ottla/protocol/client"
-	"ottla/protocol/config"
 )
 
 const (
@@ -84,7 +83,7 @@ func (s *stopSurvey) readMetadata(ctx context.Context, v *safestop.View) error {
 		}
 	}
 	for t := range img.Live().Topics() {
-		configured := int(s.host.ConfigIn(img, config.Topic, t.Name).Int("min.insync.replicas"))
+		configured := img.ConfiguredMinISR(t.Name)
 		for _, p := range t.Partitions {
 			partition := safestop.Partition{Replicas: p.Replicas, MinISR: p.MinISR(configured)}
 			if p.Leader != protocol.NoBroker {

@@ -47,8 +47,7 @@ func (r *request) awaitPartitions(t *image.Topic, records []*kafka.Record) bool 
 	waiting, cancel := context.WithCancel(r.ctx)
 	defer cancel()
 	defer context.AfterFunc(r.Context(), cancel)()
-	minISR := r.s.ConfigIn(r.s.cluster.Image(), config.Topic, t.Name).Int("min.insync.replicas")
-	return r.client.AwaitPartitions(r.ctx, waiting, t, records, int(minISR))
+	return r.client.AwaitPartitions(r.ctx, waiting, t, records, r.s.cluster.Image().ConfiguredMinISR(t.Name))
 }
 
 // topicRules checks records as a leader would, each in a batch of its own.

@@ -3,7 +3,8 @@ package config
 // Copies of partitions, and who leads.
 var replicationRows = []row{
 	{"min.insync.replicas", Int, "1", ClusterWide, applied, atLeast(1),
-		"Replicas that must be in sync for acks=all unless the topic says otherwise."},
+		"Replicas that must be in sync for acks=all unless the topic says otherwise. If it is not set, a " +
+			"partition with three or more replicas needs 2. Among the nodes' properties the highest value counts."},
 	{"unclean.leader.election.enable", Boolean, "false", ClusterWide, applied, nil,
 		"Elects an out-of-sync replica when no in-sync replica is available, unless the topic says otherwise. " +
 			"Acknowledged records may be lost."},

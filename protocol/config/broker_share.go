@@ -55,7 +55,7 @@ var shareRows = []row{
 	{"share.coordinator.state.topic.compression.codec", Int, "0", ReadOnly, applied, nil,
 		"Codec of the share state topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."},
 	{"share.coordinator.state.topic.min.isr", Short, "2", ReadOnly, applied, atLeast(1),
-		"min.insync.replicas of __share_group_state. If it is not set, the topic gets 2 once it has three replicas."},
+		"min.insync.replicas of __share_group_state. If it is not set, it is that of any other topic."},
 	{"share.coordinator.state.topic.num.partitions", Int, "50", ReadOnly, applied, atLeast(1),
 		"Partitions of the share state topic; fixed once it exists."},
 	{"share.coordinator.state.topic.replication.factor", Short, "3", ReadOnly, applied, atLeast(1),

@@ -17,7 +17,7 @@ var transactionRows = []row{
 	{"transaction.state.log.load.buffer.size", Int, "5242880", ReadOnly, inert, atLeast(1),
 		"Bytes read at a time when transactions are loaded."},
 	{"transaction.state.log.min.isr", Int, "2", ReadOnly, applied, atLeast(1),
-		"min.insync.replicas of __transaction_state. If it is not set, the topic gets 2 once it has three replicas."},
+		"min.insync.replicas of __transaction_state. If it is not set, it is that of any other topic."},
 	{"transaction.state.log.num.partitions", Int, "50", ReadOnly, applied, atLeast(1),
 		"Partitions of __transaction_state; fixed once the topic exists."},
 	{"transaction.state.log.replication.factor", Short, "3", ReadOnly, applied, atLeast(1),

@@ -18,14 +18,16 @@ package handlers
 // A topic config that Kafka may refuse is marked read-only, so that MirrorMaker 2 does not copy it.
 
 import (
+	"math"
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/internal/base/marker"
+	"ottla/internal/base/tagged"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -46,14 +48,33 @@ func describeConfigs(r *request, req *kmsg.DescribeConfigsRequest) kmsg.Response
 				out.ErrorMessage = protocol.ErrorMessage(err)
 			}
 		}
+		factor, defaulted := replicationOf(img, in)
+		if err == nil && tagged.Has(&in.UnknownTags, protocol.DefaultedTag) {
+			out.UnknownTags.Set(protocol.DefaultedTag, kbin.AppendBool(nil, defaulted))
+		}
 		for _, d := range definitions {
 			if len(in.ConfigNames) == 0 || slices.Contains(in.ConfigNames, d.Name) {
-				out.Configs = append(out.Configs, r.conceal(d, describeConfig(withTrashDefault(img, d), values, req, in)))
+				d, values := img.WithMinISR(withTrashDefault(img, d), values, factor)
+				out.Configs = append(out.Configs, r.conceal(d, describeConfig(d, values, req, in)))
 			}
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
+}
+
+// replicationOf returns the replication factor that a resource's default of min.insync.replicas goes by, and the
+// answer to protocol.DefaultedTag. For a broker the factor is the highest that a new topic could have.
+func replicationOf(img *image.Image, in *kmsg.DescribeConfigsRequestResource) (factor int, defaulted bool) {
+	t := img.Topic(in.ResourceName)
+	if in.ResourceType != kmsg.ConfigResourceTypeTopic || t == nil {
+		return len(img.Brokers()), in.ResourceType == kmsg.ConfigResourceTypeBroker && img.HasImpliedMinISR()
+	}
+	factor = math.MaxInt
+	for n := range t.Partitions {
+		factor = min(factor, t.Partitions[n].SettledFactor())
+	}
+	return factor, t.ReplicationChosen
 }
 
 // described is which configs a resource has, and the layers that set them.
@@ -132,8 +153,8 @@ func describeConfig(d *config.Definition, v config.Values, req *kmsg.DescribeCon
 		if in.ResourceType == kmsg.ConfigResourceTypeBroker && in.ResourceName == "" && e.Source != config.DynamicDefault {
 			continue // the defaults of all brokers know no broker's own layers
 		}
-		if e.Name == marker.TrashMs && e.Source == config.Default {
-			e.Value = d.Default // see withTrashDefault
+		if e.Name == d.Name && e.Source == config.Default {
+			e.Value = d.Default // which can depend on the cluster
 		}
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
 		s.Name, s.Source = e.Name, kmsg.ConfigSource(e.Source)

@@ -101,7 +101,7 @@ func minISRWarnings(ctx context.Context, adm *kadm.Client, topics []string, fact
 			return nil, admin.Cannot("read min.insync.replicas of topic "+r.Name, r.Err, r.ErrMessage)
 		}
 		at := slices.IndexFunc(r.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
-		if at < 0 {
+		if at < 0 || r.Configs[at].Source == kmsg.ConfigSourceDefaultConfig { // the default follows the factor
 			continue
 		}
 		minISR, err := strconv.Atoi(strings.TrimSpace(r.Configs[at].MaybeValue()))

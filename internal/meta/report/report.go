@@ -19,6 +19,9 @@ import "time"
 // Version is the version that the nodes of this process report. The binary sets it before it starts one.
 var Version = "embedded"
 
+// MaxOneCopyTopics bounds Node.OneCopy.
+const MaxOneCopyTopics = 100
+
 // MaxUnreadableSecrets bounds Node.UnreadableSecrets.
 const MaxUnreadableSecrets = 50
 
@@ -63,6 +66,9 @@ type Node struct {
 	TopicRestores []TopicRestore `json:"topic_restores,omitempty"`
 	// Paused is the work that does not go on until an operator acts.
 	Paused []Pause `json:"paused,omitempty"`
+	// OneCopy names up to MaxOneCopyTopics topics in which this leader acknowledges acks=all by itself, although the
+	// partition has other replicas.
+	OneCopy []string `json:"one_copy,omitempty"`
 	// RecoveryNotices say what recoveries have undone or could not check, until an operator dismisses them.
 	RecoveryNotices []RecoveryNotice `json:"recovery_notices,omitempty"`
 	// UnreadableSecrets names the first MaxUnreadableSecrets of the stored secrets that the broker cannot decrypt.

@@ -86,7 +86,9 @@ func readConfigs(
 func settingsOf(r kmsg.DescribeConfigsResponseResource) map[string]setting {
 	settings := make(map[string]setting, len(r.Configs))
 	for _, c := range r.Configs {
-		if c.Value != nil {
+		// That default follows the replication factor, so this cluster's own applies.
+		isDefaultMinISR := c.Name == minISRConfig && c.Source == kmsg.ConfigSourceDefaultConfig
+		if c.Value != nil && !isDefaultMinISR {
 			settings[c.Name] = setting{*c.Value, c.Source == kmsg.ConfigSourceDynamicTopicConfig}
 		}
 	}
