@@ -144,7 +144,7 @@ func TestNodesOfANewClusterApplyOneFileTogether(t *testing.T) {
 	starting.Wait()
 	b := broker{address: addresses[0]}
 	b.prints(t, applying(t, fileWithoutACLs), "nothing to change")
-	if out := b.ottla(t, "", "export"); strings.Count(out, "replication-factor: 3") != 6 {
+	if out := b.ottla(t, "", "topic", "list", "-o", "json"); strings.Count(out, `"replication_factor": 3`) != 6 {
 		t.Error(out)
 	}
 	fewer := applying(t, "topics: [{name: orders, partitions: 4, replication-factor: 2}]")

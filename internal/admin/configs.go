@@ -9,6 +9,8 @@ import (
 
 	"ottla/internal/base/marker"
 	"ottla/internal/base/nullable"
+	"ottla/internal/base/tagged"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -16,6 +18,8 @@ import (
 type LiveConfigs struct {
 	Layers    config.Values
 	Effective map[string]string
+	// Defaulted is the answer to protocol.DefaultedTag. It is nil if the broker is of an earlier release.
+	Defaulted *bool
 }
 
 // ConfigTarget returns topic/NAME, broker/ID, or cluster for the empty name.
@@ -36,8 +40,9 @@ func ReadLiveConfigs(ctx context.Context, broker kmsg.Requestor, scope config.Sc
 	}
 	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true}
 	for _, name := range names {
-		req.Resources = append(req.Resources,
-			kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(scope), ResourceName: name})
+		r := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(scope), ResourceName: name}
+		r.UnknownTags.Set(protocol.DefaultedTag, nil)
+		req.Resources = append(req.Resources, r)
 	}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
@@ -76,7 +81,11 @@ func splitIntoLayers(scope config.Scope, r kmsg.DescribeConfigsResponseResource)
 			}
 		}
 	}
-	return LiveConfigs{Effective: effective, Layers: config.Values{
+	var defaulted *bool
+	if answer := tagged.Value(&r.UnknownTags, protocol.DefaultedTag); len(answer) == 1 {
+		defaulted = new(answer[0] == 1)
+	}
+	return LiveConfigs{Effective: effective, Defaulted: defaulted, Layers: config.Values{
 		Override: layers[config.TopicOverride], DynamicBroker: layers[config.DynamicBroker],
 		DynamicDefault: layers[config.DynamicDefault], Static: layers[config.StaticBroker],
 	}}

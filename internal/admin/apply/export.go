@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.yaml.in/yaml/v3"
 
+	"ottla/internal/admin"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -20,6 +21,8 @@ type exporter struct {
 	*cluster
 	file     File
 	warnings []string
+	// hasDefaults says that a broker of an earlier release could not tell defaults from choices.
+	hasDefaults bool
 }
 
 // Export returns the file of a cluster, and a warning for each thing that a file cannot hold. It fails if the caller
@@ -46,7 +49,11 @@ func Export(ctx context.Context, cl *kgo.Client) (text string, warnings []string
 	if err := errors.Join(encoder.Encode(&e.file), encoder.Close()); err != nil {
 		return "", nil, err
 	}
-	return exportHeader + "\n" + body.String() + exportFooter + "\n", e.warnings, nil
+	header := exportHeader + "\n"
+	if !e.hasDefaults {
+		header += withoutDefaults + "\n"
+	}
+	return header + body.String() + exportFooter + "\n", e.warnings, nil
 }
 
 func (e *exporter) omit(format string, args ...any) {
@@ -68,7 +75,15 @@ func (e *exporter) managed(scope config.Scope, owner string, configs map[string]
 func (e *exporter) exportCluster(ctx context.Context) error {
 	live, err := e.readConfigs(ctx, config.Broker, "")
 	e.file.Cluster = e.managed(config.Broker, "the cluster", live.Layers.DynamicDefault)
+	if e.isDefaulted(live) {
+		delete(e.file.Cluster, minISRConfig)
+	}
 	return err
+}
+
+func (e *exporter) isDefaulted(live admin.LiveConfigs) bool {
+	e.hasDefaults = e.hasDefaults || live.Defaulted == nil
+	return live.Defaulted != nil && *live.Defaulted
 }
 
 func (e *exporter) exportTopics(ctx context.Context) error {
@@ -89,10 +104,14 @@ func (e *exporter) exportTopics(ctx context.Context) error {
 		if e.file.Cluster[config.NewTopicsDiskless].value == "true" && !config.Diskless(live.Layers.Override) {
 			live.Layers.Override[config.DisklessEnable] = "false" // or it would be diskless in a new cluster
 		}
-		e.file.Topics = append(e.file.Topics, &topic{
-			Name: name, Partitions: e.topics[name].partitions, Replicas: e.topics[name].replicas,
+		t := &topic{
+			Name: name, Partitions: e.topics[name].partitions,
 			Configs: e.managed(config.Topic, "topic "+name, live.Layers.Override),
-		})
+		}
+		if !e.isDefaulted(live) {
+			t.Replicas = e.topics[name].replicas
+		}
+		e.file.Topics = append(e.file.Topics, t)
 	}
 	return nil
 }

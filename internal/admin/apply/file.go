@@ -116,6 +116,7 @@ func Parse(inputs []Input, sources Sources) (*File, error) {
 		return nil, p.err()
 	}
 	p.checkConfigs(config.Broker, f.Cluster)
+	p.dropExportedMinISR(f.Cluster)
 	p.checkTopics(f.Topics)
 	p.checkQueues(f.Queues)
 	p.checkUsers(f.Users)

@@ -23,14 +23,15 @@ type Input struct {
 type layout []inputStart
 
 type inputStart struct {
-	name        string
-	linesBefore int
+	name            string
+	linesBefore     int
+	isEarlierExport bool
 }
 
 func layoutOf(inputs []Input) (l layout) {
 	lines := 0
 	for _, in := range inputs {
-		l = append(l, inputStart{in.Name, lines})
+		l = append(l, inputStart{in.Name, lines, isEarlierExport(in.Text)})
 		lines += 2 // the last line, and the one on which the library puts an empty last document
 		for _, lineBreak := range []string{"\n", "\u0085", "\u2028", "\u2029"} {
 			lines += strings.Count(in.Text, lineBreak)

@@ -31,7 +31,7 @@ func (p *planner) planConfigs(ctx context.Context, wanted map[string]*topic) err
 		}
 		before = live.Layers.DynamicDefault
 		c.defaults = diffConfigs(config.Broker, before, p.file.Cluster.values(), p.Prune)
-		c.defaults.keep("min.insync.replicas") // the controller refuses to remove it
+		c.defaults.keep(minISRConfig) // a file that lacks it must not weaken the cluster
 		p.keepProtections("the cluster", before, c.defaults)
 	}
 	var losing []string // the topics that keep less only because of the defaults

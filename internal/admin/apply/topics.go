@@ -71,6 +71,7 @@ func (p *planner) planTopics(ctx context.Context) error {
 			p.failf(t.line, "topic %q collides with %q, because '.' and '_' count as the same", name, other)
 		}
 		alike[folded] = name
+		p.checkExportedFactor(t)
 		switch live, exists := p.topics[name]; {
 		case !exists:
 			p.planNewTopic(ctx, t)
