@@ -81,5 +81,6 @@ name ends in a unit of time, such as retention.ms=7d.`,
 	explainUsageErrors(root)
 	explainOutages(root)
 	checkFlags(root)
+	refuseSecretArguments(root)
 	return root
 }

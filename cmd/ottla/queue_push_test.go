@@ -35,9 +35,9 @@ func startEndpoint(t *testing.T) (address string, expect func(string)) {
 }
 
 func TestQueuePush(t *testing.T) {
-	t.Parallel()
+	t.Setenv("PASSWORD", "hush")
 	address, expect := startEndpoint(t)
-	b, create := startBroker(t), "queue create jobs --push http://u:hush@"+address+"/hush"
+	b, create := startBroker(t), "queue create jobs --push http://u:${env:PASSWORD}@"+address+"/hush"
 	b.says(t, "", "config set cluster ottla.push.allow="+address)
 	b.refuses(t, "queue create jobs --push "+address, "starts with http://")
 	b.says(t, "", create+" --order key --backoff 1ms --max-deliveries 2", "whsec_")

@@ -7,6 +7,9 @@ const { createInterface } = require("node:readline");
 
 const binary = join(__dirname, "bin", "ottla");
 
+/** Such a KEY=VALUE goes through the environment, because the binary refuses a secret among its arguments. */
+const mayBeSecret = /^[^=]*(password|passphrase|secret|token|credentials?|key|jaas\.config|users)=|:\/\/.*[@?]/;
+
 /**
  * Resolves as the promise does, or to undefined after the timeout. The timer keeps this process alive meanwhile.
  * @template T
@@ -35,10 +38,11 @@ class Server {
 
   /**
    * @param {string[]} args
+   * @param {Record<string, string | undefined>} env
    * @param {number} timeoutMs
    */
-  constructor(args, timeoutMs) {
-    const child = spawn(binary, args);
+  constructor(args, env, timeoutMs) {
+    const child = spawn(binary, args, { env });
     this.#child = child;
     this.#timeoutMs = timeoutMs;
     this.#lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
@@ -104,11 +108,19 @@ class Server {
 /** @type {typeof import("./index").start} */
 async function start({ nodes = 1, settings = {}, apply, timeoutMs = 60_000 } = {}) {
   const args = ["serve", "--throwaway", `--nodes=${nodes}`];
-  args.push(...Object.entries(settings).map(([key, value]) => `--set=${key}=${value}`));
+  const env = { ...process.env };
+  for (const [number, [key, value]] of Object.entries(settings).entries()) {
+    let argument = String(value);
+    if (mayBeSecret.test(`${key}=${argument}`) && !argument.includes("${")) {
+      env[`SECRET_SETTING_${number}`] = argument;
+      argument = `\${env:SECRET_SETTING_${number}}`;
+    }
+    args.push(`--set=${key}=${argument}`);
+  }
   if (apply !== undefined) {
     args.push(`--apply=${apply}`);
   }
-  const server = new Server(args, timeoutMs);
+  const server = new Server(args, env, timeoutMs);
   const ready = /** @type {Ready} */ (await server.answer("start"));
   return {
     bootstrapServers: ready.bootstrap_servers,

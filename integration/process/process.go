@@ -51,6 +51,7 @@ func (s *said) String() string {
 // Launch runs cmd, and returns at once. If cmd has a Stderr, only the standard output is kept.
 func Launch(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd, exited: make(chan struct{})}
+	HideSecrets(cmd)
 	cmd.Stdout = &p.said
 	if cmd.Stderr == nil {
 		cmd.Stderr = &p.said

@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import queue
+import re
 import subprocess
 import sys
 import threading
@@ -16,6 +17,9 @@ from pathlib import Path
 from typing import IO, Any
 
 __all__ = ["BINARY", "Cluster", "Node", "OttlaError"]
+
+# Such a KEY=VALUE goes through the environment, because the binary refuses a secret among its arguments.
+_MAY_BE_SECRET = re.compile(r"^[^=]*(password|passphrase|secret|token|credentials?|key|jaas\.config|users)=|://.*[@?]")
 
 BINARY = Path(__file__).with_name("ottla")
 """The ottla binary inside this package."""
@@ -51,7 +55,13 @@ class Cluster:
         start and each later call, in seconds.
         """
         command = [str(BINARY), "serve", "--throwaway", f"--nodes={nodes}"]
-        command += [f"--set={key}={value}" for key, value in (settings or {}).items()]
+        environment = dict(os.environ)
+        for number, (key, value) in enumerate((settings or {}).items()):
+            argument = str(value)
+            if _MAY_BE_SECRET.search(f"{key}={argument}") and "${" not in argument:
+                environment[f"SECRET_SETTING_{number}"] = argument
+                argument = f"${{env:SECRET_SETTING_{number}}}"
+            command.append(f"--set={key}={argument}")
         if apply is not None:
             command.append(f"--apply={os.fspath(apply)}")
         self._timeout = timeout
@@ -59,7 +69,7 @@ class Cluster:
         self._answers: queue.Queue[bytes] = queue.Queue()
         self._warnings: deque[str] = deque(maxlen=20)
         pipe = subprocess.PIPE
-        self._process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe)
+        self._process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, env=environment)
         self._readers = [
             threading.Thread(target=self._read_answers, args=[self._process.stdout], daemon=True),
             threading.Thread(target=self._read_warnings, args=[self._process.stderr], daemon=True),
