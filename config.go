@@ -8,13 +8,14 @@ import (
 	"ottla/log/vfs"
 )
 
-// Config configures a node. The zero value works: data in ./ottla-data, port 9092 on all interfaces,
+// Config configures a node. The zero value works: data in ./ottla-data, port 9092 on loopback,
 // no HTTP. A field that is set overrides the property with the same purpose.
 type Config struct {
 	// Data is the data directory. Empty means log.dirs of Properties, else "ottla-data".
 	Data string
 	// Listen is the HOST:PORT for Kafka clients and other nodes; port 0 picks a free port. Empty means
-	// listeners of Properties, else ":9092".
+	// listeners of Properties, else port 9092: on all interfaces if Advertise, Join, Properties or the
+	// data directory name an address or a cluster, and otherwise on 127.0.0.1 and ::1.
 	Listen string
 	// Advertise is the HOST:PORT that clients and other nodes are told to connect to. Empty means
 	// advertised.listeners of Properties, else the local address of each connection.

@@ -14,7 +14,7 @@ RUN make image-root ROOT=/image DIST_PLATFORMS=linux/$(go env GOARCH) VERSION=$V
 FROM scratch
 COPY --from=build /image/ /
 USER 1000:1000
-ENV PATH=/usr/bin:/opt/kafka/bin
+ENV PATH=/usr/bin:/opt/kafka/bin OTTLA_LISTEN_ALL_INTERFACES=true
 WORKDIR /var/lib/kafka
 EXPOSE 9080/tcp 9092/tcp
 VOLUME ["/var/lib/kafka/data"]

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -44,7 +45,9 @@ func newServe() *cobra.Command {
 		Use:   "serve",
 		Short: "Run a node",
 		Long: `Run a node in the foreground. Without flags, the node stores its data in ./ottla-data, accepts
-Kafka clients on port 9092, and serves the console, /readyz, /healthz and /metrics on 127.0.0.1:9080.
+Kafka clients on localhost:9092, and serves the console, /readyz, /healthz and /metrics on
+127.0.0.1:9080. --listen :9092 opens it to the network, and so do --advertise, --join and Kafka's
+listener or quorum settings.
 
 A node with an empty data directory starts a new cluster, unless --join names an existing one.
 Every other setting is a Kafka property. From weakest to strongest, properties come from --config,
@@ -65,7 +68,8 @@ ignores KAFKA_* and OTTLA_* variables, logs only problems, and removes its data 
 	}
 	c.Flags().StringVar(&f.node.Data, "data", "", "`DIR` that holds all data (default: log.dirs, or else \"ottla-data\")")
 	c.Flags().StringVar(&f.node.Listen, "listen", "",
-		"`HOST:PORT` for Kafka clients; port 0 picks a free port (default: listeners, or else \":9092\")")
+		"`HOST:PORT` for Kafka clients; port 0 picks a free port (default: listeners, or else port 9092, on "+
+			"loopback unless the node has an address to advertise or a cluster)")
 	c.Flags().StringVar(&f.node.Advertise, "advertise", "",
 		"`HOST:PORT` that clients and other nodes are told to connect to (default: advertised.listeners, or else "+
 			"the address that the client connected to)")
@@ -89,7 +93,8 @@ ignores KAFKA_* and OTTLA_* variables, logs only problems, and removes its data 
 			"ottla.storage.url, or else ottla.objects in the data directory)")
 	c.Flags().StringVar(&f.file, "config", "", "Kafka server.properties `FILE`")
 	c.Flags().StringArrayVar(&f.set, "set", nil,
-		"set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable")
+		"set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable; "+
+			"write a secret as ${env:NAME} or ${file:PATH:KEY}")
 	c.Flags().StringVar(&f.applyFile, "apply", "",
 		"YAML `FILE` of topics, users and more to apply if it is new or has changed, as \"ottla apply\" does without flags")
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
@@ -260,6 +265,11 @@ func (f *serveFlags) serve(c *cobra.Command, wanted *apply.File, announce func(*
 
 func (f *serveFlags) printAddresses(c *cobra.Command, n *ottla.Node) {
 	fmt.Fprintf(c.OutOrStdout(), "listening on %s\n", n.Addr())
+	hasAddress := f.node.Listen != "" || f.node.Properties["listeners"] != ""
+	if at, ok := n.Addr().(*net.TCPAddr); ok && at.IP.IsLoopback() && !hasAddress {
+		fmt.Fprintln(c.OutOrStdout(), "only this machine can connect; to open it to other clients and nodes, without "+
+			"a login, add --listen :9092 or set listeners=PLAINTEXT://:9092")
+	}
 	if a := n.HTTPAddr(); a != nil {
 		fmt.Fprintf(c.OutOrStdout(), "http on %s\n", a)
 	}

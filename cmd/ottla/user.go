@@ -152,10 +152,9 @@ func newUserDelete(to *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a user's passwords and access keys",
-		Long: `Delete a user's passwords and access keys. The user's ACLs and quotas stay, and Kafka connections
-that have logged in stay open until connections.max.reauth.ms makes them log in again. Its
-delegation tokens are deleted too, and the queues that it has set up wait until they are taken over:
-"ottla cluster health" names them.`,
+		Long: `Delete a user's passwords and access keys. The user's ACLs and quotas stay. Connections that have
+logged in with its password are closed at their next request. Its delegation tokens are deleted too,
+and the queues that it has set up wait until they are taken over: "ottla cluster health" names them.`,
 		Example: "  ottla user delete alice",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {

@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/protocol"
 	"ottla/protocol/client"
+	"ottla/protocol/config"
 	"ottla/protocol/listener"
 )
 
@@ -42,7 +44,8 @@ type ownEndpoint struct {
 func (s *Self) SetRoutes(r Routes) { s.routes = r }
 
 // AddListener adds a listener to register, at its advertised address or else at the bound one. A
-// listener on all interfaces counts as localhost until another node reveals a better address.
+// listener on all interfaces counts as localhost until another node reveals a better address. It
+// replaces a listener of the same name.
 func (s *Self) AddListener(l listener.Listener, bound net.Addr) error {
 	host, port, err := SplitAddress(bound.String())
 	e := ownEndpoint{controller: l.Controller, boundHost: host, boundPort: port, advertised: l.Advertise != ""}
@@ -57,6 +60,7 @@ func (s *Self) AddListener(l listener.Listener, bound net.Addr) error {
 	e.Endpoint = image.Endpoint{Listener: l.Name, Host: host, Port: int32(port), SecurityProtocol: int16(l.Protocol)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.listeners = slices.DeleteFunc(s.listeners, func(old ownEndpoint) bool { return old.Listener == l.Name })
 	s.listeners = append(s.listeners, e)
 	return nil
 }
@@ -135,6 +139,23 @@ func (s *Self) addressIsPlaceholder() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.listeners, func(e ownEndpoint) bool { return e.wildcard && e.Host == placeholderHost })
+}
+
+// ExpectOnNetwork reports whether the cluster has other nodes that may look for this one elsewhere than on loopback.
+// They do not if all nodes are registered there, and this one as placeholderHost, which a node on all interfaces
+// gives up when it meets another. inQuorum says that the quorum has other members, registered or not.
+func (p *Peers) ExpectOnNetwork(inQuorum bool) bool {
+	img := p.localImage()
+	if awaitsLost := img.Config(config.Broker, "")[config.LostNodes] != ""; awaitsLost || !p.showsOthers(img) {
+		return awaitsLost || inQuorum
+	}
+	onNetwork := func(id protocol.BrokerID, endpoints []image.Endpoint) bool {
+		return slices.ContainsFunc(endpoints, func(e image.Endpoint) bool {
+			return e.Host != placeholderHost && (id == p.id || !net.ParseIP(e.Host).IsLoopback())
+		})
+	}
+	return slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool { return onNetwork(b.ID, b.Endpoints) }) ||
+		slices.ContainsFunc(img.Controllers(), func(c *image.Controller) bool { return onNetwork(c.ID, c.Endpoints) })
 }
 
 // isBetterHost reports whether more nodes can reach the IP address host than current.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"ottla/controller/image"
@@ -248,11 +249,18 @@ func describeFailure(c *image.Controller, address string, found map[string]probe
 	return fmt.Sprintf("node %d at %s: another node has this address", c.ID, address)
 }
 
+const closedSeedAdvice = "a node that was started without an address listens only on loopback, so restart such a " +
+	"node with --listen :9092"
+
 // logFailure logs a failed attempt to join. That a seed is not running yet is usual. A handshake that
 // fails over certificates or credentials needs the operator, and is logged once for each cause.
 func (d *Discovery) logFailure(seed string, err error) {
 	if (errors.Is(err, client.ErrSecurity) || errors.Is(err, peer.ErrNotANode)) && d.isNewFailure(seed, err) {
 		d.o.Logger.Warn("cannot join: retrying", "address", seed, "error", err)
+		return
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) && d.o.BootstrapExpect == 0 && d.isNewFailure(seed, syscall.ECONNREFUSED) {
+		d.o.Logger.Info("cannot join yet: the connection was refused; "+closedSeedAdvice, "address", seed)
 		return
 	}
 	d.o.Logger.Debug("join attempt failed", "address", seed, "error", err)

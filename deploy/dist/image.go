@@ -17,7 +17,7 @@ type object = map[string]any
 func (r release) imageConfig() object {
 	return object{
 		"User":         fmt.Sprintf("%d:%[1]d", imageUID),
-		"Env":          []string{"PATH=/usr/bin:/opt/kafka/bin"},
+		"Env":          []string{"PATH=/usr/bin:/opt/kafka/bin", "OTTLA_LISTEN_ALL_INTERFACES=true"},
 		"WorkingDir":   "/var/lib/kafka",
 		"Entrypoint":   []string{"/usr/bin/ottla-entrypoint"},
 		"ExposedPorts": object{"9092/tcp": object{}, "9080/tcp": object{}},

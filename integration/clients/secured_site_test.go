@@ -181,7 +181,8 @@ func (s *site) startKafka(t *testing.T, libs kafka.Libs) *securedBroker {
 func (s *site) startOttla(t *testing.T) *securedBroker {
 	b := s.plan(t, "ottla")
 	b.http = unusedAddress(t)
-	b.launch(t, exec.Command(process.Binary, "serve", "--config", b.file, "--http", b.http))
+	b.launch(t, exec.Command(process.Binary, "serve", "--config", b.file, "--http", b.http,
+		"--set", "ottla.http.security=off"))
 	return b
 }
 

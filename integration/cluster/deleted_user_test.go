@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -9,8 +8,6 @@ import (
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
@@ -74,7 +71,7 @@ func TestTheQueueOfADeletedUserWaitsUntilItIsTakenOver(t *testing.T) {
 	})
 }
 
-func TestADeletedUserKeepsNoTokenAndSetsUpNothingOnAnOpenConnection(t *testing.T) {
+func TestADeletedUserKeepsNeitherATokenNorAConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, alice, carol := startNodeWithCarol(t)
 		for _, user := range []*node{alice, carol} {
@@ -83,24 +80,17 @@ func TestADeletedUserKeepsNoTokenAndSetsUpNothingOnAnOpenConnection(t *testing.T
 			}
 		}
 		open := n.loggedIn(withScram("carol", "first"))
+		setScramUser(t, alice, "carol", "second")
+		if !open.served() {
+			t.Error("a new password has closed the connection")
+		}
 		setScramUser(t, alice, "carol", "")
 		tokens, err := alice.admin(t).DescribeDelegationTokens(t.Context())
 		if err != nil || len(tokens) != 1 || tokens[0].Owner.Name != "alice" {
 			t.Errorf("the tokens are %+v: %v", tokens, err)
 		}
-
-		created := open.ask(2, &kmsg.CreateDelegationTokenRequest{}).(*kmsg.CreateDelegationTokenResponse)
-		if err := kerr.ErrorForCode(created.ErrorCode); !errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
-			t.Errorf("a new token: %v", err)
-		}
-		altered := open.ask(1, &kmsg.IncrementalAlterConfigsRequest{
-			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "ottla.share.filter", Value: new("a=1")}},
-			}},
-		}).(*kmsg.IncrementalAlterConfigsResponse)
-		if err := kerr.ErrorForCode(altered.Resources[0].ErrorCode); !errors.Is(err, kerr.GroupAuthorizationFailed) {
-			t.Errorf("a new config: %v", err)
+		if open.served() {
+			t.Error("the deleted user's connection is still served")
 		}
 	})
 }

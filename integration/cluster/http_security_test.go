@@ -215,7 +215,8 @@ func TestHTTPWithoutACertificate(t *testing.T) {
 		logged           string
 	}{
 		"serves only probes":          {everyAddress, "ottla.http.security=auto", 403, 403, "serves only /healthz"},
-		"is open on loopback":         {"127.0.0.1:0", "ottla.http.security=auto", 200, 200, ""},
+		"takes passwords on loopback": {"127.0.0.1:0", "ottla.http.security=auto", 401, 200, ""},
+		"is open on loopback if told": {"127.0.0.1:0", "ottla.http.security=off", 200, 200, ""},
 		"takes passwords if it may":   {everyAddress, "ottla.http.plaintext.login=true", 401, 200, ""},
 		"is open if it is told to be": {everyAddress, "ottla.http.security=off", 200, 200, "without a login"},
 	} {

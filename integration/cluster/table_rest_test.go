@@ -42,13 +42,14 @@ func (n *node) openRESTCatalog(t *testing.T) {
 	}
 }
 
-func TestTheIcebergCatalogOnLoopbackRefusesOtherHostNames(t *testing.T) {
+func TestTheIcebergCatalogRefusesOtherHostNames(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]int{"127.0.0.1:0": 421, everyAddress: 200} {
 		n := startNode(t, ottla.Config{HTTP: address, Properties: map[string]string{"ottla.ballast.bytes": "0"}})
 		n.openRESTCatalog(t)
 		n.expectRESTStatus(t, "/config", "Host", "localhost", 200)
-		n.expectRESTStatus(t, "/config", "Host", "broker.example", want)
+		n.expectRESTStatus(t, "/config", "Host", "broker", want)
+		n.expectRESTStatus(t, "/config", "Host", "broker.example", 421)
 	}
 }
 

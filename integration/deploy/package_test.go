@@ -53,6 +53,10 @@ func testDeb(t *testing.T, deb string) {
 		sed 's/^/call: /' /calls
 		echo num.partitions=7 >> /etc/ottla/server.properties
 		dpkg -i /package
+		grep -qx OTTLA_LISTEN_ALL_INTERFACES=false /etc/ottla/listen
+		rm /etc/ottla/listen # as in release 1.0
+		dpkg -i /package
+		grep -qx OTTLA_LISTEN_ALL_INTERFACES=true /etc/ottla/listen
 		grep -q num.partitions=7 /etc/ottla/server.properties
 		dpkg --purge ottla
 		test ! -e /usr/bin/ottla

@@ -45,7 +45,7 @@ var Rules = []Rule{
 	{"protocol/peer", []string{"protocol"}, "the calls of nodes as bytes: pure, as both sides and their fuzzers need them"},
 	{"protocol/client", []string{"protocol", "protocol/wire", "protocol/peer"}, "a connection to a node knows who is there and frames; what is asked is its user's business"},
 	{"protocol/handlers", []string{"internal/meta/accesskey", "internal/ingest", "internal/ingest/intake",
-		"internal/meta/standing", "internal/base/usage", "internal/meta/report",
+		"internal/meta/standing", "internal/meta/endpoint", "internal/base/usage", "internal/meta/report",
 		"internal/ingest/produce", "internal/meta/mirror/api", "internal/meta/mirror/state",
 		"protocol", "protocol/...", "log", "log/...", "controller/image", "controller/record",
 		"internal/meta/topicrestore"},

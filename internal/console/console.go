@@ -24,9 +24,6 @@ type Options struct {
 	Endpoints func(protocol.BrokerID) []Endpoint
 	// Logins has this node's listeners by name, for the snippets of the first steps.
 	Logins map[string]ListenerLogin
-	// Hosts are the names, besides IP addresses and localhost, that a Host header may have. "*.a.com"
-	// stands for all names under a.com.
-	Hosts []string
 	// Registry is an external schema registry, with a login that all users share. nil means the cluster's.
 	Registry client.Client
 

@@ -3,8 +3,6 @@ package console
 import (
 	"net/http"
 	"time"
-
-	"ottla/internal/httpserver"
 )
 
 // securityHeaders go with every response. The policy allows no inline script or style, so markup
@@ -32,13 +30,9 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(header[0], header[1])
 	}
 	limitTransfer(w, transferTimeout)
-	switch {
-	case !httpserver.KnowsHost(c.Hosts, r.Host):
-		http.Error(w, "The console does not answer under this host name. Add the name to ottla.console.hosts, "+
-			"or use the node's IP address.", http.StatusMisdirectedRequest)
-	case c.origins.Check(r) != nil:
+	if c.origins.Check(r) != nil {
 		http.Error(w, "The console refuses changes that come from another site.", http.StatusForbidden)
-	default:
-		c.mux.ServeHTTP(w, r)
+		return
 	}
+	c.mux.ServeHTTP(w, r)
 }

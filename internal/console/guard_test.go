@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"ottla/internal/admin"
-	"ottla/internal/httpserver"
 	"ottla/protocol"
 )
 
@@ -111,7 +110,6 @@ func TestEveryRouteHasEveryGuard(t *testing.T) {
 			"wrong cookie":   {exchange(secured, route, "", "Cookie", cookie+"A"), http.StatusSeeOther},
 			"plain HTTP":     {exchange(secured, method+" http://localhost:9080"+path, "", "Cookie", cookie), http.StatusSeeOther},
 			"script":         {exchange(secured, route, "", "X-Console-Script", "1"), http.StatusUnauthorized},
-			"foreign host":   {exchange(open, method+" http://other.example"+path, ""), http.StatusMisdirectedRequest},
 			"read-only":      {exchange(readOnly, route, ""), refusedIfChange},
 			"another site":   {exchange(open, route, "", "Sec-Fetch-Site", "cross-site"), refusedIfAction},
 			"another port":   {exchange(open, route, "", "Sec-Fetch-Site", "same-site"), refusedIfAction},
@@ -121,19 +119,6 @@ func TestEveryRouteHasEveryGuard(t *testing.T) {
 			if c.got.Code != c.want || !strings.HasPrefix(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
 				t.Errorf("%s, %s: status %d, want %d; policy %q", route, name, c.got.Code, c.want, policy)
 			}
-		}
-	}
-}
-
-func TestHostHeaders(t *testing.T) {
-	c := guardedConsole(Options{Hosts: []string{"Kafka.example", "*.corp.example"}})
-	for host, want := range map[string]bool{
-		"localhost": true, "10.0.0.1:9080": true, "[::1]:9080": true, "kafka.example.:443": true, "a.b.corp.example": true,
-		"": false, "corp.example": false, "othercorp.example": false, "localhost.other.example": false,
-		"10.0.0.1.other.example": false, "x.kafka.example": false,
-	} {
-		if httpserver.KnowsHost(c.Hosts, host) != want {
-			t.Errorf("host %q: want %t", host, want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group/runtime"
+	"ottla/internal/httpserver"
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
@@ -43,7 +44,8 @@ type Feature struct {
 // still filling in.
 type Route struct {
 	Serves  func(*http.Request) bool
-	Handler http.HandlerFunc // checks logins itself
+	Handler http.HandlerFunc  // checks logins itself
+	Policy  httpserver.Policy // decides under which host names the node gives it requests
 }
 
 // Under returns the Route.Serves for a path and all below it.

@@ -96,7 +96,7 @@ type Core struct {
 type HTTP struct {
 	Addr   net.Addr // nil if there is none
 	Server *httpserver.Server
-	Hosts  func() []string // the node's names, for httpserver.Admission.Open
+	Hosts  *httpserver.Hosts // for a gateway with a port of its own
 	// Listen opens a port for HTTP.
 	Listen func(ctx context.Context, network, address string) (net.Listener, error)
 	// Policy decides who may use a gateway that is not turned off. notChosen is the refusal of a node without

@@ -13,7 +13,7 @@ type Policy struct {
 	Off       string // why the gateway is not served, or ""
 	Guard     *Guard // checks the logins
 	Anonymous bool   // without a Guard, every client is the anonymous user
-	Chosen    bool   // the operator has turned the gateway on, so clients may call it by any host name
+	Chosen    bool   // the operator has turned the gateway on, so programs may write to it under any host name
 }
 
 // Admission decides whether a request reaches a gateway's service S. The steps are, in order: the
@@ -23,15 +23,11 @@ type Policy struct {
 type Admission[S any] struct {
 	Policy // set before the server runs
 
-	hosts   []string // set before service
 	service atomic.Pointer[S]
 }
 
-// Open starts to admit clients. It is called once. hosts are the node's names; see KnowsHost.
-func (a *Admission[S]) Open(service *S, hosts []string) {
-	a.hosts = hosts
-	a.service.Store(service)
-}
+// Open starts to admit clients. It is called once.
+func (a *Admission[S]) Open(service *S) { a.service.Store(service) }
 
 // Service returns the service, or status 404 if the gateway is off, or 503 before Open.
 func (a *Admission[S]) Service() (_ *S, status int, cause string) {
@@ -44,26 +40,13 @@ func (a *Admission[S]) Service() (_ *S, status int, cause string) {
 	return nil, http.StatusServiceUnavailable, "The node is still starting. Its log says what it waits for."
 }
 
-// Screen returns status 403 if credentials would cross the network without TLS, and 421 if a
-// request without a login may come from DNS rebinding. It may be called once Service has passed.
+// Screen returns status 403 if credentials would cross the network without TLS.
 func (a *Admission[S]) Screen(r *http.Request) (status int, cause string) {
-	return a.screen(r, r.Header.Get("Origin") != "")
-}
-
-// ScreenForRecords is Screen for a gateway at which a GET takes records. After DNS rebinding, a page's GET has no Origin
-// and can look like any program's.
-func (a *Admission[S]) ScreenForRecords(r *http.Request) (status int, cause string) {
-	return a.screen(r, r.Header.Get("Origin") != "" || r.Method == http.MethodGet)
-}
-
-func (a *Admission[S]) screen(r *http.Request, mayBePage bool) (status int, cause string) {
 	switch {
 	case a.Guard != nil:
 		return a.Guard.requireTLS(r, Client(r.RemoteAddr).Address.Addr().IsLoopback())
 	case !a.Anonymous:
 		return http.StatusForbidden, "this route has no users"
-	case (mayBePage || !a.Chosen) && !KnowsHost(a.hosts, r.Host):
-		return http.StatusMisdirectedRequest, "this host name is not in ottla.console.hosts"
 	}
 	return 0, ""
 }

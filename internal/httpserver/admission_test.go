@@ -15,37 +15,33 @@ func TestAGatewayHasNoServiceWhileItIsOffOrStarting(t *testing.T) {
 			if service, status, _ := a.Service(); status != want || (service != nil) != (want == 0) {
 				t.Errorf("off %q: service %v with status %d, want %d", off, service, status, want)
 			}
-			a.Open(new(int), nil)
+			a.Open(new(int))
 		}
 	}
 }
 
 func TestWhoIsAdmittedToAGateway(t *testing.T) {
-	const local, remote, own, foreign = "127.0.0.1:1", "192.0.2.1:1", "node.invalid", "other.invalid"
+	const local, remote = "127.0.0.1:1", "192.0.2.1:1"
 	strict, plaintext := &Guard{}, &Guard{PlaintextLogin: true}
 	strict.Users.Store(&Users{})
 	plaintext.Users.Store(&Users{})
 	for name, c := range map[string]struct {
-		policy             Policy
-		from, host, origin string
-		status             int
+		policy Policy
+		from   string
+		status int
 	}{
-		"no policy":            {Policy{}, local, own, "", 403},
-		"own name":             {Policy{Anonymous: true}, remote, own, "", 0},
-		"foreign name":         {Policy{Anonymous: true}, local, foreign, "", 421},
-		"chosen":               {Policy{Anonymous: true, Chosen: true}, remote, foreign, "", 0},
-		"chosen, foreign page": {Policy{Anonymous: true, Chosen: true}, remote, foreign, "null", 421},
-		"remote without TLS":   {Policy{Guard: strict}, remote, own, "", 403},
-		"local without TLS":    {Policy{Guard: strict}, local, foreign, "", 401},
-		"plaintext allowed":    {Policy{Guard: plaintext}, remote, own, "", 401},
-		"the guard prevails":   {Policy{Guard: strict, Anonymous: true}, local, own, "", 401},
-		"no users yet":         {Policy{Guard: &Guard{}}, local, own, "", 503},
+		"no policy":          {Policy{}, local, 403},
+		"anonymous":          {Policy{Anonymous: true}, remote, 0},
+		"remote without TLS": {Policy{Guard: strict}, remote, 403},
+		"local without TLS":  {Policy{Guard: strict}, local, 401},
+		"plaintext allowed":  {Policy{Guard: plaintext}, remote, 401},
+		"the guard prevails": {Policy{Guard: strict, Anonymous: true}, local, 401},
+		"no users yet":       {Policy{Guard: &Guard{}}, local, 503},
 	} {
 		a := &Admission[int]{Policy: c.policy}
-		a.Open(new(int), []string{own})
+		a.Open(new(int))
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
-		r.RemoteAddr, r.Host = c.from, c.host
-		r.Header.Set("Origin", c.origin)
+		r.RemoteAddr = c.from
 		user, status, cause := a.LogIn(httptest.NewRecorder(), r)
 		if status != c.status || (user.Principal == protocol.Anonymous) != (status == 0) {
 			t.Errorf("%s: user %v with status %d (%s), want %d", name, user.Principal, status, cause, c.status)

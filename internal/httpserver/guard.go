@@ -26,6 +26,7 @@ const ListenerName = "http"
 type Guard struct {
 	Mux            *http.ServeMux
 	PlaintextLogin bool
+	LocalRoutes    bool                  // only this host reaches the routes of Mux, so they take a password without TLS
 	Users          atomic.Pointer[Users] // nil early in the start
 
 	logins loginQueues
@@ -135,7 +136,7 @@ func (g *Guard) requireTLS(r *http.Request, trusted bool) (status int, cause str
 
 // admit reports whether a request may proceed, and otherwise answers it. It completes c.
 func (g *Guard) admit(w http.ResponseWriter, r *http.Request, c *caller) bool {
-	client, status, cause := g.LogIn(w, r, false)
+	client, status, cause := g.LogIn(w, r, g.LocalRoutes)
 	if status != 0 {
 		return Refuse(w, status, cause)
 	}

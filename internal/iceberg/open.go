@@ -115,7 +115,7 @@ func (p *Parts) Route() feature.Route {
 	} else {
 		p.gateway.Off = "This node is only a controller. The brokers serve the Iceberg catalog."
 	}
-	return feature.Route{Serves: feature.Under(rest.Path), Handler: p.serveHTTP}
+	return feature.Route{Serves: feature.Under(rest.Path), Handler: p.serveHTTP, Policy: p.gateway.Policy}
 }
 
 func (p *Parts) serveHTTP(w http.ResponseWriter, r *http.Request) {
@@ -143,6 +143,6 @@ func (p *Parts) admitClients(context.Context) error {
 			return err
 		},
 		LogIn: p.gateway.LogIn, Authorizer: p.Authorizer, Audit: p.Audit, Secret: p.Secret,
-	}), p.HTTP.Hosts())
+	}))
 	return nil
 }

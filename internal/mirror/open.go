@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"ottla/internal/base/async"
 	"ottla/internal/base/relay"
 	"ottla/internal/feature"
+	"ottla/internal/meta/endpoint"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/meta/report"
 	"ottla/internal/mirror/copier"
@@ -36,9 +38,7 @@ type Parts struct {
 
 // Open opens mirroring.
 func (p *Parts) Open() feature.Feature {
-	if p.Drill {
-		p.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, feature.ErrDrill }
-	}
+	p.Dial = p.restrict(p.Dial)
 	service := newService(p)
 	service.calls = p.OpenRelay("mirror", relay.Options{Key: peer.KeyMirror, Handle: service.Serve})
 	p.Service = service
@@ -50,6 +50,22 @@ func (p *Parts) Open() feature.Feature {
 			to.HasMirrors = len(img.Mirrors()) > 0
 		},
 		Stop: feature.Closing(service.Close),
+	}
+}
+
+// restrict applies ottla.mirror.allow to each connection, and so also to the addresses that a source advertises.
+func (p *Parts) restrict(dial source.DialFunc) source.DialFunc {
+	allowed, listErr := endpoint.ParseAllowList(p.Static().String(config.MirrorAllow))
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		switch {
+		case p.Drill:
+			return nil, feature.ErrDrill
+		case listErr != nil:
+			return nil, listErr
+		case len(allowed) > 0 && !allowed.Lists(address):
+			return nil, fmt.Errorf("%s of broker %d does not list it", config.MirrorAllow, p.ID)
+		}
+		return dial(ctx, network, address)
 	}
 }
 

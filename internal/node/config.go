@@ -69,6 +69,10 @@ type settings struct {
 	secretOptional bool
 	// anonymousNodes says that they may do without credentials too, where their listeners ask for none.
 	anonymousNodes bool
+	// closed says that the node listens only on loopback, because nothing has asked for more.
+	closed bool
+	// ownNetwork says that the caller both listens and dials for the node, whose addresses are then not the host's.
+	ownNetwork bool
 	// checkOnly says that the node belongs to Check, and must not use the network.
 	checkOnly bool
 	// The properties that are no broker settings, for Check.
@@ -80,7 +84,7 @@ type settings struct {
 // resolve checks the Config and fills in its defaults. It creates no file and opens no socket, so a
 // refusal leaves nothing behind.
 func (c Config) resolve() (*settings, error) {
-	s := &settings{Config: c}
+	s := &settings{Config: c, ownNetwork: c.ListenFunc != nil && c.DialFunc != nil}
 	if s.Logger == nil {
 		s.Logger = slog.Default()
 	}
@@ -300,6 +304,7 @@ func (s *settings) resolveAddresses() error {
 	if err != nil {
 		return err
 	}
+	s.closed = !s.asksForNetwork()
 	s.addresses, err = listener.Resolve(listener.Options{
 		Properties: s.Properties, Listen: s.Listen, Advertise: s.Advertise,
 		Quorum: slices.Concat(quorum.addresses, s.Join), Voter: quorum.addressOf(s.nodeID), Joins: len(s.Join) > 0,

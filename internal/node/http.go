@@ -28,8 +28,9 @@ type httpServer struct {
 	guard    *httpserver.Guard // nil if nothing needs a login
 	routes   http.Handler      // mux, or guard if the routes need a login
 	gateways []feature.Route
+	hosts    *httpserver.Hosts
 
-	console      httpserver.Admission[console.Console] // the console checks hosts and sessions itself
+	console      httpserver.Admission[console.Console] // the console checks sessions itself
 	startingText func() string                         // the page in its place while the node starts
 }
 
@@ -39,7 +40,7 @@ func (n *Node) listenHTTP(ctx context.Context) (*httpServer, error) {
 		return nil, fmt.Errorf("cannot serve HTTP: %w; choose another address with --http, or none with --http ''", err)
 	}
 	mux := http.NewServeMux()
-	h := &httpServer{listener: l, mux: mux, routes: mux}
+	h := &httpServer{listener: l, mux: mux, routes: mux, hosts: n.host.HTTP.Hosts}
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", h.answerReady)
 	mux.Handle("GET /metrics", n.metrics.handler())
@@ -59,8 +60,8 @@ func (h *httpServer) onLoopback() bool { return httpserver.IsLoopback(h.listener
 // Why a node serves no clients. A probe has no login, so these name no address and no cluster.
 const (
 	startingReason = "the node is starting"
-	joiningReason  = "the node is looking for its cluster: check that the nodes of --join are running and have " +
-		"a metadata quorum; the node's log has details"
+	joiningReason  = "the node is looking for its cluster: check that the nodes of --join are running, listen " +
+		"on the network and have a metadata quorum; the node's log has details"
 	stoppingReason  = "the node is stopping"
 	unreachedReason = "the node reaches other nodes, but they do not reach it: check its advertised address, " +
 		"DNS and firewalls"
@@ -85,30 +86,34 @@ func (n *Node) startObstacle() string {
 }
 
 func (h *httpServer) answerReady(w http.ResponseWriter, r *http.Request) {
-	if !h.ready.Load() {
-		why := startingReason
-		if f := h.unready.Load(); f != nil {
-			why = (*f)()
-		}
+	switch why := h.whyUnready(r); {
+	case why == "":
+		fmt.Fprintln(w, "ready")
+	case h.hosts.Knows(r):
 		http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
-		return
+	default: // a probe may use any name, but the reason can name a topic
+		http.Error(w, "not ready", http.StatusServiceUnavailable)
+	}
+}
+
+// whyUnready returns "" if the node is ready.
+func (h *httpServer) whyUnready(r *http.Request) (why string) {
+	if !h.ready.Load() {
+		if f := h.unready.Load(); f != nil {
+			return (*f)()
+		}
+		return startingReason
 	}
 	if f := h.obstacle.Load(); f != nil {
-		if why := (*f)(); why != "" {
-			if h.routes != http.Handler(h.mux) {
-				why, _, _ = strings.Cut(why, ": ") // the details name a topic's file, and a probe has no login
-			}
-			http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
-			return
-		}
+		why = (*f)()
 	}
-	if r.URL.Query().Has("in-sync") {
-		if why := h.catchUp.obstacle(); why != "" {
-			http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
-			return
-		}
+	if h.routes != http.Handler(h.mux) {
+		why, _, _ = strings.Cut(why, ": ") // the details name a topic's file, and a probe has no login
 	}
-	fmt.Fprintln(w, "ready")
+	if why == "" && r.URL.Query().Has("in-sync") {
+		return h.catchUp.obstacle()
+	}
+	return why
 }
 
 // metadataHandler reports which metadata the node shows to clients. Nodes at the same offset must

@@ -5,11 +5,13 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"ottla/internal/console"
 	"ottla/internal/feature"
 	"ottla/internal/httpserver"
+	"ottla/internal/registry"
 )
 
 const consoleKey = "ottla.console"
@@ -59,7 +61,7 @@ func (n *Node) openConsole(context.Context) error {
 	cluster := consoleCluster{n.host, n.listeners}
 	o := console.Options{
 		Cluster: cluster, Endpoints: cluster.endpoints, Logins: n.listenerLogins(), Registry: external,
-		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: n.httpHosts(),
+		ReadOnly:        v.Bool("ottla.console.read.only"),
 		SessionLifetime: v.Millis("ottla.console.session.ms"), Node: n.id, Logger: n.Logger,
 	}
 	if g := n.http.guard; g != nil {
@@ -70,7 +72,7 @@ func (n *Node) openConsole(context.Context) error {
 	}
 	c := console.New(o)
 	n.host.OnClose(feature.Closing(c.Close))
-	n.http.console.Open(c, o.Hosts)
+	n.http.console.Open(c)
 	return nil
 }
 
@@ -89,35 +91,53 @@ func (n *Node) listenerLogins() map[string]console.ListenerLogin {
 	return logins
 }
 
-// httpHosts returns the names under which the node knows itself, and those that the operator has added.
-func (n *Node) httpHosts() (hosts []string) {
+// setHTTPHosts tells HTTP the node's names, and those that the operator has added. It runs before HTTP is served, and
+// again when the listeners' addresses are complete.
+func (n *Node) setHTTPHosts() {
+	hosts := slices.Clone(n.static().List("ottla.console.hosts"))
 	if name, err := os.Hostname(); err == nil { // without it, ottla.console.hosts has to list the name
 		hosts = append(hosts, name)
 	}
-	addresses := []string{n.HTTP}
-	for _, l := range n.listeners {
+	addresses := []string{n.HTTP, n.static().String(registry.AddressKey)}
+	for _, l := range n.addresses.Listeners {
 		addresses = append(addresses, l.Advertise, l.Listen)
+	}
+	for _, l := range n.listeners {
+		addresses = append(addresses, l.Advertise)
 	}
 	for _, address := range addresses {
 		if host, _, err := net.SplitHostPort(address); err == nil && host != "" {
 			hosts = append(hosts, host)
 		}
 	}
-	return append(hosts, n.static().List("ottla.console.hosts")...)
+	isOpen := func(a net.Addr) bool { return a != nil && !httpserver.IsLoopback(a) }
+	n.host.HTTP.Hosts.Set(hosts, isOpen(n.HTTPAddr()) || isOpen(n.RegistryAddr()))
 }
 
-// ServeHTTP gives the console and the gateways their requests, which they guard themselves, and the rest to routes.
+// ServeHTTP checks the host name of every request but a probe's.
 func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	route, isProbe := h.routeOf(r)
+	if isProbe || h.hosts.Admit(w, r, route.Policy) {
+		route.Handler(w, r)
+	}
+}
+
+// routeOf gives the console and the gateways their requests, which they guard themselves, and the rest to routes.
+func (h *httpServer) routeOf(r *http.Request) (route feature.Route, isProbe bool) {
 	for _, g := range h.gateways {
 		if g.Serves(r) {
-			g.Handler(w, r)
-			return
+			return g, false
 		}
 	}
-	if r.URL.Path != "/" && !strings.HasPrefix(r.URL.Path+"/", console.Prefix) {
-		h.routes.ServeHTTP(w, r)
-		return
+	if r.URL.Path == "/" || strings.HasPrefix(r.URL.Path+"/", console.Prefix) {
+		return feature.Route{Handler: h.serveConsole}, false // its login page needs no login
 	}
+	route.Handler = h.routes.ServeHTTP
+	route.Policy.Guard, _ = h.routes.(*httpserver.Guard)
+	return route, r.URL.Path == "/healthz" || r.URL.Path == "/readyz"
+}
+
+func (h *httpServer) serveConsole(w http.ResponseWriter, r *http.Request) {
 	switch c, status, cause := h.console.Service(); status {
 	case 0:
 		c.ServeHTTP(w, httpserver.WithTLSState(r))

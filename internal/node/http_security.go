@@ -23,23 +23,36 @@ const (
 func (n *Node) guardHTTP() {
 	h, v := n.http, n.static()
 	h.console.Off = n.consoleOff()
+	n.setHTTPHosts()
 	mode, exposed := v.String(httpSecurityKey), n.secured() && !h.onLoopback()
 	if mode == "off" && exposed {
 		n.Logger.Warn("the HTTP address serves everyone without a login, because "+httpSecurityKey+" is off",
 			"address", h.listener.Addr().String())
 	}
-	guarded := mode == "on" || mode != "off" && exposed
+	local := mode == "auto" && h.onLoopback() && n.hidesNamesFromLocalUsers()
+	guarded := mode == "on" || mode != "off" && exposed || local
 	consoleLogin := n.secured() && h.console.Off == ""
 	gatewayLogin := n.httpGuard != nil // from gatewayPolicy
 	if !guarded && !consoleLogin && !gatewayLogin {
 		return
 	}
 	h.guard = n.sharedGuard()
-	h.guard.Mux = h.mux
+	h.guard.Mux, h.guard.LocalRoutes = h.mux, local
 	h.listener = h.guard.Listen(h.listener)
 	if guarded {
 		h.routes = h.guard
 	}
+}
+
+// hidesNamesFromLocalUsers reports whether the node has users, and its Kafka listeners do not show the names of topics
+// and groups to everyone on its host.
+func (n *Node) hidesNamesFromLocalUsers() bool {
+	var hasUsers, hasAnonymous bool
+	for _, l := range n.addresses.Listeners {
+		hasUsers = hasUsers || l.Protocol.SASL() || namesUsersByCertificate(l.Route, n.Properties)
+		hasAnonymous = hasAnonymous || !l.Controller && l.AdmitsAnonymous(n.Properties)
+	}
+	return hasUsers && (!hasAnonymous || !n.trustsAnonymous())
 }
 
 // sharedGuard returns the one guard of the HTTP address and the registry's port.
@@ -58,7 +71,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 	}
 	users := &httpserver.Users{Logins: n.security.logins, Authorizer: n.host.Authorizer, Audit: n.host.Audit}
 	users.Starting = func() bool { return !n.gate.open.Load() }
-	guarded := n.http != nil && n.http.routes == n.httpGuard
+	guarded := n.http != nil && n.http.routes == n.httpGuard && !n.httpGuard.LocalRoutes // so it needs HTTPS
 	route, err := n.httpRoute()
 	if err != nil && guarded {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/feature"
 	"ottla/internal/queue/sqs"
+	"ottla/internal/queue/sqs/api"
 )
 
 // boundTo is a listener that only has an address.
@@ -69,11 +70,14 @@ func TestWhoReachesTheSQSAPI(t *testing.T) {
 		}
 		n := newNode(s)
 		n.http = &httpServer{listener: boundTo{ip: net.ParseIP(c.address)}}
-		n.queues.Route()
+		route := n.queues.Route()
 		h, r := &n.queues.Gateway, httptest.NewRequest(http.MethodPost, "http://localhost/", nil)
-		h.Open(new(sqs.Server), nil)
+		h.Open(new(sqs.Server))
 		c.change(r)
 		_, got := h.Admit(r)
+		if w := httptest.NewRecorder(); !n.host.HTTP.Hosts.Admit(w, r, route.Policy) {
+			got = api.AccessDenied.Errorf("%s", w.Body)
+		}
 		login := h.Guard != nil
 		if (got == nil) != (c.refusal == "") || got != nil && !strings.Contains(got.Message, c.refusal) ||
 			login != strings.Contains(c.settings, "security") {

@@ -23,7 +23,11 @@ type boundListener struct {
 // bindListeners opens every listener of the plan, and gives the node the addresses to register.
 func (n *Node) bindListeners(ctx context.Context) error {
 	brokerRate := new(pacer)
+	n.closed = n.closed && len(n.seeds.Addresses) == 0 // the data directory has seeds while a join is unfinished
 	for _, l := range n.addresses.Listeners {
+		if n.closed {
+			l.Listen = closedIPv4
+		}
 		socket, err := n.ListenFunc(ctx, "tcp", l.Listen)
 		switch {
 		case err != nil && l.Optional:
@@ -45,6 +49,9 @@ func (n *Node) bindListeners(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if n.closed {
+			l.Advertise = closedName
+		}
 		if err := n.self.AddListener(l, socket.Addr()); err != nil {
 			return err
 		}
@@ -53,6 +60,10 @@ func (n *Node) bindListeners(ctx context.Context) error {
 		}
 	}
 	n.Advertise = n.listeners[0].Advertise
+	n.setHTTPHosts()
+	if n.closed {
+		return n.listenOnIPv6(ctx)
+	}
 	return nil
 }
 
@@ -68,11 +79,17 @@ func (n *Node) startServing() {
 	if n.serving != nil {
 		return
 	}
-	for _, l := range n.listeners {
+	serve := func(l boundListener, socket net.Listener) {
 		options := n.security.listenerOptions(l.Route)
 		n.serving = append(n.serving, task.Start("listener "+l.Name, n.host.Failure, func(ctx context.Context) error {
-			return n.server.ServeListener(ctx, l.socket, options)
+			return n.server.ServeListener(ctx, socket, options)
 		}))
+	}
+	for _, l := range n.listeners {
+		serve(l, l.socket)
+	}
+	if n.ipv6 != nil {
+		serve(n.listeners[0], n.ipv6)
 	}
 }
 
@@ -84,6 +101,9 @@ func (n *Node) drain(ctx context.Context) error {
 	}
 	for _, l := range n.listeners {
 		_ = l.socket.Close() // a server that has run has closed it already
+	}
+	if n.ipv6 != nil {
+		_ = n.ipv6.Close() // likewise
 	}
 	for _, c := range n.host.Stoppers {
 		errs = append(errs, c(ctx))

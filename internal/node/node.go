@@ -18,6 +18,7 @@ import (
 	"ottla/internal/base/limits"
 	"ottla/internal/base/task"
 	"ottla/internal/feature"
+	"ottla/internal/httpserver"
 	"ottla/internal/node/vitals"
 	"ottla/log"
 	"ottla/protocol"
@@ -38,6 +39,7 @@ type Node struct {
 	http    *httpServer // nil without Config.HTTP
 
 	listeners []boundListener
+	ipv6      net.Listener // the second socket of a closed node, or nil
 	security  *security
 	server    *server.Server
 	gate      *gate
@@ -87,8 +89,9 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	began := time.Now()
 	n := newNode(s)
 	steps := append(n.settingsSteps(),
-		n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers, n.lookForRecovery,
-		n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startFeatures, n.openConsole)
+		n.watchKeyStores, n.listen, n.guardDestinations, n.discover, n.openStore, n.openComponents, n.openHandlers,
+		n.openForPeers, n.lookForRecovery, n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients,
+		n.startFeatures, n.openConsole)
 	if err := n.runSteps(ctx, steps); err != nil {
 		return nil, err
 	}
@@ -130,7 +133,7 @@ func newNode(s *settings) *Node {
 			Static: n.static, Settings: n.configs.values, SettingsIn: n.configs.valuesIn,
 			OutOfContact: n.metrics.controller.OutOfContact, CheckWrite: n.gate.checkWrite, Usage: n.metrics.usage,
 		},
-		HTTP: feature.HTTP{Hosts: n.httpHosts, Policy: n.gatewayPolicy, Listen: new(net.ListenConfig).Listen},
+		HTTP: feature.HTTP{Hosts: new(httpserver.Hosts), Policy: n.gatewayPolicy, Listen: new(net.ListenConfig).Listen},
 	}
 	n.registry.Host, n.tables.Host, n.queues.Host, n.mirrors.Host = n.host, n.host, n.host, n.host
 	n.rest.Host = n.host

@@ -475,7 +475,7 @@ func TestStalledDiskIsNotReady(t *testing.T) {
 	}{{"", 200}, {"the disk is stalled: fsync of x has taken 7s", 503}, {"", 200}} {
 		why = step.why
 		w := httptest.NewRecorder()
-		n.http.answerReady(w, httptest.NewRequest("GET", "/readyz", nil))
+		n.http.answerReady(w, httptest.NewRequest("GET", "http://localhost/readyz", nil))
 		if w.Code != step.code || !strings.Contains(w.Body.String(), step.why) {
 			t.Errorf("%q: %d %s", step.why, w.Code, w.Body)
 		}

@@ -35,7 +35,7 @@ func (p *pacer) charge() time.Duration {
 }
 
 // pacedListener enforces the connection rates of a listener and of its broker. As in Kafka, connections
-// beyond a rate wait in the kernel's backlog. One goroutine calls Accept.
+// beyond a rate wait in the kernel's backlog.
 type pacedListener struct {
 	net.Listener
 	own       pacer
@@ -48,9 +48,19 @@ func newPacedListener(l net.Listener, broker *pacer) *pacedListener {
 	return &pacedListener{Listener: l, broker: broker, closed: make(chan struct{})}
 }
 
-// Accept holds a connection back for at most a second for each listener that shares the rate.
-func (l *pacedListener) Accept() (net.Conn, error) {
-	nc, err := l.Listener.Accept()
+func (l *pacedListener) Accept() (net.Conn, error) { return l.acceptFrom(l.Listener) }
+
+// secondSocket is another address of a listener, and shares its rates.
+type secondSocket struct {
+	net.Listener
+	first *pacedListener
+}
+
+func (s secondSocket) Accept() (net.Conn, error) { return s.first.acceptFrom(s.Listener) }
+
+// acceptFrom holds a connection back for at most a second for each socket that shares the rate.
+func (l *pacedListener) acceptFrom(socket net.Listener) (net.Conn, error) {
+	nc, err := socket.Accept()
 	if err != nil {
 		return nil, err
 	}

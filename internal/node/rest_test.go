@@ -35,7 +35,6 @@ func (c storageTestCluster) serveREST(i int, n *Node) restClient {
 	synctest.Wait()
 	h, g, cluster := &n.host.HTTP, &rest.Gateway{Host: n.host}, consoleCluster{n.host, n.listeners}
 	h.Policy = func(bool, string) httpserver.Policy { return httpserver.Policy{Chosen: true, Anonymous: true} }
-	h.Hosts = func() []string { return nil }
 	server := &http.Server{Handler: http.HandlerFunc(g.Route().Handler)}
 	h.Addr, h.Server = l.Addr(), httpserver.New(server.Handler, n.registry.MaxConnections)
 	opened := g.Open(cluster.Seeds, cluster.dialAs)

@@ -39,7 +39,7 @@ func (q *Queues) Route() feature.Route {
 		h.Policy = q.HTTP.Policy(mode == "on", "The SQS API is off, because this node has no security and others "+
 			"may reach its HTTP address. To let all of them use and delete queues, set "+sqsKey+"=on.")
 	}
-	return feature.Route{Serves: sqs.IsRequest, Handler: h.ServeHTTP}
+	return feature.Route{Serves: sqs.IsRequest, Handler: h.ServeHTTP, Policy: h.Policy}
 }
 
 // admitSQSClients runs when the node admits Kafka clients.
@@ -72,7 +72,7 @@ func (q *Queues) admitSQSClients(context.Context) error {
 			"address", q.HTTP.Addr.String())
 	}
 	q.admitSQSPolls()
-	h.Open(sqs.New(o), q.HTTP.Hosts())
+	h.Open(sqs.New(o))
 	return nil
 }
 

@@ -27,9 +27,6 @@ func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, root string) {
 	switch user, status, cause := g.LogIn(w, r); status {
 	case 0:
 		service.ServeUser(w, r, root, user)
-	case http.StatusMisdirectedRequest:
-		Refuse(w, r, api.Errorf(api.Code(status), "The schema registry does not answer under this host name. "+
-			"Add the name to ottla.console.hosts."))
 	default:
 		Refuse(w, r, api.Errorf(api.Code(status), "Cannot log in to the schema registry: %s.", cause))
 	}

@@ -45,6 +45,7 @@ func (p *Parts) Route() feature.Route {
 	h.Policy = p.HTTP.Policy(mode == "on" || address != "", "The schema registry is off, because this node has no "+
 		"security and others may reach its HTTP address. To let all of them read and change schemas, set "+
 		modeKey+"=on or pass --registry.")
+	route.Policy = h.Policy
 	return route
 }
 
@@ -62,7 +63,11 @@ func (p *Parts) Listen(ctx context.Context) error {
 	if h.Guard != nil {
 		listener = h.Guard.Listen(listener)
 	}
-	atRoot := func(w http.ResponseWriter, r *http.Request) { h.Serve(w, r, "") }
+	atRoot := func(w http.ResponseWriter, r *http.Request) {
+		if p.HTTP.Hosts.Admit(w, r, h.Policy) {
+			h.Serve(w, r, "")
+		}
+	}
 	server := httpserver.New(http.HandlerFunc(atRoot), p.MaxConnections)
 	p.Run("registry", func(ctx context.Context) error { return httpserver.Run(ctx, server, listener) })
 	return nil
@@ -77,7 +82,7 @@ func (p *Parts) admitClients(context.Context) error {
 				"address", address.String())
 		}
 	}
-	h.Open(p.service, p.HTTP.Hosts())
+	h.Open(p.service)
 	return nil
 }
 

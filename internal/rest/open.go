@@ -57,7 +57,7 @@ func (g *Gateway) Route() feature.Route {
 		g.admission.Policy = g.HTTP.Policy(mode == "on", "The REST API is off, because this node has no security and "+
 			"others may reach its HTTP address. To let all of them read and write every topic, set "+modeKey+"=on.")
 	}
-	return feature.Route{Serves: feature.Under(prefix), Handler: g.serve}
+	return feature.Route{Serves: feature.Under(prefix), Handler: g.serve, Policy: g.admission.Policy}
 }
 
 // Open opens the API on a broker. No goroutine starts until it is used.
@@ -79,7 +79,7 @@ func (g *Gateway) Open(seeds func() []string, dial kafka.Dial) feature.Feature {
 			Connections: g.Budgets.SQSConnections(), Descriptors: g.Server,
 			Serves: feature.Under(prefix), Open: g.admission.Anonymous, HasKeys: g.used.Load,
 		})
-		g.admission.Open(s, g.HTTP.Hosts())
+		g.admission.Open(s)
 		return nil
 	}
 	return feature.Feature{Start: start, Drain: s.close}
@@ -109,12 +109,7 @@ func (g *Gateway) admit(r *request) error {
 	if httpserver.FromOtherOrigin(r.Request) {
 		return errorf(forbidden, "A page of another origin cannot use the REST API.")
 	}
-	switch status, cause := g.admission.ScreenForRecords(r.Request); status {
-	case 0:
-	case http.StatusMisdirectedRequest:
-		return errorf(code(status), "A node without security does not serve records under the host name %.255q. Use "+
-			"its IP address, or add the name to ottla.console.hosts.", (&url.URL{Host: r.Host}).Hostname())
-	default:
+	if status, cause := g.admission.Screen(r.Request); status != 0 {
 		return errorf(code(status), "%s", cause)
 	}
 	if err := r.logIn(); err != nil {

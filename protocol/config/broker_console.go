@@ -8,8 +8,9 @@ var consoleRows = []row{
 	{"ottla.console.read.only", Boolean, "false", ReadOnly, applied, nil,
 		"Makes this node's console refuse every change, whatever the user's ACLs allow."},
 	{"ottla.console.hosts", List, "", ReadOnly, applied, nil,
-		"Further host names under which browsers may open the console, such as kafka.example.com or *.example.com. " +
-			"IP addresses, localhost, the machine's name and the advertised hosts are always accepted."},
+		"Further host names under which the console and the HTTP routes without a login answer, such as " +
+			"kafka.example.com, *.example.com or * for all. IP addresses, localhost, the machine's name and the " +
+			"advertised hosts are always accepted."},
 	{"ottla.console.registry.url", Password, null, ReadOnly, applied, nil,
 		"The URL of an external schema registry that the console uses instead of the cluster's. USER:PASSWORD@ " +
 			"before the host logs in. The cluster's ACLs decide what each user may do there."},

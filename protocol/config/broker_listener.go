@@ -3,7 +3,11 @@ package config
 // Connections, requests and their limits.
 var listenerRows = []row{
 	{"listeners", List, "PLAINTEXT://:9092", PerBroker, applied, filled,
-		"Addresses to listen on, as NAME://HOST:PORT; an empty host is all interfaces."},
+		"Addresses to listen on, as NAME://HOST:PORT; an empty host is all interfaces. A node that is given no " +
+			"address, listener or cluster listens only on loopback."},
+	{"ottla.listen.all.interfaces", Boolean, "false", ReadOnly, applied, nil,
+		"Makes a node that is given no address, listener or cluster listen on all interfaces. The image sets it, " +
+			"and so does an upgrade of the deb or rpm from 1.0 or earlier."},
 	{"advertised.listeners", List, null, ReadOnly, applied, filled,
 		"Addresses that clients are told to connect to, as NAME://HOST:PORT. If it is not set, they are derived " +
 			"from listeners."},

@@ -65,7 +65,8 @@ var securityRows = []row{
 			"changes."},
 	{"ottla.http.security", String, "auto", ReadOnly, applied, oneOf("auto", "on", "off"),
 		"Whether HTTP routes other than /healthz and /readyz need HTTPS and a login. With 'auto' they do if the " +
-			"node has TLS, SASL or an authorizer and the HTTP address is not a loopback address."},
+			"node has TLS, SASL or an authorizer and the HTTP address is not a loopback address. On " +
+			"loopback they need a login, without HTTPS, if Kafka clients need one too or have ACLs."},
 	{"ottla.http.tls.listener.name", String, "", ReadOnly, applied, nil,
 		"Listener whose key store, trust store and principal rules HTTPS uses. Empty means the first with TLS."},
 	{"ottla.http.plaintext.login", Boolean, "false", ReadOnly, applied, nil,

@@ -14,10 +14,18 @@ const PushTopic = "ottla.push.topic"
 // PushAllow is the broker config that lists the allowed destinations.
 const PushAllow = "ottla.push.allow"
 
-var pushBrokerRows = []row{
+// MirrorAllow is the broker config that lists the allowed sources of mirrors.
+const MirrorAllow = "ottla.mirror.allow"
+
+var destinationRows = []row{
+	{MirrorAllow, List, "", ReadOnly, applied, parsedBy(endpoint.ParseAllowList),
+		"The brokers and token endpoints of mirrors' sources: host names, IP addresses and CIDR ranges, each with " +
+			"an optional port. If it is set, mirrors connect to no other broker. A node that is open to the network " +
+			"needs it for a mirror that a client without a login creates."},
 	{PushAllow, List, "", ClusterWide, applied, parsedBy(endpoint.ParseAllowList),
 		"Destinations that queues may push to: IP addresses, CIDR ranges and host names, each with an optional " +
-			"port. A loopback, private or link-local address must be listed itself, or by its range."},
+			"port. A loopback, private or link-local address must be listed itself, or by its range. On a node " +
+			"that is open to the network, a client without a login cannot add to it."},
 }
 
 var pushGroupRows = []groupRow{

@@ -76,7 +76,7 @@ func brokerTables() []*Definition {
 	for _, rows := range [][]row{
 		nodeRows, listenerRows, logRows, cleanerRows, replicationRows, quorumRows, groupRows, newGroupRows, shareRows, transactionRows,
 		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows,
-		metricsRows, rebuildRows, recoveryRows, splitRows, pushBrokerRows,
+		metricsRows, rebuildRows, recoveryRows, splitRows, destinationRows,
 		aclRows, memoryRows,
 		consoleRows, sqsBrokerRows, restRows, storageRows, undoRows, registryRows, icebergRows,
 	} {

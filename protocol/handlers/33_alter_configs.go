@@ -38,6 +38,9 @@ func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 		if err := r.checkOperatorReplacement(key(in), changes); err != nil {
 			return err
 		}
+		if err := r.checkDestinations(key(in), changes); err != nil {
+			return err
+		}
 		if err := r.checkTableChanges(key(in), changes); err != nil {
 			return err
 		}

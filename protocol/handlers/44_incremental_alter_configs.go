@@ -51,6 +51,9 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 				return err
 			}
 		}
+		if err := r.checkDestinations(key(in), changes); err != nil {
+			return err
+		}
 		if err := r.checkTableChanges(key(in), changes); err != nil {
 			return err
 		}
@@ -100,12 +103,7 @@ func (r *request) alterable(in configResource, twice bool) error {
 		return err
 	}
 	switch in.of {
-	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeClientMetrics:
-		return nil
-	case kmsg.ConfigResourceTypeGroupConfig:
-		if r.loginIsDeleted() { // the user would own the configs
-			return protocol.Errorf(kerr.GroupAuthorizationFailed, "The connection's user or token has been deleted.")
-		}
+	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig:
 		return nil
 	case kmsg.ConfigResourceTypeBroker:
 		return r.configuresItself(in.name)

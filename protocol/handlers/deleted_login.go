@@ -1,17 +1,23 @@
 package handlers
 
-import "ottla/protocol/sasl"
+import (
+	"errors"
 
-// loginIsDeleted reports whether the SCRAM user or the delegation token with which the client logged in is gone. As
-// in Kafka, its connection stays open. But it must not set up anything that would act for the user afterwards.
-func (r *request) loginIsDeleted() bool {
-	login, img := LoginOf(r.call.Conn), r.Controller.Image()
-	switch {
-	case login == nil || login.StoredAs == "" || r.call.Conn.ActsAsUser() || isNode(r.call):
+	"ottla/protocol/sasl"
+)
+
+var errLoginDeleted = errors.New("the connection's user or delegation token has been deleted")
+
+// loginIsDeleted reports whether the SCRAM user or the delegation token with which a client has logged in is gone.
+// Kafka goes on serving such a connection.
+func (h *Handlers) loginIsDeleted(login *sasl.Identity) bool {
+	if login == nil || login.StoredAs == "" || h.Controller == nil {
 		return false
-	case login.Delegated:
+	}
+	img := h.Controller.Image()
+	if login.Delegated {
 		return img.DelegationToken(login.StoredAs) == nil
 	}
-	return img.ScramCredential(login.StoredAs, int8(sasl.SHA256)) == nil &&
-		img.ScramCredential(login.StoredAs, int8(sasl.SHA512)) == nil
+	return img.ScramCredential(login.StoredAs, int8(sasl.SHA512)) == nil &&
+		img.ScramCredential(login.StoredAs, int8(sasl.SHA256)) == nil
 }

@@ -61,9 +61,13 @@ func (h *Handlers) passLoginGate(c *server.Call) bool {
 		session = logins.NewSession(remoteAddrPort(c.Conn))
 		c.Conn.SetSession(session)
 	}
-	switch {
-	case session.Active(c.Received), isLoginStep(c):
+	switch active := session.Active(c.Received); {
+	case isLoginStep(c):
 	case isNode(c): // it logged in before its handshake, and does not re-authenticate
+	case active && h.loginIsDeleted(session.Identity()):
+		c.Close(errLoginDeleted)
+		return false
+	case active:
 	case c.Key == peer.KeyHello && session.Valid(c.Received):
 	case c.Key == keyAPIVersions && session.AllowVersions():
 	default:

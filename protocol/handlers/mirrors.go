@@ -34,6 +34,9 @@ func askMirrors(c *privateCall, req mirror.Request) (any, error) {
 			}
 		}
 	}
+	if err := c.checkMirrorSource(req); err != nil {
+		return nil, err
+	}
 	audited := c.audited
 	return answerLater(c, maxWait, func(done func(mirror.Response, error)) {
 		c.Mirrors.Ask(req, func(answer mirror.Response, err error) {

@@ -25,6 +25,8 @@ type Nodes struct {
 	Admit func(c *server.Conn, caller peer.Identity) error
 	// Secured says that the node has TLS, SASL or an authorizer. No console may then act as the anonymous user.
 	Secured bool
+	// OpenToAnyone reports whether other hosts can administer the node without a login. Nil: they cannot.
+	OpenToAnyone func() bool
 	// Raft takes the body of one KeyRaft call, which is valid until it returns; it must not block. An error closes the connection. Nil: this node has no part in a quorum.
 	Raft func(from protocol.Node, body []byte) error
 	// Joiner nil: this node gives no node ids.

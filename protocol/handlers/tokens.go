@@ -14,10 +14,10 @@ func onUser(op protocol.Operation) rule  { return rule{op: op, on: protocol.Reso
 func onToken(op protocol.Operation) rule { return rule{op: op, on: protocol.ResourceDelegationToken} }
 
 // mayUseTokens tells whether the connection may make requests about delegation tokens: its client
-// must have proved who it is, by SASL or a certificate, not with a token, and not as a deleted user.
+// must have proved who it is, by SASL or a certificate, and not with a token.
 func (r *request) mayUseTokens() bool {
 	if login := LoginOf(r.call.Conn); login != nil {
-		return !login.Delegated && !r.loginIsDeleted()
+		return !login.Delegated
 	}
 	return r.call.Conn.Encrypted() && r.principal() != protocol.Anonymous
 }

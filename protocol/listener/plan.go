@@ -9,7 +9,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// DefaultAddress is where a node listens that is told nothing else.
+// DefaultAddress is where a node listens that is open to the network, and is told no address.
 const DefaultAddress = ":9092"
 
 // Options is what decides a node's listeners.

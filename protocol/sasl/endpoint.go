@@ -110,6 +110,8 @@ func checkRedirect(next *http.Request, before []*http.Request) error {
 		return errors.New("too many redirects")
 	case before[0].URL.Scheme == "https" && next.URL.Scheme != "https":
 		return errors.New("refusing a redirect from https to http")
+	case before[0].Method == http.MethodPost && next.URL.Host != before[0].URL.Host: // no allow list has seen that host
+		return errors.New("refusing a redirect to another host: configure that host as the token endpoint")
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// AllowList is a parsed ottla.push.allow. The empty list allows nothing.
+// AllowList is a parsed ottla.push.allow or ottla.mirror.allow. The empty list allows nothing.
 type AllowList []entry
 
 // entry has either a name or a range.
@@ -70,6 +70,17 @@ func (e entry) names(host string) bool {
 // Names reports whether the list has a host by its name.
 func (l AllowList) Names(host string, port uint16) bool {
 	return slices.ContainsFunc(l, func(e entry) bool { return e.hasPort(port) && e.names(host) })
+}
+
+// Lists reports whether the list has a HOST:PORT as it is written: a name by its name, whatever that resolves to, and
+// an IP address by the rule of Allows.
+func (l AllowList) Lists(address string) bool {
+	if to, err := netip.ParseAddrPort(address); err == nil {
+		return l.Allows("", to)
+	}
+	host, portText, splitErr := net.SplitHostPort(address)
+	port, portErr := ParsePort(portText)
+	return splitErr == nil && portErr == nil && l.Names(host, port)
 }
 
 // MayAllow reports whether some address of a host name could be allowed, so that it is worth resolving.

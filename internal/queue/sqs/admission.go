@@ -27,7 +27,7 @@ func (g *Gateway) Admit(r *http.Request) (*Server, *api.Error) {
 	}
 	server, status, cause := g.Service()
 	if status == 0 {
-		status, cause = g.ScreenForRecords(r)
+		status, cause = g.Screen(r)
 	}
 	switch status {
 	case 0:
@@ -37,8 +37,6 @@ func (g *Gateway) Admit(r *http.Request) (*Server, *api.Error) {
 	case http.StatusForbidden:
 		return nil, api.InvalidSecurity.Errorf("This node needs HTTPS, because a signed request can be read and " +
 			"replayed. Use an https:// endpoint, or set ottla.http.plaintext.login=true.")
-	case http.StatusMisdirectedRequest:
-		cause = "The SQS API does not answer under this host name. Add the name to ottla.console.hosts."
 	}
 	return nil, api.AccessDenied.Errorf("%s", cause)
 }

@@ -51,7 +51,7 @@ func addListeners(all Values, static map[string]string, listeners []listener.Lis
 			return cmp.Or(strings.TrimSpace(value), config.Lookup(config.Broker, name).Default)
 		}
 		clientAuth := strings.ToLower(setting("ssl.client.auth"))
-		anonymous = anonymous || !l.Protocol.SASL() && (!l.Protocol.TLS() || clientAuth != "required")
+		anonymous = anonymous || l.AdmitsAnonymous(static)
 		unencrypted = unencrypted || !l.Protocol.TLS()
 		if l.Protocol == listener.SSL && clientAuth != "none" {
 			rules = append(rules, setting(mappingRules))

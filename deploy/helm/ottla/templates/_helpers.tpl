@@ -73,7 +73,8 @@ inter.broker.listener.name=INTERNAL
 ottla.console={{ .Values.console.mode }}
 ottla.console.read.only={{ .Values.console.readOnly }}
 {{- $ingress := (.Values.console.ingress).host }}
-ottla.console.hosts={{ concat .Values.console.hosts (list (include "ottla.service" .) $ingress) | compact | join "," }}
+{{- $services := list (include "ottla.service" .) (printf "%s.%s" (include "ottla.name" .) .Release.Namespace) }}
+ottla.console.hosts={{ concat .Values.console.hosts $services (list $ingress) | compact | join "," }}
 {{- $httpLogins := or $ingress (and (.Values.monitoring).enabled (.Values.monitoring).secret) }}
 {{- if and $httpLogins .Values.sasl.secret (not .Values.tls.secret) }}
 ottla.http.plaintext.login=true
