@@ -37,7 +37,10 @@ func (r *request) foreseeRefusal(t *image.Topic, records []*kafka.Record) (found
 	rules := r.rulesOf(t)
 	for _, record := range records {
 		record.Err = rules.refusal(record)
-		found = found || record.Err != nil
+		if record.Err != nil {
+			found = true
+			r.logRefusal(int64(rules.builder.Size()), record.Err)
+		}
 	}
 	return found
 }
