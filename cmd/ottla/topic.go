@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/protocol"
@@ -263,7 +265,15 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 		}
 	}
 	addMirrorColumns(&t, mirroradmin.MirroredAmong(ctx, cl, names))
-	return t, cannot("list offsets", cmp.Or(startsErr, endsErr), "")
+	err = cannot("list offsets", cmp.Or(startsErr, endsErr), "")
+	if err != nil && slices.Contains(slices.Collect(maps.Values(leaders)), -1) {
+		// A user who may not describe the cluster gets no explanation, and err says where to find it.
+		offline, _ := clusteradmin.ExplainOffline(ctx, cl, names...)
+		for _, f := range offline {
+			err = errors.Join(err, errors.New(f.Message))
+		}
+	}
+	return t, err
 }
 
 func disklessCells(p *storageadmin.TieredPartition) []any {

@@ -150,6 +150,8 @@ var jargon = [][2]string{
 	{`(dial|read|write) (tcp|pipe)( \S+)?: ((connect|read|write): )?`, ""},
 	{`connection refused`, "nothing listens at that address"},
 	{` \(context deadline exceeded\)`, ""},
+	{`There is no leader for this topic-partition as we are in the middle of a leadership election\.?`,
+		advice[kerr.LeaderNotAvailable]}, // an offline partition may have nobody to elect
 	{`context deadline exceeded|i/o timeout|context canceled|client closed`, noAnswerInTime},
 	{`connection reset by peer|use of closed network connection|` +
 		`broker closed the connection immediately[^;]*|the broker connection has died[^;]*`, "the connection was closed"},

@@ -45,14 +45,17 @@ type Partition struct {
 	Leader        int32 // -1: none
 	Replicas, ISR []int32
 	Adding        []int32 // by a reassignment
-	// LostOn are the live brokers that lack the log directory with the only complete copy.
+	// Eligible are the replicas that the controller can elect without loss, if there is no leader: the ISR, or without
+	// one the ELR. Those whose log directory is gone are left out.
+	Eligible []int32
+	// LostOn are the brokers that lack the log directory with the only complete copy.
 	LostOn []int32
 }
 
 // Findings returns what is wrong with the cluster, or in progress.
 func (c *Cluster) Findings(now time.Time) []finding.Raised {
 	found := slices.Concat(
-		c.secondClusters(), c.oldNodes(), c.offlinePartitions(), c.steppedAside(now), c.downBrokers(),
+		c.secondClusters(), c.oldNodes(), c.OfflinePartitions(), c.steppedAside(now), c.downBrokers(),
 		c.SilentVoters(), c.Quorum.findings(), c.outOfSyncReplicas(), c.drainedBrokers(), c.leftoverMarks(),
 		c.restoringTopics(), c.slowBrokers(), c.pendingUpgrade(),
 	)
@@ -91,7 +94,8 @@ func (c *Cluster) countReplicasOn(id int32) (n int) {
 	return n
 }
 
-func (c *Cluster) offlinePartitions() (found []finding.Raised) {
+// OfflinePartitions reports the partitions without a leader, each with what brings it back.
+func (c *Cluster) OfflinePartitions() (found []finding.Raised) {
 	for i := range c.Partitions {
 		if p := &c.Partitions[i]; p.Leader < 0 {
 			found = append(found, c.offline(p).On(p.String()))
@@ -106,30 +110,42 @@ func (c *Cluster) offline(p *Partition) finding.Raised {
 		if len(p.LostOn) == 1 {
 			node = p.LostOn[0]
 		}
+		otherwise := "go on without it"
+		if !slices.ContainsFunc(p.LostOn, c.isLive) {
+			otherwise = "start it without that directory and go on"
+		}
 		return finding.Unavailable.At(node, "%s is offline: its only complete copy is in a log directory that %s no "+
 			"longer has, because the disk was replaced or has failed", p, phrase.AnyOfNodes(p.LostOn)).
-			Advise("Start the node on that directory, or go on without it with `ottla topic accept-loss %s`, which "+
-				"first lists what would be lost. A tiered or diskless topic keeps what the object store has", p.Topic)
-	}
-	candidates := p.ISR
-	if len(candidates) == 0 {
-		candidates = p.Replicas
+			Advise("Start the node on that directory, or %s with `ottla topic accept-loss %s`, which first lists what "+
+				"would be lost. A tiered or diskless topic keeps what the object store has", otherwise, p.Topic)
 	}
 	f := finding.Unavailable.At(finding.NoNode, "%s is offline: it has no leader, so it cannot be written or read", p)
+	switch {
+	case len(p.Eligible) == 0:
+		return f.Advise("No replica is known to have all its records, so none gets elected by itself%s",
+			cmp.Or(c.offlineSinceRecovery(p), ". To go on with one that may lack records, start it and run "+
+				"kafka-leader-election.sh --election-type unclean for the partition"))
+	case slices.ContainsFunc(p.Eligible, c.isLive):
+		live := slices.DeleteFunc(slices.Clone(p.Eligible), func(id int32) bool { return !c.isLive(id) })
+		return f.Advise("All its records are on %s, which is running. If that lasts, check that the node is not "+
+			"stopping, and has the listener that this client uses", phrase.AnyOfNodes(live))
+	}
 	otherwise := cmp.Or(c.offlineSinceRecovery(p), c.offlineSinceRemoval(p))
-	return f.Advise("%s, on %s%s", f.Advice, phrase.AnyOfNodes(candidates), otherwise)
+	if otherwise == "" && len(p.Eligible) < len(p.Replicas) {
+		otherwise = ". Its other replicas may lack records, so they cannot lead"
+	}
+	return f.Advise("%s, on %s%s", f.Advice, phrase.AnyOfNodes(p.Eligible), otherwise)
 }
 
 // offlineSinceRemoval returns the advice for a partition that waits only for removed nodes, which a decommission can
 // leave while the topic is offline in the trash. For any other partition it returns "".
 func (c *Cluster) offlineSinceRemoval(p *Partition) string {
-	absent := slices.DeleteFunc(slices.Clone(p.Replicas), c.isLive)
 	isRegistered := func(id int32) bool { return c.broker(id) != nil }
-	if len(absent) == 0 || slices.ContainsFunc(absent, isRegistered) {
+	if slices.ContainsFunc(p.Eligible, isRegistered) {
 		return ""
 	}
 	return fmt.Sprintf(". It waits for nodes that were removed. If their disks are gone, start an empty node under "+
-		"each of the ids %v, and health names the next step", absent)
+		"each of the ids %v, and health names the next step", p.Eligible)
 }
 
 // downBrokers reports fenced brokers, and unregistered ones that are still assigned replicas.

@@ -22,9 +22,13 @@ func (c *Cluster) rejoinCommand() string {
 	return "`ottla cluster recover --data DIR --join HOST:PORT --cluster-id " + c.ID + "`"
 }
 
-// offlineSinceRecovery continues the finding about an offline partition that has replicas on lost nodes.
+// offlineSinceRecovery continues the finding about an offline partition that waits for lost nodes.
 func (c *Cluster) offlineSinceRecovery(p *Partition) string {
-	if !slices.ContainsFunc(p.Replicas, c.lostInRecovery) {
+	awaited := p.Eligible
+	if len(awaited) == 0 {
+		awaited = p.Replicas
+	}
+	if !slices.ContainsFunc(awaited, c.lostInRecovery) {
 		return ""
 	}
 	live := slices.ContainsFunc(p.Replicas, c.isLive)

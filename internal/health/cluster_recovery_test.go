@@ -23,17 +23,16 @@ func TestAPartitionThatWaitsOnlyForRemovedNodesGetsAdvice(t *testing.T) {
 	const live, down, removed = 1, 2, 3
 	l := &Cluster{Brokers: []Broker{{ID: live, Live: true}, {ID: down}}}
 	for _, test := range []struct {
-		replicas []int32
+		eligible []int32
 		want     bool
 	}{
 		{[]int32{removed}, true},
-		{[]int32{live, removed}, true},
 		{[]int32{down, removed}, false},
 		{[]int32{live}, false},
 	} {
-		got := l.offlineSinceRemoval(&Partition{Replicas: test.replicas})
+		got := l.offlineSinceRemoval(&Partition{Replicas: []int32{live, down, removed}, Eligible: test.eligible})
 		if (got != "") != test.want || (test.want && !strings.Contains(got, "ids [3]")) {
-			t.Errorf("the advice for %v is %q", test.replicas, got)
+			t.Errorf("the advice for %v is %q", test.eligible, got)
 		}
 	}
 }

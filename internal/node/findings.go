@@ -177,7 +177,7 @@ func clusterOf(img *image.Image) *health.Cluster {
 	return c
 }
 
-// partitionOf leaves out LostOn, which changes only the message.
+// partitionOf leaves out Eligible and LostOn, which change only the message.
 func partitionOf(tp protocol.TopicPartition, p *image.Partition) health.Partition {
 	numbers := func(ids []protocol.BrokerID) (all []int32) {
 		for _, id := range ids {

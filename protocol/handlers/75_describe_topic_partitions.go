@@ -131,6 +131,9 @@ func (r *request) describeTopic(img *image.Image, t *image.Topic, first, end int
 		p.ISR = withDirectory(img, state, state.ISR)
 		p.EligibleLeaderReplicas = withDirectory(img, state, state.ELR)
 		p.LastKnownELR = withDirectory(img, state, state.LastKnownELR)
+		if lost := state.LostWith(img); lost != protocol.NoBroker {
+			p.LastKnownELR = []int32{int32(lost)} // it was eligible until it lost its log directory
+		}
 		d.Partitions = append(d.Partitions, p)
 	}
 	return d

@@ -116,7 +116,7 @@ func (l *layout) forHealth() *health.Cluster {
 	for _, p := range l.partitions {
 		c.Partitions = append(c.Partitions, health.Partition{
 			TopicPartition: p.TopicPartition, Leader: p.leader, Replicas: p.replicas, ISR: p.isr,
-			Adding: p.adding, LostOn: p.lostOn,
+			Adding: p.adding, Eligible: p.eligible, LostOn: p.lastCopyOn,
 		})
 	}
 	return c

@@ -63,7 +63,10 @@ type partitionState struct {
 	size, rate       int64   // bytes and bytes per second, as rounded for balancing; set by readLogDirs
 
 	offline []int32 // replicas whose broker is down or lacks their log directory
-	lostOn  []int32 // set by readLost
+
+	// readLost sets these for a partition without a leader. See health.Partition for eligible and lastCopyOn.
+	eligible, lastCopyOn []int32
+	lostOn               []int32 // the live brokers that lack their log directory, if no replica is eligible
 
 	arrived []protocol.BrokerID // the replicas that the running Balance has moved
 }

@@ -10,17 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/meta/finding"
 	"ottla/protocol"
 )
 
-// readLost finds the offline partitions whose only complete copy is in a log directory that a live
-// broker no longer has. Such a broker's replica is listed as offline, and no replica as eligible.
+// readLost finds out which replicas each offline partition waits for.
 func (l *layout) readLost(ctx context.Context, r kmsg.Requestor) error {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	for i := range l.partitions {
 		p := &l.partitions[i]
 		listed := len(req.Topics) > 0 && req.Topics[len(req.Topics)-1].Topic == p.Topic
-		if p.leader < 0 && !listed && slices.ContainsFunc(p.offline, l.isLive) {
+		p.eligible = p.isr
+		if p.leader < 0 && len(p.isr) == 0 && !listed {
 			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: p.Topic})
 		}
 	}
@@ -32,8 +33,8 @@ func (l *layout) readLost(ctx context.Context, r kmsg.Requestor) error {
 		for _, t := range resp.Topics {
 			for _, state := range t.Partitions {
 				p := l.partition(protocol.TopicPartition{Topic: *t.Topic, Partition: state.Partition})
-				if p != nil && state.LeaderID < 0 && len(state.ISR)+len(state.EligibleLeaderReplicas) == 0 {
-					p.lostOn = slices.DeleteFunc(state.OfflineReplicas, func(id int32) bool { return !l.isLive(id) })
+				if p != nil && p.leader < 0 {
+					l.noteEligible(p, &state)
 				}
 			}
 		}
@@ -46,17 +47,58 @@ func (l *layout) readLost(ctx context.Context, r kmsg.Requestor) error {
 	return nil
 }
 
-// findLosses lists the lost partitions of a topic.
-func findLosses(ctx context.Context, r kmsg.Requestor, topic string) (losses []Loss, _ error) {
+// noteEligible follows the controller's election, which takes a leader from the ISR, or without one from the ELR.
+// Neither lists a replica whose log directory is gone. If that was the last one, it is offline and in the last known
+// ELR. Brokers of release 1.0 and earlier list it only as offline.
+func (l *layout) noteEligible(p *partitionState, state *kmsg.DescribeTopicPartitionsResponseTopicPartition) {
+	p.eligible = state.ISR
+	if len(p.eligible) == 0 {
+		p.eligible = state.EligibleLeaderReplicas
+	}
+	if len(p.eligible) > 0 {
+		return
+	}
+	for _, id := range state.OfflineReplicas {
+		if l.isLive(id) {
+			p.lostOn = append(p.lostOn, id)
+		}
+		if slices.Contains(state.LastKnownELR, id) {
+			p.lastCopyOn = append(p.lastCopyOn, id)
+		}
+	}
+	if len(p.lastCopyOn) == 0 {
+		p.lastCopyOn = p.lostOn
+	}
+}
+
+// ExplainOffline returns what health says about the offline partitions of some topics.
+func ExplainOffline(ctx context.Context, r kmsg.Requestor, topics ...string) ([]finding.Finding, error) {
+	l, err := readLostLayout(ctx, r, topics...)
+	if err != nil {
+		return nil, err
+	}
+	return finding.List(l.forHealth().OfflinePartitions(), ""), nil
+}
+
+// readLostLayout is readLayout and readLost for some topics.
+func readLostLayout(ctx context.Context, r kmsg.Requestor, topics ...string) (*layout, error) {
 	l, err := readLayout(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	l.partitions = slices.DeleteFunc(l.partitions, func(p partitionState) bool { return p.Topic != topic })
+	l.partitions = slices.DeleteFunc(l.partitions, func(p partitionState) bool {
+		return !slices.Contains(topics, p.Topic)
+	})
 	if len(l.partitions) == 0 {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	if err := l.readLost(ctx, r); err != nil {
+	return l, l.readLost(ctx, r)
+}
+
+// findLosses lists the lost partitions of a topic.
+func findLosses(ctx context.Context, r kmsg.Requestor, topic string) (losses []Loss, _ error) {
+	l, err := readLostLayout(ctx, r, topic)
+	if err != nil {
 		return nil, err
 	}
 	for i := range l.partitions {

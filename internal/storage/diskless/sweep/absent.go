@@ -40,7 +40,8 @@ func (a absences) check(img *image.Image, p partition, id protocol.BrokerID) (sk
 	down := fmt.Sprintf("broker %d may need them: it is down", id)
 	switch left := absenceGrace - time.Since(a[id].since); {
 	case p.Leader == protocol.NoBroker:
-		return false, fmt.Errorf("%s has no leader; start one of its replicas, or delete the topic with --purge", p.name)
+		return false, fmt.Errorf("%s has no leader; bring it back as `ottla cluster health` says, or delete the "+
+			"topic with --purge", p.name)
 	case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
 		return false, fmt.Errorf("%s, and may lead %s while too few replicas are in sync; start it, or run "+
 			"`ottla config set topic/%s min.insync.replicas=%d`", down, p.name, p.name.Topic, len(p.ISR))
