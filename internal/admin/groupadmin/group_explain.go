@@ -174,7 +174,7 @@ func ExplainGroupHTTP(ctx context.Context, address, group string) (*handlers.Gro
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("reading the response of %s: %w", address, err)
-	case resp.StatusCode == http.StatusMisdirectedRequest:
+	case resp.StatusCode == http.StatusMisdirectedRequest && !strings.Contains(string(body), "ottla.console.hosts"):
 		return nil, fmt.Errorf("the node at %s is not the coordinator of group %s", address, group)
 	case resp.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("%s answered %s: %.200q", address, resp.Status, strings.TrimSpace(string(body)))
