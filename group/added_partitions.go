@@ -110,6 +110,13 @@ func (s *Shard) scheduleRecount(group string) {
 	}
 }
 
+// startsEpoch reports whether a record type has the generation of a classic group, or the epoch of a consumer or
+// streams group. Every change of the subscribed topics writes one, unlike the many other steps of a rebalance.
+func startsEpoch(recordType int16) bool {
+	const consumerGroupKey, streamsGroupKey = 3, 17
+	return recordType == groupKey || recordType == consumerGroupKey || recordType == streamsGroupKey
+}
+
 // noteOffset is called for every offset record. The id is zero for a tombstone.
 func (s *Shard) noteOffset(group string, id protocol.TopicID) {
 	if _, counted := s.counts.get(group, id); !counted {

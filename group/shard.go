@@ -110,7 +110,9 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 		case err == nil:
 			s.applied(t, group, r.Value == nil)
 			s.noteChange(t, group)
-			s.scheduleRecount(group)
+			if startsEpoch(recordType) {
+				s.scheduleRecount(group)
+			}
 			s.ledger.apply(r)
 		case s.loadedAt.IsZero() && !s.isClassic(t):
 			s.skip(at, recordType, err.Error()) // for example a newer Kafka's version of the value
