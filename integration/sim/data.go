@@ -108,6 +108,7 @@ func (d *data) create(t *topic) {
 	img := s.judge.images[s.judge.end()]
 	if found := img.Topic(t.name); found != nil {
 		t.id = found.ID
+		s.after(growsAfter, func() { d.grow(t) })
 		return
 	}
 	if t.deleted {
@@ -117,7 +118,7 @@ func (d *data) create(t *topic) {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Version = 7
 		k := kmsg.NewCreateTopicsRequestTopic()
-		k.Topic, k.NumPartitions, k.ReplicationFactor = t.name, int32(t.partitions), int16(d.plan.replicas)
+		k.Topic, k.NumPartitions, k.ReplicationFactor = t.name, d.initialPartitions(t), int16(d.plan.replicas)
 		k.Configs = []kmsg.CreateTopicsRequestTopicConfig{property("ottla.durability", t.durability())}
 		if t.minInSync != image.DefaultMinISR {
 			k.Configs = append(k.Configs, property(image.MinISRConfig, strconv.Itoa(t.minInSync)))
