@@ -226,13 +226,12 @@ func TestStartRefuses(t *testing.T) {
 	orphaned := t.TempDir() // partitions without a quorum
 	mustClose(t, mustStart(t, Config{Data: orphaned}))
 	if err := errors.Join(os.RemoveAll(filepath.Join(orphaned, QuorumDir)),
-		os.RemoveAll(filepath.Join(orphaned, "__cluster_metadata-0")), os.Mkdir(filepath.Join(orphaned, "events-0"),
-			0o700)); err != nil {
+		os.RemoveAll(filepath.Join(orphaned, "__cluster_metadata-0")), writePartition(orphaned)); err != nil {
 		t.Fatal(err)
 	}
 	holding := t.TempDir() // partitions, as brokers have them
 	mustClose(t, mustStart(t, Config{Data: holding}))
-	if err := os.Mkdir(filepath.Join(holding, "events-0"), 0o700); err != nil {
+	if err := writePartition(holding); err != nil {
 		t.Fatal(err)
 	}
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
