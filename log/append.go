@@ -185,13 +185,18 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	base := protocol.Offset(l.end.Load())
 	batch.Place(records, base, o.Epoch)
 	h.BaseOffset, h.LeaderEpoch = base, o.Epoch
-	active, err := l.room(int64(len(records)), h, c, now)
+	active, err := l.room(int64(len(records)), h, c, now, now)
 	if err != nil {
+		return err
+	}
+	arrival := Arrival{now, now}
+	if err := l.markArrivals(h.MaxTimestamp, arrival); err != nil {
 		return err
 	}
 	if err := l.write(active, records, o, now); err != nil {
 		return err
 	}
+	l.arrivals.add(h.NextOffset(), arrival, *l.segments.Load(), now)
 	l.added(active, h, records, c, now)
 	if m := o.marker; m != nil {
 		l.producers.MarkerWritten(m.ProducerID, m.ProducerEpoch, m.Version)

@@ -19,6 +19,7 @@ type replicaRun struct {
 	gaps     bool
 	original int                // bytes, with each pointer counted as the batch that it stands for
 	oldest   batch.StorageEpoch // of the pointers
+	newestMs int64              // the largest timestamp
 }
 
 // appendReplica writes batches that follow the log's end: offsets and epochs never fall. That takes one write, or two
@@ -68,9 +69,21 @@ func (r *replicaRun) check(records []byte, c *Config) error {
 			size, r.oldest = int(p.Size), min(r.oldest, p.Object.Epoch)
 		}
 		r.gaps = r.gaps || emptiedByCompaction(&h, c) || n > 0 && h.BaseOffset > r.last.NextOffset()
+		r.newestMs = max(r.newestMs, h.MaxTimestamp)
 		r.last, r.batches, r.original = h, records[:n+h.Size()], r.original+size
 	}
 	return nil
+}
+
+// arrival returns when the batches arrived. If the writer has not told, they arrive now.
+func (r *replicaRun) arrival(told Arrival, c *Config, now int64) Arrival {
+	if told == (Arrival{}) {
+		told = Arrival{now, now}
+		if c.TrustsTimestamps { // as the leader does, if it is of an earlier release
+			told.LastMs = max(now, r.newestMs)
+		}
+	}
+	return told
 }
 
 func (l *Log) appendRun(r *replicaRun, o AppendOptions, c *Config, info *AppendInfo) error {
@@ -118,13 +131,18 @@ func (l *Log) writeRun(r *replicaRun, o AppendOptions, c *Config, now int64) (sk
 	}
 	span := r.first
 	span.LastOffsetDelta = int32(delta)
-	active, err := l.room(int64(len(r.batches)), &span, c, now)
+	arrival := r.arrival(o.Arrival, c, now)
+	active, err := l.room(int64(len(r.batches)), &span, c, arrival.FirstMs, now)
 	if err != nil {
+		return false, err
+	}
+	if err := l.markArrivals(r.newestMs, arrival); err != nil {
 		return false, err
 	}
 	if err := l.write(active, r.batches, o, now); err != nil {
 		return false, err
 	}
+	l.arrivals.add(r.last.NextOffset(), arrival, *l.segments.Load(), now)
 	var h batch.Header
 	for rest := r.batches; len(rest) > 0; rest = rest[h.Size():] {
 		if err := batch.ParseHeader(rest, &h); err != nil {

@@ -28,6 +28,8 @@ type AppendOptions struct {
 	Settles bool // the caller comes to Store.Settle when it has nothing more to append: a flush that somebody waits for is left to it
 	Lag     Lag  // of a Replica: unless it is Current these are old records, whose flush holds up no other log's
 	Standby bool // of a Replica: no consumer reads here, so the records need not be in the page cache
+	// Arrival is when the batches of a Replica reached the partition's leader. Zero means that it is not known.
+	Arrival Arrival
 
 	Checker batch.Checker // of a Client: judges each record, before any lock is taken; may be nil
 	// SameEpoch refuses a Pointer whose header has an earlier leader epoch than Epoch: NOT_LEADER_OR_FOLLOWER.

@@ -22,7 +22,7 @@ func (d *dirty) worthwhile(c *Config) bool {
 	return d.firstNew < len(d.segs) && (d.overdue || d.ratio > c.MinCleanableRatio)
 }
 
-// cleanable looks what of the log is dirty. A log that was not used since the start is left alone, unless the last run has left it dirty: nothing was appended to it. Files are read only for the lags.
+// cleanable looks what of the log is dirty. A log that was not used since the start is left alone, unless the last run has left it dirty: nothing was appended to it.
 func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	if !c.cleanedLocally() || l.Err() != nil || !l.loaded.Load() && (!l.leftDirty(c) || l.ensure() != nil) {
 		return d, nil
@@ -51,9 +51,7 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	if err != nil {
 		return dirty{}, err
 	}
-	if n, err = fresh(segs[:d.firstNew+ordinary], d.firstNew, c, now); err != nil {
-		return dirty{}, err
-	}
+	n = l.fresh(segs[:d.firstNew+ordinary], d.firstNew, c, now)
 	d.segs, d.end = segs[:n], segs[n].Base()
 	if d.firstNew >= n {
 		return d, nil
@@ -68,8 +66,8 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	if all > 0 {
 		d.ratio = float64(news) / float64(all)
 	}
-	d.overdue, err = late(d.segs[d.firstNew:], c, now)
-	return d, err
+	d.overdue = c.MaxCompactionLagMs > 0 && now-l.Arrival(d.from, d.end).FirstMs > c.MaxCompactionLagMs
+	return d, nil
 }
 
 // leftDirty tells whether a log that is not loaded may be worth a cleaning, by the names and sizes of its files. It looks once: they do not change before somebody uses the log. What goes wrong is met by who does.
@@ -123,35 +121,11 @@ func (l *Log) stable() protocol.Offset {
 }
 
 // fresh is how many of the segments may be cleaned under min.compaction.lag.ms: those before the first that has a newer record.
-func fresh(segs []*segment.Segment, firstNew int, c *Config, now int64) (int, error) {
-	if c.MinCompactionLagMs <= 0 {
-		return len(segs), nil
-	}
-	for i := firstNew; i < len(segs); i++ {
-		newest, err := segs[i].Newest()
-		if err != nil {
-			return 0, err
-		}
-		if newest > now-c.MinCompactionLagMs {
-			return i, nil
+func (l *Log) fresh(segs []*segment.Segment, firstNew int, c *Config, now int64) int {
+	for i := firstNew; i < len(segs) && c.MinCompactionLagMs > 0; i++ {
+		if l.arrivalOf(segs[i]).LastMs > now-c.MinCompactionLagMs {
+			return i
 		}
 	}
-	return len(segs), nil
-}
-
-// late tells whether a record has waited longer than max.compaction.lag.ms. As in Kafka the first batch of a segment speaks for it.
-func late(segs []*segment.Segment, c *Config, now int64) (bool, error) {
-	if c.MaxCompactionLagMs <= 0 || c.MaxCompactionLagMs == math.MaxInt64 {
-		return false, nil
-	}
-	for _, s := range segs {
-		first, err := s.FirstTimestamp()
-		if err != nil {
-			return false, err
-		}
-		if first >= 0 && first < now-c.MaxCompactionLagMs {
-			return true, nil
-		}
-	}
-	return false, nil
+	return len(segs)
 }

@@ -62,6 +62,11 @@ func (d *directory) close() error {
 			return err
 		}
 	}
+	for _, l := range changed {
+		if len(changed) <= d.fullSeals { // otherwise the next load goes by the segments' last writes
+			l.saveArrivals()
+		}
+	}
 	for tp := range unknown {
 		whole = whole && d.closedCleanly(tp)
 	}

@@ -2,6 +2,7 @@ package log
 
 import (
 	"math"
+	"time"
 
 	"ottla/log/batch"
 	"ottla/protocol/config"
@@ -33,6 +34,8 @@ type Config struct {
 	UntilFinished bool
 	Mirror        Mirror // see SetMirror
 	Restore       Restore
+	// TrustsTimestamps says that a node may run a release that counts ages from timestamps; see TrustTimestamps.
+	TrustsTimestamps bool
 }
 
 // ConfigFrom reads the topic configurations that a log follows.
@@ -73,6 +76,15 @@ func ConfigFrom(v config.Values) Config {
 	diskless := v.Bool(config.DisklessEnable)
 	c.Diskless = Diskless{Enabled: diskless, Pointers: diskless}
 	return c
+}
+
+// TrustTimestamps adapts the config to a cluster below record.LevelOfSafeDefaults. An earlier release would keep a
+// record until its timestamp has expired, so the default limit stays an hour ahead.
+func (c *Config) TrustTimestamps(v config.Values) {
+	c.TrustsTimestamps = true
+	if !v.IsSet("message.timestamp.after.max.ms") && !v.IsSet("message.timestamp.difference.max.ms") {
+		c.Timestamps.AfterMaxMs = time.Hour.Milliseconds()
+	}
 }
 
 // setUntilFinished overrules the broker's defaults that would delete unfinished records, or keep the files
@@ -126,7 +138,7 @@ func (c *Config) setCompression(v config.Values) {
 	}
 }
 
-// DefaultConfig is Kafka's defaults, durable: for logs that are no topic's, and for tests.
+// DefaultConfig is a topic's defaults: for logs that are no topic's, and for tests.
 func DefaultConfig() Config {
 	return Config{
 		SegmentBytes: 1 << 30, SegmentMs: 7 * 24 * 3600 * 1000, SegmentIndexBytes: 10 << 20, IndexIntervalBytes: 4096,
@@ -134,7 +146,7 @@ func DefaultConfig() Config {
 		RetentionBytes: -1, RetentionMs: 7 * 24 * 3600 * 1000, FileDeleteDelayMs: 60_000,
 		MaxMessageBytes: 1<<20 + batch.Overhead, MaxRecordBytes: math.MaxInt32 - 8, Delete: true,
 		MinCleanableRatio: 0.5, DeleteRetentionMs: 24 * 3600 * 1000, MaxCompactionLagMs: math.MaxInt64,
-		Timestamps: batch.TimestampRule{BeforeMaxMs: math.MaxInt64, AfterMaxMs: 3_600_000},
+		Timestamps: batch.TimestampRule{BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64},
 	}
 }
 

@@ -41,6 +41,9 @@ func (q *logReader) fetch(o *ReadOptions, out *ReadResult) (err error) {
 	if file == nil {
 		return err
 	}
+	if o.Checked {
+		out.Arrival = q.log.Arrival(o.From, out.Range.Next)
+	}
 	if !o.Unresolved {
 		if err := q.resolve(out); err != nil {
 			file.Release()

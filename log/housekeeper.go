@@ -97,7 +97,7 @@ func (s *Store) checkpoint() map[*directory]error {
 	return failed
 }
 
-// retain applies every log's retention, and closes files that have not been used since the last time.
+// retain applies every log's retention, saves its arrivals, and closes files that were idle since the last time.
 func (s *Store) retain() {
 	logs := s.all()
 	for _, l := range logs {
@@ -106,6 +106,13 @@ func (s *Store) retain() {
 		}
 	}
 	s.applyRetention(logs)
+	for _, l := range logs {
+		if l.hasUnsavedArrivals() {
+			l.takeTurn()
+			l.saveArrivals()
+			l.endTurn()
+		}
+	}
 	s.files.CloseIdle()
 }
 

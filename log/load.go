@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/log/checkpoint"
 	"ottla/log/segment"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -219,7 +220,7 @@ func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 
 // leftover tells whether a file in a partition directory is left from an interrupted operation.
 func leftover(name string) bool {
-	return segment.Leftover(name) || name == restartName+".tmp" ||
+	return segment.Leftover(name) || name == restartName+".tmp" || name == checkpoint.ArrivalsName+".tmp" ||
 		strings.HasSuffix(name, segment.SnapshotSuffix+".tmp") || strings.HasSuffix(name, segment.TxnIndexSuffix+".tmp")
 }
 
@@ -335,7 +336,6 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 			return err
 		}
 	}
-	l.rolling.createdMs = nowMs()
 	l.segments.Store(&found)
 	if !l.dir().boot.fresh {
 		l.cachedSnapshotsTo = active.Base()
@@ -363,5 +363,8 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 	if err := l.completeEpochs(); err != nil {
 		return err
 	}
-	return l.restoreProducers(end)
+	if err := l.restoreProducers(end); err != nil {
+		return err
+	}
+	return l.loadArrivals(found, end, c)
 }

@@ -56,20 +56,15 @@ func (r localRetention) advance() error {
 func (r localRetention) rollIfDue() error {
 	l := r.log
 	l.mu.Lock()
-	active, since := l.active(), l.rolling.createdMs
+	active := l.active()
 	l.mu.Unlock()
 	if active == nil || active.Size() == 0 || active.Base() >= l.start.tierState().End {
 		return nil
 	}
+	since := l.arrivalOf(active).FirstMs
 	outlived, err := pointers{l}.outlived(active, r.nowMs-since)
 	if err != nil {
 		return err
-	}
-	// A segment that cannot be read counts from its creation, and the scrubber is told.
-	if first, err := active.FirstTimestamp(); err != nil {
-		l.corruption.suspectIn(err)
-	} else if first >= 0 {
-		since = min(since, first)
 	}
 	tooLarge := r.limits.LocalRetentionBytes >= 0 && active.Size() > r.limits.LocalRetentionBytes
 	if !outlived && !tooLarge && !r.tooOld(since) {
@@ -90,12 +85,9 @@ func (r localRetention) expired(segs []*segment.Segment) (protocol.Offset, error
 	for i := 0; i+1 < len(segs) && segs[i+1].Base() <= tiered; i++ {
 		s, next := segs[i], segs[i+1].Base()
 		if keep := next > start && (r.limits.LocalRetentionBytes < 0 || excess < s.Size()); keep {
-			newest, err := retention{l}.newest(s)
-			if err != nil {
-				return 0, err
-			}
+			newest := l.Arrival(s.Base(), next).LastMs
 			if newest > r.nowMs {
-				newest = s.ModifiedMs() // a timestamp in the future must not keep the disk full
+				newest = s.ModifiedMs() // an earlier release's timestamp in the future must not keep the disk full
 			}
 			if !r.tooOld(newest) {
 				break

@@ -34,6 +34,7 @@ type Log struct {
 	durable  atomic.Int64 // durable end offset
 	cleaned  atomic.Int64 // see cleaned.go
 	recent   recent
+	arrivals arrivals
 
 	// undeleted has the segments that retention has dropped, and whose files a full disk has refused to delete.
 	// It changes only under turn.
@@ -68,7 +69,7 @@ type Log struct {
 	pending   pending
 	appends   int64 // records since the last flush
 
-	rolling       rollTimer
+	rollAfterMs   int64 // segment.ms less this partition's jitter
 	sinceSnapshot int64 // bytes appended since a producer snapshot was captured
 }
 
@@ -199,7 +200,7 @@ func (l *Log) writeOut() {
 func (l *Log) reckonRoll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rolling.maxAgeMs = l.segmentMs(l.config.Load())
+	l.rollAfterMs = l.segmentMs(l.config.Load())
 }
 
 // Err is why the log is offline, nil if it is not.

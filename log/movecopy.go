@@ -184,6 +184,10 @@ func (m *move) complete() ([]*segment.Segment, error) {
 	l.mu.Lock()
 	epochs := slices.Clone(l.epochs.entries)
 	l.mu.Unlock()
+	arrivals, _ := l.draftArrivals(m.path)
+	if err := arrivals.Install(fsys); err != nil {
+		return nil, err
+	}
 	if err := errors.Join(checkpoint.WriteEpochs(fsys, m.path, epochs), checkpoint.WritePartition(fsys, m.path, l.id)); err != nil {
 		return nil, err
 	}

@@ -62,6 +62,9 @@ type ReadResult struct {
 	Diverging Diverging
 	Aborted   []protocol.AbortedTransaction // with Isolation 1: those that have records in Range, by first offset
 
+	// Arrival is when the records of Range arrived. Only a read with ReadOptions.Checked sets it.
+	Arrival Arrival
+
 	// Omitted are the parts of Range that are not to be sent, in order. Only OmitEmpty yields any.
 	Omitted []segment.Span
 	// Available is the size in bytes that Range would have without MaxBytes.

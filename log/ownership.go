@@ -50,6 +50,7 @@ func isPartitionFile(e fs.DirEntry) bool {
 	return e.Type().IsRegular() && (segment.IsFile(name) || isNote || strings.HasPrefix(name, markerPrefix) ||
 		slices.Contains([]string{
 			checkpoint.PartitionName, checkpoint.EpochsName, checkpoint.DamageName, lostProducersName, restartName,
+			checkpoint.ArrivalsName,
 		}, name))
 }
 

@@ -132,6 +132,7 @@ func (r *restarter) publish() []*segment.Segment {
 	l.durable.Store(min(l.durable.Load(), int64(r.Offset)))
 	l.cleaned.Store(neverCleaned)
 	l.committed.Store(0)
+	l.arrivals.reset(nil, true)
 	l.epochs.entries, l.epochs.changed = nil, true
 	for _, e := range r.Epochs {
 		if 0 <= e.Start && e.Start < r.Offset {

@@ -188,17 +188,7 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 		}
 		drop := next <= start && i+1 < len(segs)
 		if !drop && c.Delete && c.RetentionMs >= 0 {
-			newest, err := r.newest(s)
-			if err != nil {
-				return 0, err
-			}
-			if now-newest > c.RetentionMs {
-				recent, err := r.hasUnstampedSince(s, i+1 == len(segs), now-c.RetentionMs)
-				if err != nil {
-					return 0, err
-				}
-				drop = !recent
-			}
+			drop = now-l.Arrival(s.Base(), next).LastMs > c.RetentionMs
 		}
 		if bySize {
 			size, err := pointers{l}.retainedSize(s)
@@ -214,39 +204,6 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 		n++
 	}
 	return n, nil
-}
-
-// newest returns the time from which the age of s counts.
-func (r retention) newest(s *segment.Segment) (int64, error) {
-	l := r.log
-	newest, err := s.Newest()
-	if l.corruption.segmentOf(err) != s {
-		return newest, err
-	}
-	// Corruption must not stop retention, or the disk would fill up.
-	if l.corruption.ranges().among([]*segment.Segment{s}) == nil {
-		l.Doubt(s.Base())
-	}
-	return s.ModifiedMs(), nil
-}
-
-// hasUnstampedSince reports whether s ends in records without a timestamp, and was written at sinceMs or later. Such
-// records may be much newer than both the segment's timestamps and its creation. An older segment is not read, so one
-// that cannot be read expires in the end.
-func (r retention) hasUnstampedSince(s *segment.Segment, active bool, sinceMs int64) (bool, error) {
-	if active {
-		info, err := r.log.dir().fs.Stat(s.Name())
-		if err != nil || info.ModTime().UnixMilli() < sinceMs {
-			return false, err
-		}
-	} else if s.ModifiedMs() < sinceMs {
-		return false, nil
-	}
-	unstamped, err := s.EndsWithoutTimestamp()
-	if r.log.corruption.segmentOf(err) == s { // corruption must not stop retention
-		return false, nil
-	}
-	return unstamped, err
 }
 
 // startAfter moves the log start offset past the first n of the segments that were looked at when the log

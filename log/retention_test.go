@@ -22,6 +22,7 @@ func TestRetentionBesideAppends(t *testing.T) {
 		l := openLog(t, s, c, NopObserver{})
 		mustAppend(t, l, records(old, "old"), 0)
 		mustFlush(t, l)
+		backdate(l)
 		end, segs := l.end.Load(), *l.segments.Load()
 		if n, err := (retention{l}).expired(segs, l.config.Load(), NotHeld); n != 1 || err != nil {
 			t.Fatal(n, err)
@@ -46,6 +47,7 @@ func TestRetentionOfRecordsInTheRedoLog(t *testing.T) {
 	l.RequestFlush()
 	s.Pass()
 	s.Checkpoint()
+	backdate(l)
 	if segs, err := (retention{l}).advance(); err != nil || len(segs) != 1 {
 		t.Fatal(segs, err)
 	}
@@ -159,6 +161,7 @@ func TestRetentionLeavesTheNextTopicAlone(t *testing.T) {
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
 	mustAppend(t, l, records(old, "old"), 0)
 	mustFlush(t, l)
+	backdate(l)
 	segs, err := (retention{l}).advance()
 	if err != nil || len(segs) != 1 {
 		t.Fatal(segs, err)

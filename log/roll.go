@@ -10,14 +10,9 @@ import (
 	"ottla/protocol"
 )
 
-// rollTimer decides when the active segment is rolled by age. Log.mu guards it.
-type rollTimer struct {
-	createdMs int64 // when the active segment was created
-	maxAgeMs  int64 // segment.ms less this partition's jitter
-}
-
-// room is the segment that takes the next write of size bytes, whose offsets are those of h: the active one, or a new one. The caller holds mu.
-func (l *Log) room(size int64, h *batch.Header, c *Config, now int64) (*segment.Segment, error) {
+// room returns the segment that takes the next write of size bytes: the active one, or a new one. The write has
+// the offsets of h, and its first record arrived at arrivedMs. The caller holds mu.
+func (l *Log) room(size int64, h *batch.Header, c *Config, arrivedMs, now int64) (*segment.Segment, error) {
 	active := l.active()
 	if active == nil {
 		var err error
@@ -31,11 +26,7 @@ func (l *Log) room(size int64, h *batch.Header, c *Config, now int64) (*segment.
 		}
 		return l.roll(h.BaseOffset, c, now) // an empty segment cannot reach that far: only a follower of a compacted log sees this
 	}
-	full, err := l.full(active, size, h, c, now)
-	if err != nil {
-		return nil, err
-	}
-	if !full {
+	if !l.full(active, size, h, c, arrivedMs) {
 		return active, nil
 	}
 	// Segments meet, also where a follower of a compacted log gets batches with gaps between them.
@@ -46,26 +37,19 @@ func (l *Log) room(size int64, h *batch.Header, c *Config, now int64) (*segment.
 	return l.roll(base, c, now)
 }
 
-// full tells whether a write wants a new segment, by Kafka's rules (LogSegment.shouldRoll): size, age in terms of record time, index space, reach of offsets.
-func (l *Log) full(active *segment.Segment, size int64, h *batch.Header, c *Config, now int64) (bool, error) {
+// full reports whether a write needs a new segment: by size, age, index space or the reach of offsets.
+func (l *Log) full(active *segment.Segment, size int64, h *batch.Header, c *Config, arrivedMs int64) bool {
 	limit := l.dir().room.segmentBytes(c.SegmentBytes)
 	if active.Size()+size > limit || !active.Fits(size, h.LastOffset()) || active.IndexFull(c.SegmentIndexBytes) {
-		return true, nil
+		return true
 	}
 	if h.Attributes.Pointer() {
 		// Only a segment that begins with a pointer may hold any. If that is in doubt, a new one does no harm.
 		if holds, err := active.HoldsPointers(); !holds || err != nil {
-			return true, nil
+			return true
 		}
 	}
-	first, err := active.FirstTimestamp()
-	if err != nil {
-		return false, storageError(err)
-	}
-	if first >= 0 && h.MaxTimestamp >= 0 {
-		return h.MaxTimestamp-first > l.rolling.maxAgeMs, nil
-	}
-	return now-l.rolling.createdMs > l.rolling.maxAgeMs, nil
+	return arrivedMs-l.Arrival(active.Base(), active.Base()).FirstMs > l.rollAfterMs
 }
 
 // begin makes the folder and its first segment. The caller holds mu.
@@ -104,7 +88,7 @@ func (l *Log) add(base protocol.Offset, c *Config, now int64) (*segment.Segment,
 		return nil, l.fileFailed(err)
 	}
 	l.pending.names = true
-	l.rolling.createdMs, l.rolling.maxAgeMs = now, l.segmentMs(c)
+	l.rollAfterMs = l.segmentMs(c)
 	l.publish(append(slices.Clip(*l.segments.Load()), s))
 	return s, nil
 }

@@ -301,6 +301,8 @@ func (s *scriptRun) configure(a *arguments) error {
 			c.Compact, c.Delete = v == "compact", v == "delete"
 		case "compression.type":
 			c.Codec, c.Recompress = batch.ParseCodec(v)
+		case "timestamp.after.max.ms":
+			c.Timestamps.AfterMaxMs = int64(number(v))
 		case "timestamp.type":
 			c.Timestamps.LogAppendTime = v == "LogAppendTime"
 		default:

@@ -115,6 +115,7 @@ func withUnsavedEpochs(t *testing.T, s *Store, c Config) *Log {
 		l.RequestFlush()
 		s.Pass()
 	}
+	backdate(l)
 	noError(t, l.SetTierState(TierState{End: 2}))
 	saved, err := checkpoint.ReadEpochs(l.dir().fs, l.path())
 	if err != nil || len(saved) == 3 || l.DurableEndOffset() != 6 {

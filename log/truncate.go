@@ -127,7 +127,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	if err != nil {
 		return err
 	}
-	l.replaceLast(cut, now)
+	l.replaceLast(cut)
 	done, err := cut.CutOff()
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 		if err != nil {
 			return err
 		}
-		l.replaceLast(whole, now)
+		l.replaceLast(whole)
 		l.mu.Lock()
 		l.pending.names = true
 		l.mu.Unlock()
@@ -175,13 +175,12 @@ func (l *Log) shorten(s *segment.Segment, size, nowMs int64) (*segment.Segment, 
 func (l *Log) syncDir() error { return l.dir().fs.SyncDir(l.path()) }
 
 // replaceLast has another segment stand for the last one.
-func (l *Log) replaceLast(by *segment.Segment, nowMs int64) {
+func (l *Log) replaceLast(by *segment.Segment) {
 	l.mu.Lock()
 	segs := slices.Clone(*l.segments.Load())
 	old := segs[len(segs)-1]
 	segs[len(segs)-1] = by
 	l.publish(segs)
-	l.rolling.createdMs = nowMs
 	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool { return s == old })
 	l.mu.Unlock()
 	old.Close()
@@ -237,6 +236,7 @@ func (l *Log) shrink(end protocol.Offset) {
 	l.cleaned.Store(min(l.cleaned.Load(), int64(end)))
 	l.committed.Store(min(l.committed.Load(), int64(end)))
 	l.epochs.cutEnd(end)
+	l.arrivals.truncate(end)
 	l.asFound = false
 	active := l.active()
 	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool { return s.Base() > active.Base() })

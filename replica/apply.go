@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	mirror "ottla/internal/meta/mirror/state"
 	"ottla/internal/meta/topicrestore"
 	"ottla/log"
@@ -58,6 +59,9 @@ func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettin
 	v.Override = override
 	b := img.Broker(m.broker)
 	s := topicSettings{log: log.ConfigFrom(v), stranger: b != nil && b.Incarnation != m.process}
+	if img.MetadataLevel() < record.LevelOfSafeDefaults {
+		s.log.TrustTimestamps(v)
+	}
 	if override == nil {
 		m.standard = &s
 		return s
@@ -71,7 +75,7 @@ func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettin
 func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()
-	if len(d.Configs)+len(d.Brokers) > 0 {
+	if len(d.Configs)+len(d.Brokers) > 0 || d.Features {
 		m.standard = nil
 	}
 	first := m.image.Load() == nil
@@ -276,7 +280,7 @@ func hosts(state *image.Partition, broker protocol.BrokerID) bool {
 // reconfigure applies changed configs to open partitions: those of a topic, or of all if the broker's changed.
 func (m *Manager) reconfigure(img *image.Image, d *image.Delta) {
 	before := m.image.Load()
-	all := img.InheritedGeneration() != before.InheritedGeneration() ||
+	all := d.Features || img.InheritedGeneration() != before.InheritedGeneration() ||
 		img.ConfiguredMinISR("") != before.ConfiguredMinISR("")
 	for _, c := range d.Configs {
 		all = all || c.Scope == config.Broker && (c.Name == "" || c.Name == m.name)

@@ -259,6 +259,7 @@ func (f *follow) append(o *peer.Portion) error {
 	}
 	var info log.AppendInfo
 	as := log.AppendOptions{Origin: log.Replica, Awaited: f.part.durable.Load(), Lag: f.lag(o), Standby: !f.read.Load()}
+	as.Arrival = log.ArrivalFromAge(o.Age)
 	err := l.Append(o.Records, as, &info)
 	if errors.Is(err, kerr.OffsetOutOfRange) && l.LogStartOffset() == l.LogEndOffset() {
 		var first batch.Header

@@ -67,19 +67,19 @@ func (m *MirroredLeader) Offsets() log.Offsets {
 // gives way to producers' flushes. After an error the first batches may have been appended.
 //
 // Errors: NOT_ENOUGH_REPLICAS, and those of log.Log.AppendMirrored.
-func (m *MirroredLeader) Append(batches []byte, catchingUp bool) error {
-	return m.append(batches, log.Client, catchingUp)
+func (m *MirroredLeader) Append(batches []byte, arrival log.Arrival, catchingUp bool) error {
+	return m.append(batches, log.Client, arrival, catchingUp)
 }
 
 // AppendPointers is Append for batches of which the caller has replaced some by pointers. The source's own batches
 // must have had none. If a storage epoch is too old, the error is NOT_ENOUGH_REPLICAS.
-func (m *MirroredLeader) AppendPointers(batches []byte, catchingUp bool) error {
-	return m.append(batches, log.Pointer, catchingUp)
+func (m *MirroredLeader) AppendPointers(batches []byte, arrival log.Arrival, catchingUp bool) error {
+	return m.append(batches, log.Pointer, arrival, catchingUp)
 }
 
-func (m *MirroredLeader) append(batches []byte, origin log.Origin, catchingUp bool) error {
+func (m *MirroredLeader) append(batches []byte, origin log.Origin, arrival log.Arrival, catchingUp bool) error {
 	p := m.partition
-	o := log.AppendOptions{Origin: origin, Awaited: p.durable.Load()}
+	o := log.AppendOptions{Origin: origin, Awaited: p.durable.Load(), Arrival: arrival}
 	if catchingUp && len(batches) > few {
 		o.Lag = log.Moving
 	}
@@ -138,7 +138,7 @@ func (m *MirroredLeader) FollowLogStart(offset protocol.Offset) error {
 		if err != nil {
 			return err
 		}
-		if err := m.Append(log.Padding(end, offset, open), false); err != nil {
+		if err := m.Append(log.Padding(end, offset, open), log.Arrival{}, false); err != nil {
 			return err
 		}
 	}
@@ -163,7 +163,7 @@ func (m *MirroredLeader) SkipTo(offset protocol.Offset) error {
 	if _, err := m.currentEpoch(); err != nil || offset <= m.partition.log.LogEndOffset() {
 		return err
 	}
-	return m.Append(log.Padding(offset-1, offset, nil), false)
+	return m.Append(log.Padding(offset-1, offset, nil), log.Arrival{}, false)
 }
 
 // Read returns intact batches from the one that holds from on, as Leadership.Read does.

@@ -36,7 +36,7 @@ func TestMirroredGapsAreReplicatedAndRecovered(t *testing.T) {
 					}
 					whole := len(fetched)
 					fetched = append(fetched, sourceBatch(next, "cut=off")[:rng.IntN(70)]...)
-					f.must(m.Append(fetched, false))
+					f.must(m.Append(fetched, log.Arrival{}, false))
 					all = append(all, fetched[:whole]...)
 					f.commitAll()
 				}
@@ -84,10 +84,10 @@ func TestOffsetsContinueFromATrimmedSourceAfterAFailover(t *testing.T) {
 func TestLogStartInsideABatchAndBeyondAnOpenTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, m := mirroredFleet(t)
-		f.must(m.Append(producerBatch(0, 7, true), false))
+		f.must(m.Append(producerBatch(0, 7, true), log.Arrival{}, false))
 		straddling := sourceBatch(100, "a=1", "b=2", "c=3")
 		f.must(m.FollowLogStart(100))
-		f.must(m.Append(straddling, false))
+		f.must(m.Append(straddling, log.Arrival{}, false))
 		f.must(m.FollowLogStart(102))
 		f.commitAll()
 		if o := m.Offsets(); o.LogStart != 102 || o.LastStable != 103 {
@@ -101,7 +101,7 @@ func TestEitherTheCopierOrLocalWritersAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, m := mirroredFleet(t, "min.insync.replicas", "2", "retention.ms", "1", "retention.bytes", "1")
 		p, info := f.part(1), &log.AppendInfo{}
-		f.must(m.Append(slices.Concat(producerBatch(0, 7, true), producerBatch(1, 8, false)), false))
+		f.must(m.Append(slices.Concat(producerBatch(0, 7, true), producerBatch(1, 8, false)), log.Arrival{}, false))
 		f.commitAll()
 		f.must(m.SkipTo(10))
 		f.expectGapQuestioned()
@@ -118,18 +118,18 @@ func TestEitherTheCopierOrLocalWritersAppend(t *testing.T) {
 		f.expectError("an abort without force", err, kerr.PolicyViolation)
 		_, err = p.DeleteRecords(1)
 		f.expectError("DeleteRecords", err, kerr.PolicyViolation)
-		f.expectError("an overlap", m.Append(sourceBatch(9, "a", "b"), false), kerr.OffsetOutOfRange)
+		f.expectError("an overlap", m.Append(sourceBatch(9, "a", "b"), log.Arrival{}, false), kerr.OffsetOutOfRange)
 		corrupt := sourceBatch(10, "a=1")
 		corrupt[len(corrupt)-2]++
-		f.expectError("a wrong CRC", m.Append(corrupt, false), kerr.CorruptMessage)
+		f.expectError("a wrong CRC", m.Append(corrupt, log.Arrival{}, false), kerr.CorruptMessage)
 		f.insync(1)
-		f.expectError("a small ISR", m.Append(sourceBatch(10, "a"), false), kerr.NotEnoughReplicas)
+		f.expectError("a small ISR", m.Append(sourceBatch(10, "a"), log.Arrival{}, false), kerr.NotEnoughReplicas)
 		f.insync(1, 2)
 		f.brokers[1].store.Retain()
 		f.expectLog("mirrored", 1, 0, 0, 10)
 
 		f.promote(10)
-		f.expectError("a late copy", m.Append(sourceBatch(10, "a"), false), kerr.PolicyViolation)
+		f.expectError("a late copy", m.Append(sourceBatch(10, "a"), log.Arrival{}, false), kerr.PolicyViolation)
 		f.expectError("a late log start", m.FollowLogStart(1), kerr.PolicyViolation)
 		if f.must(p.Append(producerBatch(0, 8, false), 1, log.AppendOptions{}, info)); info.BaseOffset != 1 {
 			t.Errorf("a retry across the promotion got %+v", info)
@@ -147,14 +147,17 @@ func TestCopiedProducerIDsLeaveSpaceForNewOnes(t *testing.T) {
 		for id := range protocol.ProducerID(ids) {
 			all = append(all, producerBatch(protocol.Offset(id), id, false)...)
 		}
-		f.must(m.Append(all, true))
+		f.must(m.Append(all, log.Arrival{}, true))
 		f.promote(ids)
 		f.must(f.part(1).Append(producerBatch(0, ids, false), 1, log.AppendOptions{}, &log.AppendInfo{}))
 	})
 }
 
 func TestAwaitCopiedSucceedsOnlyThroughTheSourcesRecords(t *testing.T) {
-	copySecond := func(f *fleet, m *MirroredLeader) { f.must(m.Append(sourceBatch(1, "a"), false)); f.commitAll() }
+	copySecond := func(f *fleet, m *MirroredLeader) {
+		f.must(m.Append(sourceBatch(1, "a"), log.Arrival{}, false))
+		f.commitAll()
+	}
 	for name, c := range map[string]struct {
 		then func(*fleet, *MirroredLeader)
 		want error
@@ -170,7 +173,7 @@ func TestAwaitCopiedSucceedsOnlyThroughTheSourcesRecords(t *testing.T) {
 		}, kerr.NotLeaderForPartition},
 		"an abort marker": {func(f *fleet, m *MirroredLeader) {
 			f.apply(mirrorPhase(phasePromoting, true))
-			f.expectError("a late copy", m.Append(sourceBatch(1, "a"), false), kerr.PolicyViolation)
+			f.expectError("a late copy", m.Append(sourceBatch(1, "a"), log.Arrival{}, false), kerr.PolicyViolation)
 			n, err := m.AbortOpenTransactions()
 			if f.commitAll(); n != 1 || m.Offsets().LastStable != 2 {
 				f.t.Fatalf("aborted %d transactions, error %v", n, err)
@@ -182,7 +185,7 @@ func TestAwaitCopiedSucceedsOnlyThroughTheSourcesRecords(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f, m := mirroredFleet(t)
-			f.must(m.Append(producerBatch(0, 7, true), false))
+			f.must(m.Append(producerBatch(0, 7, true), log.Arrival{}, false))
 			early := make(chan error, 1)
 			go func() { early <- m.AwaitCopied(t.Context(), 2) }()
 			synctest.Wait()
@@ -199,7 +202,7 @@ func TestCompactionStaysBehindTheSource(t *testing.T) {
 			"delete.retention.ms", "1000", "internal.segment.bytes", "100")
 		copyRecords := func(pairs ...string) {
 			for _, pair := range pairs {
-				f.must(m.Append(sourceBatch(m.Offsets().LogEnd, pair), false))
+				f.must(m.Append(sourceBatch(m.Offsets().LogEnd, pair), log.Arrival{}, false))
 			}
 			f.commitAll()
 		}
@@ -239,7 +242,7 @@ func TestFutureTimestampsDropNoTombstoneBeforeTheSourceDoes(t *testing.T) {
 			b := batch.NewBuilder()
 			b.BaseOffset = protocol.Offset(offset)
 			b.Add(time.Now().Add(24*time.Hour).UnixMilli(), []byte(key), nil)
-			f.must(m.Append(b.Build(nil), false))
+			f.must(m.Append(b.Build(nil), log.Arrival{}, false))
 		}
 		f.commitAll()
 		for _, compacted := range []int64{2, 3} {
@@ -260,7 +263,7 @@ func TestTieredStorageLeavesLostMarkersToTheMirror(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, m := mirroredFleet(t)
 		f.apply(tieredConfig("true"))
-		f.must(m.Append(producerBatch(0, 7, true), false))
+		f.must(m.Append(producerBatch(0, 7, true), log.Arrival{}, false))
 		f.commitAll()
 		f.insync(1)
 		f.change(2, 2)

@@ -358,6 +358,9 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 				return postponed
 			})
 			at.part.sent(s.broker, r.Size)
+			if r.Size > 0 {
+				p.Age = at.part.log.Arrival(from, r.Next).Age()
+			}
 			if r.Size > 0 && from < p.HighWatermark {
 				p.Remaining = at.part.log.Remaining(r)
 			}

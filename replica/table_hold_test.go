@@ -10,6 +10,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/meta/iceberg/state"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -119,7 +120,7 @@ func TestCompactionWaitsForTheTableOnEveryReplica(t *testing.T) {
 func TestAMirrorFollowsItsSourcesLogStartUpToTheTable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, m := mirroredFleet(t, config.IcebergMode, config.TableKeyValue)
-		f.must(m.Append(sourceBatch(0, "a=1", "b=2"), false))
+		f.must(m.Append(sourceBatch(0, "a=1", "b=2"), log.Arrival{}, false))
 		f.must(m.FollowLogStart(100))
 		f.commitAll()
 		f.expectRetained("no commit yet", 0, true)

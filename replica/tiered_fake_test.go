@@ -52,6 +52,8 @@ func (r *fakeRemote) Read(o log.ReadOptions, limit protocol.Offset, out *log.Rea
 	return nil
 }
 
+func (r *fakeRemote) OffsetForArrival(int64) (protocol.Offset, error) { return 0, nil }
+
 func (r *fakeRemote) OffsetForTimestamp(ts int64, from, limit protocol.Offset) (log.TimestampOffset, bool, error) {
 	if hook := r.onSearched; hook != nil {
 		r.onSearched = nil

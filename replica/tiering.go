@@ -20,6 +20,8 @@ type Remote interface {
 	OffsetForTimestamp(ts int64, from, limit protocol.Offset) (log.TimestampOffset, bool, error)
 	// MaxTimestamp finds the first record from offset from up to limit that has the largest timestamp.
 	MaxTimestamp(from, limit protocol.Offset) (log.TimestampOffset, bool, error)
+	// OffsetForArrival is Partition.OffsetForArrival up to the tiered end.
+	OffsetForArrival(ms int64) (protocol.Offset, error)
 	// Tiered returns the tiered end and the producer snapshot as of it, with which a new replica starts.
 	Tiered() (end protocol.Offset, producers []byte, err error)
 	// AwaitsDeletion reports whether the leadership stays held until the records before end are deleted.

@@ -62,6 +62,31 @@ func (p *Partition) OffsetForTimestamp(ts int64, isolation int8) (log.TimestampO
 	return noTimestampOffset, nil
 }
 
+// OffsetForArrival returns an offset, at most the high watermark, below which all records had arrived by a
+// Unix time.
+//
+// Errors: those of leadership; a *log.PendingError, or another error of tiered storage.
+func (p *Partition) OffsetForArrival(ms int64) (protocol.Offset, error) {
+	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil {
+		return 0, err
+	}
+	offset, o := p.log.OffsetForArrival(ms), p.Offsets()
+	if o.LocalStart > o.LogStart {
+		remote, err := p.remote()
+		if err != nil {
+			return 0, err
+		}
+		tiered, err := remote.OffsetForArrival(ms)
+		if err != nil {
+			return 0, err
+		}
+		if tiered < o.LocalStart {
+			offset = max(tiered, o.LogStart)
+		}
+	}
+	return min(offset, o.HighWatermark), nil
+}
+
 // tieredOffset returns the offset that latestTiered or earliestPendingUpload asks for, or -1.
 func (p *Partition) tieredOffset(ts int64, o log.Offsets) protocol.Offset {
 	if !p.log.Config().Tiering.Enabled {

@@ -91,15 +91,15 @@ func TestATerminalIsAskedBeforeRecordsAreDeleted(t *testing.T) {
 	decline("config set topic/orders retention.ms=7")
 	decline("config set cluster log.retention.ms=7")
 	decline("topic alter orders --set retention.ms=7")
-	decline("queue create jobs --topic orders --retention 1h")
+	decline("queue create jobs --topic orders --retention 1ms")
 	decline("topic trim orders --all")
 	b.says(t, "", "config get topic/orders retention.ms", "604800000")
 	b.says(t, "", "topic trim orders --all --dry-run", "orders 0 10 10 10")
 	for _, step := range [][2]string{
 		{"yes", "topic trim orders --before-offset 1"},
 		{"no", "topic trim orders --before-offset 2 --yes"},
-		{"no", "topic trim orders --before-offset 4 -o json"},
-		{"no", "config set cluster log.retention.ms=1h"}, // the old records are gone
+		{"no", "topic trim orders --all -o json"},
+		{"no", "config set cluster log.retention.ms=0"}, // the records are gone
 	} {
 		if err := b.onTerminal(t, typedAtAShell, step[0], step[1]); err != nil {
 			t.Errorf("ottla %s: %v", step[1], err)

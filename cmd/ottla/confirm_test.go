@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// produceAged writes four records that are two days old, and six new ones.
+// produceAged writes four records with timestamps of two days ago, and six with the present time.
 func (b broker) produceAged(t *testing.T, topic string) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.AllowAutoTopicCreation(),
@@ -37,14 +37,15 @@ func TestAScriptIsToldWhatAChangeDeletes(t *testing.T) {
 	b := startBroker(t)
 	const finishThree = "queue create T; group reset T --to 3; "
 	for i, c := range [][2]string{
-		{"config set topic/T retention.ms=1d", "up to 4 of 10 records in topic T: retention.ms keeps less than before (1d)"},
-		{"config set topic/T retention.ms=3d", ""},
+		{"config set topic/T retention.ms=0", "up to 10 of 10 records in topic T: retention.ms keeps less than before"},
+		{"config set topic/T retention.ms=1d", ""},
 		{"config unset topic/T retention.ms", ""},
 		{"config set topic/T retention.bytes=0", "about 10 of 10"},
 		{"config set topic/T retention.bytes=1000000", ""},
 		{"config set topic/T retention.ms=3d retention.bytes=0", "about 10 of 10"},
 		{"topic alter T --set cleanup.policy=compact", "up to 10 of 10"},
-		{"config set topic/T cleanup.policy=compact retention.ms=1h; topic alter T --unset cleanup.policy", "up to 4 of 10"},
+		{"config set topic/T cleanup.policy=compact retention.ms=0; topic alter T --unset cleanup.policy",
+			"up to 10 of 10"},
 		{"config set topic/T remote.storage.enable=true; config set topic/T retention.bytes=0", "about 10 of 10"},
 		{"config set topic/T remote.storage.enable=true; " +
 			"config set topic/T remote.storage.enable=false remote.log.delete.on.disable=true", ""},
@@ -55,9 +56,9 @@ func TestAScriptIsToldWhatAChangeDeletes(t *testing.T) {
 		{finishThree + "config set group/T ottla.share.filter=a='b'", "up to 7 unfinished records"},
 		{"queue create T --retention until-finished; group reset T --to end", "deletes up to 10 records"},
 		{"config set cluster log.retention.ms=3d", ""},
-		{"config set broker/1 log.retention.ms=1d", "records in topics"},
-		{"config set cluster log.retention.ms=1h", ""}, // the broker has its own
-		{"config unset broker/1 log.retention.ms", "(1h)"},
+		{"config set broker/1 log.retention.ms=0", "records in topics"},
+		{"config set broker/1 log.retention.ms=1d; config set cluster log.retention.ms=0", ""}, // the broker has its own
+		{"config unset broker/1 log.retention.ms", "records in topics"},
 		{"config set cluster ottla.backup.enable=true ottla.backup.retention.ms=2d", ""},
 		{"config set cluster ottla.backup.retention.ms=1h", "a backup holds from more than 1h ago"},
 		{"storage flush; config unset cluster ottla.backup.enable; config set cluster ottla.backup.retention.ms=9m", "9m"},
@@ -98,11 +99,11 @@ func TestTheConsoleCountsWhatAChangeDeletes(t *testing.T) {
 	b.produceAged(t, "orders")
 	b.says(t, "", "queue create orders")
 	for target, want := range map[string]string{
-		"topic/config?name=orders&edit=retention.ms": "up to 4 of 10 records",
-		"configs?edit=log.retention.ms":              "up to 4 of 10 records",
+		"topic/config?name=orders&edit=retention.ms": "up to 10 of 10 records",
+		"configs?edit=log.retention.ms":              "up to 10 of 10 records",
 		"queue/configs?name=orders":                  "up to 10 unfinished records",
 	} {
-		_, page := n.browse(t, "/console/"+target, url.Values{"value": {"1h"}, "ottla.share.filter": {"a='b'"}})
+		_, page := n.browse(t, "/console/"+target, url.Values{"value": {"0"}, "ottla.share.filter": {"a='b'"}})
 		if !strings.Contains(page, want) {
 			t.Errorf("%s: %s", target, page)
 		}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -115,7 +116,9 @@ func (k *kafka) topic(name string, content []byte) {
 }
 
 func (k *kafka) segment(topic string, base protocol.Offset, content []byte) {
-	k.write(filepath.Join(topic+"-0", segment.Name(base, segment.LogSuffix)), content)
+	name := filepath.Join(topic+"-0", segment.Name(base, segment.LogSuffix))
+	k.write(name, content)
+	must(k.t, os.Chtimes(filepath.Join(k.dir, name), time.Time{}, time.UnixMilli(longAgo)))
 	must(k.t, checkpoint.WritePartition(vfs.OS{}, filepath.Join(k.dir, topic+"-0"), topicID(topic)))
 }
 

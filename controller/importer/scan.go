@@ -19,8 +19,8 @@ type logScan struct {
 	base       protocol.Offset // of the first segment
 	start, end protocol.Offset
 	bytes      int64
-	// oldestMs is the lowest timestamp of a batch, and firstSegmentMs the highest in the first segment
-	// that has records. A batch without one has its file's time. Both are protocol.NoTimestamp in an empty log.
+	// oldestMs is the earliest arrival of a batch, and firstSegmentMs the latest in the first segment
+	// that has records. Both are protocol.NoTimestamp in an empty log.
 	oldestMs, firstSegmentMs int64
 	epoch                    protocol.LeaderEpoch // the highest so far
 	// legacy has the names of the files with messages of format v0 or v1, and the epoch that precedes each file.
@@ -130,10 +130,7 @@ func (l *logScan) scanSegment(ctx context.Context, dir string, f segmentFile) er
 		if h.NextOffset() <= l.start || h.MaxTimestamp < 0 && h.Count == 0 {
 			return
 		}
-		ms := h.MaxTimestamp
-		if ms < 0 {
-			ms = info.ModTime().UnixMilli()
-		}
+		ms := max(h.MaxTimestamp, info.ModTime().UnixMilli()) // as the log estimates its arrival
 		if l.oldestMs < 0 || ms < l.oldestMs {
 			l.oldestMs = ms
 		}

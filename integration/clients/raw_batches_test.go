@@ -138,7 +138,11 @@ func batchCases() []rawCase {
 			}
 			topic := fmt.Sprintf("batch-%d", len(cases))
 			cases = append(cases, rawCase{full, func(x *exchange) {
-				id := x.topic(topic, 1, batchTopics[kind]...)
+				configs := batchTopics[kind]
+				if kind != "narrow window" { // Kafka's default
+					configs = append([]string{"message.timestamp.after.max.ms=3600000"}, configs...)
+				}
+				id := x.topic(topic, 1, configs...)
 				x.ask(9, produceOf(topic, id, 0, odd[name]))
 				x.ask(11, fetchOf(topic, id, 0))
 				x.ask(5, listOf(topic, -1))

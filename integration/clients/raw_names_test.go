@@ -82,10 +82,11 @@ var partitionTables = map[string]bool{"FetchResponseTopicPartition": true, "Prod
 	"DescribeLogDirsResponseDirTopicPartition": true, "ListConfigResourcesResponseConfigResource": true, "ListGroupsResponseGroup": true, "DescribeGroupsResponseGroup": true, "OffsetFetchResponseTopicPartition": true, "OffsetFetchResponseGroupTopicPartition": true,
 	"DescribeUserSCRAMCredentialsResponseResult": true, "AddPartitionsToTxnResponseTopicPartition": true, "AddPartitionsToTxnResponseTransactionTopicPartition": true}
 
-// oursAlone tells a config that Kafka has no name for.
+// oursAlone tells a config that Kafka has no name for, or another default of.
 func oursAlone(v reflect.Value) bool {
 	name := v.FieldByName("Name")
-	return name.IsValid() && name.Kind() == reflect.String && strings.HasPrefix(name.String(), "ottla.")
+	return name.IsValid() && name.Kind() == reflect.String &&
+		(strings.HasPrefix(name.String(), "ottla.") || name.String() == "message.timestamp.after.max.ms")
 }
 
 func (n *rawNames) value(b *strings.Builder, indent, name string, v reflect.Value) {

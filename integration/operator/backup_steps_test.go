@@ -173,7 +173,7 @@ func (h *history) restoreTopic(*topic) {
 		return
 	}
 	h.checkMoment(begun.Origin.Time, at)
-	t := &topic{id: begun.ID, kind: original.kind, expires: original.expires}
+	t := &topic{id: begun.ID, kind: original.kind}
 	t.records = original.recordsAt(moment, t)
 	t.excuseBehind(req.Topic, strings.Join(begun.Origin.Changes, " "))
 	if req.As == req.Topic {

@@ -21,7 +21,7 @@ type plan struct {
 	seed    uint64
 	nodes   int
 	kinds   []topicKind // one for each topic
-	forever bool        // log.retention.ms=-1 is a static setting, and some records are 30 days old
+	forever bool        // log.retention.ms=-1 is a static setting
 	steps   []step      // a subset of the table, so that its members meet often
 	without []string    // the names of steps that are left out
 	undo    bool        // the steps include undoSteps

@@ -23,6 +23,9 @@ import (
 	"ottla/protocol/config"
 )
 
+// recordsExpire says that retention deletes a record, whatever its timestamp.
+const recordsExpire invariant = "RecordsExpire"
+
 const (
 	wrongRetention = "7" // for 7d
 	// The consumer group and the queue.
@@ -49,7 +52,7 @@ func (h *history) setWrongRetention(t *topic) {
 	h.awaitController()
 	h.remember()
 	warning := h.forecast(config.Topic, t.name, "retention.ms", wrongRetention)
-	start, _, err := h.bounds(t)
+	start, end, err := h.bounds(t)
 	count := countedLoss.FindStringSubmatch(warning)
 	if err != nil || (warning != "" && count == nil) { // the operator declines
 		return
@@ -65,6 +68,12 @@ func (h *history) setWrongRetention(t *topic) {
 		h.achieved("loss warning")
 	}
 	time.Sleep(3 * time.Second)
+	if configs := h.configs(t); count != nil && t.kind == plain && configs[tieringConfig] == "false" {
+		time.Sleep(3 * time.Second)
+		if now, _, err := h.bounds(t); err == nil && now < end {
+			h.fail(recordsExpire, "%s starts at offset %d, but all records below %d have expired", t.name, now, end)
+		}
+	}
 	h.must(h.set(t, "retention.ms=-1"))
 	time.Sleep(propagation)
 }

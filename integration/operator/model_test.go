@@ -53,7 +53,6 @@ type topic struct {
 	name    string    // see rename
 	kind    topicKind // when it was created
 	records []*record // in the order in which they were sent
-	expires bool      // it has been given a retention that its old records exceed
 	// stranded says that the history has destroyed every replica that was in sync, and that the partition
 	// has not been served since.
 	stranded bool
@@ -72,8 +71,7 @@ type record struct {
 	topic      *topic
 	key, value string
 	offset     int64 // -1 unless it was acknowledged
-	old        bool
-	superseded bool // compaction may remove it
+	superseded bool  // compaction may remove it
 
 	sentAt, ackedAt time.Time
 	trimmedAt       time.Time // zero unless a trim has removed it, and no loss of disks can have undone that
@@ -96,7 +94,7 @@ func (r *record) String() string {
 
 // owed reports whether the cluster must have the record.
 func (r *record) owed() bool {
-	return r.offset >= 0 && r.released == "" && r.forfeited == "" && !r.superseded && !(r.old && r.topic.expires)
+	return r.offset >= 0 && r.released == "" && r.forfeited == "" && !r.superseded
 }
 
 func (t *topic) owed() []*record {

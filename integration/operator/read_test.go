@@ -97,8 +97,9 @@ func (h *history) produceToSome(first *topic) {
 
 // produce writes a few records with an idempotent producer, and reports whether all were acknowledged.
 func (h *history) produce(t *topic) bool {
-	const keys, age = 6, 30 * 24 * time.Hour
-	old := h.forever && h.chance(60)
+	const keys = 6
+	now := time.Now() // of the producer's clocks, three in four are wrong
+	timestamp := []time.Time{now.AddDate(0, 0, -30), now.AddDate(3, 0, 0), time.UnixMilli(now.Unix()), now}[h.values%4]
 	cl := h.client(kgo.DefaultProduceTopic(t.name), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ManualFlushing())
 	defer cl.Close()
@@ -111,16 +112,13 @@ func (h *history) produce(t *topic) bool {
 	outcomes := make(chan outcome, n)
 	for range n {
 		h.values++
-		r := &record{topic: t, offset: -1, old: old, sentAt: time.Now()}
+		r := &record{topic: t, offset: -1, sentAt: time.Now()}
 		r.key, r.value = fmt.Sprint(h.rng.IntN(keys)), fmt.Sprintf("<r%d>", h.values)
 		for _, earlier := range t.records {
 			earlier.superseded = earlier.superseded || (t.kind == compacted && earlier.key == r.key)
 		}
 		t.records = append(t.records, r)
-		sent := &kgo.Record{Key: []byte(r.key), Value: []byte(r.value)}
-		if old {
-			sent.Timestamp = time.Now().Add(-age)
-		}
+		sent := &kgo.Record{Key: []byte(r.key), Value: []byte(r.value), Timestamp: timestamp}
 		cl.Produce(context.Background(), sent, func(sent *kgo.Record, err error) {
 			outcomes <- outcome{r, sent.Offset, err}
 		})
@@ -141,8 +139,8 @@ func (h *history) produce(t *topic) bool {
 		}
 	}
 	slices.Sort(offsets)
-	h.say("ottla produce %s  # up to <r%d>, 30 days old: %t, offsets %v, error: %v",
-		t.name, h.values, old, offsets, failure)
+	h.say("ottla produce %s  # up to <r%d>, dated %s, offsets %v, error: %v",
+		t.name, h.values, timestamp.Format(time.DateOnly), offsets, failure)
 	h.trace.add("records acknowledged", len(offsets))
 	return failure == nil
 }

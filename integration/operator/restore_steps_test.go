@@ -7,6 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/meta/trash"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
@@ -276,6 +279,21 @@ func (h *history) startRestored(m *machine) {
 		h.fail(adviceWorks, "the restored node does not start: %v", m.failure)
 	}
 	if h.forever {
-		time.Sleep(5 * time.Second) // for a retention check
+		h.checkUnlimitedRetention(m)
 	}
+}
+
+// checkUnlimitedRetention stands in for the week after which the default would delete the records.
+func (h *history) checkUnlimitedRetention(m *machine) {
+	_ = h.call(commandTimeout, func(ctx context.Context, cl *kgo.Client) error { // other checks report a silent node
+		brokers, err := kadm.NewClient(cl).DescribeBrokerConfigs(ctx, m.id)
+		for _, b := range brokers {
+			for _, c := range b.Configs {
+				if c.Key == staticRetention && c.MaybeValue() != "-1" {
+					h.fail(recordsStay, "the restored cluster has %s=%q", staticRetention, c.MaybeValue())
+				}
+			}
+		}
+		return err
+	})
 }

@@ -140,9 +140,8 @@ func (h *history) setLocalRetention(t *topic) {
 	_ = h.set(t, "local.retention.ms="+pick(h, "1000", "1000", "20000", "-2"))
 }
 
-// limitRetention lets the old records go, and no others.
+// limitRetention lets no record go, whatever its timestamp.
 func (h *history) limitRetention(t *topic) {
-	t.expires = true
 	_ = h.set(t, fmt.Sprint("retention.ms=", (7*24*time.Hour).Milliseconds()))
 }
 

@@ -30,7 +30,7 @@ type archive struct {
 
 	objects map[string]*listedObject // all that were ever listed
 	decided map[object.ID]bool       // that a decision has listed, committed or not
-	made    map[value]time.Time      // the timestamps of all records
+	made    map[value]time.Time      // no record arrives earlier
 
 	grownIn     protocol.Offset // the metadata offset of the claim that has last raised End
 	highestEnd  protocol.Offset // of any entry

@@ -153,7 +153,7 @@ func (l *ledger) checkPointersOn(n *node, how string) (pointers int) {
 // have taken it.
 func (f *stream) checkCopiedPointers(reply []byte) {
 	s := f.from.n.s
-	portions, err := peer.ScanReplicated(reply, peer.FetchAheadReplicateVersion)
+	portions, err := peer.ScanReplicated(reply, peer.AgeReplicateVersion)
 	for p := new(peer.Portion); err == nil && portions.Next(p); {
 		for h, b := range batchesOf(p.Records) {
 			if s.diskless.dangles(h, b) {

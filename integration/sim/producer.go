@@ -113,9 +113,16 @@ func (p *producer) build() {
 // advance moves the sequence past that batch.
 func (p *producer) advance() { p.sequence += protocol.Sequence(len(p.values)) }
 
+// timestamp reads the producer's clock. Three in four are wrong.
+func (p *producer) timestamp() int64 {
+	now := time.Now()
+	clocks := [...]time.Time{now, now.AddDate(3, 0, 0), time.UnixMilli(now.Unix()), now.AddDate(0, 0, -9)}
+	return clocks[p.number%len(clocks)].UnixMilli()
+}
+
 // add appends the record of a value. A tombstone carries it in a header.
 func (p *producer) add(b *batch.Builder, v value) {
-	now, raw := time.Now().UnixMilli(), binary.BigEndian.AppendUint64(nil, uint64(v))
+	now, raw := p.timestamp(), binary.BigEndian.AppendUint64(nil, uint64(v))
 	if a := p.log.archive; a != nil {
 		a.made[v] = time.Now()
 	}

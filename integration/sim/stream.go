@@ -110,7 +110,7 @@ func (r *replicas) connect(leader *node) *stream {
 	}
 	s.cover.Sessions++
 	f := &stream{
-		from: r, to: to, session: r.manager.FollowVersion(leader.id, peer.FetchAheadReplicateVersion),
+		from: r, to: to, session: r.manager.FollowVersion(leader.id, peer.AgeReplicateVersion),
 		there: pipe{from: r.n, to: leader}, back: pipe{from: leader, to: r.n, isReply: true},
 		heard: s.now, wants: map[protocol.TopicIDPartition]protocol.Offset{},
 	}
@@ -171,7 +171,7 @@ func (f *stream) arrive(body []byte) {
 		return
 	}
 	r.do(func() {
-		call, wants, err := peer.ScanReplicateVersion(body, peer.FetchAheadReplicateVersion)
+		call, wants, err := peer.ScanReplicateVersion(body, peer.AgeReplicateVersion)
 		if err != nil {
 			panic(err)
 		}
@@ -219,7 +219,7 @@ func (c *parked) answer(now bool) bool {
 		found log.Range
 		any   bool
 	)
-	w, reply := peer.ReplicateWriter{Version: peer.FetchAheadReplicateVersion}, peer.AppendReplicated(nil, nil)
+	w, reply := peer.ReplicateWriter{Version: peer.AgeReplicateVersion}, peer.AppendReplicated(nil, nil)
 	const most = 1 << 20
 	for left := most; (left > 0 || !any) && c.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true

@@ -25,6 +25,7 @@ import (
 // audit is the last pass of a partition's consumers, from the log start offset to the end.
 type audit struct {
 	until   protocol.Offset
+	expires bool                     // retention.ms must delete all records below until
 	removed map[protocol.Offset]bool // what compaction had removed below the cleaned offset when it began
 }
 
@@ -57,6 +58,9 @@ func (a *archive) audited() error {
 			return fmt.Errorf("ReadersGetEveryRecord: a consumer of %s is at offset %d of %d; %s", l, c.next, a.audit.until, a)
 		}
 	}
+	if a.audit.expires && a.expired < a.audit.until {
+		return fmt.Errorf("RecordsExpire: %s has its records from offset %d to %d; %s", l, a.expired, a.audit.until, a)
+	}
 	return nil
 }
 
@@ -87,6 +91,8 @@ func (a *archive) beginAudit() error {
 	}
 	a.onlyExpiredRecordsAreDeleted(o.LogStart, o.Epoch, "the last leader")
 	a.audit = &audit{until: o.LastStable, removed: map[protocol.Offset]bool{}}
+	// An open transaction keeps its whole segment.
+	a.audit.expires = l.topic.tiered.retention > 0 && (l.topic.isTiered || o.LastStable == o.LogEnd)
 	for at := e.Start; at < e.Cleaned && l.topic.isTiered; at++ {
 		a.audit.removed[at] = a.records[at].removed
 	}

@@ -62,11 +62,11 @@ func (m *session) copiedLog(id protocol.TopicIDPartition) (copier.Log, error) {
 	return copiedLog{leader, m, id}, err
 }
 
-func (l copiedLog) Append(batches []byte, catchingUp bool) error {
+func (l copiedLog) Append(batches []byte, arrival log.Arrival, catchingUp bool) error {
 	if err := l.session.checkSpace(l.id); err != nil {
 		return err
 	}
-	err := l.MirroredLeader.Append(batches, catchingUp)
+	err := l.MirroredLeader.Append(batches, arrival, catchingUp)
 	if errors.Is(err, log.ErrMirrorPaused) {
 		return pausedError(l.session.link.Broker)
 	}

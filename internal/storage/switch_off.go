@@ -244,11 +244,7 @@ func retainedBelow(l *log.Log, at protocol.Offset, q status.SwitchOff) (int64, e
 		}
 	}
 	if limit := lowerLimit(own.LocalRetentionMs, q.RetentionMs); limit >= 0 {
-		first, found, err := l.OffsetForTimestamp(max(0, time.Now().UnixMilli()-limit), at)
-		if err != nil || !found {
-			return 0, err
-		}
-		from = max(from, first.Offset)
+		from = min(at, max(from, l.OffsetForArrival(time.Now().UnixMilli()-limit)))
 	}
 	return int64(at - from), nil
 }

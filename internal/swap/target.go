@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/topicrestore"
+	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/replica"
@@ -143,5 +144,5 @@ func (t *target) flush(ctx context.Context, urgent bool) error {
 	}
 	batches := t.pending
 	t.pending = nil
-	return t.leader.Append(batches, !urgent)
+	return t.leader.Append(batches, log.Arrival{}, !urgent)
 }

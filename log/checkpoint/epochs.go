@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"slices"
 	"strconv"
 
 	"ottla/log/vfs"
@@ -69,4 +70,14 @@ func appendEpochs(b []byte, epochs []Epoch) []byte {
 		b = append(strconv.AppendInt(b, int64(e.Start), 10), '\n')
 	}
 	return b
+}
+
+// EpochBefore returns the leader epoch of the record before an offset, or -1.
+func EpochBefore(epochs []Epoch, next protocol.Offset) protocol.LeaderEpoch {
+	for _, e := range slices.Backward(epochs) {
+		if e.Start < next {
+			return e.Epoch
+		}
+	}
+	return protocol.NoLeaderEpoch
 }

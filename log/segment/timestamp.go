@@ -25,7 +25,7 @@ func (s *Segment) MaxTimestamp() (int64, protocol.Offset, error) {
 	return s.max, s.maxAt, nil
 }
 
-// FirstTimestamp is the max timestamp of the first batch, -1 if there is none: log.roll.ms counts from it.
+// FirstTimestamp is the max timestamp of the first batch, -1 if there is none.
 func (s *Segment) FirstTimestamp() (int64, error) {
 	if err := s.learn(); err != nil {
 		return 0, err
@@ -35,36 +35,13 @@ func (s *Segment) FirstTimestamp() (int64, error) {
 	return s.first, nil
 }
 
-// Newest is the time that retention looks at: the largest timestamp, or when the file was last written if no record has one.
+// Newest is the largest timestamp, or when the file was last written if no record has one.
 func (s *Segment) Newest() (int64, error) {
 	max, _, err := s.MaxTimestamp()
 	if err == nil && max < 0 {
 		max = s.modified
 	}
 	return max, err
-}
-
-// EndsWithoutTimestamp reports whether the last batch has records, and none of them has a timestamp.
-func (s *Segment) EndsWithoutTimestamp() (unstamped bool, err error) {
-	h, err := s.Acquire()
-	if err != nil {
-		return false, err
-	}
-	defer h.Release()
-	size := s.Size()
-	from, err := s.FloorPosition(size - 1)
-	if err != nil {
-		return false, err
-	}
-	var c Cursor
-	c.Start(h, from.Position, size)
-	defer c.Close()
-	for {
-		if more, err := c.Next(); err != nil || !more {
-			return unstamped, err
-		}
-		unstamped = c.Header.Count > 0 && c.Header.MaxTimestamp < 0
-	}
 }
 
 // ModifiedMs is when the file was last written, for a segment that was found on disk.

@@ -29,7 +29,7 @@ var logRows = []row{
 	{"log.message.timestamp.type", String, "CreateTime", ClusterWide, applied, oneOf("CreateTime", "LogAppendTime"),
 		"Source of record timestamps unless the topic says otherwise: CreateTime (the producer) or LogAppendTime " +
 			"(the broker)."},
-	{"log.message.timestamp.after.max.ms", Long, "3600000", ClusterWide, applied, atLeast(0),
+	{"log.message.timestamp.after.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),
 		"How far a timestamp may lie ahead of the broker's clock unless the topic says otherwise. Milliseconds."},
 	{"log.message.timestamp.before.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),
 		"How far a timestamp may lie behind the broker's clock unless the topic says otherwise. Milliseconds."},

@@ -125,6 +125,9 @@ var otherDefaults = map[string]struct{ kafkas, why string }{
 	"broker broker.heartbeat.interval.ms":     {"2000", "a dead broker's partitions have another leader sooner"},
 	"broker broker.session.timeout.ms":        {"9000", "as for broker.heartbeat.interval.ms"},
 	"broker remote.log.storage.system.enable": {"false", "tiered storage needs no plugin"},
+
+	"topic message.timestamp.after.max.ms":      {"3600000", "ages count from arrival, so the future does no harm"},
+	"broker log.message.timestamp.after.max.ms": {"3600000", "as for the topic's config"},
 }
 
 var scopeNames = map[string]Scope{"topic": Topic, "broker": Broker}

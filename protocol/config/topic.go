@@ -64,7 +64,7 @@ var topicRows = []topicRow{
 		"Largest record of a compressed batch after decompression, in bytes."}, "max.decompressed.message.bytes"},
 	{row{"max.message.bytes", Int, "1048588", ClusterWide, applied, atLeast(0),
 		"Largest batch that producers may write, in bytes, as it arrives (compressed)."}, "message.max.bytes"},
-	{row{"message.timestamp.after.max.ms", Long, "3600000", ClusterWide, applied, atLeast(0),
+	{row{"message.timestamp.after.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),
 		"How far a record's own timestamp may lie ahead of the broker's clock. Milliseconds; checked only with CreateTime."}, "log.message.timestamp.after.max.ms"},
 	{row{"message.timestamp.before.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),
 		"How far a record's own timestamp may lie behind the broker's clock. Milliseconds; checked only with CreateTime."}, "log.message.timestamp.before.max.ms"},
@@ -113,7 +113,8 @@ var topicRows = []topicRow{
 	{row{"retention.bytes", Long, "-1", ClusterWide, applied, nil,
 		"Bytes that a partition may hold before its oldest segments are deleted; -1 is no limit."}, "log.retention.bytes"},
 	{row{"retention.ms", Long, "604800000", ClusterWide, applied, atLeast(-1),
-		"How long records are kept before their segment is deleted. Milliseconds; -1 is forever."}, "log.retention.ms"},
+		"How long records are kept after their arrival, whatever their timestamps. Milliseconds; -1 is forever."},
+		"log.retention.ms"},
 	{row{"segment.bytes", Int, "1073741824", ClusterWide, applied, atLeast(14),
 		"Size at which a new segment file begins. Retention works by whole segments, and no batch may be " +
 			"larger."}, "log.segment.bytes"},

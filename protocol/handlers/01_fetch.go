@@ -394,7 +394,7 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	}
 	r.result = wire.FetchResult{
 		Partition: p.Index, HighWatermark: out.Offsets.HighWatermark, LastStable: out.Offsets.LastStable, LogStart: out.Offsets.LogStart,
-		PreferredReadReplica: protocol.NoBroker, RecordsSize: size,
+		PreferredReadReplica: protocol.NoBroker, RecordsSize: size, Age: out.Arrival.Age(),
 	}
 	if f.scanner.Isolation == readCommitted {
 		if r.result.Aborted = out.Aborted; len(out.Aborted) == 0 {

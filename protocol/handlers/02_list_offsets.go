@@ -37,6 +37,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/base/tagged"
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
@@ -276,7 +277,12 @@ func lookUp(part Partition, isolation int8, p *kmsg.ListOffsetsRequestTopicParti
 	case earliestTimestamp:
 		found.Offset, found.LeaderEpoch = at.LogStart, epochAt(part, at)
 	default:
-		return part.OffsetForTimestamp(p.Timestamp, isolation)
+		if !tagged.Has(&p.UnknownTags, protocol.ByArrivalTag) {
+			return part.OffsetForTimestamp(p.Timestamp, isolation)
+		}
+		var err error
+		found.Offset, err = part.OffsetForArrival(p.Timestamp)
+		return found, err
 	}
 	return found, nil
 }

@@ -53,6 +53,8 @@ type Partition interface {
 	// OffsetForTimestamp finds the first record at or after ts (milliseconds), or the one with the highest timestamp for -3; its Offset is -1 if there is none below the isolation's limit.
 	// It also answers -4, -5 and -6. Like Read, a search may fail with a *log.PendingError.
 	OffsetForTimestamp(ts int64, isolation int8) (log.TimestampOffset, error)
+	// OffsetForArrival returns an offset below which all records had arrived by a Unix time. It may be pending too.
+	OffsetForArrival(ms int64) (protocol.Offset, error)
 	// EpochEnd is the largest epoch up to wanted and where it ends; -1, -1 if unknown. current is checked first, -1 is not.
 	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
 	// DeleteRecords moves the log start to before (-1: the high watermark) and returns it.

@@ -243,6 +243,10 @@ func (p *fakePartition) Waiters() *purgatory.List { return &p.waiters }
 
 func (p *fakePartition) StableWaiters() *purgatory.List { return &p.waiters }
 
+func (p *fakePartition) OffsetForArrival(int64) (protocol.Offset, error) {
+	return 0, kerr.InvalidRequest
+}
+
 func (p *fakePartition) OffsetForTimestamp(ts int64, isolation int8) (log.TimestampOffset, error) {
 	fakes.Lock()
 	defer fakes.Unlock()

@@ -98,7 +98,7 @@ func unpackWants(body []byte) (wants []Want) {
 }
 
 func packPortions(portions []Portion) []byte {
-	w, body := ReplicateWriter{Version: PackedReplicateVersion}, AppendReplicated(nil, nil)
+	w, body := ReplicateWriter{Version: AgeReplicateVersion}, AppendReplicated(nil, nil)
 	for _, p := range portions {
 		body = append(w.Portion(body, &p), p.Records...)
 	}
@@ -106,7 +106,7 @@ func packPortions(portions []Portion) []byte {
 }
 
 func unpackPortions(body []byte) (portions []Portion) {
-	s, err := ScanReplicated(body, PackedReplicateVersion)
+	s, err := ScanReplicated(body, AgeReplicateVersion)
 	for p := new(Portion); err == nil && s.Next(p); {
 		portions = append(portions, *p)
 	}
@@ -126,6 +126,9 @@ func FuzzPackedReplication(f *testing.F) {
 			scramble(dice, reflect.ValueOf(&p).Elem())
 			p.Size = dice.IntN(4)
 			p.Records, p.Restart = []byte("abc")[:p.Size], []*Restart{nil, tieredPortion().Restart}[dice.IntN(2)]
+			if p.Age.OldestMs = p.Age.NewestMs + dice.Int64N(1<<40); !p.Age.Known {
+				p.Age = protocol.Age{}
+			}
 			wants, portions = append(wants, w), append(portions, p)
 		}
 		if got := unpackWants(packWants(wants)); !slices.Equal(got, wants) {

@@ -145,6 +145,7 @@ type Portion struct {
 	Records        []byte // of a portion that was read; aliases the body
 	Tier           Tier
 	Restart        *Restart // nil in all but the answer that starts a follower at the tiered end
+	Age            protocol.Age
 }
 
 // Versions of KeyReplicate. Versions says which one is the newest.
@@ -153,6 +154,7 @@ const (
 	TieredReplicateVersion     = 2 // adds Portion.Tier and Portion.Restart
 	PackedReplicateVersion     = 3 // has the same fields in fewer bytes; see ReplicateWriter
 	FetchAheadReplicateVersion = 4 // adds Want.Kind
+	AgeReplicateVersion        = 5 // adds Portion.Age
 )
 
 // Answers tells whether the want is answered. Else there is news of the high watermark alone.

@@ -16,7 +16,7 @@ import (
 //	responses [ topic string (v4–12) or topic_id uuid (v13+)
 //	            partitions [ partition int32 · error_code int16 · high_watermark int64 · last_stable_offset int64 · log_start_offset int64 (v5+)
 //	                         aborted_transactions nullable [ producer_id int64 · first_offset int64 · tags ] · preferred_read_replica int32 (v11+) · records nullable bytes
-//	                         tags: 0 diverging_epoch, 1 current_leader, 2 snapshot_id (v12+) ] · tags ]
+//	                         tags: 0 diverging_epoch, 1 current_leader, 2 snapshot_id, protocol.AgeTag (v12+) ] · tags ]
 //	tags: 0 node_endpoints (v16+)
 type FetchWriter struct{ Version int16 }
 
@@ -40,6 +40,7 @@ type FetchResult struct {
 	DivergingEpoch       EpochEnd
 	CurrentLeader        CurrentLeader
 	SnapshotID           EpochEnd
+	Age                  protocol.Age
 }
 
 // FailedFetch is the answer with an error, as Kafka writes it.
@@ -122,7 +123,7 @@ func (w FetchWriter) EndPartition(b []byte, r *FetchResult) []byte {
 		return b
 	}
 	count := byte(0)
-	for _, told := range [...]bool{r.DivergingEpoch.Told, r.CurrentLeader.Told, r.SnapshotID.Told} {
+	for _, told := range [...]bool{r.DivergingEpoch.Told, r.CurrentLeader.Told, r.SnapshotID.Told, r.Age.Known} {
 		if told {
 			count++
 		}
@@ -140,6 +141,10 @@ func (w FetchWriter) EndPartition(b []byte, r *FetchResult) []byte {
 		b = append(b, 2, epochEndSize)
 		b = appendInt64(b, int64(e.EndOffset))
 		b = append(appendInt32(b, int32(e.Epoch)), 0)
+	}
+	if r.Age.Known {
+		b = append(binary.AppendUvarint(b, protocol.AgeTag), 8+8)
+		b = appendInt64(appendInt64(b, r.Age.OldestMs), r.Age.NewestMs)
 	}
 	return b
 }

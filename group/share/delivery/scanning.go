@@ -170,7 +170,8 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 // decodeBatch appends the entries of the reader's batch, up to scanEntries in all.
 func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) error {
 	var err error
-	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, batch.MaxDecompressed, from, to, scanEntries-len(b.entries))
+	limit, arrivedMs := scanEntries-len(b.entries), r.found.Arrival.LastMs
+	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, batch.MaxDecompressed, from, to, limit, arrivedMs)
 	if err == nil {
 		return nil
 	}
@@ -180,8 +181,9 @@ func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to pro
 	// The CRC is right, so the producer wrote the batch like this and no repair can help. Its records are
 	// delivered as if they had no headers, so that consumers see it. Leaving them out would finish them.
 	h := &r.Header
+	timestamp := scan.Timestamp(h.MaxTimestamp, arrivedMs)
 	for o := max(from, h.BaseOffset); o < min(to, h.NextOffset()) && len(b.entries) < scanEntries; o++ {
-		b.entries = append(b.entries, queue.Entry{Offset: o, TimestampMs: h.MaxTimestamp, Flags: queue.Malformed})
+		b.entries = append(b.entries, queue.Entry{Offset: o, TimestampMs: timestamp, Flags: queue.Malformed})
 	}
 	return nil
 }

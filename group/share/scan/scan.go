@@ -45,14 +45,15 @@ func New(settings queue.Settings) (*Scanner, error) {
 // Entries appends an entry for each record of the batch at the start of b, and none for a control
 // batch. The caller leaves out aborted batches. After an error, dst is as it was.
 func (s *Scanner) Entries(dst []queue.Entry, b []byte, maxDecompressed int) ([]queue.Entry, error) {
-	return s.EntriesIn(dst, b, maxDecompressed, 0, math.MaxInt64, math.MaxInt)
+	return s.EntriesIn(dst, b, maxDecompressed, 0, math.MaxInt64, math.MaxInt, 0)
 }
 
 // EntriesIn is Entries for the first limit records with from <= offset < to. A compressed batch can
 // hold millions of records, and limit bounds the memory for them. If it appends limit entries, the
 // scan has reached the offset after the last of them, and not the end of the batch.
+// The records had arrived by arrivedMs, which is 0 if that is not known.
 func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, from, to protocol.Offset,
-	limit int) ([]queue.Entry, error) {
+	limit int, arrivedMs int64) ([]queue.Entry, error) {
 	var h batch.Header
 	if err := batch.ParseHeader(b, &h); err != nil || h.Attributes.Control() {
 		return dst, err
@@ -67,7 +68,7 @@ func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, fr
 			return false
 		}
 		if r.Offset >= from {
-			out = append(out, s.entry(r, values))
+			out = append(out, s.entry(r, values, arrivedMs))
 		}
 		return true
 	})
@@ -75,6 +76,18 @@ func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, fr
 		return dst, err
 	}
 	return out, nil
+}
+
+// maxAheadMs is how far a timestamp may be ahead of its record's arrival before it counts as wrong.
+const maxAheadMs = 60 * 60 * 1000
+
+// Timestamp returns the time from which a record's delay, TTL and aging count. That is its arrival if its timestamp
+// is far in the future, which would hold back the record and all later ones of its key.
+func Timestamp(timestamp, arrivedMs int64) int64 {
+	if arrivedMs > 0 && timestamp > arrivedMs && timestamp-arrivedMs > maxAheadMs {
+		return arrivedMs
+	}
+	return timestamp
 }
 
 // recordOverhead is about what a record's lengths and deltas take.
@@ -85,8 +98,8 @@ const recordOverhead = 10
 type timing struct{ deliverAt, delay, ttl, priority []byte }
 
 // entry uses values as scratch space for the filter.
-func (s *Scanner) entry(r *batch.Record, values [][]byte) queue.Entry {
-	e := queue.Entry{Offset: r.Offset, TimestampMs: r.Timestamp}
+func (s *Scanner) entry(r *batch.Record, values [][]byte, arrivedMs int64) queue.Entry {
+	e := queue.Entry{Offset: r.Offset, TimestampMs: Timestamp(r.Timestamp, arrivedMs)}
 	if r.Key != nil && s.settings.KeyOrder {
 		e.Key, e.Flags = KeyHash(r.Key), queue.HasKey
 	}

@@ -115,7 +115,12 @@ func TestEntriesFollowKeysFilterAndAppendTime(t *testing.T) {
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("%v: %+v, %v", codec, got, err)
 		}
-		if got, err = s.EntriesIn(nil, raw, roomy, 11, 13, 1); err != nil || !slices.Equal(got, want[1:2]) {
+		batch.StampLogAppendTime(raw, 501+maxAheadMs)
+		if got, err = s.EntriesIn(nil, raw, roomy, 10, 13, 3, 500); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%v, with timestamps from the future: %+v, %v", codec, got, err)
+		}
+		batch.StampLogAppendTime(raw, 500)
+		if got, err = s.EntriesIn(nil, raw, roomy, 11, 13, 1, 0); err != nil || !slices.Equal(got, want[1:2]) {
 			t.Errorf("%v, one entry from offset 11: %+v, %v", codec, got, err)
 		}
 		if got, err = s.Entries(nil, raw, 3<<19); codec != batch.None && (!errors.Is(err, kerr.MessageTooLarge) || got != nil) {

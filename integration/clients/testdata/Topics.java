@@ -138,7 +138,7 @@ final class Topics {
         DescribeConfigsOptions all = new DescribeConfigsOptions().includeSynonyms(true).includeDocumentation(true);
         ConfigResource broker = new ConfigResource(ConfigResource.Type.BROKER, "1"), everyBroker = new ConfigResource(ConfigResource.Type.BROKER, "");
         for (ConfigEntry e : sorted(f.admin.describeConfigs(List.of(topic("jf-a")), all).all().get().get(topic("jf-a")))) {
-            if (!e.name().startsWith("ottla.")) {
+            if (!e.name().startsWith("ottla.") && !e.name().equals("message.timestamp.after.max.ms")) { // unlimited here
                 f.say(entry(e));
             }
         }

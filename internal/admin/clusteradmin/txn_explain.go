@@ -91,7 +91,8 @@ func ExplainTxn(ctx context.Context, adm *kadm.Client, id string) (*TxnReport, e
 			if err != nil && !(hasEnd && hasLimit && isDescribed) || admin.Unavailable(cmp.Or(end.Err, limit.Err, described.Err)) {
 				p.HeldBack, p.Error, missing = -1, "its leader is not available", cmp.Or(missing, err)
 			} else if ok && w.CurrentTxnStartOffset >= 0 {
-				p.FirstOffset, p.LastWritten = &w.CurrentTxnStartOffset, new(time.UnixMilli(w.LastTimestamp))
+				writtenMs := min(w.LastTimestamp, time.Now().UnixMilli()) // the producer's clock may be ahead
+				p.FirstOffset, p.LastWritten = &w.CurrentTxnStartOffset, new(time.UnixMilli(writtenMs))
 			}
 			r.Partitions = append(r.Partitions, p)
 		}

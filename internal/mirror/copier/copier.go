@@ -33,7 +33,7 @@ const (
 // Log is a mirrored partition during one leadership of this broker. See replica.MirroredLeader.
 type Log interface {
 	logReader
-	Append(batches []byte, catchingUp bool) error
+	Append(batches []byte, arrival log.Arrival, catchingUp bool) error
 	FollowLogStart(protocol.Offset) error
 	SkipTo(protocol.Offset) error
 }

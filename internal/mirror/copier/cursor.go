@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/mem"
+	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -76,11 +77,12 @@ type reply struct {
 	err                 error
 	start, stable, high protocol.Offset
 	data                []byte
-	converted           bool   // data had old messages
-	invalid             error  // why the source's first message cannot be converted
-	ours                []byte // the copy's last batch, if the comparison needs it
-	pointers            []byte // stand for all of data, once that is uploaded
-	diverged            bool   // the source disputes lastEpoch, and sends epochEnd instead of data
+	arrival             log.Arrival // of data; zero unless the source is ottla
+	converted           bool        // data had old messages
+	invalid             error       // why the source's first message cannot be converted
+	ours                []byte      // the copy's last batch, if the comparison needs it
+	pointers            []byte      // stand for all of data, once that is uploaded
+	diverged            bool        // the source disputes lastEpoch, and sends epochEnd instead of data
 	epochEnd            protocol.Offset
 	crowded             bool // other partitions or a quota may have left no space for data
 }
@@ -89,6 +91,7 @@ type reply struct {
 type step struct {
 	padTo protocol.Offset // the source has deleted what lies below
 	run
+	arrival  log.Arrival
 	pointers []byte // if set, they are appended in place of the run
 	skipTo   protocol.Offset
 	logStart protocol.Offset

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -16,7 +17,7 @@ type Store func(ctx context.Context, to protocol.TopicIDPartition, batches []byt
 // disklessLog is a Log that can hold pointers.
 type disklessLog interface {
 	Diskless() bool
-	AppendPointers(batches []byte, catchingUp bool) error
+	AppendPointers(batches []byte, arrival log.Arrival, catchingUp bool) error
 }
 
 // uploadFetches is how many full responses may be uploading before no diskless partition is fetched.

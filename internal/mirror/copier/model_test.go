@@ -49,7 +49,7 @@ func (l *memoryLog) Offsets() log.Offsets {
 	return log.Offsets{LogStart: l.start, HighWatermark: l.end, LogEnd: l.end}
 }
 
-func (l *memoryLog) Append(data []byte, _ bool) error {
+func (l *memoryLog) Append(data []byte, _ log.Arrival, _ bool) error {
 	for len(data) > 0 {
 		b := store(data)
 		if b.BaseOffset < l.end {

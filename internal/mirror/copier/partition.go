@@ -200,6 +200,7 @@ func (p *partition) advance(r reply, catchingUp bool, now time.Time) (starved bo
 	if s.contact {
 		p.peekDue, p.cursor.inSight = false, now
 		p.meter.sawEnd(p.cursor.sourceEnd, now)
+		s.arrival = r.arrival
 		err = p.carryOut(s, catchingUp, now)
 	}
 	if err != nil {
@@ -264,9 +265,9 @@ func (p *partition) write(s step, catchingUp bool) (err error) {
 		err = p.log.FollowLogStart(s.padTo)
 	}
 	if err == nil && s.pointers != nil {
-		err = p.log.(disklessLog).AppendPointers(s.pointers, catchingUp)
+		err = p.log.(disklessLog).AppendPointers(s.pointers, s.arrival, catchingUp)
 	} else if err == nil && len(s.batches) > 0 {
-		err = p.log.Append(s.batches, catchingUp)
+		err = p.log.Append(s.batches, s.arrival, catchingUp)
 	}
 	if err == nil && s.skipTo > p.cursor.end {
 		err = p.log.SkipTo(s.skipTo)

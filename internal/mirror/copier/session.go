@@ -1,11 +1,14 @@
 package copier
 
 import (
+	"encoding/binary"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -140,13 +143,23 @@ func (s *session) receive(resp *kmsg.FetchResponse) (bytes int, outOfRange bool)
 				err: sourceError(p.ErrorCode), data: p.RecordBatches, start: protocol.Offset(p.LogStartOffset),
 				stable: protocol.Offset(p.LastStableOffset), high: protocol.Offset(p.HighWatermark),
 				diverged: e.query.lastEpoch >= 0 && p.DivergingEpoch.EndOffset >= 0,
-				epochEnd: protocol.Offset(p.DivergingEpoch.EndOffset),
+				epochEnd: protocol.Offset(p.DivergingEpoch.EndOffset), arrival: arrivalIn(&p.UnknownTags),
 			}
 			bytes += len(p.RecordBatches)
 			outOfRange = outOfRange || p.ErrorCode == kerr.OffsetOutOfRange.Code
 		}
 	}
 	return bytes, outOfRange
+}
+
+// arrivalIn reads protocol.AgeTag. Without it, the records count as arriving when they are copied.
+func arrivalIn(tags *kmsg.Tags) log.Arrival {
+	b := tagged.Value(tags, protocol.AgeTag)
+	if len(b) < 16 {
+		return log.Arrival{}
+	}
+	oldest, newest := int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))
+	return log.ArrivalFromAge(protocol.Age{Known: oldest >= newest, OldestMs: oldest, NewestMs: newest})
 }
 
 // reply hands over the reply for a partition. A response omits one whose offsets are unchanged, but a throttled

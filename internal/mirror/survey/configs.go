@@ -86,9 +86,9 @@ func readConfigs(
 func settingsOf(r kmsg.DescribeConfigsResponseResource) map[string]setting {
 	settings := make(map[string]setting, len(r.Configs))
 	for _, c := range r.Configs {
-		// That default follows the replication factor, so this cluster's own applies.
-		isDefaultMinISR := c.Name == minISRConfig && c.Source == kmsg.ConfigSourceDefaultConfig
-		if c.Value != nil && !isDefaultMinISR {
+		// For these two, this cluster's default is safer than the source's.
+		isSaferHere := c.Name == minISRConfig || c.Name == "message.timestamp.after.max.ms"
+		if c.Value != nil && !(isSaferHere && c.Source == kmsg.ConfigSourceDefaultConfig) {
 			settings[c.Name] = setting{*c.Value, c.Source == kmsg.ConfigSourceDynamicTopicConfig}
 		}
 	}
@@ -193,9 +193,7 @@ func modernize(settings map[string]setting) {
 	const difference = "message.timestamp.difference.max.ms"
 	if both, told := settings[difference]; told {
 		for _, name := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
-			s, told := settings[name]
-			isDefault := !s.explicit && s.value == config.Lookup(config.Topic, name).Default // ottla's is a limit
-			if !told || isDefault || number(s.value) == math.MaxInt64 {
+			if s, told := settings[name]; !told || number(s.value) == math.MaxInt64 {
 				settings[name] = both
 			}
 		}

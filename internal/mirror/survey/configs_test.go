@@ -38,14 +38,15 @@ func TestATopicBehavesAsOnTheSource(t *testing.T) {
 			want: "unclean.leader.election.enable=false",
 		},
 		"Kafka 2": {
-			defaults: timestamp + "difference.max.ms" + unlimited, want: timestamp + "after.max.ms" + unlimited,
+			defaults: timestamp + "difference.max.ms" + unlimited, here: "log." + timestamp + "after.max.ms=7",
+			want: timestamp + "after.max.ms" + unlimited,
 		},
 		"Kafka 3.6": {
 			defaults: timestamp + "before.max.ms" + unlimited + timestamp + "after.max.ms=7",
 			explicit: timestamp + "difference.max.ms=5", want: timestamp + "before.max.ms=5 " + timestamp + "after.max.ms=7",
 		},
 		"ottla with Kafka 3's limit": {
-			defaults: timestamp + "before.max.ms" + unlimited + timestamp + "after.max.ms=3600000",
+			defaults: timestamp + "before.max.ms" + unlimited,
 			explicit: timestamp + "difference.max.ms=5", want: timestamp + "before.max.ms=5 " + timestamp + "after.max.ms=5",
 		},
 		"throttle":       {explicit: "leader.replication.throttled.replicas=0:7"},

@@ -67,12 +67,12 @@ func (p *partition) firstHold(readers []reader, mayFinish func(group, topic stri
 	lower(hold{from: p.log.HeldFrom(), reason: sharestatus.KeptForTable})
 	fifo := slices.IndexFunc(readers, func(r reader) bool { return strings.HasSuffix(r.name, ".fifo") })
 	if fifo >= 0 && first.from > p.offsets.LogStart {
-		switch recent, err := p.log.OffsetForTimestamp(now.Add(-deduplicationTail).UnixMilli(), 0); {
+		switch recent, err := p.log.OffsetForArrival(now.Add(-deduplicationTail).UnixMilli()); {
 		case err != nil:
 			p.loading, _ = errors.AsType[*log.PendingError](err)
 			lower(hold{reason: sharestatus.KeptUnavailable})
-		case recent.Offset != protocol.NoOffset:
-			lower(hold{recent.Offset, sharestatus.KeptForDeduplication, readers[fifo].name})
+		default:
+			lower(hold{recent, sharestatus.KeptForDeduplication, readers[fifo].name})
 		}
 	}
 	return first

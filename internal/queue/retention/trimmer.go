@@ -51,7 +51,7 @@ const (
 type Log interface {
 	Offsets() log.Offsets
 	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
-	OffsetForTimestamp(ts int64, isolation int8) (log.TimestampOffset, error)
+	OffsetForArrival(ms int64) (protocol.Offset, error)
 	HeldFrom() protocol.Offset
 	DeleteRecords(before protocol.Offset) (protocol.Offset, error)
 }

@@ -24,9 +24,7 @@ func (fakeLog) EpochEnd(_, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, p
 	return wanted, 30, nil
 }
 
-func (fakeLog) OffsetForTimestamp(int64, int8) (log.TimestampOffset, error) {
-	return log.TimestampOffset{Offset: 40}, nil
-}
+func (fakeLog) OffsetForArrival(int64) (protocol.Offset, error) { return 40, nil }
 
 func TestTheLowestHoldKeepsTheRecords(t *testing.T) {
 	const epoch = 5

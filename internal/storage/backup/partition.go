@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ottla/internal/storage/catalog"
-	"ottla/internal/storage/object"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/checkpoint"
@@ -126,7 +125,7 @@ func (p *partition) continuesChain() bool {
 	case stored.Tier.Listed && !sameObjects:
 		return false
 	}
-	return stored.End == p.start || object.EpochBefore(p.epochs, stored.End) == stored.LastEpoch
+	return stored.End == p.start || checkpoint.EpochBefore(p.epochs, stored.End) == stored.LastEpoch
 }
 
 // outgrown reports whether a chain has too many records that compaction has removed, or has had them for too long.
@@ -186,7 +185,7 @@ func (p *partition) mayLackTombstones(order copyOrder) (bool, error) {
 func (p *partition) finish() (c change, changed bool) {
 	newChain := p.next.Chain != p.Stored.Chain
 	if newChain || p.next.End != p.Stored.End {
-		p.next.LastEpoch = object.EpochBefore(p.epochs, p.next.End)
+		p.next.LastEpoch = checkpoint.EpochBefore(p.epochs, p.next.End)
 	}
 	if newChain || p.next.End == p.view.End() {
 		p.currentAt = p.cutAt

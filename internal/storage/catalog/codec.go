@@ -14,7 +14,7 @@ var errMalformed = errors.New("malformed catalog data")
 
 const (
 	idSize     = 4 + 4 + 8
-	rangeSize  = idSize + 6*8 + 2*4
+	rangeSize  = idSize + 6*8 + 2*4 // at least
 	damageSize = idSize + 2*8
 )
 
@@ -49,7 +49,8 @@ func putID(b []byte, id object.ID) []byte {
 
 func putRange(b []byte, r *object.Range) []byte {
 	b = put64(putID(b, r.ID), r.Base, r.Next)
-	b = put64(b, r.DataSize, r.MaxTimestamp, r.UploadedMs, r.TombstonesDueMs)
+	b = put64(b, r.DataSize, r.MaxTimestamp)
+	b = put64(put64(b, r.StoredTimes()...), r.TombstonesDueMs)
 	return put32(b, r.FooterSize, int32(r.LastEpoch))
 }
 
@@ -130,10 +131,10 @@ func (d *decoder) id() object.ID {
 }
 
 func (d *decoder) objectRange() object.Range {
-	return object.Range{
-		ID: d.id(), Base: d.offset(), Next: d.offset(), DataSize: d.int64(), MaxTimestamp: d.int64(),
-		UploadedMs: d.int64(), TombstonesDueMs: d.int64(), FooterSize: d.int32(), LastEpoch: d.epoch(),
-	}
+	r := object.Range{ID: d.id(), Base: d.offset(), Next: d.offset(), DataSize: d.int64(), MaxTimestamp: d.int64()}
+	r.ReadTimes(d.int64)
+	r.TombstonesDueMs, r.FooterSize, r.LastEpoch = d.int64(), d.int32(), d.epoch()
+	return r
 }
 
 func (d *decoder) ranges() (ranges []object.Range) {

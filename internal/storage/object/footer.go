@@ -15,8 +15,9 @@ import (
 
 // The footer follows the batches. All numbers are big-endian.
 //
-//	head       topic id 16, partition 4, generation 4, claim 4, sequence 8, base 8, next 8, upload time 8,
-//	           tombstones due 8, last epoch 4, and the lengths of the four lists below, 4 each
+//	head       topic id 16, partition 4, generation 4, claim 4, sequence 8, base 8, next 8, upload time 8
+//	           (16 with the arrival, in version 2: see Range.StoredTimes), tombstones due 8,
+//	           last epoch 4, and the lengths of the four lists below, 4 each
 //	blocks     size 4, CRC-32C 4, next offset 8, max timestamp 8
 //	epochs     epoch 4, start offset 8
 //	aborted    producer id 8, first offset 8, offset of the marker 8
@@ -31,7 +32,7 @@ const (
 	abortedEntrySize = 24
 	tailSize         = 14
 
-	footerVersion = 1
+	footerVersion = 2 // of an object with an arrival; others have 1
 	footerMagic   = "OTLR"
 
 	// maxFooterSize bounds what a reader allocates on the word of a Range.
@@ -61,9 +62,13 @@ func footerSize(blocks, epochs, aborted, producerBytes int64) int64 {
 // encode omits what follows from the blocks: their positions, DataSize and MaxTimestamp.
 func (f *Footer) encode() []byte {
 	size := footerSize(int64(len(f.Blocks)), int64(len(f.Epochs)), int64(len(f.Aborted)), int64(len(f.Producers)))
+	times := f.StoredTimes()
+	version := uint16(len(times))
+	size += 8 * int64(version-1)
 	b := append(make([]byte, 0, size), f.Partition.ID[:]...)
 	b = append32(b, f.Partition.Partition, f.ID.Generation, f.ID.Claim)
-	b = append64(b, f.ID.Sequence, int64(f.Base), int64(f.Next), f.UploadedMs, f.TombstonesDueMs)
+	b = append64(b, f.ID.Sequence, int64(f.Base), int64(f.Next))
+	b = append64(append64(b, times...), f.TombstonesDueMs)
 	b = append32(b, int32(f.LastEpoch))
 	b = append32(b, int32(len(f.Blocks)), int32(len(f.Epochs)), int32(len(f.Aborted)), int32(len(f.Producers)))
 	for _, k := range f.Blocks {
@@ -76,7 +81,7 @@ func (f *Footer) encode() []byte {
 		b = append64(b, int64(a.ProducerID), int64(a.First), int64(a.Last))
 	}
 	b = append(b, f.Producers...)
-	b = append(be.AppendUint16(append32(b, int32(size)), footerVersion), footerMagic...)
+	b = append(be.AppendUint16(append32(b, int32(size)), version), footerMagic...)
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
@@ -132,10 +137,13 @@ func decodeFooter(b []byte) (*Footer, error) {
 	d, f := decoder(b), new(Footer)
 	f.Partition = protocol.TopicIDPartition{ID: protocol.TopicID(d.take(16)), Partition: d.int32()}
 	f.ID = ID{Generation: d.int32(), Claim: d.int32(), Sequence: d.int64()}
-	f.Base, f.Next, f.UploadedMs, f.TombstonesDueMs = d.offset(), d.offset(), d.int64(), d.int64()
+	f.Base, f.Next = d.offset(), d.offset()
+	f.ReadTimes(d.int64) // the tail is long enough for a missing arrival
+	f.TombstonesDueMs = d.int64()
 	f.LastEpoch, f.FooterSize, f.MaxTimestamp = protocol.LeaderEpoch(d.int32()), int32(len(b)), protocol.NoTimestamp
 	blocks, epochs, aborted, producerBytes := d.count(), d.count(), d.count(), d.count()
-	if size := footerSize(blocks, epochs, aborted, producerBytes); size != int64(len(b)) {
+	size := footerSize(blocks, epochs, aborted, producerBytes) + int64(len(b)-len(d)-headSize)
+	if size != int64(len(b)) {
 		return nil, corrupt("the footer has %d bytes, but its lists need %d", len(b), size)
 	}
 	f.Blocks = make([]Block, blocks)
@@ -174,7 +182,7 @@ func checkTail(b []byte) error {
 		return corrupt("the footer's CRC is wrong")
 	case version > footerVersion:
 		return fmt.Errorf("%w (version %d)", ErrVersion, version)
-	case version < footerVersion || len(b) < headSize+tailSize:
+	case version == 0 || len(b) < headSize+tailSize:
 		return corrupt("the footer has version %d and %d bytes", version, len(b))
 	}
 	return nil

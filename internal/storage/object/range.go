@@ -3,7 +3,7 @@
 package object
 
 import (
-	"slices"
+	"cmp"
 
 	"ottla/log/checkpoint"
 	"ottla/log/segment"
@@ -28,6 +28,7 @@ type Range struct {
 	DataSize     int64 // bytes of the batches, which the footer follows
 	MaxTimestamp int64 // of its records; protocol.NoTimestamp if none has one
 	UploadedMs   int64 // when its newest record was first uploaded
+	ArrivedMs    int64 // when its newest record arrived; 0 in an object from before record.LevelOfSafeDefaults
 	// TombstonesDueMs is when compaction may remove its first tombstone or marker; 0 if there is none
 	// with a delete horizon.
 	TombstonesDueMs int64
@@ -38,13 +39,26 @@ type Range struct {
 // Size is the size of the whole object in bytes.
 func (r *Range) Size() int64 { return r.DataSize + int64(r.FooterSize) }
 
-// NewestMs is the time that retention and compaction lags count from: the largest timestamp, or the
-// time of the upload if no record has one.
+// NewestMs is the time that retention and compaction lags count from. Without an arrival it is the
+// upload, or the largest timestamp if that is later: the release that wrote the object went by that.
 func (r *Range) NewestMs() int64 {
-	if r.MaxTimestamp < 0 {
-		return r.UploadedMs
+	return cmp.Or(r.ArrivedMs, max(r.UploadedMs, r.MaxTimestamp))
+}
+
+// StoredTimes returns the numbers that stand for UploadedMs and ArrivedMs in every encoding of a range.
+// An arrival follows the complement of the upload time, so a range without one keeps its earlier format.
+func (r *Range) StoredTimes() []int64 {
+	if r.ArrivedMs == 0 {
+		return []int64{r.UploadedMs}
 	}
-	return r.MaxTimestamp
+	return []int64{^r.UploadedMs, r.ArrivedMs}
+}
+
+// ReadTimes is the inverse of StoredTimes.
+func (r *Range) ReadTimes(next func() int64) {
+	if r.UploadedMs = next(); r.UploadedMs < 0 {
+		r.UploadedMs, r.ArrivedMs = ^r.UploadedMs, next()
+	}
 }
 
 // Footer has all that a reader or a new replica needs besides the batches. No other object is needed
@@ -71,14 +85,4 @@ type Block struct {
 	CRC          uint32          // CRC-32C of all its bytes, including the fields that a batch's CRC omits
 	Next         protocol.Offset // the offset after its last batch
 	MaxTimestamp int64
-}
-
-// EpochBefore returns the leader epoch of the record before an offset, or -1. It gives the LastEpoch for a Next.
-func EpochBefore(epochs []checkpoint.Epoch, next protocol.Offset) protocol.LeaderEpoch {
-	for _, e := range slices.Backward(epochs) {
-		if e.Start < next {
-			return e.Epoch
-		}
-	}
-	return protocol.NoLeaderEpoch
 }

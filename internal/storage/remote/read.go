@@ -53,6 +53,10 @@ func (c *Cache) Read(
 		}
 		if start, ok := s.firstBatch(e, o.OmitEmpty); ok {
 			s.readBlock(e, at, start, o, limit, out)
+			if o.Checked {
+				i := sort.Search(len(ranges)-1, func(i int) bool { return ranges[i].Next >= out.Range.Next })
+				out.Arrival = log.Arrival{FirstMs: ranges[i].NewestMs(), LastMs: ranges[i].NewestMs()}
+			}
 			return nil
 		}
 		s.leave(e, at)

@@ -1,6 +1,6 @@
 package restore
 
-// Time limits count from timestamps, so a cluster that starts from an old moment would at once delete what it was
+// Time limits keep running in a backup, so a cluster that starts from an old moment would at once delete what it was
 // restored for. This file extends them by the moment's age.
 
 import (

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ottla/controller/record"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/object"
@@ -142,7 +143,20 @@ func (t *tail) append(h *batch.Header, b []byte) error {
 	if err := t.plan.observe(t.id, h, b); err != nil || t.log == nil {
 		return err
 	}
-	return t.log.Append(b, log.AppendOptions{Origin: log.Replica}, new(log.AppendInfo))
+	return t.log.Append(b, log.AppendOptions{Origin: log.Replica, Arrival: t.arrival(h)}, new(log.AppendInfo))
+}
+
+// arrival dates a batch at the restored moment, by which it had arrived. The bucket does not have the exact time.
+func (t *tail) arrival(h *batch.Header) log.Arrival {
+	ms := t.plan.now.UnixMilli()
+	if b := t.plan.backup; b != nil && h.NextOffset() <= b.moment.Positions[t.id].End {
+		ms = b.moment.Time.UnixMilli()
+	}
+	a := log.Arrival{FirstMs: ms, LastMs: ms}
+	if t.plan.image.Feature(record.Feature) < record.LevelOfSafeDefaults { // the lost cluster went by timestamps
+		a.LastMs = max(ms, h.MaxTimestamp)
+	}
+	return a
 }
 
 // undecided returns the open transactions that nothing else will end. One that begins in the bucket was decided, and

@@ -45,7 +45,11 @@ func Due(e catalog.Entry, c log.Config, heldFrom protocol.Offset, objectBytes in
 	}
 	if p.Compact = len(p.Ranges) > 0; p.Compact {
 		last := &p.Ranges[len(p.Ranges)-1]
-		p.horizonLagMs = c.HorizonLagMs(min(last.NewestMs(), last.UploadedMs), p.nowMs)
+		newestMs := last.UploadedMs
+		if last.MaxTimestamp >= 0 { // the source may have compacted long before the records arrived here
+			newestMs = min(newestMs, last.MaxTimestamp)
+		}
+		p.horizonLagMs = c.HorizonLagMs(newestMs, p.nowMs)
 	} else {
 		p.Ranges = toMerge(&e, &c, objectBytes, p.nowMs)
 	}
@@ -136,14 +140,14 @@ func toMerge(e *catalog.Entry, c *log.Config, objectBytes, nowMs int64) []object
 // mergeClass is equal for objects that may be merged. Its periods are fixed slices of time, so that
 // repeated merges cannot add their delays up.
 type mergeClass struct {
-	dirty, hasTimestamp                         bool
+	dirty                                       bool
 	retentionPeriod, minLagPeriod, maxLagPeriod int64
 }
 
 // classOf returns false for an object that retention is about to delete.
 func classOf(r *object.Range, cleaned protocol.Offset, c *log.Config, nowMs int64) (mergeClass, bool) {
 	period := func(ms, limitMs int64) int64 { return ms / max(limitMs/delayDivisor, 1) }
-	class := mergeClass{dirty: c.Compact && r.Next > cleaned, hasTimestamp: r.MaxTimestamp >= 0}
+	class := mergeClass{dirty: c.Compact && r.Next > cleaned}
 	if c.Delete && c.RetentionMs >= 0 {
 		if nowMs-r.NewestMs() > c.RetentionMs-c.RetentionMs/delayDivisor {
 			return class, false

@@ -143,9 +143,9 @@ func TestScratchOfADeadProcessIsRemoved(t *testing.T) {
 func TestCompactionIsDue(t *testing.T) {
 	const nowMs = 1_000_000
 	ranges := []object.Range{
-		{Base: 0, Next: 10, DataSize: 600, MaxTimestamp: nowMs - 3000, UploadedMs: nowMs},
-		{Base: 10, Next: 20, DataSize: 200, MaxTimestamp: nowMs - 2000, UploadedMs: nowMs},
-		{Base: 20, Next: 30, DataSize: 200, MaxTimestamp: nowMs - 1000, UploadedMs: nowMs},
+		{Base: 0, Next: 10, DataSize: 600, ArrivedMs: nowMs - 3000, UploadedMs: nowMs},
+		{Base: 10, Next: 20, DataSize: 200, ArrivedMs: nowMs - 2000, UploadedMs: nowMs},
+		{Base: 20, Next: 30, DataSize: 200, ArrivedMs: nowMs - 1000, UploadedMs: nowMs},
 	}
 	type (
 		entry  = catalog.Entry

@@ -68,6 +68,8 @@ func (j *job) merge(ctx context.Context) error {
 	w := object.NewReplacement(j.Partition, j.Ranges[0].Base)
 	defer w.Close()
 	var merged object.Footer
+	var newestMs int64
+	hasArrival := false
 	for _, r := range j.Ranges {
 		f, err := j.readFooter(ctx, r)
 		if err != nil {
@@ -85,6 +87,10 @@ func (j *job) merge(ctx context.Context) error {
 		aborted, uploadedMs := j.joinAborted(merged.Aborted, f), max(merged.UploadedMs, r.UploadedMs)
 		merged = *f
 		merged.Aborted, merged.UploadedMs, merged.TombstonesDueMs = aborted, uploadedMs, 0
+		newestMs, hasArrival = max(newestMs, r.NewestMs()), hasArrival || r.ArrivedMs != 0
+	}
+	if hasArrival {
+		merged.ArrivedMs = newestMs
 	}
 	return j.replace(ctx, j.Ranges, w, merged, j.cleaned)
 }

@@ -38,8 +38,7 @@ type backlog struct {
 	progressBytes int64
 }
 
-// arrival says since when the records before an offset have waited. The broker's clock tells that,
-// because producers choose the records' timestamps.
+// arrival says since when the records before an offset have waited.
 type arrival struct {
 	before protocol.Offset
 	at     time.Time
@@ -67,7 +66,7 @@ func (b *backlog) update(s survey) {
 // inheritedSince estimates since when the records of earlier leaderships have waited. Counting from
 // the start of this one would never upload a partition whose leader changes often.
 func (s *survey) inheritedSince() time.Time {
-	ms := s.head.timestamp
+	ms := s.head.arrivedMs
 	if e := s.entry; e != nil && len(e.Ranges) > 0 {
 		ms = max(ms, e.Ranges[len(e.Ranges)-1].UploadedMs)
 	}
@@ -132,7 +131,7 @@ func copyLagOf(t log.Tiering) copyLag {
 	return lag
 }
 
-// passed tells whether a batch may be uploaded. A timestamp in the future does not hold it back.
+// passed tells whether a batch may be uploaded. A clock that was set back does not hold it up.
 func (lag copyLag) passed(ageMs, newerBytes int64) bool {
 	return lag == copyLag{} || lag.ms > 0 && (ageMs < 0 || ageMs >= lag.ms) || lag.bytes > 0 && newerBytes >= lag.bytes
 }
@@ -158,7 +157,7 @@ func (p *Partition) uploadDue(now time.Time) (due bool, reason Wait) {
 		return false, ""
 	}
 	// The first batch passing the lag is not enough: objects would then hold one batch each.
-	ageMs := now.UnixMilli() - b.head.timestamp
+	ageMs := now.UnixMilli() - b.head.arrivedMs
 	if ageMs >= 0 {
 		ageMs = max(0, ageMs-waitMs)
 	}

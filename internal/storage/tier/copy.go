@@ -31,8 +31,11 @@ func (u *upload) copyTo(ctx context.Context, w *object.Writer) (protocol.Offset,
 			}
 		}
 		size := w.Size() + int64(len(b))
-		if w.Next() >= u.disklessEnd && !u.lag.passed(nowMs-h.MaxTimestamp, u.localBytes-size) {
-			return false, nil
+		if w.Next() >= u.disklessEnd && u.lag != (copyLag{}) {
+			ageMs := nowMs - u.log.Arrival(h.BaseOffset, h.NextOffset()).FirstMs
+			if !u.lag.passed(ageMs, u.localBytes-size) {
+				return false, nil
+			}
 		}
 		if u.cut = w.Size() > 0 && size > u.maxBytes; u.cut {
 			return false, nil

@@ -58,6 +58,21 @@ func (p *Partition) MaxTimestamp(from, limit protocol.Offset) (log.TimestampOffs
 	return p.search(from, limit, find)
 }
 
+// OffsetForArrival returns the base offset of the first object with a record that arrived after
+// a Unix time, or the tiered end.
+func (p *Partition) OffsetForArrival(ms int64) (protocol.Offset, error) {
+	e, err := p.knownEntry()
+	if err != nil {
+		return 0, err
+	}
+	for i := range e.Ranges {
+		if e.Ranges[i].NewestMs() > ms {
+			return e.Ranges[i].Base, nil
+		}
+	}
+	return e.End, nil
+}
+
 type searchFunc func(in []object.Range, from, to protocol.Offset) (log.TimestampOffset, bool, error)
 
 func (p *Partition) search(from, limit protocol.Offset, find searchFunc) (log.TimestampOffset, bool, error) {

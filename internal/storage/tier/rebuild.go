@@ -16,6 +16,7 @@ import (
 	"ottla/internal/storage/object"
 	"ottla/log"
 	"ottla/log/batch"
+	"ottla/log/checkpoint"
 	"ottla/log/producer"
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -91,7 +92,7 @@ func hasHistory(l *log.Log, r Rebuild) (bool, error) {
 		return false, err
 	}
 	undecided := slices.ContainsFunc(open, func(p producer.Info) bool { return p.TxnFirst < max(r.Lost.Next, r.Cleaned) })
-	sameEpoch := object.EpochBefore(l.LeaderEpochs(), r.Lost.Next) == r.Lost.LastEpoch
+	sameEpoch := checkpoint.EpochBefore(l.LeaderEpochs(), r.Lost.Next) == r.Lost.LastEpoch
 	hasCompacted := !r.compacted() || l.TierState().End >= r.Cleaned // a tiered end is announced only to a log that agrees
 	return l.LogEndOffset() >= r.Lost.Next && sameEpoch && hasCompacted && !undecided, nil
 }
@@ -114,7 +115,10 @@ func (m *Manager) putAgain(ctx context.Context, l *log.Log, r Rebuild) (*object.
 	if err != nil {
 		return nil, err
 	}
-	f.UploadedMs = cmp.Or(r.Lost.UploadedMs, f.UploadedMs) // retention counts from it if the records have no timestamps
+	f.UploadedMs, f.ArrivedMs = cmp.Or(r.Lost.UploadedMs, f.UploadedMs), r.Lost.ArrivedMs // it keeps its age
+	if f.ArrivedMs == 0 && !l.Config().TrustsTimestamps && r.Lost.ID.Generation == 0 {    // see object.Lost
+		f.ArrivedMs = l.Arrival(f.Base, f.Next).LastMs
+	}
 	if f, err = w.FinishReplacement(*f); err != nil {
 		return nil, err
 	}

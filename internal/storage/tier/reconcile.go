@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"ottla/internal/storage/catalog"
-	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
 	"ottla/log"
 	"ottla/log/checkpoint"
@@ -89,7 +88,7 @@ func disagreement(l *log.Log, e *catalog.Entry) error {
 		return nil
 	}
 	epochs := l.LeaderEpochs()
-	last := object.EpochBefore(epochs, e.End)
+	last := checkpoint.EpochBefore(epochs, e.End)
 	if last >= 0 && last != e.LastEpoch {
 		return fmt.Errorf("offset %d has leader epoch %d in the log, and %d in tiered storage",
 			e.End-1, last, e.LastEpoch)
@@ -121,8 +120,8 @@ func restartedStart(l *log.Log, e *catalog.Entry, t *tail) protocol.Offset {
 		return e.Start
 	}
 	// An empty log has kept the epoch of the record before its start.
-	own := object.EpochBefore(l.LeaderEpochs(), start+1)
-	if own >= 0 && (own == object.EpochBefore(t.epochs, start) || own == object.EpochBefore(t.epochs, start+1)) {
+	own := checkpoint.EpochBefore(l.LeaderEpochs(), start+1)
+	if own >= 0 && (own == checkpoint.EpochBefore(t.epochs, start) || own == checkpoint.EpochBefore(t.epochs, start+1)) {
 		return start
 	}
 	return e.Start

@@ -83,7 +83,7 @@ func ofHistory(footers []*object.Footer, lost object.Range, logEpochs []checkpoi
 	}
 	for _, f := range footers {
 		fits := func(epochs []checkpoint.Epoch) bool {
-			epoch := object.EpochBefore(epochs, f.Next) // unknown below the log start offset, which is not served
+			epoch := checkpoint.EpochBefore(epochs, f.Next) // unknown below the log start offset, which is not served
 			return epoch == f.LastEpoch || epoch == protocol.NoLeaderEpoch
 		}
 		if f.Next <= lost.Next && fits(logEpochs) && fits(footers[last].Epochs) {

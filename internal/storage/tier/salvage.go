@@ -17,7 +17,6 @@ import (
 
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/journal"
-	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
 	"ottla/log"
 	"ottla/log/batch"
@@ -194,7 +193,7 @@ func divergence(a, b []checkpoint.Epoch, among Offsets) (at protocol.Offset, fou
 	at = among.Next
 	for _, e := range slices.Concat(a, b) {
 		offset := max(e.Start, among.From)
-		inA, inB := object.EpochBefore(a, offset+1), object.EpochBefore(b, offset+1)
+		inA, inB := checkpoint.EpochBefore(a, offset+1), checkpoint.EpochBefore(b, offset+1)
 		if inA >= 0 && inB >= 0 && inA != inB {
 			at = min(at, offset)
 		}

@@ -42,7 +42,7 @@ type survey struct {
 
 // head describes the first batch that waits. Its size is 0 if there is none.
 type head struct {
-	size, timestamp int64
+	size, arrivedMs int64
 }
 
 func (s *survey) waiting() bool { return s.from < s.stable }
@@ -193,17 +193,11 @@ func (s *survey) measureBytes(previous *survey) (err error) {
 		return err
 	}
 	defer r.Source.Release()
-	var (
-		raw [batch.PointerSize]byte
-		h   batch.Header
-	)
+	var raw [batch.PointerSize]byte
 	if _, err := r.Source.ReadAt(raw[:min(r.Size, len(raw))], r.Position); err != nil {
 		return fmt.Errorf("read offset %d: %w", s.from, err)
 	}
-	s.head = head{size: int64(r.Size), timestamp: protocol.NoTimestamp}
-	if batch.ParseHeader(raw[:], &h) == nil { // else the upload's checked read reports the corruption
-		s.head.timestamp = h.MaxTimestamp
-	}
+	s.head = head{size: int64(r.Size), arrivedMs: s.log.Arrival(s.from, s.from).FirstMs}
 	if pointer, err := batch.ParsePointer(raw[:]); err == nil {
 		s.head.size = int64(pointer.Size)
 	}

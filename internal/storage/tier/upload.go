@@ -179,6 +179,9 @@ func (p *Partition) put(u *upload, id object.ID) (*object.Footer, error) {
 		meta.Aborted, err = u.log.AbortedBetween(u.from, meta.Next)
 	}
 	meta.Epochs = u.log.LeaderEpochs()
+	if !u.log.Config().TrustsTimestamps { // an earlier release could not read it
+		meta.ArrivedMs = u.log.Arrival(u.from, meta.Next).LastMs
+	}
 	// A later leadership may have truncated the log, and written other records, during the reads.
 	if _, over := p.lead.Leader.Offsets(); over != nil {
 		return nil, over

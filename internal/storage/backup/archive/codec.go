@@ -143,7 +143,9 @@ func encodeReferences(e *frame.Encoder, refs references) {
 	e.Ints(int64(len(refs)))
 	for _, r := range refs {
 		e.Ints(int64(r.ID.Generation), int64(r.ID.Claim), r.ID.Sequence, int64(r.Base), int64(r.Next), r.DataSize,
-			r.MaxTimestamp, r.UploadedMs, r.TombstonesDueMs, int64(r.FooterSize), int64(r.LastEpoch))
+			r.MaxTimestamp)
+		e.Ints(r.StoredTimes()...)
+		e.Ints(r.TombstonesDueMs, int64(r.FooterSize), int64(r.LastEpoch))
 		e.Ints(int64(r.chain), int64(r.added), int64(r.dropped))
 		e.Flag(r.pristine)
 	}
@@ -153,9 +155,10 @@ func decodeReferences(d *frame.Decoder) (refs references) {
 	d.List(func() {
 		r := object.Range{
 			ID:   object.ID{Generation: d.Int32(), Claim: d.Int32(), Sequence: d.Int()},
-			Base: d.Offset(), Next: d.Offset(), DataSize: d.Int(), MaxTimestamp: d.Int(), UploadedMs: d.Int(),
-			TombstonesDueMs: d.Int(), FooterSize: d.Int32(), LastEpoch: protocol.LeaderEpoch(d.Int32()),
+			Base: d.Offset(), Next: d.Offset(), DataSize: d.Int(), MaxTimestamp: d.Int(),
 		}
+		r.ReadTimes(d.Int)
+		r.TombstonesDueMs, r.FooterSize, r.LastEpoch = d.Int(), d.Int32(), protocol.LeaderEpoch(d.Int32())
 		refs = append(refs, reference{
 			Range: r, chain: StepID(d.Int()), added: StepID(d.Int()), dropped: StepID(d.Int()), pristine: d.Flag(),
 		})

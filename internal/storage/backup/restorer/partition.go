@@ -59,13 +59,13 @@ func (p *partition) flush(ctx context.Context, upload Upload) error {
 		return err
 	}
 	if !p.leader.Diskless() {
-		return p.leader.Append(batches, true)
+		return p.leader.Append(batches, log.Arrival{}, true)
 	}
 	pointers, err := upload(ctx, p.id, batches)
 	if err != nil {
 		return err
 	}
-	return p.leader.AppendPointers(pointers, true)
+	return p.leader.AppendPointers(pointers, log.Arrival{}, true)
 }
 
 // finish follows the last batch. It aborts the open transactions, and returns when all is committed.
@@ -81,7 +81,7 @@ func (p *partition) finish(ctx context.Context) error {
 		return err
 	}
 	end := p.leader.Offsets().LogEnd
-	if err := p.leader.Append(log.Padding(end, end+protocol.Offset(len(open)), open), false); err != nil {
+	if err := p.leader.Append(log.Padding(end, end+protocol.Offset(len(open)), open), log.Arrival{}, false); err != nil {
 		return err
 	}
 	if err := p.awaitCommit(ctx); err != nil {

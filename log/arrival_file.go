@@ -1,0 +1,156 @@
+package log
+
+// This file stores a log's arrivals. No append waits for that: a load estimates what the file lacks,
+// and errs towards later times.
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"path"
+
+	"ottla/log/checkpoint"
+	"ottla/log/segment"
+	"ottla/protocol"
+)
+
+// loadArrivals reads the file, and estimates the arrival of the records after it. The epochs must be
+// loaded. The caller holds Log.turn.
+func (l *Log) loadArrivals(segs []*segment.Segment, end protocol.Offset, c *Config) error {
+	stored, err := checkpoint.ReadArrivals(l.dir().fs, l.path(), l.id)
+	if err != nil && passing(err) { // after any other error, the estimates do
+		return err
+	}
+	l.arrivals.hasFile = !gone(err)
+	// The log may have been truncated since, also by a release that does not know the file. An offset
+	// that still has its leader epoch proves that all records before it are the same.
+	n, epochs := len(stored), l.epochs.entries
+	for n > 0 && (stored[n-1].End > end || stored[n-1].Epoch != checkpoint.EpochBefore(epochs, stored[n-1].End)) {
+		n--
+	}
+	var spans []arrivalSpan
+	covered := segs[0].Base()
+	for _, s := range stored[:n] {
+		spans, covered = append(spans, arrivalSpan{s.End, Arrival{s.FirstMs, s.LastMs}}), max(covered, s.End)
+	}
+	isAhead := false
+	for i, s := range segs {
+		next := end
+		if i+1 < len(segs) {
+			next = segs[i+1].Base()
+		}
+		if next <= covered {
+			continue
+		}
+		a, err := l.estimateArrival(s, i+1 == len(segs), c)
+		if err != nil {
+			return err
+		}
+		if covered > s.Base() { // the segment's first timestamp belongs to an earlier span
+			a.FirstMs = min(spans[len(spans)-1].LastMs, a.LastMs)
+		}
+		spans, isAhead = append(spans, arrivalSpan{next, a}), isAhead || a.LastMs > nowMs()
+	}
+	l.arrivals.reset(spans, n < len(stored) || n < len(spans))
+	if isAhead { // before markArrivals can make the next load distrust these timestamps
+		l.saveArrivals()
+	}
+	return nil
+}
+
+// estimateArrival goes by the last write of a segment, or by its largest timestamp if that is later.
+// A timestamp ahead of the clock counts only for records of Kafka or of a release that went by timestamps.
+func (l *Log) estimateArrival(s *segment.Segment, active bool, c *Config) (Arrival, error) {
+	a := Arrival{s.ModifiedMs(), s.ModifiedMs()}
+	if active && l.dir().suspected(l.tp) { // fdatasync does not promise the file's time
+		a.LastMs = max(a.LastMs, nowMs())
+	}
+	if l.tp == metadataLog {
+		return a, nil
+	}
+	newest, _, err := s.MaxTimestamp()
+	first, firstErr := s.FirstTimestamp()
+	if err = errors.Join(err, firstErr); err != nil {
+		if passing(err) {
+			return a, err
+		}
+		l.corruption.suspectIn(err) // it must stop neither the load nor retention
+		return a, nil
+	}
+	if l.arrivals.hasFile && !c.TrustsTimestamps {
+		newest = min(newest, nowMs())
+	}
+	if a.LastMs = max(a.LastMs, newest); first >= 0 {
+		a.FirstMs = min(a.FirstMs, first)
+	}
+	return a, nil
+}
+
+// markArrivals creates an empty file before the log gets its first timestamp from the future, which a
+// load after a crash would otherwise trust. The next flush makes the name durable. The caller holds mu.
+func (l *Log) markArrivals(timestamp int64, a Arrival) error {
+	if l.arrivals.hasFile || timestamp-arrivalStepMs <= a.LastMs || timestamp < 0 || l.tp == metadataLog {
+		return nil
+	}
+	f, err := l.dir().fs.Create(path.Join(l.path(), checkpoint.ArrivalsName))
+	if err == nil {
+		err = f.Close()
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return l.fileFailed(err)
+	}
+	l.arrivals.hasFile, l.pending.names = true, true
+	return nil
+}
+
+// hasUnsavedArrivals reports whether saveArrivals has something to write.
+func (l *Log) hasUnsavedArrivals() bool {
+	l.arrivals.mu.Lock()
+	defer l.arrivals.mu.Unlock()
+	return l.arrivals.unsaved && l.active() != nil && l.tp != metadataLog
+}
+
+// saveArrivals replaces the file if it is outdated. After an error, the next call tries again. The
+// caller holds Log.turn.
+func (l *Log) saveArrivals() {
+	if l.Err() != nil || !l.hasUnsavedArrivals() {
+		return
+	}
+	draft, isAhead := l.draftArrivals(l.path())
+	var err error
+	if isAhead { // no estimate could replace these times
+		err = draft.Install(l.dir().fs)
+	} else if err = draft.Write(l.dir().fs); err == nil {
+		err = draft.Rename(l.dir().fs)
+	}
+	if err == nil {
+		return
+	}
+	l.arrivals.mu.Lock()
+	l.arrivals.unsaved = true
+	l.arrivals.mu.Unlock()
+	if !passing(err) {
+		l.dir().logger().Warn("cannot save the arrival times of records; after a restart they may be kept longer",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
+	}
+}
+
+// draftArrivals returns the file for a partition directory, and whether it has a time ahead of the clock.
+func (l *Log) draftArrivals(dir string) (_ checkpoint.Draft, isAhead bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t, now := &l.arrivals, nowMs()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if segs := *l.segments.Load(); len(segs) > 0 {
+		t.thin(segs, now)
+	}
+	stored := make([]checkpoint.ArrivalSpan, len(t.spans))
+	for i, s := range t.spans {
+		epoch := checkpoint.EpochBefore(l.epochs.entries, s.end)
+		stored[i] = checkpoint.ArrivalSpan{End: s.end, Epoch: epoch, FirstMs: s.FirstMs, LastMs: s.LastMs}
+		isAhead = isAhead || s.LastMs > now
+	}
+	t.unsaved = t.unsaved && dir != l.path()
+	return checkpoint.DraftArrivals(dir, l.id, stored), isAhead
+}
