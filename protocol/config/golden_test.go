@@ -110,6 +110,8 @@ var differences = map[string]string{
 	"broker ottla.iceberg.catalog.token":                    "ours",
 	"broker ottla.iceberg.catalog.credential":               "ours",
 	"broker ottla.iceberg.catalog.signing.name":             "ours",
+	"broker ottla.listen.all.interfaces":                    "ours",
+	"broker ottla.mirror.allow":                             "ours",
 	"broker ottla.push.allow":                               "ours",
 	"broker ottla.pprof":                                    "ours",
 	"broker ottla.acls.max":                                 "ours",
