@@ -81,6 +81,11 @@ func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Rais
 		}
 		found = append(found, f)
 	}
+	for tp, path := range r.host.Logs.InTheWay() {
+		f := finding.DiskFailing.At(id, "%s takes no writes on node %d, which needs the name %s but did not create "+
+			"what has it", tp, id, path)
+		found = append(found, f.On(tp.String()).Advise("Move that elsewhere"))
+	}
 	for _, d := range r.host.Replicas.PossibleDoubles() {
 		if now.Sub(d.At) < 24*time.Hour && isShown(d.Partition.Topic) {
 			f := finding.PossibleDouble.At(id, "the batch at offset %d of %s, and its producer's next four at most, may "+

@@ -61,7 +61,7 @@ var (
 		Advice:  "Start the nodes of its other replicas, or restore a backup",
 		Ends:    "the replica is replaced, or the corrupt records are deleted"})
 	DiskFailing = cluster.add("disk_failing", Row{Severity: Problem,
-		Meaning: "A log directory is full, stalled or offline.",
+		Meaning: "A log directory is full, stalled or offline, or has a foreign entry with a partition's name.",
 		Advice:  "Grow the volume, lower retention or delete a topic with `ottla topic delete --purge`",
 		Ends:    "the directory takes writes"})
 	DiskFilling = cluster.add("disk_filling", Row{Severity: Warning, Passes: true, Caveat: "a disk is filling",
