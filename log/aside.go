@@ -45,8 +45,12 @@ func (d *directory) parseAside(name string) (a Aside, ok bool) {
 		return a, false
 	}
 	a = Aside{Path: d.join(name), Partition: protocol.TopicIDPartition{ID: protocol.TopicID(id)}, dir: d}
-	_, err = fmt.Sscanf(numbers, "%d.%d.%d.", &a.Partition.Partition, &a.From, &a.Next)
-	return a, err == nil
+	var unique string
+	if _, err = fmt.Sscanf(numbers, "%d.%d.%d.%s", &a.Partition.Partition, &a.From, &a.Next, &unique); err != nil {
+		return a, false
+	}
+	_, err = protocol.ParseID(unique)
+	return a, err == nil && strings.HasSuffix(name, "."+unique) // an operator's copy has a longer name
 }
 
 // Asides returns what has been set aside in the log directories that are online, also by earlier runs. It does no I/O.

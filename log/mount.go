@@ -8,30 +8,36 @@ import (
 	"strings"
 
 	"ottla/log/checkpoint"
+	"ottla/log/redo"
 )
 
 // manyFiles is the most files that a pass syncs one by one if the directory has a file system to itself.
 // Beyond it, one syncfs is faster on a local disk.
 const manyFiles = 32
 
-// isOwnEntry tells whether a node, or the file system itself, creates this name in a log directory.
-// A name that is missing here costs only speed.
+// isOwnEntry tells whether a Store writes exactly this name in a log directory. IsStoreEntry lets commands delete by
+// it, so it must not match a name that a person may choose, such as ottla.properties.
 func isOwnEntry(name string) bool {
 	_, partition := parseFolder(name)
 	_, future := parseFuture(name)
-	name = strings.TrimSuffix(name, ".tmp")
-	return partition || future || isDeletedFolder(name) ||
-		strings.HasPrefix(name, "ottla.") || strings.HasSuffix(name, "-checkpoint") ||
-		slices.Contains([]string{
-			"lost+found", lockName, ".kafka_cleanshutdown", "meta.properties", "quorum",
-			checkpoint.SecretName, checkpoint.OldKeysName, checkpoint.JoiningName,
-		}, name)
+	return partition || future || isDeletedFolder(name) || slices.Contains([]string{
+		lockName, ballastName, localStartsName, redo.Names[0], redo.Names[1],
+		checkpoint.BootName, checkpoint.MountName, checkpoint.ManifestName, checkpoint.MetaName,
+		checkpoint.CleanShutdownName, checkpoint.SecretName, checkpoint.OldKeysName, checkpoint.JoiningName,
+		checkpoint.RecoveryPoints, checkpoint.LogStarts, checkpoint.Cleaned, checkpoint.HighWatermarks,
+	}, strings.TrimSuffix(name, ".tmp"))
+}
+
+// looksForeign tells whether an entry of a log directory seems to be another program's. A mistake costs only speed.
+func looksForeign(e fs.DirEntry) bool {
+	name := e.Name()
+	return !isOwnEntry(name) && !strings.HasPrefix(name, "ottla.") && name != "lost+found" && name != "quorum"
 }
 
 // leaveSharedMount stops the use of syncfs outside bursts, and returns true, if entries include one of another
 // program. syncfs would wait for that program's files and report their errors.
 func (d *directory) leaveSharedMount(entries []fs.DirEntry) bool {
-	foreign := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !isOwnEntry(e.Name()) })
+	foreign := slices.IndexFunc(entries, looksForeign)
 	if d.flusher.mount == nil || foreign < 0 {
 		return false
 	}

@@ -122,6 +122,33 @@ func TestInterruptedDeletionIsFinished(t *testing.T) {
 	}
 }
 
+func TestCopyUnderTheFormerNameOfARenamedPartitionStays(t *testing.T) {
+	disk := vfs.NewMem()
+	s := openStore(t, disk)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	mustAppend(t, l, records(1, "a"), 0)
+	mustFlush(t, l)
+	noErrors(t, s.Rename(map[protocol.TopicID]string{id0: "u"}))
+	disk = disk.CrashClone(nil, 1)
+	copyFolder(t, disk, "d/u-0", "d/t-0")
+	if got := deleteStrays(t, openStore(t, disk)); !slices.Equal(got, []string{"u-0"}) {
+		t.Errorf("deleted %v", got)
+	}
+}
+
+func TestCopyOfWhatWasSetAsideIsNotListed(t *testing.T) {
+	disk := vfs.NewMem()
+	s := openStore(t, disk)
+	own := openLog(t, s, DefaultConfig(), NopObserver{}).newAside(0, 5).Path
+	for _, suffix := range []string{"", ".bak", "-saved", " copy"} {
+		noErrors(t, disk.MkdirAll(own+suffix))
+	}
+	noErrors(t, s.Close())
+	if all := openStore(t, disk).Asides(); len(all) != 1 || all[0].Path != own {
+		t.Errorf("%v is set aside", all)
+	}
+}
+
 func TestUnmarkedLeftoverOfAnAssignedReplicaIsKept(t *testing.T) {
 	disk := vfs.NewMem()
 	s := openStore(t, disk)
@@ -185,10 +212,16 @@ func TestPartitionDoesNotTakeAForeignName(t *testing.T) {
 		if err := l.ResetTo(5); !errors.Is(err, errNameTaken) {
 			t.Errorf("%s: reset: %v", kind, err)
 		}
+		if got := s.InTheWay(); got[tp0] != name {
+			t.Errorf("%s: in the way: %v", kind, got)
+		}
 		noErrors(t, s.Delete(l))
 		s.RemoveDue()
 		noErrors(t, os.Rename(name, name+".moved"), os.Mkdir(name, 0o755)) // an empty directory is no obstacle
 		mustAppend(t, openLog(t, s, DefaultConfig(), NopObserver{}), records(1, "a"), 0)
+		if got := s.InTheWay(); len(got) > 0 {
+			t.Errorf("%s: still in the way: %v", kind, got)
+		}
 		noErrors(t, s.Close())
 	}
 }

@@ -33,6 +33,7 @@ func (s *Store) Rename(names map[protocol.TopicID]string) error {
 	for _, d := range s.dirs {
 		errs = append(errs, d.rename(names))
 	}
+	s.checkpoint() // while it has an old name, a start would take any directory of that name for the node's
 	return errors.Join(errs...)
 }
 

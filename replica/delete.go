@@ -150,6 +150,9 @@ func (m *Manager) deleteNext(now time.Time) bool {
 		m.deletions.postpone(l, now)
 	}
 	m.deletions.end()
+	if !m.Deleting() {
+		m.store.Checkpoint() // while it has a deleted name, a start would delete any directory of that name
+	}
 	return true
 }
 

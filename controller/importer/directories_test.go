@@ -167,13 +167,15 @@ func (a addsFile) Err() error {
 }
 
 func TestAFailedImportKeepsAForeignFile(t *testing.T) {
-	k := newKafka(t)
-	k.topic("a", batches(0, 3, farAhead))
-	data := k.options.Data
-	ctx := addsFile{cancelledAt{t.Context(), filepath.Join(data, "a-0")}, filepath.Join(data, "notes.txt")}
-	_, err := ottla.Import(ctx, k.options)
-	if left, _ := os.ReadDir(data); err == nil || len(left) != 1 || left[0].Name() != "notes.txt" {
-		t.Errorf("the import ends with %v, and leaves %v", err, left)
+	for _, name := range []string{"notes.txt", "ottla.log", "server.properties"} {
+		k := newKafka(t)
+		k.topic("a", batches(0, 3, farAhead))
+		data := k.options.Data
+		ctx := addsFile{cancelledAt{t.Context(), filepath.Join(data, "a-0")}, filepath.Join(data, name)}
+		_, err := ottla.Import(ctx, k.options)
+		if left, _ := os.ReadDir(data); err == nil || len(left) != 1 || left[0].Name() != name {
+			t.Errorf("%s: the import ends with %v, and leaves %v", name, err, left)
+		}
 	}
 }
 

@@ -68,7 +68,8 @@ type job struct {
 	configs  map[kraft.Resource]map[string]string
 	access   []*record.Record // ACLs, credentials, tokens and quotas
 	// fileSettings are the contents of report.ConfigFile; nil if there is no such file.
-	fileSettings map[string]string
+	fileSettings      map[string]string
+	createdConfigFile bool
 
 	refusals []string // the losses that the options do not accept
 	report   Report

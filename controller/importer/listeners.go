@@ -163,6 +163,7 @@ func (j *job) writeConfigFile(context.Context) error {
 	if err != nil {
 		return err
 	}
+	j.createdConfigFile = true
 	_, err = f.WriteAt(text, 0)
 	return errors.Join(err, f.Sync(), f.Close())
 }

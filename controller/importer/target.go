@@ -127,7 +127,7 @@ func (j *job) commit(context.Context) error {
 
 // clear removes what the import has written. Anything else has come since the data directory was claimed, and stays.
 func (j *job) clear() error {
-	written := map[string]bool{stagingDir: true, j.quorumDir: true, configFileName: true}
+	written := map[string]bool{stagingDir: true, j.quorumDir: true, configFileName: j.createdConfigFile}
 	for _, r := range j.replicas {
 		written[r.tp.String()] = true
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -303,11 +304,13 @@ func TestAPowerCutAtAnySyncLeavesADirectoryThatCanBeRestoredAgain(t *testing.T) 
 func TestARepeatedRestoreDeletesNoForeignFile(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *lostCluster) {
 		c.flush()
-		for _, dir := range []string{"", "/backup-2026-10-12", "/saved"} {
+		for _, name := range []string{
+			"db.sql", "backup-2026-10-12/db.sql", "saved/db.sql", "ottla.properties", "flink-checkpoint",
+		} {
 			disk := vfs.NewMem()
 			check(t, disk.MkdirAll(dataDir+"/"+stagingDir))
-			check(t, disk.MkdirAll(dataDir+dir))
-			check(t, vfs.WriteFile(disk, dataDir+dir+"/db.sql", nil))
+			check(t, disk.MkdirAll(path.Dir(dataDir+"/"+name)))
+			check(t, vfs.WriteFile(disk, dataDir+"/"+name, nil))
 			c.refused(c.options(disk), "is not empty")
 		}
 	})

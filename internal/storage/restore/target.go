@@ -70,7 +70,7 @@ func leftovers(o Options) (names []string, err error) {
 				return nil, fmt.Errorf("cannot use --data: %w", err)
 			}
 			names = append(names, name)
-			if !isOwn && name != drillStore {
+			if !isOwn && name != drillStore && name != requirementsName {
 				foreign = name
 			}
 		}
