@@ -106,4 +106,13 @@ func TestTheLogDescribesRefusedBatches(t *testing.T) {
 	post("/", sqs, "CreateQueue", `{"QueueName":"q"}`)
 	post("/", sqs, "SendMessage", `{"QueueUrl":"http://localhost/000000000000/q","MessageBody":"a\u0000"}`)
 	expect(`request=SendMessage topic=q bytes=2 error=InvalidMessageContents`)
+
+	post("/rest/topics/t", "application/vnd.kafka.binary.v2+json", "", `{"records":[{"value":"PRIVATE!"}]}`)
+	expect(`request="POST .* topic=t bytes=34 error=400`)
+	post("/", sqs, "SendMessage",
+		`{"QueueUrl":"http://localhost/000000000000/q","MessageBody":"abc","MessageGroupId":"PRIVATE key"}`)
+	expect(`request=SendMessage topic=q bytes=3 error=InvalidParameterValue`)
+	if strings.Contains(log.String(), "PRIVATE") {
+		t.Errorf("the log quotes a record:\n%s", log.String())
+	}
 }

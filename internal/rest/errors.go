@@ -109,7 +109,7 @@ func (r *request) logRefusal(bytes int64, err error) {
 	isFinal := c.status() < http.StatusInternalServerError && !c.isTransient()
 	if r.Method == http.MethodPost && topic != "" && isFinal && c != forbidden && c != unauthenticated {
 		r.s.Audit.Refused(r.user, audit.Refusal{
-			Request: r.route, Topic: topic, Bytes: bytes, Code: fmt.Sprint(c), Reason: err.Error(),
+			Request: r.route, Topic: topic, Bytes: bytes, Code: fmt.Sprint(c), Cause: err,
 		})
 	}
 }

@@ -12,9 +12,12 @@ package audit
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/protocol"
 )
@@ -71,7 +74,19 @@ type Refusal struct {
 	Topic   string // empty if the request was refused before it was read that far
 	Bytes   int64  // of the batch, the record or the whole request; -1 if that is unknown
 	Code    string // the error that the client gets
-	Reason  string
+	Cause   error
+}
+
+// reason returns the part of the cause that cannot quote a record. People who may not read the topic read the log.
+func (r *Refusal) reason() string {
+	switch code, _ := errors.AsType[*kerr.Error](r.Cause); code {
+	case nil: // such as a parser's error about the body of an HTTP request
+		return "only the response gives the reason, which may quote a record"
+	case kerr.InvalidRecord, kerr.InvalidTimestamp: // a schema's check gives the rule, a colon, and what breaks it
+		rule, _, _ := strings.Cut(r.Cause.Error(), ": ")
+		return rule
+	}
+	return r.Cause.Error()
 }
 
 // Refused records a refusal. Applications often share a host and a user, so each client id has its own share of the
@@ -81,7 +96,7 @@ func (l *Log) Refused(c Client, r Refusal) {
 		return
 	}
 	l.write(slog.LevelWarn, "batch refused", &l.refusals, c, text("request", r.Request), text("topic", r.Topic),
-		slog.Int64("bytes", r.Bytes), text("error", r.Code), text("reason", r.Reason))
+		slog.Int64("bytes", r.Bytes), text("error", r.Code), text("reason", r.reason()))
 }
 
 // Unknown is the failure to pass to Changed when the wait for the result has ended, but the change

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/protocol"
 )
 
@@ -53,6 +55,19 @@ func TestManyClientsTogetherAreLimitedAndCloseReportsThem(t *testing.T) {
 			t.Errorf("logged:\n%s", got)
 		}
 	})
+}
+
+func TestARefusalNamesTheRuleButNotTheContent(t *testing.T) {
+	var out strings.Builder
+	l := New(slog.New(slog.NewTextHandler(&out, nil)))
+	defer l.Close()
+	for _, code := range []*kerr.Error{kerr.InvalidRecord, kerr.InvalidTimestamp} {
+		cause := protocol.Errorf(code, "the value does not match schema 1: #/ann@example.com: no such property")
+		l.Refused(from(1, 1), Refusal{Cause: cause})
+	}
+	if strings.Count(out.String(), `reason="the value does not match schema 1"`) != 2 {
+		t.Errorf("the log has:\n%s", out.String())
+	}
 }
 
 func TestANoisyProducerHidesNoOtherRefusals(t *testing.T) {

@@ -6,7 +6,6 @@ package handlers
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,12 +27,11 @@ func (p *produceCall) logRefusal(topic string, bytes int, err error, records ...
 	if isDenial || (p.scanner.Acks != acksNone && producersRetry(code)) { // a denial has its own line
 		return
 	}
-	reason := err.Error()
 	if len(records) > 0 {
-		reason = fmt.Sprintf("record %d: %s", records[0].Index, records[0].Message)
+		err = protocol.Errorf(code, "in record %d, %s", records[0].Index, records[0].Message)
 	}
 	p.h.Audit.Refused(auditedClient(p.c), audit.Refusal{
-		Request: kmsg.Produce.Name(), Topic: topic, Bytes: int64(bytes), Code: code.Message, Reason: reason,
+		Request: kmsg.Produce.Name(), Topic: topic, Bytes: int64(bytes), Code: code.Message, Cause: err,
 	})
 }
 
@@ -56,7 +54,7 @@ func (h *Handlers) LogOversized(conn *server.Conn, size int, start []byte, cause
 func (h *Handlers) logRefusedRequest(c *server.Call, bytes int, code *kerr.Error, reason string) {
 	h.Audit.Refused(auditedClient(c), audit.Refusal{
 		Request: kmsg.Produce.Name(), Topic: h.topicName(wire.FirstProduceTopic(c.Version, c.Body)),
-		Bytes: int64(bytes), Code: code.Message, Reason: reason,
+		Bytes: int64(bytes), Code: code.Message, Cause: protocol.Errorf(code, "%s", reason),
 	})
 }
 

@@ -115,7 +115,7 @@ func (s *Server) refused(c *api.Call, topic string, bytes int, err error) error 
 	}
 	if kind.SenderFault() && kind != api.RequestThrottled {
 		s.o.Audit.Refused(c.User, audit.Refusal{
-			Request: c.Action, Topic: topic, Bytes: int64(bytes), Code: kind.Code, Reason: err.Error(),
+			Request: c.Action, Topic: topic, Bytes: int64(bytes), Code: kind.Code, Cause: err,
 		})
 	}
 	return err
