@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/protocol/config"
 )
 
@@ -229,7 +230,8 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 					return fmt.Errorf("%s is not set for the cluster; "+
 						`"ottla config get broker/ID %[1]s" shows the value that a broker uses`, args[1])
 				}
-				return fmt.Errorf(`%s has no config %q; "ottla config list %[1]s --all" shows its configs`, t, args[1])
+				return fmt.Errorf(`%s has no config %q; "ottla config list %s --all" shows its configs`,
+					cell(t), args[1], admin.ShellQuote(t.String()))
 			})
 		},
 	}

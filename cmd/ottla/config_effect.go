@@ -89,7 +89,8 @@ func (t target) checkUnset(c *cobra.Command, adm *kadm.Client, keys []string, al
 			warnf(c, "%s does not set %s, so its value stays; it comes from %s", cell(t), key, described[at].Source)
 		case at < 0 && config.Lookup(scope, key) == nil && (scope != config.Broker || strings.Contains(key, "=")):
 			unknown = append(unknown, fmt.Errorf(
-				`cannot unset %q: %s has no such config; "ottla config list %[2]s" shows what is set`, key, cell(t)))
+				`cannot unset %q: %s has no such config; "ottla config list %s" shows what is set`,
+				key, cell(t), admin.ShellQuote(t.String())))
 		default: // a broker also stores names that it does not know, and need not describe them
 			warnf(c, "%s does not set %s", cell(t), cell(key))
 		}

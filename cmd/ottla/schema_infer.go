@@ -80,21 +80,22 @@ func registerInferred(
 	registered, err := registerSchema(c.Context(), registry, s, false, fmt.Sprintf(`
 You can keep the current version: if it is an open JSON Schema, a table puts new properties in _extra.
 The proposal only adds properties and widens types. To allow that, run this and try again:
-  ottla schema config %s --compatibility %s`, phrase.ShellQuote(s.Subject), level))
+  ottla schema config %s`, phrase.ShellName(s.Subject, "--compatibility", level)))
 	return registered.Version, registered.ID, err
 }
 
 func hintAtTable(c *cobra.Command, cl *kgo.Client, topic string) {
 	modes, _ := storageadmin.TableModes(c.Context(), cl, topic) // the command has succeeded even without a hint
+	alter := "ottla topic alter " + phrase.ShellName(topic, "--set ottla.iceberg.mode=schema")
 	switch modes[topic] {
 	case config.TableJSON:
-		c.PrintErrf("the table takes its columns from the records; to use this schema instead, run: ottla topic alter %s "+
-			"--set ottla.iceberg.mode=schema\n", topic)
+		c.PrintErrf("the table takes its columns from the records; to use this schema instead, run: %s\n", alter)
 	case "schema":
-		c.PrintErrf("to add the records that the table has rejected, run: ottla table retry %s\n", topic)
+		c.PrintErrf("to add the records that the table has rejected, run: ottla table retry %s\n",
+			phrase.ShellName(topic))
 	case "":
-		c.PrintErrf("for a table with these columns, run: ottla topic alter %s --set ottla.iceberg.mode=schema\n", topic)
+		c.PrintErrf("for a table with these columns, run: %s\n", alter)
 	case "key_value":
-		c.PrintErrf("for typed columns in new rows, run: ottla topic alter %s --set ottla.iceberg.mode=schema\n", topic)
+		c.PrintErrf("for typed columns in new rows, run: %s\n", alter)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/protocol/config"
 )
@@ -87,7 +88,7 @@ on the cluster, and DescribeConfigs on the topic.`,
 				return err
 			}
 			if t.Rejected > 0 {
-				warnf(c, `some records are still rejected; "ottla table rejected %s" says why`, topic)
+				warnf(c, `some records are still rejected; "ottla table rejected %s" says why`, admin.ShellName(topic))
 			}
 			if out.json() {
 				return out.value(c, t)

@@ -102,5 +102,5 @@ func backupAdvice(ctx context.Context, cl *kgo.Client, topic string) string {
 		return ""
 	}
 	return fmt.Sprintf("The backup may still have the lost records:\n"+
-		"  ottla topic restore %[1]s --as %[1]s-restored --at %[2]s\n", topic, at)
+		"  ottla topic restore %s\n", admin.ShellName(topic, "--as", topic+"-restored", "--at", at))
 }

@@ -70,7 +70,8 @@ func explainDeletion(c *cobra.Command, topic string, d storageadmin.Deletion, be
 		if before.Stale {
 			warnf(c, `the trash may have an earlier topic %s; see "ottla trash list"`, topic)
 		} else if hasNamesake {
-			warnf(c, `the trash still has an earlier topic %[1]s; "ottla trash purge %[1]s" erases it`, topic)
+			warnf(c, `the trash still has an earlier topic %s; "ottla trash purge %s" erases it`,
+				topic, phrase.ShellName(topic))
 		}
 		return
 	}

@@ -131,8 +131,8 @@ func (r *topicRestore) choose(c *cobra.Command, history trashadmin.History) (non
 			protocol.Printable(name), protocol.Printable(r.id)))
 	case r.request.As != name && history.Live.Backup != nil:
 		if len(candidates) > 0 && candidates[0].Trashed != nil {
-			warnf(c, "this copies the live topic %s, not the deleted one; `ottla trash restore %[1]s --as NAME` brings "+
-				"that back", name)
+			warnf(c, "this copies the live topic %s, not the deleted one; `ottla trash restore %s` brings that back",
+				name, admin.ShellName(name, "--as NAME"))
 		}
 		return history.Live, nil
 	case r.Replace && (len(candidates) == 0 || candidates[0].Trashed == nil):
@@ -227,12 +227,12 @@ func awaitTopicRestore(c *cobra.Command, cl *kgo.Client, req topicrestore.Reques
 			"queue, or the reverse: %s", origin.SkippedGroups)
 	}
 	if err != nil && c.Context().Err() != nil {
-		cancel := "ottla topic delete " + req.As
+		cancel := "ottla topic delete " + admin.ShellName(req.As)
 		if swaps { // that would delete the live topic too
-			cancel = fmt.Sprintf("ottla trash purge %s --id=%s", req.As, req.ID)
+			cancel = "ottla trash purge " + admin.ShellName(req.As, fmt.Sprint("--id=", req.ID))
 		}
-		return &interruptedError{fmt.Sprintf("the restore goes on. `ottla topic restore %s --as %s --at %s` waits for "+
-			"it, and `%s` cancels it", req.Topic, req.As, admin.FormatMoment(req.At), cancel)}
+		return &interruptedError{fmt.Sprintf("the restore goes on. `ottla topic restore %s` waits for it, and `%s` "+
+			"cancels it", admin.ShellName(req.Topic, "--as", req.As, "--at", admin.FormatMoment(req.At)), cancel)}
 	}
 	return err
 }

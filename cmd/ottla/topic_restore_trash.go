@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
@@ -91,7 +92,8 @@ func awaitSwap(c *cobra.Command, cl *kgo.Client, id protocol.TopicID, name strin
 		}
 	})
 	if err != nil && c.Context().Err() != nil {
-		return &interruptedError{fmt.Sprintf("the restore goes on. `ottla topic restore %s` waits for it", name)}
+		return &interruptedError{fmt.Sprintf("the restore goes on. `ottla topic restore %s` waits for it",
+			admin.ShellName(name))}
 	}
 	if err == nil {
 		printNotes(c, append(trashadmin.DescribeOutcome(outcome, name), trashadmin.ClientAdvice)...)

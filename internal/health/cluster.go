@@ -117,7 +117,8 @@ func (c *Cluster) offline(p *Partition) finding.Raised {
 		return finding.Unavailable.At(node, "%s is offline: its only complete copy is in a log directory that %s no "+
 			"longer has, because the disk was replaced or has failed", p, phrase.AnyOfNodes(p.LostOn)).
 			Advise("Start the node on that directory, or %s with `ottla topic accept-loss %s`, which first lists what "+
-				"would be lost. A tiered or diskless topic keeps what the object store has", otherwise, p.Topic)
+				"would be lost. A tiered or diskless topic keeps what the object store has",
+				otherwise, phrase.ShellName(p.Topic))
 	}
 	f := finding.Unavailable.At(finding.NoNode, "%s is offline: it has no leader, so it cannot be written or read", p)
 	switch {

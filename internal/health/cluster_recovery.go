@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/bootstrap"
+	"ottla/internal/base/phrase"
 	"ottla/internal/meta/finding"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -44,7 +45,7 @@ func (c *Cluster) offlineSinceRecovery(p *Partition) string {
 	if !live {
 		return fmt.Sprintf(". If those nodes are lost for good, start an empty node under each of their ids and run "+
 			"`ottla topic accept-loss %s`, which keeps the other partitions, and what the object store has of a tiered "+
-			"or diskless topic", p.Topic)
+			"or diskless topic", phrase.ShellName(p.Topic))
 	}
 	return fmt.Sprintf(". To go on with a replica that may lack records, run "+
 		"`ottla config set topic/%s unclean.leader.election.enable=true`", p.Topic)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"time"
 
 	"ottla/internal/base/phrase"
@@ -61,7 +62,8 @@ func corruptReplica(node int32, r Repair) finding.Raised {
 		return f.Advise("It has no other replica: restore a backup, or delete the topic and create it again")
 	}
 	return f.Advise("It has no other replica: restore a backup, or give up the corrupt records and all earlier ones "+
-		"with `ottla topic trim %s --partition %d --before-offset OFFSET`", tp.Topic, tp.Partition)
+		"with `ottla topic trim %s`",
+		phrase.ShellName(tp.Topic, fmt.Sprint("--partition ", tp.Partition), "--before-offset OFFSET"))
 }
 
 // Uncompacted reports a replica that the log cleaner has set aside after an error.

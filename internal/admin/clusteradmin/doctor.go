@@ -314,5 +314,6 @@ func diagnoseReplication(ctx context.Context, entry *probe) []Diagnosis {
 	return []Diagnosis{wholeCluster.finds(checkReplication, StatusWarning,
 		"%s would go offline with one node, and be lost with its disk, for lack of a second replica: %s",
 		admin.Quantity(len(topics), "topic"), admin.Abbreviate(topics)).
-		advise("Add replicas, as with `ottla topic alter %s --replication-factor %d`", example, min(len(entry.peers), 3))}
+		advise("Add replicas, as with `ottla topic alter %s`",
+			admin.ShellName(example, fmt.Sprint("--replication-factor ", min(len(entry.peers), 3))))}
 }

@@ -129,7 +129,8 @@ func minISRWarning(topic string, minISR, factor int) string {
 		text += fmt.Sprintf("with %d replicas, ", factor)
 	}
 	return text + fmt.Sprintf("acks=all writes fail while any replica is down; "+
-		`to allow them, run "ottla topic alter %s --set min.insync.replicas=%d"`, topic, factor-1)
+		`to allow them, run "ottla topic alter %s"`,
+		admin.ShellName(topic, fmt.Sprint("--set min.insync.replicas=", factor-1)))
 }
 
 // Start begins the reassignments, which the cluster then completes by itself.

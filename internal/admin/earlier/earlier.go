@@ -55,7 +55,7 @@ func Notes(ctx context.Context, cl *kgo.Client, names ...string) map[string]stri
 		notes[name] = fmt.Sprintf("the backup has an earlier topic %s, as of %s", name, admin.FormatMoment(at))
 	}
 	for name := range notes {
-		notes[name] += fmt.Sprintf(`; "ottla topic restore %s" brings it back`, name)
+		notes[name] += fmt.Sprintf(`; "ottla topic restore %s" brings it back`, admin.ShellName(name))
 	}
 	return notes
 }

@@ -3,6 +3,7 @@ package groupadmin
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,16 +37,12 @@ func (p ResetPlan) Undo() (lists []string) {
 
 // UndoCommand returns the shell command that undoes the reset. flags say how to reach the cluster.
 func (p ResetPlan) UndoCommand(group string, flags ...string) string {
-	name := admin.ShellQuote(group)
-	start, end := "ottla group reset-offsets "+name, ""
-	if strings.HasPrefix(group, "-") {
-		start, end = "ottla group reset-offsets", " -- "+name
-	}
 	var lines []string
 	for _, list := range p.Undo() {
 		lines = append(lines, "--offsets "+admin.ShellQuote(list))
 	}
-	return strings.Join(append([]string{start}, flags...), " ") + " " + strings.Join(lines, " \\\n  ") + end
+	offsets := strings.Join(lines, " \\\n  ")
+	return "ottla group reset-offsets " + admin.ShellName(group, append(slices.Clip(flags), offsets)...)
 }
 
 // UndoCaveat says what the undo does not restore, or is empty.

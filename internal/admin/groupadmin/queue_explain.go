@@ -203,21 +203,27 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 		f.Advice = fmt.Sprintf("If it stays there, look at %s. Unless renewed, the lock expires at %s.", holder, until)
 	case sharestatus.Blocked:
 		if e.BlockedBy != nil {
-			f.Advice = fmt.Sprintf(`To see what holds the key, run "ottla queue explain %s --topic %s `+
-				`--partition %d --offset %d".`, admin.ShellName(q.Name), p.Topic, p.Partition, *e.BlockedBy)
+			f.Advice = fmt.Sprintf(`To see what holds the key, run "ottla queue explain %s".`,
+				q.recordArguments(p, *e.BlockedBy))
 		}
 	case sharestatus.Failed:
-		f.Advice = fmt.Sprintf(`To let its key go on, run "ottla queue unblock %s --topic %s --partition %d `+
-			`--offset %d" with --retry or --skip.`, admin.ShellName(q.Name), p.Topic, p.Partition, e.Offset)
+		f.Advice = fmt.Sprintf(`To let its key go on, run "ottla queue unblock %s" with --retry or --skip.`,
+			q.recordArguments(p, e.Offset))
 	case sharestatus.DeadLettering:
 		f.Advice = p.Status.DeadLetterError
 	}
 	return f
 }
 
+// recordArguments selects a record in a suggested command.
+func (q *Queue) recordArguments(p *QueuePartition, offset int64) string {
+	return admin.ShellName(q.Name, fmt.Sprintf("--topic %s --partition %d --offset %d", p.Topic, p.Partition, offset))
+}
+
 func (q *Queue) startConsumer(topic string) string {
-	return fmt.Sprintf(`Start a share consumer with the group id %s, or try "ottla consume %s --share --group %[1]s".`,
-		admin.ShellQuote(q.Name), topic)
+	group := admin.ShellQuote(q.Name)
+	return fmt.Sprintf(`Start a share consumer with the group id %s, or try "ottla consume %s".`,
+		group, admin.ShellName(topic, "--share --group", group))
 }
 
 func unanswered(p *QueuePartition) QueueFinding {
@@ -266,7 +272,7 @@ func (q *Queue) findings() []QueueFinding {
 			"If it does not shrink, check that they poll and acknowledge, or add more of them.")
 	}
 	add(total.Failed, "Keys are blocked by %s that failed.", fmt.Sprintf(`Resolve one with "ottla queue unblock", or `+
-		`give all of them up with "ottla queue create %s --on-failure continue".`, admin.ShellName(q.Name)))
+		`give all of them up with "ottla queue create %s".`, admin.ShellName(q.Name, "--on-failure continue")))
 	add(total.Blocked-total.Failed, "Key order holds back %s.",
 		"A key's records are delivered one at a time; --key explains one key.")
 	add(total.Delayed, "A delay or a retry backoff holds back %s.", "")
@@ -274,8 +280,8 @@ func (q *Queue) findings() []QueueFinding {
 	add(total.DeadLettering, "Dead letters are still being written for %s.", "")
 	if q.DeadLetters != nil {
 		add(*q.DeadLetters, "The dead-letter topic holds %s.", fmt.Sprintf(
-			`See why with "ottla consume %s -e -o json", and send them back with "ottla queue redrive %s".`,
-			q.DeadLetterTopic, admin.ShellName(q.Name)))
+			`See why with "ottla consume %s", and send them back with "ottla queue redrive %s".`,
+			admin.ShellName(q.DeadLetterTopic, "-e -o json"), admin.ShellName(q.Name)))
 	}
 	add(total.MalformedHeaders, "A malformed ottla.* header was ignored in %s.",
 		"Producers must write these values as decimal text, and priorities from 0 to 9.")

@@ -81,9 +81,8 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 		return nil, err
 	}
 	if q.DeadLetterTopic == "" {
-		return nil, fmt.Errorf(`queue %s has no dead-letter topic; `+
-			`"ottla queue create %s --dead-letter-topic %s" adds one`,
-			name, admin.ShellName(name), admin.ShellQuote("dlq."+name))
+		return nil, fmt.Errorf(`queue %s has no dead-letter topic; "ottla queue create %s" adds one`,
+			name, admin.ShellName(name, "--dead-letter-topic", admin.ShellQuote("dlq."+name)))
 	}
 	return q, nil
 }

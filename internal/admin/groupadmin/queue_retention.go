@@ -117,9 +117,9 @@ func (r QueueRetention) checkBacklog(ctx context.Context, cl *kgo.Client, topic 
 	if old, err := HasRecordsBefore(ctx, cl, topic, time.Now().Add(-r.duration())); err != nil || !old {
 		return err
 	}
-	return fmt.Errorf("topic %[1]s keeps older records for its queues, which this retention would delete: choose a "+
-		`longer one, or give them up with "ottla topic alter %[1]s --unset %[2]s --set retention.ms=%[3]d"`,
-		topic, config.Retention, r.duration().Milliseconds())
+	return fmt.Errorf("topic %s keeps older records for its queues, which this retention would delete: choose a "+
+		`longer one, or give them up with "ottla topic alter %s"`, topic, admin.ShellName(topic,
+		"--unset", config.Retention, fmt.Sprint("--set retention.ms=", r.duration().Milliseconds())))
 }
 
 // fitDeadLetters lets the dead-letter topic take a copy of the largest record of the queue's topic.

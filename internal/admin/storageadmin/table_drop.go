@@ -35,8 +35,8 @@ func ForecastDrop(ctx context.Context, cl *kgo.Client, name string) (f DropForec
 		return f
 	}
 	if err == nil && v.Mode != config.TableDisabled {
-		f.Refusal = fmt.Errorf(`cannot drop %s: its topic still writes to it; first run "ottla topic alter %s --set `+
-			`%s=disabled"`, subject, v.Topic, config.IcebergMode)
+		f.Refusal = fmt.Errorf(`cannot drop %s: its topic still writes to it; first run "ottla topic alter %s"`,
+			subject, admin.ShellName(v.Topic, "--set", config.IcebergMode+"=disabled"))
 		return f
 	}
 	if err == nil && v.Loaded {
@@ -59,7 +59,7 @@ func forecastLosses(ctx context.Context, cl *kgo.Client, v *TableView) ([]string
 	switch {
 	case v.TopicDeleted:
 		return []string{fmt.Sprintf("topic %s is deleted, so it can rebuild none of the rows, unless it is still in "+
-			`the trash and you run "ottla topic restore %[1]s"`, v.Topic)}, nil
+			`the trash and you run "ottla topic restore %s"`, v.Topic, admin.ShellName(v.Topic))}, nil
 	case v.Content == nil:
 		return nil, errors.New("no broker has loaded the table")
 	}

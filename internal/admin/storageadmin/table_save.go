@@ -31,7 +31,7 @@ func SaveToTable(ctx context.Context, cl *kgo.Client, topic string, plan []Parti
 	defer cancel()
 	if err := saveToTable(ctx, cl, topic, plan); err != nil {
 		return fmt.Errorf("the Iceberg table of topic %s may lack records that would be deleted: %w\n"+
-			"Try again after `ottla storage flush %[1]s`", topic, err)
+			"Try again after `ottla storage flush %s`", topic, err, admin.ShellName(topic))
 	}
 	return nil
 }

@@ -102,7 +102,8 @@ func DescribeOutcome(o topicrestore.Outcome, name string) (notes []string) {
 			notes = append(notes, fmt.Sprintf(format, args...))
 		}
 	}
-	note(!o.Merged, "The replaced topic is in the trash. To undo this, run `ottla topic restore %s --replace`.", name)
+	note(!o.Merged, "The replaced topic is in the trash. To undo this, run `ottla topic restore %s`.",
+		admin.ShellName(name, "--replace"))
 	note(o.Merged && o.Records > 0, "Another topic had the name meanwhile. The restored one has got its %s. Groups and "+
 		"queues get them again, also exactly-once applications.", phrase.Quantity(int(o.Records), "record"))
 	note(o.Doubts.Batches > 0, "A producer may have sent some records both before and after the deletion. They could "+

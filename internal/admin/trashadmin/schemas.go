@@ -59,14 +59,14 @@ func (s *Schemas) Check(ctx context.Context, cl *kgo.Client) {
 
 // Command returns the command line that repeats Restore and Check.
 func (s *Schemas) Command() string {
-	again := "ottla schema restore " + s.Request.Topic
+	var flags []string
 	if s.Request.From != "" {
-		again += " --from " + admin.ShellQuote(s.Request.From)
+		flags = append(flags, "--from", admin.ShellQuote(s.Request.From))
 	}
 	if !s.Request.At.IsZero() {
-		again += " --at " + admin.FormatMoment(s.Request.At)
+		flags = append(flags, "--at", admin.FormatMoment(s.Request.At))
 	}
-	return again
+	return "ottla schema restore " + admin.ShellName(s.Request.Topic, flags...)
 }
 
 func (s *Schemas) check(ctx context.Context, cl *kgo.Client) error {
@@ -87,7 +87,7 @@ func (s *Schemas) check(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 	fate := "The schemas were deleted permanently. If the backup has a moment with them, run " +
-		"`ottla schema restore " + req.Topic + " --at TIME`."
+		"`ottla schema restore " + admin.ShellName(req.Topic, "--at TIME") + "`."
 	if s.Failure != nil {
 		fate = "The schemas are not restored."
 	}

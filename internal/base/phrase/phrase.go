@@ -121,12 +121,13 @@ func JoinWithAnd(list string) string {
 
 var plainShellWord = regexp.MustCompile(`^[\w@%+:,./-][\w@%+=:,./-]*$`) // zsh expands a leading =
 
-// ShellName is ShellQuote for a command's last argument, which must not be taken for a flag.
-func ShellName(name string) string {
+// ShellName returns the end of a suggested command: its argument, and flags that are already quoted. Nothing may be
+// appended, because a name that looks like a flag comes last, after "--".
+func ShellName(name string, flags ...string) string {
 	if strings.HasPrefix(name, "-") {
-		return "-- " + ShellQuote(name)
+		return strings.Join(slices.Concat(flags, []string{"--", ShellQuote(name)}), " ")
 	}
-	return ShellQuote(name)
+	return strings.Join(append([]string{ShellQuote(name)}, flags...), " ")
 }
 
 // ShellQuote quotes a word of a command that a message suggests, if a shell would change it. The result is printable.

@@ -23,4 +23,9 @@ func TestShellReadsAQuotedNameBack(t *testing.T) {
 			t.Errorf("%q is quoted as %q, want %q", name, got, want)
 		}
 	}
+	for name, want := range map[string]string{"t": "t --as u", "-t": "--as u -- -t"} {
+		if got := ShellName(name, "--as", "u"); got != want {
+			t.Errorf("%q with a flag is %q, want %q", name, got, want)
+		}
+	}
 }

@@ -89,6 +89,6 @@ func withRemedy(subject string, err error) error {
 		return err
 	}
 	return api.Errorf(api.InvalidSchema, "%v. To register it all the same, set validateNewSchemas "+
-		"to false in the subject's config: ottla schema config %s --validate-new-schemas=false",
-		err, phrase.ShellQuote(subject))
+		"to false in the subject's config: ottla schema config %s",
+		err, phrase.ShellName(subject, "--validate-new-schemas=false"))
 }
