@@ -55,6 +55,9 @@ func (s *Store) keepHouse(ctx context.Context) {
 		if checkpoint.IsZero() && s.dirty() {
 			checkpoint = now.Add(s.options.Checkpoint)
 		}
+		if at, ok := s.startSaves.next(); ok && (checkpoint.IsZero() || at.Before(checkpoint)) {
+			checkpoint = now.Add(max(0, at.Sub(now)))
+		}
 		if !checkpoint.IsZero() && !now.Before(checkpoint) {
 			s.checkpoint()
 			checkpoint = time.Time{}
@@ -69,6 +72,9 @@ func (s *Store) keepHouse(ctx context.Context) {
 		}
 		if local, ok := s.localChecks.next(); ok && local.Before(next) {
 			next = local
+		}
+		if at, ok := s.startSaves.next(); ok && at.Before(next) {
+			next = at
 		}
 		timer.Reset(time.Until(next))
 		select {
@@ -85,7 +91,9 @@ func (s *Store) dirty() bool {
 }
 
 // checkpoint writes the checkpoints of all directories, and returns the errors of those that failed.
-func (s *Store) checkpoint() map[*directory]error {
+func (s *Store) checkpoint() map[*directory]error { return s.startSaves.around(s.checkpointDirs) }
+
+func (s *Store) checkpointDirs() map[*directory]error {
 	failed := map[*directory]error{}
 	for _, d := range s.dirs {
 		if err := d.checkpoint(); err != nil {

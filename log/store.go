@@ -89,6 +89,7 @@ type Store struct {
 	descriptors descriptors
 	direct      directPolicy
 	localChecks localChecks
+	startSaves  startSaves
 	scrubber    scrubber
 
 	producerRefusals producerRefusals

@@ -22,7 +22,8 @@ type drop struct {
 	done   func(error)
 }
 
-// AwaitDeleted calls done once, when every replica whose broker is in service has nothing before an offset any more, or this broker leads no more. It may do so before it returns.
+// AwaitDeleted calls done once, when no crash or clean election can bring back a record before an
+// offset, or when this broker leads no more. It may do so before it returns.
 func (p *Partition) AwaitDeleted(before protocol.Offset, done func(error)) {
 	d := &p.manager.drops
 	d.mu.Lock()
@@ -37,6 +38,12 @@ func (p *Partition) AwaitDeleted(before protocol.Offset, done func(error)) {
 func (p *Partition) checkDrops() {
 	d := &p.manager.drops
 	if d.count.Load() == 0 {
+		return
+	}
+	d.mu.Lock()
+	waits := len(d.all[p]) > 0
+	d.mu.Unlock()
+	if !waits {
 		return
 	}
 	var over []drop
@@ -74,19 +81,52 @@ func (m *Manager) checkDrops() {
 	}
 }
 
-// lowest is the lowest log start of all replicas whose brokers are in service (Kafka's low watermark).
+// lowest returns the lowest durable log start offset of the replicas that are in service or may be
+// elected. Any other replica has to follow the leader's start before it joins the ISR.
 func (p *Partition) lowest() protocol.Offset {
 	img := p.manager.image.Load()
-	low := p.log.LogStartOffset()
+	start, low := p.log.LogStartOffset(), p.durableStart()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range p.sync.others {
 		o := &p.sync.others[i]
-		if b := img.Broker(o.broker); b != nil && !b.Fenced {
+		o.untrimmed = o.start < start
+		if b := img.Broker(o.broker); b != nil && !b.Fenced || o.in || o.inELR || o.joins {
 			low = min(low, o.start)
 		}
 	}
 	return low
+}
+
+// durableStart returns the log start offset that survives a crash. If the log's is higher, it has
+// that checkpointed, and startSaved follows.
+func (p *Partition) durableStart() protocol.Offset {
+	durable := p.log.DurableLogStart()
+	if durable < p.log.LogStartOffset() {
+		p.log.SaveLogStart(p.startSaved)
+	}
+	return durable
+}
+
+// startSaved ends the leader's waits, or has the follower report its new start.
+func (p *Partition) startSaved() {
+	p.checkDrops()
+	if f := p.follows.Load(); f != nil {
+		f.link.resume(f, told)
+	}
+}
+
+// reportedStart returns the log start offset for a fetch request. It is the durable one, because the
+// leader acknowledges DeleteRecords by it. Replication does not wait for the checkpoint.
+func (f *follow) reportedStart() protocol.Offset {
+	l := f.part.log
+	start := l.LogStartOffset()
+	if start == f.savedStart || l.LatestEpoch() == protocol.NoLeaderEpoch { // a log without epochs was reset
+		return start
+	}
+	f.savedStart = f.part.durableStart()
+	f.askedTwice = true // startSaved repeats a request that may have been answered
+	return f.savedStart
 }
 
 // urge has followers hear at once of what would reach them with the next records.

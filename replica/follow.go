@@ -38,6 +38,7 @@ type follow struct {
 	continues    bool
 	askedTwice   bool            // a second copy of the next response may follow, which is dropped during the flush
 	acknowledged protocol.Offset // the last offset that the leader was sent as an acknowledgement
+	savedStart   protocol.Offset // see reportedStart
 
 	// Guarded by link.mu.
 	state         followState
@@ -109,7 +110,7 @@ func (f *follow) fill(w *peer.Want, kind peer.WantKind, offset protocol.Offset) 
 	l := f.part.log
 	*w = peer.Want{
 		TopicIDPartition: protocol.TopicIDPartition{ID: l.TopicID(), Partition: l.TopicPartition().Partition},
-		LeaderEpoch:      f.epoch, Offset: offset, LastEpoch: l.LatestEpoch(), LogStart: l.LogStartOffset(), Kind: kind,
+		LeaderEpoch:      f.epoch, Offset: offset, LastEpoch: l.LatestEpoch(), LogStart: f.reportedStart(), Kind: kind,
 	}
 	if kind != peer.FetchOnly {
 		f.acknowledged = offset

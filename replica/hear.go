@@ -42,7 +42,7 @@ func (p *Partition) hear(s *Subscription, w *peer.Want) (log.Diverging, error) {
 			"broker %d is not a replica of %s, or has restarted or reconnected since this request", s.broker,
 			p.log.TopicPartition())
 	default:
-		p.sync.starts(s.broker, w.LogStart)
+		p.sync.starts(s.broker, w.LogStart, p.log.LogStartOffset())
 		p.sync.keepUp(end, now)
 		change := p.proposal(now)
 		watch := p.sync.find(s.broker).near && p.attend() // it is waited for, and may say nothing more

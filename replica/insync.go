@@ -35,6 +35,8 @@ type member struct {
 	start  protocol.Offset      // where its log starts
 	epoch  protocol.BrokerEpoch // of the process that has told; -1: nobody has
 
+	untrimmed bool // start was below the leader's at the last fetch or deletion
+
 	caught  time.Time       // when it had, last, all that the leader had
 	heard   time.Time       // when it told its end last
 	thenEnd protocol.Offset // the leader's log end at that time
@@ -118,9 +120,9 @@ func (s *insync) hear(b protocol.BrokerID, epoch protocol.BrokerEpoch, end, logE
 }
 
 // starts notes where a follower's log starts.
-func (s *insync) starts(b protocol.BrokerID, at protocol.Offset) {
+func (s *insync) starts(b protocol.BrokerID, at, leaderStart protocol.Offset) {
 	if m := s.find(b); m != nil {
-		m.start = at
+		m.start, m.untrimmed = at, at < leaderStart
 	}
 }
 
@@ -170,8 +172,9 @@ func (s *insync) settled(logEnd protocol.Offset, active func(protocol.BrokerID) 
 }
 
 // joiner tells whether a follower may be proposed for the set: it has all that is committed, and the beginning of this leadership (Kafka's isFollowerInSync).
+// It must also have deleted what the leader has, or those records would come back if it were elected.
 func (s *insync) joiner(m *member, begun protocol.Offset) bool {
-	return !m.in && m.end >= s.high && m.end >= begun
+	return !m.in && m.end >= s.high && m.end >= begun && !m.untrimmed
 }
 
 // lacks tells whether a follower has said that it does not have all that is committed. Of one in sync that means that its disk has lost records.

@@ -147,8 +147,7 @@ func (l *link) take(o *peer.Portion) {
 	case err != nil:
 		l.postpone(f, err)
 	case !o.Answers() && p.log.LogStartOffset() > start: // somebody waits for that
-		f.askedTwice = true
-		l.resume(f, told)
+		p.log.SaveLogStart(p.startSaved)
 	case o.Answers():
 		l.succeeded(f)
 		l.resume(f, told)

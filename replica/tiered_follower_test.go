@@ -303,6 +303,7 @@ func TestDeleteRecordsOfTieredOffsetsReachesFollowers(t *testing.T) {
 		}
 		result := errors.New("still waiting")
 		f.part(1).AwaitDeleted(2, func(err error) { result = err })
+		f.brokers[1].store.Checkpoint()
 		f.catchUp(1, 2, 3)
 		f.must(result)
 		f.expectLog("the leader", 1, 2, 3, 6)

@@ -7,7 +7,8 @@ package handlers
 //	v2  flexible (KIP-482)
 //
 // OFFSET_OUT_OF_RANGE for another negative offset or one beyond the high watermark, POLICY_VIOLATION where cleanup.policy does not have "delete", INVALID_TOPIC_EXCEPTION for internal topics.
-// The answer comes when every live replica has moved its start, or after timeout_ms with REQUEST_TIMED_OUT for those where one has not.
+// The answer comes when the new start is durable on every replica that is live or may be elected, or after timeout_ms
+// with REQUEST_TIMED_OUT for the partitions where it is not.
 //
 // A client's zone replica of a diskless partition asks the leader (zones_forward.go).
 //

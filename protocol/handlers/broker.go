@@ -59,7 +59,8 @@ type Partition interface {
 	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
 	// DeleteRecords moves the log start to before (-1: the high watermark) and returns it.
 	DeleteRecords(before protocol.Offset) (low protocol.Offset, err error)
-	// AwaitDeleted calls done once, from any goroutine and possibly before it returns, when no live replica has records before an offset, or with NOT_LEADER_OR_FOLLOWER.
+	// AwaitDeleted calls done once, from any goroutine and possibly before it returns, when the
+	// deletion of the records before an offset is durable on the replicas, or with NOT_LEADER_OR_FOLLOWER.
 	AwaitDeleted(before protocol.Offset, done func(error))
 	// Enlisted begins the check of a transactional batch (KIP-890): 0 if the partition knows that the producer's transaction is under way; else the coordinator has to be asked, and the guard goes to Append, which refuses the batch with INVALID_TXN_STATE if a marker came since.
 	Enlisted(h *batch.Header) (log.Guard, error)
