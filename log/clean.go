@@ -43,9 +43,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	o.End, o.Load = d.end, (&scanLoader{disk: l.dir().disk}).Load
 	// A replica that lags may have a value or an open transaction, and must still get the tombstone or the marker.
 	// If none lags now, all have the records below d.end, which was committed earlier.
-	if w, ok := l.observer.(ISRWatcher); ok {
-		o.IgnoreHorizons = w.UnderReplicated()
-	}
+	o.IgnoreHorizons, o.KeptEnd = l.underReplicated(), l.keptEnd(c)
 	if c.Mirrored() {
 		last := d.segs[len(d.segs)-1]
 		newest, err := last.Newest()
@@ -59,7 +57,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	l.mu.Unlock()
 	segs := slices.Clone(d.segs)
 	check := func(s *segment.Segment) error { return l.checkAborted(s, true) }
-	for from := d.from; from < d.end; {
+	for from := d.from; from < d.end || stats.passes == 0; { // a pass without new records removes tombstones
 		var bad *segment.Segment
 		if o.Aborted, bad, err = abortedIn(*l.segments.Load(), segs[0].Base(), d.end, check); damagedIndex(err) {
 			err = errors.Join(err, l.relearnAborted(bad)) // for the next attempt
@@ -75,7 +73,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 		if !full {
 			covered = d.end
 		}
-		if covered == from {
+		if full && covered == from {
 			return stats, fmt.Errorf(
 				"the cleaner's key map of %d bytes is too small for the batch at offset %d; raise log.cleaner.dedupe.buffer.size",
 				m.Bytes(), from)

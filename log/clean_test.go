@@ -290,6 +290,7 @@ func TestCleanerLeavesCleanLogsAlone(t *testing.T) {
 	if l.LogEndOffset() != 20 || l.cleaned.Load() <= 0 {
 		t.Fatalf("ends at %d, cleaned up to %d", l.LogEndOffset(), l.cleaned.Load())
 	}
+	cleanNow(t, s) // looks for tombstones once after a start
 	faulty.Set(vfs.Rule{Ops: ^vfs.Op(0), Err: syscall.EIO})
 	if c := cleanNow(t, s); len(c.aside) > 0 || l.Err() != nil {
 		t.Fatal("the cleaner has looked at a clean log")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/base/retry"
+	"ottla/log/compact"
 )
 
 // CleanerOptions is what of compaction may change while it runs.
@@ -42,6 +43,8 @@ type cleanerState struct {
 	failure   atomic.Pointer[Uncompacted] // nil unless the log is quarantined
 	paused    atomic.Bool                 // see Log.PauseCleaning
 	inspected bool                        // the cleaner has looked at the files of the log before it was loaded
+	// nextSearchMs is when the cleaner next looks for tombstones that are due. It is 0 after a start.
+	nextSearchMs int64
 }
 
 // quarantine is a log that could not be cleaned. Its records stay as they are, and readers notice nothing.
@@ -77,25 +80,35 @@ func (c *cleaner) backoff() time.Duration { return c.store.cleaning.Load().Backo
 
 // cleanAll cleans until no log is worth it.
 func (c *cleaner) cleanAll(ctx context.Context) {
-	for ctx.Err() == nil && !c.store.cleaning.Load().Paused {
+	running := func() bool { return ctx.Err() == nil && !c.store.cleaning.Load().Paused }
+	for worked := true; worked && running(); {
 		l, d := c.dirtiest()
-		if l == nil {
-			return
+		if l != nil {
+			c.clean(ctx, l, d)
+			continue
 		}
-		c.clean(ctx, l, d)
+		worked = false
+		for _, l := range c.compacted() {
+			if running() && c.removeTombstones(ctx, l) {
+				worked = true
+			}
+		}
 	}
 }
+
+func (c *cleaner) isAside(l *Log, now time.Time) bool { return now.Before(c.aside[l].until) }
 
 // dirtiest is the log with the largest share of new bytes; nil if none is worth a cleaning.
 func (c *cleaner) dirtiest() (best *Log, most dirty) {
 	now := time.Now()
 	for _, l := range c.compacted() {
-		if q, ok := c.aside[l]; ok && now.Before(q.until) {
+		if c.isAside(l, now) {
 			continue
 		}
 		config := l.config.Load()
+		rollErr := l.rollForCleaning(config, now.UnixMilli())
 		d, err := l.cleanable(config, now.UnixMilli())
-		if err != nil {
+		if err := errors.Join(rollErr, err); err != nil {
 			c.failed(l, err)
 			continue
 		}
@@ -127,7 +140,7 @@ func (c *cleaner) compacted() []*Log {
 	return out
 }
 
-func (c *cleaner) clean(ctx context.Context, l *Log, d dirty) {
+func (c *cleaner) clean(ctx context.Context, l *Log, d dirty) (_ cleanStats, ok bool) {
 	began := time.Now()
 	stats, err := l.clean(ctx, d, c.store.cleaning.Load().Buffer, c.store.pace)
 	c.store.metrics.cleaned(stats)
@@ -135,9 +148,10 @@ func (c *cleaner) clean(ctx context.Context, l *Log, d dirty) {
 		if ctx.Err() == nil {
 			c.failed(l, err)
 		}
-		return
+		return stats, false
 	}
 	c.acquit(l)
+	l.cleaning.nextSearchMs = compact.Horizon(nowMs(), l.config.Load().DeleteRetentionMs)
 	level := slog.LevelInfo
 	if stats.Keyless > 0 {
 		level = slog.LevelWarn // the topic was not compacted when they came
@@ -145,6 +159,7 @@ func (c *cleaner) clean(ctx context.Context, l *Log, d dirty) {
 	c.store.logger.Log(ctx, level, "log compacted", slog.String("partition", l.tp.String()), slog.Int64("offset", int64(d.end)), slog.Int("passes", stats.passes),
 		slog.Int64("records_kept", stats.Kept), slog.Int64("records_dropped", stats.Dropped), slog.Int64("records_without_key_dropped", stats.Keyless),
 		slog.Int64("bytes_read", stats.BytesRead), slog.Int64("bytes_written", stats.BytesWritten), slog.Duration("took", time.Since(began)))
+	return stats, true
 }
 
 func (c *cleaner) acquit(l *Log) {

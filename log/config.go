@@ -30,6 +30,8 @@ type Config struct {
 	ProducerExpirationMs                     int64 // producer.id.expiration.ms; 0: StoreOptions.ProducerExpiration
 	Tiering                                  Tiering
 	Diskless                                 Diskless
+	// KeepsLastTombstone says that compaction leaves a tombstone or marker in the log's last batch.
+	KeepsLastTombstone bool
 	// UntilFinished says that only AdvanceLogStart deletes records, and that their space is freed at once.
 	UntilFinished bool
 	Mirror        Mirror // see SetMirror
@@ -71,6 +73,7 @@ func ConfigFrom(v config.Values) Config {
 	}
 	c.setTimestampDifference(v)
 	c.setCompression(v)
+	c.setErasure(v)
 	c.setUntilFinished(v)
 	c.setTiering(v)
 	diskless := v.Bool(config.DisklessEnable)
@@ -85,6 +88,20 @@ func (c *Config) TrustTimestamps(v config.Values) {
 	if !v.IsSet("message.timestamp.after.max.ms") && !v.IsSet("message.timestamp.difference.max.ms") {
 		c.Timestamps.AfterMaxMs = time.Hour.Milliseconds()
 	}
+}
+
+// defaultCompactionLagMs stands for a max.compaction.lag.ms that is not set. It counts from the end
+// of min.compaction.lag.ms.
+const defaultCompactionLagMs = 7 * 24 * 3600 * 1000
+
+// setErasure bounds the life of a deleted value where the configs do not. The log's last tombstone
+// stays unless a config asks for more, because some clients cannot read a log that has only an empty batch.
+func (c *Config) setErasure(v config.Values) {
+	if v.IsSet("max.compaction.lag.ms") {
+		return
+	}
+	c.MaxCompactionLagMs = min(c.MinCompactionLagMs, math.MaxInt64/2) + defaultCompactionLagMs
+	c.KeepsLastTombstone = !v.IsSet("delete.retention.ms")
 }
 
 // setUntilFinished overrules the broker's defaults that would delete unfinished records, or keep the files

@@ -13,7 +13,7 @@ import (
 )
 
 // AdvanceLogStart makes to the first offset that may be read (DeleteRecords, KIP-107); one that is not above the present start changes nothing. Files go with the next
-// retention check; the new start is durable within five seconds.
+// retention check; the new start is durable within five seconds, or after SaveLogStart.
 // Errors: OFFSET_OUT_OF_RANGE beyond the log's end.
 func (l *Log) AdvanceLogStart(to protocol.Offset) error {
 	if err := l.ensure(); err != nil {
@@ -74,7 +74,8 @@ func (r retention) advance() ([]*segment.Segment, error) {
 	if err := l.ensure(); err != nil {
 		return nil, err
 	}
-	rollErr := r.rollIfFinished() // on a full disk, the older segments must go all the same
+	// On a full disk a roll fails, and the older segments must go all the same.
+	rollErr := errors.Join(r.rollIfFinished(), r.rollIfExpiring())
 	old, err := r.advanceLogStart()
 	if c := l.config.Load(); c.Tiering.Enabled && err == nil {
 		err = localRetention{l, c.Tiering, nowMs()}.advance()
@@ -90,20 +91,31 @@ func (r retention) advance() ([]*segment.Segment, error) {
 }
 
 // rollIfFinished rolls the active segment once the queues have finished a part of it, or all its records are
-// deleted and the space is needed, because only whole segments can be deleted.
+// deleted or compacted in the bucket, because only whole segments can be deleted.
 func (r retention) rollIfFinished() error {
 	l := r.log
-	emptied := l.start.log() >= protocol.Offset(l.end.Load()) && l.tp != metadataLog
-	if !l.config.Load().UntilFinished && !(emptied && l.dir().store.needsSpace()) {
+	emptied := l.start.local() >= protocol.Offset(l.end.Load()) && l.tp != metadataLog
+	if !l.config.Load().UntilFinished && !emptied {
 		return nil
 	}
 	l.mu.Lock()
 	active := l.active()
 	l.mu.Unlock()
-	if active == nil || active.Size() == 0 || active.Base() >= l.start.log() {
+	if active == nil || active.Size() == 0 || active.Base() >= l.start.local() {
 		return nil
 	}
 	return r.roll(active, nowMs())
+}
+
+// rollIfExpiring rolls the active segment once its first record has passed retention.ms. A trickle of
+// appends would otherwise keep that record until segment.ms has passed too.
+func (r retention) rollIfExpiring() error {
+	c := r.log.config.Load()
+	if !c.Delete || c.RetentionMs < 0 || c.Tiering.Enabled {
+		return nil
+	}
+	_, err := r.log.rollIfOlder(c.RetentionMs, nowMs())
+	return err
 }
 
 // roll starts a new segment, unless active has been rolled meanwhile.

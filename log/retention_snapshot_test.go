@@ -134,6 +134,7 @@ func TestALoadKeepsDeletedSegmentsThatOnlyASnapshotBetweenRollsCovers(t *testing
 	l.mu.Lock()
 	l.captureSnapshot()
 	l.mu.Unlock()
+	mustAppend(t, l, records(nowMs(), "kept"), 0)
 	noError(t, errors.Join(l.Flush(), l.AdvanceLogStart(2), l.checkpointNow()))
 	noError(t, errors.Join(disk.Remove(l.snapshotName(1)), l.syncDir()))
 

@@ -174,6 +174,9 @@ func (f *consumeFlags) poll(
 			return nil // interrupted: what was read has been printed
 		}
 		if errors.Is(fetches.Err0(), context.DeadlineExceeded) {
+			if f.exitAtEnd && f.dropErased(ctx, topic, spans) {
+				return nil
+			}
 			stalls.check(ctx, func(ctx context.Context) error { return groupadmin.FindUnreadable(ctx, cl, topic, positions) })
 			continue
 		}
@@ -239,6 +242,24 @@ func (f *consumeFlags) passed(fetches kgo.Fetches, spans map[int32]*span) bool {
 			delete(spans, ftp.Partition)
 		}
 	})
+	return len(spans) == 0
+}
+
+// dropErased drops the spans whose remaining records compaction has removed, and reports whether
+// none is left.
+func (f *consumeFlags) dropErased(ctx context.Context, topic string, spans map[int32]*span) bool {
+	ctx, cancel := context.WithTimeout(ctx, firstStallCheck)
+	defer cancel()
+	cl, err := f.to.client(ctx) // the consumer's connection is busy with a waiting fetch
+	if err != nil {
+		return false // the next stall tries again
+	}
+	defer cl.Close()
+	for partition, s := range spans {
+		if s.next = groupadmin.SkipEmpty(ctx, cl, topic, partition, s.next); s.next >= s.end {
+			delete(spans, partition)
+		}
+	}
 	return len(spans) == 0
 }
 

@@ -180,6 +180,9 @@ func (f *consumeFlags) pollGroup(
 	var printed int64
 	stalls := newStallReporter(stderr)
 	diagnose := func(ctx context.Context) error {
+		if f.exitAtEnd && f.dropErased(ctx, topic, spans) {
+			return nil
+		}
 		resets, _ := f.spans(ctx, cl, topic) // for partitions without a committed offset
 		positions := positionsOf(resets)
 		committed, err := kadm.NewClient(cl).FetchOffsets(ctx, f.group)

@@ -55,7 +55,7 @@ func TestACompactedTopicGrowsOnlyIfEmptyOrAllowed(t *testing.T) {
 		producer := brokers[0].client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		for _, topic := range []string{"inherits", "both", "plain"} {
 			check(brokers[1].grow(t, topic, 3, false))
-			record := &kgo.Record{Topic: topic, Partition: 2, Key: []byte("k"), Value: []byte("v")}
+			record := &kgo.Record{Topic: topic, Partition: 1, Key: []byte("k"), Value: []byte("v")}
 			check(nil, producer.ProduceSync(t.Context(), record).FirstErr())
 		}
 
@@ -67,7 +67,7 @@ func TestACompactedTopicGrowsOnlyIfEmptyOrAllowed(t *testing.T) {
 		check(controller.grow(t, "plain", 4, false))
 
 		var all kadm.Offsets
-		all.AddOffset("both", 2, -1, -1)
+		all.AddOffset("both", 1, -1, -1)
 		check(admin.DeleteRecords(t.Context(), all))
 		check(brokers[1].grow(t, "both", 4, false))
 

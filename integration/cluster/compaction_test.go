@@ -87,7 +87,7 @@ func TestCompactionOfATopicThatNobodyUses(t *testing.T) {
 				segments++
 			}
 		}
-		if segments != 2 || err != nil {
+		if segments > 3 || err != nil { // the cleaned one, the last one that was written to, and an empty one
 			t.Errorf("%d segments are left, %v", segments, err)
 		}
 	})

@@ -422,7 +422,7 @@ func TestMergedObjectsStayWhileTheirReplacementIsLost(t *testing.T) {
 func TestACompactedObjectIsUploadedAgainWithoutItsDeletedValues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newCustodyRig(t, 1, "ottla.storage.delete.delay.ms", "0", "ottla.storage.journal.interval.ms", "1000")
-		r.setConfigsVia(r.all, "t", "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01",
+		r.setConfigsVia(r.all, "t", "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "1",
 			"delete.retention.ms", "1000")
 		put := func(key string, value []byte) { r.write(&kgo.Record{Topic: "t", Key: []byte(key), Value: value}) }
 		put("kept", []byte("1"))
@@ -430,9 +430,12 @@ func TestACompactedObjectIsUploadedAgainWithoutItsDeletedValues(t *testing.T) {
 		r.flushStore()
 		put("deleted", nil)
 		put("last", []byte("1"))
-		r.next = 4
 		r.flushStore()
-		time.Sleep(time.Minute) // until the tombstone is gone
+		put("not uploaded", []byte("1")) // keeps the local segment
+		r.setConfigsVia(r.all, "t", "min.cleanable.dirty.ratio", "0.01")
+		time.Sleep(3 * time.Minute) // until the tombstone is gone
+		r.setConfigsVia(r.all, "t", "min.cleanable.dirty.ratio", "1")
+		r.next = 5
 		for _, key := range r.rangeKeys() {
 			if strings.HasSuffix(key, "-0.range") {
 				r.lose(key)
@@ -441,8 +444,8 @@ func TestACompactedObjectIsUploadedAgainWithoutItsDeletedValues(t *testing.T) {
 		r.evict()
 		time.Sleep(90 * time.Second)
 		r.awaitHealthy(0)
-		if got := r.all.consumeAll(t, "t", 2); len(got) != 2 || got[0].Offset != 0 || got[1].Offset != 3 {
-			t.Errorf("the topic has %d records from offset %d on, want only offsets 0 and 3", len(got), got[0].Offset)
+		if got := r.all.consumeAll(t, "t", 3); len(got) != 3 || got[0].Offset != 0 || got[1].Offset != 3 {
+			t.Errorf("the topic has %d records from offset %d on, want only offsets 0, 3 and 4", len(got), got[0].Offset)
 		}
 	})
 }

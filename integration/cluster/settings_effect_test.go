@@ -204,7 +204,7 @@ func TestNothingIsCompactedWithoutCleanerThreads(t *testing.T) {
 		}
 		mustAlter(t, n.admin(t), config.DynamicDefault, 0, name, new("1"))
 		time.Sleep(10 * time.Second)
-		if first := n.consumeAll(t, "t", 1)[0].Offset; first != 2 {
+		if first := n.consumeAll(t, "t", 1)[0].Offset; first != 3 {
 			t.Errorf("with a thread, the first record is at offset %d", first)
 		}
 	})

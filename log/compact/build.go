@@ -30,12 +30,18 @@ type Options struct {
 	HorizonLag int64
 	// IgnoreHorizons keeps tombstones and markers although their delete horizon has passed.
 	IgnoreHorizons bool
+	// KeptEnd is the end offset of a batch that keeps its tombstones or marker, or 0.
+	KeptEnd protocol.Offset
 	// Load is called before a span of a segment is read, unless it is nil.
 	Load func(*segment.Segment, segment.Span)
 }
 
 func (o *Options) horizonPassed(h *batch.Header) bool {
-	return !o.IgnoreHorizons && h.Attributes.DeleteHorizon() && h.BaseTimestamp <= o.Now-o.HorizonLag
+	return !o.IgnoreHorizons && o.hasHorizon(h) && h.BaseTimestamp <= o.Now-o.HorizonLag
+}
+
+func (o *Options) hasHorizon(h *batch.Header) bool {
+	return h.Attributes.DeleteHorizon() && h.NextOffset() != o.KeptEnd
 }
 
 var errCRC = errors.New("CRC is wrong")

@@ -105,7 +105,8 @@ func (p *Pass) filter(h *batch.Header, b []byte, keepEmpty bool) (out []byte, ch
 	var did batch.Filtered
 	expired := p.scan.o.horizonPassed(h) && !p.pending
 	p.out, did, err = batch.Filter(p.out[:0], b, batch.FilterOptions{
-		Horizon: p.scan.o.Now + p.scan.o.DeleteRetention, KeepEmpty: keepEmpty, MaxDecompressed: p.scan.o.inflatable(h),
+		Horizon: Horizon(p.scan.o.Now, p.scan.o.DeleteRetention), KeepEmpty: keepEmpty,
+		MaxDecompressed: p.scan.o.inflatable(h),
 	}, func(r *batch.Record) batch.Verdict { return p.judge(r, expired, h.NextOffset() <= p.covered) })
 	if tooLarge(err) {
 		p.keep(h, true)
@@ -131,7 +132,8 @@ func (p *Pass) marker(h *batch.Header, b []byte, keepEmpty bool) (out []byte, ch
 	}
 	var did batch.Filtered
 	p.out, did, err = batch.Filter(p.out[:0], b, batch.FilterOptions{
-		Horizon: p.scan.o.Now + p.scan.o.DeleteRetention, KeepEmpty: keepEmpty, MaxDecompressed: p.scan.o.MaxDecompressed,
+		Horizon: Horizon(p.scan.o.Now, p.scan.o.DeleteRetention), KeepEmpty: keepEmpty,
+		MaxDecompressed: p.scan.o.MaxDecompressed,
 	}, func(*batch.Record) batch.Verdict { return verdict })
 	return p.out, did.Changed, err
 }

@@ -24,5 +24,6 @@ var cleanerRows = []row{
 	{"log.cleaner.min.compaction.lag.ms", Long, "0", ClusterWide, applied, atLeast(0),
 		"How long records stay out of compaction unless the topic says otherwise. Milliseconds."},
 	{"log.cleaner.max.compaction.lag.ms", Long, maxInt64, ClusterWide, applied, atLeast(1),
-		"Longest time that a record stays uncompacted unless the topic says otherwise. Milliseconds."},
+		"Longest time that a record stays uncompacted unless the topic says otherwise. Milliseconds. If neither " +
+			"is set, it is 7 days more than min.compaction.lag.ms."},
 }

@@ -59,7 +59,8 @@ var topicRows = []topicRow{
 	{row{"local.retention.ms", Long, "-2", ClusterWide, applied, atLeast(-2),
 		"Milliseconds for which segments of a tiered partition stay on local disk; -2 takes retention.ms."}, "log.local.retention.ms"},
 	{row{"max.compaction.lag.ms", Long, maxInt64, ClusterWide, applied, atLeast(1),
-		"Longest time that a record of a compacted topic stays uncompacted. Milliseconds."}, "log.cleaner.max.compaction.lag.ms"},
+		"Longest time that a record of a compacted topic stays uncompacted. Milliseconds. If it is not set " +
+			"here or on the broker, it is 7 days more than min.compaction.lag.ms."}, "log.cleaner.max.compaction.lag.ms"},
 	{row{"max.decompressed.message.bytes", Int, maxArray, ClusterWide, applied, between(1, maxArrayBytes),
 		"Largest record of a compressed batch after decompression, in bytes."}, "max.decompressed.message.bytes"},
 	{row{"max.message.bytes", Int, "1048588", ClusterWide, applied, atLeast(0),

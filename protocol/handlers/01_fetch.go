@@ -38,7 +38,7 @@ package handlers
 // Brokers follow by a call of their own (10005_replicate.go). A replica id from 0 on is TOPIC_AUTHORIZATION_FAILED for every partition, which is what Kafka answers to a client that is no broker of its cluster;
 // the node itself may use its own, and reads what a consumer reads.
 // Differs from Apache Kafka: the answer by which a client goes beyond its quota is sent, where Kafka sends none that would. max_wait_ms beyond five minutes counts as five minutes, and a node that is short of memory does not let a fetch wait. Answers hold whole batches only, where Kafka cuts the last one off at the limit and clients drop the piece. An unknown isolation level is INVALID_REQUEST instead
-// of UNKNOWN_SERVER_ERROR. zstd batches are sent to clients before v10, which cannot read them, where Kafka answers UNSUPPORTED_COMPRESSION_TYPE: batches are not looked at here.
+// of UNKNOWN_SERVER_ERROR.
 // A consumer that is ahead of the log gets OFFSET_OUT_OF_RANGE only from a confirmed leader, or from a follower if it
 // names the current leader epoch. Otherwise it gets NOT_LEADER_OR_FOLLOWER (confirm_leader.go).
 // Only the principal that opened a fetch session can use or close it.

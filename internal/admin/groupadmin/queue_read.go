@@ -145,6 +145,20 @@ func FindUnreadable(ctx context.Context, cl *kgo.Client, topic string, positions
 	return nil
 }
 
+// SkipEmpty advances an offset past those that have no record, as far as one fetch shows. Compaction
+// can remove a partition's last records, and a consumer does not report that it has passed their
+// offsets. After a failure it returns from.
+func SkipEmpty(ctx context.Context, cl *kgo.Client, topic string, partition int32, from int64) int64 {
+	got, err := newLogReader(cl).fetchOnce(ctx, topic, partition, from)
+	switch {
+	case err != nil:
+		return from
+	case len(got.records) > 0:
+		return got.records[0].Offset
+	}
+	return got.next
+}
+
 // FirstRecord returns the oldest record of some partition of a topic, or nil if the topic has none. It does not wait
 // for a leader.
 func FirstRecord(ctx context.Context, cl *kgo.Client, topic string) (*kgo.Record, error) {
