@@ -84,7 +84,7 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	defer cancel()
 	keep := context.AfterFunc(ctx, abandon)
 	// A broker that is down behind a proxy hangs up, and the next one may answer.
-	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(kept), kgo.AlwaysRetryEOF()}
+	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(kept), kgo.AlwaysRetryEOF(), admin.FarTimestamps()}
 	watch := watchOf(ctx)
 	watched := watch.options(admin.Seeds{Addresses: f.brokers, Options: shared}, f.user)
 	cl, err := kgo.NewClient(slices.Concat(shared, watched, own, opts)...)

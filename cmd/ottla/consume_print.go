@@ -15,7 +15,7 @@ type jsonRecord struct {
 	Topic     string         `json:"topic"`
 	Partition int32          `json:"partition"`
 	Offset    int64          `json:"offset"`
-	Timestamp time.Time      `json:"timestamp"`
+	Timestamp string         `json:"timestamp"` // a time.Time fails to encode a year after 9999
 	Key       json.Marshaler `json:"key"`
 	Value     json.Marshaler `json:"value"`
 	Headers   []jsonHeader   `json:"headers,omitempty"`
@@ -70,9 +70,9 @@ func (f *consumeFlags) printBatch(
 
 func (f *consumeFlags) write(w *bufio.Writer, r *kgo.Record, key, value recordPart) error {
 	if f.out.json() {
-		j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC(),
-			DeliveryCount: r.DeliveryCount(), KeyError: key.failure, ValueError: value.failure,
-			RecordType: value.recordType()}
+		j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
+			Timestamp: r.Timestamp.UTC().Format(time.RFC3339Nano), DeliveryCount: r.DeliveryCount(),
+			KeyError: key.failure, ValueError: value.failure, RecordType: value.recordType()}
 		j.Key, j.KeySchema = key.json()
 		j.Value, j.ValueSchema = value.json()
 		for _, h := range r.Headers {

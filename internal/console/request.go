@@ -169,7 +169,7 @@ func (r *request) newClient(extra ...kgo.Opt) (*kgo.Client, error) {
 	if len(s.Addresses) == 0 {
 		return nil, errNoBrokers
 	}
-	own := []kgo.Opt{kgo.SeedBrokers(s.Addresses...), kgo.WithContext(r.ctx)}
+	own := []kgo.Opt{kgo.SeedBrokers(s.Addresses...), kgo.WithContext(r.ctx), admin.FarTimestamps()}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		return r.dialer()(ctx, network, address)
 	}
