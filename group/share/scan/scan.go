@@ -78,13 +78,20 @@ func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, fr
 	return out, nil
 }
 
-// maxAheadMs is how far a timestamp may be ahead of its record's arrival before it counts as wrong.
-const maxAheadMs = 60 * 60 * 1000
+const (
+	// maxAheadMs is how far a timestamp may be ahead of its record's arrival before it counts as wrong.
+	maxAheadMs = 60 * 60 * 1000
+	// maxUnixSeconds is the largest number with ten digits. As milliseconds it lies in April 1970.
+	maxUnixSeconds = 9_999_999_999
+)
 
-// Timestamp returns the time from which a record's delay, TTL and aging count. That is its arrival if its timestamp
-// is far in the future, which would hold back the record and all later ones of its key.
+// Timestamp returns the time from which a record's delay, TTL and aging count. That is its arrival
+// if its timestamp is far in the future, which would hold back the record and all later ones of its
+// key, or is in seconds, which would expire the record at once.
 func Timestamp(timestamp, arrivedMs int64) int64 {
-	if arrivedMs > 0 && timestamp > arrivedMs && timestamp-arrivedMs > maxAheadMs {
+	isAhead := timestamp > arrivedMs && timestamp-arrivedMs > maxAheadMs
+	isSeconds := timestamp >= 0 && timestamp <= maxUnixSeconds
+	if arrivedMs > 0 && (isAhead || isSeconds) {
 		return arrivedMs
 	}
 	return timestamp

@@ -192,3 +192,16 @@ func checkThinned(t *testing.T, thin []byte, ranges []queue.Acquired, count int)
 		t.Error(err)
 	}
 }
+
+func TestWrongTimestampsCountAsTheArrival(t *testing.T) {
+	const arrivedMs, dayMs = 1_800_000_000_000, 24 * 60 * 60 * 1000
+	for timestamp, want := range map[int64]int64{
+		protocol.NoTimestamp: protocol.NoTimestamp, 0: arrivedMs, arrivedMs / 1000: arrivedMs,
+		arrivedMs - dayMs: arrivedMs - dayMs, arrivedMs + maxAheadMs: arrivedMs + maxAheadMs,
+		arrivedMs * 1000: arrivedMs,
+	} {
+		if got := Timestamp(timestamp, arrivedMs); got != want {
+			t.Errorf("timestamp %d counts as %d, want %d", timestamp, got, want)
+		}
+	}
+}

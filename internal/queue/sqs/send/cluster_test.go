@@ -26,6 +26,7 @@ type fakeLog struct {
 	mu         sync.Mutex
 	batches    [][]byte
 	timestamps []int64
+	arrivals   []int64
 	offsets    log.Offsets
 	waiters    purgatory.List
 	stalled    bool    // appends are not committed
@@ -47,7 +48,7 @@ func (l *fakeLog) change(f func()) {
 func (l *fakeLog) elect(records int) {
 	l.change(func() {
 		l.offsets.Since++
-		l.batches, l.timestamps = l.batches[:records], l.timestamps[:records]
+		l.batches, l.timestamps, l.arrivals = l.batches[:records], l.timestamps[:records], l.arrivals[:records]
 		l.waiters.Fail()
 	})
 }
@@ -56,6 +57,7 @@ func (l *fakeLog) add(timestampMs int64, o api.Outgoing) {
 	b := batchOf([]*message{newMessage(o)}, timestampMs)
 	batch.Place(b, protocol.Offset(len(l.batches)), 0)
 	l.batches, l.timestamps = append(l.batches, b), append(l.timestamps, timestampMs)
+	l.arrivals = append(l.arrivals, time.Now().UnixMilli())
 }
 
 func (*fakeLog) Upload(context.Context, func() []byte) ([]byte, error) { return nil, nil }
@@ -103,6 +105,13 @@ func (l *fakeLog) OffsetForTimestamp(ms int64, _ int8) (found log.TimestampOffse
 		err = kerr.OffsetNotAvailable
 	}
 	return log.TimestampOffset{Offset: protocol.Offset(at)}, err
+}
+
+func (l *fakeLog) OffsetForArrival(ms int64) (protocol.Offset, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at, _ := slices.BinarySearch(l.arrivals[:l.offsets.HighWatermark], ms+1)
+	return protocol.Offset(at), nil
 }
 
 func (l *fakeLog) Waiters() *purgatory.List { return &l.waiters }

@@ -32,6 +32,7 @@ type Reader interface {
 	Read(from protocol.Offset, buf []byte) ([]byte, error)
 	Offsets() log.Offsets
 	OffsetForTimestamp(ms int64, isolation int8) (log.TimestampOffset, error)
+	OffsetForArrival(ms int64) (protocol.Offset, error)
 }
 
 // uploadedLog is a partition with the pointer to all messages of a request, if its topic is diskless.

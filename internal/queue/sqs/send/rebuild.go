@@ -61,13 +61,18 @@ func (w *window) complete(ctx context.Context, l Log, since protocol.LeaderEpoch
 }
 
 // findStart finds an offset at or before the window's first original. The timestamps of Kafka producers can
-// only lower it, because the search returns the first record that is recent enough.
+// only lower it, because the search returns the first record that is recent enough. One from the
+// future would lower it for good, so the records' arrival is a second bound.
 func (r *rebuild) findStart(l Log) error {
+	expired, err := l.OffsetForArrival(r.beganMs - windowMs)
+	if err != nil {
+		return err
+	}
 	searched := l.Offsets().HighWatermark
 	found, err := l.OffsetForTimestamp(r.beganMs-windowMs, 0)
 	switch {
 	case err == nil && found.Offset != protocol.NoOffset:
-		r.next = found.Offset
+		r.next = max(found.Offset, expired)
 	case err == nil || errors.Is(err, kerr.OffsetNotAvailable):
 		r.next = searched
 	default:

@@ -81,6 +81,15 @@ func TestRebuildIgnoresCopiesAndForeignTimestamps(t *testing.T) {
 	})
 }
 
+func TestRebuildDoesNotStartAtAnOldRecordFromTheFuture(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.log.change(func() { c.log.add(time.Now().UnixMicro(), api.Outgoing{}) })
+		time.Sleep(api.DeduplicationWindow)
+		c.log.readErr = kerr.KafkaStorageError
+		c.expect("1", job("a"))
+	})
+}
+
 func TestRebuildWaitsForTieredStorage(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.expect("0", job("a"))
