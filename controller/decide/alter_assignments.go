@@ -83,7 +83,7 @@ func (d *decision) target(t *image.Topic, n int32, wanted []int32, fixed bool) (
 	if err := d.checkReplicas(wanted, -1); err != nil {
 		return nil, err
 	}
-	factor := targetFactor(next)
+	factor := next.TargetFactor()
 	if fixed && factor != len(wanted) {
 		return nil, protocol.Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(wanted))
 	}

@@ -99,7 +99,7 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 // assignAdded keeps the replication factor of the topic's first partition. Unlike in Kafka, the replicas
 // that a reassignment removes do not count: the new partitions would keep the extra ones for good.
 func (d *decision) assignAdded(t *kmsg.CreatePartitionsRequestTopic, topic *image.Topic, added int) ([]assignment, error) {
-	factor := targetFactor(&topic.Partitions[0])
+	factor := topic.Partitions[0].TargetFactor()
 	if t.Assignment == nil {
 		return d.place(added, factor)
 	}

@@ -129,8 +129,8 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 		}
 	}
 	factor := len(assignments[0].replicas)
-	if protocol.IsInternal(t.Topic) && factor >= standardFactor && d.view.MetadataLevel() < record.LevelOfSafeDefaults {
-		configs[image.MinISRConfig] = cmp.Or(configs[image.MinISRConfig], "2") // the default is still 1
+	if factor >= standardFactor && d.needsOwnMinISR(t.Topic) {
+		configs[image.MinISRConfig] = cmp.Or(configs[image.MinISRConfig], "2")
 	}
 	if err := d.admitPartitions(t.Topic, len(assignments)); err != nil {
 		return err

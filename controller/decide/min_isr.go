@@ -17,6 +17,16 @@ func (d *decision) minISR(t *image.Topic, p *image.Partition) int {
 	return p.MinISR(d.view.ConfiguredMinISR(t.Name))
 }
 
+// needsOwnMinISR reports whether a new internal topic must store its minimum of 2. All must while the default is 1. In
+// Kafka two of them have settings of their own, so the cluster's min.insync.replicas is not meant for those.
+func (d *decision) needsOwnMinISR(topic string) bool {
+	if d.view.MetadataLevel() < record.LevelOfSafeDefaults {
+		return protocol.IsInternal(topic)
+	}
+	hasOwnSetting := topic == "__transaction_state" || topic == "__share_group_state"
+	return hasOwnSetting && d.view.ConfiguredMinISR(topic) != image.DefaultMinISR
+}
+
 // checkMinISR refuses, in Kafka's words, a min.insync.replicas that leaders and the controller could read differently:
 // that of a single broker, and none for the cluster while a node of an earlier release would go by its own properties.
 func (d *decision) checkMinISR(r *record.Config) error {

@@ -154,6 +154,21 @@ func TestANewTopicIsDescribedWithTheMinimumInForce(t *testing.T) {
 	}
 }
 
+func TestTheClustersMinimumDoesNotReachTheStateOfTransactionsAndShareGroups(t *testing.T) {
+	for _, value := range []int{1, 3} {
+		c := threeReplicas(t, record.LevelOfSafeDefaults)
+		c.beatWith(1, fmt.Sprint(value))
+		for topic, want := range map[string]int{
+			"__transaction_state": 2, "__share_group_state": 2, "__consumer_offsets": value,
+		} {
+			c.run("create-topics\n  " + topic + " partitions=1 factor=3")
+			if got := c.live.ConfiguredMinISR(topic); got != want {
+				t.Errorf("with %d in the properties, %s needs %d, want %d", value, topic, got, want)
+			}
+		}
+	}
+}
+
 func TestOnlyAFactorThatShrinkingForcesIsLeftToTheCluster(t *testing.T) {
 	for drained, want := range map[string]bool{"": false, "3": false, "2,3": true} {
 		c := threeReplicas(t, record.LevelOfSafeDefaults)

@@ -43,14 +43,6 @@ func reassign(next *image.Partition, target []protocol.BrokerID, unasked bool) {
 	hold(next, slices.Concat(target, r.Removing))
 }
 
-// targetFactor is how many replicas p has once its reassignment, if it has one, is complete.
-func targetFactor(p *image.Partition) int {
-	if p.Reassignment == nil {
-		return len(p.Replicas)
-	}
-	return len(p.Replicas) - len(p.Reassignment.Removing)
-}
-
 // conclude ends the reassignment of next, which p becomes, if who is in sync there allows it, and finds out who is eligible and who leads then.
 func (d *decision) conclude(t *image.Topic, p, next *image.Partition) {
 	if r := next.Reassignment; r != nil && d.complete(t, next) {

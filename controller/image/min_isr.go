@@ -64,11 +64,14 @@ func defaultMinISR(factor int) int {
 
 // SettledFactor is the replication factor without the replicas that are still being copied, and without the surplus
 // that a reassignment holds until it ends.
-func (p *Partition) SettledFactor() int {
-	if r := p.Reassignment; r != nil {
-		return min(p.copied(), len(p.Replicas)-len(r.Removing))
+func (p *Partition) SettledFactor() int { return min(p.copied(), p.TargetFactor()) }
+
+// TargetFactor is how many replicas p has once its reassignment, if it has one, is complete.
+func (p *Partition) TargetFactor() int {
+	if p.Reassignment == nil {
+		return len(p.Replicas)
 	}
-	return p.copied()
+	return len(p.Replicas) - len(p.Reassignment.Removing)
 }
 
 func (p *Partition) copied() int {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin/apply"
@@ -64,6 +65,14 @@ func TestThreeReplicasNeedTwoInSyncAndHealthNamesASingleCopy(t *testing.T) {
 			}
 		}
 		c.awaitHealth(0, "acknowledged with one copy in lax, pair.")
+
+		c.createOn(0, "raised", 1)
+		var raise kadm.AlterPartitionAssignmentsReq
+		raise.Assign("raised", 0, []int32{1, 2, 3})
+		if _, err := c.nodes[0].admin(t).AlterPartitionAssignments(t.Context(), raise); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitHealth(0, "acknowledged with one copy in lax, pair, raised.")
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 func topicsWithOneCopy(img *image.Image, self protocol.BrokerID, mayDescribe feature.DescribeCheck) (names []string) {
 	for t := range img.Topics() {
 		commitsAlone := func(p image.Partition) bool {
-			return p.Leader == self && len(p.ISR) == 1 && p.SettledFactor() > 1 &&
+			return p.Leader == self && len(p.ISR) == 1 && p.TargetFactor() > 1 &&
 				p.MinISR(img.ConfiguredMinISR(t.Name)) == 1
 		}
 		resource := protocol.Resource{Type: protocol.ResourceTopic, Name: t.Name}
