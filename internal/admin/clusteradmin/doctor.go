@@ -266,7 +266,7 @@ func diagnoseHealth(findings []finding.Finding, err error, nodes []examined) (al
 	}
 	findings = slices.DeleteFunc(slices.Clone(findings), func(f finding.Finding) bool {
 		hasDiskCheck := func(n examined) bool { return n.ID == f.Node && n.Report != nil }
-		return f.Kind == finding.DiskFailing && slices.ContainsFunc(nodes, hasDiskCheck)
+		return f.Kind == finding.DiskFailing && len(f.Partitions) == 0 && slices.ContainsFunc(nodes, hasDiskCheck)
 	})
 	for _, f := range findings {
 		hasOwnCheck := func(n examined) bool { return n.ID == f.Node && (n.unreachable || n.Report != nil) }
