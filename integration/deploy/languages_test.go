@@ -209,6 +209,6 @@ func testJar(t *testing.T, jar string) {
 	a.passes(t, fmt.Sprintf("mvn test -DforkCount=%d -Dtest='Worker*'", workers),
 		fmt.Sprintf(`Tests run: %d, Failures: 0, Errors: 0, Skipped: 0\n`, workers))
 	a.passes(t, "mv PackageTest.java src/test/java; mvn test -Dtest=PackageTest",
-		`Tests run: 4, Failures: 0, Errors: 0, Skipped: 1\n`)
+		`Tests run: 5, Failures: 0, Errors: 0, Skipped: 1\n`)
 	a.survivesKills(t, "mvn surefire:test -Dtest='PackageTest#waitsToBeKilled'")
 }

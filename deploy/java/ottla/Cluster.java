@@ -26,6 +26,9 @@ public final class Cluster implements AutoCloseable {
     /** Limits the start and each later call. */
     private static final long TIMEOUT_SECONDS = Long.getLong("ottla.timeout.seconds", 60);
     private static final int KEPT_WARNING_CHARS = 4000;
+    /** Such a value goes through the environment, because the binary refuses a secret among its arguments. */
+    private static final Pattern MAY_BE_SECRET = Pattern.compile(
+        "^[^=]*(password|passphrase|secret|token|credentials?|key|jaas\\.config|users)=|://.*[@?]");
 
     private final BlockingQueue<String> answers = new LinkedBlockingQueue<>(); // an empty one is the end
     private final Process process;
@@ -42,8 +45,18 @@ public final class Cluster implements AutoCloseable {
         try {
             List<String> command = new ArrayList<>(
                 List.of(Binary.path().toString(), "serve", "--throwaway", "--nodes=" + nodes));
-            command.addAll(List.of(flags));
-            process = new ProcessBuilder(command).start();
+            ProcessBuilder builder = new ProcessBuilder(command);
+            for (String flag : flags) {
+                String setting = flag.replaceFirst("^--set=", "");
+                if (!setting.startsWith("-") && setting.contains("=") && !setting.contains("${")
+                        && MAY_BE_SECRET.matcher(setting).find()) {
+                    String value = setting.split("=", 2)[1], variable = "SECRET_SETTING_" + command.size();
+                    builder.environment().put(variable, value);
+                    flag = flag.substring(0, flag.length() - value.length()) + "${env:" + variable + "}";
+                }
+                command.add(flag);
+            }
+            process = builder.command(command).start();
         } catch (IOException e) {
             throw new UncheckedIOException("ottla: start: " + e.getMessage(), e);
         }

@@ -57,6 +57,12 @@ class PackageTest {
     }
 
     @Test
+    void secretsGoThroughTheEnvironment() {
+        assertFails("16 characters", () -> new Cluster(1, "--set=ottla.cluster.secret=short"));
+        new Cluster(1, "--set", "ottla.cluster.secret=long-enough-for-a-cluster").close();
+    }
+
+    @Test
     @EnabledIfEnvironmentVariable(named = "STARTED", matches = ".+")
     void waitsToBeKilled(@Ottla(nodes = 3) Cluster kafka) throws Exception {
         Files.writeString(Path.of(System.getenv("STARTED")), String.valueOf(ProcessHandle.current().pid()));
