@@ -60,7 +60,8 @@ func newLogin() (*login, error) {
 // startCluster starts ottla nodes whose only listener needs the login.
 func (l *login) startCluster(ctx context.Context, p program) (*cluster, error) {
 	return p.formCluster(ctx, l.client, func(_ int, address string) []string {
-		own := process.Set("listeners=SASL_SSL://"+address, "ottla.scram.initial.users="+scramCredential)
+		own := process.Set("listeners=SASL_SSL://"+address, "ottla.scram.initial.users="+scramCredential,
+			"ottla.http.security=off") // profiles are fetched without a login
 		return append(own, process.Set(l.properties...)...)
 	})
 }
