@@ -36,6 +36,8 @@ func playGrowth(p plan, tr *trace) *violation {
 	g := &growth{history: newHistory(p, tr), partitions: 1, unread: map[string]bool{}}
 	return g.guard(func() {
 		defer g.stopConsumer()
+		// After a restart, franz-go can repeat a fetch without a pause. Without latency, the clock would then stand.
+		g.network.SetLatency(time.Millisecond)
 		g.setUp()
 		g.begin()
 		for range 6 + g.rng.IntN(6) {
