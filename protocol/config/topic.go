@@ -79,7 +79,7 @@ var topicRows = []topicRow{
 		"Minimum age of a record before it is compacted, so that consumers can see every version. Milliseconds."}, "log.cleaner.min.compaction.lag.ms"},
 	{row{"min.insync.replicas", Int, "1", ClusterWide, applied, atLeast(1),
 		"Replicas that must be in sync for a write with acks=all to be accepted, and for the high watermark to " +
-			"advance."}, "min.insync.replicas"},
+			"advance. If it is not set, a partition with three or more replicas needs 2."}, "min.insync.replicas"},
 	{row{marker.BackupExclude, Boolean, "false", ClusterWide, applied, nil,
 		"Leaves the topic's records out of the continuous backup from now on. Earlier moments keep them until they " +
 			"expire, or until 'ottla backup purge'."}, ""},
