@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -21,17 +22,16 @@ type Leaders interface {
 	Leader(tp protocol.TopicPartition) (l Leader, exists bool)
 	// Call sends a request to another broker and waits for the response, or until ctx ends.
 	Call(ctx context.Context, to protocol.BrokerID, req kmsg.Request) (kmsg.Response, error)
-	// ReadBatch reads the first committed batch at or after the offset from a partition that this
+	// ReadBatch reads the first visible batch at or after the offset from a partition that this
 	// broker leads, into buf if that is large enough. The result is empty if there is no such batch.
-	ReadBatch(tp protocol.TopicPartition, at protocol.Offset, buf []byte) ([]byte, error)
+	ReadBatch(tp protocol.TopicPartition, at protocol.Offset, isolation int8, buf []byte) (Batches, error)
 }
 
-// stableReader is an optional part of Leaders. Without it, aborted records count as unread.
-type stableReader interface {
-	// ReadStableBatch is Leaders.ReadBatch with read_committed. It also returns the batch's aborted transactions.
-	ReadStableBatch(
-		tp protocol.TopicPartition, at protocol.Offset, buf []byte,
-	) ([]byte, []protocol.AbortedTransaction, error)
+// Batches are whole batches that were read from a partition's leader.
+type Batches struct {
+	Bytes   []byte
+	Aborted []protocol.AbortedTransaction // only with read_committed
+	Arrival log.Arrival                   // zero from a leader of an earlier release
 }
 
 // Leader is the leader of a partition.

@@ -216,12 +216,10 @@ func (t *timestampLookup) close() {
 
 // consume passes the result of a read to its search, and reports whether the search needs another at the same
 // isolation level.
-func (t *timestampLookup) consume(
-	s *timestampSearch, batches []byte, aborted []protocol.AbortedTransaction, err error,
-) bool {
-	t.bytesRead.Add(int64(len(batches)))
+func (t *timestampLookup) consume(s *timestampSearch, read Batches, err error) bool {
+	t.bytesRead.Add(int64(len(read.Bytes)))
 	if err == nil {
-		err = s.consume(batches, aborted, func(record recordKey, ms int64) {
+		err = s.consume(read, func(record recordKey, ms int64) {
 			found := timestamp{ms: ms}
 			if !s.unstable {
 				found.readAt = t.now
@@ -232,7 +230,7 @@ func (t *timestampLookup) consume(
 	switch {
 	case err != nil:
 		t.logFailure(s.partition, err)
-	case len(batches) > 0:
+	case len(read.Bytes) > 0:
 		return !s.done()
 	case s.unstable: // a checked read has proven that no batch is left
 		s.passed = s.partition.end
@@ -277,16 +275,11 @@ func (t *timestampLookup) readCached(
 	var buf []byte
 	for ; len(queue) > 0 && t.mayRead(ctx); queue = queue[1:] {
 		s := queue[0]
-		var aborted []protocol.AbortedTransaction
-		var err error
-		if r, ok := t.c.Leaders.(stableReader); ok && !s.unstable {
-			buf, aborted, err = r.ReadStableBatch(s.partition.TopicPartition, s.position(), buf)
-		} else {
-			buf, err = t.c.Leaders.ReadBatch(s.partition.TopicPartition, s.position(), buf)
-		}
+		read, err := t.c.Leaders.ReadBatch(s.partition.TopicPartition, s.position(), s.isolation(), buf)
+		buf = read.Bytes
 		if pending, ok := errors.AsType[*log.PendingError](err); ok {
 			loading, ready = append(loading, s), pending.Ready
-		} else if t.consume(s, buf, aborted, err) {
+		} else if t.consume(s, read, err) {
 			queue = append(queue, s)
 		}
 	}

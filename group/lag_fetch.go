@@ -2,11 +2,14 @@ package group
 
 import (
 	"context"
+	"encoding/binary"
 	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/base/tagged"
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -51,7 +54,7 @@ func (t *timestampLookup) readRemote(ctx context.Context, leader protocol.Broker
 				case empty && s != first:
 					s.fetchBytes = min(4*s.fetchBytes, maxFetchBytes)
 					queue = append(queue, s)
-				case t.consume(s, p.RecordBatches, abortedOf(&p), kerr.ErrorForCode(p.ErrorCode)):
+				case t.consume(s, batchesOf(&p), kerr.ErrorForCode(p.ErrorCode)):
 					queue = append(queue, s)
 				}
 			}
@@ -63,22 +66,25 @@ func (t *timestampLookup) readRemote(ctx context.Context, leader protocol.Broker
 	}
 }
 
-func abortedOf(p *kmsg.FetchResponseTopicPartition) (aborted []protocol.AbortedTransaction) {
+func batchesOf(p *kmsg.FetchResponseTopicPartition) Batches {
+	b := Batches{Bytes: p.RecordBatches}
 	for _, a := range p.AbortedTransactions {
-		aborted = append(aborted, protocol.AbortedTransaction{
+		b.Aborted = append(b.Aborted, protocol.AbortedTransaction{
 			ProducerID: protocol.ProducerID(a.ProducerID), FirstOffset: protocol.Offset(a.FirstOffset),
 		})
 	}
-	return aborted
+	if age := tagged.Value(&p.UnknownTags, protocol.AgeTag); len(age) >= 16 {
+		oldest, newest := int64(binary.BigEndian.Uint64(age)), int64(binary.BigEndian.Uint64(age[8:]))
+		b.Arrival = log.ArrivalFromAge(protocol.Age{Known: true, OldestMs: oldest, NewestMs: newest})
+	}
+	return b
 }
 
 // fetchRequest asks for the searches at the head of the queue, without a session and without waiting.
 func fetchRequest(queue []*timestampSearch) (*kmsg.FetchRequest, map[protocol.TopicPartition]*timestampSearch) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID, req.SessionEpoch, req.MaxBytes = 12, -1, -1, 0
-	if !queue[0].unstable {
-		req.IsolationLevel = 1 // read_committed
-	}
+	req.IsolationLevel = queue[0].isolation()
 	req.UnknownTags.Set(protocol.FetchCheckedTag, nil)
 	asked := map[protocol.TopicPartition]*timestampSearch{}
 	topics := map[string]int{}

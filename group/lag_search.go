@@ -3,6 +3,7 @@ package group
 import (
 	"fmt"
 
+	"ottla/group/share/scan"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -28,12 +29,27 @@ func (s *timestampSearch) position() protocol.Offset { return max(s.offsets[0], 
 
 func (s *timestampSearch) done() bool { return len(s.offsets) == 0 || s.passed >= s.partition.end }
 
-// consume looks through the whole batches that were read from position on.
-func (s *timestampSearch) consume(
-	batches []byte, aborted []protocol.AbortedTransaction, found func(recordKey, int64),
-) error {
+// isolation is the isolation level of the next read.
+func (s *timestampSearch) isolation() int8 {
+	if s.unstable {
+		return 0 // read_uncommitted
+	}
+	return 1
+}
+
+// consume looks through the batches that were read from position on. A record with a wrong timestamp
+// counts from its arrival, or a producer's clock could keep the lag at 0. The read gives that time only
+// for its first record, so consume stops before a later batch with such a timestamp.
+func (s *timestampSearch) consume(b Batches, found func(recordKey, int64)) error {
+	isWrong := func(ms int64) bool { return scan.Timestamp(ms, b.Arrival.LastMs) != ms }
+	corrected := func(record recordKey, ms int64) {
+		if isWrong(ms) {
+			ms = b.Arrival.FirstMs
+		}
+		found(record, ms)
+	}
 	var aborts log.AbortFilter
-	read := log.ReadResult{Aborted: aborted}
+	read, batches := log.ReadResult{Aborted: b.Aborted}, b.Bytes
 	for len(batches) > 0 && len(s.offsets) > 0 {
 		var h batch.Header
 		if err := batch.ParseHeader(batches, &h); err != nil {
@@ -48,7 +64,10 @@ func (s *timestampSearch) consume(
 		}
 		hidden := aborts.Aborted(&read, &h) || h.Attributes.Control()
 		if !hidden && h.LastOffset() >= s.offsets[0] {
-			if err := s.consumeBatch(batches[:h.Size()], h.LastOffset(), found); err != nil {
+			if isFirst := len(batches) == len(b.Bytes); !isFirst && isWrong(h.MaxTimestamp) {
+				return nil
+			}
+			if err := s.consumeBatch(batches[:h.Size()], h.LastOffset(), corrected); err != nil {
 				return err
 			}
 		}
@@ -72,6 +91,6 @@ func (s *timestampSearch) consumeBatch(b []byte, last protocol.Offset, found fun
 func FirstTimestamp(batches []byte, at protocol.Offset) (int64, error) {
 	ms := int64(protocol.NoTimestamp)
 	s := timestampSearch{partition: &lagPartition{}, offsets: []protocol.Offset{at}}
-	err := s.consume(batches, nil, func(_ recordKey, found int64) { ms = found })
+	err := s.consume(Batches{Bytes: batches}, func(_ recordKey, found int64) { ms = found })
 	return ms, err
 }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -45,6 +46,23 @@ type fakePartition struct {
 	loaded     chan struct{}   // if set, reads are pending until it is closed
 	aborted    []protocol.AbortedTransaction
 	open       protocol.Offset // the number of offsets beyond the last stable one
+	arrivedMs  []int64         // by offset
+}
+
+// appendArrived adds a batch of one record with a timestamp of its own.
+func (p *fakePartition) appendArrived(timestampMs int64, arrived time.Time) {
+	b := batch.NewBuilder()
+	b.BaseOffset = p.end
+	b.Add(timestampMs, nil, nil)
+	p.batches, p.arrivedMs, p.end = append(p.batches, b.Build(nil)), append(p.arrivedMs, arrived.UnixMilli()), p.end+1
+}
+
+// arrival returns when the records from offset from to last arrived, if appendArrived has added them.
+func (p *fakePartition) arrival(from, last protocol.Offset) log.Arrival {
+	if int(from) >= len(p.arrivedMs) {
+		return log.Arrival{}
+	}
+	return log.Arrival{FirstMs: p.arrivedMs[from], LastMs: p.arrivedMs[last]}
 }
 
 // append adds a batch. The record at offset n is 1000-n seconds old when the bench begins.
@@ -80,17 +98,6 @@ func (p *fakePartition) read(from protocol.Offset, maxBytes int, atLeastOne bool
 func (p *fakePartition) readStable(from protocol.Offset, maxBytes int, atLeastOne bool) []byte {
 	stable := fakePartition{batches: p.batches[:len(p.batches)-int(p.open)]} // an open batch has one record
 	return stable.read(from, maxBytes, atLeastOne)
-}
-
-func (f *fakeLeaders) ReadStableBatch(
-	tp protocol.TopicPartition, at protocol.Offset, buf []byte,
-) ([]byte, []protocol.AbortedTransaction, error) {
-	p := f.partitions[tp.Partition]
-	if at >= p.end-p.open {
-		return nil, nil, nil
-	}
-	b, err := f.ReadBatch(tp, at, buf)
-	return b, p.aborted, err
 }
 
 func (p *fakePartition) loading() bool {
@@ -138,12 +145,21 @@ func (f *fakeLeaders) Bounds(tp protocol.TopicPartition) (start, end protocol.Of
 	return p.start, p.end, p.leader == 0
 }
 
-func (f *fakeLeaders) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, _ []byte) ([]byte, error) {
-	if p := f.partitions[tp.Partition]; p.loading() {
-		return nil, &log.PendingError{Ready: p.loaded}
+func (f *fakeLeaders) ReadBatch(
+	tp protocol.TopicPartition, at protocol.Offset, isolation int8, _ []byte,
+) (b Batches, _ error) {
+	p := f.partitions[tp.Partition]
+	if isolation == 1 {
+		if at >= p.end-p.open {
+			return Batches{}, nil
+		}
+		b.Aborted = p.aborted
 	}
-	b := f.partitions[tp.Partition].read(at, 0, true)
-	f.count("disk", len(b))
+	if p.loading() {
+		return Batches{}, &log.PendingError{Ready: p.loaded}
+	}
+	b.Bytes, b.Arrival = p.read(at, 0, true), p.arrival(at, at)
+	f.count("disk", len(b.Bytes))
 	if f.diskHangs != nil {
 		<-f.diskHangs
 	}
@@ -199,6 +215,10 @@ func (f *fakeLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.R
 				}
 			}
 			answer.RecordBatches = read(protocol.Offset(asked.FetchOffset), limit, size == 0)
+			if age := p.arrival(protocol.Offset(asked.FetchOffset), p.end-1).Age(); age.Known {
+				oldest := binary.BigEndian.AppendUint64(nil, uint64(age.OldestMs))
+				answer.UnknownTags.Set(protocol.AgeTag, binary.BigEndian.AppendUint64(oldest, uint64(age.NewestMs)))
+			}
 			size += len(answer.RecordBatches)
 			topic.Partitions = append(topic.Partitions, answer)
 		}
@@ -331,6 +351,28 @@ func TestLagInSecondsFindsLargeBatchesAndSkipsCompactedRecords(t *testing.T) {
 			"records g 0 t": 1, "records g 1 t": 1, "records g 2 t": 1, "records g 3 t": 8, "records g 4 t": 7,
 			"seconds g 0 t": 999, "seconds g 1 t": 999, "seconds g 2 t": 999, "seconds g 3 t": 992,
 			"seconds g 4 t": 0,
+		})
+	}
+}
+
+func TestLagInSecondsCountsFromTheArrivalOfARecordWithAWrongTimestamp(t *testing.T) {
+	for _, leader := range []protocol.BrokerID{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newLagBench(t, leader)
+			p := b.partitions[0]
+			p.appendArrived(epoch.UnixMicro(), epoch.Add(-900*time.Second))
+			p.appendArrived(epoch.Unix(), epoch.Add(-600*time.Second))
+			p.appendArrived(epoch.Add(-time.Hour).UnixMilli(), epoch.Add(-300*time.Second))
+			p.appendArrived(epoch.AddDate(3, 0, 0).UnixMilli(), epoch.Add(-time.Second))
+			for at, group := range []string{"microseconds", "seconds", "backlog", "ahead"} {
+				b.commit(group, 0, at)
+			}
+			b.expect(map[string]float64{
+				"records microseconds 0 t": 4, "seconds microseconds 0 t": 900,
+				"records seconds 0 t": 3, "seconds seconds 0 t": 600,
+				"records backlog 0 t": 2, "seconds backlog 0 t": 3600,
+				"records ahead 0 t": 1, "seconds ahead 0 t": 1,
+			})
 		})
 	}
 }

@@ -52,6 +52,12 @@ func TestLagTable(t *testing.T) {
 	if got := *ahead.LagSeconds(&kadm.GroupMemberLag{Topic: "t", Lag: 1}, noon); got != 0.0 {
 		t.Errorf("a record from the future: %v seconds", got)
 	}
+	for _, wrong := range []time.Time{time.UnixMilli(noon.UnixMicro()), time.UnixMilli(noon.Unix())} {
+		unread := groupadmin.UnreadTimes{{Topic: "t"}: wrong}
+		if got := unread.LagSeconds(&kadm.GroupMemberLag{Topic: "t", Lag: 1}, noon); got != nil {
+			t.Errorf("a record dated %s: %v seconds", wrong, *got)
+		}
+	}
 }
 
 func TestExplainInWords(t *testing.T) {

@@ -128,31 +128,19 @@ func (g groupTopics) Bounds(tp protocol.TopicPartition) (start, end protocol.Off
 }
 
 func (g groupTopics) Timestamp(tp protocol.TopicPartition, at protocol.Offset) (int64, error) {
-	raw, err := g.ReadBatch(tp, at, nil)
+	read, err := g.ReadBatch(tp, at, 0, nil)
 	if err != nil {
 		return protocol.NoTimestamp, err
 	}
-	return group.FirstTimestamp(raw, at)
+	return group.FirstTimestamp(read.Bytes, at)
 }
 
-func (g groupTopics) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, buf []byte) ([]byte, error) {
-	batches, _, err := g.read(tp, at, 0, buf)
-	return batches, err
-}
-
-// ReadStableBatch implements the group coordinator's stableReader.
-func (g groupTopics) ReadStableBatch(
-	tp protocol.TopicPartition, at protocol.Offset, buf []byte,
-) ([]byte, []protocol.AbortedTransaction, error) {
-	return g.read(tp, at, 1, buf)
-}
-
-func (g groupTopics) read(
+func (g groupTopics) ReadBatch(
 	tp protocol.TopicPartition, at protocol.Offset, isolation int8, buf []byte,
-) ([]byte, []protocol.AbortedTransaction, error) {
+) (group.Batches, error) {
 	p, err := g.leader(tp)
 	if err != nil {
-		return nil, nil, err
+		return group.Batches{}, err
 	}
 	var found log.ReadResult
 	err = p.Read(log.ReadOptions{
@@ -160,10 +148,10 @@ func (g groupTopics) read(
 		Isolation: isolation, Checked: true,
 	}, &found)
 	if err != nil || found.Range.Source == nil {
-		return nil, nil, err
+		return group.Batches{}, err
 	}
 	batches, err := found.AppendBatches(buf[:0])
-	return batches, found.Aborted, err
+	return group.Batches{Bytes: batches, Aborted: found.Aborted, Arrival: found.Arrival}, err
 }
 
 // lagLeaders lets the group coordinator reach partition leaders. It has connections of its own, so

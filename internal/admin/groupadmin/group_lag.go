@@ -145,13 +145,13 @@ func (s *unreadSearch) examine(
 }
 
 // LagSeconds is the age of the partition's first unread record: 0 if the group has consumed
-// everything, nil if the age is not known.
+// everything, nil if the age is not known or the record's timestamp is evidently wrong.
 func (u UnreadTimes) LagSeconds(p *kadm.GroupMemberLag, now time.Time) *float64 {
 	at, known := u[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
 	switch {
 	case p.Lag == 0, known && at.IsZero():
 		return new(0.0)
-	case !known:
+	case !known, at.Sub(now) > time.Hour, at.UTC().Year() == 1970: // the last one is in seconds
 		return nil
 	}
 	age := max(0, now.Sub(at).Round(time.Millisecond)) // a producer's clock may be ahead
