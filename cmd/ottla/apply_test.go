@@ -6,7 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf16"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func yamlFile(t *testing.T, text string) string {
@@ -300,7 +303,7 @@ func TestApplyKeepsRecordsThatWaitForTheirFirstQueue(t *testing.T) {
 	b.prints(t, "topic create jobs -c ottla.retention=until-finished")
 	late := applying(t, "queues: [{name: late, topic: jobs, configs: {share.auto.offset.reset: latest}}]")
 	b.prints(t, late+" --dry-run", "create queue late")
-	b.ottla(t, "job\n", "produce", "jobs")
+	b.produceRecord(t, &kgo.Record{Topic: "jobs", Timestamp: time.Now().AddDate(200, 0, 0)})
 	b.failsWith(t, late, "--allow-data-loss")
 	b.prints(t, applying(t, "queues: [name: jobs]"))
 	b.prints(t, late, "create queue late")

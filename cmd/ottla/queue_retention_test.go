@@ -3,7 +3,20 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+func TestTheBacklogOfAQueueIsAsOldAsItsArrival(t *testing.T) {
+	b := startBroker(t)
+	for topic, at := range map[string]time.Time{"ahead": time.Now().AddDate(3, 0, 0), "behind": time.UnixMilli(1)} {
+		b.says(t, "", "topic create "+topic+" -c ottla.retention=until-finished")
+		b.produceRecord(t, &kgo.Record{Topic: topic, Timestamp: at})
+	}
+	b.says(t, "", "queue create behind --retention 2d")
+	b.refuses(t, "queue create ahead --retention 1ms", "keeps older records")
+}
 
 func TestRetentionOfAQueue(t *testing.T) {
 	b := startBroker(t)

@@ -2,8 +2,8 @@ package apply
 
 import (
 	"context"
+	"math"
 	"slices"
-	"time"
 
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/loss"
@@ -29,8 +29,7 @@ func (c *cluster) firstQueueLoss(ctx context.Context, topic string, configs conf
 			return "", nil
 		}
 	}
-	anyTime := time.Now().AddDate(100, 0, 0)
-	if holds, err := groupadmin.HasRecordsBefore(ctx, c.client, topic, anyTime); err != nil || !holds {
+	if holds, err := groupadmin.HasRecordsArrivedBy(ctx, c.client, topic, math.MaxInt64); err != nil || !holds {
 		return "", err
 	}
 	return "topic " + topic + " deletes the records that its first queue skips", nil

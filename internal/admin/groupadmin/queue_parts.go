@@ -35,11 +35,15 @@ func CheckGroupConfigs(ctx context.Context, cl *kgo.Client, group string, config
 	return alterGroupConfigs(ctx, cl, group, configs, true)
 }
 
-// HasRecordsBefore reports whether a partition of a topic starts with a record from before a time.
+// HasRecordsBefore reports whether a partition of a topic starts with a record whose timestamp or
+// arrival is before a time. A queue's TTL counts from one of the two.
 func HasRecordsBefore(ctx context.Context, cl *kgo.Client, topic string, t time.Time) (found bool, err error) {
 	oldest, err := kadm.NewClient(cl).ListOffsetsAfterMilli(ctx, 0, topic)
 	oldest.Each(func(o kadm.ListedOffset) { found = found || o.Timestamp >= 0 && o.Timestamp < t.UnixMilli() })
-	return found, admin.Cannot("list the offsets of topic "+topic, cmp.Or(err, oldest.Error()), "")
+	if err = cmp.Or(err, oldest.Error()); err != nil || found {
+		return found, admin.Cannot("list the offsets of topic "+topic, err, "")
+	}
+	return HasRecordsArrivedBy(ctx, cl, topic, t.UnixMilli())
 }
 
 // StartQueue gives a share group its first offsets in a topic, by a value of share.auto.offset.reset. A group that

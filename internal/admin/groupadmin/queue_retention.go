@@ -114,7 +114,7 @@ func (r QueueRetention) checkBacklog(ctx context.Context, cl *kgo.Client, topic 
 	if err != nil || !config.UntilFinished(configs) {
 		return admin.Cannot("read the configs of topic "+topic, err, "")
 	}
-	if old, err := HasRecordsBefore(ctx, cl, topic, time.Now().Add(-r.duration())); err != nil || !old {
+	if old, err := HasRecordsArrivedBy(ctx, cl, topic, time.Now().Add(-r.duration()).UnixMilli()); err != nil || !old {
 		return err
 	}
 	return fmt.Errorf("topic %s keeps older records for its queues, which this retention would delete: choose a "+

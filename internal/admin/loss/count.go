@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
@@ -89,7 +87,8 @@ func nameTopics(topics []string) string {
 func (f *forecast) locate(ctx context.Context, c cause, topics []string, ends kadm.ListedOffsets) (firstKept, error) {
 	switch c.selects {
 	case olderThanLimit:
-		return f.keepsSince(ctx, max(time.Now().UnixMilli()-c.limit, 0), ends)
+		kept, err := groupadmin.ArrivedBy(ctx, f.client, time.Now().UnixMilli()-c.limit, ends)
+		return func(p protocol.TopicPartition, _, _ int64) int64 { return kept[p] }, err
 	case onlyInStore:
 		return keepsFrom(f.adm.ListLocalLogStartOffsets(ctx, topics...))
 	case beyondSizeLimit:
@@ -104,40 +103,6 @@ func (f *forecast) locate(ctx context.Context, c cause, topics []string, ends ka
 	default:
 		return keepsNothing, nil
 	}
-}
-
-// keepsSince keeps the records of the listed partitions that arrived after a Unix time.
-func (f *forecast) keepsSince(ctx context.Context, ms int64, ends kadm.ListedOffsets) (firstKept, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	for topic, partitions := range ends {
-		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
-		for index := range partitions {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = index, ms
-			p.UnknownTags.Set(protocol.ByArrivalTag, nil)
-			t.Partitions = append(t.Partitions, p)
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := req.RequestWith(ctx, f.client)
-	if err != nil {
-		return nil, err
-	}
-	kept := map[protocol.TopicPartition]int64{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-			if p.Offset >= 0 { // an earlier release has none if no timestamp is that late
-				kept[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
-			}
-		}
-	}
-	return func(p protocol.TopicPartition, _, end int64) int64 {
-		if offset, found := kept[p]; found {
-			return offset
-		}
-		return end
-	}, err
 }
 
 func keepsFrom(listed kadm.ListedOffsets, err error) (firstKept, error) {
