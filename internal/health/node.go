@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,6 +33,7 @@ func failingDisks(r *report.Node) (found []finding.Raised) {
 
 // FailingDisk raises a finding if a log directory takes no writes. where names it and its host.
 func FailingDisk(node int32, where string, d report.Disk) (_ finding.Raised, fails bool) {
+	needed := cmp.Or(d.MinFreeBytes, 1<<20) // with a minimum of 0, the disk itself refuses a batch that does not fit
 	switch {
 	case d.Offline != "":
 		return finding.DiskFailing.At(node, "%s is offline: %s", where, d.Offline).
@@ -40,9 +42,12 @@ func FailingDisk(node int32, where string, d report.Disk) (_ finding.Raised, fai
 		return finding.DiskFailing.At(node, "a write or fsync in %s has not returned for %s",
 			where, phrase.RoundedDuration(time.Duration(d.StalledMs)*time.Millisecond)).
 			Advise("%s", Remedies["disk_stalled"]), true
-	case d.TotalBytes > 0 && (d.Full || d.FreeBytes < d.MinFreeBytes):
+	case d.TotalBytes > 0 && (d.Full || d.FreeBytes < needed):
 		f := finding.DiskFailing.At(node, "%s has %s free of %s, so produce requests are refused",
 			where, phrase.RoundedSize(d.FreeBytes), phrase.RoundedSize(d.TotalBytes))
+		if d.MinFreeBytes == 0 {
+			return f, true
+		}
 		return f.Advise("%s. A node needs %s free (ottla.disk.free.min.bytes)",
 			f.Advice, phrase.RoundedSize(d.MinFreeBytes)), true
 	}

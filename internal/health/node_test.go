@@ -42,3 +42,12 @@ func TestRefusalsAtAMemoryLimitAreANoticeUntilThereIsRoom(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestAFullDiskIsAProblemAlsoWithoutAMinimumOfFreeSpace(t *testing.T) {
+	for free, want := range map[int64]bool{0: true, 500 << 10: true, 8 << 20: false} {
+		_, fails := FailingDisk(1, "/d", report.Disk{TotalBytes: 1 << 30, FreeBytes: free})
+		if fails != want {
+			t.Errorf("with %d bytes free, the disk fails: %t", free, fails)
+		}
+	}
+}
