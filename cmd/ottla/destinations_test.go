@@ -86,3 +86,30 @@ func TestAMirrorFollowsNoAdvertisedAddressThatIsNotListed(t *testing.T) {
 	b, _ := startOn(t, "0.0.0.0", t.TempDir(), "ottla.mirror.allow="+alias)
 	b.failsWith(t, "mirror create old --from "+alias, "ottla.mirror.allow of broker 1 does not list it")
 }
+
+func TestAClosedNodeSaysWhichPortIsClosedAndHowToOpenIt(t *testing.T) {
+	t.Parallel()
+	f := serveFlags{node: ottla.Config{
+		Data: t.TempDir(), HTTP: "127.0.0.1:0", Properties: map[string]string{"ottla.ballast.bytes": "0"},
+		Logger: slog.New(slog.DiscardHandler),
+		ListenFunc: func(ctx context.Context, network, address string) (net.Listener, error) {
+			return new(net.ListenConfig).Listen(ctx, network, strings.TrimSuffix(address, "9092")+"0")
+		},
+	}}
+	n, err := ottla.Start(t.Context(), f.node)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	c := newServe()
+	c.SetOut(&out)
+	f.printAddresses(c, n)
+	if err := n.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
+	// --http and --registry have addresses of their own, so the line must not speak for the whole node.
+	want := fmt.Sprintf("listening on %s\nonly this machine can connect to that port;", n.Addr())
+	if !strings.HasPrefix(out.String(), want) || !strings.Contains(out.String(), "--listen :9092") {
+		t.Errorf("printed %q", out.String())
+	}
+}

@@ -267,8 +267,8 @@ func (f *serveFlags) printAddresses(c *cobra.Command, n *ottla.Node) {
 	fmt.Fprintf(c.OutOrStdout(), "listening on %s\n", n.Addr())
 	hasAddress := f.node.Listen != "" || f.node.Properties["listeners"] != ""
 	if at, ok := n.Addr().(*net.TCPAddr); ok && at.IP.IsLoopback() && !hasAddress {
-		fmt.Fprintln(c.OutOrStdout(), "only this machine can connect; to open it to other clients and nodes, without "+
-			"a login, add --listen :9092 or set listeners=PLAINTEXT://:9092")
+		fmt.Fprintln(c.OutOrStdout(), "only this machine can connect to that port; to open it to other clients and "+
+			"nodes, without a login, add --listen :9092 or set listeners=PLAINTEXT://:9092")
 	}
 	if a := n.HTTPAddr(); a != nil {
 		fmt.Fprintf(c.OutOrStdout(), "http on %s\n", a)
