@@ -10,7 +10,8 @@ rule_files: [alerts.yml]
 
 scrape_configs:
   # One job for each cluster, with "ottla" in its name, and every node as a target. A node on another
-  # host needs --http :9080, because it listens on loopback by default.
+  # host needs --http :9080, because it listens on loopback by default. Name it by its IP address, its
+  # advertised host, or a name in ottla.console.hosts.
   - job_name: ottla
     static_configs:
       - targets: [127.0.0.1:9080, 127.0.0.1:9180, 127.0.0.1:9280]
