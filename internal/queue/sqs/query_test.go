@@ -143,6 +143,7 @@ func TestTheFormsOfOtherRoutesAreNotTakenForSQS(t *testing.T) {
 
 func TestAForeignPageCannotUseAnOpenNode(t *testing.T) {
 	const signature = "Authorization: AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/sqs/aws4_request"
+	hosts := new(httpserver.Hosts)
 	for _, c := range []struct {
 		method, host, header string
 		served               bool
@@ -160,11 +161,14 @@ func TestAForeignPageCannotUseAnOpenNode(t *testing.T) {
 	} {
 		f, g, w := newFixture(t), new(Gateway), httptest.NewRecorder()
 		g.Policy = httpserver.Policy{Anonymous: true, Chosen: true}
-		g.Open(f.Server, nil)
+		g.Open(f.Server)
 		r := formRequest(c.method, "http://"+c.host+queuePath+"?Action=SendMessage&MessageBody=x", "")
 		name, value, _ := strings.Cut(c.header, ": ")
 		r.Header.Set(name, value)
-		if g.ServeHTTP(w, r); (len(f.ready) == 1) != c.served || (w.Code == http.StatusOK) != c.served {
+		if hosts.Admit(w, r, g.Policy) { // as the node's HTTP server does for every route
+			g.ServeHTTP(w, r)
+		}
+		if (len(f.ready) == 1) != c.served || (w.Code == http.StatusOK) != c.served {
 			t.Errorf("%+v: %s", c, w.Body)
 		}
 	}

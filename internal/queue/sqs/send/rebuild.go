@@ -64,7 +64,7 @@ func (w *window) complete(ctx context.Context, l Log, since protocol.LeaderEpoch
 // only lower it, because the search returns the first record that is recent enough. One from the
 // future would lower it for good, so the records' arrival is a second bound.
 func (r *rebuild) findStart(l Log) error {
-	expired, err := l.OffsetForArrival(r.beganMs - windowMs)
+	expired, err := l.OffsetForArrival(r.beganMs - windowMs - 1)
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func TestRebuildIgnoresCopiesAndForeignTimestamps(t *testing.T) {
 func TestRebuildDoesNotStartAtAnOldRecordFromTheFuture(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.log.change(func() { c.log.add(time.Now().UnixMicro(), api.Outgoing{}) })
-		time.Sleep(api.DeduplicationWindow)
+		time.Sleep(api.DeduplicationWindow + time.Millisecond)
 		c.log.readErr = kerr.KafkaStorageError
 		c.expect("1", job("a"))
 	})
