@@ -64,6 +64,8 @@ type redoLog struct {
 	waits   bool      // late is set
 	now     []*Log    // with records in this lap
 	past    []*Log    // with records in the lap before that may not be durable in their own files
+	// retiring says that the previous generation's file must not be reused yet. past may be empty meanwhile.
+	retiring bool
 }
 
 func newRedoLog(d *directory) *redoLog {
@@ -218,7 +220,7 @@ func (r *redoLog) ready() bool {
 	if len(r.now) < r.logs && r.spoiled != r.file.Lap() && (r.file.Size() < r.bytes || r.lengthen()) {
 		return true
 	}
-	if len(r.past) > 0 {
+	if r.retiring {
 		return false
 	}
 	r.next()
@@ -250,7 +252,7 @@ func (r *redoLog) reserve(size int64) bool {
 
 // next begins a lap. That before the last is over, and nobody needs it.
 func (r *redoLog) next() {
-	r.past, r.now = r.now, nil
+	r.past, r.now, r.retiring = r.now, nil, true
 	r.file.Turn()
 }
 

@@ -22,18 +22,19 @@ const (
 )
 
 // retire makes the records of the previous generation durable in the logs' own files, so that it may be
-// overwritten. If there is none, it ends the current generation first.
+// overwritten. If there is none, it ends the current generation first. An idle directory ends empty
+// generations until its files are erased.
 func (r *redoLog) retire() {
 	if r.dir.err() != nil {
 		return // the redo log may have what the files' own syncs have lost
 	}
 	r.turn <- struct{}{}
-	if len(r.past) == 0 && len(r.now) > 0 {
+	if !r.retiring && (len(r.now) > 0 || r.file.HasRemains()) {
 		r.next()
 	}
-	past, forget := r.past, r.file.Forgetting()
+	retiring, past, forget := r.retiring, r.past, r.file.Forgetting()
 	<-r.turn
-	if len(past) == 0 {
+	if !retiring {
 		return
 	}
 	if sabotage.On(sabotage.EndLapEarly) {
@@ -53,8 +54,8 @@ func (r *redoLog) retire() {
 	}
 	r.turn <- struct{}{}
 	defer func() { <-r.turn }()
-	r.past = nil
-	if len(r.now) > 0 {
+	r.past, r.retiring = nil, false
+	if len(r.now) > 0 || r.file.HasRemains() {
 		r.alarm.Reset(lapTime)
 	}
 }

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -68,6 +69,54 @@ func TestALapThatIsOverPutsNothingBack(t *testing.T) {
 		if end := restarted(t, mem.CrashClone(nil, survive)); end != 1 {
 			t.Errorf("the log ends at %d, it was cut at 1", end)
 		}
+	}
+}
+
+func TestTheRedoLogKeepsNoRecordsOfEndedGenerations(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		burst, afterward int // appends of 60 KB before, and in each later generation
+	}{{"quiet", 0, 0}, {"idle after a burst", 50, 0}, {"slower after a burst", 50, 20}} {
+		t.Run(c.name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			s := openStore(t, mem)
+			l := openLog(t, s, DefaultConfig(), NopObserver{})
+			mustAppend(t, l, records(nowMs(), "first"), 0)
+			mustFlush(t, l)
+			fill := func(appends int) {
+				for range appends {
+					recorded(t, s, l, strings.Repeat("x", 60_000))
+				}
+			}
+			hasSecret := func() bool {
+				return slices.ContainsFunc(redo.Names[:], func(name string) bool {
+					content, err := vfs.ReadFile(mem, l.dir().path+"/"+name, 1<<30)
+					if err != nil {
+						t.Fatal(err)
+					}
+					return bytes.Contains(content, []byte("secret"))
+				})
+			}
+			fill(c.burst)
+			recorded(t, s, l, strings.Repeat("x", 10_000)+"secret")
+			if !hasSecret() {
+				t.Fatal("the record has bypassed the redo log")
+			}
+			for range 8 {
+				s.Retire()
+				fill(c.afterward)
+			}
+			if hasSecret() {
+				t.Error("the redo log still has the record")
+			}
+			if c.afterward == 0 && l.dir().redo.file.HasRemains() {
+				t.Error("an idle directory goes on erasing")
+			}
+			recorded(t, s, l, "last")
+			if end := restarted(t, mem.CrashClone(nil, 0)); end != l.LogEndOffset() {
+				t.Errorf("after a power loss the log ends at %d, want %d", end, l.LogEndOffset())
+			}
+		})
 	}
 }
 

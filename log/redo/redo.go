@@ -51,6 +51,8 @@ const (
 	maxFrame = 256 << 10
 	// MaxBytes is what one entry takes at most.
 	MaxBytes = 128 << 10
+	// eraseBytes is the most that is overwritten with zeros at the end of a generation.
+	eraseBytes = 1 << 20
 
 	void protocol.Offset = -1
 )
@@ -64,6 +66,9 @@ type Log struct {
 	room  [2]int64    // bytes that are allocated for each file
 	files [2]vfs.File // nil until the first lap in it
 	block int64       // writes begin and end on multiples of it: 1, or vfs.DirectBlock
+
+	remains  [2]int64 // each file has only zeros from here on
+	previous int64    // the size of the generation before this one
 
 	lap    uint64
 	number uint32  // of the next frame
@@ -212,6 +217,7 @@ func (l *Log) write() error {
 	if _, err := l.files[l.lap%2].WriteAt(whole, l.at-before); err != nil {
 		return err
 	}
+	l.remains[l.lap%2] = max(l.remains[l.lap%2], l.at-before+int64(len(whole)))
 	copy(l.blocks, whole[end-end%l.block:end])
 	l.number += l.frames
 	l.at += l.ended
@@ -263,8 +269,15 @@ func (l *Log) open() error {
 
 // Forgetting is the call that makes the lap before this one void, durably: all that it stands for is durable in its own files. It may run beside the other calls, but Turn waits for it. Without it the old lap
 // would count until the new one has overwritten it, and in part if a power cut has torn that: with entries that were void, perhaps.
+//
+// The call then erases some of the file, so that deleted records do not stay in it. It spares a large generation,
+// which is as likely to be overwritten by the next, and which a busy disk has no time to write again.
 func (l *Log) Forgetting() func() error {
-	f, size := l.files[(l.lap+1)%2], l.roundUp(frameHeader)
+	i := (l.lap + 1) % 2
+	f, size, spared := l.files[i], l.roundUp(frameHeader), int64(0)
+	if l.previous > eraseBytes {
+		spared = l.roundUp(l.previous)
+	}
 	return func() error {
 		if f == nil {
 			return nil
@@ -272,12 +285,32 @@ func (l *Log) Forgetting() func() error {
 		if _, err := f.WriteAt(vfs.Aligned(int(size)), 0); err != nil {
 			return err
 		}
-		return final(f.SyncData())
+		if err := f.SyncData(); err != nil {
+			return final(err)
+		}
+		return l.erase(i, spared)
 	}
 }
 
+// erase overwrites up to eraseBytes at the end of what file i has from position from on. The file must be void
+// durably: a power loss could otherwise leave an entry without the later one that voids it.
+func (l *Log) erase(i uint64, from int64) error {
+	from = max(from, l.remains[i]-eraseBytes)
+	if from >= l.remains[i] {
+		return nil
+	}
+	if _, err := l.files[i].WriteAt(vfs.Aligned(int(l.remains[i]-from)), from); err != nil {
+		return err
+	}
+	l.remains[i] = from
+	return final(l.files[i].SyncData())
+}
+
+// HasRemains reports whether a file has bytes that are not erased. It must not run beside Forgetting's call.
+func (l *Log) HasRemains() bool { return l.IsOpen() && l.remains != [2]int64{} }
+
 // Turn begins the next lap: the one before the last is overwritten. What was added has been synced or dropped.
-func (l *Log) Turn() { l.lap, l.number, l.at = l.lap+1, 0, 0 }
+func (l *Log) Turn() { l.lap, l.number, l.at, l.previous = l.lap+1, 0, 0, l.at }
 
 // Close closes the files and leaves them.
 func (l *Log) Close() error {
