@@ -143,17 +143,22 @@ func (p *planner) planPartitions(ctx context.Context, t *topic, live liveTopic) 
 		return admin.Cannot("add partitions to topic "+t.Name, cmp.Or(err, result.Err), result.ErrMessage)
 	}
 	adm, count := kadm.NewClient(p.client), int(t.Partitions)
-	trial, when := outcome(adm.ValidateUpdatePartitions(ctx, count, t.Name)), alterTopics
-	if strings.EqualFold(t.Configs[config.CompactedGrowth].value, "true") {
-		when = createTopics // once that config is set
-		if trial != nil && strings.Contains(trial.Error(), config.CompactedGrowth) {
-			trial = nil
-		}
+	trial := outcome(adm.ValidateUpdatePartitions(ctx, count, t.Name))
+	if trial != nil && strings.Contains(trial.Error(), config.CompactedGrowth) && t.allowsGrowth() {
+		trial = nil // the broker has gone by the present configs
 	}
 	p.check(line, trial)
 	detail := fmt.Sprintf("partitions=%d (was %d)", count, live.partitions)
-	p.add(when, line, Change{Action: "change", Kind: "topic", Name: t.Name, Detail: detail},
+	// The configs change first, because they decide whether the broker lets the topic grow.
+	p.add(createTopics, line, Change{Action: "change", Kind: "topic", Name: t.Name, Detail: detail},
 		func(ctx context.Context) error { return outcome(adm.UpdatePartitions(ctx, count, t.Name)) })
+}
+
+// allowsGrowth reports whether the file's configs lift the broker's refusal to grow a compacted topic.
+func (t *topic) allowsGrowth() bool {
+	policy, setsPolicy := t.Configs["cleanup.policy"]
+	endsCompaction := setsPolicy && !strings.Contains(policy.value, "compact")
+	return endsCompaction || strings.EqualFold(t.Configs[config.CompactedGrowth].value, "true")
 }
 
 func (p *planner) planReplicas(ctx context.Context, t *topic, live liveTopic) {
