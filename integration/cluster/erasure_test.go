@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin/storageadmin"
 	"ottla/log/vfs"
 )
 
@@ -130,6 +131,10 @@ func TestATrimIsNotAcknowledgedWhileAnEligibleReplicaLacksIt(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		if err := c.nodes[0].trim(t, "t", 2); !errors.Is(err, kerr.RequestTimedOut) {
 			t.Fatalf("the trim returns %v", err)
+		}
+		_, err := storageadmin.Trim(t.Context(), c.nodes[0].client(t), "t", []storageadmin.PartitionTrim{{NewStart: 2}})
+		if !errors.Is(err, kerr.RequestTimedOut) || !strings.Contains(err.Error(), "could come back") {
+			t.Fatalf("the command says: %v", err)
 		}
 		c.start(2, c.founders()[2])
 		time.Sleep(10 * time.Second)

@@ -131,6 +131,10 @@ func TrimWith(ctx context.Context, cl *kgo.Client, topic string, plan []Partitio
 // trimTimeout is how long a leader waits for the table, and for its followers to move their starts.
 const trimTimeout = 15 * time.Second
 
+// unconfirmedTrim explains a timeout, by which the leader has usually deleted the records.
+const unconfirmedTrim = "a replica that can lead has not confirmed it. The records may be gone, but could come back " +
+	`after an election. Repeat the trim once "ottla cluster health" shows the replicas in sync`
+
 func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim,
 	o protocol.DeleteOverrides) (done []PartitionTrim, _ error) {
 	if len(plan) == 0 {
@@ -171,9 +175,14 @@ func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTri
 		if !answered {
 			err = cmp.Or(requestErr, errors.New("the leader's response leaves the partition out"))
 		}
-		if err == nil {
+		switch {
+		case err == nil:
 			done = append(done, p)
-		} else if failure == nil {
+		case failure != nil:
+		case answered && errors.Is(err, kerr.RequestTimedOut):
+			failure = admin.Cannot("confirm the trim of partition "+admin.PartitionName(topic, p.Partition), err,
+				unconfirmedTrim)
+		default:
 			failure = admin.Cannot("delete records of partition "+admin.PartitionName(topic, p.Partition), err,
 				refusals[p.Partition])
 		}
