@@ -17,7 +17,9 @@ func (v Values) DescribedReadOnly(d *Definition) bool {
 		return true
 	}
 	value, _ := v.Value(d)
-	if d.Name == "remote.storage.enable" { // Kafka needs a plugin for it, and never tiers a compacted topic
+	switch d.Name {
+	case "remote.storage.enable", // Kafka needs a plugin for it, and never tiers a compacted topic
+		"errors.deadletterqueue.group.enable": // queues set it unasked, and only the newest Kafka knows it
 		return strings.EqualFold(trim(value), "true")
 	}
 	return OnlyInKafka3(d.Name, value)

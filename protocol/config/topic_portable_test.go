@@ -15,3 +15,11 @@ func TestATopicConfigIsReadOnlyIfAndOnlyIfKafkaLacksIt(t *testing.T) {
 		}
 	}
 }
+
+func TestTheConfigsThatOttlaSwitchesOnItselfAreReadOnly(t *testing.T) {
+	for _, name := range []string{"remote.storage.enable", "errors.deadletterqueue.group.enable"} {
+		if v := (Values{Override: map[string]string{name: "true"}}); !v.DescribedReadOnly(Lookup(Topic, name)) {
+			t.Errorf("MirrorMaker would copy %s=true", name)
+		}
+	}
+}
