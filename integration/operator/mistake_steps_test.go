@@ -50,6 +50,10 @@ func (h *history) setWrongRetention(t *topic) {
 		return
 	}
 	h.awaitController()
+	for range 3 { // so that the topic has records from several clocks
+		h.produce(t)
+	}
+	time.Sleep(time.Second)
 	h.remember()
 	warning := h.forecast(config.Topic, t.name, "retention.ms", wrongRetention)
 	start, end, err := h.bounds(t)
@@ -68,11 +72,15 @@ func (h *history) setWrongRetention(t *topic) {
 		h.achieved("loss warning")
 	}
 	time.Sleep(3 * time.Second)
-	if configs := h.configs(t); count != nil && t.kind == plain && configs[tieringConfig] == "false" {
-		time.Sleep(3 * time.Second)
-		if now, _, err := h.bounds(t); err == nil && now < end {
-			h.fail(recordsExpire, "%s starts at offset %d, but all records below %d have expired", t.name, now, end)
-		}
+	if t.kind != compacted && start < end {
+		h.eventually(recordsExpire, noticeWithin, func() error {
+			now, _, err := h.bounds(t)
+			if err == nil && now < end {
+				return fmt.Errorf("%s starts at offset %d, but all records below %d have expired", t.name, now, end)
+			}
+			return err
+		})
+		h.achieved("expiry")
 	}
 	h.must(h.set(t, "retention.ms=-1"))
 	time.Sleep(propagation)

@@ -55,7 +55,7 @@ var undoOutcomes = []string{
 	"trash restore", "trash restore --as", "trash restore refused", "trash purge", "trash expired", "trash warning",
 	"backup on", "backup off", "backup shortened", "backup status", "backup verify", "time outside the window",
 	"topic restore", "topic restore of a deleted topic", "cluster restore of the newest moment", "cluster restore --at",
-	"loss warning", "reset undone: " + readers, "reset undone: " + workers,
+	"loss warning", "expiry", "reset undone: " + readers, "reset undone: " + workers,
 	"records compared", "configs compared", "positions compared", "erasure checked", "no leak",
 }
 
