@@ -205,7 +205,7 @@ func TestTheAdviceToAbortQuotesATransactionalID(t *testing.T) {
 	var b strings.Builder
 	report := &clusteradmin.TxnReport{ID: "$(a)\x01", State: "Ongoing", Partitions: []clusteradmin.TxnPartition{{HeldBack: 1}}}
 	writeTxnPartitions(&b, report, time.Time{})
-	if want := `abort '"$(a)\x01"'`; !strings.Contains(b.String(), want) {
+	if want := `abort $'\x24\x28\x61\x29\x01'`; !strings.Contains(b.String(), want) {
 		t.Errorf("got %s, want %s", &b, want)
 	}
 }

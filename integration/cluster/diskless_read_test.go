@@ -201,10 +201,10 @@ func TestABusyDisklessFIFOQueueDeletesFinishedRecords(t *testing.T) {
 		r.createDiskless("t", 1, "ottla.retention", "until-finished")
 		n.createQueue(t, groupadmin.QueueSpec{Name: "q.fifo", Topic: "t"}, "ottla.share.order=key")
 		const batches = 12 // the deduplication window begins in another one at each check
-		first := time.Now().Add(-330 * time.Second)
-		for i := range time.Duration(batches) {
-			at := first.Add(i * 10 * time.Second)
-			r.write(&kgo.Record{Topic: "t", Timestamp: at}, &kgo.Record{Topic: "t", Timestamp: at.Add(10 * time.Second)})
+		first := time.Now()
+		for range batches {
+			r.write(&kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"})
+			time.Sleep(10 * time.Second)
 		}
 		n.finishJobs(t, "q.fifo", 2*batches, kgo.AckAccept)
 		time.Sleep(time.Until(first.Add(440 * time.Second)))
