@@ -62,6 +62,9 @@ func (g *growth) begin() {
 	g.options = []kgo.Opt{
 		kgo.ConsumerGroup(latestGroup), kgo.ConsumeTopics(growingTopic), kgo.MetadataMaxAge(10 * time.Second),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtEnd()), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
+		// A commit during a rebalance waits for a mutex, which stops the bubble's clock. The coordinator's own
+		// offsets for the added partitions must suffice.
+		kgo.DisableAutoCommit(),
 	}
 	if g.chance(50) {
 		g.options = append(g.options, kgo.ServerSideBalancer())
