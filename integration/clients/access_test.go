@@ -70,7 +70,9 @@ func serveSecured(t *testing.T, data string, flags []string) *broker {
 	address, err := process.FreeAddress()
 	need(t, err)
 	flags = append([]string{"serve", "--data", data, "--http", "", "--set", "listeners=SASL_PLAINTEXT://" + address}, flags...)
-	return serveAt(t, address, flags)
+	b := serveAt(t, address, flags)
+	b.needsLogin = true
+	return b
 }
 
 func serveAt(t *testing.T, address string, args []string) *broker {

@@ -26,6 +26,7 @@ type broker struct {
 	address    string
 	controller string // where the quorum listens
 	data       string
+	needsLogin bool
 	more       string                                              // a second log directory, of some
 	start      func(ctx context.Context) (*process.Process, error) // again, over the same folder
 	another    func(t *testing.T) *broker                          // joins its cluster

@@ -211,7 +211,9 @@ func (s *seen) compare(t *testing.T, after *seen) {
 	records, gone := 0, 0
 	for name, was := range s.logs {
 		is := after.logs[name]
-		if was.start != is.start || was.end != is.end {
+		// The coordinator adds the partition counts of each group's topics.
+		hasGrown := strings.HasPrefix(name, "__consumer_offsets-") && is.end > was.end
+		if was.start != is.start || (was.end != is.end && !hasGrown) {
 			t.Errorf("%s was [%d, %d), is [%d, %d)", name, was.start, was.end, is.start, is.end)
 		}
 		for offset, r := range was.records {

@@ -154,7 +154,7 @@ func (x *exchange) seen(topic string, id [16]byte, end int64) {
 func lifeCases() []rawCase {
 	return each(26, 0, "transaction: life", func(x *exchange, v int16) {
 		topic := fmt.Sprint("tx-life-", v)
-		id := x.topic(topic, 1)
+		id := x.topic(topic, 1, oneSegment)
 		i := x.transact(topic)
 		epoch, end := i.epoch, int64(0)
 		for n, commit := range []bool{true, false, false, true} {
@@ -304,7 +304,7 @@ func additionCases() []rawCase {
 func markerCases() []rawCase {
 	return each(27, 1, "write markers", func(x *exchange, v int16) {
 		topic := fmt.Sprint("tx-markers-", v)
-		id := x.topic(topic, 2)
+		id := x.topic(topic, 2, oneSegment)
 		i := x.transact(topic)
 		i.concluded(3, i.additionOf(i.epoch, topic, 0))
 		i.produce(9, topic, id, 0, i.epoch, 0)
@@ -372,3 +372,6 @@ func transactionsShownCases() []rawCase {
 		ask(i.id)
 	}})
 }
+
+// oneSegment keeps Kafka from rolling between a record with an old timestamp and its marker, which ends a fetch there.
+const oneSegment = "segment.ms=9223372036854775807"

@@ -61,7 +61,9 @@ func TestClustersSayTheSame(t *testing.T) {
 // sayTheSame runs the steps against both, side by side.
 func sayTheSame(t *testing.T, libs kafka.Libs, peer, own nodes, steps []step, allowed map[string]string) {
 	t.Helper()
-	own[0].storeKafkasMinISR(t)
+	if !own[0].needsLogin { // those steps list no broker configs
+		own[0].storeKafkasMinISR(t)
+	}
 	var theirs, ours map[string]string
 	var both sync.WaitGroup
 	both.Go(func() { theirs = transcript(t, libs, peer, steps) })
