@@ -21,6 +21,7 @@ import (
 type backupCopyFlags struct {
 	restoreFlags
 	to, toConfig string
+	skipVerify   bool
 }
 
 func newBackupCopy() *cobra.Command {
@@ -31,12 +32,13 @@ func newBackupCopy() *cobra.Command {
 		Long: `Copy the backup, with the tiered records that it needs, while the cluster runs. The command reads
 the store itself, checks each object, and needs neither a broker nor the cluster's secret.
 
-Run it regularly. Each run copies what is new, and then deletes from the copy what has left the
-backup, so erased records leave the copy too. An interrupted run leaves the moments of the last one.
-The target must be empty, or an earlier copy that no cluster has been restored from.
+Run it regularly. Each run copies what is new, reads the whole copy and replaces what is corrupt. Then
+it deletes from the copy what has left the backup, so erased records leave the copy too, as soon as a
+write-once bucket allows that. An interrupted run leaves the moments of the last one. The target must
+be empty, or an earlier copy that no cluster has been restored from.
 
 "ottla cluster restore" and "ottla backup verify" take the copy as --from. It has no journal and no
-Iceberg tables. The exit code is 1 if the backup lacks an object.`,
+Iceberg tables. The exit code is 1 if any moment is missing from the copy or damaged in it.`,
 		Example: "  ottla backup copy --from s3://kafka/prod --config server.properties --to /mnt/offsite/prod\n" +
 			"  ottla backup copy --from s3://kafka/prod --config server.properties --to gs://offsite/prod " +
 			"--to-config offsite.properties",
@@ -49,6 +51,10 @@ Iceberg tables. The exit code is 1 if the backup lacks an object.`,
 			if err != nil {
 				return fmt.Errorf("cannot copy the backup: %w", err)
 			}
+			if r.Undeleted > 0 {
+				warnEach(c, []string{fmt.Sprintf("the copy's store keeps %s until a later run may delete them: %s",
+					count(int64(r.Undeleted), "expired object"), r.Refusal)})
+			}
 			if f.out.json() {
 				err = f.out.value(c, r)
 			} else {
@@ -56,7 +62,7 @@ Iceberg tables. The exit code is 1 if the backup lacks an object.`,
 					count(int64(r.Copied), "object"), admin.RoundedSize(r.Bytes), r.Deleted,
 					admin.FormatMoment(r.Oldest), admin.FormatMoment(r.Newest))
 			}
-			return errors.Join(err, storageFailure("older moments of the backup and its copy are damaged", r.Problems))
+			return errors.Join(err, storageFailure("the copy is up to date, but some moments are lost or damaged", r.Problems))
 		},
 	}
 	c.Flags().StringVar(&f.from, "from", "", "the cluster's store, as a `URL` or a directory; required")
@@ -64,6 +70,8 @@ Iceberg tables. The exit code is 1 if the backup lacks an object.`,
 	c.Flags().StringVar(&f.serve.file, "config", "", "a server.properties `FILE`, for ottla.storage.*")
 	c.Flags().StringVar(&f.toConfig, "to-config", "",
 		"a `FILE` with ottla.storage.* for a bucket of --to (default: those of --from, for the same scheme)")
+	c.Flags().BoolVar(&f.skipVerify, "skip-verify", false,
+		"do not read the objects of earlier runs again, which leaves corrupt ones unnoticed")
 	f.out.flag(c)
 	return c
 }
@@ -99,7 +107,9 @@ func (f *backupCopyFlags) copy(c *cobra.Command) (*archive.CopyReport, error) {
 		return nil, fmt.Errorf("the store of --to, with the settings of --to-config: %w", err)
 	}
 	progress := readProgress(c.ErrOrStderr())
-	return archive.Copy(c.Context(), original, second, func(bytes int64) { progress(bytes, 0) })
+	return archive.Copy(c.Context(), archive.CopyOptions{
+		From: original, To: second, SkipVerify: f.skipVerify, Progress: func(bytes int64) { progress(bytes, 0) },
+	})
 }
 
 // realLocation makes the URLs of stores comparable. It follows the symbolic links in the part of a directory's path

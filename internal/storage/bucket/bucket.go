@@ -94,6 +94,21 @@ func ReadAll(ctx context.Context, b Bucket, info Info) ([]byte, error) {
 	return data, nil
 }
 
+// Downloaded serves the bytes of one object, under any key, to code that only calls Get.
+type Downloaded struct {
+	Bucket
+	Data []byte
+}
+
+// Get implements Bucket.
+func (d Downloaded) Get(_ context.Context, _ string, position int64, p []byte) error {
+	if position+int64(len(p)) > int64(len(d.Data)) {
+		return ErrShort
+	}
+	copy(p, d.Data[position:])
+	return nil
+}
+
 // Each is List for a visitor that cannot fail. Its error names the prefix.
 func Each(ctx context.Context, b Bucket, prefix string, visit func(Info)) error {
 	err := b.List(ctx, prefix, func(info Info) error {

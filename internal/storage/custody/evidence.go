@@ -134,21 +134,7 @@ func (c *Custodian) readWhole(ctx context.Context, p protocol.TopicIDPartition, 
 	if err := object.Get(ctx, c.o.Bucket, key, 0, content); err != nil {
 		return object.WithKey("read", key, err)
 	}
-	return object.Verify(ctx, downloaded{content: content}, p, r)
-}
-
-// downloaded answers the reads of one object from memory.
-type downloaded struct {
-	bucket.Bucket
-	content []byte
-}
-
-func (d downloaded) Get(_ context.Context, _ string, position int64, p []byte) error {
-	if position+int64(len(p)) > int64(len(d.content)) {
-		return bucket.ErrShort
-	}
-	copy(p, d.content[position:])
-	return nil
+	return object.Verify(ctx, bucket.Downloaded{Data: content}, p, r)
 }
 
 // allowance is a token bucket of bytes. Its zero value is full.

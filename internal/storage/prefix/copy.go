@@ -16,19 +16,16 @@ func IsVote(key string) bool {
 }
 
 // CopyVotes gives a copy of a store the id and the owners of the original. It fails if a cluster has claimed the copy.
-func CopyVotes(ctx context.Context, from bucket.Reader, to bucket.Bucket) error {
+func CopyVotes(ctx context.Context, from, to bucket.Bucket) error {
 	for _, dir := range []string{generationsDir, idDir} {
 		lacking := map[string]bucket.Info{}
-		err := from.List(ctx, dir, func(info bucket.Info) error {
-			lacking[info.Key] = info
-			return nil
-		})
-		if err != nil {
+		if err := bucket.Each(ctx, from, dir, func(info bucket.Info) { lacking[info.Key] = info }); err != nil {
 			return err
 		}
-		err = to.List(ctx, dir, func(info bucket.Info) error {
+		err := to.List(ctx, dir, func(info bucket.Info) error {
 			if _, shared := lacking[info.Key]; !shared {
-				return fmt.Errorf("a cluster was restored from the copy, and owns it: only the copy has %s", info.Key)
+				return fmt.Errorf("only the copy has %s: a cluster was restored from the copy and owns it, or the "+
+					"original has lost that object", info.Key)
 			}
 			delete(lacking, info.Key)
 			return nil
@@ -37,11 +34,11 @@ func CopyVotes(ctx context.Context, from bucket.Reader, to bucket.Bucket) error 
 			return err
 		}
 		for _, key := range slices.Sorted(maps.Keys(lacking)) {
-			data := make([]byte, lacking[key].Size)
-			if err := from.Get(ctx, key, 0, data); err != nil {
-				return err
+			data, err := bucket.ReadAll(ctx, from, lacking[key])
+			if err == nil {
+				err = bucket.PutBytes(ctx, to, key, data)
 			}
-			if err := bucket.PutBytes(ctx, to, key, data); err != nil {
+			if err != nil {
 				return err
 			}
 		}

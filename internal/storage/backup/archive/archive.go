@@ -21,6 +21,8 @@ const lateTolerance = time.Minute
 type Archive struct {
 	bucket bucket.Bucket
 	ledger *ledger
+	// isUnpublished says that the bucket has no checkpoint of the ledger yet, so a reader must not load another one.
+	isUnpublished bool
 }
 
 // Open reads the list of moments. A store without a backup gives an empty window.
@@ -29,7 +31,7 @@ func Open(ctx context.Context, b bucket.Bucket) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Archive{b, l}, nil
+	return &Archive{bucket: b, ledger: l}, nil
 }
 
 // Window describes the moments.
@@ -57,6 +59,20 @@ func (a *Archive) At(ctx context.Context, t time.Time) (*Moment, error) {
 		return nil, fmt.Errorf("%w: %s is outside its window: %v", ErrNoMoment, formatTime(t), a.Window())
 	}
 	return a.ByID(ctx, best.id)
+}
+
+// Read returns a moment with its metadata: that of At, or the newest for the zero time.
+func (a *Archive) Read(ctx context.Context, t time.Time) (m *Moment, _ *journal.Metadata, err error) {
+	if t.IsZero() {
+		m, err = a.Newest(ctx)
+	} else {
+		m, err = a.At(ctx, t)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	metadata, err := m.Metadata(ctx)
+	return m, metadata, err
 }
 
 // ByID returns a moment, or ErrNoMoment.

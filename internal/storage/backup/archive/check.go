@@ -7,7 +7,6 @@ import (
 	"context"
 	"maps"
 	"math/rand/v2"
-	"slices"
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/frame"
@@ -52,7 +51,7 @@ func (p *pass) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := p.readObjects(ctx, p.sample(unseen)); err != nil {
+	if err := p.readObjects(ctx, p.view.items(p.sample(unseen))); err != nil {
 		return err
 	}
 	return p.checkKeptRanges(ctx)
@@ -83,23 +82,40 @@ func (p *pass) sample(unseen map[name]int64) map[name]int64 {
 	return chosen
 }
 
-func (p *pass) readObjects(ctx context.Context, sizes map[name]int64) error {
-	packs := map[name]Pack{}
-	for _, pack := range p.view.packs {
-		if sizes[pack.name()] != 0 {
-			packs[pack.name()] = pack
+// item is an object that a ledger lists. verify reads all of it from a bucket, and checks it.
+type item struct {
+	bucket.Info
+	verify func(context.Context, bucket.Bucket) error
+}
+
+func (i item) size() int64 { return i.Size }
+
+// items takes some of the ledger's contents.
+func (l *ledger) items(sizes map[name]int64) (all []item) {
+	for _, pack := range l.packs {
+		if size, wanted := sizes[pack.name()]; wanted {
+			info := bucket.Info{Key: pack.name().key(), Size: size}
+			all = append(all, item{info, func(ctx context.Context, b bucket.Bucket) error {
+				_, err := pack.read(ctx, b, func(Run) bool { return true })
+				return err
+			}})
 		}
 	}
-	fetch := func(ctx context.Context, n name) (_ struct{}, err error) {
-		if pack, isPack := packs[n]; isPack {
-			_, err = pack.read(ctx, p.o.Bucket, func(Run) bool { return true })
-		} else {
-			_, err = frame.Read(ctx, p.o.Bucket, bucket.Info{Key: n.key(), Size: sizes[n]})
+	for n, size := range sizes {
+		if n.directory != packsPrefix {
+			info := bucket.Info{Key: n.key(), Size: size}
+			all = append(all, item{info, func(ctx context.Context, b bucket.Bucket) error {
+				_, err := frame.Read(ctx, b, info)
+				return err
+			}})
 		}
-		return struct{}{}, err
 	}
-	return prefetch(ctx, slices.Collect(maps.Keys(sizes)), func(n name) int64 { return sizes[n] }, fetch,
-		func(n name, _ struct{}, err error) error { return p.note(n.key(), err) })
+	return all
+}
+
+func (p *pass) readObjects(ctx context.Context, all []item) error {
+	fetch := func(ctx context.Context, i item) (struct{}, error) { return struct{}{}, i.verify(ctx, p.o.Bucket) }
+	return prefetch(ctx, all, item.size, fetch, func(i item, _ struct{}, err error) error { return p.note(i.Key, err) })
 }
 
 // keptRanges returns the size of each range object that only older moments need. Leaders check the others.

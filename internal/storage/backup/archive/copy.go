@@ -3,6 +3,7 @@ package archive
 // This file copies the backup to another store while its cluster runs.
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/phrase"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/frame"
 	"ottla/internal/storage/object"
@@ -31,47 +33,43 @@ type CopyReport struct {
 	Copied   int       `json:"copied_objects"`
 	Bytes    int64     `json:"copied_bytes"`
 	Deleted  int       `json:"deleted_objects"`
-	Problems []string  `json:"problems"` // the objects that older moments need, and both stores lack
+	Problems []string  `json:"problems"` // the damage that has not stopped the run
+	// Undeleted counts the expired objects that the copy's store refuses to delete. Refusal is one of its answers.
+	Undeleted int    `json:"undeleted_objects"`
+	Refusal   string `json:"refusal,omitempty"`
+}
+
+// CopyOptions are the arguments of Copy.
+type CopyOptions struct {
+	From, To bucket.Bucket
+	// SkipVerify takes an object of an earlier run for intact if it has the right size.
+	SkipVerify bool
+	Progress   func(bytes int64) // of the objects that are copied or verified
 }
 
 // copier is one run of Copy.
 type copier struct {
+	CopyOptions
 	CopyReport
-	from     bucket.Reader
-	to       bucket.Bucket
-	progress func(bytes int64)
-	present  map[string]int64 // the sizes of the objects in to
-	lost     map[string]error // why objects of from could not be read
+	present map[string]bucket.Info // the objects in To
+	highest head                   // of the checkpoints among them
+	intact  map[string]bool        // the objects in To that the run has accepted
+	lost    map[string]error       // why the run cannot give To an intact object
+	done    int64                  // see Progress
 }
 
-// item is an object that a ledger needs.
-type item struct {
-	bucket.Info
-	verify func(context.Context, bucket.Bucket) error
-}
-
-// Copy gives the store to the moments of the store from, and deletes what they do not need. It stores their objects,
-// then their checkpoint, and then deletes. So an interrupted run leaves the moments of the last one.
-func Copy(ctx context.Context, from, to bucket.Bucket, progress func(bytes int64)) (*CopyReport, error) {
-	c := &copier{from: from, to: to, progress: progress, present: map[string]int64{}, lost: map[string]error{}}
-	id, err := prefix.ReadID(ctx, from)
-	if errors.Is(err, bucket.ErrNotFound) {
-		return nil, errors.New("no cluster has used the store of --from: give its ottla.storage.url, with the whole prefix")
-	}
-	if err != nil {
+// Copy gives the store To the moments of the store From, and deletes what they do not need. It stores their objects,
+// then their checkpoint, and then deletes. So an interrupted run leaves the moments of the last one. It overwrites only
+// corrupt objects, and so works on a write-once bucket.
+func Copy(ctx context.Context, o CopyOptions) (*CopyReport, error) {
+	c := &copier{CopyOptions: o, present: map[string]bucket.Info{}, intact: map[string]bool{}, lost: map[string]error{}}
+	if err := c.claimTarget(ctx); err != nil {
 		return nil, err
 	}
-	marker := fmt.Sprintf("%s%x", copyMarkerPrefix, id[:])
-	if err := c.checkTarget(ctx, marker); err != nil {
+	if err := prefix.CopyVotes(ctx, c.From, c.To); err != nil {
 		return nil, err
 	}
-	if err := put(ctx, to, marker, frame.New(marker).Finish()); err != nil {
-		return nil, err
-	}
-	if err := prefix.CopyVotes(ctx, from, to); err != nil {
-		return nil, err
-	}
-	l, err := c.copyMoments(ctx, from)
+	l, err := c.copyMoments(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -79,24 +77,41 @@ func Copy(ctx context.Context, from, to bucket.Bucket, progress func(bytes int64
 	if err != nil {
 		return nil, err
 	}
-	return &c.CopyReport, c.deleteAllBut(ctx, keep)
+	if err := c.deleteAllBut(ctx, keep); err != nil {
+		return nil, fmt.Errorf("the copy has the new moments, but its expired objects remain: %w", err)
+	}
+	return &c.CopyReport, nil
 }
 
 func isCopied(key string) bool {
 	return strings.HasPrefix(key, KeyPrefix) || strings.HasPrefix(key, object.KeyPrefix)
 }
 
-// checkTarget lists the target, which must be empty or a copy of the same store.
-func (c *copier) checkTarget(ctx context.Context, marker string) error {
+// claimTarget lists the target, which must be a copy of the same store. It marks an empty one as such.
+func (c *copier) claimTarget(ctx context.Context) error {
+	id, err := prefix.ReadID(ctx, c.From)
+	if errors.Is(err, bucket.ErrNotFound) {
+		return errors.New("no cluster has used the store of --from: give its ottla.storage.url, with the whole prefix")
+	}
+	if err != nil {
+		return err
+	}
+	marker := fmt.Sprintf("%s%x", copyMarkerPrefix, id[:])
 	var foreign string
-	err := bucket.Each(ctx, c.to, "", func(info bucket.Info) {
-		c.present[info.Key] = info.Size
+	err = bucket.Each(ctx, c.To, "", func(info bucket.Info) {
+		c.present[info.Key] = info
+		if h, ok := parseHead(info.Key); ok && h.compare(c.highest) > 0 {
+			c.highest = h
+		}
 		if info.Key != marker && !isCopied(info.Key) && !prefix.IsVote(info.Key) {
 			foreign = info.Key
 		}
 	})
-	if err != nil || len(c.present) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(c.present) == 0 {
+		return put(ctx, c.To, marker, frame.New(marker).Finish())
 	}
 	if _, isCopy := c.present[marker]; !isCopy || foreign != "" {
 		return fmt.Errorf("the store of --to is in use, or is no copy of this backup: it has %s. Choose an empty one",
@@ -107,8 +122,8 @@ func (c *copier) checkTarget(ctx context.Context, marker string) error {
 
 // copyMoments returns a ledger whose objects the target has, except the lost ones. An object counts as lost only if a
 // ledger still lists it after the attempt. Otherwise the coordinator has replaced it, or it has expired.
-func (c *copier) copyMoments(ctx context.Context, from bucket.Bucket) (*ledger, error) {
-	before, _, err := load(ctx, c.to, nil)
+func (c *copier) copyMoments(ctx context.Context) (*ledger, error) {
+	before, _, err := load(ctx, c.To, nil)
 	if isDamage(err) { // the first run was interrupted, or this one repairs the copy
 		before, err = emptyLedger(), nil
 	}
@@ -116,18 +131,18 @@ func (c *copier) copyMoments(ctx context.Context, from bucket.Bucket) (*ledger, 
 		return nil, err
 	}
 	for range maxCopyRounds {
-		l, _, err := load(ctx, from, nil)
+		l, _, err := load(ctx, c.From, nil)
 		switch {
 		case err != nil:
 			return nil, err
 		case l.window().Moments == 0:
 			return nil, fmt.Errorf("%v, so the copy stays as it is", l.window())
 		case !l.mayContinue(before):
-			return nil, fmt.Errorf("the backup has begun again, or the store of --from is outdated. The copy stays as it "+
-				"is: %v. Choose an empty store for a new copy", before.window())
+			return nil, fmt.Errorf("the backup has begun again or has lost its newest moments, or the store of --from is "+
+				"outdated. The copy stays as it is: %v. Choose an empty store for a new copy", before.window())
 		}
 		known := len(c.lost)
-		if err := c.copyItems(ctx, l.items()); err != nil || len(c.lost) == known {
+		if err := c.copyItems(ctx, l.allItems()); err != nil || len(c.lost) == known {
 			return l, err
 		}
 	}
@@ -145,129 +160,185 @@ func (l *ledger) mayContinue(before *ledger) bool {
 	return l.clock >= before.clock && !isRenumbered
 }
 
-func (l *ledger) items() (all []item) {
-	packs := map[name]Pack{}
-	for _, pack := range l.packs {
-		packs[pack.name()] = pack
-	}
-	for n, size := range l.contents {
-		info := bucket.Info{Key: n.key(), Size: size}
-		all = append(all, item{info, func(ctx context.Context, b bucket.Bucket) (err error) {
-			if pack, isPack := packs[n]; isPack {
-				_, err = pack.read(ctx, b, func(Run) bool { return true })
-			} else {
-				_, err = frame.Read(ctx, b, info)
-			}
-			return err
-		}})
-	}
+// allItems returns each object that the ledger needs, once.
+func (l *ledger) allItems() []item {
+	all := l.items(maps.Collect(l.contents))
 	for p, refs := range l.objects {
+		seen := map[object.ID]bool{} // several chains can refer to one range object
 		for _, r := range refs {
-			if r.ID.Generation > 0 { // the others stand for lost records
+			if r.ID.Generation > 0 && !seen[r.ID] { // generation 0 stands for lost records
 				all = append(all, item{bucket.Info{Key: object.Key(p, r.ID, r.Base), Size: r.Size()},
 					func(ctx context.Context, b bucket.Bucket) error { return object.Verify(ctx, b, p, r.Range) }})
 			}
+			seen[r.ID] = true
 		}
 	}
 	return all
 }
 
+// copyItems handles the items that no earlier round has.
 func (c *copier) copyItems(ctx context.Context, all []item) error {
-	seen := map[string]bool{} // several chains can refer to one range object
-	all = slices.DeleteFunc(all, func(i item) bool {
-		skipped := seen[i.Key] || c.present[i.Key] == i.Size || c.lost[i.Key] != nil
-		seen[i.Key] = true
-		return skipped
-	})
-	transfer := func(ctx context.Context, i item) (damage, _ error) {
-		data := make([]byte, i.Size)
-		err := c.from.Get(ctx, i.Key, 0, data)
-		if err == nil {
-			err = i.verify(ctx, download{data: data})
-		}
+	all = slices.DeleteFunc(all, func(i item) bool { return c.intact[i.Key] || c.lost[i.Key] != nil })
+	present := maps.Clone(c.present) // for the concurrent transfers
+	transfer := func(ctx context.Context, i item) (bool, error) { return c.transfer(ctx, i, present[i.Key]) }
+	return prefetch(ctx, all, item.size, transfer, func(i item, isCopied bool, err error) error {
 		if isDamage(err) {
-			return err, nil
+			c.lost[i.Key] = err
+			return nil
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
-		return nil, bucket.PutBytes(ctx, c.to, i.Key, data)
-	}
-	return prefetch(ctx, all, func(i item) int64 { return i.Size }, transfer, func(i item, damage, err error) error {
-		if damage != nil {
-			c.lost[i.Key] = damage
-		} else if err == nil {
-			c.present[i.Key], c.Copied, c.Bytes = i.Size, c.Copied+1, c.Bytes+i.Size
-			c.progress(c.Bytes)
+		if isCopied {
+			c.present[i.Key] = bucket.Info{Key: i.Key, Size: i.Size, Modified: time.Now()}
+			c.Copied, c.Bytes = c.Copied+1, c.Bytes+i.Size
 		}
-		return err
+		c.intact[i.Key] = true
+		c.done += i.Size
+		c.Progress(c.done)
+		return nil
 	})
 }
 
-// download serves one object to the functions that verify it, which only call Get.
-type download struct {
-	bucket.Bucket
-	data []byte
+// transfer returns no error once the target has an item intact. old is what its listing had under the key, or zero.
+func (c *copier) transfer(ctx context.Context, i item, old bucket.Info) (isCopied bool, _ error) {
+	if old.Size == i.Size {
+		if c.SkipVerify {
+			return false, nil
+		}
+		if _, err := i.download(ctx, c.To); !isDamage(err) {
+			return false, err
+		}
+	}
+	data, err := i.download(ctx, c.From)
+	if err != nil {
+		return false, err
+	}
+	err = c.write(ctx, i.Key, data)
+	if err != nil && old.Key != "" {
+		return false, fmt.Errorf("it is %w in the copy, which does not let it be replaced: %w", frame.ErrCorrupt, err)
+	}
+	return true, err
 }
 
-func (d download) Get(_ context.Context, _ string, position int64, p []byte) error {
-	if position+int64(len(p)) > int64(len(d.data)) {
-		return bucket.ErrShort
+// download returns the verified bytes of an item.
+func (i item) download(ctx context.Context, b bucket.Bucket) ([]byte, error) {
+	data, err := bucket.ReadAll(ctx, b, i.Info)
+	if err != nil {
+		return nil, err
 	}
-	copy(p, d.data[position:])
-	return nil
+	return data, i.verify(ctx, bucket.Downloaded{Data: data})
+}
+
+// write stores an object in the target, and reads it back.
+func (c *copier) write(ctx context.Context, key string, data []byte) error {
+	if err := bucket.PutBytes(ctx, c.To, key, data); err != nil {
+		return err
+	}
+	stored, err := bucket.ReadAll(ctx, c.To, bucket.Info{Key: key, Size: int64(len(data))})
+	if isDamage(err) || (err == nil && !bytes.Equal(stored, data)) {
+		return fmt.Errorf("the store of --to does not return what was just written to %s", key)
+	}
+	return err
 }
 
 // publish stores the ledger as a checkpoint, unless its newest moment is damaged. It returns the keys that it needs.
 func (c *copier) publish(ctx context.Context, l *ledger) (keep map[string]bool, _ error) {
 	keep, c.Problems = map[string]bool{}, []string{}
-	for _, i := range l.items() {
-		if err := c.lost[i.Key]; err != nil && !keep[i.Key] {
+	for _, i := range l.allItems() {
+		if err := c.lost[i.Key]; err != nil {
 			c.Problems = append(c.Problems, fmt.Sprintf("%s: %v", i.Key, err))
 		}
 		keep[i.Key] = true
 	}
-	w := l.window()
 	if len(c.Problems) > 0 {
-		newest, err := (&Archive{c.to, l}).Newest(ctx)
+		newest, err := (&Archive{bucket: c.To, ledger: l, isUnpublished: true}).Newest(ctx)
 		if err == nil {
 			_, err = newest.Verify(ctx)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w. The copy keeps its moments. Run `ottla backup verify`, so that the brokers "+
-				"store again what later moments need. Copy again once `ottla backup status` shows a newer moment", err)
+			return nil, fmt.Errorf("%w. The copy keeps its moments, and lacks intact objects: %s. If it refuses to "+
+				"replace one, copy to an empty store. Otherwise run `ottla backup verify`, so that the brokers store again "+
+				"what later moments need, and copy again once `ottla backup status` shows a newer moment",
+				err, phrase.Abbreviate(c.Problems))
 		}
 	}
-	if err := prefix.CopyVotes(ctx, c.from, c.to); err != nil { // either store may have been claimed meanwhile
+	c.Problems = append(c.Problems, l.losses()...)
+	if err := prefix.CopyVotes(ctx, c.From, c.To); err != nil { // either store may have been claimed meanwhile
 		return nil, err
 	}
-	// No step has the nonce, and the revision rises with each step. So of two runs the later state wins.
-	l = l.clone()
-	l.nonce, l.head.revision = 0, l.head.revision+int64(l.last)
-	for copyNumber := range checkpointCopies {
-		key := l.head.key(copyNumber)
-		if err := put(ctx, c.to, key, l.encode(key)); err != nil {
-			return nil, err
-		}
-		keep[key] = true
+	latest, _, err := prefix.Latest(ctx, c.To)
+	if err != nil {
+		return nil, err
 	}
+	if latest < l.head.generation { // a restore would refuse the copy
+		return nil, fmt.Errorf("%w: the store of --from lacks generation %d", prefix.ErrLost, l.head.generation)
+	}
+	w := l.window()
 	c.Oldest, c.Newest = w.Oldest.UTC(), w.Newest.UTC()
-	return keep, nil
+	return keep, c.putCheckpoint(ctx, l.clone())
 }
 
-// deleteAllBut deletes the earlier checkpoints first.
+// losses describes what the original has lost without the ledger listing an object for it.
+func (l *ledger) losses() (all []string) {
+	if finding := l.damage[name{stepsPrefix, l.nonce, l.last + 1}.key()]; finding != "" { // see catchUp
+		all = append(all, finding)
+	}
+	for p, refs := range l.objects {
+		if slices.ContainsFunc(refs, func(r reference) bool { return r.ID.Generation == 0 && r.dropped == 0 }) {
+			all = append(all, describe(p)+" has lost tiered records; `ottla cluster health` says what to do")
+		}
+	}
+	return all
+}
+
+// putCheckpoint makes l the target's highest checkpoint, under keys that no earlier run has used.
+func (c *copier) putCheckpoint(ctx context.Context, l *ledger) error {
+	// No step has the nonce, and the revision rises with each step. So of two concurrent runs the later state wins.
+	l.nonce, l.head.revision = 0, l.head.revision+int64(l.last)
+	if l.head.compare(c.highest) <= 0 {
+		l.head = head{c.highest.session, c.highest.revision + l.head.revision}
+	}
+	for copyNumber := range checkpointCopies {
+		key := l.head.key(copyNumber)
+		if err := c.write(ctx, key, l.encode(key)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteAllBut deletes the oldest objects first. It stops where a write-once bucket still retains them, because that
+// may hold millions of younger ones.
 func (c *copier) deleteAllBut(ctx context.Context, keep map[string]bool) error {
-	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(c.present)), func(key string) bool { // heads sort first
+	isExpired := func(key string) bool {
 		_, isHead := parseHead(key)
 		_, isNamed := parseName(key)
 		_, _, _, isRange := object.ParseKey(key)
-		return keep[key] || !(isHead || isNamed || isRange)
-	})
-	return bucket.DeleteInBatches(keys, keysPerDelete, func(some []string) error {
-		if err := c.to.Delete(ctx, some); err != nil {
-			return fmt.Errorf("the copy has the new moments, but its expired objects remain: %w", err)
+		return c.present[key].Key != "" && !keep[key] && (isHead || isNamed || isRange)
+	}
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(c.present)), func(key string) bool { return !isExpired(key) })
+	slices.SortFunc(keys, func(a, b string) int { return c.present[a].Modified.Compare(c.present[b].Modified) })
+	for some := range slices.Chunk(keys, keysPerDelete) {
+		err := c.To.Delete(ctx, some)
+		if errors.Is(err, bucket.ErrUndeletable) {
+			c.Refusal = err.Error()
+			err = c.To.Delete(ctx, some[len(some)-1:]) // a hold on single objects must not keep the younger ones
 		}
-		c.Deleted += len(some)
+		if errors.Is(err, bucket.ErrUndeletable) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+	}
+	c.Deleted = len(keys)
+	if c.Refusal == "" {
 		return nil
+	}
+	return bucket.Each(ctx, c.To, "", func(info bucket.Info) {
+		if isExpired(info.Key) {
+			c.Deleted, c.Undeleted = c.Deleted-1, c.Undeleted+1
+		}
 	})
 }

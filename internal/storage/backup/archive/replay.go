@@ -47,7 +47,7 @@ func (r *replay) complete(ctx context.Context, from map[protocol.TopicIDPartitio
 	}
 	for {
 		failure := r.run(ctx)
-		if r.refused || !isDamage(failure) {
+		if r.refused || !isDamage(failure) || m.archive.isUnpublished {
 			return failure
 		}
 		// The coordinator may have moved the batches to another object meanwhile.
