@@ -130,3 +130,19 @@ func TestTopicRestoreLeavesANameToItsMirror(t *testing.T) {
 		}
 	})
 }
+
+func TestTopicRestoreFindsATopicThatExistedForOneMoment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := prepareTopicRestoreRig(t, 1)
+		r.startVoters()
+		time.Sleep(time.Minute)
+		r.createTopic("t", 1)
+		r.writeValues("t", 0, "only")
+		want := r.content("t")
+		r.moment()
+		r.remove("t")
+		time.Sleep(3 * time.Minute)
+		r.expectNote(topicrestore.Request{Topic: "t", As: "back"}, "the original is in the trash")
+		r.expectContent("back", want)
+	})
+}

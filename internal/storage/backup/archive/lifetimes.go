@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"time"
 
 	"ottla/controller/image"
 	"ottla/controller/record"
@@ -131,35 +132,51 @@ func (a *Archive) LifetimesWithPurged(ctx context.Context) ([]Lifetime, error) {
 }
 
 func (a *Archive) lifetimes(ctx context.Context, purged purges) ([]Lifetime, error) {
+	all, found := []Lifetime{}, map[topicKey]int{}
+	err := a.eachSpan(ctx, purged, func(s span, having []stepInfo) {
+		if _, known := found[s.topicKey]; !known {
+			found[s.topicKey] = len(all)
+			all = append(all, Lifetime{ID: s.id, Name: s.name, First: having[0].time().UTC()})
+		}
+		life := &all[found[s.topicKey]]
+		life.Last, life.Partitions = having[len(having)-1].time().UTC(), s.partitions
+	})
+	return all, err
+}
+
+// LastWith returns the time of the last moment that has a topic of the name, before a moment that has none. It counts
+// purged topics, and returns the zero time if there is no such moment.
+func (a *Archive) LastWith(ctx context.Context, name string, before StepID) (last time.Time, _ error) {
+	err := a.eachSpan(ctx, nil, func(s span, having []stepInfo) {
+		if end := having[len(having)-1]; s.name == name && end.id < before {
+			last = end.time()
+		}
+	})
+	return last, err
+}
+
+// eachSpan visits the spans in order, each with its moments in the window. It leaves out those that have none.
+func (a *Archive) eachSpan(ctx context.Context, purged purges, visit func(span, []stepInfo)) error {
 	moments := a.ledger.moments()
 	before := func(id StepID) int {
 		return sort.Search(len(moments), func(i int) bool { return moments[i].id >= id })
 	}
 	older, err := topicIndex{}.extend(ctx, a.bucket, moments[:before(a.ledger.topics.from)])
 	if err != nil {
-		return nil, err
+		return err
 	}
 	newer, err := a.ledger.topics.extend(ctx, a.bucket, moments)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	all, found := []Lifetime{}, map[topicKey]int{}
 	for _, x := range []topicIndex{older, newer} {
 		for _, s := range x.spans {
-			from, to := before(max(s.first, purged[s.id]+1)), before(cmp.Or(s.last, x.to)+1)
-			if from >= to {
-				continue
+			if from, to := before(max(s.first, purged[s.id]+1)), before(cmp.Or(s.last, x.to)+1); from < to {
+				visit(s, moments[from:to])
 			}
-			having := moments[from:to]
-			if _, known := found[s.topicKey]; !known {
-				found[s.topicKey] = len(all)
-				all = append(all, Lifetime{ID: s.id, Name: s.name, First: having[0].time().UTC()})
-			}
-			life := &all[found[s.topicKey]]
-			life.Last, life.Partitions = having[len(having)-1].time().UTC(), s.partitions
 		}
 	}
-	return all, nil
+	return nil
 }
 
 // List returns the lifetimes of the topics whose names are wanted, and the lines of history.
