@@ -16,8 +16,30 @@ import (
 	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/group/share"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
+
+// ReplayOffsets applies the offsets in a batch of Topic to a store: those that are wanted, or all if wanted is nil.
+func ReplayOffsets(s *offsets.Store, h *batch.Header, whole []byte, wanted func(runtime.Record) bool) error {
+	if h.Attributes.Control() {
+		marker, ok, err := batch.ParseMarker(whole, batch.MaxDecompressed)
+		if ok {
+			s.ApplyEnd(h.ProducerID, marker.Type == batch.MarkerCommit)
+		}
+		return err
+	}
+	return runtime.EachRecord(whole, func(at protocol.Offset, r runtime.Record) (err error) {
+		switch isOffset := len(r.Key) >= 2 && r.Key[0] == 0 && r.Key[1] < groupKey; {
+		case !isOffset || (wanted != nil && !wanted(r)):
+		case h.Attributes.Transactional():
+			_, err = s.ApplyPending(at, h.ProducerID, r.Key, r.Value)
+		default:
+			_, err = s.Apply(at, r.Key, r.Value)
+		}
+		return err
+	})
+}
 
 // positionRestorer is an optional part of Topics.
 type positionRestorer interface {

@@ -1,28 +1,41 @@
 package offsets
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"ottla/group/runtime"
 	"ottla/protocol"
 )
 
-// CommitsIn returns the committed offsets of all groups in a topic, by group and partition. name is the name that an
-// offset without a topic id must have in its key to count.
-func (s *Store) CommitsIn(id protocol.TopicID, name string) map[string]map[int32]Commit {
-	all := map[string]map[int32]Commit{}
+// Stored is a committed offset with the key of its record.
+type Stored struct {
+	Group string
+	Key   protocol.TopicPartition
+	Commit
+}
+
+// Stored returns the committed offsets of all groups, also those of topics in the trash, in the order of the log.
+func (s *Store) Stored() (all []Stored) {
 	for group, of := range s.groups.All() {
 		for key, c := range of.All() {
-			if c.TopicID != id && (!c.TopicID.IsZero() || key.Topic != name) {
-				continue
-			}
-			if all[group] == nil {
-				all[group] = map[int32]Commit{}
-			}
-			all[group][key.Partition] = c
+			all = append(all, Stored{group, key, c})
 		}
 	}
+	slices.SortFunc(all, func(a, b Stored) int { return cmp.Compare(a.At, b.At) })
 	return all
+}
+
+// MoveTo returns the record that gives the commit another offset and no leader epoch. protocol.NoOffset removes it.
+func (c Stored) MoveTo(offset protocol.Offset) runtime.Record {
+	e := newEncoder(c.Group, 1)
+	if offset == protocol.NoOffset {
+		return runtime.Record{Key: e.key(c.Key)}
+	}
+	c.Offset, c.LeaderEpoch, c.needsID = offset, protocol.NoLeaderEpoch, !c.TopicID.IsZero()
+	e.commit(c.Key, c.Commit)
+	return e.records[0]
 }
 
 // Restore returns the records that give a group its offsets in a topic from the backup, and the memory that they add.

@@ -8,14 +8,25 @@
 package runtime
 
 import (
+	"cmp"
 	"time"
 
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
 // Record is one record of the internal topic. A nil Value is a tombstone. The bytes that Apply gets are lent: what a machine keeps, it copies. Those that a decision returns
 // are the runtime's until the operation is answered.
 type Record struct{ Key, Value []byte }
+
+// EachRecord passes the records of a whole batch to apply, until that fails.
+func EachRecord(whole []byte, apply func(protocol.Offset, Record) error) (err error) {
+	malformed := batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
+		err = apply(r.Offset, Record{Key: r.Key, Value: r.Value})
+		return err == nil
+	})
+	return cmp.Or(malformed, err)
+}
 
 // Effects is what a decision wants done. Its records are applied before the next decision is taken, at the offsets that they will have, and appended, all or none and in the
 // order of decisions; decisions that come together share a batch. If the append fails their changes are undone.

@@ -59,7 +59,7 @@ func FuzzRecords(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		r := NewReplay()
-		if r.Apply(0, key, value) != nil {
+		if r.Apply(0, runtime.Record{Key: key, Value: value}) != nil {
 			return
 		}
 		entries, _ := r.Entries() // an incomplete entry is an error

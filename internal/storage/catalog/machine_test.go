@@ -111,7 +111,7 @@ func TestAnEntryWithMissingRecordsIsAnError(t *testing.T) {
 func (s *shard) replay() *Replay {
 	r := NewReplay()
 	for _, l := range s.log {
-		must(s.t, r.Apply(l.at, l.Key, l.Value))
+		must(s.t, r.Apply(l.at, l.Record))
 	}
 	return r
 }
@@ -148,10 +148,10 @@ func TestARestoreEndsAnUnfinishedInitialUpload(t *testing.T) {
 		uploaded := s.upload(2)
 		old, restored := NewReplay(), NewReplay()
 		for _, r := range s.log {
-			must(t, old.Apply(r.at, r.Key, r.Value))
+			must(t, old.Apply(r.at, r.Record))
 		}
 		for i, r := range old.Records() {
-			must(t, restored.Apply(protocol.Offset(i), r.Key, r.Value))
+			must(t, restored.Apply(protocol.Offset(i), r))
 		}
 		entries, err := restored.Entries()
 		if e := entries[orders]; err != nil || e.End < e.InitialEnd || len(e.Ranges) != len(uploaded) {

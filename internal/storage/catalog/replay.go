@@ -10,7 +10,6 @@ import (
 	"ottla/group/runtime"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
-	"ottla/log/batch"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -22,21 +21,15 @@ type Replay struct{ m *Machine }
 func NewReplay() *Replay { return &Replay{NewMachine(timeline.New())} }
 
 // Apply takes the next record. A nil value is a tombstone. It must not follow Entries or Records.
-func (r *Replay) Apply(at protocol.Offset, key, value []byte) error {
-	if err := r.m.Apply(at, runtime.Record{Key: key, Value: value}); err != nil {
+func (r *Replay) Apply(at protocol.Offset, record runtime.Record) error {
+	if err := r.m.Apply(at, record); err != nil {
 		return fmt.Errorf("record %d of %s: %w", at, Topic, err)
 	}
 	return nil
 }
 
 // ApplyBatch is Apply for each record of a batch.
-func (r *Replay) ApplyBatch(b []byte) (err error) {
-	malformed := batch.Visit(b, batch.MaxDecompressed, func(k *batch.Record) bool {
-		err = r.Apply(k.Offset, k.Key, k.Value)
-		return err == nil
-	})
-	return cmp.Or(malformed, err)
-}
+func (r *Replay) ApplyBatch(b []byte) error { return runtime.EachRecord(b, r.Apply) }
 
 func (r *Replay) finish() {
 	if r.m.replayed != nil {

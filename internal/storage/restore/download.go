@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"ottla/controller/image"
+	"ottla/group"
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/journal"
@@ -57,18 +58,22 @@ func (p *plan) download(ctx context.Context, entries map[protocol.TopicIDPartiti
 		return nil, err
 	}
 	p.objectToTails(all)
+	return tails, p.finishTails(all)
+}
+
+// finishTails aborts and counts the open transactions, and hands the logs to the target, which may append to them.
+func (p *plan) finishTails(all []*tail) error {
 	for _, t := range all {
-		if p.offsets[t.id] == nil {
-			p.report.AbortedPartitions += len(t.undecided())
-		} else {
+		if t.name.Topic == group.Topic {
 			p.report.Aborted += len(t.undecided())
-			clear(p.offsets[t.id].open) // finish aborts them
+		} else {
+			p.report.AbortedPartitions += len(t.undecided())
 		}
 		if t.log != nil {
 			p.target.logs[t.id] = t.log
 		}
 	}
-	return tails, inParallel(all, (*tail).finish)
+	return inParallel(all, (*tail).finish)
 }
 
 // newMomentTail returns nil if the moment has no offset beyond the entry.

@@ -139,23 +139,3 @@ func (p *plan) createDrillStore(ctx context.Context, clusterID string) error {
 	}
 	return nil
 }
-
-// runDrill is Run after the first reading. It writes only to the data directory.
-func runDrill(ctx context.Context, o Options, generation prefix.Generation) (_ *Report, err error) {
-	t, err := openTarget(o, protocol.NewID().String())
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = t.finish(err) }()
-	p, err := readPlan(ctx, o, generation, t)
-	if err != nil {
-		return nil, err
-	}
-	if err := refuse(o, p.report); err != nil {
-		return nil, err
-	}
-	if err := p.createDrillStore(ctx, t.clusterID); err != nil {
-		return nil, err
-	}
-	return p.report, t.commit(p)
-}

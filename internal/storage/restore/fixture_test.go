@@ -12,6 +12,8 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
+	"ottla/group"
+	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/group/share/state"
 	"ottla/internal/storage/bucket/buckettest"
@@ -38,7 +40,7 @@ const (
 var (
 	quiet    = slog.New(slog.DiscardHandler)
 	topicIDs = map[string]protocol.TopicID{
-		offsetsTopic: {1}, state.Topic: {2}, catalog.Topic: {3}, "tiered": {4}, "local": {5},
+		group.Topic: {1}, state.Topic: {2}, catalog.Topic: {3}, "tiered": {4}, "local": {5},
 	}
 )
 
@@ -144,17 +146,17 @@ func (c *lostCluster) write(topic string, producer protocol.ProducerID, r runtim
 	c.logs[topicIDs[topic]].append(b)
 }
 
-func (c *lostCluster) commit(producer protocol.ProducerID, group, topic string, offset int64) {
-	key := kmsg.OffsetCommitKey{Version: 1, Group: group, Topic: topic}
+func (c *lostCluster) commit(producer protocol.ProducerID, id, topic string, offset int64) {
+	key := kmsg.OffsetCommitKey{Version: 1, Group: id, Topic: topic}
 	value := kmsg.OffsetCommitValue{Version: 3, Offset: offset, LeaderEpoch: 7}
-	c.write(offsetsTopic, producer, runtime.Record{Key: key.AppendTo(nil), Value: value.AppendTo(nil)})
+	c.write(group.Topic, producer, runtime.Record{Key: key.AppendTo(nil), Value: value.AppendTo(nil)})
 }
 
 func (c *lostCluster) endTransaction(producer protocol.ProducerID, how batch.MarkerType) {
-	b := c.builder(offsetsTopic, producer)
+	b := c.builder(group.Topic, producer)
 	b.Control = true
 	b.AddMarker(0, batch.Marker{Type: how, CoordinatorEpoch: 9})
-	c.logs[topicIDs[offsetsTopic]].append(b)
+	c.logs[topicIDs[group.Topic]].append(b)
 }
 
 // sharePosition writes Kafka's share snapshot without state batches.
@@ -199,14 +201,14 @@ func (l *memoryLog) Read(from protocol.Offset, _ []byte) ([]byte, error) { retur
 type directory struct {
 	img     *image.Image
 	ends    map[string]protocol.Offset
-	commits *commits
+	commits *offsets.Store
 	shares  *state.Replay
 	catalog *catalog.Replay
 }
 
 func readDirectory(t *testing.T, disk vfs.FS) *directory {
 	t.Helper()
-	d := &directory{img: image.Empty(), ends: map[string]protocol.Offset{}, commits: newCommits(),
+	d := &directory{img: image.Empty(), ends: map[string]protocol.Offset{}, commits: offsets.New(timeline.New()),
 		shares: state.NewReplay(), catalog: catalog.NewReplay()}
 	store, err := log.OpenStore(log.StoreOptions{FS: disk, Dirs: []string{dataDir}, Logger: quiet})
 	check(t, err)
@@ -240,13 +242,11 @@ func readDirectory(t *testing.T, disk vfs.FS) *directory {
 }
 
 func (d *directory) apply(topic string, h *batch.Header, b []byte) error {
-	if topic == offsetsTopic {
-		return d.commits.apply(h, b)
+	switch topic {
+	case group.Topic:
+		return group.ReplayOffsets(d.commits, h, b, nil)
+	case catalog.Topic:
+		return d.catalog.ApplyBatch(b)
 	}
-	return eachRecord(b, func(r *batch.Record) error {
-		if topic == catalog.Topic {
-			return d.catalog.Apply(r.Offset, r.Key, r.Value)
-		}
-		return d.shares.Apply(r.Offset, runtime.Record{Key: r.Key, Value: r.Value})
-	})
+	return runtime.EachRecord(b, d.shares.Apply)
 }

@@ -5,7 +5,7 @@ package restore
 import (
 	"context"
 	"fmt"
-	"maps"
+	"slices"
 	"strings"
 
 	"ottla/internal/storage/backup/archive"
@@ -23,24 +23,42 @@ func (p *plan) checkObjects(ctx context.Context) error {
 	if p.inspection == journalOnly {
 		return nil
 	}
-	absent := map[string]int64{} // the sizes of the needed objects that the listing does not show
-	for id, part := range p.partitions {
-		needed := map[string]int64{}
-		for _, r := range neededRanges(p.entries[id], part) {
-			needed[object.Key(id, r.ID, r.Base)] = r.Size()
-		}
+	var named []string // the first missing object of each partition
+	var objects, offsets int64
+	for n := range p.report.Partitions {
+		part := &p.report.Partitions[n]
+		id := protocol.TopicIDPartition{ID: p.image.Topic(part.Topic).ID, Partition: part.Partition}
+		sizes := map[string]int64{}
 		for _, info := range p.objects[id] {
-			if needed[info.Key] == info.Size {
-				delete(needed, info.Key)
-			}
+			sizes[info.Key] = info.Size
 		}
-		if len(needed) > 0 && !p.warnIfTrashed(id.ID) {
-			maps.Copy(absent, needed)
+		isListed := func(r object.Range) bool { return sizes[object.Key(id, r.ID, r.Base)] == r.Size() }
+		absent := slices.DeleteFunc(slices.Clone(neededRanges(p.entries[id], *part)), isListed)
+		if len(absent) == 0 || p.warnIfTrashed(id.ID) {
+			continue
+		}
+		for _, r := range absent {
+			part.MissingOffsets += int64(r.Next - max(r.Base, part.Start))
+		}
+		objects, offsets = objects+int64(len(absent)), offsets+part.MissingOffsets
+		first := absent[0]
+		named = append(named, fmt.Sprintf("%s-%d at offset %d (%s)", part.Topic, part.Partition,
+			max(first.Base, part.Start), object.Key(id, first.ID, first.Base)))
+		if p.backup != nil {
+			p.backup.lost[id] = append(p.backup.lost[id], absent...)
 		}
 	}
-	if len(absent) > 0 {
-		p.objectToAbsent(ctx, absent)
+	if objects == 0 {
+		return nil
 	}
+	p.incomplete = true // a newer catalog may have listed their replacements
+	err := fmt.Errorf("range objects are missing or have the wrong size (objects: %d, offsets: %d, partitions: %d), "+
+		"so consumers stop at them until they are put back, or deleted with `ottla topic trim`: %s",
+		objects, offsets, len(named), strings.Join(named[:min(len(named), maxNamedPartitions)], ", "))
+	if p.backup != nil {
+		err = p.backup.explain(ctx, fmt.Errorf("%w: %w", archive.ErrDamaged, err))
+	}
+	p.object(damageFlag, "%v", err)
 	return nil
 }
 
@@ -54,36 +72,4 @@ func neededRanges(e catalog.Entry, part Partition) []object.Range {
 		ranges = ranges[1:]
 	}
 	return ranges
-}
-
-func (p *plan) objectToAbsent(ctx context.Context, absent map[string]int64) {
-	var named []string
-	var offsets, partitions int64
-	for n := range p.report.Partitions {
-		part := &p.report.Partitions[n]
-		id := protocol.TopicIDPartition{ID: p.image.Topic(part.Topic).ID, Partition: part.Partition}
-		for _, r := range neededRanges(p.entries[id], *part) {
-			key, from := object.Key(id, r.ID, r.Base), max(r.Base, part.Start)
-			if _, missing := absent[key]; !missing {
-				continue
-			}
-			if part.MissingOffsets == 0 {
-				partitions++
-				named = append(named, fmt.Sprintf("%s-%d at offset %d (%s)", part.Topic, part.Partition, from, key))
-			}
-			part.MissingOffsets += int64(r.Next - from)
-			if p.backup != nil {
-				p.backup.lost[id] = append(p.backup.lost[id], r)
-			}
-		}
-		offsets += part.MissingOffsets
-	}
-	p.incomplete = true // a newer catalog may have listed their replacements
-	err := fmt.Errorf("range objects are missing or have the wrong size (objects: %d, offsets: %d, partitions: %d), "+
-		"so consumers stop at them until they are put back, or deleted with `ottla topic trim`: %s",
-		len(absent), offsets, partitions, strings.Join(named[:min(len(named), maxNamedPartitions)], ", "))
-	if p.backup != nil {
-		err = p.backup.explain(ctx, fmt.Errorf("%w: %w", archive.ErrDamaged, err))
-	}
-	p.object(damageFlag, "%v", err)
 }

@@ -11,6 +11,8 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/group"
+	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/group/share/state"
 	"ottla/group/txn"
@@ -20,6 +22,7 @@ import (
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
 	"ottla/log/batch"
+	"ottla/log/timeline"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -36,7 +39,7 @@ type plan struct {
 
 	lastBrokers []config.Values // their settings according to the journal
 
-	offsets  map[protocol.TopicIDPartition]*commits
+	offsets  map[protocol.TopicIDPartition]*offsets.Store
 	shares   map[protocol.TopicIDPartition]*state.Replay
 	catalogs map[protocol.TopicIDPartition]*catalog.Replay
 
@@ -62,7 +65,7 @@ func readPlan(ctx context.Context, o Options, generation prefix.Generation, t *t
 func newPlan(o Options, generation prefix.Generation, t *target) *plan {
 	return &plan{
 		o: o, target: t, now: time.Now(), groups: map[string]bool{},
-		offsets:    map[protocol.TopicIDPartition]*commits{},
+		offsets:    map[protocol.TopicIDPartition]*offsets.Store{},
 		shares:     map[protocol.TopicIDPartition]*state.Replay{},
 		catalogs:   map[protocol.TopicIDPartition]*catalog.Replay{},
 		partitions: map[protocol.TopicIDPartition]Partition{},
@@ -170,7 +173,7 @@ func (p *plan) unseal(context.Context) (err error) {
 }
 
 // replay reads the internal partitions. The catalog is written later, as a snapshot; the others are
-// copied as they are.
+// copied as they are, and their open transactions are aborted.
 func (p *plan) replay(ctx context.Context) error {
 	names := map[protocol.TopicIDPartition]string{}
 	for t := range p.image.Topics() {
@@ -190,16 +193,26 @@ func (p *plan) replay(ctx context.Context) error {
 				"journaled them", uncopied, len(t.Partitions), t.Name)
 		}
 	}
-	return p.view.Replay(ctx, names, func(id protocol.TopicIDPartition, h *batch.Header, b []byte) (err error) {
-		err = p.observe(id, h, b)
-		if err == nil && p.target != nil && p.catalogs[id] == nil {
-			err = p.target.copyBatch(p.image, id, h, b)
+	tails := map[protocol.TopicIDPartition]*tail{}
+	err := p.view.Replay(ctx, names, func(id protocol.TopicIDPartition, h *batch.Header, b []byte) (err error) {
+		if p.catalogs[id] != nil {
+			err = p.catalogs[id].ApplyBatch(b)
+		} else {
+			if tails[id] == nil {
+				name := protocol.TopicPartition{Topic: p.image.TopicByID(id.ID).Name, Partition: id.Partition}
+				tails[id] = &tail{plan: p, id: id, name: name, start: h.BaseOffset, end: h.BaseOffset}
+			}
+			err = tails[id].extend(ctx, b, nil)
 		}
 		if err != nil {
-			return fmt.Errorf("%s, offset %d: %w", names[id], h.BaseOffset, err)
+			return fmt.Errorf("rebuild %s: %w", names[id], err)
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return p.finishTails(slices.Collect(maps.Values(tails)))
 }
 
 // follow prepares observe for an internal partition.
@@ -208,8 +221,8 @@ func (p *plan) follow(topic string, id protocol.TopicIDPartition) {
 	case topic == catalog.Topic:
 		p.catalogs[id] = catalog.NewReplay()
 	case p.inspection != noInspection: // one broker has no memory for the groups of all
-	case topic == offsetsTopic:
-		p.offsets[id] = newCommits()
+	case topic == group.Topic:
+		p.offsets[id] = offsets.New(timeline.New())
 	case topic == state.Topic:
 		p.shares[id] = state.NewReplay()
 	}
@@ -219,23 +232,11 @@ func (p *plan) follow(topic string, id protocol.TopicIDPartition) {
 func (p *plan) observe(id protocol.TopicIDPartition, h *batch.Header, b []byte) error {
 	switch {
 	case p.offsets[id] != nil:
-		return p.offsets[id].apply(h, b)
+		return group.ReplayOffsets(p.offsets[id], h, b, nil)
 	case p.shares[id] != nil:
-		return eachRecord(b, func(r *batch.Record) error {
-			return p.shares[id].Apply(r.Offset, runtime.Record{Key: r.Key, Value: r.Value})
-		})
-	case p.catalogs[id] != nil:
-		return p.catalogs[id].ApplyBatch(b)
+		return runtime.EachRecord(b, p.shares[id].Apply)
 	}
 	return nil
-}
-
-func eachRecord(b []byte, visit func(*batch.Record) error) (err error) {
-	malformed := batch.Visit(b, batch.MaxDecompressed, func(r *batch.Record) bool {
-		err = visit(r)
-		return err == nil
-	})
-	return cmp.Or(malformed, err)
 }
 
 // inOrder returns the partitions of one internal topic in ascending order.

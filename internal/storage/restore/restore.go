@@ -157,39 +157,11 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		o.Source = Backup
 	}
 	p, err := readPlan(ctx, o, latest+1, nil)
-	switch {
-	case err != nil:
+	if err == nil && !o.Drill {
+		err = p.checkTakeover(ctx, latest, owner)
+	}
+	if err != nil {
 		return nil, err
-	case o.Drill && o.DryRun:
-		return p.report, nil
-	case o.Drill:
-		if err := refuse(o, p.report); err != nil {
-			return nil, err
-		}
-		return runDrill(ctx, o, latest+1)
-	}
-	if err := checkStoreLocation(o); err != nil && o.DryRun {
-		p.warn("%v", err)
-	} else if err != nil {
-		return nil, err
-	}
-	if !o.DryRun {
-		if err := refuse(o, p.report); err != nil { // without the wait
-			return nil, err
-		}
-	}
-	if o.DryRun || !o.Force || p.wouldLoseHandover() {
-		broker, alive, err := journal.Watch(ctx, o.Bucket, latest, o.Waiting)
-		if err != nil {
-			return nil, err
-		}
-		if alive && o.Force && p.wouldLoseHandover() {
-			return nil, errHandover
-		}
-		if alive {
-			p.object(forceFlag, "cluster %s is still running: its node %d has just written to the store. Stop it; "+
-				"a restore would take the store away from it", cmp.Or(owner, p.image.ClusterID()), broker)
-		}
 	}
 	if o.DryRun {
 		return p.report, nil
@@ -201,6 +173,30 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		o.Source = Backup // the wait for a handover must not make the moment look too old
 	}
 	return write(ctx, o, latest, p.last().Generation)
+}
+
+// checkTakeover looks for reasons to leave the store with the owner of its latest generation.
+func (p *plan) checkTakeover(ctx context.Context, latest prefix.Generation, owner string) error {
+	o := p.o
+	if err := checkStoreLocation(o); err != nil && o.DryRun {
+		p.warn("%v", err)
+	} else if err != nil {
+		return err
+	}
+	isForced := o.Force && !p.wouldLoseHandover()
+	if err := refuse(o, p.report); !o.DryRun && (err != nil || isForced) { // without the wait
+		return err
+	}
+	broker, alive, err := journal.Watch(ctx, o.Bucket, latest, o.Waiting)
+	if err != nil || !alive {
+		return err
+	}
+	if o.Force && !isForced {
+		return errHandover
+	}
+	p.object(forceFlag, "cluster %s is still running: its node %d has just written to the store. Stop it; "+
+		"a restore would take the store away from it", cmp.Or(owner, p.image.ClusterID()), broker)
+	return nil
 }
 
 func refuse(o Options, r *Report) error {
@@ -245,7 +241,7 @@ var errOvertaken = errors.New("another restore or recovery has claimed the store
 
 // write claims the store, and only then reads the journal from which it builds the directory. The old
 // cluster confirms its ownership before it deletes an object, so it deletes none that this journal lists.
-// journaled is the last generation that has written a journal.
+// journaled is the last generation that has written a journal. A drill writes only to the directory.
 func write(ctx context.Context, o Options, latest, journaled prefix.Generation) (_ *Report, err error) {
 	clusterID := protocol.NewID().String()
 	t, err := openTarget(o, clusterID)
@@ -253,7 +249,10 @@ func write(ctx context.Context, o Options, latest, journaled prefix.Generation) 
 		return nil, err
 	}
 	defer func() { err = t.finish(err) }()
-	generation, err := prefix.Claim(ctx, o.Bucket, latest, clusterID)
+	generation := latest + 1
+	if !o.Drill {
+		generation, err = prefix.Claim(ctx, o.Bucket, latest, clusterID)
+	}
 	if errors.Is(err, prefix.ErrForeign) {
 		return nil, errOvertaken
 	}
@@ -261,7 +260,7 @@ func write(ctx context.Context, o Options, latest, journaled prefix.Generation) 
 		return nil, err
 	}
 	var unconfirmed []protocol.ID
-	if mayRun := o.Force || journaled < latest; mayRun && !sabotage.On(sabotage.RestoreSkipsHandover) {
+	if mayRun := o.Force || journaled < latest; mayRun && !o.Drill && !sabotage.On(sabotage.RestoreSkipsHandover) {
 		if unconfirmed, err = journal.AwaitHandover(ctx, o.Bucket, journaled, o.fencing); err != nil {
 			return nil, err
 		}
@@ -273,6 +272,12 @@ func write(ctx context.Context, o Options, latest, journaled prefix.Generation) 
 	p.warnOfUnconfirmed(unconfirmed)
 	if err := refuse(o, p.report); err != nil {
 		return nil, err
+	}
+	if o.Drill {
+		if err := p.createDrillStore(ctx, clusterID); err != nil {
+			return nil, err
+		}
+		return p.report, t.commit(p)
 	}
 	if p.incomplete || (p.backup != nil && p.backup.sparesObjects) {
 		if err := prefix.Spare(ctx, o.Bucket, generation); err != nil {

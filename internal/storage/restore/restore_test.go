@@ -12,10 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/group"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/bucket/buckettest"
 	"ottla/internal/storage/catalog"
@@ -89,14 +88,12 @@ func TestPositionsFitTheRestoredPartitions(t *testing.T) {
 		}
 
 		d, offsets := readDirectory(t, disk.CrashClone(rand.New(rand.NewPCG(1, 1)), 0)), map[string]int64{}
-		for key, stored := range d.commits.committed {
-			var v kmsg.OffsetCommitValue
-			check(t, v.ReadFrom(stored.value))
-			offsets[key.group+" "+key.topic] = v.Offset
+		for _, c := range d.commits.Stored() {
+			offsets[c.Group+" "+c.Key.Topic] = int64(c.Offset)
 		}
 		want := map[string]int64{"behind tiered": 40, "ahead tiered": 100, "behind local": 70, "committed tiered": 100}
-		if !maps.Equal(offsets, want) || len(d.commits.open) > 0 {
-			t.Errorf("commits %v, %d open transactions", offsets, len(d.commits.open))
+		if !maps.Equal(offsets, want) || d.commits.Waits("behind") {
+			t.Errorf("commits %v, open transaction: %v", offsets, d.commits.Waits("behind"))
 		}
 		for n, want := range []protocol.Offset{100, 30} {
 			if _, at, _ := d.shares.Rewind(d.shares.Keys()[n], 0, time.Time{}); at != want {
@@ -294,7 +291,7 @@ func TestAPowerCutAtAnySyncLeavesADirectoryThatCanBeRestoredAgain(t *testing.T) 
 				restore(t, c.options(disk))
 			}
 			if d := readDirectory(t, disk); d.img.TopicCount() != len(topicIDs) || d.ends["local"] != 70 ||
-				d.ends[offsetsTopic] != 2 {
+				d.ends[group.Topic] != 2 {
 				t.Fatalf("sync %d: log ends %v", n, d.ends)
 			}
 		}

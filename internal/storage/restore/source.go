@@ -153,15 +153,7 @@ func openBackup(ctx context.Context, o Options, view *journal.View, last *journa
 	}
 	b.window = b.archive.Window()
 	b.wanted = cmp.Or(o.At, b.window.Newest)
-	if o.At.IsZero() {
-		b.moment, err = b.archive.Newest(ctx)
-	} else {
-		b.moment, err = b.archive.At(ctx, o.At)
-	}
-	if err == nil {
-		b.metadata, err = b.moment.Metadata(ctx)
-	}
-	if err != nil {
+	if b.moment, b.metadata, err = b.archive.Read(ctx, o.At); err != nil {
 		return nil, b.explain(ctx, err)
 	}
 	if b.lines, err = b.archive.Lines(ctx); err != nil {
@@ -183,11 +175,7 @@ func openBackup(ctx context.Context, o Options, view *journal.View, last *journa
 // takeNewestAsLast is for a store without a journal, such as a copy of the backup. The newest moment then says what
 // was revoked or tightened later. It returns the settings of that moment's brokers.
 func (b *backup) takeNewestAsLast(ctx context.Context) ([]config.Values, error) {
-	newest, err := b.archive.Newest(ctx)
-	var last *journal.Metadata
-	if err == nil {
-		last, err = newest.Metadata(ctx)
-	}
+	newest, last, err := b.archive.Read(ctx, time.Time{})
 	if errors.Is(err, archive.ErrDamaged) { // that must not cost the intact moments too
 		b.behind = "the store has no journal and its newest moment is damaged, so access that was revoked later is not known"
 		return nil, nil

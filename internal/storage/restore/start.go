@@ -49,12 +49,7 @@ func (r requirements) write(disk vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	f, err := disk.Create(path.Join(dir, requirementsName))
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(append(text, '\n'), 0)
-	return errors.Join(err, f.Sync(), f.Close(), disk.SyncDir(dir))
+	return errors.Join(vfs.WriteFile(disk, path.Join(dir, requirementsName), append(text, '\n')), disk.SyncDir(dir))
 }
 
 // CheckStart refuses to start a node on a directory that a restore has not finished. On a restored one, it

@@ -218,20 +218,6 @@ func (t *target) startAt(img *image.Image, id protocol.TopicIDPartition, offset 
 	return l.ResetTo(offset)
 }
 
-// copyBatch appends a batch with its own offsets and leader epoch.
-func (t *target) copyBatch(img *image.Image, id protocol.TopicIDPartition, h *batch.Header, b []byte) error {
-	if t.logs[id] == nil && h.BaseOffset > 0 {
-		if err := t.startAt(img, id, h.BaseOffset); err != nil {
-			return err
-		}
-	}
-	l, err := t.log(img, id)
-	if err != nil {
-		return err
-	}
-	return l.Append(b, log.AppendOptions{Origin: log.Replica}, new(log.AppendInfo))
-}
-
 func (t *target) appendRecords(img *image.Image, id protocol.TopicIDPartition, epoch protocol.LeaderEpoch,
 	records []runtime.Record, now time.Time,
 ) error {
@@ -250,16 +236,6 @@ func (t *target) appendRecords(img *image.Image, id protocol.TopicIDPartition, e
 		builder.Reset()
 	}
 	return nil
-}
-
-func (t *target) endTransaction(img *image.Image, id protocol.TopicIDPartition, epoch protocol.LeaderEpoch,
-	end log.TransactionEnd,
-) error {
-	l, err := t.log(img, id)
-	if err != nil {
-		return err
-	}
-	return l.EndTransaction(end, epoch, new(log.AppendInfo))
 }
 
 // commit writes the metadata, makes everything durable, and then lets a node start.

@@ -3,9 +3,8 @@ package restore
 import (
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/controller/record"
+	"ottla/group/offsets"
 	"ottla/internal/meta/trash"
 	"ottla/internal/storage/journal"
 	"ottla/log/vfs"
@@ -25,10 +24,11 @@ func TestAnOffsetWithoutATopicIDDoesNotPassFromTheTrashToANewTopic(t *testing.T)
 		p.image, p.metadata = c.img, &journal.Metadata{Image: c.img}
 		p.deleteTopic(old)
 		p.partitions[protocol.TopicIDPartition{ID: next}] = Partition{Topic: "tiered", End: 100}
-		value := kmsg.OffsetCommitValue{Version: 3, Offset: 50}
-		r, changed, err := p.fitCommit(commitKey{"group", "tiered", 0}, commit{value: value.AppendTo(nil)})
-		if err != nil || !changed || r.Value != nil {
-			t.Errorf("got %+v, %t, %v, want a tombstone", r, changed, err)
+		stored := offsets.Stored{
+			Group: "group", Key: protocol.TopicPartition{Topic: "tiered"}, Commit: offsets.Commit{Offset: 50},
+		}
+		if to, changed := p.fitCommit(stored); !changed || stored.MoveTo(to).Value != nil {
+			t.Errorf("got %d, %t, want a tombstone", to, changed)
 		}
 	})
 }

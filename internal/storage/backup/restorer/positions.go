@@ -123,11 +123,21 @@ type groupRestore struct {
 func (j *job) groupRestores(
 	past *pastPositions, name string, partitions []topicrestore.Partition,
 ) (all []groupRestore) {
+	groups := map[string]map[int32]offsets.Commit{}
 	for _, store := range past.offsets {
-		for id, commits := range store.CommitsIn(past.topic, name) {
-			run := func(ctx context.Context) error { return j.restoreOffsets(ctx, id, commits, partitions) }
-			all = append(all, groupRestore{id, run})
+		for _, c := range store.Stored() {
+			if c.TopicID != past.topic && (!c.TopicID.IsZero() || c.Key.Topic != name) {
+				continue
+			}
+			if groups[c.Group] == nil {
+				groups[c.Group] = map[int32]offsets.Commit{}
+			}
+			groups[c.Group][c.Key.Partition] = c.Commit
 		}
+	}
+	for id, commits := range groups {
+		run := func(ctx context.Context) error { return j.restoreOffsets(ctx, id, commits, partitions) }
+		all = append(all, groupRestore{id, run})
 	}
 	shares := map[string]map[state.Key]*state.Replay{}
 	for _, replay := range past.shares {

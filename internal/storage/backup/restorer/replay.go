@@ -47,17 +47,6 @@ func (m *moment) replay(
 	})
 }
 
-func eachRecord(whole []byte, apply func(protocol.Offset, runtime.Record) error) (failure error) {
-	err := batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
-		failure = apply(r.Offset, runtime.Record{Key: r.Key, Value: r.Value})
-		return failure == nil
-	})
-	if err != nil {
-		return err
-	}
-	return failure
-}
-
 // pastPositions has the positions in one topic, and keeps nothing of other topics. The maps are by the partition of the
 // coordinator's topic.
 type pastPositions struct {
@@ -88,7 +77,7 @@ func readPositions(
 		if p.shares[tp.Partition] == nil {
 			p.shares[tp.Partition] = state.NewReplay()
 		}
-		return eachRecord(whole, func(at protocol.Offset, r runtime.Record) error {
+		return runtime.EachRecord(whole, func(at protocol.Offset, r runtime.Record) error {
 			return p.shares[tp.Partition].ApplyIf(topic, at, r)
 		})
 	})
@@ -98,32 +87,14 @@ func (p *pastPositions) addOffsets(shard int32, h *batch.Header, whole []byte) e
 	if p.offsets[shard] == nil {
 		p.offsets[shard] = offsets.New(timeline.New())
 	}
-	store := p.offsets[shard]
-	if h.Attributes.Control() {
-		marker, ok, err := batch.ParseMarker(whole, batch.MaxDecompressed)
-		if ok {
-			store.ApplyEnd(h.ProducerID, marker.Type == batch.MarkerCommit)
-		}
-		return err
-	}
-	return eachRecord(whole, func(at protocol.Offset, r runtime.Record) (err error) {
-		if isOffset := len(r.Key) >= 2 && r.Key[0] == 0 && r.Key[1] <= 1; !isOffset {
-			return nil
-		}
+	return group.ReplayOffsets(p.offsets[shard], h, whole, func(r runtime.Record) bool {
 		var key kmsg.OffsetCommitKey
-		if err := key.ReadFrom(r.Key); err != nil {
-			return err
+		if key.ReadFrom(r.Key) != nil {
+			return true // the store reports it
 		}
 		if bytes.Contains(r.Value, p.topic[:]) { // the topic has had this name before a restore from the trash
 			p.names[key.Topic] = true
 		}
-		switch {
-		case !p.names[key.Topic]:
-		case h.Attributes.Transactional():
-			_, err = store.ApplyPending(at, h.ProducerID, r.Key, r.Value)
-		default:
-			_, err = store.Apply(at, r.Key, r.Value)
-		}
-		return err
+		return p.names[key.Topic]
 	})
 }

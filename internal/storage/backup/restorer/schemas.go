@@ -103,7 +103,7 @@ func (s *service) restorePastSchemas(
 	req.From = original.Name
 	return s.peers.Schemas(ctx, client, req, func(apply func(runtime.Record) error) error {
 		visit := func(_ protocol.TopicPartition, _ *batch.Header, whole []byte) error {
-			return eachRecord(whole, func(_ protocol.Offset, r runtime.Record) error { return apply(r) })
+			return runtime.EachRecord(whole, func(_ protocol.Offset, r runtime.Record) error { return apply(r) })
 		}
 		return m.replay(ctx, []string{protocol.RegistryTopic}, visit)
 	})
