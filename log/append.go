@@ -36,7 +36,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	}
 	c := l.config.Load()
 	if o.Origin == Replica {
-		if c.Mirrored() && !c.Mirror.Forced { // a forced promotion waits for the followers
+		if c.Copied() && !c.Mirror.Forced { // a forced promotion waits for the followers
 			if err := l.dir().room.admitMirrored(records); err != nil {
 				return err
 			}
@@ -288,7 +288,7 @@ func (l *Log) added(active *segment.Segment, h *batch.Header, b []byte, c *Confi
 	active.Added(h, c.IndexIntervalBytes)
 	l.epochs.assign(h.LeaderEpoch, h.BaseOffset)
 	l.epochs.begun = true
-	l.applied(active, h, b, c.Restore.seenMs(h, lastSeenMs(h, c, now)))
+	l.applied(active, h, b, lastSeenMs(h, c, now))
 	l.recent.add(appended, active, h.NextOffset(), active.Size())
 	l.appends += int64(h.Count)
 	l.asFound = false

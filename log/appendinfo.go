@@ -36,7 +36,7 @@ type AppendOptions struct {
 	SameEpoch bool
 	// Floods says that the writer has lately brought many producer ids; see producer.State.AdmitFlooding.
 	Floods bool
-	// RestartsAt lets a producer count from 0 again in a restored topic; see producer.Proof.
+	// RestartsAt lets a producer go on at any sequence in a restored topic; see producer.Proof.
 	RestartsAt protocol.Offset
 
 	// Of a transactional batch (KIP-890):

@@ -44,7 +44,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	// A replica that lags may have a value or an open transaction, and must still get the tombstone or the marker.
 	// If none lags now, all have the records below d.end, which was committed earlier.
 	o.IgnoreHorizons, o.KeptEnd = l.underReplicated(), l.keptEnd(c)
-	if c.Mirrored() {
+	if c.Copied() {
 		last := d.segs[len(d.segs)-1]
 		newest, err := last.Newest()
 		if err != nil {

@@ -35,7 +35,7 @@ type Config struct {
 	// UntilFinished says that only AdvanceLogStart deletes records, and that their space is freed at once.
 	UntilFinished bool
 	Mirror        Mirror // see SetMirror
-	Restore       Restore
+	Restoring     bool   // see SetRestoring
 	// TrustsTimestamps says that a node may run a release that counts ages from timestamps; see TrustTimestamps.
 	TrustsTimestamps bool
 }

@@ -172,7 +172,7 @@ func (l *Log) Config() Config { return *l.config.Load() }
 func (l *Log) SetConfig(c Config) {
 	old := l.config.Swap(l.dir().store.shared(c))
 	l.reckonRoll()
-	if old.Mirrored() && (!c.Mirrored() || c.Mirror.Forced) {
+	if old.Copied() && (!c.Copied() || c.Mirror.Forced) {
 		l.flushing.lag.Store(uint32(Current)) // the copier may have been catching up
 	}
 	if old.Tiering != c.Tiering && l.loaded.Load() {

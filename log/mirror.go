@@ -33,7 +33,7 @@ func (c Config) Mirrored() bool { return c.Mirror.Name != "" }
 
 // CompactionLimit lowers the offset up to which compaction may go to what the source has compacted.
 func (c Config) CompactionLimit(limit protocol.Offset) protocol.Offset {
-	if c.Mirrored() {
+	if c.Copied() {
 		return min(limit, c.Mirror.Compacted)
 	}
 	return limit
@@ -61,7 +61,11 @@ const (
 // admits keeps the source's batches and local ones apart. The answer is binding only under mu, which
 // SetConfig takes before it returns.
 func (l *Log) admits(role mirrorRole) error {
-	switch m := &l.config.Load().Mirror; {
+	c := l.config.Load()
+	switch m := &c.Mirror; {
+	case c.Restoring && role == mirrorCopy:
+	case c.Restoring:
+		return protocol.Errorf(kerr.NotLeaderForPartition, "%s is being restored", l.tp)
 	case role == localWrite && m.Name != "":
 		return protocol.Errorf(kerr.PolicyViolation, "Topic %[1]s is a read-only copy that mirror %[2]s keeps. Write "+
 			"to its source, or run `ottla mirror promote %[2]s %[1]s`. Until then, `ottla mirror forward` serves only "+
@@ -74,14 +78,14 @@ func (l *Log) admits(role mirrorRole) error {
 	return nil
 }
 
-// AppendMirrored appends the first batches of a fetch response from the source at their own offsets, as many as
+// AppendCopied appends the first batches of a fetch response from the source at their own offsets, as many as
 // one segment can take, and stamps o.Epoch on them in place. info.StoredBytes tells how far it got, and is 0 if
 // there is no whole batch. It returns the number of records. Only framing, CRCs and order are checked.
 // Pointers are INVALID_RECORD, unless o.Origin is Pointer: the caller has then made them itself.
 //
 // Errors: POLICY_VIOLATION once copying is over, OFFSET_OUT_OF_RANGE for a batch that starts below the log end,
 // those of batch.ParseHeader, CORRUPT_MESSAGE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
-func (l *Log) AppendMirrored(batches []byte, o AppendOptions, info *AppendInfo) (records int64, err error) {
+func (l *Log) AppendCopied(batches []byte, o AppendOptions, info *AppendInfo) (records int64, err error) {
 	if err := l.ensure(); err != nil {
 		return 0, err
 	}
@@ -151,7 +155,7 @@ func abortOf(open producer.Info) TransactionEnd {
 // maxPadded bounds the offsets that padding spans, because every 2^31 of them need a segment.
 const maxPadded = 32 * math.MaxInt32
 
-// Padding returns batches for AppendMirrored that stand for the offsets [from, to), which the source has deleted
+// Padding returns batches for AppendCopied that stand for the offsets [from, to), which the source has deleted
 // before they were copied. They leave no gap, so the log keeps the stricter checks of one that was never
 // compacted. The markers of the open transactions may have been among those offsets, so the padding aborts them.
 func Padding(from, to protocol.Offset, open []producer.Info) (batches []byte) {
@@ -174,13 +178,13 @@ func Padding(from, to protocol.Offset, open []producer.Info) (batches []byte) {
 
 // emptiedByCompaction tells an empty batch that compaction has left from one of Padding.
 func emptiedByCompaction(h *batch.Header, c *Config) bool {
-	return h.Count == 0 && (c.Mirror.Name == "" || h.HasProducer() || h.MaxTimestamp != protocol.NoTimestamp)
+	return h.Count == 0 && (!c.Copied() || h.HasProducer() || h.MaxTimestamp != protocol.NoTimestamp)
 }
 
 // lastSeenMs is when the producer of a batch counts as last active. A mirror copies days of producer ids in
 // minutes. If they all counted as recent, producer.State.Admit could refuse new ones after the promotion.
 func lastSeenMs(h *batch.Header, c *Config, now int64) int64 {
-	if c.Mirror.Name == "" {
+	if c.Mirror.Name == "" && !c.Restoring {
 		return now
 	}
 	return min(max(h.MaxTimestamp, now-producer.RetryWindowMs), now)

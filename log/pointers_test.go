@@ -25,7 +25,7 @@ func TestOnlyOurOwnRecentPointersAreAppended(t *testing.T) {
 		d.configure(func(c *Config) { c.Mirror.Name = "" })
 		produced := d.Append(pointer, AppendOptions{Origin: origin}, &info)
 		d.configure(func(c *Config) { c.Mirror.Name = "m" })
-		_, copied := d.AppendMirrored(pointer, AppendOptions{Origin: origin}, &info)
+		_, copied := d.AppendCopied(pointer, AppendOptions{Origin: origin}, &info)
 		if !errors.Is(produced, want) || !errors.Is(copied, want) {
 			t.Errorf("origin %d: produced: %v; copied: %v; want %v", origin, produced, copied, want)
 		}

@@ -55,7 +55,7 @@ func (c *cleaner) removeTombstones(ctx context.Context, l *Log) (worked bool) {
 	if now < l.cleaning.nextSearchMs || !l.loaded.Load() || cleaned <= 0 || c.isAside(l, time.Now()) {
 		return false
 	}
-	if config.Mirrored() || l.underReplicated() { // a mirror's source may keep them for longer
+	if config.Copied() || l.underReplicated() { // a mirror's source may keep them for longer
 		return false
 	}
 	d, err := l.cleanable(config, now)

@@ -102,7 +102,7 @@ func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
 			return true, r.skip(c)
 		}
 	}
-	apply(r.state, r.in(h.BaseOffset), h, r.buf, r.l.config.Load().Restore.seenMs(h, r.now))
+	apply(r.state, r.in(h.BaseOffset), h, r.buf, r.now)
 	r.next, r.usedTxn = h.NextOffset(), r.usedTxn || inTransaction(h)
 	if h.HasProducer() {
 		r.previous[h.ProducerID] = *h

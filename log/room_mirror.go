@@ -18,8 +18,8 @@ const (
 	mirrorWait = 10 * time.Second
 )
 
-// ErrMirrorPaused refuses a mirror's records, on a leader or a follower. It counts as a full disk.
-var ErrMirrorPaused error = mirrorPaused{}
+// ErrCopyPaused refuses a mirror's records, on a leader or a follower. It counts as a full disk.
+var ErrCopyPaused error = mirrorPaused{}
 
 type mirrorPaused struct{}
 
@@ -54,7 +54,7 @@ func (r *room) mirrorWaits() bool {
 // start offset cannot follow the source's without them.
 func (r *room) admitMirrored(batches []byte) error {
 	if holdsRecords(batches) && r.pausesMirrors() {
-		return storageError(ErrMirrorPaused)
+		return storageError(ErrCopyPaused)
 	}
 	r.left.Add(-int64(len(batches)))
 	return nil
@@ -79,8 +79,8 @@ func holdsRecords(batches []byte) bool {
 	return false
 }
 
-// PausesMirrors reports whether a log directory has too little free space for the records of mirrors.
-func (s *Store) PausesMirrors() bool {
+// PausesCopies reports whether a log directory has too little free space for the records of mirrors.
+func (s *Store) PausesCopies() bool {
 	for _, d := range s.dirs {
 		if d.err() == nil && d.room.pausesMirrors() {
 			return true

@@ -19,16 +19,13 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	if err != nil {
 		return err
 	}
-	if err := p.unlessHeld(); err != nil {
-		return err
-	}
 	if closing := p.beginAppend(); closing == nil {
 		defer p.endAppend()
 	} else if closing.Drained || !p.continuesTransaction(records) {
 		return p.closed()
 	}
-	if p.wasRestored.Load() {
-		return p.appendRestored(epoch, records, acks, o, info)
+	if u := p.undo.Load(); u != nil {
+		return p.appendRestored(u, epoch, records, acks, o, info)
 	}
 	return p.appendIn(epoch, records, acks, o, info)
 }

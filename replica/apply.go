@@ -10,7 +10,6 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	mirror "ottla/internal/meta/mirror/state"
-	"ottla/internal/meta/topicrestore"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -18,13 +17,13 @@ import (
 
 // topicSettings is the part of a topic's configuration that is put to use here.
 type topicSettings struct {
-	log                log.Config           // see logConfig
-	mirrored           *mirror.Topic        // nil unless a mirror has created the topic
-	restoring          bool                 // see image.Image.Unfinished
-	restore            *topicrestore.Return // see latestRestore
-	minInSync          int32                // see image.Image.ConfiguredMinISR
-	sending, receiving listed               // replicas that are copied slowly
-	stranger           bool                 // who is registered as this broker is an earlier process: what the image has it lead is not this one's
+	log                log.Config    // see logConfig
+	mirrored           *mirror.Topic // nil unless a mirror has created the topic
+	restoring          bool          // see image.Image.Unfinished
+	undo               *undo
+	minInSync          int32  // see image.Image.ConfiguredMinISR
+	sending, receiving listed // replicas that are copied slowly
+	stranger           bool   // who is registered as this broker is an earlier process: what the image has it lead is not this one's
 }
 
 func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings {
@@ -32,7 +31,7 @@ func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings 
 	s.minInSync = int32(img.ConfiguredMinISR(t.Name))
 	s.mirrored = img.MirroredTopic(t.ID)
 	s.restoring = img.Unfinished(t.ID)
-	s.restore = latestRestore(img, t)
+	s.undo = undoOf(img, t)
 	s.log.Diskless.Pointers = img.HasPointers(t.Name)
 	if img.InheritedGeneration() == image.JournalUnread { // the topic may be tiered, and have another retention
 		s.keepAsTiered()
@@ -82,7 +81,6 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 	m.newest.Store(img)
 	if first || len(d.Configs) > 0 {
 		m.setRates(img)
-		m.setHolds(img)
 	}
 	if mark := img.Unfit(m.broker); mark != nil {
 		m.store.SetSlow(mark.Directories)
@@ -290,6 +288,11 @@ func (m *Manager) reconfigure(img *image.Image, d *image.Delta) {
 			m.reconfigureTopic(img, t)
 		}
 		return
+	}
+	for _, restored := range img.SwappingTopics() { // the swap may have begun to hold the live topic
+		if t := img.Topic(img.Swap(restored.ID).Name); t != nil && img.HeldUntilMs(t) != before.HeldUntilMs(t) {
+			m.reconfigureTopic(img, t)
+		}
 	}
 	for _, c := range d.Configs {
 		if c.Scope != config.Topic {

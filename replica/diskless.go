@@ -24,9 +24,6 @@ func (o *observer) AcceptedEpoch() batch.StorageEpoch {
 // HasPointers reports whether the topic is or was diskless, so that any read may be pending.
 func (p *Partition) HasPointers() bool { return p.log.Config().Diskless.Pointers }
 
-// Diskless reports whether new records belong in shared objects.
-func (m *MirroredLeader) Diskless() bool { return m.partition.log.Config().Diskless.Enabled }
-
 // Prepare is log.Log.Prepare. It works on a follower too.
 func (p *Partition) Prepare(records []byte, h *batch.Header, c batch.Checker, info *log.AppendInfo) ([]byte, error) {
 	return p.log.Prepare(records, h, c, info)

@@ -85,7 +85,6 @@ type Manager struct {
 	applying   chan struct{}
 	renames    renames
 	hasRenames atomic.Bool
-	holds      atomic.Pointer[map[protocol.TopicID]int64] // see image.Image.SwapHolds; nil if there is none
 
 	doubles possibleDoubles
 

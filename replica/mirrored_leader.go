@@ -8,23 +8,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"ottla/internal/base/async"
 	"ottla/log"
 	"ottla/log/batch"
-	"ottla/log/producer"
 	"ottla/log/purgatory"
 	"ottla/protocol"
 )
 
-// MirroredLeader is a partition of a mirrored topic during one leadership of this broker. It lasts into the
-// next epoch if the leadership does. Afterwards its methods fail with NOT_LEADER_OR_FOLLOWER, and any of them
-// may fail with KAFKA_STORAGE_ERROR. They are safe for concurrent use.
-type MirroredLeader struct {
-	partition *Partition
-	epoch     protocol.LeaderEpoch
-}
+// MirroredLeader is the Copier of a mirrored topic's partition.
+type MirroredLeader struct{ Copier }
 
 // Mirrored returns a mirrored partition that this broker leads. It loads the log at the first use.
 //
@@ -37,133 +29,7 @@ func (m *Manager) Mirrored(id protocol.TopicID, partition int32) (*MirroredLeade
 	if !p.log.Config().Mirrored() {
 		return nil, p.notCopied()
 	}
-	return &MirroredLeader{partition: p, epoch: epoch}, nil
-}
-
-func (p *Partition) notCopied() error {
-	return protocol.Errorf(kerr.PolicyViolation, "%s is not copied from a mirror's source", p.log.TopicPartition())
-}
-
-// currentEpoch returns the epoch that the leadership has come to.
-func (m *MirroredLeader) currentEpoch() (protocol.LeaderEpoch, error) {
-	epoch, err := m.partition.leads(protocol.NoLeaderEpoch)
-	if !m.partition.leadsSince(m.epoch, epoch) {
-		return protocol.NoLeaderEpoch, m.partition.notLeader()
-	}
-	return epoch, err
-}
-
-// Offsets tells where the partition stands. Epoch is -1 once the leadership is over.
-func (m *MirroredLeader) Offsets() log.Offsets {
-	offsets := m.partition.Offsets()
-	if _, err := m.currentEpoch(); err != nil {
-		offsets.Epoch, offsets.Since = protocol.NoLeaderEpoch, protocol.NoLeaderEpoch
-	}
-	return offsets
-}
-
-// Append appends the source's batches at their offsets, and stamps the leader epoch on them in place. It ignores
-// an incomplete batch at the end, keeps no reference, and does not wait for the commit. With catchingUp the flush
-// gives way to producers' flushes. After an error the first batches may have been appended.
-//
-// Errors: NOT_ENOUGH_REPLICAS, and those of log.Log.AppendMirrored.
-func (m *MirroredLeader) Append(batches []byte, arrival log.Arrival, catchingUp bool) error {
-	return m.append(batches, log.Client, arrival, catchingUp)
-}
-
-// AppendPointers is Append for batches of which the caller has replaced some by pointers. The source's own batches
-// must have had none. If a storage epoch is too old, the error is NOT_ENOUGH_REPLICAS.
-func (m *MirroredLeader) AppendPointers(batches []byte, arrival log.Arrival, catchingUp bool) error {
-	return m.append(batches, log.Pointer, arrival, catchingUp)
-}
-
-func (m *MirroredLeader) append(batches []byte, origin log.Origin, arrival log.Arrival, catchingUp bool) error {
-	p := m.partition
-	o := log.AppendOptions{Origin: origin, Awaited: p.durable.Load(), Arrival: arrival}
-	if catchingUp && len(batches) > few {
-		o.Lag = log.Moving
-	}
-	for len(batches) > 0 {
-		var info log.AppendInfo
-		var records int64
-		err := m.write(&info, func(epoch protocol.LeaderEpoch) (err error) {
-			o.Epoch = epoch
-			records, err = p.log.AppendMirrored(batches, o, &info)
-			return err
-		})
-		if err != nil || info.Bytes == 0 {
-			return err
-		}
-		p.bytesIn.Add(int64(info.Bytes))
-		p.recordsIn.Add(records)
-		batches = batches[info.StoredBytes:]
-	}
-	return nil
-}
-
-// write runs an append, which fills in info, as one with acks=all.
-func (m *MirroredLeader) write(info *log.AppendInfo, appendIn func(protocol.LeaderEpoch) error) error {
-	p := m.partition
-	for {
-		epoch, err := m.currentEpoch()
-		if err != nil {
-			return err
-		}
-		if p.flags.has(belowMinISR) {
-			return p.notEnough()
-		}
-		err = appendIn(epoch)
-		if info.Bytes > 0 {
-			p.appended(info)
-			p.hurry()
-			return err
-		}
-		if err == nil || protocol.LeaderEpoch(p.epoch.Load()) == epoch {
-			return err
-		}
-	}
-}
-
-// FollowLogStart raises the log start offset to the source's, as soon as the high watermark allows. Beyond the
-// log end it first pads the log up to offset, which must then not lie inside a batch that is still to be appended.
-//
-// Errors: those of Append.
-func (m *MirroredLeader) FollowLogStart(offset protocol.Offset) error {
-	p := m.partition
-	if _, err := m.currentEpoch(); err != nil || offset <= p.log.LogStartOffset() {
-		return err
-	}
-	if end := p.log.LogEndOffset(); offset > end {
-		open, err := m.OpenTransactions()
-		if err != nil {
-			return err
-		}
-		if err := m.Append(log.Padding(end, offset, open), log.Arrival{}, false); err != nil {
-			return err
-		}
-	}
-	if c := p.log.Config(); !c.Mirrored() || c.Mirror.Forced {
-		return p.notCopied()
-	}
-	p.mu.Lock()
-	if !p.leadsSince(m.epoch, protocol.LeaderEpoch(p.epoch.Load())) {
-		p.mu.Unlock()
-		return p.notLeader()
-	}
-	p.sourceStart = max(p.sourceStart, offset)
-	high := protocol.Offset(p.high.Load())
-	p.mu.Unlock()
-	return p.followSourceStart(min(offset, high))
-}
-
-// SkipTo moves the log end to offset, over a gap at the source's end. A lower offset changes nothing.
-//
-// Errors: those of Append.
-func (m *MirroredLeader) SkipTo(offset protocol.Offset) error {
-	if _, err := m.currentEpoch(); err != nil || offset <= m.partition.log.LogEndOffset() {
-		return err
-	}
-	return m.Append(log.Padding(offset-1, offset, nil), log.Arrival{}, false)
+	return &MirroredLeader{Copier{p, epoch}}, nil
 }
 
 // Read returns intact batches from the one that holds from on, as Leadership.Read does.
@@ -228,16 +94,6 @@ func (m *MirroredLeader) HeaderAt(offset protocol.Offset) (h batch.Header, found
 		err = batch.OriginalHeader(first, &h)
 	}
 	return h, err == nil && h.BaseOffset <= offset && h.Count > 0, err
-}
-
-// OpenTransactions returns the producers that have a transaction open at the log end, the oldest first.
-func (m *MirroredLeader) OpenTransactions() ([]producer.Info, error) {
-	open, err := m.partition.log.OpenTransactions()
-	if _, err := m.currentEpoch(); err != nil {
-		return nil, err
-	}
-	slices.SortFunc(open, func(a, b producer.Info) int { return cmp.Compare(a.TxnFirst, b.TxnFirst) })
-	return open, err
 }
 
 // AbortOpenTransactions appends an abort marker for each open transaction, and returns how many it has
@@ -308,9 +164,6 @@ func (m *MirroredLeader) AwaitCopied(ctx context.Context, end protocol.Offset) e
 type channelWaker chan struct{}
 
 func (c channelWaker) Wake() { async.Signal(c) }
-
-// Pause is how long a copier that is catching up should wait before its next fetch. See log.Log.CopyPause.
-func (m *MirroredLeader) Pause() time.Duration { return m.partition.log.CopyPause() }
 
 // AwaitsCompaction reports whether closed segments or tiered objects could be compacted, if the source were
 // known to have compacted further.

@@ -12,14 +12,11 @@ import (
 // logConfig returns the configuration of one partition of the topic.
 func (t *topicSettings) logConfig(partition int32) log.Config {
 	c := t.log
-	if back := t.restore; back != nil && int(partition) < len(back.Epochs) {
-		c.Restore = log.Restore{Ms: back.Ms, Epoch: back.Epochs[partition]}
-	}
 	if m := t.mirrored; m.Mirrored() {
 		c.SetMirror(log.Mirror{Name: m.Mirror, Forced: m.Forced, Compacted: m.Compacted[partition]})
 	}
 	if t.restoring {
-		c.SetMirror(log.Mirror{Name: backupMirror})
+		c.SetRestoring()
 	}
 	return c
 }
@@ -27,13 +24,13 @@ func (t *topicSettings) logConfig(partition int32) log.Config {
 // configure applies what has to be in force before a leadership of the same image begins.
 func (p *Partition) configure(c log.Config) {
 	p.configureTiering(&c)
-	if old := p.log.Config(); old.Mirror != c.Mirror || old.Diskless != c.Diskless || old.Restore != c.Restore {
+	if old := p.log.Config(); old.Mirror != c.Mirror || old.Diskless != c.Diskless || old.Restoring != c.Restoring {
 		p.log.SetConfig(c)
 	}
 }
 
 // expectsGaps reports whether the leader appends gaps as a matter of course: those of a compacted source.
-func (p *Partition) expectsGaps() bool { return p.log.Config().Mirrored() && p.log.MayHaveGaps() }
+func (p *Partition) expectsGaps() bool { return p.log.Config().Copied() && p.log.MayHaveGaps() }
 
 // followSourceStart raises the log start offset to a committed offset, here and on the followers. It stops at
 // the position of the topic's table.

@@ -129,7 +129,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 		p.sourceStart = 0
 	}
 	p.durable.Store(t.log.Durable)
-	p.wasRestored.Store(t.restore != nil)
+	p.undo.Store(t.undo)
 	p.flags.set(inISR, slices.Contains(state.ISR, me))
 	p.flags.set(fullISR, len(state.ISR) == len(state.Replicas))
 	p.flags.set(servesZone, t.log.Diskless.Enabled)

@@ -59,7 +59,7 @@ func (p *Partition) beginAppend() *state.Closing {
 	if closing := p.closing(); closing != nil { // so that producers which retry do not hold the table up
 		return closing
 	}
-	p.appending.Add(1) // before the lookup, so either this sees the Closing, or TableLeader.Offsets sees this
+	p.appending.Add(1) // before the lookup, so either this sees the Closing, or Reader.Offsets sees this
 	closing := p.closing()
 	if closing != nil {
 		p.endAppend()

@@ -97,7 +97,7 @@ func (t *TieredLeader) Offsets() (log.Offsets, error) {
 // NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, and those of log.Log.RestartAt and EndTransaction.
 func (t *TieredLeader) Confirm(restart *log.Restart, markers []log.TransactionEnd) error {
 	p := t.partition
-	if p.log.Config().Mirrored() {
+	if p.log.Config().Copied() {
 		markers = nil
 	}
 	held, err := t.lockIfHeld()

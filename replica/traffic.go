@@ -46,7 +46,7 @@ type hostedTopic struct {
 	openAt    atomic.Int64 // the offset of an image in which the topic has no state.Closing
 	appending atomic.Int32 // appends in progress that have not seen a state.Closing
 
-	wasRestored atomic.Bool
+	undo atomic.Pointer[undo]
 }
 
 func (t *hostedTopic) traffic() Traffic {

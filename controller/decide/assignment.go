@@ -19,8 +19,11 @@ type assignment struct {
 }
 
 // partition is the record of a new partition, led by the first replica that is up.
-func (a *assignment) partition(id []byte, n int) *record.Partition {
-	return &record.Partition{TopicId: id, Partition: int32(n), Replicas: a.replicas, Directories: a.directories, Isr: a.isr, Leader: a.isr[0]}
+func (a *assignment) partition(id []byte, n int, epoch protocol.LeaderEpoch) *record.Partition {
+	return &record.Partition{
+		TopicId: id, Partition: int32(n), Replicas: a.replicas, Directories: a.directories, Isr: a.isr,
+		Leader: a.isr[0], LeaderEpoch: int32(epoch),
+	}
 }
 
 // assignment completes a checked list of replicas.

@@ -87,8 +87,9 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	if err := d.admitPartitions(t.Topic, added); err != nil {
 		return err
 	}
+	epoch := d.view.FirstLeaderEpoch(t.Topic)
 	for n := range assignments {
-		d.records = append(d.records, record.Of(assignments[n].partition(topic.ID[:], before+n)))
+		d.records = append(d.records, record.Of(assignments[n].partition(topic.ID[:], before+n, epoch)))
 	}
 	if t.Assignment != nil {
 		d.pin(topic.ID, d.now.Add(leftAlone).UnixMilli())

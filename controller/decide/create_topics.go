@@ -37,11 +37,12 @@ func (d *decision) createTopics(req *kmsg.CreateTopicsRequest) (Outcome, error) 
 		reply := kmsg.NewCreateTopicsResponseTopic()
 		reply.Topic = t.Topic
 		err := d.checkNewName(t.Topic, twice[t.Topic], alike)
-		if err == nil {
+		switch {
+		case err != nil:
+		case tagged.Has(&req.UnknownTags, topicrestore.AutoCreatedTag):
+			err = d.autoCreateTopic(*t, &reply)
+		default:
 			err = d.createTopic(t, &reply)
-		}
-		if err == nil && tagged.Has(&req.UnknownTags, topicrestore.AutoCreatedTag) {
-			d.markAutoCreated(t.Topic, reply.TopicID)
 		}
 		reply.ErrorCode, reply.ErrorMessage = protocol.ErrorCode(err), words(err)
 		if req.Version < 2 && reply.ErrorMessage != nil { // as in Kafka 3.9, which cannot cordon
@@ -139,8 +140,9 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	id := d.NewTopicID()
 	d.records = append(d.records,
 		record.Of(&record.Topic{Name: t.Topic, Id: id[:], ReplicationChosen: chosen, FromMirror: d.byMirror}))
+	epoch := d.view.FirstLeaderEpoch(t.Topic)
 	for n, a := range assignments {
-		d.records = append(d.records, record.Of(a.partition(id[:], n)))
+		d.records = append(d.records, record.Of(a.partition(id[:], n, epoch)))
 	}
 	if len(t.ReplicaAssignment) > 0 {
 		d.pin(id, image.PinnedForGood)

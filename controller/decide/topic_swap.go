@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
 	"ottla/controller/record"
@@ -16,12 +17,25 @@ import (
 
 const maxSwapSources = 16
 
-// markAutoCreated notes that a client's request has created a topic, if an earlier one of the name may come back.
-func (d *decision) markAutoCreated(name string, id protocol.TopicID) {
-	mayReturn := d.view.StorageID() != "" || len(d.view.TrashedAs(name)) > 0
-	if mayReturn && d.view.MetadataLevel() >= record.LevelOfSwaps && !protocol.IsInternal(name) {
-		d.records = append(d.records, d.view.AutoCreatedRecords(id, true)...)
+// autoCreateTopic is createTopic for a topic that a client only wants to use. An earlier topic of the name may come
+// back. So the new one gets its number of partitions, and a mark that lets the restore merge the two.
+func (d *decision) autoCreateTopic(t kmsg.CreateTopicsRequestTopic, reply *kmsg.CreateTopicsResponseTopic) error {
+	earlier := d.view.TrashedAs(t.Topic)
+	if len(earlier) > 0 {
+		t.NumPartitions = int32(len(earlier[len(earlier)-1].Partitions))
+		if int64(d.view.PartitionCount()+d.newPartitions)+int64(t.NumPartitions) > d.broker().Int("ottla.partitions.max") {
+			return protocol.Errorf(kerr.PolicyViolation, "Topic %s is in the trash, which would have to give way to a new "+
+				"one under ottla.partitions.max. Restore or purge it.", t.Topic)
+		}
 	}
+	if err := d.createTopic(&t, reply); err != nil {
+		return err
+	}
+	mayReturn := d.view.StorageID() != "" || len(earlier) > 0
+	if mayReturn && d.view.MetadataLevel() >= record.LevelOfSwaps && !protocol.IsInternal(t.Topic) {
+		d.records = append(d.records, d.view.AutoCreatedRecords(reply.TopicID, true)...)
+	}
+	return nil
 }
 
 // swapRequest is a restore under a name that other topics have or have had.
@@ -48,9 +62,9 @@ func (d *decision) planSwap(r swapRequest) (*topicrestore.Swap, error) {
 		return nil, protocol.Errorf(kerr.InvalidRequest, "A restore cannot both merge and replace.")
 	case other != nil:
 		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another topic is being restored as %s.", r.name)
-	case !merges && !r.Replace && d.view.MetadataLevel() < record.LevelOfSwaps:
-		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists. Choose another name with --as, "+
-			"or finalize the upgrade and add --merge or --replace.", r.name)
+	case d.view.MetadataLevel() < record.LevelOfSafeDefaults:
+		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Another topic has the name %s, or has had it. Choose "+
+			"another name with --as, or finalize the upgrade and repeat the command.", r.name)
 	case !merges && !r.Replace && live != nil && d.wasRestored(live):
 		return nil, protocol.Errorf(kerr.TopicAlreadyExists, "Topic '%s' has been restored already. --replace would move "+
 			"it to the trash, and --as chooses another name.", r.name)
@@ -71,9 +85,6 @@ func (d *decision) planSwap(r swapRequest) (*topicrestore.Swap, error) {
 	case r.Replace && d.view.TrashMs(d.broker()) == 0:
 		return nil, protocol.Errorf(kerr.PolicyViolation, "The trash is off, so the replaced topic would be lost. "+
 			"Turn it on with `ottla config set cluster ottla.trash.ms=1d`.")
-	}
-	if err := RequireLevel(d.view, record.LevelOfSwaps, "Restoring a topic in place of another"); err != nil {
-		return nil, err
 	}
 	swap := &topicrestore.Swap{Name: r.name, Since: d.At, Merge: merges, Partitions: r.partitions}
 	sources := r.later
@@ -104,6 +115,11 @@ func (d *decision) addSource(swap *topicrestore.Swap, t *image.Topic) error {
 		return refuse("is internal, or a mirror's copy. Promote a copy first")
 	case d.hasTableMode(t):
 		return refuse("has an Iceberg table. Unset " + config.IcebergMode + " first")
+	case swap.Merge && len(t.Partitions) != swap.Partitions:
+		return protocol.Errorf(kerr.PolicyViolation, "The later topic %s has %d partitions and the earlier one %d, so a "+
+			"merge would spread a key over two. Add --replace to move the later one to the trash, from where "+
+			"`ottla trash restore --as` brings it back under another name. Or restore the earlier one with --as.",
+			swap.Name, len(t.Partitions), swap.Partitions)
 	case swap.Merge && t.HasOfflinePartition():
 		return refuse("has offline partitions. Bring them back")
 	case swap.Merge && len(d.view.Return(t.ID).Unmerged) > 0:
@@ -112,7 +128,7 @@ func (d *decision) addSource(swap *topicrestore.Swap, t *image.Topic) error {
 		return refuse("has been restored itself, so a merge could double records. Use --replace")
 	}
 	if !swap.HasSource(t.ID) {
-		swap.Sources = append(swap.Sources, topicrestore.Source{ID: t.ID, Alike: len(t.Partitions) == swap.Partitions})
+		swap.Sources = append(swap.Sources, topicrestore.Source{ID: t.ID})
 	}
 	return nil
 }
@@ -129,7 +145,6 @@ func (d *decision) stepSwap(step *topicrestore.Step) error {
 	switch {
 	case !advances:
 	case step.To == topicrestore.Copying:
-		swap.Partitioner = step.Partitioner
 		back.Starts = append(back.Starts, step.Starts[min(len(back.Starts), len(step.Starts)):]...)
 		d.raiseLeaderEpochs(t)
 	case step.To == topicrestore.Swapped:
@@ -170,8 +185,7 @@ func (d *decision) finishSwap(t *image.Topic, swap *topicrestore.Swap, step *top
 		}
 	}
 	outcome := &topicrestore.Outcome{
-		Merged: swap.Merge, Records: step.Records, Misplaced: step.Misplaced, Keyless: step.Keyless,
-		Doubts:    step.Doubts,
+		Merged: swap.Merge, Records: step.Records, Keyless: step.Keyless,
 		Unchecked: step.Records > 0 && config.ChecksSchemas(d.view.Config(config.Topic, t.Name)),
 	}
 	for _, source := range swap.Sources {

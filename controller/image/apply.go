@@ -359,6 +359,7 @@ func (e *editor) deleteTopic(id protocol.TopicID) {
 		e.deletedTopics = append(e.deletedTopics, was)
 	}
 	e.next.partitions -= len(t.Partitions)
+	e.leaveEpochs(t)
 	e.releaseName(t.Name)
 	e.byID.remove(hashID(id), id)
 	delete(e.ownedTopics, id)

@@ -55,20 +55,12 @@ func (i *Image) InSwap() (ids []protocol.TopicID) {
 	return ids
 }
 
-// SwapHolds returns the Swap.HoldUntilMs of the sources that have one.
-func (i *Image) SwapHolds() map[protocol.TopicID]int64 {
-	var holds map[protocol.TopicID]int64
-	for _, t := range i.SwappingTopics() {
-		if swap := i.Swap(t.ID); swap.HoldUntilMs != 0 {
-			if holds == nil {
-				holds = map[protocol.TopicID]int64{}
-			}
-			for _, source := range swap.Sources {
-				holds[source.ID] = swap.HoldUntilMs
-			}
-		}
+// HeldUntilMs returns the HoldUntilMs of the swap that is about to take a topic's name, or 0.
+func (i *Image) HeldUntilMs(t *Topic) int64 {
+	if _, swap := i.SwapFor(t.Name); swap != nil {
+		return swap.HoldUntilMs
 	}
-	return holds
+	return 0
 }
 
 // Unfinished reports whether only a restore may write to a topic, and no client may read it.

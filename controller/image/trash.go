@@ -10,6 +10,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/meta/trash"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -113,6 +114,7 @@ func (d *Delta) Live() *Delta {
 
 func (e *editor) renameTopic(k *record.TopicRename) {
 	t := e.writable(k.TopicId)
+	e.leaveEpochs(t)
 	e.releaseName(t.Name)
 	e.requireFreeName(k.Name)
 	e.moveConfigs(config.Topic, t.Name, k.Name, func(string) bool { return true })
@@ -123,8 +125,12 @@ func (e *editor) renameTopic(k *record.TopicRename) {
 		e.dropUnpromoted(t.ID)
 	}
 	t.Name, t.Trashed = k.Name, trashedOf(k.Trashed)
+	var first protocol.LeaderEpoch
+	if t.Trashed == nil {
+		first = firstLeaderEpoch(e.configs.shard, t.Name)
+	}
 	for n := range t.Partitions {
-		t.Partitions[n].LeaderEpoch++
+		t.Partitions[n].LeaderEpoch = max(t.Partitions[n].LeaderEpoch+1, first)
 		t.Partitions[n].PartitionEpoch++
 	}
 	e.own(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"ottla"
@@ -74,19 +75,16 @@ func TestAMergeReadsANamesakeThatIsDiskless(t *testing.T) {
 }
 
 func TestMergedRecordsJoinTheEarlierOnesOfTheirKeys(t *testing.T) {
-	for name, c := range map[string]struct {
-		hasher    kgo.PartitionerHasher
-		misplaced bool
-	}{
-		"Java":       {hasher: nil},
-		"librdkafka": {hasher: func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) }},
-		"custom":     {hasher: func(key []byte, n int) int { return int(key[len(key)-1]) % n }, misplaced: true},
+	for name, hasher := range map[string]kgo.PartitionerHasher{
+		"Java":       nil,
+		"librdkafka": func(key []byte, n int) int { return int(crc32.ChecksumIEEE(key) % uint32(n)) },
+		"custom":     func(key []byte, n int) int { return int(key[len(key)-1]) % n },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMerge(t, 3, func(t *testing.T, r mergeRig) {
 				const keys = 40
 				write := func(value string) {
-					cl := r.all.client(t, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(c.hasher)))
+					cl := r.all.client(t, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(hasher)))
 					defer cl.Close()
 					var records []*kgo.Record
 					for n := range keys {
@@ -99,7 +97,7 @@ func TestMergedRecordsJoinTheEarlierOnesOfTheirKeys(t *testing.T) {
 				write("before")
 				r.remove("t")
 				write("after")
-				same(t, "outcome", r.swap(ifAutoCreated), topicrestore.Outcome{Merged: true, Records: keys, Misplaced: c.misplaced})
+				same(t, "outcome", r.swap(ifAutoCreated), topicrestore.Outcome{Merged: true, Records: keys})
 
 				records, together := r.committedRecords(), 0
 				same(t, "records", len(records), 2*keys)
@@ -112,10 +110,73 @@ func TestMergedRecordsJoinTheEarlierOnesOfTheirKeys(t *testing.T) {
 					}
 					before[string(record.Key)] = record.Partition
 				}
-				same(t, "all keys stay together", together == keys, !c.misplaced)
+				same(t, "keys that stay together", together, keys)
 			})
 		})
 	}
+}
+
+func TestTopicsWithDifferentNumbersOfPartitionsAreNotMerged(t *testing.T) {
+	withMerge(t, 1, func(t *testing.T, r mergeRig) {
+		r.send("old")
+		r.remove("t")
+		r.createTopic("t", 3)
+		r.send("new")
+		r.expectRefused(merging, "has 3 partitions and the earlier one 1")
+		r.swap(replacing)
+		r.expectValues("old")
+		r.expectTrash("t")
+	})
+}
+
+func TestAProducerDoesNotPurgeTheTopicWhoseNameItUses(t *testing.T) {
+	withMerge(t, 1, func(t *testing.T, r mergeRig) {
+		r.createTopic("t", 60)
+		r.remove("t")
+		req := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}
+		for range 2 {
+			code := r.nodes[0].ask(t, req, 12).(*kmsg.MetadataResponse).Topics[0].ErrorCode
+			same(t, "error code", code, kerr.LeaderNotAvailable.Code)
+			time.Sleep(time.Second)
+		}
+		r.expectTrash("t")
+	}, "ottla.partitions.max", "100")
+}
+
+func TestLeaderEpochsNeverGoBackUnderAName(t *testing.T) {
+	withMerge(t, 1, func(t *testing.T, r mergeRig) {
+		highest := int32(-1)
+		expectHigher := func(after string) {
+			t.Helper()
+			time.Sleep(time.Second)
+			topics, err := r.nodes[0].admin(t).ListTopics(t.Context(), "t")
+			r.check(err)
+			epoch := topics["t"].Partitions[0].LeaderEpoch
+			if epoch <= highest {
+				t.Errorf("after %s the leader epoch is %d, and has been %d", after, epoch, highest)
+			}
+			highest = epoch
+		}
+		r.send("a")
+		expectHigher("the creation")
+		r.remove("t")
+		r.send("b")
+		expectHigher("the auto-creation")
+		for range 3 {
+			r.restart(0)
+			expectHigher("a restart")
+			r.swap(replacing)
+			expectHigher("a replacement")
+		}
+		r.remove("t")
+		for _, e := range r.entries() {
+			_, err := r.request(trash.Request{Action: trash.Purge, ID: e.ID})
+			r.check(err)
+		}
+		r.restart(0)
+		r.createTopic("t", 1)
+		expectHigher("a purge")
+	})
 }
 
 func TestATopicThatSomeoneHasCreatedIsMergedOrReplacedOnlyOnRequest(t *testing.T) {

@@ -53,6 +53,17 @@ var lookalikes = map[string]struct {
 		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}, {0, 2, 2, "c"}},
 		after:  []sentBatch{{0, 1, 1, "b"}, {0, 2, 2, "c"}, {0, 3, 3, "d"}}, want: "a b c d",
 	},
+	"equal records with new timestamps": {
+		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}, after: []sentBatch{{0, 1, 5, "b"}, {0, 2, 6, "c"}},
+		want: "a b b c", doubtful: true,
+	},
+	"a sequence that has gone on elsewhere": {
+		before: []sentBatch{{0, 0, 0, "a"}}, after: []sentBatch{{0, 7, 1, "b"}, {0, 8, 2, "c"}}, want: "a b c",
+	},
+	"a new start whose first batch went elsewhere": {
+		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}, after: []sentBatch{{0, 1, 1, "c"}, {0, 2, 2, "d"}},
+		want: "a b c d",
+	},
 	"a new start": {
 		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}, after: []sentBatch{{0, 0, 2, "c"}, {0, 1, 3, "d"}},
 		want: "a b c d",
@@ -100,7 +111,7 @@ func TestARestoredTopicStoresEveryNewBatchAndReportsPossibleDoubles(t *testing.T
 					time.Sleep(5 * time.Second)
 					r.sendAll(ahead, c.after)
 					r.expectCommittedValues("t", strings.Fields(c.want)...)
-					same(r.t, "reported", strings.Contains(r.health(0), "may repeat records"), c.doubtful)
+					r.expectPossibleDouble(c.doubtful)
 				})
 			})
 		}
@@ -138,28 +149,29 @@ func TestAMergeKeepsEveryNewBatchAndReportsPossibleDoubles(t *testing.T) {
 						time.Sleep(time.Second)
 						r.sendAll(start, c.after)
 					})
-					outcome := r.awaitMerged(id, strings.Fields(c.want)...)
-					same(r.t, "reported", outcome.Doubts.Batches == 1, c.doubtful)
+					r.awaitMerged(id, strings.Fields(c.want)...)
+					r.expectPossibleDouble(c.doubtful)
 				})
 			})
 		}
 	}
 }
 
-func TestAMergeKnowsARestampedRetryBehindOtherProducersRecords(t *testing.T) {
+func TestAMergeKnowsARetryBehindOtherProducersRecords(t *testing.T) {
 	withSources(t, 1, func(r sourcesRig) {
 		id := r.history().Live.ID
-		r.sendBatch(time.Now(), 0, "a")
-		r.sendBatch(time.Now(), 1, "b")
+		createdAt := time.Now()
+		r.sendBatch(createdAt, 0, "a")
+		r.sendBatch(createdAt, 1, "b")
 		r.recreate()
 		r.writeValues("t", 0, "x", "y")
-		r.sendBatch(time.Now(), 1, "b")
+		r.sendBatch(createdAt, 1, "b")
 		r.beginMerge(id)
 		r.expectMerged(id, "a", "b", "x", "y")
 	})
 }
 
-func TestAMergeKeepsEqualRecordsAfterANewStartAndSaysWhereTheyAre(t *testing.T) {
+func TestAMergeKeepsEqualRecordsAfterANewStart(t *testing.T) {
 	withSources(t, 1, func(r sourcesRig) {
 		id := r.history().Live.ID
 		r.sendBatch(time.Now(), 0, "a")
@@ -168,10 +180,7 @@ func TestAMergeKeepsEqualRecordsAfterANewStartAndSaysWhereTheyAre(t *testing.T) 
 		r.sendBatch(time.Now(), 0, "b")
 		r.sendBatch(time.Now(), 1, "ping")
 		r.beginMerge(id)
-		notes := strings.Join(trashadmin.DescribeOutcome(r.awaitMerged(id, "a", "ping", "b", "ping"), "t"), "\n")
-		if want := "check the batch at offset 4 of partition 0, and"; !strings.Contains(notes, want) {
-			t.Errorf("the notes lack %q:\n%s", want, notes)
-		}
+		r.expectMerged(id, "a", "ping", "b", "ping")
 	})
 }
 
@@ -185,11 +194,11 @@ func TestAMergeKeepsEqualRecordsAfterANewStartInAnEarlierSource(t *testing.T) {
 		r.recreate()
 		r.sendBatch(time.Now(), 1, "ping")
 		r.beginMerge(id)
-		same(r.t, "doubtful batches", r.awaitMerged(id, "a", "ping", "b", "ping").Doubts.Batches, int64(1))
+		r.expectMerged(id, "a", "ping", "b", "ping")
 	})
 }
 
-func TestAStubTellsANewStartWithTheSameTimestampFromARetry(t *testing.T) {
+func TestAMergedTopicTellsANewStartWithTheSameTimestampFromARetry(t *testing.T) {
 	withSources(t, 1, func(r sourcesRig) {
 		id, createdAt := r.history().Live.ID, time.Now()
 		r.recreate()
@@ -213,9 +222,9 @@ func TestANewStartLosesNothingIfItsSecondBatchArrivesFirst(t *testing.T) {
 		withSources(t, 1, func(r sourcesRig) {
 			r.sendAll(time.Now(), []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}})
 			r.deleteAndRestore()
-			r.nodes[0].expectProduce(r.t, kerr.OutOfOrderSequenceNumber, batchAt(1), []byte("d"))
-			r.sendAll(time.Now(), []sentBatch{{0, 0, 0, "c"}, {0, 1, 1, "d"}})
-			r.expectCommittedValues("t", "a", "b", "c", "d")
+			r.sendBatch(time.Now(), 1, "d")
+			r.nodes[0].expectProduce(r.t, kerr.OutOfOrderSequenceNumber, batchAt(0), []byte("c"))
+			r.expectCommittedValues("t", "a", "b", "d")
 		})
 	})
 	t.Run("with the next sequence", func(t *testing.T) {
@@ -273,18 +282,18 @@ func TestANewStartIsStoredAfterACrashAndTheDeletionOfTheEarlierRecords(t *testin
 	})
 }
 
-func TestARestoredTopicKnowsRetriesOfBatchesThatCompactionHasRemoved(t *testing.T) {
+func TestARestoredTopicKeepsAndReportsABatchWhoseOriginalCompactionHasRemoved(t *testing.T) {
 	withSources(t, 1, func(r sourcesRig) {
 		r.set("t", "cleanup.policy", "compact")
 		r.set("t", "segment.ms", "1000")
 		createdMs := time.Now().UnixMilli()
-		send := func(sequence protocol.Sequence) {
+		send := func(sequence protocol.Sequence, wantOffset int64) {
 			b := batchAt(sequence)
 			b.Add(createdMs, []byte("key"), []byte{byte(sequence)})
-			same(r.t, "the offset", r.send(b), int64(sequence))
+			same(r.t, "the offset", r.send(b), wantOffset)
 		}
 		for n := range protocol.Sequence(3) {
-			send(n)
+			send(n, int64(n))
 		}
 		r.deleteAndRestore()
 		other := batch.NewBuilder()
@@ -292,9 +301,10 @@ func TestARestoredTopicKnowsRetriesOfBatchesThatCompactionHasRemoved(t *testing.
 		r.send(other)
 		time.Sleep(10 * time.Minute)
 		same(r.t, "the first offset after compaction", r.nodes[0].consumeAll(r.t, "t", 1)[0].Offset, int64(2))
-		for _, n := range []protocol.Sequence{1, 0, 2} {
-			send(n)
-		}
+		send(2, 2)
+		r.expectPossibleDouble(false)
+		send(1, 4)
+		r.expectPossibleDouble(true)
 	})
 }
 
@@ -335,7 +345,8 @@ func TestAMergeKeepsEqualRecordsAfterANewStartInAPurgedTopic(t *testing.T) {
 		time.Sleep(time.Second)
 		r.sendBatch(time.Now(), 1, "ping")
 		r.beginMerge(id)
-		same(r.t, "doubtful batches", r.awaitMerged(id, "a", "ping", "ping").Doubts.Batches, int64(1))
+		r.awaitMerged(id, "a", "ping", "ping")
+		r.expectPossibleDouble(true)
 	})
 }
 
@@ -352,9 +363,9 @@ func TestAMergeReportsARetryWhoseOriginalIsBeyondItsSearch(t *testing.T) {
 		}
 	}
 	retryInTransaction(t, bury, func(r sourcesRig, id protocol.TopicID) {
-		outcome, err := trashadmin.AwaitSwap(r.t.Context(), r.nodes[0].client(r.t), id, "t", func(string) {})
+		_, err := trashadmin.AwaitSwap(r.t.Context(), r.nodes[0].client(r.t), id, "t", func(string) {})
 		r.check(err)
-		same(r.t, "doubtful batches", outcome.Doubts.Batches, int64(1))
+		r.expectPossibleDouble(true)
 	})
 }
 

@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -65,9 +66,14 @@ func (r sourcesRig) send(b *batch.Builder) (offset int64) {
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 10_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build(nil)}}},
 	}}
-	answer := r.nodes[0].ask(r.t, req, 11).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-	r.check(kerr.ErrorForCode(answer.ErrorCode))
-	return answer.BaseOffset
+	for attempt := 1; ; attempt++ {
+		answer := r.nodes[0].ask(r.t, req, 11).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+		if answer.ErrorCode != kerr.NotLeaderForPartition.Code || attempt == 5 { // an original may be in the store
+			r.check(kerr.ErrorForCode(answer.ErrorCode))
+			return answer.BaseOffset
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 func (r sourcesRig) history() trashadmin.History {
@@ -87,7 +93,13 @@ func (r sourcesRig) beginMerge(id protocol.TopicID) (swaps bool) {
 
 func (r sourcesRig) expectMerged(id protocol.TopicID, want ...string) {
 	r.t.Helper()
-	same(r.t, "doubts", r.awaitMerged(id, want...).Doubts, topicrestore.Doubts{})
+	r.awaitMerged(id, want...)
+	r.expectPossibleDouble(false)
+}
+
+func (r sourcesRig) expectPossibleDouble(want bool) {
+	r.t.Helper()
+	same(r.t, "a possible double is reported", strings.Contains(r.health(0), "may repeat records"), want)
 }
 
 func (r sourcesRig) awaitMerged(id protocol.TopicID, want ...string) topicrestore.Outcome {
@@ -173,31 +185,18 @@ func TestARestoredTopicKnowsARetryOfAProducersFirstBatch(t *testing.T) {
 	}
 }
 
-func TestARetryWithNewTimestampsIsStoredOnce(t *testing.T) {
-	t.Run("after a restore", func(t *testing.T) {
-		withSources(t, 1, func(r sourcesRig) {
-			id := r.history().Live.ID
-			r.remove("t")
-			r.beginMerge(id)
-			time.Sleep(time.Hour)
-			for range 2 {
-				r.sendBatch(time.Now(), 0, "a")
-				r.sendBatch(time.Now(), 1, "b")
-				time.Sleep(time.Second)
-			}
-			r.expectCommittedValues("t", "a", "b")
-		})
-	})
-	t.Run("in a merge", func(t *testing.T) {
-		withSources(t, 1, func(r sourcesRig) {
-			id := r.history().Live.ID
+func TestARetryWithNewTimestampsIsStoredOnceIfItsOriginalFollowsTheRestore(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id := r.history().Live.ID
+		r.remove("t")
+		r.beginMerge(id)
+		time.Sleep(time.Hour)
+		for range 2 {
 			r.sendBatch(time.Now(), 0, "a")
 			r.sendBatch(time.Now(), 1, "b")
-			r.recreate()
-			r.sendBatch(time.Now(), 1, "b")
-			r.beginMerge(id)
-			r.expectMerged(id, "a", "b")
-		})
+			time.Sleep(time.Second)
+		}
+		r.expectCommittedValues("t", "a", "b")
 	})
 }
 

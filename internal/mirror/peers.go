@@ -141,7 +141,7 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	if c.Writes {
 		r.Writes = m.localWrites(ctx, c.Topics, c.ScanWrites)
 	}
-	if c.Space && s.broker.Logs.PausesMirrors() {
+	if c.Space && s.broker.Logs.PausesCopies() {
 		r.ShortOfSpace = []protocol.BrokerID{s.broker.ID}
 	}
 	if c.Report {

@@ -47,7 +47,7 @@ func (m *session) checkSpace(id protocol.TopicIDPartition) error {
 
 func pausedError(broker protocol.BrokerID) error {
 	return fmt.Errorf("paused until broker %d has more disk space, because %w. Add space, or delete records here or "+
-		"at the source", broker, log.ErrMirrorPaused)
+		"at the source", broker, log.ErrCopyPaused)
 }
 
 // copiedLog is the log that the copier writes.
@@ -67,7 +67,7 @@ func (l copiedLog) Append(batches []byte, arrival log.Arrival, catchingUp bool) 
 		return err
 	}
 	err := l.MirroredLeader.Append(batches, arrival, catchingUp)
-	if errors.Is(err, log.ErrMirrorPaused) {
+	if errors.Is(err, log.ErrCopyPaused) {
 		return pausedError(l.session.link.Broker)
 	}
 	return err

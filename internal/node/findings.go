@@ -87,10 +87,11 @@ func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Rais
 		found = append(found, f.On(tp.String()).Advise("Move that elsewhere"))
 	}
 	for _, d := range r.host.Replicas.PossibleDoubles() {
-		if now.Sub(d.At) < 24*time.Hour && isShown(d.Partition.Topic) {
+		if t := r.host.Image().TopicByID(d.Partition.ID); t != nil && now.Sub(d.At) < 24*time.Hour && isShown(t.Name) {
+			tp := protocol.TopicPartition{Topic: t.Name, Partition: d.Partition.Partition}
 			f := finding.PossibleDouble.At(id, "the batch at offset %d of %s, and its producer's next four at most, may "+
-				"repeat records from before the topic was restored", d.Offset, d.Partition)
-			found = append(found, f.On(d.Partition.String()).Past(d.Partition, d.Offset))
+				"repeat records from before the topic was restored", d.Offset, tp)
+			found = append(found, f.On(tp.String()).Past(tp, d.Offset))
 		}
 	}
 	for _, d := range dirs {

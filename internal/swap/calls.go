@@ -16,9 +16,7 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/internal/base/async"
-	"ottla/internal/meta/lookalike"
 	"ottla/internal/meta/topicrestore"
-	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -26,15 +24,10 @@ type op string
 
 const (
 	opSurvey op = "survey" // describes partitions of Topic
-	opSample op = "sample" // likewise, with the votes of their last keys
 	opCheck  op = "check"  // fails if partitions of Topic could not commit the last records
-	opRead   op = "read"   // returns the committed records of one partition of Topic, From and To
-	opStubs  op = "stubs"  // returns the sequences of the producers in one partition of Topic
-	opCopy   op = "copy"   // appends the sources' records up to Ends to partitions of the restored topic
-	opCarry  op = "carry"  // appends the sources' stubs to such partitions
+	opFetch  op = "fetch"  // returns the batches of one partition of Topic, From and To
+	opMerge  op = "merge"  // appends the batches of Sources to partitions of the restored topic
 	opRewind op = "rewind"
-	// opOriginals returns the batches in one partition of Topic of which Headers may be retries.
-	opOriginals op = "originals"
 )
 
 type request struct {
@@ -44,33 +37,25 @@ type request struct {
 	Phase topicrestore.Phase `json:"phase"`
 
 	Topic      protocol.TopicID `json:"topic,omitzero"`
-	Headers    []batch.Header   `json:"headers,omitempty"`
 	Partitions []int32          `json:"partitions,omitempty"`
 	From       protocol.Offset  `json:"from,omitempty"`
 	To         protocol.Offset  `json:"to,omitempty"`
-	Ends       []sourceEnd      `json:"ends,omitempty"`
+	Sources    []sourceEnds     `json:"sources,omitempty"`
 	Rewind     *group.Rewind    `json:"rewind,omitempty"`
 }
 
-// sourceEnd is how far a partition of a source is to be copied.
-type sourceEnd struct {
-	Topic     protocol.TopicID `json:"topic"`
-	Partition int32            `json:"partition"`
-	End       protocol.Offset  `json:"end"`
+// sourceEnds is how far each partition of a source is to be copied.
+type sourceEnds struct {
+	Topic protocol.TopicID  `json:"topic"`
+	Ends  []protocol.Offset `json:"ends"`
 }
 
 type response struct {
 	Partitions []partitionState `json:"partitions,omitempty"`
-	Votes      votes            `json:"votes,omitempty"`
 	Batches    []byte           `json:"batches,omitempty"`
-	From       protocol.Offset  `json:"from,omitempty"` // records of Batches below it are deleted
-	Next       protocol.Offset  `json:"next,omitempty"` // where the next read goes on
-	Stubs      []batch.Header   `json:"stubs,omitempty"`
-	Verdicts   []verdict        `json:"verdicts,omitempty"` // one for each of Batches
-	More       bool             `json:"more,omitempty"`     // the copy has stopped before Ends
+	Next       protocol.Offset  `json:"next,omitempty"` // where the next fetch goes on
+	More       bool             `json:"more,omitempty"` // the merge has stopped before the Ends
 	Shards     []int32          `json:"shards,omitempty"`
-	// Originals is by index in the request's Headers.
-	Originals map[int][]lookalike.Print `json:"originals,omitempty"`
 }
 
 type partitionState struct {
@@ -83,8 +68,6 @@ type partitionState struct {
 	Copied int64                `json:"copied,omitempty"` // records that it has got from the sources
 	// Keyless counts those of Copied that compaction will drop.
 	Keyless int64 `json:"keyless,omitempty"`
-	// Doubts are the copied batches that may be retries.
-	Doubts topicrestore.Doubts `json:"doubts,omitzero"`
 }
 
 var errEnded = errors.New("the restore has ended")
@@ -96,7 +79,7 @@ func (s *service) serve(ctx context.Context, encoded []byte) ([]byte, error) {
 	}
 	resp, err := s.answer(ctx, req)
 	if err != nil {
-		return nil, withCode(err)
+		return nil, protocol.Errorf(kerr.KafkaStorageError, "%v", err) // an error without a code would lose its text
 	}
 	return json.Marshal(resp)
 }
@@ -110,17 +93,13 @@ func (s *service) answer(ctx context.Context, req request) (resp response, err e
 		return resp, fmt.Errorf("the metadata of node %d is behind", s.ID)
 	}
 	switch req.Op {
-	case opSurvey, opSample:
-		return s.survey(ctx, req)
+	case opSurvey:
+		return s.survey(req)
 	case opCheck:
 		return resp, s.check(req, swap)
-	case opRead:
-		return s.read(ctx, req, swap)
-	case opOriginals:
-		return s.originals(ctx, req)
-	case opStubs:
-		return s.stubs(ctx, req)
-	case opCopy, opCarry:
+	case opFetch:
+		return s.fetch(ctx, req)
+	case opMerge:
 		return s.copierOf(req.Swap).serve(ctx, req)
 	case opRewind:
 		resp.Shards, err = s.groups.Rewind(ctx, *req.Rewind)
@@ -128,9 +107,6 @@ func (s *service) answer(ctx context.Context, req request) (resp response, err e
 	}
 	return resp, fmt.Errorf("unknown call %q", req.Op)
 }
-
-// withCode keeps the text of an error on its way to the caller.
-func withCode(err error) error { return protocol.Errorf(kerr.KafkaStorageError, "%v", err) }
 
 func (s *service) call(ctx context.Context, to protocol.BrokerID, req request) (resp response, _ error) {
 	if to == s.ID {
@@ -146,10 +122,10 @@ func (s *service) call(ctx context.Context, to protocol.BrokerID, req request) (
 	return resp, json.Unmarshal(encoded, &resp)
 }
 
-// callLeaders sends req to the leaders of the first partitions of a topic, and adds up their responses.
-func (s *service) callLeaders(ctx context.Context, t *image.Topic, partitions int, req request) (response, error) {
+// callLeaders sends req to the leaders of a topic, and adds up their responses.
+func (s *service) callLeaders(ctx context.Context, t *image.Topic, req request) (response, error) {
 	led := map[protocol.BrokerID][]int32{}
-	for n, p := range t.Partitions[:partitions] {
+	for n, p := range t.Partitions {
 		led[p.Leader] = append(led[p.Leader], int32(n))
 	}
 	if offline := led[protocol.NoBroker]; offline != nil {
@@ -162,13 +138,10 @@ func (s *service) callLeaders(ctx context.Context, t *image.Topic, partitions in
 		own.Topic, own.Partitions = t.ID, led[id]
 		responses[i], errs[i] = s.call(ctx, id, own)
 	})
-	sum := response{Partitions: make([]partitionState, partitions), Votes: votes{}}
+	sum := response{Partitions: make([]partitionState, len(t.Partitions))}
 	for _, r := range responses {
 		for _, p := range r.Partitions {
 			sum.Partitions[p.Index] = p
-		}
-		for name, count := range r.Votes {
-			sum.Votes[name] += count
 		}
 		sum.More = sum.More || r.More
 	}

@@ -112,7 +112,7 @@ func (d *driver) callTargets(ctx context.Context, req request) (response, error)
 	req.Swap, req.Phase = d.id, d.swap.Phase
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return d.s.callLeaders(ctx, d.img.TopicByID(d.id.Topic), d.swap.Partitions, req)
+	return d.s.callLeaders(ctx, d.img.TopicByID(d.id.Topic), req)
 }
 
 // settled returns nil if nothing more can become visible in some partitions, unless it is appended.
@@ -130,18 +130,14 @@ func settled(partitions []partitionState) error {
 
 // prepare notes where the copies will begin. The restored topic takes no markers from then on.
 func (d *driver) prepare(ctx context.Context) error {
-	op := opSurvey
-	if d.swap.Merge {
-		op = opSample
-	}
-	resp, err := d.callTargets(ctx, request{Op: op})
+	resp, err := d.callTargets(ctx, request{Op: opSurvey})
 	if err != nil {
 		return err
 	}
 	if err := settled(resp.Partitions); err != nil {
 		return err
 	}
-	step := topicrestore.Step{To: topicrestore.Copying, Partitioner: resp.Votes.winner()}
+	step := topicrestore.Step{To: topicrestore.Copying}
 	for _, p := range resp.Partitions {
 		step.Starts = append(step.Starts, p.End)
 	}
@@ -150,7 +146,7 @@ func (d *driver) prepare(ctx context.Context) error {
 
 // surveySources returns the partitions that are to be merged, and their last stable offsets. A source that the
 // operator has purged is given up.
-func (d *driver) surveySources(ctx context.Context) (all []partitionState, ends []sourceEnd, _ error) {
+func (d *driver) surveySources(ctx context.Context) (all []partitionState, ends []sourceEnds, _ error) {
 	for _, source := range d.swap.Sources {
 		t := d.img.TopicByID(source.ID)
 		if t == nil || !d.swap.Merge {
@@ -160,17 +156,23 @@ func (d *driver) surveySources(ctx context.Context) (all []partitionState, ends 
 		if err := settled(all); err != nil {
 			return nil, nil, err
 		}
+		if len(t.Partitions) != d.swap.Partitions {
+			return nil, nil, fmt.Errorf("an earlier release has begun to merge topics with different numbers of "+
+				"partitions. `ottla topic delete %s` cancels that, and keeps both in the trash", d.swap.Name)
+		}
 		if t.Trashed != nil && t.HasOfflinePartition() {
 			return nil, nil, fmt.Errorf("a topic to merge has offline partitions. If they do not come back, "+
 				"`ottla trash purge %s --id=%s` gives up its remaining records", d.swap.Name, t.ID)
 		}
-		resp, err := d.s.callLeaders(ctx, t, len(t.Partitions), request{Op: opSurvey, Swap: d.id, Phase: d.swap.Phase})
+		resp, err := d.s.callLeaders(ctx, t, request{Op: opSurvey, Swap: d.id, Phase: d.swap.Phase})
 		if err != nil {
 			return nil, nil, err
 		}
+		stable := sourceEnds{Topic: t.ID}
 		for _, p := range resp.Partitions {
-			all, ends = append(all, p), append(ends, sourceEnd{t.ID, p.Index, p.Stable})
+			stable.Ends = append(stable.Ends, p.Stable)
 		}
+		all, ends = append(all, resp.Partitions...), append(ends, stable)
 	}
 	return all, ends, nil
 }
@@ -179,7 +181,7 @@ func (d *driver) surveySources(ctx context.Context) (all []partitionState, ends 
 // lets the open transactions end and swaps the names.
 func (d *driver) copyAhead(ctx context.Context) error {
 	began := time.Now()
-	if err := d.copyRound(ctx); err != nil {
+	if _, err := d.copyRound(ctx); err != nil {
 		return err
 	}
 	if err := d.checkLeaders(ctx); err != nil {
@@ -217,7 +219,7 @@ func (d *driver) checkLeaders(ctx context.Context) error {
 	req := request{Op: opCheck, Swap: d.id, Phase: d.swap.Phase}
 	_, err := d.callTargets(ctx, req)
 	if live := d.img.Topic(d.swap.Name); err == nil && live != nil && d.swap.Merge {
-		_, err = d.s.callLeaders(ctx, live, len(live.Partitions), req)
+		_, err = d.s.callLeaders(ctx, live, req)
 	}
 	return err
 }
@@ -247,14 +249,14 @@ func (d *driver) hold(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (d *driver) copyRound(ctx context.Context) error {
+// copyRound returns the restored partitions, once they have all that is stable in the sources now.
+func (d *driver) copyRound(ctx context.Context) ([]partitionState, error) {
 	_, ends, err := d.surveySources(ctx)
-	for more := true; more && err == nil; {
-		var resp response
-		resp, err = d.callTargets(ctx, request{Op: opCopy, Ends: ends})
-		more = resp.More
+	resp := response{More: true}
+	for resp.More && err == nil {
+		resp, err = d.callTargets(ctx, request{Op: opMerge, Sources: ends})
 	}
-	return err
+	return resp.Partitions, err
 }
 
 // drain keeps new transactions from the live topic.
@@ -287,29 +289,24 @@ func (d *driver) finish(ctx context.Context) error {
 	if err := settled(sources); err != nil {
 		return err
 	}
-	if err := d.copyRound(ctx); err != nil {
-		return err
-	}
-	targets, err := d.callTargets(ctx, request{Op: opCarry})
+	targets, err := d.copyRound(ctx)
 	if err != nil {
 		return err
 	}
 	step := topicrestore.Step{To: topicrestore.Finished}
 	rewind := group.Rewind{Name: d.swap.Name, ID: d.id.Topic}
-	for _, p := range targets.Partitions {
+	for _, p := range targets {
 		step.Epochs, step.Records = append(step.Epochs, p.Epoch), step.Records+p.Copied
 		step.Keyless += p.Keyless
-		step.Doubts.Add(p.Doubts)
 		if d.swap.Merge {
 			rewind.Starts = append(rewind.Starts, p.Start)
 		}
 	}
 	for _, source := range d.swap.Sources {
 		rewind.Sources = append(rewind.Sources, source.ID)
-		step.Misplaced = step.Misplaced || (step.Records > 0 && !source.Alike && d.swap.Partitioner == "")
-	}
-	if slices.ContainsFunc(d.swap.Sources, func(s topicrestore.Source) bool { return !s.Alike }) {
-		retry.Sleep(ctx, time.Until(began.Add(refreshTime)))
+		if t := d.img.TopicByID(source.ID); t != nil && len(t.Partitions) != len(targets) {
+			retry.Sleep(ctx, time.Until(began.Add(refreshTime)))
+		}
 	}
 	if err := d.rewindGroups(ctx, &rewind); err != nil {
 		return err

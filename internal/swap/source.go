@@ -9,21 +9,14 @@ import (
 
 	"ottla/internal/meta/topicrestore"
 	"ottla/log/batch"
-	"ottla/replica"
+	"ottla/protocol"
 )
 
-const (
-	readBytes = 1 << 20
-	// readBatches keeps the headers of one read below relay.MaxRequestBytes.
-	readBatches = 4096
-	// sampledOffsets is how many of a partition's last records show its partitioner.
-	sampledOffsets = 200
-)
+const readBytes = 1 << 20
 
-func (s *service) survey(ctx context.Context, req request) (response, error) {
-	resp := response{Votes: votes{}}
+func (s *service) survey(req request) (resp response, _ error) {
 	for _, n := range req.Partitions {
-		leader, err := s.Replicas.TableLeader(req.Topic, n)
+		leader, err := s.Replicas.Reader(req.Topic, n)
 		if err != nil {
 			return resp, err
 		}
@@ -32,22 +25,16 @@ func (s *service) survey(ctx context.Context, req request) (response, error) {
 		if err := cmp.Or(err, openErr); err != nil {
 			return resp, err
 		}
-		state := partitionState{
+		resp.Partitions = append(resp.Partitions, partitionState{
 			Index: n, Epoch: at.Epoch, Start: at.LogStart, Stable: at.LastStable, End: at.LogEnd, Open: open,
-		}
-		resp.Partitions = append(resp.Partitions, state)
-		if swap := req.Swap.state(s.Image()); req.Op == opSample && swap != nil {
-			if err := resp.Votes.sample(ctx, leader, state, swap.Partitions); err != nil {
-				return resp, err
-			}
-		}
+		})
 	}
 	return resp, nil
 }
 
 func (s *service) check(req request, swap *topicrestore.Swap) error {
 	for _, n := range req.Partitions {
-		leader, err := s.Replicas.TableLeader(req.Topic, n)
+		leader, err := s.Replicas.Reader(req.Topic, n)
 		if err != nil {
 			return err
 		}
@@ -55,7 +42,7 @@ func (s *service) check(req request, swap *topicrestore.Swap) error {
 			return fmt.Errorf("partition %d of the topic with the id %s is below min.insync.replicas", n, req.Topic)
 		}
 	}
-	if swap.Merge && req.Topic == req.Swap.Topic && s.Logs.PausesMirrors() {
+	if swap.Merge && req.Topic == req.Swap.Topic && s.Logs.PausesCopies() {
 		return s.errNoSpace()
 	}
 	return nil
@@ -66,24 +53,9 @@ func (s *service) errNoSpace() error {
 		"ottla.disk.free.min.bytes free", s.ID)
 }
 
-func (v votes) sample(ctx context.Context, leader *replica.TableLeader, p partitionState, partitions int) error {
-	var decodeErr error
-	from := max(p.Start, p.Stable-sampledOffsets)
-	err := leader.Scan(ctx, from, p.Stable, func(_ batch.Header, whole []byte, visible bool) bool {
-		if visible {
-			decodeErr = batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
-				v.add(r.Key, p.Index, partitions)
-				return true
-			})
-		}
-		return decodeErr == nil
-	})
-	return cmp.Or(err, decodeErr)
-}
-
-// read leaves out markers, aborted batches and what the partition has deleted.
-func (s *service) read(ctx context.Context, req request, swap *topicrestore.Swap) (resp response, _ error) {
-	leader, err := s.Replicas.TableLeader(req.Topic, req.Partitions[0])
+// fetch returns batches without transactions, whose outcome is known. An aborted one keeps only its sequences.
+func (s *service) fetch(ctx context.Context, req request) (resp response, _ error) {
+	leader, err := s.Replicas.Reader(req.Topic, req.Partitions[0])
 	if err != nil {
 		return resp, err
 	}
@@ -92,34 +64,36 @@ func (s *service) read(ctx context.Context, req request, swap *topicrestore.Swap
 		return resp, err
 	}
 	resp.Next = req.To
-	resp.From = max(req.From, at.LogStart)
-	var batches []sourceBatch
-	err = leader.Scan(ctx, resp.From, req.To, func(h batch.Header, whole []byte, visible bool) bool {
-		if visible && h.Count > 0 {
-			resp.Batches, batches = append(resp.Batches, whole...), append(batches, sourceBatch{Header: h})
+	var filterErr error
+	err = leader.Scan(ctx, max(req.From, at.LogStart), req.To, func(h batch.Header, whole []byte, visible bool) bool {
+		start := len(resp.Batches)
+		switch {
+		case !visible && !h.Attributes.Control():
+			resp.Batches = batch.AppendEmpty(resp.Batches, &h)
+		case h.BaseOffset < at.LogStart:
+			resp.Batches, filterErr = appendFrom(resp.Batches, whole, at.LogStart)
+		default:
+			resp.Batches = append(resp.Batches, whole...)
 		}
-		if len(resp.Batches) < readBytes && len(batches) < readBatches {
-			return true
+		if filterErr == nil && h.Attributes.Transactional() && !h.Attributes.Control() {
+			batch.ClearTransactional(resp.Batches[start:])
 		}
-		resp.Next = h.NextOffset()
-		return false
+		if len(resp.Batches) >= readBytes {
+			resp.Next = h.NextOffset()
+		}
+		return filterErr == nil && len(resp.Batches) < readBytes
 	})
-	if err != nil {
-		return resp, err
-	}
-	rest := resp.Batches
-	for i := range batches {
-		size := batches[i].Size()
-		batches[i].whole, rest = rest[:size], rest[size:]
-	}
-	resp.Verdicts, err = s.judge(ctx, leader, req, swap, batches)
-	return resp, err
+	return resp, cmp.Or(err, filterErr)
 }
 
-func (s *service) stubs(ctx context.Context, req request) (resp response, _ error) {
-	leader, err := s.Replicas.TableLeader(req.Topic, req.Partitions[0])
-	if err == nil {
-		resp.Stubs, err = leader.ProducerStubs(ctx)
-	}
-	return resp, err
+// appendFrom appends a batch without its records below an offset.
+func appendFrom(dst, whole []byte, from protocol.Offset) ([]byte, error) {
+	o := batch.FilterOptions{KeepEmpty: true, MaxDecompressed: batch.MaxDecompressed}
+	dst, _, err := batch.Filter(dst, whole, o, func(r *batch.Record) batch.Verdict {
+		if r.Offset < from {
+			return batch.Drop
+		}
+		return batch.Keep
+	})
+	return dst, err
 }

@@ -1,5 +1,11 @@
 package swap
 
+// This file appends the batches of a source's partition to the same partition of the restored topic. They keep their
+// producer ids and sequences, so the restored partition knows its producers when they come back.
+//
+// The log is all the progress that is kept. A *bookmark* is a marker whose producer id stands for a source's
+// partition, and whose epoch and sequence hold an offset in it. Each offset that follows is the next of that source.
+
 import (
 	"cmp"
 	"context"
@@ -7,76 +13,84 @@ import (
 	"math"
 	"time"
 
-	"ottla/internal/base/retry"
-	"ottla/internal/meta/topicrestore"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/replica"
 )
 
-// copyBits are set in the producer ids of copied batches. No cluster hands out such an id.
-const copyBits protocol.ProducerID = 3 << 61
+// bookmarkBits are set in the producer ids of bookmarks. No cluster hands out such an id.
+const bookmarkBits protocol.ProducerID = 3 << 61
 
-// doubtID is the producer id of an empty batch that precedes a copied one which may be a retry.
-const doubtID = copyBits | 1
+func bookmarkID(source protocol.TopicIDPartition) protocol.ProducerID {
+	topic := protocol.ProducerID(crc32.ChecksumIEEE(source.ID[:]))
+	return bookmarkBits | topic<<28 | protocol.ProducerID(source.Partition)
+}
 
-// copyID returns the producer id of the batches that are copied from a partition of a source. Their epoch and last
-// sequence are the high and low bits of the last copied offset, so the restored topic's log holds all progress.
-func copyID(source protocol.TopicIDPartition) protocol.ProducerID {
-	return copyBits | protocol.ProducerID(crc32.ChecksumIEEE(source.ID[:]))<<28 | protocol.ProducerID(source.Partition)
+func appendBookmark(dst []byte, at protocol.Offset, id protocol.ProducerID, next protocol.Offset) []byte {
+	b := batch.NewBuilder()
+	b.BaseOffset, b.Control, b.Transactional = at, true, true
+	b.ProducerID, b.ProducerEpoch = id, protocol.ProducerEpoch(next>>31)
+	b.BaseSequence = protocol.Sequence(next & math.MaxInt32)
+	b.AddMarker(time.Now().UnixMilli(), batch.Marker{Type: batch.MarkerCommit})
+	return b.Build(dst)
 }
 
 // progress is what a prefix of a restored partition's log has got from the sources.
 type progress struct {
 	end    protocol.Offset                         // of the prefix
 	epoch  protocol.LeaderEpoch                    // of its last batch
-	next   map[protocol.ProducerID]protocol.Offset // by copyID, the first offset that it may lack
+	source protocol.ProducerID                     // of its last bookmark
+	next   map[protocol.ProducerID]protocol.Offset // by bookmarkID, the first offset that it lacks
 	copied int64
 	// keyless counts the copied records without a key, if the topic is compacted.
 	keyless int64
-	doubts  topicrestore.Doubts
+}
+
+func (p *progress) add(h *batch.Header) {
+	p.end, p.epoch = h.NextOffset(), h.LeaderEpoch
+	if !h.Attributes.Control() {
+		p.copied += int64(h.Count)
+	}
+	if !h.HasProducer() || h.ProducerID&bookmarkBits != bookmarkBits {
+		p.next[p.source] += h.NextOffset() - h.BaseOffset
+		return
+	}
+	p.source = h.ProducerID
+	p.next[p.source] = protocol.Offset(h.ProducerEpoch)<<31 | protocol.Offset(h.LastSequence())
+	if !h.Attributes.Control() { // 1.0 has stored the last copied offset in each batch
+		p.next[p.source]++
+	}
 }
 
 // target is a partition of the restored topic during one call.
 type target struct {
 	*progress
-	index  int32
-	leader *replica.MirroredLeader
-	reader *replica.TableLeader
-
-	builder *batch.Builder
-	last    protocol.Offset // in the source, of the builder's last record
-	pending []byte          // batches that are not appended yet
-	base    protocol.Offset // of the next batch
+	*replica.Restoring
+	index int32
+	start protocol.Offset // where the copies begin
+	// lacksMore says that the call has ended before the partition had all batches.
+	lacksMore bool
 }
 
-// catchUp waits until the log is committed, and brings the progress up to its end. start is where the copies begin.
-func (t *target) catchUp(ctx context.Context, start protocol.Offset) error {
-	if err := t.leader.AwaitCommit(ctx); err != nil {
+// catchUp waits until the log is committed, and brings the progress up to its end.
+func (t *target) catchUp(ctx context.Context) error {
+	if err := t.AwaitCommit(ctx); err != nil {
 		return err
 	}
-	epoch, end, err := t.reader.EpochEnd(t.epoch)
+	epoch, end, err := t.Reader.EpochEnd(t.epoch)
 	if err != nil {
 		return err
 	}
-	at := t.leader.Offsets()
 	if t.next == nil || epoch != t.epoch || end < t.end { // another leader may have truncated the prefix
-		*t.progress = progress{end: start, epoch: protocol.NoLeaderEpoch, next: map[protocol.ProducerID]protocol.Offset{}}
+		*t.progress = progress{end: t.start, epoch: protocol.NoLeaderEpoch, next: map[protocol.ProducerID]protocol.Offset{}}
 	}
-	t.base = at.LogEnd
 	var decodeErr error
-	err = t.reader.Scan(ctx, max(t.end, at.LogStart), at.LogEnd, func(h batch.Header, whole []byte, _ bool) bool {
-		t.end, t.epoch = h.NextOffset(), h.LeaderEpoch
-		if h.ProducerID == doubtID {
-			t.doubts.Add(topicrestore.Doubts{Batches: 1, At: []topicrestore.Position{{Partition: t.index, Offset: t.end}}})
-		} else if h.HasProducer() && h.ProducerID&copyBits == copyBits && !h.Attributes.Control() {
-			last := protocol.Offset(h.ProducerEpoch)<<31 | protocol.Offset(h.LastSequence())
-			t.next[h.ProducerID] = max(t.next[h.ProducerID], last+1)
-			t.copied += int64(h.Count)
-			if h.Count > 0 && t.reader.Compacted() {
-				decodeErr = batch.Visit(whole, batch.MaxDecompressed, t.countKeyless)
-			}
+	at, compacted := t.Offsets(), t.Compacted()
+	err = t.Reader.Scan(ctx, max(t.end, at.LogStart), at.LogEnd, func(h batch.Header, whole []byte, visible bool) bool {
+		t.add(&h)
+		if visible && compacted {
+			decodeErr = batch.Visit(whole, batch.MaxDecompressed, t.countKeyless)
 		}
 		return decodeErr == nil
 	})
@@ -90,59 +104,42 @@ func (p *progress) countKeyless(r *batch.Record) (more bool) {
 	return true
 }
 
-func (t *target) add(r *batch.Record) {
-	var headers []batch.RecordHeader
-	for key, value := range r.Headers.All() {
-		headers = append(headers, batch.RecordHeader{Key: string(key), Value: value})
+// append writes what a source's leader has read, without the retries. With yields it gives way to producers' writes.
+func (t *target) append(ctx context.Context, id protocol.ProducerID, read response, yields bool) error {
+	var out []byte
+	at, next := t.Offsets().LogEnd, t.next[id]
+	if t.source != id {
+		next = protocol.NoOffset
 	}
-	t.builder.Add(r.Timestamp, r.Key, r.Value, headers...)
-	t.last = r.Offset
-}
-
-// endBatch moves the builder's records to pending. Without records it writes an empty batch, which only says that
-// the source is copied up to t.last.
-func (t *target) endBatch(id protocol.ProducerID, codec batch.Codec) {
-	b, offsets := t.builder, protocol.Offset(max(t.builder.Count(), 1))
-	b.BaseOffset, b.Codec = t.base, codec
-	b.ProducerID, b.ProducerEpoch = id, protocol.ProducerEpoch(t.last>>31)
-	b.BaseSequence = protocol.Sequence((t.last - offsets + 1) & math.MaxInt32)
-	t.pending, t.base = b.Build(t.pending), t.base+offsets
-	b.Reset()
-}
-
-func (t *target) addStub(stub batch.Header) {
-	stub.BaseOffset = t.base
-	t.pending, t.base = batch.AppendStub(t.pending, stub), stub.NextOffset()
-}
-
-// addDoubt marks the next batch as one that may be a retry.
-func (t *target) addDoubt(timestamp int64) {
-	t.addStub(batch.Header{Magic: 2, ProducerID: doubtID, BaseTimestamp: protocol.NoTimestamp, MaxTimestamp: timestamp})
-}
-
-// addMarker ends the stubs with the marker of an empty transaction. Tools that read up to the log end offset, such as
-// `ottla consume --exit-at-end`, expect a record or a marker there.
-func (t *target) addMarker() {
-	b := batch.NewBuilder()
-	b.BaseOffset, b.ProducerID, b.ProducerEpoch = t.base, copyBits, 0
-	b.Control, b.Transactional = true, true
-	b.AddMarker(time.Now().UnixMilli(), batch.Marker{Type: batch.MarkerCommit})
-	t.pending, t.base = b.Build(t.pending), t.base+1
-}
-
-// flush appends the pending batches. It first waits for the earlier ones, so that the followers stay in sync. Unless
-// clients are waiting, it gives way to their writes.
-func (t *target) flush(ctx context.Context, urgent bool) error {
-	if len(t.pending) == 0 {
-		return nil
+	skipTo := func(offset protocol.Offset) {
+		if offset != next {
+			out, at, next = appendBookmark(out, at, id, offset), at+1, offset
+		}
 	}
-	if err := t.leader.AwaitCommit(ctx); err != nil {
-		return err
+	goesOn := map[protocol.ProducerID]bool{} // a producer's retries precede its new batches
+	var h batch.Header
+	for rest := read.Batches; len(rest) > 0; rest = rest[h.Size():] {
+		if err := batch.ParseHeader(rest, &h); err != nil {
+			return err
+		}
+		whole, base := rest[:h.Size()], at
+		if h.BaseOffset != next {
+			base++
+		}
+		if h.HasProducer() && h.Count > 0 && !h.Attributes.Control() && !goesOn[h.ProducerID] {
+			isRetry, err := t.Reader.IsRetry(ctx, &h, whole, base)
+			if err != nil {
+				return err
+			}
+			if isRetry {
+				continue
+			}
+			goesOn[h.ProducerID] = true
+		}
+		skipTo(h.BaseOffset)
+		batch.Place(whole, at, h.LeaderEpoch)
+		out, at, next = append(out, whole...), at+h.NextOffset()-h.BaseOffset, h.NextOffset()
 	}
-	if !urgent && !retry.Sleep(ctx, t.leader.Pause()) {
-		return ctx.Err()
-	}
-	batches := t.pending
-	t.pending = nil
-	return t.leader.Append(batches, log.Arrival{}, !urgent)
+	skipTo(max(next, read.Next))
+	return t.Append(out, log.Arrival{}, yields)
 }

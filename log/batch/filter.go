@@ -85,8 +85,11 @@ func (r *Reader) filter(dst, b []byte, o FilterOptions, judge func(*Record) Verd
 func AppendEmpty(dst []byte, of *Header) []byte {
 	h := *of
 	h.Attributes &^= codecBits | deleteHorizonBit
-	h.BaseTimestamp = protocol.NoTimestamp
-	return AppendStub(dst, h)
+	h.BaseTimestamp, h.Count = protocol.NoTimestamp, 0
+	start := len(dst)
+	dst = append(dst, make([]byte, HeaderSize)...)
+	seal(dst[start:], &h)
+	return dst
 }
 
 // filter is the records of one batch, judged.

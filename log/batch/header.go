@@ -186,15 +186,6 @@ func (h *Header) check() error {
 	return nil
 }
 
-// AppendStub appends a batch without records. Unlike AppendEmpty it keeps both timestamps.
-func AppendStub(dst []byte, h Header) []byte {
-	start := len(dst)
-	dst = append(dst, make([]byte, HeaderSize)...)
-	h.Count = 0
-	seal(dst[start:], &h)
-	return dst
-}
-
 // CheckCRC tells whether the batch at the start of b is whole and its CRC is right. It trusts nothing in b.
 func CheckCRC(b []byte) bool {
 	if len(b) < HeaderSize {
@@ -209,6 +200,13 @@ func CheckCRC(b []byte) bool {
 
 // checksum is the CRC of a whole batch.
 func checksum(b []byte) uint32 { return crc32.Checksum(b[attributesAt:], castagnoli) }
+
+// ChecksumUnder returns the CRC that the records of the batch b would have under another header.
+func ChecksumUnder(b []byte, h *Header) uint32 {
+	var header [HeaderSize]byte
+	h.encode(header[:])
+	return crc32.Update(checksum(header[:]), castagnoli, b[HeaderSize:])
+}
 
 // Place gives the batch its offsets and the leader's epoch. Both lie outside the CRC.
 func Place(b []byte, base protocol.Offset, epoch protocol.LeaderEpoch) {
@@ -226,6 +224,12 @@ func StampLogAppendTime(b []byte, ms int64) {
 // SetProducerID replaces the producer id and the CRC. b is exactly one batch, whose CRC has been checked.
 func SetProducerID(b []byte, id protocol.ProducerID) {
 	be.PutUint64(b[producerIDAt:], uint64(id))
+	be.PutUint32(b[crcAt:], checksum(b))
+}
+
+// ClearTransactional takes a batch out of its transaction. b is exactly one batch, whose CRC has been checked.
+func ClearTransactional(b []byte) {
+	be.PutUint16(b[attributesAt:], be.Uint16(b[attributesAt:])&^uint16(transactionalBit))
 	be.PutUint32(b[crcAt:], checksum(b))
 }
 

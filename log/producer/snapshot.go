@@ -156,9 +156,6 @@ func parseEarlier(b []byte, all []*producer) error {
 		if n >= windowSize || n > 0 && len(p.window) == 0 || n*earlierEntry > len(b) {
 			return fmt.Errorf("%w: %d earlier batches in %d bytes", ErrSnapshot, n, len(b))
 		}
-		if n > 0 {
-			p.beganMs = 0 // unknown
-		}
 		last := p.window
 		p.window = nil
 		for ; n > 0; n, b = n-1, b[earlierEntry:] {
@@ -187,7 +184,6 @@ func parseProducer(b []byte) (protocol.ProducerID, *producer, error) {
 		txnFirst:         protocol.Offset(be.Uint64(b[38:])),
 		lastMarker:       protocol.NoOffset,
 	}
-	p.beganMs = p.seenMs
 	last := Entry{
 		LastSequence: protocol.Sequence(be.Uint32(b[10:])),
 		LastOffset:   protocol.Offset(be.Uint64(b[14:])),

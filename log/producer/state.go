@@ -65,7 +65,6 @@ type State struct {
 type producer struct {
 	window           []Entry // oldest first, all of one epoch; empty after an epoch that only markers have
 	seenMs           int64   // when the last batch was applied
-	beganMs          int64   // when the window got its first batch; 0 if that is unknown
 	txnFirst         protocol.Offset
 	lastMarker       protocol.Offset // where the last transaction marker lies; NoOffset: none known
 	coordinatorEpoch int32           // of the last marker; -1: none
@@ -97,7 +96,7 @@ func (s *State) Check(h *batch.Header, proof Proof) (v Verdict, duplicateOf Entr
 		return Append, Entry{}, nil
 	}
 	p := s.producers[h.ProducerID]
-	restarts := p != nil && p.restartsWith(h, &proof)
+	restarts := p != nil && len(p.window) > 0 && p.window[len(p.window)-1].LastOffset+1 == proof.RestartsAt
 	if p != nil && h.BaseSequence >= 0 && !restarts {
 		if e, ok := p.find(h.Identity()); ok {
 			return Duplicate, e, nil
@@ -169,11 +168,8 @@ func (s *State) Applied(h *batch.Header, nowMs int64) {
 	}
 	p := s.remember(h.ProducerID)
 	p.enter(h.ProducerEpoch)
-	if h.BaseSequence == 0 && p.lastSequence() != math.MaxInt32 { // see restartsWith
-		p.window = p.window[:0]
-	}
-	if len(p.window) == 0 {
-		p.beganMs = nowMs
+	if ahead := (h.BaseSequence - p.lastSequence() - 1) & math.MaxInt32; h.BaseSequence >= 0 && ahead > math.MaxInt32/2 {
+		p.window = p.window[:0] // the sequence goes back; see Proof.RestartsAt
 	}
 	p.push(Entry{LastOffset: h.LastOffset(), Timestamp: h.MaxTimestamp, LastSequence: h.LastSequence(), OffsetDelta: h.LastOffsetDelta})
 	p.seenMs = nowMs

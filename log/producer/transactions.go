@@ -105,7 +105,7 @@ type Proof struct {
 	Guard  uint64 // what Enlist gave before the check; 0: it gave none
 	// Bumps says that the producer raises its epoch with every transaction: then its first batch has sequence 0, also where nothing is remembered of it.
 	Bumps bool
-	// RestartsAt lets a batch begin the producer's sequence again, if the producer's last batch ends there.
+	// RestartsAt lets a batch have any sequence, if the producer's last batch ends there.
 	RestartsAt protocol.Offset
 }
 

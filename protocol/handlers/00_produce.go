@@ -76,13 +76,15 @@ type produceCall struct {
 	c   *server.Call
 	img *image.Image
 
-	scanner wire.ProduceScanner
-	request ingest.Request
-	batch   ingest.Batch   // the one whose turn it is
-	written usage.Transfer // to its topic
-	refused []wire.RecordError
-	leaders []wire.NodeEndpoint
-	failed  error // the first error of any partition
+	scanner   wire.ProduceScanner
+	request   ingest.Request
+	batch     ingest.Batch     // the one whose turn it is
+	written   usage.Transfer   // to its topic
+	topicName []byte           // as the request names that topic; empty from version 13 on
+	topicID   protocol.TopicID // zero before version 13
+	refused   []wire.RecordError
+	leaders   []wire.NodeEndpoint
+	failed    error // the first error of any partition
 
 	unverified bool       // transaction.partition.verification.enable is off
 	enlisted   []enlisted // those about which the coordinator was asked, in the request's order
@@ -164,6 +166,7 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 // release drops what a waiting or idle call must not keep in memory.
 func (p *produceCall) release() {
 	p.img, p.batch.Topic, p.batch.Records, p.batch.Replica = nil, ingest.Topic{}, nil, nil
+	p.topicName = nil
 	p.request.Written()
 }
 
@@ -216,7 +219,7 @@ func (p *produceCall) run(whole error) {
 			continue // not in the answer, as in Apache Kafka's
 		}
 		err := whole
-		p.batch.Topic, p.written = ingest.Topic{}, usage.Transfer{}
+		p.batch.Topic, p.written, p.topicName, p.topicID = ingest.Topic{}, usage.Transfer{}, name, id
 		if err == nil {
 			p.batch.Topic, err = p.topic(name, id)
 		}
@@ -272,6 +275,9 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 		return p.refuse(w, b, err)
 	}
 	part, err := p.receiver(&p.batch)
+	if err == nil && p.overtakes() {
+		err = errOvertakes
+	}
 	if err == nil && p.c.Version < onlyBatchesSince {
 		err = p.convertMessages()
 	}
@@ -332,6 +338,7 @@ func (p *produceCall) floods() bool {
 // refuse answers p.batch with an error, and lists the records that caused it.
 func (p *produceCall) refuse(w wire.ProduceWriter, b []byte, err error) []byte {
 	p.request.Refused(&p.batch, err)
+	p.awaitRetry(err)
 	p.written.Refused++
 	if t := p.batch.Topic.Topic; t != nil { // run logs the batches of a refused topic
 		p.logRefusal(t.Name, len(p.batch.Records), err, p.batch.Info.RecordErrors...)

@@ -156,6 +156,33 @@ func TestProduceTellsTheLeader(t *testing.T) {
 	})
 }
 
+func TestABatchDoesNotOvertakeOneThatWasRefusedOnItsConnection(t *testing.T) {
+	b := newBroker(t)
+	c := b.dial(t)
+	expect := func(partition int32, sequence protocol.Sequence, want error) {
+		t.Helper()
+		builder := batch.NewBuilder()
+		builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence = 7, 0, sequence
+		builder.Add(1000, nil, []byte("value"))
+		got := only(t, ask[*kmsg.ProduceResponse](c, 11, produceRequest(11, 1, "t", partition, builder.Build(nil))))
+		if got.ErrorCode != protocol.ErrorCode(want) {
+			t.Errorf("sequence %d: got error code %d, want %v", sequence, got.ErrorCode, want)
+		}
+	}
+	refuse := func(sequence protocol.Sequence) {
+		with(func() { b.partitions.deleted = true })
+		expect(0, sequence, kerr.UnknownTopicOrPartition)
+		with(func() { b.partitions.deleted = false })
+	}
+	refuse(3)
+	refuse(4)
+	expect(0, 5, kerr.NotLeaderForPartition)
+	expect(0, 4, kerr.NotLeaderForPartition)
+	expect(1, 5, nil)
+	expect(0, 3, nil)
+	expect(0, 4, nil)
+}
+
 func TestProduceTellsRefusedRecords(t *testing.T) {
 	b := newBroker(t)
 	with(func() { b.p0.err = protocol.Errorf(kerr.InvalidRecord, "one record is invalid") })

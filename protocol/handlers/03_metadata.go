@@ -58,7 +58,7 @@ func metadata(r *request, req *kmsg.MetadataRequest) kmsg.Response {
 		}))
 	}
 	m.resolve(img, topics)
-	if missing := m.creatable(topics); len(missing) > 0 {
+	if missing := m.creatable(img, topics); len(missing) > 0 {
 		m.create(missing)
 	}
 	return m.answer(img, topics)
@@ -145,19 +145,26 @@ func (m *metadataAnswer) resolve(img *image.Image, topics []wanted) {
 	}
 }
 
-// creatable is the missing topics that are to be created. Those that the caller may not create are denied, and look as if they did not exist to nobody else.
-func (m *metadataAnswer) creatable(topics []wanted) (missing []string) {
-	if !m.req.AllowAutoTopicCreation || !m.limitsOf(m.Controller.Image()).autoCreateTopics {
+// creatable returns the missing topics that are to be created, and denies those that the caller may not create.
+//
+// A name in the trash is LEADER_NOT_AVAILABLE instead, because its topic may come back. Producers then keep their
+// records and sequences. They would take a denial for fatal, and librdkafka forgets an unknown topic's partitions.
+func (m *metadataAnswer) creatable(img *image.Image, topics []wanted) (missing []string) {
+	if !m.req.AllowAutoTopicCreation || !m.limitsOf(img).autoCreateTopics {
 		return nil
 	}
 	for i := range topics {
 		w := &topics[i]
-		switch {
-		case w.byID || w.err != kerr.UnknownTopicOrPartition:
-		case m.mayCluster(protocol.OpCreate) || m.mayTopic(protocol.OpCreate, w.name):
+		if w.byID || w.err != kerr.UnknownTopicOrPartition {
+			continue
+		}
+		if m.mayCluster(protocol.OpCreate) || m.mayTopic(protocol.OpCreate, w.name) {
 			missing = append(missing, w.name)
-		default:
+		} else {
 			w.err = kerr.TopicAuthorizationFailed
+		}
+		if len(img.TrashedAs(w.name)) > 0 {
+			w.err = kerr.LeaderNotAvailable
 		}
 	}
 	return missing

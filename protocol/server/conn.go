@@ -45,6 +45,8 @@ type Conn struct {
 	patient *patientSocket // socket, in the lobby; the reader's
 	behind  *Conn          // the next in the queue of the lobby's post; guarded by its lock
 
+	overtaking Overtaking
+
 	in   input       // the reader's
 	late *time.Timer // the reader's: runs settlesLate; nil until needed
 	out  output      // of whoever has the writer's role

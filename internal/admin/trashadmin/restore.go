@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -106,27 +105,10 @@ func DescribeOutcome(o topicrestore.Outcome, name string) (notes []string) {
 		admin.ShellName(name, "--replace"))
 	note(o.Merged && o.Records > 0, "Another topic had the name meanwhile. The restored one has got its %s. Groups and "+
 		"queues get them again, also exactly-once applications.", phrase.Quantity(int(o.Records), "record"))
-	note(o.Doubts.Batches > 0, "A producer may have sent some records both before and after the deletion. They could "+
-		"also be new, so they were kept. If doubles matter, check %s, and up to four later batches of the same "+
-		"producer.",
-		describeDoubts(o.Doubts))
 	note(o.Incomplete, "A topic was purged before it was merged, so its records may be missing.")
 	note(o.Keyless > 0, "Compaction will drop %s without a key, so the other topic stays in the trash.",
 		phrase.Quantity(int(o.Keyless), "merged record"))
 	note(o.Unchecked, "The merged records were not validated against the topic's schemas.")
-	note(o.Misplaced, "The topic's keys follow no default partitioner, so merged records may be in other partitions "+
-		"than their keys' earlier ones.")
 	return append(notes, "Restart consumers that keep their own positions, such as Flink and Spark, from positions in "+
 		"the restored topic.")
-}
-
-func describeDoubts(d topicrestore.Doubts) string {
-	var places []string
-	for _, at := range d.At {
-		places = append(places, fmt.Sprintf("the batch at offset %d of partition %d", at.Offset, at.Partition))
-	}
-	if more := d.Batches - int64(len(d.At)); more > 0 {
-		places = append(places, fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(places, ", ")
 }

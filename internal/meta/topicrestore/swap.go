@@ -41,8 +41,6 @@ type Swap struct {
 	Merge      bool     `json:"merge,omitempty"`
 	Sources    []Source `json:"sources,omitempty"` // oldest first
 	Partitions int      `json:"partitions"`        // of the restored topic, when the swap began
-	// Partitioner places the keys of a Source that has another number of partitions. It is empty if none fits.
-	Partitioner string `json:"partitioner,omitempty"`
 	// DrainUntilMs is until when no transaction may begin to write to the name. It lapses unless it is renewed.
 	DrainUntilMs int64 `json:"drain_until_ms,omitempty"`
 	// HoldUntilMs is until when the sources take no records.
@@ -53,8 +51,6 @@ type Swap struct {
 // Source is a topic that has had the name after the restored one.
 type Source struct {
 	ID protocol.TopicID `json:"id"`
-	// Alike says that it has the restored topic's number of partitions, so that each record keeps its partition.
-	Alike bool `json:"alike,omitempty"`
 }
 
 // HasSource reports whether a topic is among the sources.
@@ -79,34 +75,12 @@ type Outcome struct {
 	Cancelled string `json:"cancelled,omitempty"` // the reason; the other fields are then unset
 	Merged    bool   `json:"merged,omitempty"`
 	Records   int64  `json:"records,omitempty"` // that were appended
-	// Misplaced says that keys may be in other partitions than before, because no known partitioner fits.
-	Misplaced bool `json:"misplaced,omitempty"`
 	// Keyless counts the appended records that compaction will drop. If there are any, the sources stay in the trash.
 	Keyless int64 `json:"keyless,omitempty"`
 	// Unchecked says that the topic validates schemas, which the appended records have bypassed.
 	Unchecked bool `json:"unchecked,omitempty"`
 	// Incomplete says that a source was purged before the end of the merge.
-	Incomplete bool   `json:"incomplete,omitempty"`
-	Doubts     Doubts `json:"doubts,omitzero"`
-}
-
-// Doubts are the appended batches that may be retries of records that the topic had, and may as well be new.
-type Doubts struct {
-	Batches int64      `json:"batches"`
-	At      []Position `json:"at"` // where the first of them begin
-}
-
-// Position is an offset in the restored topic.
-type Position struct {
-	Partition int32           `json:"partition"`
-	Offset    protocol.Offset `json:"offset"`
-}
-
-// Add counts other's batches, and keeps up to 20 positions.
-func (d *Doubts) Add(other Doubts) {
-	const mostPositions = 20
-	d.Batches += other.Batches
-	d.At = append(d.At, other.At[:min(len(other.At), mostPositions-len(d.At))]...)
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Step is the request with which the broker that drives a Swap advances it, or only updates it if To is its phase.
@@ -119,13 +93,10 @@ type Step struct {
 	DrainUntilMs int64  `json:"drain_until_ms,omitempty"`
 	HoldUntilMs  int64  `json:"hold_until_ms,omitempty"`
 
-	Starts      []protocol.Offset `json:"starts,omitempty"`      // to Copying
-	Partitioner string            `json:"partitioner,omitempty"` // to Copying
+	Starts []protocol.Offset `json:"starts,omitempty"` // to Copying
 
 	// To Finished: the leader epochs in which all appends were seen committed, and the rest of the Outcome.
-	Epochs    []protocol.LeaderEpoch `json:"epochs,omitempty"`
-	Records   int64                  `json:"records,omitempty"`
-	Misplaced bool                   `json:"misplaced,omitempty"`
-	Keyless   int64                  `json:"keyless,omitempty"`
-	Doubts    Doubts                 `json:"doubts,omitzero"`
+	Epochs  []protocol.LeaderEpoch `json:"epochs,omitempty"`
+	Records int64                  `json:"records,omitempty"`
+	Keyless int64                  `json:"keyless,omitempty"`
 }

@@ -135,7 +135,7 @@ func (p *partition) delay(now time.Time) time.Duration {
 func (p *partition) maxBytes() int32 {
 	switch p.cursor.stage {
 	case copying:
-		if !errors.Is(p.health.failure, log.ErrMirrorPaused) { // or the batches would be dropped
+		if !errors.Is(p.health.failure, log.ErrCopyPaused) { // or the batches would be dropped
 			return 0
 		}
 	case tracing:

@@ -77,7 +77,7 @@ func toCompact(e *catalog.Entry, c *log.Config, heldFrom protocol.Offset, nowMs 
 			due = due || hasMaxLag(c) && r.DataSize > 0 && min(r.NewestMs(), r.UploadedMs) < nowMs-c.MaxCompactionLagMs
 		}
 		total += r.DataSize
-		due = due || r.TombstonesDueMs != 0 && r.TombstonesDueMs <= nowMs && !c.Mirrored()
+		due = due || r.TombstonesDueMs != 0 && r.TombstonesDueMs <= nowMs && !c.Copied()
 	}
 	if due || float64(dirty) > c.MinCleanableRatio*float64(total) {
 		return e.Ranges[:n]

@@ -244,7 +244,7 @@ func (s *salvage) end() error {
 			logger.Info("took records that were not tiered from the journal",
 				slog.Int64("from", int64(s.from)), slog.Int64("log_end_offset", int64(lost.From)))
 		}
-		if lost.From >= lost.Next || l.Config().Mirrored() {
+		if lost.From >= lost.Next || l.Config().Copied() {
 			return nil
 		}
 		logger.Error("committed records are lost: neither the new leader nor the object store has them; "+

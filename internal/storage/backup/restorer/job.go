@@ -48,7 +48,7 @@ func (j *job) problem() string {
 	switch {
 	case f == nil || time.Since(f.since) < patience:
 		return ""
-	case errors.Is(f.err, log.ErrMirrorPaused):
+	case errors.Is(f.err, log.ErrCopyPaused):
 		return fmt.Sprintf("node %d needs more disk space, and keeps the rest for its other topics", j.s.ID)
 	case errors.Is(f.err, archive.ErrNoMoment): // it can expire before the coordinator has learned of the restore
 		return fmt.Sprintf("node %d: %v; run `%s`, and restore the topic from another moment", j.s.ID, f.err,
@@ -97,7 +97,7 @@ func (j *job) attempt(ctx context.Context, img *image.Image) error {
 		if current.Leader != j.s.ID || current.LeaderEpoch == state.CompleteIn {
 			continue
 		}
-		leader, err := j.s.Replicas.Mirrored(id.ID, id.Partition)
+		leader, err := j.s.Replicas.Restoring(id.ID, id.Partition)
 		if err != nil {
 			return fmt.Errorf("partition %d is not ready: %w", n, err)
 		}

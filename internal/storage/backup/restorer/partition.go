@@ -2,11 +2,8 @@ package restorer
 
 import (
 	"context"
-	"fmt"
-	"time"
 
 	"ottla/internal/base/retry"
-	"ottla/internal/meta/lookalike"
 	"ottla/internal/meta/topicrestore"
 	"ottla/log"
 	"ottla/log/batch"
@@ -14,14 +11,11 @@ import (
 	"ottla/replica"
 )
 
-// commitTimeout is how long the followers may take before health reports the wait.
-const commitTimeout = 30 * time.Second
-
 // partition is a partition of the copy during one attempt. Its log end offset is all the progress that is kept.
 type partition struct {
 	topicrestore.Partition
 	id      protocol.TopicIDPartition
-	leader  *replica.MirroredLeader
+	leader  *replica.Restoring
 	pending []byte          // batches that are not appended yet
 	base    protocol.Offset // of the first pending batch
 }
@@ -39,7 +33,7 @@ func (p *partition) add(batches []byte) error {
 		}
 		p.pending = append(p.pending, batches[:h.Size()]...)
 		if h.HasProducer() {
-			batch.SetProducerID(p.pending[at:], h.ProducerID|lookalike.RestoredProducerBit)
+			batch.SetProducerID(p.pending[at:], h.ProducerID|replica.RestoredProducerBit)
 		}
 	}
 	return nil
@@ -49,7 +43,7 @@ func (p *partition) add(batches []byte) error {
 func (p *partition) flush(ctx context.Context, upload Upload) error {
 	batches := p.pending
 	p.pending = nil
-	if err := p.awaitCommit(ctx); err != nil {
+	if err := p.leader.AwaitCommit(ctx); err != nil {
 		return err
 	}
 	if !retry.Sleep(ctx, p.leader.Pause()) {
@@ -84,26 +78,8 @@ func (p *partition) finish(ctx context.Context) error {
 	if err := p.leader.Append(log.Padding(end, end+protocol.Offset(len(open)), open), log.Arrival{}, false); err != nil {
 		return err
 	}
-	if err := p.awaitCommit(ctx); err != nil {
+	if err := p.leader.AwaitCommit(ctx); err != nil {
 		return err
 	}
 	return p.leader.FollowLogStart(p.Start) // it could not pass the high watermark before
-}
-
-func (p *partition) awaitCommit(ctx context.Context) error {
-	backoff := retry.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond}
-	deadline := time.Now().Add(commitTimeout)
-	for {
-		switch at := p.leader.Offsets(); {
-		case at.Epoch == protocol.NoLeaderEpoch:
-			return fmt.Errorf("the leader of partition %d has changed", p.id.Partition)
-		case at.HighWatermark >= at.LogEnd:
-			return nil
-		case time.Now().After(deadline):
-			return fmt.Errorf("the followers of partition %d do not take its records; they may be down or lack disk "+
-				"space", p.id.Partition)
-		case !backoff.Wait(ctx):
-			return ctx.Err()
-		}
-	}
 }

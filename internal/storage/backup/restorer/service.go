@@ -203,7 +203,7 @@ func (s *service) progress(img *image.Image, topic *image.Topic) (sum topicresto
 		case protocol.NoBroker:
 			sum.Problem = fmt.Sprintf("partition %d has no leader", n)
 		case s.ID:
-			if leader, err := s.Replicas.Mirrored(topic.ID, int32(n)); err == nil { // the job reports an error
+			if leader, err := s.Replicas.Restoring(topic.ID, int32(n)); err == nil { // the job reports an error
 				sum.Copied += int64(max(min(leader.Offsets().HighWatermark, p.End)-p.Start, 0))
 			}
 		}

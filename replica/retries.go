@@ -1,0 +1,245 @@
+package replica
+
+// This file recognises a producer's retry across the deletion of its topic. The rule:
+//
+// A batch is a retry if one of its producer's last five batches in the partition has the same epoch, sequences, first
+// timestamp, keys, values and headers. Every other batch is stored.
+//
+// Kafka compares only the sequences. They prove nothing here, because librdkafka counts from 0 again in a partition
+// that it has seen vanish.
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// RestoredProducerBit is set in the producer ids of batches that come from the backup. No cluster hands out such an
+// id. The original producers may still be running, and have written much more since.
+const RestoredProducerBit protocol.ProducerID = 1 << 62
+
+// searchBytes is how far a merge searches the log for the last batches of a transaction.
+const searchBytes = 16 << 20
+
+// content is what the rule compares of a batch.
+type content struct {
+	header    batch.Header // of a pointer, that of the batch that it stands for
+	isPointer bool
+	// first and all are hashes of the first record and of all. They are zero if records are missing.
+	first, all [sha256.Size]byte
+}
+
+// contentOf takes one whole batch, or nil.
+func contentOf(whole []byte) (c content, _ error) {
+	h := &c.header
+	if whole == nil {
+		return content{header: batch.Header{BaseTimestamp: math.MinInt64}}, nil
+	}
+	if err := batch.ParseHeader(whole, h); err != nil {
+		return c, err
+	}
+	c.isPointer = h.Attributes.Pointer()
+	err := batch.OriginalHeader(whole, h)
+	if err != nil || c.isPointer || h.Count <= h.LastOffsetDelta {
+		return c, err
+	}
+	hash := sha256.New()
+	add := func(field []byte) { fmt.Fprintf(hash, "%t %d %s", field == nil, len(field), field) }
+	err = batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
+		add(r.Key)
+		add(r.Value)
+		for key, value := range r.Headers.All() {
+			add(key)
+			add(value)
+		}
+		fmt.Fprintln(hash)
+		if r.Offset == h.BaseOffset {
+			hash.Sum(c.first[:0])
+		}
+		return true
+	})
+	hash.Sum(c.all[:0])
+	return c, err
+}
+
+func hasSameSequences(a, b *batch.Header) bool {
+	return a.ProducerEpoch == b.ProducerEpoch && a.BaseSequence == b.BaseSequence &&
+		a.LastOffsetDelta == b.LastOffsetDelta
+}
+
+// findOriginal applies the rule. Without an original, mayRepeat says that the batch may still repeat stored records. A
+// producer that raises its epoch sends its unanswered ones again, and KafkaJS and sarama give a retry new timestamps.
+func (r *Reader) findOriginal(
+	latest []batch.Header, h *batch.Header, whole []byte,
+) (original *batch.Header, mayRepeat bool, _ error) {
+	for _, stored := range latest {
+		sameSequences := hasSameSequences(&stored, h)
+		beginsEpoch := stored.ProducerEpoch < h.ProducerEpoch && h.BaseSequence == 0 && !h.Attributes.Transactional()
+		if !sameSequences && !beginsEpoch {
+			continue
+		}
+		b, readErr := r.storedBatch(stored.BaseOffset, h.Attributes.Pointer())
+		old, oldErr := contentOf(b)
+		sent, sentErr := contentOf(whole)
+		if err := cmp.Or(readErr, oldErr, sentErr); err != nil {
+			return nil, false, err
+		}
+		isUnknown := old.all == content{}.all || sent.all == content{}.all
+		sameRecords := !isUnknown && old.all == sent.all
+		if old.isPointer { // a pointer has only the CRC
+			sameRecords = old.header.CRC == sent.header.CRC
+		} else if sent.isPointer && b != nil {
+			sameRecords = batch.ChecksumUnder(b, &sent.header) == sent.header.CRC
+		}
+		sameTime := old.header.BaseTimestamp == sent.header.BaseTimestamp
+		switch {
+		case beginsEpoch:
+			mayRepeat = mayRepeat || (sameTime && (isUnknown || old.first == sent.first))
+		case sameRecords && sameTime:
+			return &stored, false, nil
+		default:
+			mayRepeat = isUnknown || sameRecords
+		}
+	}
+	return nil, mayRepeat, nil
+}
+
+// storedBatch returns the batch at an offset, or nil if it is deleted or aborted. It does not wait for the object
+// store. The error is then one that producers retry, and the read goes on meanwhile.
+func (r *Reader) storedBatch(at protocol.Offset, keepPointer bool) (stored []byte, _ error) {
+	offsets := r.partition.Offsets()
+	if at < offsets.LogStart {
+		return nil, nil
+	}
+	s := scan{reader: r, next: at, to: at + 1, stable: offsets.HighWatermark, unresolved: keepPointer}
+	s.visit = func(_ batch.Header, whole []byte, visible bool) bool {
+		if visible {
+			stored = slices.Clone(whole)
+		}
+		return false
+	}
+	var err error = kerr.OffsetNotAvailable
+	if at < offsets.HighWatermark {
+		err = s.read()
+	}
+	if err != nil {
+		return nil, protocol.Errorf(kerr.NotLeaderForPartition, "cannot tell yet whether the batch repeats the one at "+
+			"offset %d of %s: %v", at, r.partition.log.TopicPartition(), err)
+	}
+	return stored, nil
+}
+
+// latestBatches is log.Log.LatestBatches. For an unknown producer it returns those that have come from the backup.
+func (p *Partition) latestBatches(
+	id protocol.ProducerID, below protocol.Offset,
+) (protocol.ProducerEpoch, []batch.Header, error) {
+	epoch, latest, err := p.log.LatestBatches(id, below)
+	if err == nil && epoch == protocol.NoProducerEpoch {
+		return p.log.LatestBatches(id|RestoredProducerBit, math.MaxInt64)
+	}
+	return epoch, latest, err
+}
+
+// appendRestored is appendIn for a topic that a restore has touched. A producer from before the restore may have
+// counted from 0 again, or gone on in another topic of the name.
+func (p *Partition) appendRestored(
+	u *undo, epoch protocol.LeaderEpoch, records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo,
+) error {
+	if time.Now().UnixMilli() < u.heldUntilMs {
+		return protocol.Errorf(kerr.NotLeaderForPartition, "a restored topic is taking the place of %s", p.name)
+	}
+	var h batch.Header
+	whole, err := batch.Single(records, &h)
+	if err != nil || !h.HasProducer() {
+		return p.appendIn(epoch, records, acks, o, info)
+	}
+	below := u.restoredEnd(p)
+	_, latest, err := p.latestBatches(h.ProducerID, below)
+	if err != nil {
+		return err
+	}
+	if len(latest) == 0 || !batch.CheckCRC(whole) {
+		return p.appendIn(epoch, records, acks, o, info)
+	}
+	last := latest[len(latest)-1]
+	if last.ProducerID == h.ProducerID {
+		latest = slices.DeleteFunc(latest, func(b batch.Header) bool { return b.BaseOffset >= below })
+	}
+	original, mayRepeat, err := (&Reader{p, epoch}).findOriginal(latest, &h, whole)
+	if err != nil {
+		return err
+	}
+	if original != nil {
+		*info = log.AppendInfo{
+			Duplicate: true, BaseOffset: original.BaseOffset, NextOffset: original.NextOffset(),
+			LogAppendTime: original.MaxTimestamp, LogStartOffset: p.log.LogStartOffset(),
+		}
+		return nil
+	}
+	looksStored := slices.ContainsFunc(latest, func(b batch.Header) bool { return hasSameSequences(&b, &h) })
+	isAhead := h.ProducerEpoch > last.ProducerEpoch || h.BaseSequence > last.LastSequence()
+	if looksStored || (last.BaseOffset < below && (isAhead || h.BaseSequence == 0)) {
+		o.RestartsAt = last.NextOffset()
+	}
+	err = p.appendIn(epoch, records, acks, o, info)
+	if err == nil && mayRepeat && !info.Duplicate {
+		p.reportPossibleDouble(h.ProducerID, info.BaseOffset)
+	}
+	return err
+}
+
+// IsRetry reports whether a batch of another topic repeats one of this partition. If not, the caller must append it at
+// the offset at.
+func (r *Reader) IsRetry(ctx context.Context, h *batch.Header, whole []byte, at protocol.Offset) (bool, error) {
+	epoch, latest, err := r.partition.latestBatches(h.ProducerID, math.MaxInt64)
+	if err == nil && h.ProducerEpoch < epoch { // the marker of its transaction has emptied the window
+		latest, err = r.searchSequence(ctx, h)
+	}
+	if err != nil {
+		return false, err
+	}
+	original, mayRepeat, err := r.findOriginal(latest, h, whole)
+	if mayRepeat {
+		r.partition.reportPossibleDouble(h.ProducerID, at)
+	}
+	return original != nil, cmp.Or(err, r.check())
+}
+
+// searchSequence looks backwards for the batch that has the producer and sequences of h. If that may lie beyond
+// searchBytes, it returns one that cannot be read.
+func (r *Reader) searchSequence(ctx context.Context, h *batch.Header) (found []batch.Header, err error) {
+	offsets, isOver, read := r.partition.Offsets(), false, 0
+	for end, step := offsets.LastStable, protocol.Offset(8); end > offsets.LogStart && !isOver; step *= 2 {
+		from := max(offsets.LogStart, end-step)
+		err = r.Scan(ctx, from, end, func(b batch.Header, _ []byte, _ bool) bool {
+			read += b.Size()
+			if b.ProducerID&^RestoredProducerBit == h.ProducerID && !b.Attributes.Control() {
+				isOver = isOver || b.ProducerEpoch < h.ProducerEpoch || b.BaseSequence <= h.BaseSequence
+				if hasSameSequences(&b, h) {
+					found = []batch.Header{b}
+				}
+			}
+			return read <= searchBytes
+		})
+		if err != nil || found != nil {
+			break
+		}
+		if read > searchBytes {
+			unseen := *h
+			unseen.BaseOffset = protocol.NoOffset
+			return []batch.Header{unseen}, nil
+		}
+		end = from
+	}
+	return found, err
+}
