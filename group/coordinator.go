@@ -239,28 +239,20 @@ func (c *Coordinator) read(group string, look func(*Shard, protocol.Offset, time
 	c.on(group, failed, func(shard int32) { c.shards.Read(shard, look, failed) })
 }
 
-// TopicDeleted forgets what groups of this broker committed for a topic that is gone. What could not be written is logged: such an offset expires.
+// TopicDeleted forgets what groups of this broker committed for a topic that is gone. A shard handles all topics that
+// were deleted since its last turn in one pass over its groups.
 func (c *Coordinator) TopicDeleted(name string, id protocol.TopicID) {
 	for shard := range c.Topics.GroupPartitions() {
-		c.forgetTopic(shard, name, id)
+		c.shards.Write(shard, func(s *Shard, _ time.Time) runtime.Effects {
+			s.deleted[id] = name
+			return runtime.Effects{}
+		}, func(err error) {
+			if protocol.ErrorCode(err) != kerr.NotCoordinator.Code {
+				c.Logger.Warn("cannot delete the committed offsets of a deleted topic: they remain until they expire",
+					slog.String("topic", name), slog.Int("shard", int(shard)), slog.Any("error", err))
+			}
+		})
 	}
-}
-
-// forgetTopic goes on until there is nothing left to forget.
-func (c *Coordinator) forgetTopic(shard int32, name string, id protocol.TopicID) {
-	failed := func(err error) {
-		if protocol.ErrorCode(err) != kerr.NotCoordinator.Code {
-			c.Logger.Warn("cannot delete the committed offsets of a deleted topic: they remain until they expire",
-				slog.String("topic", name), slog.Int("shard", int(shard)), slog.Any("error", err))
-		}
-	}
-	c.shards.Write(shard, func(s *Shard, _ time.Time) runtime.Effects {
-		e := s.topicDeleted(name, id)
-		if e.Failed = failed; len(e.Records) > 0 {
-			e.Committed = func() { c.forgetTopic(shard, name, id) }
-		}
-		return e
-	}, failed)
 }
 
 // uuid is a random id as Java writes them.

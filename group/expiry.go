@@ -174,13 +174,17 @@ func (s *Shard) held(now time.Time, group string, tp protocol.TopicPartition, c 
 	return !known || (start < end && start <= c.Offset)
 }
 
-// topicDeleted forgets what groups committed for a topic that is gone, or the part of it that goes into one append.
-func (s *Shard) topicDeleted(name string, id protocol.TopicID) runtime.Effects {
-	records, _ := atMost(s.offsets.DeleteTopic(name, id))
+// forgetDeleted returns the next append that forgets the positions in deleted topics. It stays due until it finds
+// nothing to write, so a failed write is repeated.
+func (s *Shard) forgetDeleted() []runtime.Record {
+	records, _ := atMost(s.offsets.DeleteTopics(s.deleted))
 	if len(records) == 0 {
-		records = s.shares.TopicDeleted(id)
+		records = s.shares.TopicsDeleted(s.deleted)
 	}
-	return runtime.Effects{Records: records}
+	if len(records) == 0 {
+		s.deleted = map[protocol.TopicID]string{}
+	}
+	return records
 }
 
 // maxForgotten bounds the bytes of tombstones in one append. With what sessions that end write it stays below the runtime's bound of 1 MiB.

@@ -47,9 +47,10 @@ type Shard struct {
 // shardLists is the slices and maps of a Shard. They are behind a pointer because the released Shard
 // is a comparable type.
 type shardLists struct {
-	types    []kind.Groups     // groups, consumers, streams and shares
-	skipped  map[int16]skipped // by record type, until the load ends
-	shadowed []string          // see findShadowed
+	types    []kind.Groups               // groups, consumers, streams and shares
+	skipped  map[int16]skipped           // by record type, until the load ends
+	shadowed []string                    // see findShadowed
+	deleted  map[protocol.TopicID]string // the names of the topics for forgetDeleted
 	remote   remoteExpiry
 	resign   context.CancelFunc // ends Shard.leadership
 
@@ -72,7 +73,7 @@ func NewShard(s Settings, topics Topics, newID func() string, t *timeline.Timeli
 func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
 	s := &Shard{settings: o.Settings, topics: o.Topics, mirrors: o.Mirrors, logger: o.Logger, offsets: offsets.New(t)}
-	s.shardLists = &shardLists{ledger: newLedger(t), counts: newPartitionCounts(t)}
+	s.shardLists = &shardLists{ledger: newLedger(t), counts: newPartitionCounts(t), deleted: map[protocol.TopicID]string{}}
 	s.leadership, s.resign = context.WithCancel(context.Background())
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
@@ -172,7 +173,7 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 // every turn, so this is also where the shard publishes its size.
 func (s *Shard) Deadline() time.Time {
 	s.publishUsage()
-	if len(s.shadowed) > 0 || s.rekeyDue || len(s.counts.due) > 0 {
+	if len(s.shadowed) > 0 || len(s.deleted) > 0 || s.rekeyDue || len(s.counts.due) > 0 {
 		return s.loadedAt
 	}
 	next := s.nextCheck
@@ -192,6 +193,11 @@ func (s *Shard) Deadline() time.Time {
 func (s *Shard) Expire(now time.Time) runtime.Effects {
 	if len(s.shadowed) > 0 {
 		return s.deleteShadowed()
+	}
+	if len(s.deleted) > 0 {
+		if records := s.forgetDeleted(); len(records) > 0 {
+			return runtime.Effects{Records: records}
+		}
 	}
 	var e runtime.Effects
 	for _, t := range s.types {

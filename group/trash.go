@@ -96,14 +96,11 @@ func lacksOffset(resp kmsg.OffsetFetchResponseGroup) bool {
 	return false
 }
 
-// TopicsRenamed says that topics have moved into or out of the trash. No answer depends on this call.
-func (c *Coordinator) TopicsRenamed() { c.TheseTopicsRenamed(nil) }
-
-// TheseTopicsRenamed is TopicsRenamed for some topics. Without ids, it may be any.
+// TheseTopicsRenamed says that topics have moved into or out of the trash. No answer depends on this call.
 func (c *Coordinator) TheseTopicsRenamed(ids []protocol.TopicID) {
 	for shard := range c.Topics.GroupPartitions() {
 		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
-			if len(ids) == 0 || slices.ContainsFunc(ids, s.offsets.MayHaveTopic) { // Rekey visits every offset
+			if slices.ContainsFunc(ids, s.offsets.MayHaveTopic) { // Rekey visits every offset
 				s.rekeyDue = true
 			}
 			s.scheduleShareUpkeep(now)

@@ -45,11 +45,16 @@ func (s *Store) DeleteGroup(group string) []runtime.Record {
 	return s.deleteIf(group, func(protocol.TopicPartition, Commit) bool { return true })
 }
 
-// DeleteTopic forgets what any group committed for a topic that was deleted. The topic of that name may exist again with another id: what was committed for that one stays, and so does the old offset that
-// a transaction is about to write it over, as a tombstone would take both.
-func (s *Store) DeleteTopic(name string, id protocol.TopicID) []runtime.Record {
-	delete(s.topics, name) // offsets that remain keep their copy of the name
-	delete(s.keyNames, id)
+// DeleteTopics forgets what any group committed for topics that were deleted, given with their names. A name may exist
+// again with another id. What was committed for that topic stays, and so does the old offset that a transaction is
+// about to write it over, as a tombstone would take both.
+func (s *Store) DeleteTopics(deleted map[protocol.TopicID]string) []runtime.Record {
+	names := map[string]bool{}
+	for id, name := range deleted {
+		names[name] = true
+		delete(s.topics, name) // offsets that remain keep their copy of the name
+		delete(s.keyNames, id)
+	}
 	var records []runtime.Record
 	groups := make([]string, 0, s.groups.Len())
 	for group := range s.groups.All() {
@@ -61,12 +66,13 @@ func (s *Store) DeleteTopic(name string, id protocol.TopicID) []runtime.Record {
 	slices.Sort(groups)
 	for _, group := range slices.Compact(groups) {
 		successors := map[protocol.TopicPartition]bool{}
-		s.pending.of(group, func(tp protocol.TopicPartition, c Commit) { successors[tp] = successors[tp] || !c.Meant(id) })
+		s.pending.of(group, func(tp protocol.TopicPartition, c Commit) {
+			successors[tp] = successors[tp] || (!c.TopicID.IsZero() && deleted[c.TopicID] == "")
+		})
 		records = append(records, s.deleteIf(group, func(tp protocol.TopicPartition, c Commit) bool {
 			owner := s.owner(tp, c)
-			byName := tp.Topic == name && (id.IsZero() || owner.IsZero())
-			byID := !id.IsZero() && owner == id
-			return (byName || byID) && !successors[tp]
+			isDeleted := deleted[owner] != "" || (owner.IsZero() && names[tp.Topic])
+			return isDeleted && !successors[tp]
 		})...)
 	}
 	return records

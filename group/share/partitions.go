@@ -38,6 +38,19 @@ func (p *partitionStates) hasTopic(id protocol.TopicID) bool {
 	return deleting || len(p.initialized[id].partitions)+len(p.initializing[id].partitions) > 0
 }
 
+// topicsAmong returns the given topics that p has, sorted.
+func (p *partitionStates) topicsAmong(given map[protocol.TopicID]string) (ids []protocol.TopicID) {
+	for _, set := range []topicSet{p.initializing, p.initialized, p.deleting} {
+		for id := range set {
+			if given[id] != "" && p.hasTopic(id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	slices.SortFunc(ids, func(a, b protocol.TopicID) int { return slices.Compare(a[:], b[:]) })
+	return ids
+}
+
 func (p *partitionStates) markDeleting(id protocol.TopicID, name string) {
 	delete(p.initializing, id)
 	delete(p.initialized, id)

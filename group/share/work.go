@@ -253,24 +253,37 @@ func (gs *Groups) FinishDeletion(id string) runtime.Effects {
 	return runtime.Effects{Records: gs.Delete(id)}
 }
 
-// TopicDeleted removes a topic from the groups' lists, as far as that goes into one write.
+// TopicsDeleted removes topics from the groups' lists, as far as that goes into one write.
 //
 // Only this and a successor make a group forget an initialized partition. A topic that is merely absent
 // from the metadata may be one that this broker has not heard of yet, and initializing it again would
 // erase its state.
-func (gs *Groups) TopicDeleted(topic protocol.TopicID) (records []runtime.Record) {
+func (gs *Groups) TopicsDeleted(deleted map[protocol.TopicID]string) (records []runtime.Record) {
 	size := 0
 	for id, g := range gs.groups.All() {
-		if p := g.partitions.Get(); p != nil && p.hasTopic(topic) && !awaitsSuccessor(gs.Cluster(), id, p, topic) {
-			next := p.clone()
+		p := g.partitions.Get()
+		if p == nil {
+			continue
+		}
+		next := p
+		for _, topic := range p.topicsAmong(deleted) {
+			if awaitsSuccessor(gs.Cluster(), id, next, topic) {
+				continue
+			}
+			if next == p {
+				next = new(p.clone())
+			}
 			next.markDeleting(topic, "")
 			delete(next.deleting, topic)
-			r := kind.Record(partitionsRecord, next.encode(), id)
-			if size += kind.RecordSize(r); size > kind.MaxExpireBytes && len(records) > 0 {
-				break
-			}
-			records = append(records, r)
 		}
+		if next == p {
+			continue
+		}
+		r := kind.Record(partitionsRecord, next.encode(), id)
+		if size += kind.RecordSize(r); size > kind.MaxExpireBytes && len(records) > 0 {
+			break
+		}
+		records = append(records, r)
 	}
 	return records
 }
