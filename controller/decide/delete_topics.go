@@ -11,13 +11,10 @@ import (
 	"ottla/protocol/quota"
 )
 
-// deleteTopics decides key 20, by name (before version 6) or by name or id. The answers are in the order of the request; what is named twice is answered once.
+// deleteTopics decides key 20, in the order of the request. The broker's handler has refused malformed entries.
 func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) {
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	if !d.broker().Bool("delete.topic.enable") {
-		if req.Version < 3 {
-			return Outcome{}, protocol.Errorf(kerr.InvalidRequest, "This version does not support topic deletion.")
-		}
 		return Outcome{}, kerr.TopicDeletionDisabled
 	}
 	d.strict = req.Version >= 5 && !tagged.Has(&req.UnknownTags, quota.PermissiveTag)
@@ -26,15 +23,15 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 	for n := range req.TopicNames {
 		list = append(list, kmsg.DeleteTopicsRequestTopic{Topic: &req.TopicNames[n]})
 	}
-	del := newDeletion(d.view.Live(), list)
-	for n := range list {
-		t := &list[n]
-		if !del.first(t) {
-			continue
-		}
+	seen := map[*image.Topic]bool{}
+	for _, t := range list {
 		reply := kmsg.NewDeleteTopicsResponseTopic()
 		reply.Topic, reply.TopicID = t.Topic, t.TopicID
-		topic, err := del.resolve(t)
+		topic, err := findTopicToDelete(d.view.Live(), t)
+		if err == nil && seen[topic] {
+			continue
+		}
+		seen[topic] = true
 		if err == nil && d.protectionOf(topic.Name) != nil {
 			err = d.protectionOf(topic.Name).deletionError()
 		}
@@ -60,7 +57,7 @@ func (d *decision) discardTopic(topic *image.Topic, asked, reply *kmsg.Tags) {
 	if restored, _ := d.view.SwapFor(topic.Name); restored != nil {
 		d.cancelSwap(restored, "Topic "+topic.Name+" was deleted meanwhile.")
 	}
-	if tagged.Has(asked, trash.PurgeTag) || !d.mayTrash(topic) {
+	if tagged.Has(asked, trash.PurgeTag) || d.view.TrashMs(d.broker()) == 0 || !d.fitsTrash(topic) {
 		d.deleteTopic(topic)
 		return
 	}
@@ -75,78 +72,13 @@ func (d *decision) deleteTopic(topic *image.Topic) {
 	d.endClosing(topic.ID)
 }
 
-// deletion finds the topics of one request and sees to it that each is meant once.
-type deletion struct {
-	view      *image.Image
-	names     map[string]int
-	ids       map[protocol.TopicID]int
-	namesDone map[string]bool
-	idsDone   map[protocol.TopicID]bool
-}
-
-func newDeletion(v *image.Image, list []kmsg.DeleteTopicsRequestTopic) *deletion {
-	del := &deletion{
-		view: v, names: map[string]int{}, ids: map[protocol.TopicID]int{},
-		namesDone: map[string]bool{}, idsDone: map[protocol.TopicID]bool{},
+func findTopicToDelete(v *image.Image, t kmsg.DeleteTopicsRequestTopic) (*image.Topic, error) {
+	topic, unknown := v.TopicByID(t.TopicID), kerr.UnknownTopicID
+	if t.Topic != nil {
+		topic, unknown = v.Topic(*t.Topic), kerr.UnknownTopicOrPartition
 	}
-	for n := range list {
-		switch t := &list[n]; {
-		case !wellNamed(t):
-		case t.Topic != nil:
-			del.names[*t.Topic]++
-		default:
-			del.ids[t.TopicID]++
-		}
-	}
-	return del
-}
-
-// wellNamed tells whether a topic is given by name or by id, and not by both.
-func wellNamed(t *kmsg.DeleteTopicsRequestTopic) bool {
-	return (t.Topic != nil) == (protocol.TopicID(t.TopicID).IsZero())
-}
-
-// first is false where the same name or id was answered before.
-func (del *deletion) first(t *kmsg.DeleteTopicsRequestTopic) bool {
-	switch {
-	case !wellNamed(t):
-		return true
-	case t.Topic != nil:
-		seen := del.namesDone[*t.Topic]
-		del.namesDone[*t.Topic] = true
-		return !seen
-	}
-	seen := del.idsDone[t.TopicID]
-	del.idsDone[t.TopicID] = true
-	return !seen
-}
-
-func (del *deletion) resolve(t *kmsg.DeleteTopicsRequestTopic) (*image.Topic, error) {
-	switch {
-	case t.Topic == nil && protocol.TopicID(t.TopicID).IsZero():
-		return nil, protocol.Errorf(kerr.InvalidRequest, "Neither topic name nor id were specified.")
-	case !wellNamed(t):
-		return nil, protocol.Errorf(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
-	case t.Topic != nil:
-		return del.byName(*t.Topic)
-	case del.ids[t.TopicID] > 1:
-		return nil, protocol.Errorf(kerr.InvalidRequest, "Duplicate topic id.")
-	}
-	if topic := del.view.TopicByID(t.TopicID); topic != nil {
-		return topic, nil
-	}
-	return nil, kerr.UnknownTopicID
-}
-
-func (del *deletion) byName(name string) (*image.Topic, error) {
-	topic := del.view.Topic(name)
-	switch {
-	case del.names[name] > 1:
-		return nil, protocol.Errorf(kerr.InvalidRequest, "Duplicate topic name.")
-	case topic == nil:
-		return nil, kerr.UnknownTopicOrPartition
-	case del.ids[topic.ID] > 0:
-		return nil, protocol.Errorf(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
+	if topic == nil {
+		return nil, unknown
 	}
 	return topic, nil
 }
