@@ -6,6 +6,7 @@ package replica
 import (
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ottla/controller/image"
@@ -22,6 +23,7 @@ type renames struct {
 	// pending has the topics whose directories may have an outdated name. They have no open replica.
 	pending map[protocol.TopicID]*rename
 	retryAt time.Time
+	failure atomic.Pointer[error] // of the last attempt, while renames are pending; needs no lock
 	// working is held around each use of the store for a pending topic. Step keeps it without Manager.applying.
 	working chan struct{}
 }
@@ -162,12 +164,23 @@ func (m *Manager) stepRenames(now time.Time) time.Time {
 	if now.Before(m.renames.retryAt) {
 		return m.renames.retryAt
 	}
+	m.renames.failure.Store(nil)
 	return time.Time{}
 }
 
 func (m *Manager) postponeRenames(err error) {
 	m.logger.Error("cannot rename the directories of a deleted or restored topic; retrying", "error", err)
 	m.renames.retryAt = time.Now().Add(renameRetryPause)
+	m.renames.failure.Store(&err)
+}
+
+// RenameFailure returns why the directories of deleted or restored topics keep their old names, or nil. Those topics
+// have no open replica on this broker meanwhile.
+func (m *Manager) RenameFailure() error {
+	if failure := m.renames.failure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
 }
 
 func (m *Manager) hiddenNames() map[protocol.TopicID]string {

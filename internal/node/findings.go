@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -67,6 +69,9 @@ func (r *reporter) raise(ctx context.Context, own *report.Node, mayDescribe feat
 	return answer
 }
 
+// partitionName finds the names of partitions in a path.
+var partitionName = regexp.MustCompile(`[\w.-]+-\d+`)
+
 func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Raised {
 	id, now, dirs := int32(r.host.ID), time.Now(), r.host.Logs.DescribeLoaded()
 	isShown := func(topic string) bool {
@@ -85,6 +90,17 @@ func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Rais
 		f := finding.DiskFailing.At(id, "%s takes no writes on node %d, which needs the name %s but did not create "+
 			"what has it", tp, id, path)
 		found = append(found, f.On(tp.String()).Advise("Move that elsewhere"))
+	}
+	if err := r.host.Replicas.RenameFailure(); err != nil {
+		cause := partitionName.ReplaceAllStringFunc(err.Error(), func(name string) string {
+			if topic := name[:strings.LastIndex(name, "-")]; isShown(topic) || trash.IsHiddenName(topic) {
+				return name
+			}
+			return "(hidden)"
+		})
+		f := finding.DiskFailing.At(id, "deleted or restored topics are offline on node %d, which cannot rename their "+
+			"directories: %s", id, cause)
+		found = append(found, f.Advise("Remove the cause. The node tries again every few seconds"))
 	}
 	for _, d := range r.host.Replicas.PossibleDoubles() {
 		if t := r.host.Image().TopicByID(d.Partition.ID); t != nil && now.Sub(d.At) < 24*time.Hour && isShown(t.Name) {

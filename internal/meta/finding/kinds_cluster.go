@@ -61,9 +61,10 @@ var (
 		Advice:  "Start the nodes of its other replicas, or restore a backup",
 		Ends:    "the replica is replaced, or the corrupt records are deleted"})
 	DiskFailing = cluster.add("disk_failing", Row{Severity: Problem,
-		Meaning: "A log directory is full, stalled or offline, or has a foreign entry with a partition's name.",
-		Advice:  "Grow the volume, lower retention or delete a topic with `ottla topic delete --purge`",
-		Ends:    "the directory takes writes"})
+		Meaning: "A log directory is full, stalled or offline, has a foreign entry with a partition's name, or " +
+			"cannot rename the directories of a deleted or restored topic.",
+		Advice: "Grow the volume, lower retention or delete a topic with `ottla topic delete --purge`",
+		Ends:   "the directory takes writes"})
 	DiskFilling = cluster.add("disk_filling", Row{Severity: Warning, Passes: true, Caveat: "a disk is filling",
 		Meaning: "At the present growth of its logs, a log directory is full within an hour. The message names the " +
 			"topic that grows most, and its producer.",

@@ -212,6 +212,7 @@ func (s *service) progress(img *image.Image, topic *image.Topic) (sum topicresto
 }
 
 func (s *service) report(to *report.Node, img *image.Image, mayDescribe feature.DescribeCheck) {
+	img = img.WithTrash() // a topic that is to take a live one's place is filled there
 	for _, topic := range img.RestoringTopics() {
 		p := s.progress(img, topic)
 		r := report.TopicRestore{
