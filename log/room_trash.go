@@ -24,7 +24,7 @@ const (
 // writes. While deleted files are still being removed, it hurries that and returns none. It may load logs.
 func (s *Store) Surplus(expendable []protocol.TopicID) []protocol.TopicID {
 	for _, d := range s.dirs {
-		lacking, writable := d.room.shortage()
+		lacking, writable := d.room.shortage(0)
 		if lacking <= 0 {
 			continue
 		}
@@ -40,12 +40,21 @@ func (s *Store) Surplus(expendable []protocol.TopicID) []protocol.TopicID {
 	return nil
 }
 
-// surplus passes over the last topics that fit into the spareShare.
-func (d *directory) surplus(
-	expendable []protocol.TopicID, lackingBytes, writableBytes int64,
-) (surplus []protocol.TopicID) {
+// ForeseeSurplus returns what Surplus would give up on all disks, once they hold a second copy of the topic doubled.
+// That may be zero.
+func (s *Store) ForeseeSurplus(expendable []protocol.TopicID, doubled protocol.TopicID) (all []protocol.TopicID) {
+	for _, d := range s.dirs {
+		if lacking, writable := d.room.shortage(d.topicSizes(doubled)[doubled]); lacking > 0 {
+			all = append(all, d.surplus(expendable, lacking, writable)...)
+		}
+	}
+	return all
+}
+
+// topicSizes returns the bytes of each topic's open logs.
+func (d *directory) topicSizes(ids ...protocol.TopicID) map[protocol.TopicID]int64 {
 	sizes := map[protocol.TopicID]int64{}
-	for _, id := range expendable {
+	for _, id := range ids {
 		sizes[id] = 0
 	}
 	for _, l := range d.store.logsWhere(func(l *Log) bool {
@@ -54,6 +63,14 @@ func (d *directory) surplus(
 	}) {
 		sizes[l.id] += l.Size() + emptyLogBytes
 	}
+	return sizes
+}
+
+// surplus passes over the last topics that fit into the spareShare.
+func (d *directory) surplus(
+	expendable []protocol.TopicID, lackingBytes, writableBytes int64,
+) (surplus []protocol.TopicID) {
+	sizes := d.topicSizes(expendable...)
 	spareBytes := writableBytes / spareShare
 	for _, id := range slices.Backward(expendable) {
 		if size := sizes[id]; size > 0 && size <= spareBytes {
@@ -69,11 +86,11 @@ func (d *directory) surplus(
 	d.mu.Unlock()
 	for _, id := range expendable {
 		switch size, large := sizes[id]; {
-		case !large || !present[id] || lackingBytes <= 0:
+		case !large || lackingBytes <= 0:
 		case size > 0:
 			surplus = append(surplus, id)
 			lackingBytes -= size
-		case writableBytes == 0: // its size is unknown until it is renamed, which a full disk may prevent
+		case present[id] && writableBytes == 0: // its size is unknown until it is renamed, which a full disk may prevent
 			return append(surplus, id)
 		}
 	}
@@ -81,9 +98,10 @@ func (d *directory) surplus(
 }
 
 // shortage returns how many bytes expendable topics must give up, and if any, how many can still be written.
-func (r *room) shortage() (lacking, writable int64) {
+// comingBytes count as written.
+func (r *room) shortage(comingBytes int64) (lacking, writable int64) {
 	total := r.total.Load()
-	floor := r.freeMin(total)
+	floor := r.freeMin(total) + comingBytes
 	if r.mirrorWaits() {
 		floor += r.reserve.Load()
 	}

@@ -17,6 +17,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/admin/trashadmin"
 )
 
 var ackTypes = map[string]kgo.AckStatus{"accept": kgo.AckAccept, "release": kgo.AckRelease, "reject": kgo.AckReject}
@@ -44,7 +45,7 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 		return err
 	}
 	defer s.inspector.Close()
-	if _, err := f.spans(ctx, s.inspector, topic); err != nil { // the topic must exist
+	if _, err := f.spans(ctx, s.inspector, topic); err != nil && s.findDeleted(ctx) == nil { // it must exist
 		return err
 	}
 	if f.exec != "" {
@@ -69,7 +70,7 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 		return err
 	}
 	watchOf(ctx).persistIfHealthy()
-	err = s.poll(ctx, bufio.NewWriterSize(w, 64<<10))
+	err = s.poll(ctx, bufio.NewWriterSize(w, 64<<10), newStallReporter(c.ErrOrStderr()))
 	defer time.AfterFunc(reachTimeout, abandon).Stop()
 	defer s.cl.Close()
 	failed := s.cl.FlushAcks(alive)
@@ -85,11 +86,10 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 // shareIdle is how long a poll waits before --exit-at-end looks at the queue.
 const shareIdle = 250 * time.Millisecond
 
-func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
+func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer, stalls *stallReporter) error {
 	p := startProgress("consumed", s.progress)
 	defer p.end()
 	drained := false
-	stalls := newStallReporter(stderr)
 	for printed := int64(0); s.count <= 0 || printed < s.count; {
 		wait, cancel := context.WithTimeout(ctx, shareIdle)
 		fetches := s.cl.PollRecords(wait, int(max(s.count-printed, 0)))
@@ -97,7 +97,7 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 		if ctx.Err() != nil {
 			return nil // interrupted: closing the client releases what was not printed
 		}
-		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) && !kerr.IsRetriable(err) {
 			return admin.Cannot("consume queue "+s.queue, err, "")
 		}
 		records := fetches.Records()
@@ -127,7 +127,15 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 	return nil
 }
 
-// findUnreadable returns why a leader cannot read records of the topic. It ignores all other failures.
+// findDeleted returns an error if the topic is in the trash, and no other has its name.
+func (s *shareConsumer) findDeleted(ctx context.Context) error {
+	if trashadmin.IsDeleted(ctx, s.inspector, s.topic) {
+		return fmt.Errorf("topic %s is in the trash", s.topic)
+	}
+	return nil
+}
+
+// findUnreadable returns why no leader can read records of the topic. It ignores all other failures.
 func (s *shareConsumer) findUnreadable(ctx context.Context) error {
 	if q, err := groupadmin.DescribeQueue(ctx, s.inspector, s.queue); err == nil {
 		for _, p := range q.Partitions {
@@ -136,7 +144,7 @@ func (s *shareConsumer) findUnreadable(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	return s.findDeleted(ctx)
 }
 
 // drained is nothingReady once the acknowledgements have arrived.

@@ -31,12 +31,8 @@ func schemasFor(name string) *trashadmin.Schemas {
 }
 
 func printSchemas(c *cobra.Command, s *trashadmin.Schemas) {
-	for _, note := range s.Notes {
-		printNotes(c, note)
-	}
-	for _, problem := range s.Problems {
-		warnf(c, "%s", problem)
-	}
+	printNotes(c, s.Notes...)
+	warnEach(c, s.Problems)
 }
 
 func newSchemaRestore(f *schemaFlags) *cobra.Command {

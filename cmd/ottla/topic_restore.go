@@ -82,7 +82,7 @@ func (r *topicRestore) run(c *cobra.Command, cl *kgo.Client) error {
 			return err
 		}
 		if resumed {
-			return printRestored(c, &r.out, req, "")
+			return r.printRestored(c, "")
 		}
 	}
 	history, err := trashadmin.ReadHistory(c.Context(), cl, req.Topic)
@@ -90,7 +90,7 @@ func (r *topicRestore) run(c *cobra.Command, cl *kgo.Client) error {
 		return err
 	}
 	if !req.At.IsZero() {
-		return restoreTopic(c, cl, req, history, &r.out)
+		return r.fromBackup(c, cl, req, history)
 	}
 	chosen, err := r.choose(c, history)
 	if err != nil {
@@ -103,10 +103,10 @@ func (r *topicRestore) run(c *cobra.Command, cl *kgo.Client) error {
 			return usageErrorf(c, "--positions=false needs --at, because a topic from the trash keeps its positions")
 		}
 		noteOtherHolders(c, history, chosen.ID)
-		if err := r.fromTrash(c, cl, *chosen.Trashed, true); err != nil {
+		if err := r.fromTrash(c, cl, *chosen.Trashed); err != nil {
 			return err
 		}
-		return printRestored(c, &r.out, req, admin.FormatMoment(chosen.Until()))
+		return r.printRestored(c, admin.FormatMoment(chosen.Until()))
 	}
 	if r.retention != "" {
 		return usageErrorf(c, "--retention needs a topic in the trash; one from the backup has no limit of retention")
@@ -114,7 +114,7 @@ func (r *topicRestore) run(c *cobra.Command, cl *kgo.Client) error {
 	if chosen.Backup != nil && !chosen.Live {
 		req.At = chosen.Backup.Last
 	}
-	return restoreTopic(c, cl, req, history, &r.out)
+	return r.fromBackup(c, cl, req, history)
 }
 
 // choose returns the topic that the command means without --at. The zero value leaves the refusal to the broker.
@@ -173,15 +173,18 @@ func noteOtherHolders(c *cobra.Command, history trashadmin.History, chosen proto
 	}
 }
 
-func printRestored(c *cobra.Command, out *output, req topicrestore.Request, moment string) error {
-	return out.print(c, table{
-		columns: []string{"topic", "restored from", "moment"}, rows: [][]any{{req.As, req.Topic, moment}},
+func (r *topicRestore) printRestored(c *cobra.Command, moment string) error {
+	return r.out.print(c, table{
+		columns: []string{"topic", "restored from", "moment"}, rows: [][]any{{r.request.As, r.request.Topic, moment}},
 	})
 }
 
-func restoreTopic(
-	c *cobra.Command, cl *kgo.Client, req topicrestore.Request, history trashadmin.History, out *output,
+func (r *topicRestore) fromBackup(
+	c *cobra.Command, cl *kgo.Client, req topicrestore.Request, history trashadmin.History,
 ) error {
+	if err := r.confirmReplace(c, cl, req.As, protocol.TopicID{}); err != nil {
+		return err
+	}
 	state, err := storageadmin.BeginTopicRestore(c.Context(), cl, req)
 	if err != nil {
 		return fmt.Errorf("cannot restore topic %s: %w", req.Topic, err)
@@ -208,19 +211,13 @@ func restoreTopic(
 	if err != nil {
 		return err
 	}
-	return printRestored(c, out, req, moment)
+	return r.printRestored(c, moment)
 }
 
 func awaitTopicRestore(c *cobra.Command, cl *kgo.Client, req topicrestore.Request, swaps bool) error {
-	const interval = 5 * time.Second
-	watchOf(c.Context()).persist()
-	var shown topicrestore.Progress
-	shownAt := time.Now()
+	show := watchRestore(c)
 	origin, err := storageadmin.AwaitTopicRestore(c.Context(), cl, req, func(p topicrestore.Progress) {
-		if p != shown && time.Since(shownAt) >= interval {
-			shown, shownAt = p, time.Now()
-			fmt.Fprintln(c.ErrOrStderr(), health.DescribeRestoreProgress(p))
-		}
+		show(health.DescribeRestoreProgress(p))
 	})
 	if origin.SkippedGroups != "" {
 		warnf(c, "some groups have got no position, because their ids have since passed from a consumer group to a "+

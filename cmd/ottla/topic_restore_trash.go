@@ -37,17 +37,29 @@ func (r *undoFlags) add(c *cobra.Command) {
 	flags.BoolVar(&r.allowWiderAccess, "allow-wider-access", false,
 		"accept a name whose ACLs let users read the records who could not read them before")
 	c.MarkFlagsMutuallyExclusive("merge", "replace")
+	withYes(c)
 }
 
-// fromTrash restores a topic. With lift, the broker removes a retention that would delete its records at once.
-func (r *undoFlags) fromTrash(c *cobra.Command, cl *kgo.Client, e trash.Entry, lift bool) error {
+// confirmReplace asks if the trash would not keep the topic that --replace moves there. id is zero for the backup.
+func (r *undoFlags) confirmReplace(c *cobra.Command, cl *kgo.Client, name string, id protocol.TopicID) error {
+	if !r.Replace {
+		return nil
+	}
+	req := trash.Request{ID: id, Deleting: []string{name}, Displacement: r.Displacement}
+	return confirmLoss(c, trashadmin.Warnings(trashadmin.Foresee(c.Context(), cl, req))...)
+}
+
+func (r *undoFlags) fromTrash(c *cobra.Command, cl *kgo.Client, e trash.Entry) error {
 	retention, err := trashadmin.ParseRetention(r.retention)
 	if err != nil {
 		return err
 	}
 	req := trash.Request{
-		As: cmp.Or(r.as, e.Name), RetentionMs: retention, LiftRetention: lift, Displacement: r.Displacement,
+		As: cmp.Or(r.as, e.Name), RetentionMs: retention, LiftRetention: true, Displacement: r.Displacement,
 		AllowWiderAccess: r.allowWiderAccess,
+	}
+	if err := r.confirmReplace(c, cl, req.As, e.ID); err != nil {
+		return err
 	}
 	answer, err := trashadmin.Restore(c.Context(), cl, e, req)
 	if err != nil {
@@ -80,16 +92,23 @@ func (r *undoFlags) resumeSwap(c *cobra.Command, cl *kgo.Client, topic string) (
 	return true, withSchemas(c, cl, schemasFor(name), func() error { return awaitSwap(c, cl, id, name) })
 }
 
-func awaitSwap(c *cobra.Command, cl *kgo.Client, id protocol.TopicID, name string) error {
+// watchRestore lets the command outlast outages. It returns a function that prints a changed line every few seconds.
+func watchRestore(c *cobra.Command) (show func(line string)) {
 	const interval = 5 * time.Second
 	watchOf(c.Context()).persist()
 	shown, shownAt := "", time.Now()
-	outcome, err := trashadmin.AwaitSwap(c.Context(), cl, id, name, func(problem string) {
-		line := "still restoring: " + cmp.Or(problem, "the brokers are copying records")
+	return func(line string) {
 		if line != shown && time.Since(shownAt) >= interval {
 			shown, shownAt = line, time.Now()
 			fmt.Fprintln(c.ErrOrStderr(), line)
 		}
+	}
+}
+
+func awaitSwap(c *cobra.Command, cl *kgo.Client, id protocol.TopicID, name string) error {
+	show := watchRestore(c)
+	outcome, err := trashadmin.AwaitSwap(c.Context(), cl, id, name, func(problem string) {
+		show("still restoring: " + cmp.Or(problem, "the brokers are copying records"))
 	})
 	if err != nil && c.Context().Err() != nil {
 		return &interruptedError{fmt.Sprintf("the restore goes on. `ottla topic restore %s` waits for it",

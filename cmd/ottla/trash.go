@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -99,7 +100,7 @@ func (r *undoFlags) fromTrashByName(c *cobra.Command, cl *kgo.Client, name strin
 		fmt.Fprint(c.ErrOrStderr(), trashTable(found))
 		return fmt.Errorf("the trash has %d topics named %s: %s", len(found), name, chooseByID)
 	}
-	return r.fromTrash(c, cl, found[0], false)
+	return r.fromTrash(c, cl, found[0])
 }
 
 func newTrashPurge(to *connection) *cobra.Command {
@@ -157,11 +158,13 @@ func purgeTopics(c *cobra.Command, cl *kgo.Client, entries []trash.Entry) error 
 	if err := confirmLoss(c, forecast); err != nil {
 		return err
 	}
-	return joinEach(entries, func(e trash.Entry) error {
-		err := trashadmin.Purge(c.Context(), cl, e)
-		if err == nil {
+	var failed []error
+	for len(entries) > 0 {
+		purged, err := trashadmin.PurgeFirst(c.Context(), cl, entries)
+		for _, e := range entries[:purged] {
 			fmt.Fprintf(c.OutOrStdout(), "Purged topic %s (%s).\n", e.Name, e.ID)
 		}
-		return err
-	})
+		failed, entries = append(failed, err), entries[max(purged, 1):]
+	}
+	return errors.Join(failed...)
 }

@@ -1,8 +1,16 @@
 package main
 
 import (
+	"bufio"
+	"context"
+	"fmt"
+	"html"
+	"io"
+	"net/url"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"ottla/internal/meta/trash"
 )
@@ -49,32 +57,116 @@ func TestShorteningTheTrashIsALoss(t *testing.T) {
 	b.failsWith(t, "trash restore a", "it is off")
 }
 
-func TestARestoreWarnsThatADeletedQueueHasLostItsPosition(t *testing.T) {
-	b := startBroker(t)
-	b.says(t, "", "topic create plain")
-	b.says(t, "", "topic delete plain")
-	if out := b.says(t, "", "trash restore plain"); strings.Contains(out, "queue") {
-		t.Errorf("a cluster without queues warns: %s", out)
+func TestADeletionThatTheTrashWouldNotKeepPromisesNoUndo(t *testing.T) {
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	b.says(t, "", "topic create small -p 1")
+	b.says(t, "", "topic create wide web -p 4")
+	b.says(t, "", "config set cluster ottla.partitions.max=12")
+	b.says(t, "", "topic create filler -p 1")
+	_, question := n.browse(t, "/console/topic/delete?name=web", url.Values{})
+	if !strings.Contains(question, "a backup can bring it back: ottla.partitions.max") {
+		t.Errorf("the console asks: %s", question)
 	}
-	for queue, topic := range map[string]string{"jobs": "jobs", "workers": "orders"} {
-		b.says(t, "", "queue create "+queue+" --topic "+topic)
-		b.says(t, "", "queue delete "+queue)
-		b.says(t, "", "topic delete "+topic)
-		b.says(t, "", "trash restore "+topic, "repeat finished jobs")
+	if out := b.says(t, "", "topic delete small", "To undo that"); strings.Contains(out, "warning") {
+		t.Errorf("a topic that stays in the trash: %s", out)
+	}
+	out := b.says(t, "", "topic delete wide", "warning: only a backup could bring topic wide back", "ottla.partitions.max")
+	if strings.Contains(out, "To undo that") {
+		t.Errorf("a topic that does not stay: %s", out)
 	}
 }
 
-func TestARestoreDoesNotWarnOfAQueueThatHasKeptItsPosition(t *testing.T) {
-	b := startBroker(t)
-	b.says(t, "", "queue create jobs")
-	b.says(t, "", "topic delete jobs")
-	if out := b.says(t, "", "trash restore jobs"); strings.Contains(out, "queue") {
-		t.Errorf("the restore warns: %s", out)
+func TestTheConsoleAsksBeforeItReplacesATopicThatTheTrashWouldNotKeep(t *testing.T) {
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	b.says(t, "a\n", "produce orders")
+	b.says(t, "", "consume orders --group readers -e")
+	b.says(t, "", "topic delete orders")
+	_, list := n.browse(t, "/console/trash", nil)
+	restore := html.UnescapeString(regexp.MustCompile(`/console/trash/restore[^"]*`).FindString(list))
+	_, page := n.browse(t, restore, url.Values{"taken": {"replace"}, "as": {"__consumer_offsets"}})
+	if !strings.Contains(page, "Replace topic __consumer_offsets?") || !strings.Contains(page, "takes no internal topic") {
+		t.Errorf("the console shows %s", page)
 	}
-	b.says(t, "", "topic delete jobs")
-	b.says(t, "", "queue delete jobs")
-	b.says(t, "", "queue create jobs")
-	b.says(t, "", "trash restore jobs --merge", "repeat finished jobs")
+}
+
+func TestAQueueConsumerWaitsForItsTopicInTheTrash(t *testing.T) {
+	// A job fails once, so that both kinds of consumer print "offset N" for a record.
+	for name, flags := range map[string][]string{"print": nil, "exec": {"--exec", "test $OTTLA_RECORD_DELIVERY_COUNT -gt 1"}} {
+		for _, startsFirst := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, "/startsFirst=", startsFirst), func(t *testing.T) {
+				t.Parallel()
+				b := startSecuredBroker(t)
+				u := newQueueUser(b, "worker", "read topic/jobs", "read group/jobs")
+				b.admin("queue create jobs --partitions 1")
+				produce := func(value string) {
+					if out, err := run(t.Context(), strings.NewReader(value), b.asAdmin("produce jobs")...); err != nil {
+						t.Fatal(out, err)
+					}
+				}
+				produce("offset 0\n")
+				start, await := watchCommand(t, append(b.as(u.name, u.password, "consume jobs --share"), flags...))
+				if startsFirst {
+					start()
+					await("offset 0")
+				}
+				b.admin("topic delete jobs")
+				if !startsFirst {
+					start()
+				}
+				await("topic jobs is in the trash; still trying")
+				b.admin("topic restore jobs")
+				produce("offset 1\n")
+				await("offset 1")
+			})
+		}
+	}
+}
+
+// watchCommand prepares a command that runs until the test ends. await reads its output up to a line with a text.
+func watchCommand(t *testing.T, args []string) (start func(), await func(text string)) {
+	printed, screen := io.Pipe()
+	lines := bufio.NewScanner(printed)
+	start = func() {
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		c := newRoot()
+		c.SetArgs(args)
+		c.SetOut(screen)
+		c.SetErr(screen)
+		go func() { screen.CloseWithError(c.ExecuteContext(ctx)) }()
+		t.Cleanup(func() {
+			stop()
+			for lines.Scan() { // until the command has ended
+			}
+		})
+	}
+	return start, func(text string) {
+		t.Helper()
+		for !strings.Contains(lines.Text(), text) {
+			if !lines.Scan() {
+				t.Fatalf("the command has ended before it printed %q: %v", text, lines.Err())
+			}
+		}
+	}
+}
+
+func TestAPurgeOfManyTopicsPassesOverThoseThatItMayNotErase(t *testing.T) {
+	b := startSecuredBroker(t)
+	u := newQueueUser(b, "alice", "delete topic/a", "describe topic/b", "delete topic/c", "delete topic/d")
+	for _, topic := range []string{"a", "b", "c", "d"} {
+		b.admin("topic create " + topic)
+		b.admin("topic delete " + topic)
+	}
+	out, err := run(t.Context(), nil, b.as(u.name, u.password, "trash purge --all")...)
+	if strings.Count(out, "Purged topic") != 3 || !strings.Contains(fmt.Sprint(err), "cannot purge topic b") {
+		t.Errorf("got %v after %q", err, out)
+	}
+	if left := b.admin("trash list -o json"); strings.Count(left, `"name"`) != 1 || !strings.Contains(left, `"b"`) {
+		t.Errorf("the trash has %s", left)
+	}
 }
 
 func TestAHeldTopicIsListedWithoutAnExpiryTime(t *testing.T) {

@@ -18,18 +18,8 @@ import (
 	"ottla/protocol/config"
 )
 
-// mayTrash reports whether a deleted topic goes to the trash. A mirror's copy does not: only a promotion makes its
-// log fit for producers. Nor does a topic that the backup has not filled yet.
-func (d *decision) mayTrash(t *image.Topic) bool {
-	return d.view.TrashMs(d.broker()) > 0 && d.fitsTrash(t)
-}
-
-// fitsTrash is mayTrash, whether the trash is on or off.
-func (d *decision) fitsTrash(t *image.Topic) bool {
-	return d.view.MetadataLevel() >= record.LevelOfUndo && !protocol.IsInternal(t.Name) &&
-		!d.view.MirroredTopic(t.ID).Mirrored() && !d.view.Restoring(t.ID) &&
-		d.view.Topic(trash.HiddenName(t.ID)) == nil // earlier releases did not reserve the name
-}
+// fitsTrash reports whether the trash, if it is on, takes a topic.
+func (d *decision) fitsTrash(t *image.Topic) bool { return d.view.TrashRefusal(t) == "" }
 
 func (d *decision) trashTopic(t *image.Topic) {
 	d.endClosing(t.ID)
@@ -61,7 +51,7 @@ func (d *decision) changeTrash(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	case !d.broker().Bool("delete.topic.enable"):
 		err = protocol.Errorf(kerr.TopicDeletionDisabled, "No topic can be purged while delete.topic.enable is false.")
 	default:
-		d.deleteTopic(t)
+		answer.Further = d.purgeInOrder(append([]protocol.TopicID{c.ID}, c.Further...)) - 1
 	}
 	if err != nil {
 		return Outcome{}, err
@@ -71,10 +61,23 @@ func (d *decision) changeTrash(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	return d.outcome(resp, false)
 }
 
+// purgeInOrder stops at a topic that has left the trash or is repeated, and returns how many it has purged.
+func (d *decision) purgeInOrder(ids []protocol.TopicID) int {
+	purged := map[protocol.TopicID]bool{}
+	for _, id := range ids {
+		t := d.view.TopicByID(id)
+		if t == nil || t.Trashed == nil || purged[id] {
+			break
+		}
+		purged[id] = true
+		d.deleteTopic(t)
+	}
+	return len(purged)
+}
+
 func (d *decision) expireTrash() {
-	const mostAtOnce = 1000
 	all, keepMs := d.view.PurgeableTrash(), d.view.TrashMs(d.broker())
-	for n, t := range all[:min(len(all), mostAtOnce)] {
+	for n, t := range all[:min(len(all), trash.MaxPurges)] {
 		if t.Trashed.Age(d.now).Milliseconds() >= keepMs {
 			d.deleteTopic(t)
 		} else if len(all)-n > trash.MaxTopics {

@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/base/marker"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 	"ottla/protocol/config"
@@ -32,6 +33,23 @@ func (i *Image) TrashMs(v config.Values) int64 {
 		return 0
 	}
 	return v.Int(marker.TrashMs)
+}
+
+// TrashRefusal says why the trash does not take a live topic even if it is on, or returns "".
+func (i *Image) TrashRefusal(t *Topic) string {
+	switch {
+	case protocol.IsInternal(t.Name):
+		return "the trash takes no internal topic"
+	case i.MirroredTopic(t.ID).Mirrored(): // only a promotion makes its log fit for producers
+		return "the trash takes no mirrored topic"
+	case i.Restoring(t.ID):
+		return "a deletion cancels the restore from the backup"
+	case i.MetadataLevel() < record.LevelOfUndo:
+		return "the trash waits for the finalization of the upgrade"
+	case i.Topic(trash.HiddenName(t.ID)) != nil: // earlier releases did not reserve the name
+		return "another topic has the name that it would get in the trash"
+	}
+	return ""
 }
 
 // trashHoldText identifies the notice in the stored metadata, so it must not change.

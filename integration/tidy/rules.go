@@ -244,7 +244,7 @@ var Rules = []Rule{
 		"controller/authz", "log/batch"},
 		"guards the routes that the wiring gives it, and knows no running node"},
 	{"internal/node/purger", []string{"protocol", "controller/image", "internal/feature", "internal/meta/report",
-		"internal/meta/drain"},
+		"internal/meta/drain", "protocol/handlers"},
 		"a feature that only asks the controller to purge"},
 	{"internal/node/vitals", []string{"protocol", "protocol/client", "protocol/peer", "log", "controller/image",
 		"controller/record", "internal/base/limits", "internal/feature", "internal/meta/fitness"},

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
+	"ottla/internal/meta/trash"
 	"ottla/protocol"
 )
 
@@ -154,20 +155,15 @@ func addPartitions(r *request, t *topicLayout) error {
 }
 
 func deleteTopic(r *request, t *topicLayout) error {
-	listed, err := trashadmin.List(r.ctx, r.client)
-	outlook, isKept := trashadmin.Outlook(listed, err), listed.KeepMs > 0
-	if t.Internal || len(mirroradmin.MirroredAmong(r.ctx, r.client, []string{t.Name})) > 0 {
-		outlook, isKept = "the trash takes no mirrored or internal topic, so this cannot be undone", false
-	} else if t.Restoring {
-		outlook, isKept = "this cancels its restore from the backup", false
-	}
+	listed, err := trashadmin.Foresee(r.ctx, r.client, trash.Request{Deleting: []string{t.Name}})
+	outlook, isAtRisk := trashadmin.OutlookOf(t.Name, listed, err), listed.Risks[t.Name] != ""
 	question := confirmation{
 		Section: "topics", Title: "Delete topic " + t.Name + "?", Button: "Delete topic", Type: t.Name,
 		Text: "The topic is deleted with all its records and the offsets that groups have committed for it. " +
 			asSentence(outlook) + ".",
 		Cancel: link(topicPath, "name", t.Name),
 	}
-	if isKept {
+	if listed.KeepMs > 0 && !isAtRisk {
 		question.Option = "Skip the trash, and erase it now"
 	}
 	if err := r.confirmDeletion(t, nil, question); err != nil {
@@ -178,8 +174,11 @@ func deleteTopic(r *request, t *topicLayout) error {
 	if err := cmp.Or(err, results[t.Name].Err); err != nil {
 		return err
 	}
-	if results[t.Name].InTrash {
+	switch {
+	case !results[t.Name].InTrash:
+		outlook = trashadmin.NotKept
+	case !isAtRisk:
 		return r.done(topicsPath, "Deleted topic %s. You can restore it from the trash.", t.Name)
 	}
-	return r.done(topicsPath, "Deleted topic %s; %s.", t.Name, trashadmin.NotKept)
+	return r.done(topicsPath, "Deleted topic %s; %s.", t.Name, outlook)
 }

@@ -69,8 +69,16 @@ func restoreTopic(r *request, t trashRow) error {
 	if err != nil {
 		return refusal(err)
 	}
-	req := trash.Request{As: name, RetentionMs: retention, AllowWiderAccess: r.field("wider") != ""}
+	req := trash.Request{As: name, RetentionMs: retention, LiftRetention: true, AllowWiderAccess: r.field("wider") != ""}
 	req.Merge, req.Replace = r.field("taken") == "merge", r.field("taken") == "replace"
+	if req.Replace {
+		req.ID, req.Deleting = t.ID, []string{name}
+		question := confirmation{Section: "topics", Title: "Replace topic " + name + "?", Button: "Replace", Cancel: trashPath}
+		forecast := func() []string { return trashadmin.Warnings(trashadmin.Foresee(r.ctx, r.client, req)) }
+		if err := r.confirmLoss(question, forecast); err != nil {
+			return err
+		}
+	}
 	answer, err := trashadmin.Restore(r.ctx, r.client, t.Entry, req)
 	if err != nil {
 		return refusal(err)

@@ -4,6 +4,7 @@ package handlers
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -36,48 +37,72 @@ func withTrashDefault(img *image.Image, d *config.Definition) *config.Definition
 
 // askTrash answers trash.Tag.
 func askTrash(c *privateCall, req trash.Request) (any, error) {
-	if req.Action == trash.List || req.Action == trash.Status {
+	switch req.Action {
+	case trash.List, trash.Status:
 		// A restore or a purge by name must see a deletion that another broker has just answered.
 		return answerLater(c, catchUpTimeout, func(done func(kmsg.Response, error)) {
 			c.Controller.Submit(protocol.Itself, quorumBarrier(), done)
-		}, func(_ kmsg.Response, err error) (any, error) { return c.describeTrash(req, err != nil) })
+		}, func(_ kmsg.Response, err error) (any, error) {
+			img := c.Controller.Image().WithTrash()
+			if req.Action == trash.List {
+				return c.listTrash(img, req.As, err != nil), nil
+			}
+			if err != nil {
+				return trash.Answer{Stale: true}, nil
+			}
+			return c.swapStatus(img, req)
+		})
+	case trash.Foresee:
+		isHidden := func(name string) bool { return !c.mayDescribe(protocol.ResourceTopic, name) }
+		req.Deleting = slices.DeleteFunc(req.Deleting, isHidden)
+		foresee := c.ForeseeTrash
+		if foresee == nil {
+			return trash.Answer{}, nil
+		}
+		return answerLater(c, defaultTimeout, func(done func(trash.Answer, error)) {
+			go func() { done(trash.Answer{Risks: foresee(req)}, nil) }()
+		}, asIs)
 	}
-	change, err := c.admitTrashChange(c.Controller.Image().WithTrash(), &req)
+	return c.changeTrash(req)
+}
+
+// changeTrash answers a Restore or a Purge. Each topic gets its own audit record.
+func (c *privateCall) changeTrash(req trash.Request) (any, error) {
+	img := c.Controller.Image().WithTrash()
+	change, err := c.admitTrashChange(img, &req)
 	if err != nil {
 		return nil, err
 	}
 	c.audited.what = change
-	submit := func(done func(kmsg.Response, error)) { c.submitTrashChange(req, done) }
-	return answerLater(c, defaultTimeout, submit, func(decided kmsg.Response, err error) (any, error) {
-		if err != nil {
-			return nil, err
+	var further []auditedChange
+	for _, id := range req.Further[:min(len(req.Further), trash.MaxPurges-1)] {
+		next := *c.audited
+		if next.what, err = c.admitTrashChange(img, &trash.Request{Action: trash.Purge, ID: id}); err != nil {
+			break // the client's next request begins with this topic, and gets the error
 		}
-		return decided.(*kmsg.EnvelopeResponse).ResponseData, nil
-	})
+		further = append(further, next)
+	}
+	req.Further = req.Further[:len(further)]
+	return answerLater(c, defaultTimeout, func(done func(trash.Answer, error)) {
+		c.submitTrashChange(req, func(decided kmsg.Response, err error) {
+			var answer trash.Answer
+			if err == nil {
+				err = json.Unmarshal(decided.(*kmsg.EnvelopeResponse).ResponseData, &answer)
+			}
+			for _, purged := range further[:answer.Further] {
+				purged.record(nil)
+			}
+			done(answer, err)
+		})
+	}, asIs)
 }
 
-// describeTrash answers a List or a Status. stale says that this broker's metadata may be behind.
-func (r *request) describeTrash(req trash.Request, stale bool) (any, error) {
-	img := r.Controller.Image().WithTrash()
-	if req.Action == trash.Status {
-		if stale {
-			return trash.Answer{Stale: true}, nil
-		}
-		return r.swapStatus(img, req)
+// listTrash answers trash.List. stale says that this broker's metadata may be behind.
+func (r *request) listTrash(img *image.Image, name string, stale bool) trash.Answer {
+	answer := trash.Answer{KeepMs: img.TrashMs(r.Settings()), Stale: stale}
+	if t := img.Live().Topic(name); t != nil && r.mayDescribe(protocol.ResourceTopic, name) {
+		answer.Live = t.ID
 	}
-	answer := r.listTrash(img)
-	answer.Stale = stale
-	if req.As != "" {
-		answer.Live = new(protocol.TopicID)
-	}
-	if t := img.Live().Topic(req.As); t != nil && r.mayDescribe(protocol.ResourceTopic, req.As) {
-		*answer.Live = t.ID
-	}
-	return answer, nil
-}
-
-func (r *request) listTrash(img *image.Image) trash.Answer {
-	answer := trash.Answer{KeepMs: img.TrashMs(r.Settings())}
 	held, inSwap := img.HeldTrash(), img.InSwap()
 	for n, t := range img.Trash() {
 		if was := t.Trashed; r.mayDescribe(protocol.ResourceTopic, was.Name) && r.nameGrantsAccess(img, was) {

@@ -11,9 +11,6 @@ import (
 	"ottla/internal/meta/topicrestore"
 )
 
-// ErrCannotListBackup says that the broker is older than `ottla backup list`.
-var ErrCannotListBackup = errors.New("the broker's version cannot list the backup; upgrade it")
-
 // answerMargin is how long before the caller's deadline the broker gives up.
 const answerMargin = 500 * time.Millisecond
 
@@ -22,7 +19,8 @@ const answerMargin = 500 * time.Millisecond
 // admin.StorageCommandTimeout.
 func ListBackup(ctx context.Context, cl *kgo.Client, topic string) (topicrestore.Listing, error) {
 	call := admin.TaggedCall[topicrestore.Listing]{
-		Tag: topicrestore.BackupTag, Timeout: admin.StorageCommandTimeout, Ignored: ErrCannotListBackup,
+		Tag: topicrestore.BackupTag, Timeout: admin.StorageCommandTimeout,
+		Ignored: errors.New("the broker's version cannot list the backup; upgrade it"),
 	}
 	request := topicrestore.ListRequest{Topic: topic}
 	if deadline, limited := ctx.Deadline(); limited {

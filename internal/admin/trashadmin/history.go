@@ -2,11 +2,9 @@ package trashadmin
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
@@ -46,7 +44,7 @@ const backupTimeout = 3 * time.Second
 // ReadHistory finds the topics that have or have had a name, as far as the caller may see them.
 func ReadHistory(ctx context.Context, cl *kgo.Client, name string) (h History, _ error) {
 	listed, err := listCurrent(ctx, cl, name)
-	if err != nil && !errors.Is(err, ErrNoTrash) {
+	if err != nil {
 		return h, err
 	}
 	for _, e := range listed.Topics {
@@ -54,11 +52,7 @@ func ReadHistory(ctx context.Context, cl *kgo.Client, name string) (h History, _
 			h.Earlier = append(h.Earlier, Holder{ID: e.ID, Trashed: &e})
 		}
 	}
-	live, err := liveID(ctx, cl, name, listed)
-	if err != nil {
-		return h, err
-	}
-	h.Live = Holder{ID: live, Live: !live.IsZero()}
+	h.Live = Holder{ID: listed.Live, Live: !listed.Live.IsZero()}
 	limit := admin.StorageCommandTimeout
 	if len(h.Earlier) > 0 {
 		limit = backupTimeout
@@ -66,28 +60,9 @@ func ReadHistory(ctx context.Context, cl *kgo.Client, name string) (h History, _
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	listing, err := storageadmin.ListBackup(ctx, cl, name)
-	if !errors.Is(err, storageadmin.ErrCannotListBackup) {
-		h.BackupErr = err
-	}
+	h.BackupErr = err
 	h.addLifetimes(listing.Topics)
 	return h, nil
-}
-
-// liveID prefers the answer that is current. A broker's metadata may still have a topic that was just deleted.
-func liveID(ctx context.Context, cl *kgo.Client, name string, listed trash.Answer) (id protocol.TopicID, _ error) {
-	if listed.Live != nil {
-		return *listed.Live, nil
-	}
-	metadata, err := admin.MetadataRequest(name).RequestWith(ctx, cl)
-	if err != nil {
-		return id, err
-	}
-	for _, t := range metadata.Topics {
-		if t.ErrorCode == 0 || t.ErrorCode == kerr.LeaderNotAvailable.Code {
-			id = t.TopicID
-		}
-	}
-	return id, nil
 }
 
 func (h *History) addLifetimes(lifetimes []topicrestore.Lifetime) {

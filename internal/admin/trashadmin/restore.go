@@ -9,8 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/async"
 	"ottla/internal/base/phrase"
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/topicrestore"
@@ -40,18 +42,15 @@ func Restore(ctx context.Context, cl *kgo.Client, e trash.Entry, req trash.Reque
 	if err == nil && !answer.Swaps {
 		awaitBrokers(ctx, cl, e.ID)
 	}
-	if err == nil {
-		answer.Warnings = append(queueWarnings(ctx, cl, req.As, answer.Swaps), answer.Warnings...)
-	}
 	err = admin.Cannot("restore topic "+e.Name, err, "")
 	return answer, admin.Needs(err, "read,create", "topic", slices.Compact([]string{e.Name, req.As})...)
 }
 
-// RunningSwap returns the topic that is about to take a name, or zero. A broker that knows no swaps has none.
+// RunningSwap returns the topic that is about to take a name, or zero.
 func RunningSwap(ctx context.Context, cl *kgo.Client, name string) (protocol.TopicID, error) {
 	answer, err := call.Send(ctx, cl, trash.Request{Action: trash.Status, As: name})
 	switch {
-	case errors.Is(err, ErrNoTrash), errors.Is(err, kerr.InvalidRequest), errors.Is(err, kerr.TopicAuthorizationFailed):
+	case errors.Is(err, kerr.TopicAuthorizationFailed): // the restore itself says which right is missing
 		return protocol.TopicID{}, nil
 	case err != nil || !answer.Swaps:
 		return protocol.TopicID{}, err
@@ -87,6 +86,36 @@ func AwaitSwap(
 		}
 	}
 	return topicrestore.Outcome{}, ctx.Err()
+}
+
+// awaitBrokers gives the brokers time to rename a restored topic's directories, so that the user's next command finds
+// the topic. It passes over a broker that does not answer, because the restore is already committed.
+func awaitBrokers(ctx context.Context, cl *kgo.Client, id protocol.TopicID) {
+	const timeout, pause = 5 * time.Second, 20 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	brokers, _ := liveBrokers(ctx, cl)
+	async.Each(brokers, func(_ int, broker int) {
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: id}}}
+		for {
+			resp, err := req.RequestWith(ctx, cl.Broker(broker))
+			behind := err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.UnknownTopicID.Code
+			if !behind || !retry.Sleep(ctx, pause) {
+				return
+			}
+		}
+	})
+}
+
+func liveBrokers(ctx context.Context, cl *kgo.Client) (ids []int, _ error) {
+	cluster, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl)
+	if err != nil {
+		return nil, admin.Plain(err)
+	}
+	for _, b := range cluster.Brokers {
+		ids = append(ids, int(b.NodeID))
+	}
+	return ids, nil
 }
 
 // ClientAdvice says which clients do not follow a topic that has been deleted and restored.

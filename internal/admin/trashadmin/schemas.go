@@ -21,10 +21,9 @@ import (
 	"ottla/internal/registry/client"
 )
 
-var errOlderBroker = errors.New("the broker's version cannot restore schemas")
-
 var schemasCall = admin.TaggedCall[topicrestore.SchemasAnswer]{
-	Tag: topicrestore.SchemasTag, Timeout: admin.StorageCommandTimeout, Ignored: errOlderBroker,
+	Tag: topicrestore.SchemasTag, Timeout: admin.StorageCommandTimeout,
+	Ignored: errors.New("the broker's version cannot restore schemas"),
 }
 
 // Schemas brings back the schemas of a restored topic. The topic is back whatever happens here, so a failure is one of
@@ -129,9 +128,6 @@ func lookUp(ctx context.Context, cl *kgo.Client, used []infer.UsedID) (missing, 
 
 func (s *Schemas) send(ctx context.Context, cl *kgo.Client, req topicrestore.SchemasRequest) error {
 	answer, err := schemasCall.Send(ctx, cl, req)
-	if errors.Is(err, errOlderBroker) {
-		return nil // Check still tells what is missing
-	}
 	s.Notes, s.Unused = append(s.Notes, answer.Notes...), answer.Unused
 	for _, problem := range answer.Problems {
 		if !slices.Contains(s.Problems, problem) {

@@ -25,20 +25,10 @@ var ErrNoTrash = errors.New("the broker is an older ottla or another product, wh
 // errStale means that the broker could not confirm with the metadata quorum that its list is current.
 var errStale = &admin.BrokerError{Code: kerr.RequestTimedOut, Text: "the metadata quorum does not answer"}
 
-// staleHint explains an answer that is Stale.
-const staleHint = "The metadata quorum does not answer, so this list may be outdated."
-
-// offHint explains a KeepMs of 0.
-const offHint = `The trash is off. Turn it on with "ottla config set cluster ` + marker.TrashMs + `=1d".`
-
-// heldHint explains an entry that is Held.
-const heldHint = `Held topics may have been in use when the quorum was lost. They do not expire until you dismiss ` +
-	`the recovery's notice in "ottla cluster health".`
-
 var call = admin.TaggedCall[trash.Answer]{Tag: trash.Tag, Timeout: 30 * time.Second, Ignored: ErrNoTrash}
 
-// List returns the deleted topics that the caller may see, oldest first. The answer may be Stale, which Hint and
-// Outlook report. A caller that acts on the list uses ListCurrent.
+// List returns the deleted topics that the caller may see, oldest first. The answer may be Stale, which Hint reports.
+// A caller that acts on the list uses ListCurrent.
 func List(ctx context.Context, cl *kgo.Client) (trash.Answer, error) { return list(ctx, cl, "") }
 
 // list also asks which topic has a name, unless that is empty.
@@ -69,12 +59,13 @@ func listCurrent(ctx context.Context, cl *kgo.Client, name string) (trash.Answer
 func Hint(listed trash.Answer) string {
 	var hints []string
 	if listed.Stale {
-		hints = append(hints, staleHint)
+		hints = append(hints, "The metadata quorum does not answer, so this list may be outdated.")
 	} else if listed.KeepMs == 0 {
-		hints = append(hints, offHint)
+		hints = append(hints, `The trash is off. Turn it on with "ottla config set cluster `+marker.TrashMs+`=1d".`)
 	}
 	if slices.ContainsFunc(listed.Topics, func(e trash.Entry) bool { return e.Held }) {
-		hints = append(hints, heldHint)
+		hints = append(hints, `Held topics may have been in use when the quorum was lost. They do not expire until you `+
+			`dismiss the recovery's notice in "ottla cluster health".`)
 	}
 	return strings.Join(hints, " ")
 }
@@ -103,10 +94,32 @@ func Find(ctx context.Context, cl *kgo.Client, name, id string) (found []trash.E
 	return nil, fmt.Errorf(`the trash has no topic %s that you may see; "ottla trash list" shows what it has`, wanted)
 }
 
+// IsDeleted reports whether a name is known to be free, and to have a topic in the trash.
+func IsDeleted(ctx context.Context, cl *kgo.Client, name string) bool {
+	listed, err := list(ctx, cl, name)
+	hasName := func(e trash.Entry) bool { return e.Name == name }
+	return err == nil && listed.Live.IsZero() && slices.ContainsFunc(listed.Topics, hasName)
+}
+
 // Purge erases a deleted topic.
 func Purge(ctx context.Context, cl *kgo.Client, e trash.Entry) error {
-	_, err := change(ctx, cl, trash.Request{Action: trash.Purge, ID: e.ID})
-	return admin.Needs(admin.Cannot("purge topic "+e.Name, err, ""), "delete", "topic", e.Name)
+	_, err := PurgeFirst(ctx, cl, []trash.Entry{e})
+	return err
+}
+
+// PurgeFirst erases as many of the first entries as one request can, and returns their number. An error is about the
+// very first.
+func PurgeFirst(ctx context.Context, cl *kgo.Client, entries []trash.Entry) (int, error) {
+	first := entries[0]
+	req := trash.Request{Action: trash.Purge, ID: first.ID}
+	for _, e := range entries[1:min(len(entries), trash.MaxPurges)] {
+		req.Further = append(req.Further, e.ID)
+	}
+	answer, err := change(ctx, cl, req)
+	if err != nil {
+		return 0, admin.Needs(admin.Cannot("purge topic "+first.Name, err, ""), "delete", "topic", first.Name)
+	}
+	return 1 + answer.Further, nil
 }
 
 // change outlasts a broker that has yet to learn of the deletion.
@@ -127,21 +140,3 @@ func change(ctx context.Context, cl *kgo.Client, req trash.Request) (trash.Answe
 		}
 	}
 }
-
-// Outlook says in a clause whether a topic that is deleted now can be restored. It takes the results of List.
-func Outlook(listed trash.Answer, err error) string {
-	switch {
-	case errors.Is(err, ErrNoTrash):
-		return "the broker has no trash, so this cannot be undone"
-	case err != nil:
-		return fmt.Sprintf("the deletion may be final (%v)", err)
-	case listed.Stale:
-		return fmt.Sprintf("the deletion may be final (%v)", errStale)
-	case listed.KeepMs == 0:
-		return "the trash is off (" + marker.TrashMs + "), so only a backup can bring it back"
-	}
-	return "the trash keeps it for up to " + admin.FormatMillis(listed.KeepMs)
-}
-
-// NotKept is the clause for a deleted topic that did not go to the trash.
-const NotKept = "it is not in the trash, so only a backup can bring it back"

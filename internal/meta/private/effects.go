@@ -23,7 +23,7 @@ func fromJSON[Q any](effect func(Q) Effect) func([]byte) Effect {
 }
 
 func trashEffect(req trash.Request) Effect {
-	if req.Action == trash.List || req.Action == trash.Status {
+	if req.Action == trash.List || req.Action == trash.Status || req.Action == trash.Foresee {
 		return Effect{}
 	}
 	return Effect{Change: fmt.Sprintf("%s topic with id %s", req.Action, req.ID), NeedsQuorum: true}

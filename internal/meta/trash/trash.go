@@ -31,13 +31,21 @@ const (
 	Restore Action = "restore" // needs Read on the old name, and the right to create the new one
 	Purge   Action = "purge"   // needs the right to delete the old name
 	Status  Action = "status"  // tells how far a Restore is that Swaps; needs Describe on the new name
+	Foresee Action = "foresee" // tells the Risks that one broker sees; needs Describe on the names
 )
+
+// MaxPurges bounds the topics that one decision purges.
+const MaxPurges = 1000
 
 // Request is one action. An ID that is not in the trash is UNKNOWN_TOPIC_ID.
 type Request struct {
 	Action Action           `json:"action"`
 	ID     protocol.TopicID `json:"id,omitzero"`  // of the topic to restore or purge
 	As     string           `json:"as,omitempty"` // the name of the restored topic; empty for its old name
+	// Further are purged after ID, up to the first that cannot be. Release 1.0 ignores them.
+	Further []protocol.TopicID `json:"further,omitempty"`
+	// Deleting are the live topics to Foresee. With Replace, ID takes their place, or else a copy from the backup.
+	Deleting []string `json:"deleting,omitempty"`
 	// RetentionMs sets the restored topic's retention.ms. Without it, a topic that has spent more than half of its
 	// retention in the trash is refused with POLICY_VIOLATION, because its records would expire on arrival.
 	RetentionMs *int64 `json:"retention_ms,omitempty"`
@@ -56,8 +64,11 @@ type Answer struct {
 	Topics   []Entry  `json:"topics,omitempty"`   // List: oldest first
 	Stale    bool     `json:"stale,omitempty"`    // List: the quorum has not answered, so Topics may be outdated
 	Warnings []string `json:"warnings,omitempty"` // Restore: sentences that the user must see
-	// Live is the topic that has the name As, or zero (List). It is nil without As, and from older brokers.
-	Live *protocol.TopicID `json:"live,omitempty"`
+	Further  int      `json:"further,omitempty"`  // Purge: how many of the request's Further were purged
+	// Live is the topic that has the name As, or zero (List).
+	Live protocol.TopicID `json:"live"`
+	// Risks says for each name why its topic would not stay in the trash (Foresee).
+	Risks map[string]string `json:"risks,omitempty"`
 	// Swaps says that the topic is still on its way to a live one's place (Restore, Status).
 	Swaps   bool                  `json:"swaps,omitempty"`
 	Problem string                `json:"problem,omitempty"` // Status: why that does not advance

@@ -11,13 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
-	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/internal/feature"
 	"ottla/internal/meta/drain"
 	"ottla/internal/meta/report"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
+	"ottla/protocol/handlers"
 )
 
 const (
@@ -33,7 +33,6 @@ type purger struct {
 	host    *feature.Host
 	awaited func() string
 	metrics metrics
-	filled  chan struct{} // signals that the trash is not empty
 
 	lastEarlyPurge time.Time // belongs to follow
 }
@@ -41,9 +40,11 @@ type purger struct {
 // Open returns the feature. It starts no goroutine before the first topic is in the trash.
 // awaited names a topic in the trash that a transaction waits for, if there is one.
 func Open(h *feature.Host, awaited func() string) feature.Feature {
-	p := &purger{host: h, awaited: awaited, metrics: newMetrics(h.Metrics), filled: make(chan struct{}, 1)}
+	p := &purger{host: h, awaited: awaited, metrics: newMetrics(h.Metrics)}
 	h.RunOnceUsed("trash", p.run, func(img *image.Image, _ *image.Delta) bool { return len(img.Trash()) > 0 })
-	return feature.Feature{Follow: p.follow, Report: p.report}
+	return feature.Feature{
+		Follow: p.follow, Report: p.report, Serve: func(o *handlers.Options) { o.ForeseeTrash = p.foresee },
+	}
 }
 
 func (p *purger) follow(img *image.Image, d *image.Delta) {
@@ -60,20 +61,11 @@ func (p *purger) follow(img *image.Image, d *image.Delta) {
 	}
 	p.lastEarlyPurge = at
 	p.metrics.topics.Set(float64(len(img.Trash())))
-	if len(img.Trash()) > 0 {
-		async.Signal(p.filled)
-	}
 }
 
 func (p *purger) run(ctx context.Context) error {
 	for retry.Sleep(ctx, checkInterval) {
-		img := p.host.Image()
-		if len(img.Trash()) == 0 {
-			select {
-			case <-ctx.Done():
-			case <-p.filled:
-			}
-		} else if err := p.purge(ctx, img); err != nil && ctx.Err() == nil {
+		if err := p.purge(ctx, p.host.Image()); err != nil && ctx.Err() == nil {
 			p.host.Logger.Warn("cannot purge topics from the trash; retrying", "error", err)
 			retry.Sleep(ctx, failurePause)
 		}
@@ -98,11 +90,53 @@ func (p *purger) purge(ctx context.Context, img *image.Image) error {
 	if h.Replicas.Deleting() {
 		return nil
 	}
-	ids := make([]protocol.TopicID, len(all))
-	for n, t := range all {
-		ids[n] = t.ID
+	return p.purgeEarly(ctx, h.Logs.Surplus(idsOf(all)), fmt.Sprintf("a disk of node %d was running out of space", h.ID))
+}
+
+// foresee applies the rules of purge and of the controller to the trash as it would be after a deletion.
+func (p *purger) foresee(req trash.Request) map[string]string {
+	h, img, risks := p.host, p.host.Image(), map[string]string{}
+	spare := h.SettingsIn(img).Int("ottla.partitions.max") - int64(img.Live().PartitionCount())
+	var added []*image.Topic
+	var doubled protocol.TopicID
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Deleting))) {
+		t := img.Live().Topic(name)
+		if t == nil {
+			continue
+		}
+		if refusal := img.TrashRefusal(t); refusal != "" {
+			risks[name] = refusal
+			continue
+		}
+		added = append(added, t)
+		if !req.Replace && int64(len(t.Partitions)) > spare {
+			risks[name] = "ottla.partitions.max leaves the trash no room once a producer creates the name again"
+		}
+		if req.Replace && req.ID.IsZero() {
+			doubled = t.ID // stands in for the size of the backup's version
+		}
 	}
-	return p.purgeEarly(ctx, h.Logs.Surplus(ids), fmt.Sprintf("a disk of node %d was running out of space", h.ID))
+	slices.SortFunc(added, func(a, b *image.Topic) int { return slices.Compare(a.ID[:], b.ID[:]) }) // as in the trash
+	all := slices.Concat(img.PurgeableTrash(), added)
+	all = slices.DeleteFunc(all, func(t *image.Topic) bool { return t.ID == req.ID })
+	note := func(ids []protocol.TopicID, format string, number any) {
+		for _, id := range ids {
+			if t := img.Live().TopicByID(id); t != nil {
+				risks[t.Name] = fmt.Sprintf(format, number)
+			}
+		}
+	}
+	note(idsOf(all[:max(len(all)-trash.MaxTopics, 0)]), "the trash holds at most %d topics", trash.MaxTopics)
+	note(beyondMemory(all, h.ID, h.Budgets.Memory.Limit), "node %d lacks the memory for so many partitions in the trash", h.ID)
+	note(h.Logs.ForeseeSurplus(idsOf(all), doubled), "a disk of node %d is short of space, so the trash is purged at once", h.ID)
+	return risks
+}
+
+func idsOf(topics []*image.Topic) (ids []protocol.TopicID) {
+	for _, t := range topics {
+		ids = append(ids, t.ID)
+	}
+	return ids
 }
 
 // beyondMemory returns the topics on a broker for which newer ones have left no memory, oldest first. The newest topic
