@@ -46,3 +46,6 @@ func (e *editor) leaveEpochs(t *Topic) {
 	value := strconv.Itoa(int(first))
 	e.setConfig(&record.Config{ResourceType: int32(r.scope), ResourceName: r.name, Name: name, Value: &value})
 }
+
+// HasFirstLeader reports whether the partition is known to have had no other leadership.
+func (p *Partition) HasFirstLeader() bool { return p.LeaderEpoch == 0 || p.PartitionEpoch == 0 }

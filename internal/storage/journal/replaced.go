@@ -42,7 +42,7 @@ func (v *View) replaced(s *session, img *image.Image, g prefix.Generation, byID 
 			}
 			holder, epoch := v.newest(p, chained)
 			switch {
-			case state.LeaderEpoch == 0: // no other session has led it
+			case state.HasFirstLeader(): // no other session has led it
 			case holder != nil && holder == leader:
 			case holder != nil && holder != s && holder.id.generation == g && epoch >= state.LeaderEpoch-1:
 			case !chained && !img.HasPointers(t.Name) && v.estimatedBesides(s, p):

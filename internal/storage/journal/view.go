@@ -304,7 +304,7 @@ func (v *View) Position(p protocol.TopicIDPartition) (Position, bool) {
 func (v *View) NeverCopied(m *Metadata, p protocol.TopicIDPartition) bool {
 	state := m.Image.Partition(p.ID, p.Partition)
 	leader := m.Image.Broker(state.Leader)
-	if v.chains[p] != nil || state.LeaderEpoch != 0 || leader == nil {
+	if v.chains[p] != nil || !state.HasFirstLeader() || leader == nil {
 		return false
 	}
 	id := sessionID{m.Generation, leader.ID, leader.Incarnation}
