@@ -40,6 +40,10 @@ func (r *waitRig) restoreOnFullDisk() (release func()) {
 		vfs.Rule{Ops: writes, Glob: "t-0/*.log", Err: syscall.ENOSPC})
 }
 
+func (r *waitRig) restoreWithoutRenames() (release func()) {
+	return r.restoreWith(vfs.Rule{Ops: vfs.OpRename, Glob: "ottla-trash-*-0", Err: syscall.EACCES})
+}
+
 // restoreOnDyingNode stops the node that the restore writes to.
 func (r *waitRig) restoreOnDyingNode() (release func()) {
 	defer r.restoreOnFullDisk()()
@@ -60,8 +64,13 @@ func TestHealthNamesWhatARestoreWaitsFor(t *testing.T) {
 		begin    func(*waitRig) (release func())
 	}{
 		{"dead node", "trash/plain", "t-0 is offline", (*waitRig).restoreOnDyingNode},
-		{"dead node", "backup|merge|replace", restoring + "has no leader", (*waitRig).restoreOnDyingNode},
-		{"full disk", "backup|merge|replace", restoring + "no space left", (*waitRig).restoreOnFullDisk},
+		{"dead node", "backup|merge", restoring + "has no leader", (*waitRig).restoreOnDyingNode},
+		{"dead node", "trash/replace", restoring + "has no leader", func(r *waitRig) func() {
+			defer r.restoreWithoutRenames()() // it writes no record, so a full disk does not hold it up
+			time.Sleep(10 * time.Second)
+			return r.stop(1)
+		}},
+		{"full disk", "backup|merge", restoring + "no space left", (*waitRig).restoreOnFullDisk},
 		{"dead coordinator", "backup|merge|replace", restoring + "coordinator", func(r *waitRig) func() {
 			defer r.restore()
 			return r.stop(2)
@@ -79,9 +88,7 @@ func TestHealthNamesWhatARestoreWaitsFor(t *testing.T) {
 			r.restoreWith(vfs.Rule{Ops: vfs.OpRead, Path: packs, Before: func() { <-answers }})
 			return func() { close(answers) }
 		}},
-		{"failing rename", "trash|merge|replace", "cannot rename.*permission denied", func(r *waitRig) func() {
-			return r.restoreWith(vfs.Rule{Ops: vfs.OpRename, Glob: "ottla-trash-*-0", Err: syscall.EACCES})
-		}},
+		{"failing rename", "trash|merge|replace", "cannot rename.*permission denied", (*waitRig).restoreWithoutRenames},
 	} {
 		for _, from := range []string{"trash", "backup"} {
 			for mode, how := range map[string]topicrestore.Displacement{"plain": {}, "merge": merging, "replace": replacing} {
