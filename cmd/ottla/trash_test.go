@@ -69,6 +69,11 @@ func TestADeletionThatTheTrashWouldNotKeepPromisesNoUndo(t *testing.T) {
 	if !strings.Contains(question, "a backup can bring it back: ottla.partitions.max") {
 		t.Errorf("the console asks: %s", question)
 	}
+	prune := applying(t, "topics: [{name: small}, {name: wide}, {name: filler}]") + " --prune --allow-data-loss"
+	if out := b.says(t, "", prune, "only a backup can bring it back"); strings.Contains(out, "topic restore") {
+		t.Errorf("apply prints: %s", out)
+	}
+	b.says(t, "", "topic create web -p 4")
 	if out := b.says(t, "", "topic delete small", "To undo that"); strings.Contains(out, "warning") {
 		t.Errorf("a topic that stays in the trash: %s", out)
 	}

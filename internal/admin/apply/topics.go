@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,6 +18,7 @@ import (
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/base/retry"
+	"ottla/internal/meta/trash"
 	"ottla/protocol/config"
 )
 
@@ -84,21 +84,12 @@ func (p *planner) planTopics(ctx context.Context) error {
 			p.planReplicas(ctx, t, live)
 		}
 	}
-	outlook := sync.OnceValue(func() string {
-		listed, err := trashadmin.ListCurrent(ctx, p.client)
-		if listed.KeepMs > 0 {
-			return keptInTrash
-		}
-		return trashadmin.Outlook(listed, err)
-	})
 	unlisted := slices.DeleteFunc(sortedKeys(p.topics), func(name string) bool {
 		return wanted[name] != nil || p.usedTopics[name] || p.mirrored[name] != "" ||
 			slices.Contains(p.file.unmanaged, name)
 	})
 	if p.Prune && len(p.file.Topics) > 0 {
-		for _, name := range p.spareToolTopics(ctx, unlisted) {
-			p.planTopicDeletion(name, outlook())
-		}
+		p.planTopicDeletions(ctx, p.spareToolTopics(ctx, unlisted))
 	}
 	notes := earlier.Notes(ctx, p.client, created...)
 	for _, name := range sortedKeys(notes) {
@@ -207,7 +198,21 @@ func (p *planner) replanReplicas(ctx context.Context, t *topic) (*clusteradmin.R
 // keptInTrash names no time, because the same file may change ottla.trash.ms.
 const keptInTrash = `"ottla topic restore" brings it back within ottla.trash.ms`
 
-func (p *planner) planTopicDeletion(name, undo string) {
+func (p *planner) planTopicDeletions(ctx context.Context, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	listed, err := trashadmin.Foresee(ctx, p.client, trash.Request{Deleting: names})
+	for _, name := range names {
+		undo := trashadmin.OutlookOf(name, listed, err)
+		if err == nil && listed.KeepMs > 0 && listed.Risks[name] == "" {
+			undo = keptInTrash
+		}
+		p.planTopicDeletion(name, undo, listed.Risks[name] != "")
+	}
+}
+
+func (p *planner) planTopicDeletion(name, undo string, isAtRisk bool) {
 	if !p.topics[name].mayDelete {
 		p.check(0, admin.Cannot("delete topic "+name, kerr.TopicAuthorizationFailed, ""))
 	}
@@ -215,8 +220,9 @@ func (p *planner) planTopicDeletion(name, undo string) {
 	change := p.changes[len(p.changes)-1]
 	change.run = func(ctx context.Context) error {
 		results, err := storageadmin.DeleteTopics(ctx, p.client, storageadmin.DeleteOptions{}, name)
-		change.Undo = trashadmin.NotKept
-		if results[name].InTrash {
+		if !results[name].InTrash {
+			change.Undo = trashadmin.NotKept
+		} else if !isAtRisk {
 			change.Undo = keptInTrash
 		}
 		return cmp.Or(err, results[name].Err)
