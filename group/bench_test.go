@@ -319,9 +319,9 @@ type fakeTopics struct {
 	swappedAt  time.Time // of all topics
 }
 
-func (f *fakeTopics) Swapping(protocol.TopicID) bool { return false }
-
-func (f *fakeTopics) SwappedAt(protocol.TopicID) time.Time { return f.swappedAt }
+func (f *fakeTopics) Restore(protocol.TopicID) Restore {
+	return Restore{At: f.swappedAt, Swapped: !f.swappedAt.IsZero()}
+}
 
 func newFakeTopics() *fakeTopics {
 	return &fakeTopics{ids: map[string]protocol.TopicID{}, bounds: map[protocol.TopicPartition][2]protocol.Offset{}, timestamps: map[protocol.TopicPartition]int64{}}

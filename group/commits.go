@@ -115,8 +115,8 @@ func (c *Coordinator) readOffsets(
 		done(notYet(g, stable))
 		return
 	}
-	c.read(g.Group, func(s *Shard, committed protocol.Offset, _ time.Time) {
-		if err := s.checkFetch(committed, &g); err != nil {
+	c.read(g.Group, func(s *Shard, committed protocol.Offset, now time.Time) {
+		if err := s.checkFetch(now, committed, &g); err != nil {
 			done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
 			return
 		}

@@ -58,10 +58,9 @@ func (c *Coordinator) ConsumerHeartbeat(
 			}
 		}
 		if err != nil {
-			refuse(s.refusalFor(groupMember{req.Group, req.MemberID}, req.MemberEpoch, err))
+			refuse(s.refusalFor(now, req.MemberEpoch, err))
 			return runtime.Effects{}
 		}
-		s.noteHeartbeat(now, req)
 		if out.Resolve != nil {
 			c.resolve(out.Resolve, mayDescribe)
 		}

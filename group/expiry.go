@@ -17,12 +17,6 @@ import (
 // setting for a minimum, so an upgrade that can still be rolled back deletes no offset that they would use.
 const strictExpiryLevel = 9
 
-// returnTimes is an optional part of Topics.
-type returnTimes interface {
-	// ReturnedAt is when a topic last left the trash. It is long ago if the topic never has.
-	ReturnedAt(protocol.TopicID) time.Time
-}
-
 // retentionStarter is an optional part of kind.Cluster.
 type retentionStarter interface {
 	// OffsetRetentionStart is when the cluster was restored, or upgraded to strictExpiryLevel, or else the zero time.
@@ -40,7 +34,6 @@ func (s *Shard) inFirstRetention(cluster kind.Cluster, now time.Time) bool {
 func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 	s.nextCheck = now.Add(s.settings.RetentionCheck)
 	s.noteMembers(now)
-	s.forgetRewound(now)
 	cluster := s.shares.Cluster()
 	strict := s.settings.RetentionSet && cluster.Feature(protocol.MetadataFeature) >= strictExpiryLevel
 	tooSoon := s.inFirstRetention(cluster, now)
@@ -69,7 +62,8 @@ func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 			s.nextCheck = now
 			return records
 		}
-		if use.empty && len(gone) == s.offsets.Len(id) && !s.offsets.Waits(id) {
+		fencesMembers := now.Sub(s.expelledAt) < 24*time.Hour && !s.isClassic(use.groups) // see checkSwaps
+		if use.empty && len(gone) == s.offsets.Len(id) && !s.offsets.Waits(id) && !fencesMembers {
 			records = append(records, use.groups.Delete(id)...)
 		}
 	}
@@ -159,7 +153,7 @@ func (s *Shard) held(now time.Time, group string, tp protocol.TopicPartition, c 
 		name, _, _ := trashview.Of(s.shares.Cluster()).Locate(c.TopicID)
 		return name != "" // Topics learns of a restore a moment later
 	}
-	if r, ok := s.topics.(returnTimes); ok && now.Sub(r.ReturnedAt(id)) < s.settings.Retention {
+	if now.Sub(s.topics.Restore(id).At) < s.settings.Retention {
 		return true // the group could not commit while the topic was in the trash
 	}
 	// The age of a mirror's copy does not tell when the group was last active at the source.

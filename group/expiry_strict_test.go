@@ -26,7 +26,7 @@ type returnedTopics struct {
 	at time.Time
 }
 
-func (r returnedTopics) ReturnedAt(protocol.TopicID) time.Time { return r.at }
+func (r returnedTopics) Restore(protocol.TopicID) Restore { return Restore{At: r.at} }
 
 // newExpiryBench has a retention of one hour, and the records 5 to 9 in the topics "t" and "u".
 func newExpiryBench(t *testing.T, set bool, level int16) *bench {

@@ -41,17 +41,10 @@ func ReplayOffsets(s *offsets.Store, h *batch.Header, whole []byte, wanted func(
 	})
 }
 
-// positionRestorer is an optional part of Topics.
-type positionRestorer interface {
-	// AwaitsPositions reports whether a topic is being restored, and its groups are yet to get their positions.
-	AwaitsPositions(protocol.TopicID) bool
-}
-
 // awaitsPositions reports whether "no offset" would be premature. A consumer would reset its position after it.
 func (c *Coordinator) awaitsPositions(g kmsg.OffsetFetchRequestGroup) bool {
-	r, ok := c.Topics.(positionRestorer)
-	return ok && slices.ContainsFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
-		return r.AwaitsPositions(t.TopicID)
+	return slices.ContainsFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
+		return c.Topics.Restore(t.TopicID).AwaitsPositions
 	})
 }
 
@@ -78,30 +71,21 @@ func (c *Coordinator) RestoreOffsets(
 			return none, nil, kind.NotOfType(group, "consumer")
 		}
 		records, growth := s.offsets.Restore(now, group, topic, name, commits)
-		return s.subscribers(group, name), records,
-			s.admit(now, group, usage{groupPool: growth}, kerr.InvalidCommitOffsetSize)
+		var members []string
+		if reads, err := s.typeOf(group).Subscriptions(group); err == nil && reads(name) {
+			members = s.memberIDs(group)
+		}
+		return members, records, s.admit(now, group, usage{groupPool: growth}, kerr.InvalidCommitOffsetSize)
 	})
 	if err != nil {
 		return err
 	}
 	// A member that has missed the deletion has a position that may lie beyond the restored records.
-	return c.expelAll(ctx, group, members, "a topic was restored")
+	return c.expel(ctx, group, members, "a topic was restored")
 }
 
-// subscribers returns all members of a group if any of them reads a topic.
-func (s *Shard) subscribers(group, topic string) []string {
-	t := s.typeOf(group)
-	if !t.Has(group) {
-		return nil
-	}
-	if reads, err := t.Subscriptions(group); err != nil || !reads(topic) { // fails for other members than consumers
-		return nil
-	}
-	return memberIDs(t, math.MaxInt64, group)
-}
-
-func memberIDs(t kind.Groups, committed protocol.Offset, group string) (members []string) {
-	view, _ := t.View(committed, group)
+func (s *Shard) memberIDs(group string) (members []string) {
+	view, _ := s.typeOf(group).View(math.MaxInt64, group)
 	for _, m := range view.Members {
 		members = append(members, m.ID)
 	}

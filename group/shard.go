@@ -60,8 +60,7 @@ type shardLists struct {
 
 	// lastActive is when each consumer or streams group was last seen with members, which its records do not say.
 	lastActive map[string]time.Time
-	// rewound has the members that a swap has removed, or that have fetched offsets since; see checkRewound.
-	rewound map[groupMember]rewoundMember
+	expelledAt time.Time // when a restore has last removed members
 }
 
 // NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard

@@ -29,7 +29,7 @@ func (c *Coordinator) streamsHeartbeat(
 	write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
 		resp, e, err := s.streamsHeartbeat(now, client, req)
 		if err != nil {
-			resp = streams.Refusal(req, s.refusalFor(groupMember{req.Group, req.MemberID}, req.MemberEpoch, err))
+			resp = streams.Refusal(req, s.refusalFor(now, req.MemberEpoch, err))
 		}
 		return translated(runtime.Join(e, runtime.Effects{Ordered: true, Committed: func() { done(resp) }, Failed: refuse}))
 	}, refuse)

@@ -23,7 +23,6 @@ func TestAMemberThatARestoreHasRemovedStillGetsItsOffsets(t *testing.T) {
 		_, err := b.c.Rewind(b.t.Context(), Rewind{Name: "jobs", ID: b.cluster.topics["jobs"].ID})
 		b.expectError(err, nil)
 		b.expectError(fetchAs("a"), nil)
-		b.expectError(fetchAs("stranger"), kerr.UnknownMemberID)
 		b.wait(3 * checkInterval)
 		b.expectError(fetchAs("a"), kerr.UnknownMemberID)
 	})
@@ -35,11 +34,12 @@ func TestAMemberThatARestoreHasRemovedRejoinsAfterAClassicOne(t *testing.T) {
 		_, err := b.c.Rewind(b.t.Context(), Rewind{Name: "jobs", ID: b.cluster.topics["jobs"].ID})
 		b.expectError(err, nil)
 		b.expectError(kerr.ErrorForCode(b.askForMemberID("g")), nil)
-		for member, want := range map[string]*kerr.Error{"a": kerr.UnknownMemberID, "stranger": kerr.GroupIDNotFound} {
+		for _, want := range []*kerr.Error{kerr.UnknownMemberID, kerr.GroupIDNotFound} {
 			answers := make(chan kmsg.Response, 1)
-			b.c.ConsumerHeartbeat(protocol.Client{}, beatOf(member, 2), func(string) bool { return true },
+			b.c.ConsumerHeartbeat(protocol.Client{}, beatOf("a", 2), func(string) bool { return true },
 				func(r kmsg.Response) { answers <- r })
 			b.expectError(kerr.ErrorForCode((<-answers).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode), want)
+			b.wait(rewindTime)
 		}
 	})
 }
@@ -50,14 +50,15 @@ func TestTheCommitOfAMemberThatARestoreHasRemovedMakesItRejoinAGroupThatIsGone(t
 		_, err := b.c.Rewind(b.t.Context(), Rewind{Name: "jobs", ID: b.cluster.topics["jobs"].ID})
 		b.expectError(err, nil)
 		b.expectError(b.deleteGroup(), nil)
-		for member, want := range map[string]*kerr.Error{"a": kerr.UnknownMemberID, "stranger": kerr.GroupIDNotFound} {
+		for _, want := range []*kerr.Error{kerr.UnknownMemberID, kerr.GroupIDNotFound} {
 			answers := make(chan kmsg.Response, 1)
-			req := &kmsg.OffsetCommitRequest{Version: 9, Group: "g", MemberID: member, Generation: 2}
+			req := &kmsg.OffsetCommitRequest{Version: 9, Group: "g", MemberID: "a", Generation: 2}
 			req.Topics = []kmsg.OffsetCommitRequestTopic{
 				{Topic: "jobs", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
 			}
 			b.c.commit(req, func(r kmsg.Response) { answers <- r })
 			b.expectError(kerr.ErrorForCode((<-answers).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode), want)
+			b.wait(rewindTime)
 		}
 	})
 }
@@ -157,12 +158,14 @@ func TestANewCoordinatorRewindsTheMembersOfASwappedTopicOnce(t *testing.T) {
 
 func TestASwapDoesNotKeepToolsOrNewMembersFromCommitting(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
-		b.wait(rejoinTime)
 		b.rejoin("a")
 		b.swapJobs()
 		b.expectError(b.commitAs("g", "", -1), nil)
 		b.expectError(b.commitAs("assigned", "never-joined", -1), nil)
-		b.expectError(b.commitAs("g", "new", b.rejoin("new")), nil)
+		epoch := b.rejoin("new")
+		b.acknowledge("new", epoch)
+		b.fetchAs("client", new("new"), epoch)
+		b.expectError(b.commitAs("g", "new", epoch), nil)
 	})
 }
 
@@ -224,7 +227,6 @@ func TestASecondRemovalDoesNotShortenTheHoldOfAMember(t *testing.T) {
 
 func TestAFailedRemovalKeepsTheEarlierHoldOfAMember(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
-		b.wait(2 * rejoinTime) // so that the coordinator has missed no removal
 		b.rejoin("a")
 		b.swapJobs()
 		epoch := b.rejoin("a")

@@ -1,6 +1,10 @@
 package group
 
-import "ottla/protocol"
+import (
+	"time"
+
+	"ottla/protocol"
+)
 
 // Topics is what coordinators ask about the topics that groups read. The answers come from memory and at once, but for Timestamp's.
 type Topics interface {
@@ -14,4 +18,15 @@ type Topics interface {
 	Timestamp(tp protocol.TopicPartition, at protocol.Offset) (int64, error)
 	// GroupPartitions is the number of partitions of __consumer_offsets; 0 while it does not exist.
 	GroupPartitions() int32
+	// Restore tells of a topic's last restore. It allocates nothing while none is running.
+	Restore(id protocol.TopicID) Restore
+}
+
+// Restore is the zero value for a topic that was never restored.
+type Restore struct {
+	At time.Time // when it left the trash
+	// Swapped says that it took another topic's name then, and Swapping that it serves no client yet.
+	Swapped, Swapping bool
+	// AwaitsPositions says that it comes from the backup, and its groups are yet to get their positions.
+	AwaitsPositions bool
 }

@@ -175,15 +175,12 @@ func (s *Shard) mayDelete(group string) error {
 
 // checkCommit fences the commit of topics, whose names and ids are filled in.
 func (s *Shard) checkCommit(now time.Time, c kind.Commit, topics []kmsg.OffsetCommitRequestTopic) error {
-	if s.awaitsSwap(topics) {
-		return kerr.CoordinatorLoadInProgress
+	if err := s.checkSwaps(now, c, topics); err != nil {
+		return err
 	}
 	check, err := s.typeOf(c.Group).CheckCommit(now, c)
-	if err != nil {
-		return s.refusalFor(groupMember{c.Group, c.Member}, c.Epoch, err)
-	}
-	if err := s.checkRewound(now, c, topics); err != nil || check == nil {
-		return err
+	if err != nil || check == nil {
+		return s.refusalFor(now, c.Epoch, err)
 	}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -195,11 +192,12 @@ func (s *Shard) checkCommit(now time.Time, c kind.Commit, topics []kmsg.OffsetCo
 	return nil
 }
 
-// checkFetch fences an OffsetFetch.
-func (s *Shard) checkFetch(committed protocol.Offset, g *kmsg.OffsetFetchRequestGroup) error {
+// checkFetch fences an OffsetFetch. A member that a restore has removed gets its offsets, because the Java consumer
+// throws UNKNOWN_MEMBER_ID from poll. Its next heartbeat makes it rejoin.
+func (s *Shard) checkFetch(now time.Time, committed protocol.Offset, g *kmsg.OffsetFetchRequestGroup) error {
 	for _, t := range s.types {
 		err := t.CheckFetch(committed, g.Group, g.MemberID, g.MemberEpoch)
-		if err != nil && !(errors.Is(err, kerr.UnknownMemberID) && s.wasExpelled(g)) {
+		if err != nil && !(errors.Is(err, kerr.UnknownMemberID) && s.hasJustExpelled(now)) {
 			return err
 		}
 	}

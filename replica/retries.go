@@ -2,17 +2,16 @@ package replica
 
 // This file recognises a producer's retry across the deletion of its topic. The rule:
 //
-// A batch is a retry if one of its producer's last five batches in the partition has the same epoch, sequences, first
-// timestamp, keys, values and headers. Every other batch is stored.
+// A batch is a retry if one of its producer's last five batches in the partition has the same epoch, sequences and
+// records, with their timestamps. Every other batch is stored.
 //
 // Kafka compares only the sequences. They prove nothing here, because librdkafka counts from 0 again in a partition
 // that it has seen vanish.
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -31,45 +30,28 @@ const RestoredProducerBit protocol.ProducerID = 1 << 62
 // searchBytes is how far a merge searches the log for the last batches of a transaction.
 const searchBytes = 16 << 20
 
-// content is what the rule compares of a batch.
-type content struct {
-	header    batch.Header // of a pointer, that of the batch that it stands for
-	isPointer bool
-	// first and all are hashes of the first record and of all. They are zero if records are missing.
-	first, all [sha256.Size]byte
-}
-
-// contentOf takes one whole batch, or nil.
-func contentOf(whole []byte) (c content, _ error) {
-	h := &c.header
-	if whole == nil {
-		return content{header: batch.Header{BaseTimestamp: math.MinInt64}}, nil
+// compare takes a stored batch and one that a producer has sent. Either may be a pointer, which has only the header
+// and the CRC of its batch. hasRecords is false if that, or compaction, hides a difference.
+func compare(stored, sent []byte) (sameTime, sameRecords, hasRecords bool, _ error) {
+	var a, b batch.Header
+	if err := cmp.Or(batch.ParseHeader(stored, &a), batch.ParseHeader(sent, &b)); err != nil {
+		return false, false, false, err
 	}
-	if err := batch.ParseHeader(whole, h); err != nil {
-		return c, err
+	sameTime = a.BaseTimestamp == b.BaseTimestamp
+	switch {
+	case a.Attributes.Pointer():
+		err := cmp.Or(batch.OriginalHeader(stored, &a), batch.OriginalHeader(sent, &b))
+		return sameTime, a.CRC == b.CRC, false, err
+	case b.Attributes.Pointer():
+		err := batch.OriginalHeader(sent, &b)
+		return sameTime, batch.ChecksumUnder(stored, &b) == b.CRC, false, err
 	}
-	c.isPointer = h.Attributes.Pointer()
-	err := batch.OriginalHeader(whole, h)
-	if err != nil || c.isPointer || h.Count <= h.LastOffsetDelta {
-		return c, err
+	stored, storedErr := batch.Recompress(stored, batch.None, batch.DefaultLevel, batch.MaxDecompressed)
+	sent, sentErr := batch.Recompress(sent, batch.None, batch.DefaultLevel, batch.MaxDecompressed)
+	if err := cmp.Or(storedErr, sentErr); err != nil {
+		return false, false, false, err
 	}
-	hash := sha256.New()
-	add := func(field []byte) { fmt.Fprintf(hash, "%t %d %s", field == nil, len(field), field) }
-	err = batch.Visit(whole, batch.MaxDecompressed, func(r *batch.Record) bool {
-		add(r.Key)
-		add(r.Value)
-		for key, value := range r.Headers.All() {
-			add(key)
-			add(value)
-		}
-		fmt.Fprintln(hash)
-		if r.Offset == h.BaseOffset {
-			hash.Sum(c.first[:0])
-		}
-		return true
-	})
-	hash.Sum(c.all[:0])
-	return c, err
+	return sameTime, bytes.Equal(stored[batch.HeaderSize:], sent[batch.HeaderSize:]), a.Count > a.LastOffsetDelta, nil
 }
 
 func hasSameSequences(a, b *batch.Header) bool {
@@ -88,27 +70,20 @@ func (r *Reader) findOriginal(
 		if !sameSequences && !beginsEpoch {
 			continue
 		}
-		b, readErr := r.storedBatch(stored.BaseOffset, h.Attributes.Pointer())
-		old, oldErr := contentOf(b)
-		sent, sentErr := contentOf(whole)
-		if err := cmp.Or(readErr, oldErr, sentErr); err != nil {
-			return nil, false, err
+		b, err := r.storedBatch(stored.BaseOffset, h.Attributes.Pointer())
+		var sameTime, sameRecords, hasRecords bool
+		if b != nil {
+			sameTime, sameRecords, hasRecords, err = compare(b, whole)
 		}
-		isUnknown := old.all == content{}.all || sent.all == content{}.all
-		sameRecords := !isUnknown && old.all == sent.all
-		if old.isPointer { // a pointer has only the CRC
-			sameRecords = old.header.CRC == sent.header.CRC
-		} else if sent.isPointer && b != nil {
-			sameRecords = batch.ChecksumUnder(b, &sent.header) == sent.header.CRC
-		}
-		sameTime := old.header.BaseTimestamp == sent.header.BaseTimestamp
 		switch {
+		case err != nil:
+			return nil, false, err
 		case beginsEpoch:
-			mayRepeat = mayRepeat || (sameTime && (isUnknown || old.first == sent.first))
+			mayRepeat = mayRepeat || sameTime
 		case sameRecords && sameTime:
 			return &stored, false, nil
 		default:
-			mayRepeat = isUnknown || sameRecords
+			mayRepeat = sameRecords || !hasRecords
 		}
 	}
 	return nil, mayRepeat, nil

@@ -78,8 +78,9 @@ func (c *change) heartbeat(
 	c.accept()
 	m := c.update(old, &sub, req.Topics, reason)
 	ss := c.s.heard(c.live, m)
+	ss.client, ss.acknowledged = client, ss.acknowledged || len(req.Topics) > 0
 	if req.MemberEpoch == joinEpoch {
-		ss.joined = c.s.now
+		ss.joined, ss.acknowledged, ss.fetched = c.s.now, false, false
 	}
 	if len(old.revoking) > 0 && !report(req.Topics).mayOwnAny(old.revoking) {
 		ss.revokingSince = time.Time{} // any further revocation gets a timeout of its own

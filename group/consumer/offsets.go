@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/assign"
 	"ottla/group/kind"
@@ -47,17 +48,40 @@ func (s *Groups) CheckCommit(_ time.Time, c kind.Commit) (kind.PartitionCheck, e
 	}, nil
 }
 
-// RebalanceTimeout returns a member's max.poll.interval.ms. found is false for a classic member too.
-func (s *Groups) RebalanceTimeout(group, member string) (timeout time.Duration, found bool) {
-	g := s.group(group)
-	if g == nil {
-		return 0, false
+// Unpositioned is a member that may still have the positions from before it joined. The application has finished the
+// old records when it polls again. Only then does Java's consumer fetch offsets by itself, and its newer versions
+// acknowledge an assignment.
+type Unpositioned struct {
+	RebalanceTimeout time.Duration // its max.poll.interval.ms
+	JoinedElsewhere  bool          // this coordinator has not seen it join
+}
+
+// Unpositioned finds no classic member, and none that has acknowledged an assignment and passed NoteFetch.
+func (s *Groups) Unpositioned(group, member string) (_ Unpositioned, found bool) {
+	g, l := s.group(group), s.live[group]
+	if g == nil || l == nil {
+		return Unpositioned{}, false
 	}
-	m := g.member(member)
-	if m == nil || m.classic != nil {
-		return 0, false
+	m, ss := g.member(member), l.sessions[member]
+	if m == nil || ss == nil || m.classic != nil || (ss.acknowledged && ss.fetched) {
+		return Unpositioned{}, false
 	}
-	return time.Duration(m.rebalanceTimeoutMs) * time.Millisecond, true
+	return Unpositioned{millis(m.rebalanceTimeoutMs), ss.joined.IsZero()}, true
+}
+
+// NoteFetch takes an OffsetFetch. librdkafka names no member, so the client stands for it.
+func (s *Groups) NoteFetch(committed protocol.Offset, client protocol.Client, req kmsg.OffsetFetchRequestGroup) {
+	l := s.live[req.Group]
+	if l == nil || s.CheckFetch(committed, req.Group, req.MemberID, req.MemberEpoch) != nil {
+		return
+	}
+	if req.MemberID == nil {
+		for _, ss := range l.sessions {
+			ss.fetched = ss.fetched || ss.client == client
+		}
+	} else if ss := l.sessions[*req.MemberID]; ss != nil {
+		ss.fetched = true
+	}
 }
 
 func wrongEpoch(m *member) error {

@@ -6,6 +6,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/protocol"
 )
 
 // liveGroup is the soft state of a group with members.
@@ -28,6 +29,9 @@ type session struct {
 	group  *liveGroup
 	member string
 	joined time.Time
+	client protocol.Client // of its last heartbeat
+	// acknowledged and fetched say that it has taken an assignment and asked for offsets since it joined.
+	acknowledged, fetched bool
 
 	silence kind.Timer[*session] // the session timeout
 	overdue kind.Timer[*session] // the rebalance timeout, which runs while the member owes a step

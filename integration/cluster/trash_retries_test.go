@@ -76,7 +76,7 @@ var lookalikes = map[string]struct {
 		before: []sentBatch{{0, 0, 0, "a"}}, after: []sentBatch{{0, 0, 1, "a"}}, want: "a a", doubtful: true,
 	},
 	"a new epoch with new records": {
-		before: []sentBatch{{0, 0, 0, "a"}}, after: []sentBatch{{1, 0, 0, "b"}}, want: "a b",
+		before: []sentBatch{{0, 0, 0, "a"}}, after: []sentBatch{{1, 0, 1, "b"}}, want: "a b",
 	},
 	"a new epoch with a later record of the same value": {
 		before: []sentBatch{{0, 0, 0, "a"}}, after: []sentBatch{{1, 0, 1, "a"}}, want: "a a",

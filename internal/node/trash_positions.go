@@ -8,6 +8,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/group"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
@@ -43,9 +44,15 @@ func (g groupTopics) UsesTrash() (possible, hasTopics bool) {
 	return img.MetadataLevel() >= record.LevelOfUndo, len(img.Trash()) > 0
 }
 
-// AwaitsPositions implements the group coordinator's positionRestorer.
-func (g groupTopics) AwaitsPositions(id protocol.TopicID) bool {
-	return g.host.Image().AwaitsPositions(id)
+// Restore implements group.Topics.
+func (g groupTopics) Restore(id protocol.TopicID) group.Restore {
+	img := g.host.Image()
+	r, swap := group.Restore{AwaitsPositions: img.AwaitsPositions(id)}, img.Swap(id)
+	if ms, hasOutcome := img.ReturnTime(id); ms != 0 {
+		r.Swapping = swap != nil && swap.Phase == topicrestore.Swapped
+		r.At, r.Swapped = time.UnixMilli(ms), hasOutcome || r.Swapping
+	}
+	return r
 }
 
 // restoreCheckTimeout bounds how long an OffsetFetch waits for the active controller.
@@ -101,21 +108,6 @@ func (c *txnCluster) Draining(name string, now time.Time) bool {
 	return swap != nil && now.UnixMilli() < swap.DrainUntilMs
 }
 
-// Swapping implements the group coordinator's swapWatcher.
-func (g groupTopics) Swapping(id protocol.TopicID) bool {
-	swap := g.host.Image().Swap(id)
-	return swap != nil && swap.Phase == topicrestore.Swapped
-}
-
-// SwappedAt implements the group coordinator's swapWatcher.
-func (g groupTopics) SwappedAt(id protocol.TopicID) time.Time {
-	ms, hasOutcome := g.host.Image().ReturnTime(id)
-	if ms == 0 || (!hasOutcome && !g.Swapping(id)) {
-		return time.Time{}
-	}
-	return time.UnixMilli(ms)
-}
-
 // MergeStart implements the share groups' mergeView.
 func (c *groupCluster) MergeStart(id protocol.TopicID, partition int32) protocol.Offset {
 	swap, starts := c.img.Swap(id), c.img.Return(id).Starts
@@ -123,10 +115,4 @@ func (c *groupCluster) MergeStart(id protocol.TopicID, partition int32) protocol
 		return protocol.NoOffset
 	}
 	return starts[partition]
-}
-
-// ReturnedAt implements the group coordinator's returnTimes.
-func (g groupTopics) ReturnedAt(id protocol.TopicID) time.Time {
-	ms, _ := g.host.Image().ReturnTime(id)
-	return time.UnixMilli(ms)
 }

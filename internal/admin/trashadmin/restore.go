@@ -130,7 +130,7 @@ func DescribeOutcome(o topicrestore.Outcome, name string) (notes []string) {
 			notes = append(notes, fmt.Sprintf(format, args...))
 		}
 	}
-	note(!o.Merged, "The replaced topic is in the trash. To undo this, run `ottla topic restore %s`.",
+	note(!o.Merged, "While the replaced topic is in the trash, `ottla topic restore %s` undoes this.",
 		admin.ShellName(name, "--replace"))
 	note(o.Merged && o.Records > 0, "Another topic had the name meanwhile. The restored one has got its %s. Groups and "+
 		"queues get them again, also exactly-once applications.", phrase.Quantity(int(o.Records), "record"))
