@@ -79,7 +79,7 @@ func TestAReplacementFromTheBackupCanBeUndone(t *testing.T) {
 	b.says(t, "bad\n", "produce orders")
 	b.failsWith(t, "topic restore orders"+at, "--replace")
 	b.failsWith(t, "topic restore orders --replace", "needs --at or --id")
-	b.says(t, "", "topic restore orders --replace"+at, "The replaced topic is in the trash")
+	b.says(t, "", "topic restore orders --replace"+at, "While the replaced topic is in the trash")
 	b.expectValues(t, "consume orders -e", "good")
 	b.failsWith(t, "topic restore orders", "has been restored already")
 	b.says(t, "", "topic restore orders --replace")
