@@ -27,6 +27,9 @@ import (
 // id. The original producers may still be running, and have written much more since.
 const RestoredProducerBit protocol.ProducerID = 1 << 62
 
+// maxInFlight is how many batches of a producer may be unanswered in one partition.
+const maxInFlight = 5
+
 // searchBytes is how far a merge searches the log for the last batches of a transaction.
 const searchBytes = 16 << 20
 
@@ -114,15 +117,25 @@ func (r *Reader) storedBatch(at protocol.Offset, keepPointer bool) (stored []byt
 	return stored, nil
 }
 
-// latestBatches is log.Log.LatestBatches. For an unknown producer it returns those that have come from the backup.
+// latestBatches is log.Log.LatestBatches, with those that have come from the backup. They count until the producer
+// has written five more, or has gone back in its sequence.
 func (p *Partition) latestBatches(
 	id protocol.ProducerID, below protocol.Offset,
 ) (protocol.ProducerEpoch, []batch.Header, error) {
-	epoch, latest, err := p.log.LatestBatches(id, below)
-	if err == nil && epoch == protocol.NoProducerEpoch {
-		return p.log.LatestBatches(id|RestoredProducerBit, math.MaxInt64)
+	restoredEpoch, restored, err := p.log.LatestBatches(id|RestoredProducerBit, math.MaxInt64)
+	if err != nil || len(restored) == 0 {
+		epoch, latest, ownErr := p.log.LatestBatches(id, below)
+		return epoch, latest, cmp.Or(err, ownErr)
 	}
-	return epoch, latest, err
+	epoch, own, err := p.log.LatestBatches(id, math.MaxInt64)
+	if epoch == protocol.NoProducerEpoch {
+		return restoredEpoch, restored, err
+	}
+	goesOn := epoch == restoredEpoch && len(own) > 0 && own[0].BaseSequence > restored[len(restored)-1].LastSequence()
+	if goesOn && len(own) < maxInFlight {
+		return epoch, append(restored, own...), nil
+	}
+	return p.log.LatestBatches(id, below)
 }
 
 // appendRestored is appendIn for a topic that a restore has touched. A producer from before the restore may have
@@ -147,9 +160,8 @@ func (p *Partition) appendRestored(
 		return p.appendIn(epoch, records, acks, o, info)
 	}
 	last := latest[len(latest)-1]
-	if last.ProducerID == h.ProducerID {
-		latest = slices.DeleteFunc(latest, func(b batch.Header) bool { return b.BaseOffset >= below })
-	}
+	isLater := func(b batch.Header) bool { return b.ProducerID == h.ProducerID && b.BaseOffset >= below }
+	latest = slices.DeleteFunc(latest, isLater)
 	original, mayRepeat, err := (&Reader{p, epoch}).findOriginal(latest, &h, whole)
 	if err != nil {
 		return err

@@ -53,6 +53,10 @@ var lookalikes = map[string]struct {
 		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}, {0, 2, 2, "c"}},
 		after:  []sentBatch{{0, 1, 1, "b"}, {0, 2, 2, "c"}, {0, 3, 3, "d"}}, want: "a b c d",
 	},
+	"a retry that comes again behind a new batch": {
+		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}},
+		after:  []sentBatch{{0, 1, 1, "b"}, {0, 2, 2, "c"}, {0, 1, 1, "b"}, {0, 2, 2, "c"}}, want: "a b c",
+	},
 	"equal records with new timestamps": {
 		before: []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}, after: []sentBatch{{0, 1, 5, "b"}, {0, 2, 6, "c"}},
 		want: "a b b c", doubtful: true,
@@ -420,4 +424,21 @@ func TestRetriesAreStoredOnceAfterARestartInTheTrash(t *testing.T) {
 			r.expectCommittedValues("t", "a", "b", "c", "x")
 		})
 	}
+}
+
+func TestAMergeKnowsARetryOfABatchFromTheBackupInTwoSources(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		start, batches := time.Now(), []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}
+		r.sendAll(start, batches[:1])
+		at := r.moment()
+		r.purge()
+		r.createOn(0, "t", 1)
+		r.sendAll(start, batches)
+		r.recreate()
+		r.sendAll(start, batches)
+		merge := topicrestore.Displacement{Merge: true}
+		resp, err := r.try(topicrestore.Request{Topic: "t", As: "t", At: at, Displacement: merge})
+		r.check(err)
+		r.awaitMerged(resp.ID, "a", "b")
+	})
 }
