@@ -78,8 +78,8 @@ func TestTheTrashAndTheBackupAreContinuedThroughAnUpgradeAndARollback(t *testing
 
 func TestTheTrashAndTheBackupOfAReleaseAreRestoredInPlaceOfLiveTopics(t *testing.T) {
 	fromEachRelease(t, func(t *testing.T, old, now build) {
-		if old.level != record.LevelOfUndo {
-			t.Skipf("%s has no trash and no backup, or restores in place of live topics itself", old.name)
+		if old.level < record.LevelOfUndo {
+			t.Skipf("%s has no trash and no backup", old.name)
 		}
 		n := newNode(t)
 		expect := func(want string, args ...string) {
@@ -110,7 +110,9 @@ func TestTheTrashAndTheBackupOfAReleaseAreRestoredInPlaceOfLiveTopics(t *testing
 		n.ottla(now, 0, "the upgrade is finalized", "cluster", "finalize")
 		n.ottla(now, 0, "purged(?s:.*)purged", "backup", "list")
 		for _, topic := range []string{"trashed", "purged"} {
-			n.ottla(now, 1, "--merge", "topic", "restore", topic) // the release has not marked it as auto-created
+			if old.level < record.LevelOfSwaps { // the release has not marked it as auto-created
+				n.ottla(now, 1, "--merge", "topic", "restore", topic)
+			}
 			n.ottla(now, 0, "", "topic", "restore", topic, "--merge")
 			expect("a b c", topic)
 			expect("b c", topic, "--group", topic)
