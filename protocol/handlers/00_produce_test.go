@@ -181,6 +181,12 @@ func TestABatchDoesNotOvertakeOneThatWasRefusedOnItsConnection(t *testing.T) {
 	expect(1, 5, nil)
 	expect(0, 3, nil)
 	expect(0, 4, nil)
+
+	with(func() { b.p0.err = kerr.NotEnoughReplicas })
+	expect(0, 5, kerr.NotEnoughReplicas)
+	with(func() { b.p0.err = nil })
+	expect(0, 6, kerr.NotLeaderForPartition)
+	expect(0, 5, nil)
 }
 
 func TestProduceTellsRefusedRecords(t *testing.T) {

@@ -29,9 +29,9 @@ func (p *produceCall) overtakes() bool {
 
 // awaitRetry takes the refusal of p.batch.
 func (p *produceCall) awaitRetry(err error) {
-	mayLeadSoon := errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.UnknownTopicOrPartition) ||
-		errors.Is(err, kerr.UnknownTopicID)
-	if mayLeadSoon && err != errOvertakes && p.batch.Parsed && p.batch.Header.HasProducer() {
+	mayAcceptSoon := errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.NotEnoughReplicas) ||
+		errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
+	if mayAcceptSoon && err != errOvertakes && p.batch.Parsed && p.batch.Header.HasProducer() {
 		p.c.Conn.Overtaking().Refused(p.c.Received, p.stream(), p.batch.Header.BaseSequence)
 	}
 }

@@ -1,6 +1,6 @@
 package server
 
-// This file keeps a producer's batches in order when a broker becomes their leader between two pipelined requests. A
+// This file keeps a producer's batches in order when a broker begins to accept them between two pipelined requests. A
 // partition that does not know the producer accepts any sequence. It would take the second batch, and then refuse the
 // retry of the first as out of order.
 
@@ -60,7 +60,7 @@ func (o *Overtaking) Overtakes(now time.Time, stream Stream, sequence protocol.S
 	return false
 }
 
-// Refused notes that this broker was not the leader for a batch.
+// Refused notes that this broker cannot accept a batch yet.
 func (o *Overtaking) Refused(now time.Time, stream Stream, sequence protocol.Sequence) {
 	if o.Overtakes(now, stream, sequence) {
 		sequence = o.refused[stream].sequence
