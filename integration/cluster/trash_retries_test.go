@@ -15,6 +15,7 @@ import (
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
 	"ottla/internal/meta/topicrestore"
+	"ottla/internal/meta/trash"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -440,5 +441,21 @@ func TestAMergeKnowsARetryOfABatchFromTheBackupInTwoSources(t *testing.T) {
 		resp, err := r.try(topicrestore.Request{Topic: "t", As: "t", At: at, Displacement: merge})
 		r.check(err)
 		r.awaitMerged(resp.ID, "a", "b")
+	})
+}
+
+func TestABatchDoesNotOvertakeOneThatHasGoneToAReplacedTopic(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id, start, batches := r.history().Live.ID, time.Now(), []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}
+		r.recreate()
+		r.sendAll(start, batches[:1]) // its response is still under way
+		req := trash.Request{As: "t", Displacement: topicrestore.Displacement{Replace: true}}
+		_, err := trashadmin.Restore(r.t.Context(), r.nodes[0].client(r.t), trash.Entry{ID: id}, req)
+		r.check(err)
+		time.Sleep(200 * time.Millisecond)
+		r.nodes[0].expectProduce(r.t, kerr.NotLeaderForPartition, batchAt(1), []byte("b"))
+		time.Sleep(time.Second)
+		r.sendAll(start, batches)
+		r.expectCommittedValues("t", "a", "b")
 	})
 }

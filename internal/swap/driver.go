@@ -30,8 +30,8 @@ const (
 	drainGrace = 250 * time.Millisecond
 	// holdLease is how long the live topic refuses records unless the names are swapped.
 	holdLease = 4 * time.Second
-	// refreshTime is how long a name that gets other partitions serves no client. Busy producers are refused meanwhile,
-	// and so learn of the partitions at once and not at their next periodic refresh.
+	// refreshTime is how long a replaced name serves no client. Busy producers are refused meanwhile, and so learn of
+	// its partitions at once. And no batch overtakes an unanswered one that has gone to the replaced topic.
 	refreshTime = 500 * time.Millisecond
 )
 
@@ -304,9 +304,9 @@ func (d *driver) finish(ctx context.Context) error {
 	}
 	for _, source := range d.swap.Sources {
 		rewind.Sources = append(rewind.Sources, source.ID)
-		if t := d.img.TopicByID(source.ID); t != nil && len(t.Partitions) != len(targets) {
-			retry.Sleep(ctx, time.Until(began.Add(refreshTime)))
-		}
+	}
+	if !d.swap.Merge {
+		retry.Sleep(ctx, time.Until(began.Add(refreshTime)))
 	}
 	if err := d.rewindGroups(ctx, &rewind); err != nil {
 		return err
