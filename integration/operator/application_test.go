@@ -24,6 +24,8 @@ import (
 // deliveryTimeout is how long a producer waits for a response before the application replaces it.
 const deliveryTimeout = 20 * time.Second
 
+const keysPerProducer = 6
+
 type fate int
 
 const (
@@ -38,30 +40,34 @@ type order struct {
 	key             string
 	fate            fate
 	sentAt, ackedAt time.Time
-	consumed        bool
+	consumed, read  bool   // by the group, and by the raw reader
 	excuse          string // why the topic may lack it
 }
 
 func (o order) owed() bool { return o.fate == acknowledged && o.excuse == "" }
 
-// application is an idempotent producer, a transactional one and a read_committed group, all of ordersTopic.
+// application is an idempotent producer, a transactional one, a read_committed group, a rawProducer and a rawReader,
+// all of ordersTopic.
 type application struct {
-	h       *history // only for the trace
+	h       *history // only for the trace, the plan and the network
 	options []kgo.Opt
 	running sync.WaitGroup
 	cancel  context.CancelFunc
 
 	mu        sync.Mutex // guards the rest
 	ledger    []order
-	busyUntil time.Time // the consumer does not poll before that
+	busyUntil time.Time  // the consumer does not poll before that
+	deafUntil time.Time  // the raw producer gets no response before that
+	violation *violation // the first that a client has seen
 }
 
 // protocols says how the clients find their topic and their partitions.
 type protocols struct {
 	// byName keeps them from learning topic ids. They then follow a name to another topic without noticing, as most
 	// clients do. Otherwise they fail with UNKNOWN_TOPIC_ID, and the application replaces them.
-	byName bool
-	kip848 bool
+	byName  bool
+	kip848  bool
+	forgets bool // see rawProducer
 }
 
 // brake pauses the loops in which franz-go retries at once, and so would stop the bubble's clock.
@@ -104,6 +110,10 @@ func startApplication(h *history, p protocols) *application {
 		consuming = append(consuming, kgo.ServerSideBalancer())
 	}
 	a.keepRunning(ctx, "consumer", consuming, a.consume)
+
+	byName := []kgo.Opt{kgo.MaxVersions(kversion.V2_7_0())}
+	a.keepRunning(ctx, "raw producer", byName, (&rawProducer{metadataCache: newMetadataCache(a), forgets: p.forgets}).round)
+	a.keepRunning(ctx, "raw reader", byName, (&rawReader{metadataCache: newMetadataCache(a)}).round)
 	return a
 }
 
@@ -149,6 +159,32 @@ func (a *application) change(numbers []int, f func(*order)) {
 	}
 }
 
+func (a *application) newOrder(key string, as fate) order {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	o := order{number: len(a.ledger), key: key, fate: as, sentAt: time.Now()}
+	a.ledger = append(a.ledger, o)
+	return o
+}
+
+// fail is history.fail for the clients' goroutines. The history ends at its next check.
+func (a *application) fail(i invariant, format string, args ...any) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.violation == nil {
+		a.violation = &violation{invariant: i, detail: fmt.Sprintf(format, args...)}
+		a.h.say("# %s", a.violation.detail)
+	}
+}
+
+func (a *application) check() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.violation != nil {
+		panic(a.violation)
+	}
+}
+
 func acknowledge(o *order) { o.fate, o.ackedAt = acknowledged, time.Now() }
 
 // send writes a few orders, and returns those that the brokers have taken.
@@ -162,17 +198,13 @@ func (a *application) send(ctx context.Context, cl *kgo.Client, rng *rand.Rand, 
 		return nil, err
 	}
 
-	const keys = 6
 	var records []*kgo.Record
 	numbers := map[*kgo.Record]int{}
-	a.mu.Lock()
 	for range 1 + rng.IntN(4) {
-		key := fmt.Sprint(as, "-", rng.IntN(keys)) // so the two producers share no key
-		o := order{number: len(a.ledger), key: key, fate: as, sentAt: time.Now()}
-		r := kgo.KeyStringRecord(key, fmt.Sprint(o.number))
-		a.ledger, records, numbers[r] = append(a.ledger, o), append(records, r), o.number
+		o := a.newOrder(fmt.Sprint(as, "-", rng.IntN(keysPerProducer)), as) // so the producers share no key
+		r := kgo.KeyStringRecord(o.key, fmt.Sprint(o.number))
+		records, numbers[r] = append(records, r), o.number
 	}
-	a.mu.Unlock()
 
 	results := cl.ProduceSync(ctx, records...)
 	for _, result := range results {
@@ -227,6 +259,20 @@ func (a *application) fallBehind(d time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.busyUntil = time.Now().Add(d)
+}
+
+// loseResponses has the raw producer retry batches that are stored, for a while.
+func (a *application) loseResponses(d time.Duration) {
+	a.h.say("# the raw producer gets no response for %s", d)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.deafUntil = time.Now().Add(d)
+}
+
+func (a *application) deafFor() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return time.Until(a.deafUntil)
 }
 
 // consume leaves all other errors to the client, which retries or rejoins.

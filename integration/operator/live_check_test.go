@@ -5,6 +5,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,8 +21,10 @@ const (
 	mergeIsExact invariant = "MergeIsExact"
 	// The group gets each acknowledged record at least once, and no aborted one.
 	groupSkipsNothing invariant = "GroupSkipsNothing"
-	// A restore ends. Then health is quiet, the merged topics have left the trash, and the producers go on.
+	// A restore ends. Then health is quiet, the merged topics have left the trash, and the clients go on.
 	restoreEnds invariant = "RestoreEnds"
+	// Under one name, a partition's leader epoch never goes back.
+	epochsRise invariant = "EpochsRise"
 )
 
 func orderNumber(r *kgo.Record) int {
@@ -104,18 +107,26 @@ func (l *live) requireOrders(ledger []order, found map[int]bool) {
 	}
 }
 
-// awaitProducers returns when each producer has had a new order acknowledged.
+// awaitProducers returns when each producer has had a new order acknowledged, and the raw reader has got one. The raw
+// producer's earlier orders must be acknowledged too.
 func (l *live) awaitProducers() {
 	from := len(l.app.orders())
 	l.eventually(restoreEnds, noticeWithin, func() error {
-		served := map[byte]bool{}
-		for _, o := range l.app.orders()[from:] {
-			if o.fate == acknowledged {
-				served[o.key[0]] = true
+		l.app.check()
+		served, reads := map[byte]bool{}, false
+		for _, o := range l.app.orders() {
+			if o.number < from && o.key[0] == 'r' && o.fate != acknowledged {
+				return fmt.Errorf("the raw producer still sends %s", l.describeOrder(o))
+			}
+			if o.number >= from && o.fate == acknowledged {
+				served[o.key[0]], reads = true, reads || o.read
 			}
 		}
-		if len(served) < 2 {
-			return fmt.Errorf("only %d of the 2 producers get acknowledgements", len(served))
+		if len(served) < 3 {
+			return fmt.Errorf("only %d of the 3 producers get acknowledgements", len(served))
+		}
+		if !reads {
+			return errors.New("the raw reader gets no new order")
 		}
 		return nil
 	})
@@ -149,4 +160,5 @@ func (l *live) checkAll() {
 			l.fail(restoreEnds, "the trash still has the topic %s", h.ID)
 		}
 	}
+	l.app.check()
 }

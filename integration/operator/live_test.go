@@ -32,6 +32,9 @@ type live struct {
 	*history
 	app *application
 	id  protocol.TopicID // of the topic that the operator means
+	// mayPurge says that num.partitions is the topic's count. Only a topic in the trash passes its count on to a namesake,
+	// and a merge refuses another.
+	mayPurge bool
 }
 
 // liveStep ends with the application's topic restored.
@@ -43,14 +46,14 @@ type liveStep struct {
 
 var liveSteps = []liveStep{
 	{"live: delete", 3, func(l *live) { l.undoDeletion(false) }},
-	{"live: delete --purge", 2, func(l *live) { l.undoDeletion(true) }},
-	{"live: replace", 1, (*live).replaceAndUndo},
+	{"live: delete --purge", 2, func(l *live) { l.undoDeletion(l.mayPurge) }},
+	{"live: replace", 2, (*live).replaceAndUndo},
 }
 
 // liveOutcomes are like undoOutcomes.
 var liveOutcomes = []string{
 	"restored under a free name", "merged from the trash", "merged from the backup", "deleted twice",
-	"node halted during a restore", "restore cancelled", "replacement undone",
+	"node halted during a restore", "restore cancelled", "replacement undone", "restart before a restore",
 }
 
 // playLive is like play.
@@ -82,11 +85,8 @@ func (l *live) setUp() {
 	l.rng = rand.New(rand.NewPCG(l.seed, 500))
 	p := pick(l.history, protocols{byName: true}, protocols{byName: true}, protocols{}, protocols{kip848: true})
 	partitions := pick[int32](l.history, 1, 3, 3)
-	// A client that does not notice the swap would go on placing its keys by the namesake's number of partitions.
-	automatic := partitions
-	if !p.byName {
-		automatic = pick[int32](l.history, 1, 2, 3)
-	}
+	automatic := pick(l.history, partitions, partitions, 2)
+	p.forgets, l.mayPurge = l.chance(30), automatic == partitions
 	l.say("# a running application: %+v, num.partitions=%d", p, automatic)
 	maps.Copy(l.properties, map[string]string{
 		"num.partitions": fmt.Sprint(automatic), "transaction.state.log.num.partitions": "1",
@@ -131,6 +131,21 @@ func (l *live) maybeStall() {
 	l.say("# the link between the nodes %d and %d stalls for %s", a.id, b.id, d)
 	l.network.Cut(a.host, b.host)
 	time.AfterFunc(d, func() { l.network.Heal(a.host, b.host) })
+}
+
+// maybeLoseResponses makes retries reach the next topic of the name, or the one after it.
+func (l *live) maybeLoseResponses() {
+	l.app.loseResponses(pick(l.history, 0, 2*time.Second, 5*time.Second, 12*time.Second))
+	time.Sleep(stallTime)
+}
+
+// maybeRestart restarts one node or all, so that they know a topic in the trash only from their disks.
+func (l *live) maybeRestart() {
+	if l.chance(30) {
+		l.restart(pick(l.history, l.machines, []*machine{pick(l.history, l.machines...)})...)
+		l.awaitController()
+		l.reached("restart before a restore")
+	}
 }
 
 func (l *live) holders() (history trashadmin.History) {
@@ -207,19 +222,20 @@ func (l *live) undoDeletion(purge bool) {
 	}
 	l.idle()
 	l.maybeStall()
-	time.Sleep(stallTime)
+	l.maybeLoseResponses()
 	deleted := []protocol.TopicID{l.deleteOrders(purge)}
 	deletedAt, original := time.Now(), l.id
 	var flags topicrestore.Displacement
 	if l.chance(30) {
 		l.awaitNamesake()
 		l.maybeStall()
-		time.Sleep(stallTime)
+		l.maybeLoseResponses()
 		deleted = append(deleted, l.deleteOrders(false))
 		flags.Merge = true
 		l.reached("deleted twice")
 	}
 	l.idle()
+	l.maybeRestart()
 
 	r := l.beginRestore(flags, time.Time{}, original)
 	if r.swaps && l.chance(35) {
@@ -264,6 +280,7 @@ func (l *live) replaceAndUndo() {
 	l.app.fallBehind(pick(l.history, 0, 3*time.Second, 12*time.Second))
 	flushedAt, moment := l.takeMoment()
 	l.idle()
+	l.maybeLoseResponses()
 	replacedAt := time.Now()
 	r := l.beginRestore(replace, moment)
 	l.finishRestore(r)
@@ -282,6 +299,8 @@ func (l *live) replaceAndUndo() {
 		}
 	}
 
+	l.maybeRestart()
+	l.maybeLoseResponses()
 	l.finishRestore(l.beginRestore(replace, time.Time{}, original))
 	undoneAt := time.Now()
 	l.awaitProducers() // otherwise they could follow the replacement's id to its next name
