@@ -5,11 +5,9 @@ package protocol
 // response it holds the report as JSON. Apache Kafka ignores it.
 const ReportTag = 10_000
 
-// These tagged fields of DescribeCluster hold a query as JSON, and in the response one broker's answer.
-// They need Describe on the cluster. Apache Kafka and releases before level 7 ignore them.
-const (
-	// SeriesTag asks for the last hour of a topic, a group or a queue, or for the rates of topics.
-	SeriesTag = 10_006
-	// ClientsTag asks for the connections of clients.
-	ClientsTag = 10_007
-)
+// SeriesTag is a tagged field of DescribeCluster that asks for the last hour of a topic, a group or a
+// queue, or for the rates of topics. It holds the query as JSON, and in the response one broker's answer.
+// It needs Describe on the cluster. Apache Kafka and releases before level 7 ignore it.
+//
+// Tag 10007 stays unused, because consoles before 1.0 send it.
+const SeriesTag = 10_006

@@ -111,9 +111,6 @@ func printDecommission(w io.Writer, noWait bool) func(clusteradmin.DecommissionP
 		case clusteradmin.ReplicasMoved:
 			left = nil
 			fmt.Fprintf(w, "node %d holds no replicas\n", p.Node)
-		case clusteradmin.AwaitingOther:
-			fmt.Fprintf(w, "waiting for node %d to stop: it is being decommissioned too, "+
-				"and must not receive node %d's vote\n", p.Other, p.Node)
 		case clusteradmin.VoteRemoved:
 			fmt.Fprintf(w, "node %d is no longer a voter\n", p.Node)
 		case clusteradmin.AwaitingShutdown:

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -22,9 +20,8 @@ import (
 )
 
 type explainFlags struct {
-	to   *connection
-	http string
-	out  output
+	to  *connection
+	out output
 }
 
 func newGroupExplain(to *connection) *cobra.Command {
@@ -45,9 +42,7 @@ prints a warning, the state and the lag.`,
 		ValidArgsFunction: to.completeGroups,
 		RunE:              to.withClient(f.run),
 	}
-	c.Flags().StringVar(&f.http, "http", cmp.Or(os.Getenv("OTTLA_HTTP"), "127.0.0.1:9080"),
-		"the coordinator's HTTP address, as `HOST:PORT`; used only if the coordinator runs an older ottla "+
-			"that does not report the details over the Kafka protocol; $OTTLA_HTTP sets the default")
+	c.Flags().String("http", "", "has no effect; scripts for 1.0 may give it")
 	f.out.flag(c)
 	return c
 }
@@ -64,11 +59,7 @@ func (f *explainFlags) run(c *cobra.Command, cl *kgo.Client, args []string) erro
 	}
 	r := groupadmin.NewGroupReport(&lags[0], unread, time.Now())
 	if r.Coordinator, err = groupadmin.ExplainGroup(ctx, cl, lags[0].Coordinator.NodeID, group); err != nil {
-		var httpErr error
-		if r.Coordinator, httpErr = groupadmin.ExplainGroupHTTP(ctx, f.http, group); httpErr != nil {
-			fmt.Fprintf(c.ErrOrStderr(), "warning: the details of members and rebalances are missing: %v, and %v. "+
-				"If the coordinator runs an older ottla, give its HTTP address with --http\n", err, httpErr)
-		}
+		warnf(c, "the details of members and rebalances are missing: %v", err)
 	}
 	r.Mirrored = mirroradmin.MirroredAmong(ctx, cl, slices.Sorted(maps.Keys(lags[0].Lag)))
 	if r.Blocking, err = clusteradmin.BlockingTxns(ctx, cl, lags[0].Lag); err != nil {

@@ -166,7 +166,7 @@ var outageCommands = map[string][2]string{
 	"doctor":               {"", "problem"},
 	"group list":           {"", "GROUP(?s:.*)incomplete"},
 	"group describe":       {"GROUP", `GROUP +orders +\d +0 +- +- `},
-	"group explain":        {"GROUP --http HTTP", "unknown in 2 partitions"},
+	"group explain":        {"GROUP", "unknown in 2 partitions"},
 	"group delete":         {"SPARE", "outcome is unknown"},
 	"group reset-offsets":  {"GROUP --to start", notDone},
 	"mirror create":        {"old --from HTTP", notDone}, // an address of this test

@@ -41,7 +41,6 @@ at work. ´ottla --version´ prints the version and the commit.
 | ´OTTLA_CLIENT_PASSWORD´ | the password, unless ´--sasl-password-file´ is given |
 | ´OTTLA_CLIENT_MECHANISM´ | default of ´--sasl-mechanism´ |
 | ´OTTLA_CLIENT_TOKEN´ | the OAUTHBEARER token, unless ´--sasl-token-file´ is given |
-| ´OTTLA_HTTP´ | default of ´--http´ in ´ottla group explain´ |
 | ´OTTLA_RECORD_´ | starts the names of the variables that ´ottla consume --exec´ sets for its command: see [Queue clients](../use/queue-clients.md) |
 | ´OTTLA_SECRET´ | the cluster's secret for ´ottla serve´, unless ´--secret-file´ is given. No flag takes the secret itself, because other users of a host can read a command line. |
 | ´GOMEMLIMIT´, ´GOMAXPROCS´ | the Go runtime's limits; if set, ´ottla serve´ leaves them as they are |

@@ -164,7 +164,7 @@ func printVerifiedTables(w io.Writer, result *storageadmin.StorageVerification) 
 	return files
 }
 
-// tableGuard keeps a command from deleting records that an Iceberg table lacks, also on brokers of earlier releases.
+// tableGuard keeps a command from deleting records that an Iceberg table lacks.
 type tableGuard struct {
 	force bool
 	modes map[string]string // of the topics with a table, after check
@@ -174,21 +174,18 @@ func (g *tableGuard) flag(c *cobra.Command) {
 	c.Flags().BoolVar(&g.force, "force", false, "also delete records that the topic's Iceberg table lacks")
 }
 
-// check precedes the deletion of a plan's records, or of all if plan is nil.
-func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, plan []storageadmin.PartitionTrim,
-	topics ...string) (err error) {
+// check precedes a deletion.
+func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, topics ...string) (err error) {
 	if g.modes, err = storageadmin.TableModes(c.Context(), cl, topics...); g.force {
 		return nil // without the modes only a remark is missing
 	}
-	for _, topic := range topics {
-		if g.modes[topic] == "" {
-			continue
-		}
-		if err := storageadmin.SaveToTable(c.Context(), cl, topic, plan); err != nil {
-			return fmt.Errorf("nothing was deleted: %w, or add --force to give those records up", err)
-		}
+	if len(g.modes) == 0 {
+		return err
 	}
-	return err
+	if err := storageadmin.CheckBrokersSaveTables(c.Context(), cl); err != nil {
+		return fmt.Errorf("nothing was deleted: %w, or add --force to give those records up", err)
+	}
+	return nil
 }
 
 // explain adds the flag to a broker's refusal.

@@ -32,7 +32,7 @@ the topic if that fails.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: to.completeTopics,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, names []string) error {
-			if err := tables.check(c, cl, nil, names...); err != nil {
+			if err := tables.check(c, cl, names...); err != nil {
 				return err
 			}
 			listed, listErr := trashadmin.Foresee(c.Context(), cl, trash.Request{Deleting: names})

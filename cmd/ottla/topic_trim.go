@@ -108,7 +108,7 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 		fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing is deleted")
 	} else if err = confirmTrim(c, topic, trims); err != nil {
 		return err
-	} else if err = o.tables.check(c, cl, trims, topic); err != nil {
+	} else if err = o.tables.check(c, cl, topic); err != nil {
 		return err
 	} else {
 		overrides := protocol.DeleteOverrides{AcceptLoss: lossy, SkipTable: o.tables.force}

@@ -15,8 +15,8 @@ const (
 	unknownID = 99_999
 	// ottlaTag asks ottla for its own additions to DescribeGroups and DescribeLogDirs.
 	ottlaTag = 10_000
-	// These ask DescribeCluster for the last hour of topics, and for the connected clients.
-	seriesTag, clientsTag = 10_006, 10_007
+	// seriesTag asks DescribeCluster for the last hour of topics.
+	seriesTag = 10_006
 )
 
 // unauthorizedKeys need no permission, and have no case because they change the connection's state.
@@ -323,12 +323,10 @@ func clusterCases() []testCase {
 	logDirs.UnknownTags.Set(ottlaTag, nil)
 	report := &kmsg.DescribeClusterRequest{EndpointType: 1}
 	report.UnknownTags.Set(ottlaTag, []byte{1})
-	series, clients := &kmsg.DescribeClusterRequest{EndpointType: 1}, &kmsg.DescribeClusterRequest{EndpointType: 1}
+	series := &kmsg.DescribeClusterRequest{EndpointType: 1}
 	series.UnknownTags.Set(seriesTag, []byte(`{"kind":"topic"}`))
-	clients.UnknownTags.Set(clientsTag, []byte(`{}`))
 	return []testCase{
 		send("for series", series, inspect).showing("uptime_ms", inspect).asExtension(),
-		send("for the clients", clients, inspect).showing("idle_ms", inspect).asExtension(),
 		send("for the node's report", report, inspect).showing("uptime_ms", inspect).asExtension(),
 		send("without an error code", logDirs).in(0, 2).showing(orders, inspect),
 		send("", logDirs, inspect).in(3, 0).showing(orders, inspect),

@@ -3,17 +3,18 @@ package cluster
 import (
 	"fmt"
 	"path"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/log"
+	"ottla/internal/admin"
+	"ottla/internal/meta/finding"
+	"ottla/internal/meta/private"
 	"ottla/log/vfs"
-	"ottla/protocol/handlers"
 )
 
 // Compaction keeps to its limit of bytes, which may change while it works; a partition that it cannot read is shown to operators until it can.
@@ -57,7 +58,7 @@ func TestCompactionIsLimitedAndShown(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		if u := uncompacted(t, n); u == nil || u.Err == nil || !u.Next.After(time.Now()) {
+		if u := uncompacted(t, n); u == nil || !strings.Contains(u.Advice, "next attempt is in") {
 			t.Errorf("a partition with a bad batch is shown as %+v", u)
 		}
 	})
@@ -93,12 +94,18 @@ func TestCompactionOfATopicThatNobodyUses(t *testing.T) {
 	})
 }
 
-// uncompacted is why partition t-0 is not compacted.
-func uncompacted(t *testing.T, n *node) *log.Uncompacted {
+// uncompacted returns the node's finding that a partition is not compacted, or nil.
+func uncompacted(t *testing.T, n *node) *finding.Raised {
 	t.Helper()
-	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(t.Context(), n.client(t))
+	call := admin.TaggedCall[finding.Answer]{Tag: private.FindingsTag, Timeout: time.Minute, Ignored: admin.ErrNoReport}
+	answer, err := call.Send(t.Context(), n.client(t), struct{}{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return handlers.Uncompacted(&resp.Dirs[0].Topics[0].Partitions[0])
+	for _, f := range answer.Findings {
+		if f.Kind == finding.Uncompacted {
+			return &f
+		}
+	}
+	return nil
 }

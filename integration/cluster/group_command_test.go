@@ -17,7 +17,7 @@ func (p *process) run(t testing.TB, args ...string) (out, complaint string, err 
 	t.Helper()
 	var said, complained strings.Builder
 	c := command(t, args...)
-	c.Env = append(c.Environ(), "OTTLA_BROKERS="+p.kafka, "OTTLA_HTTP="+p.http)
+	c.Env = append(c.Environ(), "OTTLA_BROKERS="+p.kafka)
 	c.Stdout, c.Stderr = &said, &complained
 	err = c.Run()
 	return said.String(), complained.String(), err

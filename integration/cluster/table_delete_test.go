@@ -204,22 +204,13 @@ func TestADeletionCommitsTheTableBeforeTheUpgradeIsFinalized(t *testing.T) {
 	})
 }
 
-// A broker of an earlier release does not wait, and a cluster can have one until the upgrade is finalized.
-func TestTheCLICommitsATableItselfOnlyBeforeTheUpgradeIsFinalized(t *testing.T) {
-	for level, want := range map[int16]int64{record.LevelOfTables: 1, record.LevelOfCustody: 0} {
-		synctest.Test(t, func(t *testing.T) {
-			r := prepareTableRig(t, 1, commitInterval, noCommits)
-			formatAtLevel(t, r.disk, "/data0", level)
-			r.startVoters()
-			r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue)
-			r.flush("t")
-			r.writeValues("t", 0, "a")
-			r.check(storageadmin.SaveToTable(t.Context(), r.all.client(t), "t", nil))
-			if tables, _ := r.status(); tables["t"].Rows != want {
-				t.Errorf("at level %d the table has %d rows, want %d", level, tables["t"].Rows, want)
-			}
-		})
-	}
+func TestTheCLIDoesNotRefuseUpgradedBrokersBeforeTheFinalization(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := prepareTableRig(t, 1, commitInterval, noCommits)
+		formatAtLevel(t, r.disk, "/data0", record.LevelOfTables)
+		r.startVoters()
+		r.check(storageadmin.CheckBrokersSaveTables(t.Context(), r.all.client(t)))
+	})
 }
 
 func TestOneRequestWithoutATimeoutDeletesManyTopicsBesideOneThatIsHeld(t *testing.T) {

@@ -4,7 +4,11 @@ package skew
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +18,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/integration/process"
+	"ottla/internal/meta/finding"
 )
 
 // node is served by one build or another. The test decides which other node it joins, if any.
@@ -56,6 +61,28 @@ func (n *node) start(b build) {
 func (n *node) stop() {
 	n.t.Helper()
 	n.owner.Stop(n.Node)
+}
+
+// awaitHealth waits until all is well, except that health cannot check the brokers before 1.0. It returns the notices.
+func (n *node) awaitHealth(now build) (findings []finding.Finding) {
+	n.t.Helper()
+	isOldRelease := func(f finding.Finding) bool { return strings.Contains(f.Message, "runs a release before 1.0") }
+	for end := time.Now().Add(time.Minute); ; {
+		out, err := exec.CommandContext(n.t.Context(), now.binary, "cluster", "health", "--output", "json",
+			"--brokers", n.Address).Output()
+		findings = nil
+		if err == nil {
+			err = json.Unmarshal(out, &findings)
+		}
+		findings = slices.DeleteFunc(findings, isOldRelease)
+		if err == nil && finding.Problems(findings) == 0 && finding.Caveat(findings) == "" {
+			return findings
+		}
+		if time.Now().After(end) {
+			n.t.Fatalf("not healthy after a minute: %v\n%s", err, out)
+		}
+		<-time.After(200 * time.Millisecond)
+	}
 }
 
 func (n *node) client(opts ...kgo.Opt) *kgo.Client {

@@ -33,7 +33,7 @@ func registerAfterAnUpgrade(t *testing.T, old, now build) {
 	for _, n := range nodes {
 		n.start(old)
 	}
-	a.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
+	a.awaitHealth(now)
 	a.ottla(now, 0, "", "topic", "create", "orders")
 	a.ottla(old, 0, "", "topic", "create", protocol.RegistryTopic) // a user's topic
 	check := []string{"config", "set", "topic/orders", config.ValueValidation + "=full"}
@@ -46,7 +46,7 @@ func registerAfterAnUpgrade(t *testing.T, old, now build) {
 	for _, n := range nodes {
 		n.stop()
 		n.start(now)
-		n.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
+		n.awaitHealth(now)
 		a.ottla(now, 1, "ottla cluster finalize|Unknown topic config", check...) // by the controller's build
 		if _, err := register(); api.CodeOf(err) == 0 {
 			t.Fatalf("a registration before finalization: %v", err)
@@ -100,7 +100,7 @@ func TestTheRegistryAnswersOnEveryNodeThroughAnUpgradeAndARollback(t *testing.T)
 			n.start(old)
 		}
 		registerEverywhere := func() {
-			a.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
+			a.awaitHealth(now)
 			for i, n := range nodes {
 				cl := n.client()
 				s, err := client.OverKafka(cl.SeedBrokers()[0]).Register(t.Context(),

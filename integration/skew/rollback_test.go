@@ -185,13 +185,15 @@ func rollBackUnderLoad(t *testing.T, old, now build) {
 		n.Args = frequentSnapshots
 		n.start(old)
 	}
-	a.ottla(now, 0, "^all is well[^\n]*\n$", "cluster", "health", "--wait", "1m")
+	if findings := a.awaitHealth(now); len(findings) > 0 {
+		t.Fatalf("a new cluster has notices: %+v", findings)
+	}
 	l := startLoad(t, nodes)
 	restart := func(n *node, b build) {
 		t.Helper()
 		n.stop()
 		n.start(b)
-		n.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
+		n.awaitHealth(now)
 		from := l.acknowledged.Load()
 		await(t, "records are acknowledged", func() bool { return l.acknowledged.Load() > from+1000 })
 		if level := n.level(); level != old.level {
@@ -272,7 +274,7 @@ func TestHealthReportsAnOldNodeOfTheEarlierReleaseAfterARecovery(t *testing.T) {
 	b := newNode(t, a.JoinArgs()...)
 	b.start(old)
 	a.ottla(now, 0, "", "topic", "create", "t", "-p", "1", "-r", "2")
-	a.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
+	a.awaitHealth(now)
 	b.Kill()
 	args := []string{"cluster", "recover", "--data", b.Data, "--yes"}
 	out, err := exec.Command(now.binary, args...).CombinedOutput()

@@ -35,8 +35,9 @@ func TestASickNodeStepsAsideOnceTheUpgradeIsFinalized(t *testing.T) {
 	b, c := newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)
 	b.start(now)
 	c.start(now)
-	awaitHealth := func() { b.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m") }
+	awaitHealth := func() { b.awaitHealth(now) }
 	awaitHealth()
+	b.ottla(now, 1, "node 1 runs a release before 1.0", "cluster", "health", "--check")
 	l := startLoad(t, []*node{a, b, c})
 	hasSteppedAside := func() bool { return strings.Contains(b.Said()+c.Said(), "broker has stepped aside") }
 

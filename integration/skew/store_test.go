@@ -144,7 +144,7 @@ func TestAStoreIsContinuedThroughAnUpgradeAndARollback(t *testing.T) {
 			for _, n := range nodes {
 				n.stop()
 				n.start(b)
-				n.ottla(b, 0, "^all is well", "cluster", "health", "--wait", "1m")
+				n.awaitHealth(h.now)
 				h.write(n, b)
 				h.check(n, b)
 			}

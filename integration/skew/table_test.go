@@ -28,7 +28,13 @@ func TestATableIsContinuedThroughAnUpgradeAndARollback(t *testing.T) {
 		}
 		n.ottla(old, 0, "", "storage", "flush")
 		n.pipe(old, "a\n", "produce", "deleted")
-		n.ottla(h.now, 0, "", "topic", "delete", "deleted") // the broker does not wait for the table
+		if old.level < record.LevelOfCustody { // the broker does not wait for the table
+			n.ottla(h.now, 1, "nothing was deleted: a broker runs ottla 0.3", "topic", "delete", "deleted")
+			n.ottla(old, 0, "", "storage", "flush")
+			n.ottla(h.now, 0, "", "topic", "delete", "deleted", "--force")
+		} else {
+			n.ottla(h.now, 0, "", "topic", "delete", "deleted")
+		}
 		expectRows("deleted", 1)
 
 		rows := 0

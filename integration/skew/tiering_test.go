@@ -31,7 +31,7 @@ func tierAfterAnUpgrade(t *testing.T, old, now build) {
 		n.Args = frequentSnapshots
 		n.start(old)
 	}
-	a.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
+	a.awaitHealth(now)
 	l := startLoad(t, nodes)
 	roll := func(b build, settings []string) {
 		t.Helper()
@@ -39,7 +39,7 @@ func tierAfterAnUpgrade(t *testing.T, old, now build) {
 			n.stop()
 			n.Args = settings
 			n.start(b)
-			n.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
+			n.awaitHealth(now)
 		}
 	}
 	tier := []string{"config", "set", "topic/" + loadTopic, "remote.storage.enable=true", "local.retention.ms=1000"}

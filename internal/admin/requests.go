@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/record"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -76,6 +78,12 @@ func DescribeFeatures(ctx context.Context, r kmsg.Requestor) ([]Feature, error) 
 		features = append(features, Feature{f.Name, levels[f.Name], f.MinVersion, f.MaxVersion})
 	}
 	return features, nil
+}
+
+// PredatesLevel reports whether the answering node is an ottla that does not know a level of ottla.metadata.
+func PredatesLevel(ctx context.Context, r kmsg.Requestor, level int16) (bool, error) {
+	features, err := DescribeFeatures(ctx, r)
+	return slices.ContainsFunc(features, func(f Feature) bool { return f.Name == record.Feature && f.Max < level }), err
 }
 
 // ReadConfigs returns the configs that a group sets, and all configs of a resource.

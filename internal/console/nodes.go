@@ -142,9 +142,6 @@ func decommissionStatus(id int32, p clusteradmin.DecommissionProgress, total int
 	case clusteradmin.MovingReplicas:
 		return jobStatus{Done: total - p.Replicas, Total: total,
 			Text: fmt.Sprintf("Moving replicas away: node %d still holds %s.", id, plural(int64(p.Replicas), "replica"))}
-	case clusteradmin.AwaitingOther:
-		return jobStatus{Waiting: true,
-			Text: fmt.Sprintf("Stop node %d first: it is being decommissioned too, and must not get this vote.", p.Other)}
 	case clusteradmin.AwaitingShutdown:
 		return jobStatus{Waiting: true, Text: fmt.Sprintf("Stop node %d now. It is then unregistered.", id)}
 	}

@@ -10,7 +10,6 @@ import (
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/nullable"
 	"ottla/internal/registry/api"
-	"ottla/protocol/config"
 )
 
 const storagePath, topicTablePath = Prefix + "storage", topicPath + "/table"
@@ -126,9 +125,8 @@ func showTopicTable(r *request, t *topicLayout) error {
 	return r.render(topicPage(t, "topic_table", topicTablePath, data))
 }
 
-// confirmDeletion is confirmFor for the deletion of a plan's records, or of all if plan is nil. After the
-// confirmation it makes sure that the topic's table has them.
-func (r *request) confirmDeletion(t *topicLayout, plan []storageadmin.PartitionTrim, c confirmation) error {
+// confirmDeletion is confirmFor for the deletion of a topic's records, which its table must get first.
+func (r *request) confirmDeletion(t *topicLayout, c confirmation) error {
 	modes, err := storageadmin.TableModes(r.ctx, r.client, t.Name)
 	if err != nil {
 		return err
@@ -136,13 +134,9 @@ func (r *request) confirmDeletion(t *topicLayout, plan []storageadmin.PartitionT
 	if len(modes) == 0 {
 		return r.confirmFor(t, c)
 	}
+	if err := storageadmin.CheckBrokersSaveTables(r.ctx, r.client); err != nil {
+		return badInput("Nothing was deleted: %v.", err)
+	}
 	c.Text += " The topic’s Iceberg table first gets the records that it lacks. This deletion removes none of its rows."
-	if err := r.confirmFor(t, c); err != nil {
-		return err
-	}
-	if err := storageadmin.SaveToTable(r.ctx, r.client, t.Name, plan); err != nil {
-		return badInput("Nothing was deleted: %v, or run `ottla topic alter %s --set %s=disabled` to give those records up.",
-			err, t.Name, config.IcebergMode)
-	}
-	return nil
+	return r.confirmFor(t, c)
 }

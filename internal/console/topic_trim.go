@@ -90,7 +90,7 @@ func trimTopic(r *request, t *topicLayout) error {
 		return err
 	}
 	records := plural(deleted, "record")
-	err = r.confirmDeletion(t, plan, confirmation{
+	err = r.confirmDeletion(t, confirmation{
 		Section: "topics", Title: fmt.Sprintf("Delete %s of %s?", records, t.Name), Button: "Delete records",
 		Text: "They are deleted from every replica, also if a group or queue has not consumed them. This cannot be undone.",
 		Type: t.Name, Cancel: r.linkWith(),

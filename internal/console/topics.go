@@ -166,7 +166,7 @@ func deleteTopic(r *request, t *topicLayout) error {
 	if listed.KeepMs > 0 && !isAtRisk {
 		question.Option = "Skip the trash, and erase it now"
 	}
-	if err := r.confirmDeletion(t, nil, question); err != nil {
+	if err := r.confirmDeletion(t, question); err != nil {
 		return err
 	}
 	options := storageadmin.DeleteOptions{Purge: r.field("option") != ""}

@@ -11,22 +11,12 @@ import (
 	"ottla/protocol"
 )
 
-// plannedWork returns what the active controller has yet to do. It adds the growth that a broker sees, if that
-// controller is of an earlier release and does not report it.
-func (c *Cluster) plannedWork() (work []protocol.PlannedWork) {
-	if c.Quorum != nil {
-		work = slices.Clone(c.Quorum.Work)
+// plannedWork returns what the active controller has yet to do.
+func (c *Cluster) plannedWork() []protocol.PlannedWork {
+	if c.Quorum == nil {
+		return nil
 	}
-	if slices.ContainsFunc(work, func(w protocol.PlannedWork) bool { return w.Kind == protocol.WorkGrowth }) {
-		return work
-	}
-	for _, n := range c.reports() {
-		if n.GrowingPartitions > 0 {
-			reason := fmt.Sprintf("node %d counts %s left", n.ID, phrase.Quantity(n.GrowingPartitions, "partition"))
-			return append(work, protocol.PlannedWork{Kind: protocol.WorkGrowth, Node: finding.NoNode, Reason: reason})
-		}
-	}
-	return work
+	return c.Quorum.Work
 }
 
 // reportedAs has, for each kind of work, the kinds of finding that may be about it already.

@@ -3,10 +3,8 @@ package health
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"ottla/internal/meta/finding"
-	"ottla/internal/meta/report"
 	"ottla/protocol"
 )
 
@@ -31,22 +29,5 @@ func TestTheReasonOfAWaitContinuesItsFinding(t *testing.T) {
 	}})...)
 	if len(got) != 1 || got[0].Message != "leaving. Wait. The decommission waits for 1 partition (t-0): node 4 is down" {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestGrowthThatOnlyABrokerReportsIsAProblem(t *testing.T) {
-	c := Cluster{Brokers: []Broker{{ID: 1, Live: true}, {ID: 2, Live: true, Report: &report.Node{ID: 2}}}}
-	if work := c.plannedWork(); len(work) != 0 {
-		t.Errorf("without growth: %+v", work)
-	}
-	c.Brokers[1].Report.GrowingPartitions = 53
-	got := listed(c.Findings(time.Time{})...)
-	if finding.Problems(got) != 1 || got[0].Kind != finding.Growing ||
-		!strings.Contains(got[0].Message, "counts 53 partitions") {
-		t.Errorf("%+v", got)
-	}
-	c.Quorum = &Quorum{Work: []protocol.PlannedWork{{Kind: protocol.WorkGrowth}}}
-	if work := c.plannedWork(); len(work) != 1 {
-		t.Errorf("with growth that the controller reports: %+v", work)
 	}
 }

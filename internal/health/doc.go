@@ -1,7 +1,7 @@
 // Package health raises findings from the state that nodes report. It has no I/O.
 //
 // A broker calls it with its own state, when a client or a scrape asks for its findings. The client calls it only for
-// what no broker has answered: Cluster, which also works with Apache Kafka, and brokers of earlier releases.
+// what no broker has answered: Cluster, which also works with Apache Kafka, and the findings for all brokers.
 //
 // A new kind needs no code here. Its feature raises it directly; see feature.Feature.Findings.
 //

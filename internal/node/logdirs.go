@@ -47,7 +47,7 @@ func (l *logDirs) LogDirs() []handlers.LogDir {
 		}
 		for _, p := range d.Logs {
 			dir.Partitions = append(dir.Partitions, handlers.LogDirPartition{
-				TopicPartition: p.Partition, Size: p.Size, Uncompacted: p.Uncompacted, Load: loads[p.Partition],
+				TopicPartition: p.Partition, Size: p.Size, Load: loads[p.Partition],
 			})
 		}
 		index[d.ID] = len(out)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -13,10 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/meta/report"
-	"ottla/protocol"
 	"ottla/protocol/memnet"
 )
 
@@ -98,42 +94,6 @@ func TestADecommissionIsUnfinishedAfterItsLastReplicaHasMoved(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			expectSeries(t, first, true, `ottla_cluster_unfinished_partitions{work="decommission"} `+want)
-		}
-	})
-}
-
-// An active controller of an older version does not report growth, so the health check needs it from here.
-func TestABrokerReportsGrowthUntilItHasFinished(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		network, seed := memnet.New(), lagHost(0)+":9092"
-		startMemoryNode(t, network, 0, nil)
-		cl, err := kgo.NewClient(kgo.SeedBrokers(seed), kgo.Dialer(network.Dial))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer cl.Close()
-		if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 3, -1, nil, "t"); err != nil {
-			t.Fatal(err)
-		}
-		startMemoryNode(t, network, 1, []string{seed})
-		for _, want := range []int{3, 0} {
-			time.Sleep(time.Second)
-			req := kmsg.NewPtrDescribeClusterRequest()
-			req.UnknownTags.Set(protocol.ReportTag, []byte{0})
-			resp, err := req.RequestWith(t.Context(), cl)
-			if err != nil {
-				t.Fatal(err)
-			}
-			var r report.Node
-			resp.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag == protocol.ReportTag {
-					err = json.Unmarshal(value, &r)
-				}
-			})
-			if err != nil || r.Version == "" || r.GrowingPartitions != want {
-				t.Errorf("want %d growing partitions, got %+v, %v", want, r, err)
-			}
-			time.Sleep(time.Minute)
 		}
 	})
 }

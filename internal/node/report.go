@@ -65,7 +65,6 @@ func (n *Node) openReporter(o *handlers.Options) {
 		r.series = &seriesKeeper{host: n.host, started: r.started, coordinator: n.groups, shares: n.shares}
 		o.Inquiries[private.FindingsTag] = inquiryOf(r.answerFindings)
 		o.Inquiries[protocol.SeriesTag] = inquiryOf(r.series.answer)
-		o.Inquiries[protocol.ClientsTag] = inquiryOf(clientLister{n.server}.answer)
 		o.Inquiries[private.UsageTag] = inquiryOf(n.reportUsage)
 		r.lag = &lagSampler{measure: r.series.measureLag, changes: func() int64 {
 			return logs.appends() + int64(images.Image().Offset())
@@ -156,7 +155,6 @@ func (r *reporter) describe(mayDescribe feature.DescribeCheck) (*report.Node, er
 			}
 		}
 		r.fitness.addTo(&n, r.host.Image().Live())
-		n.GrowingPartitions = countUnfinished(r.host.Image())[protocol.WorkGrowth]
 		for _, notice := range r.host.Image().RecoveryNotices() {
 			n.RecoveryNotices = append(n.RecoveryNotices,
 				report.RecoveryNotice{Message: notice.Message(mayDescribe), Access: notice.Access})

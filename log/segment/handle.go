@@ -111,15 +111,6 @@ func (h *Handle) ReadAside(p []byte, off int64) (int, error) {
 	return vfs.ReadAside(h.file, p, off)
 }
 
-// Stride says that a portion was read and that the next one follows (vfs.Stride).
-//
-// Deprecated: Use log.Log.ReadAhead, which yields to producers.
-func (h *Handle) Stride(off int64, size int) {
-	if h.memory == nil {
-		vfs.Stride(h.file, off, size)
-	}
-}
-
 // FD is the descriptor for sendfile; false where there is none.
 func (h *Handle) FD() (uintptr, bool) {
 	if h.file == nil {

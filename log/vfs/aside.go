@@ -19,29 +19,6 @@ func ReadAside(f File, p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// beyondReadahead is farther, in bytes, than the kernel reads ahead by itself.
-const beyondReadahead = 16 << 20
-
-// Stride is for who reads a file from one end to the other, a portion of size bytes at off being the last: it has the disk go on with as much behind that, without waiting, and forgets what lies before it. What others have
-// in the page cache stays there, which is told by what lies far ahead: the next portion may be there for this reader's sake.
-//
-// Deprecated: Use Prefetch and Uncache.
-func Stride(f File, off int64, size int) {
-	fd, ok := f.FD()
-	end, err := f.Size()
-	if !ok || err != nil || size <= 0 {
-		return
-	}
-	next := off + int64(size)
-	missing := !Cached(f, min(next+int64(size), end)-1)
-	if missing {
-		prefetch(int(fd), next, int64(size))
-	}
-	if missing || !Cached(f, min(next+beyondReadahead, end)-1) {
-		Uncache(f, max(0, off-2*int64(size)), off)
-	}
-}
-
 // Cached tells whether the page cache has the byte at off; true if that is not to be known. Unlike a read that does not wait, asking fetches nothing.
 func Cached(f File, off int64) bool {
 	fd, ok := f.FD()

@@ -24,13 +24,6 @@ var imageVariables = regexp.MustCompile(`^(KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|
 // serviceVariables are what Kubernetes injects for a service whose name begins with kafka or ottla.
 var serviceVariables = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$`)
 
-// WithEnvironment is ApplyEnvironment without a log.
-func WithEnvironment(
-	file map[string]string, environ []string, readFile func(string) ([]byte, error),
-) (map[string]string, error) {
-	return ApplyEnvironment(file, environ, readFile, slog.New(slog.DiscardHandler))
-}
-
 // ApplyEnvironment returns the properties of a file with those from NAME=VALUE pairs laid over them.
 //
 // After its prefix, a variable's name is the property's in upper case, with _ for a dot, __ for an

@@ -51,7 +51,7 @@ func TestVariablesHaveTheEscapesOfTheirImage(t *testing.T) {
 			t.Errorf("%q: got %q, want %q\n%s", c.variable, got[c.property], c.want, log)
 		}
 	}
-	_, err := WithEnvironment(nil, []string{`KAFKA_SSL_KEY_PASSWORD=hunter2\user`}, readFrom(nil))
+	_, err := ApplyEnvironment(nil, []string{`KAFKA_SSL_KEY_PASSWORD=hunter2\user`}, readFrom(nil), noLog)
 	if err == nil || !strings.Contains(err.Error(), "KAFKA_SSL_KEY_PASSWORD") || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("a malformed escape: %v", err)
 	}
@@ -138,7 +138,7 @@ func TestSettingsFromTheImagesOwnVariables(t *testing.T) {
 			t.Errorf("%s: %s is %q, want %q\n%s", c.environ, c.property, got[c.property], c.want, log)
 		}
 	}
-	_, err := WithEnvironment(nil, strings.Fields(users+"KAFKA_CLIENT_USERS=a"), readFrom(files))
+	_, err := ApplyEnvironment(nil, strings.Fields(users+"KAFKA_CLIENT_USERS=a"), readFrom(files), noLog)
 	if err == nil || !strings.Contains(err.Error(), "one password for each user") {
 		t.Errorf("more passwords than users: %v", err)
 	}

@@ -2,10 +2,13 @@ package config
 
 import (
 	"io/fs"
+	"log/slog"
 	"maps"
 	"strings"
 	"testing"
 )
+
+var noLog = slog.New(slog.DiscardHandler)
 
 func readFrom(files map[string]string) func(string) ([]byte, error) {
 	return func(path string) ([]byte, error) {
@@ -56,13 +59,13 @@ func TestPropertiesFromTheEnvironment(t *testing.T) {
 			"listeners=SASL://:1,SASL_SSL://:2 listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config=a " +
 				"listener.name.sasl.ssl.client.auth=b listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=c"},
 	} {
-		if got, err := WithEnvironment(fieldsOf(c.file), strings.Fields(c.environ), read); err != nil ||
+		if got, err := ApplyEnvironment(fieldsOf(c.file), strings.Fields(c.environ), read, noLog); err != nil ||
 			!maps.Equal(got, fieldsOf(c.want)) {
 			t.Errorf("%s: got %v, %v", name, got, err)
 		}
 	}
-	_, err := WithEnvironment(nil, []string{"KAFKA_SSL_KEY_CREDENTIALS=hunter2", "KAFKA_ADVERTISED_LISTENERS=SSL://h:1"},
-		read)
+	_, err := ApplyEnvironment(nil, []string{"KAFKA_SSL_KEY_CREDENTIALS=hunter2", "KAFKA_ADVERTISED_LISTENERS=SSL://h:1"},
+		read, noLog)
 	if err == nil || !strings.Contains(err.Error(), "KAFKA_SSL_KEY_CREDENTIALS") || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("a missing password file: %v", err)
 	}

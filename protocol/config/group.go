@@ -143,11 +143,6 @@ func GroupBounds(name string) (low, high string) {
 	return r.low, r.high
 }
 
-// DescribedGroup lists the configs that DescribeConfigs shows for a group with the given overrides.
-func DescribedGroup(overrides map[string]string) []*Definition {
-	return Values{Override: overrides}.Described(Group)
-}
-
 // groupValue is Value for a group config.
 func (v Values) groupValue(d *Definition) (string, Source) {
 	if value, ok := v.override(d); ok {

@@ -26,7 +26,7 @@ func TestInvalidQueueSettingIsRefused(t *testing.T) {
 
 func TestQueueSettingIsDescribedOnlyWhereItIsSet(t *testing.T) {
 	var shown []string
-	for _, d := range DescribedGroup(configsIn("ottla.share.order=key")) {
+	for _, d := range (Values{Override: configsIn("ottla.share.order=key")}).Described(Group) {
 		if strings.HasPrefix(d.Name, "ottla.") || strings.Contains(d.Name, "backoff") {
 			shown = append(shown, d.Name)
 		}

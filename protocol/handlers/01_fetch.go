@@ -262,7 +262,7 @@ func (f *fetchCall) refuse(err error) {
 		b = w.Topic(b, string(name), id, f.scanner.Partitions())
 		for f.scanner.NextPartition(&p) {
 			r := wire.FailedFetch(p.Partition, code)
-			b, _ = w.Partition(b, &r)
+			b = w.Partition(b, &r)
 			b = w.EndPartition(b, &r)
 		}
 		b = w.EndTopic(b)
@@ -572,7 +572,7 @@ func (f *fetchCall) withhold(throttleMs int32) {
 }
 
 func (f *fetchCall) partition(w wire.FetchWriter, b []byte, r *fetchRead) []byte {
-	b, _ = w.Partition(b, &r.result)
+	b = w.Partition(b, &r.result)
 	if r.from.Source != nil {
 		f.countFetched(r)
 		f.c.Reply.SetBuf(b)

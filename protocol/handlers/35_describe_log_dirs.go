@@ -10,7 +10,7 @@ package handlers
 //
 // Describe on the cluster is needed, else CLUSTER_AUTHORIZATION_FAILED. Null asks about all partitions; those asked for that are not here are left out. A directory that is offline has KAFKA_STORAGE_ERROR and
 // nothing else. The metadata log is not listed. A replica that moves to another directory is in
-// both: in the new one as its future, with the number of offsets that this lacks. A partition that compaction has set aside has a tag of our own (uncompacted.go).
+// both: in the new one as its future, with the number of offsets that this lacks.
 // Differs from Apache Kafka: nothing known. Our own tools ask for loads as well (LoadTag), and are told which replicas are being repaired (repairs.go).
 
 import (
@@ -73,7 +73,6 @@ func logsOf(partitions []LogDirPartition, wanted func(protocol.TopicPartition) b
 		}
 		o := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		o.Partition, o.Size, o.OffsetLag, o.IsFuture = p.Partition, p.Size, p.Lag, p.Future
-		tellUncompacted(&o, p.Uncompacted)
 		if loads && p.Load != nil {
 			o.UnknownTags.Set(LoadTag, p.Load)
 		}

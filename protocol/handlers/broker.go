@@ -94,8 +94,6 @@ type LogDir struct {
 type LogDirPartition struct {
 	protocol.TopicPartition
 	Size int64 // bytes of all segments
-	// Uncompacted is why compaction has set the log aside; nil: it has not.
-	Uncompacted *log.Uncompacted
 	// Future says that it is the copy of a replica that moves here from another directory. Lag is how many offsets that lacks.
 	Future bool
 	Lag    int64

@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"errors"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -78,10 +77,8 @@ func (fakeDisks) LogDirs() []LogDir {
 	at := func(topic string, partition int32, size int64) LogDirPartition {
 		return LogDirPartition{TopicPartition: protocol.TopicPartition{Topic: topic, Partition: partition}, Size: size, Load: []byte{byte(size), 1}}
 	}
-	aside := at("t", 1, 20)
-	aside.Uncompacted = &log.Uncompacted{Since: time.UnixMilli(1000), Next: time.UnixMilli(61_000), Err: errors.New("a bad batch")}
 	return []LogDir{
-		{Path: "/a", Total: 1000, Free: 600, Partitions: []LogDirPartition{aside, at("s", 0, 5), at("t", 0, 10), at("__cluster_metadata", 0, 99)}},
+		{Path: "/a", Total: 1000, Free: 600, Partitions: []LogDirPartition{at("t", 1, 20), at("s", 0, 5), at("t", 0, 10), at("__cluster_metadata", 0, 99)}},
 		{Path: "/b", Err: errors.New("secret"), Total: 1, Free: 1},
 	}
 }

@@ -105,7 +105,7 @@ func (m *metadataFetch) answer(c *server.Call, err error) {
 	}
 	w := wire.FetchWriter{Version: m.version}
 	b := w.Topic(w.Begin(c.Reply.Buf(), 0, 0, wire.NoSessionID, 1), protocol.MetadataTopic, protocol.MetadataTopicID, 1)
-	b, _ = w.Partition(b, &r)
+	b = w.Partition(b, &r)
 	if s := m.out.Range.Source; s != nil {
 		c.Reply.SetBuf(b)
 		c.Reply.Range(s, m.out.Range.Position, r.RecordsSize)

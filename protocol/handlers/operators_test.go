@@ -3,7 +3,6 @@ package handlers
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,10 +22,6 @@ func TestDescribeLogDirs(t *testing.T) {
 		topics := dirs[0].Topics
 		if len(topics) != 2 || topics[0].Topic != "s" || len(topics[1].Partitions) != 2 || topics[1].Partitions[0].Size != 10 || topics[1].Partitions[1].Size != 20 {
 			t.Errorf("%+v", topics)
-		}
-		well, ill := Uncompacted(&topics[1].Partitions[0]), Uncompacted(&topics[1].Partitions[1])
-		if well != nil || v >= 2 && (ill == nil || ill.Next.Sub(ill.Since) != time.Minute || ill.Err.Error() != "a bad batch") {
-			t.Errorf("set aside by compaction: %+v, %+v", well, ill)
 		}
 		req := kmsg.NewPtrDescribeLogDirsRequest()
 		req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: "t", Partitions: []int32{1, 5}}, {Topic: "nope", Partitions: []int32{0}}}

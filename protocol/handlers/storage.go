@@ -7,9 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/controller/image"
 	"ottla/internal/base/nullable"
-	"ottla/internal/ingest"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -26,13 +24,6 @@ type Storage interface {
 	Ask(mayDescribe func(protocol.Resource) bool, request []byte, command bool, done func([]byte, error))
 	// Superseded reports, from memory, whether another cluster has taken the store over.
 	Superseded() bool
-}
-
-// CheckSuperseded returns POLICY_VIOLATION if a topic is tiered to a store that its records can no longer
-// reach. Each append of records to a user's topic calls it first. Transaction markers are exempt: they only
-// decide records that the log already has. s may be nil.
-func CheckSuperseded(s Storage, img *image.Image, topic string) error {
-	return ingest.CheckSuperseded(s, img, topic)
 }
 
 // submitWithStore has the controller decide req. Before the cluster's first tiered topic or table, the brokers

@@ -9,13 +9,9 @@ import (
 )
 
 // NewTokenSource returns a function that gets OAUTHBEARER tokens as a Kafka client does, from the
-// client's settings and the options of its login module.
-func NewTokenSource(settingsByName, module map[string]string) (func(context.Context) (string, error), error) {
-	return NewTokenSourceWithJVM("", settingsByName, module)
-}
-
-// NewTokenSourceWithJVM is NewTokenSource with the allowed URLs, the proxy and the trust store of JVM options.
-func NewTokenSourceWithJVM(
+// client's settings and the options of its login module. The JVM options give the allowed URLs, the
+// proxy and the trust store.
+func NewTokenSource(
 	javaOptions string, settingsByName, module map[string]string,
 ) (func(context.Context) (string, error), error) {
 	lookup := func(name string) (string, bool) {

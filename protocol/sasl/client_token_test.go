@@ -93,7 +93,7 @@ func TestAClientAsksForNoTokenUntilItNeedsOne(t *testing.T) {
 	}))
 	defer site.Close()
 	synctest.Test(t, func(t *testing.T) {
-		fetch := must(NewTokenSource(map[string]string{tokenEndpointSetting: site.URL},
+		fetch := must(NewTokenSource("", map[string]string{tokenEndpointSetting: site.URL},
 			map[string]string{"clientId": "a", "clientSecret": "b"}))
 		for i, step := range []struct {
 			pause time.Duration
@@ -204,7 +204,7 @@ func echoProvider(t *testing.T) string {
 
 func TestAClientEncodesItsCredentialsIfAsked(t *testing.T) {
 	for encode, want := range map[string]string{"true": "a%2Fb c%2Bd", "false": "a/b c+d"} {
-		fetch := must(NewTokenSource(map[string]string{tokenEndpointSetting: echoProvider(t),
+		fetch := must(NewTokenSource("", map[string]string{tokenEndpointSetting: echoProvider(t),
 			oauthPrefix + "header.urlencode": encode}, map[string]string{"clientId": "a/b", "clientSecret": "c+d"}))
 		if got := must(url.ParseQuery(must(fetch(t.Context())))).Get("basic"); got != want {
 			t.Errorf("%s: got %q", encode, got)

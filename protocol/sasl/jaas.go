@@ -40,10 +40,8 @@ func ParseJAAS(text string) ([]LoginModule, error) {
 	return modules, nil
 }
 
-// ParseJAASFile reads a JAAS file, `Section { modules };` repeated, into its sections by name.
-func ParseJAASFile(text string) (map[string][]LoginModule, error) { return parseJAASFile(text, nil) }
-
-// parseJAASFile applies expand, if it is not nil, to the values that a listener may use.
+// parseJAASFile reads a JAAS file, `Section { modules };` repeated, into its sections by name. It applies
+// expand, if it is not nil, to the values that a listener may use.
 func parseJAASFile(text string, expand func(string) (string, bool)) (map[string][]LoginModule, error) {
 	if strings.IndexByte(text[:min(len(text), 4)], 0) >= 0 {
 		return nil, errors.New("the file is not UTF-8 text; if it is UTF-16, save it as UTF-8")

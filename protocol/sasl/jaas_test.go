@@ -45,12 +45,12 @@ func TestJAASErrorsGiveAPositionAndNoText(t *testing.T) {
 }
 
 func TestJAASFileHasSections(t *testing.T) {
-	sections, err := ParseJAASFile(`KafkaServer { a.B required x="1"; a.C optional; }; /* */ Client { };`)
+	sections, err := parseJAASFile(`KafkaServer { a.B required x="1"; a.C optional; }; /* */ Client { };`, nil)
 	if err != nil || len(sections) != 2 || len(sections["KafkaServer"]) != 2 {
 		t.Fatalf("got %v, %v", sections, err)
 	}
 	for _, text := range []string{`A { a.B required; }`, `A { a.B required;`, `A {}; A {};`, `{ };`} {
-		if _, err := ParseJAASFile(text); err == nil {
+		if _, err := parseJAASFile(text, nil); err == nil {
 			t.Errorf("%s was accepted", text)
 		}
 	}
@@ -79,7 +79,7 @@ func FuzzJAAS(f *testing.F) {
 	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
 	f.Fuzz(func(t *testing.T, text string) {
 		modules, _ := ParseJAAS(text)
-		sections, _ := ParseJAASFile(text)
+		sections, _ := parseJAASFile(text, nil)
 		for _, section := range sections {
 			modules = append(modules, section...)
 		}

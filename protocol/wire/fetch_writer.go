@@ -54,7 +54,6 @@ func FailedFetch(partition int32, code int16) FetchResult {
 var noAborted = []protocol.AbortedTransaction{}
 
 // Begin opens the body. Before version 7 there is neither an error for the whole request nor a session.
-// The throttle time is its first four bytes (see PatchThrottle).
 func (w FetchWriter) Begin(b []byte, throttleMs int32, code int16, sessionID int32, topics int) []byte {
 	b = appendInt32(b, throttleMs)
 	if w.Version >= fetchSessions {
@@ -62,11 +61,6 @@ func (w FetchWriter) Begin(b []byte, throttleMs int32, code int16, sessionID int
 		b = appendInt32(b, sessionID)
 	}
 	return appendLength(b, topics, w.flexible())
-}
-
-// PatchThrottle overwrites the throttle time of the body that begins at at.
-func (w FetchWriter) PatchThrottle(b []byte, at int, throttleMs int32) {
-	binary.BigEndian.PutUint32(b[at:], uint32(throttleMs))
 }
 
 // Topic opens a topic; its name or its id is written, as the version wants.
@@ -80,10 +74,8 @@ func (w FetchWriter) Topic(b []byte, name string, id protocol.TopicID, partition
 }
 
 // Partition appends one partition's answer up to the length of its records. The next RecordsSize bytes of the response are the records, then comes EndPartition.
-// at is where PatchError finds it in b.
-func (w FetchWriter) Partition(b []byte, r *FetchResult) (_ []byte, at int) {
+func (w FetchWriter) Partition(b []byte, r *FetchResult) []byte {
 	b = appendInt32(b, r.Partition)
-	at = len(b)
 	b = appendInt16(b, r.ErrorCode)
 	b = appendInt64(b, int64(r.HighWatermark))
 	b = appendInt64(b, int64(r.LastStable))
@@ -94,7 +86,7 @@ func (w FetchWriter) Partition(b []byte, r *FetchResult) (_ []byte, at int) {
 	if w.Version >= fetchRack {
 		b = appendInt32(b, int32(r.PreferredReadReplica))
 	}
-	return appendLength(b, r.RecordsSize, w.flexible()), at
+	return appendLength(b, r.RecordsSize, w.flexible())
 }
 
 func (w FetchWriter) aborted(b []byte, aborted []protocol.AbortedTransaction) []byte {
@@ -110,11 +102,6 @@ func (w FetchWriter) aborted(b []byte, aborted []protocol.AbortedTransaction) []
 		}
 	}
 	return b
-}
-
-// PatchError overwrites the error code of the partition at at.
-func (w FetchWriter) PatchError(b []byte, at int, code int16) {
-	binary.BigEndian.PutUint16(b[at:], uint16(code))
 }
 
 // EndPartition closes a partition behind its records. r is the one given to Partition.

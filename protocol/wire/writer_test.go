@@ -93,16 +93,14 @@ func TestProduceWriterWritesWhatKmsgWrites(t *testing.T) {
 }
 
 func writeFetch(w FetchWriter, b []byte, resp *kmsg.FetchResponse) []byte {
-	at := len(b)
-	b = w.Begin(b, 0, resp.ErrorCode, resp.SessionID, len(resp.Topics))
-	w.PatchThrottle(b, at, resp.ThrottleMillis)
+	b = w.Begin(b, resp.ThrottleMillis, resp.ErrorCode, resp.SessionID, len(resp.Topics))
 	for _, topic := range resp.Topics {
 		b = w.Topic(b, topic.Topic, topic.TopicID, len(topic.Partitions))
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			result := fetchResult(p)
-			b, at = w.Partition(b, &result)
-			w.PatchError(b, at, p.ErrorCode)
+			result.ErrorCode = p.ErrorCode
+			b = w.Partition(b, &result)
 			b = w.EndPartition(append(b, p.RecordBatches...), &result)
 		}
 		b = w.EndTopic(b)
@@ -186,7 +184,7 @@ func TestWritersLeaveOutWhatTheVersionHasNot(t *testing.T) {
 		w := FetchWriter{version}
 		result := FailedFetch(0, 6)
 		result.CurrentLeader, result.DivergingEpoch, result.SnapshotID = leader, end, end
-		b, _ := w.Partition(w.Topic(w.Begin(nil, 3, 0, 0, 1), "t", protocol.TopicID{}, 1), &result)
+		b := w.Partition(w.Topic(w.Begin(nil, 3, 0, 0, 1), "t", protocol.TopicID{}, 1), &result)
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Version = version
 		if err := resp.ReadFrom(w.End(w.EndTopic(w.EndPartition(b, &result)), endpoints)); err != nil {
@@ -215,7 +213,7 @@ func fetchReply(w FetchWriter, b []byte, n int) []byte {
 	r := FetchResult{PreferredReadReplica: -1, RecordsSize: 1 << 20}
 	for i := range n {
 		r.Partition = int32(i)
-		b, _ = w.Partition(b, &r)
+		b = w.Partition(b, &r)
 		b = w.EndPartition(b, &r)
 	}
 	return w.End(w.EndTopic(b), nil)

@@ -25,7 +25,6 @@ type DecommissionStep int
 const (
 	MovingReplicas   DecommissionStep = iota // repeated while the node holds replicas
 	ReplicasMoved                            // the node holds none
-	AwaitingOther                            // another decommissioned node has to stop first
 	VoteRemoved                              // the node has left the voters
 	AwaitingShutdown                         // the operator can stop the node safely
 	Unregistered                             // the cluster has dropped the node's registration
@@ -35,8 +34,7 @@ const (
 type DecommissionProgress struct {
 	Node     int32
 	Step     DecommissionStep
-	Replicas int   // with MovingReplicas: how many are left
-	Other    int32 // with AwaitingOther: which node
+	Replicas int // with MovingReplicas: how many are left
 }
 
 // Decommission moves all replicas off a broker, takes away its vote, waits until the operator has

@@ -26,8 +26,7 @@ func (r Removal) checkEnoughControllers(ctx context.Context, cl *kgo.Client, l *
 	}
 	remaining := 0
 	for _, n := range slices.Concat(q.Voters, q.nonVoters()) {
-		// An older leader does not say which non-voters are controllers.
-		mayVote := q.voter(n.ID) != nil || q.successors == nil || slices.Contains(q.successors, n.ID)
+		mayVote := q.voter(n.ID) != nil || slices.Contains(q.successors, n.ID)
 		if mayVote && n.ID >= 0 && !slices.Contains(r.Nodes, n.ID) && !l.isDecommissioned(n.ID) {
 			remaining++
 		}
@@ -46,14 +45,16 @@ func (r Removal) checkEnoughControllers(ctx context.Context, cl *kgo.Client, l *
 
 // releaseVote returns once the node is not a voter. For a non-voter it changes and reports nothing.
 func (r Removal) releaseVote(ctx context.Context, cl *kgo.Client, id int32) error {
-	before, err := describeQuorum(ctx, cl)
-	if err != nil || before.voter(id) == nil {
+	q, err := describeQuorum(ctx, cl)
+	if err != nil || q.voter(id) == nil {
 		return err
 	}
 	deadline := time.Now().Add(voterChangeTimeout)
-	for q := before; ; {
-		if err := r.awaitOthers(ctx, cl, q, id); err != nil {
-			return err
+	for {
+		if q.successors == nil && len(q.nonVoters()) > 0 {
+			return fmt.Errorf("node %d is empty but still a voter, and an active controller of ottla 0.3 or earlier "+
+				"could give its vote to a node that is leaving; keep it running if it is up, upgrade the other "+
+				"nodes, then run the command again", id)
 		}
 		refusal := RemoveVoter(ctx, cl, id)
 		if refusal != nil && !retry.Sleep(ctx, admin.PollInterval) {
@@ -65,7 +66,7 @@ func (r Removal) releaseVote(ctx context.Context, cl *kgo.Client, id int32) erro
 			return err
 		case q.voter(id) == nil:
 			r.Progress(DecommissionProgress{Node: id, Step: VoteRemoved})
-			return checkSuccessor(ctx, cl, before, q)
+			return nil
 		case errors.Is(refusal, kerr.InvalidRequest) && (!q.mayLoseVoter() || time.Now().After(deadline)):
 			return fmt.Errorf("node %d is empty but still a voter of the metadata quorum, and no other controller can "+
 				"take its vote; keep it running if it is up, %s, then run the command again",
@@ -78,47 +79,6 @@ func (r Removal) releaseVote(ctx context.Context, cl *kgo.Client, id int32) erro
 }
 
 func (q *Quorum) mayLoseVoter() bool { return q.facts.Changing || len(q.nonVoters()) > 0 }
-
-// awaitOthers waits while a controller of an older version could hand the vote of node id to a
-// decommissioned node, which its operator has been told to stop.
-func (r Removal) awaitOthers(ctx context.Context, cl *kgo.Client, q *Quorum, id int32) error {
-	if q.successors != nil {
-		return nil
-	}
-	l, err := readLayout(ctx, cl)
-	for _, other := range q.nonVoters() {
-		leaving := func() bool { return err == nil && l.isLive(other.ID) && l.isDecommissioned(other.ID) }
-		if !leaving() {
-			continue
-		}
-		if r.NoWaitForStop {
-			return fmt.Errorf("node %d is empty but still a voter, and the active controller's older version could "+
-				"give its vote to node %d; finish that node's decommission or upgrade every node, "+
-				"then run the command again", id, other.ID)
-		}
-		r.Progress(DecommissionProgress{Node: id, Step: AwaitingOther, Other: other.ID})
-		for leaving() {
-			l, err = nextLayout(ctx, cl)
-		}
-	}
-	return err
-}
-
-// checkSuccessor fails if a decommissioned node has gained a vote. A controller of an older version
-// may have taken over while the vote moved.
-func checkSuccessor(ctx context.Context, cl *kgo.Client, before, after *Quorum) error {
-	l, err := readLayout(ctx, cl)
-	if err != nil {
-		return err
-	}
-	for _, v := range after.Voters {
-		if before.voter(v.ID) == nil && l.isDecommissioned(v.ID) {
-			return fmt.Errorf("node %d has become a voter during its decommission; "+
-				"keep it running and decommission it again", v.ID)
-		}
-	}
-	return nil
-}
 
 // quorumRemedy tells the operator how to get a quorum that fits the remaining controllers.
 func quorumRemedy(remaining int) string {

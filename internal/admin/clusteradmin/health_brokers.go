@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/controller/record"
 	"ottla/internal/admin"
 	"ottla/internal/admin/usageadmin"
 	"ottla/internal/base/async"
@@ -45,7 +46,6 @@ func (l *layout) askBrokers(ctx context.Context, cl *kgo.Client) (found []findin
 			answers[i], errs[i] = findingsCall.Send(ctx, cl.Broker(int(b.id)), struct{}{})
 		}
 	})
-	var earlier []*brokerState
 	for i := range l.brokers {
 		b, err := &l.brokers[i], errs[i]
 		found = append(found, answers[i].Findings...)
@@ -54,7 +54,7 @@ func (l *layout) askBrokers(ctx context.Context, cl *kgo.Client) (found []findin
 			found = append(found, finding.Unreachable.At(b.id,
 				"node %d is registered as live but does not answer at %s: %v", b.id, b.address, b.logDirsErr))
 		case errors.Is(err, admin.ErrNoReport):
-			earlier = append(earlier, b)
+			found = append(found, refuseOldRelease(ctx, cl, b.id)...)
 		case err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed):
 			found = append(found, finding.Unreachable.At(b.id, "node %d does not report its findings: %v", b.id, err))
 		}
@@ -62,8 +62,25 @@ func (l *layout) askBrokers(ctx context.Context, cl *kgo.Client) (found []findin
 			found = append(found, health.OfNode(b.report.Report)...)
 		}
 	}
-	hasThoseForAll := slices.ContainsFunc(answers, func(a finding.Answer) bool { return a.ForAll })
-	return append(found, l.deriveFindings(ctx, cl, earlier, !hasThoseForAll)...)
+	if slices.ContainsFunc(answers, func(a finding.Answer) bool { return a.ForAll }) {
+		return found
+	}
+	return append(found, l.deriveSharedFindings(ctx, cl)...)
+}
+
+// refuseOldRelease keeps a broker that has ignored the request for its findings from passing as healthy, unless it is
+// Apache Kafka, which has none.
+func refuseOldRelease(ctx context.Context, cl *kgo.Client, id int32) []finding.Raised {
+	ctx, cancel := context.WithTimeout(ctx, admin.ReportTimeout)
+	defer cancel()
+	switch isOld, err := admin.PredatesLevel(ctx, cl.Broker(int(id)), record.LevelOfFitness); {
+	case err != nil:
+		return []finding.Raised{finding.Unreachable.At(id, "node %d does not report its findings: %v", id, err)}
+	case isOld:
+		return []finding.Raised{finding.Unreachable.At(id, "node %d runs a release before 1.0, whose logs and store "+
+			"this program cannot check", id).Advise("Until it is upgraded, use that release's `ottla cluster health`")}
+	}
+	return nil
 }
 
 // reports returns those of the live brokers whose metadata is up to date.

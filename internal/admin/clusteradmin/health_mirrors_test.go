@@ -19,7 +19,8 @@ func TestHealthReportsRecordsThatAMirrorHasMissed(t *testing.T) {
 		"Topic orders: it has messages of format 0 or 1.": false,
 	} {
 		for _, topic := range []api.Topic{levelTopic, {State: state.Promoted}} {
-			findings := mirrorFindings(mirrorOf(topic, api.Report{Warnings: []api.Finding{{Topic: "orders", Text: text}}}))
+			warning := api.Finding{Topic: "orders", Text: text, Missed: missed}
+			findings := mirrorFindings(mirrorOf(topic, api.Report{Warnings: []api.Finding{warning}}))
 			doctor := diagnoseHealth(findings, nil, nil)[0].Status
 			if finding.Caveat(findings) != "" != missed || doctor == StatusWarning != missed || finding.Problems(findings) > 0 {
 				t.Errorf("%q: got %+v, which doctor rates %s", text, findings, doctor)
@@ -80,8 +81,6 @@ var (
 	deadSource   = api.Report{Problems: []api.Finding{{Text: "the source does not answer"}}}
 )
 
-// mirrorFindings takes the status of an earlier release.
 func mirrorFindings(m *api.Mirror) []finding.Finding {
-	markMissed(m)
 	return finding.List(health.OfMirror(m), "")
 }

@@ -2,12 +2,7 @@ package groupadmin
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -123,10 +118,7 @@ func NewGroupReport(l *kadm.DescribedGroupLag, unread UnreadTimes, now time.Time
 	return r
 }
 
-const (
-	explainTimeout      = 3 * time.Second // for one request to the coordinator
-	maxExplanationBytes = 16 << 20        // of an HTTP response; a member takes a few hundred
-)
+const explainTimeout = 3 * time.Second // for one request to the coordinator
 
 // ExplainGroup asks the group's coordinator, over the Kafka protocol, for the details of its members
 // and its last rebalance. It fails if the broker is Apache Kafka or an ottla without that extension.
@@ -154,34 +146,4 @@ func ExplainGroup(ctx context.Context, cl *kgo.Client, coordinator int32,
 		return nil, fmt.Errorf("broker %d does not report them over the Kafka protocol", coordinator)
 	}
 	return e, nil
-}
-
-// ExplainGroupHTTP is ExplainGroup through the coordinator's HTTP address, given as HOST:PORT.
-func ExplainGroupHTTP(ctx context.Context, address, group string) (*handlers.GroupExplanation, error) {
-	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
-	defer cancel()
-	target := "http://" + address + "/groups?group=" + url.QueryEscape(group)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("no HTTP server answers at %s: %w", address, err)
-	}
-	defer resp.Body.Close() // read only
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxExplanationBytes))
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("reading the response of %s: %w", address, err)
-	case resp.StatusCode == http.StatusMisdirectedRequest && !strings.Contains(string(body), "ottla.console.hosts"):
-		return nil, fmt.Errorf("the node at %s is not the coordinator of group %s", address, group)
-	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("%s answered %s: %.200q", address, resp.Status, strings.TrimSpace(string(body)))
-	}
-	var e handlers.GroupExplanation
-	if err := json.Unmarshal(body, &e); err != nil {
-		return nil, fmt.Errorf("decoding the response of %s: %w", address, err)
-	}
-	return &e, nil
 }

@@ -231,7 +231,7 @@ func (s Settings) oauth() (mechanisms.Mechanism, error) {
 	if s.Token != "" {
 		return bearer{oauth.Auth{Token: s.Token, Extensions: extensions}.AsMechanism()}, nil
 	}
-	fetch, err := sasl.NewTokenSourceWithJVM(s.JavaOptions, s.Properties, s.jaasOptions)
+	fetch, err := sasl.NewTokenSource(s.JavaOptions, s.Properties, s.jaasOptions)
 	if err != nil {
 		return nil, err
 	}

@@ -54,7 +54,6 @@ type Effect struct {
 var Table = []Row{
 	{Tag: protocol.ReportTag, Name: "report", Needs: protocol.OpDescribe},
 	{Tag: protocol.SeriesTag, Name: "series", Needs: protocol.OpDescribe},
-	{Tag: protocol.ClientsTag, Name: "clients", Needs: protocol.OpDescribe},
 	{Tag: FindingsTag, Name: "findings", Needs: protocol.OpDescribe},
 	{Tag: UsageTag, Name: "usage", Needs: protocol.OpDescribe},
 	{Tag: StopStateTag, Name: "stop state", Needs: protocol.OpDescribe},

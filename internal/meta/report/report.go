@@ -11,7 +11,6 @@
 //	merge.go      the cluster's history, from the samples of its nodes
 //	series.go     the history of one topic, group or queue
 //	table.go      the bounded set of series that a broker keeps
-//	clients.go    a broker's connections
 package report
 
 import "time"
@@ -52,8 +51,6 @@ type Node struct {
 	// NarrowedQueues are the first MaxQueueProblems FIFO queues that are set to find duplicates in the whole queue, but
 	// whose topic has several partitions. A name that the caller may not describe is empty.
 	NarrowedQueues []string `json:"narrowed_queues,omitempty"`
-	// GrowingPartitions counts those that are about to get more replicas, by this broker's metadata.
-	GrowingPartitions int `json:"growing_partitions,omitempty"`
 	// MemoryLimits are those of the broker's coordinators.
 	MemoryLimits []MemoryLimit `json:"memory_limits,omitempty"`
 	// HasStore says that the cluster uses an object store, or that the broker's settings name one.
