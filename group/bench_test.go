@@ -13,6 +13,7 @@ import (
 	"ottla/group/classic"
 	"ottla/group/runtime"
 	"ottla/log"
+	"ottla/log/batch"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -343,8 +344,19 @@ func (f *fakeTopics) Bounds(tp protocol.TopicPartition) (start, end protocol.Off
 	return b[0], b[1], ok
 }
 
-func (f *fakeTopics) Timestamp(tp protocol.TopicPartition, _ protocol.Offset) (int64, error) {
-	return f.timestamps[tp], nil
+// localLeaders leads every partition of fakeTopics. All records of a partition have its timestamp.
+type localLeaders struct {
+	Leaders // for Call, which no local partition needs
+	topics  *fakeTopics
+}
+
+func (localLeaders) Leader(protocol.TopicPartition) (Leader, bool) { return Leader{Local: true}, true }
+
+func (l localLeaders) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, _ int8, _ []byte) (Batches, error) {
+	b := batch.NewBuilder()
+	b.BaseOffset = at
+	b.Add(l.topics.timestamps[tp], nil, nil)
+	return Batches{Bytes: b.Build(nil)}, nil
 }
 
 func (f *fakeTopics) GroupPartitions() int32 { return 1 }

@@ -416,6 +416,8 @@ func (s *script) topic(l line) {
 }
 
 func (s *script) view(l line) {
+	s.bench.c.Leaders = localLeaders{topics: s.bench.topics}
+	defer func() { s.bench.c.Leaders = nil }()
 	d, err := s.bench.c.Describe(s.t.Context(), l.words[0])
 	if err != nil {
 		s.printf("%v\n", err)

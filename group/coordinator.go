@@ -36,7 +36,7 @@ type Options struct {
 	NewID    func() string    // makes the part of a member's id that tells it from all others; nil: a random UUID
 	// Enlist asks the coordinator of a transaction whether a partition of __consumer_offsets belongs to it, or adds it. done is called once, from any goroutine.
 	Enlist func(e Enlistment, done func(error))
-	// Leaders reaches the partitions that other brokers lead. nil: their lag is unknown.
+	// Leaders reaches the partitions that other brokers lead. nil: their lag is unknown, and so is every age.
 	Leaders Leaders
 	// MaxLagSeries returns the most series of each lag metric; every scrape calls it. nil: 5,000.
 	MaxLagSeries func() int

@@ -110,30 +110,6 @@ func asClassic(v kind.View) classic.View {
 	return out
 }
 
-// Lags returns every partition of every group of this broker, without a limit on their number. It
-// waits for the shards and for the partitions' leaders. A shard that is still loading is an error.
-func (c *Coordinator) Lags(ctx context.Context) ([]PartitionLag, error) {
-	var all []PartitionLag
-	var asOf time.Time
-	read := make(chan error, 1)
-	c.shards.ReadAll(func(_ int32, s *Shard, committed protocol.Offset, now time.Time) {
-		asOf = now
-		for id := range s.groupIDs {
-			all = append(all, s.partitions(committed, id)...)
-		}
-	}, func(err error) { read <- err })
-	select {
-	case <-ctx.Done():
-		return nil, fmt.Errorf("measure group lag: %w", ctx.Err())
-	case err := <-read:
-		if err != nil {
-			return nil, err
-		}
-		c.measure(ctx, all, asOf)
-		return all, nil
-	}
-}
-
 // partitions are what a group has committed, but for topics that were there before another of their name.
 func (s *Shard) partitions(committed protocol.Offset, group string) []PartitionLag {
 	var out []PartitionLag

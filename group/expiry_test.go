@@ -36,25 +36,3 @@ func TestManyGroupsExpireAtOnce(t *testing.T) {
 	}
 	b.checkReplay()
 }
-
-func TestLags(t *testing.T) {
-	b := newBench(t, Settings{RetentionCheck: time.Hour, MaxMetadata: 10})
-	tp := protocol.TopicPartition{Topic: "t", Partition: 1}
-	b.topics.bounds[tp] = [2]protocol.Offset{0, 10}
-	b.topics.timestamps[tp] = b.now.Add(-time.Minute).UnixMilli()
-	for _, group := range []string{"g", "h"} {
-		commit := kmsg.NewPtrOffsetCommitRequest()
-		commit.Version, commit.Group = 9, group
-		commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 1, Offset: 7}}}}
-		b.c.Submit(protocol.Client{}, commit, func(kmsg.Response) {})
-	}
-	lags, err := b.c.Lags(t.Context())
-	if err != nil || len(lags) != 2 {
-		t.Fatalf("%d lags: %v", len(lags), err)
-	}
-	for _, l := range lags {
-		if l.TopicPartition != tp || l.Records != 3 || l.Age != time.Minute {
-			t.Errorf("%+v", l)
-		}
-	}
-}

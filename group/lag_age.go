@@ -248,11 +248,7 @@ func (t *timestampLookup) logFailure(p *lagPartition, err error) {
 // readLocal reads one batch of each partition in turn, so that no partition uses up the budget alone.
 func (t *timestampLookup) readLocal(ctx context.Context, queue []*timestampSearch) {
 	defer t.c.localLookups.Add(-1)
-	if t.c.localLookups.Add(1) > maxLocalLookups {
-		return
-	}
-	if t.c.Leaders == nil {
-		t.askTopics(ctx, queue)
+	if t.c.localLookups.Add(1) > maxLocalLookups || t.c.Leaders == nil {
 		return
 	}
 	loading, ready := t.readCached(ctx, queue)
@@ -284,21 +280,4 @@ func (t *timestampLookup) readCached(
 		}
 	}
 	return loading, ready
-}
-
-// askTopics is readLocal for a coordinator without Options.Leaders.
-func (t *timestampLookup) askTopics(ctx context.Context, searches []*timestampSearch) {
-	for _, s := range searches {
-		for _, at := range s.offsets {
-			if ctx.Err() != nil {
-				return
-			}
-			ms, err := t.c.Topics.Timestamp(s.partition.TopicPartition, at)
-			if err != nil {
-				t.logFailure(s.partition, err)
-				continue
-			}
-			t.note(s.partition.record(at), timestamp{ms: ms, readAt: t.now})
-		}
-	}
 }

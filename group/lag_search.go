@@ -85,12 +85,3 @@ func (s *timestampSearch) consumeBatch(b []byte, last protocol.Offset, found fun
 	}, maxInflated)
 	return err
 }
-
-// FirstTimestamp returns the timestamp of the first record at or after an offset in a sequence of
-// whole batches, or protocol.NoTimestamp if there is none. It helps to implement Topics.Timestamp.
-func FirstTimestamp(batches []byte, at protocol.Offset) (int64, error) {
-	ms := int64(protocol.NoTimestamp)
-	s := timestampSearch{partition: &lagPartition{}, offsets: []protocol.Offset{at}}
-	err := s.consume(Batches{Bytes: batches}, func(_ recordKey, found int64) { ms = found })
-	return ms, err
-}

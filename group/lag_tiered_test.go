@@ -49,11 +49,11 @@ func TestLagReadsFewPositionsInTieredStorageAtATimeAndEachOnce(t *testing.T) {
 	b.counts()
 	b.now = b.now.Add(2 * timestampMaxAge)
 	b.expectUnknownAges("later", 0)
-	lags, err := b.c.Lags(t.Context())
+	d, err := b.c.Describe(t.Context(), "g")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, l := range lags {
+	for _, l := range d.Partitions {
 		if l.Age == Unknown {
 			t.Errorf("got %+v", l)
 		}

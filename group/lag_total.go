@@ -13,14 +13,10 @@ type LagTotal struct {
 	Remote  bool  // some of the partitions are not led by this broker
 }
 
-// TotalLag sums the lag in records. Unlike a scrape it reads no records: it costs two scans of the
+// VisitLags sums the lag in records. Unlike a scrape it reads no records: it costs two scans of the
 // committed offsets and up to three ListOffsets requests to each other leader, and nothing more.
-func (c *Coordinator) TotalLag(ctx context.Context) LagTotal {
-	total, _ := c.VisitLags(ctx, func(string, protocol.TopicID, int64) {})
-	return total
-}
-
-// VisitLags is TotalLag, and also gives visit the lag of each committed offset, which may be Unknown.
+//
+// It gives visit the lag of each committed offset, which may be Unknown.
 // visit runs during a shard's turn, so it must be quick. complete is false if a shard could not be read.
 func (c *Coordinator) VisitLags(
 	ctx context.Context, visit func(group string, topic protocol.TopicID, records int64),

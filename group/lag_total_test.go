@@ -3,12 +3,17 @@ package group
 import (
 	"testing"
 	"testing/synctest"
+
+	"ottla/protocol"
 )
+
+func ignoreLag(string, protocol.TopicID, int64) {}
 
 func TestTheTotalLagReadsNoRecordsAndIsUnknownWithoutALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := manyGroups(t, 4) // group n has committed offset n of 1,000
-		if got, want := b.c.TotalLag(t.Context()), (LagTotal{Records: 3994, Offsets: 4, Remote: true}); got != want {
+		want := LagTotal{Records: 3994, Offsets: 4, Remote: true}
+		if got, _ := b.c.VisitLags(t.Context(), ignoreLag); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 		requests, bytes := b.counts()
@@ -20,7 +25,7 @@ func TestTheTotalLagReadsNoRecordsAndIsUnknownWithoutALeader(t *testing.T) {
 			t.Errorf("want two requests to each of two leaders, got %v, which read %d bytes", requests, bytes)
 		}
 		b.frozen[2] = true
-		if got := b.c.TotalLag(t.Context()); got.Records != Unknown {
+		if got, _ := b.c.VisitLags(t.Context(), ignoreLag); got.Records != Unknown {
 			t.Errorf("with a frozen leader: %+v", got)
 		}
 	})
@@ -30,6 +35,6 @@ func BenchmarkTotalLag(b *testing.B) {
 	bench := manyGroups(b, 10_000)
 	b.ReportAllocs()
 	for b.Loop() {
-		bench.c.TotalLag(b.Context())
+		bench.c.VisitLags(b.Context(), ignoreLag)
 	}
 }

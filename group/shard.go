@@ -41,12 +41,7 @@ type Shard struct {
 	loadedAt  time.Time // zero while the log is replayed
 	nextCheck time.Time // of expired offsets
 	rekeyDue  bool      // offsets.Store.Rekey may have something to write
-	*shardLists
-}
 
-// shardLists is the slices and maps of a Shard. They are behind a pointer because the released Shard
-// is a comparable type.
-type shardLists struct {
 	types    []kind.Groups               // groups, consumers, streams and shares
 	skipped  map[int16]skipped           // by record type, until the load ends
 	shadowed []string                    // see findShadowed
@@ -63,16 +58,11 @@ type shardLists struct {
 	expelledAt time.Time // when a restore has last removed members
 }
 
-// NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard
-// has no metadata beyond topics, so only classic groups can form in it.
-func NewShard(s Settings, topics Topics, newID func() string, t *timeline.Timeline) *Shard {
-	return newShard(Options{Settings: s, Topics: topics, NewID: newID}, t)
-}
-
+// newShard returns a shard whose log is yet to be replayed.
 func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
 	s := &Shard{settings: o.Settings, topics: o.Topics, mirrors: o.Mirrors, logger: o.Logger, offsets: offsets.New(t)}
-	s.shardLists = &shardLists{ledger: newLedger(t), counts: newPartitionCounts(t), deleted: map[protocol.TopicID]string{}}
+	s.ledger, s.counts, s.deleted = newLedger(t), newPartitionCounts(t), map[protocol.TopicID]string{}
 	s.leadership, s.resign = context.WithCancel(context.Background())
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,

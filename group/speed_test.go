@@ -56,7 +56,7 @@ func BenchmarkCommit(b *testing.B) {
 		req.Group, req.MemberID = groups[n%1000], ids[n%1000][n%5]
 		req.Topics[0].Partitions[0].Partition = int32(n % 5)
 		n++
-		records, resp := offsets.Decide(c.now, req, 100)
+		records, resp := c.shard.offsets.Decide(c.now, req, 100)
 		if err := c.shard.groups.MayCommit(c.now, req); err != nil || len(resp.Topics) != 1 {
 			b.Fatal(err)
 		}
@@ -93,13 +93,14 @@ func BenchmarkHeartbeat(b *testing.B) {
 // BenchmarkLoad replays 1,000,000 committed offsets, of 10,000 groups with 100 partitions each.
 func BenchmarkLoad(b *testing.B) {
 	var log []struct{ key, value []byte }
+	empty := offsets.New(timeline.New())
 	for n := range 10_000 {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Group, req.Topics = fmt.Sprint("a-group-of-consumers-", n), []kmsg.OffsetCommitRequestTopic{{Topic: fmt.Sprint("topic-", n%100)}}
 		for p := range int32(100) {
 			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: 1})
 		}
-		records, _ := offsets.Decide(epoch, req, 100)
+		records, _ := empty.Decide(epoch, req, 100)
 		for _, r := range records {
 			log = append(log, struct{ key, value []byte }{r.Key, r.Value})
 		}

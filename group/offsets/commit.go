@@ -18,19 +18,8 @@ const noRetention = -1
 
 // Decide decides an OffsetCommit that the group has allowed: the records, and the answer once they are committed. maxMetadata bounds the text beside an offset, in UTF-16 units as
 // in Kafka. A topic whose id has no name (version 10) is answered with UNKNOWN_TOPIC_ID.
-func Decide(now time.Time, req *kmsg.OffsetCommitRequest, maxMetadata int) ([]runtime.Record, *kmsg.OffsetCommitResponse) {
-	return decide(now, req, maxMetadata, (*encoder).commit)
-}
-
-// Decide is the function Decide for a store that may have offsets of topics in the trash.
 func (s *Store) Decide(
 	now time.Time, req *kmsg.OffsetCommitRequest, maxMetadata int,
-) ([]runtime.Record, *kmsg.OffsetCommitResponse) {
-	return decide(now, req, maxMetadata, s.put)
-}
-
-func decide(
-	now time.Time, req *kmsg.OffsetCommitRequest, maxMetadata int, put func(*encoder, protocol.TopicPartition, Commit),
 ) ([]runtime.Record, *kmsg.OffsetCommitResponse) {
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
@@ -58,7 +47,7 @@ func decide(
 			} else if longer(c.Metadata, maxMetadata) {
 				of[n].ErrorCode = kerr.OffsetMetadataTooLarge.Code
 			} else {
-				put(e, protocol.TopicPartition{Topic: topic.Topic, Partition: p.Partition}, c)
+				s.put(e, protocol.TopicPartition{Topic: topic.Topic, Partition: p.Partition}, c)
 			}
 		}
 	}

@@ -15,8 +15,8 @@ func TestTheLongestRetentionIsNotOverAtOnce(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
 	req := &kmsg.OffsetCommitRequest{Version: 2, Group: "g", RetentionTimeMillis: math.MaxInt64,
 		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}}
-	records, _ := Decide(now, req, 10)
 	s := New(timeline.New())
+	records, _ := s.Decide(now, req, 10)
 	if _, err := s.Apply(0, records[0].Key, records[0].Value); err != nil {
 		t.Fatal(err)
 	}

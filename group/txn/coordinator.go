@@ -39,7 +39,7 @@ type Options struct {
 }
 
 // Coordinator answers for the transactional ids of the partitions of __transaction_state that this broker leads.
-// Its methods are safe for concurrent use and never wait, but for Close, AwaitCommits and AwaitRecentCommits.
+// Its methods are safe for concurrent use and never wait, but for Close and AwaitRecentCommits.
 type Coordinator struct {
 	Options
 	runtime *runtime.Runtime[*Shard]

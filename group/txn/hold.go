@@ -61,22 +61,9 @@ func (c *Coordinator) HoldCommits(lease time.Duration) (release func() (lasted b
 	}
 }
 
-// AwaitCommits waits until the markers of all decided commits are committed, and returns the number of shards for
-// which that holds. It fails if a shard is not loaded, or a commit has been waiting for stuckAfter.
-func (c *Coordinator) AwaitCommits(ctx context.Context) (shards int, _ error) {
-	shards, stuck, err := c.AwaitRecentCommits(ctx)
-	if len(stuck) > 0 {
-		return 0, errLackMarkers(len(stuck))
-	}
-	return shards, err
-}
-
-func errLackMarkers(transactions int) error {
-	return fmt.Errorf("%d committed transactions still lack markers; `ottla txn list` shows them", transactions)
-}
-
-// AwaitRecentCommits is AwaitCommits, but passes over the commits that have been waiting for stuckAfter, as they do
-// while one of their partitions is unavailable. stuck has the shard of each.
+// AwaitRecentCommits waits until the markers of all decided commits are committed, and returns the number of shards
+// for which that holds. It fails if a shard is not loaded. It passes over the commits that have been waiting for
+// stuckAfter, as they do while one of their partitions is unavailable. stuck has the shard of each.
 func (c *Coordinator) AwaitRecentCommits(ctx context.Context) (shards int, stuck []int32, _ error) {
 	backoff := retry.Backoff{First: 500 * time.Microsecond, Max: 4 * time.Millisecond}
 	for {
@@ -100,7 +87,8 @@ func (c *Coordinator) AwaitRecentCommits(ctx context.Context) (shards int, stuck
 		case committing <= len(stuck):
 			return read, stuck, nil
 		case !backoff.Wait(ctx):
-			return 0, nil, errLackMarkers(committing)
+			return 0, nil, fmt.Errorf("%d committed transactions still lack markers; `ottla txn list` shows them",
+				committing)
 		}
 	}
 }

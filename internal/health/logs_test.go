@@ -1,9 +1,12 @@
 package health
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -51,4 +54,17 @@ func TestLostProducerStateIsNoReasonToDeleteRecords(t *testing.T) {
 func describeCorrupt(topic string, r Repair, replicated bool) string {
 	r.Topic, r.Replicated = topic, replicated
 	return message(corruptReplica(1, r))
+}
+
+func TestFailedCompactionIsReported(t *testing.T) {
+	now := time.UnixMilli(100_000_000)
+	failure := &log.Uncompacted{
+		Since: now.Add(-3 * time.Hour), Next: now.Add(10 * time.Minute), Err: errors.New("CRC is wrong"),
+	}
+	const want = "compaction of t-3 on node 2 has been failing for 3h0m, so the log keeps growing: CRC is wrong. " +
+		"The next attempt is in 10m0s"
+	found := listed(Uncompacted(2, protocol.TopicPartition{Topic: "t", Partition: 3}, failure, now))
+	if len(found) != 1 || found[0].Message != want {
+		t.Errorf("%+v", found)
+	}
 }

@@ -127,14 +127,6 @@ func (g groupTopics) Bounds(tp protocol.TopicPartition) (start, end protocol.Off
 	return o.LogStart, o.HighWatermark, o.HighWatermark >= o.EpochStart // as for ListOffsets (KIP-207)
 }
 
-func (g groupTopics) Timestamp(tp protocol.TopicPartition, at protocol.Offset) (int64, error) {
-	read, err := g.ReadBatch(tp, at, 0, nil)
-	if err != nil {
-		return protocol.NoTimestamp, err
-	}
-	return group.FirstTimestamp(read.Bytes, at)
-}
-
 func (g groupTopics) ReadBatch(
 	tp protocol.TopicPartition, at protocol.Offset, isolation int8, buf []byte,
 ) (group.Batches, error) {

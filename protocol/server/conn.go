@@ -85,7 +85,6 @@ func newConn(s *Server, nc net.Conn, listener string) *Conn {
 		done: make(chan struct{}),
 	}
 	c.in.lastUsed = time.Now()
-	c.traffic.opened, c.traffic.lastRequest = c.in.lastUsed, c.in.lastUsed
 	c.change.L = &c.mu
 	c.ring.limit = s.o.MaxInFlight
 	c.writeLoopFn = c.runWriter

@@ -37,7 +37,7 @@ type input struct {
 	frameSize  int       // its size, 0 if not known yet
 	deadline   time.Time // as set on the socket
 	idleArmed  bool      // deadline is that of an idle connection
-	clientID   string    // of the last request; written under Conn.mu, for Activity
+	clientID   string    // of the last request; written under Conn.mu, for lastClientID
 
 	// For the callback of RawConn.Read, stored so that no call allocates.
 	readFn func(fd uintptr) bool

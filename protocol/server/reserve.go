@@ -54,7 +54,7 @@ func (c *Conn) fills(clientID string, sample []*Conn) bool {
 	user, family := c.Principal(), fair.Family(clientID)
 	related, atAddress := 0, 0
 	for _, other := range sample {
-		if other != c && other.Principal() == user && fair.Family(other.Activity().ClientID) == family {
+		if other != c && other.Principal() == user && fair.Family(other.lastClientID()) == family {
 			related++
 			if other.IP() == c.IP() {
 				atAddress++

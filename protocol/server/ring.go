@@ -143,7 +143,6 @@ func (c *Conn) publish(call *Call) error {
 	call.made()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.traffic.count(call)
 	switch call.answer {
 	case undecided:
 		panic("server: Dispatch returned without an answer")
