@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,8 +12,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/phrase"
+	"ottla/internal/base/retry"
 )
 
 // Position is a place in each partition of a topic.
@@ -33,6 +36,23 @@ type Span struct{ Next, End int64 }
 // Resolve returns the spans of the given partitions, or of all if none is given. A position before
 // the start of a partition means its start; one past its end is an error.
 func (p Position) Resolve(ctx context.Context, adm *kadm.Client, topic string,
+	partitions []int32) (map[int32]Span, error) {
+	return awaitHighWatermark(ctx, func() (map[int32]Span, error) { return p.resolve(ctx, adm, topic, partitions) })
+}
+
+// awaitHighWatermark repeats list while a new leader waits for its followers' first fetch.
+func awaitHighWatermark[T any](ctx context.Context, list func() (T, error)) (T, error) {
+	patience, cancel := context.WithTimeout(ctx, LeaderWait(ctx, 5*time.Second))
+	defer cancel()
+	for {
+		result, err := list()
+		if !errors.Is(err, kerr.OffsetNotAvailable) || !retry.Sleep(patience, 100*time.Millisecond) {
+			return result, err
+		}
+	}
+}
+
+func (p Position) resolve(ctx context.Context, adm *kadm.Client, topic string,
 	partitions []int32) (map[int32]Span, error) {
 	starts, err := adm.ListStartOffsets(ctx, topic)
 	if err := listError(topic, partitions, starts, err); err != nil {
