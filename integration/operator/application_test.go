@@ -112,7 +112,8 @@ func startApplication(h *history, p protocols) *application {
 	a.keepRunning(ctx, "consumer", consuming, a.consume)
 
 	byName := []kgo.Opt{kgo.MaxVersions(kversion.V2_7_0())}
-	a.keepRunning(ctx, "raw producer", byName, (&rawProducer{metadataCache: newMetadataCache(a), forgets: p.forgets}).round)
+	producer := &rawProducer{metadataCache: newMetadataCache(a), forgets: p.forgets}
+	a.keepRunning(ctx, "raw producer", byName, producer.round)
 	a.keepRunning(ctx, "raw reader", byName, (&rawReader{metadataCache: newMetadataCache(a)}).round)
 	return a
 }

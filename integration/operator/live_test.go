@@ -32,8 +32,8 @@ type live struct {
 	*history
 	app *application
 	id  protocol.TopicID // of the topic that the operator means
-	// mayPurge says that num.partitions is the topic's count. Only a topic in the trash passes its count on to a namesake,
-	// and a merge refuses another.
+	// mayPurge says that num.partitions is the topic's count. Only a topic in the trash passes its count on to a
+	// namesake, and a merge refuses another.
 	mayPurge bool
 }
 

@@ -53,7 +53,8 @@ func (r mergeRig) send(topic, letters string) {
 		b := batch.NewBuilder()
 		b.ProducerID, b.ProducerEpoch, b.BaseSequence = protocol.ProducerID(id), 0, protocol.Sequence(letter-'a')
 		b.Add(r.createdMs, []byte("key"), []byte{letter})
-		create := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+		create := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+		create.AllowAutoTopicCreation = true
 		produce := &kmsg.ProduceRequest{Topics: []kmsg.ProduceRequestTopic{
 			{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build(nil)}}},
 		}}
