@@ -350,3 +350,30 @@ func TestAMergeKnowsARetryOfABatchThatHasTheBrokersTimestamp(t *testing.T) {
 		r.expectMerged(id, "a", "b")
 	})
 }
+
+func TestAMarkerBetweenTwoAttemptsOfAMergeSkipsNoRecord(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id, n, ctx := r.history().Live.ID, r.nodes[0], r.t.Context()
+		r.writeValues("t", 0, "a")
+		producer, epoch, err := n.client(r.t, kgo.TransactionalID("idle")).ProducerID(ctx)
+		r.check(err)
+		add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "idle", ProducerID: producer, ProducerEpoch: epoch}
+		add.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}}
+		r.check(kerr.ErrorForCode(n.ask(r.t, add, 3).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode))
+		r.recreate()
+		r.writeValues("t", 0, "b")
+		open := n.client(r.t, kgo.TransactionalID("open"), kgo.DefaultProduceTopic("t"))
+		r.check(open.BeginTransaction())
+		r.check(open.ProduceSync(ctx, kgo.StringRecord("c")).FirstErr())
+		r.beginMerge(id)
+		time.Sleep(5 * time.Second) // b is copied
+		r.recreate()
+
+		end := &kmsg.EndTxnRequest{TransactionalID: "idle", ProducerID: producer, ProducerEpoch: epoch}
+		r.check(kerr.ErrorForCode(n.ask(r.t, end, 3).(*kmsg.EndTxnResponse).ErrorCode))
+		r.check(open.EndTransaction(ctx, kgo.TryCommit))
+		time.Sleep(5 * time.Second)
+		r.beginMerge(id)
+		r.expectMerged(id, "a", "b", "c")
+	})
+}

@@ -53,7 +53,7 @@ func (s *service) errNoSpace() error {
 		"ottla.disk.free.min.bytes free", s.ID)
 }
 
-// fetch returns batches without transactions, whose outcome is known. An aborted one keeps only its sequences.
+// fetch returns batches without their transactions and markers. An aborted one keeps only its sequences.
 func (s *service) fetch(ctx context.Context, req request) (resp response, _ error) {
 	leader, err := s.Replicas.Reader(req.Topic, req.Partitions[0])
 	if err != nil {
@@ -68,14 +68,16 @@ func (s *service) fetch(ctx context.Context, req request) (resp response, _ erro
 	err = leader.Scan(ctx, max(req.From, at.LogStart), req.To, func(h batch.Header, whole []byte, visible bool) bool {
 		start := len(resp.Batches)
 		switch {
-		case !visible && !h.Attributes.Control():
+		case h.Attributes.Control():
+			return true
+		case !visible:
 			resp.Batches = batch.AppendEmpty(resp.Batches, &h)
 		case h.BaseOffset < at.LogStart:
 			resp.Batches, filterErr = appendFrom(resp.Batches, whole, at.LogStart)
 		default:
 			resp.Batches = append(resp.Batches, whole...)
 		}
-		if filterErr == nil && h.Attributes.Transactional() && !h.Attributes.Control() {
+		if filterErr == nil && h.Attributes.Transactional() {
 			batch.ClearTransactional(resp.Batches[start:])
 		}
 		if len(resp.Batches) >= readBytes {

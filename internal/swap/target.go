@@ -4,7 +4,7 @@ package swap
 // producer ids and sequences, so the restored partition knows its producers when they come back.
 //
 // The log is all the progress that is kept. A *bookmark* is a marker whose producer id stands for a source's
-// partition, and whose epoch and sequence hold an offset in it. Each offset that follows is the next of that source.
+// partition, and whose epoch and sequence hold an offset in it. Each record that follows is the next of that source.
 
 import (
 	"cmp"
@@ -53,7 +53,9 @@ func (p *progress) add(h *batch.Header) {
 		p.copied += int64(h.Count)
 	}
 	if !h.HasProducer() || h.ProducerID&bookmarkBits != bookmarkBits {
-		p.next[p.source] += h.NextOffset() - h.BaseOffset
+		if !h.Attributes.Control() { // between two attempts, a coordinator may write a marker
+			p.next[p.source] += h.NextOffset() - h.BaseOffset
+		}
 		return
 	}
 	p.source = h.ProducerID
@@ -126,7 +128,7 @@ func (t *target) append(ctx context.Context, id protocol.ProducerID, read respon
 		if h.BaseOffset != next {
 			base++
 		}
-		if h.HasProducer() && h.Count > 0 && !h.Attributes.Control() && !goesOn[h.ProducerID] {
+		if h.HasProducer() && h.Count > 0 && !goesOn[h.ProducerID] {
 			isRetry, err := t.Reader.IsRetry(ctx, &h, whole, base)
 			if err != nil {
 				return err
