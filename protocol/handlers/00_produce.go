@@ -275,8 +275,8 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 		return p.refuse(w, b, err)
 	}
 	part, err := p.receiver(&p.batch)
-	if err == nil && p.overtakes() {
-		err = errOvertakes
+	if err == nil {
+		err = p.checkOrder()
 	}
 	if err == nil && p.c.Version < onlyBatchesSince {
 		err = p.convertMessages()

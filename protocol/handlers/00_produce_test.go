@@ -185,7 +185,7 @@ func TestABatchDoesNotOvertakeOneThatWasRefusedOnItsConnection(t *testing.T) {
 	with(func() { b.p0.err = kerr.NotEnoughReplicas })
 	expect(0, 5, kerr.NotEnoughReplicas)
 	with(func() { b.p0.err = nil })
-	expect(0, 6, kerr.NotLeaderForPartition)
+	expect(0, 6, kerr.NotEnoughReplicas)
 	expect(0, 5, nil)
 }
 

@@ -12,7 +12,12 @@ import (
 	"ottla/protocol/server"
 )
 
-var errOvertakes = protocol.Errorf(kerr.NotLeaderForPartition, "an earlier batch of the producer must come first")
+const overtakes = "an earlier batch of the producer must come first"
+
+var (
+	errOvertakes            = protocol.Errorf(kerr.NotLeaderForPartition, overtakes)
+	errOvertakesBelowMinISR = protocol.Errorf(kerr.NotEnoughReplicas, overtakes)
+)
 
 func (p *produceCall) stream() server.Stream {
 	return server.Stream{
@@ -21,17 +26,26 @@ func (p *produceCall) stream() server.Stream {
 	}
 }
 
-// overtakes reports whether p.batch follows one that this broker has just refused.
-func (p *produceCall) overtakes() bool {
+// checkOrder refuses p.batch if it follows one that this broker has just refused.
+func (p *produceCall) checkOrder() error {
 	o, now := p.c.Conn.Overtaking(), p.c.Received
-	return o.Possible(now) && p.batch.Parsed && o.Overtakes(now, p.stream(), p.batch.Header.BaseSequence)
+	if !o.Possible(now) || !p.batch.Parsed {
+		return nil
+	}
+	return o.Overtakes(now, p.stream(), p.batch.Header.BaseSequence)
 }
 
 // awaitRetry takes the refusal of p.batch.
 func (p *produceCall) awaitRetry(err error) {
-	mayAcceptSoon := errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.NotEnoughReplicas) ||
-		errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
-	if mayAcceptSoon && err != errOvertakes && p.batch.Parsed && p.batch.Header.HasProducer() {
-		p.c.Conn.Overtaking().Refused(p.c.Received, p.stream(), p.batch.Header.BaseSequence)
+	if err == errOvertakes || err == errOvertakesBelowMinISR || !p.batch.Parsed || !p.batch.Header.HasProducer() {
+		return
+	}
+	o, sequence := p.c.Conn.Overtaking(), p.batch.Header.BaseSequence
+	switch {
+	case errors.Is(err, kerr.NotEnoughReplicas):
+		o.Refused(p.c.Received, p.stream(), sequence, errOvertakesBelowMinISR)
+	case errors.Is(err, kerr.NotLeaderForPartition), errors.Is(err, kerr.UnknownTopicOrPartition),
+		errors.Is(err, kerr.UnknownTopicID):
+		o.Refused(p.c.Received, p.stream(), sequence, errOvertakes)
 	}
 }

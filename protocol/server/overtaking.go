@@ -36,6 +36,7 @@ type Stream struct {
 type refusedBatch struct {
 	sequence protocol.Sequence
 	until    time.Time
+	answer   error // for the batches that follow it
 }
 
 // Overtaking returns the connection's.
@@ -49,25 +50,25 @@ func (o *Overtaking) Possible(now time.Time) bool {
 	return o.refused != nil
 }
 
-// Overtakes reports whether a batch follows a refused one.
-func (o *Overtaking) Overtakes(now time.Time, stream Stream, sequence protocol.Sequence) bool {
+// Overtakes returns the answer for a batch that follows a refused one, or nil.
+func (o *Overtaking) Overtakes(now time.Time, stream Stream, sequence protocol.Sequence) error {
 	first := o.refused[stream]
 	ahead := (sequence - first.sequence) & math.MaxInt32 // wraps
 	if now.Before(first.until) && 0 < ahead && ahead < math.MaxInt32/2 {
-		return true
+		return first.answer
 	}
 	delete(o.refused, stream)
-	return false
+	return nil
 }
 
 // Refused notes that this broker cannot accept a batch yet.
-func (o *Overtaking) Refused(now time.Time, stream Stream, sequence protocol.Sequence) {
-	if o.Overtakes(now, stream, sequence) {
+func (o *Overtaking) Refused(now time.Time, stream Stream, sequence protocol.Sequence, answer error) {
+	if o.Overtakes(now, stream, sequence) != nil {
 		sequence = o.refused[stream].sequence
 	}
 	if o.refused == nil || len(o.refused) == maxRefused {
 		o.refused = map[Stream]refusedBatch{}
 	}
 	o.until = now.Add(overtakingTime)
-	o.refused[stream] = refusedBatch{sequence, o.until}
+	o.refused[stream] = refusedBatch{sequence, o.until, answer}
 }
