@@ -149,8 +149,11 @@ func (m *metadataAnswer) resolve(img *image.Image, topics []wanted) {
 //
 // A name in the trash is LEADER_NOT_AVAILABLE instead, because its topic may come back. Producers then keep their
 // records and sequences. They would take a denial for fatal, and librdkafka forgets an unknown topic's partitions.
+// Without auto-creation, only a connection that has produced is told so. Other clients may ask whether they have to
+// create the topic, and Java's consumer would wait for a leader.
 func (m *metadataAnswer) creatable(img *image.Image, topics []wanted) (missing []string) {
-	if !m.req.AllowAutoTopicCreation || !m.limitsOf(img).autoCreateTopics {
+	creates := m.limitsOf(img).autoCreateTopics
+	if !m.req.AllowAutoTopicCreation || (!creates && !m.call.Conn.HasProduced()) {
 		return nil
 	}
 	for i := range topics {
@@ -158,9 +161,11 @@ func (m *metadataAnswer) creatable(img *image.Image, topics []wanted) (missing [
 		if w.byID || w.err != kerr.UnknownTopicOrPartition {
 			continue
 		}
-		if m.mayCluster(protocol.OpCreate) || m.mayTopic(protocol.OpCreate, w.name) {
+		switch {
+		case !creates:
+		case m.mayCluster(protocol.OpCreate) || m.mayTopic(protocol.OpCreate, w.name):
 			missing = append(missing, w.name)
-		} else {
+		default:
 			w.err = kerr.TopicAuthorizationFailed
 		}
 		if len(img.TrashedAs(w.name)) > 0 {

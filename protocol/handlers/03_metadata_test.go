@@ -178,6 +178,30 @@ func TestMetadataCreatesTopics(t *testing.T) {
 	}
 }
 
+func TestWithoutAutoCreationOnlyAProducerWaitsForATopicInTheTrash(t *testing.T) {
+	id := idOf("gone")
+	deletion := record.Of(&record.TopicRename{TopicId: id[:], Name: "hidden", Trashed: &record.Trashed{Name: "gone"}})
+	b := newBroker(t, append(topicRecords("gone", 1), deletion)...)
+	b.settings.Static["auto.create.topics.enable"] = "false"
+	c := b.dial(t)
+	expectForGone := func(want *kerr.Error) {
+		t.Helper()
+		req := metadataRequest("gone", "never")
+		req.AllowAutoTopicCreation = true
+		got := map[string]int16{}
+		for _, topic := range ask[*kmsg.MetadataResponse](c, 12, req).Topics {
+			got[*topic.Topic] = topic.ErrorCode
+		}
+		expect(t, got, map[string]int16{"gone": want.Code, "never": kerr.UnknownTopicOrPartition.Code})
+	}
+	expectForGone(kerr.UnknownTopicOrPartition)
+	ask[*kmsg.ProduceResponse](c, 11, produceRequest(11, 1, "gone", 0, records(1)))
+	expectForGone(kerr.LeaderNotAvailable)
+	if sent := b.controller.requests(); len(sent) != 0 {
+		t.Errorf("the controller got %+v", sent)
+	}
+}
+
 func TestMetadataNamesTheLocalAddress(t *testing.T) {
 	for _, change := range []func(*broker){
 		func(b *broker) {

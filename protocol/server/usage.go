@@ -3,6 +3,8 @@ package server
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/base/usage"
 	"ottla/internal/meta/report"
 )
@@ -11,9 +13,15 @@ import (
 // before the first request that follows the login.
 func (c *Conn) Account() *usage.Account { return c.traffic.meter.Account() }
 
+// HasProduced reports whether the connection has sent a Produce request.
+func (c *Conn) HasProduced() bool { return c.traffic.meter.Produced.Load() }
+
 // meterRequest finds the account for a request that is about to be dispatched, and counts the request.
 func (c *Conn) meterRequest(call *Call, size int) {
 	t, table := &c.traffic, c.server.o.Usage
+	if call.Key == kmsg.Produce.Int16() && !c.HasProduced() {
+		t.meter.Produced.Store(true)
+	}
 	if table == nil || c.login.pending.Load() {
 		return
 	}

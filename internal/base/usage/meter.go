@@ -11,6 +11,9 @@ import (
 // Meter ties a connection to the account of its client. The zero value has no account. Any goroutine may
 // call Account; the other methods belong to the connection's reader.
 type Meter struct {
+	// Produced says that the connection has sent a Produce request.
+	Produced atomic.Bool
+
 	account        atomic.Pointer[Account]
 	user, clientID string
 	retry          time.Duration // when a client without an account of its own asks again
