@@ -58,7 +58,7 @@ class PackageTest {
 
     @Test
     void secretsGoThroughTheEnvironment() {
-        assertFails("16 characters", () -> new Cluster(1, "--set=ottla.cluster.secret=short"));
+        assertFails("use at least 16", () -> new Cluster(1, "--set=ottla.cluster.secret=short"));
         new Cluster(1, "--set", "ottla.cluster.secret=long-enough-for-a-cluster").close();
     }
 
