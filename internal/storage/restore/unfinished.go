@@ -20,8 +20,8 @@ func (p *plan) cancelSwaps(context.Context) error {
 				back.Unmerged = append(back.Unmerged, source.ID)
 			}
 		}
-		if swap.Phase == topicrestore.Swapped { // it keeps the name
-			back.Epochs = t.NextLeaderEpochs()
+		if swap.Phase == topicrestore.Swapped { // it keeps the name, and no merge may take its new records for copies
+			back.Epochs, back.Starts = t.NextLeaderEpochs(), nil
 		}
 		p.edit(p.image.ReturnRecords(t.ID, back)...)
 		switch {
