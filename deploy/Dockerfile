@@ -3,7 +3,7 @@
 #   docker build -f deploy/Dockerfile -t ottla:1.0.0 .
 #
 # It uses no feature of BuildKit, so Docker's classic builder and podman work too.
-FROM docker.io/library/golang:1.26 AS build
+FROM docker.io/library/golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
