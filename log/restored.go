@@ -29,3 +29,10 @@ func (l *Log) LatestBatches(
 	epoch, latest := l.producers.Latest(id, below)
 	return epoch, latest, nil
 }
+
+// PostponeFirst is producer.State.PostponeFirst. The log must be loaded.
+func (l *Log) PostponeFirst(h *batch.Header) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.PostponeFirst(h)
+}

@@ -138,8 +138,8 @@ func (p *Partition) latestBatches(
 	return p.log.LatestBatches(id, below)
 }
 
-// appendRestored is appendIn for a topic that a restore has touched. A producer from before the restore may have
-// counted from 0 again, or gone on in another topic of the name.
+// appendRestored is appendIn for a topic that shares its name with another. A producer from before a restore may have
+// counted from 0 again, or gone on in that other topic.
 func (p *Partition) appendRestored(
 	u *undo, epoch protocol.LeaderEpoch, records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo,
 ) error {
@@ -155,6 +155,11 @@ func (p *Partition) appendRestored(
 	_, latest, err := p.latestBatches(h.ProducerID, below)
 	if err != nil {
 		return err
+	}
+	// The producer's previous batch may have gone to another topic of the name, and still be unanswered. Its retry
+	// would be out of order after this one. A producer repeats its batches from the oldest on, so one refusal tells.
+	if len(latest) == 0 && h.BaseSequence > 0 && p.log.PostponeFirst(&h) {
+		return protocol.Errorf(kerr.NotLeaderForPartition, "%s is a new topic; send the oldest batch again", p.name)
 	}
 	if len(latest) == 0 || !batch.CheckCRC(whole) {
 		return p.appendIn(epoch, records, acks, o, info)

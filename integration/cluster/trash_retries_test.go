@@ -444,6 +444,22 @@ func TestAMergeKnowsARetryOfABatchFromTheBackupInTwoSources(t *testing.T) {
 	})
 }
 
+func TestABatchDoesNotOvertakeOneThatIsUnansweredInTheDeletedTopic(t *testing.T) {
+	withSources(t, 1, func(r sourcesRig) {
+		id, start := r.history().Live.ID, time.Now()
+		batches := []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}, {0, 2, 2, "c"}}
+		r.sendAll(start, batches[:2]) // the second response is lost
+		r.remove("t")
+		req := &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}
+		r.nodes[0].ask(r.t, req, 12)
+		time.Sleep(time.Second)
+		r.nodes[0].expectProduce(r.t, kerr.NotLeaderForPartition, batchAt(2), []byte("c"))
+		r.sendAll(start, batches[1:])
+		r.beginMerge(id)
+		r.expectMerged(id, "a", "b", "c")
+	})
+}
+
 func TestABatchDoesNotOvertakeOneThatHasGoneToAReplacedTopic(t *testing.T) {
 	withSources(t, 1, func(r sourcesRig) {
 		id, start, batches := r.history().Live.ID, time.Now(), []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}}

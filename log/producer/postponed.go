@@ -27,6 +27,15 @@ func (s *State) Postpone(h *batch.Header) {
 	s.postponed[h.ProducerID] = postponed{h.ProducerEpoch, h.BaseSequence}
 }
 
+// PostponeFirst is Postpone for the first batch that is seen of a producer's epoch. It reports whether h is that.
+func (s *State) PostponeFirst(h *batch.Header) bool {
+	if first, seen := s.postponed[h.ProducerID]; s.Knows(h.ProducerID) || (seen && first.epoch >= h.ProducerEpoch) {
+		return false
+	}
+	s.Postpone(h)
+	return true
+}
+
 // Resume undoes Postpone, when a batch that has passed Check is appended or refused for good.
 func (s *State) Resume(h *batch.Header) { delete(s.postponed, h.ProducerID) }
 
