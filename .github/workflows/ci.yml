@@ -22,11 +22,8 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version: 1.27.x
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 17
-      # The runner has python3, npm and Maven. Only the installation of missing packages needs root.
+      - uses: ./.github/actions/toolchains
+      # Only the installation of missing packages needs root.
       - run: sudo env "PATH=$PATH" .ci/install ci
       # `make gates` attaches strace to a running node, which Ubuntu forbids by default.
       - run: sudo sysctl kernel.yama.ptrace_scope=0

@@ -24,10 +24,7 @@ jobs:
         with:
           go-version: 1.27.x
           cache: false # a release takes nothing from other runs
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 17
+      - uses: ./.github/actions/toolchains
       - run: make dist VERSION="${GITHUB_REF_NAME#v}"
       - uses: actions/upload-artifact@v4
         with:

@@ -12,7 +12,7 @@ import (
 const (
 	pomSource = "deploy/java/pom.xml"
 	// dependencyPlugin fetches JUnit's API, which the extension is compiled against.
-	dependencyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
+	dependencyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0"
 )
 
 // findJavaTools returns an error if the jars cannot be built on this machine.
@@ -32,7 +32,7 @@ func (r release) compileJava() ([]entry, error) {
 		}
 		for _, command := range [][]string{
 			{"mvn", "-q", "-B", "-f", pomSource, dependencyPlugin + ":copy-dependencies", "-DoutputDirectory=" + libs},
-			append([]string{"javac", "--release", "11", "-g", "-parameters", "-cp", libs + "/*", "-d", classes}, sources...),
+			append([]string{"javac", "--release", "25", "-g", "-parameters", "-cp", libs + "/*", "-d", classes}, sources...),
 		} {
 			if output, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
 				return nil, fmt.Errorf("%s, for the jar: %w\n%s", command[0], err, output)

@@ -26,7 +26,7 @@ Summary: A Kafka broker in one binary, and throwaway clusters of it for tests
 License: Apache-2.0
 Classifier: Framework :: Pytest
 Classifier: Private :: Do Not Upload
-Requires-Python: >=3.9
+Requires-Python: >=3.14
 `
 
 const wheelEntryPoints = `[console_scripts]

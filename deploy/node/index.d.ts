@@ -1,3 +1,5 @@
+/// <reference lib="esnext.disposable" />
+
 export interface Options {
   /** The number of nodes, 1 to 3. The default is 1. */
   nodes?: number;
@@ -16,8 +18,8 @@ export interface Node {
   readonly http: string;
 }
 
-/** A running cluster. It ends with `stop()` or with this process, which it does not keep alive. */
-export interface Cluster {
+/** A running cluster. It ends with `stop()`, with `await using`, or with this process, which it does not keep alive. */
+export interface Cluster extends AsyncDisposable {
   /** The nodes' Kafka addresses, separated by commas. */
   readonly bootstrapServers: string;
   /** The same addresses as a list, for KafkaJS. */

@@ -131,6 +131,7 @@ async function start({ nodes = 1, settings = {}, apply, timeoutMs = 60_000 } = {
     kill: (id) => server.command(`kill ${Number(id)}`),
     restart: (id) => server.command(`restart ${Number(id)}`),
     stop: () => server.stop(),
+    [Symbol.asyncDispose]: () => server.stop(),
   };
 }
 

@@ -1,6 +1,6 @@
 // Command bench runs the same workloads against ottla and Apache Kafka on this machine, and prints
 // CPU time, memory, throughput, latency and failover time. `make bench` runs it. It needs Linux,
-// and for Apache Kafka also Java 17 and Maven. docs/performance.md has the method and the results.
+// and for Apache Kafka also Java 25 and Maven. docs/performance.md has the method and the results.
 //
 // The main figure is the CPU time of the broker processes, which is steadier than throughput on a
 // shared machine. The brokers take turns within each round, so that a disturbance affects both, and

@@ -186,7 +186,7 @@ func testNPMPackage(t *testing.T, tarball string) {
 	}
 	a.passes(t, commands, `pass 1\n`)
 	a.passes(t, fmt.Sprintf("node --test --test-concurrency=%d worker*.mjs", workers), fmt.Sprintf(`pass %d\n`, workers))
-	a.passes(t, "node --test package.test.cjs", `pass 3\n`)
+	a.passes(t, "node --test package.test.cjs", `pass 4\n`)
 	a.survivesKills(t, "node --test --test-name-pattern=killed package.test.cjs")
 }
 

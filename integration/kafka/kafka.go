@@ -1,5 +1,5 @@
 // Package kafka fetches Apache Kafka from Maven Central, starts one node or several of it and runs its command-line tools: what ottla is compared with.
-// Java 17 and Maven must be installed, for Compile the whole JDK. The jars stay in the user's cache folder.
+// Java 25 and Maven must be installed, for Compile the whole JDK. The jars stay in the user's cache folder.
 package kafka
 
 import (

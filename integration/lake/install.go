@@ -1,5 +1,5 @@
 // Package lake installs and runs real readers of Iceberg tables: pyiceberg, DuckDB, ClickHouse and Spark. They stay
-// in the user's cache directory. Python 3 with venv must be installed, and for Spark also Java 17 and Maven.
+// in the user's cache directory. Python 3 with venv must be installed, and for Spark also Java 25 and Maven.
 package lake
 
 import (

@@ -5,8 +5,6 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 
 import java.io.BufferedReader;
 import java.io.IOException;
-import java.io.InputStream;
-import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
@@ -61,8 +59,8 @@ public final class Cluster implements AutoCloseable {
             throw new UncheckedIOException("ottla: start: " + e.getMessage(), e);
         }
         commands = new PrintStream(process.getOutputStream(), true, UTF_8);
-        readLines(process.getInputStream(), answers::add, () -> answers.add(""));
-        warningReader = readLines(process.getErrorStream(), this::warn, () -> { });
+        readLines(process.inputReader(UTF_8), answers::add, () -> answers.add(""));
+        warningReader = readLines(process.errorReader(UTF_8), this::warn, () -> { });
         ready = answer("start");
     }
 
@@ -141,18 +139,15 @@ public final class Cluster implements AutoCloseable {
         System.err.println(line);
     }
 
-    private Thread readLines(InputStream from, Consumer<String> each, Runnable atEnd) {
-        Thread thread = new Thread(() -> {
-            try (BufferedReader reader = new BufferedReader(new InputStreamReader(from, UTF_8))) {
+    private Thread readLines(BufferedReader reader, Consumer<String> each, Runnable atEnd) {
+        return Thread.ofPlatform().name("ottla-output").daemon().start(() -> {
+            try (reader) {
                 reader.lines().forEach(each);
             } catch (IOException | UncheckedIOException e) {
                 warn("cannot read ottla's output: " + e.getMessage());
             }
             atEnd.run();
-        }, "ottla-output");
-        thread.setDaemon(true);
-        thread.start();
-        return thread;
+        });
     }
 
     /** Returns the first string with that name in a line of ottla's JSON. The JDK has no parser. */

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.extension.ParameterResolver;
 
 /**
  * Gives a parameter of type {@link Cluster} a new cluster, which ends with the test. A parameter of a
- * {@code BeforeAll} method gets one that ends with the class. It needs JUnit 5.8 or newer.
+ * {@code BeforeAll} method gets one that ends with the class. It needs JUnit 6.
  */
 @Target(ElementType.PARAMETER)
 @Retention(RetentionPolicy.RUNTIME)
@@ -34,14 +34,8 @@ public @interface Ottla {
         public Cluster resolveParameter(ParameterContext parameter, ExtensionContext context) {
             Ottla options = parameter.findAnnotation(Ottla.class).orElseThrow();
             Cluster cluster = new Cluster(options.nodes(), options.flags());
-            context.getStore(ExtensionContext.Namespace.create(Ottla.class)).put(cluster, (Stop) cluster::close);
+            context.getStore(ExtensionContext.Namespace.create(Ottla.class)).put(cluster, cluster); // JUnit closes it
             return cluster;
-        }
-
-        /** JUnit closes a stored AutoCloseable from 5.13 on, and a CloseableResource before that. */
-        private interface Stop extends AutoCloseable, ExtensionContext.Store.CloseableResource {
-            @Override
-            void close();
         }
     }
 }

@@ -1,7 +1,5 @@
 """Throwaway Kafka clusters for tests. Each one is a process of `ottla serve --throwaway`."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -14,7 +12,7 @@ from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, Self
 
 __all__ = ["BINARY", "Cluster", "Node", "OttlaError"]
 
@@ -105,7 +103,7 @@ class Cluster:
         for reader in self._readers:
             reader.join(self._timeout)
 
-    def __enter__(self) -> Cluster:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -37,6 +37,16 @@ test("kill, restart and stop", async () => {
   await assert.rejects(cluster.restart(1), /has stopped/);
 });
 
+test("await using stops the cluster", async () => {
+  let data;
+  {
+    await using cluster = await start();
+    data = cluster.data;
+    assert.ok(existsSync(data));
+  }
+  assert.ok(!existsSync(data));
+});
+
 test("a failed start names the cause", async () => {
   await assert.rejects(start({ settings: { "num.partitions": "many" } }), /exit status 1.*num\.partitions/s);
 });
