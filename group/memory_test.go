@@ -268,3 +268,15 @@ func TestAJoinWithAStringThatNoRecordHoldsIsRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestAMemberWithTheLongestInstanceIDGetsAnIDThatFitsIntoAResponse(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		join := staticJoin("g")
+		join.InstanceID = new(strings.Repeat("x", 1<<15-1))
+		resp := b.ask(join).(*kmsg.JoinGroupResponse)
+		b.expectError(kerr.ErrorForCode(resp.ErrorCode), nil)
+		if resp.Version = 9; resp.AppendTo(nil) == nil {
+			t.Errorf("the member id has %d bytes", len(resp.MemberID))
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"math"
 	"time"
 
 	"ottla/protocol/config"
@@ -29,7 +30,7 @@ func SettingsOf(v config.Values) Settings {
 		MaxSession:            v.Millis("group.max.session.timeout.ms"),
 		Linger:                v.Millis("group.coordinator.append.linger.ms"),
 		MaxSize:               int(v.Int("group.max.size")),
-		MaxMetadata:           int(v.Int("offset.metadata.max.bytes")),
+		MaxMetadata:           int(min(v.Int("offset.metadata.max.bytes"), math.MaxInt16)),
 		Retention:             time.Duration(minutes) * time.Minute,
 		RetentionCheck:        v.Millis("offsets.retention.check.interval.ms"),
 		RetentionSet:          v.IsSet("offsets.retention.minutes"),

@@ -3,6 +3,7 @@ package protocol
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -43,6 +44,9 @@ func ErrorMessage(err error) *string {
 	}
 	var w *wireError
 	if errors.As(err, &w) {
+		if len(w.text) > math.MaxInt16 { // no response can hold it
+			return new(fmt.Sprintf("%.8000s...", w.text))
+		}
 		return &w.text
 	}
 	var k *kerr.Error

@@ -142,7 +142,7 @@ func renderCommand(b *strings.Builder, c *cobra.Command) {
 	if onlyGroupsCommands(c) {
 		return // each subcommand lists the flags that it inherits
 	}
-	rows := flagRows(c.LocalFlags().FlagUsages() + c.InheritedFlags().FlagUsages())
+	rows := flagRows(flagUsages(c.LocalFlags(), 0) + flagUsages(c.InheritedFlags(), 0))
 	for _, row := range loginRows() {
 		rows = strings.Replace(rows, row, "", 1)
 	}
@@ -160,7 +160,7 @@ const flagHeader = "| flag | default | meaning |\n|---|---|---|\n"
 func loginRows() []string {
 	var c cobra.Command
 	new(loginFlags).flag(&c)
-	return slices.Collect(strings.Lines(flagRows(c.PersistentFlags().FlagUsages())))
+	return slices.Collect(strings.Lines(flagRows(flagUsages(c.PersistentFlags(), 0))))
 }
 
 // flagLine is a flag as --help prints it: names and value, meaning, and the default unless it is zero.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // showHelp is the RunE of a command that only groups other commands. Cobra does not check the
@@ -17,9 +18,15 @@ func showHelp(c *cobra.Command, _ []string) error { return c.Help() }
 func printHelp(c *cobra.Command, _ []string) {
 	const width = 100
 	usage, local, inherited := c.UsageString(), c.LocalFlags(), c.InheritedFlags()
-	usage = strings.Replace(usage, local.FlagUsages(), local.FlagUsagesWrapped(width), 1)
-	usage = strings.Replace(usage, inherited.FlagUsages(), inherited.FlagUsagesWrapped(width), 1)
+	usage = strings.Replace(usage, local.FlagUsages(), flagUsages(local, width), 1)
+	usage = strings.Replace(usage, inherited.FlagUsages(), flagUsages(inherited, width), 1)
 	fmt.Fprintf(c.OutOrStdout(), "%s\n\n%s", strings.TrimSpace(cmp.Or(c.Long, c.Short)), usage)
+}
+
+// flagUsages lists flags, wrapped at width unless that is 0. A switch stands alone, without the values that it may take.
+func flagUsages(flags *pflag.FlagSet, width int) string {
+	const values = "[=true|false]"
+	return strings.ReplaceAll(flags.FlagUsagesWrapped(width), values, strings.Repeat(" ", len(values)))
 }
 
 // The help lists commands in the order in which they are added, which begins with the most used.

@@ -95,8 +95,8 @@ func (s *Groups) room(g *group, m *member) bool {
 
 // joinUnknown is a JoinGroup without a member id.
 func (s *Groups) joinUnknown(t *turn, g *group, c protocol.Client, req *kmsg.JoinGroupRequest, done func(*kmsg.JoinGroupResponse)) {
-	prefix := nullable.Or(req.InstanceID, c.ID)
-	id := prefix + "-" + s.NewID()
+	// The prefix is cut so that the id fits into a string of the protocol.
+	id := fmt.Sprintf("%.8000s-%s", nullable.Or(req.InstanceID, c.ID), s.NewID())
 	switch {
 	case req.InstanceID != nil && g.statics[*req.InstanceID] != nil:
 		s.replaceStatic(t, g, g.statics[*req.InstanceID], id, req, done)

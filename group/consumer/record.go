@@ -6,7 +6,6 @@ import (
 	"ottla/group/assign"
 	"ottla/group/kind"
 	"ottla/group/runtime"
-	"ottla/internal/base/nullable"
 )
 
 // The record types of consumer groups, in Kafka's formats. A key is the type, the group id and for
@@ -49,14 +48,21 @@ func appendTag(b, field []byte) []byte {
 	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(field))), field...)
 }
 
+// appendString appends a compact string of any length. kbin.AppendCompactString would leave out a long one.
+func appendString(b []byte, s string) []byte { return kbin.AppendCompactBytes(b, []byte(s)) }
+
+// appendOptional appends null for an empty string.
 func appendOptional(b []byte, s string) []byte {
-	return kbin.AppendCompactNullableString(b, nullable.String(s))
+	if s == "" {
+		return append(b, 0)
+	}
+	return appendString(b, s)
 }
 
 func appendStrings(b []byte, list []string) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(list))
 	for _, s := range list {
-		b = kbin.AppendCompactString(b, s)
+		b = appendString(b, s)
 	}
 	return b
 }
@@ -72,8 +78,8 @@ func encodeEpoch(epoch int32, tagged int64) []byte {
 
 func encodeSubscription(s *subscription) []byte {
 	b := appendOptional(appendOptional(newValue(), s.instance), s.rack)
-	b = kbin.AppendCompactString(kbin.AppendCompactString(b, s.client.ID), s.client.Host)
-	b = kbin.AppendCompactString(appendStrings(b, s.topics), s.regex)
+	b = appendString(appendString(b, s.client.ID), s.client.Host)
+	b = appendString(appendStrings(b, s.topics), s.regex)
 	b = appendOptional(kbin.AppendInt32(b, s.rebalanceTimeoutMs), s.assignor)
 	if s.classic == nil {
 		return appendTag(b, nil)
@@ -81,7 +87,7 @@ func encodeSubscription(s *subscription) []byte {
 	field := kbin.AppendInt32([]byte{1}, s.classic.sessionTimeoutMs) // 1: the struct is not null
 	field = kbin.AppendCompactArrayLen(field, len(s.classic.protocols))
 	for _, p := range s.classic.protocols {
-		field = appendTag(kbin.AppendCompactBytes(kbin.AppendCompactString(field, p.Name), p.Metadata), nil)
+		field = appendTag(kbin.AppendCompactBytes(appendString(field, p.Name), p.Metadata), nil)
 	}
 	return appendTag(b, appendTag(field, nil))
 }

@@ -45,11 +45,17 @@ func (w *Writer) Int64(v int64) { w.Bytes = kbin.AppendInt64(w.Bytes, v) }
 // UUID appends a UUID.
 func (w *Writer) UUID(v [16]byte) { w.Bytes = kbin.AppendUuid(w.Bytes, v) }
 
-// String appends a compact string.
-func (w *Writer) String(v string) { w.Bytes = kbin.AppendCompactString(w.Bytes, v) }
+// String appends a compact string of any length. kbin.AppendCompactString would leave out a long one.
+func (w *Writer) String(v string) { w.Bytes = kbin.AppendCompactBytes(w.Bytes, []byte(v)) }
 
 // NullableString appends a compact string that may be null.
-func (w *Writer) NullableString(v *string) { w.Bytes = kbin.AppendCompactNullableString(w.Bytes, v) }
+func (w *Writer) NullableString(v *string) {
+	if v == nil {
+		w.Int8(0)
+		return
+	}
+	w.String(*v)
+}
 
 // Tags ends a struct. The field at index n has tag n, and a nil one is left out.
 func (w *Writer) Tags(fields ...func(*Writer)) {

@@ -3,6 +3,7 @@ package offsets
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -106,6 +107,7 @@ func decodeCommit(b []byte) (Commit, error) {
 	}
 	c := Commit{Offset: protocol.Offset(v.Offset), LeaderEpoch: protocol.NoLeaderEpoch, Metadata: v.Metadata, CommitMs: v.CommitTimestamp,
 		ExpireMs: protocol.NoTimestamp, TopicID: v.TopicID}
+	c.Metadata = c.Metadata[:min(len(c.Metadata), math.MaxInt16)] // neither a response nor a new record holds more
 	if v.Version >= plainVersion {
 		c.LeaderEpoch = protocol.LeaderEpoch(v.LeaderEpoch)
 	}

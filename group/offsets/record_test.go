@@ -84,9 +84,6 @@ func FuzzApply(f *testing.F) {
 		clear(lentValue)
 		tl.Mark(2)
 		for tp, c := range s.All(2, group) { // what was kept is no part of what was lent, and is written as it was read
-			if len(c.Metadata) > 1<<15-1 {
-				continue
-			}
 			e := newEncoder(group, 1)
 			e.commit(tp, c)
 			if _, err := s.Apply(1, e.records[0].Key, e.records[0].Value); err != nil {

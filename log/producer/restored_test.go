@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/batch"
-	"ottla/protocol"
 )
 
 func TestAProducerMayGoOnAtAnySequenceOnlyAfterTheBatchThatTheProofNames(t *testing.T) {

@@ -151,5 +151,10 @@ func codeForVersion(err error, version, storageErrorSince int16) int16 {
 func fill(c *server.Call, resp kmsg.Response) {
 	resp.SetVersion(c.Version)
 	c.Reply.SetFlexible(wire.FlexibleResponse(c.Key, c.Version))
-	c.Reply.SetBuf(resp.AppendTo(c.Reply.Buf()))
+	body := resp.AppendTo(c.Reply.Buf())
+	if body == nil {
+		c.Conn.Abort(fmt.Errorf("the response to API key %d has a string of more than %d bytes", c.Key, wire.MaxString))
+		return
+	}
+	c.Reply.SetBuf(body)
 }

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 	"iter"
-	"math"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -45,9 +44,6 @@ func (r *request) checkShareGroup(op protocol.Operation, group *string) error {
 func (r *request) newShareRequest(group, member *string, epoch int32) (*sharefetch.Request, error) {
 	if err := r.checkShareGroup(protocol.OpRead, group); err != nil {
 		return nil, err
-	}
-	if len(*group) > math.MaxInt16 { // no group has such an id, and the session would keep it
-		return nil, protocol.Errorf(kerr.InvalidRequest, "A share group id has at most %d bytes.", math.MaxInt16)
 	}
 	if member == nil || *member == "" || utf8.RuneCountInString(*member) > maxShareMemberID {
 		return nil, kerr.InvalidRequest

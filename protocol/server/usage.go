@@ -3,11 +3,11 @@ package server
 import (
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/base/usage"
 	"ottla/internal/meta/report"
 )
+
+const keyProduce = 0
 
 // Account returns where the client's use of the broker is counted. It is nil for a node's connection, and
 // before the first request that follows the login.
@@ -19,7 +19,7 @@ func (c *Conn) HasProduced() bool { return c.traffic.meter.Produced.Load() }
 // meterRequest finds the account for a request that is about to be dispatched, and counts the request.
 func (c *Conn) meterRequest(call *Call, size int) {
 	t, table := &c.traffic, c.server.o.Usage
-	if call.Key == kmsg.Produce.Int16() && !c.HasProduced() {
+	if call.Key == keyProduce && !c.HasProduced() {
 		t.meter.Produced.Store(true)
 	}
 	if table == nil || c.login.pending.Load() {

@@ -2,9 +2,14 @@ package wire
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// MaxString is the length in bytes of the longest string in a request or a response. A compact string could be longer,
+// but Kafka reads no such string, and kmsg writes none.
+const MaxString = math.MaxInt16
 
 // Check walks the body of a request by its key's schema: every length and count must fit into what is left, every section of tags keep within MaxTags and MaxTagBytes,
 // and nothing be null that may not be. allocates is what kmsg will allocate to decode it, in bytes, never less.
@@ -55,6 +60,9 @@ func (w *walk) field(f *field) {
 		w.take(int64(f.size))
 	case kindString:
 		n := w.nonNull(f, w.length(w.flexible, false))
+		if n > MaxString {
+			w.fail()
+		}
 		w.take(n)
 		w.charge(int64(f.size), 1)
 		w.charge(1, n)
@@ -138,7 +146,7 @@ func tagged(all []field, tag uint32) *field {
 	return nil
 }
 
-// What a map[uint32][]byte costs in Go 1.26: its header and first group of eight slots, then all of the tables that it outgrows, per entry.
+// What a map[uint32][]byte costs: its header and first group of eight slots, then all of the tables that it outgrows, per entry.
 const (
 	tagMap      = 400
 	tagMapEntry = 176

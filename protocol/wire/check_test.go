@@ -167,6 +167,9 @@ func TestCheckBounds(t *testing.T) {
 		}
 		return b
 	}
+	stateFilter := func(size int) []byte { // ListGroups v4
+		return append(binary.AppendUvarint([]byte{2}, uint64(size+1)), make([]byte, size+1)...)
+	}
 	for _, c := range []struct {
 		name         string
 		key, version int16
@@ -185,6 +188,8 @@ func TestCheckBounds(t *testing.T) {
 		{"null array where allowed", 3, 1, []byte{0xff, 0xff, 0xff, 0xff}, nil},
 		{"null array where not yet allowed", 3, 0, []byte{0xff, 0xff, 0xff, 0xff}, ErrMalformed},
 		{"negative count", 3, 1, []byte{0xff, 0xff, 0xff, 0xfe}, ErrMalformed},
+		{"longest string", 16, 4, stateFilter(MaxString), nil},
+		{"too long string", 16, 4, stateFilter(MaxString + 1), ErrMalformed},
 		{"negative string", 17, 0, []byte{0xff, 0xfe}, ErrMalformed},
 		{"uvarint beyond 32 bits", 3, 9, []byte{0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0}, ErrMalformed},
 		{"uvarint of six bytes", 3, 9, []byte{0x81, 0x80, 0x80, 0x80, 0x80, 0, 0, 0, 0, 0}, ErrMalformed},

@@ -67,7 +67,7 @@ func AppendError(b []byte, err error) []byte {
 	if b = kbin.AppendInt16(b, code); err == nil {
 		return b
 	}
-	return kbin.AppendCompactString(b, err.Error())
+	return kbin.AppendCompactBytes(b, []byte(err.Error()))
 }
 
 // ReadError reads what AppendError wrote.

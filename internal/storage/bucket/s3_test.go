@@ -195,6 +195,7 @@ func TestUnreachableEndpointIsNamed(t *testing.T) {
 func TestStalledStoreHitsTheDeadline(t *testing.T) {
 	for _, begins := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
+			t.Cleanup(func() { time.Sleep(time.Second) }) // net/http lingers after it has closed a connection
 			b := open(t, mock(t, func(w http.ResponseWriter, r *http.Request) {
 				if begins && r.Method != http.MethodPut {
 					w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))

@@ -162,7 +162,7 @@ func TestOnlyListedVersionsAndSuitesAreNegotiated(t *testing.T) {
 func TestListedSuiteIsNegotiatedAfterAHelloRetryRequest(t *testing.T) {
 	ca := must(NewAuthority("ca", time.Hour))
 	store := must(NewServer(inline(issue(ca, "node", "node"), ca, "cipher.suites=TLS_AES_256_GCM_SHA384")))
-	store.current.Load().server.CurvePreferences = []tls.CurveID{tls.CurveP384} // the client sends no share for it
+	store.current.Load().server.CurvePreferences = []tls.CurveID{tls.CurveP521} // the client sends no share for it
 	state, _, err, _ := connect(store, &tls.Config{RootCAs: ca.Pool(), ServerName: "node"})
 	if err != nil || !state.HelloRetryRequest || state.CipherSuite != tls.TLS_AES_256_GCM_SHA384 {
 		t.Errorf("got %s, %v; retried: %t", tls.CipherSuiteName(state.CipherSuite), err, state.HelloRetryRequest)

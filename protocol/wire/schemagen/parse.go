@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,7 +92,7 @@ func parseTags(list []ast.Stmt) ([]*field, error) {
 	}
 	loop, ok := list[0].(*ast.ForStmt)
 	if !ok {
-		if text(list[0]) == "s.UnknownTags = internalReadTags(&b)" {
+		if text(list[0]) == "internalReadTags(&b, &s.UnknownTags)" {
 			return nil, nil
 		}
 		return nil, fmt.Errorf("unknown section of tags %s", text(list[0]))
@@ -116,17 +117,29 @@ func parseTags(list []ast.Stmt) ([]*field, error) {
 	return fields, nil
 }
 
+// readsFixed matches s.F = readInt32(&b), the same inside a conversion to an enum, and s.F = b.Float64().
+var readsFixed = regexp.MustCompile(`^\S+ = (?:\w+\()?(?:read(\w+)\(&b\)|b\.(\w+)\(\))\)?$`)
+
 // parseField tells a field's kind by its first statement.
 func parseField(list []ast.Stmt) (*field, error) {
+	if x, ok := list[0].(*ast.IfStmt); ok {
+		if x.Init != nil && text(x.Init) == "present := b.Int8()" {
+			return parseOptional(x.Body.List)
+		}
+		return parseLaterNullable(x)
+	}
 	switch first := text(list[0]); {
-	case strings.HasPrefix(first, "v := b."):
-		return parseFixed(first)
-	case strings.HasPrefix(first, "var t "): // an enum: var t T; { v := b.Int8(); t = T(v) }
-		return parseField(list[1].(*ast.BlockStmt).List)
-	case first == "var v string", first == "var v *string":
-		return parseString(list)
-	case first == "var v []byte":
-		return parseBytes(list)
+	case readsFixed.MatchString(first):
+		match := readsFixed.FindStringSubmatch(first)
+		return parseFixed(match[1] + match[2])
+	case strings.HasPrefix(first, "readString("):
+		return newField("kindString", "0"), nil
+	case strings.HasPrefix(first, "readNullableString("):
+		return nullable(newField("kindString", sizeOf("string"))), nil // its header is allocated apart
+	case strings.HasPrefix(first, "readBytes("):
+		return newField("kindBytes", "0"), nil
+	case strings.HasPrefix(first, "readNullableBytes("):
+		return nullable(newField("kindBytes", "0")), nil
 	case strings.HasPrefix(first, "v := &s."):
 		sub, err := parseInner(list)
 		f := newField("kindStruct", "0")
@@ -135,48 +148,37 @@ func parseField(list []ast.Stmt) (*field, error) {
 	case strings.HasPrefix(first, "v := s."):
 		return parseArray(list)
 	default:
-		if x, ok := list[0].(*ast.IfStmt); ok && x.Init != nil && text(x.Init) == "present := b.Int8()" {
-			return parseOptional(x.Body.List)
-		}
 		return nil, fmt.Errorf("unknown field %s", first)
 	}
 }
 
-func parseFixed(stmt string) (*field, error) {
-	method := strings.TrimSuffix(strings.TrimPrefix(stmt, "v := b."), "()")
-	size, ok := fixed[method]
+func parseFixed(kind string) (*field, error) {
+	size, ok := fixed[kind]
 	if !ok {
-		return nil, fmt.Errorf("unknown method %s", method)
+		return nil, fmt.Errorf("unknown type %s", kind)
 	}
 	return newField("kindFixed", strconv.Itoa(size)), nil
 }
 
-// parseString reads var v string, or var v *string whose header is allocated apart. One that became nullable later asks for the version first.
-func parseString(list []ast.Stmt) (*field, error) {
-	f := newField("kindString", "0")
-	if text(list[0]) == "var v string" {
-		return f, nil
-	}
-	f.size, f.null = sizeOf("string"), 0
-	if x, ok := list[1].(*ast.IfStmt); ok {
-		if since, isVersion := strings.CutPrefix(types.ExprString(x.Cond), "version < "); isVersion {
-			var err error
-			f.null, err = strconv.Atoi(since)
-			return f, err
-		}
-	}
-	return f, nil
+func nullable(f *field) *field {
+	f.null = 0
+	return f
 }
 
-func parseBytes(list []ast.Stmt) (*field, error) {
-	f := newField("kindBytes", "0")
-	ast.Inspect(list[1], func(n ast.Node) bool {
-		if sel, ok := n.(*ast.SelectorExpr); ok && strings.Contains(sel.Sel.Name, "Nullable") {
-			f.null = 0
-		}
-		return true
-	})
-	return f, nil
+// parseLaterNullable reads if version < N { a string } else { a nullable string }.
+func parseLaterNullable(x *ast.IfStmt) (*field, error) {
+	cond := types.ExprString(x.Cond)
+	since, isVersion := strings.CutPrefix(cond, "version < ")
+	later, hasElse := x.Else.(*ast.BlockStmt)
+	if !isVersion || !hasElse {
+		return nil, fmt.Errorf("unknown field under the condition %s", cond)
+	}
+	f, err := parseField(later.List)
+	if err != nil {
+		return nil, err
+	}
+	f.null, err = strconv.Atoi(since)
+	return f, err
 }
 
 // parseOptional reads s.F = new(T); v := s.F; v.Default(); s := v; fields...
@@ -211,7 +213,7 @@ func parseArray(list []ast.Stmt) (*field, error) {
 					return nil, err
 				}
 			}
-		case *ast.ForStmt:
+		case *ast.RangeStmt:
 			var err error
 			if f.sub, err = parseElement(x.Body.List); err != nil {
 				return nil, err
@@ -258,9 +260,6 @@ func text(stmt ast.Stmt) string {
 		return types.ExprString(x.Lhs[0]) + " " + x.Tok.String() + " " + types.ExprString(x.Rhs[0])
 	case *ast.ExprStmt:
 		return types.ExprString(x.X)
-	case *ast.DeclStmt:
-		spec := x.Decl.(*ast.GenDecl).Specs[0].(*ast.ValueSpec)
-		return "var " + spec.Names[0].Name + " " + types.ExprString(spec.Type)
 	default:
 		return fmt.Sprintf("%T", stmt)
 	}

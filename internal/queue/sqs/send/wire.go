@@ -20,7 +20,7 @@ func (r *request) encode() []byte {
 		b = kbin.AppendNullableBytes(kbin.AppendNullableBytes(b, m.Key), m.Value)
 		b = kbin.AppendArrayLen(b, len(m.Headers))
 		for _, h := range m.Headers {
-			b = kbin.AppendCompactNullableBytes(kbin.AppendCompactString(b, h.Key), h.Value)
+			b = kbin.AppendCompactNullableBytes(kbin.AppendCompactBytes(b, []byte(h.Key)), h.Value)
 		}
 	}
 	return b
