@@ -97,7 +97,7 @@ func TestInferNamesWhyMostLinesAreNotJSON(t *testing.T) {
 	const lines = `{"a":1}` + "\n" + `{"a":2}` + "\n" + `{"a":3}` + "\n"
 	var zipped bytes.Buffer
 	w := gzip.NewWriter(&zipped)
-	if _, err := w.Write([]byte(lines)); err != nil || w.Close() != nil {
+	if _, err := w.Write([]byte(strings.Repeat(lines, 50))); err != nil || w.Close() != nil {
 		t.Fatal("cannot compress")
 	}
 	wide := strings.Join(strings.Split(lines, ""), "\x00") + "\x00"

@@ -118,7 +118,9 @@ func TestEveryDenialAndChangeIsAudited(t *testing.T) {
 				tc.restore()
 			}
 			for _, e := range c.audited() {
-				changes = append(changes, e["request"].(string))
+				if e["audit"] != "refused" { // a batch that the broker does not store
+					changes = append(changes, e["request"].(string))
+				}
 			}
 		}
 		slices.Sort(changes)
