@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -105,6 +106,7 @@ type NoAnswerError struct {
 	Node    int32
 	Address string
 	cause   error
+	final   bool // the request is not to wait for another leader or coordinator
 }
 
 func (e *NoAnswerError) Error() string {
@@ -124,6 +126,9 @@ func (e *NoAnswerError) Error() string {
 
 // Unwrap returns a dial error, on which franz-go tries another broker if any broker will do.
 func (e *NoAnswerError) Unwrap() error { return errSilent }
+
+// Is makes a final error match EPERM, which is a dial error that franz-go does not retry.
+func (e *NoAnswerError) Is(target error) bool { return e.final && target == syscall.EPERM }
 
 // Unavailable reports whether err says that a part of the cluster could not be reached or did not
 // answer, rather than that it refused the request.

@@ -222,7 +222,7 @@ func (w *Watch) Outage() Outage {
 	for address, l := range w.links {
 		// A short operation may still use the metadata from before a broker was fenced.
 		if id, seen := w.seen[address]; seen && l.failure != nil && (!w.persistent || w.view.isLive(address)) {
-			o.Silent = append(o.Silent, &NoAnswerError{id, address, l.failure})
+			o.Silent = append(o.Silent, &NoAnswerError{Node: id, Address: address, cause: l.failure})
 		}
 	}
 	slices.SortFunc(o.Silent, func(a, b *NoAnswerError) int { return cmp.Compare(a.Node, b.Node) })

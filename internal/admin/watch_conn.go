@@ -127,12 +127,11 @@ func (w *Watch) dial(ctx context.Context, dial DialFunc, network, address string
 	w.mu.Lock()
 	w.link(address).failure = err
 	entry, persistent, view := w.entry, w.persistent, w.view
-	id, seen := w.seen[address]
+	silent := w.noAnswer(address, err)
 	w.mu.Unlock()
-	if !seen {
+	if silent == nil {
 		return nil, err
 	}
-	silent := &NoAnswerError{id, address, err}
 	if persistent || entry == address || !view.tagged { // only the tag tells the stand-in's id
 		return nil, silent
 	}
@@ -140,6 +139,16 @@ func (w *Watch) dial(ctx context.Context, dial DialFunc, network, address string
 		return nil, silent
 	}
 	return &standIn{watchedConn: conn, node: view.node, silent: silent}, nil
+}
+
+// noAnswer returns nil if no broker is known at address. The caller holds mu.
+func (w *Watch) noAnswer(address string, cause error) *NoAnswerError {
+	id, seen := w.seen[address]
+	if !seen {
+		return nil
+	}
+	final := !w.persistent && (w.hurried || !w.view.lostAt.IsZero())
+	return &NoAnswerError{Node: id, Address: address, cause: cause, final: final}
 }
 
 func (w *Watch) connect(ctx context.Context, dial DialFunc, network, address string) (*watchedConn, error) {
@@ -229,8 +238,8 @@ func (c *watchedConn) explain(err error) error {
 	}
 	c.watch.mu.Lock()
 	defer c.watch.mu.Unlock()
-	if id, seen := c.watch.seen[c.address]; seen {
-		return &NoAnswerError{Node: id, Address: c.address}
+	if silent := c.watch.noAnswer(c.address, nil); silent != nil {
+		return silent
 	}
 	return errSilent
 }
