@@ -3,11 +3,13 @@ package rest
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"net/http"
 	"strings"
 	"unicode/utf8"
 
+	"ottla/internal/base/jsonfield"
 	"ottla/internal/httpserver"
 )
 
@@ -129,11 +131,11 @@ type (
 	looseInt64 int64
 )
 
-func (n *looseInt32) UnmarshalJSON(b []byte) error {
-	return json.Unmarshal(unquoteNumber(b), (*int32)(n))
-}
-func (n *looseInt64) UnmarshalJSON(b []byte) error {
-	return json.Unmarshal(unquoteNumber(b), (*int64)(n))
+func (n *looseInt32) UnmarshalJSONFrom(d *jsontext.Decoder) error { return readLoose(d, (*int32)(n)) }
+func (n *looseInt64) UnmarshalJSONFrom(d *jsontext.Decoder) error { return readLoose(d, (*int64)(n)) }
+
+func readLoose(d *jsontext.Decoder, number any) error {
+	return jsonfield.Read(d, func(raw []byte) error { return json.Unmarshal(unquoteNumber(raw), number) })
 }
 
 func unquoteNumber(b []byte) []byte {

@@ -3,11 +3,13 @@ package sqs
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"ottla/internal/base/jsonfield"
 	"ottla/internal/queue/sqs/api"
 )
 
@@ -29,7 +31,9 @@ type text []byte
 
 func (t text) MarshalText() ([]byte, error) { return t, nil }
 
-func (t *text) UnmarshalJSON(raw []byte) error {
+func (t *text) UnmarshalJSONFrom(d *jsontext.Decoder) error { return jsonfield.Read(d, t.unmarshal) }
+
+func (t *text) unmarshal(raw []byte) error {
 	if raw[0] == '"' && bytes.IndexByte(raw, '\\') < 0 {
 		*t = bytes.Clone(raw[1 : len(raw)-1])
 		return nil

@@ -5,8 +5,11 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"strconv"
+
+	"ottla/internal/base/jsonfield"
 )
 
 // Number is an id or a version in a request, with or without quotes.
@@ -22,8 +25,12 @@ func (n *Number) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// UnmarshalJSON reads the version as a Number.
-func (r *Reference) UnmarshalJSON(b []byte) error {
+// UnmarshalJSONFrom reads the version as a Number.
+func (r *Reference) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	return jsonfield.Read(d, r.unmarshal)
+}
+
+func (r *Reference) unmarshal(b []byte) error {
 	var sent struct {
 		Name    string `json:"name"`
 		Subject string `json:"subject"`
@@ -37,8 +44,12 @@ func (r *Reference) UnmarshalJSON(b []byte) error {
 // Properties are named strings.
 type Properties map[string]string
 
-// UnmarshalJSON takes a number or a boolean as its text.
-func (p *Properties) UnmarshalJSON(b []byte) error {
+// UnmarshalJSONFrom takes a number or a boolean as its text.
+func (p *Properties) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	return jsonfield.Read(d, p.unmarshal)
+}
+
+func (p *Properties) unmarshal(b []byte) error {
 	var sent map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(b))
 	decoder.UseNumber()

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/base/jsonfield"
 	"ottla/internal/base/mem"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/schema"
@@ -166,7 +167,7 @@ func decode(body []byte, into any) error {
 		return api.Errorf(api.BadRequest, "The body is not JSON: %v, at byte %d.", e, e.Offset)
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := e.Field[strings.LastIndexByte(e.Field, '.')+1:]
+		field := jsonfield.Name(e)
 		switch field {
 		case "":
 			return api.Errorf(api.BadRequest, "The body is a JSON %s, not an object.", e.Value)

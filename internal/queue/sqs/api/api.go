@@ -8,6 +8,7 @@ import (
 	"errors"
 	"strings"
 
+	"ottla/internal/base/jsonfield"
 	"ottla/protocol/audit"
 )
 
@@ -62,7 +63,7 @@ func NewAction[Request, Response any](f func(context.Context, *Call, *Request) (
 		}
 		err := json.Unmarshal(body, &request)
 		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Field != "" {
-			parameter := mismatch.Field[strings.LastIndexByte(mismatch.Field, '.')+1:] // the path has Go's names too
+			parameter := jsonfield.Name(mismatch)
 			return nil, Serialization.Errorf("The parameter %s cannot be a JSON %.40s.", parameter, mismatch.Value)
 		} else if ok {
 			return nil, Serialization.Errorf("The body of the request is not a JSON object.")
