@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// wheelPlatforms are the platform tags. A static binary needs no libc, and Go 1.26 needs macOS 12.
+// wheelPlatforms are the platform tags. A static binary needs no libc, and Go 1.27 needs macOS 13.
 var wheelPlatforms = map[platform]string{
 	{"linux", "amd64"}:  "manylinux2014_x86_64.manylinux_2_17_x86_64.musllinux_1_1_x86_64",
 	{"linux", "arm64"}:  "manylinux2014_aarch64.manylinux_2_17_aarch64.musllinux_1_1_aarch64",
-	{"darwin", "amd64"}: "macosx_12_0_x86_64",
-	{"darwin", "arm64"}: "macosx_12_0_arm64",
+	{"darwin", "amd64"}: "macosx_13_0_x86_64",
+	{"darwin", "arm64"}: "macosx_13_0_arm64",
 }
 
 // PyPI refuses a wheel with a classifier that starts with "Private".
