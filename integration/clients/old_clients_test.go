@@ -50,7 +50,8 @@ func TestOldJavaClients(t *testing.T) {
 }
 
 func TestOldPythonClients(t *testing.T) {
-	dir := installPackages(t, `python3 -m venv "$0"
+	// kafka-python 2.0.2 cannot be imported from Python 3.12 on, so these clients run on Debian's 3.11.
+	dir := installPackages(t, `/usr/bin/python3 -m venv "$0"
 		"$0/bin/pip" install --quiet faust-streaming==0.15.3 mode-streaming==0.7.1 aiokafka==0.12.0 \
 			kafka-python==2.0.2 python-snappy==0.7.3 lz4==4.4.5 xxhash==4.1.0`)
 	own := startOttla(t, "--set", "group.initial.rebalance.delay.ms=0")

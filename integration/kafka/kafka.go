@@ -4,6 +4,7 @@ package kafka
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -20,7 +21,7 @@ const Version = "4.4.0"
 const ReferenceOfOldVersions = "3.9.1"
 
 // Logger is the artifact that sends SLF4J 1 to Log4j 2, which the commands of Libs keep quiet.
-const Logger = "org.apache.logging.log4j:log4j-slf4j-impl:2.25.4"
+const Logger = "org.apache.logging.log4j:log4j-slf4j-impl:2.26.1"
 
 const log4j = `appender.out.type=Console
 appender.out.name=out
@@ -40,8 +41,9 @@ func Fetch(ctx context.Context) (Libs, error) {
 		"org.apache.kafka:kafka-tools:"+Version, "org.apache.kafka:kafka-streams:"+Version, Logger)
 }
 
-// FetchArtifacts gets Maven artifacts (GROUP:ARTIFACT:VERSION) and their dependencies into the cache
-// directory called name, unless they are there. The name must change with the versions.
+// FetchArtifacts gets Maven artifacts (GROUP:ARTIFACT:VERSION) and their dependencies into a cache
+// directory whose name starts with name, unless they are there. Each list of artifacts has its own
+// directory, so that a class path never has two versions of a jar.
 func FetchArtifacts(ctx context.Context, name string, artifacts ...string) (Libs, error) {
 	pom, err := pomOf(artifacts)
 	if err != nil {
@@ -51,7 +53,7 @@ func FetchArtifacts(ctx context.Context, name string, artifacts ...string) (Libs
 	if err != nil {
 		return "", err
 	}
-	libs := filepath.Join(cache, "ottla-clients", name)
+	libs := filepath.Join(cache, "ottla-clients", fmt.Sprintf("%s-%.4x", name, sha256.Sum256([]byte(pom))))
 	done := filepath.Join(libs, ".done") // holds the pom of the last complete fetch
 	if fetched, err := os.ReadFile(done); err == nil && string(fetched) == pom {
 		return Libs(libs), nil
@@ -137,8 +139,12 @@ func (l Libs) ProgramWith(ctx context.Context, options []string, classes, class 
 }
 
 // cleanOutput keeps the JVM's own warnings out of the standard output, which the suites parse. JVMs that start at the
-// same moment can also lock each other's file of performance data, and warn about that.
-var cleanOutput = []string{"-Xlog:disable", "-Xlog:all=warning:stderr", "-XX:-UsePerfData"}
+// same moment can also lock each other's file of performance data, and warn about that. The last two options
+// allow what Kafka and its codecs do, so that no warning enters a transcript that includes standard error.
+var cleanOutput = []string{
+	"-Xlog:disable", "-Xlog:all=warning:stderr", "-XX:-UsePerfData",
+	"--sun-misc-unsafe-memory-access=allow", "--enable-native-access=ALL-UNNAMED",
+}
 
 func java(ctx context.Context, classpath string, options []string, class string, args []string) *exec.Cmd {
 	words := slices.Concat(cleanOutput, options, []string{"-cp", classpath, class}, args)
