@@ -109,7 +109,7 @@ lint:
 	$(GO) vet -tags sabotage ./log/sabotage
 	$(GO) tool staticcheck -tags $(SUITE_TAGS) ./...
 
-# Ruff, mypy, Biome, tsc, javac and Checkstyle over the wheel, the npm package and the jar (needs python3-venv, npm, a JDK
+# Ruff, mypy, Biome, tsc, javac and Checkstyle over the wheel, the npm package and the jar (needs Python, npm, a JDK
 # and Maven).
 lint-packages:
 	.ci/lint-packages
@@ -230,14 +230,14 @@ diskless: build
 	TEST_STORE=$(STORE) $(GO) test -v -vet=off -count=1 -timeout 20m -p 1 -parallel 4 -tags clients,franzgo,storage \
 		./integration/franzgo ./integration/clients ./integration/storage -run Diskless $(DISKLESS)
 
-# Iceberg tables of real processes, read by pyiceberg, DuckDB, ClickHouse and Spark (needs SeaweedFS, Java, Maven and
-# python3-venv).
+# Iceberg tables of real processes, read by pyiceberg, DuckDB, ClickHouse and Spark (needs SeaweedFS, Java 17, Maven and
+# Python 3.14).
 # TABLES='-run TestTables/avro -readers duckdb' chooses cases, and leaves out Spark.
 tables: build
 	$(GO) test -v -vet=off -count=1 -timeout 20m -parallel 3 -tags tables ./integration/tables $(TABLES)
 
 # Mirrors of three Apache Kafka nodes, of Kafka 2.8 with ZooKeeper and of another ottla, on real processes (needs a JDK,
-# Maven, python3-venv, jq and curl). MIRROR='-run TestKafka/crashes' chooses cases.
+# Maven, Python, jq and curl). MIRROR='-run TestKafka/crashes' chooses cases.
 mirror: build
 	$(GO) test -v -vet=off -count=1 -timeout 20m -parallel 3 -tags mirror ./integration/mirror $(MIRROR)
 

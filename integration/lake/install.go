@@ -1,5 +1,6 @@
 // Package lake installs and runs real readers of Iceberg tables: pyiceberg, DuckDB, ClickHouse and Spark. They stay
-// in the user's cache directory. Python 3 with venv must be installed, and for Spark also Java 25 and Maven.
+// in the user's cache directory. Python 3.14 must be installed, and for Spark also Maven and
+// Debian's Java 17.
 package lake
 
 import (
@@ -16,27 +17,37 @@ import (
 
 // The versions of Spark and of its Iceberg library.
 const (
-	SparkVersion   = "4.1.4"
+	SparkVersion   = "4.1.4" // the newest for which Iceberg has a runtime
 	IcebergVersion = "1.12.0"
 )
+
+// sparkJava matches the Java that runs Spark. The Hadoop library in SparkVersion fails on Java 25.
+const sparkJava = "/usr/lib/jvm/java-17-openjdk-*"
+
+// interpreter is the newest Python for which pyiceberg has a build. .python-version and .ci/install name it too.
+const interpreter = "python3.14"
 
 // Python returns a Python with pyiceberg, pyarrow, DuckDB, fastavro and Protobuf. DuckDB's extensions come in a
 // third party's packages, and DuckDB checks their signatures.
 func Python(ctx context.Context) (string, error) {
-	const duckDB = "==1.5.5"
+	const duckDB = "==2.0.0" // the newest for which the extensions have packages
 	return install(ctx, "lake", "--only-binary=:all:", "pyiceberg[pyarrow]==0.12.0", "pyarrow==27.0.0", "pytz==2026.6",
 		"duckdb"+duckDB, "duckdb-extension-iceberg"+duckDB, "duckdb-extension-avro"+duckDB,
-		"duckdb-extension-httpfs"+duckDB, "fastavro==1.14.0", "protobuf==7.37.1", "grpcio-tools==1.86.1")
+		"duckdb-extension-httpfs"+duckDB, "fastavro==1.16.0", "protobuf==7.37.1", "grpcio-tools==1.86.1")
 }
 
 // ClickHouse returns a Python with chdb, which is ClickHouse as a library.
 func ClickHouse(ctx context.Context) (string, error) {
-	return install(ctx, "chdb", "--only-binary=:all:", "chdb==4.6.0", "chdb-core==26.11.1", "pyarrow==27.0.0")
+	return install(ctx, "chdb", "--only-binary=:all:", "chdb==4.6.0", "chdb-core==26.12.0", "pyarrow==27.0.0")
 }
 
 // Spark returns a command that runs Python with args. A Spark session in it runs locally, listens only on loopback,
 // and has the libraries for Iceberg, S3, Kafka and Avro. Its scratch files go into dir.
 func Spark(ctx context.Context, dir string, args ...string) (*exec.Cmd, error) {
+	javaHomes, _ := filepath.Glob(sparkJava) // the pattern is valid
+	if len(javaHomes) == 0 {
+		return nil, fmt.Errorf("no Java for Spark in %s: install openjdk-17-jre-headless", sparkJava)
+	}
 	python, err := install(ctx, "pyspark", "pyspark=="+SparkVersion, "pyarrow==27.0.0")
 	if err != nil {
 		return nil, err
@@ -51,7 +62,7 @@ func Spark(ctx context.Context, dir string, args ...string) (*exec.Cmd, error) {
 	cmd := Command(ctx, dir, python, args...)
 	cmd.Env = append(cmd.Env, "SPARK_LOCAL_IP=127.0.0.1", "SPARK_LOCAL_HOSTNAME=127.0.0.1", "SPARK_LOCAL_DIRS="+dir,
 		"PYSPARK_PYTHON="+python, "SPARK_DIST_CLASSPATH="+filepath.Join(string(libs), "*"),
-		"PYSPARK_SUBMIT_ARGS=--conf spark.ui.enabled=false pyspark-shell")
+		"JAVA_HOME="+javaHomes[0], "PYSPARK_SUBMIT_ARGS=--conf spark.ui.enabled=false pyspark-shell")
 	return cmd, nil
 }
 
@@ -82,7 +93,7 @@ func install(ctx context.Context, name string, args ...string) (string, error) {
 		return python, nil
 	}
 	for _, command := range [][]string{
-		{"python3", "-m", "venv", "--clear", dir},
+		{interpreter, "-m", "venv", "--clear", dir},
 		append([]string{python, "-m", "pip", "install", "--quiet", "--no-compile"}, args...),
 	} {
 		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {

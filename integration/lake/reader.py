@@ -49,8 +49,9 @@ def read_duckdb(query):
         db.sql(f"""CREATE SECRET (TYPE s3, ENDPOINT '{s3["address"]}', REGION '{s3["region"]}', URL_STYLE 'path',
             USE_SSL false, KEY_ID '{s3["access_key"]}', SECRET '{s3["secret_key"]}')""")
         if catalog := query.get("catalog"):
+            # With access delegation, DuckDB ignores the secret and its endpoint, and asks Amazon for the files.
             db.sql(f"""ATTACH '{catalog.get("warehouse", "")}' AS lake
-                (TYPE iceberg, ENDPOINT '{catalog["uri"]}', {duckdb_login(catalog)})""")
+                (TYPE iceberg, ENDPOINT '{catalog["uri"]}', ACCESS_DELEGATION_MODE 'none', {duckdb_login(catalog)})""")
             source = "lake." + quoted(query["table"]) + (f" AT (VERSION => {snapshot})" if snapshot else "")
         else:
             source = f"iceberg_scan('{query['table']}'" + (f", snapshot_from_id = {snapshot})" if snapshot else ")")
