@@ -12,7 +12,7 @@ import (
 	"ottla/integration/process"
 )
 
-const elasticMQVersion = "1.6.14"
+const elasticMQVersion = "1.7.1"
 
 // elasticMQConfig opens one port, and raises the limit of 1,024 connections.
 const elasticMQConfig = `include classpath("application.conf")

@@ -14,7 +14,7 @@ import (
 	"ottla/integration/process"
 )
 
-const makerVersion = "4.3.0"
+const makerVersion = "4.4.0"
 
 // makerWorker has large batches and socket buffers in place of the producer's defaults.
 const makerWorker = `bootstrap.servers=%s

@@ -16,7 +16,7 @@ import (
 )
 
 // natsVersion is the newest server that builds with the Go version of go.mod.
-const natsVersion = "v2.15.3"
+const natsVersion = "v2.15.4"
 
 // fetchNATS builds the NATS server into the user's cache, unless it is there, and returns its path.
 func fetchNATS(ctx context.Context) (string, error) {

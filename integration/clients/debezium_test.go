@@ -28,7 +28,7 @@ import (
 	"ottla/integration/process"
 )
 
-const debeziumVersion = "3.7.1.Final"
+const debeziumVersion = "3.8.0.Final"
 
 // Debezium's PostgreSQL connector runs in a distributed Kafka Connect worker, which keeps its configs,
 // offsets and status on the node. It publishes a snapshot, and then each change in order.

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	flinkVersion      = "2.2.1"
+	flinkVersion      = "2.2.1" // the newest for which the Kafka connector has a release
 	flinkKafkaVersion = "5.0.0-2.2"
 	sparkVersion      = "4.3.0"
 )

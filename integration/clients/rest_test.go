@@ -12,7 +12,7 @@ func TestRESTClientsNeedOnlyTheURL(t *testing.T) {
 	// pymapr-kafkarest imports python-slugify without declaring it.
 	dir := installPackages(t, `python3 -m venv "$0"
 		"$0/bin/pip" install --quiet --only-binary :all: nlp-kafka-rest-api==1.0.0 pymapr-kafkarest==0.1.1 \
-			python-slugify==8.0.4 requests==2.32.5`)
+			python-slugify==10.0.1 requests==2.34.2`)
 	c := startOpenRegistry(t, "--http", "/rest")
 	for _, client := range []string{"nlp", "pymapr"} {
 		t.Run(client, func(t *testing.T) {

@@ -27,8 +27,8 @@ type sqsPrograms struct{ boto, celery, node sqsProgram }
 
 func installSQSPrograms(t *testing.T) sqsPrograms {
 	dir := installPackages(t, `python3 -m venv "$0"
-		"$0/bin/pip" install --quiet --only-binary :all: boto3==1.45.9 'celery[sqs]==5.7.0' kombu==5.7.0
-		npm install --no-audit --no-fund --ignore-scripts --prefix "$0" @aws-sdk/client-sqs@3.1193.0 sqs-consumer@14.2.8`)
+		"$0/bin/pip" install --quiet --only-binary :all: boto3==1.45.15 'celery[sqs]==5.7.0' kombu==5.7.0
+		npm install --no-audit --no-fund --ignore-scripts --prefix "$0" @aws-sdk/client-sqs@3.1197.0 sqs-consumer@15.0.5`)
 	return sqsPrograms{
 		boto:   sqsProgram{dir + "/bin/python", "-uB", "testdata/sqs/boto.py"},
 		celery: sqsProgram{dir + "/bin/python", "-uB", "testdata/sqs/tasks.py"},

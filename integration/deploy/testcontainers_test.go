@@ -44,7 +44,7 @@ func testTestcontainersJava(t *testing.T, archive string) {
 }
 
 func testTestcontainersPython(t *testing.T, archive string) {
-	venv := install(t, `python3 -m venv "$0"; "$0/bin/pip" install --quiet packaging "testcontainers==$1"`, "4.15.0")
+	venv := install(t, `python3 -m venv "$0"; "$0/bin/pip" install --quiet packaging "testcontainers==$1"`, "4.16.0")
 	runTestcontainers(t, archive, 2, venv+"/bin/python", programs+"start.py", imageName, confluentTag)
 }
 
@@ -59,7 +59,7 @@ func testTestcontainersNode(t *testing.T, archive string) {
 // testTestcontainersGo builds its program in a module of its own, so that Docker's client stays out of go.mod.
 func testTestcontainersGo(t *testing.T, archive string) {
 	dir := install(t, `cd "$0"; rm -f go.mod; printf %s "$1" >start.go; go mod init start
-		go get github.com/testcontainers/testcontainers-go/modules/kafka@v0.40.0; go build -buildvcs=false`,
+		go get github.com/testcontainers/testcontainers-go/modules/kafka@v0.45.0; go build -buildvcs=false`,
 		mustRun(t, "cat", programs+"start.go"))
 	runTestcontainers(t, archive, 1, dir+"/start", imageName)
 }

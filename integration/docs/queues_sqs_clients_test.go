@@ -31,7 +31,7 @@ func runSQSExample(t *testing.T, heading, file, install, command string) {
 	runClient(t, s, codeUnder("Python and Node")+command)
 }
 
-const installBoto3 = "python3 -m venv py && py/bin/pip install --quiet --no-compile --only-binary :all: boto3==1.45.9"
+const installBoto3 = "python3 -m venv py && py/bin/pip install --quiet --no-compile --only-binary :all: boto3==1.45.15"
 
 // untilHello runs a worker until it prints its job. The subshell keeps the worker out of runClient's wait.
 func untilHello(worker string) string {
@@ -44,7 +44,7 @@ func TestClientExampleQueueInPython(t *testing.T) {
 
 func TestClientExampleQueueInNode(t *testing.T) {
 	runSQSExample(t, "sqs-consumer", "jobs.mjs",
-		"npm install --prefix . --no-audit --no-fund --ignore-scripts @aws-sdk/client-sqs@3.1193.0 sqs-consumer@14.2.8",
+		"npm install --prefix . --no-audit --no-fund --ignore-scripts @aws-sdk/client-sqs@3.1197.0 sqs-consumer@15.0.5",
 		untilHello("node jobs.mjs"))
 }
 

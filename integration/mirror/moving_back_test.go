@@ -22,7 +22,7 @@ import (
 
 const (
 	movedGroup     = "billing" // as in the manual
-	connectVersion = "4.3.0"
+	connectVersion = "4.4.0"
 )
 
 func (e endpoint) commit(offset int64) {
