@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -70,27 +69,10 @@ type protocols struct {
 	forgets bool // see rawProducer
 }
 
-// brake pauses the loops in which franz-go retries at once, and so would stop the bubble's clock.
-type brake struct{}
-
-func (brake) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
-	if key == kmsg.Fetch.Int16() && e.DurationE2E() == 0 {
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
-func (brake) Level() kgo.LogLevel { return kgo.LogLevelWarn }
-
-func (brake) Log(_ kgo.LogLevel, message string, _ ...any) {
-	if strings.HasPrefix(message, "unable to AddPartitionsToTxn") {
-		time.Sleep(100 * time.Millisecond)
-	}
-}
-
 func startApplication(h *history, p protocols) *application {
 	seeds := h.seeds()
 	a := &application{h: h, options: append(seeds.Options, kgo.SeedBrokers(seeds.Addresses...), kgo.WithLogger(brake{}))}
-	a.options = append(a.options, kgo.WithHooks(brake{}))
+	a.options = append(a.options, kgo.Dialer(dialWithBrake(h.network.Dial)))
 	if p.byName {
 		a.options = append(a.options, kgo.MaxVersions(kversion.V2_7_0()))
 	}
