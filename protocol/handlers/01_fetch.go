@@ -339,6 +339,8 @@ func (f *fetchCall) resolve(p *session.Partition, allowed bool) (*image.Topic, e
 	switch {
 	case p.Topic != "" && !allowed:
 		return nil, kerr.TopicAuthorizationFailed
+	case p.Err == kerr.UnknownTopicOrPartition && !p.ID.IsZero() && f.img.WithTrash().TopicByID(p.ID) == nil:
+		return nil, kerr.UnknownTopicID // it is gone for good, and franz-go would wait for it without a word
 	case p.Err != nil:
 		return nil, p.Err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/protocol"
 	"ottla/protocol/memnet"
 )
@@ -85,4 +86,24 @@ func TestAnIncrementalFetchFindsEveryChangeOfAnIdlePartition(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestASessionWaitsForATopicInTheTrashAndNotForOneThatIsGoneForGood(t *testing.T) {
+	id := idOf("t")
+	deletion := record.Of(&record.TopicRename{TopicId: id[:], Name: "hidden", Trashed: &record.Trashed{Name: "t"}})
+	b := newBroker(t)
+	c := b.dial(t)
+	full, next := fetchRequest(13, fetchOf("t", 0, 0)), fetchRequest(13)
+	full.SessionEpoch = 0
+	next.SessionID = ask[*kmsg.FetchResponse](c, 13, full).SessionID
+	expectIn := func(img *image.Image, want *kerr.Error) {
+		t.Helper()
+		b.controller.image.Store(img)
+		next.SessionEpoch = max(next.SessionEpoch, 0) + 1
+		if got := ask[*kmsg.FetchResponse](c, 13, next).Topics[0].Partitions[0].ErrorCode; got != want.Code {
+			t.Errorf("got %v, want %v", kerr.ErrorForCode(got), want)
+		}
+	}
+	expectIn(newBroker(t, deletion).controller.image.Load(), kerr.UnknownTopicOrPartition)
+	expectIn(image.Empty(), kerr.UnknownTopicID)
 }
