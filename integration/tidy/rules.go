@@ -216,6 +216,7 @@ var Rules = []Rule{
 	{"internal/base/metric", nil, "constructors"},
 	{"internal/base/tableconfig", nil, "parses topic configs"},
 	{"internal/base/nullable", nil, "conversions"},
+	{"internal/base/jsonfield", nil, "reads the errors of encoding/json"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
 	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
 	{"internal/base/task", nil, "runs functions, and knows no component"},
@@ -372,7 +373,7 @@ var Waiting = []string{"internal/base/async", "internal/base/retry"}
 var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
 	"internal/base/tableconfig", "internal/base/phrase", "internal/meta/finding",
-	"internal/meta/private", "internal/meta/trash", "internal/base/fair",
+	"internal/meta/private", "internal/meta/trash", "internal/base/fair", "internal/base/jsonfield",
 }
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the

@@ -104,6 +104,7 @@ func TestASessionWaitsForATopicInTheTrashAndNotForOneThatIsGoneForGood(t *testin
 			t.Errorf("got %v, want %v", kerr.ErrorForCode(got), want)
 		}
 	}
-	expectIn(newBroker(t, deletion).controller.image.Load(), kerr.UnknownTopicOrPartition)
+	trashed, _ := b.controller.Image().Apply(42, 1, []*record.Record{deletion})
+	expectIn(trashed, kerr.UnknownTopicOrPartition)
 	expectIn(image.Empty(), kerr.UnknownTopicID)
 }
