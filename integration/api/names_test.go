@@ -12,18 +12,19 @@ import (
 )
 
 // The references are generated from the code, and other tests fail while they are stale. Each release has
-// passed this test, so the newest one stands for all.
+// passed this test, so the newest one stands for all. A name may go only with an upgrade step in the changelog.
 func TestReleasedCommandsFlagsMetricsAndSettingsRemain(t *testing.T) {
 	release := releases[len(releases)-1]
 	source := checkout(t, release)
+	removed := removedNames(t)
 	for _, page := range []string{"cli.md", "metrics.md", "configuration.md"} {
 		before, after := namesIn(t, source, "docs/reference/"+page), namesIn(t, root, "docs/reference/"+page)
 		if len(before) < 100 {
 			t.Errorf("found only %d names in %s of %s", len(before), page, release)
 		}
 		for _, name := range before {
-			if !slices.Contains(after, name) {
-				t.Errorf("%s of %s has %q, which is gone", page, release, name)
+			if !slices.Contains(after, name) && !slices.Contains(removed, name) {
+				t.Errorf("%s of %s has %q, which is gone without a step in the changelog", page, release, name)
 			}
 		}
 	}
@@ -53,6 +54,24 @@ func namesIn(t *testing.T, dir, page string) (names []string) {
 			for _, flag := range flagName.FindAllStringSubmatch(m[1], -1) {
 				names = append(names, command+" "+flag[1])
 			}
+		}
+	}
+	return names
+}
+
+// removedNames lists the names that begin the rows of the table "Removed" in the changelog's first section.
+func removedNames(t *testing.T) (names []string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, "CHANGELOG.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	newest := strings.Split(string(text), "\n## ")[1]
+	_, table, _ := strings.Cut(newest, "\n### Removed\n")
+	table, _, _ = strings.Cut(table, "\n### ")
+	for line := range strings.SplitSeq(table, "\n") {
+		if m := firstCell.FindStringSubmatch(line); m != nil {
+			names = append(names, m[1])
 		}
 	}
 	return names
