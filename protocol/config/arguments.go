@@ -11,8 +11,8 @@ var (
 	urlSecret = regexp.MustCompile(`(?i)://([^/?#]*[^/?#":]"*@|[^?]*\?(.*&)?` +
 		`[\w.-]*(password|secret|token|key|sig|signature|code)=[^&"])`)
 	// optionSecret finds a password among the options of a login module or of a SCRAM user.
-	optionSecret = regexp.MustCompile(`(?i)(password|secret|\buser_[^\s=]*|ssl\.keystore\.key)` +
-		`["']?\s*=\s*["']?[^"'\s;,\]]`)
+	optionSecret = regexp.MustCompile(`(?i)(password|secret|token|\buser_[^\s=]*|ssl\.keystore\.key)` +
+		`["']?\s*=\s*("[^"]|'[^"']|[^"'\s;,\]])`)
 	// secretName is the name of a secret that the tables lack, such as a plugin's.
 	secretName = regexp.MustCompile(`(?i)(password|passphrase|secret|token|credentials?|\.key)$`)
 )

@@ -14,8 +14,11 @@ func TestWhichArgumentsHoldASecret(t *testing.T) {
 			jaas + `username="a" password="s";`, jaas + `password="${env:A}" user_b="s";`, jaas + "clientSecret=s;",
 			"ottla.scram.initial.users=SCRAM-SHA-512=[name=a,password=s]", "ottla.push.url=https://a:s@a.invalid/",
 			"=https://s@a.invalid", "=https://a.invalid/?v=1&access_token=s", "=http://a.invalid,http://a:s@b.invalid",
+			jaas + `password=",s";`, jaas + `password=" s";`, jaas + `user_a="]s";`, jaas + `password=';s';`,
+			jaas + `password="'s";`, jaas + `token="s";`, `ottla.scram.initial.users=SCRAM-SHA-512=[password=",s"]`,
 		},
 		false: {
+			jaas + `password="" username="a";`, jaas + `password='${env:A}' tokenauth=true;`,
 			"ssl.key.password=", "ssl.key.password=${env:A}", "ottla.cluster.secret=${file:/a:b}",
 			"ssl.keystore.location=a.pem", "ssl.truststore.certificates=PEM", "ottla.storage.credentials=instance",
 			"ottla.storage.kms.key=alias/a", "ottla.cluster.secret.optional=true", "ottla.share.order=key",
