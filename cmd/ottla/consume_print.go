@@ -76,7 +76,7 @@ func (f *consumeFlags) write(w *bufio.Writer, r *kgo.Record, key, value recordPa
 		j.Key, j.KeySchema = key.json()
 		j.Value, j.ValueSchema = value.json()
 		for _, h := range r.Headers {
-			j.Headers = append(j.Headers, jsonHeader{h.Key, h.Value})
+			j.Headers = append(j.Headers, jsonHeader{jsonBytes(h.Key), h.Value})
 		}
 		return json.NewEncoder(w).Encode(j)
 	}

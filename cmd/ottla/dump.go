@@ -255,7 +255,7 @@ func (d *dumper) readRecords(b []byte, l *batchLine) {
 			Key: slices.Clone(rec.Key), Value: slices.Clone(withoutSecrets(rec.Key, rec.Value)),
 		}
 		for k, v := range rec.Headers.All() {
-			line.Headers = append(line.Headers, jsonHeader{string(k), slices.Clone(v)})
+			line.Headers = append(line.Headers, jsonHeader{append(jsonBytes{}, k...), slices.Clone(v)})
 		}
 		l.Records = append(l.Records, line)
 	}

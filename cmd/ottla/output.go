@@ -121,6 +121,6 @@ func (b jsonBytes) MarshalJSON() ([]byte, error) {
 
 // jsonHeader is a record's header; a key may come more than once.
 type jsonHeader struct {
-	Key   string    `json:"key"`
+	Key   jsonBytes `json:"key"`
 	Value jsonBytes `json:"value"`
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // hostileText has a character of each kind that a terminal obeys.
@@ -83,5 +85,18 @@ func TestNoCommandWritesPastTheEscapingStreams(t *testing.T) {
 		if !strings.HasSuffix(name, "_test.go") && len(direct.FindAll(source, -1)) > allowed[name] {
 			t.Errorf("%s writes to a standard stream directly; use the command's streams, or stdout and stderr", name)
 		}
+	}
+}
+
+func TestJSONKeepsTheBytesOfAHeadersName(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.says(t, "", "topic create t")
+	b.produceRecord(t, &kgo.Record{Topic: "t", Headers: []kgo.RecordHeader{{Key: "a\xff"}, {Key: ""}, {Key: "b"}}})
+	const want = `[{"key":{"base64":"Yf8="},"value":null},{"key":"","value":null},{"key":"b","value":null}]`
+	b.says(t, "", "consume t --count 1 -o json", want)
+	out, err := run(t.Context(), nil, "dump", "--records", "-o", "json", filepath.Join(b.data, "t-0"))
+	if err != nil || !strings.Contains(out, want) {
+		t.Errorf("dumped %s: %v", out, err)
 	}
 }
