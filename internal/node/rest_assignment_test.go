@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -89,5 +90,15 @@ func TestRESTSeeksToAnotherTimeInEachPartition(t *testing.T) {
 		in.polls(2)
 		a.post("t", 1, "4")
 		in.polls(4)
+	})
+}
+
+func TestRESTRefusesStringsThatNoKafkaRequestHolds(t *testing.T) {
+	withREST(t, func(a, _ restClient) {
+		a.post("t", 0, "1")
+		in, long := a.instance("g", "i", `"format":"json"`), strings.Repeat("a", 1<<15)
+		in.expect("POST /subscription", `{"topics":["`+long+`"]}`, restError(422, "*too long"))
+		in.expect("POST /offsets", `{"offsets":[{"topic":"t","partition":0,"offset":0,"metadata":"`+long+`"}]}`,
+			restError(422, "*metadata"))
 	})
 }

@@ -115,6 +115,7 @@ func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
 			{`"SqsManagedSseEnabled":"true"`, "disk encryption"}, {`"KmsMasterKeyId":"k"`, "disk encryption"},
 			{`"Policy":"{'Statement':[{'Effect':'Allow'},{'Effect':'Deny'}]}"`, "ACLs"},
 			{`"Policy":"{'Statement':{'Effect':'Allow'}}"`, "ok "}, {`"MessageRetentionPeriod":"60"`, "ok "},
+			{`"Policy":"{'Id':'` + strings.Repeat("a", 1<<15) + `'}"`, "InvalidAttributeValue"},
 			{redriveTo("none"), "does not exist"}, {`"RedrivePolicy":"{}"`, "mandatory attribute"},
 		} {
 			d.set("q", c[0], c[1])

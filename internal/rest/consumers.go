@@ -78,6 +78,9 @@ func subscribe(r *request, in *instance) error {
 		return errorf(unprocessable, "A topic_pattern has at most %d bytes.", maxPatternBytes)
 	}
 	for _, name := range body.Topics {
+		if len(name) > math.MaxInt16 { // no heartbeat can hold it
+			return errorf(unprocessable, "The name of topic %.100s... is too long.", name)
+		}
 		if err := r.require(protocol.OpRead, protocol.ResourceTopic, name); err != nil {
 			return err
 		}

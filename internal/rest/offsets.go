@@ -48,6 +48,9 @@ func commit(r *request, in *instance) error {
 		if err != nil {
 			return err
 		}
+		if len(given.Metadata) > math.MaxInt16 { // no request to the coordinator can hold it
+			return errorf(unprocessable, "The metadata of an offset has at most %d bytes.", math.MaxInt16)
+		}
 		offsets[p] = kafka.Committed{Offset: int64(*given.Offset) + 1, Metadata: given.Metadata}
 	}
 	if body.Offsets == nil {

@@ -167,7 +167,7 @@ func (c *privateCall) write(answer any, err error) kmsg.Response {
 	if err != nil {
 		c.resp.ErrorCode, c.resp.ErrorMessage = c.code(err), protocol.ErrorMessage(err)
 		if c.handler.tellsCause {
-			c.resp.ErrorMessage = new(err.Error())
+			c.resp.ErrorMessage = protocol.ErrorMessage(protocol.Errorf(kerr.UnknownServerError, "%v", err))
 		}
 		return c.resp
 	}

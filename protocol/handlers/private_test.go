@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/tagged"
+	mirror "ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/private"
 	"ottla/protocol"
 	"ottla/protocol/audit"
@@ -131,4 +132,23 @@ func TestBlockedInquiriesAreBoundedAndHoldUpNoOtherKind(t *testing.T) {
 		synctest.Wait()
 		expect(private.FindingsTag, 0)
 	})
+}
+
+// failingMirrors fails with the mirror's name as the cause.
+type failingMirrors struct{}
+
+func (failingMirrors) Ask(req mirror.Request, done func(mirror.Response, error)) {
+	done(mirror.Response{}, errors.New(req.Mirror))
+}
+
+func TestTheCauseOfAPrivateRequestsFailureIsCutToFitTheResponse(t *testing.T) {
+	b := newBroker(t)
+	o := b.Options
+	o.Mirrors = failingMirrors{}
+	b.Handlers = New(o)
+	req := privateRequest(protocol.MirrorCommandTag, `{"mirror":"`+strings.Repeat("a", 1<<15)+`"}`)
+	resp := ask[*kmsg.DescribeClusterResponse](b.dial(t), 2, req)
+	if resp.ErrorMessage == nil || !strings.HasSuffix(*resp.ErrorMessage, "a...") {
+		t.Errorf("got error %d without the start of its cause", resp.ErrorCode)
+	}
 }

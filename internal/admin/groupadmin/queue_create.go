@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -332,6 +333,9 @@ func AlterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceT
 		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config, Value: configs[config]}
 		if change.Value == nil {
 			change.Op = kmsg.IncrementalAlterConfigOpDelete
+		} else if len(*change.Value) > math.MaxInt16 { // no request can hold it, so no broker can refuse it
+			return admin.ConfigError(kerr.InvalidConfig.Code,
+				new(fmt.Sprintf("The value of %s has more than %d bytes", config, math.MaxInt16)))
 		}
 		resource.Configs = append(resource.Configs, change)
 	}
