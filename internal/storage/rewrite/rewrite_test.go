@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -137,6 +138,25 @@ func TestScratchOfADeadProcessIsRemoved(t *testing.T) {
 	must(t, RemoveScratch(fs, scratchDir))
 	if _, err := fs.Stat(s.dir); err == nil {
 		t.Fatal("the directory is still there")
+	}
+}
+
+func TestOnlyScratchFilesAreRemoved(t *testing.T) {
+	fs := newFixture(t).options.FS
+	isOwn := map[string]bool{
+		"7/00000000000000000000.log": true, "7/00000000000000000000.log.cleaned": true, "spool/12": true,
+		"notes.txt": false, "2026": false, "7/notes.txt": false, "spool/12.bak": false,
+		"orders-0/00000000000000000000.log": false,
+	}
+	for name := range isOwn {
+		must(t, fs.MkdirAll(path.Dir(path.Join(scratchDir, name))))
+		must(t, vfs.WriteFile(fs, path.Join(scratchDir, name), nil))
+	}
+	must(t, RemoveScratch(fs, scratchDir))
+	for name, own := range isOwn {
+		if _, err := fs.Stat(path.Join(scratchDir, name)); (err != nil) != own {
+			t.Errorf("%s: the node's own: %t, but Stat returns %v", name, own, err)
+		}
 	}
 }
 

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"ottla/log/batch"
@@ -17,14 +19,29 @@ import (
 	"ottla/protocol"
 )
 
-// RemoveScratch removes what jobs have left in Options.ScratchDir when their process died. No job may be
-// running.
+// RemoveScratch removes what jobs and the spool have written in Options.ScratchDir, or in a directory below it.
+// Nothing may be using dir. Any other file stays, with the directories above it.
 func RemoveScratch(fs vfs.FS, dir string) error {
-	if err := fs.RemoveAll(dir); err != nil {
-		return fmt.Errorf("remove the scratch files: %w", err)
+	entries, err := fs.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
 	}
-	return nil
+	for _, e := range entries {
+		name := path.Join(dir, e.Name())
+		isNumber := strings.Trim(e.Name(), "0123456789") == ""
+		switch {
+		case e.IsDir() && (isNumber || e.Name() == SpoolDir):
+			err = errors.Join(err, RemoveScratch(fs, name))
+		case e.Type().IsRegular() && (segment.IsFile(e.Name()) || (isNumber && path.Base(dir) == SpoolDir)):
+			err = errors.Join(err, fs.Remove(name))
+		}
+	}
+	_ = fs.Remove(dir + "/") // it fails unless dir is empty, and the slash keeps it from taking a symbolic link
+	return err
 }
+
+// SpoolDir is the spool's directory in Options.ScratchDir.
+const SpoolDir = "spool"
 
 // jobs numbers the scratch directories. The jobs of two leaderships of one partition may overlap.
 var jobs atomic.Int64
@@ -69,7 +86,7 @@ func newScratch(fs vfs.FS, parent string) (*scratch, error) {
 	return s, fs.MkdirAll(s.dir)
 }
 
-func (s *scratch) remove() error { return s.fs.RemoveAll(s.dir) }
+func (s *scratch) remove() error { return RemoveScratch(s.fs, s.dir) }
 
 // visitor works on a segment whose last batch ends at offset end.
 type visitor func(s *segment.Segment, end protocol.Offset) (more bool, err error)

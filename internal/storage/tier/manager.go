@@ -69,7 +69,7 @@ func New(o Options) *Manager {
 		outages:  map[Wait]*outage{WaitStore: {}, WaitCatalog: {}},
 	}
 	m.spool = spool.New(spool.Options{
-		Bucket: o.Bucket, Cached: o.Shared, FS: o.FS, Dir: path.Join(o.ScratchDir, "spool"), Logger: o.Logger,
+		Bucket: o.Bucket, Cached: o.Shared, FS: o.FS, Dir: path.Join(o.ScratchDir, rewrite.SpoolDir), Logger: o.Logger,
 	})
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.RegisterMetrics(nil)
