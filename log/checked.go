@@ -188,6 +188,14 @@ func (b *Batches) Start(r *ReadResult) {
 	b.cursor.Start(r.start.segment, found.Source, r.start.at, end, r.start.limits)
 }
 
+// ArrivedMs returns a Unix time before which the current batch had not arrived, or 0 if it comes from tiered storage.
+func (b *Batches) ArrivedMs() int64 {
+	if b.start.log == nil {
+		return 0
+	}
+	return b.start.log.Arrival(b.Header.BaseOffset, b.Header.NextOffset()).FirstMs
+}
+
 // Next moves to the following batch, and returns false after the last one.
 //
 // Errors: KAFKA_STORAGE_ERROR. If it wraps ErrDamaged, the repair of the replica has been started.

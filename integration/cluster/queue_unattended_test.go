@@ -62,6 +62,33 @@ func TestAQueueResumesAfterARestartWithoutAClient(t *testing.T) {
 	})
 }
 
+func TestTheDefaultTTLOfABacklogCountsFromItsArrival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		n := startBubbleNode(t, disk, smallShareTopics)
+		n.createQueue(t, groupadmin.QueueSpec{Name: "g", Topic: "t"}, "ottla.share.ttl.ms=60000")
+		produceOld := func() {
+			cl := n.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			defer cl.Close()
+			old := &kgo.Record{Topic: "t", Timestamp: time.Now().AddDate(0, 0, -5)}
+			if err := cl.ProduceSync(t.Context(), old).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		produceOld()
+		time.Sleep(40 * time.Second)
+		produceOld()
+		closeNode(t, n.Node)
+		n = startBubbleNode(t, disk, smallShareTopics) // one scan now reads both batches
+		time.Sleep(10 * time.Second)
+		n.expectEndOffset(t, "dlq.g", 0)
+		time.Sleep(30 * time.Second)
+		n.expectEndOffset(t, "dlq.g", 1)
+		time.Sleep(40 * time.Second)
+		n.expectEndOffset(t, "dlq.g", 2)
+	})
+}
+
 func TestRecordsExpireInAQueueThatWasNeverAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)

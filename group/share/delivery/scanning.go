@@ -152,7 +152,11 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 	for next < to {
 		more, err := r.next()
 		if err == nil && more && !r.aborted && !r.Header.Attributes.Control() {
+			first, arrivedMs := len(b.entries), r.ArrivedMs()
 			err = b.decodeBatch(&r, scanner, from, to)
+			for i := range b.entries[first:] {
+				b.entries[first+i].ArrivedMs = arrivedMs
+			}
 		}
 		switch {
 		case err != nil && next == from:

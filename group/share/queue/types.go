@@ -50,6 +50,7 @@ type Entry struct {
 	Offset      protocol.Offset
 	Key         uint64 // hash of the key; equal keys must hash alike while the Machine lives
 	TimestampMs int64
+	ArrivedMs   int64 // when the record arrived, or earlier
 	DeliverAtMs int64 // ottla.deliver.at, or else the timestamp plus ottla.delay.ms
 	TTLMs       int64 // ottla.ttl.ms, which counts from the timestamp
 	Size        int32 // about how many bytes the record adds to a response
