@@ -80,7 +80,7 @@ func (p *Partition) unlessRestoring() (*Partition, error) {
 	return p, nil
 }
 
-// undo is what an append must know of restores. It is nil unless a topic was restored, or may give way to one.
+// undo is what an append must know of restores. It is nil unless another topic may have had the name.
 type undo struct {
 	// heldUntilMs is until when the topic refuses records, so that the earlier ones can be acknowledged before a
 	// restored topic takes its name.
@@ -93,8 +93,7 @@ type undo struct {
 
 func undoOf(img *image.Image, t *image.Topic) *undo {
 	epochs, heldUntilMs := img.Return(t.ID).Epochs, img.HeldUntilMs(t)
-	isNamesake := img.AutoCreated(t.ID) && img.FirstLeaderEpoch(t.Name) > 0
-	if epochs == nil && heldUntilMs == 0 && !isNamesake && img.RestoreOrigin(t.ID) == nil {
+	if epochs == nil && heldUntilMs == 0 && img.FirstLeaderEpoch(t.Name) == 0 && img.RestoreOrigin(t.ID) == nil {
 		return nil
 	}
 	return &undo{heldUntilMs, epochs, make([]atomic.Int64, len(epochs))}

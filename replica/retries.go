@@ -152,14 +152,12 @@ func (p *Partition) appendRestored(
 		return p.appendIn(epoch, records, acks, o, info)
 	}
 	below := u.restoredEnd(p)
-	_, latest, err := p.latestBatches(h.ProducerID, below)
+	producerEpoch, latest, err := p.latestBatches(h.ProducerID, below)
 	if err != nil {
 		return err
 	}
-	// The producer's previous batch may have gone to another topic of the name, and still be unanswered. Its retry
-	// would be out of order after this one. A producer repeats its batches from the oldest on, so one refusal tells.
-	if len(latest) == 0 && h.BaseSequence > 0 && p.log.PostponeFirst(&h) {
-		return protocol.Errorf(kerr.NotLeaderForPartition, "%s is a new topic; send the oldest batch again", p.name)
+	if producerEpoch == protocol.NoProducerEpoch && p.mayOvertake(&h) {
+		return errMayOvertake
 	}
 	if len(latest) == 0 || !batch.CheckCRC(whole) {
 		return p.appendIn(epoch, records, acks, o, info)
@@ -183,11 +181,25 @@ func (p *Partition) appendRestored(
 	if looksStored || (last.BaseOffset < below && (isAhead || h.BaseSequence == 0)) {
 		o.RestartsAt = last.NextOffset()
 	}
+	takesAnySequence := o.RestartsAt > 0 || last.ProducerID&RestoredProducerBit != 0
+	isNext := h.ProducerEpoch == last.ProducerEpoch && h.BaseSequence == last.LastSequence()+1
+	if takesAnySequence && !isNext && p.mayOvertake(&h) {
+		return errMayOvertake
+	}
 	err = p.appendIn(epoch, records, acks, o, info)
 	if err == nil && mayRepeat && !info.Duplicate {
 		p.reportPossibleDouble(h.ProducerID, info.BaseOffset)
 	}
 	return err
+}
+
+var errMayOvertake = protocol.Errorf(kerr.NotLeaderForPartition, "the topic has changed; send the oldest batch again")
+
+// mayOvertake takes a batch whose predecessor the partition lacks. That may have gone to another topic of the name, or
+// to none, and still be unanswered. Its retry would then be out of order. So the batch is refused until its producer
+// repeats one, which it does from the oldest on.
+func (p *Partition) mayOvertake(h *batch.Header) bool {
+	return h.BaseSequence > 0 && p.log.PostponeFirst(h)
 }
 
 // IsRetry reports whether a batch of another topic repeats one of this partition. If not, the caller must append it at

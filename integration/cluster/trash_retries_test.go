@@ -475,3 +475,40 @@ func TestABatchDoesNotOvertakeOneThatHasGoneToAReplacedTopic(t *testing.T) {
 		r.expectCommittedValues("t", "a", "b")
 	})
 }
+
+func TestNoBatchOvertakesAnUnansweredOneHoweverLateItComes(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(sourcesRig)
+		want   string
+	}{
+		"restored":                 {sourcesRig.deleteAndRestore, "a b c d"},
+		"created again":            {sourcesRig.recreate, "b c d"},
+		"purged and created again": {func(r sourcesRig) { r.purge(); r.createOn(0, "t", 1) }, "b c d"},
+		"restored from the backup": {func(r sourcesRig) {
+			at := r.moment()
+			r.purge()
+			r.check(r.await(r.begin("t", "t", at)))
+		}, "a b c d"},
+		"merged": {func(r sourcesRig) {
+			id := r.history().Live.ID
+			r.recreate()
+			r.beginMerge(id)
+			r.expectMerged(id, "a")
+		}, "a end b c d"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSources(t, 1, func(r sourcesRig) {
+				start, batches := time.Now(), []sentBatch{{0, 0, 0, "a"}, {0, 1, 1, "b"}, {0, 2, 2, "c"}, {0, 3, 3, "d"}}
+				r.sendAll(start, batches[:1])
+				c.change(r) // b is refused meanwhile, and that response and the next two are lost
+				for _, b := range batches[2:] {
+					time.Sleep(5 * time.Second)
+					r.nodes[0].expectProduce(r.t, kerr.NotLeaderForPartition, batchAt(b.sequence), []byte(b.values))
+				}
+				r.sendAll(start, batches[1:])
+				r.expectCommittedValues("t", strings.Fields(c.want)...)
+				r.expectPossibleDouble(false)
+			})
+		})
+	}
+}

@@ -21,19 +21,22 @@ func (s *State) Postpone(h *batch.Header) {
 	if s.producers[h.ProducerID] != nil || s.postponed[h.ProducerID].epoch > h.ProducerEpoch {
 		return
 	}
+	s.postpone(h)
+}
+
+func (s *State) postpone(h *batch.Header) {
 	if s.postponed == nil || len(s.postponed) >= maxProducers {
 		s.postponed = map[protocol.ProducerID]postponed{}
 	}
 	s.postponed[h.ProducerID] = postponed{h.ProducerEpoch, h.BaseSequence}
 }
 
-// PostponeFirst is Postpone for the first batch that is seen of a producer's epoch. It reports whether h is that.
+// PostponeFirst notes h, and reports whether it may be sent for the first time. Otherwise its producer has gone back
+// to its oldest unanswered batch.
 func (s *State) PostponeFirst(h *batch.Header) bool {
-	if first, seen := s.postponed[h.ProducerID]; s.Knows(h.ProducerID) || (seen && first.epoch >= h.ProducerEpoch) {
-		return false
-	}
-	s.Postpone(h)
-	return true
+	previous, seen := s.postponed[h.ProducerID]
+	s.postpone(h)
+	return !seen || previous.epoch != h.ProducerEpoch || previous.sequence < h.BaseSequence
 }
 
 // Resume undoes Postpone, when a batch that has passed Check is appended or refused for good.
