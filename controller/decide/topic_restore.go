@@ -23,9 +23,9 @@ const (
 
 // TopicRestoreRequest returns the request that begins or advances the restore of a topic from the backup. A refusal is
 // the error of Submit. As with MirrorRequest, a client cannot make a broker pass one on.
-func TopicRestoreRequest(c topicrestore.Change) (kmsg.Request, error) {
-	data, err := json.Marshal(c)
-	return &kmsg.EnvelopeRequest{RequestPrincipal: []byte(topicRestorePrincipal), RequestData: data}, err
+func TopicRestoreRequest(c topicrestore.Change) kmsg.Request {
+	data, _ := json.Marshal(c) // the controller refuses an empty change
+	return &kmsg.EnvelopeRequest{RequestPrincipal: []byte(topicRestorePrincipal), RequestData: data}
 }
 
 func (d *decision) changeTopicRestore(req *kmsg.EnvelopeRequest) (Outcome, error) {

@@ -98,13 +98,9 @@ func (d *driver) report(ctx context.Context, failure error) {
 
 func (d *driver) step(ctx context.Context, step topicrestore.Step) error {
 	step.ID, step.Since = d.id.Topic, d.id.Since
-	req, err := decide.TopicRestoreRequest(topicrestore.Change{Step: &step})
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	return d.s.Decide(ctx, req)
+	return d.s.Decide(ctx, decide.TopicRestoreRequest(topicrestore.Change{Step: &step}))
 }
 
 // callTargets sends a request to the leaders of the restored topic.

@@ -66,15 +66,9 @@ func Warnings(listed trash.Answer, err error) (warnings []string) {
 
 // OutlookOf says in a clause whether a topic that is deleted now can be restored. It takes the results of Foresee.
 func OutlookOf(name string, listed trash.Answer, err error) string {
-	if reason := listed.Risks[name]; reason != "" {
-		return "only a backup can bring it back: " + reason
-	}
-	return Outlook(listed, err)
-}
-
-// Outlook is OutlookOf for a topic without a risk.
-func Outlook(listed trash.Answer, err error) string {
 	switch {
+	case listed.Risks[name] != "":
+		return "only a backup can bring it back: " + listed.Risks[name]
 	case errors.Is(err, ErrNoTrash):
 		return "the broker has no trash, so this cannot be undone"
 	case err != nil:

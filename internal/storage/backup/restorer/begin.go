@@ -126,10 +126,7 @@ func (s *service) create(ctx context.Context, by topicrestore.Caller, req topicr
 		return err
 	}
 	plan.Displacement, plan.MayDisplace = req.Displacement, by.MayDisplace
-	change, err := decide.TopicRestoreRequest(topicrestore.Change{Begin: plan})
-	if err != nil {
-		return err
-	}
+	change := decide.TopicRestoreRequest(topicrestore.Change{Begin: plan})
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	err = async.AwaitError(ctx, func(done func(error)) {

@@ -121,13 +121,9 @@ func (j *job) attempt(ctx context.Context, img *image.Image) error {
 }
 
 func (j *job) report(ctx context.Context, complete topicrestore.Complete) error {
-	req, err := decide.TopicRestoreRequest(topicrestore.Change{Complete: &complete})
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	if err := j.s.Decide(ctx, req); err != nil {
+	if err := j.s.Decide(ctx, decide.TopicRestoreRequest(topicrestore.Change{Complete: &complete})); err != nil {
 		return fmt.Errorf("cannot tell the active controller about the progress: %w", err)
 	}
 	return nil
