@@ -92,7 +92,7 @@ func (d *decision) target(t *image.Topic, n int32, wanted []int32, fixed bool) (
 			"The replication factor must be 1 until every node is upgraded to a version that supports replication.")
 	}
 	if factor != len(wanted) {
-		d.setReplicationChosen(t, len(wanted) < factor && d.isAllThatRemain(len(wanted)))
+		d.noteFactor(t, factor, len(wanted))
 	}
 	reassign(next, brokerIDs(wanted), false)
 	return next, nil
@@ -107,17 +107,35 @@ func (d *decision) isAllThatRemain(factor int) bool {
 			remaining++
 		}
 	}
-	return factor == remaining && factor < standardFactor && remaining < len(d.view.Brokers())
+	return factor == remaining && remaining < len(d.view.Brokers())
 }
 
-// setReplicationChosen says whether the cluster raises a topic's replication factor when it has more brokers.
-func (d *decision) setReplicationChosen(t *image.Topic, chosen bool) {
-	if chosen != t.ReplicationChosen && !d.taken[t.ID] {
-		if d.taken == nil {
-			d.taken = map[protocol.TopicID]bool{}
-		}
-		d.taken[t.ID] = true
+// noteFactor decides whether the cluster may raise a replication factor that a client changes.
+func (d *decision) noteFactor(t *image.Topic, before, after int) {
+	if d.taken[t.ID] {
+		return
+	}
+	if d.taken == nil {
+		d.taken = map[protocol.TopicID]bool{}
+	}
+	d.taken[t.ID] = true
+	isLowered := after < min(before, standardFactor)
+	chosen := isLowered && d.isAllThatRemain(after)
+	if chosen != t.ReplicationChosen {
 		d.records = append(d.records, record.Of(&record.TopicChange{TopicId: t.ID[:], ReplicationChosen: chosen}))
+	}
+	d.records = append(d.records, d.view.LoweredRecords(t.ID, isLowered && !chosen)...)
+}
+
+// releaseLoweredFactors follows a broker's unregistration. A factor that was lowered to the number of brokers that
+// remain has turned out to be a step in shrinking the cluster, although no broker was drained at the time.
+func (d *decision) releaseLoweredFactors() {
+	remaining := len(d.view.Brokers()) - 1
+	for t := range d.view.Topics() {
+		if d.view.WasLowered(t.ID) && t.Partitions[0].TargetFactor() >= remaining {
+			d.records = append(d.records, record.Of(&record.TopicChange{TopicId: t.ID[:], ReplicationChosen: true}))
+			d.records = append(d.records, d.view.LoweredRecords(t.ID, false)...)
+		}
 	}
 }
 

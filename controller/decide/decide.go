@@ -138,7 +138,7 @@ type decision struct {
 
 	standard map[int][]kmsg.CreateTopicsResponseTopicConfig // the configs of a topic that sets none, by its factor
 	drain    *drains                                        // nil until wanted
-	taken    map[protocol.TopicID]bool                      // topics whose ReplicationChosen this decision changes
+	taken    map[protocol.TopicID]bool                      // topics whose replication factor this decision changes
 
 	newPartitions int  // that the records create
 	tables        *int // see tableCount; nil until wanted

@@ -183,6 +183,30 @@ func TestOnlyAFactorThatShrinkingForcesIsLeftToTheCluster(t *testing.T) {
 	}
 }
 
+func TestAFactorThatWasLoweredWithoutADrainIsLeftToTheClusterOnceItHasShrunk(t *testing.T) {
+	c := threeReplicas(t, record.LevelOfSafeDefaults)
+	c.run("create-topics\n  asked assign=0:1,2\n  one assign=0:1,2,3\n  raised assign=0:1,2\n  gone assign=0:1,2,3")
+	c.run("reassign\n  t to=1,2\n  one to=1\n  raised to=1\n  gone to=1")
+	c.run("reassign\n  raised to=1,2")
+	gone := c.live.Topic("gone")
+	c.write(c.live.DeletionRecords(gone))
+	if c.live.WasLowered(gone.ID) {
+		t.Error("the mark outlasts its topic")
+	}
+	for n, want := range []string{"t", "t one"} {
+		c.run(fmt.Sprintf("unregister %d", 3-n))
+		var growing []string
+		for _, name := range []string{"t", "one", "asked", "raised"} {
+			if c.live.Topic(name).ReplicationChosen {
+				growing = append(growing, name)
+			}
+		}
+		if got := strings.Join(growing, " "); got != want {
+			t.Errorf("with %d brokers these topics grow again: %q, want %q", 2-n, got, want)
+		}
+	}
+}
+
 func TestASingleVoterIsUnsetOnceItMakesNoDifference(t *testing.T) {
 	c := threeReplicas(t, record.LevelOfSafeDefaults)
 	for id := 1; id <= 4; id++ {

@@ -23,6 +23,7 @@ func (d *decision) unregisterBroker(req *kmsg.UnregisterBrokerRequest) (Outcome,
 	if len(b.Dirs) > 0 {
 		d.retire(b.ID, b.Dirs[0])
 	}
+	d.releaseLoweredFactors()
 	d.records = append(d.records, record.Of(&record.BrokerUnregistration{Id: req.BrokerID, Epoch: int64(b.Epoch)}))
 	return d.divisible(resp)
 }
