@@ -55,7 +55,7 @@ func TestThreeReplicasNeedTwoInSyncAndHealthNamesASingleCopy(t *testing.T) {
 		c.nodes[0].setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "lax", "min.insync.replicas", "1")
 
 		c.stopAll(2)
-		if said := c.health(0); !c.takesWrites(0, "grown") || strings.Contains(said, "one copy") {
+		if said := c.health(0); !c.takesWrites(0, "grown") || strings.Contains(said, "acks=all") {
 			t.Fatalf("with two nodes a write fails, or health says: %s", said)
 		}
 		c.stopAll(1)
@@ -65,6 +65,7 @@ func TestThreeReplicasNeedTwoInSyncAndHealthNamesASingleCopy(t *testing.T) {
 			}
 		}
 		c.awaitHealth(0, "acknowledged with one copy in lax, pair.")
+		c.awaitHealth(0, "acks=all is refused in grown.")
 
 		c.createOn(0, "raised", 1)
 		var raise kadm.AlterPartitionAssignmentsReq

@@ -59,7 +59,7 @@ func (c *Cluster) Findings(now time.Time) []finding.Raised {
 		c.SilentVoters(), c.Quorum.findings(), c.outOfSyncReplicas(), c.drainedBrokers(), c.leftoverMarks(),
 		c.restoringTopics(), c.slowBrokers(), c.pendingUpgrade(),
 	)
-	return withPlannedWork(c.withOneCopy(c.Marks.WithoutSymptoms(found)), c.plannedWork())
+	return withPlannedWork(c.withShortISRs(c.Marks.WithoutSymptoms(found)), c.plannedWork())
 }
 
 // broker returns the registered broker with the given id, or nil.

@@ -165,7 +165,7 @@ func (r *reporter) describe(mayDescribe feature.DescribeCheck) (*report.Node, er
 		n.UnreadableSecrets = unreadable[:min(len(unreadable), report.MaxUnreadableSecrets)]
 		n.UnreadableSecretCount = len(unreadable)
 		n.Paused = r.pauses.find(r.host.Image())
-		n.OneCopy = topicsWithOneCopy(r.host.LiveImage(), r.host.ID, mayDescribe)
+		reportShortISRs(&n, r.host.LiveImage(), mayDescribe)
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {
 			return nil, err

@@ -18,7 +18,7 @@ import "time"
 // Version is the version that the nodes of this process report. The binary sets it before it starts one.
 var Version = "embedded"
 
-// MaxOneCopyTopics bounds Node.OneCopy.
+// MaxOneCopyTopics bounds Node.OneCopy and Node.BelowMinISR.
 const MaxOneCopyTopics = 100
 
 // MaxUnreadableSecrets bounds Node.UnreadableSecrets.
@@ -66,6 +66,8 @@ type Node struct {
 	// OneCopy names up to MaxOneCopyTopics topics in which this leader acknowledges acks=all by itself, although the
 	// partition has other replicas.
 	OneCopy []string `json:"one_copy,omitempty"`
+	// BelowMinISR likewise names topics in which this leader refuses acks=all, because too few replicas are in sync.
+	BelowMinISR []string `json:"below_min_isr,omitempty"`
 	// RecoveryNotices say what recoveries have undone or could not check, until an operator dismisses them.
 	RecoveryNotices []RecoveryNotice `json:"recovery_notices,omitempty"`
 	// UnreadableSecrets names the first MaxUnreadableSecrets of the stored secrets that the broker cannot decrypt.
