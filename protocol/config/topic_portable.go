@@ -17,10 +17,10 @@ func (v Values) DescribedReadOnly(d *Definition) bool {
 		return true
 	}
 	value, _ := v.Value(d)
-	switch d.Name {
-	case "remote.storage.enable", // Kafka needs a plugin for it, and never tiers a compacted topic
-		"errors.deadletterqueue.group.enable": // queues set it unasked, and only the newest Kafka knows it
-		return strings.EqualFold(trim(value), "true")
+	// Kafka needs a plugin for tiering and never tiers a compacted topic, and older releases lack most of its configs.
+	// Queues set the other config unasked, and only the newest Kafka knows it.
+	if strings.HasPrefix(d.Name, "remote.") || d.Name == "errors.deadletterqueue.group.enable" {
+		return !strings.EqualFold(trim(value), d.Default)
 	}
 	return OnlyInKafka3(d.Name, value)
 }

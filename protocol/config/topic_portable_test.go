@@ -23,3 +23,15 @@ func TestTheConfigsThatOttlaSwitchesOnItselfAreReadOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestTheOtherConfigsOfTieringStayBehindWithIt(t *testing.T) {
+	v := Values{
+		Override:       map[string]string{"remote.log.copy.disable": "true", "remote.log.delete.on.disable": "true"},
+		DynamicDefault: map[string]string{"log.remote.copy.lag.ms": "60000"},
+	}
+	for _, name := range []string{"remote.log.copy.disable", "remote.log.delete.on.disable", "remote.copy.lag.ms"} {
+		if !v.DescribedReadOnly(Lookup(Topic, name)) {
+			t.Errorf("MirrorMaker would copy %s", name)
+		}
+	}
+}
