@@ -1,7 +1,7 @@
 package log
 
 // This file is the read path of everything in the broker that acts on records: queues, coordinators,
-// dead letters and lag. A consumer's fetch sends batches unchecked, and does not come here.
+// dead letters and lag. fetch_check.go uses it for consumers.
 
 import (
 	"errors"
@@ -22,6 +22,8 @@ type checkedStart struct {
 	segment *segment.Segment
 	at      segment.Boundary
 	limits  segment.Limits
+	// trustsEpochs spares a consumer's read the comparison with the epoch history, which needs Log.mu.
+	trustsEpochs bool
 }
 
 // segmentView is a log's segments, and an end offset that they have reached.
@@ -245,7 +247,8 @@ func (b *Batches) nextInMemory() (bool, error) {
 // history. Dead letters and redrive identify a record by it. In a compacted log the history is not exact.
 func (b *Batches) checkEpoch() error {
 	l, h := b.start.log, &b.cursor.Header
-	if !b.start.limits.Contiguous || h.LeaderEpoch == b.epoch && h.BaseOffset < b.epochEnd {
+	isKnown := h.LeaderEpoch == b.epoch && h.BaseOffset < b.epochEnd
+	if isKnown || b.start.trustsEpochs || !b.start.limits.Contiguous {
 		return nil
 	}
 	l.mu.Lock()

@@ -145,7 +145,41 @@ func flipLayouts(t *testing.T) map[string]*flipLog {
 	}
 }
 
-func TestCheckedReadNeverPassesOverACorruptBatch(t *testing.T) {
+// readAsConsumer lists the batches that a consumer is sent from an offset on. It checks their CRCs, as librdkafka does not.
+func readAsConsumer(l *Log, from, end protocol.Offset, maxBytes int) (got []batch.Header, err error) {
+	for from < end {
+		var found ReadResult
+		o := ReadOptions{From: from, MaxBytes: maxBytes, AtLeastOne: true, OmitEmpty: true}
+		if err := l.Fetch(o, end, &found); err != nil || found.Range.Source == nil {
+			return got, err
+		}
+		b := make([]byte, found.Range.Size)
+		_, err := found.Range.Source.ReadAt(b, found.Range.Position)
+		found.Range.Source.Release()
+		for at := found.Range.Position; err == nil && len(b) > 0; {
+			var h batch.Header
+			if batch.ParseHeader(b, &h) != nil || h.Size() > len(b) || !batch.CheckCRC(b[:h.Size()]) {
+				return got, errors.New("a corrupt batch was sent")
+			}
+			if !found.omits(at) {
+				got = append(got, h)
+			}
+			from, at, b = h.NextOffset(), at+int64(h.Size()), b[h.Size():]
+		}
+		if err != nil {
+			return got, err
+		}
+	}
+	return got, nil
+}
+
+func TestCheckedReadNeverPassesOverACorruptBatch(t *testing.T) { readFlippedLogs(t, readChecked) }
+
+func TestConsumerNeitherGetsNorPassesOverACorruptBatch(t *testing.T) {
+	readFlippedLogs(t, readAsConsumer)
+}
+
+func readFlippedLogs(t *testing.T, read func(l *Log, from, end protocol.Offset, maxBytes int) ([]batch.Header, error)) {
 	for layout, f := range flipLayouts(t) {
 		end := f.batches[len(f.batches)-1].header.NextOffset()
 		f.eachFlip(func(name string, bad placedBatch, l *Log) {
@@ -157,7 +191,7 @@ func TestCheckedReadNeverPassesOverACorruptBatch(t *testing.T) {
 						want = append(want, b.header)
 					}
 				}
-				got, err := readChecked(l, from, end, []int{1, 200, mib}[from%3])
+				got, err := read(l, from, end, []int{1, 200, mib}[from%3])
 				for i := range got {
 					got[i].LeaderEpoch = 0 // a compacted log cannot check it
 				}

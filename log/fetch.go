@@ -6,7 +6,8 @@ import (
 )
 
 // Fetch is Read for a consumer, whose limit is the high watermark or, with o.Isolation 1, the last
-// stable offset. It sets out.Range, Aborted, Omitted, Available and Partial. It checks no epoch.
+// stable offset. It sets out.Range, Aborted, Omitted, Available and Partial. It checks no epoch. The range
+// ends before a corrupt batch, and a read that begins at one fails with ErrDamaged.
 //
 // With o.OmitEmpty the consumer gets no batch without records, because several clients cannot get
 // past one: the range starts at the first batch that holds a record, in whichever segment, and
@@ -38,8 +39,11 @@ func (q *logReader) fetch(o *ReadOptions, out *ReadResult) (err error) {
 	out.Omitted, out.Available, out.Partial = q.omitted, q.available, q.partial
 	out.start, out.Prefetched = q.start, q.prefetched
 	file := out.Range.Source
-	if file == nil {
+	if err != nil {
 		return err
+	}
+	if file == nil {
+		return q.checkForConsumer(out)
 	}
 	if o.Checked {
 		out.Arrival = q.log.Arrival(o.From, out.Range.Next)
@@ -57,7 +61,10 @@ func (q *logReader) fetch(o *ReadOptions, out *ReadResult) (err error) {
 	if o.Prefetch && out.Prefetched == nil && out.Range.Source == file {
 		out.Prefetched = q.prefetch(&out.Range)
 	}
-	return nil
+	if out.Range.Source != file {
+		return nil // resolve has checked the pointers, and the Resolver their records
+	}
+	return q.checkForConsumer(out)
 }
 
 // maxOmitted bounds the spans omitted from one range. Each splits the response's sendfile in two.

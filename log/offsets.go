@@ -75,8 +75,8 @@ type ReadResult struct {
 	// Resolved says that Range comes from the Resolver.
 	Resolved bool
 	// Prefetched is nil unless ReadOptions.Prefetch is set and Range is being read from the disk. It is
-	// closed when that is over. Range can be sent before, but the sender would wait for the disk. Aborted has
-	// not been compared with the markers then: for that, read again without Prefetch.
+	// closed when that is over. Neither Range nor Aborted has been checked, so the caller reads again
+	// without Prefetch before it sends them.
 	Prefetched <-chan struct{}
 
 	start checkedStart // set by a read with ReadOptions.Checked

@@ -26,10 +26,7 @@ func (q *logReader) resolve(out *ReadResult) error {
 		return orStorageError(err)
 	}
 	if err := q.startChecking(out); err != nil {
-		if segment.Unreadable(err) {
-			q.log.corruption.unreadable(err)
-		}
-		return storageError(err)
+		return err
 	}
 	end, err := s.PointerEnd()
 	if err != nil || r.Position >= end.Position {
@@ -56,23 +53,6 @@ func (q *logReader) resolve(out *ReadResult) error {
 		return a.FirstOffset >= resolved.Next
 	})
 	return nil
-}
-
-// startChecking makes a consumer's read a checked one. No CRC covers a pointer's offset, and a corrupt one may have
-// made the lookup pass over records.
-func (q *logReader) startChecking(out *ReadResult) (err error) {
-	switch {
-	case q.checked:
-	case q.skipped == protocol.NoOffset:
-		err = q.checkStart(&out.Range)
-		out.start = q.start
-	default: // the range starts after empty batches, and not at q.from
-		out.start = checkedStart{
-			log: q.log, segment: q.segment, limits: segment.Limits{End: out.Range.Next},
-			at: segment.Boundary{Offset: q.segment.Base(), Position: out.Range.Position},
-		}
-	}
-	return err
 }
 
 // gathered is a copy of the first batches of a range.

@@ -42,6 +42,7 @@ func TestAFetchOfEvictedRecordsReadsThemAndTheNextOnes(t *testing.T) {
 		if fetch(0, false).Prefetched != nil || fetch(14, true).Prefetched != nil {
 			t.Error("a fetch waits although it cannot, or is at the end of the log")
 		}
+		vfs.Uncache(file, 0, s.Size()) // those fetches have read their records
 		cold := fetch(0, true)
 		if cold.Prefetched == nil {
 			t.Fatal("a fetch of evicted records does not wait")

@@ -90,7 +90,7 @@ func (s *Segment) SkipEmpty(h *Handle, span Span) (position int64, skipped proto
 		if ok, err := c.Next(); err != nil || !ok {
 			return span.To, skipped, err
 		}
-		if c.Header.Count > 0 {
+		if c.Header.Count > 0 || c.Header.Size() > batch.HeaderSize { // a corrupt count must not hide records
 			return c.Position, skipped, nil
 		}
 		skipped = c.Header.LastOffset()

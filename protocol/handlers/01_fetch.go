@@ -43,7 +43,8 @@ package handlers
 // names the current leader epoch. Otherwise it gets NOT_LEADER_OR_FOLLOWER (confirm_leader.go).
 // Only the principal that opened a fetch session can use or close it.
 // Batches that compaction has emptied are omitted, except the last visible one (see log.Log.Fetch).
-// With protocol.FetchCheckedTag they are sent, and every batch is checked first.
+// With protocol.FetchCheckedTag they are sent, and leader epochs and transaction indexes are checked too.
+// A response ends before a corrupt batch, and a fetch of that batch gets KAFKA_STORAGE_ERROR.
 
 import (
 	"errors"
@@ -209,8 +210,8 @@ func (f *fetchCall) begin() error {
 	if f.short || (len(f.prefetches) > 0 && f.holdReads()) {
 		return nil
 	}
-	if len(f.prefetches) > 0 && f.scanner.Isolation == readCommitted {
-		// The call cannot wait, and the aborted transactions of records on disk are not confirmed.
+	if len(f.prefetches) > 0 {
+		// The call cannot wait, and neither the records on disk nor their aborted transactions have been checked.
 		f.repeatFirstPass()
 	}
 	f.prefetches = nil

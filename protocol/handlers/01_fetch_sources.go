@@ -94,7 +94,7 @@ func (f *fetchCall) readFromSource(r *fetchRead, o log.ReadOptions) (answered bo
 		return true, nil
 	}
 	if err == nil && f.scanner.Checked {
-		err = keepIntact(&f.out)
+		err = f.out.KeepIntact()
 	}
 	if err != nil {
 		return false, err

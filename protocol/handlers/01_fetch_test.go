@@ -290,8 +290,9 @@ func TestAFetchThatWaitsForTheDiskDoesNotHoldUpItsConnection(t *testing.T) {
 	})
 }
 
-func TestACommittedFetchThatCannotWaitForTheDiskReadsAgainAtOnce(t *testing.T) {
-	for isolation, wantReads := range map[int8]int{0: 1, readCommitted: 2} {
+func TestAFetchThatCannotWaitForTheDiskReadsAgainAtOnce(t *testing.T) {
+	const wantReads = 2 // only the second read checks the records
+	for _, isolation := range []int8{0, readCommitted} {
 		b := newBroker(t)
 		stored := b.p0.fill(t, 2)
 		b.p0.disk = make(chan struct{})
