@@ -18,10 +18,12 @@ const (
 
 // Swap returns nil unless a topic is on its way from the trash to the place of a live one. The caller may change the
 // result.
-func (i *Image) Swap(id protocol.TopicID) (swap *topicrestore.Swap) {
-	if len(i.Config(internalScope, restoreSwaps)) > 0 { // spares requests the formatting of the id
-		i.decodeRestore(restoreSwaps, id, &swap)
+func (i *Image) Swap(id protocol.TopicID) *topicrestore.Swap {
+	if len(i.Config(internalScope, restoreSwaps)) == 0 { // spares requests the allocations below
+		return nil
 	}
+	var swap *topicrestore.Swap
+	i.decodeRestore(restoreSwaps, id, &swap)
 	return swap
 }
 
