@@ -40,10 +40,15 @@ type partitionCounts struct {
 	timeline *timeline.Timeline
 	groups   *timeline.Map[string, *countsByTopic]
 	due      map[string]bool // the groups whose counts may be out of date
+	// runningSince is since when this shard has seen each group with members, without a pause.
+	runningSince map[string]time.Time
 }
 
 func newPartitionCounts(t *timeline.Timeline) partitionCounts {
-	return partitionCounts{timeline: t, groups: timeline.NewMap[string, *countsByTopic](t), due: map[string]bool{}}
+	return partitionCounts{
+		timeline: t, groups: timeline.NewMap[string, *countsByTopic](t),
+		due: map[string]bool{}, runningSince: map[string]time.Time{},
+	}
 }
 
 // partitionCountRecord returns a tombstone for a count of 0.
@@ -134,6 +139,9 @@ func (s *Shard) scheduleRecounts() {
 	for group := range s.counts.groups.All() {
 		s.counts.due[group] = true
 	}
+	for group := range s.counts.runningSince {
+		s.counts.due[group] = true
+	}
 }
 
 // RecountPartitions says that a topic has gained partitions, or that the level of ottla.metadata has risen.
@@ -158,6 +166,7 @@ func (s *Shard) recount(now time.Time) runtime.Effects {
 			break
 		}
 		groups = append(groups, group)
+		s.noteRunning(now, group)
 		r := groupRecount{room: room}
 		r.decide(s, now, group)
 		needed := s.ledger.growth(r.records).plus(usage{groupPool: r.offsetBytes}, 1)
@@ -211,7 +220,8 @@ func (r *groupRecount) decide(s *Shard, now time.Time, group string) {
 		if name == "" || count == partitions || r.room <= 0 {
 			continue
 		}
-		if !counted || count > partitions { // the restore of a cluster can take partitions away
+		isBeginning := !counted && !s.awaitedTopic(now, group, name, id)
+		if isBeginning || count > partitions { // the restore of a cluster can take partitions away
 			count = partitions
 		}
 		for ; count < partitions && r.room > 0; count++ {
@@ -232,12 +242,15 @@ type addedAnswer struct {
 }
 
 // addedAnswers also finds the partitions beyond the count, whose offsets the shard has yet to write.
-func (s *Shard) addedAnswers(committed protocol.Offset, resp kmsg.OffsetFetchResponseGroup) (added []addedAnswer) {
+func (s *Shard) addedAnswers(
+	now time.Time, committed protocol.Offset, resp kmsg.OffsetFetchResponseGroup,
+) (added []addedAnswer) {
 	for _, t := range resp.Topics {
 		count, counted := int32(0), false
 		if counts, ok := s.counts.groups.GetAt(int64(committed), resp.Group); ok {
 			count, counted = counts.GetAt(int64(committed), t.TopicID)
 		}
+		counted = counted || s.awaitedTopic(now, resp.Group, t.Topic, t.TopicID)
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			tp := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}

@@ -31,7 +31,7 @@ func newGrowthBench(t *testing.T, settings ...string) growthBench {
 	b := growthBench{newConsumerBench(t, append(settings, "group.max.session.timeout.ms=100000000")...)}
 	b.cluster.level = partitionCountLevel
 	b.c.Cluster = func() kind.Cluster { return locatingCluster{b.cluster} }
-	b.c.startJobs = newBackgroundJobs()
+	b.c.startJobs, b.c.Options = newBackgroundJobs(), b.c.withDefaults()
 	t.Cleanup(b.c.startJobs.close)
 	b.load()
 	b.resize(2)

@@ -126,7 +126,7 @@ func (c *Coordinator) readOffsets(
 		} else {
 			resp = s.offsets.Fetch(committed, g, stable)
 		}
-		if added := s.addedAnswers(committed, resp); len(added) > 0 {
+		if added := s.addedAnswers(now, committed, resp); len(added) > 0 {
 			c.answerWithStarts(g, stable, resp, added, done)
 			return
 		}

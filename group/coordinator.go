@@ -50,6 +50,8 @@ type Options struct {
 	Mirrors position.Mirrors
 	// MaxWrite returns the most bytes of records that one request may write. nil: runtime.DefaultMaxBatch.
 	MaxWrite func() int
+
+	newTopics *newTopics
 }
 
 func (o Options) withDefaults() Options {
@@ -59,6 +61,9 @@ func (o Options) withDefaults() Options {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.MaxWrite == nil {
 		o.MaxWrite = func() int { return runtime.DefaultMaxBatch }
+	}
+	if o.newTopics == nil {
+		o.newTopics = &newTopics{created: map[protocol.TopicID]time.Time{}}
 	}
 	if o.Cluster == nil {
 		o.Cluster = func() kind.Cluster { return noCluster{} }

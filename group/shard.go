@@ -52,6 +52,7 @@ type Shard struct {
 	shareUpkeep shareUpkeep
 	ledger      ledger
 	counts      partitionCounts
+	newTopics   *newTopics
 
 	// lastActive is when each consumer or streams group was last seen with members, which its records do not say.
 	lastActive map[string]time.Time
@@ -63,6 +64,7 @@ func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
 	s := &Shard{settings: o.Settings, topics: o.Topics, mirrors: o.Mirrors, logger: o.Logger, offsets: offsets.New(t)}
 	s.ledger, s.counts, s.deleted = newLedger(t), newPartitionCounts(t), map[protocol.TopicID]string{}
+	s.newTopics = o.newTopics
 	s.leadership, s.resign = context.WithCancel(context.Background())
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,

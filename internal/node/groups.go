@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -49,6 +50,11 @@ func (n *Node) openGroups() {
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		levelChanged := cluster.snapshot().Feature(protocol.MetadataFeature) != img.MetadataLevel()
+		for _, c := range d.Topics {
+			if c.Old == nil && !c.New.FromMirror && img.RestoreOrigin(c.New.ID) == nil {
+				groups.TopicCreated(c.New.ID, time.Now())
+			}
+		}
 		cluster.apply(img, d)
 		shards.Apply(img, d)
 		for _, c := range d.Live().Topics {
