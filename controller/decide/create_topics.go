@@ -207,13 +207,11 @@ func (d *decision) describeNew(configs map[string]string, factor int) []kmsg.Cre
 		values.Override = configs
 		return d.describe(values, factor)
 	}
-	if d.standard == nil {
-		d.standard = map[int][]kmsg.CreateTopicsResponseTopicConfig{}
+	shared := &d.standard[min(factor/standardFactor, 1)]
+	if *shared == nil {
+		*shared = d.describe(values, factor)
 	}
-	if d.standard[factor] == nil {
-		d.standard[factor] = d.describe(values, factor)
-	}
-	return d.standard[factor]
+	return *shared
 }
 
 func (d *decision) describe(values config.Values, factor int) []kmsg.CreateTopicsResponseTopicConfig {

@@ -136,9 +136,10 @@ type decision struct {
 	dry     bool          // CreateTopics or a change of configs only validates
 	wait    time.Duration // until the caller may create or delete more partitions
 
-	standard map[int][]kmsg.CreateTopicsResponseTopicConfig // the configs of a topic that sets none, by its factor
-	drain    *drains                                        // nil until wanted
-	taken    map[protocol.TopicID]bool                      // topics whose replication factor this decision changes
+	// standard is the configs of a topic that sets none, for fewer than standardFactor replicas and for more.
+	standard [2][]kmsg.CreateTopicsResponseTopicConfig
+	drain    *drains                   // nil until wanted
+	taken    map[protocol.TopicID]bool // topics whose replication factor this decision changes
 
 	newPartitions int  // that the records create
 	tables        *int // see tableCount; nil until wanted

@@ -7,6 +7,7 @@ package image
 // topics take bounded space. Sharing only makes a topic skip some epochs.
 
 import (
+	"cmp"
 	"hash/crc32"
 	"strconv"
 
@@ -24,7 +25,7 @@ func nameEpochSlot(topic string) (_ resource, name string) {
 
 func firstLeaderEpoch(configs func(hash uint64) map[resource]map[string]string, topic string) protocol.LeaderEpoch {
 	r, name := nameEpochSlot(topic)
-	epoch, _ := strconv.ParseInt(configs(r.hash())[r][name], 10, 32) // 0 if it is not set
+	epoch, _ := strconv.ParseInt(cmp.Or(configs(r.hash())[r][name], "0"), 10, 32) // leaveEpochs has formatted it
 	return protocol.LeaderEpoch(epoch)
 }
 
