@@ -22,8 +22,6 @@ type checkedStart struct {
 	segment *segment.Segment
 	at      segment.Boundary
 	limits  segment.Limits
-	// trustsEpochs spares a consumer's read the comparison with the epoch history, which needs Log.mu.
-	trustsEpochs bool
 }
 
 // segmentView is a log's segments, and an end offset that they have reached.
@@ -40,14 +38,19 @@ func (v segmentView) limits(i int, contiguous bool) segment.Limits {
 	return limits
 }
 
+// limits are those of the segment in which q has found its range.
+func (q *logReader) limits(contiguous bool) segment.Limits {
+	return q.view.limits(segmentAt(q.view.segs, q.segment.Base()), contiguous)
+}
+
 // errMisplaced means that a lookup was misled by a corrupt header, although the batches that it
 // should have found are intact.
 var errMisplaced = errors.New("the position of the offset is wrong")
 
 // checkStart proves that no record lies between q.from and the range that the read has found, or, if it
 // has found none, between q.from and its limit. The lookup went by unchecked headers, so a corrupt one
-// may have made it pass over records.
-func (q *logReader) checkStart(r *Range) error {
+// may have made it pass over records. With contiguous, a gap is corruption.
+func (q *logReader) checkStart(r *Range, contiguous bool) error {
 	l := q.log
 	v := q.view
 	limit := min(q.limit, v.end)
@@ -55,7 +58,7 @@ func (q *logReader) checkStart(r *Range) error {
 		return nil // nothing was asked for, or the first batch is too large
 	}
 	if r.Source != nil {
-		limits := v.limits(segmentAt(v.segs, q.segment.Base()), l.gapFree())
+		limits := q.limits(contiguous)
 		q.start = checkedStart{log: l, segment: q.segment, limits: limits}
 		var ok bool
 		if q.start.at, ok = q.segment.Holds(r.Source, r.Position, q.from, limits); ok {
@@ -65,7 +68,7 @@ func (q *logReader) checkStart(r *Range) error {
 	intact, _ := l.corruption.ranges().limit(q.from, limit) // the read has failed if q.from is in a corrupt range
 	for i := max(0, segmentAt(v.segs, q.from)); i < len(v.segs) && v.segs[i].Base() < limit; i++ {
 		s := v.segs[i]
-		at, next, err := walkTo(s, l.corruption.ranges(), q.from, v.limits(i, l.gapFree()))
+		at, next, err := walkTo(s, l.corruption.ranges(), q.from, v.limits(i, contiguous))
 		switch {
 		case err != nil:
 			return l.corruption.corruptIn(s, err)
@@ -247,8 +250,7 @@ func (b *Batches) nextInMemory() (bool, error) {
 // history. Dead letters and redrive identify a record by it. In a compacted log the history is not exact.
 func (b *Batches) checkEpoch() error {
 	l, h := b.start.log, &b.cursor.Header
-	isKnown := h.LeaderEpoch == b.epoch && h.BaseOffset < b.epochEnd
-	if isKnown || b.start.trustsEpochs || !b.start.limits.Contiguous {
+	if !b.start.limits.Contiguous || h.LeaderEpoch == b.epoch && h.BaseOffset < b.epochEnd {
 		return nil
 	}
 	l.mu.Lock()

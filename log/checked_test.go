@@ -179,7 +179,26 @@ func TestConsumerNeitherGetsNorPassesOverACorruptBatch(t *testing.T) {
 	readFlippedLogs(t, readAsConsumer)
 }
 
-func readFlippedLogs(t *testing.T, read func(l *Log, from, end protocol.Offset, maxBytes int) ([]batch.Header, error)) {
+func TestConsumerReadsAnIntactLogFromAnyOffsetThatWasLookedUp(t *testing.T) {
+	for layout, f := range flipLayouts(t) {
+		end := f.batches[len(f.batches)-1].header.NextOffset()
+		config := f.config
+		config.Compact = false
+		l := openLog(t, openStore(t, f.mem.CrashClone(nil, 1)), config, NopObserver{})
+		for from := range end {
+			_, err := l.BytesBetween(from, end) // as after a trim, which may end inside a batch
+			f.must(err)
+			got, err := readAsConsumer(l, from, end, mib)
+			if err != nil || len(got) == 0 || got[len(got)-1].NextOffset() != end || l.Damage() != nil {
+				t.Fatalf("%s: a read from %d returns %v, %v", layout, from, got, err)
+			}
+		}
+	}
+}
+
+type reading func(l *Log, from, end protocol.Offset, maxBytes int) ([]batch.Header, error)
+
+func readFlippedLogs(t *testing.T, read reading) {
 	for layout, f := range flipLayouts(t) {
 		end := f.batches[len(f.batches)-1].header.NextOffset()
 		f.eachFlip(func(name string, bad placedBatch, l *Log) {
@@ -216,9 +235,11 @@ func TestCheckedReadOfAnIntactLogWithACorruptIndex(t *testing.T) {
 		for at := range 8 * len(bytesOf(t, f.mem, index)) {
 			l := f.flipped(index, int64(at/8), at%8, true)
 			for _, b := range slices.Backward(f.batches) {
-				got, err := readChecked(l, b.header.LastOffset(), end, 200)
-				if err != nil || len(got) == 0 || got[0] != b.header || l.Damage() != nil {
-					t.Fatalf("%s: bit %d: a read from %d returns %v, %v", layout, at, b.header.LastOffset(), got, err)
+				for _, read := range []reading{readAsConsumer, readChecked} {
+					got, err := read(l, b.header.LastOffset(), end, 200)
+					if err != nil || len(got) == 0 || got[0] != b.header || l.Damage() != nil {
+						t.Fatalf("%s: bit %d: a read from %d returns %v, %v", layout, at, b.header.LastOffset(), got, err)
+					}
 				}
 			}
 		}

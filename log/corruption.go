@@ -214,6 +214,7 @@ func (c *corruption) corruptIn(s *segment.Segment, err error) error {
 	case !current:
 		return segment.ErrGone
 	}
+	l.recent.drop() // it may have a boundary from the corrupt header
 	// damage is not wrapped, because its cause may be an error code that is meant for producers.
 	err = fmt.Errorf("%w: %s", ErrDamaged, damage)
 	if !slices.ContainsFunc(c.ranges(), func(bad checkpoint.Damage) bool {

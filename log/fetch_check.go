@@ -12,51 +12,61 @@ import (
 // checkForConsumer is KeepIntact for a read without ReadOptions.Checked. It trusts a range that is still in this
 // process's memory, and leaves one that is being prefetched to the caller's next read.
 func (q *logReader) checkForConsumer(out *ReadResult) error {
+	const contiguous = false // a consumer must not depend on the table that says whether the log was ever compacted
 	r := &out.Range
 	switch {
 	case q.checked, out.Prefetched != nil:
 		return nil
 	case r.Source == nil && q.skipped == protocol.NoOffset: // a corrupt header may have hidden the records
-		return q.proveStart(r)
-	case r.Source == nil, r.Source.Buffered(r.Position):
+		return q.proveStart(r, contiguous)
+	case r.Source == nil, r.Source.Buffered(r.Position), q.isIntact(r):
 		return nil
 	}
-	if err := q.startChecking(out); err != nil {
+	if err := q.startChecking(out, contiguous); err != nil {
 		r.Source.Release()
 		*r = Range{}
 		return err
 	}
-	out.start.trustsEpochs = true
 	return out.KeepIntact()
 }
 
-// startChecking proves where the range of a consumer's read begins, so that Batches can walk it.
-func (q *logReader) startChecking(out *ReadResult) error {
-	if q.checked {
-		return nil
+// isIntact is the quick check for a read that begins where an append or another read has ended. It reports nothing,
+// because it also fails if q.from lies inside a batch.
+func (q *logReader) isIntact(r *Range) bool {
+	if known, ok := q.log.recent.find(q.segment, q.from); !ok || known != r.Position {
+		return false
 	}
-	s, position := q.segment, out.Range.Position
-	start := checkedStart{log: q.log, segment: s}
-	switch known, isKnown := q.log.recent.find(s, q.from); {
-	case q.skipped != protocol.NoOffset: // the range starts after empty batches, and not at q.from
-		start.at = segment.Boundary{Offset: s.Base(), Position: position}
-		start.limits = segment.Limits{End: out.Range.Next}
-	case isKnown && known == position && q.log.gapFree(): // the walk itself proves that the first batch has q.from
-		start.at = segment.Boundary{Offset: q.from, Position: position}
-		start.limits = segment.Limits{End: out.Range.Next, Contiguous: true}
-	default:
-		if err := q.proveStart(&out.Range); err != nil {
-			return err
+	c := takeCheckedCursor()
+	defer freeCheckedCursor(c)
+	start := segment.Boundary{Offset: q.from, Position: r.Position}
+	c.Start(q.segment, r.Source, start, r.Position+int64(r.Size), q.limits(false))
+	for {
+		if more, err := c.Next(); !more {
+			return err == nil
 		}
-		start = q.start
 	}
-	out.start = start
-	return nil
+}
+
+// startChecking proves where the range of a consumer's read begins, so that Batches can walk it. No CRC covers an
+// offset, and a corrupt one may have made the lookup pass over records.
+func (q *logReader) startChecking(out *ReadResult, contiguous bool) (err error) {
+	switch {
+	case q.checked:
+	case q.skipped == protocol.NoOffset:
+		err = q.proveStart(&out.Range, contiguous)
+		out.start = q.start
+	default: // the range starts after empty batches, and not at q.from
+		out.start = checkedStart{
+			log: q.log, segment: q.segment, limits: q.limits(false),
+			at: segment.Boundary{Offset: q.segment.Base(), Position: out.Range.Position},
+		}
+	}
+	return err
 }
 
 // proveStart is checkStart with an error for a client.
-func (q *logReader) proveStart(r *Range) error {
-	err := q.checkStart(r)
+func (q *logReader) proveStart(r *Range, contiguous bool) error {
+	err := q.checkStart(r, contiguous)
 	if err != nil && segment.Unreadable(err) {
 		q.log.corruption.unreadable(err)
 	}

@@ -25,7 +25,7 @@ func (q *logReader) resolve(out *ReadResult) error {
 	if holds, err := p.in(s); !holds {
 		return orStorageError(err)
 	}
-	if err := q.startChecking(out); err != nil {
+	if err := q.startChecking(out, q.log.gapFree()); err != nil {
 		return err
 	}
 	end, err := s.PointerEnd()

@@ -54,7 +54,7 @@ func (q *logReader) run(out *Range) error {
 	for try := 1; ; try++ {
 		err := q.read(out)
 		if err == nil && q.checked {
-			if err = q.checkStart(out); err != nil && out.Source != nil {
+			if err = q.checkStart(out, q.log.gapFree()); err != nil && out.Source != nil {
 				out.Source.Release()
 				*out = Range{}
 			}
@@ -140,7 +140,7 @@ func (q *logReader) read(out *Range) error {
 	// Only empty batches are left below the limit. The last one moves the consumer past them all.
 	tail := logReader{log: l, from: q.skipped, limit: limit, maxBytes: q.maxBytes, atLeastOne: q.atLeastOne}
 	err := tail.read(out)
-	q.available, q.partial, q.segment = tail.available, tail.partial, tail.segment
+	q.available, q.partial, q.segment, q.view = tail.available, tail.partial, tail.segment, tail.view
 	return err
 }
 
