@@ -202,6 +202,11 @@ func (r *groupRecount) add(records ...runtime.Record) {
 func (r *groupRecount) decide(s *Shard, now time.Time, group string) {
 	cluster := s.shares.Cluster()
 	lastCommits := s.offsets.LastCommits(group, s.topics.ID)
+	for _, tombstone := range s.unusedStarts(now, group, lastCommits) {
+		if r.room > 0 {
+			r.add(tombstone)
+		}
+	}
 	for _, name := range s.typeOf(group).SubscribedTopics(group) {
 		if t, exists := cluster.Topic(name); exists {
 			lastCommits[t.ID] = max(lastCommits[t.ID], 0)
@@ -233,6 +238,21 @@ func (r *groupRecount) decide(s *Shard, now time.Time, group string) {
 		}
 		r.add(partitionCountRecord(group, id, count))
 	}
+}
+
+// unusedStarts returns the tombstones for the start offsets of a group that runs and never commits. It would otherwise
+// read their partitions again after each rebalance or restart.
+func (s *Shard) unusedStarts(now time.Time, group string, lastCommits map[protocol.TopicID]int64) []runtime.Record {
+	since, running := s.counts.runningSince[group]
+	if !running || now.Sub(since) < newTopicTime {
+		return nil
+	}
+	for _, ms := range lastCommits {
+		if ms != 0 {
+			return nil
+		}
+	}
+	return s.offsets.DeleteStarts(group, now.Add(-newTopicTime).UnixMilli())
 }
 
 // addedAnswer is the part of an OffsetFetch response that is to get the log start offset of an added partition.

@@ -1,7 +1,7 @@
 package group
 
 // This file counts all partitions of a topic as added for a group that was already running when the topic was created.
-// Its consumers subscribe by a pattern or to a missing name, and learn of the topic later than its producers.
+// Its members subscribe by a pattern or to a missing name, and learn of the topic later than its producers.
 
 import (
 	"maps"

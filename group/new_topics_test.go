@@ -32,9 +32,31 @@ func TestAGroupIsAtTheStartOfATopicThatItHasWaitedFor(t *testing.T) {
 			b.want(b.fetch(0, 1), "0=0 1=0")
 
 			b.c.RecountPartitions()
-			b.advance(time.Hour)
 			b.reload()
 			b.want(b.fetch(), "0=0 1=0")
+		})
+	}
+}
+
+func TestOnlyAGroupThatRunsAndNeverCommitsLosesItsStartOffsets(t *testing.T) {
+	for name, c := range map[string]struct {
+		then func(growthBench)
+		want string
+	}{
+		"it runs":    {func(growthBench) {}, "1=-1"},
+		"it stops":   {func(b growthBench) { b.beat(beatOf("a", -1)) }, "1=0"},
+		"it commits": {func(b growthBench) { b.beat(beatOf("a", -1)); b.commitIn(0, 5); beginnings["consumer"](b) }, "1=0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBenchWithoutTopic(t)
+			beginnings["consumer"](b)
+			b.create()
+			b.c.RecountPartitions()
+			c.then(b)
+			b.advance(newTopicTime - time.Minute)
+			b.want(b.fetch(1), "1=0")
+			b.advance(time.Hour)
+			b.want(b.fetch(1), c.want)
 		})
 	}
 }

@@ -46,6 +46,11 @@ func (s *Store) StartAdded(
 	return e.records, commitBytes("")
 }
 
+// DeleteStarts returns the tombstones for a group's offsets with Commit.AtStart whose CommitMs is at most untilMs.
+func (s *Store) DeleteStarts(group string, untilMs int64) []runtime.Record {
+	return s.deleteIf(group, func(_ protocol.TopicPartition, c Commit) bool { return c.AtStart && c.CommitMs <= untilMs })
+}
+
 // IsAtStart reports whether a group's offset in a partition has Commit.AtStart, as of committed.
 func (s *Store) IsAtStart(
 	committed protocol.Offset, group string, tp protocol.TopicPartition, id protocol.TopicID,
