@@ -190,10 +190,7 @@ func (p *securedPair) franzGoWorks(t *testing.T, jobs []loginJob) {
 		})
 	}
 	all.Wait()
-	checkReports(t, jobs, strings.Join(lines, "\n"), func(j loginJob) string {
-		if j.mechanism == "OAUTHBEARER" { // franz-go gives up at the challenge that describes the error
-			return "unexpected data in oauth response"
-		}
+	checkReports(t, jobs, strings.Join(lines, "\n"), func(loginJob) string {
 		return kerr.SaslAuthenticationFailed.Message
 	})
 }

@@ -196,6 +196,11 @@ func (s step) arrange(said string) string {
 		}
 	}
 	if s.unordered || s.anywhere {
+		for i, line := range lines {
+			if strings.HasPrefix(line, " \t") { // kafka-acls puts a blank before whichever ACL its hash set yields first
+				lines[i] = line[1:]
+			}
+		}
 		slices.Sort(lines)
 	}
 	return strings.Join(lines, "\n")
