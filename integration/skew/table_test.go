@@ -126,7 +126,9 @@ func TestATableOfAReleaseWidensOnlyInTheModeJSON(t *testing.T) {
 		write(old, "integer", "10")
 		n.stop()
 		n.start(h.now)
-		n.ottla(h.now, 1, "finalize", "topic", "alter", "pay", "--set", "ottla.iceberg.mode=json")
+		if old.level < record.LevelOfWidening {
+			n.ottla(h.now, 1, "finalize", "topic", "alter", "pay", "--set", "ottla.iceberg.mode=json")
+		}
 		n.awaitClock()
 		n.ottla(h.now, 0, "the upgrade is finalized", "cluster", "finalize")
 		write(h.now, "number", "9.5")
