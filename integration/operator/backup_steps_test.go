@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/base/marker"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
@@ -186,10 +187,7 @@ func (h *history) restoreTopic(*topic) {
 	if h.chance(25) {
 		h.restart(pick(h, h.running()...))
 	}
-	h.insist(func(ctx context.Context, cl *kgo.Client) error {
-		_, err := storageadmin.AwaitTopicRestore(ctx, cl, req, func(topicrestore.Progress) {})
-		return err
-	})
+	h.awaitRestore(req)
 	t.restoredAt = time.Now()
 	h.checkNames()
 	h.checkReturned(t, withChanges(original.configsAt(moment), begun.Origin.Changes))
@@ -197,6 +195,19 @@ func (h *history) restoreTopic(*topic) {
 	if !isLive(original.name) {
 		h.achieved("topic restore of a deleted topic")
 	}
+}
+
+// awaitRestore follows the advice of health only if the catalog is offline. A tiered topic's restore then waits, and
+// starting the nodes does not help if their disks are lost.
+func (h *history) awaitRestore(req topicrestore.Request) {
+	isCatalogOffline := func(f finding.Finding) bool { return strings.Contains(f.Message, "accept-loss __ottla_objects") }
+	h.insist(func(ctx context.Context, cl *kgo.Client) error {
+		_, err := storageadmin.AwaitTopicRestore(ctx, cl, req, func(topicrestore.Progress) {})
+		if err != nil && !h.health() && slices.ContainsFunc(h.findings, isCatalogOffline) {
+			h.followAdvice()
+		}
+		return err
+	})
 }
 
 // withChanges applies the notes of `ottla topic restore` to configs, unless those are nil.
