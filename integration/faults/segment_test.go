@@ -23,8 +23,7 @@ type shelf struct {
 	topic string
 	parts int32
 	run   uint64
-	next  []uint64      // by partition: the sequence, and offset, of the record to come
-	later time.Duration // what is added to the time of a record to come
+	next  []uint64 // by partition: the sequence, and offset, of the record to come
 }
 
 // perBatch is the records of every batch of a shelf.
@@ -55,7 +54,7 @@ func (s *shelf) batch(p int32) []byte {
 	b := batch.NewBuilder()
 	for i := range uint64(perBatch) {
 		v := history.Value{Run: s.run, Topic: s.topic, Partition: p, ID: history.ID{Seq: s.next[p] + i}}
-		b.Add(time.Now().Add(s.later).UnixMilli(), nil, v.Append(nil, 64))
+		b.Add(time.Now().UnixMilli(), nil, v.Append(nil, 64))
 	}
 	return b.Build(nil)
 }
@@ -133,13 +132,11 @@ func (s *shelf) checkBatch(p int32, from int64, b []byte) (next int64, err error
 			return next, fmt.Errorf("offset %d: %w", rec.Offset, err)
 		}
 		if int64(rec.Offset) != next || id.Seq != uint64(next) {
-			return next, fmt.Errorf("%w: record %d at offset %d was served for offset %d", errServedWrong, id.Seq, rec.Offset, next)
+			return next, fmt.Errorf("record %d at offset %d was served for offset %d", id.Seq, rec.Offset, next)
 		}
 		next++
 	}
 }
-
-var errServedWrong = fmt.Errorf("a wrong record")
 
 // checkAll demands of every partition that it is whole.
 func (s *shelf) checkAll(when string) {

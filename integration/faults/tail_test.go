@@ -3,11 +3,10 @@
 package faults
 
 import (
-	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -125,15 +124,14 @@ const epochAt = 12
 // flippedOld damages the middle one of three batches, below everything that was checkpointed: of the segment that is written to, or of a closed one, which the scrub goes through.
 func flippedOld(r *rig, closed bool) {
 	n := r.started(filepath.Join(r.dir, r.name("data")))
-	s := n.shelf(2*batch.HeaderSize+1, 3, "segment.ms", "60000")
+	middle := int64(tornLength(r))
+	s := n.shelf(2*batch.HeaderSize+1, 3, "segment.bytes", fmt.Sprint(3*middle))
 	sound := s.parts - 1 // stays as it is
 	if closed {
-		s.later = 2 * time.Minute
 		s.putAll("into the next segment")
 		n.set = append(n.set, "ottla.scrub.period.ms=1000")
 	}
 	n.stop()
-	middle := int64(tornLength(r))
 	for p := range sound {
 		r.flip(s.oldest(p), middle+int64(p/2), []byte{0x01, 0x80}[p%2])
 	}
@@ -145,7 +143,7 @@ func flippedOld(r *rig, closed bool) {
 			r.must(poll("bad ranges found", func() bool { return n.metric("ottla_log_damaged_ranges_total") >= float64(sound) }), "scrub")
 		}
 		for p := range sound {
-			s.mayNotServe(p, closed)
+			s.mayNotServe(p)
 		}
 		if err := s.check(sound, 0); err != nil {
 			r.Errorf("the partition without damage: %v", err)
@@ -165,9 +163,8 @@ func flippedOld(r *rig, closed bool) {
 	}
 }
 
-// mayNotServe reads a damaged partition from each of its batches on. An error is right, and so are bytes that a client will not accept; a record that passes for another is not. The
-// base offset alone lies outside of what a client can check: there only the scrub helps, and until it comes, as with Apache Kafka, nobody notices.
-func (s *shelf) mayNotServe(p int32, scrubbed bool) {
+// mayNotServe reads a damaged partition from each of its batches on. It wants an error, or intact batches.
+func (s *shelf) mayNotServe(p int32) {
 	s.node.rig.Helper()
 	for from := int64(0); from < int64(s.next[p]); from += perBatch {
 		b, err := s.node.fetch(s.topic, p, from)
@@ -177,7 +174,7 @@ func (s *shelf) mayNotServe(p int32, scrubbed bool) {
 		if err != nil || len(b) == 0 {
 			continue
 		}
-		if _, err := s.checkBatches(p, from, b); errors.Is(err, errServedWrong) && (scrubbed || p/2 >= 8) {
+		if _, err := s.checkBatches(p, from, b); err != nil {
 			s.node.rig.Errorf("served: partition %d, byte %d of the header: %v", p, p/2, err)
 		}
 	}
