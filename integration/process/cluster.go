@@ -182,7 +182,7 @@ func (c *Cluster) stop(n *Node) error {
 // KillAll kills all nodes at once, so that none reacts to the end of another.
 func (c *Cluster) KillAll() {
 	for _, n := range c.Nodes {
-		n.sendKill()
+		n.SendKill()
 	}
 	for _, n := range c.Nodes {
 		<-n.Exited()

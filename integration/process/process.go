@@ -173,11 +173,12 @@ func (p *Process) Stop(ctx context.Context) error {
 
 // Kill ends it as a crash does.
 func (p *Process) Kill() {
-	p.sendKill()
+	p.SendKill()
 	<-p.exited
 }
 
-func (p *Process) sendKill() {
+// SendKill is Kill without the wait. Unlike SIGSTOP, it keeps every thread from running on at once.
+func (p *Process) SendKill() {
 	if p.Running() {
 		p.killed.Store(true)
 		_ = p.cmd.Process.Kill() // it may have ended since

@@ -117,21 +117,23 @@ func TestATableOfAReleaseWidensOnlyInTheModeJSON(t *testing.T) {
 				h.t.Errorf("after %d rows the columns are %s, want %s", rows, got, want)
 			}
 		}
-		write := func(b build, jsonType, amount string) {
+		write := func(b build, jsonType, amount, column string) {
 			n.pipe(b, `{"type": "object", "properties": {"amount": {"type": "`+jsonType+`"}}}`,
 				"schema", "register", "pay-value", "-", "--type", "json")
 			n.pipe(b, `{"amount": `+amount+"}\n", "produce", "pay", "--schema", "pay-value")
-			flush(b, "long")
+			flush(b, column)
 		}
-		write(old, "integer", "10")
+		write(old, "integer", "10", "long")
 		n.stop()
 		n.start(h.now)
+		afterFraction := "double" // a release that widens has created the table so
 		if old.level < record.LevelOfWidening {
+			afterFraction = "long"
 			n.ottla(h.now, 1, "finalize", "topic", "alter", "pay", "--set", "ottla.iceberg.mode=json")
 		}
 		n.awaitClock()
 		n.ottla(h.now, 0, "the upgrade is finalized", "cluster", "finalize")
-		write(h.now, "number", "9.5")
+		write(h.now, "number", "9.5", afterFraction)
 
 		n.ottla(h.now, 0, "", "topic", "alter", "pay", "--set", "ottla.iceberg.mode=json")
 		n.pipe(h.now, `{"amount": 0.5}`+"\n", "produce", "pay")

@@ -57,7 +57,7 @@ func (v *volume) unmount() {
 // powerCut leaves the node down, and the volume with only what had reached the disk.
 func (v *volume) powerCut(n *node) {
 	v.t.Helper()
-	must(v.t, n.Signal(unix.SIGSTOP)) // otherwise the node sees I/O errors and exits by itself
+	n.SendKill() // otherwise the node sees I/O errors and exits by itself
 	must(v.t, model.CutPower(v.dir))
 	n.Kill()
 	v.unmount()
