@@ -47,8 +47,9 @@ func (s *Shard) noteRunning(now time.Time, group string) {
 	t := s.typeOf(group)
 	_, empty := t.EmptySince(group)
 	_, noted := s.counts.runningSince[group]
+	hasConsumers := s.isClassic(t) || t == kind.Groups(s.consumers) // Streams resets to the earliest offset by itself
 	switch {
-	case empty || t == kind.Groups(s.shares):
+	case empty || !hasConsumers:
 		delete(s.counts.runningSince, group)
 	case !noted:
 		s.counts.runningSince[strings.Clone(group)] = now
