@@ -115,7 +115,7 @@ func TestHealthNamesWhatARestoreWaitsFor(t *testing.T) {
 
 func prepareWait(t *testing.T, from string, how topicrestore.Displacement) *waitRig {
 	backup := prepareTopicRestoreRig(t, 3, "min.insync.replicas", "1")
-	r := &waitRig{mergeRig: mergeRig{trashRig{backup.disklessRig}}}
+	r := &waitRig{mergeRig: mergeRig{trashRig(backup)}}
 	r.startVoters()
 	r.createOn(0, "__consumer_offsets", 3)
 	r.createOn(0, "t", 2)

@@ -153,17 +153,23 @@ func TestSnappyDecoderAgreesWithTheReference(t *testing.T) {
 		plain := repetitive(rnd, 1+rnd.IntN(2000))
 		block := s2.EncodeSnappy(nil, plain)
 		wantAsStrictSnappy(t, block)
-		wantAsStrictSnappy(t, s2.Encode(nil, plain))
+		wantAsStrictSnappy(t, encodeS2(plain))
 		wantAsStrictSnappy(t, block[:rnd.IntN(len(block))])
 		block[rnd.IntN(len(block))] = byte(rnd.IntN(256))
 		wantAsStrictSnappy(t, block)
 	}
 }
 
+// encodeS2 uses the extensions that klauspost's decoder accepts, and Snappy's does not.
+func encodeS2(plain []byte) []byte {
+	//lint:ignore SA1019 its successor writes another format
+	return s2.Encode(nil, plain)
+}
+
 func FuzzSnappyDecoder(f *testing.F) {
 	plain := repetitive(rand.New(rand.NewPCG(1, 2)), 500)
 	f.Add(s2.EncodeSnappy(nil, plain))
-	f.Add(s2.Encode(nil, plain))
+	f.Add(encodeS2(plain))
 	f.Fuzz(wantAsStrictSnappy)
 }
 
