@@ -108,7 +108,7 @@ func TestAnAcknowledgedTrimSurvivesAPowerLossAndAnElection(t *testing.T) {
 		c := newCluster(t, 3)
 		configs := c.founders()
 		c.startAll(0, configs)
-		c.placedTopic("t", 1, 2, 3)
+		c.placedTopic("t", int32(c.nodes[0].NodeID()), int32(c.nodes[1].NodeID()), int32(c.nodes[2].NodeID()))
 		c.nodes[0].put(t, "t", "a=1", "b=2", "c=3")
 		if err := c.nodes[0].trim(t, "t", 2); err != nil {
 			t.Fatal(err)
@@ -125,7 +125,7 @@ func TestATrimIsNotAcknowledgedWhileAnEligibleReplicaLacksIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.startAll(0, c.founders())
-		c.placedTopic("t", 1, 3)
+		c.placedTopic("t", int32(c.nodes[0].NodeID()), int32(c.nodes[2].NodeID()))
 		c.nodes[0].put(t, "t", "a=1", "b=2", "c=3")
 		c.stopAll(2)
 		time.Sleep(10 * time.Second)
