@@ -24,7 +24,10 @@ const (
 // TopicRestoreRequest returns the request that begins or advances the restore of a topic from the backup. A refusal is
 // the error of Submit. As with MirrorRequest, a client cannot make a broker pass one on.
 func TopicRestoreRequest(c topicrestore.Change) kmsg.Request {
-	data, _ := json.Marshal(c) // the controller refuses an empty change
+	data, err := json.Marshal(c)
+	if err != nil {
+		panic(err) // every value of a Change has a JSON form
+	}
 	return &kmsg.EnvelopeRequest{RequestPrincipal: []byte(topicRestorePrincipal), RequestData: data}
 }
 
