@@ -127,8 +127,8 @@ func (d *decision) noteFactor(t *image.Topic, before, after int) {
 	d.records = append(d.records, d.view.LoweredRecords(t.ID, isLowered && !chosen)...)
 }
 
-// releaseLoweredFactors follows a broker's unregistration. A factor that was lowered to the number of brokers that
-// remain has turned out to be a step in shrinking the cluster, although no broker was drained at the time.
+// releaseLoweredFactors follows a broker's unregistration. A lowered factor that now needs all remaining brokers has
+// turned out to be a step in shrinking the cluster, although no broker was drained at the time.
 func (d *decision) releaseLoweredFactors() {
 	remaining := len(d.view.Brokers()) - 1
 	for t := range d.view.Topics() {

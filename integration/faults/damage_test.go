@@ -32,8 +32,9 @@ func damageCases() []fault {
 // scrubbed has nodes read everything again all the time.
 var scrubbed = []string{"ottla.scrub.period.ms=1000", "ottla.scrub.bytes.per.second=100000000"}
 
-// corruption damages as many replicas as there are runs, one of each partition at a time, and waits until all are whole again. where chooses the replica; nil: any. blind is without a reader until then: the leader epoch of a batch
-// lies outside its CRC, so that a client which comes before the scrub cannot tell, as with Apache Kafka.
+// corruption damages one replica for each run, one of each partition at a time, and waits until all are repaired.
+// where chooses the replica, and nil means any. With blind, no client reads before the repair: a batch's leader epoch
+// lies outside its CRC, so a fetch cannot tell that it is corrupt.
 func corruption(blind bool, where func(*cluster, *load, int32) *node, ways ...func(r *rig, segment string, event int) string) func(r *rig) {
 	return func(r *rig) {
 		for event := 0; event < r.runs; {
