@@ -40,14 +40,22 @@ type partitionCounts struct {
 	timeline *timeline.Timeline
 	groups   *timeline.Map[string, *countsByTopic]
 	due      map[string]bool // the groups whose counts may be out of date
-	// runningSince is since when this shard has seen each group with members, without a pause.
-	runningSince map[string]time.Time
+	running  map[string]*groupRun
+	// findEmpty starts Coordinator.findEmpty.
+	findEmpty func(group string, partitions []protocol.TopicPartition)
+}
+
+// groupRun is a time in which this shard has seen a group with members, without a pause.
+type groupRun struct {
+	since        time.Time
+	hasCommitted bool // also before the run
 }
 
 func newPartitionCounts(t *timeline.Timeline) partitionCounts {
 	return partitionCounts{
 		timeline: t, groups: timeline.NewMap[string, *countsByTopic](t),
-		due: map[string]bool{}, runningSince: map[string]time.Time{},
+		due: map[string]bool{}, running: map[string]*groupRun{},
+		findEmpty: func(string, []protocol.TopicPartition) {},
 	}
 }
 
@@ -124,7 +132,8 @@ func startsEpoch(recordType int16) bool {
 
 // noteOffset is called for every offset record. The id is zero for a tombstone.
 func (s *Shard) noteOffset(group string, id protocol.TopicID) {
-	if _, counted := s.counts.get(group, id); !counted {
+	run := s.counts.running[group]
+	if _, counted := s.counts.get(group, id); !counted || run != nil && !run.hasCommitted {
 		s.scheduleRecount(group)
 	}
 }
@@ -139,7 +148,7 @@ func (s *Shard) scheduleRecounts() {
 	for group := range s.counts.groups.All() {
 		s.counts.due[group] = true
 	}
-	for group := range s.counts.runningSince {
+	for group := range s.counts.running {
 		s.counts.due[group] = true
 	}
 }
@@ -202,6 +211,7 @@ func (r *groupRecount) add(records ...runtime.Record) {
 func (r *groupRecount) decide(s *Shard, now time.Time, group string) {
 	cluster := s.shares.Cluster()
 	lastCommits := s.offsets.LastCommits(group, s.topics.ID)
+	s.checkUncommitted(group, lastCommits)
 	for _, tombstone := range s.unusedStarts(now, group, lastCommits) {
 		if r.room > 0 {
 			r.add(tombstone)
@@ -232,7 +242,7 @@ func (r *groupRecount) decide(s *Shard, now time.Time, group string) {
 		for ; count < partitions && r.room > 0; count++ {
 			// With the time of the last commit, an added partition does not revive an abandoned group.
 			tp := protocol.TopicPartition{Topic: name, Partition: count}
-			records, bytes := s.offsets.StartAdded(group, tp, id, cmp.Or(lastCommitMs, now.UnixMilli()))
+			records, bytes := s.offsets.Start(group, tp, id, 0, cmp.Or(lastCommitMs, now.UnixMilli()))
 			r.add(records...)
 			r.offsetBytes += bytes
 		}
@@ -243,14 +253,8 @@ func (r *groupRecount) decide(s *Shard, now time.Time, group string) {
 // unusedStarts returns the tombstones for the start offsets of a group that runs and never commits. It would otherwise
 // read their partitions again after each rebalance or restart.
 func (s *Shard) unusedStarts(now time.Time, group string, lastCommits map[protocol.TopicID]int64) []runtime.Record {
-	since, running := s.counts.runningSince[group]
-	if !running || now.Sub(since) < newTopicTime {
+	if run := s.counts.running[group]; run == nil || now.Sub(run.since) < newTopicTime || hasCommit(lastCommits) {
 		return nil
-	}
-	for _, ms := range lastCommits {
-		if ms != 0 {
-			return nil
-		}
 	}
 	return s.offsets.DeleteStarts(group, now.Add(-newTopicTime).UnixMilli())
 }

@@ -81,9 +81,11 @@ func (b growthBench) fetch(partitions ...int32) string {
 	return strings.Join(offsets, " ")
 }
 
-func (b growthBench) commitIn(partition int32, offset int64) {
+func (b growthBench) commitIn(partition int32, offset int64) { b.commitAs("", -1, partition, offset) }
+
+func (b growthBench) commitAs(member string, epoch, partition int32, offset int64) {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group = 9, "g"
+	req.Version, req.Group, req.MemberID, req.Generation = 9, "g", member, epoch
 	req.Topics = []kmsg.OffsetCommitRequestTopic{
 		{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition, Offset: offset}}},
 	}

@@ -49,14 +49,20 @@ func (r *remoteExpiry) checked() {
 	}
 }
 
-// findDrained asks the leaders how far their partitions are drained, and starts the shard's second check.
-func (c *Coordinator) findDrained(ctx context.Context, shard int32, partitions []protocol.TopicPartition) {
+// knownBounds asks the leaders, and leaves out the partitions for which they give no answer.
+func (c *Coordinator) knownBounds(ctx context.Context, partitions []protocol.TopicPartition) lagPartitions {
 	all := lagPartitions{}
 	for _, tp := range partitions {
 		c.lagPartition(all, tp)
 	}
 	c.findBounds(ctx, all)
 	maps.DeleteFunc(all, func(_ protocol.TopicPartition, p *lagPartition) bool { return p.start < 0 || p.end < 0 })
+	return all
+}
+
+// findDrained asks the leaders how far their partitions are drained, and starts the shard's second check.
+func (c *Coordinator) findDrained(ctx context.Context, shard int32, partitions []protocol.TopicPartition) {
+	all := c.knownBounds(ctx, partitions)
 	if len(all) == 0 {
 		return
 	}

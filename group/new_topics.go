@@ -42,27 +42,26 @@ func (n *newTopics) createdAt(id protocol.TopicID) time.Time {
 	return n.created[id]
 }
 
-// noteRunning keeps partitionCounts.runningSince up to date for a group whose epoch has changed.
+// noteRunning keeps partitionCounts.running up to date for a group whose epoch has changed.
 func (s *Shard) noteRunning(now time.Time, group string) {
 	t := s.typeOf(group)
 	_, empty := t.EmptySince(group)
-	_, noted := s.counts.runningSince[group]
 	hasConsumers := s.isClassic(t) || t == kind.Groups(s.consumers) // Streams resets to the earliest offset by itself
 	switch {
 	case empty || !hasConsumers:
-		delete(s.counts.runningSince, group)
-	case !noted:
-		s.counts.runningSince[strings.Clone(group)] = now
+		delete(s.counts.running, group)
+	case s.counts.running[group] == nil:
+		s.counts.running[strings.Clone(group)] = &groupRun{since: now}
 	}
 }
 
 // awaitedTopic reports whether a group subscribes to a recent topic that was created while the group had members.
 func (s *Shard) awaitedTopic(now time.Time, group, name string, id protocol.TopicID) bool {
-	since, running := s.counts.runningSince[group]
-	if !running {
+	run := s.counts.running[group]
+	if run == nil {
 		return false
 	}
-	if created := s.newTopics.createdAt(id); !created.After(since) || now.Sub(created) >= newTopicTime {
+	if created := s.newTopics.createdAt(id); !created.After(run.since) || now.Sub(created) >= newTopicTime {
 		return false
 	}
 	subscribes, err := s.typeOf(group).Subscriptions(group) // fails for a group of other members than consumers

@@ -90,7 +90,7 @@ func TestAGroupThatHasStoppedBeforeATopicsCreationIsForgotten(t *testing.T) {
 	b.beat(consumerJoinOf("a", "t"))
 	b.beat(beatOf("a", -1))
 	b.create()
-	if n := len(b.shard.counts.runningSince); n != 0 {
+	if n := len(b.shard.counts.running); n != 0 {
 		t.Errorf("%d groups count as running", n)
 	}
 	b.beat(consumerJoinOf("a", "t"))

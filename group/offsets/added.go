@@ -29,18 +29,22 @@ func (s *Store) LastCommits(group string, ids func(topic string) (protocol.Topic
 	return last
 }
 
-// StartAdded returns the record that puts a group at the start of an added partition, and the memory that it adds.
-// There is none if the group has an offset in the partition.
-func (s *Store) StartAdded(
-	group string, tp protocol.TopicPartition, id protocol.TopicID, commitMs int64,
+// HasOffset also counts an offset whose write is not committed yet.
+func (s *Store) HasOffset(group string, tp protocol.TopicPartition, id protocol.TopicID) bool {
+	return s.holds(latest, group, s.keyOf(latest, group, tp, id), func(c Commit) bool { return c.Meant(id) })
+}
+
+// Start returns the record that puts a group at the start of a partition, and the memory that it adds. There is none
+// if the group has an offset in the partition.
+func (s *Store) Start(
+	group string, tp protocol.TopicPartition, id protocol.TopicID, start protocol.Offset, commitMs int64,
 ) (_ []runtime.Record, growth int64) {
-	key := s.keyOf(latest, group, tp, id)
-	if s.holds(latest, group, key, func(c Commit) bool { return c.Meant(id) }) {
+	if s.HasOffset(group, tp, id) {
 		return nil, 0
 	}
 	e := newEncoder(group, 1)
-	e.commit(key, Commit{
-		AtStart: true, LeaderEpoch: protocol.NoLeaderEpoch, TopicID: id,
+	e.commit(s.keyOf(latest, group, tp, id), Commit{
+		Offset: start, AtStart: true, LeaderEpoch: protocol.NoLeaderEpoch, TopicID: id,
 		CommitMs: commitMs, ExpireMs: protocol.NoTimestamp,
 	})
 	return e.records, commitBytes("")

@@ -29,8 +29,8 @@ type Commit struct {
 	LeaderEpoch protocol.LeaderEpoch
 	copied      bool // see copiedTag
 	needsID     bool // its key does not identify its topic; only for the encoder
-	// AtStart marks the offset 0 that the coordinator gives a group in an added partition. It stands for the log start
-	// offset until the group commits.
+	// AtStart marks the offset that the coordinator gives a group in an added or empty partition. If it is 0, it stands
+	// for the log start offset until the group commits.
 	AtStart  bool
 	Metadata string
 	// CommitMs is when it was committed; ExpireMs when it expires, protocol.NoTimestamp if the group's rules say. Milliseconds since 1970.
