@@ -124,9 +124,7 @@ func New(o Options) *Coordinator {
 			s.shareUpkeep.expire = func(groups []string) {
 				c.expiryJobs.add(func(ctx context.Context) { c.expireShareGroups(ctx, s, groups) })
 			}
-			s.counts.findEmpty = func(group string, partitions []protocol.TopicPartition) {
-				c.expiryJobs.add(func(ctx context.Context) { c.findEmpty(ctx, shard, group, partitions) })
-			}
+			s.counts.findEmpty = c.emptyFinder(shard, c.expiryJobs.add)
 			if o.Leaders != nil {
 				s.remote.ask = func(partitions []protocol.TopicPartition) {
 					c.expiryJobs.add(func(ctx context.Context) { c.findDrained(ctx, shard, partitions) })

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -45,6 +46,23 @@ func hasCommit(lastCommits map[protocol.TopicID]int64) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(lastCommits)), func(ms int64) bool { return ms != 0 })
 }
 
+// emptyFinder returns a shard's partitionCounts.findEmpty. At most one job waits for each group, and takes the latest
+// partitions. Otherwise every epoch would add a job with its own list while a leader does not answer.
+func (c *Coordinator) emptyFinder(
+	shard int32, addJob func(func(context.Context)),
+) func(group string, partitions []protocol.TopicPartition) {
+	var waiting sync.Map // from the group to its partitions
+	return func(group string, partitions []protocol.TopicPartition) {
+		if _, hasJob := waiting.Swap(group, partitions); hasJob {
+			return
+		}
+		addJob(func(ctx context.Context) {
+			latest, _ := waiting.LoadAndDelete(group)
+			c.findEmpty(ctx, shard, group, latest.([]protocol.TopicPartition))
+		})
+	}
+}
+
 // findEmpty asks the leaders outside the shard's turn. What fails is left to the group's next recount.
 func (c *Coordinator) findEmpty(ctx context.Context, shard int32, group string, partitions []protocol.TopicPartition) {
 	empty := c.knownBounds(ctx, partitions)
@@ -67,10 +85,10 @@ func (c *Coordinator) findEmpty(ctx context.Context, shard int32, group string, 
 
 // startEmpty returns as many of the offsets as fit into one write, and schedules a recount for the rest.
 func (s *Shard) startEmpty(now time.Time, group string, empty lagPartitions) ([]runtime.Record, error) {
-	if _, stopped := s.typeOf(group).EmptySince(group); stopped && s.offsets.Len(group) == 0 {
-		return nil, nil // the group or its offsets have been deleted meanwhile
-	}
 	lastCommits := s.offsets.LastCommits(group, s.topics.ID)
+	if !hasCommit(lastCommits) {
+		return nil, nil // the group or its offsets have been deleted meanwhile, and a new group may have the id
+	}
 	r := groupRecount{room: kind.MaxExpireBytes}
 	for tp, p := range empty {
 		if r.room <= 0 {

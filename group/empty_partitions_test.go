@@ -13,9 +13,7 @@ func newEmptyBench(t *testing.T) growthBench {
 	b.resize(4)
 	b.setBounds(2, 0, 0)
 	b.setBounds(3, 7, 7)
-	b.shard.counts.findEmpty = func(group string, partitions []protocol.TopicPartition) {
-		b.c.background(func(ctx context.Context) { b.c.findEmpty(ctx, 0, group, partitions) })
-	}
+	b.shard.counts.findEmpty = b.c.emptyFinder(0, b.c.background)
 	return b
 }
 
@@ -66,4 +64,36 @@ func TestAGroupWithoutMembersGetsNoStartInEmptyPartitions(t *testing.T) {
 	b.commitIn(0, 5)
 	b.runJobs()
 	b.want(b.fetch(), "0=5")
+}
+
+func TestANewGroupGetsNoStartFromItsPredecessorsCheck(t *testing.T) {
+	b := newEmptyBench(t)
+	beginnings["consumer"](b)
+	b.commitAsMember(0, 5)
+	b.beat(beatOf("a", -1))
+	b.deleteOffsets(0)
+	beginnings["consumer"](b)
+	b.runJobs()
+	b.want(b.fetch(), "")
+}
+
+func TestOneCheckForEmptyPartitionsWaitsForEachGroup(t *testing.T) {
+	b := newEmptyBench(t)
+	var jobs []func(context.Context)
+	b.shard.counts.findEmpty = b.c.emptyFinder(0, func(job func(context.Context)) { jobs = append(jobs, job) })
+	beginnings["consumer"](b)
+	b.commitAsMember(0, 5)
+	for _, member := range []string{"b", "c", "d"} {
+		b.beat(consumerJoinOf(member, "t"))
+	}
+	if len(jobs) != 1 {
+		t.Fatalf("%d jobs wait, want 1", len(jobs))
+	}
+	jobs[0](t.Context())
+	b.want(b.fetch(2, 3), "2=0 3=7")
+
+	b.beat(consumerJoinOf("e", "t"))
+	if len(jobs) != 2 {
+		t.Fatalf("%d jobs in all, want a second one after the first has run", len(jobs))
+	}
 }
