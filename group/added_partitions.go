@@ -15,6 +15,7 @@ import (
 
 	"ottla/group/internal/trashview"
 	"ottla/group/kind"
+	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/internal/base/async"
 	"ottla/log/timeline"
@@ -49,6 +50,8 @@ type partitionCounts struct {
 type groupRun struct {
 	since        time.Time
 	hasCommitted bool // also before the run
+	// withoutEpoch has the topics in which the group has committed without a leader epoch, by their names.
+	withoutEpoch map[string]protocol.TopicID
 }
 
 func newPartitionCounts(t *timeline.Timeline) partitionCounts {
@@ -130,10 +133,13 @@ func startsEpoch(recordType int16) bool {
 	return recordType == groupKey || recordType == consumerGroupKey || recordType == streamsGroupKey
 }
 
-// noteOffset is called for every offset record. The id is zero for a tombstone.
-func (s *Shard) noteOffset(group string, id protocol.TopicID) {
+// noteOffset is called for every offset record. The commit is zero for a tombstone.
+func (s *Shard) noteOffset(group, topic string, c offsets.Commit) {
 	run := s.counts.running[group]
-	if _, counted := s.counts.get(group, id); !counted || run != nil && !run.hasCommitted {
+	if run != nil {
+		run.notePosition(topic, c)
+	}
+	if _, counted := s.counts.get(group, c.TopicID); !counted || run != nil && !run.hasCommitted {
 		s.scheduleRecount(group)
 	}
 }
@@ -169,6 +175,7 @@ func (s *Shard) recount(now time.Time) runtime.Effects {
 	var records []runtime.Record
 	var groups []string
 	var growth usage
+	var rewinds runtime.Effects
 	room := kind.MaxExpireBytes
 	for group := range s.counts.due {
 		if room <= 0 || len(groups) == maxRecounts {
@@ -185,13 +192,14 @@ func (s *Shard) recount(now time.Time) runtime.Effects {
 		}
 		if room > 0 {
 			delete(s.counts.due, group)
+			rewinds = runtime.Join(rewinds, s.rewindOutdated(now, group))
 		}
 	}
-	return runtime.Effects{Records: records, Failed: func(error) {
+	return runtime.Join(runtime.Effects{Records: records, Failed: func(error) {
 		for _, group := range groups {
 			s.scheduleRecount(group)
 		}
-	}}
+	}}, rewinds)
 }
 
 // groupRecount collects the records that bring one group's counts up to date.

@@ -8,9 +8,9 @@ import (
 // atStartTag is an empty tagged field in the value of an offset with Commit.AtStart.
 const atStartTag = 10_002
 
-// Observe sets the function that is called for every record, with the topic id of its offset, or zero if it has none.
-// The group aliases the record's key.
-func (s *Store) Observe(observe func(group string, id protocol.TopicID)) { s.observe = observe }
+// Observe sets the function that is called for every record, with a zero Commit for a tombstone. The group and the
+// topic alias the record's key.
+func (s *Store) Observe(observe func(group, topic string, c Commit)) { s.observe = observe }
 
 // LastCommits returns the topics in which a group has offsets, also pending ones and those in the trash, each with the
 // CommitMs of its latest offset. That is 0 if all of them are AtStart. ids is as for FetchAll.

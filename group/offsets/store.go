@@ -27,7 +27,7 @@ type Store struct {
 	// sawNoID says that an offset without a topic id was applied. It may belong to any topic.
 	sawNoID bool
 	trash   func() trashview.View
-	observe func(group string, id protocol.TopicID)
+	observe func(group, topic string, c Commit)
 }
 
 type partitions = timeline.Map[protocol.TopicPartition, Commit]
@@ -38,7 +38,7 @@ func New(t *timeline.Timeline) *Store {
 		timeline: t, groups: timeline.NewMap[string, *partitions](t), pending: newPending(t),
 		bytes: timeline.NewValue[int64](t, 0), topics: map[string]string{},
 		keyNames: map[protocol.TopicID][]string{}, trash: func() trashview.View { return trashview.Of(nil) },
-		observe: func(string, protocol.TopicID) {},
+		observe: func(string, string, Commit) {},
 	}
 }
 
@@ -91,14 +91,14 @@ func (s *Store) decode(at protocol.Offset, key, value []byte) (k kmsg.OffsetComm
 		return k, c, fmt.Errorf("decode offset commit key: %w", err)
 	}
 	if value == nil {
-		s.observe(k.Group, protocol.TopicID{})
+		s.observe(k.Group, k.Topic, c)
 		return k, c, nil
 	}
 	if c, err = decodeCommit(value); err != nil {
 		return k, c, fmt.Errorf("group %q, %s-%d: %w", k.Group, k.Topic, k.Partition, err)
 	}
 	c.At, c.Metadata = at, strings.Clone(c.Metadata)
-	s.observe(k.Group, c.TopicID)
+	s.observe(k.Group, k.Topic, c)
 	s.sawNoID = s.sawNoID || c.TopicID.IsZero()
 	if names := s.keyNames[c.TopicID]; !c.TopicID.IsZero() && !slices.Contains(names, k.Topic) {
 		s.keyNames[c.TopicID] = append(names, s.topic(k.Topic))

@@ -50,13 +50,18 @@ func (n *Node) openGroups() {
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		levelChanged := cluster.snapshot().Feature(protocol.MetadataFeature) != img.MetadataLevel()
+		created := false
 		for _, c := range d.Topics {
 			if c.Old == nil && !c.New.FromMirror && img.RestoreOrigin(c.New.ID) == nil {
 				groups.TopicCreated(c.New.ID, time.Now())
+				created = true
 			}
 		}
 		cluster.apply(img, d)
 		shards.Apply(img, d)
+		if created {
+			groups.CheckRecreatedTopics()
+		}
 		for _, c := range d.Live().Topics {
 			if c.New == nil && c.Old.FromMirror && d.Mirrors {
 				groups.CopyDeleted(c.Old.ID)
