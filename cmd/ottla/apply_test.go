@@ -289,8 +289,9 @@ queues:
     share.delivery.count.limit: 9, ottla.share.ttl.enable: true, ottla.share.order.on.failure: block}`
 	b.prints(t, applying(t, file))
 	for old, edited := range map[string]string{
-		"ottla.iceberg.mode: key_value": "", "share.delivery.count.limit: 9,": "", "ottla.share.ttl.enable: true,": "",
-		"block": "continue", target: "errors.deadletterqueue.copy.record.enable: false",
+		"ottla.iceberg.mode: key_value": "", "share.delivery.count.limit: 9,": "",
+		"ottla.share.ttl.enable: true,": "ottla.share.ttl.enable: false,",
+		"block":                         "continue", target: "errors.deadletterqueue.copy.record.enable: false",
 	} {
 		b.failsWith(t, applying(t, strings.Replace(file, old, edited, 1))+" --prune", "--allow-data-loss")
 	}

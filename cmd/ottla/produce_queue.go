@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/groupadmin"
+	"ottla/protocol/config"
 	"ottla/protocol/queueheader"
 )
 
@@ -48,8 +49,8 @@ func (f *scheduleFlags) headers(c *cobra.Command) (headers []string, err error) 
 	return headers, nil
 }
 
-// applySchedule adds the headers of --delay, --ttl and --priority, and warns about those that no queue
-// of the topic acts on.
+// applySchedule adds the headers of --delay, --ttl and --priority. It refuses one that every queue of the
+// topic would ignore.
 func (f *produceFlags) applySchedule(c *cobra.Command, topic string) error {
 	headers, err := f.schedule.headers(c)
 	if err != nil {
@@ -67,10 +68,15 @@ func (f *produceFlags) applySchedule(c *cobra.Command, topic string) error {
 			enabled := func(configs map[string]string) bool {
 				return strings.EqualFold(configs["ottla.share."+flag+".enable"], "true")
 			}
-			if known && c.Flags().Changed(flag) && !slices.ContainsFunc(queues, enabled) {
-				fmt.Fprintf(c.ErrOrStderr(), "warning: --%s has no effect yet, because no queue of topic %s enables "+
-					"it; see \"ottla queue create --%[1]s\"\n", flag, topic)
+			if !known || !c.Flags().Changed(flag) || slices.ContainsFunc(queues, enabled) {
+				continue
 			}
+			if slices.ContainsFunc(queues, config.IsQueue) {
+				return fmt.Errorf("cannot produce with --%s: every queue of topic %s would ignore it; "+
+					`first run "ottla queue create NAME --%[1]s"`, flag, topic)
+			}
+			fmt.Fprintf(c.ErrOrStderr(), "warning: --%s has no effect yet, because no queue of topic %s enables "+
+				"it; see \"ottla queue create --%[1]s\"\n", flag, topic)
 		}
 		return nil
 	})

@@ -19,10 +19,10 @@ import (
 type queueFlag struct{ name, kind, config, usage string }
 
 var queueFlags = []queueFlag{
-	{"delay", "bool", "ottla.share.delay.enable", "let records set their own delay"},
+	{"delay", "bool", "ottla.share.delay.enable", "let records set their own delay; on in a new queue"},
 	{"default-delay", "duration", "ottla.share.delay.ms", "delay of the records that set none"},
 	{"max-delay", "duration", "ottla.share.delay.max.ms", "shorten longer delays to this"},
-	{"ttl", "bool", "ottla.share.ttl.enable", "let records set their own time to live"},
+	{"ttl", "bool", "ottla.share.ttl.enable", "let records set their own time to live; on in a new queue"},
 	{"default-ttl", "duration", "ottla.share.ttl.ms", "time to live of the records that set none"},
 	{"ttl-action", "string", "ottla.share.ttl.action", "`ACTION` for an expired record: dead-letter (default) or drop"},
 	{"backoff", "duration", "share.release.backoff.ms", "wait before a released record is delivered again"},
@@ -36,7 +36,7 @@ var queueFlags = []queueFlag{
 	{"filter", "string", "ottla.share.filter", "deliver only the records whose headers meet this `CONDITION`"},
 	{"max-deliveries", "int", "share.delivery.count.limit", "give a record up after this many deliveries, from 1"},
 	{"lock-duration", "duration", "share.record.lock.duration.ms", "how long a consumer may hold a record, up to 12h"},
-	{"isolation", "string", "share.isolation.level", "isolation `LEVEL`: read_uncommitted (default) or read_committed"},
+	{"isolation", "string", "share.isolation.level", "isolation `LEVEL`: read_committed (default) or read_uncommitted"},
 	{"push", "string", "ottla.push.url", "post each record to this `URL`, which ottla.push.allow must allow"},
 	{"push-concurrency", "int", "ottla.push.concurrency", "push requests at a time, up to 256 (default 16)"},
 	{"push-timeout", "duration", "ottla.push.timeout.ms", "time for one push request, up to 1h (default 30s)"},
@@ -60,11 +60,12 @@ func newQueueCreate(to *connection) *cobra.Command {
 		Use:   "create NAME",
 		Short: "Create a queue with its topic and its dead-letter topic",
 		Long: `Create the share group NAME, its topic and its dead-letter topic, as far as they do not exist. A new
-queue starts at the topic's earliest offset, and its dead letters hold whole records.
+queue starts at the topic's earliest offset, and its dead letters hold whole records. It obeys each
+record's delay and time to live, unless you give --delay=false or --ttl=false.
 
 Run the command again to change a queue: it keeps its position and the settings that are not named.`,
 		Example: `  ottla queue create jobs
-  ottla queue create mail --delay --ttl --priority --backoff 1s --max-backoff 1m
+  ottla queue create mail --priority --backoff 1s --max-backoff 1m
   ottla queue create eu-billing --topic orders --order key --filter "region='eu'"`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {

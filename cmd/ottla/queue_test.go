@@ -84,12 +84,15 @@ func queueMistakes(t *testing.T, b broker) {
 }
 
 func queueCreateAgain(t *testing.T, b broker) {
-	b.says(t, "", "queue create again --topic other --no-dead-letters --max-backoff 1m")
-	b.says(t, "a\nb\n", "produce other --delay 1h", "warning: --delay has no effect")
+	b.says(t, "", "queue create again --topic other --no-dead-letters --max-backoff 1m --delay=false")
+	b.refuses(t, "produce other --delay 1h", "every queue of topic other would ignore it")
+	b.refuses(t, "produce other --priority 9", "every queue of topic other would ignore it")
+	b.says(t, "a\nb\n", "produce other --header ottla.delay.ms=3600000")
 	b.says(t, "", "consume other --share --group again --count 1", "a")
 	b.says(t, "", "queue create again --priority --lock-duration 12h --max-deliveries 1000")
 	q := b.queue(t, "again")
 	if q.Configs["share.release.backoff.mode"] != "exponential" || q.Configs["ottla.share.priority.enable"] != "true" ||
+		q.Configs["ottla.share.delay.enable"] != "false" ||
 		q.DeadLetterTopic != "" || len(q.Partitions) != 1 || q.Partitions[0].Status.StartOffset != 1 {
 		t.Errorf("%+v", q)
 	}

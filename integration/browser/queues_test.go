@@ -39,7 +39,7 @@ func TestAQueueShowsWhatItsRecordsWaitFor(t *testing.T) {
 		b := c.visit(t)
 		b.open("/console/queues")
 		b.press("Create queue")
-		b.fill("name", queue, "topic", "mail", "partitions", "1", "dead-letters", "", "order", "on", "delay", "on",
+		b.fill("name", queue, "topic", "mail", "partitions", "1", "dead-letters", "", "order", "on",
 			"filter", "kind = ")
 		b.press("Create queue")
 		b.see("ottla.share.filter")

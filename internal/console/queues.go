@@ -187,8 +187,8 @@ func showNewQueue(r *request) error {
 
 // queueFeatures maps the checkboxes of the form to group configs.
 var queueFeatures = map[string][2]string{
-	"delay":    {"ottla.share.delay.enable", "true"},
-	"ttl":      {"ottla.share.ttl.enable", "true"},
+	"no-delay": {"ottla.share.delay.enable", "false"},
+	"no-ttl":   {"ottla.share.ttl.enable", "false"},
 	"priority": {"ottla.share.priority.enable", "true"},
 	"order":    {"ottla.share.order", "key"},
 	"backoff":  {"share.release.backoff.mode", "exponential"},

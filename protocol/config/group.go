@@ -89,8 +89,8 @@ var groupConfigRows = append([]groupRow{
 	},
 	own("share.auto.offset.reset", String, "latest", shareOffsetReset,
 		"Where a share group starts in a partition: earliest, latest or by_duration:PnDTnHnMn.nS."),
-	own("share.isolation.level", String, "read_uncommitted", oneOf("read_committed", "read_uncommitted"),
-		"Whether a share group gets the records of open and aborted transactions."),
+	own(isolationName, String, "read_uncommitted", oneOf("read_committed", "read_uncommitted"),
+		"Whether a share group gets the records of open and aborted transactions. A queue defaults to read_committed."),
 	own("share.renew.acknowledge.enable", Boolean, "true", nil,
 		"Lets the members of a share group renew their record locks."),
 	own(dlqTopicName, String, "", nil, "Topic for the records that a share group cannot deliver."),
@@ -148,7 +148,7 @@ func (v Values) groupValue(d *Definition) (string, Source) {
 	if value, ok := v.override(d); ok {
 		return d.normalize(value), GroupOverride
 	}
-	if value, ok := v.pushDefault(d.Name); ok {
+	if value, ok := v.queueDefault(d.Name); ok {
 		return value, Default
 	}
 	if len(d.Synonyms) == 0 {
@@ -166,7 +166,7 @@ func (v Values) groupSynonyms(d *Definition) (out []Entry) {
 	if value, source := v.groupValue(d); source == GroupOverride {
 		out = append(out, Entry{d.Name, value, source})
 	}
-	if value, ok := v.pushDefault(d.Name); ok {
+	if value, ok := v.queueDefault(d.Name); ok {
 		return append(out, Entry{d.Name, value, Default})
 	}
 	if len(d.Synonyms) == 0 {

@@ -14,12 +14,13 @@ const ShareFilter = "ottla.share.filter"
 const (
 	lockDurationName  = "share.record.lock.duration.ms"
 	deliveryLimitName = "share.delivery.count.limit"
+	isolationName     = "share.isolation.level"
 	maxQueueLockMs    = 12 * 60 * 60 * 1000
 )
 
 // IsQueue reports whether the configs that a share group sets make it a queue. A queue never hands a
-// consumer more records than it asks for, and may have locks of up to 12 hours and any delivery limit.
-// Every other share group behaves as in Kafka.
+// consumer more records than it asks for, reads committed records by default, and may have locks of up to
+// 12 hours and any delivery limit. Every other share group behaves as in Kafka.
 //
 // A group is a queue if it sets a config of a queue feature, or has the configs that every version of
 // `ottla queue create` stores: an offset reset, and either copies in a dead-letter topic or an empty
@@ -34,6 +35,21 @@ func IsQueue(configs map[string]string) bool {
 		slices.ContainsFunc(queueRows, func(r groupRow) bool { return set(r.name) })
 }
 
+// NewQueueConfigs returns the configs that a new queue stores unless its creator sets them. They are not defaults of
+// the table, because queues that exist keep their behaviour. Priority is not among them: it delivers nothing until a
+// new leader has read the whole backlog.
+func NewQueueConfigs() map[string]string {
+	return map[string]string{"ottla.share.delay.enable": "true", "ottla.share.ttl.enable": "true"}
+}
+
+// queueDefault returns the default of a config in which a queue differs from a plain share group.
+func (v Values) queueDefault(name string) (value string, ok bool) {
+	if name == isolationName && IsQueue(v.Override) {
+		return "read_committed", true
+	}
+	return v.pushDefault(name)
+}
+
 // extension is a group config that Kafka 4.4 lacks. DescribeConfigs shows it only for a group that
 // sets it, so that every other group is described as Kafka describes it.
 func extension(name string, kind Type, initial string, c check, doc string) groupRow {
@@ -45,13 +61,13 @@ func extension(name string, kind Type, initial string, c check, doc string) grou
 // queueRows turn on the queue features of a share group.
 var queueRows = append([]groupRow{
 	extension("ottla.share.delay.enable", Boolean, "false", nil,
-		"Delays the records that have the header ottla.deliver.at or ottla.delay.ms."),
+		"Delays the records that have the header ottla.deliver.at or ottla.delay.ms. A new queue sets it."),
 	extension("ottla.share.delay.ms", Long, "0", atLeast(0),
 		"Delay of a record that has no delay of its own, from its timestamp. Milliseconds."),
 	extension("ottla.share.delay.max.ms", Long, "0", atLeast(0),
 		"Longest delay, from the record's timestamp; a longer one is shortened to this. 0 is no limit. Milliseconds."),
 	extension("ottla.share.ttl.enable", Boolean, "false", nil,
-		"Expires the records that have the header ottla.ttl.ms."),
+		"Expires the records that have the header ottla.ttl.ms. A new queue sets it."),
 	extension("ottla.share.ttl.ms", Long, "0", atLeast(0),
 		"Time to live of a record that has none of its own, from its arrival, or from its timestamp if that is "+
 			"later. 0 is no limit. Milliseconds."),

@@ -70,6 +70,9 @@ func (c *cluster) readQueues(ctx context.Context, match func(string) bool) (map[
 		if config.IsQueue(q.Configs) {
 			q.Configs[offsetReset] = cmp.Or(q.Configs[offsetReset], "latest")
 			q.Configs[deadLetterTopic] = q.DeadLetterTopic
+			for name := range config.NewQueueConfigs() {
+				q.Configs[name] = cmp.Or(q.Configs[name], "false")
+			}
 			if q.DeadLetterTopic != "" {
 				q.Configs[deadLetterCopies] = cmp.Or(q.Configs[deadLetterCopies], "false")
 			}
@@ -137,12 +140,24 @@ func (p *planner) wantedQueue(ctx context.Context, q *queue) (topics []string, c
 	}
 	p.warn(q.line, planned.Warnings...)
 	configs[offsetReset] = planned.Configs[offsetReset]
+	for name, initial := range config.NewQueueConfigs() {
+		value, stored := planned.Configs[name]
+		if _, listed := configs[name]; p.Prune && !listed {
+			value = initial
+		}
+		if stored {
+			configs[name] = value
+		}
+	}
 	configs[deadLetterTopic] = cmp.Or(q.DeadLetterTopic, planned.DeadLetterTopic)
 	if configs[deadLetterTopic] != "" {
 		configs[deadLetterCopies] = cmp.Or(planned.Configs[deadLetterCopies], "true")
 	}
 	if order := planned.Configs[deliveryOrder]; !config.IsQueue(configs) || (isFIFO(q.Name) && order != "") {
 		configs[deliveryOrder] = cmp.Or(order, "none")
+	}
+	for name := range config.NewQueueConfigs() {
+		configs[name] = cmp.Or(configs[name], "false") // as readQueues shows a queue that lacks it
 	}
 	if len(q.Topics) == 0 {
 		return []string{planned.Topic}, configs, nil

@@ -36,7 +36,8 @@ type Queue struct {
 	// Warnings say which parts could not be read.
 	Warnings []string `json:"warnings,omitempty"`
 
-	effective map[string]string // all configs, with the defaults
+	effective   map[string]string // all configs, with the defaults
+	uncommitted int64             // offsets behind open transactions; only ExplainQueue counts them
 }
 
 // QueueMember is a consumer of a queue.

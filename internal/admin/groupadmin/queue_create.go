@@ -57,8 +57,9 @@ type CreatedQueue struct {
 }
 
 // CreateQueue creates the topic, the dead-letter topic and the share group, as far as they do not
-// exist, and sets the group's configs. A new queue starts at the earliest offset, and its dead letters
-// hold whole records. A queue that exists keeps its position and the configs that spec does not name.
+// exist, and sets the group's configs. A new queue starts at the earliest offset, obeys the delay and TTL
+// headers, and keeps whole records as dead letters. A queue that exists keeps its position and the configs
+// that spec does not name.
 func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQueue, error) {
 	created, err := PlanQueue(ctx, cl, spec)
 	if err != nil {
@@ -130,6 +131,9 @@ func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 		// No response names a deleted topic, so the queue's name is only a guess.
 		c.Warnings = append(c.Warnings, fmt.Sprintf("queue %[1]s had no topic left and takes the topic %[1]s; if it "+
 			"should consume another one, delete the queue and create it with --topic", spec.Name))
+	}
+	if !config.IsQueue(existing.Configs) || existing.State == "" {
+		maps.Copy(c.Configs, config.NewQueueConfigs())
 	}
 	if existing.State == "" && strings.HasSuffix(spec.Name, fifoSuffix) {
 		c.Configs["ottla.share.order"] = "key"

@@ -1,6 +1,7 @@
 package groupadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
@@ -52,6 +54,9 @@ func ExplainQueue(ctx context.Context, cl *kgo.Client, name string, question Que
 	}
 	if question.Offset != nil || question.Key != nil {
 		return q.explainRecord(ctx, cl, question)
+	}
+	if q.uncommitted, err = q.countUncommitted(ctx, cl); err != nil {
+		q.Warnings = append(q.Warnings, err.Error())
 	}
 	findings, explained := q.findings(), 0
 	for _, p := range q.Partitions {
@@ -277,6 +282,7 @@ func (q *Queue) findings() []QueueFinding {
 		"A key's records are delivered one at a time; --key explains one key.")
 	add(total.Delayed, "A delay or a retry backoff holds back %s.", "")
 	add(total.InFlight, "Consumers hold %s without having acknowledged yet.", "")
+	add(q.uncommitted, "An open transaction holds back %s.", `Run "ottla txn list" to see the open transactions.`)
 	add(total.DeadLettering, "Dead letters are still being written for %s.", "")
 	if q.DeadLetters != nil {
 		add(*q.DeadLetters, "The dead-letter topic holds %s.", fmt.Sprintf(
@@ -297,11 +303,25 @@ func (q *Queue) findings() []QueueFinding {
 	if filter := q.Configs["ottla.share.filter"]; filter != "" {
 		findings = append(findings, QueueFinding{Problem: "The queue skips the records that do not match " + filter + "."})
 	}
-	if q.Configs["share.isolation.level"] == "read_committed" {
-		findings = append(findings, QueueFinding{"Records behind an open transaction are neither delivered nor counted.",
-			`Run "ottla txn list" to see the open transactions.`})
-	}
 	return findings
+}
+
+// countUncommitted counts the offsets that the queue does not see yet, because a transaction before them is open.
+func (q *Queue) countUncommitted(ctx context.Context, cl *kgo.Client) (n int64, _ error) {
+	unanswered := slices.ContainsFunc(q.Partitions, func(p QueuePartition) bool { return p.Error != "" })
+	if unanswered || len(q.Partitions) == 0 || q.effective["share.isolation.level"] != "read_committed" {
+		return 0, nil
+	}
+	adm := kadm.NewClient(cl)
+	ends, endErr := adm.ListEndOffsets(ctx, q.Topics...) // first, so that a running producer adds nothing
+	stable, stableErr := adm.ListCommittedOffsets(ctx, q.Topics...)
+	if err := cmp.Or(endErr, stableErr, ends.Error(), stable.Error()); err != nil {
+		return 0, admin.Cannot("look for open transactions", err, "")
+	}
+	for _, p := range q.Partitions {
+		n += max(0, ends[p.Topic][p.Partition].Offset-stable[p.Topic][p.Partition].Offset)
+	}
+	return n, nil
 }
 
 func (q *Queue) partitionFindings() (findings []QueueFinding) {

@@ -143,5 +143,7 @@ func ofBacklog(before, after config.Values) string {
 
 // Skips reports whether a new queue may leave out records that its topic already holds.
 func Skips(queue config.Values) bool {
-	return queue.String("share.auto.offset.reset") != "earliest" || OfQueue(config.Values{}, queue) != ""
+	const ownTTL = "ottla.share.ttl.enable" // a record that expires by its own header is not left out
+	plain := config.Values{Override: map[string]string{ownTTL: queue.String(ownTTL)}}
+	return queue.String("share.auto.offset.reset") != "earliest" || OfQueue(plain, queue) != ""
 }

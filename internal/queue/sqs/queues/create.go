@@ -187,7 +187,9 @@ func (e *edit) setDefaults(fifo bool) {
 	}
 	e.set(deadLetterTopicConfig, "")
 	e.set(offsetResetConfig, "earliest")
-	e.set(delayHeadersConfig, true)
+	for name, value := range config.NewQueueConfigs() {
+		e.set(name, value)
+	}
 	for set := range e.q.group.Override {
 		delete(e.group, set)
 	}
