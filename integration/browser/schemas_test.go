@@ -41,7 +41,7 @@ func TestASubjectIsRegisteredEvolvedAndDeleted(t *testing.T) {
 		b.see("The schema is compatible")
 		b.fill("schema", person(`,{"name":"age","type":"int"}`))
 		b.press("Register")
-		b.see("The schema was not registered", "/fields/1", "The compatibility level is BACKWARD")
+		b.see("The schema was not registered", "Field 'age'", "The compatibility level is BACKWARD")
 		b.fill("schema", person(`,{"name":"age","type":"int","default":0}`))
 		b.press("Register")
 		b.press("What changed")

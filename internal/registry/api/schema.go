@@ -78,5 +78,8 @@ func DifferenceMessage(d schema.Difference) string {
 	if d.Path != "" {
 		d.Detail = fmt.Sprintf("%s (at path '%s')", strings.TrimSuffix(d.Detail, "."), d.Path)
 	}
+	if d.Field != "" {
+		d.Detail = fmt.Sprintf("Field '%.300s': %s", d.Field, d.Detail)
+	}
 	return fmt.Sprintf("{errorType:'%s', description:'%s'}", d.Kind, d.Detail)
 }

@@ -49,7 +49,8 @@ type checker struct {
 	steps       budget
 	verdicts    map[[2]*node]verdict // of named types: the reader's, then the writer's
 	path        []string
-	probing     bool // trying the branches of a reader's union, where a mismatch is no difference yet
+	fields      []string // the names of the reader's fields on path
+	probing     bool     // trying the branches of a reader's union, where a mismatch is no difference yet
 	differences []schema.Difference
 	err         error
 }
@@ -61,7 +62,8 @@ func (c *checker) report(kind, place, format string, args ...any) {
 	}
 	path := "/" + strings.TrimPrefix(strings.Join(c.path, "")+place, "/")
 	detail := fmt.Sprintf(format, args...)
-	c.differences = append(c.differences, schema.Difference{Kind: kind, Path: path, Detail: detail})
+	c.differences = append(c.differences,
+		schema.Difference{Kind: kind, Path: path, Field: strings.Join(c.fields, "."), Detail: detail})
 }
 
 func (c *checker) readsAt(place string, r, w *node) bool {
@@ -157,7 +159,11 @@ func (c *checker) readsContent(r, w *node) bool {
 	}
 	ok := true
 	for i := 0; i < len(r.fields) && c.err == nil; i++ {
+		const maxNameBytes = 100
+		name := r.fields[i].name
+		c.fields = append(c.fields, name[:min(len(name), maxNameBytes)])
 		ok = c.readsField("/fields/"+strconv.Itoa(i), &r.fields[i], w) && ok
+		c.fields = c.fields[:len(c.fields)-1]
 	}
 	return ok
 }

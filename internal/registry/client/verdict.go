@@ -1,6 +1,15 @@
 package client
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// positionalPath matches a message that names its field, and ends with an Avro or Protobuf path that only numbers it.
+var positionalPath = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(Field '.*) \(at path '(/[\w/]+|#/[\w/]+/\d+)'\)$`)
+})
 
 // Sentences rewrites the messages of a verdict, which look like {name:'value', ...}, for people.
 func Sentences(messages []string) (sentences []string) {
@@ -12,6 +21,7 @@ func Sentences(messages []string) (sentences []string) {
 		case name == "{errorType" && described:
 			description, _, _ = strings.Cut(description, ", additionalInfo:")
 			m = strings.TrimLeft(strings.TrimSuffix(strings.TrimSuffix(description, "}"), "'"), punctuation)
+			m = positionalPath().ReplaceAllString(m, "$1.")
 		case name == "{oldSchemaVersion":
 			m = "The old schema is version " + strings.Trim(value, punctuation) + "."
 		case name == "{validateFields", name == "{compatibility":

@@ -38,7 +38,7 @@ func (p *parsed) differences(writer schema.Schema, lenient bool) ([]schema.Diffe
 	if c.err != nil {
 		return nil, c.err
 	}
-	return found.appendTo(nil, ""), nil
+	return found.appendTo(nil, "", ""), nil
 }
 
 // finding is an incompatibility, or a path to more of them. Paths are relative, so all uses of a definition
@@ -61,16 +61,20 @@ func (f *findings) nest(path string, nested findings) {
 	}
 }
 
-func (f findings) appendTo(list []schema.Difference, parent string) []schema.Difference {
+func (f findings) appendTo(list []schema.Difference, parent, parentField string) []schema.Difference {
 	for i := 0; i < len(f) && len(list) < schema.MaxDifferences; i++ {
-		path := parent
+		path, field := parent, parentField
 		if f[i].path != "" && len(parent) < maxPathBytes {
 			path += "/" + f[i].path
+			if keyword, name, _ := strings.Cut(f[i].path, "/"); keyword == "properties" || keyword == "required" {
+				field += "." + name
+			}
 		}
-		if list = f[i].nested.appendTo(list, path); f[i].kind != "" {
+		if list = f[i].nested.appendTo(list, path, field); f[i].kind != "" {
 			list = append(list, schema.Difference{
 				Kind:   f[i].kind,
 				Path:   "#/" + strings.TrimPrefix(path, "/"),
+				Field:  strings.TrimPrefix(field, "."),
 				Detail: "the reader's schema " + f[i].detail,
 			})
 		}

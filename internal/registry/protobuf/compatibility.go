@@ -62,8 +62,11 @@ func (p place) String() string {
 
 func (c *comparison) report(kind string, at place, format string, args ...any) {
 	if c.found++; c.found <= schema.MaxDifferences {
-		c.differences = append(c.differences,
-			schema.Difference{Kind: kind, Path: at.String(), Detail: fmt.Sprintf(format, args...)})
+		d := schema.Difference{Kind: kind, Path: at.String(), Detail: fmt.Sprintf(format, args...)}
+		if at.field != nil {
+			d.Field = at.message.localName() + "." + at.field.name
+		}
+		c.differences = append(c.differences, d)
 	}
 }
 

@@ -109,5 +109,6 @@ type Codec interface {
 type Difference struct {
 	Kind   string // as Confluent's registry names it, such as READER_FIELD_MISSING_DEFAULT_VALUE
 	Path   string // where in the schema
+	Field  string // the names of the fields that lead there, with dots between them; may be empty
 	Detail string // a sentence, which calls the two "the reader's schema" and "the writer's schema"
 }
