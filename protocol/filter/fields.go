@@ -11,6 +11,18 @@ type Field struct {
 	Number func(text string) (int64, error)
 	// ConvertsNumbers also passes numbers to Number, for a field that takes several units.
 	ConvertsNumbers bool
+	// OrderOf, if set, is called with the text of each literal that the field is compared with. It may return nil.
+	OrderOf func(literal string) Order
+}
+
+// Order compares a value with one literal by their meaning, as times for example, and returns -1, 0 or 1. If ok
+// is false, the two compare as strings or numbers.
+type Order func(value []byte) (order int, ok bool)
+
+// MayMatch is Match for a record of which some fields cannot be read. It reports whether the filter is true if
+// each condition on a slot that is set in unreadable has the more favourable result.
+func (f *Filter) MayMatch(values [][]byte, unreadable []bool) bool {
+	return f.root.evaluate(values, unreadable, yes) == yes
 }
 
 // ParseFields compiles a filter whose names are the caller's fields instead of headers. It calls declare once

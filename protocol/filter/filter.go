@@ -47,7 +47,7 @@ func (f *Filter) Slot(header []byte) (slot int, ok bool) {
 
 // Match reports whether the filter is true for a record. values has Slots elements, and nil for a
 // header that is missing or null.
-func (f *Filter) Match(values [][]byte) bool { return f.root.evaluate(values) == yes }
+func (f *Filter) Match(values [][]byte) bool { return f.root.evaluate(values, nil, yes) == yes }
 
 // truth is a value of three-valued logic. In this order, AND is the minimum and OR the maximum.
 type truth int8
@@ -85,28 +85,32 @@ type node struct {
 	accepts  [3]bool   // opCompare: whether less, equal and greater are true
 	texts    [][]byte  // string literals, sorted
 	numbers  []decimal // numeric literals, sorted
+	orders   []Order   // of the literals that have one
 	pattern  *pattern
 }
 
-func (n *node) evaluate(values [][]byte) truth {
+// evaluate gives the result assumed to the conditions on unreadable slots. unreadable may be nil.
+func (n *node) evaluate(values [][]byte, unreadable []bool, assumed truth) truth {
 	switch n.op {
 	case opOr:
 		result := no
 		for i := 0; i < len(n.operands) && result != yes; i++ {
-			result = max(result, n.operands[i].evaluate(values))
+			result = max(result, n.operands[i].evaluate(values, unreadable, assumed))
 		}
 		return result
 	case opAnd:
 		result := yes
 		for i := 0; i < len(n.operands) && result != no; i++ {
-			result = min(result, n.operands[i].evaluate(values))
+			result = min(result, n.operands[i].evaluate(values, unreadable, assumed))
 		}
 		return result
 	case opNot:
-		return -n.operands[0].evaluate(values)
+		return -n.operands[0].evaluate(values, unreadable, -assumed)
 	}
 	value := values[n.slot]
 	switch {
+	case unreadable != nil && unreadable[n.slot]:
+		return assumed
 	case n.op == opIsNull:
 		return truthOf(value == nil)
 	case value == nil:
@@ -115,7 +119,12 @@ func (n *node) evaluate(values [][]byte) truth {
 		return truthOf(n.pattern.match(value))
 	case n.op == opIn:
 		return n.contains(value)
-	case len(n.texts) > 0:
+	case len(n.orders) > 0:
+		if order, ok := n.orders[0](value); ok {
+			return truthOf(n.accepts[1+order])
+		}
+	}
+	if len(n.texts) > 0 {
 		return truthOf(n.accepts[1+bytes.Compare(value, n.texts[0])])
 	}
 	number, ok := parseDecimal(value)
@@ -126,6 +135,17 @@ func (n *node) evaluate(values [][]byte) truth {
 }
 
 func (n *node) contains(value []byte) truth {
+	different := 0
+	for _, compare := range n.orders {
+		if order, ok := compare(value); ok && order == 0 {
+			return yes
+		} else if ok {
+			different++
+		}
+	}
+	if different == len(n.texts)+len(n.numbers) {
+		return no
+	}
 	if _, found := slices.BinarySearchFunc(n.texts, value, bytes.Compare); found || len(n.numbers) == 0 {
 		return truthOf(found)
 	}

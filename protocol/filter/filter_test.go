@@ -54,7 +54,7 @@ func TestFiltersFollowThreeValuedLogicWithoutAllocating(t *testing.T) {
 			continue
 		}
 		values := valuesOf(f, headers)
-		if got := f.root.evaluate(values); got != want || f.Match(values) != (want == yes) {
+		if got := f.root.evaluate(values, nil, yes); got != want || f.Match(values) != (want == yes) {
 			t.Errorf("%s: got %d, want %d", source, got, want)
 		}
 		if allocs := testing.AllocsPerRun(5, func() { f.Match(values) }); allocs > 0 {
@@ -120,7 +120,7 @@ func FuzzParse(f *testing.F) {
 			values[i] = value
 		}
 		negated, err := Parse("NOT (" + source + ")")
-		if err == nil && negated.root.evaluate(values) != -parsed.root.evaluate(values) {
+		if err == nil && negated.root.evaluate(values, nil, yes) != -parsed.root.evaluate(values, nil, yes) {
 			t.Fatalf("%q and its negation disagree on %q", source, value)
 		}
 	})

@@ -176,7 +176,13 @@ func (p *parser) header() int {
 
 // literal adds the next token to n's literals.
 func (p *parser) literal(n *node) {
-	p.convertLiteral(p.fields[n.slot])
+	field := p.fields[n.slot]
+	p.convertLiteral(field)
+	if field.OrderOf != nil {
+		if order := field.OrderOf(p.next.text); order != nil {
+			n.orders = append(n.orders, order)
+		}
+	}
 	switch {
 	case p.next.kind == tokenString:
 		n.texts = append(n.texts, []byte(p.advance().text))

@@ -71,8 +71,8 @@ func cutValue(b []byte) (value, rest []byte) {
 	return bytes.Trim(b, space), nil
 }
 
-// textOf returns a value as a filter compares it: nil for null, a string without quotes and escapes, and
-// a number without an exponent.
+// textOf returns a value as a filter compares it: nil for null, a string without quotes and escapes, an
+// object or an array without escapes, and a number without an exponent.
 func textOf(value []byte) []byte {
 	switch {
 	case value == nil || value[0] == 'n':
@@ -83,6 +83,8 @@ func textOf(value []byte) []byte {
 		var text string
 		_ = json.Unmarshal(value, &text) // cannot fail: the string is valid
 		return []byte(text)
+	case value[0] == '{' || value[0] == '[':
+		return unescape(value)
 	case (value[0] == '-' || '0' <= value[0] && value[0] <= '9') && bytes.ContainsAny(value, "eE"):
 		if number, err := strconv.ParseFloat(string(value), 64); err == nil {
 			return strconv.AppendFloat(nil, number, 'f', -1, 64)

@@ -5,7 +5,8 @@
 //	headers.NAME                  the last header of that name
 //	partition, offset, timestamp  numbers; a timestamp is in Unix milliseconds, or a time in quotes
 //
-// A field that is missing or null is NULL. An object or an array compares as its JSON text.
+// A field that is missing or null is NULL. An object or an array compares as its JSON text, with escapes decoded.
+// Times, durations and UUIDs compare by their meaning.
 package search
 
 import (
@@ -61,7 +62,7 @@ func (q *Query) declare(name string) (filter.Field, error) {
 	case strings.Count(name, ".") > schema.MaxDepth:
 		return filter.Field{}, fmt.Errorf("the field is nested more than %d levels deep", schema.MaxDepth)
 	}
-	return filter.Field{}, nil
+	return filter.Field{OrderOf: orderOf}, nil
 }
 
 func parseInteger(text string) (int64, error) {
@@ -94,6 +95,20 @@ func (q *Query) reads(part string) bool {
 // Match reports whether the search finds a record. key and value are their decoded forms, as JSON or
 // text. For nil, the record's own bytes count.
 func (q *Query) Match(r *kgo.Record, key, value []byte) bool {
+	return q.filter.Match(q.values(r, key, value))
+}
+
+// MayMatch reports whether the search could find a record, were its key or its value decoded. Those that have
+// failed to decode are named by badKey and badValue.
+func (q *Query) MayMatch(r *kgo.Record, key, value []byte, badKey, badValue bool) bool {
+	unreadable := make([]bool, len(q.fields))
+	for i, f := range q.fields {
+		unreadable[i] = (f.part == "key" && badKey) || (f.part == "value" && badValue)
+	}
+	return q.filter.MayMatch(q.values(r, key, value), unreadable)
+}
+
+func (q *Query) values(r *kgo.Record, key, value []byte) [][]byte {
 	var keyDocument, valueDocument document
 	if q.ReadsKey() {
 		keyDocument = newDocument(key, r.Key)
@@ -118,7 +133,7 @@ func (q *Query) Match(r *kgo.Record, key, value []byte) bool {
 			values[i] = strconv.AppendInt(nil, r.Timestamp.UnixMilli(), 10)
 		}
 	}
-	return q.filter.Match(values)
+	return values
 }
 
 // document is a key or a value.
@@ -148,6 +163,8 @@ func (d document) field(path string) []byte {
 		return textOf(find(d.json, path))
 	case d.json != nil && (d.decoded || d.json[0] == '"'):
 		return textOf(d.json)
+	case d.json != nil:
+		return unescape(d.text)
 	}
 	return d.text // a plain key such as 12e4 or null is text
 }

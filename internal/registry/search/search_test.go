@@ -66,6 +66,62 @@ func TestFieldsOfPlainAndDecodedRecords(t *testing.T) {
 	}
 }
 
+func TestTimesDurationsAndUUIDsCompareByMeaning(t *testing.T) {
+	r := &kgo.Record{Value: []byte(`{"at": "2027-01-05T19:06:00.000Z", "proto": "2027-01-05T19:06:00.500Z",
+		"local": "2027-01-05T19:06:00.000000", "zoned": "2027-01-05T21:06:00+02:00", "ms": 1799175960000,
+		"born": "1965-03-01", "opens": "09:30:00.000", "took": "90s", "id": "123e4567-e89b-42d3-a456-426614174000",
+		"label": "2027-01-05-b", "to": {"city": "Malm\u00f6"}}`)}
+	for source, want := range map[string]bool{
+		"value.at = '2027-01-05 19:06'":                          true,
+		"value.at > '2027-01-05 20:00'":                          false,
+		"value.at >= '2027-01-05T19:06:00Z'":                     true,
+		"value.at = '2027-01-05 19:06:00 UTC'":                   true,
+		"value.at > '2027-01-05T20:00:00+02:00'":                 true,
+		"value.at = 1799175960000 AND value.at = 1799175960":     true,
+		"value.at = 1799175960000000":                            true,
+		"value.at IN ('2027-01-05 19:06', 'x')":                  true,
+		"value.at NOT IN (1799175961)":                           true,
+		"value.at LIKE '2027-01-05T%'":                           true,
+		"value.proto > '2027-01-05T19:06:00Z'":                   true,
+		"value.local = '2027-01-05 19:06'":                       true,
+		"value.zoned = '2027-01-05 19:06'":                       true,
+		"value.ms = '2027-01-05 19:06'":                          true,
+		"value.ms = 1799175960":                                  false,
+		"value.born = '1965-03-01 00:00' AND value.born < '90m'": true,
+		"value.opens = '09:30' AND value.opens < '9:45'":         true,
+		"value.took < '2m' AND value.took < '100s'":              true,
+		"value.id = '123E4567-E89B-42D3-A456-426614174000'":      true,
+		"value.label > '2027-01-05'":                             true,
+		"value.to LIKE '%Malmö%' AND value LIKE '%Malmö%'":       true,
+	} {
+		if matches(t, source, r, nil, nil) != want {
+			t.Errorf("%s is not %t", source, want)
+		}
+	}
+}
+
+func TestATextIsFoundWhateverJSONsSpacingAndEscapes(t *testing.T) {
+	for _, c := range []struct {
+		content, text string
+		want          bool
+	}{
+		{`{"city":"Osaka"}`, `"city": "Osaka"`, true},
+		{`{"city" : "Osaka"}`, `"CITY":"osaka"`, true},
+		{`{"a":[1,2],"b":3}`, `"a": [     1,     2   ],   "b"`, true},
+		{`{"city":"Malm\u00F6"}`, `MALMÖ`, true},
+		{`{"city":"Malm\u00f6"}`, `"city": "Malm\u00f6"`, true},
+		{`["\ud83d\ude00 http:\/\/x"]`, `😀 http://x`, true},
+		{`{"dir":"C:\\new"}`, `C:\new`, true},
+		{`{"dir":"C:\\u00f6"}`, `ö`, false},
+		{`{"city":"New York"}`, `NewYork`, false},
+		{`plain a,b`, `a, b`, false},
+	} {
+		if NewText(c.text).In([]byte(c.content)) != c.want {
+			t.Errorf("%s in %s is not %t", c.text, c.content, c.want)
+		}
+	}
+}
+
 func TestSearchThatCannotMatchIsAnError(t *testing.T) {
 	for source, want := range map[string]string{
 		"key = 'a' OR status = 'x'": `position 14: a record has no "status"`,
