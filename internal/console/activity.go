@@ -80,6 +80,13 @@ func (r *request) activityOf(kind report.Kind, answers []seriesAnswer, coordinat
 	}
 	now := time.Now()
 	points, first := report.MergeSeries(kind, timelines, now), now
+	if len(timelines) < len(answers) { // a missing broker may have had all of it, until its work moved
+		for i := range points[:max(0, len(points)-1)] {
+			if points[i].Values == (report.Values{}) {
+				points[i].Values = report.Unknown()
+			}
+		}
+	}
 	if len(points) > 0 {
 		first = points[0].Time
 	}

@@ -35,3 +35,31 @@ func TestAMissingBrokerDoesNotReadAsZero(t *testing.T) {
 		t.Errorf("a queue's chart has the scope %q", scope)
 	}
 }
+
+func TestLagIsAGapWhileItsCoordinatorMayHaveBeenAway(t *testing.T) {
+	up := func(broker int32, uptime time.Duration, series report.Series) seriesAnswer {
+		answer := report.SeriesAnswer{UptimeMs: uptime.Milliseconds(), Series: series}
+		return seriesAnswer{Broker: broker, Received: time.Now(), Answer: answer}
+	}
+	for name, answers := range map[string][]seriesAnswer{
+		"restarted": {up(1, time.Minute, report.Series{{AtSeconds: 10, Values: report.Values{90}}}), up(2, time.Hour, nil)},
+		"replaced": {
+			up(1, time.Hour, report.Series{{AtSeconds: 3500, Values: report.Values{90}}}), {Broker: 2, Err: admin.ErrFenced},
+		},
+	} {
+		c := requestWith("").activityOf(report.GroupSeries, answers, new(int32(1))).Charts[0]
+		if strings.Contains(c.Points, `["0"]`) || c.Series[0].Latest != "90" {
+			t.Errorf("%s: %s", name, c.Points)
+		}
+	}
+}
+
+func TestTheClustersLagIsAGapWhereABrokersPartIsLost(t *testing.T) {
+	o, now := &overview{Brokers: 3, BrokersUp: 3}, time.Now()
+	o.addCharts(requestWith(""), []report.Point{
+		{Time: now.Add(-time.Minute), Nodes: 2, Lag: 40}, {Time: now, Nodes: 3, Lag: 90},
+	})
+	if points := o.Charts[3].Points; strings.Contains(points, `["40"]`) || !strings.Contains(points, `["90"]`) {
+		t.Error(points)
+	}
+}

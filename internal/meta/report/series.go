@@ -94,15 +94,24 @@ type SeriesPoint struct {
 	Values Values
 }
 
+// warmUp is how long after its start a broker may not have measured yet: it takes its first sample after one
+// Step, when its coordinators may still be loading.
+const warmUp = 2 * Step
+
 // MergeSeries returns a point for each Step of the Span before now in which one of the brokers was
-// running, and one for now.
+// running, and one for now. Zeros are Unknown while a broker was not measuring, because it may have
+// been the coordinator or the leader.
 func MergeSeries(kind Kind, brokers []SeriesTimeline, now time.Time) (points []SeriesPoint) {
 	add := func(at time.Time) {
-		point, running := SeriesPoint{Time: at}, false
+		point, running, complete := SeriesPoint{Time: at}, false, true
 		for _, b := range brokers {
 			if !at.Before(b.Started) {
 				point.Values, running = kind.combine(point.Values, b.Series.at(wholeSeconds(at.Sub(b.Started)))), true
 			}
+			complete = complete && at.Sub(b.Started) >= warmUp
+		}
+		if !complete && point.Values == (Values{}) {
+			point.Values = Unknown()
 		}
 		if running {
 			points = append(points, point)
