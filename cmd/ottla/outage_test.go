@@ -266,7 +266,7 @@ func (l *lostQuorum) page(t *testing.T, route string) (text, markup string) {
 	if strings.Contains(path, "transaction") {
 		id = "TXN"
 	}
-	query := "name=" + name + "&id=" + id + "&topic=orders&user=alice&edit=segment.ms"
+	query := "name=" + name + "&id=" + id + "&topic=orders&user=alice&edit=segment.ms&uncommitted=1"
 	if path != "/console/topic/records" {
 		query += "&partition=0&offset=0"
 	}

@@ -110,7 +110,8 @@ func (c *cluster) startNode(address string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if err := n.Start(ctx, args...); err != nil {
+	n.Args = args
+	if err := n.Start(ctx); err != nil {
 		return err
 	}
 	c.nodes = append(c.nodes, n)

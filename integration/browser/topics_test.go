@@ -133,7 +133,7 @@ func TestRecordsAreBrowsedSearchedAndTailed(t *testing.T) {
 		shows(119, 70)
 		b.press("Older records")
 		shows(69, 20)
-		show("from", "offset", "offset", "30", "committed", "1")
+		show("from", "offset", "offset", "30", "uncommitted", "1")
 		shows(90, 119)
 		show("from", "time", "time", first.Add(100 * time.Second).UTC().Format(time.RFC3339)[:16])
 		b.see("key-100", "key-119")

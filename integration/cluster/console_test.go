@@ -96,7 +96,7 @@ func TestConsoleActsWithTheACLsOfItsUser(t *testing.T) {
 	user.expect("/console/topics", "", http.StatusOK, "No topics to show")
 	user.expect("/", "", http.StatusOK, "Brokers up")
 	reads := []string{
-		"records?", "records?from=oldest&", "records?from=live&cursor=0_0&", "records?q=cana&committed=1&",
+		"records?", "records?from=oldest&", "records?from=live&cursor=0_0&", "records?q=cana&uncommitted=1&",
 		"records?from=time&time=2001-01-01T00:00&", "record?", "record/download?", "record/download?part=key&",
 		"records/download?", "records/download?format=csv&",
 	}

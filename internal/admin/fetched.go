@@ -19,11 +19,30 @@ type Fetched struct {
 	// First says that no earlier partition of the response has data. The broker then sends at least one
 	// whole batch, however large, so an empty answer means that there is none.
 	First bool
+	// Unstable says that the batches lie at or after the last stable offset, where Aborted does not reach.
+	Unstable bool
 }
+
+// Outcome says what has become of a record's transaction. It is empty for a committed record, and for one that
+// was written without a transaction.
+type Outcome string
+
+// The outcomes.
+const (
+	Aborted   Outcome = "aborted"
+	Undecided Outcome = "undecided" // its transaction, or an earlier one in the partition, is open
+)
 
 // Walk visits the records with offsets in [from, to) until visit returns false, leaving out markers
 // and aborted records. It returns the offset from which on records have not been visited.
 func (f Fetched) Walk(from, to int64, visit func(*batch.Record) bool) (int64, error) {
+	return f.WalkOutcomes(from, to, false, func(r *batch.Record, _ Outcome) bool { return visit(r) })
+}
+
+// WalkOutcomes is Walk with each record's outcome, and on request with the aborted records.
+func (f Fetched) WalkOutcomes(
+	from, to int64, withAborted bool, visit func(*batch.Record, Outcome) bool,
+) (int64, error) {
 	if len(f.Batches) == 0 && f.First {
 		return to, nil
 	}
@@ -44,12 +63,18 @@ func (f Fetched) Walk(from, to int64, visit func(*batch.Record) bool) (int64, er
 		ofThisBatch := func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
 			return t.ProducerID == int64(h.ProducerID) && t.FirstOffset <= int64(h.LastOffset())
 		}
+		var outcome Outcome
+		if h.Attributes.Transactional() && f.Unstable {
+			outcome = Undecided
+		} else if h.Attributes.Transactional() && slices.ContainsFunc(aborted, ofThisBatch) {
+			outcome = Aborted
+		}
 		if h.Attributes.Control() {
 			aborted = slices.DeleteFunc(aborted, ofThisBatch)
-		} else if !h.Attributes.Transactional() || !slices.ContainsFunc(aborted, ofThisBatch) {
+		} else if outcome != Aborted || withAborted {
 			err := batch.Visit(rest, MaxInflatedBytes, func(r *batch.Record) bool {
 				work += batch.HeaderSize + len(r.Key) + len(r.Value)
-				if offset := int64(r.Offset); offset >= from && offset < to && !visit(r) {
+				if offset := int64(r.Offset); offset >= from && offset < to && !visit(r, outcome) {
 					next, stopped = offset+1, true
 				}
 				return !stopped

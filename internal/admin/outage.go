@@ -32,6 +32,9 @@ type Outage struct {
 	Silent       []*NoAnswerError // the brokers that the operation has seen live and that do not answer, by id
 
 	Controllers []int32 // as far as Via knows them; set only if it is out of contact
+	// Fenced are the brokers that the cluster counts as down. Any and Cause leave them out, because the metadata
+	// reflects their absence.
+	Fenced []int32
 }
 
 // Stale reports whether the metadata is only the last that is known. It then names dead brokers as

@@ -215,7 +215,7 @@ func (w *Watch) persists() bool {
 func (w *Watch) Outage() Outage {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	o := Outage{Via: w.view.node, Isolated: w.isolated, Controllers: w.view.controllers}
+	o := Outage{Via: w.view.node, Isolated: w.isolated, Controllers: w.view.controllers, Fenced: w.view.fenced}
 	if !w.view.lostAt.IsZero() {
 		o.OutOfContact = max(time.Since(w.view.lostAt), 1)
 	}

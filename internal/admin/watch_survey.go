@@ -29,7 +29,8 @@ const (
 
 // brokerView is what one broker knows without asking another.
 type brokerView struct {
-	brokers []kmsg.DescribeClusterResponseBroker
+	brokers []kmsg.DescribeClusterResponseBroker // the live ones or, if there is none, the one that has answered
+	fenced  []int32
 	// The rest comes from protocol.ContactTag.
 	tagged      bool
 	node        int32
@@ -39,6 +40,7 @@ type brokerView struct {
 
 func askView(ctx context.Context, broker kmsg.Requestor) (brokerView, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
 	req.UnknownTags.Set(protocol.ContactTag, nil)
 	resp, err := req.RequestWith(ctx, broker)
 	if err == nil {
@@ -47,7 +49,7 @@ func askView(ctx context.Context, broker kmsg.Requestor) (brokerView, error) {
 	if err != nil {
 		return brokerView{}, err
 	}
-	v := brokerView{brokers: resp.Brokers}
+	var v brokerView
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag != protocol.ContactTag || len(value) < 12 {
 			return
@@ -60,6 +62,14 @@ func askView(ctx context.Context, broker kmsg.Requestor) (brokerView, error) {
 			v.controllers = append(v.controllers, int32(binary.BigEndian.Uint32(ids)))
 		}
 	})
+	anyLive := slices.ContainsFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return !b.IsFenced })
+	for _, b := range resp.Brokers {
+		if !b.IsFenced || (!anyLive && b.NodeID == v.node) {
+			v.brokers = append(v.brokers, b)
+		} else {
+			v.fenced = append(v.fenced, b.NodeID)
+		}
+	}
 	return v, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,22 +19,9 @@ type adviceRule struct {
 	text, target string
 }
 
-var adviceRules = []adviceRule{
-	{`Run ‹cluster health›`, "Open [the health page]", "health"},
-	{`‹cluster health›`, "[the health page]", "health"},
-	{`‹cluster describe›`, "[the Nodes page]", "nodes"},
-	{`‹topic list›`, "[the Topics page]", "topics"},
-	{`‹trash list›`, "[the Trash page]", "trash"},
-	{`‹group list›`, "[the Groups page]", "groups"},
-	{`‹queue list›`, "[the Queues page]", "queues"},
-	{`Run ‹txn list›`, "Open [the Transactions page]", "transactions"},
-	{`‹txn list›`, "[the Transactions page]", "transactions"},
-	{`‹user list›`, "[the Users page]", "users"},
+// actionRules replace the commands that change something, and those within the same sentences.
+var actionRules = []adviceRule{
 	{`‹user set-password›`, "“Change password” on [the Users page]", "users"},
-	{`‹mirror list›`, "[the Mirrors page]", "mirrors"},
-	{`‹mirror status §› shows`, "[The page of mirror $1] shows", "mirror?name=$1"},
-	{`‹mirror status §›`, "[the page of mirror $1]", "mirror?name=$1"},
-	{`‹acl list›`, "[the ACLs page]", "acls"},
 	{`allow it with ‹acl allow PRINCIPAL § ([^"]+)›`, "[add an ACL] that allows $1 on $2", "acls/new"},
 	{`allow it with ‹acl allow § § ([^"]+)›`, "[add an ACL] that allows $1 $2 on $3", "acls/new?principal=$1"},
 
@@ -51,6 +39,7 @@ var adviceRules = []adviceRule{
 	{`‹topic trim›`, "“Delete records” under [Topics]", "topics"},
 	{`run ‹topic alter § --set ([\w.]+)=§›`, "[set $2] to $3", "topic/config?name=$1&edit=$2"},
 	{`run ‹config set topic/§ ([\w.]+)=§›`, "[set $2] to $3", "topic/config?name=$1&edit=$2"},
+	{`run ‹config set cluster ([\w.]+)=§›`, "set $1 to $2 in [the broker configs]", "configs?q=$1&edit=$1"},
 	{`‹config set cluster ([\w.]+)=§›`, "$1=$2 in [the broker configs]", "configs?q=$1&edit=$1"},
 	{`run ‹config unset cluster §›`, "unset $1 in [the broker configs]", "configs?q=$1"},
 	{`‹config unset cluster §›`, "Unsetting $1 in [the broker configs]", "configs?q=$1"},
@@ -72,6 +61,45 @@ var adviceRules = []adviceRule{
 	{`‹queue unblock› retries or skips it`, "it is retried or given up", ""},
 	{`create it with --topic`, "create it with that topic", ""},
 	{`Discard it in the console, or send the letters to another topic with --to`, "Discard it", ""},
+
+	{`run ‹produce §›`, "press [Produce]", "topic/produce?name=$1"},
+	{`run ‹topic create orders --[a-z -]+›`, "press [Create topic]", "topics/new"},
+	{`as with ‹topic alter § --replication-factor §›`, "under [Replication]", "topic/replication?name=$1"},
+	{`‹topic delete ([\w.][\w.-]*)›`, "“Delete” on [the page of topic $1]", "topic?name=$1"},
+	{`‹trash restore›`, "“Restore” on [the Trash page]", "trash"},
+	{`run ‹trash purge›`, "purge it on [the Trash page]", "trash"},
+	{`run ‹quota set [^\x60"]+›`, "add a quota under [Quotas]", "quotas"},
+	{`with ‹schema register›`, "under [Schemas]", "schemas"},
+	{`‹schema infer §›`, "[Propose a schema]", "topic/table/infer?name=$1"},
+	{`‹config set topic/§ ([\w.]+)=§›`, "$2=$3 in [the configs of topic $1]", "topic/config?name=$1&edit=$2"},
+	{`‹cluster decommission NODE-ID›`, "“Decommission” under [Nodes]", "nodes"},
+}
+
+var adviceRules = slices.Concat(actionRules, pageRules)
+
+// pageRules replace the commands that only show something, so they also hold in a read-only console.
+var pageRules = []adviceRule{
+	{`Run ‹cluster health›`, "Open [the health page]", "health"},
+	{`‹cluster health›`, "[the health page]", "health"},
+	{`‹cluster describe›`, "[the Nodes page]", "nodes"},
+	{`‹topic list›`, "[the Topics page]", "topics"},
+	{`‹trash list›`, "[the Trash page]", "trash"},
+	{`‹group list›`, "[the Groups page]", "groups"},
+	{`‹queue list›`, "[the Queues page]", "queues"},
+	{`Run ‹txn list›`, "Open [the Transactions page]", "transactions"},
+	{`‹txn list›`, "[the Transactions page]", "transactions"},
+	{`‹user list›`, "[the Users page]", "users"},
+	{`‹mirror list›`, "[the Mirrors page]", "mirrors"},
+	{`‹mirror status §› shows`, "[The page of mirror $1] shows", "mirror?name=$1"},
+	{`‹mirror status §›`, "[the page of mirror $1]", "mirror?name=$1"},
+	{`‹acl list›`, "[the ACLs page]", "acls"},
+	{`run ‹top›`, "open [the Clients page]", "clients"},
+	{`‹top›`, "[the Clients page]", "clients"},
+	{`‹(?:storage status|table list|backup status)›`, "[the Storage page]", "storage"},
+	{`‹storage status §›`, "[the Storage page]", "storage"},
+	{`‹table describe›`, "its tab “Table”", ""},
+	{`‹backup list›`, "[the Backup page]", "storage/backup"},
+	{`‹queue explain §›`, "[the page of queue $1]", "queue?name=$1"},
 }
 
 var advicePatterns = sync.OnceValue(func() (patterns []*regexp.Regexp) {
@@ -91,6 +119,9 @@ type advicePart struct {
 
 // advice prepares a message for the template "advice".
 func advice(message string) []advicePart { return adviceFrom(0, message) }
+
+// readOnlyAdvice is advice for a console that has no buttons to point to.
+func readOnlyAdvice(message string) []advicePart { return adviceFrom(len(actionRules), message) }
 
 // adviceFrom applies the rules from the given one on.
 func adviceFrom(rule int, message string) (parts []advicePart) {

@@ -18,6 +18,10 @@ func TestAdvicePointsToPagesAndKeepsOtherCommands(t *testing.T) {
 			"with [Delete records](/console/topic/trim?name=t&partitions=2)"},
 		{`Run "ottla queue create" again to take the filter over.`,
 			"Save a change to ottla.share.filter under Configs to take the filter over."},
+		{"Lower retention, and see `ottla top`", "Lower retention, and see [the Clients page](/console/clients)"},
+		{"See `ottla queue explain jobs`", "See [the page of queue jobs](/console/queue?name=jobs)"},
+		{"`ottla storage status` shows the lag", "[the Storage page](/console/storage) shows the lag"},
+		{"delete a topic with `ottla topic delete --purge`", "delete a topic with <ottla topic delete --purge>"},
 		{"a lone ` stays", "a lone ` stays"},
 	} {
 		got := ""
@@ -34,5 +38,12 @@ func TestAdvicePointsToPagesAndKeepsOtherCommands(t *testing.T) {
 		if got != c[1] {
 			t.Errorf("got  %s\nwant %s", got, c[1])
 		}
+	}
+}
+
+func TestAReadOnlyConsoleLinksToPagesButNotToActions(t *testing.T) {
+	parts := readOnlyAdvice("see `ottla cluster health`, or run `ottla cluster decommission 3`")
+	if parts[2].URL != healthPath || !parts[len(parts)-2].Code {
+		t.Errorf("%+v", parts)
 	}
 }

@@ -96,7 +96,7 @@ func problemFor(user protocol.Principal, err error) *problem {
 // asSentence capitalizes a message, unless it may begin with a name.
 func asSentence(message string) string {
 	switch first, _, _ := strings.Cut(message, " "); first {
-	case "cannot", "mirror", "node", "table", "tables", "the", "no", "unable":
+	case "cannot", "mirror", "node", "nodes", "table", "tables", "the", "no", "unable":
 		return strings.ToUpper(message[:1]) + message[1:]
 	}
 	return message

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"slices"
+	"strings"
 
 	"ottla/internal/admin"
 )
@@ -22,13 +24,29 @@ func (r *request) outage() admin.Outage {
 	return r.watch.Outage()
 }
 
+// showOutage is the banner alone, which the script of every page loads. Other pages learn only of the
+// brokers that they need, so this one asks all.
+func showOutage(r *request) error {
+	r.watch.Survey()
+	return r.render(page{Template: "outage", Section: "overview", Title: "Outages"})
+}
+
 // Outage is nil if no outage is known.
 func (v view) Outage() *outageNotice {
 	o := v.r.outage()
-	if !o.Any() {
+	var causes []string
+	if o.Any() {
+		causes = append(causes, o.Cause())
+	}
+	switch down := slices.DeleteFunc(slices.Sorted(slices.Values(o.Fenced)), o.IsSilent); {
+	case len(down) == 1:
+		causes = append(causes, admin.NodeList(down)+" is down")
+	case len(down) > 1:
+		causes = append(causes, admin.NodeList(down)+" are down")
+	case !o.Any():
 		return nil
 	}
-	return &outageNotice{asSentence(o.Cause()) + ".", o.Effect(), o.Stale()}
+	return &outageNotice{asSentence(strings.Join(causes, "; ")) + ".", o.Effect(), o.Stale()}
 }
 
 // Stale reports whether the metadata is only the last that is known.

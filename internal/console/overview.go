@@ -28,7 +28,10 @@ const (
 )
 
 func overviewRoutes() []route {
-	return []route{get("/{$}", showOverview), get(healthPath, showHealth), get(firstStepsPath, showFirstSteps)}
+	return []route{
+		get("/{$}", showOverview), get(healthPath, showHealth), get(firstStepsPath, showFirstSteps),
+		get(Prefix+"outage", showOutage),
+	}
 }
 
 // healthSummary is the argument of the template "health". The zero value means "not checked yet".
@@ -242,6 +245,12 @@ func (o *overview) addCharts(r *request, history []report.Point) {
 	var length time.Duration
 	if len(history) > 0 {
 		length = time.Since(history[0].Time)
+	}
+	for i, p := range history {
+		// A broker that has restarted, or is down, has taken its groups' earlier lag with it.
+		if p.Nodes < o.BrokersUp || (p.Nodes < o.Brokers && p.Lag == 0) {
+			history[i].Lag = report.UnknownLag
+		}
 	}
 	span, ranges := r.chooseSpan(length)
 	o.Charts, o.Ranges = historyCharts(history, span, time.Now()), ranges

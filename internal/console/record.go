@@ -25,6 +25,7 @@ type wholeRecord struct {
 	partition   *partitionLayout
 	Offset      int64
 	Time        time.Time
+	Outcome     admin.Outcome
 	stored      *kgo.Record
 	Headers     []shownHeader
 	HeaderCount int
@@ -58,11 +59,12 @@ func (r *request) readRecord() (*wholeRecord, error) {
 		if err = failure; err != nil {
 			return
 		}
-		_, err = f.Walk(offset, offset+1, func(record *batch.Record) bool {
+		_, err = f.WalkOutcomes(offset, offset+1, true, func(record *batch.Record, outcome admin.Outcome) bool {
 			found = copyRecord(p, record)
+			found.Outcome = outcome
 			return false
 		})
-	}}}, 0)
+	}}}, readUncommitted)
 	switch {
 	case err != nil && err != kerr.OffsetOutOfRange:
 		return nil, cannotRead(t, cmp.Or(r.ctx.Err(), err))

@@ -84,8 +84,8 @@ func (s *recordScan) export(w io.Writer, format exportFormat, fetch func(*partit
 			if err != nil {
 				return failed(p, err)
 			}
-			p.from, err = f.Walk(p.from, p.to, func(stored *batch.Record) bool {
-				if row := s.exported(p, stored); row != nil {
+			p.from, err = f.WalkOutcomes(p.from, p.to, s.aborted, func(stored *batch.Record, o admin.Outcome) bool {
+				if row := s.exported(p, stored, o); row != nil {
 					writeErr = format.write(w, row, s.columns.chosen)
 				}
 				return writeErr == nil

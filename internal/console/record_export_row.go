@@ -8,8 +8,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 	"unicode/utf8"
 
+	"ottla/internal/admin"
 	"ottla/internal/registry/search"
 	"ottla/log/batch"
 )
@@ -55,7 +57,7 @@ type exportedHeader struct {
 }
 
 // exported returns nil for a record that does not match.
-func (s *recordScan) exported(p *partitionScan, stored *batch.Record) *exportedRecord {
+func (s *recordScan) exported(p *partitionScan, stored *batch.Record, outcome admin.Outcome) *exportedRecord {
 	r := clientRecord(p.partitionLayout, stored)
 	matches := s.filter.accepts(r, s.decoder)
 	undecoded := s.filter.undecoded.Swap(nil)
@@ -81,6 +83,9 @@ func (s *recordScan) exported(p *partitionScan, stored *batch.Record) *exportedR
 	}
 	if all := stored.Headers.Len(); all > len(r.Headers) {
 		row.Error = fmt.Sprintf("only the first %d of %d headers are included", len(r.Headers), all)
+	}
+	if outcome != "" {
+		row.Error = strings.TrimSuffix(fmt.Sprintf("its transaction is %s; %s", outcome, row.Error), "; ")
 	}
 	if len(s.columns.chosen) > 0 {
 		row.Fields = exportFields(search.FieldsOf(r, key.text, value.text), s.columns.chosen)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"ottla/internal/admin"
+	"ottla/internal/registry/search"
 	"ottla/log/batch"
 )
 
@@ -70,10 +71,34 @@ func TestExportHasTheChosenFieldsAndRepeatedHeaders(t *testing.T) {
 
 func TestExportNamesARecordThatTheSearchCannotDecode(t *testing.T) {
 	for format := range exportFormats {
-		s := &recordScan{decoder: newRecordDecoder(t.Context(), nil, "", "int"), filter: recordFilter{text: []byte("7")}}
+		s := &recordScan{decoder: newRecordDecoder(t.Context(), nil, "", "int"), filter: recordFilter{text: search.NewText("7")}}
 		got := exportOne(t, s, format, nil, []byte("unrelated"))
 		if !strings.Contains(got, "cannot tell whether") || strings.Contains(got, "unrelated") {
 			t.Error(got)
+		}
+	}
+}
+
+func TestExportLeavesOutAnUndecodableRecordThatCannotMatch(t *testing.T) {
+	for query, listed := range map[string]bool{
+		"where=value>7":                               true,
+		"where=NOT+value>7":                           true,
+		"where=value>7+OR+offset>0":                   true,
+		"where=value>7+AND+offset>0":                  false,
+		"where=NOT+(value>7+OR+offset=0)":             false,
+		"where=value>7+AND+headers.absent='x'":        false,
+		"where=value>7+AND+timestamp>'2026-01-02'":    false,
+		"where=value>7&q=absent&in=header":            false,
+		"where=offset>0&q=7":                          false,
+		"q=7&from=time&time=2026-01-02":               false,
+		"q=7&from=time&time=0&until=2026-01-02+15:04": true,
+	} {
+		s, r := &recordScan{decoder: newRecordDecoder(t.Context(), nil, "", "int")}, requestWith(query)
+		if err := s.filter.parse(r, r.arg("from")); err != nil {
+			t.Fatal(err)
+		}
+		if got := exportOne(t, s, "jsonl", nil, []byte("unrelated")); (got != "") != listed {
+			t.Errorf("%s: %q", query, got)
 		}
 	}
 }
@@ -98,7 +123,7 @@ func TestExportToCSVKeepsTextAsText(t *testing.T) {
 func TestExportHasEveryMatchOnceOrFails(t *testing.T) {
 	l := newFakeLog(rand.New(rand.NewPCG(1, 0)), 0)
 	for _, failure := range []error{nil, errUnreadable} {
-		s := &recordScan{backward: true, filter: recordFilter{text: []byte("needle")}}
+		s := &recordScan{backward: true, filter: recordFilter{text: search.NewText("needle")}}
 		s.decoder = &recordDecoder{keyFormat: "text", valueFormat: "text"}
 		s.add(l.layout, 0, l.layout.End)
 		var offsets []int64

@@ -33,6 +33,7 @@ type recordList struct {
 	Wanted    int      // how many rows a search looks for before it pauses
 	Notes     []string // on the partitions
 	Undecoded string   // a note on the records that a search could not decode
+	Withheld  string   // the partitions that an open transaction keeps from being read to the end
 	Newest    bool     // newest first
 	Partial   bool     // this is not the first step
 
@@ -43,9 +44,9 @@ type recordList struct {
 }
 
 // browseRecords reads the parameters partition, from (newest, oldest, offset, time, live), offset,
-// time, q, in, where, key and value (their formats), column, committed and cursor. A later step also
-// has topic-id; missed, the partitions that earlier steps could not read to the end; and undecoded, if
-// they have left out a record that did not decode.
+// time, until, q, in, where, key and value (their formats), column, uncommitted and cursor. A later step
+// also has topic-id; missed, the partitions that earlier steps could not read to the end; and undecoded,
+// if they have left out a record that did not decode.
 func browseRecords(r *request, t *topicLayout) error {
 	list := &recordList{Topic: t, Wanted: pageSize, Partial: r.arg("cursor") != ""}
 	list.TopicID = t.identity()
@@ -89,7 +90,7 @@ func (r *request) fillRecordList(list *recordList) error {
 			return err
 		}
 	}
-	list.Read, list.Newest = s.read, s.backward
+	list.Read, list.Newest, list.Withheld = s.read, s.backward, admin.Abbreviate(s.withheld)
 	list.Offered = s.columns.others()
 	r.planNextStep(list, s, live)
 	if live {
@@ -101,10 +102,34 @@ func (r *request) fillRecordList(list *recordList) error {
 }
 
 func (r *request) isolation() int8 {
-	if r.arg("committed") != "" {
-		return readCommitted
+	if r.arg("uncommitted") != "" {
+		return readUncommitted
 	}
-	return 0
+	return readCommitted
+}
+
+// endAtStableOffsets moves each End from the high watermark to the last stable offset. It returns the
+// partitions in which that leaves out records.
+func (r *request) endAtStableOffsets(partitions []*partitionLayout) (withheld []string) {
+	highWatermarks := make([]int64, len(partitions))
+	for i, p := range partitions {
+		highWatermarks[i] = p.End
+	}
+	r.listOffsets(partitions, latestOffset, readCommitted, func(p *partitionLayout, offset int64) { p.End = offset })
+	for i, p := range partitions {
+		if p.OffsetsErr == nil && p.End < highWatermarks[i] {
+			withheld = append(withheld, fmt.Sprint(p.Partition))
+		}
+	}
+	return withheld
+}
+
+// pinnedTime is a time as a parameter, or empty for the zero time. An age would move from step to step.
+func pinnedTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format("2006-01-02 15:04:05.999")
 }
 
 // planNextStep sets the URL of the next step, and the notes on what the scan has left out so far.
@@ -147,7 +172,8 @@ func (r *request) planNextStep(list *recordList, s *recordScan, live bool) {
 	undecoded := r.noteUndecoded(list, &s.filter)
 	if len(cursor) > 0 || live {
 		list.Next = r.linkWith("cursor", strings.Join(cursor, "."), "missed", strings.Join(missed, "."),
-			"topic-id", list.Topic.identity(), "undecoded", undecoded)
+			"topic-id", list.Topic.identity(), "undecoded", undecoded,
+			"time", pinnedTime(s.filter.since), "until", pinnedTime(s.filter.until))
 	}
 }
 
@@ -195,18 +221,24 @@ func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) 
 	from := r.arg("from")
 	if from == "" && r.arg("offset") != "" {
 		from = "offset"
+	} else if from == "" && r.arg("time") != "" {
+		from = "time"
 	}
 	s := &recordScan{
 		backward: from == "" || from == "newest" || from == "live",
+		aborted:  isolation == readUncommitted,
 		decoder:  r.newRecordDecoder(),
 	}
 	columns, columnsErr := r.chosenColumns()
-	if err := cmp.Or(s.filter.parse(r), columnsErr); err != nil {
+	if err := cmp.Or(s.filter.parse(r, from), columnsErr); err != nil {
 		return nil, err
 	}
 	s.columns.chosen = columns
-	r.readOffsets(partitions, isolation)
-	positions, err := r.startPositions(partitions, cmp.Or(from, "newest"), isolation)
+	r.readOffsets(partitions, readUncommitted)
+	if isolation == readCommitted {
+		s.withheld = r.endAtStableOffsets(partitions)
+	}
+	positions, err := r.startPositions(partitions, cmp.Or(from, "newest"), s.filter.since, isolation)
 	for _, p := range partitions {
 		position, listed := positions[p.Partition]
 		switch {
@@ -223,7 +255,9 @@ func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) 
 }
 
 // startPositions returns where the scan begins in each partition that it has yet to read.
-func (r *request) startPositions(partitions []*partitionLayout, from string, isolation int8) (map[int32]int64, error) {
+func (r *request) startPositions(
+	partitions []*partitionLayout, from string, since time.Time, isolation int8,
+) (map[int32]int64, error) {
 	if r.arg("cursor") != "" {
 		return parseCursor(r.arg("cursor"))
 	}
@@ -236,7 +270,7 @@ func (r *request) startPositions(partitions []*partitionLayout, from string, iso
 	case "offset":
 		offset, err = parseInt("The offset", r.arg("offset"), 0, math.MaxInt64)
 	case "time":
-		return r.positionsAtTime(partitions, isolation)
+		return r.positionsAtTime(partitions, since, isolation), nil
 	default:
 		err = badInput("Start from newest, oldest, offset, time or live.")
 	}
@@ -247,11 +281,7 @@ func (r *request) startPositions(partitions []*partitionLayout, from string, iso
 	return positions, err
 }
 
-func (r *request) positionsAtTime(partitions []*partitionLayout, isolation int8) (map[int32]int64, error) {
-	at, err := parseTime(r.arg("time"))
-	if err != nil {
-		return nil, err
-	}
+func (r *request) positionsAtTime(partitions []*partitionLayout, at time.Time, isolation int8) map[int32]int64 {
 	found := make([]int64, len(partitions[0].topic.Partitions)) // the leaders answer concurrently
 	r.listOffsets(partitions, max(0, at.UnixMilli()), isolation, func(p *partitionLayout, offset int64) {
 		if found[p.Partition] = offset; offset < 0 {
@@ -262,7 +292,7 @@ func (r *request) positionsAtTime(partitions []*partitionLayout, isolation int8)
 	for _, p := range partitions {
 		positions[p.Partition] = found[p.Partition]
 	}
-	return positions, nil
+	return positions
 }
 
 // parseTime reads a field whose label says that it is in UTC.

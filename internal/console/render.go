@@ -106,8 +106,8 @@ func parsed(name string, readOnly bool) (*template.Template, error) {
 		return t.(*template.Template), nil
 	}
 	funcs := templateFuncs()
-	if readOnly { // there are no buttons to point to
-		funcs["advice"] = markCommands
+	if readOnly {
+		funcs["advice"] = readOnlyAdvice
 	}
 	t, err := template.New(name).Funcs(funcs).
 		ParseFS(files, "templates/shared/*.html", "templates/"+name+".html")

@@ -26,6 +26,7 @@ type recordRow struct {
 	Time       time.Time
 	Key, Value preview
 	Size       int
+	Outcome    admin.Outcome
 	Fields     []preview // the chosen columns
 }
 
@@ -34,10 +35,12 @@ type recordRow struct {
 type recordScan struct {
 	partitions []*partitionScan
 	backward   bool
+	aborted    bool // aborted records are shown too
 	filter     recordFilter
 	columns    fieldColumns
 	decoder    *recordDecoder
-	read       int64 // offsets that the partitions have advanced by
+	read       int64    // offsets that the partitions have advanced by
+	withheld   []string // the partitions that end at an open transaction
 }
 
 // partitionScan is a scan's state in one partition. The offsets in [from, to) are yet to be read, and
@@ -125,7 +128,7 @@ func (s *recordScan) consume(p *partitionScan, f admin.Fetched) {
 	keep := min(pageSize, max(4, maxBufferedRows/len(s.partitions)))
 	start, dropped := s.fetchOffset(p), false
 	var rows []recordRow
-	reached, err := f.Walk(start, p.to, func(stored *batch.Record) bool {
+	reached, err := f.WalkOutcomes(start, p.to, s.aborted, func(stored *batch.Record, outcome admin.Outcome) bool {
 		r := clientRecord(p.partitionLayout, stored)
 		if !s.filter.accepts(r, s.decoder) {
 			return true
@@ -137,7 +140,7 @@ func (s *recordScan) consume(p *partitionScan, f admin.Fetched) {
 		rows = append(rows, recordRow{
 			Partition: p.Partition, Offset: r.Offset, Time: r.Timestamp, Size: len(r.Key) + len(r.Value),
 			Key: key.preview(s.decoder.keyFormat), Value: value.preview(s.decoder.valueFormat),
-			Fields: s.columns.cells(r, key, value),
+			Fields: s.columns.cells(r, key, value), Outcome: outcome,
 		})
 		return s.backward || len(rows) < keep
 	})

@@ -15,7 +15,8 @@ import (
 
 const (
 	maxResponseBytes = 4 << 20
-	readCommitted    = 1
+	// The isolation levels. A scan with readUncommitted shows aborted and undecided records, and marks them.
+	readUncommitted, readCommitted = 0, 1
 	// loadTimeout is how long a fetch is repeated while its records are being loaded. It leaves the last
 	// request time within brokerTimeout. The leader normally waits, so loadPause can be short.
 	loadTimeout, loadPause = 3 * time.Second, 10 * time.Millisecond
@@ -57,7 +58,14 @@ func (r *request) whileLoggedIn(answer func(admin.Fetched, error)) func(admin.Fe
 func fetchLoaded(ctx, page context.Context, leader kmsg.Requestor, wanted []wantedRecords, isolation int8) {
 	giveUp := time.Now().Add(loadTimeout)
 	for {
-		if wanted = fetchOnce(ctx, page, leader, wanted, isolation); len(wanted) == 0 || time.Now().After(giveUp) {
+		// Only a read_committed fetch names the aborted transactions, so the other level serves only the rest.
+		loading, unstable := fetchOnce(ctx, page, leader, wanted, readCommitted, isolation == readUncommitted)
+		wanted = loading
+		if len(unstable) > 0 {
+			loading, _ = fetchOnce(ctx, page, leader, unstable, readUncommitted, false)
+			wanted = append(wanted, loading...)
+		}
+		if len(wanted) == 0 || time.Now().After(giveUp) {
 			break
 		}
 		retry.Sleep(ctx, loadPause) // if ctx ends, the next request fails
@@ -67,10 +75,11 @@ func fetchLoaded(ctx, page context.Context, leader kmsg.Requestor, wanted []want
 	}
 }
 
-// fetchOnce answers all partitions except those that the leader is loading, which it returns.
+// fetchOnce answers all partitions except those that it returns: the ones that the leader is loading and, with
+// keepUnstable, the ones whose records lie at or after the last stable offset.
 func fetchOnce(
-	ctx, page context.Context, leader kmsg.Requestor, wanted []wantedRecords, isolation int8,
-) (loading []wantedRecords) {
+	ctx, page context.Context, leader kmsg.Requestor, wanted []wantedRecords, isolation int8, keepUnstable bool,
+) (loading, unstable []wantedRecords) {
 	topic := wanted[0].partition.topic
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes, req.IsolationLevel, req.SessionEpoch = maxResponseBytes, isolation, -1
@@ -99,8 +108,15 @@ func fetchOnce(
 						loading = append(loading, w)
 						continue
 					}
-					w.answer(admin.Fetched{Batches: p.RecordBatches, Aborted: p.AbortedTransactions, First: first},
-						fetchError(p.ErrorCode))
+					isUnstable := w.offset >= p.LastStableOffset && w.offset < p.HighWatermark
+					if keepUnstable && p.ErrorCode == 0 && isUnstable {
+						unstable = append(unstable, w)
+						continue
+					}
+					w.answer(admin.Fetched{
+						Batches: p.RecordBatches, Aborted: p.AbortedTransactions, First: first,
+						Unstable: isolation == readUncommitted,
+					}, fetchError(p.ErrorCode))
 				}
 				first = first && len(p.RecordBatches) == 0
 			}
@@ -109,7 +125,7 @@ func fetchOnce(
 	for _, w := range waiting {
 		w.answer(admin.Fetched{}, err)
 	}
-	return loading
+	return loading, unstable
 }
 
 // fetchError explains the error code of a partition in a Fetch response.

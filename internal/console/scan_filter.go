@@ -1,28 +1,44 @@
 package console
 
 import (
-	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/registry/search"
 )
 
-// recordFilter selects records by a text that they contain, in any case, and by their fields.
+// recordFilter selects records by a text that they contain, by their fields and by their timestamps.
 type recordFilter struct {
-	text  []byte        // in lower case; empty selects all
+	text  search.Text   // empty selects all
 	in    string        // "key", "value", "header", or "" for all three
 	where *search.Query // may be nil
+	// Both ends are included, and zero if open. Producers choose timestamps, so any offset may be in the range.
+	since, until time.Time
 
-	undecoded atomic.Pointer[string] // the reason, for the first record that was left out and did not decode
+	undecoded atomic.Pointer[string] // the reason, for the first record that may match but did not decode
 }
 
-// parse reads the parameters q, in and where.
-func (f *recordFilter) parse(r *request) (err error) {
-	f.text, f.in = bytes.ToLower([]byte(r.arg("q"))), r.arg("in")
+// parse reads the parameters q, in, where and until, and time if the scan starts from one.
+func (f *recordFilter) parse(r *request, from string) (err error) {
+	f.text, f.in = search.NewText(r.arg("q")), r.arg("in")
+	if from == "time" {
+		if f.since, err = parseTime(r.arg("time")); err != nil {
+			return err
+		}
+	}
+	if strings.TrimSpace(r.arg("until")) != "" {
+		if f.until, err = parseTime(r.arg("until")); err != nil {
+			return err
+		}
+		if f.until.Before(f.since) {
+			return badInput("The end time, %s, is before the start, %s.", formatTime(f.until), formatTime(f.since))
+		}
+	}
 	if strings.TrimSpace(r.arg("where")) == "" {
 		return nil
 	}
@@ -32,14 +48,24 @@ func (f *recordFilter) parse(r *request) (err error) {
 	return nil
 }
 
-func (f *recordFilter) searches() bool { return len(f.text) > 0 || f.where != nil }
+func (f *recordFilter) searches() bool {
+	return !f.text.IsEmpty() || f.where != nil || !f.until.IsZero()
+}
 
 func (f *recordFilter) looksIn(part string) bool {
-	return len(f.text) > 0 && (f.in == "" || f.in == part)
+	return !f.text.IsEmpty() && (f.in == "" || f.in == part)
+}
+
+// inRange holds for all records if there is no search. The list then has what a consumer reads from that time on.
+func (f *recordFilter) inRange(t time.Time) bool {
+	return !f.searches() || (!t.Before(f.since) && (f.until.IsZero() || !t.After(f.until)))
 }
 
 // accepts decodes only the parts that it looks at.
 func (f *recordFilter) accepts(r *kgo.Record, decoder *recordDecoder) bool {
+	if !f.inRange(r.Timestamp) {
+		return false
+	}
 	var key, value decoded
 	if f.looksIn("key") || f.where != nil && f.where.ReadsKey() {
 		key = decoder.key(r)
@@ -47,22 +73,26 @@ func (f *recordFilter) accepts(r *kgo.Record, decoder *recordDecoder) bool {
 	if f.looksIn("value") || f.where != nil && f.where.ReadsValue() {
 		value = decoder.value(r)
 	}
-	if f.findsText(r, key.text, value.text) && (f.where == nil || f.where.Match(r, key.text, value.text)) {
+	hasText := f.findsText(r, key.text, value.text)
+	if hasText && (f.where == nil || f.where.Match(r, key.text, value.text)) {
 		return true
 	}
-	for _, part := range []*decoded{&key, &value} {
-		if part.err != nil && f.undecoded.Load() == nil {
-			f.undecoded.Store(new(part.Reason()))
-		}
+	badKey, badValue := key.err != nil, value.err != nil
+	if !(badKey || badValue) || f.undecoded.Load() != nil {
+		return false
+	}
+	mayHaveText := hasText || (badKey && f.looksIn("key")) || (badValue && f.looksIn("value"))
+	if mayHaveText && (f.where == nil || f.where.MayMatch(r, key.text, value.text, badKey, badValue)) {
+		f.undecoded.Store(new(cmp.Or(key.Reason(), value.Reason())))
 	}
 	return false
 }
 
 // findsText looks in a record's bytes, and in its decoded key and value.
 func (f *recordFilter) findsText(r *kgo.Record, key, value []byte) bool {
-	has := func(content []byte) bool { return bytes.Contains(bytes.ToLower(content), f.text) }
-	inHeader := func(h kgo.RecordHeader) bool { return has(append([]byte(h.Key+"="), h.Value...)) }
-	return len(f.text) == 0 ||
+	has := f.text.In
+	inHeader := func(h kgo.RecordHeader) bool { return has(append([]byte(h.Key+"="), h.Value...)) || has(h.Value) }
+	return f.text.IsEmpty() ||
 		f.looksIn("key") && (has(key) || has(r.Key)) ||
 		f.looksIn("value") && (has(value) || has(r.Value)) ||
 		f.looksIn("header") && slices.ContainsFunc(r.Headers, inHeader)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/registry/search"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -67,7 +68,7 @@ func scanInSteps(t *testing.T, logs []*fakeLog, backward bool, text string, spen
 		}
 	}
 	for len(cursor) > 0 {
-		s := &recordScan{backward: backward, filter: recordFilter{text: []byte(text)}}
+		s := &recordScan{backward: backward, filter: recordFilter{text: search.NewText(text)}}
 		s.decoder = &recordDecoder{keyFormat: "text", valueFormat: "text"}
 		for _, l := range logs {
 			if position, ok := cursor[l.layout.Partition]; ok && backward {

@@ -14,59 +14,121 @@ function switchTheme() {
   try { localStorage.theme = root.dataset.theme; } catch { /* the choice lasts for this page */ }
 }
 
-const sleep = seconds => new Promise(resolve => setTimeout(resolve, seconds * 1000));
+// sleep ends early when the tab is shown again, so that it does not begin with old figures.
+const sleep = seconds => new Promise(resolve => {
+  const done = new AbortController(), wake = () => { done.abort(); resolve(); };
+  document.addEventListener("visibilitychange", wake, { signal: done.signal });
+  setTimeout(wake, seconds * 1000);
+});
 
-// load fetches a page of the console. It goes to the login page if the session has ended. A page
-// with this page's path also brings the current notice of an outage, even if it reports an error.
+// A node answers a page within 20 seconds, and gives up on a silent broker after about 3.
+const pageSeconds = 25, outageSeconds = 7;
+
+// fetchPage returns a page of the console with its response, which may report an error.
+async function fetchPage(url, seconds, signal) {
+  const signals = [AbortSignal.timeout(seconds * 1000), signal].filter(Boolean);
+  try {
+    const response = await fetch(url, { headers: { "X-Console-Script": "1" }, signal: AbortSignal.any(signals) });
+    return { response, page: new DOMParser().parseFromString(await response.text(), "text/html") };
+  } catch (cause) {
+    throw new Error(`Node ${document.getElementById("stale").dataset.node}, which serves it, does not answer.`, { cause });
+  }
+}
+
+const failureOf = ({ response, page }) => new Error(page.querySelector(".problem p")?.textContent ?? response.statusText);
+
+// adopt replaces the notice with this id by that of a page.
+function adopt(page, id) {
+  const fresh = page.getElementById(id), shown = document.getElementById(id);
+  if (fresh && !fresh.isEqualNode(shown)) shown.replaceWith(fresh);
+}
+
+// load fetches a page of the console. It goes to the login page if the session has ended.
 async function load(url, signal) {
-  const response = await fetch(url, { headers: { "X-Console-Script": "1" }, signal });
-  if (response.status === 401) location.reload();
-  const page = new DOMParser().parseFromString(await response.text(), "text/html");
-  const outage = page.getElementById("outage"), shown = document.getElementById("outage");
-  if (outage && new URL(url, location).pathname === location.pathname && !outage.isEqualNode(shown)) shown.replaceWith(outage);
-  if (!response.ok) throw new Error(page.querySelector(".problem p")?.textContent ?? response.statusText);
-  return page;
+  const answer = await fetchPage(url, pageSeconds, signal);
+  if (answer.response.status === 401) location.reload();
+  if (new URL(url, location).pathname === location.pathname) adopt(answer.page, "incomplete");
+  if (!answer.response.ok) throw failureOf(answer);
+  return answer.page;
+}
+
+// failures has the reason for each source of updates that is failing. held has the ids of the elements
+// that lag behind because they are in use.
+const failures = new Map(), held = new Set();
+
+// attempt runs one update from a source, and then says what keeps the page from showing the present.
+async function attempt(source, update) {
+  try {
+    await update();
+    failures.delete(source);
+  } catch (error) {
+    failures.set(source, error.message);
+  }
+  const stale = document.getElementById("stale");
+  stale.hidden = failures.size === 0;
+  stale.querySelector("p").textContent = [...new Set(failures.values())].join(" ");
+  document.getElementById("paused").hidden = held.size === 0;
+}
+
+// watchOutages keeps the banner up to date on every page, whatever the person is doing there. It never
+// reloads the page, which may hold a half-filled form.
+async function watchOutages() {
+  for (; ; await sleep(5)) {
+    if (document.hidden) continue;
+    await attempt("outage", async () => {
+      const answer = await fetchPage("/console/outage", outageSeconds);
+      if (!answer.response.ok) throw failureOf(answer);
+      adopt(answer.page, "outage");
+    });
+  }
 }
 
 // inUse reports whether replacing an element would disturb the person.
 function inUse(element) {
   const selection = getSelection();
-  return element.contains(document.activeElement) || element.querySelector("details[open]") !== null ||
-    !selection.isCollapsed && element.contains(selection.anchorNode);
+  return element.querySelector("details[open], :is(input, select, textarea):focus, :active") !== null ||
+    !selection.isCollapsed && selection.containsNode(element, true);
 }
 
-// refresh keeps the elements that have an id and data-refresh="SECONDS" up to date. A page that
-// answers an action is not refreshed, because its URL is that of the action.
+// replace puts a fresh element in the place of one that is not in use. It keeps the focus and the scroll positions.
+function replace(element, fresh) {
+  held.delete(element.id);
+  if (!fresh) throw new Error("Its content has changed. Reload it.");
+  if (fresh.isEqualNode(element)) return;
+  if (inUse(element)) return held.add(element.id);
+  const identity = e => [e.tagName, e.href, e.form?.getAttribute("action"), e.name, e.value].join();
+  const focused = element.contains(document.activeElement) && identity(document.activeElement);
+  const scrolled = [...element.querySelectorAll(".scroll")].map(box => box.scrollLeft);
+  element.replaceWith(fresh);
+  fresh.querySelectorAll(".scroll").forEach((box, i) => { box.scrollLeft = scrolled[i] ?? 0; });
+  if (focused) [...fresh.querySelectorAll("*")].find(e => identity(e) === focused)?.focus({ preventScroll: true });
+}
+
+// refresh keeps the elements that have an id and data-refresh="SECONDS" up to date. It cannot load a
+// page that answers an action, because its URL is that of the action.
 async function refresh() {
   for (let live; (live = [...document.querySelectorAll("[data-refresh]")]).length > 0;) {
     await sleep(Math.min(...live.map(element => Number(element.dataset.refresh))));
     if (document.hidden) continue;
-    try {
+    await attempt("page", async () => {
+      if (root.dataset.answersAction === "true") throw new Error("It shows the state at the time of your action.");
       const page = await load(location.href);
-      for (const element of live) {
-        const fresh = page.getElementById(element.id);
-        if (!fresh || inUse(element) || fresh.isEqualNode(element)) continue;
-        const scrolled = [...element.querySelectorAll(".scroll")].map(box => box.scrollLeft);
-        element.replaceWith(fresh);
-        fresh.querySelectorAll(".scroll").forEach((box, i) => { box.scrollLeft = scrolled[i] ?? 0; });
-      }
-      document.getElementById("stale").hidden = true;
-    } catch {
-      document.getElementById("stale").hidden = false;
-    }
+      for (const element of live) if (element.isConnected) replace(element, page.getElementById(element.id));
+    });
   }
 }
 
 // refreshFrom keeps an element up to date whose content is slow, and so comes from another page.
-async function refreshFrom(element) {
-  for (let wait = element.dataset.loaded === "true" ? 10 : 0; ; wait = 10) {
+async function refreshFrom({ id, dataset: { source, loaded } }) {
+  for (let wait = loaded === "true" ? 10 : 0; ; wait = 10) {
     await sleep(wait);
-    if (wait > 0 && (document.hidden || inUse(element))) continue;
-    try {
-      element.replaceChildren(...(await load(element.dataset.source)).getElementById(element.id).childNodes);
-    } catch (error) {
-      element.textContent = `This part cannot be refreshed: ${error.message}`;
-    }
+    if (wait > 0 && document.hidden) continue;
+    await attempt(source, async () => {
+      const content = (await load(source)).getElementById(id).childNodes;
+      const element = document.getElementById(id), fresh = element.cloneNode();
+      fresh.append(...content);
+      replace(element, fresh);
+    });
   }
 }
 
@@ -203,7 +265,8 @@ addEventListener("keydown", event => {
 });
 
 addEventListener("DOMContentLoaded", () => {
-  if (root.dataset.answersAction !== "true") refresh();
+  if (document.getElementById("outage")) watchOutages();
+  refresh();
   document.querySelectorAll("[data-source]").forEach(refreshFrom);
   const card = document.querySelector("[data-follow]");
   if (card) follow(card);
