@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -122,13 +123,16 @@ func printTables(w io.Writer, tables []storageadmin.TableStatus) {
 		if t.Upsert {
 			fmt.Fprintf(w, "table %s has one row for each key, and is at %d %% of its limit\n", t.Name, t.LimitPercent)
 		}
-		for _, conflict := range t.Conflicts {
+		if t.KeysChanged != "" {
+			fmt.Fprintf(w, "keys of %s: %s\n", t.Name, cell(t.KeysChanged))
+		}
+		for _, conflict := range slices.Compact(slices.Clone(t.Conflicts)) {
 			fmt.Fprintf(w, "schema conflict in %s: %s\n", t.Name, cell(conflict))
 		}
 		for _, note := range t.ColumnNotes {
 			fmt.Fprintf(w, "columns of %s: %s\n", t.Name, cell(note))
 		}
-		for _, rename := range t.Renames {
+		for _, rename := range slices.Compact(slices.Clone(t.Renames)) {
 			fmt.Fprintf(w, "renamed field in %s: %s\n", t.Name, cell(rename))
 		}
 	}

@@ -15,6 +15,8 @@ const (
 	tableFailureGrace = 30 * time.Second
 	// nearLimitPercent leaves an operator time to act before an upsert table stops.
 	nearLimitPercent = 80
+	// seeColumns stands for the names of columns, which need Read on the topic.
+	seeColumns = "`ottla table describe` names the columns"
 )
 
 // addTables adds the tables that a broker commits, and the partitions that it leads.
@@ -90,18 +92,18 @@ func (s *storeSurvey) addTableEvents(t *status.Table) {
 	}
 	if len(t.Conflicts) > 0 {
 		add(s.ofTable(finding.TableConflict, t.Name,
-			"a field's type has changed in a way that Iceberg cannot express", t.Conflicts[0]), t.Conflicts)
+			"a field's type has changed in a way that Iceberg cannot express", seeColumns), t.Conflicts)
 	}
 	if len(t.Renames) > 0 {
 		add(s.ofTable(finding.TableRenamed, t.Name,
-			"a Protobuf field has taken the number and column of another", t.Renames[0]), t.Renames)
+			"a Protobuf field has taken the number and column of another", seeColumns), t.Renames)
 	}
 	if t.Incomplete {
 		add(s.ofTable(finding.TableIncomplete, t.Name, "valid values did not fit their columns, which are null instead", ""))
 	}
 	if t.Unavailable > 0 {
-		add(s.ofTable(finding.TableIncomplete, counted(t.Unavailable, "update"), "updates left out a large value that "+
-			"the table lacked under its name, so their rows got Debezium's placeholder or perhaps an older value", "").
+		add(s.ofTable(finding.TableIncomplete, counted(t.Unavailable, "update"), "updates left out a large value, "+
+			"and the table cannot be sure of it; the column _unconfirmed names such fields", "").
 			Advise("Have Debezium take a new snapshot. With REPLICA IDENTITY FULL, PostgreSQL always sends such values"),
 			t.Unavailable)
 	}

@@ -129,8 +129,8 @@ func TestConfigsAreCheckedAgainstTheTopic(t *testing.T) {
 
 		w.setConfig(tableconfig.PartitionBy, "typo")
 		w.flush()
-		if tables, _ := w.service(0).Status("t"); tables[0].Rows != 2 || !strings.Contains(tables[0].Unpartitioned, "typo") {
-			t.Errorf("the status is %+v", tables)
+		if got := w.describe(); got.Rows != 2 || !strings.Contains(got.Unpartitioned, "typo") {
+			t.Errorf("the status is %+v", got)
 		}
 	})
 }

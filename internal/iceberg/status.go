@@ -3,12 +3,15 @@ package iceberg
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/external"
 	"ottla/internal/iceberg/upsert"
+	"ottla/internal/registry/typed"
 	"ottla/internal/storage/status"
 	"ottla/protocol/config"
 )
@@ -37,7 +40,7 @@ func (s *Service) committersOf(topic string) (found []*committer) {
 	return found
 }
 
-// describe takes whether the caller may read the table's records.
+// describe takes whether the caller may read the table's records. Health and the metrics serve callers that may not.
 func (c *committer) describe(mayRead bool) status.Table {
 	img := c.s.image.Load()
 	d := status.Table{
@@ -75,6 +78,37 @@ func (c *committer) describe(mayRead bool) status.Table {
 		d.Rows, d.Rejected, d.Bytes, d.Files = main.Rows, side.Rows, main.Bytes+side.Bytes, main.Files+side.Files
 		d.Manifests, d.Snapshots, d.Rewound = main.Manifests, main.Snapshots, v.history.Rewound
 		d.CommitAgeMs = max(time.Since(main.Committed).Milliseconds(), 0)
+		if !mayRead {
+			hideRecordText(&d, schema, len(v.history.Keys.Forms))
+		}
 	}
 	return d
+}
+
+// hideRecordText removes what stems from records: the names and types of columns, and the forms of keys.
+func hideRecordText(d *status.Table, schema typed.Type, keyForms int) {
+	const hint = "With Read on the topic, `ottla table describe` has the details."
+	d.Conflicts = slices.Repeat([]string{"A field has a second column. " + hint}, len(d.Conflicts))
+	d.Renames = slices.Repeat([]string{"A column takes fields of several names. " + hint}, len(d.Renames))
+	if d.KeysChanged != "" {
+		d.KeysChanged = fmt.Sprintf("the keys have had %d forms, which `ottla table describe` shows", keyForms)
+	}
+	if d.Unpartitioned != "" {
+		d.Unpartitioned = "the table has no such column of a suitable type"
+	}
+	d.Catalog.Error = word().ReplaceAllStringFunc(d.Catalog.Error, func(name string) string {
+		if hasFieldColumn(schema, name) { // the external catalog may quote the schema that it refuses
+			return "***"
+		}
+		return name
+	})
+}
+
+// word matches the characters of a column's name.
+var word = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[\pL\p{Nd}_]+`) })
+
+func hasFieldColumn(t typed.Type, name string) bool {
+	return slices.ContainsFunc(t.Fields, func(f typed.Field) bool {
+		return (f.Name == name && !columns.IsBase(f)) || hasFieldColumn(f.Type, name)
+	})
 }

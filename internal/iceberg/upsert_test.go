@@ -246,8 +246,8 @@ func TestKeysThatMayMissTheirRowsAreReported(t *testing.T) {
 			if c.form != "" {
 				rows, report = 2, `the keys have had the forms ["JSON Key{id: number, site: string}" "`+c.form+`"]`
 			}
-			if tables, _ := w.service(0).Status("t"); tables[0].Rows != rows || tables[0].KeysChanged != report {
-				t.Errorf("after %q, want %d rows and the report %s: %+v", c.edits, rows, report, tables)
+			if got := w.describe(); got.Rows != rows || got.KeysChanged != report {
+				t.Errorf("after %q, want %d rows and the report %s: %+v", c.edits, rows, report, got)
 			}
 		})
 	}
