@@ -28,6 +28,7 @@ type drifting struct {
 	cl     *kgo.Client
 	rng    *rand.Rand
 	upsert bool
+	stream bool // Spark reads a stream
 	sent   int
 	latest map[int]int // by key, the field n of its last record
 	values []string    // by n
@@ -63,6 +64,18 @@ func everyValueOfDriftingJSONIsFound(upsert bool) func(*testing.T, *cluster) {
 		}
 		c.Ottla("storage", "verify", "--deep")
 	}
+}
+
+// aNewStreamGetsEveryValueAfterAWidening also has a file that the widening does not rewrite.
+func aNewStreamGetsEveryValueAfterAWidening(t *testing.T, c *cluster) {
+	c.form(1)
+	c.create("t", 3, jsonMode, keepForever)
+	d := &drifting{cluster: c, cl: c.client(), latest: map[int]int{}, stream: true}
+	for n, member := range []string{`"other":1`, `"amount":10`, `"amount":9.5`, `"amount":100`} {
+		d.sendValues(fmt.Sprintf(`{"n":%d,%s}`, n, member))
+		c.flush("t")
+	}
+	d.expectAll(d.latest)
 }
 
 func (d *drifting) send(progress float64) {
@@ -106,6 +119,7 @@ func (d *drifting) readDuringAWidening() {
 func (d *drifting) expectAll(latest map[int]int) {
 	d.t.Helper()
 	byCatalog := d.query("ottla.t")
+	byCatalog.Stream = d.stream
 	byLocation := d.query(d.awaitRows(catalogOf(d.Nodes[0]), "ottla.t", len(latest)).Location)
 	byLocation.Catalog = nil // ClickHouse's reader gives a catalog's database no endpoint
 	for _, reader := range d.readers {

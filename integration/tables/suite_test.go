@@ -53,6 +53,7 @@ func TestTables(t *testing.T) {
 		{"partitions", []string{inDirectory}, filtersHoldAcrossPartitionSpecs},
 		{"upsert", both, readersApplyTheDeletesOfUpserts},
 		{"stream", []string{inDirectory}, aStreamSkipsMerges},
+		{"stream-widening", []string{inDirectory}, aNewStreamGetsEveryValueAfterAWidening},
 		{"verify", []string{inS3}, verifyFindsDamageWithABrokerDown},
 		{"login", []string{inDirectory}, readWithALogin},
 		{"external", []string{inS3}, readThroughAnExternalCatalog},

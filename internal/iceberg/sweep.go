@@ -83,6 +83,9 @@ func (c *committer) checkFiles(ctx context.Context, v *version) {
 
 // sweep deletes the files that neither v nor any later version can refer to, once readers have had their time.
 func (c *committer) sweep(ctx context.Context, v *version, first bool) error {
+	if v.main.Restarted(time.Now(), c.s.policy()) {
+		return nil
+	}
 	directory := v.Directory
 	keys, err := c.findGarbage(ctx, v, first)
 	if err != nil || len(keys) == 0 {

@@ -51,7 +51,7 @@ func (c *committer) widenIfProposed(ctx context.Context, d *draft) (err error) {
 	case err != nil:
 		return fmt.Errorf("cannot rewrite the files to widen a column: %w", err)
 	default:
-		d.main.Schema = &w.To
+		d.main.Schema, d.main.Restart = &w.To, base.UpsertMode == ""
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (c *committer) rewriteWidened(
 		result.SameRows = true
 		return result.Overwrite, err
 	}
-	o, target := table.Overwrite{Removed: files, SameRows: true}, base.main.Target(base.Version+1)
+	o, target := table.Overwrite{Removed: files}, base.main.Target(base.Version+1)
 	target.SchemaID++
 	for _, f := range files {
 		widened, err := c.widenFile(ctx, w, f.File, target)
@@ -150,7 +150,8 @@ func (c *committer) widenFile(
 // caller that may read those gets them.
 func (c *committer) columnNotes(v *version, followsJSON, mayRead bool) (notes []string) {
 	if n := v.history.Misfits; n > 0 {
-		notes = append(notes, "The values that did not fit their column are in _extra: "+fmt.Sprint(n)+" so far.")
+		notes = append(notes, fmt.Sprintf("The values that their column cannot hold exactly are in value or _extra: "+
+			"%d so far.", n))
 	}
 	if schema, _ := v.main.Schema(); followsJSON && columns.IsFull(schema) {
 		notes = append(notes, "The table is at or near its limit of columns, so new fields may be JSON text or in _extra.")

@@ -30,6 +30,8 @@ type Change struct {
 	Spec       *datafile.Spec    // for the files of later versions, without its id; nil keeps it
 	Properties map[string]string // those to set; an empty value removes one
 	Policy     Policy
+	// Restart ends the history before the version, for a table without keys whose columns get new ids. See restart.
+	Restart bool
 }
 
 // Overwrite replaces files with others that have other rows.
@@ -181,6 +183,11 @@ func (t *Table) addSnapshots(ctx context.Context, c Change) error {
 		}
 		if moved { // the delete files of the snapshot before name the old paths
 			t.dropSnapshots(len(t.metadata.Snapshots) - 1)
+		}
+	}
+	if c.Restart {
+		if err := t.restart(ctx, c.Now); err != nil {
+			return fmt.Errorf("list all files in a first snapshot: %w", err)
 		}
 	}
 	if len(c.Files) == 0 {

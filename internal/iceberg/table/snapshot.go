@@ -150,26 +150,66 @@ func (t *Table) relocate(ctx context.Context, now time.Time) error {
 		return nil
 	}
 	d := t.newDraft("replace", t.version, now)
+	err := t.relist(ctx, &d, func(e entry) entry {
+		e.File.Path = t.store.Location(t.keyOf(e.File.Path))
+		return e
+	})
+	if err != nil {
+		return err
+	}
+	if err := t.addSnapshot(ctx, d, now); err != nil {
+		return err
+	}
+	t.dropSnapshots(len(t.metadata.Snapshots) - 1)
+	return nil
+}
+
+// restart replaces all snapshots with one that has no parent, and appends every file.
+//
+// A stream reads the files that each snapshot has appended, with the field ids that it had at its start. For an id
+// that a file lacks it gets null. So a stream that has a position must fail, as it does for an expired snapshot, and
+// a new one must find only the rewritten files. A snapshot of the kind overwrite would not do: readers can skip it.
+func (t *Table) restart(ctx context.Context, now time.Time) error {
+	if len(t.metadata.Snapshots) == 0 {
+		return nil
+	}
+	d := t.newDraft("append", t.version, now)
+	err := t.relist(ctx, &d, func(e entry) entry {
+		d.countAdded(t.fileOf(e))
+		e.Status, e.SnapshotID, e.Sequence, e.FileSequence = statusAdded, d.snapshotID, nil, nil
+		return e
+	})
+	if err != nil {
+		return err
+	}
+	t.dropSnapshots(len(t.metadata.Snapshots))
+	return t.addSnapshot(ctx, d, now)
+}
+
+// Restarted reports whether queries may still read a snapshot that a Change with Restart has dropped.
+func (t *Table) Restarted(now time.Time, p Policy) bool {
+	if len(t.metadata.Snapshots) == 0 {
+		return false
+	}
+	first := t.metadata.Snapshots[0]
+	isRestart := first.ParentSnapshotID == 0 && first.SequenceNumber > 1
+	return isRestart && now.UnixMilli()-first.TimestampMs < p.Retention.Milliseconds()
+}
+
+// relist has a draft replace each manifest with one of the changed entries.
+func (t *Table) relist(ctx context.Context, d *draft, change func(entry) entry) error {
 	d.removed = t.manifests
 	for _, m := range t.manifests {
 		if m.files() == 0 {
 			continue
 		}
 		w := t.newManifest(m.SpecID, m.label)
-		err := t.scan(ctx, m, func(e entry) {
-			e.File.Path = t.store.Location(t.keyOf(e.File.Path))
-			w.add(e)
-		})
-		if err != nil {
+		if err := t.scan(ctx, m, func(e entry) { w.add(change(e)) }); err != nil {
 			return err
 		}
-		if err := w.upload(ctx, &d); err != nil {
+		if err := w.upload(ctx, d); err != nil {
 			return err
 		}
 	}
-	if err := t.addSnapshot(ctx, d, now); err != nil {
-		return err
-	}
-	t.dropSnapshots(len(t.metadata.Snapshots) - 1)
 	return nil
 }
