@@ -95,3 +95,6 @@ func (i *Image) TablesKeepLegacyNames() bool { return i.MetadataLevel() < record
 
 // TablesMayWiden reports whether every broker can widen a table's columns by rewriting its files.
 func (i *Image) TablesMayWiden() bool { return i.MetadataLevel() >= record.LevelOfWidening }
+
+// TablesMarkGaps reports whether every broker keeps the column _unconfirmed of an upsert table.
+func (i *Image) TablesMarkGaps() bool { return i.MetadataLevel() >= record.LevelOfSafeDefaults }

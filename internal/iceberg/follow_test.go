@@ -53,6 +53,9 @@ func normalized(v any) any {
 	switch v := v.(type) {
 	case json.Number:
 		exact, _ := new(big.Rat).SetString(string(v))
+		if exact.Sign() == 0 && v[0] == '-' {
+			return json.Number("-0")
+		}
 		return json.Number(exact.RatString())
 	case []any:
 		for i := range v {
@@ -107,7 +110,7 @@ func toJSON(t typed.Type, v typed.Value, isText bool) any {
 		}
 		return object
 	case typed.Struct:
-		object := map[string]any{}
+		object, extra := map[string]any{}, map[string]any{}
 		for i, f := range t.Fields {
 			if len(f.Identities) == 0 || !v.Items[i].Valid {
 				continue
@@ -116,9 +119,10 @@ func toJSON(t typed.Type, v typed.Value, isText bool) any {
 			if name, ok := strings.CutPrefix(f.Identities[len(f.Identities)-1], "name:"); ok {
 				object[name] = member
 			} else {
-				maps.Copy(object, member.(map[string]any))
+				extra = member.(map[string]any)
 			}
 		}
+		maps.Copy(object, extra)
 		return object
 	}
 	if isText {
@@ -195,7 +199,7 @@ func (w *world) expectColumns(want string) {
 }
 
 func (w *world) notes() string {
-	return strings.Join(w.service(0).committersOf("t")[0].describe(true).ColumnNotes, " ")
+	return strings.Join(w.describe().ColumnNotes, " ")
 }
 
 func TestATableHasEveryValueOfDriftingJSONUnderRandomFaults(t *testing.T) {

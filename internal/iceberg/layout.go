@@ -27,7 +27,7 @@ type layout struct {
 	mode   string
 	level7 bool // brokers of that release may still write the table
 	// followsJSON, in the mode schema, stands for the config's value json.
-	followsJSON, mayWiden bool
+	followsJSON, mayWiden, marksGaps bool
 }
 
 func layoutOf(img *image.Image, id protocol.TopicID) layout {
@@ -42,11 +42,15 @@ func layoutWith(img *image.Image, overrides map[string]string) layout {
 	return layout{
 		Settings: tableconfig.Of(overrides), mode: config.TableMode(overrides), level7: img.TablesKeepLegacyNames(),
 		followsJSON: config.TableFollowsJSON(overrides), mayWiden: img.TablesMayWiden(),
+		marksGaps: img.TablesMarkGaps(),
 	}
 }
 
 func (l layout) rules() columns.Rules {
-	return columns.Rules{Mode: l.mode, WithoutID: !l.level7, Upsert: l.Upsert, FollowsJSON: l.followsJSON}
+	return columns.Rules{
+		Mode: l.mode, WithoutID: !l.level7, Upsert: l.Upsert, FollowsJSON: l.followsJSON,
+		MarksGaps: l.marksGaps && l.Upsert,
+	}
 }
 
 // baseColumns returns the schema that a table needs before it takes rows.

@@ -35,6 +35,8 @@ type Rules struct {
 	// Widens lets JSON change a column's type through a Widening. Fixed has, by id, why some columns cannot.
 	Widens bool             `json:"widens,omitempty"`
 	Fixed  map[int32]string `json:"fixed,omitempty"`
+	// MarksGaps gives an upsert table the column _unconfirmed. It needs level 10, so that every committer keeps it true.
+	MarksGaps bool `json:"marks_gaps,omitempty"`
 }
 
 // Record is a record of a topic. A nil Key or Value is null.
@@ -64,14 +66,17 @@ type Converter struct {
 	values, keys     *sources  // nil if those are not decoded
 	follower         *follower // nil until it is needed
 	misfits          int64
+	unconfirmedAt    int // see UnconfirmedAt
 
 	hasKeyColumns  bool
 	seen           SeenKeys
 	jsonKeys       jsonForms
 	registryFailed bool // in inspectKey
 
-	identity     []byte // of the key; empty if that is its bytes
-	deletes      bool   // the value is a change event that removes its key
+	identity     []byte        // of the key; empty if that is its bytes
+	deletes      bool          // the value is a change event that removes its key
+	isInexact    bool          // the column value has the bytes for that reason
+	nulls        []typed.Value // see noteNulls
 	row, headers []typed.Value
 	side         [reasonAt + 1]typed.Value
 	text         []byte // repaired header keys, and the reason
@@ -84,6 +89,7 @@ func NewConverter(s *Schemas, topic string, rules Rules, schema typed.Type) *Con
 		rules: rules, schema: schema, row: make([]typed.Value, len(schema.Fields)),
 		contentAt: position(schema, contentColumn(rules.Mode).Name), typeAt: basePosition(schema, typeColumn.Name),
 	}
+	c.unconfirmedAt = UnconfirmedAt(schema)
 	c.proposal, _ = ForMode(schema, rules.Mode)
 	if rules.Mode == config.TableSchema {
 		c.values = newSources(s, subject{topic, "value"})
@@ -157,6 +163,12 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 	row := Row{Values: c.row}
 	if c.rules.Upsert {
 		row.Key = c.keyOf(r)
+		if row.Key.Effect == datafile.Patch && c.rules.MarksGaps && c.values != nil && !c.markGaps() {
+			return Row{}, ErrNeedsColumns
+		}
+	}
+	if c.isInexact {
+		c.misfits++
 	}
 	return row, nil
 }

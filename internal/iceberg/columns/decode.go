@@ -11,6 +11,8 @@ import (
 	"ottla/internal/registry/typed"
 )
 
+var errTooManyCells = fmt.Errorf("the entries of the value's lists and maps, times their columns, exceed %d", maxCells)
+
 // decoded is a key or a value on its way into a row.
 type decoded struct {
 	*plan
@@ -28,6 +30,7 @@ func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
 	defer catchPanic(&err)
 	clear(c.row[contentAt:])
 	c.arena.Reset()
+	c.isInexact, c.nulls = false, c.nulls[:0]
 	c.deletes = c.rules.WithoutID && connect.IsNull(r.Value)
 	if r.Value != nil && !c.deletes {
 		err = c.decodeValue(ctx, r)
@@ -66,14 +69,22 @@ func (c *Converter) decodeValue(ctx context.Context, r *Record) error {
 	if c.typeAt >= 0 {
 		setNullable(&c.row[c.typeAt], d.typeName(d.payload))
 	}
-	return c.fillValue(ctx, r, &d)
+	err := c.fillValue(ctx, r, &d)
+	if err == nil && c.rules.MarksGaps {
+		c.noteNulls(&d)
+	}
+	return err
 }
 
 // fillValue is fill, and keeps the bytes of a value whose columns lack a part.
 func (c *Converter) fillValue(ctx context.Context, r *Record, d *decoded) error {
 	err := c.fill(ctx, d)
-	if d.misfit != nil && (err == nil || errors.Is(err, ErrNeedsColumns)) {
+	switch {
+	case err != nil && !errors.Is(err, ErrNeedsColumns):
+	case d.misfit != nil:
 		return cmp.Or(c.markIncomplete(r, d.misfit), err)
+	case c.arena.Inexact:
+		return cmp.Or(c.keepBytes(r), err)
 	}
 	return err
 }
@@ -89,29 +100,41 @@ func (c *Converter) read(d *decoded) error {
 		}
 	}
 	if err != nil {
-		if c.typeAt < 0 || !d.isValid(d.payload, &c.arena) {
-			return err
-		}
-		d.misfit, c.arena.Lenient = errors.Unwrap(err), true // the payload does match its schema
-		value, err = d.plan.read(d.payload, &c.arena)
-		c.arena.Lenient = false
-	}
-	if err != nil {
-		return c.giveUpFields(d, d.misfit)
+		return c.readLeniently(d, err)
 	}
 	d.value = value
 	d.fields, d.deletes, err = d.shape.fields(value)
 	return err
 }
 
-// giveUpFields makes a row without the fields of a payload, or returns the reason to reject its record. An upsert
-// table could not tell whether that deletes its key.
-func (c *Converter) giveUpFields(d *decoded, reason error) error {
-	if c.typeAt < 0 || c.rules.Upsert {
-		return reason
+// readLeniently takes null for each value that does not fit its column. An upsert table also does that for JSON that
+// does not match its schema, because a rejected record would leave its key's row outdated.
+func (c *Converter) readLeniently(d *decoded, cause error) error {
+	if c.typeAt < 0 {
+		return cause
 	}
-	d.fields, d.misfit = nil, reason
-	return nil
+	isValid := d.isValid(d.payload, &c.arena)
+	if !isValid && !(d.shape.keyed && d.source.format == schema.JSON) {
+		return cause
+	}
+	if d.source.owner == c.values { // it may be full, and holds nothing else yet
+		c.arena.Reset()
+	}
+	d.misfit, c.arena.Lenient = errors.Unwrap(cause), true
+	value, err := d.plan.read(d.payload, &c.arena)
+	c.arena.Lenient = false
+	if err == nil {
+		d.value = value
+		d.fields, d.deletes, err = d.shape.fields(value)
+	}
+	mayHideDelete := d.shape.keyed && d.shape.deletedAt >= 0 && d.fields != nil && !d.fields[d.shape.deletedAt].Valid
+	switch {
+	case !isValid && (err != nil || mayHideDelete):
+		return cause
+	case err != nil && c.rules.Upsert && (d.refusal != nil || !d.shape.neverDeletes()):
+		return d.misfit
+	}
+	return nil // after an error, the row has no fields
 }
 
 // fill puts the fields into their columns.
@@ -120,19 +143,31 @@ func (c *Converter) fill(ctx context.Context, d *decoded) error {
 	case d.fields == nil && d.misfit != nil:
 		return nil
 	case d.mapping.repeats && c.arena.Used() > maxCells/maxColumns && d.mapping.cells(d.fields) > maxCells:
-		return c.giveUpFields(d,
-			fmt.Errorf("the entries of the value's lists and maps, times their columns, exceed %d", maxCells))
-	case d.needsColumns:
+		if c.typeAt < 0 {
+			return errTooManyCells
+		}
+		d.fields, d.misfit = d.mapping.withoutLargest(d.fields), errTooManyCells
+	}
+	if d.needsColumns {
 		return cmp.Or(c.propose(ctx, d.plan), ErrNeedsColumns)
 	}
 	err := d.mapping.spread(c.row, d.fields, &c.arena)
-	if err == nil {
+	if err != nil && c.typeAt >= 0 {
+		d.misfit = err
 		return nil
 	}
-	for _, part := range d.mapping.parts {
-		c.row[part.at] = typed.Value{}
+	return err
+}
+
+// keepBytes puts a record's value into the column value, from which a reader can get what the others lack.
+func (c *Converter) keepBytes(r *Record) error {
+	at := basePosition(c.schema, valueColumn.Name)
+	if at < 0 {
+		c.proposal = withBaseColumns(c.proposal, valueColumn)
+		return ErrNeedsColumns
 	}
-	return c.giveUpFields(d, err)
+	c.row[at], c.isInexact = typed.OfBytes(r.Value), true
+	return nil
 }
 
 // markIncomplete keeps the bytes of a value whose columns lack a part.

@@ -129,10 +129,13 @@ func (c *Converter) follow(ctx context.Context, r *Record) error {
 	if err == nil {
 		c.misfits += int64(left.Misfits)
 	}
+	if err == nil && c.rules.MarksGaps && len(object) < len(r.Value) {
+		c.noteFollowedNulls(r.Value, value.Items)
+	}
 	return err
 }
 
-// Misfits returns how many values of followed JSON have gone to _extra although they have a column.
+// Misfits returns how many values are in _extra or in the column value, because their own cannot hold them exactly.
 func (c *Converter) Misfits() int64 { return c.misfits }
 
 // IsFull is jsonschema.Follower.IsFull for a table.

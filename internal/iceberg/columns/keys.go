@@ -112,6 +112,9 @@ func (c *Converter) keyOf(r *Record) datafile.Key {
 		k.Effect = datafile.Delete
 		return k
 	}
+	if len(c.nulls) > 0 {
+		k.Effect = datafile.Patch
+	}
 	for i := headersAt + 1; i < len(c.row); i++ {
 		v := &c.row[i]
 		mayBeExtra := len(v.Bytes) > 0 && v.Bytes[0] == '{' && HoldsUndeclared(c.schema.Fields[i])

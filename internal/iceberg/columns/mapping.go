@@ -1,6 +1,11 @@
 package columns
 
-import "ottla/internal/registry/typed"
+import (
+	"cmp"
+	"slices"
+
+	"ottla/internal/registry/typed"
+)
 
 // mapping turns the values of a field into those of its column.
 type mapping struct {
@@ -27,6 +32,24 @@ func (m *mapping) cells(items []typed.Value) int64 {
 	return n
 }
 
+// withoutLargest returns a copy of a struct's fields in which the largest are null, so that it fits into maxCells.
+func (m *mapping) withoutLargest(fields []typed.Value) []typed.Value {
+	fields, sizes := slices.Clone(fields), make([]int64, len(fields))
+	var total int64
+	for i := range fields {
+		if m.parts[i].repeats {
+			sizes[i] = m.parts[i].cells(fields[i].Items)
+			total += sizes[i]
+		}
+	}
+	for total > maxCells {
+		i := slices.Index(sizes, slices.Max(sizes))
+		total -= sizes[i]
+		fields[i], sizes[i] = typed.Value{}, 0
+	}
+	return fields
+}
+
 func countLeaves(t typed.Type) (n int) {
 	for _, f := range t.Fields {
 		n += countLeaves(f.Type)
@@ -34,17 +57,17 @@ func countLeaves(t typed.Type) (n int) {
 	return max(n, 1)
 }
 
-// spread puts the fields of a struct into their columns.
-func (m *mapping) spread(columns, fields []typed.Value, arena *typed.Arena) error {
+// spread puts the fields of a struct into their columns. One that cannot hold its field is null, and gives the error.
+func (m *mapping) spread(columns, fields []typed.Value, arena *typed.Arena) (first error) {
 	for i := range fields {
 		part := &m.parts[i]
 		if part.same || !fields[i].Valid {
 			columns[part.at] = fields[i]
 		} else if err := part.convert(&columns[part.at], &fields[i], arena); err != nil {
-			return err
+			columns[part.at], first = typed.Value{}, cmp.Or(first, err)
 		}
 	}
-	return nil
+	return first
 }
 
 // convert leaves from as it is, because a reader may share it between records.

@@ -156,8 +156,28 @@ func TestAChangeEventFindsItsRowAfterTheKeysSchemaHasChanged(t *testing.T) {
 		t.Errorf("got %v and %v", put, deleted)
 	}
 	convert("int64", `{"op":"t"}`, "has no row")
-	convert("int64", `{"op":"u","after":{"n":"junk"}}`, ` reason="the value does not match`)
+	convert("int64", `{"op":"u","after":{"n":"junk"}}`, ` incomplete_reason="#/after/n: expected number`)
+	convert("int64", `{"op":"u","after":"junk"}`, ` reason="the value does not match`)
 	f.expect(&Record{Key: withID(99, "").Value}, "the key's schema id 99")
+}
+
+func TestARowKeepsTheBytesOfNanosecondsInAvroAndProtobuf(t *testing.T) {
+	f := newLevel8(t, false)
+	f.register("t-value",
+		avroRecord(`{"name":"f","type":{"type":"long","connect.name":"io.debezium.time.NanoTimestamp"}}`))
+	f.expect(f.encode("t-value", "", `{"f":1000}`), "f=1}")
+	f.expect(f.encode("t-value", "", `{"f":1001}`), "f=1 value=")
+
+	f = newLevel8(t, false)
+	f.register("t-value", api.Content{Type: schema.Protobuf, Text: `syntax = "proto3";
+		import "google/protobuf/timestamp.proto"; message M { google.protobuf.Timestamp f = 1; }`})
+	f.expect(f.encode("t-value", "", `{"f":"1970-01-01T00:00:00.000001Z"}`), "f=1}")
+	f.expect(f.encode("t-value", "", `{"f":"1970-01-01T00:00:00.000001001Z"}`), "f=1 value=")
+}
+
+func TestAnUpsertTableRejectsAMisfitThatMayHideADelete(t *testing.T) {
+	value := carrying(`{"field":"__deleted","type":"boolean"}`, `{"__deleted":"true"}`)
+	newLevel8(t, true).expect(&Record{Key: []byte("k"), Value: value}, ` reason="the value does not match`)
 }
 
 func TestOnlyWholeRecordsComeBackFromTheSideTable(t *testing.T) {

@@ -16,9 +16,10 @@ type shape struct {
 	typ   typed.Type // of that part
 	whole bool       // the part is no struct, and is one column
 
-	keyed         bool // it is the value of an upsert table
-	opAt, afterAt int  // in Debezium's envelope
-	deletedAt     int  // in the part: the flag of Debezium's ExtractNewRecordState
+	keyed         bool  // it is the value of an upsert table
+	opAt, afterAt int   // in Debezium's envelope
+	deletedAt     int   // in the part: the flag of Debezium's ExtractNewRecordState
+	toastable     []int // in the part: see toastableFields
 }
 
 func valueShape(t typed.Type, upsert bool) (shape, error) {
@@ -28,6 +29,7 @@ func valueShape(t typed.Type, upsert bool) (shape, error) {
 		s.typ = t.Fields[s.afterAt].Type
 	}
 	s.whole, s.deletedAt = s.typ.Kind != typed.Struct, position(s.typ, "__deleted")
+	s.toastable = s.toastableFields()
 	if s.opAt >= 0 && s.typ.Unit == typed.JSON {
 		return s, fmt.Errorf("the change event's schema gives after no fields, or has more than %d in all", typed.MaxFields)
 	}
@@ -65,6 +67,9 @@ func keyShape(t typed.Type) shape {
 
 // isDeclared is false for the fields that a Reader adds to a struct, such as _extra and _raw.
 func isDeclared(f typed.Field) bool { return strings.HasPrefix(f.Identities[0], "name:") }
+
+// neverDeletes reports whether the shape is of an upsert table's values, and none of their fields can remove a key.
+func (s *shape) neverDeletes() bool { return s.keyed && s.opAt < 0 && s.deletedAt < 0 }
 
 // fields returns the values of the columns, or that the value deletes its key.
 func (s *shape) fields(v typed.Value) (fields []typed.Value, deletes bool, _ error) {

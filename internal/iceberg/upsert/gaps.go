@@ -1,11 +1,12 @@
 package upsert
 
-// This file finds the fields of a row that have a placeholder, and their values in an earlier row. From row to row, a
-// field can move between its column, a column of the same name with another type, and the JSON object in _extra.
+// This file finds the fields that an update has left out, and their values in an earlier row. From row to row, a field
+// can move between its column, a column of the same name with another type, and the JSON object in _extra.
 
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,14 +17,20 @@ import (
 	"ottla/internal/registry/typed"
 )
 
-// partialRow is a new row with placeholders.
+// partialRow is a new row with gaps, or a committed one that has had gaps and now meets an earlier record of its key.
 type partialRow struct {
 	values []typed.Value
 	gaps   []gap
+
+	isCommitted bool
+	doubted     []string // see doubt
 }
 
-// gap is a field with a placeholder.
+// gap is a field with a placeholder, or with a null that may stand for an unchanged value.
 type gap struct {
+	isNull      bool
+	mayBeInsert bool // so without an earlier row the null is real
+
 	column  int      // that has the placeholder; it may be _extra
 	names   []string // of the field, with its former ones
 	columns []int    // that can have the field, without _extra
@@ -32,27 +39,30 @@ type gap struct {
 	from    place // of the latest row that has decided its value
 	known   bool  // that row has the value, which may be null
 	earlier fieldValue
+	// unconfirmed says that the earlier value is itself in doubt, or that the update may have set it to null.
+	unconfirmed bool
 }
 
 // fieldValue is a field in one row. That of a field which is null or absent is zero.
 type fieldValue struct {
 	column int
 	value  typed.Value    // as JSON text if the column is _extra
-	member connect.Member // if the column is _extra
+	member connect.Member // of _extra, which also has a value that its column holds inexactly
 }
 
 // rowLayout has the columns of a table.
 type rowLayout struct {
-	fields                []typed.Field
-	extraAt, incompleteAt int // -1 if there is no such column
+	fields                               []typed.Field
+	extraAt, incompleteAt, unconfirmedAt int // -1 if there is no such column
 }
 
 func layoutOf(schema typed.Type) rowLayout {
 	isReason := func(f typed.Field) bool { return columns.IsBase(f) && f.Name == "incomplete_reason" }
 	return rowLayout{
-		fields:       schema.Fields,
-		extraAt:      slices.IndexFunc(schema.Fields, columns.HoldsUndeclared),
-		incompleteAt: slices.IndexFunc(schema.Fields, isReason),
+		fields:        schema.Fields,
+		extraAt:       slices.IndexFunc(schema.Fields, columns.HoldsUndeclared),
+		incompleteAt:  slices.IndexFunc(schema.Fields, isReason),
+		unconfirmedAt: columns.UnconfirmedAt(schema),
 	}
 }
 
@@ -65,6 +75,36 @@ func (l rowLayout) extra(row []typed.Value) []connect.Member {
 
 func (l rowLayout) isIncomplete(row []typed.Value) bool {
 	return l.incompleteAt >= 0 && row[l.incompleteAt].Valid
+}
+
+// isUnconfirmed reports whether a row lists one of the names in its column _unconfirmed.
+func (l rowLayout) isUnconfirmed(row []typed.Value, names ...string) bool {
+	return l.unconfirmedAt >= 0 && slices.ContainsFunc(row[l.unconfirmedAt].Items, func(v typed.Value) bool {
+		return slices.Contains(names, string(v.Bytes))
+	})
+}
+
+// mayBeToasted reports whether PostgreSQL may store a value outside its row, and so leave it out of an update. It does
+// that to the largest values of a row until the row has at most 2 kB. The lower limit here allows for other encodings.
+func (l rowLayout) mayBeToasted(v typed.Value, row []typed.Value) bool {
+	const leastRowBytes = 1000
+	own, total := sizeOf(v), 0
+	for i, f := range l.fields {
+		if !columns.IsBase(f) {
+			total += min(sizeOf(row[i]), own)
+		}
+	}
+	return total >= leastRowBytes
+}
+
+func sizeOf(v typed.Value) (bytes int) {
+	for _, item := range v.Items {
+		bytes += sizeOf(item)
+	}
+	if v.Valid && len(v.Items) == 0 {
+		return max(len(v.Bytes), 8)
+	}
+	return bytes
 }
 
 // dropsField reports whether a row lacks a field that an earlier one had, as after the renaming of a database's column.
@@ -97,9 +137,21 @@ func (l rowLayout) largeFields(row []typed.Value) map[string]bool {
 }
 
 func (l rowLayout) gapsIn(row []typed.Value) (gaps []gap) {
+	hasNulls, mayBeInsert := l.unconfirmedAt >= 0 && row[l.unconfirmedAt].Valid, l.isUnconfirmed(row, columns.MayBeInsert)
 	for i, f := range l.fields {
-		if i != l.extraAt && !columns.IsBase(f) && connect.IsUnavailable(&row[i]) {
-			gaps = append(gaps, gap{column: i, names: namesOf(f), columns: []int{i}})
+		if i == l.extraAt || columns.IsBase(f) {
+			continue
+		}
+		switch {
+		case connect.IsUnavailable(&row[i]):
+			names := namesOf(f)
+			if names == nil { // as for a value without fields
+				names = []string{f.Name}
+			}
+			gaps = append(gaps, gap{column: i, names: names, columns: []int{i}})
+		case !hasNulls || !l.isUnconfirmed(row, namesOf(f)...):
+		case !slices.ContainsFunc(gaps, func(g gap) bool { return g.isIn(f) }): // a field can have several columns
+			gaps = append(gaps, gap{isNull: true, mayBeInsert: mayBeInsert, column: i, names: namesOf(f), columns: []int{i}})
 		}
 	}
 	for _, m := range l.extra(row) {
@@ -110,7 +162,7 @@ func (l rowLayout) gapsIn(row []typed.Value) (gaps []gap) {
 	for i := range gaps {
 		g := &gaps[i]
 		for at, f := range l.fields {
-			if !row[at].Valid && slices.ContainsFunc(f.Identities, g.hasIdentity) {
+			if !row[at].Valid && g.isIn(f) {
 				g.columns = append(g.columns, at)
 			}
 		}
@@ -129,62 +181,115 @@ func namesOf(column typed.Field) (names []string) {
 	return names
 }
 
-func (g *gap) hasIdentity(identity string) bool {
-	name, ok := strings.CutPrefix(identity, namePrefix)
-	return ok && slices.Contains(g.names, name)
+// isIn reports whether a column can have the gap's field.
+func (g *gap) isIn(column typed.Field) bool {
+	return slices.ContainsFunc(column.Identities, func(identity string) bool {
+		name, ok := strings.CutPrefix(identity, namePrefix)
+		return ok && slices.Contains(g.names, name)
+	})
 }
 
 func (g *gap) isMember(m connect.Member) bool { return slices.Contains(g.names, m.Name) }
 
 // find returns the gap's field in another row, whose _extra has these members.
-func (l rowLayout) find(g *gap, row []typed.Value, extra []connect.Member) fieldValue {
+func (l rowLayout) find(g *gap, row []typed.Value, extra []connect.Member) (found fieldValue) {
+	for _, m := range extra { // of repeated names, the last counts
+		if g.isMember(m) && string(m.Value) != "null" {
+			found = fieldValue{column: l.extraAt, value: typed.OfBytes(m.Value), member: m}
+		} else if g.isMember(m) {
+			found = fieldValue{}
+		}
+	}
 	for _, at := range g.columns {
 		if row[at].Valid {
-			return fieldValue{column: at, value: row[at]}
+			return fieldValue{column: at, value: row[at], member: found.member}
 		}
 	}
-	for _, m := range slices.Backward(extra) { // of repeated names, the last counts
-		if g.isMember(m) {
-			return fieldValue{column: l.extraAt, value: typed.OfBytes(m.Value), member: m}
-		}
-	}
-	return fieldValue{}
+	return found
 }
 
-// complete replaces the placeholders whose values are known, and reports whether that is all of them. A value keeps
-// the column that it had, but leaves _extra if the placeholder's column can hold it.
-func (l rowLayout) complete(row partialRow) (all bool) {
-	all = true
-	extra, extraChanged := l.extra(row.values), false
+// doubt notes the large fields in which a late record differs from a committed row. The table no longer knows which
+// of them that row has inherited, so each may be outdated.
+func (l rowLayout) doubt(row *partialRow, late []typed.Value) {
+	names := l.largeFields(row.values)
+	maps.Copy(names, l.largeFields(late))
+	ownExtra, lateExtra := l.extra(row.values), l.extra(late)
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		g := &gap{names: []string{name}}
+		for at, f := range l.fields {
+			if g.isIn(f) {
+				g.columns = append(g.columns, at)
+			}
+		}
+		own, other := l.find(g, row.values, ownExtra).value, l.find(g, late, lateExtra).value
+		isGap := connect.IsUnavailable(&other) || l.isUnconfirmed(late, name)
+		if !isGap && !isEqual(own, other) && !slices.Contains(row.doubted, name) {
+			row.doubted = append(row.doubted, name)
+		}
+	}
+}
+
+func isEqual(a, b typed.Value) bool {
+	return a.Valid == b.Valid && a.Int == b.Int && bytes.Equal(a.Bytes, b.Bytes) &&
+		slices.EqualFunc(a.Items, b.Items, isEqual)
+}
+
+// complete fills the gaps, and reports whether it is sure of all. It lists the others in _unconfirmed, and makes those
+// null whose value is unknown. Below level 10 a table has no such column, and keeps the placeholder instead.
+func (l rowLayout) complete(row partialRow) (sure bool) {
+	var unconfirmed []typed.Value
+	if row.isCommitted && l.unconfirmedAt >= 0 {
+		unconfirmed = row.values[l.unconfirmedAt].Items
+	}
+	for _, name := range row.doubted {
+		if !l.isUnconfirmed(row.values, name) {
+			unconfirmed = append(unconfirmed, typed.OfBytes([]byte(name)))
+		}
+	}
+	extra := l.extra(row.values)
 	for _, g := range row.gaps {
-		if !g.known {
-			all = false
+		if !g.known && g.mayBeInsert {
 			continue
 		}
-		if g.column == l.extraAt {
-			extra, extraChanged = slices.DeleteFunc(extra, g.isMember), true
-		} else {
+		if !g.known || g.unconfirmed {
+			unconfirmed = append(unconfirmed, typed.OfBytes([]byte(g.names[0])))
+		}
+		if !g.known && l.unconfirmedAt < 0 {
+			continue
+		}
+		extra = slices.DeleteFunc(extra, g.isMember)
+		if g.column != l.extraAt && !g.isNull {
 			row.values[g.column] = typed.Value{}
 		}
-		if !g.earlier.value.Valid {
-			continue
-		}
-		if g.earlier.column != l.extraAt {
-			row.values[g.earlier.column] = g.earlier.value
-			continue
-		}
-		f := l.fields[g.column]
-		v, fits := fromJSON(g.earlier.member.Value, f.Type, columns.HoldsJSONText(f))
-		if fits && g.column != l.extraAt {
-			row.values[g.column] = v
-		} else {
-			extra, extraChanged = append(extra, g.earlier.member), true
+		if g.known && g.earlier.value.Valid {
+			extra = l.inherit(&g, row.values, extra)
 		}
 	}
-	if extraChanged {
+	if l.extraAt >= 0 {
 		row.values[l.extraAt] = objectOf(extra)
 	}
-	return all
+	if l.unconfirmedAt >= 0 {
+		row.values[l.unconfirmedAt] = typed.Value{Valid: unconfirmed != nil, Items: unconfirmed}
+	}
+	return unconfirmed == nil
+}
+
+// inherit puts a gap's earlier value into a row, and returns the members of its _extra. The value keeps the column
+// that it had, but leaves _extra if the gap's column can hold it.
+func (l rowLayout) inherit(g *gap, row []typed.Value, extra []connect.Member) []connect.Member {
+	if g.earlier.column != l.extraAt {
+		row[g.earlier.column] = g.earlier.value
+	} else if g.column != l.extraAt {
+		f := l.fields[g.column]
+		if v, fits := fromJSON(g.earlier.member.Value, f.Type, columns.HoldsJSONText(f)); fits {
+			row[g.column] = v
+			return extra
+		}
+	}
+	if g.earlier.member.Written != nil {
+		extra = append(extra, g.earlier.member)
+	}
+	return extra
 }
 
 func objectOf(members []connect.Member) typed.Value {
@@ -213,7 +318,7 @@ func fromJSON(text json.RawMessage, t typed.Type, asText bool) (_ typed.Value, f
 		return typed.OfBytes([]byte(s)), err == nil && exact // Unmarshal replaces a lone surrogate
 	case t.Kind == typed.Long:
 		n, err := strconv.ParseInt(string(text), 10, 64)
-		return typed.OfInt(n), err == nil
+		return typed.OfInt(n), err == nil && string(text) != "-0"
 	case t.Kind == typed.List:
 		var elements []json.RawMessage
 		fits = json.Unmarshal(text, &elements) == nil

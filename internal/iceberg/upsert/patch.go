@@ -17,8 +17,7 @@ import (
 
 var errTooManyPatches = errors.New("the rows do not fit into memory together")
 
-// patch replaces rows with complete copies, as many at a time as memory allows. A placeholder stays if the table
-// never had the value.
+// patch replaces rows with complete copies, as many at a time as memory allows.
 func (c *committer) patch(ctx context.Context, partial []candidate) error {
 	out := output{committer: c}
 	defer out.close()
@@ -36,8 +35,10 @@ func (c *committer) patch(ctx context.Context, partial []candidate) error {
 			if !layout.complete(row) {
 				c.result.Unavailable++
 			}
-			c.kill(w.rowID)
-			if err := out.add(ctx, row.values, c.keyOf(w.rowID)); err != nil {
+			c.kill(w.survivor())
+			key := c.keyOf(w.rowID)
+			key.Partition, key.Effect = int32(placeIn(row.values).partition), datafile.Patch
+			if err := out.add(ctx, row.values, key); err != nil {
 				return err
 			}
 		}
@@ -61,8 +62,9 @@ func (p *patcher) run(ctx context.Context) error {
 	own, earlier := map[rowID]*partialRow{}, map[rowID]*partialRow{}
 	byHash := map[datafile.KeyHash]*partialRow{}
 	for i, w := range p.candidates {
-		own[w.rowID], byHash[p.keyOf(w.rowID).Hash] = &p.rows[i], &p.rows[i]
-		if w.hadRow {
+		p.rows[i].isCommitted = w.isLate
+		own[w.survivor()], byHash[p.keyOf(w.rowID).Hash] = &p.rows[i], &p.rows[i]
+		if w.hadRow && !w.isLate {
 			earlier[w.replaced] = &p.rows[i]
 		}
 	}
@@ -106,11 +108,17 @@ func (p *patcher) visit(
 
 func (p *patcher) begin(to *partialRow, _ rowID, values []typed.Value) {
 	to.values = p.clone(typed.OfItems(values)).Items
-	to.gaps = p.layout.gapsIn(to.values)
+	if !to.isCommitted {
+		to.gaps = p.layout.gapsIn(to.values)
+	}
 }
 
 // fill takes the earlier rows of a key in any order.
 func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
+	if to.isCommitted {
+		p.layout.doubt(to, values)
+		return
+	}
 	from := placeIn(values)
 	isTombstone := p.inputs[id.file].isNew && p.keyOf(id).Effect == datafile.Delete
 	extra := p.layout.extra(values)
@@ -118,11 +126,20 @@ func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 	for i := range to.gaps {
 		g := &to.gaps[i]
 		found := p.layout.find(g, values, extra)
-		if connect.IsUnavailable(&found.value) || (g.decided && g.from.isAfter(from)) {
+		isNull := !found.value.Valid || (g.isNull && len(found.value.Items)+len(found.value.Bytes) == 0)
+		isGap := connect.IsUnavailable(&found.value) || (isNull && p.layout.isUnconfirmed(values, g.names...))
+		if isGap || (g.decided && g.from.isAfter(from)) {
 			continue
 		}
 		// Oracle's connector also sends a placeholder for a null. Otherwise the value is elsewhere in the earlier row.
-		mayBeElsewhere := !found.value.Valid && (p.layout.isIncomplete(values) || dropsField())
+		mayBeElsewhere := !found.value.Valid && (p.layout.isIncomplete(values) || (!g.isNull && dropsField()))
+		g.unconfirmed = p.layout.isUnconfirmed(values, g.names...)
+		if g.isNull {
+			g.unconfirmed = !isNull && p.layout.mayBeToasted(found.value, values)
+		}
+		if g.isNull && !g.unconfirmed { // PostgreSQL would have logged so small a value
+			found = fieldValue{}
+		}
 		found.value = p.clone(found.value)
 		p.held += int64(len(found.member.Written) + len(found.member.Value))
 		g.decided, g.from = true, from

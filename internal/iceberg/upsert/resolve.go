@@ -25,6 +25,16 @@ type candidate struct {
 	replaced rowID // the key's row before the commit, if hadRow
 	hadRow   bool
 	buried   bool // the table has a later tombstone
+	// isLate says that replaced is the later row after all, and has inherited values which this one may have changed.
+	isLate bool
+}
+
+// survivor returns the row that the table keeps of a candidate which is to be patched.
+func (w candidate) survivor() rowID {
+	if w.isLate {
+		return w.replaced
+	}
+	return w.rowID
 }
 
 // resolver finds the rows that the new ones replace.
@@ -62,7 +72,8 @@ func (c *committer) resolve(ctx context.Context) error {
 		if w.buried && !w.hadRow { // a row is later than all tombstones of its key
 			c.kill(w.rowID)
 		}
-		if c.keyOf(w.rowID).Effect == datafile.Patch && !c.files[w.file].dead.has(w.row) {
+		isPartial := c.keyOf(w.rowID).Effect == datafile.Patch && !c.files[w.file].dead.has(w.row)
+		if isPartial || w.isLate {
 			partial = append(partial, w)
 		}
 	}
@@ -145,9 +156,7 @@ func (r *resolver) meet(ctx context.Context, w *candidate, old rowID) error {
 		r.kill(old)
 	default:
 		r.kill(w.rowID)
-		if r.keyOf(old).Effect == datafile.Patch {
-			r.result.Unavailable++
-		}
+		w.isLate = r.keyOf(old).Effect == datafile.Patch
 	}
 	return nil
 }

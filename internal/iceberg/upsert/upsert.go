@@ -57,8 +57,7 @@ type Commit struct {
 // Result is the change to the main table.
 type Result struct {
 	table.Overwrite
-	// Unavailable counts the rows that keep a placeholder of Debezium, or have inherited a value before an earlier
-	// record of their key arrived.
+	// Unavailable counts the rows that have got an unconfirmed field.
 	Unavailable int64
 	// Skipped says why compaction has left work out.
 	Skipped error

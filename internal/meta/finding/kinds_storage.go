@@ -147,8 +147,7 @@ var (
 		Ends: "you dismiss it"})
 	TableIncomplete = storage.add("table_incomplete", Row{Severity: Notice, Passes: true,
 		Meaning: "A column could not hold a valid value, so a row is [incomplete](table-columns.md); or an upsert " +
-			"table lacked a [large unchanged " +
-			"value](../use/upsert-tables.md#copy-a-database-table-with-debezium).",
+			"table cannot be sure of a [large unchanged value](upserts.md#unchanged-large-values).",
 		Advice: "Such a row has an incomplete_reason, and the record's bytes in the column value",
 		Ends:   "you dismiss it; further values that do not fit do not bring it back"})
 	TableKeysChanged = storage.add("table_keys_changed", Row{Severity: Notice, Passes: true,

@@ -137,7 +137,7 @@ func fromNanos(v *typed.Value, arena *typed.Arena) error {
 	if v.Int == infinity || v.Int == minusInfinity {
 		return errors.New("the time is infinite")
 	}
-	*v = arena.Timestamp(time.Unix(0, v.Int))
+	*v = arena.Timestamp(time.Unix(0, v.Int).UTC())
 	return nil
 }
 

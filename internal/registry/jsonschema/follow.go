@@ -99,7 +99,7 @@ func (f *Follower) Type() typed.Type { return f.root.typ }
 // Leftovers describes the values of a record that went to _extra.
 type Leftovers struct {
 	Drifts  bool // Grown may have a column for one
-	Misfits int  // how many have a column that cannot hold them
+	Misfits int  // how many have a column that cannot hold them exactly
 }
 
 // Read is as for a typed.Reader.
@@ -121,14 +121,18 @@ func (f *Follower) Read(payload []byte, arena *typed.Arena) (v typed.Value, left
 	return v, Leftovers{r.drifts, r.misfits}, nil
 }
 
-// followedFields fails only for invalid JSON, or if the arena is full.
+// followedFields fails only for invalid JSON, or if the arena is full. A value that its column holds inexactly is also
+// in _extra. If the name of a column is repeated, _extra is the whole object.
 func (r *rowReader) followedFields(c *column, depth int) (typed.Value, error) {
 	items, err := r.arena.Values(len(c.typ.Fields))
 	if err != nil {
 		return typed.Value{}, err
 	}
+	seen := r.arena.Bytes(len(c.properties))
+	clear(seen)
 	var extra []byte
-	next := 0
+	objectStart, outerInexact := r.at, r.arena.Inexact
+	next, repeats, hasUndeclared := 0, false, false
 	err = r.each('}', depth, func() error {
 		k, err := r.key()
 		if err != nil {
@@ -138,14 +142,20 @@ func (r *rowReader) followedFields(c *column, depth int) (typed.Value, error) {
 		start := r.at
 		i, declared := c.slotOf(view(k.name), next)
 		if declared && k.exact {
-			next = i + 1
-			if r.read(c.properties[i], &items[i], depth) == nil {
+			repeats = repeats || seen[i] != 0
+			next, seen[i], r.arena.Inexact = i+1, 1, false
+			if r.read(c.properties[i], &items[i], depth) != nil {
+				items[i] = typed.Value{}
+			} else if !r.arena.Inexact {
 				return nil
 			}
-			r.at, items[i] = start, typed.Value{}
+			r.at = start
 		}
-		if err := r.skip(depth); err != nil || found == nullType {
+		if err := r.skip(depth); err != nil {
 			return err
+		}
+		if found == nullType && !hasUndeclared { // it is like an absent property, unless it replaces an earlier value
+			return nil
 		}
 		if declared && !isPlaceholder(r.payload[start:r.at]) {
 			r.misfits++
@@ -153,10 +163,15 @@ func (r *rowReader) followedFields(c *column, depth int) (typed.Value, error) {
 		if !declared && c.grows && !r.drifts {
 			r.drifts = isFieldName(view(k.name)) && showsType(r.payload[start:r.at])
 		}
+		hasUndeclared = hasUndeclared || !declared || !k.exact
 		extra = r.appendMember(extra, r.payload[k.start:r.at])
 		return nil
 	})
-	if extra != nil {
+	r.arena.Inexact = outerInexact
+	switch {
+	case repeats:
+		items[len(c.properties)] = typed.OfBytes(r.payload[objectStart:r.at])
+	case extra != nil:
 		extra[0] = '{'
 		items[len(c.properties)] = typed.OfBytes(r.arena.AppendBytes(extra, '}'))
 	}

@@ -16,7 +16,8 @@ type column struct {
 	expects jsonType // nullType for a column that takes any value as JSON text
 	element *column  // of a list or a map
 
-	namesInfinity bool // see fromInfinite
+	// isBinaryFloat marks Kafka Connect's float32 and float64, whose digits only spell a binary number.
+	isBinaryFloat bool
 
 	properties []*column      // of a struct
 	slots      map[string]int // the indexes of the properties
@@ -170,9 +171,9 @@ func (h hint) refine(c *column) *column {
 	case "long int8", "long int16", "long int32":
 		c.typ.Kind = typed.Int
 	case "double float32":
-		c.typ.Kind, c.namesInfinity = typed.Float, true
+		c.typ.Kind, c.isBinaryFloat = typed.Float, true
 	case "double float64":
-		c.namesInfinity = true
+		c.isBinaryFloat = true
 	case "double Decimal":
 		var ok bool
 		if c.typ, ok = typed.ParseDecimal(h.precision, h.scale); !ok {

@@ -71,14 +71,14 @@ func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
 		*v = typed.OfBytes(r.payload[start:r.at])
 	case found == stringType && c.typ.Kind == typed.Decimal && !c.followed:
 		*v, err = r.fromUnscaled(&c.typ)
-	case found == stringType && c.namesInfinity:
+	case found == stringType && c.isBinaryFloat:
 		*v, err = r.fromInfinite()
 	case found != c.expects:
 		err = cmp.Or(r.skip(depth), fmt.Errorf("expected %s, found %s", c.expects, found))
 	case found == booleanType:
 		*v, err = typed.OfBool(r.text[start] == 't'), r.skip(depth)
 	case found == numberType:
-		*v, err = r.fromNumber(&c.typ)
+		*v, err = r.fromNumber(c)
 		r.drifts = r.drifts || (err != nil && c.grows)
 	case found == stringType:
 		*v, err = r.fromString(c.typ.Kind)
@@ -176,8 +176,9 @@ func (r *rowReader) members(depth int, visit func(propertyKey) error) (misfits m
 		}
 		before := r.at
 		if err = visit(k); err == nil {
-			if misfits != nil {
+			if _, repeats := misfits[view(k.name)]; repeats {
 				delete(misfits, view(k.name))
+				r.arena.Inexact = true
 			}
 			return nil
 		}
@@ -230,7 +231,9 @@ func (r *rowReader) entries(element *column, depth int) (typed.Value, error) {
 		items[len(items)-2] = typed.OfBytes(k.name)
 		return r.read(element, &items[len(items)-1], depth)
 	})
-	return typed.OfItems(r.arena.Distinct(items)), cmp.Or(err, firstMisfit(misfits))
+	distinct := r.arena.Distinct(items)
+	r.arena.Inexact = r.arena.Inexact || len(distinct) < len(items)
+	return typed.OfItems(distinct), cmp.Or(err, firstMisfit(misfits))
 }
 
 func (r *rowReader) fields(c *column, depth int) (typed.Value, error) {
@@ -243,6 +246,7 @@ func (r *rowReader) fields(c *column, depth int) (typed.Value, error) {
 	misfits, err := r.members(depth, func(k propertyKey) error {
 		if i, declared := c.slotOf(view(k.name), next); declared && k.exact {
 			next = i + 1
+			r.arena.Inexact = r.arena.Inexact || items[i].Valid // the name is repeated
 			return r.read(c.properties[i], &items[i], depth)
 		}
 		if !c.open {

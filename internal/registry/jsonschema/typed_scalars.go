@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -87,17 +88,25 @@ func (r *rowReader) fromString(kind typed.Kind) (v typed.Value, err error) {
 func (r *rowReader) timeValue(written string) (typed.Value, error) {
 	text := strings.ToUpper(strings.Replace(written, " ", "T", 1)) // as RFC 3339 allows
 	layouts := []string{"2006-01-02T15:04:05", "2006-01-02T15:04"}
-	if strings.LastIndexAny(text, "Z+-") > len(time.DateOnly) {
+	zoneAt := strings.LastIndexAny(text, "Z+-")
+	if zoneAt > len(time.DateOnly) {
 		layouts = []string{
 			time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04Z07:00",
 		}
 	}
 	for _, layout := range layouts {
 		if t, err := time.Parse(layout, text); err == nil {
+			r.arena.Inexact = r.arena.Inexact || zoneAt <= len(time.DateOnly) || isFinerThanMicros(text[:zoneAt])
 			return r.arena.Timestamp(t), nil
 		}
 	}
 	return typed.Value{}, fmt.Errorf("expected a time such as 2024-12-31T23:59:59Z, found %.50q", written)
+}
+
+// isFinerThanMicros takes a time without its zone. It also sees the digits beyond nine, which time.Parse ignores.
+func isFinerThanMicros(text string) bool {
+	point := strings.IndexAny(text, ".,")
+	return point >= 0 && len(strings.TrimRight(text[point+1:], "0")) > 6
 }
 
 // fromInfinite reads the strings that Kafka Connect writes for the numbers that JSON lacks.
@@ -127,10 +136,14 @@ func (r *rowReader) fromUnscaled(t *typed.Type) (typed.Value, error) {
 	return r.arena.Decimal(t, view(typed.AppendDigits(r.arena.Bytes(3 * maxBytes)[:0], v.Bytes)), -t.Scale)
 }
 
-func (r *rowReader) fromNumber(t *typed.Type) (v typed.Value, err error) {
+func (r *rowReader) fromNumber(c *column) (v typed.Value, err error) {
 	number, err := r.number()
 	if err != nil {
 		return v, err
+	}
+	t := &c.typ
+	if number.text[0] == '-' && t.Kind != typed.Double && t.Kind != typed.Float && isZero(number.text) {
+		r.arena.Inexact = true // only floating-point columns have -0
 	}
 	var fits bool
 	switch t.Kind {
@@ -141,6 +154,9 @@ func (r *rowReader) fromNumber(t *typed.Type) (v typed.Value, err error) {
 		v, fits = floatValue(number.text, 32)
 	case typed.Double:
 		v, fits = floatValue(number.text, 64)
+		if !c.isBinaryFloat && !readsBack(number.text, v.Float()) {
+			r.arena.Inexact = true
+		}
 	case typed.Long:
 		v, fits = r.integer(number.text, math.MinInt64, math.MaxInt64)
 	case typed.TimestampTZ: // Kafka Connect's, in milliseconds
@@ -198,9 +214,38 @@ func floatValue(text string, bits int) (typed.Value, bool) {
 	fits := err == nil
 	switch {
 	case x == 0:
-		fits = strings.IndexAny(strings.TrimLeft(text, "-0."), "123456789") != 0
+		fits = isZero(text)
 	case fits && math.Abs(x) >= 1<<53 && isPlainInteger(text):
 		fits = text == strconv.FormatFloat(x, 'f', -1, bits) || text == strconv.FormatFloat(x, 'f', 0, bits)
 	}
 	return typed.OfFloat(x), fits
+}
+
+func isZero(number string) bool {
+	rest := strings.TrimLeft(number, "-0.")
+	return rest == "" || rest[0] == 'e' || rest[0] == 'E'
+}
+
+// readsBack reports whether x, which is the double nearest to a number, prints as that number.
+func readsBack(number string, x float64) bool {
+	const safeDigits, smallestNormal = 15, 0x1p-1022
+	switch size := math.Abs(x); {
+	case size == 0, len(number) <= safeDigits && size >= smallestNormal:
+		return true
+	case size > 1<<53 && isPlainInteger(number) && number != strconv.FormatFloat(x, 'f', 0, 64):
+		return false // a cast to an integer would give other digits
+	}
+	var printed, a, b [32]byte
+	shortest := strconv.AppendFloat(printed[:0], x, 'e', -1, 64)
+	return bytes.Equal(appendSignificant(a[:0], number), appendSignificant(b[:0], shortest))
+}
+
+// appendSignificant appends the digits of a number without its exponent, and without the zeros at both ends.
+func appendSignificant[T string | []byte](digits []byte, number T) []byte {
+	for i := 0; i < len(number) && number[i] <= '9'; i++ {
+		if number[i] >= '0' {
+			digits = append(digits, number[i])
+		}
+	}
+	return bytes.Trim(digits, "0")
 }

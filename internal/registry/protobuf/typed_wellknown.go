@@ -74,6 +74,7 @@ func decimalType(f *field) typed.Type {
 func (r *rowReader) wellKnown(c *column, fields []typed.Value) (typed.Value, error) {
 	switch c.form {
 	case asTimestamp:
+		r.arena.Inexact = r.arena.Inexact || fields[1].Int%1000 != 0
 		return timestampValue(fields[0].Int, fields[1].Int)
 	case asDuration:
 		return r.duration(fields[0].Int, fields[1].Int)

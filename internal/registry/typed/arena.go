@@ -18,8 +18,11 @@ var ErrTooManyValues = errors.New("the record has too many values for a table's 
 type Arena struct {
 	// Lenient has a Reader take a value that its type cannot hold for null. The payload must be valid.
 	Lenient bool
-	// Rounded is set by Timestamp when it drops digits.
+	// Rounded is set by Timestamp when it drops digits. The identities of stored keys depend on it.
 	Rounded bool
+	// Inexact is set by a Reader whose value is only the nearest that its type holds, or lacks a repeated name's
+	// earlier values.
+	Inexact bool
 
 	block []Value
 	used  int // in all blocks since Reset
@@ -68,9 +71,11 @@ func (a *Arena) Bytes(n int) []byte {
 	return a.bytes[start : start+n : start+n]
 }
 
-// Timestamp returns a time in whole microseconds.
+// Timestamp returns a time in whole microseconds, without its zone.
 func (a *Arena) Timestamp(t time.Time) Value {
-	a.Rounded = a.Rounded || t.Nanosecond()%1000 != 0
+	rounds := t.Nanosecond()%1000 != 0
+	_, offset := t.Zone()
+	a.Rounded, a.Inexact = a.Rounded || rounds, a.Inexact || rounds || offset != 0
 	return OfInt(t.UnixMicro())
 }
 
@@ -113,6 +118,6 @@ func (a *Arena) Distinct(items []Value) []Value {
 // Reset frees the values for the next record.
 func (a *Arena) Reset() {
 	clear(a.block)
-	a.Lenient, a.text = false, 0
+	a.Lenient, a.Inexact, a.text = false, false, 0
 	a.block, a.used, a.bytes = a.block[:0], 0, a.bytes[:0]
 }
