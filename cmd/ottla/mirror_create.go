@@ -1,9 +1,7 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin/mirroradmin"
+	"ottla/internal/base/phrase"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
 	"ottla/internal/mirror/source"
@@ -192,15 +191,9 @@ func (r *byteRate) String() string { return strconv.FormatInt(int64(*r), 10) }
 func (r *byteRate) Type() string   { return "bytes" }
 
 func (r *byteRate) Set(text string) error {
-	text = strings.TrimSuffix(strings.ToLower(text), "/s")
-	number := strings.TrimRightFunc(text, unicode.IsLetter)
-	unit, known := map[string]float64{
-		"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30,
-	}[text[len(number):]]
-	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if n *= unit; err == nil && known && (n == 0 || n >= 1 && n < math.MaxInt64) {
+	n, err := phrase.ParseSize(text)
+	if err == nil {
 		*r = byteRate(n)
-		return nil
 	}
-	return errors.New("use a number of bytes with an optional unit (kB, MB, GB, KiB, MiB or GiB), such as 50MB")
+	return err
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -73,8 +72,8 @@ func newQuotaSet(to *connection) *cobra.Command {
 			var ops []kadm.AlterClientQuotaOp
 			for _, arg := range args[1:] {
 				key, text, _ := strings.Cut(arg, "=")
-				value, err := strconv.ParseFloat(text, 64)
-				if err != nil || math.IsNaN(value) || math.IsInf(value, 0) {
+				value, err := accessadmin.ParseQuota(key, text)
+				if err != nil {
 					return usageErrorf(c, "invalid quota %q: use QUOTA=NUMBER", arg)
 				}
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Value: value})

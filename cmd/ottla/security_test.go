@@ -169,7 +169,7 @@ func TestCommandsSayWhyTheyCannotConnect(t *testing.T) {
 
 func TestQuotasAreSetListedAndUnset(t *testing.T) {
 	b := startBroker(t)
-	b.ottla(t, "", "quota", "set", "user=CN=a,O=b,client-id", "producer_byte_rate=10000000", "consumer_byte_rate=5")
+	b.ottla(t, "", "quota", "set", "user=CN=a,O=b,client-id", "producer_byte_rate=10MB", "consumer_byte_rate=5")
 	b.ottla(t, "", "quota", "unset", "user=CN=a,O=b,client-id", "consumer_byte_rate")
 	got := strings.Join(strings.Fields(b.ottla(t, "", "quota", "list")), " ")
 	if got != "ENTITY QUOTA VALUE user=CN=a,O=b,client-id producer_byte_rate 10000000" {
@@ -177,7 +177,7 @@ func TestQuotasAreSetListedAndUnset(t *testing.T) {
 	}
 	fails := securedBroker{t: t}.fails
 	fails("invalid entity", "quota", "set", "user=a,clientid=b", "producer_byte_rate=1", "-b", b.address)
-	fails("use QUOTA=NUMBER", "quota", "set", "user", "producer_byte_rate=10MB", "-b", b.address)
+	fails("use QUOTA=NUMBER", "quota", "set", "user", "producer_byte_rate=10XB", "-b", b.address)
 	fails("INVALID_REQUEST", "quota", "set", "user", "speed=1", "-b", b.address)
 	fails("the cluster has no authorizer", "acl", "list", "-b", b.address)
 	fails("only at the end", "acl", "allow", "a", "read", "topic/*.x", "-b", b.address)

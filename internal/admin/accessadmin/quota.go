@@ -5,16 +5,36 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/phrase"
 )
 
 var quotaEntityTypes = []string{"user", "client-id", "ip"}
+
+// ParseQuota reads the value of a quota as it is printed: a number, "50 %", "5/s", or for a byte rate "10 MiB/s".
+func ParseQuota(key, text string) (float64, error) {
+	number := strings.TrimSuffix(text, "/s")
+	if key == "request_percentage" {
+		number = strings.TrimSuffix(text, "%")
+	}
+	value, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	switch {
+	case err != nil && strings.HasSuffix(key, "_byte_rate"):
+		size, err := phrase.ParseSize(text)
+		return float64(size), err
+	case err != nil || math.IsNaN(value) || math.IsInf(value, 0):
+		return 0, errors.New("it is not a number")
+	}
+	return value, nil
+}
 
 // ParseEntity reads user=NAME, client-id=ID, both, or ip=ADDRESS; a type without a name is its
 // default. It splits only at a comma that an entity type follows, because the name of a user who
