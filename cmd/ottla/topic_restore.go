@@ -182,7 +182,7 @@ func (r *topicRestore) printRestored(c *cobra.Command, moment string) error {
 func (r *topicRestore) fromBackup(
 	c *cobra.Command, cl *kgo.Client, req topicrestore.Request, history trashadmin.History,
 ) error {
-	if err := r.confirmReplace(c, cl, req.As, protocol.TopicID{}); err != nil {
+	if err := r.confirmReplace(c, cl, req.As); err != nil {
 		return err
 	}
 	state, err := storageadmin.BeginTopicRestore(c.Context(), cl, req)

@@ -40,12 +40,13 @@ func (r *undoFlags) add(c *cobra.Command) {
 	withYes(c)
 }
 
-// confirmReplace asks if the trash would not keep the topic that --replace moves there. id is zero for the backup.
-func (r *undoFlags) confirmReplace(c *cobra.Command, cl *kgo.Client, name string, id protocol.TopicID) error {
+// confirmReplace asks if the trash would not keep the topic that --replace moves there for a
+// version from the backup.
+func (r *undoFlags) confirmReplace(c *cobra.Command, cl *kgo.Client, name string) error {
 	if !r.Replace {
 		return nil
 	}
-	req := trash.Request{ID: id, Deleting: []string{name}, Displacement: r.Displacement}
+	req := trash.Request{Deleting: []string{name}, Displacement: r.Displacement}
 	return confirmLoss(c, trashadmin.Warnings(trashadmin.Foresee(c.Context(), cl, req))...)
 }
 
@@ -58,7 +59,7 @@ func (r *undoFlags) fromTrash(c *cobra.Command, cl *kgo.Client, e trash.Entry) e
 		As: cmp.Or(r.as, e.Name), RetentionMs: retention, LiftRetention: true, Displacement: r.Displacement,
 		AllowWiderAccess: r.allowWiderAccess,
 	}
-	if err := r.confirmReplace(c, cl, req.As, e.ID); err != nil {
+	if err := confirmLoss(c, trashadmin.ForecastRestore(c.Context(), cl, e, req)...); err != nil {
 		return err
 	}
 	answer, err := trashadmin.Restore(c.Context(), cl, e, req)

@@ -193,8 +193,8 @@ type Options struct {
 	Inquiries map[uint32]Inquiry
 	// Storage is the broker's tiered storage; nil: its tagged fields are ignored.
 	Storage Storage
-	// ForeseeTrash returns trash.Answer.Risks. It may wait for a disk. With nil, there are none.
-	ForeseeTrash func(trash.Request) map[string]string
+	// ForeseeTrash answers trash.Foresee. It may wait for a disk. With nil, the answer is empty.
+	ForeseeTrash func(trash.Request) trash.Answer
 	// RestoreTopic answers a caller who has the rights on both names. It returns at once, and calls done once.
 	// With nil, topicrestore.Tag is ignored.
 	RestoreTopic func(by topicrestore.Caller, req topicrestore.Request, done func(topicrestore.Response, error))

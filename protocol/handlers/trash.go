@@ -55,12 +55,17 @@ func askTrash(c *privateCall, req trash.Request) (any, error) {
 	case trash.Foresee:
 		isHidden := func(name string) bool { return !c.mayDescribe(protocol.ResourceTopic, name) }
 		req.Deleting = slices.DeleteFunc(req.Deleting, isHidden)
+		img := c.Controller.Image().WithTrash()
+		t := img.TopicByID(req.ID)
+		if t == nil || t.Trashed == nil || isHidden(t.Trashed.Name) || !c.nameGrantsAccess(img, t.Trashed) {
+			req.RetentionMs = nil
+		}
 		foresee := c.ForeseeTrash
 		if foresee == nil {
 			return trash.Answer{}, nil
 		}
 		return answerLater(c, defaultTimeout, func(done func(trash.Answer, error)) {
-			go func() { done(trash.Answer{Risks: foresee(req)}, nil) }()
+			go func() { done(foresee(req), nil) }()
 		}, asIs)
 	}
 	return c.changeTrash(req)

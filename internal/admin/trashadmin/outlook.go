@@ -40,6 +40,9 @@ func Foresee(ctx context.Context, cl *kgo.Client, req trash.Request) (trash.Answ
 	async.Each(brokers, func(i int, id int) { answers[i], errs[i] = call.Send(ctx, cl.Broker(id), req) })
 	for i, id := range brokers {
 		maps.Copy(listed.Risks, answers[i].Risks)
+		listed.Expiry.Partitions += answers[i].Expiry.Partitions
+		listed.Expiry.Records += answers[i].Expiry.Records
+		listed.Expiry.Expired += answers[i].Expiry.Expired
 		if errs[i] != nil && !errors.Is(errs[i], kerr.InvalidRequest) { // release 1.0 lacks the action
 			err = cmp.Or(err, fmt.Errorf("node %d: %w", id, errs[i]))
 		}
@@ -60,6 +63,34 @@ func Warnings(listed trash.Answer, err error) (warnings []string) {
 	}
 	if err != nil && !errors.Is(err, ErrNoTrash) {
 		warnings = append(warnings, fmt.Sprintf("cannot tell whether this can be undone: %v", err))
+	}
+	return warnings
+}
+
+// ForecastRestore returns what a person must confirm before a Restore: the records that its retention deletes, and
+// the Warnings for a topic that it replaces.
+func ForecastRestore(ctx context.Context, cl *kgo.Client, e trash.Entry, req trash.Request) (warnings []string) {
+	expires := req.RetentionMs != nil && *req.RetentionMs >= 0
+	if !expires && !req.Replace {
+		return nil
+	}
+	req.ID = e.ID
+	if req.Replace {
+		req.Deleting = []string{req.As}
+	}
+	listed, err := Foresee(ctx, cl, req)
+	warnings = Warnings(listed, err)
+	if !expires {
+		return warnings
+	}
+	counted, limit := listed.Expiry, admin.FormatMillis(*req.RetentionMs)
+	if counted.Expired > 0 {
+		warnings = append(warnings, fmt.Sprintf("the restore deletes up to %d of %s for good, because they are older "+
+			"than %s", counted.Expired, admin.Quantity(int(counted.Records), "record"), limit))
+	}
+	if missing := e.Partitions - counted.Partitions; missing > 0 {
+		warnings = append(warnings, fmt.Sprintf("the restore may delete records older than %s in %s whose leader has "+
+			"not counted them", limit, admin.Quantity(missing, "partition")))
 	}
 	return warnings
 }

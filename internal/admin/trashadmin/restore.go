@@ -25,7 +25,7 @@ func ParseRetention(text string) (*int64, error) {
 	switch text {
 	case "":
 		return nil, nil
-	case "-1":
+	case "-1", admin.NoLimit:
 		return new(int64(-1)), nil
 	}
 	d, err := admin.ParseDuration(text)

@@ -101,6 +101,12 @@ func IsDeleted(ctx context.Context, cl *kgo.Client, name string) bool {
 	return err == nil && listed.Live.IsZero() && slices.ContainsFunc(listed.Topics, hasName)
 }
 
+// LiveID returns the id of the topic that has a name, or zero.
+func LiveID(ctx context.Context, cl *kgo.Client, name string) (protocol.TopicID, error) {
+	listed, err := listCurrent(ctx, cl, name)
+	return listed.Live, err
+}
+
 // Purge erases a deleted topic.
 func Purge(ctx context.Context, cl *kgo.Client, e trash.Entry) error {
 	_, err := PurgeFirst(ctx, cl, []trash.Entry{e})

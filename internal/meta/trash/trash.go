@@ -69,10 +69,19 @@ type Answer struct {
 	Live protocol.TopicID `json:"live"`
 	// Risks says for each name why its topic would not stay in the trash (Foresee).
 	Risks map[string]string `json:"risks,omitempty"`
+	// Expiry answers a Foresee that has an ID and RetentionMs. Release 1.0 leaves it out.
+	Expiry Expiry `json:"expiry,omitzero"`
 	// Swaps says that the topic is still on its way to a live one's place (Restore, Status).
 	Swaps   bool                  `json:"swaps,omitempty"`
 	Problem string                `json:"problem,omitempty"` // Status: why that does not advance
 	Outcome *topicrestore.Outcome `json:"outcome,omitempty"` // Status: set once it has ended
+}
+
+// Expiry counts offsets in the partitions of a deleted topic that one broker leads.
+type Expiry struct {
+	Partitions int   `json:"partitions"`
+	Records    int64 `json:"records"`
+	Expired    int64 `json:"expired"` // those that the retention would not keep
 }
 
 // Entry is a topic in the trash. Several may have the same name.

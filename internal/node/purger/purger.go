@@ -17,6 +17,7 @@ import (
 	"ottla/internal/meta/report"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
+	"ottla/protocol/config"
 	"ottla/protocol/handlers"
 )
 
@@ -93,8 +94,41 @@ func (p *purger) purge(ctx context.Context, img *image.Image) error {
 	return p.purgeEarly(ctx, h.Logs.Surplus(idsOf(all)), fmt.Sprintf("a disk of node %d was running out of space", h.ID))
 }
 
-// foresee applies the rules of purge and of the controller to the trash as it would be after a deletion.
-func (p *purger) foresee(req trash.Request) map[string]string {
+func (p *purger) foresee(req trash.Request) trash.Answer {
+	return trash.Answer{Risks: p.risks(req), Expiry: p.expiry(req)}
+}
+
+// expiry counts what a restore's retention would delete. It leaves out a partition that it cannot count.
+func (p *purger) expiry(req trash.Request) (count trash.Expiry) {
+	img := p.host.Image()
+	t := img.TopicByID(req.ID)
+	if t == nil || req.RetentionMs == nil || *req.RetentionMs < 0 || p.host.Replicas == nil {
+		return count
+	}
+	v := p.host.SettingsIn(img)
+	v.Override = img.Config(config.Topic, t.Name)
+	if config.UntilFinished(v.Override) || !slices.Contains(v.List("cleanup.policy"), "delete") {
+		return trash.Expiry{Partitions: len(t.Partitions)}
+	}
+	for index := range int32(len(t.Partitions)) {
+		leader, err := p.host.Replicas.Leader(t.ID, index)
+		if err != nil {
+			continue
+		}
+		offsets := leader.Offsets()
+		kept, err := leader.OffsetForArrival(time.Now().UnixMilli() - *req.RetentionMs)
+		if err != nil {
+			continue
+		}
+		count.Partitions++
+		count.Records += int64(offsets.HighWatermark - offsets.LogStart)
+		count.Expired += int64(max(kept-offsets.LogStart, 0))
+	}
+	return count
+}
+
+// risks applies the rules of purge and of the controller to the trash as it would be after a deletion.
+func (p *purger) risks(req trash.Request) map[string]string {
 	h, img, risks := p.host, p.host.Image(), map[string]string{}
 	spare := h.SettingsIn(img).Int("ottla.partitions.max") - int64(img.Live().PartitionCount())
 	var added []*image.Topic
