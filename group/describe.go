@@ -80,7 +80,7 @@ func (c *Coordinator) inspect(ctx context.Context, group string) (inspection, er
 			answers <- answer{err: err}
 			return
 		}
-		v.PendingOffsets = s.offsets.Pending(group)
+		v.PendingOffsets, v.Incarnation = s.offsets.Pending(group), s.incarnation(group)
 		detail, ok := s.groups.View(committed, group)
 		if !ok {
 			detail = asClassic(v)

@@ -49,10 +49,11 @@ type Shard struct {
 	remote   remoteExpiry
 	resign   context.CancelFunc // ends Shard.leadership
 
-	shareUpkeep shareUpkeep
-	ledger      ledger
-	counts      partitionCounts
-	newTopics   *newTopics
+	shareUpkeep  shareUpkeep
+	ledger       ledger
+	counts       partitionCounts
+	newTopics    *newTopics
+	incarnations incarnations
 
 	// lastActive is when each consumer or streams group was last seen with members, which its records do not say.
 	lastActive map[string]time.Time
@@ -215,6 +216,7 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 	}
 	if !s.rekeyDue && !now.Before(s.nextCheck) {
 		s.checkIdleShares(now)
+		s.pruneIncarnations()
 		s.scheduleRecounts()
 		e.Records = s.expireOffsets(now)
 	}

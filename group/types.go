@@ -45,6 +45,9 @@ func (s *Shard) typeOf(group string) kind.Groups {
 
 // applied keeps a group id with one type after t has replayed a record of the group.
 func (s *Shard) applied(t kind.Groups, group string, tombstone bool) {
+	if tombstone && !s.typeOf(group).Has(group) {
+		delete(s.incarnations.byGroup, group)
+	}
 	switch {
 	case tombstone && s.offsets.Has(group):
 		s.ensureGroup(group)

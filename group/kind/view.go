@@ -22,9 +22,10 @@ type View struct {
 	Members         []Member
 	Rebalance       Rebalance // the current or last one
 	// PendingOffsets has the partitions whose offsets wait for each producer's transaction, sorted. The coordinator
-	// fills it in, and Refusal too.
+	// fills it in, and the fields below too.
 	PendingOffsets map[protocol.ProducerID][]protocol.TopicPartition
 	Refusal        Refusal
+	Incarnation    string // tells the group from an earlier one with its id
 }
 
 // Refusal says when and why the coordinator last refused a request of the group for its size.

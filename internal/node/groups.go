@@ -196,6 +196,7 @@ func (e explainer) Explain(ctx context.Context, name string) (handlers.GroupExpl
 	out := handlers.GroupExplanation{
 		Group: v.Group, Type: v.Type, State: v.State, Since: v.Since, Generation: v.Epoch, Leader: v.Leader,
 		AssignmentEpoch: v.AssignmentEpoch, Assignor: v.Assignor, Members: []handlers.ExplainedMember{},
+		Incarnation: v.Incarnation,
 	}
 	for _, m := range v.Members {
 		shown := handlers.ExplainedMember{

@@ -34,6 +34,8 @@ type GroupExplanation struct {
 	Type            string `json:"type,omitempty"`
 	AssignmentEpoch int32  `json:"assignment_epoch,omitempty"`
 	Assignor        string `json:"assignor,omitempty"`
+	// Incarnation changes when the group is deleted and created again, and when a coordinator loads it.
+	Incarnation string `json:"incarnation,omitempty"`
 	// PendingOffsets has the open transactions that hold offsets of the group, by producer id.
 	PendingOffsets []PendingOffsets `json:"pending_offsets,omitempty"`
 	// Refusal is nil unless the coordinator has refused a request of the group for its size in the last hour.

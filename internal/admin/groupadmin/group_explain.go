@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/internal/meta/mirror/api"
+	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
 
@@ -146,4 +148,17 @@ func ExplainGroup(ctx context.Context, cl *kgo.Client, coordinator int32,
 		return nil, fmt.Errorf("broker %d does not report them over the Kafka protocol", coordinator)
 	}
 	return e, nil
+}
+
+// Incarnation returns handlers.GroupExplanation.Incarnation.
+func Incarnation(ctx context.Context, cl *kgo.Client, group string) (string, error) {
+	at := kadm.NewClient(cl).FindGroupCoordinators(ctx, group)[group]
+	if at.Err != nil {
+		return "", admin.Cannot("describe group "+protocol.Printable(group), at.Err, "")
+	}
+	e, err := ExplainGroup(ctx, cl, at.NodeID, group)
+	if err != nil {
+		return "", admin.Cannot("describe group "+protocol.Printable(group), err, "")
+	}
+	return e.Incarnation, nil
 }
