@@ -270,6 +270,9 @@ func (l *lostQuorum) page(t *testing.T, route string) (text, markup string) {
 	if path != "/console/topic/records" {
 		query += "&partition=0&offset=0"
 	}
+	if path == "/console/topic/trim" || path == "/console/group/reset" { // the form applies what was previewed
+		query += "&value=60000"
+	}
 	if strings.Contains(path, "/acl/") {
 		query += "&principal=User:a&permission=allow&operation=read&type=topic&pattern=literal&host=*"
 	}

@@ -170,7 +170,7 @@ func changeBrokerConfig(r *request) error {
 		ask = false // the question's form would hold the secret
 	default:
 		value = admin.ConfigValue(name, strings.TrimSpace(value))
-		action += " to " + cmp.Or(value, "an empty value")
+		action += " to " + withReading(name, value)
 	}
 	if action += " for " + layer.label; ask {
 		text := "The change takes effect at once, and stays after a restart."

@@ -3,9 +3,12 @@ package console
 import (
 	"errors"
 	"maps"
+	"net/http"
 	"net/url"
 
+	"ottla/internal/admin/groupadmin"
 	"ottla/internal/admin/loss"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -21,12 +24,15 @@ type confirmation struct {
 	Option  string   // if not empty, the label of a checkbox that sets the field "option"
 }
 
-// errAsked is the result of an action that has answered with a question.
+// errAsked is the result of an action that has answered with a question or a preview.
 var errAsked = errors.New("waiting for a confirmation")
 
 // confirm returns nil if the person has confirmed the action. Otherwise it shows the question, whose
 // button posts the same form again, and returns an error that the action must return.
 func (r *request) confirm(c confirmation) error {
+	if caution := r.redriveCaution(c); caution != "" {
+		c.Details, c.Type = append(c.Details, caution), protocol.Printable(r.arg("name"))
+	}
 	if r.field("confirmed") != "" {
 		if r.field("confirmation") == c.Type {
 			return nil
@@ -34,9 +40,9 @@ func (r *request) confirm(c confirmation) error {
 		r.problem = describeError(badInput("Type %s to confirm.", c.Type))
 	}
 	fields := maps.Clone(r.http.PostForm)
-	fields.Del("confirmed")
-	fields.Del("confirmation")
-	fields.Del("option")
+	for _, name := range []string{"confirmed", "confirmation", "option", pageField, seenField} {
+		fields.Del(name)
+	}
 	err := r.render(page{Template: "confirm", Section: c.Section, Title: c.Title, Plain: true, Data: struct {
 		confirmation
 		Fields url.Values
@@ -56,7 +62,7 @@ func (r *request) confirmLoss(c confirmation, forecast func() []string) error {
 	for _, line := range forecast() {
 		c.Details = append(c.Details, asSentence(line))
 	}
-	if c.Text == "" && len(c.Details) == 0 {
+	if c.Text == "" && len(c.Details) == 0 && r.redriveCaution(c) == "" {
 		return nil
 	}
 	return r.confirm(c)
@@ -65,4 +71,33 @@ func (r *request) confirmLoss(c confirmation, forecast func() []string) error {
 // confirmConfigs is confirmLoss for a change of configs.
 func (r *request) confirmConfigs(c confirmation, scope config.Scope, name string, e loss.Edits) error {
 	return r.confirmLoss(c, func() []string { return loss.Forecast(r.ctx, r.client, scope, name, e) })
+}
+
+// redriveCaution is not empty if the question is about a group that only keeps the position of a redrive.
+func (r *request) redriveCaution(c confirmation) string {
+	if (c.Section != "groups" && c.Section != "queues") || !groupadmin.IsRedriveGroup(r.arg("name")) {
+		return ""
+	}
+	return "This group records which dead letters of its queue were redriven or discarded. If it is deleted or " +
+		"reset, they wait again, and the next redrive sends them a second time."
+}
+
+// previewAgain is for a form that holds a choice and its preview, whose URL has the previewed values of the named
+// fields. It returns nil if the person wants to apply just that. Otherwise it leads to a preview of what was typed,
+// and returns an error that the action must return.
+func (r *request) previewAgain(names ...string) error {
+	var edited []any
+	for _, name := range names {
+		if r.http.PostForm.Has(name) && r.field(name) != r.arg(name) {
+			edited = append(edited, name, r.field(name))
+		}
+	}
+	if r.field("preview") == "" {
+		if len(edited) == 0 {
+			return nil
+		}
+		r.setNotice("Nothing was applied, because you have changed the form. This is its new preview.")
+	}
+	http.Redirect(r.w, r.http, r.linkWith(append(edited, "page", "")...), http.StatusSeeOther)
+	return errAsked
 }

@@ -59,11 +59,15 @@ type Console struct {
 	origins  http.CrossOriginProtection
 	sessions sessions
 	jobs     jobs
-	undos    *lru.Cache[undoKey, *resetUndo]
-	forms    httpserver.Memory
-	requests chan struct{} // one element for each request that has a Kafka client
-	scans    chan struct{} // one element for each of those that reads records
-	exports  chan struct{} // one element for each download of a list of records
+	// submissions and closed are for actions, which go on when their browser has gone.
+	submissions submissions
+	closed      context.Context
+	close       context.CancelFunc
+	undos       *lru.Cache[undoKey, *resetUndo]
+	forms       httpserver.Memory
+	requests    chan struct{} // one element for each request that has a Kafka client
+	scans       chan struct{} // one element for each of those that reads records
+	exports     chan struct{} // one element for each download of a list of records
 }
 
 const (
@@ -78,6 +82,8 @@ func New(o Options) *Console {
 		requests: make(chan struct{}, maxRequests), scans: make(chan struct{}, maxScans),
 		exports: make(chan struct{}, maxExports), undos: lru.New[undoKey, *resetUndo](maxUndoBytes),
 	}
+	c.submissions.byKey, c.submissions.horizon = map[digest]*submission{}, time.Now().UnixNano()
+	c.closed, c.close = context.WithCancel(context.Background())
 	c.forms.Max = max(mem.Share(16, 128<<20), formCopies*maxFormBytes*3/2)
 	for _, route := range routes() {
 		c.handle(route.method+" "+route.path, func(r *request) error { return r.serve(route) })

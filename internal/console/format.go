@@ -19,7 +19,7 @@ func templateFuncs() template.FuncMap {
 		"link":     link,
 		"advice":   advice,
 		"icon":     icon,
-		"asset":    func(name string) string { return link(Prefix+"assets/"+name, "v", assetVersion()) },
+		"asset":    assetURL,
 		"list":     func(items ...any) []any { return items },
 		"count":    func(n any) string { return formatCount(integer(n)) },
 		"bytes":    func(n any) string { return formatBytes(number(n)) },

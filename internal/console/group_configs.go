@@ -34,8 +34,7 @@ func (s groupSection) showConfigs(r *request, g groupadmin.ListedGroup) error {
 	return renderGroup(r, s, "group_configs", g, rows)
 }
 
-// saveConfigs sends only the fields that the person has changed, so that it keeps what others have
-// changed in the meantime. An empty field returns a config to its default.
+// saveConfigs sends only the fields that the person has changed. An empty field returns a config to its default.
 func (s groupSection) saveConfigs(r *request) error {
 	changes := map[string]*string{}
 	for _, d := range config.All(config.Group) {

@@ -53,7 +53,15 @@ func showReset(r *request, g groupadmin.ListedGroup) (err error) {
 }
 
 func (r *request) previewReset(group string) (*resetPreview, error) {
-	to, err := resetPosition(r.arg("to"), strings.TrimSpace(r.arg("value")))
+	value := strings.TrimSpace(r.arg("value"))
+	if needsNoValue(r.arg("to")) && value != "" {
+		if _, err := parseInt("", value, math.MinInt64, math.MaxInt64); err == nil {
+			return nil, badInput("Choose whether %s is an offset, a number of records or a time.", value)
+		}
+		r.query.Set("to", "time") // the form and the preview show this choice
+		r.http.URL.RawQuery = r.query.Encode()
+	}
+	to, err := resetPosition(r.arg("to"), value)
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +81,9 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 	}
 	if err != nil {
 		return nil, refusal(err)
+	}
+	if err := r.observe(offsetsSubject(plan)); err != nil {
+		return nil, err
 	}
 	p := &resetPreview{ServesLeases: plan.ServesLeases}
 	planned, err := r.readTopics(slices.Collect(maps.Keys(plan.After))...)
@@ -94,6 +105,17 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 	p.Offsets = strings.Join(encoded, ",")
 	p.Rows, p.Pager = paginate(r, sorted(r, p.Rows, resetColumns()))
 	return p, nil
+}
+
+func needsNoValue(choice string) bool { return choice == "start" || choice == "end" }
+
+// offsetsSubject is the offsets that a reset replaces, from which its preview has counted.
+func offsetsSubject(plan groupadmin.ResetPlan) subject {
+	before := map[string]int64{}
+	plan.After.Each(func(o kadm.Offset) {
+		before[admin.PartitionName(o.Topic, o.Partition)] = plan.Before[o.Topic][o.Partition].At
+	})
+	return subject{change: "The group's offsets have changed", state: before}
 }
 
 // resetPosition turns the form's choice into the text of an admin.Position.
@@ -178,6 +200,12 @@ func (r *request) rememberUndo(group string, plan groupadmin.ResetPlan) string {
 }
 
 func applyReset(r *request, g groupadmin.ListedGroup) error {
+	if needsNoValue(r.field("to")) && r.field("value") == r.arg("value") {
+		r.http.PostForm.Set("value", "") // it is left over from the previous choice
+	}
+	if err := r.previewAgain("to", "value", "topics", "partitions"); err != nil {
+		return err
+	}
 	offsets, err := r.postedOffsets()
 	if err != nil {
 		return err
@@ -189,7 +217,10 @@ func applyReset(r *request, g groupadmin.ListedGroup) error {
 	if err != nil {
 		return refusal(err)
 	}
-	question := confirmation{Section: "groups", Title: "Skip these records?", Button: "Reset", Cancel: r.linkWith()}
+	if err := r.observe(offsetsSubject(plan)); err != nil {
+		return err
+	}
+	question := confirmation{Section: "groups", Title: "Reset the offsets?", Button: "Reset", Cancel: r.linkWith()}
 	if err := r.confirmLoss(question, func() []string { return loss.ForecastReset(r.ctx, r.client, plan) }); err != nil {
 		return err
 	}

@@ -197,8 +197,9 @@ func (r *request) jobStatus(key string) *jobStatus {
 	return new(j.status)
 }
 
-// Close cancels the operations that run in the background, and waits for them.
+// Close cancels the running actions and the operations in the background, and waits for the latter.
 func (c *Console) Close() {
+	c.close()
 	c.jobs.mu.Lock()
 	c.jobs.closed = true
 	for _, j := range c.jobs.byKey {

@@ -39,31 +39,35 @@ const (
 	maxLoginFormBytes = 64 << 10
 )
 
-// authenticate finds the request's user. If there is none, it answers or returns an error.
-func (r *request) authenticate() (ok bool, err error) {
+// authenticate finds the request's user, and reports whether there is one.
+func (r *request) authenticate() bool {
 	users := r.console.Users
 	if users == nil {
-		return true, nil
+		return true
 	}
 	if r.mayCarryCredentials() {
 		if login, ok := r.console.sessions.find(r.cookie("session"), time.Now()); ok {
 			r.caller.Principal, r.session, r.revoked = login.Principal, true, login.Revoked
-			return true, nil
+			return true
 		}
 		if principal, ok := users.OfRequest(r.http); ok {
 			r.caller.Principal, r.revoked = principal, users.Revoked(principal)
-			return true, nil
+			return true
 		}
 	}
+	return false
+}
+
+func (r *request) askToLogIn() error {
 	if r.fromScript() || r.http.Header.Get("Authorization") != "" {
-		return false, errLoggedOut
+		return errLoggedOut
 	}
 	next := ""
 	if r.http.Method == http.MethodGet && r.http.URL.Path != "/" {
 		next = r.http.URL.RequestURI()
 	}
 	http.Redirect(r.w, r.http, link(loginPath, "next", next), http.StatusSeeOther)
-	return false, nil
+	return nil
 }
 
 // mayCarryCredentials reports whether the network cannot read the request, or the operator accepts that.

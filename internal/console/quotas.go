@@ -1,7 +1,7 @@
 package console
 
 import (
-	"math"
+	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
@@ -30,8 +30,8 @@ type quotaKind struct {
 }
 
 var quotaKinds = []quotaKind{
-	{"producer_byte_rate", "Produce", "Bytes per second, per broker", false},
-	{"consumer_byte_rate", "Fetch", "Bytes per second, per broker", false},
+	{"producer_byte_rate", "Produce", "Bytes per second, per broker, such as 10MB", false},
+	{"consumer_byte_rate", "Fetch", "Bytes per second, per broker, such as 10MB", false},
 	{"request_percentage", "Request time", "Percent of one thread, per broker", false},
 	{"controller_mutation_rate", "Partition changes", "Created or deleted per second", false},
 	{"connection_creation_rate", "New connections", "Per second, per broker; only for an address", true},
@@ -100,17 +100,27 @@ func listQuotas(r *request) error {
 	return r.render(page{Template: "quotas", Section: "quotas", Title: "Quotas", Data: paged(r, found)})
 }
 
-// findQuotas returns the quotas of the entity in the query.
-func (r *request) findQuotas() (*quotaRow, error) {
+func entityName(entity kadm.ClientQuotaEntity) string {
+	return protocol.Printable(accessadmin.FormatEntity(entity))
+}
+
+// findQuotas returns the quotas of an entity. They have no Values if it has none.
+func (r *request) findQuotas(entity kadm.ClientQuotaEntity) (quotaRow, error) {
 	rows, err := r.quotaRows()
-	if err != nil {
-		return nil, err
-	}
-	wanted := "/console/quota?" + entityQuery(r.entityArg())
+	wanted := "/console/quota?" + entityQuery(entity)
 	if at := slices.IndexFunc(rows, func(row *quotaRow) bool { return row.Edit == wanted }); at >= 0 {
-		return rows[at], nil
+		return *rows[at], err
 	}
-	return nil, notFound("%s has no quotas.", protocol.Printable(accessadmin.FormatEntity(r.entityArg())))
+	return quotaRow{Entity: entity}, err
+}
+
+// quotasArg returns the quotas of the entity in the query, which must have some.
+func (r *request) quotasArg() (quotaRow, error) {
+	row, err := r.findQuotas(r.entityArg())
+	if err == nil && len(row.Values) == 0 {
+		err = notFound("%s has no quotas.", entityName(row.Entity))
+	}
+	return row, err
 }
 
 // showQuotaForm edits the quotas of the entity in the query, or without one adds some.
@@ -119,13 +129,13 @@ func showQuotaForm(r *request) error {
 		quotaKind
 		Value string
 	}
-	row, title := &quotaRow{}, "Add quota"
+	row, title := quotaRow{}, "Add quota"
 	if entity := r.entityArg(); len(entity) > 0 {
 		var err error
-		if row, err = r.findQuotas(); err != nil {
+		if row, err = r.quotasArg(); err != nil {
 			return err
 		}
-		title = "Quotas of " + protocol.Printable(accessadmin.FormatEntity(entity))
+		title = "Quotas of " + entityName(entity)
 	}
 	var fields []field
 	for _, kind := range quotaKinds {
@@ -167,11 +177,11 @@ func saveQuota(r *request) error {
 	var ops []kadm.AlterClientQuotaOp
 	for _, kind := range quotaKinds {
 		text := strings.TrimSpace(r.field(kind.Key))
-		switch value, err := strconv.ParseFloat(text, 64); {
+		switch value, err := accessadmin.ParseQuota(kind.Key, text); {
 		case text == "" && editing && r.http.PostForm.Has(kind.Key):
 			ops = append(ops, kadm.AlterClientQuotaOp{Key: kind.Key, Remove: true})
 		case text == "":
-		case err != nil || !(value > 0) || math.IsInf(value, 0):
+		case err != nil || !(value > 0):
 			return badInput("%s must be a number greater than 0.", kind.Label)
 		default:
 			ops = append(ops, kadm.AlterClientQuotaOp{Key: kind.Key, Value: value})
@@ -184,19 +194,65 @@ func saveQuota(r *request) error {
 	if err != nil {
 		return badInput("%s.", asSentence(err.Error()))
 	}
+	if !editing {
+		if err := r.confirmNewQuotas(entity, ops); err != nil {
+			return err
+		}
+	}
 	if err := accessadmin.AlterQuotas(r.ctx, r.client, entity, ops); err != nil {
 		return err
 	}
-	return r.done("/console/quotas", "Saved the quotas of %s.%s", protocol.Printable(accessadmin.FormatEntity(entity)),
-		warningText(warnings))
+	return r.done("/console/quotas", "Saved the quotas of %s.%s", entityName(entity), warningText(warnings))
 }
 
-func deleteQuota(r *request) error {
-	row, err := r.findQuotas()
+// confirmNewQuotas asks if the quotas would limit everyone, or replace some that the form has not shown.
+func (r *request) confirmNewQuotas(entity kadm.ClientQuotaEntity, ops []kadm.AlterClientQuotaOp) error {
+	present, err := r.findQuotas(entity)
 	if err != nil {
 		return err
 	}
-	name := protocol.Printable(accessadmin.FormatEntity(row.Entity))
+	if err := r.observe(subject{change: quotasChange(entity), state: present.Values}); err != nil {
+		return err
+	}
+	question := confirmation{
+		Section: "quotas", Title: "Set the quotas of " + entityName(entity) + "?", Button: "Set quotas",
+		Cancel: "/console/quotas",
+	}
+	if !slices.ContainsFunc(entity, func(c kadm.ClientQuotaEntityComponent) bool { return c.Name != nil }) {
+		question.Title = "Limit every " + strings.ReplaceAll(r.field("entity"), "+", " and ") + "?"
+		question.Text = "You gave no name, so this is the default for all that have no quota of their own."
+	}
+	for _, op := range ops {
+		line := op.Key + " becomes " + formatQuota(op.Key, op.Value)
+		if old, replaces := present.Values[op.Key]; replaces && old != op.Value {
+			line += " instead of " + formatQuota(op.Key, old)
+			question.Text = cmp.Or(question.Text, "This replaces a quota that exists.")
+		}
+		question.Details = append(question.Details, line)
+	}
+	if question.Text == "" {
+		return nil
+	}
+	return r.confirm(question)
+}
+
+func quotasChange(entity kadm.ClientQuotaEntity) string {
+	return "The quotas of " + entityName(entity) + " have changed"
+}
+
+func formatQuota(key string, value float64) string {
+	if strings.HasSuffix(key, "_byte_rate") {
+		return formatBytes(value) + "/s"
+	}
+	return strconv.FormatFloat(value, 'f', -1, 64)
+}
+
+func deleteQuota(r *request) error {
+	row, err := r.quotasArg()
+	if err != nil {
+		return err
+	}
+	name := entityName(row.Entity)
 	err = r.confirm(confirmation{
 		Section: "quotas", Title: "Delete the quotas of " + name + "?", Button: "Delete quotas", Cancel: "/console/quotas",
 		Text: "Its clients fall back to a default quota, or have no limit if there is none.",

@@ -9,6 +9,8 @@ import (
 	"html/template"
 	"io/fs"
 	"net/http"
+	"regexp"
+	"slices"
 	"sync"
 
 	"ottla/protocol"
@@ -85,12 +87,41 @@ func (r *request) render(p page) error {
 		r.console.Logger.Error("the console cannot render a page", "page", p.Template, "error", err)
 		return &problem{Status: http.StatusInternalServerError, Title: "The page cannot be shown", Text: err.Error()}
 	}
+	markup := r.stampForms(body.Bytes())
 	r.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	if r.problem != nil {
 		r.w.WriteHeader(r.problem.Status)
 	}
-	_, _ = body.WriteTo(r.w) // fails only if the browser has gone
+	_, _ = r.w.Write(markup) // fails only if the browser has gone
 	return nil
+}
+
+// postedForm matches only a template's own markup, because all other text is escaped.
+var postedForm = regexp.MustCompile(`<form [^>]*method="post"[^>]*>`)
+
+// stampForms adds pageField and seenField to every form that is posted, and the forms' script to the page, so that no
+// template can forget them.
+func (r *request) stampForms(markup []byte) []byte {
+	if r.client == nil || r.console.ReadOnly {
+		return markup
+	}
+	// A refresh repeats the id of the browser's latest page, or every part with a form would count as changed.
+	var previous string
+	if r.fromScript() {
+		previous = r.cookie("page")
+	}
+	id := r.console.submissions.pageID(previous)
+	if id != previous {
+		r.setCookie("page", id, 0)
+	}
+	const hidden = `<input type="hidden" name="%s" value="%s">`
+	fields := fmt.Appendf(nil, hidden, pageField, template.HTMLEscapeString(id))
+	for _, note := range r.seen {
+		fields = fmt.Appendf(fields, hidden, seenField, note)
+	}
+	script := `<script src="` + assetURL("forms.js") + `"></script></head>`
+	markup = bytes.Replace(markup, []byte("</head>"), []byte(script), 1)
+	return postedForm.ReplaceAllFunc(markup, func(tag []byte) []byte { return slices.Concat(tag, fields) })
 }
 
 var templates sync.Map // templateKey → *template.Template
@@ -127,6 +158,8 @@ var assetVersion = sync.OnceValue(func() string {
 	}
 	return hex.EncodeToString(hash.Sum(nil)[:6])
 })
+
+func assetURL(name string) string { return link(Prefix+"assets/"+name, "v", assetVersion()) }
 
 func serveAsset(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Get("v") == assetVersion() {

@@ -35,7 +35,7 @@ const (
 
 // request is one HTTP request, with a Kafka client that lives as long as it and acts as its user.
 type request struct {
-	ctx     context.Context // ends after the route's timeout, or when the browser gives up
+	ctx     context.Context // ends after the route's timeout or, except for an action, when the browser gives up
 	client  *kgo.Client
 	adm     *kadm.Client // over client
 	brokers []string     // the seeds of its clients
@@ -52,6 +52,8 @@ type request struct {
 	notice     string           // what the previous action did
 	problem    *problem         // why this action failed
 	incomplete *problem         // why a list lacks entries; see tolerate
+	seen       []string         // for seenField
+	outcome    outcome          // of this action
 }
 
 func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
@@ -65,8 +67,8 @@ func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
 
 // serve checks who asks, and runs a route's handler with a client of that user.
 func (r *request) serve(route route) error {
-	if ok, err := r.authenticate(); !ok {
-		return err
+	if !r.authenticate() {
+		return r.answerLoggedOut(route)
 	}
 	if route.changes && r.console.ReadOnly {
 		return errReadOnly
@@ -78,6 +80,9 @@ func (r *request) serve(route route) error {
 	if route.timeout != 0 {
 		timeout = route.timeout
 		limitTransfer(r.w, timeout+requestTimeout)
+	}
+	if route.changes { // the second click of a double click abandons the first request
+		r.ctx = r.console.closed
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	defer cancel()
@@ -110,11 +115,12 @@ func (r *request) serve(route route) error {
 			return err
 		}
 	}
-	if err = route.handle(r); err == nil || errors.Is(err, errAsked) {
+	failure := r.runOnce(route)
+	if failure == nil {
 		return nil
 	}
-	failure := r.explain(err)
-	if r.problem = failure; route.form != nil && route.form(r) == nil {
+	r.problem, r.seen = failure, nil
+	if route.form != nil && r.observeSubjects() == nil && route.form(r) == nil {
 		return nil
 	}
 	return failure
@@ -182,10 +188,12 @@ func (r *request) arg(name string) string { return r.query.Get(name) }
 // field returns a field of the posted form, as typed.
 func (r *request) field(name string) string { return r.http.PostForm.Get(name) }
 
-// parseInt reads a number that a person has typed into the field with this label.
+// parseInt reads a number that a person has typed into the field with this label. It takes "1,234" too.
 func parseInt(label, text string, least, most int64) (int64, error) {
-	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-	if err != nil || n < least || n > most {
+	text = strings.TrimSpace(text)
+	n, err := strconv.ParseInt(strings.ReplaceAll(text, ",", ""), 10, 64)
+	hasStrayComma := strings.Contains(text, ",") && text != formatCount(n)
+	if err != nil || hasStrayComma || n < least || n > most {
 		return 0, badInput("%s must be a whole number from %s to %s.", label, formatCount(least), formatCount(most))
 	}
 	return n, nil
@@ -221,9 +229,11 @@ func (r *request) done(target, format string, args ...any) error {
 	if len(message) > maxNoticeBytes {
 		message = strings.ToValidUTF8(message[:maxNoticeBytes], "") + "…"
 	}
+	return r.finish(outcome{target: target, notice: message})
+}
+
+func (r *request) setNotice(message string) {
 	r.setCookie("notice", url.QueryEscape(message), time.Minute)
-	http.Redirect(r.w, r.http, target, http.StatusSeeOther)
-	return nil
 }
 
 // takeNotice returns the message of done, unless the request is a script's refresh of an open page.

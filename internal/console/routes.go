@@ -14,7 +14,7 @@ type handler func(r *request) error
 
 // These make a handler from a function that also takes the topic, group, queue or node that the URL names.
 var (
-	withTopic = resolving((*request).readTopic)
+	withTopic = resolving((*request).observeTopic)
 	withGroup = resolving((*request).findGroup)
 	withQueue = resolving((*request).findQueue)
 	withNode  = resolving((*request).nodeArg)

@@ -132,11 +132,11 @@ func (r *request) confirmDeletion(t *topicLayout, c confirmation) error {
 		return err
 	}
 	if len(modes) == 0 {
-		return r.confirmFor(t, c)
+		return r.confirm(c)
 	}
 	if err := storageadmin.CheckBrokersSaveTables(r.ctx, r.client); err != nil {
 		return badInput("Nothing was deleted: %v.", err)
 	}
 	c.Text += " The topic’s Iceberg table first gets the records that it lacks. This deletion removes none of its rows."
-	return r.confirmFor(t, c)
+	return r.confirm(c)
 }

@@ -42,6 +42,14 @@ func configReading(name, value string) string {
 	return ""
 }
 
+// withReading writes a config's value as its table does: "86400000 (1 d)".
+func withReading(name, value string) string {
+	if reading := configReading(name, value); reading != "" {
+		return value + " (" + reading + ")"
+	}
+	return cmp.Or(value, "an empty value")
+}
+
 // withDisklessSwitch adds diskless.enable, which DescribeConfigs lists only where it is set.
 func withDisklessSwitch(configs []kadm.Config) []kadm.Config {
 	off := kadm.Config{Key: config.DisklessEnable, Value: new("false"), Source: kmsg.ConfigSourceDefaultConfig}
@@ -88,10 +96,11 @@ func showTopicConfig(r *request, t *topicLayout) error {
 }
 
 // changeTopicConfig sets the config that the parameter "edit" names or, with the field "reset", removes it.
-func changeTopicConfig(r *request) error {
-	topic, name, value := r.arg("name"), r.arg("edit"), strings.TrimSpace(r.field("value"))
+func changeTopicConfig(r *request, t *topicLayout) error {
+	topic, name, value := t.Name, r.arg("edit"), strings.TrimSpace(r.field("value"))
 	value = admin.ConfigValue(name, value)
-	change, result := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}, name+" to "+value
+	change := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
+	result := name + " to " + withReading(name, value)
 	if r.field("reset") != "" {
 		change, result = kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}, name+" to the default"
 	}

@@ -12,7 +12,6 @@ import (
 type replicationPreview struct {
 	listing[clusteradmin.Reassignment]
 	Warnings []string
-	TopicID  string
 }
 
 // planReplication plans for the parameter "factor".
@@ -34,7 +33,7 @@ func showReplication(r *request, t *topicLayout) error {
 		change, _, err := r.planReplication(t)
 		if r.problem = r.problemOf(err); err == nil {
 			rows := paged(r, sorted(r, change.Reassignments(), reassignmentColumns()))
-			preview = &replicationPreview{rows, change.Warnings, t.identity()}
+			preview = &replicationPreview{rows, change.Warnings}
 		}
 	}
 	return r.render(topicFormPage(t, "topic_replication", "Change replication factor",
@@ -43,6 +42,9 @@ func showReplication(r *request, t *topicLayout) error {
 
 // changeReplication plans again, because a replica may have left the ISR since the preview.
 func changeReplication(r *request, t *topicLayout) error {
+	if err := r.previewAgain("factor"); err != nil {
+		return err
+	}
 	change, factor, err := r.planReplication(t)
 	if err != nil {
 		return err
@@ -55,7 +57,7 @@ func changeReplication(r *request, t *topicLayout) error {
 	if int(factor) < t.Totals().Replicas {
 		text = "The removed replicas are deleted, so the topic survives fewer failures."
 	}
-	err = r.confirmFor(t, confirmation{
+	err = r.confirm(confirmation{
 		Section: "topics", Title: fmt.Sprintf("Change the replication factor of %s to %d?", t.Name, factor),
 		Text: text, Button: "Change replication factor", Cancel: r.linkWith(),
 	})

@@ -14,8 +14,7 @@ type trimPreview struct {
 	Deleted, Kept int64
 	// Trims holds "PARTITION START NEW-START" for each partition that loses records. The form posts them
 	// back, so that records which arrive after the preview stay.
-	Trims   string
-	TopicID string
+	Trims string
 }
 
 // topicFormPage is the frame of a form below a topic's pages.
@@ -56,7 +55,7 @@ func (r *request) previewTrim(t *topicLayout) (*trimPreview, error) {
 	if err != nil {
 		return nil, refusal(err)
 	}
-	preview := &trimPreview{TopicID: t.identity()}
+	preview := &trimPreview{}
 	var trims []string
 	for _, p := range plan {
 		if preview.Kept += p.Kept(); p.Deleted() > 0 {
@@ -68,38 +67,54 @@ func (r *request) previewTrim(t *topicLayout) (*trimPreview, error) {
 	return preview, nil
 }
 
-// parseTrims reads trimPreview.Trims, and counts the records.
-func parseTrims(text string) (plan []storageadmin.PartitionTrim, deleted int64, _ error) {
-	for entry := range strings.SplitSeq(text, ",") {
+// postedTrims reads trimPreview.Trims, and counts the records that are still there.
+func (r *request) postedTrims(t *topicLayout) (plan []storageadmin.PartitionTrim, deleted int64, _ error) {
+	var partitions []int32
+	for entry := range strings.SplitSeq(r.field("trims"), ",") {
 		var p storageadmin.PartitionTrim
 		_, err := fmt.Sscan(entry, &p.Partition, &p.Start, &p.NewStart)
 		if err != nil || p.Start < 0 || p.NewStart < p.Start {
 			return nil, 0, badInput("The form has no valid offsets. Preview the deletion again.")
 		}
-		plan, deleted = append(plan, p), deleted+p.Deleted()
+		plan, partitions = append(plan, p), append(partitions, p.Partition)
+	}
+	logs, err := admin.Position{Text: "start"}.Resolve(r.ctx, r.adm, t.Name, partitions)
+	if err != nil {
+		return nil, 0, refusal(err)
+	}
+	for _, p := range plan {
+		deleted += max(p.NewStart-logs[p.Partition].Next, 0)
 	}
 	return plan, deleted, nil
 }
 
 func trimTopic(r *request, t *topicLayout) error {
+	if err := r.previewAgain("before", "value", "partitions"); err != nil {
+		return err
+	}
 	if err := r.outage().Err(); err != nil { // leaders would wait for dead replicas that nothing can fence
 		return admin.Cannot("delete records of topic "+t.Name, err, "")
 	}
-	plan, deleted, err := parseTrims(r.field("trims"))
+	plan, deleted, err := r.postedTrims(t)
 	if err != nil {
 		return err
 	}
 	records := plural(deleted, "record")
-	err = r.confirmDeletion(t, confirmation{
+	question := confirmation{
 		Section: "topics", Title: fmt.Sprintf("Delete %s of %s?", records, t.Name), Button: "Delete records",
 		Text: "They are deleted from every replica, also if a group or queue has not consumed them. This cannot be undone.",
 		Type: t.Name, Cancel: r.linkWith(),
-	})
-	if err != nil {
-		return err
+	}
+	if deleted > 0 { // otherwise the trim only has every replica confirm the start
+		if err := r.confirmDeletion(t, question); err != nil {
+			return err
+		}
 	}
 	if _, err := storageadmin.Trim(r.ctx, r.client, t.Name, plan); err != nil {
 		return err
+	}
+	if deleted == 0 {
+		return r.done(link(topicPath, "name", t.Name), "Nothing was deleted: these records were already gone.")
 	}
 	return r.done(link(topicPath, "name", t.Name), "Deleted %s.", records)
 }

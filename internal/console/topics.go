@@ -32,7 +32,7 @@ func topicRoutes() []route {
 		get(topicPath+"/charts", withTopic(showTopicCharts)),
 		get(topicPath+"/consumers", withTopic(showTopicConsumers)),
 		get(topicPath+"/config", withTopic(showTopicConfig)),
-		post(topicPath+"/config", changeTopicConfig, withTopic(showTopicConfig)),
+		post(topicPath+"/config", withTopic(changeTopicConfig), withTopic(showTopicConfig)),
 		get(recordsPath, withTopic(browseRecords)),
 		download(recordsPath+"/download", exportRecords),
 		get(topicPath+"/record", showRecord),
@@ -88,6 +88,9 @@ func createTopic(r *request) error {
 		}
 	}
 	for _, pair := range pairs {
+		if configs[pair[0]] != nil {
+			return badInput("The form gives %s twice. Remove one of the values.", protocol.Printable(pair[0]))
+		}
 		configs[pair[0]] = new(admin.ConfigValue(pair[0], strings.TrimSpace(pair[1])))
 	}
 	if created, err := r.adm.CreateTopic(r.ctx, int32(partitions), int16(replicas), configs, name); err != nil {
@@ -123,22 +126,13 @@ func parseNameValueLines(label, text string) (pairs [][2]string, _ error) {
 	return pairs, nil
 }
 
-// confirmFor is confirm for an action on a topic. The answer does not count for a new topic of that name.
-func (r *request) confirmFor(t *topicLayout, c confirmation) error {
-	if err := t.checkSame(r.field("topic-id"), "Nothing was changed."); err != nil {
-		return err
-	}
-	r.http.PostForm.Set("topic-id", t.identity())
-	return r.confirm(c)
-}
-
 func addPartitions(r *request, t *topicLayout) error {
 	total, err := parseInt("The new number of partitions", r.field("total"), int64(len(t.Partitions))+1, math.MaxInt32)
 	if err != nil {
 		return err
 	}
 	back := link(topicPath, "name", t.Name)
-	err = r.confirmFor(t, confirmation{
+	err = r.confirm(confirmation{
 		Section: "topics", Title: fmt.Sprintf("Grow %s to %s?", t.Name, plural(total, "partition")),
 		Text: "Partitions cannot be removed again. Producers will send many keys to other partitions than before, " +
 			"so the order of a key's records is not kept across this change.",

@@ -71,13 +71,24 @@ func restoreTopic(r *request, t trashRow) error {
 	}
 	req := trash.Request{As: name, RetentionMs: retention, LiftRetention: true, AllowWiderAccess: r.field("wider") != ""}
 	req.Merge, req.Replace = r.field("taken") == "merge", r.field("taken") == "replace"
+	question := confirmation{
+		Section: "topics", Title: "Restore topic " + name + "?", Button: "Restore", Cancel: trashPath,
+	}
 	if req.Replace {
-		req.ID, req.Deleting = t.ID, []string{name}
-		question := confirmation{Section: "topics", Title: "Replace topic " + name + "?", Button: "Replace", Cancel: trashPath}
-		forecast := func() []string { return trashadmin.Warnings(trashadmin.Foresee(r.ctx, r.client, req)) }
-		if err := r.confirmLoss(question, forecast); err != nil {
+		question.Title, question.Button = "Replace topic "+name+"?", "Replace"
+		live, err := trashadmin.LiveID(r.ctx, r.client, name)
+		replaced := subject{change: "Another topic has got the name " + name, state: live, unknown: err}
+		if err := r.observe(replaced); err != nil {
 			return err
 		}
+	}
+	if retention != nil && *retention > 0 {
+		age := formatDuration(time.Duration(*retention) * time.Millisecond)
+		question.Title = strings.TrimSuffix(question.Title, "?") + " with a retention of " + age + "?"
+	}
+	forecast := func() []string { return trashadmin.ForecastRestore(r.ctx, r.client, t.Entry, req) }
+	if err := r.confirmLoss(question, forecast); err != nil {
+		return err
 	}
 	answer, err := trashadmin.Restore(r.ctx, r.client, t.Entry, req)
 	if err != nil {

@@ -77,9 +77,9 @@ func (r *request) storePassword(name, did string, store func(password string) (i
 	message := did + " " + protocol.Printable(name)
 	switch {
 	case generated && inForce:
-		r.problem = r.problemOf(err)
-		return r.render(page{Template: "user_password", Section: "users", Title: message, Crumbs: userCrumbs,
-			Data: struct{ Name, Password string }{name, password}})
+		shown := struct{ Name, Password string }{strings.Clone(name), password} // or the outcome keeps the whole form
+		return r.finish(outcome{problem: r.problemOf(err),
+			page: &page{Template: "user_password", Section: "users", Title: message, Crumbs: userCrumbs, Data: shown}})
 	case err != nil:
 		return refusal(err)
 	}
