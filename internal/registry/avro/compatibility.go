@@ -116,11 +116,32 @@ func (c *checker) someBranchReads(r, w *node) bool {
 	probing := c.probing
 	c.probing = true
 	ok := slices.ContainsFunc(r.branches, func(branch *node) bool { return c.reads(branch, w) })
-	if c.probing = probing; !ok {
+	c.probing = probing
+	if !ok {
+		reports := len(c.differences)
 		c.report(missingBranch, "",
 			"No branch of the union in the reader's schema can read %v in the writer's schema", w)
+		if w.kind == kindRecord && len(c.differences) > reports {
+			c.nameCause(r, w)
+		}
 	}
 	return ok
+}
+
+// nameCause rewords the last difference, a missing branch of the union r, if r has a namesake of the record w.
+// The difference then names the field that has changed in that record.
+func (c *checker) nameCause(r, w *node) {
+	i := slices.IndexFunc(r.branches, func(b *node) bool { return b.kind == kindRecord && b.name == w.name })
+	if i < 0 {
+		return
+	}
+	reports := len(c.differences)
+	c.reads(r.branches[i], w)
+	if len(c.differences) > reports {
+		last, cause := &c.differences[reports-1], c.differences[reports]
+		last.Field, last.Detail = cause.Field, cause.Detail
+		c.differences = c.differences[:reports]
+	}
 }
 
 func (c *checker) readsNamed(r, w *node) bool {

@@ -20,6 +20,11 @@ func TestAnIncompatibleChangeNamesItsField(t *testing.T) {
 			"int", "string", "Field 'to.zip': ", "/fields/0/type/fields/0/type",
 		},
 		{
+			schema.Avro, `{"type":"record","name":"A","fields":[{"name":"to","type":
+				["null",{"type":"record","name":"B","fields":[{"name":"zip","type":"TYPE"}]}]}]}`,
+			"int", "string", "Field 'to.zip': ", "/fields/0/type/1",
+		},
+		{
 			schema.Protobuf, `syntax = "proto3"; message To { TYPE zip = 4; }`,
 			"int32", "string", "Field 'To.zip': ", "#/To/4",
 		},
