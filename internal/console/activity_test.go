@@ -41,11 +41,12 @@ func TestLagIsAGapWhileItsCoordinatorMayHaveBeenAway(t *testing.T) {
 		answer := report.SeriesAnswer{UptimeMs: uptime.Milliseconds(), Series: series}
 		return seriesAnswer{Broker: broker, Received: time.Now(), Answer: answer}
 	}
+	lagFrom := func(seconds int32) report.Series {
+		return report.Series{{AtSeconds: seconds, Values: report.Values{90}}}
+	}
 	for name, answers := range map[string][]seriesAnswer{
-		"restarted": {up(1, time.Minute, report.Series{{AtSeconds: 10, Values: report.Values{90}}}), up(2, time.Hour, nil)},
-		"replaced": {
-			up(1, time.Hour, report.Series{{AtSeconds: 3500, Values: report.Values{90}}}), {Broker: 2, Err: admin.ErrFenced},
-		},
+		"restarted": {up(1, time.Minute, lagFrom(10)), up(2, time.Hour, nil)},
+		"replaced":  {up(1, time.Hour, lagFrom(3500)), {Broker: 2, Err: admin.ErrFenced}},
 	} {
 		c := requestWith("").activityOf(report.GroupSeries, answers, new(int32(1))).Charts[0]
 		if strings.Contains(c.Points, `["0"]`) || c.Series[0].Latest != "90" {

@@ -71,7 +71,8 @@ func TestExportHasTheChosenFieldsAndRepeatedHeaders(t *testing.T) {
 
 func TestExportNamesARecordThatTheSearchCannotDecode(t *testing.T) {
 	for format := range exportFormats {
-		s := &recordScan{decoder: newRecordDecoder(t.Context(), nil, "", "int"), filter: recordFilter{text: search.NewText("7")}}
+		s := &recordScan{decoder: newRecordDecoder(t.Context(), nil, "", "int")}
+		s.filter.text = search.NewText("7")
 		got := exportOne(t, s, format, nil, []byte("unrelated"))
 		if !strings.Contains(got, "cannot tell whether") || strings.Contains(got, "unrelated") {
 			t.Error(got)

@@ -31,11 +31,13 @@ async function fetchPage(url, seconds, signal) {
     const response = await fetch(url, { headers: { "X-Console-Script": "1" }, signal: AbortSignal.any(signals) });
     return { response, page: new DOMParser().parseFromString(await response.text(), "text/html") };
   } catch (cause) {
-    throw new Error(`Node ${document.getElementById("stale").dataset.node}, which serves it, does not answer.`, { cause });
+    const { node } = document.getElementById("stale").dataset;
+    throw new Error(`Node ${node}, which serves it, does not answer.`, { cause });
   }
 }
 
-const failureOf = ({ response, page }) => new Error(page.querySelector(".problem p")?.textContent ?? response.statusText);
+const failureOf = ({ response, page }) =>
+  new Error(page.querySelector(".problem p")?.textContent ?? response.statusText);
 
 // adopt replaces the notice with this id by that of a page.
 function adopt(page, id) {
