@@ -82,7 +82,7 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 		{"config set client-metrics/m interval.ms=1m", "asks for no metrics"},
 		{"queue create q4 --no-dead-letters --ttl --ttl-action dead-letter", "expired records are dropped"},
 		{"quota unset user=a producer_byte_rate", "user=a has no producer_byte_rate"},
-		{"queue create q --ttl-action drop", "no effect without --ttl"},
+		{"queue create q --ttl=false --ttl-action drop", "no effect without --ttl"},
 		{"queue create q3 --default-delay 1d --default-ttl 1h", "expire before they are due"},
 		{"group reset-offsets typo --topic t --to start", "had no committed offsets"},
 		{"consume t -e -s @-2", "v 1 b"},

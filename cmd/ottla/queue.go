@@ -319,7 +319,8 @@ func newQueueDelete(to *connection) *cobra.Command {
 		Short: "Delete a queue's share group and configs, and keep its topics",
 		Long: `Delete a queue's share group, which must have no members, with its configs and all knowledge of
 which records were acknowledged or sent back. This cannot be undone: the trash holds only topics.
-"ottla topic delete" deletes the topics.
+"ottla topic delete" deletes the topics. A new queue of this name gets only the records written after
+the deletion.
 SQS workers and push are not members, and cause only a warning.`,
 		Example:           "  ottla queue delete jobs",
 		Args:              cobra.ExactArgs(1),

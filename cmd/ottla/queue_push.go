@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/internal/meta/endpoint"
 	"ottla/protocol"
@@ -40,6 +41,13 @@ func (f *pushFlags) prepare(c *cobra.Command, cl *kgo.Client, spec groupadmin.Qu
 	stored, _, err := groupadmin.GroupConfigs(c.Context(), cl, spec.Name)
 	if err != nil {
 		return err
+	}
+	if config.LeftByDeletedQueue(stored) {
+		plan, err := groupadmin.PlanQueue(c.Context(), cl, spec)
+		if err != nil {
+			return err
+		}
+		stored = admin.EditConfigs(stored, plan.Leftovers)
 	}
 	if !hasURL && stored[config.PushURL] == "" {
 		warnf(c, "--%s has no effect without --push", dependent[at])

@@ -24,6 +24,8 @@ func TestRetentionOfAQueue(t *testing.T) {
 	b.says(t, "", "consume jobs --group readers --count 1")
 	b.says(t, "", "queue create jobs --retention until-finished", "1 consumer group (readers)")
 	b.says(t, "", "queue describe jobs", "Topic jobs keeps 1 record on disk")
+	b.says(t, "", "topic alter dlq.jobs --set max.message.bytes=1000")
+	b.says(t, "", "queue create jobs --retention until-finished")
 	b.says(t, "", "config list topic/dlq.jobs", "1064972") // the default max.message.bytes, and a letter's headers
 	b.says(t, "", "topic create table --config cleanup.policy=compact")
 	for line, want := range map[string]string{

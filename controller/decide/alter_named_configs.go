@@ -44,6 +44,11 @@ func (d *decision) checkNamedConfigs(scope config.Scope, after map[string]string
 	if err := d.checkSQSConfigs(after); err != nil {
 		return err
 	}
+	if after[config.QueueDeleted]+after[config.QueuePredecessor] != "" {
+		if err := RequireLevel(d.view, record.LevelOfSafeDefaults, "Remembering a deleted queue"); err != nil {
+			return err
+		}
+	}
 	v := d.broker()
 	v.Override = after
 	if err := config.ValidateGroup(v); err != nil {

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 func TestSQSQueuesAreTheSameAtEveryNode(t *testing.T) {
@@ -138,6 +139,8 @@ func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
 		d.expect("ListQueues", `"MaxResults":1,"NextToken":"L3E="`, `{"QueueUrls":["wide.fifo"]}`)
 		d.expect("ListQueues", `"QueueNamePrefix":"x"`, "ok {}")
 
+		d.check(groupadmin.SetGroupConfigs(d.deadline(), d.kafka, "cli.fifo",
+			map[string]*string{"ottla.share.delay.enable": nil})) // as in a queue of release 1.0
 		enable := func() error {
 			return d.node.queues.Directory.EnableDelays(d.deadline(), d.caller(""), d.queue("cli.fifo"))
 		}
@@ -212,8 +215,8 @@ func TestSQSDeleteQueueKeepsATopicThatAnyGroupReads(t *testing.T) {
 			d.send(name, "a")
 		}
 		d.check(adm.CommitAllOffsets(ctx, "classic", kadm.OffsetsList{{Topic: "committed"}}.Offsets()))
-		d.check(groupadmin.StartQueue(ctx, d.kafka, "plain", "shared", "earliest"))
-		d.check(groupadmin.StartQueue(ctx, d.kafka, "ottla.redrive.other", "redriven", "earliest"))
+		d.check(groupadmin.StartQueue(ctx, d.kafka, "plain", "shared", "earliest", config.Predecessor{}))
+		d.check(groupadmin.StartQueue(ctx, d.kafka, "ottla.redrive.other", "redriven", "earliest", config.Predecessor{}))
 		for i := range d.nodes {
 			for name, owned := range map[string]string{"committed": "true", "shared": "true", "redriven": ""} {
 				d.at(i).expect("DeleteQueue", `"QueueUrl":"`+name+`"`, "ok ")
@@ -241,7 +244,7 @@ func TestSQSDeadLetterQueueGetsTheLettersWrittenWhileItWasDeleted(t *testing.T) 
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("dead", "", "ok ")
 		d.create("jobs", redriveTo("dead"), "ok ")
-		d.check(groupadmin.StartQueue(d.Context(), d.kafka, "audit", "dead", "earliest"))
+		d.check(groupadmin.StartQueue(d.Context(), d.kafka, "audit", "dead", "earliest", config.Predecessor{}))
 		d.expect("DeleteQueue", `"QueueUrl":"dead"`, "ok ")
 		d.send("jobs", "a")
 		d.take("jobs", "a", lease.Release)

@@ -49,6 +49,7 @@ type Queues struct {
 	Directory api.Directory
 
 	quotas   *quota.Keeper // shared with the Kafka listeners
+	brokers  *queueBrokers
 	narrowed narrowedQueues
 }
 
@@ -87,7 +88,7 @@ func (q *Queues) follow(img *image.Image, d *image.Delta) {
 }
 
 func (q *Queues) serve(o *handlers.Options) {
-	q.quotas = o.Quotas
+	q.quotas, o.GroupDeleter = o.Quotas, groupDeleter{q.brokers}
 	o.Shares, o.ShareGroupsIn, o.Nodes.ShareGroups = shares{q.Shares, q}, q.Trimmer.GroupsIn, q.Trimmer.Serve
 }
 

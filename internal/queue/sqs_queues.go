@@ -21,10 +21,10 @@ import (
 
 // openSQSQueues must run after the sender and the receiver are open.
 func (q *Queues) openSQSQueues() {
+	q.brokers = &queueBrokers{q, q.OpenPool("sqs-queues")}
 	directory := queues.New(queues.Options{
 		Broker: q.ID, Metadata: queueMetadata{q.Host}, Allowed: q.allowed, Dial: q.Dial,
-		Brokers: &queueBrokers{q, q.OpenPool("sqs-queues")},
-		Sender:  q.Sender, Receiver: q.Receiver, Audit: q.Audit, Logger: q.Logger,
+		Brokers: q.brokers, Sender: q.Sender, Receiver: q.Receiver, Audit: q.Audit, Logger: q.Logger,
 	})
 	q.Metadata.Subscribe(directory.MetadataChanged)
 	q.OnStop(feature.Closing(directory.Close))

@@ -50,6 +50,9 @@ func TestAppliedMeansRead(t *testing.T) {
 	used[config.Lookup(config.Broker, "group.streams.max.warmup.replicas")] = "config.ValidateGroup"
 	// The binary reads this one as a client of its node.
 	used[config.Lookup(config.Broker, "ottla.applied.files")] = "apply.Startup"
+	// Brokers and their clients read these from a group's own configs.
+	used[config.Lookup(config.Group, config.QueueDeleted)] = "config.LeftByDeletedQueue"
+	used[config.Lookup(config.Group, config.QueuePredecessor)] = "config.PredecessorOf"
 	// These accept only the value that is in force.
 	used[config.Lookup(config.Topic, "confluent.key.subject.name.strategy")] = "config.ValidateTopic"
 	used[config.Lookup(config.Topic, "confluent.value.subject.name.strategy")] = "config.ValidateTopic"

@@ -106,7 +106,7 @@ var groupConfigRows = append([]groupRow{
 		within("", "group.streams.max.warmup.replicas"),
 	hidden("streams.acceptable.recovery.lag", Long, "10000", atLeast(0),
 		"Changelog lag up to which a member counts as caught up with a task."),
-}, slices.Concat(queueRows, sqsGroupRows)...)
+}, slices.Concat(queueRows, sqsGroupRows, deletionRows)...)
 
 func groupTable() []*Definition {
 	brokers := brokerTables()

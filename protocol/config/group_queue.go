@@ -50,6 +50,15 @@ func (v Values) queueDefault(name string) (value string, ok bool) {
 	return v.pushDefault(name)
 }
 
+// largestLetter is the default max.message.bytes of a dead-letter topic: the 256 MiB to which a batch may decompress,
+// and 1 MiB for the letter's headers. No other default would hold a copy of every record that a topic has accepted.
+const largestLetter = "269484032"
+
+// holdsAnyLetter reports whether a topic config defaults to largestLetter.
+func (v Values) holdsAnyLetter(d *Definition) bool {
+	return d.Name == "max.message.bytes" && v.Bool("errors.deadletterqueue.group.enable")
+}
+
 // extension is a group config that Kafka 4.4 lacks. DescribeConfigs shows it only for a group that
 // sets it, so that every other group is described as Kafka describes it.
 func extension(name string, kind Type, initial string, c check, doc string) groupRow {

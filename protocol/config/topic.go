@@ -64,7 +64,8 @@ var topicRows = []topicRow{
 	{row{"max.decompressed.message.bytes", Int, maxArray, ClusterWide, applied, between(1, maxArrayBytes),
 		"Largest record of a compressed batch after decompression, in bytes."}, "max.decompressed.message.bytes"},
 	{row{"max.message.bytes", Int, "1048588", ClusterWide, applied, atLeast(0),
-		"Largest batch that producers may write, in bytes, as it arrives (compressed)."}, "message.max.bytes"},
+		"Largest batch that producers may write, in bytes, as it arrives (compressed). A dead-letter topic " +
+			"defaults to 257 MiB."}, "message.max.bytes"},
 	{row{"message.timestamp.after.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),
 		"How far a record's own timestamp may lie ahead of the broker's clock. Milliseconds; checked only with CreateTime."}, "log.message.timestamp.after.max.ms"},
 	{row{"message.timestamp.before.max.ms", Long, maxInt64, ClusterWide, applied, atLeast(0),

@@ -49,6 +49,9 @@ func (v Values) Value(d *Definition) (string, Source) {
 		if value, ok := v.override(d); ok {
 			return value, TopicOverride
 		}
+		if v.holdsAnyLetter(d) {
+			return largestLetter, Default
+		}
 		for _, s := range d.Synonyms {
 			if value, source, ok := v.broker(s.Name); ok {
 				return s.convert(value), source
@@ -102,6 +105,9 @@ func (v Values) Synonyms(d *Definition) []Entry {
 	case Topic:
 		if value, ok := v.override(d); ok {
 			out = append(out, Entry{d.Name, value, TopicOverride})
+		}
+		if v.holdsAnyLetter(d) {
+			return append(out, Entry{d.Name, largestLetter, Default})
 		}
 		if len(d.Synonyms) == 0 {
 			return out

@@ -10,7 +10,8 @@ package handlers
 // Delete on each group, else it is GROUP_AUTHORIZATION_FAILED; those come last. A group that is named twice is answered once.
 //
 // Differs from Apache Kafka: giving up a backlog needs Read or Delete on its topic (backlog.go), else the group is
-// TOPIC_AUTHORIZATION_FAILED.
+// TOPIC_AUTHORIZATION_FAILED. Deleting a queue stores config.QueuePredecessor, which needs the metadata quorum and the
+// leaders of its topics, else the group is COORDINATOR_NOT_AVAILABLE.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -45,7 +46,11 @@ func deleteGroups(r *request, req *kmsg.DeleteGroupsRequest) kmsg.Response {
 		resp.Groups = append(groups, refused...)
 		return resp
 	}
-	return coordinateWrite(r, req,
+	var to coordinator = r.Groups
+	if r.GroupDeleter != nil {
+		to = r.GroupDeleter
+	}
+	return submitTo(r, to, r.groupWriteDeadline(), req,
 		func(err error) kmsg.Response { return answer(failAll(rest, err, fail)) },
 		func(deleted *kmsg.DeleteGroupsResponse) kmsg.Response {
 			for i := range deleted.Groups {

@@ -27,7 +27,7 @@ const backlogTimeout = 10 * time.Second
 var backlogConfigs = []string{
 	"share.auto.offset.reset", "share.delivery.count.limit", "share.isolation.level", "errors.deadletterqueue.",
 	"ottla.share.ttl.", "ottla.share.order.on.failure", config.ShareFilter, config.PushURL, config.PushSecret,
-	"ottla.push.timeout.ms",
+	"ottla.push.timeout.ms", config.DeletionPrefix,
 }
 
 func decidesBacklog(name string) bool {

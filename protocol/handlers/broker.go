@@ -169,6 +169,10 @@ type Options struct {
 	// ShareGroupsIn returns the share groups of each topic that one partition of __consumer_offsets has. It waits
 	// for that partition's coordinator until ctx ends. It is nil on a node that is no broker.
 	ShareGroupsIn func(ctx context.Context, shard int32, topics []string) (map[string][]string, error)
+	// GroupDeleter takes DeleteGroups in place of Groups, under the same rules. It may be nil.
+	GroupDeleter interface {
+		Submit(c protocol.Client, req kmsg.Request, done func(kmsg.Response))
+	}
 	// Explainer answers AskExplanation in DescribeGroups; nil: the tagged field is ignored.
 	Explainer GroupExplainer
 	// Shares is nil on a node that serves neither ShareFetch nor ShareAcknowledge.

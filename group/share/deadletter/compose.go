@@ -64,8 +64,11 @@ func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger 
 	if err := c.checkLastCopies(); err != nil {
 		return err
 	}
-	if c.builder.Size() > to.maxBytes { // a single letter, which may have come in a compressed batch
+	// Only a single letter is this large. If it came compressed, no request or consumer may be able to take it whole.
+	if size := c.builder.Size(); size > to.maxBytes {
 		c.builder.Codec = batch.Gzip
+	} else if size > maxBatchBytes {
+		c.builder.Codec = c.copiedCodec
 	}
 	if c.builder.Count() == 0 { // all its records have come full circle
 		w.finishBatch(&c, logger)
@@ -130,7 +133,8 @@ type composer struct {
 	omittedWhy string
 	cycled     int // records that get no letter; see pathOf
 
-	epoch protocol.LeaderEpoch // of the source batch that is being read
+	epoch       protocol.LeaderEpoch // of the source batch that is being read
+	copiedCodec batch.Codec          // of the source batch of the first letter
 }
 
 // wants reports whether the batch takes another letter, for an offset up to last.
@@ -168,6 +172,9 @@ func (c *composer) copyFrom(b []byte) error {
 		return protocol.Errorf(kerr.CorruptMessage, "its batch is corrupt")
 	}
 	c.epoch = h.LeaderEpoch
+	if c.builder.Count() == 0 {
+		c.copiedCodec = h.Attributes.Codec()
+	}
 	err := batch.Visit(b, batch.MaxDecompressed, func(r *batch.Record) bool {
 		if c.omitUpTo(r.Offset-1, omittedRemoved); c.wants(r.Offset) {
 			c.add(r, "")

@@ -232,6 +232,20 @@ func TestALargeCopyIsCompressedOrElseOmitted(t *testing.T) {
 	}
 }
 
+func TestALetterHoldsARecordThatOnlyCompressionHasLetIn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		b.store(0, [][]byte{bytes.Repeat([]byte("a"), 20<<20)})
+		b.refuse = func(raw []byte) error {
+			if len(raw) > 2*len(b.source[0]) {
+				t.Errorf("the letter of a batch of %d bytes has %d", len(b.source[0]), len(raw))
+			}
+			return nil
+		}
+		b.expect(b.write(t.Context(), rejected(0, 0)), "k:aaaaa(20971520)"+position(0))
+	})
+}
+
 func TestACopyIsMadeOnceItsTopicsLimitIsRaised(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t)

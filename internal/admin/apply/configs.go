@@ -59,7 +59,7 @@ var statePrefixes = []string{
 	config.StorageID, config.KeepUnlisted, "leader.replication.throttled.", "follower.replication.throttled.",
 	"replica.alter.log.dirs.io.max.bytes.per.second", config.PushTopic, config.SQSEarlierDelays,
 	"ottla.sqs.created.ms", "ottla.sqs.modified.ms", "ottla.sqs.purged.ms", "ottla.sqs.move.", "ottla.sqs.owned",
-	marker.AppliedFiles, marker.Dismissed,
+	config.DeletionPrefix, marker.AppliedFiles, marker.Dismissed,
 }
 
 func isState(name string) bool {

@@ -124,13 +124,13 @@ func (p *planner) planQueues(ctx context.Context) error {
 	return nil
 }
 
-// wantedQueue returns the topics and configs of a queue, with the defaults of "ottla queue create".
-func (p *planner) wantedQueue(ctx context.Context, q *queue) (topics []string, configs map[string]string, _ error) {
+// wantedQueue returns the plan of "ottla queue create" for a queue, and the file's configs with that plan's defaults.
+func (p *planner) wantedQueue(ctx context.Context, q *queue) (*groupadmin.CreatedQueue, map[string]string, error) {
 	spec := groupadmin.QueueSpec{
 		Name: q.Name, Topic: cmp.Or(q.Topics...), Configs: q.Configs.values(),
 		DeadLetterTopic: q.DeadLetterTopic, NoDeadLetters: q.NoDeadLetters,
 	}
-	configs = q.Configs.values()
+	configs := q.Configs.values()
 	configs[deadLetterTopic] = q.DeadLetterTopic
 	redrives := config.RedriveTarget(config.Values{Override: configs}) != "" // to a topic of any name
 	spec.NoDeadLetters = spec.NoDeadLetters || redrives
@@ -159,10 +159,7 @@ func (p *planner) wantedQueue(ctx context.Context, q *queue) (topics []string, c
 	for name := range config.NewQueueConfigs() {
 		configs[name] = cmp.Or(configs[name], "false") // as readQueues shows a queue that lacks it
 	}
-	if len(q.Topics) == 0 {
-		return []string{planned.Topic}, configs, nil
-	}
-	return q.Topics, configs, nil
+	return planned, configs, nil
 }
 
 func isFIFO(name string) bool { return strings.HasSuffix(name, ".fifo") }
@@ -189,9 +186,13 @@ func (p *planner) needTopics(q *queue, topics []string, deadLetters string) {
 
 // planQueue takes the zero value as live for a new queue.
 func (p *planner) planQueue(ctx context.Context, q *queue, live *groupadmin.Queue) error {
-	topics, configs, err := p.wantedQueue(ctx, q)
+	planned, configs, err := p.wantedQueue(ctx, q)
 	if err != nil {
 		return err
+	}
+	topics := []string(q.Topics)
+	if len(topics) == 0 {
+		topics = []string{planned.Topic}
 	}
 	p.needTopics(q, topics, configs[deadLetterTopic])
 	added := slices.DeleteFunc(slices.Clone(topics), func(t string) bool { return slices.Contains(live.Topics, t) })
@@ -226,12 +227,18 @@ func (p *planner) planQueue(ctx context.Context, q *queue, live *groupadmin.Queu
 		}
 		c.Loss = cmp.Or(c.Loss, reason)
 	}
+	for name := range planned.Leftovers {
+		if e[name] == nil {
+			e[name] = nil
+		}
+	}
 	p.add(setQueues, q.line, c, func(ctx context.Context) error {
 		if err := groupadmin.SetGroupConfigs(ctx, p.client, q.Name, e); err != nil {
 			return err
 		}
 		for _, topic := range added {
-			if err := groupadmin.StartQueue(ctx, p.client, q.Name, topic, configs[offsetReset]); err != nil {
+			err := groupadmin.StartQueue(ctx, p.client, q.Name, topic, configs[offsetReset], planned.Predecessor)
+			if err != nil {
 				return err
 			}
 		}

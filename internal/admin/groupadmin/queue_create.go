@@ -54,6 +54,10 @@ type CreatedQueue struct {
 	Configs         map[string]string `json:"configs"`
 	Warnings        []string          `json:"warnings,omitempty"`
 	PushSecret      string            `json:"push_secret,omitempty"` // only when it is new
+
+	// Leftovers are the changes that remove what a deleted queue of this name has left of its configs.
+	Leftovers   map[string]*string `json:"-"`
+	Predecessor config.Predecessor `json:"-"`
 }
 
 // CreateQueue creates the topic, the dead-letter topic and the share group, as far as they do not
@@ -65,7 +69,7 @@ func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQ
 	if err != nil {
 		return nil, err
 	}
-	configs := map[string]*string{}
+	configs := maps.Clone(created.Leftovers)
 	for name, value := range created.Configs {
 		configs[name] = &value
 	}
@@ -124,6 +128,8 @@ func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	}
 	c := &CreatedQueue{Name: spec.Name, Topic: cmp.Or(spec.Topic, spec.Name), NewTopics: []string{},
 		Configs: map[string]string{offsetResetConfig: "earliest"}}
+	c.Predecessor = config.PredecessorOf(existing.Configs)
+	c.Leftovers = existing.dropLeftovers()
 	if err := admin.CheckNotRestoring(ctx, cl, c.Topic); err != nil {
 		return nil, err
 	}
@@ -139,8 +145,10 @@ func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 		c.Configs["ottla.share.order"] = "key"
 	}
 	maps.Copy(c.Configs, existing.Configs)
-	// Writing the SQS API's configs back could undo the progress of a move task.
-	maps.DeleteFunc(c.Configs, func(name, _ string) bool { return strings.HasPrefix(name, config.SQSPrefix) })
+	// Writing the brokers' own configs back could undo a later change, such as the progress of a move task.
+	maps.DeleteFunc(c.Configs, func(name, _ string) bool {
+		return strings.HasPrefix(name, config.SQSPrefix) || strings.HasPrefix(name, config.DeletionPrefix)
+	})
 	maps.DeleteFunc(c.Configs, func(name, _ string) bool { return config.MayBeSecret(config.Group, name) })
 	if spec.Configs[config.PushURL] != "" {
 		if topics := existing.topicsToPush(); !topicNamed && len(topics) > 1 {
@@ -169,6 +177,20 @@ func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 		return refuse("the name of a dead-letter topic must start with %q (%s)", prefix, deadLetterPrefixConfig)
 	}
 	return c, nil
+}
+
+// dropLeftovers forgets the configs that remain if Kafka's tools delete a queue, and returns the changes that remove
+// them. If a consumer has brought the group back, they are in use again.
+func (q *Queue) dropLeftovers() map[string]*string {
+	switch {
+	case !config.LeftByDeletedQueue(q.Configs):
+		return map[string]*string{}
+	case q.State != "":
+		return map[string]*string{config.QueueDeleted: nil}
+	}
+	unset := config.QueueRemoval(q.Configs)
+	q.Configs, q.DeadLetterTopic = map[string]string{}, ""
+	return unset
 }
 
 // deadLetterPrefix reads the prefix from a broker. It is not known to a caller who may create queues
@@ -271,10 +293,49 @@ func (c *CreatedQueue) ensureGroup(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return admin.Cannot("list the offsets of topic "+c.Topic, err, "")
 	}
+	if err := c.skipPredecessor(ctx, cl, starts[c.Topic]); err != nil {
+		return err
+	}
 	if err := initializeShareOffsets(ctx, cl, c.Name, c.Topic, starts); !errors.Is(err, kerr.NonEmptyGroup) {
 		return admin.Needs(err, "read", "topic", c.Topic)
 	}
 	return nil
+}
+
+// skipPredecessor moves a new queue's first offsets past the records of a deleted queue of its name.
+func (c *CreatedQueue) skipPredecessor(ctx context.Context, cl *kgo.Client, starts map[int32]kadm.ListedOffset) error {
+	ends, err := predecessorEnds(ctx, cl, c.Predecessor, c.Topic)
+	var skipped int64
+	for partition, start := range starts {
+		skipped += max(ends[partition]-start.Offset, 0)
+		start.Offset = max(start.Offset, ends[partition])
+		starts[partition] = start
+	}
+	if skipped > 0 {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("the queue skips %s of a deleted queue of this name; "+
+			`"ottla group reset-offsets" brings them back`, admin.Quantity(int(skipped), "record")))
+	}
+	return err
+}
+
+// predecessorEnds returns the offsets, by partition, below which a topic's records belong to a deleted queue.
+func predecessorEnds(ctx context.Context, cl *kgo.Client, p config.Predecessor, topic string) (map[int32]int64, error) {
+	if len(p.Ends) == 0 {
+		return nil, nil
+	}
+	leaders, err := topicLeaders(ctx, cl, topic)
+	if err != nil {
+		return nil, err
+	}
+	listed, err := retrying(ctx, func() (kadm.ListedOffsets, error) {
+		listed, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
+		return listed, cmp.Or(err, listed.Error())
+	})
+	ends := map[int32]int64{}
+	for _, l := range leaders {
+		ends[l.index] = p.End(l.topicID.String(), l.index, listed[topic][l.index].Offset)
+	}
+	return ends, admin.Cannot("list the offsets of topic "+topic, err, "")
 }
 
 // listFirstOffsets applies share.auto.offset.reset to the queue's topic as it is now.
@@ -290,17 +351,14 @@ func (c *CreatedQueue) listFirstOffsets(ctx context.Context, adm *kadm.Client) (
 }
 
 // DeleteQueue deletes a share group without members, its configs and the position of its redrive. The
-// topics stay.
+// topics stay, and the broker stores where they end, which is where the next queue of this name starts.
 func DeleteQueue(ctx context.Context, cl *kgo.Client, name string) error {
 	q, err := DescribeWithConfigs(ctx, cl, name)
 	if err != nil {
 		return err
 	}
-	unset := map[string]*string{}
-	for config := range q.Configs {
-		unset[config] = nil
-	}
-	// Once the group is gone this cannot be run again, and a new queue would inherit the configs.
+	unset := config.QueueRemoval(q.Configs)
+	// Once the group is gone this cannot be run again, and its configs would stay.
 	if err := alterGroupConfigs(ctx, cl, name, unset, true); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // CreateTopic creates a topic with the cluster's replication factor, and with its partitions for -1.
@@ -46,10 +47,10 @@ func HasRecordsBefore(ctx context.Context, cl *kgo.Client, topic string, t time.
 	return HasRecordsArrivedBy(ctx, cl, topic, t.UnixMilli())
 }
 
-// StartQueue gives a share group its first offsets in a topic, by a value of share.auto.offset.reset. A group that
-// has members or offsets is left alone.
-func StartQueue(ctx context.Context, cl *kgo.Client, name, topic, offsetReset string) error {
-	c := CreatedQueue{Name: name, Topic: topic, Configs: map[string]string{offsetResetConfig: offsetReset}}
+// StartQueue gives a share group its first offsets in a topic, by a value of share.auto.offset.reset, but not
+// before its predecessor's end. A group that has members or offsets is left alone.
+func StartQueue(ctx context.Context, cl *kgo.Client, name, topic, offsetReset string, p config.Predecessor) error {
+	c := CreatedQueue{Name: name, Topic: topic, Configs: map[string]string{offsetResetConfig: offsetReset}, Predecessor: p}
 	return c.ensureGroup(ctx, cl)
 }
 
@@ -123,9 +124,5 @@ func (p QueueParts) Delete(ctx context.Context, cl *kgo.Client) error {
 			return err
 		}
 	}
-	unset := map[string]*string{}
-	for name := range p.Configs {
-		unset[name] = nil
-	}
-	return SetGroupConfigs(ctx, cl, p.Name, unset)
+	return SetGroupConfigs(ctx, cl, p.Name, config.QueueRemoval(p.Configs))
 }

@@ -33,7 +33,7 @@ type letterSpan struct {
 	partition  int32
 	start, end int64
 	handled    []sharestatus.Range // ascending
-	consumed   sharestatus.Range   // before start and not yet marked: a dead-letter queue has finished it
+	consumed   sharestatus.Range   // before start, not yet marked: a predecessor's, or a dead-letter queue finished it
 	stored     bool                // the redrive's group has a valid start offset in the partition
 	marked     bool                // the leader has accepted a mark from this caller
 }
@@ -82,13 +82,17 @@ func pendingLetters(ctx context.Context, cl *kgo.Client, q *Queue) ([]*letterSpa
 	if err != nil {
 		return nil, err
 	}
+	inherited, err := predecessorEnds(ctx, cl, config.PredecessorOf(q.Configs), topic)
+	if err != nil {
+		return nil, err
+	}
 	var spans []*letterSpan
 	for p, end := range ends[topic] {
 		s := &letterSpan{queue: q, partition: p, start: starts[topic][p].Offset, end: end.Offset}
 		if status, ok := progress[p]; ok {
 			s.update(status)
 		}
-		if next := consumed[topic][p].StartOffset; next > s.start {
+		if next := max(consumed[topic][p].StartOffset, inherited[p]); next > s.start {
 			s.consumed, s.start = sharestatus.Range{From: s.start, To: next}, next
 		}
 		if s.start < s.end {

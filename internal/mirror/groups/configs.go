@@ -198,7 +198,8 @@ func differing(theirs, ours map[string]string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(theirs)), func(name string) bool {
 		value, set := ours[name]
 		d := config.Lookup(config.Group, name)
-		return set && (value == theirs[name] || d != nil && d.Type == config.Password)
+		isLocal := strings.HasPrefix(name, config.DeletionPrefix)
+		return isLocal || set && (value == theirs[name] || d != nil && d.Type == config.Password)
 	})
 }
 

@@ -44,7 +44,7 @@ func (e *edit) setAttributes(ctx context.Context, attributes map[string]string) 
 		return invalidValue("FifoThroughputLimit", "perMessageGroupId needs the DeduplicationScope messageGroup")
 	}
 	if attributes["MaximumMessageSize"] != "" || attributes["RedrivePolicy"] != "" {
-		e.fit(q.group.String(deadLetterTopicConfig), int64(q.MaxMessageBytes)+headerBytes+letterBytes)
+		e.fitLetters(q.group.String(deadLetterTopicConfig), int64(q.MaxMessageBytes)+headerBytes+letterBytes)
 	}
 	return nil
 }
@@ -161,6 +161,18 @@ func (e *edit) setMessageSize(value string) error {
 		e.fit(e.q.Topic, size+headerBytes)
 	}
 	return err
+}
+
+// fitLetters is fit for a dead-letter topic, whose default holds every letter. A topic that begins to take letters
+// returns to that default from the limit that CreateQueue gave it.
+func (e *edit) fitLetters(topic string, bytes int64) {
+	own := e.d.o.Metadata.Image().Config(config.Topic, topic)
+	switch limit := own[batchBytesConfig]; {
+	case limit == strconv.Itoa(newTopicBatchBytes) && own[ownedConfig] != "" && len(e.topics[topic]) > 0:
+		e.topics[topic][batchBytesConfig] = nil
+	case limit != "":
+		e.fit(topic, bytes)
+	}
 }
 
 // fit raises a topic's limit on a batch, if the topic exists and needs that.

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -128,20 +129,18 @@ func (d *Directory) planQueue(ctx context.Context, c *api.Call, r *createRequest
 	return e, e.changeTags(r.Tags, nil)
 }
 
-// newQueueEdit starts from the group's configs, unless they are what is left of a queue that has lost its topic. A
-// DeleteQueue at another node may be about to remove those.
+// newQueueEdit starts from the group's configs, unless they are what is left of a queue that was deleted or has lost
+// its topic. A DeleteQueue at another node may be about to remove those.
 func (d *Directory) newQueueEdit(c *api.Call, img *image.Image, name string) *edit {
 	t, group := img.Topic(name), d.o.Metadata.ConfigIn(img, config.Group, name)
-	var leftovers map[string]string
-	if t == nil {
-		if t = (&image.Topic{Name: name}); madeBySQS(group) {
-			leftovers, group.Override = group.Override, nil
-		}
+	var leftovers map[string]*string
+	if config.LeftByDeletedQueue(group.Override) || (t == nil && madeBySQS(group)) {
+		leftovers = config.QueueRemoval(group.Override)
+		group = changed(group, leftovers)
 	}
+	t = cmp.Or(t, &image.Topic{Name: name})
 	e := d.newEdit(c, newQueue(name, t, group, d.o.Metadata.ConfigIn(img, config.Topic, name)))
-	for leftover := range leftovers {
-		e.group[leftover] = nil
-	}
+	maps.Copy(e.group, leftovers)
 	return e
 }
 
@@ -174,9 +173,10 @@ func (e *edit) setDefaults(fifo bool) {
 		e.setOnTopic(name, ownedConfig, true)
 		e.setOnTopic(name, "cleanup.policy", "delete")
 		e.setOnTopic(name, "retention.bytes", -1)
-		e.setOnTopic(name, batchBytesConfig, api.MaxMessageBytes+headerBytes+letterBytes)
 		if len(e.d.names(func(_ string, g config.Values) bool { return config.RedriveTarget(g) == name })) > 0 {
 			e.acceptDeadLetters(name) // a dead-letter queue is created again
+		} else {
+			e.setOnTopic(name, batchBytesConfig, newTopicBatchBytes)
 		}
 	}
 	if e.topicIsNew() || e.q.topic.Bool(ownedConfig) { // the backlog of any other topic must not expire
@@ -249,17 +249,20 @@ func (e *edit) createTopic(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-// startGroup gives the queue every record of its topic, unless the topic has outlived a DeleteQueue because another
-// group uses it. Dead letters arrive also while there is no queue, so nothing is skipped in a topic that takes them.
-// It never moves a group that has started.
+// startGroup gives the queue every record of its topic, except those of a deleted queue of its name. It never moves a
+// group that has started.
+//
+// A deletion below record.LevelOfSafeDefaults has stored no end offsets. A topic has outlived such a DeleteQueue if
+// another group uses it. Dead letters arrive also while there is no queue, so a topic that takes them is not skipped.
 func (e *edit) startGroup(ctx context.Context, cl *kgo.Client) error {
-	start := "earliest"
-	if e.q.topic.Bool(ownedConfig) && !madeBySQS(e.q.group) && !e.q.topic.Bool(deadLetterEnableConfig) {
+	start, predecessor := "earliest", config.PredecessorOf(e.q.group.Override)
+	_, known := predecessor.Ends[e.q.TopicID.String()]
+	if !known && e.q.topic.Bool(ownedConfig) && !madeBySQS(e.q.group) && !e.q.topic.Bool(deadLetterEnableConfig) {
 		if outlived, err := e.d.othersUse(ctx, e.q.Name); err != nil {
 			return err
 		} else if outlived {
 			start = "latest"
 		}
 	}
-	return groupadmin.StartQueue(ctx, cl, e.q.Name, e.q.Topic, start)
+	return groupadmin.StartQueue(ctx, cl, e.q.Name, e.q.Topic, start, predecessor)
 }

@@ -155,7 +155,7 @@ func (d *Directory) lookup(ctx context.Context, name string) (*queue, error) {
 	}
 	topic := name
 	switch {
-	case madeBySQS(group):
+	case madeBySQS(group) && !config.LeftByDeletedQueue(group.Override):
 	case cached != nil && sameMap(cached.group.Override, group.Override) && img.Topic(cached.Topic) != nil:
 		topic = cached.Topic
 	default: // only the group's coordinator knows

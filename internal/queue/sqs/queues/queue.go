@@ -58,6 +58,8 @@ const (
 	// letter takes beyond that.
 	headerBytes = 16 << 10
 	letterBytes = 80 << 10
+
+	newTopicBatchBytes = api.MaxMessageBytes + headerBytes + letterBytes
 )
 
 // queue is a queue at one version of the metadata. It does not change.
@@ -81,7 +83,8 @@ func newQueue(name string, t *image.Topic, group, topic config.Values) *queue {
 		q.VisibilityTimeout = time.Duration(ms) * time.Millisecond
 	}
 	if q.FIFO {
-		q.CreatedMs, q.PurgedMs = group.Int(createdConfig), group.Int(purgedConfig)
+		q.CreatedMs = cmp.Or(group.Int(createdConfig), config.PredecessorOf(group.Override).DeletedMs)
+		q.PurgedMs = group.Int(purgedConfig)
 		q.ContentDeduplication = group.Bool(byContentConfig)
 		q.DeduplicatePerGroup = group.String(scopeConfig) == perGroup || len(t.Partitions) > 1
 	}
