@@ -26,6 +26,7 @@ type consumeFlags struct {
 	group      string
 	share      bool
 	ack        string
+	isolation  string
 	keys       bool
 	progress   bool
 	out        output
@@ -33,6 +34,9 @@ type consumeFlags struct {
 
 	exec        string
 	concurrency int
+
+	pipe       *outputPipe // standard output, if it is a pipe and what is printed gets acknowledged or committed
+	deliveries int32       // of the record being printed, unless the record knows them
 }
 
 func newConsume() *cobra.Command {
@@ -42,7 +46,8 @@ func newConsume() *cobra.Command {
 		Short: "Print the records of a topic",
 		Long: `Print the value of each record of a topic on a line of its own, and wait for more until
 interrupted. With --output json, each line is a JSON object that also has the partition, offset,
-timestamp, key and headers. Records of open and aborted transactions are printed too.
+timestamp, key and headers. Records of aborted transactions are skipped, and an open transaction
+holds back the records behind it.
 
 With --group, the command joins a consumer group, starts at the group's committed offsets and
 commits what it has printed. --offset (start or end) then applies only to partitions without a
@@ -51,6 +56,7 @@ committed offset.
 With --share, the command joins a queue (a share group): the one that --group names, or else the
 one with the topic's name. It acknowledges each record after printing it, and --exit-at-end exits
 when no record is ready. A share group that "ottla queue create" has not set up starts at the end.
+In a pipeline, a record counts as printed once the next program has read it.
 
 With --share and --exec, /bin/sh runs a command for each record, with the value on standard input
 and the rest in OTTLA_RECORD_* variables. The record stays locked while the command runs. Exit
@@ -74,6 +80,9 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 			if f.count < -1 {
 				warnf(c, "--count %d is negative, which means no limit; --offset %[1]d starts before the end", f.count)
 			}
+			if f.isolation != "read_committed" && f.isolation != "read_uncommitted" {
+				return usageErrorf(c, "invalid --isolation %q: use read_committed or read_uncommitted", f.isolation)
+			}
 			if err := f.checkExec(c); err != nil {
 				return err
 			}
@@ -84,7 +93,14 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 			defer finish()
 			writing, cancel := withGrace(c.Context(), stopGrace)
 			defer cancel()
-			out := interruptibleWriter{writing, c.OutOrStdout()}
+			var out io.Writer = interruptibleWriter{writing, c.OutOrStdout()}
+			if (f.share || f.group != "") && f.exec == "" {
+				f.pipe = openOutputPipe(writing, c.OutOrStdout())
+			}
+			if f.pipe != nil {
+				defer f.pipe.restore()
+				out = f.pipe
+			}
 			f.progress = f.progress || progressFitsOutput(c.ErrOrStderr(), c.OutOrStdout())
 			if f.share {
 				return f.runShare(c, out, args[0])
@@ -95,7 +111,7 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 			if f.group != "" {
 				return f.runGroup(c, out, args[0])
 			}
-			return f.run(c.Context(), out, args[0])
+			return f.run(c, out, args[0])
 		},
 	}
 	f.to.flag(c)
@@ -107,6 +123,8 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 	c.Flags().Int64VarP(&f.count, "count", "c", 0, "exit after this many records; 0 means no limit")
 	c.Flags().BoolVarP(&f.exitAtEnd, "exit-at-end", "e", false,
 		"exit at the end offsets that the partitions had when the command started")
+	c.Flags().StringVar(&f.isolation, "isolation", "read_committed",
+		"isolation `LEVEL`; read_uncommitted also prints the records of open and aborted transactions")
 	c.Flags().StringVarP(&f.group, "group", "g", "",
 		"consume as a member of this consumer `GROUP`, and commit offsets")
 	c.Flags().BoolVar(&f.share, "share", false, "consume as a member of a queue, and acknowledge each record")
@@ -124,7 +142,8 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 // span is what one partition still has to give: records from next up to end, end exclusive.
 type span struct{ next, end int64 }
 
-func (f *consumeFlags) run(ctx context.Context, w io.Writer, topic string) error {
+func (f *consumeFlags) run(c *cobra.Command, w io.Writer, topic string) error {
+	ctx := c.Context()
 	inspector, err := f.to.client(ctx)
 	if err != nil {
 		return err
@@ -132,6 +151,9 @@ func (f *consumeFlags) run(ctx context.Context, w io.Writer, topic string) error
 	defer inspector.Close()
 	spans, err := f.spans(ctx, inspector, topic)
 	if err != nil {
+		return err
+	}
+	if err := f.endAtOpenTransactions(c, inspector, topic, spans); err != nil {
 		return err
 	}
 	offsets := map[int32]kgo.Offset{}
@@ -150,7 +172,8 @@ func (f *consumeFlags) run(ctx context.Context, w io.Writer, topic string) error
 	if len(offsets) == 0 {
 		return nil
 	}
-	cl, err := f.to.client(ctx, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets}), kgo.KeepControlRecords())
+	cl, err := f.to.client(ctx, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets}),
+		kgo.KeepControlRecords(), f.isolationOpt())
 	if err != nil {
 		return err
 	}
@@ -245,7 +268,7 @@ func (f *consumeFlags) passed(fetches kgo.Fetches, spans map[int32]*span) bool {
 	return len(spans) == 0
 }
 
-// dropErased drops the spans whose remaining records compaction has removed, and reports whether
+// dropErased drops the spans whose remaining records are aborted or compacted away, and reports whether
 // none is left.
 func (f *consumeFlags) dropErased(ctx context.Context, topic string, spans map[int32]*span) bool {
 	ctx, cancel := context.WithTimeout(ctx, firstStallCheck)
@@ -256,7 +279,7 @@ func (f *consumeFlags) dropErased(ctx context.Context, topic string, spans map[i
 	}
 	defer cl.Close()
 	for partition, s := range spans {
-		if s.next = groupadmin.SkipEmpty(ctx, cl, topic, partition, s.next); s.next >= s.end {
+		if s.next = groupadmin.SkipEmpty(ctx, cl, topic, partition, s.next, f.readsCommitted()); s.next >= s.end {
 			delete(spans, partition)
 		}
 	}

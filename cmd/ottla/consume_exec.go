@@ -47,7 +47,7 @@ func (f *consumeFlags) checkExec(c *cobra.Command) error {
 	return checkShellCommand(c.Context(), f.exec)
 }
 
-// jobRunner is one run of "consume --share --exec".
+// jobRunner is one run of "consume --share --exec", or the part of a jobPiper that takes jobs.
 type jobRunner struct {
 	*shareConsumer
 	c *cobra.Command
@@ -67,7 +67,7 @@ func (s *shareConsumer) runJobs(c *cobra.Command) error {
 	r := &jobRunner{shareConsumer: s, c: c, taking: taking, running: running}
 	errs := make([]error, s.concurrency)
 	async.Times(len(errs), func(i int) {
-		if errs[i] = r.work(); errs[i] != nil {
+		if errs[i] = r.asMember(r.work); errs[i] != nil {
 			stop()
 		}
 	})
@@ -98,8 +98,8 @@ func untilSecondSignal(ctx context.Context) (context.Context, context.CancelFunc
 	return ctx, cancel
 }
 
-// work runs one job after another, as a member of its own.
-func (r *jobRunner) work() error {
+// asMember calls work with a member of its own.
+func (r *jobRunner) asMember(work func(context.Context, *groupadmin.QueueWorker) error) error {
 	alive, abandon := withGrace(r.running, stopGrace)
 	defer abandon()
 	cl, err := r.to.clientUntil(r.c.Context(), alive)
@@ -114,29 +114,34 @@ func (r *jobRunner) work() error {
 			warnf(r.c, "%v", err)
 		}
 	}()
+	return work(alive, w)
+}
+
+// work runs one job after another.
+func (r *jobRunner) work(ctx context.Context, w *groupadmin.QueueWorker) error {
 	for r.count <= 0 || r.claimed.Add(1) <= r.count {
-		job, err := r.next(w)
-		if job == nil {
+		jobs, err := r.next(w, 1)
+		if len(jobs) == 0 {
 			return err
 		}
-		if err := r.runJob(alive, w, job); err != nil {
+		if err := r.runJob(ctx, w, jobs[0]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// next waits for a job. It returns nil if the worker should stop.
-func (r *jobRunner) next(w *groupadmin.QueueWorker) (*groupadmin.Job, error) {
+// next waits for up to limit jobs. It returns none if the worker should stop.
+func (r *jobRunner) next(w *groupadmin.QueueWorker, limit int) ([]*groupadmin.Job, error) {
 	// A fetch that is under way may lock a record, so it gets to finish, and that job runs.
 	fetching, cancel := withGrace(r.taking, stopGrace)
 	defer cancel()
 	stalls := newStallReporter(r.c.ErrOrStderr())
-	for r.taking.Err() == nil {
-		job, err := w.Take(fetching)
+	for r.taking.Err() == nil && (r.pipe == nil || !r.pipe.readerGone()) {
+		jobs, err := w.TakeUpTo(fetching, limit)
 		err = admin.Cannot("consume queue "+r.queue, err, "")
-		if job != nil || groupadmin.IsRefusal(err) {
-			return job, err
+		if len(jobs) > 0 || groupadmin.IsRefusal(err) {
+			return jobs, err
 		}
 		stalls.check(r.taking, func(ctx context.Context) error { return cmp.Or(r.findUnreadable(ctx), err) })
 		if r.exitAtEnd {

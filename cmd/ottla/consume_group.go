@@ -92,7 +92,8 @@ func (f *consumeFlags) runGroup(c *cobra.Command, w io.Writer, topic string) err
 	defer abandon()
 	cl, err := f.to.clientUntil(ctx, alive, kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(), kgo.KeepControlRecords(),
-		kgo.OnPartitionsAssigned(a.own), kgo.OnPartitionsRevoked(a.revoked), kgo.OnPartitionsLost(a.lose))
+		kgo.OnPartitionsAssigned(a.own), kgo.OnPartitionsRevoked(a.revoked), kgo.OnPartitionsLost(a.lose),
+		f.isolationOpt())
 	if err != nil {
 		return err
 	}
@@ -166,12 +167,17 @@ func (f *consumeFlags) groupSpans(c *cobra.Command, topic string) (map[int32]*sp
 		warnf(c, `--offset has no effect on %s with a committed offset; "ottla group reset-offsets" moves the group`,
 			count(resumed, "partition"))
 	}
+	err = f.endAtOpenTransactions(c, cl, topic, spans)
 	maps.DeleteFunc(spans, func(_ int32, s *span) bool { return s.next >= s.end })
-	return spans, nil
+	return spans, err
 }
 
 // lookAgain is how often a member looks whether it is done: its last partition may have gone to another.
 const lookAgain = 500 * time.Millisecond
+
+// exactlyCommitted is how many records go into a pipe one at a time, so that the group commits no more than a reader
+// such as "head" has wanted. Later ones go in bulk: that is much faster, and an offset can be reset.
+const exactlyCommitted = 10_000
 
 func (f *consumeFlags) pollGroup(
 	ctx context.Context, cl *kgo.Client, topic string, out *bufio.Writer, spans map[int32]*span, a *audience,
@@ -212,10 +218,20 @@ func (f *consumeFlags) pollGroup(
 		if len(records) > 0 {
 			stalls.progressed()
 		}
-		done, err := f.printBatch(ctx, out, records, &printed, p)
-		cl.MarkCommitRecords(done...)
-		if err != nil || f.count > 0 && printed == f.count {
-			return err
+		for len(records) > 0 {
+			n := len(records)
+			if f.pipe != nil && printed < exactlyCommitted {
+				n = 1
+			}
+			done, err := f.printBatch(ctx, out, records[:n], &printed, p)
+			cl.MarkCommitRecords(done...)
+			if errors.Is(err, errReaderGone) {
+				return nil
+			}
+			if err != nil || f.count > 0 && printed == f.count {
+				return err
+			}
+			records = records[n:]
 		}
 		f.passed(fetches, spans)
 		cl.AllowRebalance()

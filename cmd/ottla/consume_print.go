@@ -71,8 +71,9 @@ func (f *consumeFlags) printBatch(
 func (f *consumeFlags) write(w *bufio.Writer, r *kgo.Record, key, value recordPart) error {
 	if f.out.json() {
 		j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
-			Timestamp: r.Timestamp.UTC().Format(time.RFC3339Nano), DeliveryCount: r.DeliveryCount(),
-			KeyError: key.failure, ValueError: value.failure, RecordType: value.recordType()}
+			Timestamp: r.Timestamp.UTC().Format(time.RFC3339Nano),
+			KeyError:  key.failure, ValueError: value.failure, RecordType: value.recordType()}
+		j.DeliveryCount = cmp.Or(r.DeliveryCount(), f.deliveries)
 		j.Key, j.KeySchema = key.json()
 		j.Value, j.ValueSchema = value.json()
 		for _, h := range r.Headers {

@@ -40,6 +40,9 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 	if c.Flags().Changed("offset") || len(f.partitions) > 0 {
 		return usageErrorf(c, "--offset and --partition cannot be used with --share: the queue chooses the records")
 	}
+	if c.Flags().Changed("isolation") {
+		return usageErrorf(c, `--isolation cannot be used with --share: "ottla queue create --isolation" sets it`)
+	}
 	ctx, s := c.Context(), &shareConsumer{consumeFlags: f, topic: topic, queue: cmp.Or(f.group, topic)}
 	if s.inspector, err = f.to.client(ctx); err != nil {
 		return err
@@ -50,6 +53,9 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 	}
 	if f.exec != "" {
 		return s.runJobs(c)
+	}
+	if f.pipe != nil {
+		return s.pipeJobs(c)
 	}
 	backoff := s.inspector.OptValue(kgo.RetryBackoffFn).(func(int) time.Duration)
 	opts := []kgo.Opt{kgo.ShareGroup(s.queue), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(shareIdle),

@@ -67,10 +67,12 @@ type interruptibleWriter struct {
 	w   io.Writer
 }
 
+var errOutputNotRead = &interruptedError{"standard output is not being read, so the last records were not printed"}
+
 func (w interruptibleWriter) Write(p []byte) (int, error) {
 	n, err := interruptibly(w.ctx, func() (int, error) { return w.w.Write(p) })
 	if errors.Is(err, context.Canceled) {
-		err = &interruptedError{"standard output is not being read, so the last records were not printed"}
+		err = errOutputNotRead
 	}
 	return n, err
 }

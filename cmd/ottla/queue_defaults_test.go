@@ -1,9 +1,11 @@
 package main
 
 import (
+	"crypto/rand"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -13,6 +15,10 @@ func TestQueueDefaults(t *testing.T) {
 		"a new queue obeys delays and TTLs":   newQueueObeysHeaders,
 		"an older queue keeps its settings":   olderQueueKeepsSettings,
 		"a queue skips aborted and open jobs": queueSkipsUncommitted,
+		"consume skips them too":              consumeSkipsUncommitted,
+		"apply starts a queue afresh":         applyStartsAfresh,
+		"a new push queue has a new secret":   pushSecretIsNotInherited,
+		"a letter holds a large record":       letterHoldsLargeRecord,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, b) })
 	}
@@ -91,4 +97,59 @@ func queueSkipsUncommitted(t *testing.T, b broker) {
 	b.says(t, "", "queue explain paid", "An open transaction holds back 1 record")
 	b.printsOnly(t, "consume paid --share --group audit -e", "aborted\ncommitted\nopen\n")
 	b.printsOnly(t, "consume paid --share --group plain -e", "aborted\ncommitted\nopen\n")
+}
+
+func consumeSkipsUncommitted(t *testing.T, b broker) {
+	b.says(t, "", "topic create ledger -p 1")
+	b.writeTransactions(t, "ledger")
+	for _, line := range []string{"consume ledger -e", "consume ledger -e --group readers"} {
+		out := b.says(t, "", line, "an open transaction holds back partition ledger-0 from offset 4")
+		if _, records, _ := strings.Cut(out, "\n"); records != "committed\n" {
+			t.Errorf("ottla %s prints %q", line, out)
+		}
+	}
+	b.printsOnly(t, "consume ledger -c 1", "committed\n")
+	b.printsOnly(t, "consume ledger -e --isolation read_uncommitted", "aborted\ncommitted\nopen\n")
+}
+
+func (b broker) deleteGroupAsKafkaDoes(t *testing.T, group string) {
+	resp, err := kadm.NewClient(testClient(t, b.address)).DeleteGroup(t.Context(), group)
+	if err != nil || resp.Err != nil {
+		t.Fatal(err, resp.Err)
+	}
+}
+
+func applyStartsAfresh(t *testing.T, b broker) {
+	const file = "queues: [{name: reborn}]"
+	b.says(t, "", "queue create reborn --default-delay 1h")
+	b.says(t, "old\n", "produce reborn --delay 1ms")
+	b.deleteGroupAsKafkaDoes(t, "reborn")
+	b.says(t, "", "apply -f "+yamlFile(t, file))
+	b.says(t, "new\n", "produce reborn")
+	b.printsOnly(t, "consume reborn --share -e", "new\n")
+	b.hasNoDrift(t, "reborn", file)
+	b.hasNoDrift(t, "reborn", b.says(t, "", "export"))
+	b.says(t, "", "queue delete reborn")
+	b.says(t, "", "queue create reborn", "the queue skips 2 records of a deleted queue")
+}
+
+func pushSecretIsNotInherited(t *testing.T, b broker) {
+	const create = "queue create hooks --push http://127.0.0.1:25399/"
+	b.says(t, "", create, "The signing secret is shown only now")
+	b.deleteGroupAsKafkaDoes(t, "hooks")
+	b.says(t, "", create, "The signing secret is shown only now")
+}
+
+func letterHoldsLargeRecord(t *testing.T, b broker) {
+	b.says(t, "", "queue create large -p 1")
+	b.says(t, "", "topic alter large --set max.message.bytes=4000000")
+	var value strings.Builder
+	for value.Len() < 3<<20 {
+		value.WriteString(rand.Text())
+	}
+	b.says(t, value.String(), "produce large --max-bytes 4000000")
+	b.says(t, "", "consume large --share -c 1 --ack reject")
+	if letter := b.says(t, "", "consume dlq.large -c 1"); letter != value.String()+"\n" {
+		t.Errorf("the letter has %d bytes", len(letter))
+	}
 }

@@ -206,7 +206,8 @@ func TestPositionsInTheTrashOutliveExpiryAndGoWithAPurge(t *testing.T) {
 			{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}},
 		}
 		r.nodes[0].ask(t, commit, 2)
-		r.check(groupadmin.StartQueue(t.Context(), r.all.client(t), "unconfigured", "t", "earliest", config.Predecessor{}))
+		r.check(groupadmin.StartQueue(t.Context(), r.all.client(t), "unconfigured", "t", "earliest",
+			config.Predecessor{}))
 		r.expectJobs("unconfigured", "t", "a#1", "b#1!")
 		id := r.discard("t")
 		r.expectStable("t", -1)

@@ -11,7 +11,7 @@ import (
 	"ottla/integration/kafka"
 )
 
-const createJobs = "ottla queue create jobs --delay\n"
+const createJobs = "ottla queue create jobs\n"
 
 func TestClientExampleQueueInJava(t *testing.T) {
 	libs, err := kafka.Fetch(t.Context())

@@ -442,10 +442,11 @@ var ThirdParty = []Rule{
 		"the parser of .proto text"},
 	{"golang.org/x/sys/unix", []string{"log/vfs", "log/batch#turn_linux.go", "protocol/server",
 		"internal/node#dial_linux.go", "cmd/ottla#threads_linux.go", "cmd/ottla#confirm.go", "integration/...",
-		"internal/throwaway#throwaway.go"},
+		"internal/throwaway#throwaway.go", "cmd/ottla#consume_pipe.go", "cmd/ottla#consume_pipe_linux.go",
+		"cmd/ottla#consume_pipe_other.go"},
 		"system calls behind two seams: the disk and the socket; the wiring sets socket options, threads that " +
 			"inflate large batches lower their priority, the binary tunes its threads and inspects its " +
-			"terminal, and suites for what a process is"},
+			"terminal and its output pipe, and suites for what a process is"},
 	{"golang.org/x/crypto/x509roots", []string{"deploy/dist"}, "the image's public certificate authorities"},
 	{"golang.org/x/crypto", []string{"protocol/listener/certs"}, "ASN.1, for key stores and distinguished names"},
 	{"golang.org/x/term", []string{"cmd/..."}, "the password prompt"},

@@ -46,7 +46,8 @@ func TestAQueueThatIsCreatedAgainStartsAfresh(t *testing.T) {
 				"sqs": func(name string) { d.create(name, `"FifoQueue":"true"`, "ok ") },
 			} {
 				name := fmt.Sprintf("%s-%s.fifo", deleter, creator)
-				d.createWithCLI(groupadmin.QueueSpec{Name: name, Configs: map[string]string{"share.delivery.count.limit": "1"}})
+				once := map[string]string{"share.delivery.count.limit": "1"}
+				d.createWithCLI(groupadmin.QueueSpec{Name: name, Configs: once})
 				d.check(d.node.host.CatchUp(d.deadline()))
 				d.send(name, "failed done waiting")
 				d.take(name, "failed", lease.Release)
@@ -91,7 +92,8 @@ func TestAQueueSkipsOnlyWhatItsPredecessorHad(t *testing.T) {
 }
 
 func TestADeletedQueueIsForgottenWithItsTopics(t *testing.T) {
-	withPreparedDirectory(t, 1, func(c storageTestCluster) { c.properties["ottla.trash.ms"] = "0" }, func(d directoryTest) {
+	noTrash := func(c storageTestCluster) { c.properties["ottla.trash.ms"] = "0" }
+	withPreparedDirectory(t, 1, noTrash, func(d directoryTest) {
 		for _, name := range []string{"a", "b"} {
 			d.createWithCLI(groupadmin.QueueSpec{Name: name, NoDeadLetters: true})
 			d.check(groupadmin.DeleteQueue(d.deadline(), d.kafka, name))

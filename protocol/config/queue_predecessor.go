@@ -24,7 +24,8 @@ var deletionRows = []groupRow{
 	extension(QueueDeleted, Boolean, "false", nil,
 		"The queue's group was deleted, so the next queue of this name does not inherit its configs. Brokers write it."),
 	extension(QueuePredecessor, String, "", parsedBy(ParsePredecessor),
-		"When a queue of this name was deleted, and where its topics ended. The next one starts there. Brokers write it."),
+		"When a queue of this name was deleted, and where its topics ended. The next one starts there. "+
+			"Brokers write it."),
 }
 
 // Predecessor is what is known of the deleted queues of one name. The zero value stands for none.

@@ -50,7 +50,8 @@ func HasRecordsBefore(ctx context.Context, cl *kgo.Client, topic string, t time.
 // StartQueue gives a share group its first offsets in a topic, by a value of share.auto.offset.reset, but not
 // before its predecessor's end. A group that has members or offsets is left alone.
 func StartQueue(ctx context.Context, cl *kgo.Client, name, topic, offsetReset string, p config.Predecessor) error {
-	c := CreatedQueue{Name: name, Topic: topic, Configs: map[string]string{offsetResetConfig: offsetReset}, Predecessor: p}
+	c := CreatedQueue{Name: name, Topic: topic, Predecessor: p}
+	c.Configs = map[string]string{offsetResetConfig: offsetReset}
 	return c.ensureGroup(ctx, cl)
 }
 

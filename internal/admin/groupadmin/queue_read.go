@@ -78,6 +78,8 @@ type logReader struct {
 	leaders map[string][]partitionLeader
 	last    fetchedRange
 	oldest  map[string]time.Time // by PartitionName
+	// committed leaves out the records of open and aborted transactions.
+	committed bool
 }
 
 // fetchedRange holds every record of a partition with from <= offset < next.
@@ -88,6 +90,7 @@ type fetchedRange struct {
 	from, next int64
 	logStart   int64
 	records    []*kgo.Record
+	committed  bool // as in logReader
 }
 
 // errNoPartition is not retriable, unlike Kafka's code for it.
@@ -147,9 +150,11 @@ func FindUnreadable(ctx context.Context, cl *kgo.Client, topic string, positions
 
 // SkipEmpty advances an offset past those that have no record, as far as one fetch shows. Compaction
 // can remove a partition's last records, and a consumer does not report that it has passed their
-// offsets. After a failure it returns from.
-func SkipEmpty(ctx context.Context, cl *kgo.Client, topic string, partition int32, from int64) int64 {
-	got, err := newLogReader(cl).fetchOnce(ctx, topic, partition, from)
+// offsets. With committed, the same holds for aborted records. After a failure it returns from.
+func SkipEmpty(ctx context.Context, cl *kgo.Client, topic string, partition int32, from int64, committed bool) int64 {
+	r := newLogReader(cl)
+	r.committed = committed
+	got, err := r.fetchOnce(ctx, topic, partition, from)
 	switch {
 	case err != nil:
 		return from
@@ -180,7 +185,7 @@ func FirstRecord(ctx context.Context, cl *kgo.Client, topic string) (*kgo.Record
 }
 
 func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32, from int64) (fetchedRange, error) {
-	got := fetchedRange{topic: topic, partition: partition, from: from}
+	got := fetchedRange{topic: topic, partition: partition, from: from, committed: r.committed}
 	if r.leaders[topic] == nil {
 		leaders, err := topicLeaders(ctx, r.cl, topic)
 		if err != nil {
@@ -199,6 +204,9 @@ func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32
 	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, from, 1<<20
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch = -1, -1
+	if r.committed {
+		req.IsolationLevel = 1
+	}
 	req.UnknownTags.Set(protocol.FetchCheckedTag, nil) // a corrupt base offset must not look like removed records
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: topic, TopicID: at.topicID, Partitions: []kmsg.FetchRequestTopicPartition{asked}},
@@ -223,8 +231,11 @@ const (
 // decode fills the range from the answer to a fetch at from.
 func (f *fetchedRange) decode(answer *kmsg.FetchResponseTopicPartition) error {
 	budget := &admin.DecompressBudget{Bytes: fetchDecompressBytes, FirstBatch: batchDecompressBytes}
-	p, next := kgo.ProcessFetchPartition(
-		kgo.ProcessFetchPartitionOpts{Topic: f.topic, Partition: f.partition, Offset: f.from}, answer, budget, nil)
+	opts := kgo.ProcessFetchPartitionOpts{Topic: f.topic, Partition: f.partition, Offset: f.from}
+	if f.committed {
+		opts.IsolationLevel = kgo.ReadCommitted()
+	}
+	p, next := kgo.ProcessFetchPartition(opts, answer, budget, nil)
 	f.records, f.next, f.logStart = p.Records, next, p.LogStartOffset
 	switch {
 	case budget.Refused && next > f.from:
@@ -247,12 +258,17 @@ func (r *logReader) record(ctx context.Context, topic string, partition int32, o
 		}
 		r.last = got
 	}
-	at, found := slices.BinarySearchFunc(r.last.records, offset,
+	return r.last.at(offset), nil
+}
+
+// at returns nil if the range has no record at the offset.
+func (f *fetchedRange) at(offset int64) *kgo.Record {
+	i, found := slices.BinarySearchFunc(f.records, offset,
 		func(rec *kgo.Record, offset int64) int { return cmp.Compare(rec.Offset, offset) })
 	if !found {
-		return nil, nil
+		return nil
 	}
-	return r.last.records[at], nil
+	return f.records[i]
 }
 
 // oldestTimestamp returns the timestamp of the first record in the partition that record has last

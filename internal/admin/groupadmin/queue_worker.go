@@ -27,8 +27,8 @@ const (
 	ackGap             kgo.AckStatus = 0 // the offset has no record
 )
 
-// QueueWorker is a member of a share group that holds one record at a time. The client's own share consumer
-// can fetch ahead, and the lock of such a record would run out while it waits. A worker also takes from every
+// QueueWorker is a member of a share group that holds only the records it asks for. The client's own share
+// consumer can fetch ahead, and the lock of such a record would run out while it waits. A worker also takes from every
 // partition, whatever it is assigned, so that none is idle while a job is ready.
 //
 // It needs a client of its own, because its locks end with that client's connections. It is not safe for
@@ -59,7 +59,16 @@ func JoinQueue(ctx context.Context, cl *kgo.Client, queue, topic string) *QueueW
 
 // Take locks one record, or returns nil after a short wait. After an error it can be called again, which is
 // of no use if IsRefusal says so.
-func (w *QueueWorker) Take(ctx context.Context) (job *Job, err error) {
+func (w *QueueWorker) Take(ctx context.Context) (*Job, error) {
+	jobs, err := w.TakeUpTo(ctx, 1)
+	if len(jobs) == 0 {
+		return nil, err
+	}
+	return jobs[0], nil
+}
+
+// TakeUpTo is Take for several records, which all have one leader.
+func (w *QueueWorker) TakeUpTo(ctx context.Context, limit int) (jobs []*Job, err error) {
 	if ready, err := w.await(ctx, workerIdleWait); !ready || err != nil {
 		return nil, err
 	}
@@ -71,20 +80,21 @@ func (w *QueueWorker) Take(ctx context.Context) (job *Job, err error) {
 		}
 		w.turn++
 		var failed error
-		if job, failed = w.fetch(ctx, brokers[w.turn%len(brokers)], wait); failed != nil {
+		if jobs, failed = w.fetch(ctx, brokers[w.turn%len(brokers)], wait, limit); failed != nil {
 			err, w.leadersAt = errors.Join(err, failed), time.Time{}
 		}
-		if job != nil {
+		if len(jobs) > 0 {
 			break
 		}
 	}
-	switch w.idle = job == nil; {
-	case job == nil:
-		return nil, err
-	case job.Record == nil:
-		return nil, w.Acknowledge(ctx, job, ackGap)
+	if w.idle = len(jobs) == 0; w.idle {
+		return nil, err // a failure shows once no partition has a record
 	}
-	return job, nil // a failure elsewhere shows once no partition has a record
+	gaps := slices.DeleteFunc(slices.Clone(jobs), func(j *Job) bool { return j.Record != nil })
+	if err := w.AcknowledgeAll(ctx, gaps, ackGap); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(jobs, func(j *Job) bool { return j.Record == nil }), nil
 }
 
 // brokers returns the leaders of the topic's partitions.
@@ -110,12 +120,12 @@ func (w *QueueWorker) brokers(ctx context.Context) (ids []int32, err error) {
 	return ids, nil
 }
 
-// fetch can return both a job and the error of another partition.
-func (w *QueueWorker) fetch(ctx context.Context, broker int32, wait time.Duration) (*Job, error) {
+// fetch can return both jobs and the error of another partition.
+func (w *QueueWorker) fetch(ctx context.Context, broker int32, wait time.Duration, limit int) (jobs []*Job, _ error) {
 	req := kmsg.NewPtrShareFetchRequest()
 	req.GroupID, req.MemberID, req.ShareSessionEpoch = &w.group, &w.id, w.epochs[broker]
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, 1<<20
-	req.MaxRecords, req.BatchSize, req.ShareAcquireMode = 1, 1, acquireRecordLimit
+	req.MaxRecords, req.BatchSize, req.ShareAcquireMode = int32(limit), int32(limit), acquireRecordLimit
 	topic := kmsg.ShareFetchRequestTopic{TopicID: w.leaders[0].topicID}
 	for _, l := range w.leaders {
 		if l.leader == broker {
@@ -134,52 +144,57 @@ func (w *QueueWorker) fetch(ctx context.Context, broker int32, wait time.Duratio
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if err = cmp.Or(err, brokerError(p.ErrorCode, p.ErrorMessage)); len(p.AcquiredRecords) > 0 {
-				at := partitionLeader{partitionID{t.TopicID, p.Partition}, w.topic, broker}
-				job, failed := decodeJob(at, &p, time.Duration(resp.AcquisitionLockTimeoutMillis)*time.Millisecond)
-				return job, cmp.Or(failed, err)
-			}
+			at := partitionLeader{partitionID{t.TopicID, p.Partition}, w.topic, broker}
+			decoded, failed := decodeJobs(at, &p, time.Duration(resp.AcquisitionLockTimeoutMillis)*time.Millisecond)
+			jobs, err = append(jobs, decoded...), cmp.Or(err, brokerError(p.ErrorCode, p.ErrorMessage), failed)
 		}
 	}
-	return nil, err
+	return jobs, err
 }
 
-// decodeJob leaves Record nil for an offset that has none, such as a transaction's marker.
-func decodeJob(at partitionLeader, p *kmsg.ShareFetchResponseTopicPartition, lock time.Duration) (*Job, error) {
-	acquired := p.AcquiredRecords[0]
-	job := &Job{Deliveries: acquired.DeliveryCount, Lock: lock, at: at, offset: acquired.FirstOffset}
-	got := fetchedRange{topic: at.topic, partition: at.index, from: job.offset}
-	// With this high watermark, batches that end before the offset are an error and not a gap.
-	batches := kmsg.FetchResponseTopicPartition{
-		Partition: at.index, HighWatermark: job.offset + 1, RecordBatches: p.Records,
+// decodeJobs leaves Record nil for an offset that has none, such as a transaction's marker.
+func decodeJobs(
+	at partitionLeader, p *kmsg.ShareFetchResponseTopicPartition, lock time.Duration,
+) (jobs []*Job, _ error) {
+	var got fetchedRange
+	for _, acquired := range p.AcquiredRecords {
+		for offset := acquired.FirstOffset; offset <= acquired.LastOffset; offset++ {
+			if offset < got.from || offset >= got.next {
+				got = fetchedRange{topic: at.topic, partition: at.index, from: offset}
+				// With this high watermark, batches that end before the offset are an error and not a gap.
+				batches := kmsg.FetchResponseTopicPartition{
+					Partition: at.index, HighWatermark: offset + 1, RecordBatches: p.Records,
+				}
+				if err := got.decode(&batches); err != nil {
+					return jobs, cannotFetch(at.topic, at.index, offset, err)
+				}
+			}
+			jobs = append(jobs,
+				&Job{Record: got.at(offset), Deliveries: acquired.DeliveryCount, Lock: lock, at: at, offset: offset})
+		}
 	}
-	if err := got.decode(&batches); err != nil {
-		return nil, cannotFetch(at.topic, at.index, job.offset, err)
-	}
-	if len(got.records) > 0 && got.records[0].Offset == job.offset {
-		job.Record = got.records[0]
-	}
-	return job, nil
+	return jobs, nil
 }
 
 // Acknowledge returns nil once the leader has confirmed the acknowledgement.
 func (w *QueueWorker) Acknowledge(ctx context.Context, job *Job, status kgo.AckStatus) error {
-	broker := job.at.leader
+	return w.AcknowledgeAll(ctx, []*Job{job}, status)
+}
+
+// AcknowledgeAll is Acknowledge for some jobs of one TakeUpTo, in their order.
+func (w *QueueWorker) AcknowledgeAll(ctx context.Context, jobs []*Job, status kgo.AckStatus) error {
+	if len(jobs) == 0 {
+		return nil
+	}
+	broker := jobs[0].at.leader
 	if w.epochs[broker] == 0 {
 		return errors.New("the share session has ended")
 	}
 	req := kmsg.NewPtrShareAcknowledgeRequest()
 	req.GroupID, req.MemberID, req.ShareSessionEpoch = &w.group, &w.id, w.epochs[broker]
 	req.IsRenewAck = status == kgo.AckRenew
-	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{{
-		TopicID: job.at.topicID,
-		Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
-			Partition: job.at.index,
-			AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
-				{FirstOffset: job.offset, LastOffset: job.offset, AcknowledgeTypes: []int8{int8(status)}},
-			},
-		}},
-	}}
+	partitions := acknowledgements(jobs, status)
+	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{{TopicID: jobs[0].at.topicID, Partitions: partitions}}
 	ctx, cancel := context.WithTimeout(ctx, workerTimeout)
 	defer cancel()
 	resp, err := req.RequestWith(ctx, w.cl.Broker(int(broker)))
@@ -189,14 +204,35 @@ func (w *QueueWorker) Acknowledge(ctx context.Context, job *Job, status kgo.AckS
 	if w.advance(broker, err); err != nil {
 		return admin.Plain(err)
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != len(partitions) {
 		return errors.New("the leader's response leaves the partition out")
 	}
-	p := resp.Topics[0].Partitions[0]
-	if p.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-		return errors.New("the leader has reloaded the queue, or the topic is deleted")
+	for _, p := range resp.Topics[0].Partitions {
+		if p.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			return errors.New("the leader has reloaded the queue, or the topic is deleted")
+		}
+		err = cmp.Or(err, brokerError(p.ErrorCode, p.ErrorMessage))
 	}
-	return brokerError(p.ErrorCode, p.ErrorMessage)
+	return err
+}
+
+// acknowledgements joins neighbouring offsets into ranges.
+func acknowledgements(jobs []*Job, status kgo.AckStatus) (partitions []kmsg.ShareAcknowledgeRequestTopicPartition) {
+	for i, job := range jobs {
+		if i == 0 || job.at.index != jobs[i-1].at.index {
+			partitions = append(partitions, kmsg.ShareAcknowledgeRequestTopicPartition{Partition: job.at.index})
+		}
+		p := &partitions[len(partitions)-1]
+		if n := len(p.AcknowledgementBatches); n > 0 && p.AcknowledgementBatches[n-1].LastOffset == job.offset-1 {
+			p.AcknowledgementBatches[n-1].LastOffset++
+			continue
+		}
+		p.AcknowledgementBatches = append(p.AcknowledgementBatches,
+			kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+				FirstOffset: job.offset, LastOffset: job.offset, AcknowledgeTypes: []int8{int8(status)},
+			})
+	}
+	return partitions
 }
 
 // advance moves a share session to its next epoch, or gives it up after a failed request.
