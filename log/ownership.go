@@ -99,17 +99,22 @@ func (d *directory) isMarked(tp protocol.TopicPartition) (bool, error) {
 	return err == nil, err
 }
 
-// checkVacant returns errNameTaken if anything has the partition's name. It removes an empty directory, which a crash
-// may have left, and which holds nothing to lose.
+// checkVacant returns errNameTaken if anything has the partition's name. It removes an empty directory or file,
+// which holds nothing to lose. A crash may leave the first, and fsck the second on a file system without a journal.
 func (d *directory) checkVacant(tp protocol.TopicPartition) error {
 	name := d.join(tp.String())
 	entries, err := d.fs.ReadDir(name)
 	if gone(err) {
 		return nil
 	}
-	if err == nil && len(entries) == 0 {
-		entries, err = d.fs.ReadDir(d.path) // which tells a directory from a symbolic link to one
-		if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == tp.String() && e.IsDir() }) {
+	isEmpty := err == nil && len(entries) == 0
+	if info, err := d.fs.Stat(name); err == nil && info.Mode().IsRegular() {
+		isEmpty = info.Size() == 0
+	}
+	if isEmpty {
+		entries, err = d.fs.ReadDir(d.path) // which tells them from a symbolic link to one
+		isNoLink := func(e fs.DirEntry) bool { return e.Name() == tp.String() && (e.IsDir() || e.Type().IsRegular()) }
+		if slices.ContainsFunc(entries, isNoLink) {
 			if err = d.fs.Remove(name); err == nil {
 				return nil
 			}

@@ -226,6 +226,14 @@ func TestPartitionDoesNotTakeAForeignName(t *testing.T) {
 	}
 }
 
+func TestPartitionReplacesAnEmptyFile(t *testing.T) {
+	dir := t.TempDir()
+	s := openStore(t, vfs.OS{}, dir)
+	noErrors(t, os.WriteFile(path.Join(dir, tp0.String()), nil, 0o600))
+	mustAppend(t, openLog(t, s, DefaultConfig(), NopObserver{}), records(1, "a"), 0)
+	noErrors(t, s.Close())
+}
+
 func TestRenameAndMoveDoNotTakeAForeignName(t *testing.T) {
 	disk := vfs.NewMem()
 	s := openStore(t, disk, "d", "e")
