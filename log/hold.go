@@ -32,8 +32,10 @@ func (l *Log) Hold() Hold {
 
 // HeldFrom returns the first offset that retention and compaction must keep, or NotHeld. A hold beyond the end of
 // its epoch is about records that this log has lost. Others take their offsets, so it counts from that end.
-func (l *Log) HeldFrom() protocol.Offset {
-	h := l.Hold()
+func (l *Log) HeldFrom() protocol.Offset { return l.OffsetOf(l.Hold()) }
+
+// OffsetOf is HeldFrom for any hold.
+func (l *Log) OffsetOf(h Hold) protocol.Offset {
 	if h.Offset == NotHeld {
 		return NotHeld
 	}
@@ -42,6 +44,20 @@ func (l *Log) HeldFrom() protocol.Offset {
 		from = min(from, end)
 	}
 	return max(from, 0)
+}
+
+// ExpiryGuard is an Observer that may keep records from retention.ms, but not from retention.bytes.
+type ExpiryGuard interface {
+	// MayExpire returns the offset, at most below, under which records may expire now. It must not wait.
+	MayExpire(l *Log, below protocol.Offset) protocol.Offset
+}
+
+// MayExpire asks the observer about the records under an offset, which have passed retention.ms.
+func (l *Log) MayExpire(below protocol.Offset) protocol.Offset {
+	if o, ok := l.observer.(ExpiryGuard); ok && below > l.start.log() {
+		return o.MayExpire(l, below)
+	}
+	return below
 }
 
 // ExpiredBelow returns the offset below which retention.ms and retention.bytes would delete the segments if

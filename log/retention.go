@@ -181,7 +181,10 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 		limit = protocol.Offset(l.end.Load())
 	}
 	limit = min(limit, max(heldFrom, start))
-	bySize := c.Delete && c.RetentionBytes >= 0
+	bySize, tooOld := c.Delete && c.RetentionBytes >= 0, protocol.Offset(0)
+	if c.Delete && c.RetentionMs >= 0 {
+		tooOld = l.MayExpire(min(r.olderThan(segs, now-c.RetentionMs), limit))
+	}
 	var kept int64 // bytes of the segments after s
 	if bySize {
 		if kept, err = (pointers{l}).retainedSize(segs...); err != nil {
@@ -198,10 +201,7 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 		if next > limit {
 			return n, nil
 		}
-		drop := next <= start && i+1 < len(segs)
-		if !drop && c.Delete && c.RetentionMs >= 0 {
-			drop = now-l.Arrival(s.Base(), next).LastMs > c.RetentionMs
-		}
+		drop := next <= start && i+1 < len(segs) || next <= tooOld
 		if bySize {
 			size, err := pointers{l}.retainedSize(s)
 			if err != nil {
@@ -216,6 +216,22 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 		n++
 	}
 	return n, nil
+}
+
+// olderThan returns the end of the first segments whose records are deleted, or arrived before a Unix time.
+func (r retention) olderThan(segs []*segment.Segment, ms int64) (below protocol.Offset) {
+	l := r.log
+	for i, s := range segs {
+		next, isActive := protocol.Offset(l.end.Load()), i+1 == len(segs)
+		if !isActive {
+			next = segs[i+1].Base()
+		}
+		if (isActive || next > l.start.log()) && l.Arrival(s.Base(), next).LastMs >= ms {
+			break
+		}
+		below = next
+	}
+	return below
 }
 
 // startAfter moves the log start offset past the first n of the segments that were looked at when the log

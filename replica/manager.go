@@ -39,6 +39,8 @@ type Options struct {
 	ReadTiered func(l *log.Log, o log.ReadOptions, limit protocol.Offset, out *log.ReadResult) error
 	// Custodian is asked before a replica deletes tiered records. Nil: the tiered end is trusted.
 	Custodian Custodian
+	// MayExpire is log.ExpiryGuard for every replica. Nil: retention.ms waits for nothing.
+	MayExpire func(img *image.Image, l *log.Log, below protocol.Offset) protocol.Offset
 	Logger    *slog.Logger
 	Metrics   *Metrics // nil: counted, but shown nowhere
 }
@@ -56,6 +58,7 @@ type Manager struct {
 	controller Controller
 	leaders    Leaders
 	custodian  Custodian
+	mayExpire  func(*image.Image, *log.Log, protocol.Offset) protocol.Offset
 	confirmed  func() bool
 	lag        time.Duration // replica.lag.time.max.ms
 	rackAware  bool          // replica.selector.class
@@ -106,7 +109,7 @@ func New(o Options) *Manager {
 	m := &Manager{controller: o.Controller, leaders: o.Leaders, confirmed: o.Confirmed, lag: o.Settings().Millis("replica.lag.time.max.ms"), store: o.Store, broker: o.Broker, process: o.Incarnation, name: strconv.Itoa(int(o.Broker)), settings: o.Settings, logger: o.Logger, metrics: o.Metrics, waits: purgatory.New()}
 	m.rackAware = o.Settings().String("replica.selector.class") == rackAware
 	m.tiered.attach, m.tiered.resolver, m.tiered.readFollowed = o.Tier, o.Resolver, o.ReadTiered
-	m.custodian = o.Custodian
+	m.custodian, m.mayExpire = o.Custodian, o.MayExpire
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
 	m.applying = make(chan struct{}, 1)

@@ -33,6 +33,14 @@ func (o *observer) Hold(l *log.Log) log.Hold {
 	return log.Hold{Offset: at.Offset, Epoch: at.Epoch}
 }
 
+// MayExpire implements log.ExpiryGuard.
+func (o *observer) MayExpire(l *log.Log, below protocol.Offset) protocol.Offset {
+	if o.manager.mayExpire == nil {
+		return below
+	}
+	return o.manager.mayExpire(o.manager.Newest(), l, below)
+}
+
 // HeldFrom returns the first offset that the topic's table still needs, or log.NotHeld.
 func (p *Partition) HeldFrom() protocol.Offset { return p.log.HeldFrom() }
 

@@ -18,6 +18,7 @@ func (n *Node) openReplicas() {
 		Store: n.store, Broker: n.id, Incarnation: n.self.Incarnation(), Settings: n.configs.values,
 		Controller: replicaController{n.host},
 		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica,
+		MayExpire: n.queues.Expiry.MayExpire,
 		Leaders: replica.Leaders{
 			Connection: n.self.BrokerConnection(), Locate: n.host.Locate, Epoch: n.member.Epoch,
 		},

@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"net"
@@ -40,6 +41,7 @@ type Queues struct {
 	DeadLetters *deadletter.Writer
 	Dial        func(ctx context.Context, address string, user audit.Client) (net.Conn, error) // see queues.Options
 
+	Expiry    retention.Expiry
 	Trimmer   *retention.Trimmer
 	Pusher    *push.Pusher
 	Origin    *push.Origin // nil unless the log directories are on disk
@@ -125,11 +127,16 @@ func (s shares) Status(
 ) {
 	s.Manager.Status(group, partitions, query, func(results []sharestatus.Result) {
 		byTopic := map[protocol.TopicID]*sharestatus.Push{}
+		waits := map[protocol.TopicIDPartition]sharestatus.Retention{}
+		for _, w := range s.q.Expiry.Waits() {
+			waits[w.TopicIDPartition] = w.Retention
+		}
 		for i, r := range results {
 			if _, asked := byTopic[r.Topic]; !asked && r.Err == nil {
 				byTopic[r.Topic] = s.q.Pusher.Status(group, r.Topic)
 			}
-			results[i].Status.Push, results[i].Status.Retention = byTopic[r.Topic], s.q.Trimmer.Explain(partitions[i])
+			results[i].Status.Push = byTopic[r.Topic]
+			results[i].Status.Retention = cmp.Or(s.q.Trimmer.Explain(partitions[i]), waits[partitions[i]])
 		}
 		done(results)
 	})

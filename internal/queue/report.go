@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group/share/state"
+	"ottla/internal/base/phrase"
 	"ottla/internal/feature"
 	"ottla/internal/meta/report"
 	"ottla/internal/queue/retention"
@@ -42,6 +43,7 @@ func (q *Queues) report(to *report.Node, img *image.Image, mayDescribe feature.D
 	to.DeadLetterFailures = deadLetterFailures(q.DeadLetters.AllStalled(), img, v)
 	to.QueueProblems, to.NarrowedQueues = problems(img, q.Trimmer.Blockages(), v), q.narrowed.report(v)
 	to.HeldQueues = q.held(img, v)
+	to.Risks = append(to.Risks, q.retentionWaits(img, v)...)
 	if !hasPush(img) {
 		return
 	}
@@ -52,6 +54,21 @@ func (q *Queues) report(to *report.Node, img *image.Image, mayDescribe feature.D
 			"restored snapshot would push records again. Let the endpoints skip repeats by Ottla-Record-Id, and " +
 			"rehearse restores where they cannot be reached"})
 	}
+}
+
+// retentionWaits names the queues for which partitions that this broker leads keep records beyond retention.ms.
+func (q *Queues) retentionWaits(img *image.Image, v viewer) []report.Risk {
+	var groups []string
+	for _, w := range q.Expiry.Waits() {
+		if t := img.TopicByID(w.ID); t != nil && t.Partitions[w.Partition].Leader == q.ID {
+			groups = append(groups, cmp.Or(protocol.Printable(v.shown(protocol.ResourceGroup, w.Group)), "(hidden)"))
+		}
+	}
+	if len(groups) == 0 {
+		return nil
+	}
+	return []report.Risk{{Kind: "queue_keeps_records", Message: "keeps records beyond retention.ms for the unfinished jobs " +
+		"of queue " + phrase.Abbreviate(slices.Compact(groups)) + ". Delete a queue that is no longer used"}}
 }
 
 // deadLetterFailures gives a cause, which may name the group and both topics, only to a caller who may describe them.

@@ -267,7 +267,7 @@ func (q *Queue) findings() []QueueFinding {
 		}
 	}
 	total := q.Total()
-	add(total.LostToRetention, "Retention removed %s before delivery.", q.adviceOnLosses())
+	add(total.LostToRetention, "Retention removed %s before delivery.", adviceOnLosses)
 	if backlog := total.Ready + total.Unscanned; q.PushDestination() != "" {
 		add(backlog, "Push has a backlog of %s.", "If it does not shrink although pushes succeed, raise --push-concurrency.")
 	} else if len(q.Members) == 0 && !q.ServesLeases() && len(q.Topics) > 0 {

@@ -174,7 +174,7 @@ func (c *CreatedQueue) warnOfConsumerGroups(ctx context.Context, cl *kgo.Client)
 	}
 }
 
-// RetentionFindings says what holds the disk space of the topics that keep records until they are finished.
+// RetentionFindings says what holds the disk space of the queue's topics.
 func (q *Queue) RetentionFindings() (findings []QueueFinding) {
 	type cause struct{ topic, reason, group string }
 	var causes []cause
@@ -197,16 +197,8 @@ func (q *Queue) RetentionFindings() (findings []QueueFinding) {
 }
 
 // adviceOnLosses is for a queue whose topic has deleted records that the queue had not finished.
-func (q *Queue) adviceOnLosses() string {
-	for _, p := range q.Partitions {
-		if p.Status.LostToRetention > 0 && p.Status.Retention.Reason == "" {
-			return "Raise the topic's retention.ms and retention.bytes above the longest delay or backlog, or use " +
-				`"ottla queue create --retention until-finished".`
-		}
-	}
-	return "The topic now keeps unfinished records. These were trimmed by hand or by an earlier retention, or the " +
-		"queue was created or reset too late to keep them."
-}
+const adviceOnLosses = "If the topic has retention.bytes, raise it above the largest backlog. Otherwise they were " +
+	"trimmed by hand, or the queue was created or reset too late to keep them."
 
 // FirstUnfinished returns, for each partition that a share group consumes, the lowest start offset of those groups.
 func FirstUnfinished(ctx context.Context, cl *kgo.Client) (map[protocol.TopicPartition]int64, error) {

@@ -38,6 +38,10 @@ var (
 		Meaning: "A share group without the right to read a topic keeps all its records.",
 		Advice:  "Delete that queue, or give it the right",
 		Ends:    "the group has the right, or is deleted"})
+	QueueKeepsRecords = service.add("queue_keeps_records", Row{Severity: Notice, Passes: true, SetUp: true,
+		Meaning: "A topic keeps records beyond retention.ms for a queue's unfinished jobs.",
+		Advice:  "Delete the queue if it is no longer used",
+		Ends:    "the jobs are finished"})
 	QueueNarrowed = service.add("queue_narrowed", Row{Severity: Notice, Passes: true,
 		Meaning: "The topic of a FIFO queue has several partitions, so the queue finds duplicates only within a " +
 			"message group.",

@@ -13,7 +13,6 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group"
-	"ottla/group/share/state"
 	"ottla/internal/base/async"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
@@ -84,24 +83,18 @@ func (t *Trimmer) addGroups(ctx context.Context, groups map[string][]string, to 
 }
 
 // addLostQueues adds the queues that have configs and state, but no group. Their next consumer creates it again.
-func (t *Trimmer) addLostQueues(ctx context.Context, img *image.Image, groups map[string][]string) (err error) {
-	states := img.Topic(state.Topic)
-	if states == nil {
-		return nil
+func (t *Trimmer) addLostQueues(ctx context.Context, img *image.Image, groups map[string][]string) error {
+	if err := t.listings.update(ctx, t.o, img); err != nil {
+		return err
 	}
-	for shard := range states.Partitions {
-		if t.listings[shard], err = t.o.List(ctx, int32(shard), t.listings[shard]); err != nil {
-			return fmt.Errorf("list the share partitions of %s-%d: %w", state.Topic, shard, err)
+	for key := range t.listings.keys {
+		topic := img.TopicByID(key.TopicID)
+		if topic == nil || len(groups[topic.Name]) == 0 { // nothing is deleted there
+			continue
 		}
-		for key := range t.listings[shard].Incarnations {
-			topic := img.TopicByID(key.TopicID)
-			if topic == nil || len(groups[topic.Name]) == 0 { // nothing is deleted there
-				continue
-			}
-			at, listed := slices.BinarySearch(groups[topic.Name], key.Group)
-			if !listed && config.IsQueue(img.Config(config.Group, key.Group)) {
-				groups[topic.Name] = slices.Insert(groups[topic.Name], at, key.Group)
-			}
+		at, listed := slices.BinarySearch(groups[topic.Name], key.Group)
+		if !listed && config.IsQueue(img.Config(config.Group, key.Group)) {
+			groups[topic.Name] = slices.Insert(groups[topic.Name], at, key.Group)
 		}
 	}
 	return nil

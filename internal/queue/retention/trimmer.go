@@ -1,4 +1,6 @@
-// Package retention deletes the records that every queue has finished, on topics with
+// Package retention ties the retention of topics to their queues. Expiry makes retention.ms wait for unfinished jobs.
+//
+// The Trimmer deletes the records that every queue has finished, on topics with
 // ottla.retention=until-finished. A partition's leader moves the log start offset as DeleteRecords does, and
 // the followers and tiered storage follow it.
 //
@@ -56,7 +58,7 @@ type Log interface {
 	DeleteRecords(before protocol.Offset) (protocol.Offset, error)
 }
 
-// Options connects a Trimmer to the rest of the broker.
+// Options connects a Trimmer or an Expiry to the rest of the broker.
 type Options struct {
 	Broker protocol.BrokerID
 	Image  func() *image.Image
@@ -82,7 +84,7 @@ type Options struct {
 type Trimmer struct {
 	o        Options
 	holds    atomic.Pointer[map[protocol.TopicIDPartition]hold] // of the last round
-	listings map[int]state.Listing                              // by partition of state.Topic; only Run uses them
+	listings stateListings                                      // only Run uses them
 	logged   map[Blockage]bool                                  // those of the last round; only Run uses them
 }
 
@@ -97,7 +99,7 @@ type partition struct {
 }
 
 // New returns a Trimmer that answers other brokers. It deletes nothing without Run.
-func New(o Options) *Trimmer { return &Trimmer{o: o, listings: map[int]state.Listing{}} }
+func New(o Options) *Trimmer { return &Trimmer{o: o, listings: stateListings{}} }
 
 // Applies reports whether a topic keeps its records until they are finished. A mirrored topic keeps
 // them as long as its source does.

@@ -41,11 +41,19 @@ func (p *Partition) retainedFrom(c *log.Config, limit protocol.Offset, now time.
 	if !c.Delete || initial(s.entry) { // during an initial upload the log applies retention itself
 		return 0
 	}
+	var tooOld protocol.Offset
+	for i := range s.entry.Ranges {
+		r := &s.entry.Ranges[i]
+		if c.RetentionMs < 0 || now.UnixMilli()-r.NewestMs() <= c.RetentionMs {
+			break
+		}
+		tooOld = r.Next
+	}
+	tooOld = s.log.MayExpire(tooOld)
 	excess := p.stored.dataBytes + s.localBytes - c.RetentionBytes
 	for i := range s.entry.Ranges {
 		r := &s.entry.Ranges[i]
-		old := c.RetentionMs >= 0 && now.UnixMilli()-r.NewestMs() > c.RetentionMs
-		if r.Next > limit || !old && (c.RetentionBytes < 0 || excess < r.DataSize) {
+		if r.Next > limit || r.Next > tooOld && (c.RetentionBytes < 0 || excess < r.DataSize) {
 			break
 		}
 		start, excess = r.Next, excess-r.DataSize
