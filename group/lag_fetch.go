@@ -2,7 +2,6 @@ package group
 
 import (
 	"context"
-	"encoding/binary"
 	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -73,10 +72,7 @@ func batchesOf(p *kmsg.FetchResponseTopicPartition) Batches {
 			ProducerID: protocol.ProducerID(a.ProducerID), FirstOffset: protocol.Offset(a.FirstOffset),
 		})
 	}
-	if age := tagged.Value(&p.UnknownTags, protocol.AgeTag); len(age) >= 16 {
-		oldest, newest := int64(binary.BigEndian.Uint64(age)), int64(binary.BigEndian.Uint64(age[8:]))
-		b.Arrival = log.ArrivalFromAge(protocol.Age{Known: true, OldestMs: oldest, NewestMs: newest})
-	}
+	b.Arrival = log.ArrivalFromAge(protocol.ParseAge(tagged.Value(&p.UnknownTags, protocol.AgeTag)))
 	return b
 }
 

@@ -3,7 +3,6 @@ package group
 import (
 	"fmt"
 
-	"ottla/group/share/scan"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -37,11 +36,21 @@ func (s *timestampSearch) isolation() int8 {
 	return 1
 }
 
+// isWrongTimestamp reports whether a timestamp is far ahead of its record's arrival, or is in seconds.
+func isWrongTimestamp(timestamp, arrivedMs int64) bool {
+	const (
+		maxAheadMs     = 60 * 60 * 1000
+		maxUnixSeconds = 9_999_999_999 // the largest number with ten digits; as milliseconds it lies in April 1970
+	)
+	isAhead := timestamp > arrivedMs && timestamp-arrivedMs > maxAheadMs
+	return arrivedMs > 0 && (isAhead || timestamp >= 0 && timestamp <= maxUnixSeconds)
+}
+
 // consume looks through the batches that were read from position on. A record with a wrong timestamp
 // counts from its arrival, or a producer's clock could keep the lag at 0. The read gives that time only
 // for its first record, so consume stops before a later batch with such a timestamp.
 func (s *timestampSearch) consume(b Batches, found func(recordKey, int64)) error {
-	isWrong := func(ms int64) bool { return scan.Timestamp(ms, b.Arrival.LastMs) != ms }
+	isWrong := func(ms int64) bool { return isWrongTimestamp(ms, b.Arrival.LastMs) }
 	corrected := func(record recordKey, ms int64) {
 		if isWrong(ms) {
 			ms = b.Arrival.FirstMs

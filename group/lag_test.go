@@ -2,7 +2,6 @@ package group
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -216,8 +215,7 @@ func (f *fakeLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.R
 			}
 			answer.RecordBatches = read(protocol.Offset(asked.FetchOffset), limit, size == 0)
 			if age := p.arrival(protocol.Offset(asked.FetchOffset), p.end-1).Age(); age.Known {
-				oldest := binary.BigEndian.AppendUint64(nil, uint64(age.OldestMs))
-				answer.UnknownTags.Set(protocol.AgeTag, binary.BigEndian.AppendUint64(oldest, uint64(age.NewestMs)))
+				answer.UnknownTags.Set(protocol.AgeTag, age.AppendTo(nil))
 			}
 			size += len(answer.RecordBatches)
 			topic.Partitions = append(topic.Partitions, answer)

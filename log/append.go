@@ -189,7 +189,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	if err != nil {
 		return err
 	}
-	arrival := Arrival{now, now}
+	arrival := arrivalAt(now, h.MaxTimestamp)
 	if err := l.markArrivals(h.MaxTimestamp, arrival); err != nil {
 		return err
 	}
@@ -197,6 +197,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 		return err
 	}
 	l.arrivals.add(h.NextOffset(), arrival, *l.segments.Load(), now)
+	l.noteLateness(arrival)
 	l.added(active, h, records, c, now)
 	if m := o.marker; m != nil {
 		l.producers.MarkerWritten(m.ProducerID, m.ProducerEpoch, m.Version)
@@ -306,6 +307,9 @@ const flushDelay = 5 * time.Millisecond
 func (l *Log) appended(c *Config, bytes int) {
 	l.dir().metrics().appended(bytes)
 	l.dir().room.appended()
+	if l.arrivals.isUrgent.Load() {
+		l.CheckLocalRetention()
+	}
 	if l.dir().store.mustUnpin() {
 		l.syncAndUnpin()
 	}

@@ -78,7 +78,7 @@ func (r *replicaRun) check(records []byte, c *Config) error {
 // arrival returns when the batches arrived. If the writer has not told, they arrive now.
 func (r *replicaRun) arrival(told Arrival, c *Config, now int64) Arrival {
 	if told == (Arrival{}) {
-		told = Arrival{now, now}
+		told = arrivalAt(now, r.first.MaxTimestamp)
 		if c.TrustsTimestamps { // as the leader does, if it is of an earlier release
 			told.LastMs = max(now, r.newestMs)
 		}
@@ -143,6 +143,7 @@ func (l *Log) writeRun(r *replicaRun, o AppendOptions, c *Config, now int64) (sk
 		return false, err
 	}
 	l.arrivals.add(r.last.NextOffset(), arrival, *l.segments.Load(), now)
+	l.noteLateness(arrival)
 	var h batch.Header
 	for rest := r.batches; len(rest) > 0; rest = rest[h.Size():] {
 		if err := batch.ParseHeader(rest, &h); err != nil {

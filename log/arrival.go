@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -16,6 +17,28 @@ import (
 type Arrival struct {
 	FirstMs int64 // of the oldest record, or earlier
 	LastMs  int64 // of the newest record, or later
+	// LateMs is the most by which a batch arrived after its largest timestamp. Up to arrivalStepMs counts as 0.
+	LateMs int64
+}
+
+// arrivalAt returns the arrival of a batch that arrives at a Unix time.
+func arrivalAt(ms, timestamp int64) Arrival { return Arrival{ms, ms, LateBy(ms, timestamp)} }
+
+// LateBy returns Arrival.LateMs for one batch.
+func LateBy(arrivedMs, timestamp int64) int64 {
+	if timestamp < 0 || arrivedMs-timestamp <= arrivalStepMs {
+		return 0
+	}
+	return arrivedMs - timestamp
+}
+
+// of returns when one of the batches arrived, given its largest timestamp. If all producers' clocks are right, that is
+// the timestamp, however wide the bounds are. Otherwise it errs towards a later time.
+func (a Arrival) of(timestamp int64) int64 {
+	if timestamp < 0 || timestamp > a.LastMs-a.LateMs || timestamp+a.LateMs < a.FirstMs-arrivalStepMs {
+		return a.LastMs
+	}
+	return timestamp + a.LateMs
 }
 
 // ArrivalFromAge converts an age to this broker's clock. It returns the zero value for an unknown age.
@@ -24,7 +47,7 @@ func ArrivalFromAge(age protocol.Age) Arrival {
 		return Arrival{}
 	}
 	now := nowMs()
-	return Arrival{now - age.OldestMs, now - age.NewestMs}
+	return Arrival{now - age.OldestMs, now - age.NewestMs, age.LateMs}
 }
 
 // Age is the inverse of ArrivalFromAge.
@@ -34,13 +57,15 @@ func (a Arrival) Age() protocol.Age {
 	}
 	const neverMs = 1 << 60 // an earlier release may have left any timestamp, and the receiver must not overflow
 	now := nowMs()
-	return protocol.Age{Known: true, OldestMs: now - min(a.FirstMs, neverMs), NewestMs: now - min(a.LastMs, neverMs)}
+	return protocol.Age{
+		Known: true, OldestMs: now - min(a.FirstMs, neverMs), NewestMs: now - min(a.LastMs, neverMs), LateMs: a.LateMs,
+	}
 }
 
 func (a Arrival) widthMs() int64 { return a.LastMs - a.FirstMs }
 
 func (a Arrival) join(b Arrival) Arrival {
-	return Arrival{min(a.FirstMs, b.FirstMs), max(a.LastMs, b.LastMs)}
+	return Arrival{min(a.FirstMs, b.FirstMs), max(a.LastMs, b.LastMs), max(a.LateMs, b.LateMs)}
 }
 
 const (
@@ -64,6 +89,9 @@ type arrivals struct {
 	spans   []arrivalSpan // ascending by end
 	unsaved bool
 	hasFile bool // guarded by Log.mu alone; see Log.markArrivals
+	// savedLateMs is the largest LateMs that the file has or is about to get. Log.mu guards it.
+	savedLateMs int64
+	isUrgent    atomic.Bool // see Log.noteLateness
 }
 
 // after returns the index of the first span that ends after an offset.
@@ -129,7 +157,7 @@ func (l *Log) Arrival(from, to protocol.Offset) Arrival {
 	i := t.after(from)
 	if i == len(t.spans) {
 		now := nowMs()
-		return Arrival{now, now}
+		return arrivalAt(now, now)
 	}
 	a := t.spans[i].Arrival
 	for ; t.spans[i].end < to && i+1 < len(t.spans); i++ {

@@ -29,10 +29,15 @@ func (l *Log) loadArrivals(segs []*segment.Segment, end protocol.Offset, c *Conf
 		n--
 	}
 	var spans []arrivalSpan
-	covered := segs[0].Base()
+	covered, lateMs := segs[0].Base(), int64(0)
 	for _, s := range stored[:n] {
-		spans, covered = append(spans, arrivalSpan{s.End, Arrival{s.FirstMs, s.LastMs}}), max(covered, s.End)
+		spans = append(spans, arrivalSpan{s.End, Arrival{s.FirstMs, s.LastMs, s.LateMs}})
+		covered = max(covered, s.End)
 	}
+	for _, s := range stored {
+		lateMs = max(lateMs, s.LateMs)
+	}
+	l.arrivals.savedLateMs = lateMs
 	isAhead := false
 	for i, s := range segs {
 		next := end
@@ -49,6 +54,7 @@ func (l *Log) loadArrivals(segs []*segment.Segment, end protocol.Offset, c *Conf
 		if covered > s.Base() { // the segment's first timestamp belongs to an earlier span
 			a.FirstMs = min(spans[len(spans)-1].LastMs, a.LastMs)
 		}
+		a.LateMs = lateMs
 		spans, isAhead = append(spans, arrivalSpan{next, a}), isAhead || a.LastMs > nowMs()
 	}
 	l.arrivals.reset(spans, n < len(stored) || n < len(spans))
@@ -61,7 +67,7 @@ func (l *Log) loadArrivals(segs []*segment.Segment, end protocol.Offset, c *Conf
 // estimateArrival goes by the last write of a segment, or by its largest timestamp if that is later.
 // A timestamp ahead of the clock counts only for records of Kafka or of a release that went by timestamps.
 func (l *Log) estimateArrival(s *segment.Segment, active bool, c *Config) (Arrival, error) {
-	a := Arrival{s.ModifiedMs(), s.ModifiedMs()}
+	a := Arrival{FirstMs: s.ModifiedMs(), LastMs: s.ModifiedMs()}
 	if active && l.dir().suspected(l.tp) { // fdatasync does not promise the file's time
 		a.LastMs = max(a.LastMs, nowMs())
 	}
@@ -84,6 +90,18 @@ func (l *Log) estimateArrival(s *segment.Segment, active bool, c *Config) (Arriv
 		a.FirstMs = min(a.FirstMs, first)
 	}
 	return a, nil
+}
+
+// slowClockMs is more than a busy producer's batches are late.
+const slowClockMs = 5000
+
+// noteLateness has the file saved soon if a batch is much later than all that it knows of. A load after a crash would
+// otherwise trust the timestamps of a slow clock. The caller holds mu.
+func (l *Log) noteLateness(a Arrival) {
+	if t := &l.arrivals; a.LateMs > max(slowClockMs, 2*t.savedLateMs) && l.tp != metadataLog {
+		t.savedLateMs = a.LateMs
+		t.isUrgent.Store(true)
+	}
 }
 
 // markArrivals creates an empty file before the log gets its first timestamp from the future, which a
@@ -113,13 +131,16 @@ func (l *Log) hasUnsavedArrivals() bool {
 // saveArrivals replaces the file if it is outdated. After an error, the next call tries again. The
 // caller holds Log.turn.
 func (l *Log) saveArrivals() {
+	l.arrivals.isUrgent.Store(false)
 	if l.Err() != nil || !l.hasUnsavedArrivals() {
 		return
 	}
-	draft, isAhead := l.draftArrivals(l.path())
+	draft, needsSync := l.draftArrivals(l.path())
 	var err error
-	if isAhead { // no estimate could replace these times
-		err = draft.Install(l.dir().fs)
+	if needsSync {
+		if err = draft.Install(l.dir().fs); err == nil {
+			err = l.syncDir()
+		}
 	} else if err = draft.Write(l.dir().fs); err == nil {
 		err = draft.Rename(l.dir().fs)
 	}
@@ -135,8 +156,9 @@ func (l *Log) saveArrivals() {
 	}
 }
 
-// draftArrivals returns the file for a partition directory, and whether it has a time ahead of the clock.
-func (l *Log) draftArrivals(dir string) (_ checkpoint.Draft, isAhead bool) {
+// draftArrivals returns the file for a partition directory, and whether it has what no estimate could replace: a time
+// ahead of the clock, or the lateness of a slow one.
+func (l *Log) draftArrivals(dir string) (_ checkpoint.Draft, needsSync bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t, now := &l.arrivals, nowMs()
@@ -146,11 +168,13 @@ func (l *Log) draftArrivals(dir string) (_ checkpoint.Draft, isAhead bool) {
 		t.thin(segs, now)
 	}
 	stored := make([]checkpoint.ArrivalSpan, len(t.spans))
+	t.savedLateMs = 0
 	for i, s := range t.spans {
+		t.savedLateMs = max(t.savedLateMs, s.LateMs)
 		epoch := checkpoint.EpochBefore(l.epochs.entries, s.end)
-		stored[i] = checkpoint.ArrivalSpan{End: s.end, Epoch: epoch, FirstMs: s.FirstMs, LastMs: s.LastMs}
-		isAhead = isAhead || s.LastMs > now
+		stored[i] = checkpoint.ArrivalSpan{End: s.end, Epoch: epoch, FirstMs: s.FirstMs, LastMs: s.LastMs, LateMs: s.LateMs}
+		needsSync = needsSync || s.LastMs > now || s.LateMs > slowClockMs
 	}
 	t.unsaved = t.unsaved && dir != l.path()
-	return checkpoint.DraftArrivals(dir, l.id, stored), isAhead
+	return checkpoint.DraftArrivals(dir, l.id, stored), needsSync
 }

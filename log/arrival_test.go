@@ -73,7 +73,7 @@ func (l *agingLog) crashed() *agingLog {
 // backdate makes the records of l old enough for any retention.
 func backdate(l *Log) {
 	for i := range l.arrivals.spans {
-		l.arrivals.spans[i].Arrival = Arrival{old, old}
+		l.arrivals.spans[i].Arrival = arrivalAt(old, old)
 	}
 }
 

@@ -169,6 +169,7 @@ type Batches struct {
 	Bytes    []byte       // the whole current batch, valid until Next or Close
 
 	start  checkedStart
+	tiered Arrival                // of a range from tiered storage
 	cursor *segment.CheckedCursor // nil if the range is empty or in memory
 	memory []byte                 // of a range in memory: the source's bytes up to the range's end
 
@@ -179,7 +180,7 @@ type Batches struct {
 
 // Start begins before the first batch of r. It borrows r.Range.Source.
 func (b *Batches) Start(r *ReadResult) {
-	*b = Batches{start: r.start}
+	*b = Batches{start: r.start, tiered: r.Arrival}
 	found := &r.Range
 	if found.Source == nil {
 		return
@@ -193,12 +194,13 @@ func (b *Batches) Start(r *ReadResult) {
 	b.cursor.Start(r.start.segment, found.Source, r.start.at, end, r.start.limits)
 }
 
-// ArrivedMs returns a Unix time before which the current batch had not arrived, or 0 if it comes from tiered storage.
+// ArrivedMs returns the Unix time at which the current batch arrived, or a later one if a producer's clock is wrong.
 func (b *Batches) ArrivedMs() int64 {
 	if b.start.log == nil {
-		return 0
+		// An object has no time for its oldest record.
+		return Arrival{LastMs: b.tiered.LastMs, LateMs: b.tiered.LateMs}.of(b.Header.MaxTimestamp)
 	}
-	return b.start.log.Arrival(b.Header.BaseOffset, b.Header.NextOffset()).FirstMs
+	return b.start.log.Arrival(b.Header.BaseOffset, b.Header.NextOffset()).of(b.Header.MaxTimestamp)
 }
 
 // Next moves to the following batch, and returns false after the last one.

@@ -47,6 +47,7 @@ func (s *Store) keepHouse(ctx context.Context) {
 		}
 		if due := s.localChecks.take(now); len(due) > 0 {
 			s.applyRetention(due)
+			saveArrivals(due, func(l *Log) bool { return l.arrivals.isUrgent.Load() })
 		}
 		if !now.Before(producers) {
 			s.expireProducers()
@@ -114,14 +115,18 @@ func (s *Store) retain() {
 		}
 	}
 	s.applyRetention(logs)
+	saveArrivals(logs, (*Log).hasUnsavedArrivals)
+	s.files.CloseIdle()
+}
+
+func saveArrivals(logs []*Log, isDue func(*Log) bool) {
 	for _, l := range logs {
-		if l.hasUnsavedArrivals() {
+		if isDue(l) {
 			l.takeTurn()
 			l.saveArrivals()
 			l.endTurn()
 		}
 	}
-	s.files.CloseIdle()
 }
 
 // applyRetention advances the logs' start offsets, makes them durable with one checkpoint, and then drops

@@ -13,17 +13,19 @@ import (
 // big-endian:
 //
 //	0  CRC-32C of the topic id and the rest   4
-//	4  version, 0                             4
-//	8  spans, ascending                      28 each: end offset 8, leader epoch 4, first time 8, last time 8
+//	4  version, 1                             4
+//	8  spans, ascending                      36 each: end offset 8, leader epoch 4, first time 8, last time 8,
+//	                                                  lateness 8
 const ArrivalsName = "ottla-arrivals"
 
-const arrivalsHeadSize, arrivalSize = 8, 28
+const arrivalsVersion, arrivalsHeadSize, arrivalSize = 1, 8, 36
 
 // ArrivalSpan says that the records from the previous span's End up to its own arrived between two Unix times.
 type ArrivalSpan struct {
 	End             protocol.Offset
 	Epoch           protocol.LeaderEpoch // of the record before End
 	FirstMs, LastMs int64
+	LateMs          int64 // see log.Arrival
 }
 
 func arrivalsCRC(id protocol.TopicID, b []byte) uint32 {
@@ -38,13 +40,14 @@ func ReadArrivals(fsys vfs.FS, dir string, id protocol.TopicID) (spans []Arrival
 		return nil, err
 	}
 	be := binary.BigEndian
-	if len(b)%arrivalSize != arrivalsHeadSize || be.Uint32(b) != arrivalsCRC(id, b) || be.Uint32(b[4:]) != 0 {
+	if len(b)%arrivalSize != arrivalsHeadSize || be.Uint32(b) != arrivalsCRC(id, b) ||
+		be.Uint32(b[4:]) != arrivalsVersion {
 		return nil, malformed("%s has a wrong size, CRC or version", path.Join(dir, ArrivalsName))
 	}
 	for b = b[arrivalsHeadSize:]; len(b) > 0; b = b[arrivalSize:] {
 		spans = append(spans, ArrivalSpan{
 			End: protocol.Offset(be.Uint64(b)), Epoch: protocol.LeaderEpoch(be.Uint32(b[8:])),
-			FirstMs: int64(be.Uint64(b[12:])), LastMs: int64(be.Uint64(b[20:])),
+			FirstMs: int64(be.Uint64(b[12:])), LastMs: int64(be.Uint64(b[20:])), LateMs: int64(be.Uint64(b[28:])),
 		})
 	}
 	return spans, nil
@@ -56,7 +59,9 @@ func DraftArrivals(dir string, id protocol.TopicID, spans []ArrivalSpan) Draft {
 	for _, s := range spans {
 		b = be.AppendUint32(be.AppendUint64(b, uint64(s.End)), uint32(s.Epoch))
 		b = be.AppendUint64(be.AppendUint64(b, uint64(s.FirstMs)), uint64(s.LastMs))
+		b = be.AppendUint64(b, uint64(s.LateMs))
 	}
+	be.PutUint32(b[4:], arrivalsVersion)
 	be.PutUint32(b, arrivalsCRC(id, b))
 	return Draft{path.Join(dir, ArrivalsName), b}
 }

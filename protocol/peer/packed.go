@@ -21,7 +21,7 @@ type packed struct {
 	fields packedFields
 }
 
-type packedFields [14]int64
+type packedFields [15]int64
 
 // appendNext appends next, and makes it the previous one.
 func (previous *packed) appendNext(b []byte, next packed) []byte {
@@ -118,14 +118,14 @@ func (w *ReplicateWriter) Portion(b []byte, p *Portion) []byte {
 	if w.Version < PackedReplicateVersion {
 		return p.Append(b, w.Version)
 	}
-	var ageMs, widthMs int64 // the width is one more than the difference of the ages, and 0 without them
+	var ageMs, widthMs, lateMs int64 // the width is one more than the difference of the ages, and 0 without them
 	if p.Age.Known && w.Version >= AgeReplicateVersion {
-		ageMs, widthMs = p.Age.NewestMs, p.Age.OldestMs-p.Age.NewestMs+1
+		ageMs, widthMs, lateMs = p.Age.NewestMs, p.Age.OldestMs-p.Age.NewestMs+1, p.Age.LateMs
 	}
 	b = w.previous.appendNext(b, packed{p.ID, packedFields{
 		int64(p.Partition), int64(p.HighWatermark), int64(p.LogStart), int64(p.LeaderEpoch), int64(p.Size),
 		int64(p.Tier.End), int64(p.Tier.Cleaned), int64(p.tieringFlags()), p.Remaining, int64(p.ErrorCode),
-		int64(p.DivergingEpoch), int64(p.DivergingEnd), widthMs, ageMs,
+		int64(p.DivergingEpoch), int64(p.DivergingEnd), widthMs, ageMs, lateMs,
 	}})
 	return p.Restart.append(b)
 }
@@ -146,7 +146,7 @@ func (s *PortionScanner) nextPacked(p *Portion) bool {
 		DivergingEpoch: protocol.LeaderEpoch(f[10]), DivergingEnd: protocol.Offset(f[11]),
 	}
 	if widthMs, ageMs := f[12], f[13]; widthMs > 0 && s.version >= AgeReplicateVersion {
-		p.Age = protocol.Age{Known: true, OldestMs: ageMs + widthMs - 1, NewestMs: ageMs}
+		p.Age = protocol.Age{Known: true, OldestMs: ageMs + widthMs - 1, NewestMs: ageMs, LateMs: f[14]}
 	}
 	if flags&hasRestart != 0 {
 		p.Restart = s.c.restart()

@@ -130,8 +130,7 @@ func (w FetchWriter) EndPartition(b []byte, r *FetchResult) []byte {
 		b = append(appendInt32(b, int32(e.Epoch)), 0)
 	}
 	if r.Age.Known {
-		b = append(binary.AppendUvarint(b, protocol.AgeTag), 8+8)
-		b = appendInt64(appendInt64(b, r.Age.OldestMs), r.Age.NewestMs)
+		b = r.Age.AppendTo(append(binary.AppendUvarint(b, protocol.AgeTag), protocol.AgeSize))
 	}
 	return b
 }

@@ -152,11 +152,7 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 	for next < to {
 		more, err := r.next()
 		if err == nil && more && !r.aborted && !r.Header.Attributes.Control() {
-			first, arrivedMs := len(b.entries), r.ArrivedMs()
 			err = b.decodeBatch(&r, scanner, from, to)
-			for i := range b.entries[first:] {
-				b.entries[first+i].ArrivedMs = arrivedMs
-			}
 		}
 		switch {
 		case err != nil && next == from:
@@ -174,7 +170,7 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 // decodeBatch appends the entries of the reader's batch, up to scanEntries in all.
 func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) error {
 	var err error
-	limit, arrivedMs := scanEntries-len(b.entries), r.found.Arrival.LastMs
+	limit, arrivedMs := scanEntries-len(b.entries), r.ArrivedMs()
 	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, batch.MaxDecompressed, from, to, limit, arrivedMs)
 	if err == nil {
 		return nil

@@ -116,8 +116,8 @@ func (s *Settings) expiryMs(e *Entry) int64 {
 		return Never
 	case s.TTLHeaders && e.Flags&HasTTL != 0:
 		return addMs(e.TimestampMs, e.TTLMs)
-	case s.TTLMs > 0: // the producer has not chosen this limit, so its backlog must not expire at once
-		return addMs(max(e.TimestampMs, e.ArrivedMs), s.TTLMs)
+	case s.TTLMs > 0:
+		return addMs(e.TimestampMs, s.TTLMs)
 	}
 	return Never
 }

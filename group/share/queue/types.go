@@ -49,12 +49,11 @@ const (
 type Entry struct {
 	Offset      protocol.Offset
 	Key         uint64 // hash of the key; equal keys must hash alike while the Machine lives
-	TimestampMs int64
-	ArrivedMs   int64 // when the record arrived, or earlier
-	DeliverAtMs int64 // ottla.deliver.at, or else the timestamp plus ottla.delay.ms
-	TTLMs       int64 // ottla.ttl.ms, which counts from the timestamp
-	Size        int32 // about how many bytes the record adds to a response
-	Priority    uint8 // 0 to 9; 0 without the header
+	TimestampMs int64  // the record's arrival, if its own timestamp is far from that
+	DeliverAtMs int64  // ottla.deliver.at, or else the timestamp plus ottla.delay.ms
+	TTLMs       int64  // ottla.ttl.ms, which counts from the timestamp
+	Size        int32  // about how many bytes the record adds to a response
+	Priority    uint8  // 0 to 9; 0 without the header
 	Flags       EntryFlags
 }
 

@@ -115,7 +115,7 @@ func TestEntriesFollowKeysFilterAndAppendTime(t *testing.T) {
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("%v: %+v, %v", codec, got, err)
 		}
-		batch.StampLogAppendTime(raw, 501+maxAheadMs)
+		batch.StampLogAppendTime(raw, 501+maxSkewMs)
 		if got, err = s.EntriesIn(nil, raw, roomy, 10, 13, 3, 500); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%v, with timestamps from the future: %+v, %v", codec, got, err)
 		}
@@ -196,12 +196,30 @@ func checkThinned(t *testing.T, thin []byte, ranges []queue.Acquired, count int)
 func TestWrongTimestampsCountAsTheArrival(t *testing.T) {
 	const arrivedMs, dayMs = 1_800_000_000_000, 24 * 60 * 60 * 1000
 	for timestamp, want := range map[int64]int64{
-		protocol.NoTimestamp: protocol.NoTimestamp, 0: arrivedMs, arrivedMs / 1000: arrivedMs,
-		arrivedMs - dayMs: arrivedMs - dayMs, arrivedMs + maxAheadMs: arrivedMs + maxAheadMs,
+		protocol.NoTimestamp: arrivedMs, 0: arrivedMs, arrivedMs / 1000: arrivedMs, arrivedMs - dayMs: arrivedMs,
+		arrivedMs - maxSkewMs: arrivedMs - maxSkewMs, arrivedMs + maxSkewMs: arrivedMs + maxSkewMs,
 		arrivedMs * 1000: arrivedMs,
 	} {
 		if got := Timestamp(timestamp, arrivedMs); got != want {
 			t.Errorf("timestamp %d counts as %d, want %d", timestamp, got, want)
+		}
+	}
+}
+
+func TestOnlyACopyThatIsNotDueYetKeepsItsTimestampsDueTime(t *testing.T) {
+	const hour, now = 60 * 60 * 1000, 1_800_000_000_000
+	for name, c := range map[string]struct{ behind, delay, due int64 }{
+		"a right clock":        {5, hour, hour - 5},
+		"a slow clock":         {2 * hour, 3 * hour, 3 * hour},
+		"a fast clock":         {-hour / 2, hour, hour},
+		"a clock of 1970":      {now, hour, hour},
+		"a copy from days ago": {48 * hour, 49 * hour, hour},
+	} {
+		b := batch.NewBuilder()
+		b.Add(now-c.behind, nil, nil, headersIn(fmt.Sprint("ottla.delay.ms=", c.delay))...)
+		got, err := scanner(t, featuresOn).EntriesIn(nil, b.Build(nil), roomy, 0, 1, 1, now)
+		if err != nil || got[0].DeliverAtMs != now+c.due {
+			t.Errorf("%s: %+v, %v, want it due after %d ms", name, got, err, c.due)
 		}
 	}
 }

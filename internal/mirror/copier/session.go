@@ -1,7 +1,6 @@
 package copier
 
 import (
-	"encoding/binary"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -154,12 +153,7 @@ func (s *session) receive(resp *kmsg.FetchResponse) (bytes int, outOfRange bool)
 
 // arrivalIn reads protocol.AgeTag. Without it, the records count as arriving when they are copied.
 func arrivalIn(tags *kmsg.Tags) log.Arrival {
-	b := tagged.Value(tags, protocol.AgeTag)
-	if len(b) < 16 {
-		return log.Arrival{}
-	}
-	oldest, newest := int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))
-	return log.ArrivalFromAge(protocol.Age{Known: oldest >= newest, OldestMs: oldest, NewestMs: newest})
+	return log.ArrivalFromAge(protocol.ParseAge(tagged.Value(tags, protocol.AgeTag)))
 }
 
 // reply hands over the reply for a partition. A response omits one whose offsets are unchanged, but a throttled

@@ -55,7 +55,10 @@ func (c *Cache) Read(
 			s.readBlock(e, at, start, o, limit, out)
 			if o.Checked {
 				i := sort.Search(len(ranges)-1, func(i int) bool { return ranges[i].Next >= out.Range.Next })
-				out.Arrival = log.Arrival{FirstMs: ranges[i].NewestMs(), LastMs: ranges[i].NewestMs()}
+				r := &ranges[i]
+				out.Arrival = log.Arrival{
+					FirstMs: r.NewestMs(), LastMs: r.NewestMs(), LateMs: log.LateBy(r.ArrivedMs, r.MaxTimestamp),
+				}
 			}
 			return nil
 		}

@@ -1,0 +1,123 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin/groupadmin"
+	"ottla/log/vfs"
+)
+
+func withFrequentRetention(properties map[string]string) map[string]string {
+	properties = maps.Clone(properties)
+	properties["log.retention.check.interval.ms"] = "1000"
+	return properties
+}
+
+func TestRetentionWaitsForTheUnfinishedJobsOfEveryQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, properties := vfs.NewMem(), withFrequentRetention(smallShareTopics)
+		n := startBubbleNode(t, disk, properties)
+		n.topic(t, "t", 1, "retention.ms", "10000")
+		n.topic(t, "plain", 1, "retention.ms", "10000")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "a", Topic: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "b", Topic: "t"})
+		n.produce(t, "plain", 0, 2)
+		n.produce(t, "t", 0, 2)
+		n.expectKeptFrom(t, 0)
+		n.produce(t, "t", 0, 3)
+		n.finishJobs(t, "a", 5, kgo.AckAccept)
+		n.finishJobs(t, "b", 2, kgo.AckReject)
+
+		n = startBubbleNode(t, disk.CrashClone(nil, 0), properties)
+		n.expectKeptFrom(t, 2)
+		n.expectExplained(t, "a", "keeps 3 records on disk because queue b has not finished")
+		starts, err := n.admin(t).ListStartOffsets(t.Context(), "plain")
+		same(t, "listing offsets", err, nil)
+		same(t, "the start of a topic without a queue", starts["plain"][0].Offset, int64(2))
+
+		same(t, "deleting the queue", groupadmin.DeleteQueue(t.Context(), n.client(t), "b"), nil)
+		n.expectKeptFrom(t, 5)
+	})
+}
+
+func TestFinishedJobsStayForTheirRetentionAndASizeLimitDoesNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startBubbleNode(t, vfs.NewMem(), withFrequentRetention(smallShareTopics))
+		n.topic(t, "t", 1, "retention.ms", "60000")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "t"})
+		n.produce(t, "t", 0, 2)
+		n.finishJobs(t, "t", 2, kgo.AckAccept)
+		n.expectKeptFrom(t, 0)
+		n.expectKeptFrom(t, 2)
+
+		n.produce(t, "t", 0, 3)
+		n.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "t", "retention.bytes", "0")
+		n.expectKeptFrom(t, 5)
+	})
+}
+
+func TestEveryReplicaKeepsUnfinishedJobsAndThenDeletesThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		for i := range 3 {
+			var join []string
+			if i > 0 {
+				join = []string{c.address(0)}
+			}
+			config := c.withSmallInternalTopics(i, join...)
+			config.Properties = withFrequentRetention(config.Properties)
+			c.start(i, config)
+		}
+		n := c.nodes[0]
+		n.createQueue(t, groupadmin.QueueSpec{Name: "t"})
+		n.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "5000")
+		n.produce(t, "t", 0, 2)
+		n.expectKeptFrom(t, 0)
+		n.expectEmptyReplicas(t, 0)
+		n.finishJobs(t, "t", 2, kgo.AckAccept)
+		n.expectKeptFrom(t, 2)
+		n.expectEmptyReplicas(t, 3)
+	})
+}
+
+func TestDelayAndTTLCountFromArrivalWhateverTheProducersClock(t *testing.T) {
+	configs := []string{"ottla.share.delay.enable=true", "ottla.share.ttl.enable=true"}
+	for _, skew := range []time.Duration{-20 * 365 * 24 * time.Hour, -2 * time.Hour, -10 * time.Second, 30 * time.Minute} {
+		t.Run(fmt.Sprint(skew), func(t *testing.T) {
+			testFeature(t, kgo.GzipCompression(), configs, func(q *featureQueue) {
+				produce := func(name, header string, d time.Duration) time.Time {
+					err := q.node.client(q.t).ProduceSync(q.t.Context(), &kgo.Record{
+						Topic: "q", Value: []byte(name), Timestamp: time.Now().Add(skew),
+						Headers: []kgo.RecordHeader{{Key: header, Value: fmt.Append(nil, d.Milliseconds())}},
+					}).FirstErr()
+					same(q.t, "producing", err, nil)
+					return time.Now().Add(d)
+				}
+				q.expect(aWhile, "")
+				var due []time.Time
+				for i := range 3 { // their spans of arrival times are merged before they are due
+					due = append(due, produce(fmt.Sprint("job", i), "ottla.delay.ms", time.Hour))
+					time.Sleep(20 * time.Second)
+				}
+				produce("fresh", "ottla.ttl.ms", 8*time.Second)
+				q.expect(aWhile, "fresh")
+				produce("stale", "ottla.ttl.ms", time.Second)
+				time.Sleep(57 * time.Minute)
+				if skew < 0 { // of a fast clock's record, a new leader only knows that it had arrived by its timestamp
+					q.restart()
+				}
+				for i, d := range q.expect(consumption{duration: 4 * time.Minute}, "job0 job1 job2") {
+					q.onTime(d, due[i].Add(-10*time.Millisecond))
+				}
+				q.expectDeadLetters("stale")
+			})
+		})
+	}
+}
