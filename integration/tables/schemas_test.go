@@ -25,6 +25,7 @@ type version struct {
 	Columns      map[string]string // those that the version adds or widens
 	Incompatible bool              // the registry accepts it only without a check
 	Reported     string            // a column that the status must name as a conflict
+	Inexact      []int             // the payloads whose rows also have the record's bytes
 	Filters      map[string][]int  // the offsets that match each, once the version has been added
 }
 
@@ -82,7 +83,8 @@ func (h *history) showSchemaChanges() {
 	for _, v := range h.versions {
 		h.add(v)
 		h.expectFiltered(v, h.expectDecoded())
-		if status := h.Ottla("storage", "status", h.topic); !strings.Contains(status, v.Reported) {
+		if status := h.Ottla("table", "describe", h.topic); v.Reported != "" &&
+			!strings.Contains(status, "such values are in "+v.Reported) {
 			h.t.Errorf("the status does not report %s:\n%s", v.Reported, status)
 		}
 	}
@@ -112,6 +114,9 @@ func (h *history) add(v version) {
 	}
 	h.ids = append(h.ids, h.register(h.topic, h.format, v.Schema))
 	maps.Copy(h.columns, v.Columns)
+	if len(v.Inexact) > 0 {
+		h.columns["value"] = "binary"
+	}
 	h.send(len(h.ids)-1, 0)
 }
 
@@ -141,6 +146,10 @@ func (h *history) expectDecoded() (rows []lake.Row) {
 				"format": h.format, "history": h.topic, "version": slices.Index(h.ids, id), "payload": r.Value[5:],
 			}, &fields))
 			fields["record_type"] = recordTypes[h.format]
+			v := h.versions[slices.Index(h.ids, id)]
+			if slices.ContainsFunc(v.Inexact, func(i int) bool { return slices.Equal(v.Payloads[i], r.Value[5:]) }) {
+				setBinary(fields, "value", r.Value)
+			}
 			rows = append(rows, typedRowOf(r, id, fields))
 		}
 	}

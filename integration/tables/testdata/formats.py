@@ -23,6 +23,7 @@ def describe(codec, version):
         "payloads": [base64.b64encode(codec.encode(schema, record)).decode() for record in version.records()],
         "columns": {version.moved.get(f.name, f.name): f.column for f in version.fields} | codec.COLUMNS,
         "incompatible": version.incompatible, "reported": version.reported, "filters": version.filters,
+        "inexact": version.inexact,
     }
 
 

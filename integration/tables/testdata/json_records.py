@@ -74,7 +74,7 @@ TYPES = [
 
 NAME = Field("name", STRING, "string", STRINGS)
 HISTORIES = {
-    "types": [Version(TYPES, moved={"odd name.1": "odd_name_1"}, filters={
+    "types": [Version(TYPES, moved={"odd name.1": "odd_name_1"}, inexact=[0, 1, 2, 4, 5], filters={
         "a_date < '1970-01-01'": [0, 3, 4], "a_long > 9007199254740992": [1, 4], "a_boolean = true": [0, 3]})],
     "changes": [
         Version([NAME, Field("count", INTEGER | {"connect.type": "int32"}, "int", INTS),

@@ -91,7 +91,7 @@ PROTO2 = [
 WIDE = Field("count", "int64", "long", LONGS)
 TITLE = Field("title", "string", "string", STRINGS)
 HISTORIES = {
-    "types": [Version(TYPES, moved={"offset": "value_offset"}, filters={
+    "types": [Version(TYPES, inexact=[1, 2], moved={"offset": "value_offset"}, filters={
         "a_uint64 > 9223372036854775807": [1, 2, 4, 5], "a_sint32 < 0": [0, 3], "maybe IS NULL": [1, 4]})],
     "proto2": [Version(PROTO2, moved={"note": "shop_note"}, filters={"retries IS NULL": [0, 3]})],
     "changes": [

@@ -33,6 +33,7 @@ class Version:
     moved: dict = dataclasses.field(default_factory=dict)  # the columns that are not named as their field
     incompatible: bool = False
     reported: str = ""
+    inexact: list = dataclasses.field(default_factory=list)  # the records whose rows also have their bytes
     filters: dict = dataclasses.field(default_factory=dict)
 
     def records(self):
