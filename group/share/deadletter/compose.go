@@ -13,6 +13,7 @@ import (
 
 	"ottla/group/share/state"
 	"ottla/internal/base/mem"
+	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/protocol/queueheader"
@@ -55,11 +56,19 @@ func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger 
 	}
 	c := composer{
 		job: j, to: to, source: w.sourceName(j.key), nowMs: time.Now().UnixMilli(), builder: batch.NewBuilder(),
-		rest: j.rest, next: j.rest[0].First,
+		rest: j.rest, next: j.rest[0].First, writer: w,
 	}
+	defer func() {
+		if c.isLarge {
+			w.releaseLarge()
+		}
+	}()
 	// Letters that are ready do not wait for tiered storage, whose cache might drop their records meanwhile.
 	if err := c.fill(w.o.Logs); err != nil && (pendingUntil(err) == nil || c.builder.Count()+c.cycled == 0) {
 		return fmt.Errorf("read offset %d of %s-%d for its dead letter: %w", c.next, c.source, j.key.Partition, err)
+	}
+	if c.busy != nil {
+		return &log.PendingError{Ready: c.busy}
 	}
 	if err := c.checkLastCopies(); err != nil {
 		return err
@@ -118,6 +127,7 @@ func (w *Writer) finishBatch(c *composer, logger *slog.Logger) {
 
 // composer builds one batch. It leaves its job unchanged, because the write may fail.
 type composer struct {
+	writer  *Writer
 	job     *job
 	to      destination
 	source  string
@@ -128,6 +138,9 @@ type composer struct {
 	rest []state.Range   // those with letters that are not in the batch
 	next protocol.Offset // the first of those letters, in rest[0]
 	full bool
+
+	isLarge bool            // it has claimed the writer's one large letter
+	busy    <-chan struct{} // it has failed to
 
 	omitted    int
 	omittedWhy string
@@ -237,6 +250,14 @@ func (c *composer) add(original *batch.Record, omittedWhy string) {
 	if c.builder.Count() > 0 && c.builder.Size()+size > min(c.to.maxBytes, maxBatchBytes) {
 		c.full = true
 		return
+	}
+	if size > largeBytes { // so it is the first letter
+		c.busy = c.writer.claimLarge()
+		if c.busy != nil {
+			c.full = true
+			return
+		}
+		c.isLarge = true
 	}
 	c.builder.Add(c.nowMs, key, value, c.headers...)
 	if omittedWhy != "" {

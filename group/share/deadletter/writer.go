@@ -66,6 +66,7 @@ type Writer struct {
 
 	mu     sync.Mutex
 	queues map[state.Key]*queue
+	large  chan struct{} // not nil while a large letter is under way
 }
 
 // queue holds the requests of one share partition. Writer.mu guards it.
@@ -218,7 +219,7 @@ func (w *Writer) writeAll(ctx context.Context, q *queue, j *job) error {
 	return nil
 }
 
-// pendingUntil returns the channel that a read of tiered storage waits for, and nil for other errors.
+// pendingUntil returns the channel that a read of tiered storage or a large letter waits for, or else nil.
 func pendingUntil(err error) <-chan struct{} {
 	if pending, ok := errors.AsType[*log.PendingError](err); ok {
 		return pending.Ready

@@ -246,6 +246,31 @@ func TestALetterHoldsARecordThatOnlyCompressionHasLetIn(t *testing.T) {
 	})
 }
 
+func TestLargeLettersAreWrittenOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		b.store(0, [][]byte{make([]byte, largeBytes)})
+		underWay, proceed, results := make(chan struct{}, 2), make(chan struct{}), make(chan error, 2)
+		b.refuse = func([]byte) error {
+			underWay <- struct{}{}
+			<-proceed
+			return nil
+		}
+		for _, group := range []string{"a", "b"} {
+			l := Letters{Key: state.Key{Group: group, Partition: key.Partition}, Ranges: []state.Range{rejected(0, 0)}}
+			b.writer.Write(t.Context(), l, func(err error) { results <- err })
+			synctest.Wait()
+		}
+		if len(underWay) != 1 {
+			t.Errorf("%d letters are under way", len(underWay))
+		}
+		close(proceed)
+		if first, second := <-results, <-results; first != nil || second != nil || len(b.letters) != 2 {
+			t.Errorf("%d letters; errors %v and %v", len(b.letters), first, second)
+		}
+	})
+}
+
 func TestACopyIsMadeOnceItsTopicsLimitIsRaised(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t)
