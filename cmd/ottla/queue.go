@@ -262,9 +262,9 @@ func newQueueRedrive(to *connection) *cobra.Command {
 headers, but without a delay or TTL header. If a dead letter holds only a position, the record is
 read from there. The dead letters stay in their topic, and the next run starts after them.
 
-They become new records, so EVERY GROUP THAT READS THE TOPIC GETS THEM AGAIN. To avoid that, use
---to with a topic that only this queue's consumers subscribe to. A run that is interrupted may
-have sent a few records that the next one sends again.`,
+Each letter is sent once, even if a run is interrupted or two run at the same time. Other queues,
+share groups and tables pass over the new records. Consumer groups and compaction cannot, so a
+topic with either needs --to or --all-readers.`,
 		Example: `  ottla queue redrive jobs --dry-run
   ottla queue redrive jobs --count 100
   ottla queue redrive billing --to billing-retries`,
@@ -274,7 +274,12 @@ have sent a few records that the next one sends again.`,
 			if o.Max < 0 {
 				return usageErrorf(c, "invalid --count %d: it must not be negative", o.Max)
 			}
-			done, err := groupadmin.Redrive(c.Context(), cl, to.client, args[0], o)
+			done, err := groupadmin.Redrive(c.Context(), cl, args[0], o)
+			if _, refused := errors.AsType[*groupadmin.OtherReadersError](err); refused {
+				retries := admin.ShellQuote(args[0] + "-retries")
+				err = fmt.Errorf("%w. Accept that with --all-readers, or give the letters a queue of their own: run "+
+					`"ottla queue create %s", let the same worker consume it, and redrive with --to %[2]s`, err, retries)
+			}
 			switch {
 			case err != nil && done.Sent+done.MissingCount == 0:
 				return err
@@ -288,6 +293,7 @@ have sent a few records that the next one sends again.`,
 	c.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "count the dead letters, and send nothing")
 	c.Flags().Int64VarP(&o.Max, "count", "c", 0, "stop after this many dead letters; 0 means no limit")
 	c.Flags().StringVar(&o.To, "to", "", "send the records to this `TOPIC` instead of their own")
+	c.Flags().BoolVar(&o.AllReaders, "all-readers", false, "give the records to every group and table of their topic")
 	out.flag(c)
 	return c
 }
@@ -299,12 +305,9 @@ func formatRedrive(done *groupadmin.Redriven, o groupadmin.RedriveOptions) strin
 	}
 	if done.Sent > 0 {
 		text = fmt.Sprintf("%s %s to %s.\n", verb, count(done.Sent, "dead letter"), cell(admin.Abbreviate(done.Topics)))
-		if o.To == "" {
-			text += groupadmin.RedriveWarning + "\n"
-		}
-		if done.Warning != "" {
-			text += done.Warning + "\n"
-		}
+	}
+	if done.SentBefore > 0 {
+		text += fmt.Sprintf("Another redrive has already sent %s.\n", count(done.SentBefore, "dead letter"))
 	}
 	if done.MissingCount > 0 {
 		text += fmt.Sprintf("Cannot send %s with only a position, because the original is gone: %s.\n",

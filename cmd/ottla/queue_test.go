@@ -125,12 +125,12 @@ func queueRedriveCopies(t *testing.T, b broker) {
 	b.says(t, "1\n2\n3\n", "produce jobs --partition 1 --key k --header trace=t --ttl 1h")
 	b.says(t, "", "consume jobs --share --count 3 --ack reject")
 	b.says(t, "", "consume dlq.jobs --count 3") // waits for them
-	b.says(t, "", "queue redrive jobs --dry-run", "Would send 3 dead letters to jobs", "every other group")
+	b.says(t, "", "queue redrive jobs --dry-run", "Would send 3 dead letters to jobs")
 	b.says(t, "", "queue redrive jobs --count 1", "Sent 1 dead letter")
 	b.says(t, "", "queue redrive jobs", "Sent 2 dead letters")
 	b.says(t, "", "queue redrive jobs", "No dead letters")
 	out := b.says(t, "", "consume jobs --share --exit-at-end -o json", `"partition":1,"offset":5`,
-		`"key":"k","value":"3","headers":[{"key":"trace","value":"t"},{"key":"ottla.redrive.group","value":"jobs"}]`)
+		`"key":"k","value":"3","headers":[{"key":"trace","value":"t"},{"key":"ottla.redrive.group","value":"jobs"},`)
 	if q := b.queue(t, "jobs"); strings.Count(out, "\n") != 3 || *q.DeadLetters != 0 {
 		t.Errorf("%d dead letters are left, after\n%s", *q.DeadLetters, out)
 	}

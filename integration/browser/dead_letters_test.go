@@ -111,3 +111,23 @@ func TestADeadLetterTopicIsAddedToAQueue(t *testing.T) {
 		b.await("failed-job")
 	})
 }
+
+func TestARedriveToConsumerGroupsMustBeChosen(t *testing.T) {
+	t.Parallel()
+	eachCluster(t, func(t *testing.T, c *cluster) {
+		c.run(t, "queue", "create", "watched", "-p", "1")
+		c.produce(t, "watched", kgo.StringRecord("job"))
+		c.run(t, "consume", "watched", "--group", "watcher", "--count", "1")
+		c.reject(t, "watched", "watched", 1)
+		b := c.visit(t)
+		b.open("/console/queue/dead-letters", "name", "watched")
+		b.await("1 waiting")
+		b.press("Redrive")
+		b.confirm()
+		b.await("would get them again: watcher", "1 waiting")
+		b.press("Redrive")
+		b.fill("option", "1")
+		b.confirm()
+		b.await("Sent 1 record back")
+	})
+}

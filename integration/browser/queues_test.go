@@ -102,7 +102,7 @@ func TestDeadLettersAreShownAsTextAndRedriven(t *testing.T) {
 		b.screenshot("queue-dead-letters-waiting")
 		b.fill("count", "1")
 		b.press("Redrive")
-		b.see("Redrive 1 dead letter?", "every other group")
+		b.see("Redrive 1 dead letter?", "only this queue gets them")
 		b.confirm()
 		b.await("Sent 1 record back", "1 waiting in dlq.poison", "second")
 		b.seeNo("value " + markup)

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -186,10 +185,7 @@ func TestARecordThatIsRejectedInItsOwnDeadLetterTopicGetsOneLetter(t *testing.T)
 // redrive returns the outcome of a redrive to the topic "again".
 func (n *node) redrive(t *testing.T, queue string) *groupadmin.Redriven {
 	t.Helper()
-	factory := func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
-		return kgo.NewClient(slices.Concat(n.opts, opts)...)
-	}
-	result, err := groupadmin.Redrive(t.Context(), n.client(t), factory, queue, groupadmin.RedriveOptions{To: "again"})
+	result, err := groupadmin.Redrive(t.Context(), n.client(t), queue, groupadmin.RedriveOptions{To: "again"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,12 +1,15 @@
 package console
 
 import (
+	"errors"
 	"fmt"
 
 	"ottla/internal/admin/groupadmin"
 )
 
 const deadLettersPath = "/console/queue/dead-letters"
+
+const allReadersOption = "Give them to every reader of the topic"
 
 func redriveKey(queue string) string { return "redrive " + queue }
 
@@ -107,17 +110,21 @@ func (r *request) startRedrive(count int64, o groupadmin.RedriveOptions) error {
 	target := link(deadLettersPath, "name", name, "from", r.arg("from"))
 	err := r.confirm(confirmation{
 		Section: "queues", Title: "Redrive " + plural(count, "dead letter") + "?", Button: "Redrive",
-		Text: groupadmin.RedriveWarning, Cancel: target,
+		Text: "The records are appended to their topic, and only this queue gets them. Consumer groups and compaction " +
+			"cannot pass over them, so nothing is sent to a topic with either unless you choose every reader.",
+		Option: allReadersOption, Cancel: target,
 	})
 	if err != nil {
 		return err
 	}
+	o.AllReaders = r.field("option") != ""
 	return r.startJob(redriveKey(name), target, "Sending the dead letters back.", func(j jobRun) (string, error) {
-		done, err := groupadmin.Redrive(j.ctx, j.client, j.newClient, name, o)
-		outcome := fmt.Sprintf("Sent %s back.", plural(done.Sent, "record"))
-		if done.Warning != "" {
-			outcome += " " + done.Warning
+		done, err := groupadmin.Redrive(j.ctx, j.client, name, o)
+		if _, refused := errors.AsType[*groupadmin.OtherReadersError](err); refused {
+			err = fmt.Errorf("%w. To accept that, choose “%s”. The command line can also send them to a queue of "+
+				"their own", err, allReadersOption)
 		}
+		outcome := fmt.Sprintf("Sent %s back.", plural(done.Sent, "record"))
 		if done.MissingCount > 0 {
 			outcome += fmt.Sprintf(" Skipped %s whose original is gone.", plural(done.MissingCount, "dead letter"))
 		}

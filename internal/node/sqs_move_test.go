@@ -202,10 +202,6 @@ func TestSQSLettersThatHaveLeftTheirQueueAreNotPending(t *testing.T) {
 		d.send("q.fifo", "a b c d e")
 		d.take("q.fifo", "a b c d e", lease.Release)
 		time.Sleep(time.Second) // a release does not wait for its letter to be written
-		planned, err := groupadmin.Redrive(d.deadline(), d.kafka, nil, "q.fifo", groupadmin.RedriveOptions{DryRun: true})
-		if err != nil || !strings.Contains(planned.Warning, "also stay in SQS queue dead.fifo") {
-			d.Errorf("a redrive warns %q (%v)", planned.Warning, err)
-		}
 		for _, step := range []struct{ deleted, oldest string }{{"a", "b"}, {"b c", "d"}, {"", "e"}} {
 			d.take("dead.fifo", step.deleted, lease.Accept)
 			letters, err := groupadmin.DeadLetters(d.deadline(), d.kafka, "q.fifo", groupadmin.LetterID{}, 1)
@@ -231,5 +227,60 @@ func TestSQSMoveTasksLastAsLongAsTheirAccessKey(t *testing.T) {
 		d.check(accessadmin.DeleteAccessKey(d.deadline(), d.kafka, id))
 		d.wantTask(2*time.Second, "dead", "FAILED", "access key")
 		d.holds("dead", 9)
+	})
+}
+
+func TestSQSMoveTasksDoNotRepeatARedrive(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("q", "a a a")
+		d.take("q", "a a a", lease.Release)
+		time.Sleep(time.Second)
+		_, err := groupadmin.Redrive(d.deadline(), d.kafka, "q", groupadmin.RedriveOptions{Max: 2})
+		d.check(err)
+		d.startMove(`"SourceArn":"@dead"`)
+		d.wantTask(2*time.Second, "dead", "COMPLETED")
+		d.holds("dead", 0)
+		d.holds("q", 3)
+	})
+}
+
+func TestSQSMoveTasksSendALetterOnceIfItsDeletionIsLost(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.createWithCLI(groupadmin.QueueSpec{Name: "q", Topic: "work"})
+		d.set("q", redriveTo("dead"), "ok ")
+		d.send("dead", "a b c")
+		for range 2 {
+			d.startMove(`"SourceArn":"@dead","DestinationArn":"@q"`)
+			d.wantTask(2*time.Second, "dead", "COMPLETED", `Moved":3`)
+			d.holds("q", 3)
+			adm := kadm.NewClient(d.kafka)
+			starts, err := adm.ListStartOffsets(d.deadline(), "dead")
+			d.check(err)
+			_, err = adm.AlterShareGroupOffsets(d.deadline(), "dead", starts.Offsets())
+			d.check(err)
+			d.stop(d.node)
+			d.node = d.start(0, "")
+		}
+	})
+}
+
+func TestSQSMoveTasksDoNotReturnLettersToOtherReaders(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.createWithCLI(groupadmin.QueueSpec{Name: "other", Topic: "q"})
+		d.send("q", "a")
+		d.take("q", "a", lease.Release)
+		d.take("other", "a", lease.Accept)
+		time.Sleep(time.Second)
+		d.startMove(`"SourceArn":"@dead"`)
+		d.wantTask(2*time.Second, "dead", "FAILED", "ottla queue redrive q")
+		_, err := groupadmin.Redrive(d.deadline(), d.kafka, "q", groupadmin.RedriveOptions{})
+		d.check(err)
+		d.take("q", "a", lease.Accept)
+		d.holds("other", 0)
 	})
 }

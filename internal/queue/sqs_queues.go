@@ -80,16 +80,17 @@ func (b *queueBrokers) Topics(ctx context.Context, name string) (topics []string
 func (b *queueBrokers) Status(
 	ctx context.Context, leader protocol.BrokerID, q *api.Queue, indexes []int32,
 ) ([]sharestatus.Result, error) {
+	query := sharestatus.Query{ListFinished: true} // only the group of a redrive answers that
 	if leader == b.ID {
 		partitions := make([]protocol.TopicIDPartition, len(indexes))
 		for i, index := range indexes {
 			partitions[i] = protocol.TopicIDPartition{ID: q.TopicID, Partition: index}
 		}
 		return async.Await(ctx, func(done func([]sharestatus.Result)) {
-			b.Shares.Status(q.Name, partitions, sharestatus.Query{}, done)
+			b.Shares.Status(q.Name, partitions, query, done)
 		})
 	}
-	req := sharestatus.NewRequest(q.Name, map[protocol.TopicID][]int32{q.TopicID: indexes}, sharestatus.Query{})
+	req := sharestatus.NewRequest(q.Name, map[protocol.TopicID][]int32{q.TopicID: indexes}, query)
 	req.Version = 1
 	resp, err := b.call(ctx, leader, req)
 	if err != nil {

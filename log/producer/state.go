@@ -264,7 +264,11 @@ func (s *State) Truncate(to protocol.Offset) (exact bool) {
 // Expire forgets the producers that have applied nothing for afterMs (producer.id.expiration.ms) and have no transaction open; it returns how many.
 func (s *State) Expire(nowMs, afterMs int64) (expired int) {
 	for id, p := range s.producers {
-		if p.txnFirst < 0 && nowMs-p.seenMs >= afterMs {
+		idleMs := nowMs - p.seenMs
+		if id.IsRedrive() { // the next run needs it, for as long as dead letters are kept by default
+			idleMs /= 8
+		}
+		if p.txnFirst < 0 && idleMs >= afterMs {
 			delete(s.producers, id)
 			expired++
 		}

@@ -102,6 +102,8 @@ type Partition struct {
 	// Finished has the first ranges of finished offsets after StartOffset, for the group of a redrive. It is
 	// nil without a start offset, and from a leader whose release ignores Query.Finish.
 	Finished *[]Range `json:"finished,omitempty"`
+	// Lane answers Query.Finish, and is for protocol.RedriveProducer. It changes when the finished offsets are reset.
+	Lane uint32 `json:"lane,omitempty"`
 }
 
 // Push is the state of a queue's push delivery at a partition's leader.

@@ -95,7 +95,8 @@ func (p *partition) acquireFrom(
 	defer r.close()
 	p.readSucceeded(from)
 	// Offsets below the frontier may be locked or finished, so they do not count toward the demand.
-	if err := h.read(&r, max(from, frontier), min(d.MaxRecords, config.MaxLocks)); err != nil || len(h.batches) == 0 {
+	err := h.read(&r, config, max(from, frontier), min(d.MaxRecords, config.MaxLocks))
+	if err != nil || len(h.batches) == 0 {
 		return err
 	}
 
@@ -127,7 +128,7 @@ func (p *partition) acquireFrom(
 }
 
 // read collects headers until they cover the wanted number of offsets from fresh on.
-func (h *headers) read(r *reader, fresh protocol.Offset, wanted int) error {
+func (h *headers) read(r *reader, config *groupConfig, fresh protocol.Offset, wanted int) error {
 	h.batches, h.positions = h.batches[:0], append(h.positions[:0], r.found.Range.Position)
 	for wanted > 0 && len(h.batches) < maxHeaders {
 		if more, err := r.next(); err != nil || !more {
@@ -136,7 +137,7 @@ func (h *headers) read(r *reader, fresh protocol.Offset, wanted int) error {
 			}
 			return err
 		}
-		b := queue.Batch{First: r.Header.BaseOffset, Last: r.Header.LastOffset(), Aborted: r.aborted}
+		b := queue.Batch{First: r.Header.BaseOffset, Last: r.Header.LastOffset(), Aborted: r.skippedBy(config)}
 		h.batches, h.positions = append(h.batches, b), append(h.positions, r.Position+int64(r.Header.Size()))
 		if !b.Aborted && b.Last >= fresh {
 			wanted -= int(b.Last-max(b.First, fresh)) + 1

@@ -14,6 +14,7 @@ import (
 
 // groupConfig is a group's configs at one version of the metadata. It does not change.
 type groupConfig struct {
+	group        string
 	version      int64 // kind.Versions.Configs
 	shareVersion int16
 	leasing      bool
@@ -43,7 +44,7 @@ func (c *configCache) get(cluster kind.Cluster, group string) *groupConfig {
 	values := cluster.Config(group)
 	g := &groupConfig{
 		version: version, shareVersion: shareVersion, leasing: leasing, mayRest: mayRest, Settings: scan.Settings(values),
-		offsetReset: values.String("share.auto.offset.reset"),
+		group: group, offsetReset: values.String("share.auto.offset.reset"),
 	}
 	if t, _ := cluster.TopicByID(c.topic); t.Mirrored && g.expires() {
 		g.suspendsTTL, g.TTLHeaders, g.TTLMs = true, false, 0

@@ -57,6 +57,11 @@ func (r *reader) next() (bool, error) {
 	return true, nil
 }
 
+// skippedBy reports whether a group passes over the current batch: it is aborted, or the redrive of another queue.
+func (r *reader) skippedBy(g *groupConfig) bool {
+	return r.aborted || r.Header.ProducerID.IsHiddenFrom(g.group)
+}
+
 // logError returns why some of the partition's records cannot be read, or "" if none is known to be
 // corrupt or unavailable in tiered storage, or to wait for memory.
 func (p *partition) logError() string {

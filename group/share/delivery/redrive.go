@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/meta/lease"
 	"ottla/protocol"
 	"ottla/protocol/sharestatus"
 )
@@ -18,6 +19,9 @@ func (p *partition) finish(ctx context.Context, r sharestatus.Range) error {
 		return p.machine.Finish(now, protocol.Offset(r.From), protocol.Offset(r.To))
 	})
 }
+
+// lane returns sharestatus.Partition.Lane. The caller holds mu.
+func (p *partition) lane() uint32 { return uint32(p.seal(lease.Receipt{})) }
 
 // finishedRanges answers Query.ListFinished. The caller holds mu.
 func (p *partition) finishedRanges() []sharestatus.Range {

@@ -151,7 +151,7 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 	next := from
 	for next < to {
 		more, err := r.next()
-		if err == nil && more && !r.aborted && !r.Header.Attributes.Control() {
+		if err == nil && more && !r.skippedBy(config) && !r.Header.Attributes.Control() {
 			err = b.decodeBatch(&r, scanner, from, to)
 		}
 		switch {

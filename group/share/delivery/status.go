@@ -212,6 +212,9 @@ func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 		if q.ListFinished && isRedrivePosition(p.key.Group) {
 			s.Finished = new(p.finishedRanges())
 		}
+		if q.Finish != nil {
+			s.Lane = p.lane()
+		}
 		if q.Offset != nil {
 			s.Explanation = explanation(p.machine.Explain(now, protocol.Offset(*q.Offset), entry), entry)
 		} else if q.Key != nil {

@@ -36,6 +36,7 @@ type letterSpan struct {
 	consumed   sharestatus.Range   // before start, not yet marked: a predecessor's, or a dead-letter queue finished it
 	stored     bool                // the redrive's group has a valid start offset in the partition
 	marked     bool                // the leader has accepted a mark from this caller
+	lane       uint32              // sharestatus.Partition.Lane, as of the first mark
 }
 
 func (s *letterSpan) name() string { return admin.PartitionName(s.queue.DeadLetterTopic, s.partition) }
@@ -178,7 +179,7 @@ func (s *letterSpan) markHandled(ctx context.Context, cl *kgo.Client, r sharesta
 	case err != nil:
 		return admin.Cannot("set the offsets of share group "+redrivePrefix+s.queue.Name, err, "")
 	case status.Finished != nil:
-		s.marked = true
+		s.marked, s.lane = true, cmp.Or(s.lane, status.Lane)
 		s.update(status)
 		return nil
 	case r.From > s.start:
@@ -192,11 +193,16 @@ func (s *letterSpan) initialize(ctx context.Context, cl *kgo.Client) error {
 	if s.stored {
 		return nil
 	}
+	topic := s.queue.DeadLetterTopic
+	start := kadm.ListedOffsets{topic: {s.partition: {Offset: s.start}}}
+	if err := initializeShareOffsets(ctx, cl, redrivePrefix+s.queue.Name, topic, start); err != nil {
+		return err
+	}
 	progress, err := redriveProgress(ctx, cl, s.queue, &s.partition)
 	if _, s.stored = progress[s.partition]; s.stored || err != nil {
 		return err
 	}
-	return s.reset(ctx, cl, s.start)
+	return s.reset(ctx, cl, s.start) // the stored position is beyond the end
 }
 
 // reset stores a start offset, and forgets the marks after it.

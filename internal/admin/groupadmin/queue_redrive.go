@@ -3,6 +3,7 @@ package groupadmin
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,26 +11,25 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
-	"ottla/protocol"
-	"ottla/protocol/config"
+	"ottla/internal/base/retry"
 	"ottla/protocol/queueheader"
 	"ottla/protocol/sharestatus"
 )
 
-// RedriveWarning is what a user should know before a redrive to the original topics.
-const RedriveWarning = "The records are appended to their topic as new records, so every other group that " +
-	"reads the topic gets them again. They carry the header " + queueheader.RedriveGroup + "."
+// stopGrace is how long a cancelled redrive may go on, to mark the letters that it is sending.
+const stopGrace = 3 * time.Second
 
 // RedriveOptions adjust a redrive.
 type RedriveOptions struct {
 	DryRun bool   // count, but send nothing and keep the position
 	Max    int64  // dead letters to handle; 0 means all
 	To     string // a topic to use instead of each record's own
+	// AllReaders gives the records to every reader of their topic, and not only to the queue.
+	AllReaders bool
 	// Chosen, unless it is nil, replaces Max: of these letters, those that are still pending are sent.
 	Chosen []LetterID
 }
@@ -42,22 +42,15 @@ type Redriven struct {
 	// Missing names the first 100 as TOPIC-PARTITION@OFFSET.
 	MissingCount int64    `json:"missing_count"`
 	Missing      []string `json:"missing,omitempty"`
-	// Warning says that the letters that were sent could be sent once more.
-	Warning string `json:"warning,omitempty"`
+	// SentBefore counts the letters that an interrupted or concurrent redrive turned out to have sent.
+	SentBefore int64 `json:"sent_before,omitempty"`
 }
 
-// Redrive produces a queue's dead letters to the partitions that they came from. It stores its position
-// only after the brokers have acknowledged the records, so it loses none, and a later run sends none
-// again, unless this one fails between the two steps or runs at the same time. The result is never nil.
-func Redrive(ctx context.Context, cl *kgo.Client, newClient ClientFactory, name string,
-	o RedriveOptions) (*Redriven, error) {
-	r := &redrive{RedriveOptions: o, cl: cl, newClient: newClient, limits: map[string]int{},
+// Redrive produces a queue's dead letters to the partitions that they came from, each once. Other share groups and
+// tables pass over the records. If more would be affected, the error is an *OtherReadersError. The result is never nil.
+func Redrive(ctx context.Context, cl *kgo.Client, name string, o RedriveOptions) (*Redriven, error) {
+	r := &redrive{RedriveOptions: o, cl: cl, run: rand.Text()[:8], limits: map[string]int{}, checked: map[string]bool{},
 		originals: newLogReader(cl), result: Redriven{Topics: []string{}}}
-	defer func() {
-		if r.producer != nil {
-			r.producer.Close()
-		}
-	}()
 	var err error
 	if r.queue, err = openDeadLetters(ctx, cl, name); err != nil {
 		return &r.result, err
@@ -65,7 +58,6 @@ func Redrive(ctx context.Context, cl *kgo.Client, newClient ClientFactory, name 
 	if o.To == r.queue.DeadLetterTopic {
 		return &r.result, errors.New("cannot redrive to the dead-letter topic itself")
 	}
-	defer r.warnOfSecondCopies()
 	step := func(b letterBatch) error { return r.step(ctx, b) }
 	if o.Chosen != nil {
 		return &r.result, readChosenLetters(ctx, cl, r.queue, o.Chosen, step)
@@ -76,32 +68,24 @@ func Redrive(ctx context.Context, cl *kgo.Client, newClient ClientFactory, name 
 type redrive struct {
 	RedriveOptions
 	cl        *kgo.Client
-	newClient ClientFactory
-	producer  *kgo.Client
-	limits    map[string]int // of sendLimit
+	run       string
+	limits    map[string]int  // of sendLimit
+	checked   map[string]bool // the topics that have passed checkOtherReaders
 	originals *logReader
 	queue     *Queue
+	sender    letterSender // of the latest route
 	result    Redriven
-	mayStore  bool // the position has been stored once
-}
-
-func (r *redrive) warnOfSecondCopies() {
-	target := config.RedriveTarget(config.Values{Override: r.queue.Configs})
-	if target != "" && r.result.Sent > 0 {
-		r.result.Warning = fmt.Sprintf("Messages that a redrive sends also stay in SQS queue %s, so a move task "+
-			"from that queue would send them again.", protocol.Printable(target))
-	}
 }
 
 // step sends the dead letters of one fetch.
 func (r *redrive) step(ctx context.Context, b letterBatch) error {
-	var unsent []*kgo.Record
-	size := 0
+	var unsent []outgoing
+	via, size := route{span: b.span}, 0
 	for _, l := range b.letters {
 		before := sharestatus.Range{From: b.From, To: l.Record.Offset}
 		record, err := r.restore(ctx, l)
 		if err != nil {
-			return errors.Join(err, r.send(ctx, unsent, b.span, before))
+			return errors.Join(err, r.send(ctx, via, unsent, before))
 		}
 		if record == nil {
 			if r.result.MissingCount++; len(r.result.Missing) < 100 {
@@ -109,22 +93,25 @@ func (r *redrive) step(ctx context.Context, b letterBatch) error {
 			}
 			continue
 		}
-		full := len(unsent) > 0 &&
-			(record.Topic != unsent[0].Topic || size+recordBytes(record) > r.sendLimit(ctx, record.Topic))
-		if full || !r.mayStore { // a caller who may not store the position must fail before the first record
-			if err := r.send(ctx, unsent, b.span, before); err != nil {
+		next := route{span: b.span, topic: record.Topic, onlyForQueue: record.Topic == l.Topic && !r.AllReaders}
+		if slices.Contains(r.queue.Topics, l.Topic) {
+			next.home = l.Topic
+		}
+		full := len(unsent) == maxLettersAtOnce || size+recordBytes(record) > r.sendLimit(ctx, record.Topic)
+		if len(unsent) > 0 && (full || next != via) {
+			if err := r.send(ctx, via, unsent, before); err != nil {
 				return err
 			}
 			unsent, size = nil, 0
 		}
-		unsent, size = append(unsent, record), size+recordBytes(record)
+		via, unsent, size = next, append(unsent, outgoing{l.Record.Offset, record}), size+recordBytes(record)
 	}
-	return r.send(ctx, unsent, b.span, b.Range)
+	return r.send(ctx, via, unsent, b.Range)
 }
 
 func recordBytes(r *kgo.Record) int {
-	const overhead = 16 // lengths and deltas
-	size := overhead + len(r.Key) + len(r.Value)
+	const overhead, letterHeader = 16, 50 // lengths and deltas; what the sender adds
+	size := overhead + letterHeader + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		size += overhead + len(h.Key) + len(h.Value)
 	}
@@ -153,7 +140,7 @@ func (r *redrive) restore(ctx context.Context, l DeadLetter) (*kgo.Record, error
 		Key: slices.Clone(source.Key), Value: slices.Clone(source.Value)}
 	for _, h := range source.Headers {
 		if !strings.HasPrefix(h.Key, queueheader.DeadLetterPrefix) && !queueheader.IsTiming(h.Key) &&
-			h.Key != queueheader.RedriveGroup {
+			!queueheader.IsOfRedrive(h.Key) {
 			record.Headers = append(record.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
 		}
 	}
@@ -189,48 +176,54 @@ func (r *redrive) original(ctx context.Context, l DeadLetter) (*kgo.Record, erro
 	return record, nil
 }
 
-// send produces records of one topic, and then marks their letters as handled.
-func (r *redrive) send(ctx context.Context, records []*kgo.Record, s *letterSpan, handled sharestatus.Range) error {
-	if len(records) > 0 {
-		topic := records[0].Topic
-		if !r.DryRun {
-			if err := r.produce(ctx, records); errors.Is(err, kerr.InvalidRecord) {
-				return admin.Cannot("produce to topic "+topic, err, "A letter fails the topic's checks, such as its "+
-					"schema. Discard it in the console, or send the letters to another topic with --to")
-			} else if err != nil {
-				return admin.Cannot("produce to topic "+topic, err, "")
-			}
-		}
-		r.result.Sent += int64(len(records))
-		if !slices.Contains(r.result.Topics, topic) {
-			r.result.Topics = append(r.result.Topics, topic)
-		}
+// send produces the records of one route, and then marks their letters as handled.
+func (r *redrive) send(stopping context.Context, via route, letters []outgoing, handled sharestatus.Range) error {
+	if err := stopping.Err(); err != nil {
+		return err
 	}
-	r.mayStore = true
-	if r.DryRun {
-		return nil
-	}
-	return s.markHandled(ctx, r.cl, handled)
-}
-
-func (r *redrive) produce(ctx context.Context, records []*kgo.Record) (err error) {
-	if r.producer == nil {
-		// The client's limit is on uncompressed bytes. Only the broker can tell whether a large record fits.
-		opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(1 << 29), kgo.BrokerMaxWriteBytes(1 << 30),
-			kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.RecordDeliveryTimeout(2 * time.Minute),
-			kgo.AllowIdempotentProduceCancellation()}
-		if r.To == "" {
-			opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		}
-		if r.producer, err = r.newClient(ctx, opts...); err != nil {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(stopping))
+	defer cancel()
+	defer context.AfterFunc(stopping, func() {
+		retry.Sleep(ctx, stopGrace) // it ends early with the call
+		cancel()
+	})()
+	if len(letters) > 0 {
+		if err := r.produce(ctx, via, letters); err != nil {
 			return err
 		}
 	}
-	return r.producer.ProduceSync(ctx, records...).FirstErr()
+	if r.DryRun {
+		return nil
+	}
+	return via.span.markHandled(ctx, r.cl, handled)
+}
+
+func (r *redrive) produce(ctx context.Context, via route, letters []outgoing) (err error) {
+	if via.onlyForQueue && !r.checked[via.topic] {
+		if err := checkOtherReaders(ctx, r.cl, via.topic); err != nil {
+			return err
+		}
+		r.checked[via.topic] = true
+	}
+	if r.sender.route != via {
+		r.sender = letterSender{route: via, cl: r.cl, run: r.run}
+	}
+	sent := int64(len(letters))
+	if !r.DryRun {
+		sent, err = r.sender.send(ctx, letters)
+	}
+	if err == nil {
+		r.result.SentBefore += int64(len(letters)) - sent
+	}
+	r.result.Sent += sent
+	if sent > 0 && !slices.Contains(r.result.Topics, via.topic) {
+		r.result.Topics = append(r.result.Topics, via.topic)
+	}
+	return err
 }
 
 // sendLimit is how many bytes of records are sent to a topic at once: few enough to fit in one batch.
-// A larger record goes alone, so that each run does not repeat its neighbours if the topic refuses it.
+// A larger record goes alone, so that its neighbours are sent even if the topic refuses it.
 func (r *redrive) sendLimit(ctx context.Context, topic string) int {
 	if r.limits[topic] == 0 {
 		r.limits[topic] = 512 << 10

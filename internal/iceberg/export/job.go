@@ -67,7 +67,7 @@ func (j *job) enough() bool {
 // readPartition moves c.Next along with the rows that it adds.
 func (j *job) readPartition(reading, storing context.Context, c *cursor) (stop error) {
 	err := c.log.Scan(reading, c.Next.Offset, c.End, func(h batch.Header, whole []byte, visible bool) bool {
-		if visible {
+		if visible && !h.ProducerID.IsForOneQueue() {
 			if stop = j.readBatch(reading, storing, c, &h, whole); stop != nil {
 				return false
 			}
@@ -131,8 +131,8 @@ func (j *job) sampleAhead(ctx context.Context, c *cursor) error {
 	if !more {
 		return nil
 	}
-	return c.log.Scan(ctx, c.Next.Offset, c.End, func(_ batch.Header, whole []byte, visible bool) bool {
-		if visible {
+	return c.log.Scan(ctx, c.Next.Offset, c.End, func(h batch.Header, whole []byte, visible bool) bool {
+		if visible && !h.ProducerID.IsForOneQueue() {
 			// readBatch rejects a malformed batch when it gets there.
 			_ = batch.Stream(whole, batch.MaxDecompressed, j.recordLimit(whole), func(r *batch.Record, shortened bool) bool {
 				if r.Offset > c.Next.Offset && !shortened {

@@ -36,6 +36,12 @@ func (l oneBatch) Scan(_ context.Context, _, _ protocol.Offset, visit func(batch
 
 // exportBatch returns the rows for one batch. The store has so little room that a large batch takes several jobs.
 func exportBatch(t *testing.T, codec batch.Codec, values [][]byte) (main, side [][]typed.Value) {
+	return exportBatchOf(t, protocol.NoProducerID, codec, values)
+}
+
+func exportBatchOf(
+	t *testing.T, id protocol.ProducerID, codec batch.Codec, values [][]byte,
+) (main, side [][]typed.Value) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -43,6 +49,7 @@ func exportBatch(t *testing.T, codec batch.Codec, values [][]byte) (main, side [
 		}
 	}
 	b, store := batch.NewBuilder(), buckettest.NewMemory()
+	b.ProducerID = id
 	for _, v := range values {
 		b.Add(0, nil, v)
 	}
@@ -73,6 +80,18 @@ func exportBatch(t *testing.T, codec batch.Codec, values [][]byte) (main, side [
 			return main, side
 		}
 		r.Partitions[0].From = resp.Partitions[0].Next
+	}
+}
+
+func TestATablePassesOverTheRedriveOfOneQueue(t *testing.T) {
+	const restored = 1 << 62
+	for id, want := range map[protocol.ProducerID]int{
+		protocol.RedriveProducer("q", 1, true): 0, protocol.RedriveProducer("q", 1, true) | restored: 0,
+		protocol.RedriveProducer("q", 1, false): 1, 7: 1,
+	} {
+		if rows, _ := exportBatchOf(t, id, batch.None, [][]byte{{1}}); len(rows) != want {
+			t.Errorf("the batch of producer %x has %d rows, want %d", id, len(rows), want)
+		}
 	}
 }
 

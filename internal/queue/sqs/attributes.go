@@ -82,7 +82,7 @@ func nameFault(name string) string {
 // isOwnHeader reports whether a header is the broker's, and no message attribute.
 func isOwnHeader(name string) bool {
 	return strings.HasPrefix(name, api.HeaderPrefix) || strings.HasPrefix(name, queueheader.DeadLetterPrefix) ||
-		name == queueheader.RedriveGroup || name == queueheader.CopyOmitted
+		queueheader.IsOfRedrive(name) || name == queueheader.CopyOmitted
 }
 
 type attributes map[string]attribute

@@ -34,6 +34,8 @@ type Sender interface {
 type Outgoing struct {
 	Key, Value []byte
 	Headers    []kmsg.Header
+	// Letter identifies the dead letter that a move task sends. Any queue deduplicates by it.
+	Letter []byte
 }
 
 // Sent is the outcome of one message.

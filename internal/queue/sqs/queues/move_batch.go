@@ -26,9 +26,18 @@ func (m *mover) move(ctx context.Context, records []lease.Record) (failure error
 	}
 	changes := make([]lease.Change, len(records))
 	batches := map[api.Queue][]int{} // indexes of records
+	redriven := map[string]depth{}
 	for i, r := range records {
 		changes[i] = lease.Change{Receipt: r.Receipt, Action: lease.Return}
 		if failure != nil || int64(r.Offset) >= m.order.Ends[r.Partition.Partition] {
+			continue
+		}
+		var sent bool
+		if sent, failure = m.wasRedriven(ctx, r, redriven); sent {
+			changes[i].Action = lease.Accept
+			m.task.Moved++
+		}
+		if sent || failure != nil {
 			continue
 		}
 		var to *queue
@@ -73,7 +82,16 @@ func (m *mover) destination(ctx context.Context, r lease.Record) (*queue, error)
 	case m.task.Destination == "" && !m.source.takesLettersOf(to.group):
 		return nil, errUnknownSource
 	}
-	return to, m.checkDestination(to)
+	if err := m.checkDestination(to); err != nil {
+		return nil, err
+	}
+	if name == header(r, queueheader.DeadLetterGroup) && !slices.Contains(m.checked, name) {
+		if err := m.checkOtherReaders(ctx, to); err != nil {
+			return nil, err
+		}
+		m.checked = append(m.checked, name)
+	}
+	return to, nil
 }
 
 func (m *mover) checkDestination(to *queue) error {
@@ -97,13 +115,13 @@ func header(r lease.Record, name string) string {
 }
 
 // outgoing makes a new message of a dead letter, with a new id as in SQS. A letter that is sent again after a crash
-// gets the same id, so consumers see an ordinary redelivery.
+// is a duplicate. Beyond the deduplication window it still has the same id, like an ordinary redelivery.
 func outgoing(r lease.Record, to *api.Queue) api.Outgoing {
 	position := fmt.Appendf(nil, "%s-%d-%d-%d", r.Partition.ID, r.Partition.Partition, r.Offset, r.TimestampMs)
 	id := uuid.NewSHA1(uuid.Nil, slices.Concat(position, []byte(header(r, api.IDHeader)), r.Value))
 	headers := slices.DeleteFunc(r.Headers, func(h kmsg.Header) bool {
 		return strings.HasPrefix(h.Key, queueheader.DeadLetterPrefix) || queueheader.IsTiming(h.Key) ||
-			h.Key == api.DeduplicationHeader || h.Key == api.IDHeader || h.Key == queueheader.RedriveGroup
+			h.Key == api.DeduplicationHeader || h.Key == api.IDHeader || queueheader.IsOfRedrive(h.Key)
 	})
 	headers = append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(id.String())})
 	if to.FIFO { // the original id would make it a duplicate; this one does so only if the letter is moved twice
@@ -112,5 +130,5 @@ func outgoing(r lease.Record, to *api.Queue) api.Outgoing {
 	if to.Name != to.Topic { // for the filters of the topic's other queues
 		headers = append(headers, kmsg.Header{Key: queueheader.RedriveGroup, Value: []byte(to.Name)})
 	}
-	return api.Outgoing{Key: r.Key, Value: r.Value, Headers: headers}
+	return api.Outgoing{Key: r.Key, Value: r.Value, Headers: headers, Letter: position}
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/internal/base/retry"
 	"ottla/internal/meta/lease"
 	"ottla/internal/queue/sqs/api"
@@ -21,7 +23,7 @@ const (
 	roundTimeout = abandonedAfter * 2 / 3
 	// stallTimeout is how long a task waits for messages that are delayed or held by a consumer.
 	stallTimeout = 2 * time.Minute
-	// outagePause follows a batch that may have been sent. Each further attempt may send it again.
+	// outagePause follows a batch that may have been sent.
 	outagePause = 10 * time.Second
 	// stopGrace is how long a batch may go on when its node stops, so that its messages are not sent twice.
 	stopGrace = 3 * time.Second
@@ -85,6 +87,8 @@ type mover struct {
 	order  order
 	task   task
 	behind bool // the task is resumed, and its stored count may lack the last batches of its earlier node
+	// checked has the queues that have passed checkOtherReaders.
+	checked []string
 }
 
 func (m *mover) run(ctx context.Context) {
@@ -174,6 +178,8 @@ func (m *mover) round(stopping context.Context) error {
 	}
 	before := m.task.Moved
 	switch err := m.move(ctx, records); {
+	case errors.Is(err, kerr.ThrottlingQuotaExceeded): // the leader has appended nothing, and frees ids in time
+		return err
 	case outlasts(err):
 		return fmt.Errorf("%w: %w", errNotMoved, err)
 	case err != nil || m.task.Moved > before:

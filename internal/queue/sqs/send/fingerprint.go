@@ -22,8 +22,11 @@ func (m *message) setFingerprint(q *api.Queue) {
 	if m.deduplicated() {
 		m.Headers = slices.DeleteFunc(slices.Clone(m.Headers), isFingerprint)
 	}
-	id := m.header(api.DeduplicationHeader)
-	if !q.FIFO || id == nil {
+	id := m.Letter
+	if q.FIFO {
+		id = m.header(api.DeduplicationHeader)
+	}
+	if id == nil {
 		return
 	}
 	b := kbin.AppendCompactString(make([]byte, 0, 384), q.Name)

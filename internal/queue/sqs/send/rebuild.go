@@ -136,7 +136,8 @@ func (w *window) restore(r *batch.Record, nowMs int64) (fits bool) {
 	return fits
 }
 
-// originalIDs returns the ids in a record's headers, unless the record is a copy that has inherited them.
+// originalIDs returns the ids in a record's headers, unless it is a dead letter that has inherited them. The
+// copies of a redrive have a producer id, and are not read.
 func originalIDs(r *batch.Record) (id, fingerprintText []byte) {
 	for name, value := range r.Headers.All() {
 		switch string(name) {
@@ -144,7 +145,7 @@ func originalIDs(r *batch.Record) (id, fingerprintText []byte) {
 			id = value
 		case fingerprintHeader:
 			fingerprintText = value
-		case queueheader.DeadLetterTopic, queueheader.RedriveGroup:
+		case queueheader.DeadLetterTopic:
 			return nil, nil
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"ottla/internal/queue/sqs/api"
 	"ottla/log"
+	"ottla/log/batch"
+	"ottla/protocol"
 	"ottla/protocol/queueheader"
 )
 
@@ -76,6 +78,7 @@ func TestRebuildIgnoresCopiesAndForeignTimestamps(t *testing.T) {
 			c.log.add(1, c.stored("ancient"))
 			c.log.add(nowMs, with(c.stored("letter"), queueheader.DeadLetterTopic, "jobs"))
 			c.log.add(nowMs, with(c.stored("redriven"), queueheader.RedriveGroup, "jobs"))
+			batch.SetProducerID(c.log.batches[4], protocol.RedriveProducer("jobs", 1, true))
 		})
 		c.expect("5 =1 6 7 8", job("future"), job("skewed"), job("ancient"), job("letter"), job("redriven"))
 	})

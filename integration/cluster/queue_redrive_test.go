@@ -1,0 +1,253 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin/groupadmin"
+	"ottla/log/vfs"
+	"ottla/protocol/queueheader"
+)
+
+// redriveTest has the queue q with two partitions, whose dead letters alternate between them.
+type redriveTest struct {
+	*testing.T
+	*node
+	disk    *vfs.Mem
+	letters int
+}
+
+func withLetters(t *testing.T, test func(*redriveTest)) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		r := &redriveTest{T: t, node: startBubbleNode(t, disk, smallShareTopics), disk: disk}
+		r.topic(t, "again", 1)
+		r.createQueue(t, groupadmin.QueueSpec{Name: "q", Partitions: 2})
+		r.addLetters(10)
+		test(r)
+	})
+}
+
+func (r *redriveTest) addLetters(n int) {
+	var letters []*kgo.Record
+	for range n {
+		number := []byte(strconv.Itoa(r.letters))
+		letters = append(letters, &kgo.Record{Topic: "dlq.q", Value: number, Headers: []kgo.RecordHeader{
+			{Key: queueheader.DeadLetterTopic, Value: []byte("q")}, {Key: queueheader.DeadLetterGroup, Value: []byte("q")},
+			{Key: queueheader.DeadLetterPartition, Value: []byte(strconv.Itoa(r.letters % 2))},
+			{Key: queueheader.DeadLetterOffset, Value: number},
+		}})
+		r.letters++
+	}
+	if err := r.client(r.T).ProduceSync(r.Context(), letters...).FirstErr(); err != nil {
+		r.Fatal(err)
+	}
+}
+
+// requestTap lets a test decide about each request. write sends it.
+type requestTap struct {
+	net.Conn
+	tap func(key kmsg.Key, write func()) (broken bool)
+}
+
+func (c requestTap) Write(b []byte) (n int, err error) {
+	if c.tap(kmsg.Key(b[4])<<8|kmsg.Key(b[5]), func() { n, err = c.Conn.Write(b) }) {
+		c.Close()
+		return 0, net.ErrClosed
+	}
+	return n, err
+}
+
+func (r *redriveTest) tapped(tap func(key kmsg.Key, write func()) (broken bool)) *kgo.Client {
+	dial := r.client(r.T).OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+	return r.client(r.T, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return requestTap{conn, tap}, nil
+	}))
+}
+
+func (r *redriveTest) run(cl *kgo.Client, o groupadmin.RedriveOptions) int64 {
+	done, err := groupadmin.Redrive(r.Context(), cl, "q", o)
+	if err != nil {
+		r.Errorf("redrive: %v", err)
+	}
+	return done.Sent
+}
+
+// crash runs a redrive of which no request arrives after its first n. It reports whether that was not enough.
+func (r *redriveTest) crash(n int, counts func(kmsg.Key) bool) bool {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	var left atomic.Int64
+	left.Store(int64(n))
+	cl := r.tapped(func(key kmsg.Key, write func()) bool {
+		if left.Load() <= 0 {
+			cancel()
+			return true
+		}
+		if counts(key) {
+			left.Add(-1)
+		}
+		write()
+		return false
+	})
+	_, err := groupadmin.Redrive(ctx, cl, "q", groupadmin.RedriveOptions{})
+	cl.Close()
+	return err != nil
+}
+
+func isProduce(key kmsg.Key) bool { return key == kmsg.Produce }
+
+// expectEachOnce checks that no letter is pending, and that the topics have one record for each.
+func (r *redriveTest) expectEachOnce() {
+	r.Helper()
+	pending, err := groupadmin.DeadLetters(r.Context(), r.client(r.T), "q", groupadmin.LetterID{}, 1)
+	if err != nil || len(pending) > 0 {
+		r.Errorf("pending letters: %d (%v)", len(pending), err)
+	}
+	ends, err := r.admin(r.T).ListEndOffsets(r.Context(), "q", "again")
+	if err != nil {
+		r.Fatal(err)
+	}
+	totals, values := map[string]int{}, []string{}
+	ends.Each(func(o kadm.ListedOffset) { totals[o.Topic] += int(o.Offset) })
+	for topic, total := range totals {
+		for _, record := range r.consumeAll(r.T, topic, total) {
+			values = append(values, string(record.Value))
+		}
+	}
+	slices.Sort(values)
+	if len(values) != r.letters || len(slices.Compact(slices.Clone(values))) != r.letters {
+		r.Errorf("%d letters were sent as %v", r.letters, values)
+	}
+}
+
+func TestARedriveThatCrashesAtAnyRequestSendsEachLetterOnce(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		isStep := func(key kmsg.Key) bool { return key != kmsg.Metadata && key != kmsg.ApiVersions }
+		for requests := 1; r.crash(requests, isStep); requests++ {
+			r.addLetters(3) // so that the next run's batches differ
+			r.run(r.client(r.T), groupadmin.RedriveOptions{})
+			r.addLetters(4)
+		}
+		r.expectEachOnce()
+	})
+}
+
+func TestARedriveFindsWhatACrashedOneHasSent(t *testing.T) {
+	for name, o := range map[string]groupadmin.RedriveOptions{
+		"the same": {}, "to another topic": {To: "again"}, "to all readers": {AllReaders: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLetters(t, func(r *redriveTest) {
+				if !r.crash(1, isProduce) {
+					r.Fatal("the redrive did not crash")
+				}
+				r.node = startBubbleNode(r.T, r.disk.CrashClone(nil, 0), smallShareTopics)
+				if sent := r.run(r.client(r.T), o); sent == 10 {
+					r.Error("the crashed redrive has sent nothing")
+				}
+				r.expectEachOnce()
+			})
+		})
+	}
+}
+
+func TestARedriveThatLosesResponsesSendsEachLetterOnce(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		var produced atomic.Int64
+		cl := r.tapped(func(key kmsg.Key, write func()) bool {
+			write()
+			lost := isProduce(key) && produced.Add(1) <= 3
+			if lost {
+				time.Sleep(time.Second)
+			}
+			return lost
+		})
+		if sent := r.run(cl, groupadmin.RedriveOptions{}); sent != 10 || produced.Load() <= 3 {
+			r.Errorf("sent %d letters in %d requests", sent, produced.Load())
+		}
+		r.expectEachOnce()
+	})
+}
+
+func TestARedriveThatIsOvertakenLeavesOutTheOthersLetters(t *testing.T) {
+	for name, overtake := range map[string]func(r *redriveTest) (sent int64){
+		"the same letters": func(r *redriveTest) int64 { return r.run(r.client(r.T), groupadmin.RedriveOptions{}) },
+		"fewer letters":    func(r *redriveTest) int64 { return r.run(r.client(r.T), groupadmin.RedriveOptions{Max: 3}) },
+		"as many other letters": func(r *redriveTest) (sent int64) {
+			letters, err := groupadmin.DeadLetters(r.Context(), r.client(r.T), "q", groupadmin.LetterID{Offset: 8}, 1)
+			if err != nil {
+				r.Error(err)
+				return 0
+			}
+			return r.run(r.client(r.T), groupadmin.RedriveOptions{Chosen: []groupadmin.LetterID{letters[0].ID()}})
+		},
+	} {
+		for _, most := range []int64{1, 10} {
+			t.Run(name+"/"+strconv.Itoa(int(most)), func(t *testing.T) {
+				withLetters(t, func(r *redriveTest) {
+					var started atomic.Bool
+					var others int64
+					cl := r.tapped(func(key kmsg.Key, write func()) bool {
+						if isProduce(key) && !started.Swap(true) {
+							others = overtake(r)
+						}
+						write()
+						return false
+					})
+					sent := r.run(cl, groupadmin.RedriveOptions{Max: most}) + r.run(cl, groupadmin.RedriveOptions{})
+					if others == 0 || sent+others != 10 {
+						r.Errorf("the runs report %d and %d letters", sent, others)
+					}
+					r.expectEachOnce()
+				})
+			})
+		}
+	}
+}
+
+func TestConcurrentRedrivesSendEachLetterOnce(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		r.addLetters(2500)
+		var all sync.WaitGroup
+		var sent atomic.Int64
+		for range 4 {
+			cl := r.client(r.T)
+			all.Go(func() { sent.Add(r.run(cl, groupadmin.RedriveOptions{})) })
+		}
+		all.Wait()
+		if sent.Load() != int64(r.letters) {
+			r.Errorf("the runs report %d of %d letters", sent.Load(), r.letters)
+		}
+		r.expectEachOnce()
+	})
+}
+
+func TestARedriveAfterAResetOfItsGroupSendsTheLettersAgain(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		for range 2 {
+			if sent := r.run(r.client(r.T), groupadmin.RedriveOptions{}); sent != 10 {
+				r.Errorf("sent %d letters", sent)
+			}
+			start := kadm.OffsetsList{{Topic: "dlq.q"}}.Offsets()
+			if _, err := r.admin(r.T).AlterShareGroupOffsets(r.Context(), "ottla.redrive.q", start); err != nil {
+				r.Fatal(err)
+			}
+		}
+	})
+}
