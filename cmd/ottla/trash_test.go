@@ -44,6 +44,20 @@ func TestDeletedTopicsOfOneNameAreRestoredAndPurged(t *testing.T) {
 	}
 }
 
+func TestARestoreCountsWhatItsRetentionDeletes(t *testing.T) {
+	b := startBroker(t)
+	b.says(t, "", "topic create table")
+	b.says(t, "", "config set topic/table cleanup.policy=compact")
+	for _, topic := range []string{"orders", "table"} {
+		b.says(t, "a\nb\n", "produce "+topic+" --key k")
+	}
+	b.says(t, "", "topic delete orders table")
+	if out := b.says(t, "", "trash restore table --retention 1ms"); strings.Contains(out, "the restore") {
+		t.Errorf("retention does not apply to a compacted topic, but: %s", out)
+	}
+	b.says(t, "", "trash restore orders --retention 1ms", "deletes up to 2 of 2 records")
+}
+
 func TestShorteningTheTrashIsALoss(t *testing.T) {
 	b := startBroker(t)
 	b.says(t, "", applying(t, "cluster: {ottla.trash.ms: 2h}")) // a new cluster has nothing to lose
