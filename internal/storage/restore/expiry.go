@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/internal/base/marker"
+	"ottla/internal/base/phrase"
 	"ottla/internal/base/tableconfig"
 	"ottla/internal/storage/safeguard"
 	"ottla/protocol/config"
@@ -73,12 +74,16 @@ func (p *plan) extendConfigs() {
 			extend(config.Topic, "topic", t.Name, tableconfig.RetentionMs)
 		}
 	}
+	var expiring []string
 	for _, group := range p.image.ConfigResources(config.Group) {
 		extend(config.Group, "group", group, "ottla.share.ttl.ms")
 		if p.image.Config(config.Group, group)["ottla.share.ttl.enable"] == "true" {
-			p.warn("the jobs of queue %s that have their own time to live expire as if the cluster had kept running",
-				group)
+			expiring = append(expiring, group)
 		}
+	}
+	if len(expiring) > 0 {
+		p.warn("the jobs of queue %s that have their own time to live expire as if the cluster had kept running",
+			phrase.Abbreviate(expiring))
 	}
 }
 
