@@ -87,9 +87,10 @@ func (l *tieredLog) Offsets() log.Offsets {
 	return log.Offsets{LocalStart: 3, HighWatermark: 3, LastStable: 3, LogEnd: 3}
 }
 
-func (l *tieredLog) Promised() protocol.Offset { return 3 }
-func (l *tieredLog) Waiters() *purgatory.List  { return &l.waiters }
-func (l *tieredLog) CountFetched(int64, int64) {}
+func (l *tieredLog) Promised() protocol.Offset      { return 3 }
+func (l *tieredLog) Waiters() *purgatory.List       { return &l.waiters }
+func (l *tieredLog) StableWaiters() *purgatory.List { return &l.waiters }
+func (l *tieredLog) CountFetched(int64, int64)      {}
 
 // newGroup is the metadata and the stored state of a group that has never fetched.
 type newGroup struct {
