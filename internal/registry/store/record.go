@@ -84,6 +84,7 @@ func (c Change) encode() (r runtime.Record, err error) {
 	return r, err
 }
 
+// decode names no subject in its errors, because health shows them to users without a right to the subject.
 func decode(r runtime.Record) (c Change, err error) {
 	if err := json.Unmarshal(r.Key, &c.key); err != nil {
 		return c, fmt.Errorf("invalid key of a schema registry record: %w", err)
@@ -103,12 +104,12 @@ func decode(r runtime.Record) (c Change, err error) {
 	case floorType:
 		c.value, deletable = &idFloor{}, false
 	default:
-		return c, fmt.Errorf("the schema registry record %.200s has an unknown type", r.Key)
+		return c, fmt.Errorf("a schema registry record has the unknown type %.40q", c.key.Type)
 	}
 	if r.Value == nil && deletable {
 		c.value = nil
 	} else if err := json.Unmarshal(r.Value, c.value); err != nil {
-		return c, fmt.Errorf("invalid value of the schema registry record %.200s: %w", r.Key, err)
+		return c, fmt.Errorf("invalid value of a schema registry record of the type %s: %w", c.key.Type, err)
 	}
 	return c, nil
 }

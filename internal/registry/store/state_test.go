@@ -88,3 +88,16 @@ func TestARecordThatIsNotUnderstoodStopsTheLoad(t *testing.T) {
 		}
 	}
 }
+
+func TestTheErrorForACorruptRecordNamesNoSubject(t *testing.T) {
+	for _, kind := range []string{versionType, "newer"} {
+		r, err := Change{key: key{Type: kind, Name: "hiv-tests-value"}}.encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Value = []byte("{")
+		if _, err := decode(r); err == nil || strings.Contains(err.Error(), "hiv") {
+			t.Errorf("the type %s gives %v", kind, err)
+		}
+	}
+}
