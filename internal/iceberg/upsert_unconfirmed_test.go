@@ -91,6 +91,33 @@ func TestAnUpdateDoesNotWipeALargeValueThatArrivesAsNull(t *testing.T) {
 	}
 }
 
+func TestAnUpdateDoesNotWipeALargeArrayWhoseElementsHaveNoPlaceholder(t *testing.T) {
+	const numeric = `"type":"struct","name":"io.debezium.data.VariableScaleDecimal",` +
+		`"fields":[{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]`
+	for _, c := range []struct{ items, element, want string }{
+		{numeric, `{"scale":2,"value":"BOI="}`, "500 v"},
+		{`"type":"string","name":"io.debezium.data.Enum"`, `"red"`, "500 v"},
+		{`"type":"int64","name":"io.debezium.time.MicroTime"`, "1", "500 v"},
+		{`"type":"string","name":"io.debezium.data.Json"`, `"{}"`, "0"}, // these have one, so their null is real
+		{`"type":"int32","name":"io.debezium.time.Date"`, "1", "0"},
+		{`"type":"string"`, `"text"`, "0"},
+	} {
+		inUpsertTable(t, config.TableSchema, func(w *world) {
+			send := func(op, v string) {
+				w.put(0, 1, "k", fmt.Sprintf(`{"schema":{"type":"struct","fields":[{"field":"after",%s},`+
+					`{"field":"source","type":"struct","fields":[{"field":"connector","type":"string"}]},`+
+					`{"field":"op","type":"string"}]},`+
+					`"payload":{"after":{"id":1,"v":%s},"source":{"connector":"postgresql"},"op":%q}}`,
+					rowSchema(`"type":"array","items":{`+c.items+`}`), v, op))
+				w.flush()
+			}
+			send("c", "["+c.element+strings.Repeat(","+c.element, 499)+"]")
+			send("u", "null")
+			w.expectSizes("v", map[string]string{"k": c.want})
+		})
+	}
+}
+
 func TestAnUnwrappedUpdateDoesNotWipeAVector(t *testing.T) {
 	inUpsertTable(t, config.TableSchema, func(w *world) {
 		send := func(key, v string) {
@@ -171,6 +198,25 @@ func TestAnUpsertRowIsUpdatedAlthoughOneColumnDoesNotFit(t *testing.T) {
 		}
 		w.flush()
 		w.expectByKey("v", want)
+		w.expectByKey("value", updates)
+	})
+}
+
+func TestAnUpsertRowIsUpdatedAlthoughItsSchemaForbidsAProperty(t *testing.T) {
+	inUpsertTable(t, config.TableSchema, func(w *world) {
+		w.register(`{"additionalProperties":false,"properties":{"v":{"type":"string"}}}`)
+		updates := map[string]string{
+			"registered": `{"other":[1],"v":"new"}`,
+			"carried": `{"schema":{"type":"struct","fields":[{"field":"v","type":"string"}]},` +
+				`"payload":{"v":"new","other":1}}`,
+		}
+		for key, value := range updates {
+			w.put(0, 1, key, `{"v":"old"}`)
+			w.flush()
+			w.put(0, 2, key, value)
+		}
+		w.flush()
+		w.expectByKey("v", map[string]string{"registered": "new", "carried": "new"})
 		w.expectByKey("value", updates)
 	})
 }

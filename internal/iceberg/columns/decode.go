@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"ottla/internal/registry/connect"
+	"ottla/internal/registry/jsonschema"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/typed"
 )
@@ -17,7 +18,8 @@ var errTooManyCells = fmt.Errorf("the entries of the value's lists and maps, tim
 type decoded struct {
 	*plan
 	payload []byte
-	framed  bool // the record names or carries the schema
+	framed  bool   // the record names or carries the schema
+	json    []byte // from which the payload was encoded, if it was
 
 	value   typed.Value
 	fields  []typed.Value // nil if none could be read
@@ -68,6 +70,9 @@ func (c *Converter) decodeValue(ctx context.Context, r *Record) error {
 	}
 	if c.typeAt >= 0 {
 		setNullable(&c.row[c.typeAt], d.typeName(d.payload))
+	}
+	if d.json != nil && jsonschema.Approximates(d.json, d.reader.Type(), d.value) {
+		c.arena.Inexact = true
 	}
 	err := c.fillValue(ctx, r, &d)
 	if err == nil && c.rules.MarksGaps {

@@ -57,6 +57,7 @@ func (c *Converter) locateWithoutID(ctx context.Context, from *sources, data []b
 		return err
 	}
 	if s.format != schema.JSON && bytes.HasPrefix(bytes.TrimSpace(payload), []byte("{")) && json.Valid(payload) {
+		d.json = payload
 		if payload, err = s.codec.Encode(payload, nil); err != nil {
 			return s.mismatch(err)
 		}

@@ -175,6 +175,45 @@ func TestARowKeepsTheBytesOfNanosecondsInAvroAndProtobuf(t *testing.T) {
 	f.expect(f.encode("t-value", "", `{"f":"1970-01-01T00:00:00.000001001Z"}`), "f=1 value=")
 }
 
+func TestARowKeepsJSONThatAvroOrProtobufOnlyApproximates(t *testing.T) {
+	for _, content := range []api.Content{
+		avroRecord(`{"name":"d","type":"double","default":0},{"name":"f","type":"float","default":0},` +
+			`{"name":"n","type":"long","default":0},{"name":"s","type":"string","default":""},` +
+			`{"name":"m","type":{"type":"map","values":"double"},"default":{}},` +
+			`{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"},"default":0}`),
+		proto(`import "google/protobuf/timestamp.proto"; message M { optional double d = 1; optional float f = 2;
+			optional int64 n = 3; optional string s = 4; map<string, double> m = 5;
+			optional google.protobuf.Timestamp at = 6; }`),
+	} {
+		f := newLevel8(t, false)
+		f.register("t-value", content)
+		f.commit(withBaseColumns(f.schema, valueColumn))
+		f.expect(plain(`{"n":1}`), "n=1")
+		for value, want := range map[string]bool{
+			`{"d":0.30000000000000004,"f":0.1,"n":9007199254740993}`:         false,
+			`{"f":0.10000000149011612,"at":"2026-03-01T23:30:00.120+00:00"}`: false,
+			`{"s":"2026-03-01T23:30:00+02:00"}`:                              false,
+			`{"d":1.000000000000000001}`:                                     true,
+			`{"d":9007199254740993}`:                                         true,
+			`{"f":16777217}`:                                                 true,
+			`{"m":{"a":12345678901234567.89}}`:                               true,
+			`{"at":"2026-03-01T23:30:00+02:00"}`:                             true,
+		} {
+			row, err := f.Convert(t.Context(), plain(value))
+			f.check(err)
+			if row.Rejected || row.Values[basePosition(f.schema, valueColumn.Name)].Valid != want {
+				t.Errorf("%s becomes %s", value, showRow(f.schema, row))
+			}
+		}
+	}
+}
+
+func TestARowKeepsJSONWithARepeatedNameInAnAvroMap(t *testing.T) {
+	f := newLevel8(t, false)
+	f.register("t-value", avroRecord(`{"name":"m","type":{"type":"map","values":"int"}}`))
+	f.expect(plain(`{"m":{"a":1,"a":2}}`), `value="{`)
+}
+
 func TestAnUpsertTableRejectsAMisfitThatMayHideADelete(t *testing.T) {
 	value := carrying(`{"field":"__deleted","type":"boolean"}`, `{"__deleted":"true"}`)
 	newLevel8(t, true).expect(&Record{Key: []byte("k"), Value: value}, ` reason="the value does not match`)

@@ -42,14 +42,18 @@ func (c *Converter) markGaps() bool {
 }
 
 // lacksPlaceholder reports whether Debezium has no placeholder for a type: one of pgvector or PostGIS, a string of
-// bits, or most arrays. It goes by the structure, because JSON without a schema and Protobuf have no names for them.
+// bits, or most arrays. It prefers the structure, because JSON without a schema and Protobuf have no names for them.
 func lacksPlaceholder(t typed.Type) bool {
 	switch t.Kind {
 	case typed.Struct:
 		return position(t, "wkb") >= 0 || position(t, "dimensions") >= 0
 	case typed.List:
+		element := t.Fields[0].Type
+		if c := element.Connect; c != nil && strings.HasPrefix(c.Name, "io.debezium.") {
+			return !slices.Contains([]string{"io.debezium.data.Json", "io.debezium.data.Uuid"}, c.Name)
+		}
 		withPlaceholder := []typed.Kind{typed.String, typed.Binary, typed.Int, typed.Long, typed.Date}
-		return !slices.Contains(withPlaceholder, t.Fields[0].Type.Kind)
+		return !slices.Contains(withPlaceholder, element.Kind)
 	}
 	return t.Connect != nil && t.Connect.Name == "io.debezium.data.Bits"
 }

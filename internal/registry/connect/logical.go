@@ -117,7 +117,7 @@ func logicalType(t typed.Type) (typed.Type, conversion) {
 	case "binary " + decimalName, "string " + decimalName:
 		return decimalType(t)
 	case "struct io.debezium.data.VariableScaleDecimal":
-		return typed.Type{Kind: typed.String}, fromVariableScale(t)
+		return typed.Type{Kind: typed.String, Connect: t.Connect}, fromVariableScale(t)
 	}
 	return t, nil
 }

@@ -249,7 +249,10 @@ func (r *rowReader) fields(c *column, depth int) (typed.Value, error) {
 			r.arena.Inexact = r.arena.Inexact || items[i].Valid // the name is repeated
 			return r.read(c.properties[i], &items[i], depth)
 		}
-		if !c.open {
+		switch {
+		case !c.open && r.arena.Lenient: // the struct has no _extra
+			return r.skip(depth)
+		case !c.open:
 			return errors.New("the schema does not allow this property")
 		}
 		err := r.skip(depth)

@@ -16,7 +16,8 @@ var ErrTooManyValues = errors.New("the record has too many values for a table's 
 
 // Arena holds the values of one record at a time. The zero Arena is ready for use.
 type Arena struct {
-	// Lenient has a Reader take a value that its type cannot hold for null. The payload must be valid.
+	// Lenient has a Reader take a value that its type cannot hold for null. The payload must be valid, unless
+	// it is JSON, whose Reader then also passes over the properties that the schema forbids.
 	Lenient bool
 	// Rounded is set by Timestamp when it drops digits. The identities of stored keys depend on it.
 	Rounded bool
