@@ -143,8 +143,12 @@ func findPermits(
 	return permits, nil
 }
 
-// mayHold keeps a user who may only describe a topic from extending its retention.
+// mayHold keeps a user who may only describe a topic from extending its retention. The jobs of a deleted user's
+// queue wait for another user to take it over.
 func mayHold(o Options, img *image.Image, key state.Key) bool {
+	if owner, _ := img.QueueOwner(key.Group); image.IsDeleted(owner) {
+		return true
+	}
 	topic := img.TopicByID(key.TopicID) // nil in the trash
 	return topic == nil || o.MayFinish(img, key.Group, topic.Name) || o.HasConsumer(key.Group, topic.Name)
 }
