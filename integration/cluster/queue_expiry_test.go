@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,4 +121,53 @@ func TestDelayAndTTLCountFromArrivalWhateverTheProducersClock(t *testing.T) {
 			})
 		})
 	}
+}
+
+// takeReady accepts what the queue t has ready, and returns the values.
+func (n *node) takeReady(t *testing.T) string {
+	t.Helper()
+	cl := n.client(t)
+	defer cl.Close()
+	w := groupadmin.JoinQueue(t.Context(), cl, "t", "t")
+	var values []string
+	for range 20 {
+		job, _ := w.Take(t.Context()) // it fails until the queue has loaded
+		if job == nil {
+			time.Sleep(100 * time.Millisecond)
+			continue
+		}
+		values = append(values, string(job.Record.Value))
+		same(t, "accepting", w.Acknowledge(t.Context(), job, kgo.AckAccept), nil)
+	}
+	same(t, "leaving", w.Leave(t.Context()), nil)
+	return strings.Join(values, " ")
+}
+
+func TestASlowClockShortensNoDelayOrTTLInTieredStorage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := prepareTopicRestoreRig(t, 1, "log.retention.check.interval.ms", "1000", "log.diskless.enable", "false")
+		r.startVoters()
+		n := r.all
+		configs := map[string]*string{"remote.storage.enable": new("true"), "local.retention.ms": new("1000")}
+		_, err := n.admin(t).CreateTopic(t.Context(), 1, 1, configs, "t")
+		r.check(err)
+		cl := n.client(t)
+		for _, skew := range []time.Duration{-2 * time.Hour, 0} { // the object's newest record has the right time
+			for name, header := range map[string]string{"delayed": "ottla.delay.ms", "fresh": "ottla.ttl.ms"} {
+				r.check(cl.ProduceSync(t.Context(), &kgo.Record{
+					Topic: "t", Value: []byte(name), Timestamp: time.Now().Add(skew),
+					Headers: []kgo.RecordHeader{{Key: header, Value: []byte("300000")}},
+				}).FirstErr())
+			}
+		}
+		time.Sleep(time.Minute)
+		local, err := n.admin(t).ListLocalLogStartOffsets(t.Context(), "t")
+		r.check(err)
+		same(t, "the local start offset", local["t"][0].Offset, int64(4))
+
+		n.createQueue(t, groupadmin.QueueSpec{Name: "t"})
+		same(t, "the jobs after a minute", n.takeReady(t), "fresh fresh")
+		time.Sleep(4 * time.Minute)
+		same(t, "the jobs after five minutes", n.takeReady(t), "delayed delayed")
+	})
 }

@@ -16,7 +16,7 @@ import (
 // The footer follows the batches. All numbers are big-endian.
 //
 //	head       topic id 16, partition 4, generation 4, claim 4, sequence 8, base 8, next 8, upload time 8
-//	           (16 with the arrival, in version 2: see Range.StoredTimes), tombstones due 8,
+//	           (24 with the arrival, in version 2: see Range.StoredTimes), tombstones due 8,
 //	           last epoch 4, and the lengths of the four lists below, 4 each
 //	blocks     size 4, CRC-32C 4, next offset 8, max timestamp 8
 //	epochs     epoch 4, start offset 8
@@ -27,6 +27,7 @@ import (
 // The tail is the same in every version, so an object can be read from its end without the catalog.
 const (
 	headSize         = 88
+	afterTimesSize   = 28 // the rest of the head
 	blockEntrySize   = 24
 	epochEntrySize   = 12
 	abortedEntrySize = 24
@@ -63,8 +64,8 @@ func footerSize(blocks, epochs, aborted, producerBytes int64) int64 {
 func (f *Footer) encode() []byte {
 	size := footerSize(int64(len(f.Blocks)), int64(len(f.Epochs)), int64(len(f.Aborted)), int64(len(f.Producers)))
 	times := f.StoredTimes()
-	version := uint16(len(times))
-	size += 8 * int64(version-1)
+	version := uint16(min(len(times), footerVersion))
+	size += 8 * int64(len(times)-1)
 	b := append(make([]byte, 0, size), f.Partition.ID[:]...)
 	b = append32(b, f.Partition.Partition, f.ID.Generation, f.ID.Claim)
 	b = append64(b, f.ID.Sequence, int64(f.Base), int64(f.Next))
@@ -138,7 +139,10 @@ func decodeFooter(b []byte) (*Footer, error) {
 	f.Partition = protocol.TopicIDPartition{ID: protocol.TopicID(d.take(16)), Partition: d.int32()}
 	f.ID = ID{Generation: d.int32(), Claim: d.int32(), Sequence: d.int64()}
 	f.Base, f.Next = d.offset(), d.offset()
-	f.ReadTimes(d.int64) // the tail is long enough for a missing arrival
+	f.ReadTimes(d.int64)
+	if len(d) < afterTimesSize {
+		return nil, corrupt("the footer has %d bytes, too few for an arrival", len(b))
+	}
 	f.TombstonesDueMs = d.int64()
 	f.LastEpoch, f.FooterSize, f.MaxTimestamp = protocol.LeaderEpoch(d.int32()), int32(len(b)), protocol.NoTimestamp
 	blocks, epochs, aborted, producerBytes := d.count(), d.count(), d.count(), d.count()

@@ -208,6 +208,25 @@ func TestNewerVersionIsNotCorruption(t *testing.T) {
 	}
 }
 
+func TestAFooterKeepsItsArrival(t *testing.T) {
+	f := sample(t, buckettest.NewMemory())
+	f.ArrivedMs, f.LateMs = 2000, 1500
+	got, err := decodeFooter(f.encode())
+	if err != nil || got.UploadedMs != f.UploadedMs || got.ArrivedMs != 2000 || got.LateMs != 1500 {
+		t.Fatalf("%+v, %v", got, err)
+	}
+}
+
+func TestAFooterThatIsTooShortForItsArrivalIsCorrupt(t *testing.T) {
+	const uploadTimeAt = 52
+	raw := new(Footer).encode()
+	raw[uploadTimeAt] = 0xff
+	reseal(raw)
+	if _, err := decodeFooter(raw); !errors.Is(err, ErrCorrupt) {
+		t.Fatal(err)
+	}
+}
+
 func TestProducerStateCarriesOverAndExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, m := buckettest.NewMemory(), Meta{ProducerExpirationMs: time.Hour.Milliseconds()}

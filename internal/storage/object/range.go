@@ -29,6 +29,7 @@ type Range struct {
 	MaxTimestamp int64 // of its records; protocol.NoTimestamp if none has one
 	UploadedMs   int64 // when its newest record was first uploaded
 	ArrivedMs    int64 // when its newest record arrived; 0 in an object from before record.LevelOfSafeDefaults
+	LateMs       int64 // log.Arrival.LateMs of its batches; 0 without ArrivedMs
 	// TombstonesDueMs is when compaction may remove its first tombstone or marker; 0 if there is none
 	// with a delete horizon.
 	TombstonesDueMs int64
@@ -45,19 +46,19 @@ func (r *Range) NewestMs() int64 {
 	return cmp.Or(r.ArrivedMs, max(r.UploadedMs, r.MaxTimestamp))
 }
 
-// StoredTimes returns the numbers that stand for UploadedMs and ArrivedMs in every encoding of a range.
+// StoredTimes returns the numbers that stand for UploadedMs, ArrivedMs and LateMs in every encoding of a range.
 // An arrival follows the complement of the upload time, so a range without one keeps its earlier format.
 func (r *Range) StoredTimes() []int64 {
 	if r.ArrivedMs == 0 {
 		return []int64{r.UploadedMs}
 	}
-	return []int64{^r.UploadedMs, r.ArrivedMs}
+	return []int64{^r.UploadedMs, r.ArrivedMs, r.LateMs}
 }
 
 // ReadTimes is the inverse of StoredTimes.
 func (r *Range) ReadTimes(next func() int64) {
 	if r.UploadedMs = next(); r.UploadedMs < 0 {
-		r.UploadedMs, r.ArrivedMs = ^r.UploadedMs, next()
+		r.UploadedMs, r.ArrivedMs, r.LateMs = ^r.UploadedMs, next(), next()
 	}
 }
 

@@ -141,7 +141,7 @@ type Meta struct {
 	// ProducerExpirationMs is producer.id.expiration.ms, counted from the upload of a producer's last
 	// batch. 0 stands for Kafka's default.
 	ProducerExpirationMs int64
-	ArrivedMs            int64 // see Range
+	ArrivedMs, LateMs    int64 // see Range
 }
 
 const defaultProducerExpirationMs = 24 * 60 * 60 * 1000
@@ -151,7 +151,7 @@ const defaultProducerExpirationMs = 24 * 60 * 60 * 1000
 func (w *Writer) Finish(m Meta) (*Footer, error) {
 	f := Footer{Aborted: m.Aborted}
 	f.ID, f.Next, f.UploadedMs, f.LastEpoch = m.ID, max(m.Next, w.next), w.nowMs, w.lastEpoch
-	f.ArrivedMs = m.ArrivedMs
+	f.ArrivedMs, f.LateMs = m.ArrivedMs, m.LateMs
 	for _, e := range m.Epochs {
 		if e.Start < f.Next {
 			f.Epochs, f.LastEpoch = append(f.Epochs, e), e.Epoch
@@ -182,8 +182,8 @@ func (w *Writer) snapshot(expirationMs int64, maxBytes int) (b []byte) {
 	}
 }
 
-// FinishReplacement completes the object with the ID, Next, UploadedMs, ArrivedMs, LastEpoch, Epochs,
-// Aborted and Producers of f. If the object has tombstones with a delete horizon, they are not due before
+// FinishReplacement completes the object with the ID, Next, UploadedMs, ArrivedMs, LateMs, LastEpoch,
+// Epochs, Aborted and Producers of f. If the object has tombstones with a delete horizon, they are not due before
 // f.TombstonesDueMs.
 func (w *Writer) FinishReplacement(f Footer) (*Footer, error) {
 	f.Partition, f.Base, f.Blocks, f.Aborted = w.partition, w.base, w.blocks, w.overlapping(f.Aborted, f.Next)

@@ -56,9 +56,8 @@ func (c *Cache) Read(
 			if o.Checked {
 				i := sort.Search(len(ranges)-1, func(i int) bool { return ranges[i].Next >= out.Range.Next })
 				r := &ranges[i]
-				out.Arrival = log.Arrival{
-					FirstMs: r.NewestMs(), LastMs: r.NewestMs(), LateMs: log.LateBy(r.ArrivedMs, r.MaxTimestamp),
-				}
+				lateMs := max(r.LateMs, log.LateBy(r.ArrivedMs, r.MaxTimestamp)) // a log's estimate may lack it
+				out.Arrival = log.Arrival{FirstMs: r.NewestMs(), LastMs: r.NewestMs(), LateMs: lateMs}
 			}
 			return nil
 		}

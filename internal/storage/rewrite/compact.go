@@ -163,7 +163,7 @@ func (c *compaction) clean(ctx context.Context, pass *compact.Pass, r object.Ran
 	if err != nil {
 		return err
 	}
-	f.UploadedMs, f.ArrivedMs, f.TombstonesDueMs = r.UploadedMs, r.ArrivedMs, 0
+	f.UploadedMs, f.ArrivedMs, f.LateMs, f.TombstonesDueMs = r.UploadedMs, r.ArrivedMs, r.LateMs, 0
 	if !changed {
 		if r.TombstonesDueMs == 0 || r.TombstonesDueMs > c.options.Now-c.horizonLagMs || r.Next > c.covered {
 			return nil

@@ -6,6 +6,7 @@ import (
 	"math"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -255,4 +256,22 @@ func TestMergeKeepsEveryRecordOfAPlainTopic(t *testing.T) {
 			f.t.Fatalf("entry %+v", f.entry)
 		}
 	})
+}
+
+func TestARewriteKeepsHowLateTheBatchesArrived(t *testing.T) {
+	for _, compact := range []bool{false, true} {
+		inBubble(t, func(f *fixture) {
+			f.config.Compact = compact
+			for i := range protocol.Offset(minMerged) {
+				f.upload(nil, keyed(2*i, "a", "1", strconv.Itoa(int(i)), "1"))
+				f.entry.Ranges[i].ArrivedMs = time.Now().UnixMilli()
+			}
+			first := f.entry.Ranges[0].ID
+			f.entry.Ranges[0].LateMs = 7000
+			f.settle()
+			if r := f.entry.Ranges[0]; r.ID == first || r.LateMs != 7000 {
+				f.t.Fatalf("compact=%t: %+v", compact, r)
+			}
+		})
+	}
 }

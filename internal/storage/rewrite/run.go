@@ -68,7 +68,7 @@ func (j *job) merge(ctx context.Context) error {
 	w := object.NewReplacement(j.Partition, j.Ranges[0].Base)
 	defer w.Close()
 	var merged object.Footer
-	var newestMs int64
+	var newestMs, lateMs int64
 	hasArrival := false
 	for _, r := range j.Ranges {
 		f, err := j.readFooter(ctx, r)
@@ -88,9 +88,10 @@ func (j *job) merge(ctx context.Context) error {
 		merged = *f
 		merged.Aborted, merged.UploadedMs, merged.TombstonesDueMs = aborted, uploadedMs, 0
 		newestMs, hasArrival = max(newestMs, r.NewestMs()), hasArrival || r.ArrivedMs != 0
+		lateMs = max(lateMs, r.LateMs)
 	}
 	if hasArrival {
-		merged.ArrivedMs = newestMs
+		merged.ArrivedMs, merged.LateMs = newestMs, lateMs
 	}
 	return j.replace(ctx, j.Ranges, w, merged, j.cleaned)
 }

@@ -115,9 +115,11 @@ func (m *Manager) putAgain(ctx context.Context, l *log.Log, r Rebuild) (*object.
 	if err != nil {
 		return nil, err
 	}
-	f.UploadedMs, f.ArrivedMs = cmp.Or(r.Lost.UploadedMs, f.UploadedMs), r.Lost.ArrivedMs // it keeps its age
-	if f.ArrivedMs == 0 && !l.Config().TrustsTimestamps && r.Lost.ID.Generation == 0 {    // see object.Lost
-		f.ArrivedMs = l.Arrival(f.Base, f.Next).LastMs
+	f.UploadedMs = cmp.Or(r.Lost.UploadedMs, f.UploadedMs) // it keeps its age
+	f.ArrivedMs, f.LateMs = r.Lost.ArrivedMs, r.Lost.LateMs
+	if f.ArrivedMs == 0 && !l.Config().TrustsTimestamps && r.Lost.ID.Generation == 0 { // see object.Lost
+		arrival := l.Arrival(f.Base, f.Next)
+		f.ArrivedMs, f.LateMs = arrival.LastMs, arrival.LateMs
 	}
 	if f, err = w.FinishReplacement(*f); err != nil {
 		return nil, err

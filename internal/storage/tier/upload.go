@@ -180,7 +180,8 @@ func (p *Partition) put(u *upload, id object.ID) (*object.Footer, error) {
 	}
 	meta.Epochs = u.log.LeaderEpochs()
 	if !u.log.Config().TrustsTimestamps { // an earlier release could not read it
-		meta.ArrivedMs = u.log.Arrival(u.from, meta.Next).LastMs
+		arrival := u.log.Arrival(u.from, meta.Next)
+		meta.ArrivedMs, meta.LateMs = arrival.LastMs, arrival.LateMs
 	}
 	// A later leadership may have truncated the log, and written other records, during the reads.
 	if _, over := p.lead.Leader.Offsets(); over != nil {
