@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"strings"
@@ -169,5 +170,18 @@ func TestASlowClockShortensNoDelayOrTTLInTieredStorage(t *testing.T) {
 		same(t, "the jobs after a minute", n.takeReady(t), "fresh fresh")
 		time.Sleep(4 * time.Minute)
 		same(t, "the jobs after five minutes", n.takeReady(t), "delayed delayed")
+	})
+}
+
+func TestAConsumerThatBringsADeletedQueueBackGetsOnlyNewJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
+		n.createQueue(t, groupadmin.QueueSpec{Name: "t"})
+		n.produce(t, "t", 0, 3)
+		same(t, "the first queue's jobs", n.takeReady(t), "0 1 2")
+		deleted, err := n.admin(t).DeleteGroup(t.Context(), "t")
+		same(t, "deleting the group", cmp.Or(err, deleted.Err), nil)
+		n.produce(t, "t", 0, 1)
+		same(t, "the second queue's jobs", n.takeReady(t), "0")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"ottla/group/share/scan"
 	"ottla/log"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // groupConfig is a group's configs at one version of the metadata. It does not change.
@@ -23,6 +24,7 @@ type groupConfig struct {
 	// suspendsTTL says that the group has a TTL, but that the topic is a mirror's copy, whose source applies it.
 	suspendsTTL bool
 	offsetReset string
+	predecessor string                        // config.QueuePredecessor, if the group is a queue
 	scanner     func() (*scan.Scanner, error) // parses the filter on first use
 }
 
@@ -45,6 +47,9 @@ func (c *configCache) get(cluster kind.Cluster, group string) *groupConfig {
 	g := &groupConfig{
 		version: version, shareVersion: shareVersion, leasing: leasing, mayRest: mayRest, Settings: scan.Settings(values),
 		group: group, offsetReset: values.String("share.auto.offset.reset"),
+	}
+	if config.IsQueue(values.Override) {
+		g.predecessor = values.Override[config.QueuePredecessor]
 	}
 	if t, _ := cluster.TopicByID(c.topic); t.Mirrored && g.expires() {
 		g.suspendsTTL, g.TTLHeaders, g.TTLMs = true, false, 0

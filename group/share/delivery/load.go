@@ -31,7 +31,7 @@ func (p *partition) load() {
 	if err != nil {
 		err = storageError(err)
 	} else if stored.StartOffset == protocol.NoOffset {
-		resetOffset, err = p.resetOffset(group.offsetReset)
+		resetOffset, err = p.firstOffset(group)
 	} else {
 		err = p.checkTruncation(stored, epoch)
 	}
@@ -59,6 +59,18 @@ func (p *partition) load() {
 		p.settle(now)
 		p.wakeAll()
 	}
+}
+
+// firstOffset is where a partition without a start offset starts. Kafka's tools delete a queue's group and leave its
+// configs, so a consumer can bring the queue back. It must not get the deleted queue's records again.
+func (p *partition) firstOffset(group *groupConfig) (protocol.Offset, error) {
+	first, err := p.resetOffset(group.offsetReset)
+	if err != nil || group.predecessor == "" {
+		return first, err
+	}
+	end, err := p.awaitHighWatermark()
+	deleted, _ := config.ParsePredecessor(group.predecessor) // the controller has checked it
+	return max(first, protocol.Offset(deleted.End(p.key.TopicID.String(), p.key.Partition, int64(end)))), err
 }
 
 // resetOffset applies share.auto.offset.reset.
