@@ -117,11 +117,11 @@ func TestATopicsConsumersHaveTheLagOfTheirGroups(t *testing.T) {
 	for _, r := range records[50:] {
 		r.Partition = 1
 	}
-	open.createTopic(t, "half-read", 2, records...)
-	commitAt(t, kadm.NewClient(open.client(t)), "half-reader", 10, "half-read")
+	open.createTopic(t, "half-consumed", 2, records...)
+	commitAt(t, kadm.NewClient(open.client(t)), "half-consumer", 10, "half-consumed")
 	b := open.visit(t)
-	b.open("/console/topic/consumers", "name", "half-read")
-	b.await("half-reader classic No members 2 90")
+	b.open("/console/topic/consumers", "name", "half-consumed")
+	b.await("half-consumer classic No members 2 90")
 }
 
 func TestAnIncompatibleSchemaNamesTheField(t *testing.T) {
