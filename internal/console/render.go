@@ -99,8 +99,7 @@ func (r *request) render(p page) error {
 // postedForm matches only a template's own markup, because all other text is escaped.
 var postedForm = regexp.MustCompile(`<form [^>]*method="post"[^>]*>`)
 
-// stampForms adds pageField and seenField to every form that is posted, and the forms' script to the page, so that no
-// template can forget them.
+// stampForms adds pageField and seenField to every form that is posted, so that no template can forget them.
 func (r *request) stampForms(markup []byte) []byte {
 	if r.client == nil || r.console.ReadOnly {
 		return markup
@@ -119,8 +118,6 @@ func (r *request) stampForms(markup []byte) []byte {
 	for _, note := range r.seen {
 		fields = fmt.Appendf(fields, hidden, seenField, note)
 	}
-	script := `<script src="` + assetURL("forms.js") + `"></script></head>`
-	markup = bytes.Replace(markup, []byte("</head>"), []byte(script), 1)
 	return postedForm.ReplaceAllFunc(markup, func(tag []byte) []byte { return slices.Concat(tag, fields) })
 }
 
