@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // doubleClick presses a button twice in a row, so that the browser abandons the first request.
@@ -154,6 +155,49 @@ func TestAFormIsRefusedAfterAnotherChange(t *testing.T) {
 			b.see("contested 2 MiB/s 4.8 MiB/s")
 		}
 	}
+}
+
+func TestASelectionOfLettersIsRefusedAfterTheirTopicWasRecreated(t *testing.T) {
+	t.Parallel()
+	fail := func(job string) {
+		open.produce(t, "relettered", kgo.StringRecord(job))
+		open.reject(t, "relettered", "relettered", 1)
+	}
+	open.run(t, "queue", "create", "relettered", "-p", "1")
+	fail("first-job")
+	selection, oldest := open.visit(t), open.visit(t)
+	for _, b := range []*tab{selection, oldest} {
+		b.open("/console/queue/dead-letters", "name", "relettered")
+		b.await("1 waiting", "first-job")
+	}
+	selection.selectRows("first-job")
+	selection.press("Discard selected")
+
+	open.run(t, "topic", "delete", "dlq.relettered")
+	open.run(t, "topic", "create", "dlq.relettered", "-p", "1")
+	open.run(t, "config", "set", "topic/dlq.relettered", "errors.deadletterqueue.group.enable=true")
+	fail("second-job")
+	selection.confirm()
+	selection.seeRefusal("The dead-letter topic of relettered has been replaced")
+	oldest.press("Redrive")
+	oldest.seeRefusal("has been replaced")
+	oldest.open("/console/queue/dead-letters", "name", "relettered")
+	oldest.await("1 waiting", "second-job")
+}
+
+func TestACompatibilityFormIsRefusedAfterAnotherChange(t *testing.T) {
+	t.Parallel()
+	b, other := open.visit(t), open.visit(t)
+	b.open("/console/schemas/new")
+	b.fill("subject", "contested-level", "schema", `"string"`)
+	b.press("Register")
+	other.open("/console/schema", "name", "contested-level")
+	other.fill("level", "FULL")
+	other.press("Save")
+	b.press("Save") // would remove the level
+	b.seeRefusal("The compatibility level of contested-level has changed")
+	other.reload()
+	other.seeNo("Default (BACKWARD)")
 }
 
 func TestARestoreWithAShortRetentionAsksWithACount(t *testing.T) {

@@ -119,6 +119,9 @@ func showSchema(r *request) (err error) {
 	if err := cmp.Or(err, ownErr, r.readReferrers(registry, d)); err != nil {
 		return registryError("describe the subject", err)
 	}
+	if err := r.observe(levelSubject(d.Name, own.Level, nil)); err != nil {
+		return err
+	}
 	return r.render(subjectPage("schema", d.Name, d))
 }
 

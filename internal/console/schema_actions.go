@@ -14,8 +14,18 @@ func setCompatibility(r *request) error {
 	if name != "" {
 		target = link(schemaPath, "name", name)
 	}
+	present, err := r.registry().Config(r.ctx, name, name == "")
+	if err != nil {
+		err = registryError("read the compatibility level", err)
+	}
+	if err := r.observe(levelSubject(name, present.Level, err)); err != nil {
+		return err
+	}
 	if level == "" {
-		return r.inheritCompatibility(name, target)
+		if err != nil {
+			return err
+		}
+		return r.inheritCompatibility(name, target, present)
 	}
 	if err := r.registry().SetConfig(r.ctx, name, api.Config{Level: level}); err != nil {
 		return registryError("set the compatibility level", err)
@@ -23,14 +33,9 @@ func setCompatibility(r *request) error {
 	return r.done(target, "Set the compatibility level to %s.", level)
 }
 
-func (r *request) inheritCompatibility(name, target string) error {
+func (r *request) inheritCompatibility(name, target string, own api.Config) error {
 	if name == "" {
 		return badInput("Choose a compatibility level.")
-	}
-	registry := r.registry()
-	own, err := registry.Config(r.ctx, name, false)
-	if err != nil {
-		return registryError("read the subject's settings", err)
 	}
 	if own.Settings != (api.Settings{}) {
 		err := r.confirm(confirmation{
@@ -41,7 +46,7 @@ func (r *request) inheritCompatibility(name, target string) error {
 			return err
 		}
 	}
-	if err := registry.DeleteConfig(r.ctx, name); err != nil {
+	if err := r.registry().DeleteConfig(r.ctx, name); err != nil {
 		return registryError("remove the compatibility level", err)
 	}
 	return r.done(target, "The subject follows the default compatibility level.")

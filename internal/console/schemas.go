@@ -66,6 +66,9 @@ func listSubjects(r *request) error {
 	if err != nil && api.CodeOf(err) != api.Forbidden { // the list does without the default level
 		return registryError("read the default compatibility level", err)
 	}
+	if err := r.observe(levelSubject("", config.Level, err)); err != nil {
+		return err
+	}
 	subtitle := "The subjects of the cluster’s schema registry."
 	if r.console.Registry != nil {
 		subtitle = "The subjects of the external schema registry that this node’s console uses."

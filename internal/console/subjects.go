@@ -35,13 +35,15 @@ type subject struct {
 }
 
 // subjectReaders has, by path, what to read for a route and for those below it. A reader returns the zero subject if
-// the request names none. withTopic and the reset of offsets observe what they read anyway.
+// the request names none. withTopic, the reset of offsets and the pages of schemas observe what they
+// read anyway.
 var subjectReaders = []struct {
 	paths []string
 	read  func(*request) subject
 }{
 	{[]string{"/console/group", "/console/queue"}, groupSubject},
 	{[]string{"/console/group/configs", "/console/queue/configs"}, groupConfigsSubject},
+	{[]string{deadLettersPath, "/console/queue/redrive"}, deadLetterTopicSubject},
 	{[]string{topicPath + "/config"}, topicConfigsSubject},
 	{[]string{brokerConfigsPath}, brokerConfigSubject},
 	{[]string{"/console/quota"}, quotasSubject},
@@ -117,6 +119,21 @@ func groupConfigsSubject(r *request) subject {
 	return subject{"The configs of " + protocol.Printable(r.arg("name")) + " have changed", set, err, true}
 }
 
+// deadLetterTopicSubject is the topic's id, because a form selects letters by their offsets.
+func deadLetterTopicSubject(r *request) subject {
+	s := subject{change: "The dead-letter topic of " + protocol.Printable(r.arg("name")) + " has been replaced"}
+	q, err := groupadmin.DescribeWithConfigs(r.ctx, r.client, r.arg("name"))
+	var topics []*topicLayout
+	if err == nil && q.DeadLetterTopic != "" {
+		topics, err = r.readTopics(q.DeadLetterTopic)
+	}
+	if len(topics) > 0 {
+		s.state = topics[0].ID
+	}
+	s.unknown = err
+	return s
+}
+
 func topicConfigsSubject(r *request) subject {
 	name := r.arg("name")
 	live, err := admin.ReadLiveConfigs(r.ctx, r.client, config.Topic, name)
@@ -178,6 +195,15 @@ func schemaSubject(r *request) subject {
 	}
 	return subject{change: "Subject " + protocol.Printable(name) + " has changed",
 		state: []any{versions, latest.Version, latest.ID}, unknown: cmp.Or(versionsErr, err)}
+}
+
+// levelSubject is the compatibility level that is set for a subject or, without a name, the default.
+func levelSubject(name string, level api.Level, unknown error) subject {
+	change := "The default compatibility level has changed"
+	if name != "" {
+		change = "The compatibility level of " + protocol.Printable(name) + " has changed"
+	}
+	return subject{change: change, state: level, unknown: unknown}
 }
 
 func reassignmentSubject(r *request) subject {
