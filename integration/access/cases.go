@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/log/batch"
+	"ottla/protocol"
+	"ottla/protocol/queueheader"
 )
 
 const (
@@ -25,7 +27,7 @@ var unauthorizedKeys = []kmsg.Key{kmsg.SASLHandshake, kmsg.SASLAuthenticate}
 func allCases(f *fixture) []testCase {
 	return slices.Concat(recordCases(orders, f.ordersID), recordCases(absent, [16]byte{}), metadataCases(f),
 		topicCases(f), groupCases(), shareGroupCases(), shareDeliveryCases(f), offsetCases(f),
-		transactionCases(f), configCases(), clusterCases(), securityCases(f))
+		transactionCases(f), configCases(), clusterCases(), securityCases(f), redriveCases(f))
 }
 
 // on is the need of one permission.
@@ -97,6 +99,16 @@ func produceTo(name string, id [16]byte, transactionalID *string) *kmsg.ProduceR
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: 0, Records: b.Build(nil)}}}}}
 }
 
+// redriveTo is a batch with the producer id of a queue's redrive.
+func redriveTo(name string, id [16]byte, queue string) *kmsg.ProduceRequest {
+	b := batch.NewBuilder()
+	b.ProducerID, b.ProducerEpoch, b.BaseSequence = protocol.RedriveProducer(queue, 1, true), 0, 0
+	b.Add(1, nil, []byte("value"), batch.RecordHeader{Key: queueheader.RedriveGroup, Value: []byte(queue)})
+	req := produceTo(name, id, nil)
+	req.Topics[0].Partitions[0].Records = b.Build(nil)
+	return req
+}
+
 func fetchFrom(name string, id [16]byte) *kmsg.FetchRequest {
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	p.PartitionMaxBytes = 1
@@ -134,6 +146,13 @@ func recordCases(name string, id [16]byte) []testCase {
 		send(name, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{"retention.ms"}}}},
 			on(topic, name, describeConfigs)),
+	}
+}
+
+func redriveCases(f *fixture) []testCase {
+	return []testCase{
+		send("of a redrive", redriveTo(orders, f.ordersID, readers),
+			on(topic, orders, write), on(group, "ottla.redrive."+readers, read)).in(3, 0),
 	}
 }
 

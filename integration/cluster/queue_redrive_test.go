@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"slices"
@@ -12,11 +13,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin/groupadmin"
+	"ottla/log/batch"
 	"ottla/log/vfs"
+	"ottla/protocol"
 	"ottla/protocol/queueheader"
 )
 
@@ -247,6 +251,76 @@ func TestARedriveAfterAResetOfItsGroupSendsTheLettersAgain(t *testing.T) {
 			start := kadm.OffsetsList{{Topic: "dlq.q"}}.Offsets()
 			if _, err := r.admin(r.T).AlterShareGroupOffsets(r.Context(), "ottla.redrive.q", start); err != nil {
 				r.Fatal(err)
+			}
+		}
+	})
+}
+
+// laneless stands for a leader of release 1.0, whose answers have no lane.
+type laneless struct {
+	net.Conn
+	hidden *atomic.Bool
+}
+
+func (c laneless) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if at := bytes.Index(b[:n], []byte(`"lane":`)); at >= 0 {
+		copy(b[at:], `"none":`)
+		c.hidden.Store(true)
+	}
+	return n, err
+}
+
+func TestARedriveWithoutLanesSendsTheLettersOfEveryPartition(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		if _, err := r.admin(r.T).UpdatePartitions(r.Context(), 2, "dlq.q"); err != nil {
+			r.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		letters := r.consumeAll(r.T, "dlq.q", 10)
+		for i, l := range letters {
+			letters[i] = &kgo.Record{Topic: l.Topic, Partition: 1, Value: []byte(strconv.Itoa(10 + i)), Headers: l.Headers}
+		}
+		r.letters += len(letters)
+		producer := r.client(r.T, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		if err := producer.ProduceSync(r.Context(), letters...).FirstErr(); err != nil {
+			r.Fatal(err)
+		}
+		var hidden atomic.Bool
+		dial := producer.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+		cl := r.client(r.T, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return laneless{conn, &hidden}, nil
+		}))
+		if sent := r.run(cl, groupadmin.RedriveOptions{AllReaders: true}); sent != 20 || !hidden.Load() {
+			r.Fatalf("sent %d letters; lanes hidden: %t", sent, hidden.Load())
+		}
+		r.expectEachOnce()
+	})
+}
+
+func TestTheProducerIDOfARedriveIsOnlyForItsQueue(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		for named, want := range map[string]error{"q": nil, "other": kerr.InvalidRecord, "": kerr.InvalidRecord} {
+			b := batch.NewBuilder()
+			b.ProducerID, b.ProducerEpoch, b.BaseSequence = protocol.RedriveProducer("q", 1, true), 0, 0
+			b.Add(1, nil, nil, batch.RecordHeader{Key: queueheader.RedriveGroup, Value: []byte(named)})
+			topics, err := r.admin(r.T).ListTopics(r.Context(), "q")
+			if err != nil {
+				r.Fatal(err)
+			}
+			req := kmsg.NewPtrProduceRequest()
+			req.Topics = []kmsg.ProduceRequestTopic{{Topic: "q", TopicID: topics["q"].ID,
+				Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build(nil)}}}}
+			resp, err := req.RequestWith(r.Context(), r.client(r.T))
+			if err != nil {
+				r.Fatal(err)
+			}
+			if got := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); got != want {
+				r.Errorf("a record that names the queue %q: %v, want %v", named, got, want)
 			}
 		}
 	})

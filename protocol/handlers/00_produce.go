@@ -26,6 +26,8 @@ package handlers
 // next requests with it (enlist.go): INVALID_TXN_STATE or TRANSACTION_ABORTABLE if the partition does not belong to the transaction, NOT_ENOUGH_REPLICAS if the coordinator does not answer. Two producers in one request
 // are INVALID_PRODUCER_ID_MAPPING. A transactional id beside plain batches means nothing, as in Kafka.
 //
+// A batch with the producer id of a redrive needs Read on the group of that redrive (produce_redrive.go).
+//
 // Package ingest has the rules of each kind of topic. It may refuse a batch, hold the connection's next requests, or
 // give its result later, with acks 1 as with -1 (produce_ingest.go).
 //
@@ -280,6 +282,9 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 	}
 	if err == nil && p.c.Version < onlyBatchesSince {
 		err = p.convertMessages()
+	}
+	if err == nil {
+		err = p.checkRedrive()
 	}
 	if err := cmp.Or(err, p.check(), verification.err); err != nil {
 		return p.refuse(w, b, err)

@@ -19,7 +19,8 @@ import (
 func table() []row {
 	return []row{
 		direct(0, upTo(0, 13), everywhere, dataFrame, later,
-			asks(onTopic(protocol.OpWrite), onTransactionalID(protocol.OpWrite)), (*Handlers).produce).when(hasBroker),
+			asks(onTopic(protocol.OpWrite), onTransactionalID(protocol.OpWrite), onGroup(protocol.OpRead)),
+			(*Handlers).produce).when(hasBroker),
 		direct(1, upTo(4, 18), everywhere, metadataFrame, later,
 			asks(onTopic(protocol.OpRead)), (*Handlers).fetch),
 		api(upTo(0, 11), everywhere, metadataFrame, later, asks(onTopic(protocol.OpDescribe)), listOffsets).when(hasBroker),

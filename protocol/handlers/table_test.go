@@ -61,7 +61,7 @@ func TestMaxFrame(t *testing.T) {
 func TestSupportTable(t *testing.T) {
 	text := SupportTable(Options{Groups: &fakeGroups{}})
 	for _, line := range []string{
-		"| 0 | Produce | 0–13 | Write topic, Write transactional id | may wait |\n",
+		"| 0 | Produce | 0–13 | Write topic, Write transactional id, Read group | may wait |\n",
 		"| 18 | ApiVersions | 0–5 | asked before authentication | at once |\n",
 		"| 75 | DescribeTopicPartitions | 0 | Describe topic | at once |\n",
 		"| 11 | JoinGroup | 0–9 | Read group | may wait |\n",

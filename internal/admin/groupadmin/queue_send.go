@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,6 +108,9 @@ func (s *letterSender) catchUp(ctx context.Context) error {
 	}
 	if err := readMarks(); err != nil {
 		return err
+	}
+	if s.span.lane == 0 { // an earlier release has no lanes, and a shared one would mark the wrong letters
+		s.span.lane = rand.Uint32()
 	}
 	settle := func(topic string) ([]int32, error) {
 		next, err := retrying(ctx, func() ([]int32, error) { return s.markLastBatches(ctx, topic) })

@@ -1,0 +1,34 @@
+package handlers
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log/batch"
+	"ottla/protocol"
+	"ottla/protocol/queueheader"
+)
+
+// checkRedrive lets only those who may redrive a queue use its producer ids. Any other producer could hide a job from
+// the topic's tables and other queues, or make the next redrive take letters for sent.
+func (p *produceCall) checkRedrive() error {
+	id := p.batch.Header.ProducerID
+	if !p.batch.Parsed || !id.IsRedrive() {
+		return nil
+	}
+	var queue string // the id has only a checksum of the name
+	err := batch.Visit(p.batch.Records, batch.MaxDecompressed, func(first *batch.Record) bool {
+		queue = string(first.Headers.Last(queueheader.RedriveGroup))
+		return false
+	})
+	if err != nil {
+		return err
+	}
+	if id != protocol.RedriveProducer(queue, uint32(id), id.IsForOneQueue()) {
+		return protocol.Errorf(kerr.InvalidRecord, "The producer id %d is reserved for the redrive of a queue.", id)
+	}
+	progress := protocol.Resource{Type: protocol.ResourceGroup, Name: "ottla.redrive." + queue}
+	if !p.h.allowed(p.row, p.c, protocol.OpRead, progress) {
+		return kerr.GroupAuthorizationFailed
+	}
+	return nil
+}
