@@ -246,6 +246,28 @@ func TestSQSMoveTasksDoNotRepeatARedrive(t *testing.T) {
 	})
 }
 
+func TestSQSMoveTasksMoveTheLettersThatARedriveHasPassedOver(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("keep", "", "ok ")
+		fail := func(bodies string) {
+			d.create("q", redriveTo("dead"), "ok ")
+			d.send("q", bodies)
+			d.take("q", bodies, lease.Release)
+			time.Sleep(time.Second)
+		}
+		fail("old old")
+		d.check(groupadmin.DeleteQueue(d.deadline(), d.kafka, "q"))
+		fail("new")
+		_, err := groupadmin.Redrive(d.deadline(), d.kafka, "q", groupadmin.RedriveOptions{})
+		d.check(err)
+		d.startMove(`"SourceArn":"@dead","DestinationArn":"@keep"`)
+		d.wantTask(2*time.Second, "dead", "COMPLETED")
+		d.holds("keep", 2)
+		d.take("keep", "old old", lease.Accept)
+	})
+}
+
 func TestSQSMoveTasksSendALetterOnceIfItsDeletionIsLost(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("dead", "", "ok ")

@@ -42,7 +42,8 @@ func (m *mover) checkOtherReaders(ctx context.Context, to *queue) error {
 // leaders by queue.
 func (m *mover) wasRedriven(ctx context.Context, r lease.Record, known map[string]depth) (bool, error) {
 	name := header(r, queueheader.DeadLetterGroup)
-	if m.d.o.Metadata.Image().Config(config.Group, name)[deadLetterTopicConfig] != m.source.Topic {
+	configs := m.d.o.Metadata.Image().Config(config.Group, name)
+	if configs[deadLetterTopicConfig] != m.source.Topic {
 		return false, nil
 	}
 	if known[name] == nil {
@@ -55,6 +56,9 @@ func (m *mover) wasRedriven(ctx context.Context, r lease.Record, known map[strin
 		known[name] = answers
 	}
 	p, offset := known[name][r.Partition.Partition], int64(r.Offset)
+	if offset < config.PredecessorOf(configs).End(r.Partition.ID.String(), r.Partition.Partition, p.EndOffset) {
+		return false, nil // a redrive marks the letters of a deleted queue of its name, and sends none of them
+	}
 	holds := func(handled sharestatus.Range) bool { return handled.From <= offset && offset < handled.To }
 	isValid := p.Finished != nil && p.StartOffset <= p.EndOffset
 	return isValid && (offset < p.StartOffset || slices.ContainsFunc(*p.Finished, holds)), nil
