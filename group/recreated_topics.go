@@ -5,6 +5,7 @@ package group
 // Without one it would skip the new topic's first records: as many as its position, or all if it resets to the end.
 
 import (
+	"maps"
 	"strings"
 	"time"
 
@@ -43,10 +44,20 @@ func (s *Shard) hasOutdatedPositions(now time.Time, group string) bool {
 // rewindOutdated must follow the group's recount, which puts it at the start of the new topic.
 func (s *Shard) rewindOutdated(now time.Time, group string) runtime.Effects {
 	if !s.hasOutdatedPositions(now, group) {
+		s.forgetUnsubscribed(group)
 		return runtime.Effects{}
 	}
 	s.counts.running[group].withoutEpoch = nil
 	return s.expel(now, group, s.memberIDs(group), "a topic was created again")
+}
+
+// forgetUnsubscribed bounds groupRun.withoutEpoch for a group whose pattern matches ever new topics.
+func (s *Shard) forgetUnsubscribed(group string) {
+	if run := s.counts.running[group]; run != nil && len(run.withoutEpoch) > 0 {
+		if subscribes, err := s.typeOf(group).Subscriptions(group); err == nil {
+			maps.DeleteFunc(run.withoutEpoch, func(name string, _ protocol.TopicID) bool { return !subscribes(name) })
+		}
+	}
 }
 
 // CheckRecreatedTopics follows TopicCreated, once the snapshot of the cluster has the topics.
