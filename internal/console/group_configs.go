@@ -21,6 +21,9 @@ func (s groupSection) showConfigs(r *request, g groupadmin.ListedGroup) error {
 	}
 	var rows []groupConfigRow
 	for _, d := range config.All(config.Group) {
+		if strings.HasPrefix(d.Name, config.DeletionPrefix) { // the brokers' own notes
+			continue
+		}
 		value, described := all[d.Name]
 		if _, own := set[d.Name]; own {
 			rows = append(rows, groupConfigRow{Name: d.Name, Doc: d.Doc, Value: value})
