@@ -99,10 +99,15 @@ func TestGroupCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.produce(t, "t", 0, 5)
+	eventually(t, "the group has a place in its empty partition", func() (any, bool) {
+		offsets, err := n.admin(t).FetchOffsets(t.Context(), "g")
+		_, found := offsets.Lookup("t", 1)
+		return err, found
+	})
 
 	same(t, "list", p.table(t, []string{"name", "state", "protocol_type"}, "group", "list"), [][]any{{"g", "Stable", "consumer"}})
 	same(t, "list of others", p.table(t, nil, "group", "list", "--state", "Empty"), [][]any(nil))
-	same(t, "describe", p.table(t, []string{"group", "topic", "partition", "committed", "end", "lag"}, "group", "describe", "g"), [][]any{{"g", "t", 0., 10., 15., 5.}, {"g", "t", 1., nil, 0., 0.}})
+	same(t, "describe", p.table(t, []string{"group", "topic", "partition", "committed", "end", "lag"}, "group", "describe", "g"), [][]any{{"g", "t", 0., 10., 15., 5.}, {"g", "t", 1., 0., 0., 0.}})
 	same(t, "members", p.table(t, []string{"group", "instance", "client", "partitions"}, "group", "describe", "g", "--members"), [][]any{{"g", nil, "the-reader", 2.}})
 	text, _, _ := p.run(t, "group", "explain", "g")
 	matches(t, "explain", text, `^Group g has been Stable since \S+ \(\S+ ago\), with 1 member. Every member has its assignment.
@@ -131,7 +136,7 @@ $`)
 		"\nThe lag is 5 records, or \\S+ in time. Partition t-0 is furthest behind, by 5 records.\n$")
 
 	columns := []string{"topic", "partition", "before", "after"}
-	want := [][]any{{"t", 0., 10., 0.}, {"t", 1., nil, 0.}}
+	want := [][]any{{"t", 0., 10., 0.}, {"t", 1., 0., 0.}}
 	same(t, "a dry run", p.table(t, columns, "group", "reset-offsets", "g", "--to", "start", "--dry-run"), want)
 	same(t, "after the dry run", n.committed(t, "g", "t", 0), int64(10))
 	same(t, "reset", p.table(t, columns, "group", "reset-offsets", "g", "--to", "start"), want)

@@ -173,7 +173,7 @@ func TestRecordsStayWhileTheirTransactionIsOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
 		n.topic(t, "t", 1, "ottla.retention", "until-finished")
-		n.createQueue(t, groupadmin.QueueSpec{Name: "t"})
+		n.createQueue(t, groupadmin.QueueSpec{Name: "t"}, "share.isolation.level=read_uncommitted")
 		producer := n.client(t, kgo.TransactionalID("p"), kgo.TransactionTimeout(5*time.Minute))
 		if err := producer.BeginTransaction(); err != nil {
 			t.Fatal(err)
