@@ -78,8 +78,7 @@ var queueRows = append([]groupRow{
 	extension("ottla.share.ttl.enable", Boolean, "false", nil,
 		"Expires the records that have the header ottla.ttl.ms. A new queue sets it."),
 	extension("ottla.share.ttl.ms", Long, "0", atLeast(0),
-		"Time to live of a record that has none of its own, from its arrival, or from its timestamp if that is "+
-			"later. 0 is no limit. Milliseconds."),
+		"Time to live of a record that has none of its own, from its arrival. 0 is no limit. Milliseconds."),
 	extension("ottla.share.ttl.action", String, "dead-letter", oneOf("dead-letter", "drop"),
 		"What happens to an expired record. A group without a dead-letter topic drops it."),
 	extension("share.release.backoff.mode", String, "off", oneOf("off", "fixed", "exponential"),
