@@ -113,7 +113,7 @@ func (s *oversized) store(n *node) (topics []*loadedTopic) {
 	n.command("topic", "alter", "compacted-"+s.name, "--set", "cleanup.policy=compact")
 	n.command("queue", "create", "expiring-"+s.name, "--ttl")
 	// The filter passes only the last record of each batch, which keeps the case short.
-	n.command("queue", "create", "sqs-"+s.name, "--filter", "ottla.ttl.ms IS NOT NULL")
+	n.command("queue", "create", "sqs-"+s.name, "--filter", "ottla.ttl.ms IS NOT NULL", "--ttl=false")
 	s.queue = n.sqsQueue("sqs-" + s.name)
 	return topics
 }
