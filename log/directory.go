@@ -378,7 +378,7 @@ func (d *directory) record(added []*flush) error {
 		return err
 	}
 	for _, f := range folders {
-		_ = d.fs.Remove(d.marker(f.Partition)) // one that stays is still true, and goes with the directory
+		_ = d.unmark(f.Partition) // one that stays is still true, and goes with the directory
 	}
 	return nil
 }

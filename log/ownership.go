@@ -43,6 +43,17 @@ func (d *directory) mark(tp protocol.TopicPartition) error {
 	return f.Close()
 }
 
+// unmark turns the marker into the log's empty file of arrivals, if there is none yet. A removal would free an inode
+// while more partitions are being created. Without a journal, a power cut can then leave two names for that inode, and
+// fsck may drop the new partition's. The caller holds Log.turn.
+func (d *directory) unmark(tp protocol.TopicPartition) error {
+	arrivals := path.Join(d.path, tp.String(), checkpoint.ArrivalsName)
+	if _, err := d.fs.Stat(arrivals); gone(err) {
+		return d.fs.Rename(d.marker(tp), arrivals)
+	}
+	return d.fs.Remove(d.marker(tp))
+}
+
 // isPartitionFile reports whether a log writes regular files of this name.
 func isPartitionFile(e fs.DirEntry) bool {
 	name := strings.TrimSuffix(e.Name(), ".tmp")
