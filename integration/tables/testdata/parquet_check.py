@@ -58,14 +58,14 @@ def check_filters(db, path, name, values, copies):
     """Looks for the extremes and for NaN, which wrong statistics would hide."""
     ordered = sorted(v for v in values if v is not None and v == v)
     count = f"select count(*) from '{path}' where {name} "
-    assert db.execute(count + "is null").fetchone()[0] == copies * values.count(None), name
+    assert db.execute(count + "is null").fetchall()[0][0] == copies * values.count(None), name
     if nans := sum(v != v for v in values):
-        assert db.execute(count + "= 'NaN'").fetchone()[0] == copies * nans, name
+        assert db.execute(count + "= 'NaN'").fetchall()[0][0] == copies * nans, name
     for v in ordered[:1] + ordered[-1:]:
         literal = f"{v:f}" if isinstance(v, decimal.Decimal) else v
         scalar = pyarrow.scalar(v, pyarrow.parquet.read_schema(path).field(name).type)
         arrow = pyarrow.parquet.read_table(path, columns=[name], filters=[(name, "=", scalar)]).num_rows
-        assert arrow == db.execute(count + "= ?", [literal]).fetchone()[0] == copies * values.count(v), (name, v)
+        assert arrow == db.execute(count + "= ?", [literal]).fetchall()[0][0] == copies * values.count(v), (name, v)
 
 
 def check(db, path, schema, rows, copies):
