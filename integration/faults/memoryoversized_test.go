@@ -175,7 +175,7 @@ func (s *oversized) awaitMessages(want int) {
 	s.queue.api.must(err, "sqs-%s delivered %d of %d", s.name, got, want)
 }
 
-// awaitLetters waits for the dead letters of some offsets. Only the huge record is too large for a copy.
+// awaitLetters waits for the dead letters of some offsets. Each must hold its record.
 func (s *oversized) awaitLetters(n *node, offsets ...int) {
 	r, topic := n.rig, "dlq.expiring-"+s.name
 	copied, next := map[string]bool{}, int64(0)
@@ -193,13 +193,12 @@ func (s *oversized) awaitLetters(n *node, offsets ...int) {
 			b, err := n.fetch(topic, 0, next)
 			r.must(err, "read %s", topic)
 			if len(b) > 0 {
-				r.must(batch.Visit(b, oversizedBytes, note), "decode %s", topic)
+				r.must(batch.Visit(b, batch.MaxDecompressed, note), "decode %s", topic)
 			}
 			_, arrived := copied[strconv.Itoa(offset)]
 			return arrived
 		}), "offset %d in %s", offset, topic)
-		isHuge := s.records == 1 && offset == 1
-		if !copied[strconv.Itoa(offset)] && !isHuge {
+		if !copied[strconv.Itoa(offset)] {
 			r.Errorf("%s has no copy of offset %d", topic, offset)
 		}
 	}
