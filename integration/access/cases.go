@@ -152,7 +152,7 @@ func recordCases(name string, id [16]byte) []testCase {
 func redriveCases(f *fixture) []testCase {
 	return []testCase{
 		send("of a redrive", redriveTo(orders, f.ordersID, readers),
-			on(topic, orders, write), on(group, "ottla.redrive."+readers, read)).in(3, 0),
+			on(topic, orders, write), on(group, "ottla.redrive."+readers, read)).in(3, 0).asExtension(),
 	}
 }
 
@@ -227,7 +227,7 @@ func groupCases() []testCase {
 		send("", &kmsg.DescribeGroupsRequest{Groups: []string{absent}}, on(group, absent, describe)),
 		send("with operations", explain, visible).in(3, 0).withOperations(group, readers),
 		send("", &kmsg.ListGroupsRequest{}).showing(readers, visible.or(onCluster(describe))),
-		send("for the readers of a topic", ofTopic, on(topic, orders, read)).in(3, 0),
+		send("for the readers of a topic", ofTopic, on(topic, orders, read)).in(3, 0).asExtension(),
 		send("", &kmsg.DeleteGroupsRequest{Groups: []string{absent}}, on(group, absent, remove)),
 		send("", consumer, member, on(topic, orders, describe)),
 		send("", &kmsg.ConsumerGroupDescribeRequest{Groups: []string{absent}}, on(group, absent, describe)),

@@ -296,6 +296,7 @@ func classicMembers(x *exchange) {
 func leaveGroupsBehind(x *exchange) {
 	for _, g := range []string{emptyGroup, shownGroup} {
 		id := x.consumerGroup(g, 3)
+		x.fill(g, 1, batchOf("unread")) // ottla would give the group an offset in an empty partition
 		commit := commitOf(g, g, id, at{0, 0}, at{2, 0})
 		commit.MemberID, commit.Generation = "a", x.beat(asInstance("i", consumerJoinOf(g, "a")))
 		x.ask(9, commit)
