@@ -44,7 +44,7 @@ func deleteAndRestoreOrders(t *testing.T, kill bool) {
 	a.awaitProgress("before the deletion")
 
 	c.kafkaTopics("--delete", "--topic", "orders")
-	time.Sleep(time.Minute)
+	time.Sleep(80 * time.Second) // a Java client that is blocked for its max.block.ms has recovered
 	t.Logf("acknowledged at the start %v, and before the restore %v", from, a.acknowledged())
 	streamsStopped := a.streamsMissedItsTopic()
 	restore := startMember(t, exec.CommandContext(ctx, process.Binary, "topic", "restore", "orders",

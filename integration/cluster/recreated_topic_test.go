@@ -56,3 +56,25 @@ func TestOnlyAMemberWithoutLeaderEpochsMustRejoinWhenItsTopicIsCreatedAgain(t *t
 		})
 	}
 }
+
+func TestATransactionThatCommitsInAReplacedTopicIsToldToRejoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.form()
+		n := c.nodes[0]
+		created, err := n.admin(t).CreateTopic(t.Context(), 1, 1, nil, "orders")
+		same(t, "creating", err, nil)
+		commit := func() error {
+			resp := n.ask(t, &kmsg.TxnOffsetCommitRequest{TransactionalID: "p", Group: "g", MemberID: "m",
+				Topics: []kmsg.TxnOffsetCommitRequestTopic{
+					{TopicID: created.ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 7}}},
+				}}, 6).(*kmsg.TxnOffsetCommitResponse)
+			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		}
+		_, err = n.admin(t).DeleteTopic(t.Context(), "orders")
+		same(t, "deleting", err, nil)
+		same(t, "while a restore would let it succeed", commit(), kerr.UnknownTopicID)
+		n.topic(t, "orders", 1)
+		same(t, "once another topic has the name", commit(), kerr.UnknownMemberID)
+	})
+}

@@ -14,6 +14,8 @@ package handlers
 // UNSTABLE_OFFSET_COMMIT.
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -39,6 +41,8 @@ func txnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequest) kmsg.Response
 		return fail(kerr.TransactionalIDAuthorizationFailed)
 	case !r.mayGroup(protocol.OpRead, req.Group):
 		return fail(kerr.GroupAuthorizationFailed)
+	case a.byID && req.MemberID != "" && r.namesReplacedTopic(req.Topics):
+		return fail(kerr.UnknownMemberID)
 	}
 	rest := req.Topics[:0]
 	for _, t := range req.Topics {
@@ -60,6 +64,30 @@ func txnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequest) kmsg.Response
 		}
 		return a.inTransaction()
 	})
+}
+
+// namesReplacedTopic reports whether another topic has taken the name of one that a commit gives by id. Java's producer
+// would repeat that commit on UNKNOWN_TOPIC_ID for a minute. On UNKNOWN_MEMBER_ID it aborts, and its consumer rejoins.
+func (r *request) namesReplacedTopic(topics []kmsg.TxnOffsetCommitRequestTopic) bool {
+	img, hasUnknown := r.Controller.Image(), false
+	for _, asked := range topics {
+		t := img.WithTrash().TopicByID(asked.TopicID)
+		hasUnknown = hasUnknown || t == nil
+		if t != nil && t.Trashed != nil && img.Topic(t.Trashed.Name) != nil {
+			return r.mayDescribe(protocol.ResourceTopic, t.Trashed.Name)
+		}
+	}
+	if !hasUnknown {
+		return false
+	}
+	// A merge purges the topic that it replaces, and keeps no trace of its id.
+	const rejoinTime = 5 * time.Minute // the default of max.poll.interval.ms
+	for t := range img.Topics() {
+		if ms, wasSwapped := img.ReturnTime(t.ID); wasSwapped && time.Since(time.UnixMilli(ms)) < rejoinTime {
+			return true
+		}
+	}
+	return false
 }
 
 // inTransaction is the answer as one to TxnOffsetCommit.
