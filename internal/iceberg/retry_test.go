@@ -10,8 +10,7 @@ func TestARetryOutlastsItsCaller(t *testing.T) {
 	outcomes := map[bool]int{}
 	for timeout := 5 * time.Millisecond; timeout < time.Second; timeout += timeout / 3 {
 		inWorld(t, 0, upsertBySchema, func(w *world) {
-			w.register(closedSchema)
-			w.put(0, 0, "k", `{"v": "1", "new": 1}`)
+			w.put(0, 0, "k", `{"v": "1"}`) // rejected, because there is no schema yet
 			w.flush()
 			w.register(`{"properties": {"v": {"type": "string"}}}`)
 

@@ -256,8 +256,7 @@ func TestKeysThatMayMissTheirRowsAreReported(t *testing.T) {
 func TestALostFileEndsARetryAndOneOfTheSideTableStopsNoCommit(t *testing.T) {
 	for _, lost := range []string{"", "-errors"} {
 		inWorld(t, 0, upsertBySchema, func(w *world) {
-			w.register(closedSchema)
-			w.put(0, 0, "rejected", `{"new": 1}`)
+			w.put(0, 0, "rejected", `{"v": "1"}`) // there is no schema yet
 			w.put(0, 0, "deleted", "")
 			w.flush()
 			ctx, pointer, _ := w.committed()
