@@ -10,7 +10,6 @@ import (
 )
 
 func TestQueueDefaults(t *testing.T) {
-	b := startBroker(t)
 	for name, test := range map[string]func(*testing.T, broker){
 		"a new queue obeys delays and TTLs":   newQueueObeysHeaders,
 		"an older queue keeps its settings":   olderQueueKeepsSettings,
@@ -20,7 +19,7 @@ func TestQueueDefaults(t *testing.T) {
 		"a new push queue has a new secret":   pushSecretIsNotInherited,
 		"a letter holds a large record":       letterHoldsLargeRecord,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, b) })
+		t.Run(name, func(t *testing.T) { test(t, startBroker(t)) })
 	}
 }
 
