@@ -58,7 +58,8 @@ func (a Arrival) Age() protocol.Age {
 	const neverMs = 1 << 60 // an earlier release may have left any timestamp, and the receiver must not overflow
 	now := nowMs()
 	return protocol.Age{
-		Known: true, OldestMs: now - min(a.FirstMs, neverMs), NewestMs: now - min(a.LastMs, neverMs), LateMs: a.LateMs,
+		Known: true, LateMs: a.LateMs,
+		OldestMs: elapsedMs(now, min(a.FirstMs, neverMs)), NewestMs: elapsedMs(now, min(a.LastMs, neverMs)),
 	}
 }
 
