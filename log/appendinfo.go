@@ -36,6 +36,8 @@ type AppendOptions struct {
 	SameEpoch bool
 	// Floods says that the writer has lately brought many producer ids; see producer.State.AdmitFlooding.
 	Floods bool
+	// FollowsRefused says that an earlier batch of the producer was refused, and may still come again.
+	FollowsRefused bool
 	// RestartsAt lets a producer go on at any sequence in a restored topic; see producer.Proof.
 	RestartsAt protocol.Offset
 

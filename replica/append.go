@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -24,10 +25,19 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	} else if closing.Drained || !p.continuesTransaction(records) {
 		return p.closed()
 	}
+	if o.FollowsRefused && !p.flags.has(belowMinISR) && p.mayOvertakeRefused(records) {
+		return errMayOvertake
+	}
 	if u := p.undo.Load(); u != nil {
 		return p.appendRestored(u, epoch, records, acks, o, info)
 	}
 	return p.appendIn(epoch, records, acks, o, info)
+}
+
+// mayOvertakeRefused is mayOvertake for a producer whose sequences the log does not check yet.
+func (p *Partition) mayOvertakeRefused(records []byte) bool {
+	var h batch.Header
+	return batch.ParseHeader(records, &h) == nil && !p.log.KnowsProducer(h.ProducerID) && p.mayOvertake(&h)
 }
 
 // appendIn appends in a leader epoch, that of this broker's leadership a moment ago, or in the next one if that goes on.

@@ -193,7 +193,7 @@ func (p *Partition) appendRestored(
 	return err
 }
 
-var errMayOvertake = protocol.Errorf(kerr.NotLeaderForPartition, "the topic has changed; send the oldest batch again")
+var errMayOvertake = protocol.Errorf(kerr.NotLeaderForPartition, "send the oldest unanswered batch again")
 
 // mayOvertake takes a batch whose predecessor the partition lacks. That may have gone to another topic of the name, or
 // to none, and still be unanswered. Its retry would then be out of order. So the batch is refused until its producer

@@ -277,8 +277,9 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 		return p.refuse(w, b, err)
 	}
 	part, err := p.receiver(&p.batch)
+	followsRefused := false
 	if err == nil {
-		err = p.checkOrder()
+		followsRefused, err = p.checkOrder()
 	}
 	if err == nil && p.c.Version < onlyBatchesSince {
 		err = p.convertMessages()
@@ -298,12 +299,15 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, err error) []byt
 	p.batch.Replica = part
 	p.batch.Options = log.AppendOptions{
 		Origin: log.Client, Settles: true, Guard: verification.guard, Unverified: p.unverified,
-		Bumps: p.request.Transactional && p.request.AddsPartitions, Floods: p.floods(),
+		Bumps: p.request.Transactional && p.request.AddsPartitions, Floods: p.floods(), FollowsRefused: followsRefused,
 	}
 	p.batch.Info.StoredBytes, p.batch.Info.Duplicate = 0, false // only an append sets them
 	pending, err := p.request.Write(&p.batch)
 	if err != nil {
 		return p.refuse(w, b, err)
+	}
+	if followsRefused {
+		p.c.Conn.Overtaking().Forget(p.stream())
 	}
 	p.written.Bytes += int64(len(p.batch.Records))
 	if !p.batch.Info.Duplicate {

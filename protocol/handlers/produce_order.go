@@ -26,13 +26,13 @@ func (p *produceCall) stream() server.Stream {
 	}
 }
 
-// checkOrder refuses p.batch if it follows one that this broker has just refused.
-func (p *produceCall) checkOrder() error {
-	o, now := p.c.Conn.Overtaking(), p.c.Received
-	if !o.Possible(now) || !p.batch.Parsed {
-		return nil
+// checkOrder reports whether p.batch follows one that this broker has refused, and refuses it if that was just now.
+func (p *produceCall) checkOrder() (followsRefused bool, _ error) {
+	o := p.c.Conn.Overtaking()
+	if !o.Possible() || !p.batch.Parsed {
+		return false, nil
 	}
-	return o.Overtakes(now, p.stream(), p.batch.Header.BaseSequence)
+	return o.Follows(p.c.Received, p.stream(), p.batch.Header.BaseSequence)
 }
 
 // awaitRetry takes the refusal of p.batch.

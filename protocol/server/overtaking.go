@@ -13,7 +13,7 @@ import (
 
 const (
 	// overtakingTime is how long the requests behind a refused one may take. By then the producer may have stored the
-	// refused batch on another broker.
+	// refused batch on another broker, so the partition decides about later ones.
 	overtakingTime = time.Second
 	maxRefused     = 1024
 )
@@ -22,7 +22,6 @@ const (
 // may use it.
 type Overtaking struct {
 	refused map[Stream]refusedBatch
-	until   time.Time // the latest of refused
 }
 
 // Stream is the batches whose sequences follow each other.
@@ -42,33 +41,32 @@ type refusedBatch struct {
 // Overtaking returns the connection's.
 func (c *Conn) Overtaking() *Overtaking { return &c.overtaking }
 
-// Possible reports whether any batch was refused lately.
-func (o *Overtaking) Possible(now time.Time) bool {
-	if o.refused != nil && now.After(o.until) {
-		o.refused = nil
-	}
-	return o.refused != nil
-}
+// Possible reports whether any batch is still to come again.
+func (o *Overtaking) Possible() bool { return len(o.refused) > 0 }
 
-// Overtakes returns the answer for a batch that follows a refused one, or nil.
-func (o *Overtaking) Overtakes(now time.Time, stream Stream, sequence protocol.Sequence) error {
-	first := o.refused[stream]
+// Follows reports whether a batch follows a refused one. If it does so closely, it must get the answer.
+func (o *Overtaking) Follows(now time.Time, stream Stream, sequence protocol.Sequence) (follows bool, answer error) {
+	first, found := o.refused[stream]
 	ahead := (sequence - first.sequence) & math.MaxInt32 // wraps
-	if now.Before(first.until) && 0 < ahead && ahead < math.MaxInt32/2 {
-		return first.answer
+	switch {
+	case !found || ahead == 0 || ahead >= math.MaxInt32/2:
+		o.Forget(stream)
+		return false, nil
+	case now.Before(first.until):
+		return true, first.answer
 	}
-	delete(o.refused, stream)
-	return nil
+	return true, nil
 }
 
 // Refused notes that this broker cannot accept a batch yet.
 func (o *Overtaking) Refused(now time.Time, stream Stream, sequence protocol.Sequence, answer error) {
-	if o.Overtakes(now, stream, sequence) != nil {
+	if follows, _ := o.Follows(now, stream, sequence); follows {
 		sequence = o.refused[stream].sequence
-	}
-	if o.refused == nil || len(o.refused) == maxRefused {
+	} else if o.refused == nil || len(o.refused) == maxRefused {
 		o.refused = map[Stream]refusedBatch{}
 	}
-	o.until = now.Add(overtakingTime)
-	o.refused[stream] = refusedBatch{sequence, o.until, answer}
+	o.refused[stream] = refusedBatch{sequence, now.Add(overtakingTime), answer}
 }
+
+// Forget is called when a partition has accepted a batch of the stream.
+func (o *Overtaking) Forget(stream Stream) { delete(o.refused, stream) }

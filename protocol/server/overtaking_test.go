@@ -11,10 +11,14 @@ func TestARefusedBatchHoldsBackLaterOnesOnlyBriefly(t *testing.T) {
 	var o Overtaking
 	now, stream := time.Unix(1, 0), Stream{ProducerID: 1}
 	o.Refused(now, stream, math.MaxInt32, io.EOF)
-	if !o.Possible(now) || o.Overtakes(now, stream, 0) == nil {
+	if _, answer := o.Follows(now, stream, 0); !o.Possible() || answer == nil {
 		t.Error("the next batch passes after the sequence has wrapped")
 	}
-	if later := now.Add(2 * overtakingTime); o.Overtakes(later, stream, 0) != nil || o.Possible(later) {
-		t.Error("a batch still waits, although another broker may have stored the refused one")
+	later := now.Add(2 * overtakingTime)
+	if follows, answer := o.Follows(later, stream, 0); !follows || answer != nil {
+		t.Errorf("a later batch is not left to the partition: %t, %v", follows, answer)
+	}
+	if follows, _ := o.Follows(later, stream, math.MaxInt32); follows || o.Possible() {
+		t.Error("the refused batch is still awaited after it has come")
 	}
 }
