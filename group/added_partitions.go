@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/group/internal/trashview"
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
@@ -159,13 +158,31 @@ func (s *Shard) scheduleRecounts() {
 	}
 }
 
-// RecountPartitions says that a topic has gained partitions, or that the level of ottla.metadata has risen.
-func (c *Coordinator) RecountPartitions() {
-	for shard := range c.Topics.GroupPartitions() {
-		c.shards.Write(shard, func(s *Shard, _ time.Time) runtime.Effects {
+// PartitionsAdded says that the snapshot of the cluster has new topics or partitions. recountAll says that a topic has
+// grown, or that the level of ottla.metadata has risen.
+func (c *Coordinator) PartitionsAdded(recountAll bool) {
+	c.tellShards(func(s *Shard, now time.Time) {
+		s.scheduleShareUpkeep(now)
+		if recountAll {
 			s.scheduleRecounts()
+			return
+		}
+		for group := range s.counts.running {
+			if s.hasOutdatedPositions(now, group) {
+				s.scheduleRecount(group)
+			}
+		}
+	})
+}
+
+// tellShards calls tell in a turn of each shard that this broker leads. It must only schedule work that a shard's next
+// load or periodic check also does.
+func (c *Coordinator) tellShards(tell func(*Shard, time.Time)) {
+	for shard := range c.Topics.GroupPartitions() {
+		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
+			tell(s, now)
 			return runtime.Effects{}
-		}, func(error) {}) // the shard's next load or periodic check does the same
+		}, func(error) {})
 	}
 }
 
@@ -238,7 +255,7 @@ func (r *groupRecount) decide(s *Shard, now time.Time, group string) {
 		}
 	}
 	for id, lastCommitMs := range lastCommits {
-		name, partitions, _ := trashview.Of(cluster).Locate(id)
+		name, partitions, _ := cluster.Locate(id)
 		count, counted := s.counts.get(group, id)
 		if name == "" || count == partitions || r.room <= 0 {
 			continue
@@ -315,8 +332,8 @@ func (c *Coordinator) answerWithStarts(
 // findStarts fills in the log start offsets, and reports whether it has found those of all partitions that exist.
 func (c *Coordinator) findStarts(ctx context.Context, added []addedAnswer) (known bool) {
 	missing := func(a addedAnswer) bool { return !c.lagPartition(lagPartitions{}, a.tp).exists }
-	if r, ok := c.Topics.(restorer); ok && slices.ContainsFunc(added, missing) {
-		if async.AwaitError(ctx, r.CatchUp) != nil { // a consumer can learn of a partition before its coordinator
+	if slices.ContainsFunc(added, missing) {
+		if async.AwaitError(ctx, c.Topics.CatchUp) != nil { // a consumer can learn of a partition before its coordinator
 			return false
 		}
 	}

@@ -14,15 +14,13 @@ import (
 	"ottla/protocol"
 )
 
-// locatingCluster adds a trashview.View without a trash.
+// locatingCluster finds its topics with Locate too.
 type locatingCluster struct{ *fakeCluster }
 
 func (c locatingCluster) Locate(id protocol.TopicID) (string, int32, bool) {
 	t, _ := c.TopicByID(id)
 	return t.Name, t.Partitions, false
 }
-func (locatingCluster) LastTrashed(string) protocol.TopicID   { return protocol.TopicID{} }
-func (locatingCluster) HiddenName(id protocol.TopicID) string { return id.String() }
 
 // growthBench has the topic "t" with two partitions.
 type growthBench struct{ *consumerBench }
@@ -51,7 +49,7 @@ func (b growthBench) resize(partitions int32) {
 
 func (b growthBench) grow(partitions int32) {
 	b.resize(partitions)
-	b.c.RecountPartitions()
+	b.c.PartitionsAdded(true)
 }
 
 func (b growthBench) reload() {
@@ -204,7 +202,7 @@ func TestPartitionsThatWereAddedBeforeTheUpgradeAreLeftAlone(t *testing.T) {
 		t.Errorf("the log has %d records, of which the earlier release can read 1", len(b.log))
 	}
 	b.cluster.level = partitionCountLevel
-	b.c.RecountPartitions()
+	b.c.PartitionsAdded(true)
 	b.grow(4)
 	b.want(b.fetch(), "0=5 3=0")
 }
@@ -244,8 +242,7 @@ type lateTopics struct {
 	caughtUp func() error
 }
 
-func (lateTopics) UsesTrash() (possible, hasTopics bool) { return false, false }
-func (l lateTopics) CatchUp(done func(error))            { done(l.caughtUp()) }
+func (l lateTopics) CatchUp(done func(error)) { done(l.caughtUp()) }
 
 func (l lateTopics) Leader(tp protocol.TopicPartition) (Leader, bool) {
 	_, exists := l.bounds[tp]

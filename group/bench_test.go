@@ -359,4 +359,6 @@ func (l localLeaders) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, 
 	return Batches{Bytes: b.Build(nil)}, nil
 }
 
-func (f *fakeTopics) GroupPartitions() int32 { return 1 }
+func (f *fakeTopics) GroupPartitions() int32                { return 1 }
+func (f *fakeTopics) UsesTrash() (possible, hasTopics bool) { return false, false }
+func (f *fakeTopics) CatchUp(done func(error))              { done(nil) }

@@ -9,7 +9,7 @@ import (
 )
 
 // noCluster is the metadata of a coordinator without Options.Cluster: no topics and no features.
-type noCluster struct{}
+type noCluster struct{ kind.NoTrash }
 
 func (noCluster) Topic(string) (kind.Topic, bool)               { return kind.Topic{}, false }
 func (noCluster) TopicByID(protocol.TopicID) (kind.Topic, bool) { return kind.Topic{}, false }

@@ -19,6 +19,7 @@ import (
 
 // fakeCluster is a kind.Cluster that tests change in place.
 type fakeCluster struct {
+	kind.NoTrash
 	topics   map[string]kind.Topic
 	names    *fakeTopics
 	versions kind.Versions

@@ -43,7 +43,12 @@ func (s *Shard) checkUncommitted(group string, lastCommits map[protocol.TopicID]
 }
 
 func hasCommit(lastCommits map[protocol.TopicID]int64) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(lastCommits)), func(ms int64) bool { return ms != 0 })
+	for _, ms := range lastCommits {
+		if ms != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // emptyFinder returns a shard's partitionCounts.findEmpty. At most one job waits for each group, and takes the latest

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"ottla/group/internal/trashview"
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
@@ -150,7 +149,7 @@ func (s *Shard) held(now time.Time, group string, tp protocol.TopicPartition, c 
 		return true
 	}
 	if !exists || !c.Meant(id) {
-		name, _, _ := trashview.Of(s.shares.Cluster()).Locate(c.TopicID)
+		name, _, _ := s.shares.Cluster().Locate(c.TopicID)
 		return name != "" // Topics learns of a restore a moment later
 	}
 	if now.Sub(s.topics.Restore(id).At) < s.settings.Retention {

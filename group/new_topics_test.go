@@ -31,7 +31,7 @@ func TestAGroupIsAtTheStartOfATopicThatItHasWaitedFor(t *testing.T) {
 			}
 			b.want(b.fetch(0, 1), "0=0 1=0")
 
-			b.c.RecountPartitions()
+			b.c.PartitionsAdded(true)
 			b.reload()
 			b.want(b.fetch(), "0=0 1=0")
 		})
@@ -51,7 +51,7 @@ func TestOnlyAGroupThatRunsAndNeverCommitsLosesItsStartOffsets(t *testing.T) {
 			b := newBenchWithoutTopic(t)
 			beginnings["consumer"](b)
 			b.create()
-			b.c.RecountPartitions()
+			b.c.PartitionsAdded(true)
 			c.then(b)
 			b.advance(newTopicTime - time.Minute)
 			b.want(b.fetch(1), "1=0")

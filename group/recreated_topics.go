@@ -59,17 +59,3 @@ func (s *Shard) forgetUnsubscribed(group string) {
 		}
 	}
 }
-
-// CheckRecreatedTopics follows TopicCreated, once the snapshot of the cluster has the topics.
-func (c *Coordinator) CheckRecreatedTopics() {
-	for shard := range c.Topics.GroupPartitions() {
-		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
-			for group := range s.counts.running {
-				if s.hasOutdatedPositions(now, group) {
-					s.scheduleRecount(group)
-				}
-			}
-			return runtime.Effects{}
-		}, func(error) {}) // this broker does not lead the shard
-	}
-}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/group/internal/trashview"
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
@@ -63,7 +62,7 @@ func (c *Coordinator) RestoreOffsets(
 	ctx context.Context, group string, topic protocol.TopicID, commits map[int32]offsets.Commit,
 ) error {
 	members, err := await(ctx, c, group, func(s *Shard, now time.Time) (none []string, _ []runtime.Record, _ error) {
-		name, _, _ := trashview.Of(c.Cluster()).Locate(topic)
+		name, _, _ := c.Cluster().Locate(topic)
 		switch {
 		case name == "":
 			return none, nil, kerr.UnknownTopicID

@@ -9,7 +9,6 @@ import (
 
 	"ottla/group/classic"
 	"ottla/group/consumer"
-	"ottla/group/internal/trashview"
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
@@ -70,7 +69,7 @@ func newShard(o Options, t *timeline.Timeline) *Shard {
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
 	})
-	s.offsets.FollowTrash(func() trashview.View { return trashview.Of(o.Cluster()) })
+	s.offsets.FollowTrash(func() kind.Trash { return o.Cluster() })
 	s.offsets.Observe(s.noteOffset)
 	s.addTypes(o, t)
 	return s

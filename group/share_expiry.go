@@ -36,16 +36,6 @@ func (s *Shard) keepSharesUp(now time.Time) runtime.Effects {
 	return e
 }
 
-// PartitionsAdded says that a topic was created or has gained partitions, which its queues then take up.
-func (c *Coordinator) PartitionsAdded() {
-	for shard := range c.Topics.GroupPartitions() {
-		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
-			s.scheduleShareUpkeep(now)
-			return runtime.Effects{}
-		}, func(error) {}) // the shard's next load or periodic check does the same
-	}
-}
-
 // checkIdleShares is the share groups' part of the periodic check for expired offsets.
 func (s *Shard) checkIdleShares(now time.Time) {
 	s.scheduleShareUpkeep(now)

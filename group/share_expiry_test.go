@@ -111,7 +111,7 @@ func TestAQueueTakesUpAddedPartitionsWithoutAMember(t *testing.T) {
 		b.expect("a", 0, 3)
 		b.expect("a", -1, 0)
 		b.cluster.set("jobs", 4)
-		b.c.PartitionsAdded()
+		b.c.PartitionsAdded(false)
 		synctest.Wait()
 		b.wait(time.Second)
 		b.expectStarts(-1, -1, -1, 0)

@@ -29,7 +29,7 @@ func (b *shareBench) deleteTopic() {
 
 func (b *shareBench) createTopic(partitions int32) {
 	b.cluster.set("jobs", partitions)
-	b.c.PartitionsAdded()
+	b.c.PartitionsAdded(false)
 	b.wait(time.Second)
 }
 

@@ -18,6 +18,10 @@ type Topics interface {
 	GroupPartitions() int32
 	// Restore tells of a topic's last restore. It allocates nothing while none is running.
 	Restore(id protocol.TopicID) Restore
+	// UsesTrash reports whether the feature level allows a trash, and whether that has topics.
+	UsesTrash() (possible, hasTopics bool)
+	// CatchUp calls done once, from any goroutine, when this broker has the active controller's metadata.
+	CatchUp(done func(error))
 }
 
 // Restore is the zero value for a topic that was never restored.

@@ -9,17 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/group/runtime"
 	"ottla/protocol"
 )
-
-// restorer is an optional part of Topics.
-type restorer interface {
-	// UsesTrash reports whether the feature level allows a trash, and whether that has topics.
-	UsesTrash() (possible, hasTopics bool)
-	// CatchUp calls done once, from any goroutine, when this broker has the active controller's metadata.
-	CatchUp(done func(error))
-}
 
 // restoreRisk says how a restore that this broker has missed could change an answer. The zero value is no risk.
 type restoreRisk struct {
@@ -28,11 +19,7 @@ type restoreRisk struct {
 }
 
 func (c *Coordinator) restoreRisk(unknownTopic bool) restoreRisk {
-	r, ok := c.Topics.(restorer)
-	if !ok {
-		return restoreRisk{}
-	}
-	possible, hasTopics := r.UsesTrash()
+	possible, hasTopics := c.Topics.UsesTrash()
 	return restoreRisk{unknownTopic: possible && unknownTopic, trashHasTopics: hasTopics}
 }
 
@@ -49,7 +36,7 @@ func (c *Coordinator) afterRestores(
 		case c.OutOfContact != nil && c.OutOfContact() > 0:
 			answer(trashed)
 		default:
-			c.Topics.(restorer).CatchUp(func(err error) { answer(trashed && err != nil) })
+			c.Topics.CatchUp(func(err error) { answer(trashed && err != nil) })
 		}
 	}, failed)
 }
@@ -98,13 +85,10 @@ func lacksOffset(resp kmsg.OffsetFetchResponseGroup) bool {
 
 // TheseTopicsRenamed says that topics have moved into or out of the trash. No answer depends on this call.
 func (c *Coordinator) TheseTopicsRenamed(ids []protocol.TopicID) {
-	for shard := range c.Topics.GroupPartitions() {
-		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
-			if slices.ContainsFunc(ids, s.offsets.MayHaveTopic) { // Rekey visits every offset
-				s.rekeyDue = true
-			}
-			s.scheduleShareUpkeep(now)
-			return runtime.Effects{}
-		}, func(error) {}) // the shard's next load or periodic check does the same
-	}
+	c.tellShards(func(s *Shard, now time.Time) {
+		if slices.ContainsFunc(ids, s.offsets.MayHaveTopic) { // Rekey visits every offset
+			s.rekeyDue = true
+		}
+		s.scheduleShareUpkeep(now)
+	})
 }

@@ -13,6 +13,7 @@ import (
 // comparing Versions at each heartbeat, so a change costs idle groups nothing.
 type Cluster interface {
 	Topics
+	Trash
 	// Versions identifies the snapshot's contents.
 	Versions() Versions
 	// Feature returns a finalized feature level, such as that of group.version.
@@ -29,6 +30,26 @@ type Topics interface {
 	// AllTopics yields every topic, sorted by name.
 	AllTopics() iter.Seq[Topic]
 }
+
+// Trash finds the topics that Topics leaves out. A topic keeps its id in the trash, and has a hidden name there.
+type Trash interface {
+	// Locate finds a topic in or outside the trash. The name is empty if the topic does not exist.
+	Locate(id protocol.TopicID) (name string, partitions int32, trashed bool)
+	// LastTrashed returns the newest topic in the trash that had the name, or zero.
+	LastTrashed(name string) protocol.TopicID
+	// HiddenName returns the name that a topic has, or would have, in the trash.
+	HiddenName(id protocol.TopicID) string
+	// MergeStart returns where the merged records begin in a partition, or NoOffset unless a merge is in its last phase.
+	MergeStart(id protocol.TopicID, partition int32) protocol.Offset
+}
+
+// NoTrash is a Trash that finds no topic.
+type NoTrash struct{}
+
+func (NoTrash) Locate(protocol.TopicID) (string, int32, bool)      { return "", 0, false }
+func (NoTrash) LastTrashed(string) protocol.TopicID                { return protocol.TopicID{} }
+func (NoTrash) HiddenName(id protocol.TopicID) string              { return id.String() }
+func (NoTrash) MergeStart(protocol.TopicID, int32) protocol.Offset { return protocol.NoOffset }
 
 // Topic is what assignors need to know about a topic.
 type Topic struct {

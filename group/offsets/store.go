@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/group/internal/trashview"
+	"ottla/group/kind"
 	"ottla/group/sabotage"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -26,7 +26,7 @@ type Store struct {
 	keyNames map[protocol.TopicID][]string
 	// sawNoID says that an offset without a topic id was applied. It may belong to any topic.
 	sawNoID bool
-	trash   func() trashview.View
+	trash   func() kind.Trash
 	observe func(group, topic string, c Commit)
 }
 
@@ -37,7 +37,7 @@ func New(t *timeline.Timeline) *Store {
 	return &Store{
 		timeline: t, groups: timeline.NewMap[string, *partitions](t), pending: newPending(t),
 		bytes: timeline.NewValue[int64](t, 0), topics: map[string]string{},
-		keyNames: map[protocol.TopicID][]string{}, trash: func() trashview.View { return trashview.Of(nil) },
+		keyNames: map[protocol.TopicID][]string{}, trash: func() kind.Trash { return kind.NoTrash{} },
 		observe: func(string, string, Commit) {},
 	}
 }

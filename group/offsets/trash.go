@@ -9,7 +9,7 @@ import (
 	"math"
 	"slices"
 
-	"ottla/group/internal/trashview"
+	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -27,7 +27,7 @@ func getAt[K comparable, V any](m *timeline.Map[K, V], at protocol.Offset, k K) 
 }
 
 // FollowTrash gives the store the current view of the trash. It is called before the first record is applied.
-func (s *Store) FollowTrash(view func() trashview.View) { s.trash = view }
+func (s *Store) FollowTrash(view func() kind.Trash) { s.trash = view }
 
 // owner returns the topic that an offset belongs to, or zero if only the key's name says so. An offset without a topic
 // id is older than the deletion of a topic in the trash with that name, because put adds the id from then on.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/group/internal/trashview"
+	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -19,6 +19,8 @@ type renamedTopics map[protocol.TopicID]string
 
 func (renamedTopics) HiddenName(id protocol.TopicID) string { return id.String() }
 func (renamedTopics) LastTrashed(string) protocol.TopicID   { return protocol.TopicID{} }
+
+func (renamedTopics) MergeStart(protocol.TopicID, int32) protocol.Offset { return protocol.NoOffset }
 
 func (r renamedTopics) Locate(id protocol.TopicID) (string, int32, bool) {
 	return r[id], 1, r[id] == r.HiddenName(id)
@@ -97,7 +99,7 @@ func TestOffsetsFollowTheirTopicThroughRenamesThatTheStoreMisses(t *testing.T) {
 	for seed := range uint64(200) {
 		h := &renamingHistory{t: t, store: New(timeline.New()), topics: renamedTopics{}}
 		h.want, h.pending = map[protocol.TopicID]int64{}, map[protocol.TopicID]int64{}
-		h.store.FollowTrash(func() trashview.View { return h.topics })
+		h.store.FollowTrash(func() kind.Trash { return h.topics })
 		r := rand.New(rand.NewPCG(seed, 0))
 		for step := range 100 {
 			h.step(r, names[r.IntN(len(names))])

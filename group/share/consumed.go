@@ -3,7 +3,6 @@ package share
 import (
 	"slices"
 
-	"ottla/group/internal/trashview"
 	"ottla/internal/base/nullable"
 )
 
@@ -17,7 +16,7 @@ func (gs *Groups) Consuming(topics []string) map[string][]string {
 			for topic, entry := range set {
 				if t, exists := cluster.TopicByID(topic); exists {
 					entry.name = t.Name
-				} else if trashview.Holds(cluster, topic) && !followsNames(cluster, id) {
+				} else if _, _, trashed := cluster.Locate(topic); trashed && !followsNames(cluster, id) {
 					continue
 				}
 				if _, asked := slices.BinarySearch(topics, entry.name); asked {

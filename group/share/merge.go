@@ -9,19 +9,12 @@ import (
 	"ottla/protocol"
 )
 
-// mergeView is an optional part of a kind.Cluster.
-type mergeView interface {
-	// MergeStart returns where the merged records begin in a partition, or NoOffset unless the merge is in its last phase.
-	MergeStart(topic protocol.TopicID, partition int32) protocol.Offset
-}
-
 // mergeStart replaces the reset to the latest offset, which lies beyond the merged records.
 func (c *change) mergeStart(key state.Key) protocol.Offset {
-	view, ok := c.cluster.(mergeView)
-	if !ok || c.cluster.Config(key.Group).String("share.auto.offset.reset") != "latest" {
+	if c.cluster.Config(key.Group).String("share.auto.offset.reset") != "latest" {
 		return protocol.NoOffset
 	}
-	return view.MergeStart(key.TopicID, key.Partition)
+	return c.cluster.MergeStart(key.TopicID, key.Partition)
 }
 
 // ConsumersOf returns the groups that have state in any of some topics.

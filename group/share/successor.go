@@ -5,7 +5,6 @@ package share
 // with that name) is initialized. Any other share group forgets a deleted topic, as in Kafka.
 
 import (
-	"ottla/group/internal/trashview"
 	"ottla/group/kind"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -21,7 +20,7 @@ func followsNames(cluster kind.Cluster, group string) bool {
 // awaitsSuccessor reports whether a group keeps a topic that has been deleted.
 func awaitsSuccessor(cluster kind.Cluster, group string, p *partitionStates, deleted protocol.TopicID) bool {
 	entry, consumed := p.initialized[deleted]
-	if !consumed || !followsNames(cluster, group) || entry.name == trashview.Of(cluster).HiddenName(deleted) {
+	if !consumed || !followsNames(cluster, group) || entry.name == cluster.HiddenName(deleted) {
 		return false
 	}
 	others := 0
@@ -57,7 +56,6 @@ func (c *change) isSuccessor(topic protocol.TopicID) bool {
 // forgetPredecessors removes the deleted topics whose successor is initialized or being removed. One in the trash stays
 // under its hidden name, which has no successor. A restored topic gets its present name.
 func (p *partitionStates) forgetPredecessors(cluster kind.Cluster) {
-	view := trashview.Of(cluster)
 	for id, entry := range p.initialized {
 		successor, exists := cluster.Topic(entry.name)
 		if exists && successor.ID == id {
@@ -65,8 +63,8 @@ func (p *partitionStates) forgetPredecessors(cluster kind.Cluster) {
 		}
 		_, initialized := p.initialized[successor.ID]
 		_, deleting := p.deleting[successor.ID]
-		replaced := (exists && (initialized || deleting)) || entry.name == view.HiddenName(id)
-		switch name, _, trashed := view.Locate(id); {
+		replaced := (exists && (initialized || deleting)) || entry.name == cluster.HiddenName(id)
+		switch name, _, trashed := cluster.Locate(id); {
 		case name == "" && replaced:
 			delete(p.initialized, id)
 		case name != "" && (replaced || !trashed):

@@ -4,14 +4,13 @@ package share
 // so a restore under any name finds it. Members are assigned nothing of the topic, because kind.Cluster leaves it out.
 
 import (
-	"ottla/group/internal/trashview"
 	"ottla/group/kind"
 	"ottla/protocol"
 )
 
 // storedTopic is TopicByID that also finds the topics in the trash, under their hidden names.
 func storedTopic(cluster kind.Cluster, id protocol.TopicID) (kind.Topic, bool) {
-	if name, partitions, trashed := trashview.Of(cluster).Locate(id); trashed {
+	if name, partitions, trashed := cluster.Locate(id); trashed {
 		return kind.Topic{Name: name, ID: id, Partitions: partitions}, true
 	}
 	return cluster.TopicByID(id)
@@ -20,7 +19,7 @@ func storedTopic(cluster kind.Cluster, id protocol.TopicID) (kind.Topic, bool) {
 func (g *group) hasTrashed(cluster kind.Cluster) bool {
 	if p := g.partitions.Get(); p != nil {
 		for id := range p.initialized {
-			if trashview.Holds(cluster, id) {
+			if _, _, trashed := cluster.Locate(id); trashed {
 				return true
 			}
 		}

@@ -21,6 +21,7 @@ type request = kmsg.StreamsGroupHeartbeatRequest
 
 // fakeCluster is metadata that a test changes in place.
 type fakeCluster struct {
+	kind.NoTrash
 	partitions map[string]int32
 	configs    map[string]string
 	versions   kind.Versions

@@ -19,6 +19,7 @@ import (
 
 // bench drives one shard by hand: its log is a slice, its time stands still until it is moved, records are committed at once unless they are held, and partitions are told at once as well.
 type bench struct {
+	noTrash
 	t        testing.TB
 	c        *Coordinator
 	shard    *Shard

@@ -8,6 +8,7 @@ import (
 
 // Cluster is what coordinators ask of the rest of the node. None of it waits; what is called done is called once, from any goroutine and possibly before the method returns.
 type Cluster interface {
+	Trash
 	// Partitions is how many partitions an internal topic has; 0 while it does not exist.
 	Partitions(topic string) int32
 	// Leader is who leads a partition, NoBroker while nobody does. exists is false for one that was deleted.

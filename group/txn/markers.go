@@ -189,7 +189,8 @@ func (m *markers) final(by protocol.BrokerID, d *delivery, tp protocol.TopicPart
 	err := kerr.ErrorForCode(code)
 	ended := err == nil || code == kerr.InvalidProducerEpoch.Code // a later transaction is there, so this one is over
 	if err != nil && !kerr.IsRetriable(err) && !d.warned.Swap(true) {
-		partition, _ := m.describe(tp)
+		partition := tp
+		partition.Topic, _ = m.cluster.Describe(tp.Topic)
 		m.logger.Warn("partition leader rejected a transaction marker", "partition", partition.String(), "broker", by,
 			"transactional_id", protocol.Printable(d.id), "producer_id", d.of.producer,
 			"producer_epoch", d.of.epoch, "error", err)

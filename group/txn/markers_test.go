@@ -18,8 +18,16 @@ import (
 	"ottla/protocol"
 )
 
+type noTrash struct{}
+
+func (noTrash) Identify(string) protocol.TopicID      { return protocol.TopicID{} }
+func (noTrash) MarkerName(id protocol.TopicID) string { return id.String() }
+func (noTrash) Describe(name string) (string, bool)   { return name, false }
+func (noTrash) Draining(string, time.Time) bool       { return false }
+
 // brokers is a cluster in which partitions have leaders, and refuse markers for a while.
 type brokers struct {
+	noTrash
 	mu      sync.Mutex                   // guards the fields: timers that fire together run in parallel
 	leaders map[string]protocol.BrokerID // of partitions; those that are missing were deleted
 	refuse  map[string][]*kerr.Error     // what a partition answers before it takes a marker

@@ -12,8 +12,8 @@ import (
 	"ottla/protocol"
 )
 
-// identifier is an optional part of a Cluster.
-type identifier interface {
+// Trash is the part of a Cluster that follows topics into the trash and out of it.
+type Trash interface {
 	// Identify returns the topic that has a name, or else the newest one in the trash that had it. It returns zero if
 	// there is none, or if the topic cannot be moved to the trash.
 	Identify(name string) protocol.TopicID
@@ -21,10 +21,6 @@ type identifier interface {
 	MarkerName(id protocol.TopicID) string
 	// Describe returns the present or former name for a MarkerName, and whether the topic is in the trash.
 	Describe(markerName string) (name string, trashed bool)
-}
-
-// drainer is an optional part of a Cluster.
-type drainer interface {
 	// Draining reports whether a restored topic is about to take a name, and waits for the transactions that write to
 	// it. Those could neither go on nor commit while the restored topic waits for their records.
 	Draining(name string, now time.Time) bool
@@ -32,9 +28,8 @@ type drainer interface {
 
 // waitsForDrain reports whether a transaction would begin to write to a topic that is draining.
 func (t *transaction) waitsForDrain(cluster Cluster, topics []namedTopic, now time.Time) bool {
-	c, ok := cluster.(drainer)
-	return ok && slices.ContainsFunc(topics, func(topic namedTopic) bool {
-		return c.Draining(topic.name, now) && !(t.open() && slices.Contains(t.topics, topic))
+	return slices.ContainsFunc(topics, func(topic namedTopic) bool {
+		return cluster.Draining(topic.name, now) && !(t.open() && slices.Contains(t.topics, topic))
 	})
 }
 
@@ -46,13 +41,11 @@ type namedTopic struct {
 
 // identify returns the topics that the names of some partitions stand for at present.
 func identify(cluster Cluster, tps []protocol.TopicPartition) (topics []namedTopic) {
-	if c, ok := cluster.(identifier); ok {
-		byTopic(tps, func(name string, _ []int32) {
-			if id := c.Identify(name); !id.IsZero() {
-				topics = append(topics, namedTopic{name, id})
-			}
-		})
-	}
+	byTopic(tps, func(name string, _ []int32) {
+		if id := cluster.Identify(name); !id.IsZero() {
+			topics = append(topics, namedTopic{name, id})
+		}
+	})
 	return topics
 }
 
@@ -91,13 +84,9 @@ func (t *transaction) withTopics(topics []namedTopic) *transaction {
 // markerTargets returns the partitions that get a marker. They include those of each name's present topic, which a
 // leader may have known before the coordinator did.
 func (t *transaction) markerTargets(cluster Cluster) (targets []protocol.TopicPartition) {
-	c, ok := cluster.(identifier)
-	if !ok {
-		return t.partitions
-	}
 	names := map[string][]string{}
 	for _, topic := range t.withTopics(identify(cluster, t.partitions)).topics {
-		names[topic.name] = append(names[topic.name], c.MarkerName(topic.id))
+		names[topic.name] = append(names[topic.name], cluster.MarkerName(topic.id))
 	}
 	for _, tp := range t.partitions {
 		if names[tp.Topic] == nil {
@@ -125,14 +114,6 @@ func decodeTopics(b []byte) (topics []namedTopic, err error) {
 	return topics, r.Complete()
 }
 
-// describe returns a marker's partition as users know it, and whether it is in the trash.
-func (m *markers) describe(tp protocol.TopicPartition) (partition protocol.TopicPartition, trashed bool) {
-	if c, ok := m.cluster.(identifier); ok {
-		tp.Topic, trashed = c.Describe(tp.Topic)
-	}
-	return tp, trashed
-}
-
 // trashPatience outlasts a rename and an election.
 const trashPatience = 20 * time.Second
 
@@ -147,7 +128,7 @@ func (m *markers) noteTrashWait(d *delivery, failed []protocol.TopicPartition) {
 		return
 	}
 	for _, tp := range failed {
-		if _, trashed := m.describe(tp); trashed {
+		if _, trashed := m.cluster.Describe(tp.Topic); trashed {
 			m.lastTrashWait.Store(&trashWait{d, tp})
 			return
 		}
@@ -161,11 +142,11 @@ func (c *Coordinator) AwaitedInTrash() string {
 	if w == nil || w.stopped.Load() {
 		return ""
 	}
-	partition, trashed := m.describe(w.target)
+	name, trashed := m.cluster.Describe(w.target.Topic)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !trashed || w.left == 0 {
 		return ""
 	}
-	return partition.Topic
+	return name
 }

@@ -50,18 +50,13 @@ func (n *Node) openGroups() {
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		levelChanged := cluster.snapshot().Feature(protocol.MetadataFeature) != img.MetadataLevel()
-		created := false
 		for _, c := range d.Topics {
 			if c.Old == nil && !c.New.FromMirror && img.RestoreOrigin(c.New.ID) == nil {
 				groups.TopicCreated(c.New.ID, time.Now())
-				created = true
 			}
 		}
 		cluster.apply(img, d)
 		shards.Apply(img, d)
-		if created {
-			groups.CheckRecreatedTopics()
-		}
 		for _, c := range d.Live().Topics {
 			if c.New == nil && c.Old.FromMirror && d.Mirrors {
 				groups.CopyDeleted(c.Old.ID)
@@ -81,15 +76,12 @@ func (n *Node) openGroups() {
 		if len(renamed) > 0 {
 			groups.TheseTopicsRenamed(renamed)
 		}
-		if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
-			return c.New != nil && (c.Old == nil || len(c.New.Partitions) > len(c.Old.Partitions))
-		}) {
-			groups.PartitionsAdded()
-		}
-		if levelChanged || slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
+		created := slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool { return c.Old == nil })
+		grown := slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
 			return c.Old != nil && c.New != nil && len(c.New.Partitions) > len(c.Old.Partitions)
-		}) {
-			groups.RecountPartitions()
+		})
+		if created || grown || levelChanged {
+			groups.PartitionsAdded(grown || levelChanged)
 		}
 	})
 	n.groups = groups

@@ -14,7 +14,7 @@ import (
 	"ottla/protocol"
 )
 
-// Locate implements trashview.View.
+// Locate implements kind.Trash.
 func (c *groupCluster) Locate(id protocol.TopicID) (name string, partitions int32, trashed bool) {
 	t := c.img.WithTrash().TopicByID(id)
 	if t == nil {
@@ -23,10 +23,10 @@ func (c *groupCluster) Locate(id protocol.TopicID) (name string, partitions int3
 	return t.Name, int32(len(t.Partitions)), t.Trashed != nil
 }
 
-// LastTrashed implements trashview.View.
+// LastTrashed implements kind.Trash.
 func (c *groupCluster) LastTrashed(name string) protocol.TopicID { return lastTrashed(c.img, name) }
 
-// HiddenName implements trashview.View.
+// HiddenName implements kind.Trash.
 func (*groupCluster) HiddenName(id protocol.TopicID) string { return trash.HiddenName(id) }
 
 // lastTrashed returns the newest topic in the trash that had a name, or zero.
@@ -38,7 +38,7 @@ func lastTrashed(img *image.Image, name string) protocol.TopicID {
 	return topics[len(topics)-1].ID
 }
 
-// UsesTrash implements the group coordinator's restorer.
+// UsesTrash implements group.Topics.
 func (g groupTopics) UsesTrash() (possible, hasTopics bool) {
 	img := g.host.Image()
 	return img.MetadataLevel() >= record.LevelOfUndo, len(img.Trash()) > 0
@@ -58,7 +58,7 @@ func (g groupTopics) Restore(id protocol.TopicID) group.Restore {
 // restoreCheckTimeout bounds how long an OffsetFetch waits for the active controller.
 const restoreCheckTimeout = 2 * time.Second
 
-// CatchUp implements the group coordinator's restorer.
+// CatchUp implements group.Topics.
 func (g groupTopics) CatchUp(done func(error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), restoreCheckTimeout)
@@ -67,7 +67,7 @@ func (g groupTopics) CatchUp(done func(error)) {
 	}()
 }
 
-// Identify implements the transaction coordinator's identifier.
+// Identify implements txn.Trash.
 func (c *txnCluster) Identify(name string) protocol.TopicID {
 	img := c.host.Image()
 	if img.MetadataLevel() < record.LevelOfUndo || img.IsInternal(name) {
@@ -79,10 +79,10 @@ func (c *txnCluster) Identify(name string) protocol.TopicID {
 	return lastTrashed(img, name)
 }
 
-// MarkerName implements the transaction coordinator's identifier.
+// MarkerName implements txn.Trash.
 func (*txnCluster) MarkerName(id protocol.TopicID) string { return trash.HiddenName(id) }
 
-// Describe implements the transaction coordinator's identifier.
+// Describe implements txn.Trash.
 func (c *txnCluster) Describe(markerName string) (name string, trashed bool) {
 	switch t := markedTopic(c.host.Image(), markerName); {
 	case t == nil:
@@ -102,13 +102,13 @@ func markedTopic(img *image.Image, name string) *image.Topic {
 	return img.Topic(name)
 }
 
-// Draining implements the transaction coordinator's drainer.
+// Draining implements txn.Trash.
 func (c *txnCluster) Draining(name string, now time.Time) bool {
 	_, swap := c.host.Image().SwapFor(name)
 	return swap != nil && now.UnixMilli() < swap.DrainUntilMs
 }
 
-// MergeStart implements the share groups' mergeView.
+// MergeStart implements kind.Trash.
 func (c *groupCluster) MergeStart(id protocol.TopicID, partition int32) protocol.Offset {
 	swap, starts := c.img.Swap(id), c.img.Return(id).Starts
 	if swap == nil || !swap.Merge || swap.Phase != topicrestore.Swapped || int(partition) >= len(starts) {
