@@ -74,11 +74,10 @@ func (c *Converter) decodeValue(ctx context.Context, r *Record) error {
 	if d.json != nil && jsonschema.Approximates(d.json, d.reader.Type(), d.value) {
 		c.arena.Inexact = true
 	}
-	err := c.fillValue(ctx, r, &d)
-	if err == nil && c.rules.MarksGaps {
-		c.noteNulls(&d)
+	if err := c.fillValue(ctx, r, &d); err != nil {
+		return err
 	}
-	return err
+	return c.noteNulls(r, &d)
 }
 
 // fillValue is fill, and keeps the bytes of a value whose columns lack a part.

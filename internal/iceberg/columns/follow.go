@@ -36,7 +36,7 @@ func (c *Converter) loadFollower() *follower {
 	if c.follower == nil {
 		f := &follower{Follower: jsonschema.NewFollower(followedType(c.schema), slices.Collect(maps.Keys(c.rules.Fixed)))}
 		e, err := evolve(c.schema, f.Type())
-		f.plan = plan{mapping: e.mapping, needsColumns: e.changed, refusal: err}
+		f.plan = plan{shape: shape{typ: f.Type()}, mapping: e.mapping, needsColumns: e.changed, refusal: err}
 		c.follower = f
 	}
 	return c.follower
@@ -125,12 +125,12 @@ func (c *Converter) follow(ctx context.Context, r *Record) error {
 		c.proposal, _ = c.grown(c.proposal, nil)
 		return ErrNeedsColumns
 	}
-	err = c.fillValue(ctx, r, &decoded{plan: &f.plan, fields: value.Items})
+	d := decoded{plan: &f.plan, payload: object, fields: value.Items}
+	if err = c.fillValue(ctx, r, &d); err == nil {
+		err = c.noteNulls(r, &d)
+	}
 	if err == nil {
 		c.misfits += int64(left.Misfits)
-	}
-	if err == nil && c.rules.MarksGaps && len(object) < len(r.Value) {
-		c.noteFollowedNulls(r.Value, value.Items)
 	}
 	return err
 }
@@ -205,6 +205,9 @@ func (c *Converter) objectOf(value []byte) ([]byte, error) {
 	value = connect.WithoutNullSchema(bytes.TrimPrefix(value, []byte("\ufeff")))
 	if len(value) == 0 {
 		return nil, errors.New("the value is empty")
+	}
+	if c.rules.Upsert && string(value) == "null" { // as Connect's converter writes an unwrapped delete
+		return nil, nil
 	}
 	if !c.rules.Upsert || !(bytes.Contains(value, []byte(`"op"`)) || bytes.Contains(value, []byte(`"__deleted"`))) {
 		return value, nil

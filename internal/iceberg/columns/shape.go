@@ -16,10 +16,9 @@ type shape struct {
 	typ   typed.Type // of that part
 	whole bool       // the part is no struct, and is one column
 
-	keyed         bool  // it is the value of an upsert table
-	opAt, afterAt int   // in Debezium's envelope
-	deletedAt     int   // in the part: the flag of Debezium's ExtractNewRecordState
-	toastable     []int // in the part: see toastableFields
+	keyed         bool // it is the value of an upsert table
+	opAt, afterAt int  // in Debezium's envelope
+	deletedAt     int  // in the part: the flag of Debezium's ExtractNewRecordState
 }
 
 func valueShape(t typed.Type, upsert bool) (shape, error) {
@@ -29,7 +28,6 @@ func valueShape(t typed.Type, upsert bool) (shape, error) {
 		s.typ = t.Fields[s.afterAt].Type
 	}
 	s.whole, s.deletedAt = s.typ.Kind != typed.Struct, position(s.typ, "__deleted")
-	s.toastable = s.toastableFields()
 	if s.opAt >= 0 && s.typ.Unit == typed.JSON {
 		return s, fmt.Errorf("the change event's schema gives after no fields, or has more than %d in all", typed.MaxFields)
 	}

@@ -4,6 +4,8 @@ package columns
 // out of its log, and for some types Debezium then sends null in place of its placeholder.
 
 import (
+	"bytes"
+	"encoding/base64"
 	"slices"
 	"strings"
 
@@ -13,7 +15,16 @@ import (
 	"ottla/internal/registry/typed"
 )
 
-const unconfirmedName = "_unconfirmed"
+const (
+	unconfirmedName = "_unconfirmed"
+
+	// LeastToastedBytes is the size below which PostgreSQL keeps all values in their row. Its own limit is 2 kB, and
+	// this one allows for other encodings.
+	LeastToastedBytes = 1000
+
+	// base64Mark is among the Identities of a column for which HasHadBase64 holds. Like a unit, it matches no field.
+	base64Mark = unitPrefix + "base64"
+)
 
 // MayBeInsert, in a leader's row, marks a record that does not say whether its key had a row before.
 const MayBeInsert = "\x00insert"
@@ -41,79 +52,144 @@ func (c *Converter) markGaps() bool {
 	return c.unconfirmedAt >= 0
 }
 
-// lacksPlaceholder reports whether Debezium has no placeholder for a type: one of pgvector or PostGIS, a string of
-// bits, or most arrays. It prefers the structure, because JSON without a schema and Protobuf have no names for them.
-func lacksPlaceholder(t typed.Type) bool {
-	switch t.Kind {
-	case typed.Struct:
-		return position(t, "wkb") >= 0 || position(t, "dimensions") >= 0
-	case typed.List:
-		element := t.Fields[0].Type
-		if c := element.Connect; c != nil && strings.HasPrefix(c.Name, "io.debezium.") {
-			return !slices.Contains([]string{"io.debezium.data.Json", "io.debezium.data.Uuid"}, c.Name)
-		}
-		withPlaceholder := []typed.Kind{typed.String, typed.Binary, typed.Int, typed.Long, typed.Date}
-		return !slices.Contains(withPlaceholder, element.Kind)
+// HasHadBase64 reports whether PostgreSQL has sent a large value in base64 for a column. That may be text, whose null
+// is real, or bytes or bits without a placeholder. The nulls of other strings are real, and cost a commit nothing.
+func HasHadBase64(column typed.Field) bool { return slices.Contains(column.Identities, base64Mark) }
+
+// isLargeBase64 is false for hex, which has a placeholder. Without a schema, a numeric is a struct with such a string.
+func isLargeBase64(v typed.Value) bool {
+	const hex = "0123456789abcdef"
+	const digits = hex + "ghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ+/-_="
+	if len(v.Bytes) < LeastToastedBytes {
+		return slices.ContainsFunc(v.Items, isLargeBase64)
 	}
-	return t.Connect != nil && t.Connect.Name == "io.debezium.data.Bits"
+	return len(bytes.TrimLeft(v.Bytes, hex)) > 0 && len(bytes.TrimLeft(v.Bytes, digits)) == 0
 }
 
-// isWholeRow reports whether the before of an update is more than the key, by the numbers of fields that are not null.
-// PostgreSQL has then logged all old values, and Debezium has taken the unchanged ones from there.
-func isWholeRow(inBefore, inAfter int) bool { return inBefore >= max(inAfter, 2) }
-
-// noteNulls sets c.nulls for a value with a schema.
-func (c *Converter) noteNulls(d *decoded) {
-	if len(d.shape.toastable) == 0 || d.fields == nil {
-		return
+// lacksPlaceholder reports whether Debezium may have no placeholder for a type: an array, one of pgvector or PostGIS,
+// bits or a numeric. Only some arrays have one, and they arrive with the same types as the others.
+func (c *Converter) lacksPlaceholder(t typed.Type) bool {
+	switch connectName(t) {
+	case connect.BitsName:
+		return true
+	case "io.debezium.data.VariableScaleDecimal": // one that is so large does not fit its column
+		return HasIncompleteRows(c.schema)
 	}
-	isEnvelope := d.shape.opAt >= 0
-	var before []typed.Value
-	if isEnvelope {
-		t := d.reader.Type()
-		op, connector := d.value.Items[d.shape.opAt], member(t, d.value, "source", "connector")
-		before = member(t, d.value, "before").Items
-		isUpdate := string(op.Bytes) == "u" && string(connector.Bytes) == "postgresql"
-		if !isUpdate || isWholeRow(countValid(before), countValid(d.fields)) {
-			return
+	return t.Kind == typed.List || (t.Kind == typed.Struct && (position(t, "wkb") >= 0 || position(t, "dimensions") >= 0))
+}
+
+func connectName(t typed.Type) string {
+	if t.Connect == nil {
+		return ""
+	}
+	return t.Connect.Name
+}
+
+// isDefaultBits reports whether v may stand for null, which Connect's converters replace with a column's default.
+func isDefaultBits(v typed.Value, t typed.Type) bool {
+	return connectName(t) == connect.BitsName && t.Connect.Default != "" &&
+		t.Connect.Default == base64.StdEncoding.EncodeToString(v.Bytes)
+}
+
+// noteNulls sets c.nulls. It returns ErrNeedsColumns if a column needs the base64Mark first.
+func (c *Converter) noteNulls(r *Record, d *decoded) error {
+	if !c.rules.MarksGaps || d.shape.whole {
+		return nil
+	}
+	var suspects []typed.Field
+	var unmarked []int
+	for i, v := range d.fields {
+		f, at := d.shape.typ.Fields[i], d.mapping.parts[i].at
+		isSuspect := c.lacksPlaceholder(f.Type) || HasHadBase64(c.schema.Fields[at])
+		if isSuspect && (d.isAbsent(v, f.Type) || isDefaultBits(v, f.Type)) {
+			suspects = append(suspects, f)
+		} else if !isSuspect && f.Type.Kind != typed.Binary && f.Type.Connect == nil && isLargeBase64(v) {
+			unmarked = append(unmarked, at)
 		}
 	}
-	for _, i := range d.shape.toastable {
-		f := &d.shape.typ.Fields[i]
-		hadValue := i < len(before) && !isAbsent(before[i], f.Type, d.source.format)
-		if isAbsent(d.fields[i], f.Type, d.source.format) && !hadValue {
+	if suspects == nil && unmarked == nil {
+		return nil
+	}
+	e := c.changeOf(r, d)
+	if e.connector == "postgresql" && unmarked != nil {
+		c.proposal = clone(c.proposal)
+		for _, at := range unmarked {
+			if column := &c.proposal.Fields[at]; !HasHadBase64(*column) {
+				column.Identities = append(column.Identities, base64Mark)
+			}
+		}
+		return ErrNeedsColumns
+	}
+	for _, f := range suspects {
+		if e.mayLeaveOut(f) {
 			c.nulls = append(c.nulls, typed.OfBytes([]byte(f.Name)))
 		}
 	}
-	if !isEnvelope && len(c.nulls) > 0 {
+	if e.op == "" && len(c.nulls) > 0 {
 		c.nulls = append(c.nulls, typed.OfBytes([]byte(MayBeInsert)))
 	}
+	return nil
 }
 
-func countValid(values []typed.Value) (n int) {
-	for i := range values {
-		if values[i].Valid {
+// change is what a record says about the change of a database's row. An unwrapped record may leave any part empty.
+type change struct {
+	connector, op string
+	before, after map[string]bool // whether each field has a value
+}
+
+func (c *Converter) changeOf(r *Record, d *decoded) change {
+	e := change{connector: string(r.Headers.Last("__debezium.context.connectorName"))}
+	if d.source == nil {
+		c.readFollowed(&e, connect.WithoutNullSchema(r.Value), d.payload)
+	} else {
+		d.readChange(&e)
+	}
+	if r.Headers.Last("__debezium.oldkey") != nil { // an update of the primary key arrives as a delete and this insert
+		e.op = "u"
+	}
+	return e
+}
+
+// mayLeaveOut reports whether the null of a field may stand for an unchanged value.
+func (e *change) mayLeaveOut(f typed.Field) bool {
+	// Older versions of Debezium send no headers. Then only a type's name shows the origin of an unwrapped record.
+	isNamed := e.connector == "" && e.before == nil && strings.HasPrefix(connectName(f.Type), "io.debezium.")
+	mayBePostgres := e.connector == "postgresql" || isNamed
+	// If before is more than the key, PostgreSQL has logged all old values, and Debezium has taken them from there.
+	isWholeRow := countTrue(e.before) >= max(countTrue(e.after), 2)
+	_, isInRow := e.after[f.Name]
+	return mayBePostgres && (e.op == "u" || e.op == "") && isInRow && !isWholeRow && !e.before[f.Name]
+}
+
+func countTrue(fields map[string]bool) (n int) {
+	for _, hasValue := range fields {
+		if hasValue {
 			n++
 		}
 	}
 	return n
 }
 
-// toastableFields returns the positions of the fields that lack a placeholder. Without an envelope, only a type's name
-// shows that a value is from Debezium.
-func (s *shape) toastableFields() (positions []int) {
-	for i, f := range s.typ.Fields {
-		isDebeziums := s.opAt >= 0 || (f.Type.Connect != nil && strings.HasPrefix(f.Type.Connect.Name, "io.debezium."))
-		if !s.whole && isDebeziums && lacksPlaceholder(f.Type) {
-			positions = append(positions, i)
+// readChange is for a value with a schema.
+func (d *decoded) readChange(e *change) {
+	present := func(t typed.Type, values []typed.Value) map[string]bool {
+		fields := map[string]bool{}
+		for i, f := range t.Fields[:min(len(t.Fields), len(values))] {
+			fields[f.Name] = !d.isAbsent(values[i], f.Type)
 		}
+		return fields
 	}
-	return positions
+	e.after = present(d.shape.typ, d.fields)
+	if t := d.reader.Type(); d.shape.opAt >= 0 {
+		e.connector, e.op = string(member(t, d.value, "source", "connector").Bytes), string(member(t, d.value, "op").Bytes)
+		e.before = present(d.shape.typ, member(t, d.value, "before").Items)
+	}
 }
 
 // isAbsent allows for Protobuf, in which a null array is empty.
-func isAbsent(v typed.Value, t typed.Type, format schema.Type) bool {
-	return !v.Valid || (format == schema.Protobuf && t.Kind == typed.List && len(v.Items) == 0)
+func (d *decoded) isAbsent(v typed.Value, t typed.Type) bool {
+	isProtobuf := d.source != nil && d.source.format == schema.Protobuf
+	return !v.Valid || (isProtobuf && t.Kind == typed.List && len(v.Items) == 0)
 }
 
 // member returns the field at a path of structs, or null.
@@ -128,40 +204,22 @@ func member(t typed.Type, v typed.Value, path ...string) typed.Value {
 	return v
 }
 
-// noteFollowedNulls sets c.nulls for an envelope without a schema, whose row has these fields.
-func (c *Converter) noteFollowedNulls(value []byte, fields []typed.Value) {
-	var names []string
-	for i, f := range c.follower.Type().Fields {
-		if !fields[i].Valid && lacksPlaceholder(f.Type) {
-			names = append(names, f.Name)
-		}
+// readFollowed is for a value without a schema, which is or contains the row.
+func (c *Converter) readFollowed(e *change, value, row []byte) {
+	membersOf := func(object []byte) (values map[string][]byte, present map[string]bool) {
+		values, present = map[string][]byte{}, map[string]bool{}
+		_ = jsonschema.Members(object, &c.arena, func(name, value []byte) { // what is no object has none
+			values[string(name)], present[string(name)] = value, string(value) != "null"
+		})
+		return values, present
 	}
-	if names == nil {
-		return
+	if len(row) < len(value) {
+		envelope, _ := membersOf(value)
+		source, _ := membersOf(envelope["source"])
+		e.connector, e.op = strings.Trim(string(source["connector"]), `"`), strings.Trim(string(envelope["op"]), `"`)
+		_, e.before = membersOf(envelope["before"])
 	}
-	envelope, _ := c.membersOf(connect.WithoutNullSchema(value))
-	source, _ := c.membersOf(envelope["source"])
-	if string(envelope["op"]) != `"u"` || string(source["connector"]) != `"postgresql"` {
-		return
+	if e.connector == "postgresql" {
+		_, e.after = membersOf(row)
 	}
-	before, _ := c.membersOf(envelope["before"])
-	after, nulls := c.membersOf(envelope["after"])
-	for _, name := range names {
-		if nulls[name] && before[name] == nil && !isWholeRow(len(before), len(after)) {
-			c.nulls = append(c.nulls, typed.OfBytes([]byte(name)))
-		}
-	}
-}
-
-// membersOf returns the properties of a JSON object that have a value, and those that are null.
-func (c *Converter) membersOf(object []byte) (values map[string][]byte, nulls map[string]bool) {
-	values, nulls = map[string][]byte{}, map[string]bool{}
-	_ = jsonschema.Members(object, &c.arena, func(name, value []byte) { // what is no object has none
-		if string(value) == "null" {
-			nulls[string(name)] = true
-		} else {
-			values[string(name)] = value
-		}
-	})
-	return values, nulls
 }

@@ -85,16 +85,15 @@ func (l rowLayout) isUnconfirmed(row []typed.Value, names ...string) bool {
 }
 
 // mayBeToasted reports whether PostgreSQL may store a value outside its row, and so leave it out of an update. It does
-// that to the largest values of a row until the row has at most 2 kB. The lower limit here allows for other encodings.
+// that to the largest values of a row until the row is small enough.
 func (l rowLayout) mayBeToasted(v typed.Value, row []typed.Value) bool {
-	const leastRowBytes = 1000
 	own, total := sizeOf(v), 0
 	for i, f := range l.fields {
 		if !columns.IsBase(f) {
 			total += min(sizeOf(row[i]), own)
 		}
 	}
-	return total >= leastRowBytes
+	return total >= columns.LeastToastedBytes
 }
 
 func sizeOf(v typed.Value) (bytes int) {

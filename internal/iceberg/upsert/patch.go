@@ -10,6 +10,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"ottla/internal/iceberg/columns"
 	"ottla/internal/iceberg/datafile"
 	"ottla/internal/registry/connect"
 	"ottla/internal/registry/typed"
@@ -128,6 +129,9 @@ func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 		found := p.layout.find(g, values, extra)
 		isNull := !found.value.Valid || (g.isNull && len(found.value.Items)+len(found.value.Bytes) == 0)
 		isGap := connect.IsUnavailable(&found.value) || (isNull && p.layout.isUnconfirmed(values, g.names...))
+		if (isGap && !p.layout.isUnconfirmed(values, columns.MayBeInsert)) || p.layout.isIncomplete(values) {
+			g.mayBeInsert = false // the key has a row, whose value is in doubt
+		}
 		if isGap || (g.decided && g.from.isAfter(from)) {
 			continue
 		}
@@ -137,7 +141,8 @@ func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 		if g.isNull {
 			g.unconfirmed = !isNull && p.layout.mayBeToasted(found.value, values)
 		}
-		if g.isNull && !g.unconfirmed { // PostgreSQL would have logged so small a value
+		// PostgreSQL would have logged a small value. A string's null stays, because it is real with Debezium's defaults.
+		if g.isNull && (!g.unconfirmed || columns.HasHadBase64(p.layout.fields[g.column])) {
 			found = fieldValue{}
 		}
 		found.value = p.clone(found.value)

@@ -79,6 +79,7 @@ func IsNull(data []byte) bool { return string(data) == nullSchema+"null}" }
 type node struct {
 	Type, Name, Field, Doc string
 	Parameters             map[string]string
+	Default                any
 	Fields                 []*node
 	Items, Keys, Values    *node
 }
@@ -161,5 +162,8 @@ func (t *translator) typeOf(n *node, depth int) {
 		t.out.WriteByte('}')
 	default:
 		t.write(`,"connect.type":`, n.Type)
+		if bits, ok := n.Default.(string); ok && n.Name == BitsName {
+			t.write(`,"default":`, bits)
+		}
 	}
 }

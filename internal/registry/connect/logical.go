@@ -15,6 +15,8 @@ import (
 
 const (
 	decimalName = "org.apache.kafka.connect.data.Decimal"
+	// BitsName is Debezium's name for the types bit and varbit.
+	BitsName = "io.debezium.data.Bits"
 
 	// PostgreSQL's infinity is beyond these, and every finite time of a database within them.
 	maxDays, maxMicros = 100_000_000, 9e18

@@ -131,7 +131,7 @@ func extraField() typed.Field {
 type hint struct {
 	name, precision, scale string
 	unit                   typed.Unit
-	debezium               string // the name of one of its logical types
+	debezium               *typed.ConnectType // one of its logical types
 }
 
 func hintOf(source *value) hint {
@@ -147,14 +147,14 @@ func hintOf(source *value) hint {
 	title := source.textOf("title")
 	h := hint{name: source.textOf("connect.type"), unit: typed.ConnectUnit(title)}
 	if strings.HasPrefix(title, "io.debezium.") {
-		h.debezium = title
+		h.debezium = &typed.ConnectType{Name: title, Default: source.textOf("default")}
 	}
 	return h
 }
 
 func (h hint) named(c *column) *column {
-	if h.debezium != "" && c.expects != nullType {
-		c.typ.Connect = &typed.ConnectType{Name: h.debezium}
+	if h.debezium != nil && c.expects != nullType {
+		c.typ.Connect = h.debezium
 	}
 	return c
 }

@@ -15,8 +15,9 @@ const (
 // JSONText returns the type of a string that holds a value's JSON form.
 func JSONText() Type { return Type{Kind: String, Unit: JSON} }
 
-// ConnectType is the name that a schema of Kafka Connect gives a type, with the parameters of a decimal.
-type ConnectType struct{ Name, Precision, Scale string }
+// ConnectType is the name that a schema of Kafka Connect gives a type, with the parameters of a decimal, and
+// in JSON the default of a string.
+type ConnectType struct{ Name, Precision, Scale, Default string }
 
 // ConnectUnit returns the unit of an integer whose Kafka Connect schema has a name. Debezium changes only that name
 // when the precision of a database's column changes.
