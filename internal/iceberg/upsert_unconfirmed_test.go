@@ -91,17 +91,17 @@ func TestAnUpdateDoesNotWipeALargeValueThatArrivesAsNull(t *testing.T) {
 	}
 }
 
-func TestAnUpdateDoesNotWipeALargeArrayWhoseElementsHaveNoPlaceholder(t *testing.T) {
+func TestALargeArrayStaysOnlyIfItsElementsCannotHaveAPlaceholder(t *testing.T) {
 	const numeric = `"type":"struct","name":"io.debezium.data.VariableScaleDecimal",` +
 		`"fields":[{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]`
-	for _, c := range []struct{ items, element string }{
-		{numeric, `{"scale":2,"value":"BOI="}`},
-		{`"type":"string","name":"io.debezium.data.Enum"`, `"red"`},
-		{`"type":"int64","name":"io.debezium.time.MicroTime"`, "1"},
-		{`"type":"string","name":"io.debezium.data.Json"`, `"{}"`}, // hstore[]
-		{`"type":"int16"`, "1"},
-		{`"type":"int64"`, "1"}, // oid[]
-		{`"type":"string"`, `"10.0.0.1"`},
+	for _, c := range []struct{ items, element, want string }{
+		{numeric, `{"scale":2,"value":"BOI="}`, "500 v"},
+		{`"type":"string","name":"io.debezium.data.Enum"`, `"red"`, "500 v"},
+		{`"type":"int64","name":"io.debezium.time.MicroTime"`, "1", "500 v"},
+		{`"type":"string","name":"io.debezium.data.Json"`, `"{}"`, "0 v"}, // hstore[], or a real null of json[]
+		{`"type":"int16"`, "1", "0 v"},
+		{`"type":"int64"`, "1", "0 v"}, // oid[], or bigint[]
+		{`"type":"string"`, `"10.0.0.1"`, "0 v"},
 	} {
 		inUpsertTable(t, config.TableSchema, func(w *world) {
 			send := func(op, v string) {
@@ -114,7 +114,7 @@ func TestAnUpdateDoesNotWipeALargeArrayWhoseElementsHaveNoPlaceholder(t *testing
 			}
 			send("c", "["+c.element+strings.Repeat(","+c.element, 499)+"]")
 			send("u", "null")
-			w.expectSizes("v", map[string]string{"k": "500 v"})
+			w.expectSizes("v", map[string]string{"k": c.want})
 		})
 	}
 }

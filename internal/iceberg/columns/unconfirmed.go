@@ -22,12 +22,15 @@ const (
 	// this one allows for other encodings.
 	LeastToastedBytes = 1000
 
-	// base64Mark is among the Identities of a column for which HasHadBase64 holds. Like a unit, it matches no field.
+	// base64Mark is among the Identities of a column for which hasHadBase64 holds. Like a unit, it matches no field.
 	base64Mark = unitPrefix + "base64"
 )
 
 // MayBeInsert, in a leader's row, marks a record that does not say whether its key had a row before.
 const MayBeInsert = "\x00insert"
+
+// LikelyNull, before a field's name in a leader's row, says that its null is real unless it has a rare type.
+const LikelyNull = "\x00null:"
 
 // UnconfirmedAt returns the position of the column _unconfirmed, or -1. In a committed row, that lists the fields for
 // which the table cannot be sure of the value. In a leader's row, it lists the nulls that the committer must decide.
@@ -52,9 +55,9 @@ func (c *Converter) markGaps() bool {
 	return c.unconfirmedAt >= 0
 }
 
-// HasHadBase64 reports whether PostgreSQL has sent a large value in base64 for a column. That may be text, whose null
+// hasHadBase64 reports whether PostgreSQL has sent a large value in base64 for a column. That may be text, whose null
 // is real, or bytes or bits without a placeholder. The nulls of other strings are real, and cost a commit nothing.
-func HasHadBase64(column typed.Field) bool { return slices.Contains(column.Identities, base64Mark) }
+func hasHadBase64(column typed.Field) bool { return slices.Contains(column.Identities, base64Mark) }
 
 // isLargeBase64 is false for hex, which has a placeholder. Without a schema, a numeric is a struct with such a string.
 func isLargeBase64(v typed.Value) bool {
@@ -78,6 +81,19 @@ func (c *Converter) lacksPlaceholder(t typed.Type) bool {
 	return t.Kind == typed.List || (t.Kind == typed.Struct && (position(t, "wkb") >= 0 || position(t, "dimensions") >= 0))
 }
 
+// resemblesPlaceholderArray reports whether a type arrives like text[], integer[], bigint[], bytea[], date[], json[] or
+// uuid[]. These have a placeholder, unlike the rarer inet[], oid[] and hstore[].
+func resemblesPlaceholderArray(t typed.Type) bool {
+	if t.Kind != typed.List {
+		return false
+	}
+	element := t.Fields[0].Type
+	if name := connectName(element); strings.HasPrefix(name, "io.debezium.") {
+		return name == "io.debezium.data.Json" || name == "io.debezium.data.Uuid"
+	}
+	return slices.Contains([]typed.Kind{typed.String, typed.Binary, typed.Int, typed.Long, typed.Date}, element.Kind)
+}
+
 func connectName(t typed.Type) string {
 	if t.Connect == nil {
 		return ""
@@ -98,11 +114,15 @@ func (c *Converter) noteNulls(r *Record, d *decoded) error {
 	}
 	var suspects []typed.Field
 	var unmarked []int
+	var likelyNull []string
 	for i, v := range d.fields {
 		f, at := d.shape.typ.Fields[i], d.mapping.parts[i].at
-		isSuspect := c.lacksPlaceholder(f.Type) || HasHadBase64(c.schema.Fields[at])
+		isSuspect := c.lacksPlaceholder(f.Type) || hasHadBase64(c.schema.Fields[at])
 		if isSuspect && (d.isAbsent(v, f.Type) || isDefaultBits(v, f.Type)) {
 			suspects = append(suspects, f)
+			if hasHadBase64(c.schema.Fields[at]) || resemblesPlaceholderArray(f.Type) {
+				likelyNull = append(likelyNull, f.Name)
+			}
 		} else if !isSuspect && f.Type.Kind != typed.Binary && f.Type.Connect == nil && isLargeBase64(v) {
 			unmarked = append(unmarked, at)
 		}
@@ -114,15 +134,19 @@ func (c *Converter) noteNulls(r *Record, d *decoded) error {
 	if e.connector == "postgresql" && unmarked != nil {
 		c.proposal = clone(c.proposal)
 		for _, at := range unmarked {
-			if column := &c.proposal.Fields[at]; !HasHadBase64(*column) {
+			if column := &c.proposal.Fields[at]; !hasHadBase64(*column) {
 				column.Identities = append(column.Identities, base64Mark)
 			}
 		}
 		return ErrNeedsColumns
 	}
 	for _, f := range suspects {
-		if e.mayLeaveOut(f) {
-			c.nulls = append(c.nulls, typed.OfBytes([]byte(f.Name)))
+		if !e.mayLeaveOut(f) {
+			continue
+		}
+		c.nulls = append(c.nulls, typed.OfBytes([]byte(f.Name)))
+		if slices.Contains(likelyNull, f.Name) {
+			c.nulls = append(c.nulls, typed.OfBytes([]byte(LikelyNull+f.Name)))
 		}
 	}
 	if e.op == "" && len(c.nulls) > 0 {

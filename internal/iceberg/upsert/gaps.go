@@ -30,6 +30,7 @@ type partialRow struct {
 type gap struct {
 	isNull      bool
 	mayBeInsert bool // so without an earlier row the null is real
+	staysNull   bool // the null is more likely real, so an earlier value only makes it unconfirmed
 
 	column  int      // that has the placeholder; it may be _extra
 	names   []string // of the field, with its former ones
@@ -150,7 +151,11 @@ func (l rowLayout) gapsIn(row []typed.Value) (gaps []gap) {
 			gaps = append(gaps, gap{column: i, names: names, columns: []int{i}})
 		case !hasNulls || !l.isUnconfirmed(row, namesOf(f)...):
 		case !slices.ContainsFunc(gaps, func(g gap) bool { return g.isIn(f) }): // a field can have several columns
-			gaps = append(gaps, gap{isNull: true, mayBeInsert: mayBeInsert, column: i, names: namesOf(f), columns: []int{i}})
+			isLikelyNull := func(name string) bool { return l.isUnconfirmed(row, columns.LikelyNull+name) }
+			gaps = append(gaps, gap{
+				isNull: true, mayBeInsert: mayBeInsert, staysNull: slices.ContainsFunc(namesOf(f), isLikelyNull),
+				column: i, names: namesOf(f), columns: []int{i},
+			})
 		}
 	}
 	for _, m := range l.extra(row) {

@@ -141,8 +141,7 @@ func (p *patcher) fill(to *partialRow, id rowID, values []typed.Value) {
 		if g.isNull {
 			g.unconfirmed = !isNull && p.layout.mayBeToasted(found.value, values)
 		}
-		// PostgreSQL would have logged a small value. A string's null stays, because it is real with Debezium's defaults.
-		if g.isNull && (!g.unconfirmed || columns.HasHadBase64(p.layout.fields[g.column])) {
+		if g.isNull && (!g.unconfirmed || g.staysNull) { // PostgreSQL would have logged a small value
 			found = fieldValue{}
 		}
 		found.value = p.clone(found.value)
