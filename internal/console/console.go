@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -83,6 +84,7 @@ func New(o Options) *Console {
 		exports: make(chan struct{}, maxExports), undos: lru.New[undoKey, *resetUndo](maxUndoBytes),
 	}
 	c.submissions.byKey, c.submissions.horizon = map[digest]*submission{}, time.Now().UnixNano()
+	c.submissions.node = fmt.Sprint(o.Node, ".")
 	c.closed, c.close = context.WithCancel(context.Background())
 	c.forms.Max = max(mem.Share(16, 128<<20), formCopies*maxFormBytes*3/2)
 	for _, route := range routes() {

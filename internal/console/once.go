@@ -1,6 +1,7 @@
 package console
 
-// This file makes a form act once, however often a double click or a reload sends it.
+// This file makes a form act once, however often a double click or a reload sends it. Only the node that
+// has shown a page carries out its forms.
 
 import (
 	"crypto/rand"
@@ -15,8 +16,12 @@ import (
 )
 
 const (
-	// pageField holds the id of the page that a form was on: "TIME.RANDOM", with the time in Unix nanoseconds.
-	pageField          = "form-page"
+	// pageField holds the id of the page that a form was on: "NODE.TIME.RANDOM", with Unix nanoseconds.
+	pageField = "form-page"
+	// hopSuffix ends the query of a form that handOn has redirected, before the number of redirects.
+	hopSuffix = "&form-hop="
+	// maxHops leaves room for the action's own redirect: browsers follow about 20.
+	maxHops            = 15
 	maxSubmissionBytes = 4 << 20
 	// resultPageLifetime is how long the node keeps a result page, which may show a password.
 	resultPageLifetime = 10 * time.Minute
@@ -87,6 +92,7 @@ type submission struct {
 
 // submissions has the actions that are running, and the latest that may have changed something.
 type submissions struct {
+	node  string // begins the ids of this node's pages: "NODE."
 	mu    sync.Mutex
 	byKey map[digest]*submission
 	kept  []*submission // oldest first
@@ -99,21 +105,27 @@ type submissions struct {
 // now is after the horizon, also if the clock was set back. The caller holds mu.
 func (all *submissions) now() int64 { return max(time.Now().UnixNano(), all.horizon+1) }
 
-// remembers reports whether every action of a page is still known. The caller holds mu.
-func (all *submissions) remembers(pageID string) bool {
-	text, _, _ := strings.Cut(pageID, ".")
-	shown, err := strconv.ParseInt(text, 10, 64)
-	return err == nil && shown > all.horizon
+// elsewhere reports whether another node has shown a page.
+func (all *submissions) elsewhere(pageID string) bool {
+	return pageID != "" && !strings.HasPrefix(pageID, all.node)
 }
 
-// pageID returns previous if that is still valid, and otherwise a new id.
+// remembers reports whether every action of a page is known here. The caller holds mu.
+func (all *submissions) remembers(pageID string) bool {
+	rest, own := strings.CutPrefix(pageID, all.node)
+	text, _, _ := strings.Cut(rest, ".")
+	shown, err := strconv.ParseInt(text, 10, 64)
+	return own && err == nil && shown > all.horizon
+}
+
+// pageID returns previous unless this node has forgotten that page, and otherwise a new id.
 func (all *submissions) pageID(previous string) string {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if all.remembers(previous) {
+	if all.elsewhere(previous) || all.remembers(previous) {
 		return previous
 	}
-	return fmt.Sprint(all.now(), ".", rand.Text())
+	return fmt.Sprint(all.node, all.now(), ".", rand.Text())
 }
 
 func (all *submissions) find(key digest) *submission {
@@ -176,7 +188,7 @@ func (r *request) submission() *submission {
 		certificate = string(state.PeerCertificates[0].Raw)
 	}
 	return &submission{
-		key:    digestOf(r.http.URL.RequestURI(), r.http.PostForm.Encode()),
+		key:    digestOf(r.http.URL.Path, r.http.URL.RawQuery, r.http.PostForm.Encode()),
 		sender: digestOf(r.cookie("session"), r.http.Header.Get("Authorization"), certificate),
 		ended:  make(chan struct{}),
 	}
@@ -195,6 +207,18 @@ func (r *request) outcomeFor(again, first *submission) outcome {
 		return outcome{problem: errAlreadySent}
 	}
 	return first.outcome
+}
+
+// handOn has the browser post the form of another node's page again, so that a load balancer chooses the next node.
+// It reports false if this node must answer. After maxHops, runOnce refuses the form as too old.
+func (r *request) handOn() bool {
+	if !r.console.submissions.elsewhere(r.field(pageField)) || r.hops >= maxHops {
+		return false
+	}
+	r.w.Header().Set("Connection", "close") // a Kubernetes Service chooses a node for each connection
+	target := fmt.Sprint(r.http.URL.Path, "?", r.http.URL.RawQuery, hopSuffix, r.hops+1)
+	http.Redirect(r.w, r.http, target, http.StatusTemporaryRedirect)
+	return true
 }
 
 // run runs a route's handler, and returns why it has failed.

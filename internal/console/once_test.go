@@ -116,6 +116,14 @@ func TestAFormThatTheNodeMayHaveForgottenIsRefused(t *testing.T) {
 	})
 }
 
+func TestARefreshByAnotherNodeKeepsThePageID(t *testing.T) {
+	id := guardedConsole(Options{Node: 11}).submissions.pageID("")
+	other := &guardedConsole(Options{Node: 1}).submissions
+	if got := other.pageID(id); got != id || other.remembers(id) {
+		t.Errorf("%s became %s, or counts as the other node's own", id, got)
+	}
+}
+
 func TestFormsTakeNumbersAsPagesPrintThem(t *testing.T) {
 	for text, want := range map[string]int64{"1234567": 1234567, " 1,234,567 ": 1234567, "1,5": 0, "12,34": 0} {
 		if got, err := parseInt("It", text, 0, 1<<40); got != want || (err != nil) != (want == 0) {

@@ -45,6 +45,7 @@ type request struct {
 	w          http.ResponseWriter
 	http       *http.Request
 	query      url.Values
+	hops       int // how often handOn has redirected the form
 	caller     Caller
 	session    bool             // the caller has logged in on the login page
 	revoked    func() bool      // reports whether the caller's password has been changed or deleted since; may be nil
@@ -59,8 +60,11 @@ type request struct {
 func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the address of a TCP connection always parses
 	from = netip.AddrPortFrom(from.Addr().Unmap().WithZone(""), from.Port())
+	query, count, _ := strings.Cut(r.URL.RawQuery, hopSuffix)
+	r.URL.RawQuery = query
+	hops, _ := strconv.Atoi(count) // 0 without a redirect
 	return &request{
-		ctx: r.Context(), console: c, w: w, http: r, query: r.URL.Query(),
+		ctx: r.Context(), console: c, w: w, http: r, query: r.URL.Query(), hops: hops,
 		caller: Caller{Principal: protocol.Anonymous, Address: from},
 	}
 }
@@ -75,6 +79,9 @@ func (r *request) serve(route route) error {
 	}
 	if err := r.readForm(maxFormBytes); err != nil {
 		return err
+	}
+	if route.changes && r.handOn() {
+		return nil
 	}
 	timeout := requestTimeout
 	if route.timeout != 0 {
