@@ -19,6 +19,7 @@ metadata:
 spec:
   selector: {{- include "ottla.selector" . | nindent 4 }}
   sessionAffinity: ClientIP
+  sessionAffinityConfig: {clientIP: {timeoutSeconds: 28800}} # a session's 8 hours
   ports:
     - {name: {{ $scheme }}, appProtocol: {{ $scheme }}, port: 9080}
 ---

@@ -7,6 +7,7 @@ metadata:
 spec:
   selector: {{- include "ottla.selector" . | nindent 4 }}
   sessionAffinity: ClientIP # a console session lives on one node
+  sessionAffinityConfig: {clientIP: {timeoutSeconds: 28800}} # for 8 hours
   ports:
     - {name: kafka, port: 9092}
     - {name: http, port: 9080}
