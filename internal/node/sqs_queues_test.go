@@ -52,6 +52,25 @@ func TestSQSQueuesAreTheSameAtEveryNode(t *testing.T) {
 	})
 }
 
+func TestSQSReportsTheAgeAtWhichMessagesExpire(t *testing.T) {
+	frequentChecks := func(c storageTestCluster) { c.properties["log.retention.check.interval.ms"] = "1000" }
+	withPreparedDirectory(t, 1, frequentChecks, func(d directoryTest) {
+		d.create("set", `"MessageRetentionPeriod":"120"`, "ok ")
+		d.createWithCLI(groupadmin.QueueSpec{Name: "unset"})
+		for queue, period := range map[string]string{"set": "120", "unset": "1209600"} {
+			short := map[string]*string{"retention.ms": new("10000")}
+			d.check(groupadmin.SetTopicConfigs(d.Context(), d.kafka, queue, short))
+			d.send(queue, "a")
+			d.has(queue, `"MessageRetentionPeriod":"`+period+`"`)
+		}
+		time.Sleep(100 * time.Second)
+		d.holds("set", 1)
+		time.Sleep(time.Minute)
+		d.holds("set", 0)
+		d.holds("unset", 1)
+	})
+}
+
 func TestSQSCreatesAndDeletesOnlyWhatIsItsOwn(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		ctx, adm := d.Context(), kadm.NewClient(d.kafka)

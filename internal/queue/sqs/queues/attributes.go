@@ -120,24 +120,13 @@ func (q *queue) attributes(c *api.Call) map[string]string {
 	return values
 }
 
-// retention returns how long a message is sure to be kept, up to the most that SQS can express.
+// retention returns the age at which a message expires, up to the most that SQS can express. The topic's retention.ms
+// does not count, because it waits for a queue's unfinished jobs.
 func (q *queue) retention() time.Duration {
-	ms := maxRetention.Milliseconds()
-	if ttl := q.group.Int(ttlConfig); ttl > 0 {
-		ms = min(ms, ttl)
+	if ttl := q.group.Int(ttlConfig); ttl > 0 && ttl < maxRetention.Milliseconds() {
+		return time.Duration(ttl) * time.Millisecond
 	}
-	if kept := q.topicRetentionMs(); kept >= 0 {
-		ms = min(ms, kept)
-	}
-	return time.Duration(ms) * time.Millisecond
-}
-
-// topicRetentionMs is negative if the topic keeps an unfinished record at any age.
-func (q *queue) topicRetentionMs() int64 {
-	if config.UntilFinished(q.topic.Override) {
-		return -1
-	}
-	return q.topic.Int(retentionConfig)
+	return maxRetention
 }
 
 func seconds(d time.Duration) string { return strconv.FormatInt(int64(d/time.Second), 10) }

@@ -138,7 +138,9 @@ func (e *edit) setRetention(period time.Duration) {
 	e.set(ttlConfig, period.Milliseconds())
 	e.set(ttlActionConfig, "drop")
 	delete(e.topics[e.q.Topic], retentionConfig) // that of the default period
-	if kept := e.q.topicRetentionMs(); e.topicIsNew() || kept >= 0 && kept < period.Milliseconds() {
+	kept := e.q.topic.Int(retentionConfig)
+	tooShort := kept >= 0 && kept < period.Milliseconds() && !config.UntilFinished(e.q.topic.Override)
+	if e.topicIsNew() || tooShort {
 		e.setOnTopic(e.q.Topic, retentionConfig, (period + retentionMargin).Milliseconds())
 	}
 }
