@@ -125,6 +125,22 @@ func (c *Coordinator) measure(ctx context.Context, all []PartitionLag, now time.
 	}
 }
 
+// EndOffsets returns the high watermarks of a topic's first partitions.
+func (c *Coordinator) EndOffsets(ctx context.Context, topic string, partitions int) ([]int64, error) {
+	ends, all := make([]int64, partitions), lagPartitions{}
+	for i := range int32(partitions) {
+		c.lagPartition(all, protocol.TopicPartition{Topic: topic, Partition: i})
+	}
+	c.findBounds(ctx, all)
+	for _, p := range all {
+		if p.end == protocol.NoOffset {
+			return nil, errors.New("a partition has no leader that answers")
+		}
+		ends[p.Partition] = int64(p.end)
+	}
+	return ends, nil
+}
+
 // findBounds fills in start and end, with two ListOffsets requests to each other leader, and
 // localStart with a third if it has tiered partitions. Leaders are asked in parallel, so one that does
 // not answer affects only its own partitions.

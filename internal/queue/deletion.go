@@ -106,8 +106,8 @@ func (d groupDeleter) survey(ctx context.Context, name string) (p config.Predece
 	p.DeletedMs = max(time.Now().UnixMilli(), p.DeletedMs+1)
 	for _, topic := range append(topics, strings.TrimSpace(configs["errors.deadletterqueue.topic.name"])) {
 		if t := img.Topic(topic); t != nil {
-			if p.Ends[t.ID.String()], err = d.endOffsets(ctx, t); err != nil {
-				return p, fmt.Errorf("list the offsets: %w", err)
+			if p.Ends[t.ID.String()], err = d.Groups.EndOffsets(ctx, t.Name, len(t.Partitions)); err != nil {
+				return p, err
 			}
 		}
 	}
@@ -122,42 +122,6 @@ func (d groupDeleter) livingPredecessor(configs map[string]string) config.Predec
 		return err != nil || img.TopicByID(id) == nil
 	})
 	return p
-}
-
-func (d groupDeleter) endOffsets(ctx context.Context, t *image.Topic) ([]int64, error) {
-	ends, remote := make([]int64, len(t.Partitions)), map[protocol.BrokerID][]kmsg.ListOffsetsRequestTopicPartition{}
-	for i, p := range t.Partitions {
-		switch p.Leader {
-		case protocol.NoBroker:
-			return nil, kerr.LeaderNotAvailable
-		case d.ID:
-			leader, err := d.Replicas.Leader(t.ID, int32(i))
-			if err != nil {
-				return nil, err
-			}
-			o := leader.Offsets()
-			ends[i] = int64(max(o.HighWatermark, o.EpochStart))
-		default:
-			remote[p.Leader] = append(remote[p.Leader],
-				kmsg.ListOffsetsRequestTopicPartition{Partition: int32(i), CurrentLeaderEpoch: -1, Timestamp: -1})
-		}
-	}
-	for leader, partitions := range remote {
-		resp, err := d.call(ctx, leader, &kmsg.ListOffsetsRequest{Version: 6, ReplicaID: -1,
-			Topics: []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: partitions}}})
-		if err != nil {
-			return nil, err
-		}
-		for _, topic := range resp.(*kmsg.ListOffsetsResponse).Topics {
-			for _, p := range topic.Partitions {
-				if p.ErrorCode != 0 || p.Partition < 0 || int(p.Partition) >= len(ends) {
-					return nil, cmp.Or(kerr.ErrorForCode(p.ErrorCode), error(kerr.UnknownTopicOrPartition))
-				}
-				ends[p.Partition] = p.Offset
-			}
-		}
-	}
-	return ends, nil
 }
 
 // finish stores the deletions that have succeeded. After a crash before that, the next queue repeats records, and
