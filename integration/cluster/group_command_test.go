@@ -107,7 +107,9 @@ func TestGroupCommands(t *testing.T) {
 
 	same(t, "list", p.table(t, []string{"name", "state", "protocol_type"}, "group", "list"), [][]any{{"g", "Stable", "consumer"}})
 	same(t, "list of others", p.table(t, nil, "group", "list", "--state", "Empty"), [][]any(nil))
-	same(t, "describe", p.table(t, []string{"group", "topic", "partition", "committed", "end", "lag"}, "group", "describe", "g"), [][]any{{"g", "t", 0., 10., 15., 5.}, {"g", "t", 1., 0., 0., 0.}})
+	same(t, "describe",
+		p.table(t, []string{"group", "topic", "partition", "committed", "end", "lag"}, "group", "describe", "g"),
+		[][]any{{"g", "t", 0., 10., 15., 5.}, {"g", "t", 1., 0., 0., 0.}})
 	same(t, "members", p.table(t, []string{"group", "instance", "client", "partitions"}, "group", "describe", "g", "--members"), [][]any{{"g", nil, "the-reader", 2.}})
 	text, _, _ := p.run(t, "group", "explain", "g")
 	matches(t, "explain", text, `^Group g has been Stable since \S+ \(\S+ ago\), with 1 member. Every member has its assignment.
