@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,7 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
+	"ottla/internal/meta/finding"
+	"ottla/internal/meta/private"
 	"ottla/log/vfs"
 )
 
@@ -46,6 +50,32 @@ func TestRetentionWaitsForTheUnfinishedJobsOfEveryQueue(t *testing.T) {
 
 		same(t, "deleting the queue", groupadmin.DeleteQueue(t.Context(), n.client(t), "b"), nil)
 		n.expectKeptFrom(t, 5)
+	})
+}
+
+func TestOnlyDueJobsThatNobodyTakesAreReportedAsKeepingRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startBubbleNode(t, vfs.NewMem(), withFrequentRetention(smallShareTopics))
+		n.topic(t, "t", 1, "retention.ms", "10000")
+		n.createQueue(t, groupadmin.QueueSpec{Name: "t"})
+		reported := func() bool {
+			call := admin.TaggedCall[finding.Answer]{Tag: private.FindingsTag, Timeout: time.Minute}
+			answer, err := call.Send(t.Context(), n.client(t), struct{}{})
+			same(t, "asking for findings", err, nil)
+			return slices.ContainsFunc(answer.Findings, func(f finding.Raised) bool {
+				return f.Kind == finding.QueueKeepsRecords
+			})
+		}
+		delayed := &kgo.Record{Topic: "t", Headers: []kgo.RecordHeader{{Key: "ottla.delay.ms", Value: []byte("600000")}}}
+		same(t, "producing", n.client(t).ProduceSync(t.Context(), delayed).FirstErr(), nil)
+		n.expectKeptFrom(t, 0)
+		n.produce(t, "t", 0, 1) // it is due, but not the reason why records are kept
+		same(t, "a notice before the job is due", reported(), false)
+		time.Sleep(10 * time.Minute)
+		same(t, "a notice when it is due", reported(), true)
+		n.finishJobs(t, "t", 2, kgo.AckAccept)
+		n.expectKeptFrom(t, 2)
+		same(t, "a notice when it is finished", reported(), false)
 	})
 }
 

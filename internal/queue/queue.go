@@ -127,16 +127,12 @@ func (s shares) Status(
 ) {
 	s.Manager.Status(group, partitions, query, func(results []sharestatus.Result) {
 		byTopic := map[protocol.TopicID]*sharestatus.Push{}
-		waits := map[protocol.TopicIDPartition]sharestatus.Retention{}
-		for _, w := range s.q.Expiry.Waits() {
-			waits[w.TopicIDPartition] = w.Retention
-		}
 		for i, r := range results {
 			if _, asked := byTopic[r.Topic]; !asked && r.Err == nil {
 				byTopic[r.Topic] = s.q.Pusher.Status(group, r.Topic)
 			}
 			results[i].Status.Push = byTopic[r.Topic]
-			results[i].Status.Retention = cmp.Or(s.q.Trimmer.Explain(partitions[i]), waits[partitions[i]])
+			results[i].Status.Retention = cmp.Or(s.q.Trimmer.Explain(partitions[i]), s.q.Expiry.Wait(partitions[i]))
 		}
 		done(results)
 	})

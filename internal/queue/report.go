@@ -17,6 +17,7 @@ import (
 	"ottla/internal/queue/retention"
 	"ottla/protocol"
 	"ottla/protocol/config"
+	"ottla/protocol/sharestatus"
 )
 
 // viewer tells which names a report may show.
@@ -56,19 +57,26 @@ func (q *Queues) report(to *report.Node, img *image.Image, mayDescribe feature.D
 	}
 }
 
-// retentionWaits names the queues for which partitions that this broker leads keep records beyond retention.ms.
+// retentionWaits names the queues for which partitions that this broker leads keep records beyond retention.ms,
+// although the oldest job is due and no consumer takes it.
 func (q *Queues) retentionWaits(img *image.Image, v viewer) []report.Risk {
 	var groups []string
-	for _, w := range q.Expiry.Waits() {
-		if t := img.TopicByID(w.ID); t != nil && t.Partitions[w.Partition].Leader == q.ID {
+	for _, id := range q.Expiry.Checked() {
+		w, t := q.Expiry.Wait(id), img.TopicByID(id.ID)
+		if w.Offsets == 0 || t == nil || t.Partitions[id.Partition].Leader != q.ID {
+			continue
+		}
+		if w.Reason == sharestatus.KeptNotStarted || q.Shares.Untaken(w.Group, id) {
 			groups = append(groups, cmp.Or(protocol.Printable(v.shown(protocol.ResourceGroup, w.Group)), "(hidden)"))
 		}
 	}
 	if len(groups) == 0 {
 		return nil
 	}
-	return []report.Risk{{Kind: "queue_keeps_records", Message: "keeps records beyond retention.ms for the unfinished jobs " +
-		"of queue " + phrase.Abbreviate(slices.Compact(groups)) + ". Delete a queue that is no longer used"}}
+	slices.Sort(groups)
+	return []report.Risk{{Kind: "queue_keeps_records", Message: "keeps records beyond retention.ms for queue " +
+		phrase.Abbreviate(slices.Compact(groups)) + ", whose due jobs no consumer takes. Start a consumer, or delete " +
+		"a queue that is no longer used"}}
 }
 
 // deadLetterFailures gives a cause, which may name the group and both topics, only to a caller who may describe them.

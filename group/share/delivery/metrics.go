@@ -126,6 +126,17 @@ func (m *Manager) Counts() map[state.Key]queue.Counts {
 	return counts
 }
 
+// Untaken reports whether a loaded partition's oldest unfinished record waits for a consumer, with none in flight.
+func (m *Manager) Untaken(group string, id protocol.TopicIDPartition) (untaken bool) {
+	if p := m.find(group, id); p != nil {
+		p.update(func(now int64) {
+			c := p.machine.Counts(now)
+			untaken = c.InFlight == 0 && p.machine.Explain(now, c.StartOffset, nil).Reason == queue.ReasonReady
+		})
+	}
+	return untaken
+}
+
 // backlogs sums the partitions by group and topic, largest lag first.
 func (m *Manager) backlogs() []backlog {
 	sums, cluster := map[[2]string]backlog{}, m.o.Cluster()

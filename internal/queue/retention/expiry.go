@@ -4,7 +4,6 @@ package retention
 // about records that have passed their retention, so a permission cannot take a record early.
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -27,7 +26,7 @@ const (
 	expiryInterval = time.Second
 	// permitTime is how long an answer counts. It is short because the log may be truncated, and its offsets reused.
 	permitTime = 10 * time.Second
-	// waitShown is how long Waits remembers an answer. It outlasts the default interval of retention checks.
+	// waitShown is how long Wait remembers an answer. It outlasts the default interval of retention checks.
 	waitShown = 15 * time.Minute
 )
 
@@ -35,11 +34,12 @@ const (
 type Expiry struct {
 	mu      sync.Mutex
 	asked   map[*log.Log]protocol.Offset // the questions for the next round
-	permits map[*log.Log]permit
+	permits map[protocol.TopicIDPartition]permit
 }
 
-// permit lets the records under hold.from expire.
+// permit lets the records of one log under hold.from expire.
 type permit struct {
+	log   *log.Log
 	hold  hold
 	asked protocol.Offset
 	at    time.Time
@@ -52,8 +52,8 @@ func (e *Expiry) MayExpire(img *image.Image, l *log.Log, below protocol.Offset) 
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	p := e.permits[l]
-	if time.Since(p.at) >= permitTime {
+	p := e.permits[partitionOf(l)]
+	if p.log != l || time.Since(p.at) >= permitTime {
 		p = permit{}
 	}
 	if p.asked < below {
@@ -72,7 +72,9 @@ func (e *Expiry) Run(ctx context.Context, o Options) error {
 		e.mu.Lock()
 		asked := e.asked
 		e.asked = nil
-		maps.DeleteFunc(e.permits, func(_ *log.Log, p permit) bool { return time.Since(p.at) >= waitShown })
+		maps.DeleteFunc(e.permits, func(_ protocol.TopicIDPartition, p permit) bool {
+			return time.Since(p.at) >= waitShown
+		})
 		e.mu.Unlock()
 		for logs := range slices.Chunk(slices.Collect(maps.Keys(asked)), maxPartitions) {
 			permits, err := findPermits(ctx, o, listings, logs, asked)
@@ -86,31 +88,31 @@ func (e *Expiry) Run(ctx context.Context, o Options) error {
 	return nil
 }
 
-func (e *Expiry) grant(permits map[*log.Log]permit) {
+func (e *Expiry) grant(permits map[protocol.TopicIDPartition]permit) {
 	e.mu.Lock()
 	if e.permits == nil {
-		e.permits = map[*log.Log]permit{}
+		e.permits = map[protocol.TopicIDPartition]permit{}
 	}
 	maps.Copy(e.permits, permits)
 	e.mu.Unlock()
-	for l, p := range permits {
-		if p.hold.from > l.LogStartOffset() {
-			l.CheckLocalRetention()
+	for _, p := range permits {
+		if p.hold.from > p.log.LogStartOffset() {
+			p.log.CheckLocalRetention()
 		}
 	}
 }
 
 func findPermits(
 	ctx context.Context, o Options, listings stateListings, logs []*log.Log, asked map[*log.Log]protocol.Offset,
-) (map[*log.Log]permit, error) {
+) (map[protocol.TopicIDPartition]permit, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if err := o.Refresh(ctx); err != nil { // a broker that has been away may not know the queue
 		return nil, err
 	}
-	img, byID := o.Image(), map[protocol.TopicIDPartition]*log.Log{}
+	img, permits := o.Image(), map[protocol.TopicIDPartition]permit{}
 	for _, l := range logs {
-		byID[partitionOf(l)] = l
+		permits[partitionOf(l)] = permit{l, hold{from: asked[l]}, asked[l], time.Now()}
 	}
 	var keys []state.Key
 	isQueue := func(group string) bool {
@@ -121,23 +123,20 @@ func findPermits(
 			return nil, err
 		}
 		for key := range listings.keys {
-			l := byID[protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}]
-			if l != nil && isQueue(key.Group) && mayHold(o, img, key) {
+			_, wanted := permits[protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}]
+			if wanted && isQueue(key.Group) && mayHold(o, img, key) {
 				keys = append(keys, key)
 			}
 		}
 	}
 	positions := o.Positions(ctx, keys)
-	permits := map[*log.Log]permit{}
-	for _, l := range logs {
-		permits[l] = permit{hold{from: asked[l]}, asked[l], time.Now()}
-	}
 	for i, key := range keys {
-		l := byID[protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}]
-		h := unfinishedFrom(l, reader{key.Group, img.Config(config.Group, key.Group), positions[i]})
-		if p := permits[l]; h.from < p.hold.from {
+		id := protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}
+		p := permits[id]
+		h := unfinishedFrom(p.log, reader{key.Group, img.Config(config.Group, key.Group), positions[i]})
+		if h.from < p.hold.from {
 			p.hold = h
-			permits[l] = p
+			permits[id] = p
 		}
 	}
 	return permits, nil
@@ -169,23 +168,21 @@ func partitionOf(l *log.Log) protocol.TopicIDPartition {
 	return protocol.TopicIDPartition{ID: l.TopicID(), Partition: l.TopicPartition().Partition}
 }
 
-// Wait is a partition that keeps records beyond retention.ms for a queue.
-type Wait struct {
-	protocol.TopicIDPartition
-	sharestatus.Retention
-}
-
-// Waits returns what the latest retention checks have found, sorted by group.
-func (e *Expiry) Waits() (all []Wait) {
+// Wait returns what a partition has kept beyond retention.ms for a queue at its latest retention check, or zero.
+func (e *Expiry) Wait(id protocol.TopicIDPartition) sharestatus.Retention {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for l, p := range e.permits {
-		if kept := p.asked - max(p.hold.from, l.LogStartOffset()); kept > 0 && p.hold.group != "" && l.Err() == nil {
-			all = append(all, Wait{partitionOf(l), sharestatus.Retention{
-				Reason: p.hold.reason, Group: p.hold.group, Offsets: int64(kept),
-			}})
+	if p := e.permits[id]; p.hold.group != "" && p.log.Err() == nil {
+		if kept := p.asked - max(p.hold.from, p.log.LogStartOffset()); kept > 0 {
+			return sharestatus.Retention{Reason: p.hold.reason, Group: p.hold.group, Offsets: int64(kept)}
 		}
 	}
-	slices.SortFunc(all, func(a, b Wait) int { return cmp.Compare(a.Group, b.Group) })
-	return all
+	return sharestatus.Retention{}
+}
+
+// Checked returns the partitions that may have a Wait.
+func (e *Expiry) Checked() []protocol.TopicIDPartition {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Collect(maps.Keys(e.permits))
 }
