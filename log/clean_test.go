@@ -122,6 +122,21 @@ func TestRecoverAfterThePolicyHasChanged(t *testing.T) {
 }
 
 // The last batch of a producer stays as a header, so that its sequence is known when nothing but the log is left.
+func TestARedrivenRecordDoesNotReplaceANewerOne(t *testing.T) {
+	s := openStore(t, vfs.NewMem())
+	l := openLog(t, s, compacted(), NopObserver{})
+	mustAppend(t, l, keyedBatch(nowMs(), "price", "new"), 0)
+	b := batch.NewBuilder()
+	b.ProducerID, b.ProducerEpoch, b.BaseSequence = protocol.RedriveProducer("q", 1, true), 0, 0
+	b.Add(nowMs(), []byte("price"), []byte("old"))
+	mustAppend(t, l, b.Build(nil), 0)
+	fill(t, l, 30, 2)
+	cleanNow(t, s)
+	if got := fetchBatches(t, l, ReadOptions{MaxBytes: 1 << 20}, 2); len(got) != 1 || got[0] != 0 {
+		t.Errorf("a consumer gets the batches at %v", got)
+	}
+}
+
 func TestCleaningKeepsTheLastSequence(t *testing.T) {
 	fsys := vfs.NewMem()
 	s := openStore(t, fsys)

@@ -1,6 +1,9 @@
 package log
 
 import (
+	"fmt"
+
+	"ottla/log/batch"
 	"ottla/log/segment"
 	"ottla/protocol"
 )
@@ -13,6 +16,7 @@ import (
 // past one: the range starts at the first batch that holds a record, in whichever segment, and
 // out.Omitted lists the empty batches inside it. The exception is an empty batch that is the last
 // one below limit. It is sent, as in Kafka, because it moves the consumer's position to the end.
+// out.Omitted also lists the batches for one queue, wherever they are: see ReadResult.SkipOmitted.
 //
 // Pointer batches are replaced by their records, and the range is then in memory. That can fail with a
 // *PendingError, and below the tiered end with OFFSET_MOVED_TO_TIERED_STORAGE.
@@ -70,23 +74,46 @@ func (q *logReader) fetch(o *ReadOptions, out *ReadResult) (err error) {
 // maxOmitted bounds the spans omitted from one range. Each splits the response's sendfile in two.
 const maxOmitted = 256
 
-// omit lists the empty batches of r, a range of s that starts with a record, in q.omitted. It
-// shortens r if there are too many.
+// omit lists the omitted batches of r, a range of s, in q.omitted. It shortens r if there are too many.
 func (q *logReader) omit(s *segment.Segment, r *Range) error {
 	whole := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
-	return s.EachEmpty(r.Source, whole, func(empty segment.Span, base protocol.Offset) bool {
+	return s.EachOmitted(r.Source, whole, func(empty segment.Span, h batch.Header) bool {
 		switch n := len(q.omitted); {
-		case empty.To == whole.To && r.Next >= q.limit: // the last batch below the limit is sent
+		case h.Count == 0 && empty.To == whole.To && r.Next >= q.limit: // the last batch below the limit is sent
 		case n > 0 && q.omitted[n-1].To == empty.From:
 			q.omitted[n-1].To = empty.To
 		case n < maxOmitted:
 			q.omitted = append(q.omitted, empty)
 		default:
-			r.Size, r.Next, q.partial = int(empty.From-r.Position), base, true
+			r.Size, r.Next, q.partial = int(empty.From-r.Position), h.BaseOffset, true
 			return false
 		}
 		return true
 	})
+}
+
+// SkipOmitted replaces a range of which nothing is to be sent by a batch that takes the consumer from offset from past
+// it. After an error the range is released.
+func (r *ReadResult) SkipOmitted(from protocol.Offset) error {
+	if len(r.Omitted) == 0 || r.Range.Source == nil || r.Size() > 0 {
+		return nil
+	}
+	all := r.Range
+	r.Range, r.Omitted = Range{}, nil
+	defer all.Source.Release()
+	var last batch.Header
+	head := make([]byte, batch.HeaderSize)
+	for at := all.Position; at < all.Position+int64(all.Size); at += int64(last.Size()) {
+		if n, err := all.Source.ReadAt(head, at); n < len(head) {
+			return storageError(err)
+		}
+		if err := batch.ParseHeader(head, &last); err != nil {
+			return storageError(fmt.Errorf("invalid batch at position %d: %s", at, err))
+		}
+	}
+	skip := batch.AppendSkip(nil, from, &last)
+	r.Range = Range{Source: segment.NewMemoryHandle(skip, nil), Size: len(skip), Next: last.NextOffset()}
+	return nil
 }
 
 // BytesBetween returns the size of the batches from offset from up to offset to. Both are batch

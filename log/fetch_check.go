@@ -19,7 +19,11 @@ func (q *logReader) checkForConsumer(out *ReadResult) error {
 		return nil
 	case r.Source == nil && q.skipped == protocol.NoOffset: // a corrupt header may have hidden the records
 		return q.proveStart(r, contiguous)
-	case r.Source == nil, r.Source.Buffered(r.Position), q.isIntact(r):
+	case r.Source == nil:
+		return nil
+	case r.Source.Buffered(r.Position):
+		return q.omitRedriven(out)
+	case q.isIntact(r):
 		return nil
 	}
 	if err := q.startChecking(out, contiguous); err != nil {
@@ -27,11 +31,28 @@ func (q *logReader) checkForConsumer(out *ReadResult) error {
 		*r = Range{}
 		return err
 	}
-	return out.KeepIntact()
+	if err := out.KeepIntact(); err != nil {
+		return err
+	}
+	return q.omitRedriven(out)
+}
+
+// omitRedriven is q.omit for a log that was never compacted. It comes this late because it must not wait for the disk.
+func (q *logReader) omitRedriven(out *ReadResult) error {
+	if !q.omitEmpty || len(q.omitted) > 0 {
+		return nil
+	}
+	if err := q.omit(q.segment, &out.Range); err != nil {
+		out.Range.Source.Release()
+		out.Range = Range{}
+		return q.log.corruption.readFailed(err)
+	}
+	out.Omitted, out.Partial = q.omitted, out.Partial || q.partial
+	return nil
 }
 
 // isIntact is the quick check for a read that begins where an append or another read has ended. It reports nothing,
-// because it also fails if q.from lies inside a batch.
+// because it also fails if q.from lies inside a batch, or at a batch for one queue.
 func (q *logReader) isIntact(r *Range) bool {
 	if known, ok := q.log.recent.find(q.segment, q.from); !ok || known != r.Position {
 		return false
@@ -43,6 +64,8 @@ func (q *logReader) isIntact(r *Range) bool {
 	for {
 		if more, err := c.Next(); !more {
 			return err == nil
+		} else if c.Header.ProducerID.IsForOneQueue() {
+			return false
 		}
 	}
 }

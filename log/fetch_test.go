@@ -64,6 +64,28 @@ func fetchBatches(t *testing.T, l *Log, o ReadOptions, limit protocol.Offset) (b
 	return bases
 }
 
+func TestAFetchOmitsRedrivenBatchesOfALogThatWasNeverCompacted(t *testing.T) {
+	fsys := vfs.NewMem()
+	l := openLog(t, openStore(t, fsys), DefaultConfig(), NopObserver{})
+	for sequence := range protocol.Sequence(3) {
+		b := batch.NewBuilder()
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence = protocol.RedriveProducer("q", 1, true), 0, sequence
+		b.Add(nowMs(), nil, []byte("copy"))
+		mustAppend(t, l, keyedBatch(nowMs(), "key", "value"), 0)
+		mustAppend(t, l, b.Build(nil), 0)
+	}
+	mustFlush(t, l)
+	_, _, reopened := crashAndOpen(t, fsys, DefaultConfig())
+	for _, l := range []*Log{l, reopened, reopened} {
+		for from, want := range [][]protocol.Offset{{0, 2, 4}, {2, 4}, {2, 4}, {4}, {4}, nil} {
+			got := fetchBatches(t, l, ReadOptions{From: protocol.Offset(from), MaxBytes: 1 << 20}, 6)
+			if !slices.Equal(got, want) {
+				t.Errorf("from offset %d: the batches at %v, want %v", from, got, want)
+			}
+		}
+	}
+}
+
 // checkFetches reads from o.From to limit. It wants every record, and of the empty batches only one
 // that is the last below limit.
 func checkFetches(t *testing.T, l *Log, layout string, o ReadOptions, limit protocol.Offset) {

@@ -39,7 +39,7 @@ type ReadOptions struct {
 	AtLeastOne                     bool // one whole batch even when it is larger than MaxBytes
 	Isolation                      int8 // 0 up to the high watermark, 1 up to the last stable offset
 	CurrentEpoch, LastFetchedEpoch protocol.LeaderEpoch
-	OmitEmpty                      bool // skip batches without records: see Log.Fetch
+	OmitEmpty                      bool // skip empty batches and those for one queue: see Log.Fetch
 	Prefetch                       bool // read what the page cache lacks in the background: see ReadResult.Prefetched
 	// Checked is for a reader that acts on what it reads, and so must not take corruption for a gap. The
 	// read proves that it has passed over no record and that ReadResult.Aborted is right. The caller gets

@@ -85,7 +85,7 @@ func (q *logReader) gather(out *ReadResult) (g gathered, err error) {
 		case err != nil, size > maxResolvedBytes && !first: // the next read meets the error
 			out.Partial = true
 			return g, nil
-		case original.Count == 0 && out.omits(b.Position):
+		case original.Count == 0 && out.omits(b.Position), q.omitEmpty && original.ProducerID.IsForOneQueue():
 			continue
 		case size > q.maxBytes && !(first && q.atLeastOne):
 			g.ahead = pointersAhead(&b, aheadFactor*g.size)

@@ -2,6 +2,10 @@ package protocol
 
 import "hash/crc32"
 
+// RedrivePrefix, followed by a queue's name, is the share group whose finished offsets are the queue's handled dead
+// letters: those sent back or discarded. Unlike a consumer group's offsets, they never expire.
+const RedrivePrefix = "ottla.redrive."
+
 // A redrive sends dead letters under a producer id that it derives, and that no cluster hands out. A header would not
 // do as the mark, because applications and dead letters copy headers to other records.
 //
@@ -29,7 +33,8 @@ func RedriveProducer(queue string, lane uint32, onlyForQueue bool) ProducerID {
 // IsRedrive reports whether the id comes from RedriveProducer.
 func (id ProducerID) IsRedrive() bool { return id > 0 && id&(3*redriveBit) == redriveBit }
 
-// IsForOneQueue reports whether the producer's batches repeat records for a single queue. Tables pass over them.
+// IsForOneQueue reports whether the producer's batches repeat records for a single queue. Consumers, tables
+// and compaction pass over them.
 func (id ProducerID) IsForOneQueue() bool { return id.IsRedrive() && id&redriveOnlyBit != 0 }
 
 // IsHiddenFrom reports whether a share group passes over the producer's batches.
@@ -41,10 +46,6 @@ func (id ProducerID) IsHiddenFrom(group string) bool {
 // last batch, an int64.
 const LastBatchTag = 10_000
 
-// TopicReadersTag holds a topic's name in a ListGroups request, which then needs Read on the topic. The response lists
-// only the groups that are no share groups and subscribe to the topic or have offsets in it. Those that the caller may
-// not describe have an empty name. The response has the tag too, with TopicIsCompacted or no value.
+// TopicReadersTag holds a topic's name in a ListGroups request to a coordinator, which then lists only the groups that
+// read the topic.
 const TopicReadersTag = 10_000
-
-// TopicIsCompacted is a value of TopicReadersTag.
-const TopicIsCompacted = "compacted"

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -189,8 +190,12 @@ func (f *consumeFlags) poll(
 ) error {
 	var printed int64
 	stalls, positions := newStallReporter(stderr), positionsOf(spans)
+	patience := firstStallCheck
+	if f.exitAtEnd {
+		patience = time.Second // the client does not report that it has passed the last offsets without a record
+	}
 	for {
-		poll, cancel := context.WithTimeout(ctx, firstStallCheck)
+		poll, cancel := context.WithTimeout(ctx, patience)
 		fetches := cl.PollFetches(poll)
 		cancel()
 		if ctx.Err() != nil {
@@ -268,8 +273,8 @@ func (f *consumeFlags) passed(fetches kgo.Fetches, spans map[int32]*span) bool {
 	return len(spans) == 0
 }
 
-// dropErased drops the spans whose remaining records are aborted or compacted away, and reports whether
-// none is left.
+// dropErased drops the spans whose remaining records are aborted, redriven or compacted away, and reports
+// whether none is left.
 func (f *consumeFlags) dropErased(ctx context.Context, topic string, spans map[int32]*span) bool {
 	ctx, cancel := context.WithTimeout(ctx, firstStallCheck)
 	defer cancel()

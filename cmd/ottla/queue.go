@@ -262,9 +262,8 @@ func newQueueRedrive(to *connection) *cobra.Command {
 headers, but without a delay or TTL header. If a dead letter holds only a position, the record is
 read from there. The dead letters stay in their topic, and the next run starts after them.
 
-Each letter is sent once, even if a run is interrupted or two run at the same time. Other queues,
-share groups and tables pass over the new records. Consumer groups and compaction cannot, so a
-topic with either needs --to or --all-readers.`,
+Each letter is sent once, even if a run is interrupted or two run at the same time. Only the queue
+gets the new records: consumers, tables and other queues pass over them.`,
 		Example: `  ottla queue redrive jobs --dry-run
   ottla queue redrive jobs --count 100
   ottla queue redrive billing --to billing-retries`,
@@ -275,10 +274,8 @@ topic with either needs --to or --all-readers.`,
 				return usageErrorf(c, "invalid --count %d: it must not be negative", o.Max)
 			}
 			done, err := groupadmin.Redrive(c.Context(), cl, args[0], o)
-			if _, refused := errors.AsType[*groupadmin.OtherReadersError](err); refused {
-				retries := admin.ShellQuote(args[0] + "-retries")
-				err = fmt.Errorf("%w. Accept that with --all-readers, or give the letters a queue of their own: run "+
-					`"ottla queue create %s", let the same worker consume it, and redrive with --to %[2]s`, err, retries)
+			if errors.Is(err, groupadmin.ErrReachesAllReaders) {
+				err = fmt.Errorf("%w. Accept that with --all-readers, or name another topic with --to", err)
 			}
 			switch {
 			case err != nil && done.Sent+done.MissingCount == 0:

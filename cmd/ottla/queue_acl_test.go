@@ -66,12 +66,9 @@ func TestQueueCommandsNeedTheDocumentedACLs(t *testing.T) {
 	viewer.allow("write topic/work")
 	viewer.isDenied("queue redrive jobs") // and sends nothing, since it could not store its position
 	viewer.allow("read group/ottla.redrive.jobs")
-	b.admin("consume work --group secret --count 1")
-	viewer.fails("again: those that you may not describe", viewer.as(viewer.name, viewer.password, "queue redrive jobs")...)
-	b.admin("group delete secret")
 	viewer.says("queue redrive jobs", "Sent 1 dead letter")
-	if got := b.admin("consume work --exit-at-end"); got != "hello hello" {
-		t.Errorf("the topic holds %q", got)
+	if got := b.admin("consume work --share --group jobs --exit-at-end"); got != "hello" {
+		t.Errorf("the queue holds %q", got)
 	}
 
 	viewer.allow("delete group/jobs group/ottla.redrive.jobs")

@@ -31,10 +31,11 @@ func TestARedriveReachesOnlyItsQueue(t *testing.T) {
 	gets("plain", "orders", "a b")
 
 	fail("c", "2")
-	b.says(t, "", "consume orders --group audit --count 4")
-	b.refuses(t, "queue redrive mail --dry-run", "consumer groups would get them again: audit")
-	b.refuses(t, "queue redrive mail --to orders", "audit")
-	b.refuses(t, "queue redrive mail", `"ottla queue create mail-retries"`)
+	for _, as := range []string{"--exit-at-end", "--group audit --count 3"} {
+		if got := b.says(t, "", "consume orders "+as); got != "a\nb\nc\n" {
+			t.Errorf("consume %s got %q", as, got)
+		}
+	}
 	b.says(t, "", "queue create mail-retries")
 	b.says(t, "", "queue redrive mail --to mail-retries", "Sent 1 dead letter")
 	gets("mail-retries", "mail-retries", "c")
@@ -42,14 +43,4 @@ func TestARedriveReachesOnlyItsQueue(t *testing.T) {
 	fail("d", "3")
 	b.says(t, "", "queue redrive mail --all-readers", "Sent 1 dead letter")
 	gets("billing", "orders", "c d d")
-}
-
-func TestARedriveDoesNotReplaceNewerRecordsOfACompactedTopic(t *testing.T) {
-	b := startBroker(t)
-	b.says(t, "", "topic create prices -c cleanup.policy=compact")
-	b.says(t, "", "queue create prices")
-	b.says(t, "10\n20\n", "produce prices --key anchor")
-	b.says(t, "", "consume prices --share --count 1 --ack reject")
-	b.says(t, "", "consume dlq.prices --count 1")
-	b.refuses(t, "queue redrive prices", "it is compacted")
 }

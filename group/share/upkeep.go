@@ -8,13 +8,11 @@ import (
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/internal/base/nullable"
+	"ottla/protocol"
 )
 
 // This file has what happens to groups without a request: queues follow their topics, and idle groups
 // become candidates for expiry.
-
-// redrivePrefix begins the id of the group that keeps a queue's position in its dead-letter topic.
-const redrivePrefix = "ottla.redrive."
 
 // isQueue reports whether somebody has set the group up on purpose, that is, given it a group config.
 // `ottla queue create` always does.
@@ -96,7 +94,7 @@ func (gs *Groups) Idle(id string, since time.Time) (topics []Topic, idle bool) {
 		return nil, false
 	}
 	cluster := gs.Cluster()
-	if isQueue(cluster, id) || isQueue(cluster, strings.TrimPrefix(id, redrivePrefix)) || g.hasTrashed(cluster) {
+	if isQueue(cluster, id) || isQueue(cluster, strings.TrimPrefix(id, protocol.RedrivePrefix)) || g.hasTrashed(cluster) {
 		return nil, false
 	}
 	return initializedTopics(cluster, g.partitions.Get()), true

@@ -68,7 +68,7 @@ func TestChosenDeadLettersAreHandledOnce(t *testing.T) {
 		for _, job := range append(jobs[:52:52], jobs[55]) {
 			want = append(want, string(job.Value))
 		}
-		got := strings.Fields(c.run(t, "consume", "chosen", "--exit-at-end"))[len(jobs):]
+		got := strings.Fields(c.run(t, "consume", "chosen", "--share", "--exit-at-end"))
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("sent back: %v", got)
 		}
@@ -91,8 +91,8 @@ func TestChosenDeadLettersNeedTheACLsOfARedrive(t *testing.T) {
 		b.confirm()
 		b.await("Permission denied", "ottla.redrive.guarded", "1 waiting")
 	}
-	if got := secured.run(t, "consume", "guarded", "--exit-at-end"); got != "one\ntwo\none\n" {
-		t.Errorf("the topic holds %q", got)
+	if got := secured.run(t, "consume", "guarded", "--share", "--exit-at-end"); got != "one\n" {
+		t.Errorf("the queue holds %q", got)
 	}
 }
 
@@ -112,22 +112,23 @@ func TestADeadLetterTopicIsAddedToAQueue(t *testing.T) {
 	})
 }
 
-func TestARedriveToConsumerGroupsMustBeChosen(t *testing.T) {
+func TestARedriveToEveryReaderMustBeChosen(t *testing.T) {
 	t.Parallel()
 	eachCluster(t, func(t *testing.T, c *cluster) {
 		c.run(t, "queue", "create", "watched", "-p", "1")
 		c.produce(t, "watched", kgo.StringRecord("job"))
-		c.run(t, "consume", "watched", "--group", "watcher", "--count", "1")
+		c.reject(t, "watched", "watched", 1)
+		c.run(t, "queue", "redrive", "watched")
 		c.reject(t, "watched", "watched", 1)
 		b := c.visit(t)
 		b.open("/console/queue/dead-letters", "name", "watched")
 		b.await("1 waiting")
 		b.press("Redrive")
-		b.confirm()
-		b.await("would get them again: watcher", "1 waiting")
-		b.press("Redrive")
 		b.fill("option", "1")
 		b.confirm()
 		b.await("Sent 1 record back")
+		if got := c.run(t, "consume", "watched", "--exit-at-end"); got != "job\njob\n" {
+			t.Errorf("a consumer gets %q", got)
+		}
 	})
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -85,6 +84,7 @@ func (h *queueHistory) play() {
 			h.work(queue, true)
 		case 6:
 			h.redrive(queue)
+			h.replay()
 			h.readAsGroup()
 		case 7:
 			time.Sleep(2 * time.Second)
@@ -194,7 +194,7 @@ func (h *queueHistory) redrive(queue string) {
 		all.Go(func() {
 			defer cl.Close()
 			_, err := groupadmin.Redrive(h.t.Context(), cl, queue, groupadmin.RedriveOptions{})
-			if _, refused := errors.AsType[*groupadmin.OtherReadersError](err); err != nil && !(refused && h.hasGroup) {
+			if err != nil {
 				h.t.Errorf("redrive of %s: %v", queue, err)
 			}
 		})
@@ -210,6 +210,20 @@ func (h *queueHistory) readFor(cl *kgo.Client) (records []*kgo.Record) {
 		records = append(records, cl.PollFetches(ctx).Records()...)
 	}
 	return records
+}
+
+// replay reads the topic from its start, without a group.
+func (h *queueHistory) replay() {
+	cl := h.node.client(h.t, kgo.ConsumeTopics("t"))
+	defer cl.Close()
+	seen := map[string]bool{}
+	for _, r := range h.readFor(cl) {
+		name := string(r.Value)
+		if seen[name] || h.jobs[name] == nil || redrivenFor(r) != "" {
+			h.t.Errorf("a consumer got %q at offset %d, which no producer has written there", name, r.Offset)
+		}
+		seen[name] = true
+	}
 }
 
 func (h *queueHistory) readAsGroup() {

@@ -123,17 +123,7 @@ func (r *redriveTest) expectEachOnce() {
 	if err != nil || len(pending) > 0 {
 		r.Errorf("pending letters: %d (%v)", len(pending), err)
 	}
-	ends, err := r.admin(r.T).ListEndOffsets(r.Context(), "q", "again")
-	if err != nil {
-		r.Fatal(err)
-	}
-	totals, values := map[string]int{}, []string{}
-	ends.Each(func(o kadm.ListedOffset) { totals[o.Topic] += int(o.Offset) })
-	for topic, total := range totals {
-		for _, record := range r.consumeAll(r.T, topic, total) {
-			values = append(values, string(record.Value))
-		}
-	}
+	values := slices.Concat(r.storedValues(r.T, "q"), r.storedValues(r.T, "again"))
 	slices.Sort(values)
 	if len(values) != r.letters || len(slices.Compact(slices.Clone(values))) != r.letters {
 		r.Errorf("%d letters were sent as %v", r.letters, values)

@@ -31,6 +31,7 @@ type Outcome string
 const (
 	Aborted   Outcome = "aborted"
 	Undecided Outcome = "undecided" // its transaction, or an earlier one in the partition, is open
+	Redriven  Outcome = "redriven"  // a copy for one queue, which other readers pass over like an aborted record
 )
 
 // Walk visits the records with offsets in [from, to) until visit returns false, leaving out markers
@@ -68,10 +69,12 @@ func (f Fetched) WalkOutcomes(
 			outcome = Undecided
 		} else if h.Attributes.Transactional() && slices.ContainsFunc(aborted, ofThisBatch) {
 			outcome = Aborted
+		} else if h.ProducerID.IsForOneQueue() {
+			outcome = Redriven
 		}
 		if h.Attributes.Control() {
 			aborted = slices.DeleteFunc(aborted, ofThisBatch)
-		} else if outcome != Aborted || withAborted {
+		} else if withAborted || (outcome != Aborted && outcome != Redriven) {
 			err := batch.Visit(rest, MaxInflatedBytes, func(r *batch.Record) bool {
 				work += batch.HeaderSize + len(r.Key) + len(r.Value)
 				if offset := int64(r.Offset); offset >= from && offset < to && !visit(r, outcome) {

@@ -110,8 +110,7 @@ func (r *request) startRedrive(count int64, o groupadmin.RedriveOptions) error {
 	target := link(deadLettersPath, "name", name, "from", r.arg("from"))
 	err := r.confirm(confirmation{
 		Section: "queues", Title: "Redrive " + plural(count, "dead letter") + "?", Button: "Redrive",
-		Text: "The records are appended to their topic, and only this queue gets them. Consumer groups and compaction " +
-			"cannot pass over them, so nothing is sent to a topic with either unless you choose every reader.",
+		Text:   "The records are appended to their topic, and only this queue gets them.",
 		Option: allReadersOption, Cancel: target,
 	})
 	if err != nil {
@@ -120,9 +119,8 @@ func (r *request) startRedrive(count int64, o groupadmin.RedriveOptions) error {
 	o.AllReaders = r.field("option") != ""
 	return r.startJob(redriveKey(name), target, "Sending the dead letters back.", func(j jobRun) (string, error) {
 		done, err := groupadmin.Redrive(j.ctx, j.client, name, o)
-		if _, refused := errors.AsType[*groupadmin.OtherReadersError](err); refused {
-			err = fmt.Errorf("%w. To accept that, choose “%s”. The command line can also send them to a queue of "+
-				"their own", err, allReadersOption)
+		if errors.Is(err, groupadmin.ErrReachesAllReaders) {
+			err = fmt.Errorf("%w. To accept that, choose “%s”", err, allReadersOption)
 		}
 		outcome := fmt.Sprintf("Sent %s back.", plural(done.Sent, "record"))
 		if done.MissingCount > 0 {

@@ -84,7 +84,7 @@ func (s *recordScan) exported(p *partitionScan, stored *batch.Record, outcome ad
 	if all := stored.Headers.Len(); all > len(r.Headers) {
 		row.Error = fmt.Sprintf("only the first %d of %d headers are included", len(r.Headers), all)
 	}
-	if outcome != "" {
+	if outcome != "" && outcome != admin.Redriven {
 		row.Error = strings.TrimSuffix(fmt.Sprintf("its transaction is %s; %s", outcome, row.Error), "; ")
 	}
 	if len(s.columns.chosen) > 0 {

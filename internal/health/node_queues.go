@@ -12,9 +12,6 @@ import (
 	"ottla/protocol/sharestatus"
 )
 
-// RedrivePrefix begins the name of the share group that keeps the position of a queue's redrive.
-const RedrivePrefix = "ottla.redrive."
-
 const undescribable = "(which you may not describe)"
 
 func queueFindings(r *report.Node) (found []finding.Raised) {
@@ -87,7 +84,7 @@ func ExplainHold(group, cause string, partitions []string) (fact, advice string)
 // ExplainRetention says why a group keeps records. subject is the queue that the reader has asked about, if any.
 func ExplainRetention(reason, group, subject string) (why, advice string) {
 	holder := "queue " + protocol.Printable(group)
-	if queue, redrive := strings.CutPrefix(group, RedrivePrefix); redrive {
+	if queue, redrive := strings.CutPrefix(group, protocol.RedrivePrefix); redrive {
 		holder, advice = "the redrive of queue "+protocol.Printable(queue), "Redrive or discard its dead letters."
 	} else if group == "" {
 		holder = "a queue that you may not describe"

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"encoding/binary"
+	"math"
 
 	"ottla/protocol"
 )
@@ -88,6 +89,25 @@ func AppendEmpty(dst []byte, of *Header) []byte {
 	h.BaseTimestamp, h.Count = protocol.NoTimestamp, 0
 	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
+	seal(dst[start:], &h)
+	return dst
+}
+
+// AppendSkip appends a batch that takes a consumer from offset from to the end of the batch last, and gives it no
+// record. Several clients cannot get past an empty batch. So this one has a null record just before from, which every
+// client drops, as it does whenever it fetches from the middle of a batch.
+func AppendSkip(dst []byte, from protocol.Offset, last *Header) []byte {
+	h := Header{
+		BaseOffset: max(from-1, 0), LeaderEpoch: last.LeaderEpoch, Magic: magicV2,
+		BaseTimestamp: last.MaxTimestamp, MaxTimestamp: last.MaxTimestamp,
+		ProducerID: protocol.NoProducerID, ProducerEpoch: protocol.NoProducerEpoch, BaseSequence: protocol.NoSequence,
+	}
+	h.LastOffsetDelta = int32(min(last.LastOffset()-h.BaseOffset, math.MaxInt32))
+	start := len(dst)
+	dst = append(dst, make([]byte, HeaderSize)...)
+	if from > 0 {
+		dst, h.Count = appendRecord(dst, 0, 0, nil, nil, nil), 1
+	}
 	seal(dst[start:], &h)
 	return dst
 }

@@ -89,6 +89,9 @@ func (h *Header) Only() (r Record, ok bool) {
 // NextOffset is one past LastOffset.
 func (h *Header) NextOffset() protocol.Offset { return h.LastOffset() + 1 }
 
+// IsOmitted reports whether a consumer gets no record of the batch: it has none, or they are for one queue.
+func (h *Header) IsOmitted() bool { return h.Count == 0 || h.ProducerID.IsForOneQueue() }
+
 // HasProducer tells whether the batch is idempotent or transactional.
 func (h *Header) HasProducer() bool { return h.ProducerID >= 0 }
 

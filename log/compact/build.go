@@ -194,11 +194,12 @@ func tooLarge(err error) bool {
 	return errors.Is(err, kerr.MessageTooLarge) && !errors.Is(err, mem.ErrTooLarge)
 }
 
-// counts tells whether a batch has keys for the map: markers have none, and what was aborted stands for nothing.
+// counts tells whether a batch has keys for the map: markers have none, what was aborted stands for nothing, and a
+// redriven copy must not replace the newer record that consumers see.
 func (c *scanner) counts(h *batch.Header, b []byte) (bool, error) {
 	if h.Attributes.Control() {
 		_, err := c.txns.over(h, b, c.o.MaxDecompressed)
 		return false, err
 	}
-	return !c.txns.dropped(h), nil
+	return !c.txns.dropped(h) && !h.ProducerID.IsForOneQueue(), nil
 }

@@ -8,8 +8,9 @@ import (
 	"ottla/protocol"
 )
 
-// An empty batch is a header whose records compaction has removed. This file finds such batches, so
-// that a fetch can omit them, and remembers where there are none, so that it rarely has to look.
+// An empty batch is a header whose records compaction has removed. This file finds such batches, and
+// the others that a fetch omits (batch.Header.IsOmitted). It remembers where there are none, so that
+// it rarely has to look.
 
 // Span is the bytes [From, To) of a segment file. Both ends are batch boundaries.
 type Span struct{ From, To int64 }
@@ -20,7 +21,7 @@ func (s Span) Size() int64 { return s.To - s.From }
 // maxFilledSpans bounds the memory of one segment's filledSpans.
 const maxFilledSpans = 32
 
-// filledSpans are parts of a segment known to hold no empty batch. Segment.mu guards them.
+// filledSpans are parts of a segment known to hold no omitted batch. Segment.mu guards them.
 type filledSpans struct {
 	written Span   // the newest batches that the writer added
 	walked  []Span // found by readers; disjoint, in no order
@@ -30,7 +31,7 @@ type filledSpans struct {
 func (f *filledSpans) added(position int64, h *batch.Header) {
 	end := position + int64(h.Size())
 	switch {
-	case h.Count == 0:
+	case h.IsOmitted():
 		f.written = Span{end, end}
 	case f.written.To == position:
 		f.written.To = end
@@ -39,7 +40,7 @@ func (f *filledSpans) added(position int64, h *batch.Header) {
 	}
 }
 
-// filledUntil returns p >= position such that [position, p) is known to hold no empty batch.
+// filledUntil returns p >= position such that [position, p) is known to hold no omitted batch.
 func (s *Segment) filledUntil(position int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,7 +56,7 @@ func (s *Segment) filledUntil(position int64) int64 {
 	return position
 }
 
-// noteFilled remembers that span holds no empty batch. The shortest span is forgotten first.
+// noteFilled remembers that span holds no omitted batch. The shortest span is forgotten first.
 func (s *Segment) noteFilled(span Span) {
 	if span.Size() == 0 {
 		return
@@ -97,9 +98,9 @@ func (s *Segment) SkipEmpty(h *Handle, span Span) (position int64, skipped proto
 	}
 }
 
-// EachEmpty calls visit for each empty batch in span, in order, until visit returns false. It reads
+// EachOmitted calls visit for each omitted batch in span, in order, until visit returns false. It reads
 // nothing if the span is known to hold none.
-func (s *Segment) EachEmpty(h *Handle, span Span, visit func(at Span, base protocol.Offset) bool) error {
+func (s *Segment) EachOmitted(h *Handle, span Span, visit func(at Span, h batch.Header) bool) error {
 	filled := Span{span.From, s.filledUntil(span.From)}
 	if filled.To >= span.To {
 		return nil
@@ -113,12 +114,12 @@ func (s *Segment) EachEmpty(h *Handle, span Span, visit func(at Span, base proto
 			return err
 		}
 		end := c.Position + int64(c.Header.Size())
-		if c.Header.Count > 0 {
+		if !c.Header.IsOmitted() {
 			filled.To = end
 			continue
 		}
 		s.noteFilled(filled)
-		if !visit(Span{c.Position, end}, c.Header.BaseOffset) {
+		if !visit(Span{c.Position, end}, c.Header) {
 			return nil
 		}
 		filled = Span{end, end}

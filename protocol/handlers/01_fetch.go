@@ -43,7 +43,8 @@ package handlers
 // names the current leader epoch. Otherwise it gets NOT_LEADER_OR_FOLLOWER (confirm_leader.go).
 // Only the principal that opened a fetch session can use or close it.
 // Batches that compaction has emptied are omitted, except the last visible one (see log.Log.Fetch).
-// With protocol.FetchCheckedTag they are sent, and leader epochs and transaction indexes are checked too.
+// So are the batches that a redrive has sent to one queue (see log.ReadResult.SkipOmitted).
+// With protocol.FetchCheckedTag both are sent, and leader epochs and transaction indexes are checked too.
 // A response ends before a corrupt batch, and a fetch of that batch gets KAFKA_STORAGE_ERROR.
 
 import (

@@ -95,6 +95,8 @@ func (f *fetchCall) readFromSource(r *fetchRead, o log.ReadOptions) (answered bo
 	}
 	if err == nil && f.scanner.Checked {
 		err = f.out.KeepIntact()
+	} else if err == nil {
+		err = f.out.SkipOmitted(o.From)
 	}
 	if err != nil {
 		return false, err

@@ -9,7 +9,7 @@ import (
 )
 
 // checkRedrive lets only those who may redrive a queue use its producer ids. Any other producer could hide a job from
-// the topic's tables and other queues, or make the next redrive take letters for sent.
+// the topic's other readers, or make the next redrive take letters for sent.
 func (p *produceCall) checkRedrive() error {
 	id := p.batch.Header.ProducerID
 	if !p.batch.Parsed || !id.IsRedrive() {
@@ -26,7 +26,7 @@ func (p *produceCall) checkRedrive() error {
 	if id != protocol.RedriveProducer(queue, uint32(id), id.IsForOneQueue()) {
 		return protocol.Errorf(kerr.InvalidRecord, "The producer id %d is reserved for the redrive of a queue.", id)
 	}
-	progress := protocol.Resource{Type: protocol.ResourceGroup, Name: "ottla.redrive." + queue}
+	progress := protocol.Resource{Type: protocol.ResourceGroup, Name: protocol.RedrivePrefix + queue}
 	if !p.h.allowed(p.row, p.c, protocol.OpRead, progress) {
 		return kerr.GroupAuthorizationFailed
 	}

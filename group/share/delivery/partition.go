@@ -223,7 +223,7 @@ func (p *partition) unloadWhenIdle() {
 }
 
 // isRedrivePosition reports whether a share group only holds the position of `ottla queue redrive`.
-func isRedrivePosition(group string) bool { return strings.HasPrefix(group, "ottla.redrive.") }
+func isRedrivePosition(group string) bool { return strings.HasPrefix(group, protocol.RedrivePrefix) }
 
 // checkIdle unloads a partition that is not used. One with a backlog or a TTL stays while there is
 // space, so that its metrics are exported and its records expire. The resumer loads it again when it

@@ -37,7 +37,7 @@ func GroupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.Des
 }
 
 // UnreadTimes holds the timestamp of the first record that a group has not consumed, by partition.
-// The zero time says that only transaction markers and aborted records are left.
+// The zero time says that only transaction markers, aborted records and redriven ones are left.
 type UnreadTimes map[protocol.TopicPartition]time.Time
 
 // unreadTimeout is how long FirstUnread goes on without finding another record. A partition may end
@@ -117,6 +117,11 @@ func (s *unreadSearch) read(
 			}
 		})
 		cl.PauseFetchPartitions(pause)
+	}
+	for tp, at := range missing {
+		if SkipEmpty(ctx, cl, tp.Topic, tp.Partition, at, committed) >= s.lag[tp.Topic][tp.Partition].End.Offset {
+			s.times[tp] = time.Time{}
+		}
 	}
 	return other, nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -80,7 +79,7 @@ func (q *Queue) Total() (sum sharestatus.Partition) {
 // ListQueues returns the share groups, sorted by name, except those that hold a redrive's position.
 func ListQueues(ctx context.Context, cl *kgo.Client) ([]ListedGroup, error) {
 	groups, err := ListGroups(ctx, cl, nil, []string{"share"})
-	return slices.DeleteFunc(groups, func(g ListedGroup) bool { return strings.HasPrefix(g.Group, redrivePrefix) }), err
+	return slices.DeleteFunc(groups, func(g ListedGroup) bool { return IsRedriveGroup(g.Group) }), err
 }
 
 // DescribeQueue asks the coordinator and the leaders about a queue. A queue that does not exist is

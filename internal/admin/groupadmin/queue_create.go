@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -103,8 +104,8 @@ func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	refuse := func(format string, args ...any) (*CreatedQueue, error) {
 		return nil, fmt.Errorf("cannot create queue %s: %s", spec.Name, fmt.Sprintf(format, args...))
 	}
-	if strings.HasPrefix(spec.Name, redrivePrefix) {
-		return refuse("names that start with %s are reserved", redrivePrefix)
+	if IsRedriveGroup(spec.Name) {
+		return refuse("names that start with %s are reserved", protocol.RedrivePrefix)
 	}
 	groups, err := ListGroups(ctx, cl, nil, nil)
 	if err != nil {
@@ -365,7 +366,7 @@ func DeleteQueue(ctx context.Context, cl *kgo.Client, name string) error {
 	if err := deleteShareGroup(ctx, cl, name); err != nil {
 		return err
 	}
-	return errors.Join(SetGroupConfigs(ctx, cl, name, unset), deleteShareGroup(ctx, cl, redrivePrefix+name))
+	return errors.Join(SetGroupConfigs(ctx, cl, name, unset), deleteShareGroup(ctx, cl, protocol.RedrivePrefix+name))
 }
 
 // deleteShareGroup succeeds if the group does not exist.

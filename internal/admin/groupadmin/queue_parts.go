@@ -90,10 +90,10 @@ type QueueParts struct {
 }
 
 // RedriveGroup names the share group that holds the position of the queue's redrive.
-func (p QueueParts) RedriveGroup() string { return redrivePrefix + p.Name }
+func (p QueueParts) RedriveGroup() string { return protocol.RedrivePrefix + p.Name }
 
 // IsRedriveGroup reports whether a group only holds the position of some queue's redrive.
-func IsRedriveGroup(group string) bool { return strings.HasPrefix(group, redrivePrefix) }
+func IsRedriveGroup(group string) bool { return strings.HasPrefix(group, protocol.RedrivePrefix) }
 
 // Delete deletes the parts that still exist, the configs last. The group must have no members.
 func (p QueueParts) Delete(ctx context.Context, cl *kgo.Client) error {

@@ -14,14 +14,10 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/base/nullable"
 	"ottla/internal/base/retry"
-	"ottla/internal/health"
+	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
 )
-
-// redrivePrefix, followed by a queue's name, is the share group whose finished offsets are the queue's
-// handled dead letters: those sent back or discarded. Unlike a consumer group's offsets, they never expire.
-const redrivePrefix = health.RedrivePrefix
 
 // maxHandledRanges leaves room for concurrent callers below what a leader lists.
 const maxHandledRanges = sharestatus.MaxFinished / 2
@@ -40,6 +36,8 @@ type letterSpan struct {
 }
 
 func (s *letterSpan) name() string { return admin.PartitionName(s.queue.DeadLetterTopic, s.partition) }
+
+func (s *letterSpan) group() string { return protocol.RedrivePrefix + s.queue.Name }
 
 func (s *letterSpan) count() int64 {
 	n := s.end - s.start
@@ -128,7 +126,7 @@ func redriveProgress(
 	ctx context.Context, cl *kgo.Client, q *Queue, only *int32,
 ) (map[int32]sharestatus.Partition, error) {
 	const what = "read the position of the last redrive"
-	group := redrivePrefix + q.Name
+	group := protocol.RedrivePrefix + q.Name
 	stored, err := retrying(ctx, func() (kadm.ShareOffsets, error) {
 		offsets, err := shareOffsets(ctx, cl, group)
 		return offsets, cmp.Or(err, admin.Cannot(what, offsets.Error(), ""))
@@ -177,7 +175,7 @@ func (s *letterSpan) markHandled(ctx context.Context, cl *kgo.Client, r sharesta
 	status, err := s.finish(ctx, cl, r)
 	switch {
 	case err != nil:
-		return admin.Cannot("set the offsets of share group "+redrivePrefix+s.queue.Name, err, "")
+		return admin.Cannot("set the offsets of share group "+s.group(), err, "")
 	case status.Finished != nil:
 		s.marked, s.lane = true, cmp.Or(s.lane, status.Lane)
 		s.update(status)
@@ -195,7 +193,7 @@ func (s *letterSpan) initialize(ctx context.Context, cl *kgo.Client) error {
 	}
 	topic := s.queue.DeadLetterTopic
 	start := kadm.ListedOffsets{topic: {s.partition: {Offset: s.start}}}
-	if err := initializeShareOffsets(ctx, cl, redrivePrefix+s.queue.Name, topic, start); err != nil {
+	if err := initializeShareOffsets(ctx, cl, s.group(), topic, start); err != nil {
 		return err
 	}
 	progress, err := redriveProgress(ctx, cl, s.queue, &s.partition)
@@ -208,7 +206,7 @@ func (s *letterSpan) initialize(ctx context.Context, cl *kgo.Client) error {
 // reset stores a start offset, and forgets the marks after it.
 func (s *letterSpan) reset(ctx context.Context, cl *kgo.Client, start int64) error {
 	position := kadm.OffsetsList{{Topic: s.queue.DeadLetterTopic, Partition: s.partition, At: start}}
-	if err := setShareOffsets(ctx, cl, redrivePrefix+s.queue.Name, position.Offsets()); err != nil {
+	if err := setShareOffsets(ctx, cl, s.group(), position.Offsets()); err != nil {
 		return err
 	}
 	s.start, s.stored = start, true
@@ -227,7 +225,7 @@ func (s *letterSpan) finish(ctx context.Context, cl *kgo.Client, r sharestatus.R
 			return sharestatus.Partition{}, cmp.Or(err, fmt.Errorf("partition %s: %w", s.name(), errNoPartition))
 		}
 		leader := leaders[s.partition]
-		got := askEachLeader(ctx, cl, redrivePrefix+s.queue.Name, []partitionLeader{leader}, query)[leader.partitionID]
+		got := askEachLeader(ctx, cl, s.group(), []partitionLeader{leader}, query)[leader.partitionID]
 		if !kerr.IsRetriable(got.Err) && !admin.Unavailable(got.Err) || !retry.Sleep(patience, retryPause) {
 			return got.Status, got.Err
 		}

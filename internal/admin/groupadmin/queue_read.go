@@ -150,16 +150,19 @@ func FindUnreadable(ctx context.Context, cl *kgo.Client, topic string, positions
 
 // SkipEmpty advances an offset past those that have no record, as far as one fetch shows. Compaction
 // can remove a partition's last records, and a consumer does not report that it has passed their
-// offsets. With committed, the same holds for aborted records. After a failure it returns from.
+// offsets. The same holds for records that were redriven to a queue, and with committed for aborted
+// ones. After a failure it returns from.
 func SkipEmpty(ctx context.Context, cl *kgo.Client, topic string, partition int32, from int64, committed bool) int64 {
 	r := newLogReader(cl)
 	r.committed = committed
 	got, err := r.fetchOnce(ctx, topic, partition, from)
-	switch {
-	case err != nil:
+	if err != nil {
 		return from
-	case len(got.records) > 0:
-		return got.records[0].Offset
+	}
+	for _, record := range got.records {
+		if !protocol.ProducerID(record.ProducerID).IsForOneQueue() {
+			return record.Offset
+		}
 	}
 	return got.next
 }

@@ -11,9 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/record"
 	"ottla/internal/admin"
 	"ottla/internal/base/retry"
 	"ottla/protocol/queueheader"
@@ -46,10 +48,10 @@ type Redriven struct {
 	SentBefore int64 `json:"sent_before,omitempty"`
 }
 
-// Redrive produces a queue's dead letters to the partitions that they came from, each once. Other share groups and
-// tables pass over the records. If more would be affected, the error is an *OtherReadersError. The result is never nil.
+// Redrive produces a queue's dead letters to the partitions that they came from, each once. No other reader gets the
+// records. The result is never nil.
 func Redrive(ctx context.Context, cl *kgo.Client, name string, o RedriveOptions) (*Redriven, error) {
-	r := &redrive{RedriveOptions: o, cl: cl, run: rand.Text()[:8], limits: map[string]int{}, checked: map[string]bool{},
+	r := &redrive{RedriveOptions: o, cl: cl, run: rand.Text()[:8], limits: map[string]int{},
 		originals: newLogReader(cl), result: Redriven{Topics: []string{}}}
 	var err error
 	if r.queue, err = openDeadLetters(ctx, cl, name); err != nil {
@@ -69,8 +71,7 @@ type redrive struct {
 	RedriveOptions
 	cl        *kgo.Client
 	run       string
-	limits    map[string]int  // of sendLimit
-	checked   map[string]bool // the topics that have passed checkOtherReaders
+	limits    map[string]int // of sendLimit
 	originals *logReader
 	queue     *Queue
 	sender    letterSender // of the latest route
@@ -199,13 +200,12 @@ func (r *redrive) send(stopping context.Context, via route, letters []outgoing, 
 }
 
 func (r *redrive) produce(ctx context.Context, via route, letters []outgoing) (err error) {
-	if via.onlyForQueue && !r.checked[via.topic] {
-		if err := checkOtherReaders(ctx, r.cl, via.topic); err != nil {
-			return err
-		}
-		r.checked[via.topic] = true
-	}
 	if r.sender.route != via {
+		if via.onlyForQueue {
+			if err := checkCanHide(ctx, r.cl); err != nil {
+				return err
+			}
+		}
 		r.sender = letterSender{route: via, cl: r.cl, run: r.run}
 	}
 	sent := int64(len(letters))
@@ -220,6 +220,21 @@ func (r *redrive) produce(ctx context.Context, via route, letters []outgoing) (e
 		r.result.Topics = append(r.result.Topics, via.topic)
 	}
 	return err
+}
+
+// ErrReachesAllReaders refuses a redrive for the queue alone during an upgrade.
+var ErrReachesAllReaders = errors.New("a broker still runs a release that gives redriven records to every reader")
+
+func checkCanHide(ctx context.Context, cl *kgo.Client) error {
+	cluster, err := kadm.NewClient(cl).BrokerMetadata(ctx)
+	for _, broker := range cluster.Brokers {
+		if isOld, err := admin.PredatesLevel(ctx, cl.Broker(int(broker.NodeID)), record.LevelOfSafeDefaults); isOld {
+			return ErrReachesAllReaders
+		} else if err != nil {
+			return err
+		}
+	}
+	return admin.Cannot("list the brokers", err, "")
 }
 
 // sendLimit is how many bytes of records are sent to a topic at once: few enough to fit in one batch.

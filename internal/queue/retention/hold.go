@@ -34,7 +34,7 @@ type reader struct {
 // isQueue reports whether the group lets records be deleted. Every share group holds records back, but a
 // user needs only Read to make a plain one, which starts at the end, or the position of a redrive.
 func (r reader) isQueue() bool {
-	return config.IsQueue(r.configs) && !strings.HasPrefix(r.name, "ottla.redrive.")
+	return config.IsQueue(r.configs) && !strings.HasPrefix(r.name, protocol.RedrivePrefix)
 }
 
 // lettersArePositions reports whether a redrive has to read the group's failed records from their topic.

@@ -95,8 +95,8 @@ type content struct {
 	buffer []byte
 	data   []byte // the batches, in buffer
 	index  []boundary
-	// hasEmpty says that a batch has no records.
-	hasEmpty bool
+	// hasOmitted says that consumers get no record of some batch.
+	hasOmitted bool
 }
 
 // boundary is the start of a batch in a block. The batches before it end at or below offset.
@@ -166,7 +166,7 @@ func (c *content) check(i int) error {
 		if position-c.index[len(c.index)-1].position >= indexInterval {
 			c.index = append(c.index, boundary{h.BaseOffset, position})
 		}
-		c.hasEmpty = c.hasEmpty || h.Count == 0
+		c.hasOmitted = c.hasOmitted || h.IsOmitted()
 	})
 }
 

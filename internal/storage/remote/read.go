@@ -113,7 +113,7 @@ func (s *search) readBlock(
 		return
 	}
 	out.Range = log.Range{Position: int64(start), Size: size, Next: next}
-	if o.OmitEmpty && e.hasEmpty {
+	if o.OmitEmpty && e.hasOmitted {
 		e.omitEmpty(limit, out)
 	}
 	if o.Isolation > 0 {
@@ -140,7 +140,7 @@ func (c *content) cut(start, end int, o log.ReadOptions) (size int, next protoco
 	return size, next
 }
 
-// omitEmpty lists the empty batches of out.Range in out.Omitted, and shortens the range if there are too
+// omitEmpty lists the omitted batches of out.Range in out.Omitted, and shortens the range if there are too
 // many.
 func (c *content) omitEmpty(limit protocol.Offset, out *log.ReadResult) {
 	r := &out.Range
@@ -149,7 +149,7 @@ func (c *content) omitEmpty(limit protocol.Offset, out *log.ReadResult) {
 		switch n := len(out.Omitted); {
 		case span.From >= r.Position+int64(r.Size):
 			return
-		case h.Count > 0, h.NextOffset() >= limit: // the last batch below the limit is sent
+		case !h.IsOmitted(), h.Count == 0 && h.NextOffset() >= limit: // the last batch below the limit is sent
 		case n > 0 && out.Omitted[n-1].To == span.From:
 			out.Omitted[n-1].To = span.To
 		case n < maxOmitted:

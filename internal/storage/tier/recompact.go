@@ -46,7 +46,7 @@ func (c *recompaction) isAborted(h *batch.Header) bool {
 }
 
 func (c *recompaction) mapKeys(h *batch.Header, b []byte) error {
-	if h.Attributes.Control() || c.isAborted(h) {
+	if h.Attributes.Control() || c.isAborted(h) || h.ProducerID.IsForOneQueue() {
 		return nil
 	}
 	fits := true
