@@ -12,7 +12,7 @@ const RedrivePrefix = "ottla.redrive."
 //	bit 60      set
 //	bit 59      the batch is only for the queue
 //	bits 27-58  the checksum of the queue's name
-//	bits 0-26   the lane, which stands for the queue's progress in one partition of its dead-letter topic
+//	bits 0-26   the lane, which stands for a part of the queue's progress in one partition of its dead-letter topic
 //
 // A restore may set bit 62.
 const (
@@ -41,10 +41,6 @@ func (id ProducerID) IsForOneQueue() bool { return id.IsRedrive() && id&redriveO
 func (id ProducerID) IsHiddenFrom(group string) bool {
 	return id.IsForOneQueue() && id&(redriveBit-1)&^redriveLane != RedriveProducer(group, 0, true)&^redriveBit
 }
-
-// LastBatchTag is on a redrive's producer in a DescribeProducers response. It holds the first offset of the producer's
-// last batch, an int64.
-const LastBatchTag = 10_000
 
 // TopicReadersTag holds a topic's name in a ListGroups request to a coordinator, which then lists only the groups that
 // read the topic.

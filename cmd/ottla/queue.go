@@ -304,7 +304,7 @@ func formatRedrive(done *groupadmin.Redriven, o groupadmin.RedriveOptions) strin
 		text = fmt.Sprintf("%s %s to %s.\n", verb, count(done.Sent, "dead letter"), cell(admin.Abbreviate(done.Topics)))
 	}
 	if done.SentBefore > 0 {
-		text += fmt.Sprintf("Another redrive has already sent %s.\n", count(done.SentBefore, "dead letter"))
+		text = fmt.Sprintf("Completed another redrive of %s.\n", count(done.SentBefore, "dead letter")) + text
 	}
 	if done.MissingCount > 0 {
 		text += fmt.Sprintf("Cannot send %s with only a position, because the original is gone: %s.\n",

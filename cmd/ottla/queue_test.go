@@ -130,7 +130,7 @@ func queueRedriveCopies(t *testing.T, b broker) {
 	b.says(t, "", "queue redrive jobs", "Sent 2 dead letters")
 	b.says(t, "", "queue redrive jobs", "No dead letters")
 	out := b.says(t, "", "consume jobs --share --exit-at-end -o json", `"partition":1,"offset":5`,
-		`"key":"k","value":"3","headers":[{"key":"trace","value":"t"},{"key":"ottla.redrive.group","value":"jobs"},`)
+		`"key":"k","value":"3","headers":[{"key":"trace","value":"t"},{"key":"ottla.redrive.group","value":"jobs"}]`)
 	if q := b.queue(t, "jobs"); strings.Count(out, "\n") != 3 || *q.DeadLetters != 0 {
 		t.Errorf("%d dead letters are left, after\n%s", *q.DeadLetters, out)
 	}
@@ -205,7 +205,7 @@ func queueRedriveHeadersOnly(t *testing.T, b broker) {
 	b.says(t, "", "topic delete signals")
 	b.says(t, "", "queue create signals")
 	b.says(t, "", "queue redrive signals", "Sent 1 dead letter")
-	b.says(t, "", "consume signals --count 1 -o json", `"value":null,"headers":[{"key":"id","value":"7"}`)
+	b.says(t, "", "consume signals --share --count 1 -o json", `"value":null,"headers":[{"key":"id","value":"7"}`)
 }
 
 func queueUnblock(t *testing.T, b broker) {

@@ -3,9 +3,11 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -30,6 +32,8 @@ type redriveTest struct {
 	*node
 	disk    *vfs.Mem
 	letters int
+	// completed counts the letters that runs have sent for another one.
+	completed atomic.Int64
 }
 
 func withLetters(t *testing.T, test func(*redriveTest)) {
@@ -89,11 +93,12 @@ func (r *redriveTest) run(cl *kgo.Client, o groupadmin.RedriveOptions) int64 {
 	if err != nil {
 		r.Errorf("redrive: %v", err)
 	}
+	r.completed.Add(done.SentBefore)
 	return done.Sent
 }
 
 // crash runs a redrive of which no request arrives after its first n. It reports whether that was not enough.
-func (r *redriveTest) crash(n int, counts func(kmsg.Key) bool) bool {
+func (r *redriveTest) crash(n int, counts func(kmsg.Key) bool, o groupadmin.RedriveOptions) bool {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	var left atomic.Int64
@@ -109,7 +114,7 @@ func (r *redriveTest) crash(n int, counts func(kmsg.Key) bool) bool {
 		write()
 		return false
 	})
-	_, err := groupadmin.Redrive(ctx, cl, "q", groupadmin.RedriveOptions{})
+	_, err := groupadmin.Redrive(ctx, cl, "q", o)
 	cl.Close()
 	return err != nil
 }
@@ -133,7 +138,7 @@ func (r *redriveTest) expectEachOnce() {
 func TestARedriveThatCrashesAtAnyRequestSendsEachLetterOnce(t *testing.T) {
 	withLetters(t, func(r *redriveTest) {
 		isStep := func(key kmsg.Key) bool { return key != kmsg.Metadata && key != kmsg.ApiVersions }
-		for requests := 1; r.crash(requests, isStep); requests++ {
+		for requests := 1; r.crash(requests, isStep, groupadmin.RedriveOptions{}); requests++ {
 			r.addLetters(3) // so that the next run's batches differ
 			r.run(r.client(r.T), groupadmin.RedriveOptions{})
 			r.addLetters(4)
@@ -148,7 +153,7 @@ func TestARedriveFindsWhatACrashedOneHasSent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withLetters(t, func(r *redriveTest) {
-				if !r.crash(1, isProduce) {
+				if !r.crash(1, isProduce, groupadmin.RedriveOptions{}) {
 					r.Fatal("the redrive did not crash")
 				}
 				r.node = startBubbleNode(r.T, r.disk.CrashClone(nil, 0), smallShareTopics)
@@ -159,6 +164,65 @@ func TestARedriveFindsWhatACrashedOneHasSent(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARedriveThatCrashedOnItsWayToAnotherTopicMustBeCompleted(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		elsewhere := groupadmin.RedriveOptions{To: "again"}
+		if !r.crash(1, isProduce, elsewhere) {
+			r.Fatal("the redrive did not crash")
+		}
+		r.node = startBubbleNode(r.T, r.disk.CrashClone(nil, 0), smallShareTopics)
+		_, err := groupadmin.Redrive(r.Context(), r.client(r.T), "q", groupadmin.RedriveOptions{})
+		if err == nil || !strings.Contains(err.Error(), "run it again with the same destination") {
+			r.Errorf("a redrive to the queue: %v", err)
+		}
+		r.run(r.client(r.T), elsewhere)
+		r.expectEachOnce()
+	})
+}
+
+func TestARedriveDoesNotRepeatACrashedOneWhoseRecordsAreGone(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		elsewhere := groupadmin.RedriveOptions{To: "again"}
+		r.crash(1, isProduce, elsewhere)
+		time.Sleep(time.Second)
+		same(r.T, "deleting the records", r.trim(r.T, "again", 10), nil)
+		r.run(r.client(r.T), elsewhere)
+		r.expectEndOffset(r.T, "again", 10)
+	})
+}
+
+func TestOverlappingRedrivesWithDifferentOptionsSendEachLetterOnce(t *testing.T) {
+	for name, o := range map[string]groupadmin.RedriveOptions{"to": {To: "again"}, "all readers": {AllReaders: true}} {
+		t.Run(name, func(t *testing.T) {
+			withLetters(t, func(r *redriveTest) {
+				var started atomic.Bool
+				r.run(r.tapped(func(key kmsg.Key, write func()) bool {
+					if isProduce(key) && !started.Swap(true) {
+						r.run(r.client(r.T), o)
+					}
+					write()
+					return false
+				}), groupadmin.RedriveOptions{})
+				r.expectEachOnce()
+			})
+		})
+	}
+}
+
+func TestLettersThatATopicRefusesCanGoElsewhere(t *testing.T) {
+	withLetters(t, func(r *redriveTest) {
+		r.topic(r.T, "keyed", 1, "cleanup.policy", "compact")
+		_, err := groupadmin.Redrive(r.Context(), r.client(r.T), "q", groupadmin.RedriveOptions{To: "keyed"})
+		if !errors.Is(err, kerr.InvalidRecord) {
+			r.Errorf("a redrive of letters without keys: %v", err)
+		}
+		time.Sleep(time.Second)
+		r.node = startBubbleNode(r.T, r.disk.CrashClone(nil, 0), smallShareTopics)
+		r.run(r.client(r.T), groupadmin.RedriveOptions{})
+		r.expectEachOnce()
+	})
 }
 
 func TestARedriveThatLosesResponsesSendsEachLetterOnce(t *testing.T) {
@@ -205,7 +269,7 @@ func TestARedriveThatIsOvertakenLeavesOutTheOthersLetters(t *testing.T) {
 						return false
 					})
 					sent := r.run(cl, groupadmin.RedriveOptions{Max: most}) + r.run(cl, groupadmin.RedriveOptions{})
-					if others == 0 || sent+others != 10 {
+					if r.completed.Load() == 0 || sent+others != 10 {
 						r.Errorf("the runs report %d and %d letters", sent, others)
 					}
 					r.expectEachOnce()

@@ -20,7 +20,7 @@ func TestQueuesFromTheShell(t *testing.T) {
 // isOwnName reports whether a dotted name that starts with "ottla." is a setting or a record header.
 func isOwnName(name string) bool {
 	headers := []string{queueheader.DeliverAt, queueheader.Delay, queueheader.TTL, queueheader.RedriveGroup,
-		queueheader.RedriveLetter, deadletter.OmittedHeader}
+		deadletter.OmittedHeader}
 	return config.Lookup(config.Broker, name) != nil || config.Lookup(config.Group, name) != nil ||
 		config.Lookup(config.Topic, name) != nil || slices.Contains(headers, name)
 }

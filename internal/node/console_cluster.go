@@ -41,12 +41,23 @@ func (c consoleCluster) Seeds() []string {
 }
 
 func (c consoleCluster) Dial(ctx context.Context, address string, as console.Caller) (net.Conn, error) {
-	user := peer.ActAs{Principal: as.Principal, Address: as.Address, CatchUp: as.AfterChange}
+	return c.dial(ctx, address, &peer.ActAs{Principal: as.Principal, Address: as.Address, CatchUp: as.AfterChange})
+}
+
+func (c consoleCluster) dialAsNode(ctx context.Context, address string) (net.Conn, error) {
+	return c.dial(ctx, address, nil)
+}
+
+// dial keeps the node's rights if user is nil.
+func (c consoleCluster) dial(ctx context.Context, address string, user *peer.ActAs) (net.Conn, error) {
 	img := c.host.Image()
 	if l, own := c.ownListener(img, address); own {
 		near, far := net.Pipe()
 		c.host.Server.ServeLocal(localConn{far, l.socket.Addr()}, l.Name)
-		if err := client.ActAs(ctx, near, user); err != nil {
+		if user == nil {
+			return near, nil
+		}
+		if err := client.ActAs(ctx, near, *user); err != nil {
 			return nil, err
 		}
 		return near, nil
@@ -55,7 +66,11 @@ func (c consoleCluster) Dial(ctx context.Context, address string, as console.Cal
 	if !slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool { return listenerAt(b.Endpoints, address) != "" }) {
 		o = c.host.Self.Connection()
 	}
-	return client.DialAs(ctx, o, client.Target{Node: protocol.NoBroker, Address: address}, user)
+	to := client.Target{Node: protocol.NoBroker, Address: address}
+	if user == nil {
+		return client.DialPlain(ctx, o, to)
+	}
+	return client.DialAs(ctx, o, to, *user)
 }
 
 // endpoints is console.Options.Endpoints. A broker registers its inter-broker listener first.

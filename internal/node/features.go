@@ -58,7 +58,7 @@ func (n *Node) openBroker() error {
 	q := &n.queues
 	q.Groups, q.States, q.Shares, q.DeadLetters = n.groups, n.shareState.client, n.shares, n.shareState.deadLetters
 	cluster := consoleCluster{n.host, n.listeners}
-	q.Dial = cluster.dialAfterChange
+	q.Dial, q.DialAsNode = cluster.dialAfterChange, cluster.dialAsNode
 	q.OpenRetention()
 	n.openTransactions(n.transactions)
 

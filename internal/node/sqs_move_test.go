@@ -289,8 +289,8 @@ func TestSQSMoveTasksSendALetterOnceIfItsDeletionIsLost(t *testing.T) {
 	})
 }
 
-func TestSQSMoveTasksDoNotReturnLettersToOtherReaders(t *testing.T) {
-	withDirectory(t, 1, func(d directoryTest) {
+func TestSQSMoveTasksReturnLettersOnlyToTheirQueue(t *testing.T) {
+	withDirectory(t, 3, func(d directoryTest) {
 		d.create("dead", "", "ok ")
 		d.create("q", redriveTo("dead"), "ok ")
 		d.createWithCLI(groupadmin.QueueSpec{Name: "other", Topic: "q"})
@@ -298,11 +298,36 @@ func TestSQSMoveTasksDoNotReturnLettersToOtherReaders(t *testing.T) {
 		d.take("q", "a", lease.Release)
 		d.take("other", "a", lease.Accept)
 		time.Sleep(time.Second)
-		d.startMove(`"SourceArn":"@dead"`)
-		d.wantTask(2*time.Second, "dead", "FAILED", "ottla queue redrive q")
-		_, err := groupadmin.Redrive(d.deadline(), d.kafka, "q", groupadmin.RedriveOptions{})
-		d.check(err)
+		d.grant(kadm.NewACLs().Allow("User:u").Topics("dead").Groups("dead"), kadm.OpRead)
+		d.grant(kadm.NewACLs().Allow("User:u").Topics("q"), kadm.OpWrite)
+		d.at(2).as("u").startMove(`"SourceArn":"@dead"`)
+		d.wantTask(5*time.Second, "dead", "COMPLETED", `Moved":1`)
 		d.take("q", "a", lease.Accept)
 		d.holds("other", 0)
+	})
+}
+
+func TestSQSMoveTasksBesideRedrivesSendEachLetterOnce(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("q", "a a a a a a")
+		d.take("q", "a a a a a a", lease.Release)
+		time.Sleep(time.Second)
+		d.startMove(`"SourceArn":"@dead","MaxNumberOfMessagesPerSecond":1`)
+		for range 3 {
+			_, err := groupadmin.Redrive(d.deadline(), d.kafka, "q", groupadmin.RedriveOptions{Max: 1})
+			d.check(err)
+			time.Sleep(time.Second)
+		}
+		d.wantTask(10*time.Second, "dead", "COMPLETED")
+		d.holds("q", 6)
+
+		start := kadm.OffsetsList{{Topic: "dead"}}.Offsets() // as if the task's deletions were lost
+		_, err := kadm.NewClient(d.kafka).AlterShareGroupOffsets(d.deadline(), "dead", start)
+		d.check(err)
+		_, err = groupadmin.Redrive(d.deadline(), d.kafka, "q", groupadmin.RedriveOptions{})
+		d.check(err)
+		d.holds("q", 6)
 	})
 }

@@ -40,6 +40,7 @@ type Queues struct {
 	Shares      *delivery.Manager
 	DeadLetters *deadletter.Writer
 	Dial        func(ctx context.Context, address string, user audit.Client) (net.Conn, error) // see queues.Options
+	DialAsNode  func(ctx context.Context, address string) (net.Conn, error)
 
 	Expiry    retention.Expiry
 	Trimmer   *retention.Trimmer

@@ -23,7 +23,7 @@ import (
 func (q *Queues) openSQSQueues() {
 	q.brokers = &queueBrokers{q, q.OpenPool("sqs-queues")}
 	directory := queues.New(queues.Options{
-		Broker: q.ID, Metadata: queueMetadata{q.Host}, Allowed: q.allowed, Dial: q.Dial,
+		Broker: q.ID, Metadata: queueMetadata{q.Host}, Allowed: q.allowed, Dial: q.Dial, DialAsNode: q.DialAsNode,
 		Brokers: q.brokers, Sender: q.Sender, Receiver: q.Receiver, Audit: q.Audit, Logger: q.Logger,
 	})
 	q.Metadata.Subscribe(directory.MetadataChanged)

@@ -15,7 +15,6 @@ type Info struct {
 	LastTimestamp    int64             // of its last batch, milliseconds; NoTimestamp: none in this epoch
 	CoordinatorEpoch int32             // of its last transaction marker; -1: none
 	TxnFirst         protocol.Offset   // where its open transaction begins; NoOffset: none is open
-	LastBatch        protocol.Offset   // where the last batch of a redrive begins; 0 for other producers
 }
 
 // Describe lists the producers that are remembered, by id.
@@ -24,11 +23,7 @@ func (s *State) Describe() []Info {
 	for id, p := range s.producers {
 		i := Info{ID: id, Epoch: p.epoch, LastSequence: p.lastSequence(), LastTimestamp: protocol.NoTimestamp, CoordinatorEpoch: p.coordinatorEpoch, TxnFirst: p.txnFirst}
 		if n := len(p.window); n > 0 {
-			last := p.window[n-1]
-			i.LastTimestamp = last.Timestamp
-			if id.IsRedrive() {
-				i.LastBatch = last.LastOffset - protocol.Offset(last.OffsetDelta)
-			}
+			i.LastTimestamp = p.window[n-1].Timestamp
 		}
 		list = append(list, i)
 	}

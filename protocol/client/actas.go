@@ -31,6 +31,15 @@ func DialAs(ctx context.Context, o Options, to Target, user peer.ActAs) (net.Con
 	return nc, nil
 }
 
+// DialPlain is DialAs that keeps the node's rights.
+func DialPlain(ctx context.Context, o Options, to Target) (net.Conn, error) {
+	c, err := handshake(ctx, o, to)
+	if err != nil {
+		return nil, err
+	}
+	return userConn{c.nc, c.socket}, nil
+}
+
 // ActAs gives up the node's rights on a connection that has no call in flight, such as one to
 // server.Server.ServeLocal. It closes the connection if it fails.
 func ActAs(ctx context.Context, nc net.Conn, user peer.ActAs) error {

@@ -5,12 +5,9 @@ package handlers
 // Any replica answers, with what its own log holds.
 //
 // Read on the topic is needed, else its partitions are TOPIC_AUTHORIZATION_FAILED. INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER.
-// Differs from Apache Kafka: producers come by id, where Kafka's order is that of a hash table. A redrive's has
-// protocol.LastBatchTag.
+// Differs from Apache Kafka: producers come by id, where Kafka's order is that of a hash table.
 
 import (
-	"encoding/binary"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -40,9 +37,6 @@ func describeProducers(r *request, req *kmsg.DescribeProducersRequest) kmsg.Resp
 			a := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 			a.ProducerID, a.ProducerEpoch, a.LastSequence, a.LastTimestamp = int64(p.ID), int32(p.Epoch), int32(p.LastSequence), p.LastTimestamp
 			a.CoordinatorEpoch, a.CurrentTxnStartOffset = p.CoordinatorEpoch, int64(p.TxnFirst)
-			if p.ID.IsRedrive() {
-				a.UnknownTags.Set(protocol.LastBatchTag, binary.BigEndian.AppendUint64(nil, uint64(p.LastBatch)))
-			}
 			o.ActiveProducers = append(o.ActiveProducers, a)
 		}
 		return o, err

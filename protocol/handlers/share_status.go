@@ -84,6 +84,9 @@ func describeQueueChange(
 		if f := q.Finish; f != nil && f.From < f.To {
 			add(fmt.Sprintf("finish offsets %d to %d of %s", f.From, f.To-1, where), code)
 		}
+		if q.Finish != nil && len(q.Sent) > 0 {
+			add(fmt.Sprintf("finish %d offsets from %d on of %s", len(q.Sent), q.Sent[0], where), code)
+		}
 	}
 }
 

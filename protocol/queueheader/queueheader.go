@@ -52,11 +52,8 @@ const CopyOmitted = "ottla.dlq.copy.omitted"
 // RedriveGroup marks a record that was sent back from a dead-letter topic. Its value is the group.
 const RedriveGroup = "ottla.redrive.group"
 
-// RedriveLetter is OFFSET/RUN: the offset of the dead letter that a record repeats, and the run that has sent it.
-const RedriveLetter = "ottla.redrive.letter"
-
 // IsOfRedrive reports whether a redrive has added a header.
-func IsOfRedrive(name string) bool { return name == RedriveGroup || name == RedriveLetter }
+func IsOfRedrive(name string) bool { return name == RedriveGroup }
 
 // IsTiming reports whether a header delays or expires its record. A copy of the record, which gets a
 // new timestamp, leaves such a header out.

@@ -35,6 +35,11 @@ type Query struct {
 	// Finish durably marks offsets as finished before the answer is taken. Only the group that holds a
 	// redrive's progress takes it. It needs Read on the group and on the topic, even if it is empty.
 	Finish *Range `json:"finish,omitempty"`
+	// Sent are single offsets that Finish marks too.
+	Sent []int64 `json:"sent,omitempty"`
+	// Claim follows Finish. Unless the partition has a claim, it durably makes one for those of its letters that are
+	// not finished. Without letters it gives up the run's own claim, unless another run has been told of that.
+	Claim *Claim `json:"claim,omitempty"`
 	// ListFinished asks for Partition.Finished.
 	ListFinished bool `json:"list_finished,omitempty"`
 }
@@ -44,6 +49,21 @@ type Range struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 }
+
+// Claim reserves dead letters for one destination. It lasts until they are finished.
+type Claim struct {
+	Letters []int64 `json:"letters"` // ascending offsets, at most MaxClaimed
+	// Route stands for the destination, and Partitions is how many it has. The leader only stores them.
+	Route      uint32 `json:"route"`
+	Partitions int32  `json:"partitions"`
+	// Run names the claimant. It is not stored.
+	Run string `json:"run"`
+	// Number is set by the leader. Within a lane it exceeds that of each earlier claim that has had a letter sent.
+	Number int64 `json:"number"`
+}
+
+// MaxClaimed bounds Claim.Letters and Query.Sent.
+const MaxClaimed = 1000
 
 // MaxFinished bounds Partition.Finished.
 const MaxFinished = 10_000
@@ -104,6 +124,8 @@ type Partition struct {
 	Finished *[]Range `json:"finished,omitempty"`
 	// Lane answers Query.Finish, and is for protocol.RedriveProducer. It changes when the finished offsets are reset.
 	Lane uint32 `json:"lane,omitempty"`
+	// Claim answers Query.Claim with the partition's claim, whichever run has made it.
+	Claim *Claim `json:"claim,omitempty"`
 }
 
 // Push is the state of a queue's push delivery at a partition's leader.

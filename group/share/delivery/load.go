@@ -24,6 +24,10 @@ func (p *partition) load() {
 	epoch, resetOffset := p.log.Offsets().Epoch, protocol.NoOffset
 	stored, err := p.m.o.States.Read(p.ctx, p.key, epoch)
 	stateless := errors.Is(err, kerr.InvalidRequest)
+	var claimed []state.Range
+	if isRedrivePosition(p.key.Group) { // the machine gets only the finished offsets
+		claimed, stored.Pending = stored.Pending, nil
+	}
 	if slices.ContainsFunc(stored.Pending, func(r state.Range) bool { return r.Revision != 0 }) {
 		p.configs.leasing.Store(true)
 	}
@@ -49,6 +53,7 @@ func (p *partition) load() {
 		return
 	}
 	p.epochs = stored.Epochs(epoch)
+	p.claim.restore(claimed)
 	if stored.StartOffset != protocol.NoOffset {
 		// Otherwise the write of the start offset confirms the state. Delivering before it is durable
 		// could lose records, because the next leader would choose a later offset.

@@ -51,6 +51,7 @@ type partition struct {
 	totals   queue.Totals
 	tiered   tieredReads
 	leases   leaseWaiting
+	claim    letterClaim
 	storage
 	waiting
 }

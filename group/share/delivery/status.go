@@ -113,9 +113,11 @@ func (i *inquiry) answer(ctx context.Context, id protocol.TopicIDPartition) (sha
 			err = i.unblock(ctx, p)
 		}
 		if err == nil && i.query.Finish != nil {
-			err = p.finish(ctx, *i.query.Finish)
-		}
-		if err == nil {
+			var s sharestatus.Partition
+			if s, err = p.finish(ctx, i.query); err == nil {
+				return s, nil
+			}
+		} else if err == nil {
 			return p.status(i.query)
 		}
 		if err != errUnloaded {
@@ -211,9 +213,6 @@ func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 		s.Leased, s.LeaseIdleMs, s.HeldBy = c.Leased, p.leases.idleMs(), string(c.Hold)
 		if q.ListFinished && isRedrivePosition(p.key.Group) {
 			s.Finished = new(p.finishedRanges())
-		}
-		if q.Finish != nil {
-			s.Lane = p.lane()
 		}
 		if q.Offset != nil {
 			s.Explanation = explanation(p.machine.Explain(now, protocol.Offset(*q.Offset), entry), entry)

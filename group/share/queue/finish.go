@@ -33,6 +33,9 @@ func (m *Machine) Purge(now int64) uint64 {
 	return m.outbox.writes + 1
 }
 
+// IsFinished reports whether an offset is finished, or before the start offset.
+func (m *Machine) IsFinished(o protocol.Offset) bool { return m.isFinished(o) }
+
 // Finished yields the first and last offset of each run of finished offsets after the start offset.
 func (m *Machine) Finished() iter.Seq2[protocol.Offset, protocol.Offset] {
 	return m.finished.Runs(m.start)

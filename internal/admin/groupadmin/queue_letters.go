@@ -44,6 +44,13 @@ func parseDeadLetter(r *kgo.Record, group string) (DeadLetter, bool) {
 	return l, header(queueheader.DeadLetterGroup) == group && l.Topic != "" && badPartition == nil && badOffset == nil
 }
 
+// IsLetterOf reports whether a redrive of the queue would take a record of its dead-letter topic, and whether it could
+// do so without reading the original.
+func IsLetterOf(r *kgo.Record, queue string) (isLetter, isCopy bool) {
+	l, ok := parseDeadLetter(r, queue)
+	return ok, l.isCopy()
+}
+
 // isCopy reports whether the letter holds its record, which may have nothing but headers.
 func (l DeadLetter) isCopy() bool {
 	ofRecord := func(h kgo.RecordHeader) bool {
@@ -181,7 +188,8 @@ func (s *letterSpan) read(ctx context.Context, reader *logReader, from int64) (l
 	return b, err
 }
 
-// readChosenLetters passes those of the chosen letters that are still pending to handle, one at a time.
+// readChosenLetters passes those of the chosen letters that are still pending to handle, a run of consecutive
+// offsets at a time.
 func readChosenLetters(ctx context.Context, cl *kgo.Client, q *Queue, chosen []LetterID,
 	handle func(letterBatch) error) error {
 	spans, err := pendingLetters(ctx, cl, q)
@@ -190,6 +198,7 @@ func readChosenLetters(ctx context.Context, cl *kgo.Client, q *Queue, chosen []L
 	}
 	reader := newLogReader(cl)
 	for _, s := range spans {
+		var runs []letterBatch
 		for _, offset := range s.pendingAmong(chosen) {
 			r, err := reader.record(ctx, q.DeadLetterTopic, s.partition, offset)
 			if err != nil {
@@ -201,10 +210,17 @@ func readChosenLetters(ctx context.Context, cl *kgo.Client, q *Queue, chosen []L
 			if !ok || !slices.Contains(chosen, l.ID()) {
 				continue
 			}
-			if err := s.checkSingle(ctx, cl, offset); err != nil {
+			if len(runs) == 0 || runs[len(runs)-1].To != offset {
+				runs = append(runs, letterBatch{Range: sharestatus.Range{From: offset}, span: s})
+			}
+			last := &runs[len(runs)-1]
+			last.To, last.letters = offset+1, append(last.letters, l)
+		}
+		for _, b := range runs {
+			if err := s.checkSingle(ctx, cl, b.From); err != nil {
 				return err
 			}
-			if err := handle(letterBatch{sharestatus.Range{From: offset, To: offset + 1}, s, []DeadLetter{l}}); err != nil {
+			if err := handle(b); err != nil {
 				return err
 			}
 		}
@@ -237,7 +253,7 @@ func DiscardLetters(ctx context.Context, cl *kgo.Client, name string, chosen []L
 	err = readChosenLetters(ctx, cl, q, chosen, func(b letterBatch) error {
 		err := b.span.markHandled(ctx, cl, b.Range)
 		if err == nil {
-			discarded++
+			discarded += int64(len(b.letters))
 		}
 		return err
 	})

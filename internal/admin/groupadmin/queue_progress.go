@@ -32,7 +32,6 @@ type letterSpan struct {
 	consumed   sharestatus.Range   // before start, not yet marked: a predecessor's, or a dead-letter queue finished it
 	stored     bool                // the redrive's group has a valid start offset in the partition
 	marked     bool                // the leader has accepted a mark from this caller
-	lane       uint32              // sharestatus.Partition.Lane, as of the first mark
 }
 
 func (s *letterSpan) name() string { return admin.PartitionName(s.queue.DeadLetterTopic, s.partition) }
@@ -47,9 +46,12 @@ func (s *letterSpan) count() int64 {
 	return n
 }
 
-func (s *letterSpan) isPending(offset int64) bool {
+func (s *letterSpan) isPending(offset int64) bool { return offset < s.end && s.isUnmarked(offset) }
+
+// isUnmarked also holds for a letter that was written after the span was found.
+func (s *letterSpan) isUnmarked(offset int64) bool {
 	i := sort.Search(len(s.handled), func(i int) bool { return s.handled[i].To > offset })
-	return offset >= s.start && offset < s.end && (i == len(s.handled) || s.handled[i].From > offset)
+	return offset >= s.start && (i == len(s.handled) || s.handled[i].From > offset)
 }
 
 // pendingAmong returns ascending offsets, each once.
@@ -166,24 +168,30 @@ func (s *letterSpan) checkSingle(ctx context.Context, cl *kgo.Client, offset int
 
 // markHandled durably marks a range of offsets. An empty range checks that the caller may do so.
 func (s *letterSpan) markHandled(ctx context.Context, cl *kgo.Client, r sharestatus.Range) error {
-	if err := s.initialize(ctx, cl); err != nil {
-		return err
-	}
 	if r.From == s.consumed.To { // so that the marks have no gap
 		r.From = s.consumed.From
 	}
-	status, err := s.finish(ctx, cl, r)
-	switch {
-	case err != nil:
-		return admin.Cannot("set the offsets of share group "+s.group(), err, "")
-	case status.Finished != nil:
-		s.marked, s.lane = true, cmp.Or(s.lane, status.Lane)
-		s.update(status)
-		return nil
+	switch status, err := s.change(ctx, cl, sharestatus.Query{Finish: &r}); {
+	case err != nil || status.Finished != nil:
+		return err
 	case r.From > s.start:
 		return fmt.Errorf("the leader of %s runs a release that handles dead letters only oldest first", s.name())
 	}
 	return s.reset(ctx, cl, r.To)
+}
+
+// change sends a query that marks or claims letters, and takes the marks from the answer.
+func (s *letterSpan) change(ctx context.Context, cl *kgo.Client, q sharestatus.Query) (sharestatus.Partition, error) {
+	if err := s.initialize(ctx, cl); err != nil {
+		return sharestatus.Partition{}, err
+	}
+	q.Finish, q.ListFinished = cmp.Or(q.Finish, &s.consumed), true
+	status, err := s.ask(ctx, cl, q)
+	if err == nil && status.Finished != nil {
+		s.marked = true
+		s.update(status)
+	}
+	return status, admin.Cannot("set the offsets of share group "+s.group(), err, "")
 }
 
 // initialize gives the redrive's group a start offset, unless another caller has done so meanwhile.
@@ -213,12 +221,11 @@ func (s *letterSpan) reset(ctx context.Context, cl *kgo.Client, start int64) err
 	return nil
 }
 
-// finish sends a range to the partition's leader. It waits out a change of leader, because the range's
-// records have been sent already.
-func (s *letterSpan) finish(ctx context.Context, cl *kgo.Client, r sharestatus.Range) (sharestatus.Partition, error) {
+// ask sends a query to the partition's leader. It waits out a change of leader, because the records may have been
+// sent already.
+func (s *letterSpan) ask(ctx context.Context, cl *kgo.Client, query sharestatus.Query) (sharestatus.Partition, error) {
 	patience, cancel := context.WithTimeout(ctx, admin.LeaderWait(ctx, retryTimeout))
 	defer cancel()
-	query := sharestatus.Query{Finish: &r, ListFinished: true}
 	for {
 		leaders, err := topicLeaders(ctx, cl, s.queue.DeadLetterTopic)
 		if int(s.partition) >= len(leaders) {

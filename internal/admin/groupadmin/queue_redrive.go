@@ -34,6 +34,10 @@ type RedriveOptions struct {
 	AllReaders bool
 	// Chosen, unless it is nil, replaces Max: of these letters, those that are still pending are sent.
 	Chosen []LetterID
+
+	// A move task may name another queue in the records, which then go to all readers, and change their headers.
+	ToQueue string
+	Rewrite func(LetterID, *kgo.Record)
 }
 
 // Redriven is the outcome of a redrive, or of its part before an error.
@@ -44,7 +48,7 @@ type Redriven struct {
 	// Missing names the first 100 as TOPIC-PARTITION@OFFSET.
 	MissingCount int64    `json:"missing_count"`
 	Missing      []string `json:"missing,omitempty"`
-	// SentBefore counts the letters that an interrupted or concurrent redrive turned out to have sent.
+	// SentBefore counts the letters that an interrupted or concurrent redrive had begun to send.
 	SentBefore int64 `json:"sent_before,omitempty"`
 }
 
@@ -74,79 +78,82 @@ type redrive struct {
 	limits    map[string]int // of sendLimit
 	originals *logReader
 	queue     *Queue
-	sender    letterSender // of the latest route
+	canHide   bool // checkCanHide has passed
 	result    Redriven
 }
+
+// addressee is the queue that the records name.
+func (r *redrive) addressee() string { return cmp.Or(r.ToQueue, r.queue.Name) }
 
 // step sends the dead letters of one fetch.
 func (r *redrive) step(ctx context.Context, b letterBatch) error {
 	var unsent []outgoing
-	via, size := route{span: b.span}, 0
+	via, size := route{}, 0
 	for _, l := range b.letters {
 		before := sharestatus.Range{From: b.From, To: l.Record.Offset}
-		record, err := r.restore(ctx, l)
+		next := route{topic: cmp.Or(r.To, l.Topic), queue: r.addressee()}
+		next.onlyForQueue = next.topic == l.Topic && next.queue == r.queue.Name && !r.AllReaders
+		out, err := r.restore(ctx, l, next)
 		if err != nil {
-			return errors.Join(err, r.send(ctx, via, unsent, before))
+			return errors.Join(err, r.send(ctx, b.span, via, unsent, before))
 		}
-		if record == nil {
+		if out.record == nil {
 			if r.result.MissingCount++; len(r.result.Missing) < 100 {
 				r.result.Missing = append(r.result.Missing, fmt.Sprintf("%s-%d@%d", l.Topic, l.Partition, l.Offset))
 			}
 			continue
 		}
-		next := route{span: b.span, topic: record.Topic, onlyForQueue: record.Topic == l.Topic && !r.AllReaders}
-		if slices.Contains(r.queue.Topics, l.Topic) {
-			next.home = l.Topic
-		}
-		full := len(unsent) == maxLettersAtOnce || size+recordBytes(record) > r.sendLimit(ctx, record.Topic)
+		full := len(unsent) == sharestatus.MaxClaimed || size+recordBytes(out.record) > r.sendLimit(ctx, next.topic)
 		if len(unsent) > 0 && (full || next != via) {
-			if err := r.send(ctx, via, unsent, before); err != nil {
+			if err := r.send(ctx, b.span, via, unsent, before); err != nil {
 				return err
 			}
 			unsent, size = nil, 0
 		}
-		via, unsent, size = next, append(unsent, outgoing{l.Record.Offset, record}), size+recordBytes(record)
+		via, unsent, size = next, append(unsent, out), size+recordBytes(out.record)
 	}
-	return r.send(ctx, via, unsent, b.Range)
+	return r.send(ctx, b.span, via, unsent, b.Range)
 }
 
 func recordBytes(r *kgo.Record) int {
-	const overhead, letterHeader = 16, 50 // lengths and deltas; what the sender adds
-	size := overhead + letterHeader + len(r.Key) + len(r.Value)
+	const overhead = 16 // lengths and deltas
+	size := overhead + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		size += overhead + len(h.Key) + len(h.Value)
 	}
 	return size
 }
 
-// restore returns the record to send for a dead letter, or nil if its contents are gone.
-func (r *redrive) restore(ctx context.Context, l DeadLetter) (*kgo.Record, error) {
+// restore returns the record to send for a dead letter, or none if its contents are gone.
+func (r *redrive) restore(ctx context.Context, l DeadLetter, via route) (out outgoing, _ error) {
 	// Whoever may write to the dead-letter topic must not choose what the caller reads and writes.
 	consumed := slices.Contains(r.queue.Topics, l.Topic)
-	if !consumed && r.To == "" {
-		return nil, fmt.Errorf("the dead letter at offset %d of %s-%d is from topic %q, which the queue does not "+
+	if !consumed && r.To == "" && !slices.Contains(r.queue.Topics, via.topic) {
+		return out, fmt.Errorf("the dead letter at offset %d of %s-%d is from topic %q, which the queue does not "+
 			"consume; name another topic to send it to", l.Record.Offset, l.Record.Topic, l.Record.Partition, l.Topic)
 	}
 	source := l.Record
 	if !l.isCopy() {
 		if !consumed {
-			return nil, nil
+			return out, nil
 		}
 		var err error
 		if source, err = r.original(ctx, l); source == nil {
-			return nil, err
+			return out, err
 		}
 	}
-	record := &kgo.Record{Topic: cmp.Or(r.To, l.Topic), Partition: l.Partition,
-		Key: slices.Clone(source.Key), Value: slices.Clone(source.Value)}
+	record := &kgo.Record{Partition: l.Partition, Key: slices.Clone(source.Key), Value: slices.Clone(source.Value)}
 	for _, h := range source.Headers {
 		if !strings.HasPrefix(h.Key, queueheader.DeadLetterPrefix) && !queueheader.IsTiming(h.Key) &&
 			!queueheader.IsOfRedrive(h.Key) {
 			record.Headers = append(record.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
 		}
 	}
-	record.Headers = append(record.Headers, kgo.RecordHeader{Key: queueheader.RedriveGroup, Value: []byte(r.queue.Name)})
-	return record, nil
+	record.Headers = append(record.Headers, kgo.RecordHeader{Key: queueheader.RedriveGroup, Value: []byte(via.queue)})
+	if r.Rewrite != nil {
+		r.Rewrite(l.ID(), record)
+	}
+	return outgoing{l.Record.Offset, record, via.topic != l.Topic}, nil
 }
 
 // original returns the record at a letter's position, or nil if it is gone.
@@ -178,7 +185,9 @@ func (r *redrive) original(ctx context.Context, l DeadLetter) (*kgo.Record, erro
 }
 
 // send produces the records of one route, and then marks their letters as handled.
-func (r *redrive) send(stopping context.Context, via route, letters []outgoing, handled sharestatus.Range) error {
+func (r *redrive) send(
+	stopping context.Context, span *letterSpan, via route, letters []outgoing, handled sharestatus.Range,
+) error {
 	if err := stopping.Err(); err != nil {
 		return err
 	}
@@ -188,38 +197,34 @@ func (r *redrive) send(stopping context.Context, via route, letters []outgoing, 
 		retry.Sleep(ctx, stopGrace) // it ends early with the call
 		cancel()
 	})()
+	if via.onlyForQueue && !r.canHide {
+		if err := checkCanHide(ctx, r.cl); err != nil {
+			return err
+		}
+		r.canHide = true
+	}
+	if r.DryRun {
+		r.count(via, len(letters), true)
+		return nil
+	}
 	if len(letters) > 0 {
-		if err := r.produce(ctx, via, letters); err != nil {
+		if err := r.deliver(ctx, span, via, letters); err != nil {
 			return err
 		}
 	}
-	if r.DryRun {
-		return nil
-	}
-	return via.span.markHandled(ctx, r.cl, handled)
+	return span.markHandled(ctx, r.cl, handled)
 }
 
-func (r *redrive) produce(ctx context.Context, via route, letters []outgoing) (err error) {
-	if r.sender.route != via {
-		if via.onlyForQueue {
-			if err := checkCanHide(ctx, r.cl); err != nil {
-				return err
-			}
-		}
-		r.sender = letterSender{route: via, cl: r.cl, run: r.run}
+// count adds letters that have arrived to the result.
+func (r *redrive) count(via route, letters int, isOwn bool) {
+	if !isOwn {
+		r.result.SentBefore += int64(letters)
+		return
 	}
-	sent := int64(len(letters))
-	if !r.DryRun {
-		sent, err = r.sender.send(ctx, letters)
-	}
-	if err == nil {
-		r.result.SentBefore += int64(len(letters)) - sent
-	}
-	r.result.Sent += sent
-	if sent > 0 && !slices.Contains(r.result.Topics, via.topic) {
+	r.result.Sent += int64(letters)
+	if letters > 0 && !slices.Contains(r.result.Topics, via.topic) {
 		r.result.Topics = append(r.result.Topics, via.topic)
 	}
-	return err
 }
 
 // ErrReachesAllReaders refuses a redrive for the queue alone during an upgrade.

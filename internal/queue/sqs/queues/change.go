@@ -47,22 +47,30 @@ func (d *Directory) exclusively(ctx context.Context, name string, f func() error
 	return f()
 }
 
-// change runs f exclusively, with a Kafka client of the caller, and then spreads its effect.
-func (d *Directory) change(ctx context.Context, c *api.Call, name string, f func(*kgo.Client) error) error {
+func (d *Directory) newClient(
+	ctx context.Context, connect func(ctx context.Context, address string) (net.Conn, error),
+) (*kgo.Client, error) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-		conn, err := d.o.Dial(ctx, address, c.User)
+		conn, err := connect(ctx, address)
 		if err != nil {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err} // so that the client tries another broker
 		}
 		return conn, nil
 	}
+	seeds := d.o.Brokers.BrokerAddresses()
+	if len(seeds) == 0 {
+		return nil, kerr.BrokerNotAvailable
+	}
+	return kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.Dialer(dial), kgo.WithContext(ctx),
+		kgo.ClientID("ottla-sqs"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100*time.Millisecond))
+}
+
+// change runs f exclusively, with a Kafka client of the caller, and then spreads its effect.
+func (d *Directory) change(ctx context.Context, c *api.Call, name string, f func(*kgo.Client) error) error {
 	return explain(c, d.exclusively(ctx, name, func() error {
-		seeds := d.o.Brokers.BrokerAddresses()
-		if len(seeds) == 0 {
-			return kerr.BrokerNotAvailable
-		}
-		cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.Dialer(dial), kgo.WithContext(ctx),
-			kgo.ClientID("ottla-sqs"), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100*time.Millisecond))
+		cl, err := d.newClient(ctx, func(ctx context.Context, address string) (net.Conn, error) {
+			return d.o.Dial(ctx, address, c.User)
+		})
 		if err != nil {
 			return err
 		}

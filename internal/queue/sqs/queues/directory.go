@@ -66,6 +66,8 @@ type Options struct {
 	Logger   *slog.Logger
 	// Dial opens a Kafka connection of a user, after the broker has caught up with the metadata.
 	Dial func(ctx context.Context, address string, user audit.Client) (net.Conn, error)
+	// DialAsNode opens a Kafka connection with the node's rights.
+	DialAsNode func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // Directory implements api.Directory.

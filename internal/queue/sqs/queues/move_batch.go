@@ -25,33 +25,27 @@ func (m *mover) move(ctx context.Context, records []lease.Record) (failure error
 		return nil
 	}
 	changes := make([]lease.Change, len(records))
-	batches := map[api.Queue][]int{} // indexes of records
-	redriven := map[string]depth{}
+	type route struct{ redriver, to string }
+	batches, queues := map[route][]int{}, map[string]*queue{} // indexes of records
 	for i, r := range records {
 		changes[i] = lease.Change{Receipt: r.Receipt, Action: lease.Return}
 		if failure != nil || int64(r.Offset) >= m.order.Ends[r.Partition.Partition] {
 			continue
 		}
-		var sent bool
-		if sent, failure = m.wasRedriven(ctx, r, redriven); sent {
-			changes[i].Action = lease.Accept
-			m.task.Moved++
-		}
-		if sent || failure != nil {
-			continue
-		}
+		redriver, isCopy := m.redriverOf(r)
 		var to *queue
-		if to, failure = m.destination(ctx, r); failure == nil {
-			batches[to.Queue] = append(batches[to.Queue], i)
+		if to, failure = m.destination(ctx, r, redriver, isCopy); failure == nil {
+			via := route{redriver, to.Name}
+			batches[via], queues[to.Name] = append(batches[via], i), to
 		}
 	}
-	for to, indexes := range batches {
-		messages := make([]api.Outgoing, len(indexes))
+	for via, indexes := range batches {
+		some := make([]lease.Record, len(indexes))
 		for n, i := range indexes {
-			messages[n] = outgoing(records[i], &to)
+			some[n] = records[i]
 		}
-		for n, sent := range m.d.o.Sender.Send(ctx, &to, messages) {
-			if failure = cmp.Or(failure, sent.Err); sent.Err == nil {
+		for n, err := range m.send(ctx, via.redriver, queues[via.to], some) {
+			if failure = cmp.Or(failure, err); err == nil {
 				changes[indexes[n]].Action = lease.Accept
 				m.task.Moved++
 			}
@@ -65,13 +59,30 @@ func (m *mover) move(ctx context.Context, records []lease.Record) (failure error
 	return failure
 }
 
+// send returns the outcome of each record.
+func (m *mover) send(ctx context.Context, redriver string, to *queue, records []lease.Record) (errs []error) {
+	if redriver != "" {
+		return slices.Repeat([]error{m.redrive(ctx, redriver, to, records)}, len(records))
+	}
+	var messages []api.Outgoing
+	for _, r := range records {
+		messages = append(messages, outgoing(r, &to.Queue))
+	}
+	for _, sent := range m.d.o.Sender.Send(ctx, &to.Queue, messages) {
+		errs = append(errs, sent.Err)
+	}
+	return errs
+}
+
 // destination returns the queue to which a record may go. Any producer can write the header that names its source.
-func (m *mover) destination(ctx context.Context, r lease.Record) (*queue, error) {
-	if header(r, queueheader.CopyOmitted) != "" || header(r, queueheader.DeadLetterOrigin) != "" {
+func (m *mover) destination(ctx context.Context, r lease.Record, redriver string, isCopy bool) (*queue, error) {
+	name := cmp.Or(m.task.Destination, header(r, queueheader.DeadLetterGroup))
+	isPosition := header(r, queueheader.CopyOmitted) != "" || header(r, queueheader.DeadLetterOrigin) != "" ||
+		(redriver != "" && !isCopy)
+	if isPosition && (redriver == "" || redriver != name) { // the task's user may not be allowed to read the original
 		return nil, api.UnsupportedOperation.Errorf(
 			`A dead letter holds only the position of its record. Use "ottla queue redrive".`)
 	}
-	name := cmp.Or(m.task.Destination, header(r, queueheader.DeadLetterGroup))
 	if name == "" {
 		return nil, errUnknownSource
 	}
@@ -85,7 +96,7 @@ func (m *mover) destination(ctx context.Context, r lease.Record) (*queue, error)
 	if err := m.checkDestination(to); err != nil {
 		return nil, err
 	}
-	if name == header(r, queueheader.DeadLetterGroup) && !slices.Contains(m.checked, name) {
+	if redriver == "" && name == header(r, queueheader.DeadLetterGroup) && !slices.Contains(m.checked, name) {
 		if err := m.checkOtherReaders(ctx, to); err != nil {
 			return nil, err
 		}
@@ -114,16 +125,26 @@ func header(r lease.Record, name string) string {
 	return ""
 }
 
-// outgoing makes a new message of a dead letter, with a new id as in SQS. A letter that is sent again after a crash
-// is a duplicate. Beyond the deduplication window it still has the same id, like an ordinary redelivery.
+func positionOf(r lease.Record) []byte {
+	return fmt.Appendf(nil, "%s-%d-%d-%d", r.Partition.ID, r.Partition.Partition, r.Offset, r.TimestampMs)
+}
+
+// movedID is the new id that a moved message gets, as in SQS.
+func movedID(r lease.Record) string {
+	return uuid.NewSHA1(uuid.Nil, slices.Concat(positionOf(r), []byte(header(r, api.IDHeader)), r.Value)).String()
+}
+
+func isIdentity(name string) bool { return name == api.DeduplicationHeader || name == api.IDHeader }
+
+// outgoing makes a new message of a record that no redrive would send. One that is sent again after a crash is a
+// duplicate. Beyond the deduplication window it still has the same id, like an ordinary redelivery.
 func outgoing(r lease.Record, to *api.Queue) api.Outgoing {
-	position := fmt.Appendf(nil, "%s-%d-%d-%d", r.Partition.ID, r.Partition.Partition, r.Offset, r.TimestampMs)
-	id := uuid.NewSHA1(uuid.Nil, slices.Concat(position, []byte(header(r, api.IDHeader)), r.Value))
+	position, id := positionOf(r), movedID(r)
 	headers := slices.DeleteFunc(r.Headers, func(h kmsg.Header) bool {
 		return strings.HasPrefix(h.Key, queueheader.DeadLetterPrefix) || queueheader.IsTiming(h.Key) ||
-			h.Key == api.DeduplicationHeader || h.Key == api.IDHeader || queueheader.IsOfRedrive(h.Key)
+			isIdentity(h.Key) || queueheader.IsOfRedrive(h.Key)
 	})
-	headers = append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(id.String())})
+	headers = append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(id)})
 	if to.FIFO { // the original id would make it a duplicate; this one does so only if the letter is moved twice
 		headers = append(headers, kmsg.Header{Key: api.DeduplicationHeader, Value: position})
 	}
