@@ -94,7 +94,8 @@ func (gs *Groups) Idle(id string, since time.Time) (topics []Topic, idle bool) {
 		return nil, false
 	}
 	cluster := gs.Cluster()
-	if isQueue(cluster, id) || isQueue(cluster, strings.TrimPrefix(id, protocol.RedrivePrefix)) || g.hasTrashed(cluster) {
+	queue := strings.TrimPrefix(id, protocol.RedrivePrefix)
+	if isQueue(cluster, id) || isQueue(cluster, queue) || g.hasTrashed(cluster) {
 		return nil, false
 	}
 	return initializedTopics(cluster, g.partitions.Get()), true

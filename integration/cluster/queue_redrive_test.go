@@ -193,6 +193,39 @@ func TestARedriveDoesNotRepeatACrashedOneWhoseRecordsAreGone(t *testing.T) {
 	})
 }
 
+// clientList collects the clients that have it as a hook.
+type clientList []*kgo.Client
+
+func (c *clientList) OnNewClient(cl *kgo.Client) { *c = append(*c, cl) }
+
+func TestARedriveRefusesLettersWhoseBatchMayBeForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		var before clientList
+		r := &redriveTest{T: t, node: startBubbleNode(t, disk, smallShareTopics)}
+		r.opts = append(r.opts, kgo.WithHooks(&before))
+		r.topic(t, "again", 1)
+		r.createQueue(t, groupadmin.QueueSpec{Name: "q"})
+		r.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "dlq.q", "retention.ms", "-1")
+		r.addLetters(3)
+		r.crash(1, isProduce, groupadmin.RedriveOptions{})
+		for _, cl := range before { // they would keep dialling all week
+			cl.Close()
+		}
+		closeNode(t, r.Node)
+		time.Sleep(8 * 24 * time.Hour)
+		r.node = startBubbleNode(t, disk, smallShareTopics)
+		_, err := groupadmin.Redrive(t.Context(), r.client(t), "q", groupadmin.RedriveOptions{})
+		if err == nil || !strings.Contains(err.Error(), "may have sent 3 dead letters") {
+			t.Errorf("the redrive after 8 days: %v", err)
+		}
+		start := kadm.OffsetsList{{Topic: "dlq.q"}}.Offsets()
+		_, err = r.admin(t).AlterShareGroupOffsets(t.Context(), "ottla.redrive.q", start)
+		same(t, "resetting the group", err, nil)
+		same(t, "the letters sent", r.run(r.client(t), groupadmin.RedriveOptions{}), int64(3))
+	})
+}
+
 func TestOverlappingRedrivesWithDifferentOptionsSendEachLetterOnce(t *testing.T) {
 	for name, o := range map[string]groupadmin.RedriveOptions{"to": {To: "again"}, "all readers": {AllReaders: true}} {
 		t.Run(name, func(t *testing.T) {

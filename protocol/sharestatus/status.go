@@ -60,6 +60,7 @@ type Claim struct {
 	Run string `json:"run"`
 	// Number is set by the leader. Within a lane it exceeds that of each earlier claim that has had a letter sent.
 	Number int64 `json:"number"`
+	AgeMs  int64 `json:"age_ms"` // set by the leader
 }
 
 // MaxClaimed bounds Claim.Letters and Query.Sent.

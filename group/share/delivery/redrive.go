@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -20,8 +21,8 @@ import (
 type letterClaim struct {
 	changing sync.Mutex // guards the rest once the partition is loaded, and is held across a write
 	sharestatus.Claim
-	revision int64
-	isShared bool // another run may be sending the letters
+	revision int64 // when the claim was made, in epoch milliseconds, unless that would not raise it
+	isShared bool  // another run may be sending the letters
 }
 
 func (c *letterClaim) restore(stored []state.Range) {
@@ -38,7 +39,8 @@ func (c *letterClaim) restore(stored []state.Range) {
 // finish answers a query with Finish, which durably marks dead letters as redriven or discarded.
 func (p *partition) finish(ctx context.Context, q sharestatus.Query) (s sharestatus.Partition, err error) {
 	if !isRedrivePosition(p.key.Group) {
-		return s, protocol.Errorf(kerr.InvalidRequest, "Only the group of a redrive can finish records without a delivery.")
+		return s, protocol.Errorf(kerr.InvalidRequest,
+			"Only the group of a redrive can finish records without a delivery.")
 	}
 	if len(q.Sent) > sharestatus.MaxClaimed || q.Claim != nil && len(q.Claim.Letters) > sharestatus.MaxClaimed {
 		return s, protocol.Errorf(kerr.InvalidRequest, "A request can name at most %d letters.", sharestatus.MaxClaimed)
@@ -86,12 +88,12 @@ func (p *partition) claimLetters(wanted sharestatus.Claim) (*sharestatus.Claim, 
 	case isRelease && c.Run == wanted.Run && !c.isShared:
 		letters, destination = c.Letters, 0
 	case len(c.Letters) > 0:
-		c.isShared = c.isShared || c.Run != wanted.Run
+		c.isShared, c.AgeMs = c.isShared || c.Run != wanted.Run, time.Now().UnixMilli()-c.revision
 		return new(c.Claim), nil
 	case wanted.Partitions <= 0 || len(letters) > 0 && (!slices.IsSorted(letters) || letters[len(letters)-1] >= 1<<62):
 		return nil, protocol.Errorf(kerr.InvalidRequest, "A claim needs ascending offsets, and a partition to go to.")
 	}
-	c.revision++
+	c.revision = max(c.revision+1, time.Now().UnixMilli())
 	for _, o := range letters {
 		u.Ranges = append(u.Ranges, state.Range{First: protocol.Offset(o), Last: protocol.Offset(o),
 			Revision: c.revision, RetryAtMs: wanted.Number, FirstLeasedMs: destination})

@@ -35,6 +35,9 @@ import (
 // produceTimeout is how long a batch is repeated while its partition has no leader that answers.
 const produceTimeout = 2 * time.Minute
 
+// maxClaimAge is less than the 8 days for which a partition remembers a redrive's batch by default.
+const maxClaimAge = 7 * 24 * time.Hour
+
 // route is where some letters go.
 type route struct {
 	topic        string
@@ -86,6 +89,11 @@ func (r *redrive) deliver(ctx context.Context, span *letterSpan, via route, lett
 // completeForAnother completes the claim of an interrupted or concurrent run, if that sends to a topic to which this
 // one might.
 func (r *redrive) completeForAnother(ctx context.Context, span *letterSpan, status sharestatus.Partition) error {
+	if status.Claim.AgeMs > maxClaimAge.Milliseconds() {
+		return fmt.Errorf("a redrive was interrupted over a week ago, and may have sent %d dead letters from offset %d "+
+			"of %s on; discard them, or reset share group %s to that offset to send them all the same",
+			len(status.Claim.Letters), status.Claim.Letters[0], span.name(), span.group())
+	}
 	var routes []route
 	for _, topic := range append([]string{r.To}, r.queue.Topics...) {
 		routes = append(routes, route{topic, r.queue.Name, true}, route{topic, r.queue.Name, false},
