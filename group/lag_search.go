@@ -71,7 +71,7 @@ func (s *timestampSearch) consume(b Batches, found func(recordKey, int64)) error
 		if !batch.CheckCRC(batches) || h.LastOffset() < s.passed {
 			return fmt.Errorf("the batch after offset %d is corrupt", s.position())
 		}
-		hidden := aborts.Aborted(&read, &h) || h.Attributes.Control()
+		hidden := aborts.Aborted(&read, &h) || h.Attributes.Control() || h.ProducerID.IsForOneQueue()
 		if !hidden && h.LastOffset() >= s.offsets[0] {
 			if isFirst := len(batches) == len(b.Bytes); !isFirst && isWrong(h.MaxTimestamp) {
 				return nil

@@ -62,6 +62,11 @@ func TestLagInSecondsCountsOnlyWhatAConsumerCanBeGiven(t *testing.T) {
 			}
 			p.start = 5
 			expect("after the deletion of all but its marker", 0)
+			redriven := batch.NewBuilder()
+			redriven.BaseOffset, redriven.ProducerID = p.end, protocol.RedriveProducer("q", 1, true)
+			redriven.Add(epoch.Add(-time.Minute).UnixMilli(), nil, nil)
+			p.batches, p.end = append(p.batches, redriven.Build(nil)), p.end+1
+			expect("before a record that was redriven to a queue", 0)
 		}
 	}
 }

@@ -16,7 +16,7 @@ var (
 		"Consumer lag in records: the high watermark minus the group's committed offset.", lagLabels, nil)
 	lagSeconds = prometheus.NewDesc("ottla_group_lag_seconds",
 		"Consumer lag in seconds: the age of the group's first unread record, or 0 if there is none. "+
-			"Transaction markers and aborted records do not count.", lagLabels, nil)
+			"Markers, aborted and redriven records do not count.", lagLabels, nil)
 	lagOmittedSeries = prometheus.NewDesc("ottla_group_lag_omitted_series",
 		"Committed offsets that have no lag series because of ottla.metrics.lag.max.series.", nil, nil)
 	lagOmittedRecords = prometheus.NewDesc("ottla_group_lag_omitted_records",
