@@ -98,7 +98,7 @@ func compactedBelow(local, source []batch.Header) (below protocol.Offset) {
 			break // the response may just have been full
 		}
 		switch theirs := source[0]; {
-		case ours.Count == 0:
+		case ours.IsOmitted():
 		case theirs.BaseOffset > ours.LastOffset() || theirs.Count == 0:
 			below = ours.NextOffset()
 		case sameBatch(&ours, &theirs) && theirs.Count < ours.Count:

@@ -33,6 +33,13 @@ func TestOnlyARemovedRecordShowsCompaction(t *testing.T) {
 	}
 }
 
+func TestARedrivenBatchThatTheSourceOmitsShowsNoCompaction(t *testing.T) {
+	local := []batch.Header{{Count: 1, ProducerID: protocol.RedriveProducer("q", 1, true)}, {BaseOffset: 1, Count: 1}}
+	if got := compactedBelow(local, local[1:]); got != 0 {
+		t.Errorf("compacted below %d", got)
+	}
+}
+
 func TestSearchComesCloseToTheSourcesCleanerWithFewSamples(t *testing.T) {
 	const copiedAt, cleaned, end = 1e12, 1e12 + 9e6, 1e12 + 1e7
 	samples := 0
