@@ -36,6 +36,7 @@ type RedriveOptions struct {
 	Chosen []LetterID
 
 	// A move task may name another queue in the records, which then go to all readers, and change their headers.
+	// It has checked only that its user may read the letters and write to To, so nothing else is written or copied.
 	ToQueue string
 	Rewrite func(LetterID, *kgo.Record)
 }
@@ -92,7 +93,8 @@ func (r *redrive) step(ctx context.Context, b letterBatch) error {
 	for _, l := range b.letters {
 		before := sharestatus.Range{From: b.From, To: l.Record.Offset}
 		next := route{topic: cmp.Or(r.To, l.Topic), queue: r.addressee()}
-		next.onlyForQueue = next.topic == l.Topic && next.queue == r.queue.Name && !r.AllReaders
+		returns := next.topic == l.Topic || r.ToQueue != ""
+		next.onlyForQueue = returns && next.queue == r.queue.Name && !r.AllReaders
 		out, err := r.restore(ctx, l, next)
 		if err != nil {
 			return errors.Join(err, r.send(ctx, b.span, via, unsent, before))
@@ -136,6 +138,9 @@ func (r *redrive) restore(ctx context.Context, l DeadLetter, via route) (out out
 	if !l.isCopy() {
 		if !consumed {
 			return out, nil
+		}
+		if r.ToQueue != "" && via.topic != l.Topic {
+			return out, errors.New(`a dead letter holds only the position of its record; use "ottla queue redrive"`)
 		}
 		var err error
 		if source, err = r.original(ctx, l); source == nil {

@@ -94,8 +94,12 @@ func (r *redrive) completeForAnother(ctx context.Context, span *letterSpan, stat
 			"of %s on; discard them, or reset share group %s to that offset to send them all the same",
 			len(status.Claim.Letters), status.Claim.Letters[0], span.name(), span.group())
 	}
+	topics := []string{r.To}
+	if r.ToQueue == "" {
+		topics = append(topics, r.queue.Topics...)
+	}
 	var routes []route
-	for _, topic := range append([]string{r.To}, r.queue.Topics...) {
+	for _, topic := range topics {
 		routes = append(routes, route{topic, r.queue.Name, true}, route{topic, r.queue.Name, false},
 			route{topic, r.addressee(), false})
 	}
