@@ -178,11 +178,12 @@ func (c *Coordinator) PartitionsAdded(recountAll bool) {
 // tellShards calls tell in a turn of each shard that this broker leads. It must only schedule work that a shard's next
 // load or periodic check also does.
 func (c *Coordinator) tellShards(tell func(*Shard, time.Time)) {
+	turn := func(s *Shard, now time.Time) runtime.Effects {
+		tell(s, now)
+		return runtime.Effects{}
+	}
 	for shard := range c.Topics.GroupPartitions() {
-		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
-			tell(s, now)
-			return runtime.Effects{}
-		}, func(error) {})
+		c.shards.Write(shard, turn, func(error) {})
 	}
 }
 
