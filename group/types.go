@@ -16,7 +16,6 @@ import (
 	"ottla/group/runtime"
 	"ottla/group/share"
 	"ottla/group/streams"
-	"ottla/internal/base/tagged"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -141,21 +140,9 @@ func (s *Shard) list(committed protocol.Offset, req *kmsg.ListGroupsRequest) []k
 	}
 	slices.SortStableFunc(out, func(a, b kmsg.ListGroupsResponseGroup) int { return strings.Compare(a.Group, b.Group) })
 	out = slices.CompactFunc(out, func(a, b kmsg.ListGroupsResponseGroup) bool { return a.Group == b.Group })
-	topic, onlyReaders := tagged.Find(&req.UnknownTags, protocol.TopicReadersTag)
 	return slices.DeleteFunc(out, func(g kmsg.ListGroupsResponseGroup) bool {
-		return !passes(req.StatesFilter, g.GroupState) || !passes(req.TypesFilter, g.GroupType) ||
-			onlyReaders && !s.consumes(committed, g.Group, string(topic))
+		return !passes(req.StatesFilter, g.GroupState) || !passes(req.TypesFilter, g.GroupType)
 	})
-}
-
-// consumes reports whether a group has offsets in a topic, or subscribes to it and could commit some.
-func (s *Shard) consumes(committed protocol.Offset, group, topic string) bool {
-	for tp := range s.offsets.All(committed, group) {
-		if tp.Topic == topic {
-			return true
-		}
-	}
-	return slices.Contains(s.typeOf(group).SubscribedTopics(group), topic)
 }
 
 // view describes a group of any type.

@@ -41,7 +41,3 @@ func (id ProducerID) IsForOneQueue() bool { return id.IsRedrive() && id&redriveO
 func (id ProducerID) IsHiddenFrom(group string) bool {
 	return id.IsForOneQueue() && id&(redriveBit-1)&^redriveLane != RedriveProducer(group, 0, true)&^redriveBit
 }
-
-// TopicReadersTag holds a topic's name in a ListGroups request to a coordinator, which then lists only the groups that
-// read the topic.
-const TopicReadersTag = 10_000
