@@ -60,7 +60,7 @@ func (o *Overtaking) Follows(now time.Time, stream Stream, sequence protocol.Seq
 
 // Refused notes that this broker cannot accept a batch yet.
 func (o *Overtaking) Refused(now time.Time, stream Stream, sequence protocol.Sequence, answer error) {
-	if follows, _ := o.Follows(now, stream, sequence); follows {
+	if _, closely := o.Follows(now, stream, sequence); closely != nil {
 		sequence = o.refused[stream].sequence
 	} else if o.refused == nil || len(o.refused) == maxRefused {
 		o.refused = map[Stream]refusedBatch{}

@@ -22,3 +22,13 @@ func TestARefusedBatchHoldsBackLaterOnesOnlyBriefly(t *testing.T) {
 		t.Error("the refused batch is still awaited after it has come")
 	}
 }
+
+func TestAnOldRefusalDoesNotDelayTheRetryOfALaterOne(t *testing.T) {
+	var o Overtaking
+	now, stream := time.Unix(1, 0), Stream{ProducerID: 1}
+	o.Refused(now.Add(-time.Minute), stream, 0, io.EOF)
+	o.Refused(now, stream, 500, io.EOF)
+	if _, answer := o.Follows(now, stream, 500); answer != nil {
+		t.Error("the retry waits for a batch that another broker has stored long ago")
+	}
+}
