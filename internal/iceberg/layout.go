@@ -17,6 +17,7 @@ import (
 	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/registry/typed"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -124,7 +125,7 @@ func (l layout) request(base *version) export.Request {
 		r.MainPartitioning, r.SidePartitioning = partitioningOf(base.main, age), partitioningOf(base.side, age)
 	}
 	if l.RetentionMs >= 0 {
-		r.ExpiredBeforeMs = time.Now().UnixMilli() - l.RetentionMs
+		r.ExpiredBeforeMs = time.Now().UnixMilli() - l.RetentionMs - log.SteppedMs(l.RetentionMs)
 	}
 	return r
 }

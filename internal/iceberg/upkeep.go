@@ -12,6 +12,7 @@ import (
 	"ottla/internal/iceberg/export"
 	"ottla/internal/iceberg/table"
 	"ottla/internal/iceberg/upsert"
+	"ottla/log"
 )
 
 // mergeWait is how long a commit waits for the merges of other tables, before it goes without its own.
@@ -26,7 +27,7 @@ func (l layout) expiry(now time.Time) table.Expiry {
 	if l.RetentionMs < 0 || l.RetentionMs > now.UnixMilli() {
 		return table.Expiry{}
 	}
-	beforeMs := now.UnixMilli() - l.RetentionMs
+	beforeMs := now.UnixMilli() - l.RetentionMs - log.SteppedMs(l.RetentionMs)
 	return table.Expiry{Before: 1000 * beforeMs, Due: 1000 * (beforeMs - min(l.RetentionMs/8, 24*time.Hour.Milliseconds()))}
 }
 

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/meta/drain"
 	"ottla/internal/meta/report"
 	"ottla/internal/meta/trash"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
@@ -79,7 +80,8 @@ func (p *purger) purge(ctx context.Context, img *image.Image) error {
 	if len(all) == 0 {
 		return nil
 	}
-	expired := all[0].Trashed.Age(time.Now()).Milliseconds() >= img.TrashMs(h.SettingsIn(img))
+	keepMs := img.TrashMs(h.SettingsIn(img))
+	expired := all[0].Trashed.Age(time.Now()).Milliseconds()-log.SteppedMs(keepMs) >= keepMs
 	if (expired || len(all) > trash.MaxTopics) && img.FirstUnfenced() == h.ID {
 		if err := h.Decide(ctx, trash.Change{Request: trash.Request{Action: trash.Expire}}.Envelope()); err != nil {
 			return err
