@@ -44,3 +44,15 @@ func TestARedriveReachesOnlyItsQueue(t *testing.T) {
 	b.says(t, "", "queue redrive mail --all-readers", "Sent 1 dead letter")
 	gets("billing", "orders", "c d d")
 }
+
+func TestARedriveDoesNotPutADeletedValueIntoACompactedTopic(t *testing.T) {
+	b := startBroker(t)
+	b.says(t, "", "topic create prices -c cleanup.policy=compact")
+	b.says(t, "", "queue create mail --topic prices")
+	b.says(t, "10\n", "produce prices --key anchor")
+	b.says(t, "", "consume prices --share --group mail --count 1 --ack reject", "10")
+	b.says(t, "", "consume dlq.mail --count 1") // waits for the letter
+	b.failsWith(t, "queue redrive mail", "is compacted")
+	b.says(t, "", "topic create retries")
+	b.says(t, "", "queue redrive mail --to retries", "Sent 1 dead letter")
+}

@@ -5,6 +5,7 @@ import (
 
 	"ottla/log/batch"
 	"ottla/protocol"
+	"ottla/protocol/config"
 	"ottla/protocol/queueheader"
 )
 
@@ -29,6 +30,11 @@ func (p *produceCall) checkRedrive() error {
 	progress := protocol.Resource{Type: protocol.ResourceGroup, Name: protocol.RedrivePrefix + queue}
 	if !p.h.allowed(p.row, p.c, protocol.OpRead, progress) {
 		return kerr.GroupAuthorizationFailed
+	}
+	// Compaction keeps such a record until its key is written again, also after the key's tombstone.
+	if id.IsForOneQueue() && config.Compacted(p.h.topicValues(p.img, p.batch.Topic.Name)) {
+		return protocol.Errorf(kerr.PolicyViolation, "The topic is compacted, and would keep a redriven value after its "+
+			"key was deleted. Send the letters to another topic with --to, or as new values with --all-readers.")
 	}
 	return nil
 }

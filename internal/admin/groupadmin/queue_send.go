@@ -238,5 +238,9 @@ func (r *redrive) produce(ctx context.Context, topic string, partition int32, en
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return errors.New("the leader's response leaves the partition out")
 	}
-	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	answer := resp.Topics[0].Partitions[0]
+	if answer.ErrorCode == kerr.PolicyViolation.Code && answer.ErrorMessage != nil {
+		return &admin.BrokerError{Code: kerr.PolicyViolation, Text: *answer.ErrorMessage}
+	}
+	return kerr.ErrorForCode(answer.ErrorCode)
 }
