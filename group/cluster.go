@@ -2,6 +2,7 @@ package group
 
 import (
 	"iter"
+	"time"
 
 	"ottla/group/kind"
 	"ottla/protocol"
@@ -17,3 +18,4 @@ func (noCluster) AllTopics() iter.Seq[kind.Topic]               { return func(fu
 func (noCluster) Versions() kind.Versions                       { return kind.Versions{Topics: 1, Configs: 1} }
 func (noCluster) Feature(string) int16                          { return 0 }
 func (noCluster) Config(string) config.Values                   { return config.Values{} }
+func (noCluster) OffsetRetentionStart() time.Time               { return time.Time{} }

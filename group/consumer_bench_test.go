@@ -148,3 +148,5 @@ func (b *consumerBench) listed() (text string) {
 func (b *consumerBench) pass(seconds float64) {
 	b.advance(time.Duration(seconds * float64(time.Second)))
 }
+
+func (*fakeCluster) OffsetRetentionStart() time.Time { return time.Time{} }

@@ -16,16 +16,9 @@ import (
 // setting for a minimum, so an upgrade that can still be rolled back deletes no offset that they would use.
 const strictExpiryLevel = 9
 
-// retentionStarter is an optional part of kind.Cluster.
-type retentionStarter interface {
-	// OffsetRetentionStart is when the cluster was restored, or upgraded to strictExpiryLevel, or else the zero time.
-	OffsetRetentionStart() time.Time
-}
-
 // inFirstRetention reports whether it is too soon after a restore or an upgrade for anything to expire.
 func (s *Shard) inFirstRetention(cluster kind.Cluster, now time.Time) bool {
-	r, ok := cluster.(retentionStarter)
-	return ok && now.Sub(r.OffsetRetentionStart()) < s.settings.Retention
+	return now.Sub(cluster.OffsetRetentionStart()) < s.settings.Retention
 }
 
 // expireOffsets deletes the abandoned offsets that nothing holds (KIP-211), and the empty groups that have none left.

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/runtime"
-	"ottla/group/streams"
 	"ottla/protocol"
+	"ottla/protocol/streamsreply"
 )
 
 func (b *shareBench) setLimit(setting string, bytes int64) {
@@ -83,7 +83,7 @@ func (b *shareBench) joinStreams(group, member string, offsets ...kmsg.TaskOffse
 	}
 	req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	req.TaskOffsets, req.TaskEndOffsets = offsets, offsets
-	return b.ask(req).(*streams.Response).ErrorCode
+	return b.ask(req).(*streamsreply.Response).ErrorCode
 }
 
 func (b *shareBench) commit(group string, partition int32, metadata string) int16 {

@@ -144,6 +144,9 @@ func (s *Shard) offsetApplied(at protocol.Offset, r runtime.Record, group string
 // ApplyEnd ends a producer's transaction.
 func (s *Shard) ApplyEnd(of protocol.ProducerID, commit bool) { s.offsets.ApplyEnd(of, commit) }
 
+// Replayed implements runtime.Machine.
+func (*Shard) Replayed() {}
+
 // Loaded starts the sessions of members.
 func (s *Shard) Loaded(now time.Time) runtime.Effects {
 	s.loadedAt, s.nextCheck = now, now.Add(s.settings.RetentionCheck)

@@ -10,9 +10,10 @@ import (
 	"ottla/group/streams"
 	"ottla/internal/base/async"
 	"ottla/protocol"
+	"ottla/protocol/streamsreply"
 )
 
-// streamsHeartbeat answers a StreamsGroupHeartbeat with a *streams.Response, once the state that the
+// streamsHeartbeat answers a StreamsGroupHeartbeat with a *streamsreply.Response, once the state that the
 // response shows is committed.
 func (c *Coordinator) streamsHeartbeat(
 	client protocol.Client, req *kmsg.StreamsGroupHeartbeatRequest, done func(kmsg.Response),
@@ -39,7 +40,7 @@ func (c *Coordinator) streamsHeartbeat(
 // group id and not to a type, so they stay.
 func (s *Shard) streamsHeartbeat(
 	now time.Time, client protocol.Client, req *kmsg.StreamsGroupHeartbeatRequest,
-) (*streams.Response, runtime.Effects, error) {
+) (*streamsreply.Response, runtime.Effects, error) {
 	var vacated []runtime.Record
 	if t := s.typeOf(req.Group); t != s.streams && t.Has(req.Group) {
 		ok := false

@@ -15,12 +15,6 @@ import (
 	"ottla/protocol"
 )
 
-// expeller is a kind.Groups whose members keep positions of their own.
-type expeller interface {
-	// Expel removes members of an existing group as if their sessions had expired. It ignores unknown ones.
-	Expel(now time.Time, group string, members []string, reason string) runtime.Effects
-}
-
 // Rewind describes a topic that has taken a name.
 type Rewind struct {
 	Name string
@@ -110,10 +104,9 @@ func (c *Coordinator) expel(ctx context.Context, group string, members []string,
 
 func (s *Shard) expel(now time.Time, group string, members []string, reason string) runtime.Effects {
 	t := s.typeOf(group)
-	expels, ok := t.(expeller)
-	if !ok || !t.Has(group) {
+	if !t.Has(group) {
 		return runtime.Effects{}
 	}
 	s.expelledAt = now
-	return expels.Expel(now, group, members, reason)
+	return t.Expel(now, group, members, reason)
 }

@@ -70,7 +70,7 @@ func (d *directory) remounted() (bool, error) {
 	if d.boot.id == "" {
 		return false, nil
 	}
-	if id := vfs.MountID(d.store.options.FS, d.path); id != "" {
+	if id := d.store.options.FS.MountID(d.path); id != "" {
 		d.boot.mount = d.boot.id + " " + id
 	}
 	last, err := checkpoint.ReadMount(d.fs, d.path)

@@ -35,7 +35,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	if err := l.allowGaps(d.end); err != nil {
 		return stats, err
 	}
-	stable := l.stable()
+	stable := l.observer.LastStable()
 	c := l.config.Load()
 	o := compact.Options{
 		Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: batch.MaxDecompressed, Pace: pace,
@@ -43,7 +43,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	o.End, o.Load = d.end, (&scanLoader{disk: l.dir().disk}).Load
 	// A replica that lags may have a value or an open transaction, and must still get the tombstone or the marker.
 	// If none lags now, all have the records below d.end, which was committed earlier.
-	o.IgnoreHorizons, o.KeptEnd = l.underReplicated(), l.keptEnd(c)
+	o.IgnoreHorizons, o.KeptEnd = l.observer.UnderReplicated(), l.keptEnd(c)
 	if c.Copied() {
 		last := d.segs[len(d.segs)-1]
 		newest, err := last.Newest()

@@ -272,7 +272,7 @@ type committedUpTo struct {
 	offset protocol.Offset
 }
 
-func (o committedUpTo) Committed(*Log) protocol.Offset { return o.offset }
+func (o committedUpTo) LastStable() protocol.Offset { return o.offset }
 
 func TestOnlyCommittedRecordsAreCleaned(t *testing.T) {
 	s := openStore(t, vfs.NewMem())

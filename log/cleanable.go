@@ -109,15 +109,7 @@ func (l *Log) settled() protocol.Offset {
 	if open >= 0 {
 		limit = min(limit, open)
 	}
-	return min(limit, l.stable())
-}
-
-// stable is the last stable offset as far as the observer knows it, else the largest there is.
-func (l *Log) stable() protocol.Offset {
-	if o, ok := l.observer.(Committer); ok {
-		return o.Committed(l)
-	}
-	return math.MaxInt64
+	return min(limit, l.observer.LastStable())
 }
 
 // fresh is how many of the segments may be cleaned under min.compaction.lag.ms: those before the first that has a newer record.

@@ -49,7 +49,7 @@ func (c *corruption) load() {
 	slices.SortFunc(all, func(a, b checkpoint.Damage) int { return int(min(1, max(-1, a.From-b.From))) })
 	c.known.Store((*ranges)(&all))
 	if len(all) > 0 || c.producerStateError() != nil {
-		c.notifyOwner()
+		c.log.observer.Damaged(c.log)
 	}
 }
 
@@ -76,7 +76,7 @@ func (c *corruption) checkFirstSegment(logStart, start protocol.Offset) error {
 		return nil
 	}
 	if len(all) > 0 && all[0].From == start {
-		c.notifyOwner() // load took it for deleted
+		c.log.observer.Damaged(c.log) // load took it for deleted
 		return nil
 	}
 	l.dir().metrics().foundBadRange()
@@ -84,14 +84,8 @@ func (c *corruption) checkFirstSegment(logStart, start protocol.Offset) error {
 		slog.String("partition", l.tp.String()), slog.Int64("from", int64(start)), slog.Int64("to", int64(base)))
 	all = slices.Insert(slices.Clone(all), 0, checkpoint.Damage{Base: start, From: start, To: base})
 	c.known.Store(&all)
-	c.notifyOwner()
+	c.log.observer.Damaged(c.log)
 	return checkpoint.WriteDamage(l.dir().fs, l.path(), all)
-}
-
-func (c *corruption) notifyOwner() {
-	if m, ok := c.log.observer.(Mender); ok {
-		m.Damaged(c.log)
-	}
 }
 
 // unreadable notes that records could not be read when they were to be sent. Others are served as
@@ -100,7 +94,7 @@ func (c *corruption) unreadable(err error) {
 	if c.readError.CompareAndSwap(nil, &err) {
 		c.log.dir().logger().Error("cannot read records from disk", slog.String("partition", c.log.tp.String()),
 			slog.Any("error", err))
-		c.notifyOwner()
+		c.log.observer.Damaged(c.log)
 	}
 }
 
@@ -135,7 +129,7 @@ func (c *corruption) setRanges(s *segment.Segment, found []segment.Extent) error
 	c.known.Store(&all)
 	l.recent.drop()
 	if len(all) > 0 {
-		c.notifyOwner()
+		c.log.observer.Damaged(c.log)
 	}
 	return checkpoint.WriteDamage(l.dir().fs, l.path(), all)
 }

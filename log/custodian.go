@@ -5,8 +5,7 @@ import (
 	"ottla/protocol"
 )
 
-// Custodian is an Observer that knows whether tiered storage really has the records below the tiered end. Without
-// one, a log trusts the tiered end.
+// Custodian knows whether tiered storage really has the records below the tiered end.
 type Custodian interface {
 	// Release returns the offset, at most to, below which the log may delete its copy of tiered records now. If that
 	// is less than to, the custodian calls Log.CheckLocalRetention once it may be more. It must not wait, and is called
@@ -34,11 +33,10 @@ func (l *Log) storedStart() protocol.Offset {
 
 // released lowers an offset below which the log is about to give up tiered records to what the custodian allows.
 func (l *Log) released(to protocol.Offset) protocol.Offset {
-	c, ok := l.observer.(Custodian)
-	if !ok || to <= l.storedStart() {
+	if to <= l.storedStart() {
 		return to
 	}
-	allowed := max(c.Release(l, to), l.storedStart())
+	allowed := max(l.observer.Release(l, to), l.storedStart())
 	if allowed >= to {
 		return to
 	}

@@ -16,10 +16,6 @@ type Resolver interface {
 	// batch is not at hand, the error is a *PendingError; with cachedOnly the range is empty instead, and nothing
 	// is loaded. Every other error wraps KAFKA_STORAGE_ERROR.
 	Resolve(stored []byte, cachedOnly bool) (Range, error)
-}
-
-// Preloader is a Resolver that reads ahead.
-type Preloader interface {
 	// Preload may start to load what the batches of stored refer to. It does not wait, and does not keep stored.
 	Preload(stored []byte)
 }
@@ -27,8 +23,7 @@ type Preloader interface {
 // NoPointer is the oldest storage epoch of a log that refers to no shared object.
 const NoPointer batch.StorageEpoch = 1<<31 - 1
 
-// PointerOwner may be an Observer of a log that holds pointers. Without it no pointer is resolved, and none is too
-// old to be appended.
+// PointerOwner is the part of an Observer for a log that holds pointers.
 type PointerOwner interface {
 	// Resolver returns nil if the broker cannot read shared objects.
 	Resolver() Resolver

@@ -68,6 +68,7 @@ func mustAppend(t testing.TB, l *Log, b []byte, epoch protocol.LeaderEpoch) Appe
 
 // watcher records what a log tells.
 type watcher struct {
+	NopObserver
 	mu      sync.Mutex
 	durable []protocol.Offset
 	offline []error

@@ -18,12 +18,14 @@ type (
 		listener
 		sharedObjects
 	}
+	nopListener       struct{ log.NopObserver } // so that the methods of sharedObjects come first
 	resolvingObserver struct {
-		log.NopObserver
+		nopListener
 		sharedObjects
 	}
 )
 
+func (sharedObjects) Preload([]byte)                      {}
 func (s sharedObjects) Resolver() log.Resolver            { return s }
 func (s sharedObjects) AcceptedEpoch() batch.StorageEpoch { return 0 }
 

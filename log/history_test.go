@@ -247,8 +247,10 @@ func (h *history) crash(survive float64) {
 
 // Part of the observer: what the logs of this history tell.
 type listener struct {
-	h  *history
-	tp protocol.TopicPartition
+	log.NopObserver
+	store *log.Store // of its log
+	h     *history
+	tp    protocol.TopicPartition
 }
 
 func (o listener) Durable(l *log.Log, end protocol.Offset) {
@@ -265,9 +267,9 @@ func (o listener) Offline(l *log.Log, err error) {
 	}
 }
 
-// Committed bounds compaction by what no leader has cut any more.
-func (o listener) Committed(l *log.Log) protocol.Offset {
-	if o.h.logs[o.tp] != l {
+// LastStable bounds compaction by what no leader has cut any more.
+func (o listener) LastStable() protocol.Offset {
+	if o.h.store != o.store || o.h.logs[o.tp] == nil {
 		return 0
 	}
 	return o.h.parts[o.tp].high
@@ -294,7 +296,7 @@ func (h *history) open() {
 }
 
 func (h *history) openLog(p *part) *log.Log {
-	l, err := h.store.Open(p.tp, p.id, p.config, resolvingListener{listener{h, p.tp}, sharedObjects{p}})
+	l, err := h.store.Open(p.tp, p.id, p.config, resolvingListener{listener{h: h, tp: p.tp, store: h.store}, sharedObjects{p}})
 	if err != nil {
 		h.failf("open %s: %w", p.tp, err)
 		return nil

@@ -16,19 +16,8 @@ type Hold struct {
 // NotHeld is the offset of a Hold that keeps nothing.
 const NotHeld protocol.Offset = math.MaxInt64
 
-// Holder is an Observer that may keep records from retention and compaction.
-type Holder interface {
-	// Hold must not wait, nor take a lock.
-	Hold(l *Log) Hold
-}
-
 // Hold returns the observer's hold. It takes no lock.
-func (l *Log) Hold() Hold {
-	if o, ok := l.observer.(Holder); ok {
-		return o.Hold(l)
-	}
-	return Hold{Offset: NotHeld}
-}
+func (l *Log) Hold() Hold { return l.observer.Hold(l) }
 
 // HeldFrom returns the first offset that retention and compaction must keep, or NotHeld. A hold beyond the end of
 // its epoch is about records that this log has lost. Others take their offsets, so it counts from that end.
@@ -46,16 +35,10 @@ func (l *Log) OffsetOf(h Hold) protocol.Offset {
 	return max(from, 0)
 }
 
-// ExpiryGuard is an Observer that may keep records from retention.ms, but not from retention.bytes.
-type ExpiryGuard interface {
-	// MayExpire returns the offset, at most below, under which records may expire now. It must not wait.
-	MayExpire(l *Log, below protocol.Offset) protocol.Offset
-}
-
 // MayExpire asks the observer about the records under an offset, which have passed retention.ms.
 func (l *Log) MayExpire(below protocol.Offset) protocol.Offset {
-	if o, ok := l.observer.(ExpiryGuard); ok && below > l.start.log() {
-		return o.MayExpire(l, below)
+	if below > l.start.log() {
+		return l.observer.MayExpire(l, below)
 	}
 	return below
 }

@@ -71,7 +71,7 @@ func (c *corruption) lostProducers(offset protocol.Offset, cause error) error {
 	l.dir().logger().Error("cannot restore producer state", slog.String("partition", l.tp.String()),
 		slog.Int64("snapshot_offset", int64(offset)), slog.Any("error", cause))
 	c.lostProducersMs.Store(nowMs())
-	c.notifyOwner()
+	c.log.observer.Damaged(c.log)
 	if err := vfs.WriteFile(l.dir().fs, path.Join(l.path(), lostProducersName), nil); err != nil {
 		return err
 	}

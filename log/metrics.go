@@ -166,19 +166,15 @@ func (m *Metrics) Appends() prometheus.Metric { return m.appends }
 // Fsyncs is the histogram of the durations of fsync calls.
 func (m *Metrics) Fsyncs() prometheus.Metric { return m.fsync }
 
-// syncTimes fills the histogram of Fsyncs. Most syncs of a flush find their records written and the journal committed
+// observeSync fills the histogram of Fsyncs. Most syncs of a flush find their records written and the journal committed
 // by the first one. They say nothing about the disk, and would make a slow volume look fast.
-type syncTimes struct{ store *Store }
-
-func (t syncTimes) Observe(seconds float64) { t.store.metrics.fsync.Observe(seconds) }
-
-func (t syncTimes) ObserveFile(name string, took time.Duration) {
-	for _, d := range t.store.dirs {
+func (s *Store) observeSync(name string, took time.Duration) {
+	for _, d := range s.dirs {
 		if took < time.Duration(d.disk.remoteTrip.Load())/2 && d.contains(name) {
 			return
 		}
 	}
-	t.Observe(took.Seconds())
+	s.metrics.fsync.Observe(took.Seconds())
 }
 
 // The methods below take a nil receiver.

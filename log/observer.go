@@ -1,44 +1,64 @@
 package log
 
-import "ottla/protocol"
+import (
+	"math"
 
-// Observer receives a log's events. The goroutine that has flushed the log or found corruption calls it, and holds no
-// lock of the log.
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// Observer is a log's owner, usually its replica. Unless a method says otherwise, the log holds none of its locks
+// during the call.
 type Observer interface {
-	// Durable says that all records below end are on disk: bytes, folder entries, manifest. Two calls may overtake each other, and a truncation may overtake one:
-	// DurableEndOffset tells what holds.
+	Events
+	Replication
+	Keeper
+	PointerOwner
+}
+
+// Events tell the owner what has happened to its log. The goroutine that has flushed it or found the fault calls them.
+type Events interface {
+	// Durable says that all records below end are on disk, with their directory entries and the manifest. Two calls may
+	// overtake each other, and a truncation may overtake one. DurableEndOffset tells what holds.
 	Durable(l *Log, end protocol.Offset)
-	// Offline says that l is done for: every call that can fail answers KAFKA_STORAGE_ERROR from now on. Called once.
+	// Offline says, once, that every call that can fail now returns KAFKA_STORAGE_ERROR.
 	Offline(l *Log, err error)
-}
-
-// Committer may be an Observer that knows how far a log is committed. Without it every durable record counts as that.
-type Committer interface {
-	// Committed is the last stable offset: the cleaner leaves alone what is past it. It is called with no lock held.
-	Committed(l *Log) protocol.Offset
-}
-
-// Replicator may be an Observer that knows the high watermark, which retention does not pass.
-type Replicator interface {
-	// HighWatermark returns a lower bound. The log ignores stalled. It is called with no lock held.
-	HighWatermark() (high protocol.Offset, stalled bool)
-}
-
-// ISRWatcher may be an Observer that knows the partition's other replicas. Without it the log counts as the only one.
-type ISRWatcher interface {
-	// UnderReplicated reports whether a replica is outside the ISR, and so may lack committed records. It is called
-	// with no lock held.
-	UnderReplicated() bool
-}
-
-// Mender may be an Observer that can have the log replaced.
-type Mender interface {
-	// Damaged says that some of l's records are bad, or cannot be read; Log.Damage tells which. The others are served as before. It is called by whoever has found them, with the log's token taken: it must not use the log.
+	// Damaged says that some records are corrupt or unreadable, and Log.Damage which. The log still serves the others.
+	// The caller holds Log.turn, so the owner must not use the log.
 	Damaged(l *Log)
 }
 
-// NopObserver ignores everything: for logs that nobody waits for.
+// Replication tells the log how far the other replicas are.
+type Replication interface {
+	// LastStable returns the last stable offset, which compaction does not pass.
+	LastStable() protocol.Offset
+	// HighWatermark returns a lower bound of the high watermark, which retention does not pass.
+	HighWatermark() protocol.Offset
+	// UnderReplicated reports whether a replica is outside the ISR, and so may lack committed records.
+	UnderReplicated() bool
+}
+
+// Keeper keeps records that the log would otherwise delete. Its methods must not wait.
+type Keeper interface {
+	// Hold must not take a lock.
+	Hold(l *Log) Hold
+	// MayExpire returns the offset, at most below, under which retention.ms may delete records now. It does not bind
+	// retention.bytes.
+	MayExpire(l *Log, below protocol.Offset) protocol.Offset
+	Custodian
+}
+
+// NopObserver is the owner of a log that has no other replica, keeps nothing and resolves no pointer.
 type NopObserver struct{}
 
-func (NopObserver) Durable(*Log, protocol.Offset) {}
-func (NopObserver) Offline(*Log, error)           {}
+func (NopObserver) Durable(*Log, protocol.Offset)                           {}
+func (NopObserver) Offline(*Log, error)                                     {}
+func (NopObserver) Damaged(*Log)                                            {}
+func (NopObserver) LastStable() protocol.Offset                             { return math.MaxInt64 }
+func (NopObserver) HighWatermark() protocol.Offset                          { return math.MaxInt64 }
+func (NopObserver) UnderReplicated() bool                                   { return false }
+func (NopObserver) Hold(*Log) Hold                                          { return Hold{Offset: NotHeld} }
+func (NopObserver) MayExpire(_ *Log, below protocol.Offset) protocol.Offset { return below }
+func (NopObserver) Release(_ *Log, to protocol.Offset) protocol.Offset      { return to }
+func (NopObserver) Resolver() Resolver                                      { return nil }
+func (NopObserver) AcceptedEpoch() batch.StorageEpoch                       { return 0 }

@@ -88,12 +88,12 @@ func (p pointers) admitOne(b []byte, h *batch.Header, o *AppendOptions) (size in
 // OldestPointer sees every pointer that was checked against an earlier AcceptedEpoch.
 func (p pointers) admit(origin Origin, oldest batch.StorageEpoch) error {
 	l := p.log
-	switch owner, owned := l.observer.(PointerOwner); {
+	switch {
 	case origin != Pointer && origin != Replica:
 		return p.foreign()
 	case !p.expected():
 		return protocol.Errorf(kerr.NotEnoughReplicas, "this broker does not know yet that %s is diskless", l.tp)
-	case origin == Pointer && owned && oldest < owner.AcceptedEpoch():
+	case origin == Pointer && oldest < l.observer.AcceptedEpoch():
 		return protocol.Errorf(kerr.NotEnoughReplicas,
 			"the records for %s were stored in storage epoch %d, which has expired; send them again", l.tp, oldest)
 	}

@@ -116,12 +116,11 @@ func pointersAhead(b *Batches, size int) (ahead []byte) {
 
 // preload comes before follow, so that one request serves the batches of an object on both sides of the read's end.
 func (p pointers) preload(g *gathered) {
-	owner, ok := p.log.observer.(PointerOwner)
-	if !ok || len(g.ahead) == 0 || g.base < p.log.start.tierState().End {
+	if len(g.ahead) == 0 || g.base < p.log.start.tierState().End {
 		return
 	}
-	if loader, ok := owner.Resolver().(Preloader); ok {
-		loader.Preload(slices.Concat(g.stored, g.ahead))
+	if resolver := p.log.observer.Resolver(); resolver != nil {
+		resolver.Preload(slices.Concat(g.stored, g.ahead))
 	}
 }
 
@@ -134,8 +133,8 @@ func (r *ReadResult) omits(position int64) bool {
 func (p pointers) follow(stored []byte, from protocol.Offset) (r Range, err error) {
 	l := p.log
 	tiered := func() bool { return from < l.start.tierState().End }
-	if owner, ok := l.observer.(PointerOwner); ok && owner.Resolver() != nil {
-		r, err = owner.Resolver().Resolve(stored, tiered())
+	if resolver := l.observer.Resolver(); resolver != nil {
+		r, err = resolver.Resolve(stored, tiered())
 	}
 	switch {
 	case err == nil && r.Source != nil:

@@ -47,8 +47,12 @@ func newDisklessLog(t *testing.T) *disklessLog {
 	return d
 }
 
-func (d *disklessLog) Resolver() Resolver                { return d }
-func (d *disklessLog) AcceptedEpoch() batch.StorageEpoch { return d.accepted }
+func (d *disklessLog) Hold(l *Log) Hold                                      { return d.NopObserver.Hold(l) }
+func (*disklessLog) MayExpire(_ *Log, below protocol.Offset) protocol.Offset { return below }
+func (d *disklessLog) LastStable() protocol.Offset                           { return d.NopObserver.LastStable() }
+func (*disklessLog) Preload([]byte)                                          {}
+func (d *disklessLog) Resolver() Resolver                                    { return d }
+func (d *disklessLog) AcceptedEpoch() batch.StorageEpoch                     { return d.accepted }
 
 func (d *disklessLog) Resolve(stored []byte, cachedOnly bool) (Range, error) {
 	r, err := ResolveWith(stored, func(_ *batch.Header, p batch.Pointer) []byte { return d.objects[p.Object.Serial] })

@@ -55,7 +55,7 @@ func (c *cleaner) removeTombstones(ctx context.Context, l *Log) (worked bool) {
 	if now < l.cleaning.nextSearchMs || !l.loaded.Load() || cleaned <= 0 || c.isAside(l, time.Now()) {
 		return false
 	}
-	if config.Copied() || l.underReplicated() { // a mirror's source may keep them for longer
+	if config.Copied() || l.observer.UnderReplicated() { // a mirror's source may keep them for longer
 		return false
 	}
 	d, err := l.cleanable(config, now)
@@ -97,9 +97,4 @@ func (l *Log) keptEnd(c *Config) protocol.Offset {
 		return protocol.Offset(l.end.Load())
 	}
 	return 0
-}
-
-func (l *Log) underReplicated() bool {
-	w, ok := l.observer.(ISRWatcher)
-	return ok && w.UnderReplicated()
 }

@@ -164,10 +164,8 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 // committed counts the segments below the high watermark. A log start offset beyond that would raise it, and show
 // clients offsets that the next leader assigns again. So not even a full disk passes it.
 func (r retention) committed(segs []*segment.Segment, end protocol.Offset) int {
-	if o, ok := r.log.observer.(Replicator); ok {
-		if high, _ := o.HighWatermark(); high < end {
-			return max(0, segmentAt(segs, high))
-		}
+	if high := r.log.observer.HighWatermark(); high < end {
+		return max(0, segmentAt(segs, high))
 	}
 	return len(segs)
 }

@@ -92,6 +92,7 @@ func playScript(t *testing.T, script []byte) (out []byte) {
 
 // scriptRun is a store, its disk, and the log that commands are about: the one opened last, or the one named by "log=topic".
 type scriptRun struct {
+	NopObserver
 	t      *testing.T
 	mem    *vfs.Mem
 	fs     *vfs.Faulty

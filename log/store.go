@@ -165,7 +165,7 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	s.before = s.previous()
 	s.metrics.observe(s)
 	if s.metrics != nil {
-		watch.Syncs = syncTimes{s}
+		watch.Syncs = s.observeSync
 	}
 	return s, nil
 }

@@ -23,3 +23,12 @@ type DeleteOverrides struct {
 	AcceptLoss bool // DeleteCompactedTag
 	SkipTable  bool // SkipTableTag
 }
+
+// TableBehindError refuses the deletion of records that a topic's table lacks.
+type TableBehindError struct {
+	Before Offset // that the deletion has named, or for -1 the high watermark
+	Cause  error
+}
+
+func (e *TableBehindError) Error() string { return e.Cause.Error() }
+func (e *TableBehindError) Unwrap() error { return e.Cause }

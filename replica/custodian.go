@@ -29,8 +29,6 @@ func (trustingCustodian) Release(_ *log.Log, to protocol.Offset) protocol.Offset
 func (trustingCustodian) Retire(_ *log.Log, release func())                      { release() }
 func (trustingCustodian) MayRestartFollower(*log.Log) bool                       { return true }
 
-var _ log.Custodian = (*observer)(nil)
-
 func (o *observer) Release(l *log.Log, to protocol.Offset) protocol.Offset {
 	return o.manager.custodian.Release(l, to)
 }

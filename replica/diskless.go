@@ -9,8 +9,6 @@ import (
 	"ottla/replica/sabotage"
 )
 
-var _ log.PointerOwner = (*observer)(nil)
-
 func (o *observer) Resolver() log.Resolver { return o.manager.tiered.resolver }
 
 // AcceptedEpoch leaves an object one storage epoch for its upload.

@@ -169,6 +169,7 @@ func TestALeadershipNeedsEnoughReplicas(t *testing.T) {
 
 // tally is a machine that keeps the last value of each key.
 type tally struct {
+	runtime.Plain
 	values *timeline.Map[string, string]
 }
 

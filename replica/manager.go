@@ -39,7 +39,7 @@ type Options struct {
 	ReadTiered func(l *log.Log, o log.ReadOptions, limit protocol.Offset, out *log.ReadResult) error
 	// Custodian is asked before a replica deletes tiered records. Nil: the tiered end is trusted.
 	Custodian Custodian
-	// MayExpire is log.ExpiryGuard for every replica. Nil: retention.ms waits for nothing.
+	// MayExpire is log.Keeper.MayExpire for every replica. Nil: retention.ms waits for nothing.
 	MayExpire func(img *image.Image, l *log.Log, below protocol.Offset) protocol.Offset
 	Logger    *slog.Logger
 	Metrics   *Metrics // nil: counted, but shown nowhere

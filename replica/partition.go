@@ -56,14 +56,6 @@ type Partition struct {
 // observer is the Partition as its log sees it.
 type observer Partition
 
-var (
-	_ log.Observer   = (*observer)(nil)
-	_ log.Committer  = (*observer)(nil)
-	_ log.Replicator = (*observer)(nil)
-	_ log.ISRWatcher = (*observer)(nil)
-	_ log.Mender     = (*observer)(nil)
-)
-
 // Durable runs on the goroutine that has flushed the log.
 func (o *observer) Durable(_ *log.Log, end protocol.Offset) {
 	p := (*Partition)(o)
@@ -85,16 +77,14 @@ func (o *observer) Offline(l *log.Log, _ error) {
 // Damaged has the replica replaced, if there is another one.
 func (o *observer) Damaged(l *log.Log) { (*Partition)(o).manager.mendings.found(l) }
 
-// Committed bounds compaction.
-func (o *observer) Committed(*log.Log) protocol.Offset { return o.offsets().LastStable }
+// LastStable bounds compaction.
+func (o *observer) LastStable() protocol.Offset { return o.offsets().LastStable }
 
 // UnderReplicated keeps compaction from removing tombstones and markers.
 func (o *observer) UnderReplicated() bool { return !o.flags.has(fullISR) }
 
 // HighWatermark bounds retention.
-func (o *observer) HighWatermark() (high protocol.Offset, stalled bool) {
-	return floor(o.log, o.offsets().HighWatermark), false
-}
+func (o *observer) HighWatermark() protocol.Offset { return floor(o.log, o.offsets().HighWatermark) }
 
 // offsets first begins a leadership that no client has used yet.
 func (o *observer) offsets() log.Offsets {

@@ -18,8 +18,6 @@ import (
 	"ottla/protocol/config"
 )
 
-var _ log.Holder = (*observer)(nil)
-
 // Hold returns the position of the topic's table.
 func (o *observer) Hold(l *log.Log) log.Hold {
 	img := o.manager.Newest()
@@ -33,7 +31,7 @@ func (o *observer) Hold(l *log.Log) log.Hold {
 	return log.Hold{Offset: at.Offset, Epoch: at.Epoch}
 }
 
-// MayExpire implements log.ExpiryGuard.
+// MayExpire implements log.Keeper.
 func (o *observer) MayExpire(l *log.Log, below protocol.Offset) protocol.Offset {
 	if o.manager.mayExpire == nil {
 		return below
@@ -44,18 +42,9 @@ func (o *observer) MayExpire(l *log.Log, below protocol.Offset) protocol.Offset 
 // HeldFrom returns the first offset that the topic's table still needs, or log.NotHeld.
 func (p *Partition) HeldFrom() protocol.Offset { return p.log.HeldFrom() }
 
-// tableBehindError refuses the deletion of records that a table lacks. The handlers repeat that with Before.
-type tableBehindError struct {
-	error
-	before protocol.Offset
-}
-
-func (e *tableBehindError) Before() protocol.Offset { return e.before }
-func (e *tableBehindError) Unwrap() error           { return e.error }
-
 func (p *Partition) tableBehind(before protocol.Offset) error {
 	tp := p.log.TopicPartition()
-	return &tableBehindError{before: before, error: protocol.Errorf(kerr.PolicyViolation,
+	return &protocol.TableBehindError{Before: before, Cause: protocol.Errorf(kerr.PolicyViolation,
 		"the Iceberg table lacks records of %s below offset %d, because it is behind or a transaction is open; see "+
 			"`ottla storage status %s`. To give those records up, set the topic's %s to disabled",
 		tp, before, tp.Topic, config.IcebergMode)}

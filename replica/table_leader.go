@@ -17,12 +17,6 @@ func (m *Manager) TableLeader(id protocol.TopicID, partition int32) (*TableLeade
 // Mirrored reports whether the records and their offsets still come from a mirror's source.
 func (t *TableLeader) Mirrored() bool { return t.partition.log.Config().Copied() }
 
-// expiringRemote is a Remote that applies retention.
-type expiringRemote interface {
-	// ExpiredBelow is log.Log.ExpiredBelow for the objects.
-	ExpiredBelow() protocol.Offset
-}
-
 // HoldsRetention reports whether the partition keeps records only for the table: they are past retention.ms or
 // retention.bytes, or a mirror's source has deleted them. Compaction and ottla.retention=until-finished do not
 // count, because they routinely wait for the next commit. It touches no file if the table has every record.
@@ -36,8 +30,7 @@ func (t *TableLeader) HoldsRetention() bool {
 		return true
 	}
 	if tiered := p.tiered.Load(); tiered != nil {
-		remote, err := tiered.storage()
-		if r, ok := remote.(expiringRemote); ok && err == nil && r.ExpiredBelow() > from {
+		if remote, err := tiered.storage(); err == nil && remote != nil && remote.ExpiredBelow() > from {
 			return true
 		}
 	}

@@ -193,3 +193,5 @@ func (f *fleet) firstOffset(id protocol.BrokerID, from protocol.Offset) (protoco
 	}
 	return header(b).BaseOffset, nil
 }
+
+func (*fakeRemote) ExpiredBelow() protocol.Offset { return 0 }

@@ -27,6 +27,8 @@ type Remote interface {
 	// AwaitsDeletion reports whether the leadership stays held until the records before end are deleted.
 	// The log agrees with the bucket up to there.
 	AwaitsDeletion() (end protocol.Offset, ok bool)
+	// ExpiredBelow is log.Log.ExpiredBelow for the objects.
+	ExpiredBelow() protocol.Offset
 	// Close says that the leadership is over, or that the topic is no longer tiered.
 	Close()
 }

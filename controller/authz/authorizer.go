@@ -44,6 +44,9 @@ func New(s Settings, images func() *image.Image) *Authorizer {
 	return a
 }
 
+// EnforcesACLs tells an Authorizer from the stand-in of a node without ACLs.
+func (*Authorizer) EnforcesACLs() bool { return true }
+
 // IsSuperUser reports whether p is listed in super.users.
 func (a *Authorizer) IsSuperUser(p protocol.Principal) bool { return a.superUsers[p] }
 

@@ -31,8 +31,7 @@ func (m *Member) SessionValid() bool {
 
 // leadsMajority reports whether this node is the active controller, and cannot have been replaced a session ago.
 func (m *Member) leadsMajority() bool {
-	q, canTell := m.Peers.quorum.(interface{ HearsMajority() bool }) // Quorum is released, so it cannot grow
-	return m.Peers.leads() && (!canTell || q.HearsMajority())
+	return m.Peers.leads() && m.Peers.quorum.HearsMajority()
 }
 
 func (m *Member) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {

@@ -41,6 +41,8 @@ type Leadership interface {
 	Leads() bool
 	Resign()
 	Status(context.Context) (quorum.Status, error)
+	// HearsMajority reports whether this node has lately heard from a majority of the voters.
+	HearsMajority() bool
 }
 
 // Raft receives raft messages and reports about their delivery. No method blocks.

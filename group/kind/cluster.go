@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/fnv"
 	"iter"
+	"time"
 
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -21,6 +22,8 @@ type Cluster interface {
 	// Config returns the group's configs on top of the broker's. Reading a value parses it, so
 	// callers keep the results until Versions.Configs changes.
 	Config(group string) config.Values
+	// OffsetRetentionStart is when the cluster was restored, or upgraded to strict expiry, or else the zero time.
+	OffsetRetentionStart() time.Time
 }
 
 // Topics is the topics of a snapshot.

@@ -22,6 +22,9 @@ type Groups interface {
 	Machine
 	Directory
 	Offsets
+	// Expel removes members of an existing group as if their sessions had expired, so that they fetch their offsets
+	// again. It ignores unknown ones.
+	Expel(now time.Time, group string, members []string, reason string) runtime.Effects
 }
 
 // Machine is a type's part of the shard's runtime.Machine.

@@ -17,7 +17,9 @@ import (
 )
 
 // blank is a machine that does nothing: what is left is the runtime.
-type blank struct{}
+type blank struct {
+	Plain
+}
 
 func (blank) Apply(protocol.Offset, Record) error { return nil }
 func (blank) Loaded(time.Time) Effects            { return Effects{} }

@@ -41,6 +41,7 @@ func replayed(rs []Record) map[string]string {
 
 // toy is a map whose records say what it holds. What is soft is for the test to set, on the shard's turn.
 type toy struct {
+	Plain
 	shard   int32
 	values  *timeline.Map[string, string]
 	at      *timeline.Value[protocol.Offset] // of the last record

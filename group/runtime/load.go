@@ -106,10 +106,6 @@ func (l load[M]) run(buf []byte) {
 	}
 }
 
-// assembler is a machine that completes its replayed state at the end of the log. It cannot do that in
-// Loaded, because a failed append would undo it.
-type assembler interface{ Replayed() }
-
 // replay is the loading of one log into a new machine.
 type replay[M Machine] struct {
 	load[M]
@@ -136,9 +132,7 @@ func (p *replay[M]) run(buf []byte) (*live[M], error) {
 			return nil, err
 		}
 	}
-	if m, ok := any(p.machine).(assembler); ok {
-		m.Replayed()
-	}
+	p.machine.Replayed()
 	end := max(p.next, p.end)
 	t.Mark(int64(end))
 	v := &live[M]{leadership: p.leadership, machine: p.machine, timeline: t, begins: end, next: end}
@@ -191,15 +185,10 @@ func (p *replay[M]) chunk(b []byte) error {
 	return nil
 }
 
-// batch applies one batch. A machine that takes no part in transactions has no use for what is in them.
+// batch applies one batch.
 func (p *replay[M]) batch(h *batch.Header, whole []byte) error {
-	part, takes := any(p.machine).(Participant)
-	inTransaction := h.Attributes.Transactional()
-	switch {
-	case h.Attributes.Control():
+	if h.Attributes.Control() {
 		return p.marker(h, whole)
-	case inTransaction && !takes:
-		return nil
 	}
 	var r batch.Record
 	for {
@@ -211,8 +200,8 @@ func (p *replay[M]) batch(h *batch.Header, whole []byte) error {
 			continue // below the log start, which lies within the batch
 		}
 		p.records++
-		if inTransaction {
-			err = part.ApplyPending(r.Offset, h.ProducerID, Record{r.Key, r.Value})
+		if h.Attributes.Transactional() {
+			err = p.machine.ApplyPending(r.Offset, h.ProducerID, Record{r.Key, r.Value})
 		} else {
 			err = p.machine.Apply(r.Offset, Record{r.Key, r.Value})
 		}
@@ -225,8 +214,8 @@ func (p *replay[M]) batch(h *batch.Header, whole []byte) error {
 // marker ends a transaction. Control batches of other kinds mean nothing here.
 func (p *replay[M]) marker(h *batch.Header, whole []byte) error {
 	m, ok, err := batch.ParseMarker(whole, batch.MaxDecompressed)
-	if part, takes := any(p.machine).(Participant); ok && takes {
-		part.ApplyEnd(h.ProducerID, m.Type == batch.MarkerCommit)
+	if ok {
+		p.machine.ApplyEnd(h.ProducerID, m.Type == batch.MarkerCommit)
 	}
 	return err
 }

@@ -73,6 +73,12 @@ func Join(a, b Effects) Effects {
 type Machine interface {
 	// Apply changes replayed state as a record says: the same code when a log is loaded, and live. offset is the record's. An error makes the shard fail to load.
 	Apply(offset protocol.Offset, r Record) error
+	// ApplyPending is Apply for a record that counts only if its producer's transaction is committed.
+	ApplyPending(offset protocol.Offset, of protocol.ProducerID, r Record) error
+	// ApplyEnd ends a producer's transaction: its pending records, if it has any, count or are forgotten.
+	ApplyEnd(of protocol.ProducerID, commit bool)
+	// Replayed completes the replayed state at the end of the log. Loaded cannot, because a failed append would undo it.
+	Replayed()
 	// Loaded says that the log was replayed to its end: from now on decisions come. Timers start. What it returns is appended, like a decision's.
 	// Committed is called when everything that was replayed is committed, too.
 	Loaded(now time.Time) Effects
@@ -87,3 +93,10 @@ type Machine interface {
 	// A machine whose loading is given up is dropped without a call.
 	Close(err error)
 }
+
+// Plain is the part of a Machine that ignores transactions, and needs no step at the end of its replay.
+type Plain struct{}
+
+func (Plain) ApplyPending(protocol.Offset, protocol.ProducerID, Record) error { return nil }
+func (Plain) ApplyEnd(protocol.ProducerID, bool)                              {}
+func (Plain) Replayed()                                                       {}

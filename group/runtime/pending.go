@@ -161,7 +161,7 @@ func (v *live[M]) apply(at protocol.Offset, r Record, t *Transaction) error {
 	if t == nil {
 		return v.machine.Apply(at, r)
 	}
-	return any(v.machine).(Participant).ApplyPending(at, t.ProducerID, r)
+	return v.machine.ApplyPending(at, t.ProducerID, r)
 }
 
 // append writes the pending batch, and parks its operations. If that fails the state is what it was before the first of them; they are told, and the error is returned.

@@ -7,16 +7,6 @@ import (
 	"ottla/protocol"
 )
 
-// Participant is a Machine that takes part in transactions: some of its records count only when their producer's transaction is committed. Both methods change replayed state, as
-// Apply does, when a log is loaded and live.
-type Participant interface {
-	Machine
-	// ApplyPending is Apply for a record that waits for the end of its producer's transaction.
-	ApplyPending(offset protocol.Offset, of protocol.ProducerID, r Record) error
-	// ApplyEnd ends a producer's transaction: what waits for it counts, or is forgotten. There may be nothing.
-	ApplyEnd(of protocol.ProducerID, commit bool)
-}
-
 // Transaction is whose records a decision writes, in a batch of their own.
 type Transaction struct {
 	ProducerID    protocol.ProducerID
@@ -55,9 +45,7 @@ func (w *worker[M]) end(s *shard[M], e *log.TransactionEnd, done func(error)) {
 		w.fail(s, &effects, false, notCoordinator(w.runtime.Topic, s.id))
 		return
 	}
-	if p, ok := any(s.live.machine).(Participant); ok {
-		p.ApplyEnd(e.ProducerID, e.Commit)
-	}
+	s.live.machine.ApplyEnd(e.ProducerID, e.Commit)
 	w.batch.end = e
 	w.batch.decided = append(w.batch.decided, decided{effects: effects})
 	_ = w.append(s) // who asked was told

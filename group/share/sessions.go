@@ -154,3 +154,6 @@ func (gs *Groups) remove(g *group, now time.Time, reason string, members ...stri
 	c.startEpoch(c.info.epoch+1, reason)
 	return c.effects()
 }
+
+// Expel does nothing, because the members of a share group keep no positions.
+func (*Groups) Expel(time.Time, string, []string, string) runtime.Effects { return runtime.Effects{} }

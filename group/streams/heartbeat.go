@@ -14,6 +14,7 @@ import (
 	"ottla/group/runtime"
 	"ottla/internal/base/nullable"
 	"ottla/protocol"
+	"ottla/protocol/streamsreply"
 )
 
 // Heartbeat decides a StreamsGroupHeartbeat that has passed Validate. A join creates the group if it
@@ -23,7 +24,7 @@ import (
 // that to the effects, whose own callbacks must run as well. After an error nothing has to be done.
 func (gs *Groups) Heartbeat(
 	now time.Time, client protocol.Client, req *kmsg.StreamsGroupHeartbeatRequest,
-) (*Response, runtime.Effects, error) {
+) (*streamsreply.Response, runtime.Effects, error) {
 	g, exists := gs.groups.Get(req.Group)
 	switch {
 	case exists:
@@ -39,7 +40,7 @@ func (gs *Groups) Heartbeat(
 		gs: gs, now: now, req: req, cluster: cluster, group: g, created: !exists, live: gs.liveOf(req.Group, cluster),
 		owned: ownershipOf(req),
 	}
-	var resp *Response
+	var resp *streamsreply.Response
 	var err error
 	if req.MemberEpoch < 0 {
 		resp, err = h.leave()
@@ -87,7 +88,7 @@ func (h *heartbeat) rebalanceBecause(format string, args ...any) {
 }
 
 // decide handles every heartbeat but a departure. Soft state changes only after the last check.
-func (h *heartbeat) decide(client protocol.Client) (*Response, error) {
+func (h *heartbeat) decide(client protocol.Client) (*streamsreply.Response, error) {
 	if err := h.identify(); err != nil {
 		return nil, err
 	}
@@ -393,7 +394,7 @@ func (h *heartbeat) knownOffsets(reported []kmsg.TaskOffset) (kept []kmsg.TaskOf
 }
 
 // leave handles the epochs -1 and -2.
-func (h *heartbeat) leave() (*Response, error) {
+func (h *heartbeat) leave() (*streamsreply.Response, error) {
 	req := h.req
 	if req.ShutdownApplication { // counts even if the sender has just been fenced
 		h.live.shutdownBy = cmp.Or(h.live.shutdownBy, req.MemberID)

@@ -13,16 +13,17 @@ import (
 
 	"ottla/group/kind"
 	"ottla/protocol"
+	"ottla/protocol/streamsreply"
 )
 
-func wantTasks(t *testing.T, resp *Response, epoch int32, tasks string) {
+func wantTasks(t *testing.T, resp *streamsreply.Response, epoch int32, tasks string) {
 	t.Helper()
 	if got := fmt.Sprint(tasksOf(resp)); resp.MemberEpoch != epoch || got != tasks {
 		t.Fatalf("got %s at epoch %d, want %s at epoch %d", got, resp.MemberEpoch, tasks, epoch)
 	}
 }
 
-func wantStatuses(t *testing.T, resp *Response, codes ...int8) {
+func wantStatuses(t *testing.T, resp *streamsreply.Response, codes ...int8) {
 	t.Helper()
 	if !slices.EqualFunc(resp.Status, codes, func(s status, code int8) bool { return s.StatusCode == code }) {
 		t.Fatalf("statuses %+v, want the codes %v", resp.Status, codes)

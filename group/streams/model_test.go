@@ -163,7 +163,7 @@ func (m *model) heartbeat(c *client, loseResponse bool) {
 	if resp.PartitionsByUserEndpoint != nil {
 		c.endpoints = resp.PartitionsByUserEndpoint
 	}
-	for _, topic := range resp.missing {
+	for _, topic := range resp.Missing {
 		if _, exists := m.metadata.Topic(topic.Topic); !exists && m.rand.IntN(2) == 0 {
 			m.metadata.setTopic(topic.Topic, topic.NumPartitions)
 		}

@@ -7,41 +7,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/streamsreply"
 )
 
-// Response is a heartbeat's response, and the work that it leaves to the request's handler.
-type Response struct {
-	kmsg.StreamsGroupHeartbeatResponse
-	missing []kmsg.CreateTopicsRequestTopic
-}
-
-// Parts returns the response, and the internal topics that the handler should create on the sender's
-// behalf. The topics are shared and must not be modified.
-func (r *Response) Parts() (*kmsg.StreamsGroupHeartbeatResponse, []kmsg.CreateTopicsRequestTopic) {
-	return &r.StreamsGroupHeartbeatResponse, r.missing
-}
-
-func newResponse(req *kmsg.StreamsGroupHeartbeatRequest) *Response {
-	r := &Response{}
+func newResponse(req *kmsg.StreamsGroupHeartbeatRequest) *streamsreply.Response {
+	r := &streamsreply.Response{}
 	r.Default()
 	r.Version = req.Version
 	return r
 }
 
 // Refusal is the response to a heartbeat that failed.
-func Refusal(req *kmsg.StreamsGroupHeartbeatRequest, err error) *Response {
+func Refusal(req *kmsg.StreamsGroupHeartbeatRequest, err error) *streamsreply.Response {
 	r := newResponse(req)
 	r.ErrorCode, r.ErrorMessage, r.Status = protocol.ErrorCode(err), protocol.ErrorMessage(err), []status{}
 	return r
 }
 
-func (h *heartbeat) respond() *Response {
+func (h *heartbeat) respond() *streamsreply.Response {
 	req, l, m := h.req, h.live, &h.after
 	r := newResponse(req)
 	r.MemberID, r.MemberEpoch, r.HeartbeatIntervalMillis = m.id, m.epoch, int32(l.settings.heartbeat.Milliseconds())
 	r.TaskOffsetIntervalMillis = int32(l.settings.taskOffsetInterval.Milliseconds())
 	r.AcceptableRecoveryLag = l.settings.acceptableRecoveryLag
-	r.Status, r.missing = h.allStatuses(), h.layout.missing
+	r.Status, r.Missing = h.allStatuses(), h.layout.missing
 
 	joining, changed := req.MemberEpoch == joinEpoch, !slices.Equal(m.assigned, h.before.assigned)
 	// A member reports its tasks again after a failed request. If they are not the assigned ones, it

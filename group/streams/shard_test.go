@@ -15,6 +15,7 @@ import (
 	"ottla/log/timeline"
 	"ottla/protocol"
 	"ottla/protocol/config"
+	"ottla/protocol/streamsreply"
 )
 
 type request = kmsg.StreamsGroupHeartbeatRequest
@@ -109,7 +110,7 @@ func (s *shard) do(e runtime.Effects) error {
 	return nil
 }
 
-func (s *shard) send(req *request) (*Response, error) {
+func (s *shard) send(req *request) (*streamsreply.Response, error) {
 	if err := Validate(req); err != nil {
 		return nil, err
 	}
@@ -120,7 +121,7 @@ func (s *shard) send(req *request) (*Response, error) {
 	return resp, err
 }
 
-func (s *shard) must(req *request) *Response {
+func (s *shard) must(req *request) *streamsreply.Response {
 	s.t.Helper()
 	resp, err := s.send(req)
 	if err != nil {
@@ -187,7 +188,7 @@ func join(member string, subtopologies []subtopology) *request {
 	return req
 }
 
-func tasksOf(resp *Response) assignment {
+func tasksOf(resp *streamsreply.Response) assignment {
 	return ownershipOf(&request{
 		ActiveTasks: resp.ActiveTasks, StandbyTasks: resp.StandbyTasks, WarmupTasks: resp.WarmupTasks,
 	}).assignment
@@ -218,3 +219,5 @@ func snapshot(gs *Groups) map[string]groupSnapshot {
 	}
 	return out
 }
+
+func (*fakeCluster) OffsetRetentionStart() time.Time { return time.Time{} }

@@ -12,6 +12,7 @@ import (
 
 // Shard is the machine of one partition of __transaction_state.
 type Shard struct {
+	runtime.Plain
 	settings Settings
 	epoch    protocol.LeaderEpoch // of the leadership
 	timeline *timeline.Timeline

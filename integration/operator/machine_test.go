@@ -44,6 +44,7 @@ func (m *machine) hasReplica(t *topic) bool { return len(files(m.disk, dataDir+"
 // process is what one run of a node reaches: its own disk, the stores below storesDir, and the network.
 // After kill, nothing that the node does has an effect on the last two.
 type process struct {
+	vfs.NoMounts
 	disk, stores vfs.FS
 	network      *memnet.Network
 	host         string

@@ -86,6 +86,8 @@ func (l *Local) Write(ctx context.Context, id protocol.TopicIDPartition, records
 // ownWriter implements Writer.
 type ownWriter struct{ context.Context }
 
+func (ownWriter) AskLeader(*Batch) (asked bool, _ error) { return false, nil }
+
 func (w ownWriter) Hold(done <-chan struct{}) error {
 	select {
 	case <-done:
@@ -108,7 +110,7 @@ func (p *Partition) Upload(ctx context.Context, build func() []byte) (pointer []
 	}
 	var prepared []byte
 	err = p.request(ctx).withChecker(&p.topic, func(c batch.Checker) (err error) {
-		prepared, err = p.leader.(preparer).Prepare(build(), new(batch.Header), c, new(log.AppendInfo))
+		prepared, err = p.leader.Prepare(build(), new(batch.Header), c, new(log.AppendInfo))
 		return err
 	})
 	if err != nil {

@@ -30,6 +30,8 @@ type Request struct {
 type Writer interface {
 	// Hold returns when done is closed. The writer's later batches must not overtake this one meanwhile.
 	Hold(done <-chan struct{}) error
+	// AskLeader returns the result of the leader's Router.CheckNoAttempt. asked is false if b.Replica is the leader.
+	AskLeader(b *Batch) (asked bool, err error)
 }
 
 // Conn is a producer's connection. It outlives the Request.
@@ -40,6 +42,7 @@ type Conn interface {
 
 // Replica is the local replica that receives a batch; see replica.Partition.
 type Replica interface {
+	Preparer
 	Append(records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo) error
 	Offsets() log.Offsets
 	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)

@@ -10,22 +10,12 @@ import (
 	"ottla/protocol"
 )
 
-// preparer is each Replica of a Router that has Diskless; see log.Log.
-type preparer interface {
+// Preparer is the part of a Replica that checks a batch for the object store. log.Log documents the methods.
+type Preparer interface {
+	AdmitFlooding(*batch.Header) error
 	Prepare(records []byte, h *batch.Header, c batch.Checker, info *log.AppendInfo) ([]byte, error)
 	KnowsProducer(protocol.ProducerID) bool
 	HasBatch(batch.Identity) bool
-}
-
-// floodGuard is a preparer that limits the producer ids of a client with log.AppendOptions.Floods.
-type floodGuard interface {
-	AdmitFlooding(*batch.Header) error
-}
-
-// FollowerWriter is a Writer that makes use of Topic.FollowerMayReceive.
-type FollowerWriter interface {
-	// AskLeader returns the result of the leader's Router.CheckNoAttempt. asked is false if b.Replica is the leader.
-	AskLeader(b *Batch) (asked bool, err error)
 }
 
 func (r *Request) describe(b *Batch) intake.Batch {
@@ -39,14 +29,14 @@ func (r *Request) describe(b *Batch) intake.Batch {
 
 // store validates a batch and hands it to the uploader. With acks=0 there is nothing to wait for.
 func (r *Request) store(b *Batch) (pending *Pending, err error) {
-	if guard, ok := b.Replica.(floodGuard); ok && b.Options.Floods {
-		if err := guard.AdmitFlooding(&b.Header); err != nil {
+	if b.Options.Floods {
+		if err := b.Replica.AdmitFlooding(&b.Header); err != nil {
 			return nil, err
 		}
 	}
 	var prepared []byte
 	err = r.withChecker(&b.Topic, func(c batch.Checker) (err error) {
-		prepared, err = b.Replica.(preparer).Prepare(b.Records, &b.Header, c, &b.Info)
+		prepared, err = b.Replica.Prepare(b.Records, &b.Header, c, &b.Info)
 		return err
 	})
 	if err != nil {
@@ -82,7 +72,7 @@ func (r *Request) awaitStored(b *Batch) error {
 func (r *Request) offer(method func(intake.Batch) (<-chan struct{}, error), replica Replica, d intake.Batch) error {
 	continues := d.Header.HasProducer() && d.Header.BaseSequence > 0 && r.Acks != AcksNone
 	for {
-		d.UnknownProducer = continues && !replica.(preparer).KnowsProducer(d.Header.ProducerID)
+		d.UnknownProducer = continues && !replica.KnowsProducer(d.Header.ProducerID)
 		wait, err := method(d)
 		if wait == nil {
 			return err
@@ -125,10 +115,8 @@ func (r *Request) findAttempt(b *Batch) error {
 	if r.Router.Diskless.Holds(b.ID(), b.Header.Identity()) {
 		return produce.ErrEarlierBatch
 	}
-	if w, ok := r.Writer.(FollowerWriter); ok {
-		if asked, err := w.AskLeader(b); asked {
-			return err
-		}
+	if asked, err := r.Writer.AskLeader(b); asked {
+		return err
 	}
 	return r.Router.CheckNoAttempt(b.Replica, b.ID(), b.Topic.Partitions[b.Partition].LeaderEpoch, b.Header.Identity())
 }
@@ -140,7 +128,7 @@ func (r *Router) CheckNoAttempt(
 	if _, _, err := leader.EpochEnd(epoch, epoch); err != nil {
 		return err
 	}
-	if r.Diskless.Holds(id, b) || leader.(preparer).HasBatch(b) { // in the order of a batch's way
+	if r.Diskless.Holds(id, b) || leader.HasBatch(b) { // in the order of a batch's way
 		return produce.ErrEarlierBatch
 	}
 	return nil

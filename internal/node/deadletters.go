@@ -15,7 +15,6 @@ import (
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/config"
-	"ottla/protocol/handlers"
 )
 
 func (n *Node) openDeadLetters() *deadletter.Writer {
@@ -51,7 +50,7 @@ func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsR
 		return errors.New("the broker is still starting")
 	}
 	return async.AwaitError(ctx, func(done func(error)) {
-		h.Mirrors.(handlers.MirrorSources).CheckNewTopics([]string{t.Topic}, false, func(refused map[string]error) {
+		h.Mirrors.CheckNewTopics([]string{t.Topic}, false, func(refused map[string]error) {
 			if err := refused[t.Topic]; err != nil {
 				done(err)
 			} else {

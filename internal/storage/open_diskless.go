@@ -80,7 +80,7 @@ func (s *Parts) Resolve(stored []byte, cachedOnly bool) (log.Range, error) {
 	return s.shared.Resolve(stored, cachedOnly)
 }
 
-// Preload implements log.Preloader likewise.
+// Preload implements log.Resolver likewise.
 func (s *Parts) Preload(stored []byte) { s.shared.Preload(stored) }
 
 // openSweeper opens the deletion of shared objects. It is a part of Open, once the store is open.

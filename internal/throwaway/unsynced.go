@@ -7,7 +7,6 @@ import (
 )
 
 // UnsyncedFS returns the machine's file system without syncs. Its files survive a killed process, but no power cut.
-// It hides the optional interfaces of vfs.OS, so that nothing waits for the disk in another way.
 func UnsyncedFS() vfs.FS { return unsyncedFS{vfs.OS{}} }
 
 type unsyncedFS struct{ vfs.FS }
@@ -15,6 +14,12 @@ type unsyncedFS struct{ vfs.FS }
 func (u unsyncedFS) Create(name string) (vfs.File, error) { return unsynced(u.FS.Create(name)) }
 func (u unsyncedFS) Open(name string) (vfs.File, error)   { return unsynced(u.FS.Open(name)) }
 func (unsyncedFS) SyncDir(string) error                   { return nil }
+
+// These keep the log from waiting for the disk in another way.
+func (unsyncedFS) Mount(string) vfs.Mount         { return nil }
+func (unsyncedFS) MountID(string) string          { return "" }
+func (unsyncedFS) OpenBarrier(string) vfs.Barrier { return nil }
+func (unsyncedFS) Journal(string) vfs.Journal     { return nil }
 
 func (u unsyncedFS) OpenReadOnly(name string) (vfs.File, error) {
 	return unsynced(u.FS.OpenReadOnly(name))

@@ -17,30 +17,17 @@ type Barrier interface {
 	Close() error
 }
 
-// BarrierOpener is an FS that may have barriers.
-type BarrierOpener interface {
-	// OpenBarrier returns a barrier for the file system of an existing regular file, or nil.
-	OpenBarrier(name string) Barrier
-}
-
-func openBarrier(fsys FS, name string) Barrier {
-	if o, ok := fsys.(BarrierOpener); ok {
-		return o.OpenBarrier(name)
-	}
-	return nil
-}
-
-// OpenBarrier implements BarrierOpener. It returns nil while there are rules, which a barrier would bypass.
+// OpenBarrier returns nil while there are rules, which a barrier would bypass.
 func (f *Faulty) OpenBarrier(name string) Barrier {
 	if f.any(func(*Rule) bool { return true }) {
 		return nil
 	}
-	return openBarrier(f.fs, name)
+	return f.fs.OpenBarrier(name)
 }
 
-// OpenBarrier implements BarrierOpener.
+// OpenBarrier returns a barrier whose syncs are watched.
 func (w *Watch) OpenBarrier(name string) Barrier {
-	b := openBarrier(w.FS, name)
+	b := w.FS.OpenBarrier(name)
 	if b == nil {
 		return nil
 	}

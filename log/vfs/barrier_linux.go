@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OpenBarrier implements BarrierOpener with syncfs, on the same kernels and file systems as Mount.
+// OpenBarrier uses syncfs, on the same kernels and file systems as Mount.
 func (OS) OpenBarrier(name string) Barrier {
 	var stat unix.Stat_t
 	if !hasReliableSyncfs(name) || unix.Stat(name, &stat) != nil {

@@ -19,20 +19,6 @@ type Journal interface {
 	Close() error
 }
 
-// Journaler is an FS that may know a file system whose syncs have to be checked.
-type Journaler interface {
-	// Journal is that of the file system of the file name, which exists; nil if its syncs can be believed.
-	Journal(name string) Journal
-}
-
-// journalOf asks fsys, if it can be asked.
-func journalOf(fsys FS, name string) Journal {
-	if j, ok := fsys.(Journaler); ok {
-		return j.Journal(name)
-	}
-	return nil
-}
-
 // ext4Magic is f_type of ext2, ext3 and ext4. No file system of macOS has it.
 const ext4Magic = 0xef53
 
@@ -90,11 +76,5 @@ func (j *osJournal) Close() error {
 	return j.file.Close()
 }
 
-// Journal implements Journaler.
-func (w *Watch) Journal(name string) Journal { return journalOf(w.FS, name) }
-
-// Journal implements Journaler.
-func (r *Reserve) Journal(name string) Journal { return journalOf(r.FS, name) }
-
-// Journal implements Journaler.
-func (f *Faulty) Journal(name string) Journal { return journalOf(f.fs, name) }
+// Journal bypasses the rules.
+func (f *Faulty) Journal(name string) Journal { return f.fs.Journal(name) }

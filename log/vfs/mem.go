@@ -18,6 +18,7 @@ import (
 // Names are rooted at one folder that always exists: "a/b" and "/a/b" are the same file. A file that is removed while open stays readable. No lock is held
 // for longer than a copy of bytes, so goroutines of a synctest bubble may use it freely.
 type Mem struct {
+	NoMounts
 	used     atomic.Int64 // bytes in pages of files that have a name or are open
 	capacity atomic.Int64
 

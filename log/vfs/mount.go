@@ -7,24 +7,31 @@ type Mount interface {
 	Close() error
 }
 
-// Mounter is an FS that may know mounts. Those that do not are synced file by file.
-type Mounter interface {
+// Mounts is what an FS knows of the mounted file systems that hold its files.
+type Mounts interface {
 	// Mount returns the file system whose top directory is dir. It is nil for any other directory, even
 	// one that is a mount point, and if the kernel or the file system does not promise what SyncAll needs.
 	Mount(dir string) Mount
+	// MountID identifies the mount that holds dir, within one boot. It changes when the file system
+	// is unmounted and mounted again, which drops its page cache. It is empty if that is not known.
+	MountID(dir string) string
+	// OpenBarrier returns a barrier for the file system of an existing regular file, or nil.
+	OpenBarrier(name string) Barrier
+	// Journal returns the journal of an existing file's file system, or nil if its syncs need no check.
+	Journal(name string) Journal
 }
 
-// mountOf asks fsys, if it can be asked.
-func mountOf(fsys FS, dir string) Mount {
-	if m, ok := fsys.(Mounter); ok {
-		return m.Mount(dir)
-	}
-	return nil
-}
+// NoMounts is the Mounts of an FS whose files are synced one by one.
+type NoMounts struct{}
 
-// Mount implements Mounter; a sync of many is one call under way.
+func (NoMounts) Mount(string) Mount         { return nil }
+func (NoMounts) MountID(string) string      { return "" }
+func (NoMounts) OpenBarrier(string) Barrier { return nil }
+func (NoMounts) Journal(string) Journal     { return nil }
+
+// Mount returns a mount whose syncs are watched.
 func (w *Watch) Mount(dir string) Mount {
-	m := mountOf(w.FS, dir)
+	m := w.FS.Mount(dir)
 	if m == nil {
 		return nil
 	}
@@ -42,5 +49,8 @@ func (m *watchedMount) SyncAll(descriptors []uintptr) error {
 	return m.Mount.SyncAll(descriptors)
 }
 
-// Mount implements Mounter.
-func (r *Reserve) Mount(dir string) Mount { return mountOf(r.FS, dir) }
+// Mount returns nil, because a sync of many files would bypass the rules.
+func (*Faulty) Mount(string) Mount { return nil }
+
+// MountID bypasses the rules.
+func (f *Faulty) MountID(dir string) string { return f.fs.MountID(dir) }

@@ -40,7 +40,7 @@ func TestBindMountOfADirectoryIsNotAWholeFileSystem(t *testing.T) {
 }
 
 func TestMountIDIsStableWithinAMount(t *testing.T) {
-	a, b := MountID(OS{}, t.TempDir()), MountID(NewFaulty(OS{}), t.TempDir())
+	a, b := (OS{}).MountID(t.TempDir()), NewFaulty(OS{}).MountID(t.TempDir())
 	if a == "" || a != b {
 		t.Errorf("two directories of one mount: %q and %q", a, b)
 	}

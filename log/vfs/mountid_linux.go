@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MountID implements MountIdentifier with the best evidence that the kernel offers:
+// MountID uses the best evidence that the kernel offers:
 //
 //   - The identity of the superblock, which every container that shares the volume sees alike.
 //   - The mount id. A restarted container gets a new one, so that a kill there counts as a power

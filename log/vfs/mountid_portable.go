@@ -12,7 +12,7 @@ import (
 // systemVolumes cannot be unmounted while the machine runs. The second holds the users' files on macOS.
 var systemVolumes = []string{"/", "/System/Volumes/Data"}
 
-// MountID implements MountIdentifier. No portable call tells one mount of a volume from the next, so
+// MountID implements Mounts. No portable call tells one mount of a volume from the next, so
 // only a system volume has a stable id. Any other gets a new id at every call, which makes an unclean
 // stop there count as a power cut: the volume may have been unplugged.
 func (OS) MountID(dir string) string {

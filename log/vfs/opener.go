@@ -62,9 +62,3 @@ func (o *Opener) SyncDir(dir string) error {
 	_, err := reopen(o, dir, func(below FS, dir string) (struct{}, error) { return struct{}{}, below.SyncDir(dir) })
 	return err
 }
-
-// Mount implements Mounter.
-func (o *Opener) Mount(dir string) Mount { return mountOf(o.FS, dir) }
-
-// Journal implements Journaler.
-func (o *Opener) Journal(name string) Journal { return journalOf(o.FS, name) }

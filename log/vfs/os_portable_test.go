@@ -51,12 +51,12 @@ func TestSyncReportsTheKernelsError(t *testing.T) {
 }
 
 func TestOnlySystemVolumesHaveAStableMountID(t *testing.T) {
-	if a, b := MountID(OS{}, "/"), MountID(NewFaulty(OS{}), "/"); a == "" || a != b {
+	if a, b := (OS{}).MountID("/"), MountID(NewFaulty(OS{}), "/"); a == "" || a != b {
 		t.Errorf("the root volume has the ids %q and %q", a, b)
 	}
 	defer func(volumes []string) { systemVolumes = volumes }(systemVolumes)
 	systemVolumes = []string{filepath.Join(t.TempDir(), "absent")}
-	if a, b := MountID(OS{}, "/"), MountID(OS{}, "/"); a == "" || a == b {
+	if a, b := (OS{}).MountID("/"), (OS{}).MountID("/"); a == "" || a == b {
 		t.Errorf("a volume that can be unplugged has the ids %q and %q", a, b)
 	}
 }

@@ -10,7 +10,7 @@ import (
 type Watch struct {
 	FS
 	// Syncs records the duration of each file fsync. Set it only while no call is in progress.
-	Syncs SyncObserver
+	Syncs func(name string, took time.Duration)
 
 	origin time.Time     // of the clock below
 	next   atomic.Uint64 // calls since the start, and places that were looked at in vain
@@ -19,9 +19,6 @@ type Watch struct {
 	resting atomic.Bool // somebody is in Await
 	wake    chan struct{}
 }
-
-// SyncObserver collects the durations of fsync calls.
-type SyncObserver interface{ Observe(seconds float64) }
 
 // watched is how many calls at a time are known; those beyond are not, which can only be when as many are under way.
 const watched = 128
@@ -70,22 +67,12 @@ func (c *watchedCall) end() {
 	}
 }
 
-// fileSyncObserver is a SyncObserver that needs to know the file.
-type fileSyncObserver interface {
-	ObserveFile(name string, took time.Duration)
-}
-
 func (w *Watch) endSync(c *watchedCall) {
 	defer c.end()
 	if c == nil || w.Syncs == nil {
 		return
 	}
-	took := time.Since(w.origin) - time.Duration(c.began.Load())
-	if o, ok := w.Syncs.(fileSyncObserver); ok {
-		o.ObserveFile(c.what.Load().name, took)
-	} else {
-		w.Syncs.Observe(took.Seconds())
-	}
+	w.Syncs(c.what.Load().name, time.Since(w.origin)-time.Duration(c.began.Load()))
 }
 
 // Longest is the call that has been under way for the longest time; false if there is none.

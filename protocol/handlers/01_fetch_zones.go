@@ -75,11 +75,7 @@ func (f *fetchCall) readAsZoneReplica(r *fetchRead, o *log.ReadOptions, canWait 
 
 // isCutOff reports whether a follower gets no more records, and cannot learn that it has left the ISR.
 func (h *Handlers) isCutOff(part Partition) bool {
-	if h.OutOfContact == nil || h.OutOfContact() == 0 {
-		return false
-	}
-	follower, ok := part.(interface{ Replicating() bool })
-	return !ok || !follower.Replicating()
+	return h.OutOfContact != nil && h.OutOfContact() > 0 && !part.Replicating()
 }
 
 // checkPositions asks the leaders, and makes the fetch wait for them as it would for the disk.

@@ -216,8 +216,7 @@ func (p *parkedOffsets) listOffset(id protocol.TopicID, q *offsetQuery,
 	repeated bool) (kmsg.ListOffsetsResponseTopicPartition, error) {
 	r, req := p.request, p.req
 	o := kmsg.NewListOffsetsResponseTopicPartition()
-	replicas, anyReplica := r.Partitions.(Replicas)
-	anyReplica = anyReplica && req.ReplicaID == debuggingReplica
+	anyReplica := req.ReplicaID == debuggingReplica
 	var leader Partition
 	var err error
 	forwarded := p.forwarded[q]
@@ -235,7 +234,7 @@ func (p *parkedOffsets) listOffset(id protocol.TopicID, q *offsetQuery,
 	case forwarded != nil:
 		found, err = forwarded.result()
 	case anyReplica:
-		found, err = lookUpReplica(replicas, r.Partitions, id, q)
+		found, err = lookUpReplica(r.Partitions, id, q)
 	default:
 		found, err = lookUp(leader, req.IsolationLevel, q)
 	}

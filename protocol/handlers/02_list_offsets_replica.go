@@ -12,11 +12,9 @@ const debuggingReplica = -2
 
 // lookUpReplica is lookUp for debuggingReplica. Neither the high watermark nor the isolation level
 // limits the answer.
-func lookUpReplica(
-	replicas Replicas, leaders Partitions, id protocol.TopicID, p *offsetQuery,
-) (log.TimestampOffset, error) {
+func lookUpReplica(leaders Partitions, id protocol.TopicID, p *offsetQuery) (log.TimestampOffset, error) {
 	found := noTimestampOffset
-	l, epoch, err := replicas.ReplicaLog(id, p.Partition)
+	l, epoch, err := leaders.ReplicaLog(id, p.Partition)
 	if err == nil {
 		err = checkEpoch(p.CurrentLeaderEpoch, epoch)
 	}

@@ -70,7 +70,7 @@ func (h *Handlers) AnswerZoneReplica(ctx context.Context, request []byte) ([]byt
 func (h *Handlers) answerQuery(ctx context.Context, q *leaderQuery) (found log.TimestampOffset, err error) {
 	find := h.Partitions.Leader
 	if q.API == kmsg.DeleteRecords {
-		find = h.deletable
+		find = h.Partitions.Deletable
 	}
 	part, err := find(q.Partition.ID, q.Partition.Partition)
 	if err != nil {
@@ -90,10 +90,10 @@ func (h *Handlers) answerQuery(ctx context.Context, q *leaderQuery) (found log.T
 			err = kerr.NotLeaderForPartition
 		}
 	case kmsg.DeleteRecords:
-		found.Offset, err = part.DeleteRecords(q.Offset)
-		if behind, ok := errors.AsType[tableBehind](err); ok {
-			found.Offset = behind.Before()
-			h.deleteWhenSaved(ctx, q.Partition.ID, []*pendingDeletion{{part: part, before: behind.Before()}},
+		found.Offset, err = part.DeleteRecordsWith(q.Offset, protocol.DeleteOverrides{})
+		if behind, ok := errors.AsType[*protocol.TableBehindError](err); ok {
+			found.Offset = behind.Before
+			h.deleteWhenSaved(ctx, q.Partition.ID, []*pendingDeletion{{part: part, before: behind.Before}},
 				func(_ *pendingDeletion, outcome error) { err = outcome })
 		}
 		if err == nil {

@@ -51,7 +51,7 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 			waits = append(waits, &pendingDeletion{forwarded: q})
 			return o, nil
 		}
-		part, err := r.deletable(t.ID, p.Partition)
+		part, err := r.Partitions.Deletable(t.ID, p.Partition)
 		switch {
 		case err != nil:
 			return o, ingest.DeletedMeanwhile(err)
@@ -65,10 +65,10 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		if overrides.AcceptLoss && !r.mayTopic(protocol.OpAlterConfigs, t.Name) {
 			return o, kerr.TopicAuthorizationFailed
 		}
-		low, err := deleteWith(part, protocol.Offset(p.Offset), overrides)
+		low, err := part.DeleteRecordsWith(protocol.Offset(p.Offset), overrides)
 		d := &pendingDeletion{part: part, before: low, overrides: overrides, err: kerr.RequestTimedOut}
-		if refusal, ok := errors.AsType[tableBehind](err); ok {
-			d.before, d.behind, low, err = refusal.Before(), true, refusal.Before(), nil
+		if refusal, ok := errors.AsType[*protocol.TableBehindError](err); ok {
+			d.before, d.behind, low, err = refusal.Before, true, refusal.Before, nil
 			behind[t.ID] = append(behind[t.ID], d)
 		}
 		if err == nil {
@@ -113,31 +113,6 @@ func (r *request) failDeletion(answer *kmsg.DeleteRecordsResponseTopicPartition,
 	if errors.Is(err, kerr.PolicyViolation) && (img.StorageID() != "" || len(img.Mirrors()) > 0) {
 		answer.UnknownTags.Set(protocol.DeleteRefusalTag, []byte(*protocol.ErrorMessage(err)))
 	}
-}
-
-// overridingPartition is an optional part of Partition.
-type overridingPartition interface {
-	DeleteRecordsWith(before protocol.Offset, o protocol.DeleteOverrides) (protocol.Offset, error)
-}
-
-func deleteWith(part Partition, before protocol.Offset, o protocol.DeleteOverrides) (protocol.Offset, error) {
-	if overriding, ok := part.(overridingPartition); ok {
-		return overriding.DeleteRecordsWith(before, o)
-	}
-	return part.DeleteRecords(before)
-}
-
-// deletablePartitions is an optional part of Partitions. Deletable is Leader, but also finds a tiered
-// partition that is unavailable until the records of a corrupt object are deleted.
-type deletablePartitions interface {
-	Deletable(id protocol.TopicID, partition int32) (Partition, error)
-}
-
-func (h *Handlers) deletable(id protocol.TopicID, partition int32) (Partition, error) {
-	if all, ok := h.Partitions.(deletablePartitions); ok {
-		return all.Deletable(id, partition)
-	}
-	return h.Partitions.Leader(id, partition)
 }
 
 // pendingDeletion is a partition whose replicas have to follow.

@@ -56,7 +56,7 @@ func (r *request) checkACLAccess(op protocol.Operation, disabled string) error {
 	if !r.mayCluster(op) {
 		return kerr.ClusterAuthorizationFailed
 	}
-	if _, enforced := r.Authorizer.(ACLAuthorizer); !enforced {
+	if !r.Authorizer.EnforcesACLs() {
 		return protocol.Errorf(kerr.SecurityDisabled, "%s", disabled)
 	}
 	return nil

@@ -42,15 +42,14 @@ func createACLs(r *request, req *kmsg.CreateACLsRequest) kmsg.Response {
 // warnOfSuperUsers marks the added denials whose principal is in this node's super.users, and logs the
 // first. This reveals nothing to the caller, who may alter the cluster and so may do everything.
 func (r *request) warnOfSuperUsers(req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse) {
-	authorizer, ok := r.Authorizer.(interface{ IsSuperUser(protocol.Principal) bool })
-	if !ok || len(resp.Results) != len(req.Creations) {
+	if len(resp.Results) != len(req.Creations) {
 		return
 	}
 	logged := false
 	for i, a := range req.Creations {
 		kind, name, _ := strings.Cut(a.Principal, ":")
 		if a.PermissionType != kmsg.ACLPermissionTypeDeny || resp.Results[i].ErrorCode != 0 ||
-			!authorizer.IsSuperUser(protocol.Principal{Type: kind, Name: name}) {
+			!r.Authorizer.IsSuperUser(protocol.Principal{Type: kind, Name: name}) {
 			continue
 		}
 		resp.Results[i].ErrorMessage = new("the denial has no effect while " + a.Principal + " is in super.users")

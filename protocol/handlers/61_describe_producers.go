@@ -59,18 +59,11 @@ func describeProducers(r *request, req *kmsg.DescribeProducersRequest) kmsg.Resp
 
 // producers returns the producer state of this broker's replica of a partition.
 func (h *Handlers) producers(id protocol.TopicID, partition int32) ([]producer.Info, error) {
-	if replicas, ok := h.Partitions.(Replicas); ok {
-		l, _, err := replicas.ReplicaLog(id, partition)
-		if err != nil {
-			return nil, err
-		}
-		return l.Producers()
-	}
-	leader, err := h.Partitions.Leader(id, partition)
+	l, _, err := h.Partitions.ReplicaLog(id, partition)
 	if err != nil {
 		return nil, err
 	}
-	return leader.Producers()
+	return l.Producers()
 }
 
 // producersOf is the topic, for a caller who may read it. A name that no topic can have is told to everybody.

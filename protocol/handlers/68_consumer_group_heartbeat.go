@@ -19,19 +19,6 @@ import (
 	"ottla/protocol"
 )
 
-// ConsumerGroups is implemented by Groups that serve keys 68 and 69. Submit then takes key 69.
-type ConsumerGroups interface {
-	// ConsumerHeartbeat is Groups.Submit with the sender's permission to describe topics, which the
-	// coordinator may check later and from any goroutine.
-	ConsumerHeartbeat(c protocol.Client, req *kmsg.ConsumerGroupHeartbeatRequest,
-		mayDescribe func(topic string) bool, done func(kmsg.Response))
-}
-
-func hasConsumerGroups(o *Options) bool {
-	_, ok := o.Groups.(ConsumerGroups)
-	return ok && hasGroups(o)
-}
-
 func consumerGroupHeartbeat(r *request, req *kmsg.ConsumerGroupHeartbeatRequest) kmsg.Response {
 	fail := func(err error) kmsg.Response {
 		return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: r.code(err)}
@@ -44,7 +31,7 @@ func consumerGroupHeartbeat(r *request, req *kmsg.ConsumerGroupHeartbeatRequest)
 			return fail(kerr.TopicAuthorizationFailed)
 		}
 	}
-	to := &heartbeatSender{r.Groups.(ConsumerGroups), r.requesterOf(r.call)}
+	to := &heartbeatSender{r.Groups, r.requesterOf(r.call)}
 	return submitTo(r, to, r.groupWriteDeadline(), req, fail,
 		func(resp *kmsg.ConsumerGroupHeartbeatResponse) kmsg.Response {
 			r.call.Reply.SetError(resp.ErrorCode)
@@ -54,7 +41,7 @@ func consumerGroupHeartbeat(r *request, req *kmsg.ConsumerGroupHeartbeatRequest)
 
 // heartbeatSender submits a heartbeat with its sender's permissions.
 type heartbeatSender struct {
-	groups ConsumerGroups
+	groups Groups
 	requester
 }
 

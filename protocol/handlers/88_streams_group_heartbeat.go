@@ -19,17 +19,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/streamsreply"
 )
 
-// streamsResponse is how Groups.Submit can name missing internal topics along with the response to a
-// StreamsGroupHeartbeat. The topics are read-only.
-type streamsResponse interface {
-	Parts() (*kmsg.StreamsGroupHeartbeatResponse, []kmsg.CreateTopicsRequestTopic)
-}
-
 func streamsParts(decided kmsg.Response) (*kmsg.StreamsGroupHeartbeatResponse, []kmsg.CreateTopicsRequestTopic) {
-	if with, ok := decided.(streamsResponse); ok {
-		return with.Parts()
+	if with, ok := decided.(*streamsreply.Response); ok {
+		return &with.StreamsGroupHeartbeatResponse, with.Missing
 	}
 	return decided.(*kmsg.StreamsGroupHeartbeatResponse), nil
 }

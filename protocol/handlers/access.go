@@ -69,10 +69,7 @@ func (h *Handlers) requesterOf(c *server.Call) requester {
 
 // permits asks the authorizer, without the API table and the audit log.
 func (q requester) permits(op protocol.Operation, on protocol.Resource) bool {
-	if acls, ok := q.authorizer.(ACLAuthorizer); ok {
-		return q.node || acls.AllowedFrom(q.principal, q.host, op, on)
-	}
-	return q.node || q.authorizer.Allowed(q.principal, op, on)
+	return q.node || q.authorizer.AllowedFrom(q.principal, q.host, op, on)
 }
 
 // allowed checks one of the row's permissions, and records a denial in the audit log.
@@ -103,11 +100,9 @@ func (r *request) permitsTopic(op protocol.Operation, topic string) bool {
 }
 
 // mayAnyTopic reports whether there can be a topic on which the caller may perform op (KIP-679).
-// Only an ACLAuthorizer can answer that.
 func (r *request) mayAnyTopic(op protocol.Operation) bool {
 	rule, q := r.row.access.find(op, protocol.ResourceTopic), r.requesterOf(r.call)
-	acls, ok := q.authorizer.(ACLAuthorizer)
-	return ok && acls.AllowedOnAny(q.principal, q.host, rule.op, rule.on)
+	return q.authorizer.AllowedOnAny(q.principal, q.host, rule.op, rule.on)
 }
 
 // The operations that apply to each type of resource.

@@ -45,14 +45,8 @@ func (r *request) checkBackupChange(after config.Values, omits func(name string)
 	return nil
 }
 
-// backupReach is an optional part of Options.Storage.
-type backupReach interface {
-	BackupMayPredate(time.Time) bool
-}
-
 func (r *request) mayHaveLongBackup() bool {
-	backup, ok := r.Storage.(backupReach)
-	return ok && backup.BackupMayPredate(time.Now().Add(-shortBackupMs*time.Millisecond))
+	return r.Storage != nil && r.Storage.BackupMayPredate(time.Now().Add(-shortBackupMs*time.Millisecond))
 }
 
 // checkBackupLoss checks a change of one setting that costs moments.

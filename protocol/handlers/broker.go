@@ -9,13 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/ingest"
 	"ottla/internal/ingest/intake"
 	"ottla/internal/ingest/produce"
 	"ottla/internal/meta/topicrestore"
 	"ottla/internal/meta/trash"
 	"ottla/log"
 	"ottla/log/batch"
-	"ottla/log/producer"
 	"ottla/log/purgatory"
 	"ottla/protocol"
 	"ottla/protocol/audit"
@@ -32,12 +32,19 @@ type Partitions interface {
 	Leader(id protocol.TopicID, partition int32) (Partition, error)
 	// Readable is the partition if consumers may read from the replica here, be it the leader's or a follower's (KIP-392). Errors as Leader.
 	Readable(id protocol.TopicID, partition int32) (Partition, error)
+	// Deletable is Leader, but also finds a tiered partition that is unavailable until the records of a corrupt object
+	// are deleted.
+	Deletable(id protocol.TopicID, partition int32) (Partition, error)
+	// ReplicaLog returns the log of any replica on this broker, for reading, and the partition's leader epoch. The errors
+	// are those of Leader, with NOT_LEADER_OR_FOLLOWER for a partition that has no replica here.
+	ReplicaLog(id protocol.TopicID, partition int32) (*log.Log, protocol.LeaderEpoch, error)
 	// Newest is the state that says who leads, nil before there is one: Controller.Image has it a moment later.
 	Newest() *image.Image
 }
 
 // Partition is a partition that this broker leads, or led when it was found: every method answers NOT_LEADER_OR_FOLLOWER after that.
 type Partition interface {
+	ingest.Preparer
 	// Append writes one batch, in place. acks is the producer's: -1 asks for min.insync.replicas as well. It keeps no reference to records.
 	Append(records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo) error
 	// Read pins out.Range; whoever gets it releases it once. FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, OFFSET_OUT_OF_RANGE.
@@ -58,8 +65,12 @@ type Partition interface {
 	OffsetForArrival(ms int64) (protocol.Offset, error)
 	// EpochEnd is the largest epoch up to wanted and where it ends; -1, -1 if unknown. current is checked first, -1 is not.
 	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
-	// DeleteRecords moves the log start to before (-1: the high watermark) and returns it.
-	DeleteRecords(before protocol.Offset) (low protocol.Offset, err error)
+	// Replicating reports whether a follower still gets its leader's records.
+	Replicating() bool
+	// CountFetched counts what a consumer is sent.
+	CountFetched(bytes, records int64)
+	// DeleteRecordsWith moves the log start to before (-1: the high watermark) and returns it.
+	DeleteRecordsWith(before protocol.Offset, o protocol.DeleteOverrides) (low protocol.Offset, err error)
 	// AwaitDeleted calls done once, from any goroutine and possibly before it returns, when the
 	// deletion of the records before an offset is durable on the replicas, or with NOT_LEADER_OR_FOLLOWER.
 	AwaitDeleted(before protocol.Offset, done func(error))
@@ -67,8 +78,6 @@ type Partition interface {
 	Enlisted(h *batch.Header) (log.Guard, error)
 	// EndTransaction appends a marker; it is committed when Waiters pass info.NextOffset. TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH, and the errors of Append.
 	EndTransaction(e log.TransactionEnd, info *log.AppendInfo) error
-	// Producers are the idempotent producers that the partition remembers, by id.
-	Producers() ([]producer.Info, error)
 }
 
 // LogDirs are the folders that this broker keeps logs in.
@@ -134,26 +143,37 @@ type ProducerIDs interface {
 	Next(done func(protocol.ProducerID, error))
 }
 
-// Authorizer says who may do what.
+// Authorizer says who may do what. *authz.Authorizer documents the methods.
 type Authorizer interface {
-	Allowed(p protocol.Principal, op protocol.Operation, r protocol.Resource) bool
-}
-
-// ACLAuthorizer is an Authorizer that enforces the ACLs in the cluster's metadata. If
-// Options.Authorizer implements it, the handlers call AllowedFrom in place of Allowed, and serve the
-// APIs that list and change ACLs.
-type ACLAuthorizer interface {
-	Authorizer
-	// AllowedFrom is Allowed for a client that is connected from host.
+	// EnforcesACLs reports whether the APIs that list and change ACLs are served.
+	EnforcesACLs() bool
 	AllowedFrom(p protocol.Principal, host netip.Addr, op protocol.Operation, r protocol.Resource) bool
-	// AllowedOnAny reports whether there can be a resource of that type on which op is allowed.
+	AllowedByACL(p protocol.Principal, host netip.Addr, op protocol.Operation, r protocol.Resource) bool
 	AllowedOnAny(p protocol.Principal, host netip.Addr, op protocol.Operation, of protocol.ResourceType) bool
+	IsSuperUser(protocol.Principal) bool
+	CheckTrashed(name string, img *image.Image, t *image.Trashed, tellsWho bool) error
+	CheckMerge(name string, img *image.Image, later []*image.Topic, tellsWho bool) error
 }
 
 // AllowAll is the authorizer of a broker without ACLs.
 type AllowAll struct{}
 
-func (AllowAll) Allowed(protocol.Principal, protocol.Operation, protocol.Resource) bool { return true }
+func (AllowAll) EnforcesACLs() bool                                            { return false }
+func (AllowAll) IsSuperUser(protocol.Principal) bool                           { return false }
+func (AllowAll) CheckTrashed(string, *image.Image, *image.Trashed, bool) error { return nil }
+func (AllowAll) CheckMerge(string, *image.Image, []*image.Topic, bool) error   { return nil }
+
+func (AllowAll) AllowedFrom(protocol.Principal, netip.Addr, protocol.Operation, protocol.Resource) bool {
+	return true
+}
+
+func (AllowAll) AllowedByACL(protocol.Principal, netip.Addr, protocol.Operation, protocol.Resource) bool {
+	return true
+}
+
+func (AllowAll) AllowedOnAny(protocol.Principal, netip.Addr, protocol.Operation, protocol.ResourceType) bool {
+	return true
+}
 
 // Options is what a broker plugs in.
 type Options struct {

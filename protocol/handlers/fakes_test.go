@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -19,9 +20,9 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/internal/ingest"
 	"ottla/log"
 	"ottla/log/batch"
-	"ottla/log/producer"
 	"ottla/log/purgatory"
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -84,6 +85,8 @@ func with(f func()) {
 
 // fakePartition keeps batches in a segment on a memory file system.
 type fakePartition struct {
+	ingest.Preparer // no test has a diskless topic
+
 	seg      *segment.Segment
 	starts   []protocol.Offset // of each batch
 	at       []int64           // position of each batch
@@ -279,7 +282,10 @@ func (p *fakePartition) EpochEnd(current, wanted protocol.LeaderEpoch) (protocol
 	return wanted, protocol.Offset(10 * (wanted + 1)), nil // epoch n ends at 10(n+1)
 }
 
-func (p *fakePartition) DeleteRecords(before protocol.Offset) (protocol.Offset, error) {
+func (*fakePartition) Replicating() bool       { return false }
+func (*fakePartition) CountFetched(_, _ int64) {}
+
+func (p *fakePartition) DeleteRecordsWith(before protocol.Offset, _ protocol.DeleteOverrides) (protocol.Offset, error) {
 	fakes.Lock()
 	defer fakes.Unlock()
 	if p.err != nil {
@@ -311,16 +317,9 @@ func (p *fakePartition) EndTransaction(e log.TransactionEnd, info *log.AppendInf
 	return nil
 }
 
-func (p *fakePartition) Producers() ([]producer.Info, error) {
-	fakes.Lock()
-	defer fakes.Unlock()
-	if p.err != nil {
-		return nil, p.err
-	}
-	return []producer.Info{{ID: 7, Epoch: 2, LastSequence: 9, LastTimestamp: 1000, CoordinatorEpoch: -1, TxnFirst: 4}}, nil
-}
-
 type fakePartitions struct {
+	replica    *log.Log // see openReplica
+	replicated []int32
 	controller *fakeController
 	led        map[protocol.TopicIDPartition]*fakePartition
 	deleted    bool // they know no topic any more
@@ -339,6 +338,10 @@ func (ps *fakePartitions) Leader(id protocol.TopicID, partition int32) (Partitio
 }
 
 func (ps *fakePartitions) Readable(id protocol.TopicID, partition int32) (Partition, error) {
+	return ps.Leader(id, partition)
+}
+
+func (ps *fakePartitions) Deletable(id protocol.TopicID, partition int32) (Partition, error) {
 	return ps.Leader(id, partition)
 }
 
@@ -392,13 +395,22 @@ type question struct {
 }
 
 type fakeAuthorizer struct {
+	AllowAll
 	denyAll bool
 	denied  map[question]bool
 	asked   []question
 	takes   time.Duration // to answer
 }
 
-func (a *fakeAuthorizer) Allowed(_ protocol.Principal, op protocol.Operation, r protocol.Resource) bool {
+func (*fakeAuthorizer) AllowedOnAny(protocol.Principal, netip.Addr, protocol.Operation, protocol.ResourceType) bool {
+	return false
+}
+
+func (a *fakeAuthorizer) AllowedByACL(p protocol.Principal, host netip.Addr, op protocol.Operation, r protocol.Resource) bool {
+	return a.AllowedFrom(p, host, op, r)
+}
+
+func (a *fakeAuthorizer) AllowedFrom(_ protocol.Principal, _ netip.Addr, op protocol.Operation, r protocol.Resource) bool {
 	time.Sleep(a.takes)
 	fakes.Lock()
 	defer fakes.Unlock()

@@ -18,6 +18,10 @@ type Groups interface {
 	// all of them, and empty for none. Calls other than JoinGroup and SyncGroup that have no answer after 30 s are given up,
 	// and writes after offsets.commit.timeout.ms if that is set.
 	Submit(c protocol.Client, req kmsg.Request, done func(kmsg.Response))
+	// ConsumerHeartbeat is Submit with the sender's permission to describe topics, which the coordinator may check
+	// later and from any goroutine.
+	ConsumerHeartbeat(c protocol.Client, req *kmsg.ConsumerGroupHeartbeatRequest,
+		mayDescribe func(topic string) bool, done func(kmsg.Response))
 	// EndTransaction writes a transaction's marker to a partition of __consumer_offsets that this broker leads, which makes the offsets that waited for it count or drops them. done is called once, with nil
 	// when the marker is committed: from any goroutine, possibly before EndTransaction returns. Errors: INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, those of a coordinator (NOT_COORDINATOR,
 	// COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE).

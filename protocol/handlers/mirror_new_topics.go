@@ -13,13 +13,8 @@ import (
 // mirrorGuard is a Controller that creates no topic that belongs to a mirror's source.
 type mirrorGuard struct {
 	Controller
-	mirrors   MirrorSources // nil on a node that is no broker
-	automatic bool          // see MirrorSources.CheckNewTopics
-}
-
-func (r *request) guardedController(automatic bool) mirrorGuard {
-	sources, _ := r.Mirrors.(MirrorSources)
-	return mirrorGuard{r.Controller, sources, automatic}
+	mirrors   Mirrors // nil on a node that is no broker
+	automatic bool    // see Mirrors.CheckNewTopics
 }
 
 // copies reports whether a mirror is not promoted yet.
@@ -70,4 +65,8 @@ func (g mirrorGuard) createExcept(
 		return
 	}
 	g.Controller.Submit(by, &req, answer)
+}
+
+func (r *request) guardedController(automatic bool) mirrorGuard {
+	return mirrorGuard{r.Controller, r.Mirrors, automatic}
 }

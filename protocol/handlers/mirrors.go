@@ -7,14 +7,10 @@ import (
 	"ottla/protocol"
 )
 
-// Mirrors answers the tools' requests about mirrors.
+// Mirrors is a broker's mirrors.
 type Mirrors interface {
 	// Ask returns at once, and calls done once, from any goroutine. The caller has been authorized.
 	Ask(req mirror.Request, done func(mirror.Response, error))
-}
-
-// MirrorSources is what a Mirrors must also implement if topics are to be created beside a mirror.
-type MirrorSources interface {
 	// CheckNewTopics calls done once, possibly before it returns, with the reason for each topic that must not be
 	// created here. automatic says that a client has only asked for their metadata.
 	CheckNewTopics(names []string, automatic bool, done func(refused map[string]error))

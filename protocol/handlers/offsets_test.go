@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -51,10 +52,11 @@ func TestListOffsets(t *testing.T) {
 				t.Errorf("timestamp %d: got %+v, want %+v", tt.ts, got, tt)
 			}
 		}
-		for _, replica := range []int32{0, 2, -2} {
+		b.openReplica(t, log.DefaultConfig(), 0) // its log is empty, unlike the leader that consumers get
+		for replica, want := range map[int32]int64{0: 20, 2: 20, debuggingReplica: 0} {
 			req := listRequest("t", 0, -1)
 			req.ReplicaID = replica
-			if got := ask[*kmsg.ListOffsetsResponse](c, v, req).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.Offset != 20 {
+			if got := ask[*kmsg.ListOffsetsResponse](c, v, req).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.Offset != want {
 				t.Errorf("a consumer that calls itself replica %d: %+v", replica, got)
 			}
 		}

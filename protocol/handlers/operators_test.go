@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/log"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -99,6 +101,20 @@ func TestDescribeProducers(t *testing.T) {
 	b := newBroker(t, topicRecords("secret", 1)...)
 	b.authorizer.deny(protocol.OpRead, protocol.ResourceTopic, "secret")
 	b.authorizer.deny(protocol.OpRead, protocol.ResourceTopic, "hidden")
+	l := b.openReplica(t, log.DefaultConfig(), 0)
+	for _, records := range []int{4, 10} { // the second batch begins a transaction
+		built := batch.NewBuilder()
+		if records == 10 {
+			built.ProducerID, built.ProducerEpoch, built.BaseSequence, built.Transactional = 7, 2, 0, true
+		}
+		for range records {
+			built.Add(1000, nil, nil)
+		}
+		o := log.AppendOptions{Origin: log.Client, Unverified: true}
+		if err := l.Append(built.Build(nil), o, new(log.AppendInfo)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for _, name := range []string{"t", "secret", "hidden", "nope", "bad name"} {
 		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: name, Partitions: []int32{0}})

@@ -45,7 +45,7 @@ var privateHandlers = map[uint32]privateHandler{
 	protocol.MirrorStatusTag:   {serve: withJSON(askMirrors), when: hasMirrors, namesCluster: true, tellsCause: true},
 	protocol.StorageCommandTag: {serve: askStorage, when: hasStorage, namesCluster: true},
 	protocol.StorageStatusTag:  {serve: askStorage, when: hasStorage, namesCluster: true},
-	private.TablesTag:          {serve: askTables, when: hasTableViewer},
+	private.TablesTag:          {serve: askTables, when: hasStorage},
 	topicrestore.BackupTag:     {serve: withJSON(askBackupList), when: hasBackupList},
 	topicrestore.SchemasTag:    {serve: withJSON(askRestoreSchemas), when: hasTopicRestore, tellsCause: true},
 	topicrestore.Tag:           {serve: withJSON(askTopicRestore), when: hasTopicRestore, tellsCause: true},

@@ -135,7 +135,7 @@ func TestBlockedInquiriesAreBoundedAndHoldUpNoOtherKind(t *testing.T) {
 }
 
 // failingMirrors fails with the mirror's name as the cause.
-type failingMirrors struct{}
+type failingMirrors struct{ Mirrors }
 
 func (failingMirrors) Ask(req mirror.Request, done func(mirror.Response, error)) {
 	done(mirror.Response{}, errors.New(req.Mirror))

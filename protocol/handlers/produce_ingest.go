@@ -36,8 +36,6 @@ func (h *Handlers) newRouter() *ingest.Router {
 	return r
 }
 
-var _ ingest.FollowerWriter = (*produceCall)(nil)
-
 // Hold implements ingest.Writer.
 func (p *produceCall) Hold(done <-chan struct{}) error {
 	if p.scanner.Acks != acksNone {
@@ -51,7 +49,7 @@ func (p *produceCall) Hold(done <-chan struct{}) error {
 	}
 }
 
-// AskLeader implements ingest.FollowerWriter.
+// AskLeader implements ingest.Writer.
 func (p *produceCall) AskLeader(b *ingest.Batch) (asked bool, err error) {
 	var toLeader forwarding
 	forwarded := p.h.forwardIfZoned(&toLeader, p.c, p.img, b.Topic.Topic, b.Partition, leaderQuery{

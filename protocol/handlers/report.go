@@ -6,20 +6,13 @@ import (
 	"ottla/internal/base/usage"
 )
 
-// FetchCounter is a Partition that counts what consumers are sent of it.
-type FetchCounter interface {
-	CountFetched(bytes, records int64)
-}
-
 // countFetched counts a read that is part of the response. Other nodes fetch only to measure lag.
 func (f *fetchCall) countFetched(r *fetchRead) {
 	if _, isNode := f.c.Conn.Peer(); isNode {
 		return
 	}
 	read := usage.Transfer{Bytes: int64(r.result.RecordsSize), Records: max(0, int64(r.from.Next-r.asked.FetchOffset))}
-	if counter, ok := r.part.(FetchCounter); ok {
-		counter.CountFetched(read.Bytes, read.Records)
-	}
+	r.part.CountFetched(read.Bytes, read.Records)
 	if r.asked.FetchOffset <= r.result.LogStart || r.from.Next < r.result.LastStable {
 		read.Old = read.Bytes
 	}

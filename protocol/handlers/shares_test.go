@@ -65,8 +65,10 @@ func shareDeliveryRequest(key int16, topic protocol.TopicID) kmsg.Request {
 // memorySource is a sharefetch.Source without a file.
 type memorySource struct{ *bytes.Reader }
 
-func (memorySource) FD() (uintptr, bool) { return 0, false }
-func (memorySource) Release()            {}
+func (memorySource) Buffered(int64) bool    { return false }
+func (memorySource) Memory() ([]byte, bool) { return nil, false }
+func (memorySource) FD() (uintptr, bool)    { return 0, false }
+func (memorySource) Release()               {}
 
 func TestShareFetchResponseJoinsFilesAndCopies(t *testing.T) {
 	for version := int16(1); version <= 2; version++ {

@@ -24,7 +24,7 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 	caller, img := c.requesterOf(c.call), c.Controller.Image()
 	var answer standing.Answer
 	if question.User != "" {
-		answer.SuperUser = c.namedInSuperUsers(protocol.Principal{Type: "User", Name: question.User})
+		answer.SuperUser = c.Authorizer.IsSuperUser(protocol.Principal{Type: "User", Name: question.User})
 		if stored := img.ScramCredential(question.User, question.Mechanism); stored != nil {
 			digest := sha256.Sum256(stored.StoredKey)
 			answer.Salt = stored.Salt
@@ -37,13 +37,8 @@ func tellStanding(c *privateCall, question standing.Question) (any, error) {
 	}
 	answer.Principal = caller.principal.Type + ":" + caller.principal.Name
 	answer.MayAlter = caller.permits(protocol.OpAlter, protocol.Cluster)
-	answer.SuperUser = c.namedInSuperUsers(caller.principal)
+	answer.SuperUser = c.Authorizer.IsSuperUser(caller.principal)
 	return answer, nil
-}
-
-func (r *request) namedInSuperUsers(p protocol.Principal) bool {
-	acls, ok := r.Authorizer.(interface{ IsSuperUser(protocol.Principal) bool })
-	return ok && acls.IsSuperUser(p)
 }
 
 // guessLimit holds all callers together to the rate at which one address may fail to log in. A caller could replace

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -8,13 +9,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/nullable"
+	"ottla/internal/meta/private"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
-// Storage is a broker's tiered storage. Its methods do not wait, and call done once, within a limit of
-// their own.
+// Tables is the part of Storage for Iceberg tables.
+type Tables interface {
+	// CheckTables gets the overrides that topics are to have, and calls done with the reasons to refuse some.
+	CheckTables(overrides map[string]map[string]string, done func(refused map[string]error))
+	// SaveTable and ViewTables are Save and View of *iceberg.Service.
+	SaveTable(ctx context.Context, id protocol.TopicID) (held bool, err error)
+	ViewTables(rights private.TableRights, question []byte, done func([]byte, error))
+}
+
+// Storage is a broker's object store. A method with done does not wait, and calls it once, within a limit of its own.
 type Storage interface {
+	Tables
+	TieringSwitch
+	// BackupMayPredate reports whether the backup may have a moment before a time.
+	BackupMayPredate(time.Time) bool
 	// Adopt makes sure that all brokers see the same object store, and records it as the cluster's. With
 	// validateOnly it writes nothing. Unlike err, summary does not reveal the store's settings. A store
 	// that has not answered within the given time has failed.

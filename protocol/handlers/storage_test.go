@@ -42,6 +42,8 @@ type slowStore struct {
 	checks chan func(string, error)
 }
 
+func (slowStore) CheckTables(_ map[string]map[string]string, done func(map[string]error)) { done(nil) }
+
 func (s slowStore) Adopt(_ bool, _ time.Duration, done func(string, error)) { s.checks <- done }
 
 func TestAChangeIsDroppedIfItsClientLeavesDuringTheCheckOfTheStore(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/protocol"
+	"ottla/protocol/streamsreply"
 )
 
 func streamsJoin(topic string) *kmsg.StreamsGroupHeartbeatRequest {
@@ -55,13 +56,11 @@ func (b *broker) enableStreams() {
 }
 
 // lacking is a coordinator's answer for a group whose internal topics are missing.
-type lacking struct {
-	*kmsg.StreamsGroupHeartbeatResponse
-}
-
-func (l lacking) Parts() (*kmsg.StreamsGroupHeartbeatResponse, []kmsg.CreateTopicsRequestTopic) {
-	l.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{{StatusCode: statusMissingInternalTopics, StatusDetail: "missing"}}
-	return l.StreamsGroupHeartbeatResponse, []kmsg.CreateTopicsRequestTopic{topicInMode("log", "schema"), {Topic: "rep"}}
+func lacking() *streamsreply.Response {
+	r := &streamsreply.Response{Missing: []kmsg.CreateTopicsRequestTopic{topicInMode("log", "schema"), {Topic: "rep"}}}
+	r.Default()
+	r.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{{StatusCode: statusMissingInternalTopics, StatusDetail: "missing"}}
+	return r
 }
 
 func TestStreamsGroupsAreRefusedUntilTheFeatureIsFinalized(t *testing.T) {
@@ -81,7 +80,7 @@ func TestStreamsTopicsAreAuthorized(t *testing.T) {
 	with(func() {
 		b.groups.decide = func(req kmsg.Request) kmsg.Response {
 			if req.Key() == 88 {
-				return lacking{kmsg.NewPtrStreamsGroupHeartbeatResponse()}
+				return lacking()
 			}
 			topology := &kmsg.StreamsGroupDescribeResponseGroupTopology{
 				Subtopologies: []kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{{SourceTopics: []string{"secret"}}},

@@ -18,8 +18,8 @@ import (
 	"ottla/protocol/config"
 )
 
-// tieringSwitch is an optional part of Storage. Its methods wait for the topic's replicas.
-type tieringSwitch interface {
+// TieringSwitch is the part of Storage whose methods wait for the topic's replicas.
+type TieringSwitch interface {
 	// CountSwitchOff returns how many records switching a topic's tiering off would delete.
 	CountSwitchOff(ctx context.Context, topic string) (int64, error)
 	// PrepareSwitchOff makes the replicas of each partition agree on the offset at which it will start, or returns
@@ -33,7 +33,7 @@ type switchOff struct {
 	validateOnly bool
 	topics       map[string]map[string]string // the configs that req sets for each
 
-	replicas tieringSwitch // nil on a controller without a broker
+	replicas TieringSwitch // nil on a controller without a broker
 	submit   func(kmsg.Request, func(kmsg.Response, error))
 }
 
@@ -89,11 +89,10 @@ func (r *request) submitSwitchOff(req kmsg.Request, done func(kmsg.Response, err
 		return false
 	}
 	if hasBroker(&r.Options) {
-		replicas, ok := r.Storage.(tieringSwitch)
-		if !ok {
+		if r.Storage == nil {
 			return false
 		}
-		s.replicas = replicas
+		s.replicas = r.Storage
 	}
 	controller, caller := r.guardTables(r.Controller, req), r.caller()
 	s.submit = func(req kmsg.Request, done func(kmsg.Response, error)) { controller.Submit(caller, req, done) }

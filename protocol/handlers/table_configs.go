@@ -16,25 +16,18 @@ import (
 	"ottla/protocol/config"
 )
 
-// tableChecker is an optional part of Storage.
-type tableChecker interface {
-	// CheckTables gets the overrides that topics are to have, and calls done with the reasons to refuse some.
-	CheckTables(overrides map[string]map[string]string, done func(refused map[string]error))
-}
-
 // tableGuard submits a request without the topics that fail the check.
 type tableGuard struct {
 	Controller
-	tables       tableChecker
+	tables       Tables
 	disconnected <-chan struct{}
 }
 
 func (r *request) guardTables(inner Controller, req kmsg.Request) Controller {
-	tables, ok := r.Storage.(tableChecker)
-	if !ok || len(tableOverrides(inner, req)) == 0 {
+	if r.Storage == nil || len(tableOverrides(inner, req)) == 0 {
 		return inner
 	}
-	return tableGuard{inner, tables, r.call.Conn.Disconnected()}
+	return tableGuard{inner, r.Storage, r.call.Conn.Disconnected()}
 }
 
 // tableOverrides returns the configs that topics have after req, if it changes a table that needs the check.

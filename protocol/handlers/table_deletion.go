@@ -24,18 +24,6 @@ const (
 	tablePause                          = 100 * time.Millisecond
 )
 
-// tableSaver is an optional part of Storage. *iceberg.Service documents it as Save.
-type tableSaver interface {
-	SaveTable(ctx context.Context, id protocol.TopicID) (held bool, err error)
-}
-
-// tableBehind is the error of Partition.DeleteRecords for records that a table lacks.
-type tableBehind interface {
-	error
-	// Before is the offset that the deletion has named, or for -1 the high watermark.
-	Before() protocol.Offset
-}
-
 // tableWait ends before a request's timeout, so that the client gets the refusal. A timeout that is too short for
 // any commit is extended.
 func tableWait(timeout time.Duration) time.Duration {
@@ -61,16 +49,15 @@ func (r *request) contextFor(wait time.Duration) (context.Context, context.Cance
 func (h *Handlers) deleteWhenSaved(
 	ctx context.Context, topic protocol.TopicID, waits []*pendingDeletion, settle func(*pendingDeletion, error),
 ) {
-	saver, canSave := h.Storage.(tableSaver)
-	for last := !canSave; len(waits) > 0; last = last || len(waits) > 0 && !retry.Sleep(ctx, tablePause) {
+	for last := h.Storage == nil; len(waits) > 0; last = last || len(waits) > 0 && !retry.Sleep(ctx, tablePause) {
 		var cause error
 		if !last {
-			_, cause = saver.SaveTable(ctx, topic)
+			_, cause = h.Storage.SaveTable(ctx, topic)
 			last = ctx.Err() != nil
 		}
 		waits = slices.DeleteFunc(waits, func(d *pendingDeletion) bool {
-			_, err := deleteWith(d.part, d.before, d.overrides)
-			if _, behind := errors.AsType[tableBehind](err); behind {
+			_, err := d.part.DeleteRecordsWith(d.before, d.overrides)
+			if _, behind := errors.AsType[*protocol.TableBehindError](err); behind {
 				if !last {
 					return false
 				}
@@ -144,15 +131,14 @@ func (d *tableDeletion) save(ctx context.Context) {
 
 func (d *tableDeletion) saveTable(ctx context.Context, id protocol.TopicID) error {
 	closes := d.started.MetadataLevel() >= record.LevelOfCustody // the controller then waits for the rest
-	saver, canSave := d.Storage.(tableSaver)
 	switch {
-	case !canSave && closes:
+	case d.Storage == nil && closes:
 		return nil
-	case !canSave:
+	case d.Storage == nil:
 		return errors.New("until the upgrade is finalized, only a broker can check the table")
 	}
 	for {
-		held, err := saver.SaveTable(ctx, id)
+		held, err := d.Storage.SaveTable(ctx, id)
 		if err != nil || !held || closes {
 			return err
 		}

@@ -71,12 +71,11 @@ func (r *request) admitTopicRestore(req topicrestore.Request) error {
 func (h *Handlers) beginTopicRestore(
 	by topicrestore.Caller, req topicrestore.Request, done func(topicrestore.Response, error),
 ) {
-	sources, ok := h.Mirrors.(MirrorSources)
-	if !ok {
+	if h.Mirrors == nil {
 		h.RestoreTopic(by, req, done)
 		return
 	}
-	sources.CheckNewTopics([]string{req.As}, false, func(refused map[string]error) {
+	h.Mirrors.CheckNewTopics([]string{req.As}, false, func(refused map[string]error) {
 		if err := refused[req.As]; err != nil {
 			done(topicrestore.Response{}, err)
 			return

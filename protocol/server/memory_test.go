@@ -37,3 +37,5 @@ func TestRangesInMemoryAreSentFromWhereTheyLie(t *testing.T) {
 		f.shutdown()
 	})
 }
+
+func (inMemory) Buffered(int64) bool { return false }

@@ -153,7 +153,7 @@ func (o *output) sendable(r *sourceRange) (uintptr, bool) {
 	if o.raw == nil || o.tls != nil || r.size < sendfileFrom {
 		return 0, false
 	}
-	if b, ok := r.source.(bufferedSource); ok && b.Buffered(r.pos) {
+	if r.source.Buffered(r.pos) {
 		return 0, false
 	}
 	return r.source.FD()
@@ -164,10 +164,8 @@ func (o *output) sourceRange(r *sourceRange) error {
 	if sent, err := o.trySendfile(r); sent {
 		return err
 	}
-	if m, ok := r.source.(memorySource); ok {
-		if b, ok := m.Memory(); ok && r.pos+int64(r.size) <= int64(len(b)) {
-			return o.run(b[r.pos:][:r.size])
-		}
+	if b, ok := r.source.Memory(); ok && r.pos+int64(r.size) <= int64(len(b)) {
+		return o.run(b[r.pos:][:r.size])
 	}
 	for pos, left := r.pos, r.size; left > 0; {
 		if o.have == len(o.buf.b) {

@@ -407,3 +407,6 @@ func TestSoftwareIsCapped(t *testing.T) {
 		t.Errorf("%d bytes of the name, version %q", len(name), version)
 	}
 }
+
+func (endless) Buffered(int64) bool    { return false }
+func (endless) Memory() ([]byte, bool) { return nil, false }

@@ -4,17 +4,12 @@ package server
 type Source interface {
 	ReadAt(p []byte, off int64) (int, error)
 	FD() (uintptr, bool)
-	Release()
-}
-
-// bufferedSource is a Source whose newest bytes may not be in its file yet. A few of those are copied: FD would have them written one by one.
-type bufferedSource interface {
+	// Buffered reports whether the bytes from a position on may not be in the file yet. The server copies those, because
+	// FD would have them written one by one.
 	Buffered(from int64) bool
-}
-
-// memorySource is a Source that may have all its bytes in memory, so that they can be sent without a copy.
-type memorySource interface {
+	// Memory returns all bytes if they are in memory, so that they can be sent without a copy.
 	Memory() (b []byte, ok bool)
+	Release()
 }
 
 // Reply collects the body of a response: one run of bytes, and ranges of pinned sources that stand between them. Large ranges of files are sent by sendfile.

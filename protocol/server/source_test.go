@@ -20,6 +20,8 @@ type fileSource struct {
 }
 
 func (s *fileSource) ReadAt(p []byte, off int64) (int, error) { return s.file.ReadAt(p, off) }
+func (*fileSource) Buffered(int64) bool                       { return false }
+func (*fileSource) Memory() ([]byte, bool)                    { return nil, false }
 func (s *fileSource) FD() (uintptr, bool)                     { return s.file.Fd(), !s.hideFD }
 func (s *fileSource) Release()                                { s.pins.Add(-1) }
 

@@ -126,5 +126,7 @@ type Chunk struct {
 type Source interface {
 	ReadAt(p []byte, off int64) (int, error)
 	FD() (uintptr, bool)
+	Buffered(from int64) bool
+	Memory() (b []byte, ok bool)
 	Release()
 }

@@ -35,6 +35,8 @@ type Log interface {
 	Waiters() *purgatory.List
 	StableWaiters() *purgatory.List
 	CountFetched(bytes, records int64)
+	Corruption() error
+	HasPointers() bool
 }
 
 // States is the part of *state.Client that a partition's leader uses.
@@ -43,6 +45,7 @@ type States interface {
 	Write(key state.Key, epochs state.Epochs, u state.Update, done func(error))
 	Rewind(ctx context.Context, key state.Key, epochs state.Epochs, to protocol.Offset) error
 	Summarize(ctx context.Context, keys []state.Key) []state.Summary
+	List(ctx context.Context, shard int32, known state.Listing) (state.Listing, error)
 }
 
 // DeadLetters is implemented by *deadletter.Writer.

@@ -65,10 +65,8 @@ func (r *reader) skippedBy(g *groupConfig) bool {
 // logError returns why some of the partition's records cannot be read, or "" if none is known to be
 // corrupt or unavailable in tiered storage, or to wait for memory.
 func (p *partition) logError() string {
-	if l, ok := p.log.(interface{ Corruption() error }); ok {
-		if err := l.Corruption(); err != nil && !errors.Is(err, log.ErrProducerStateLost) {
-			return err.Error()
-		}
+	if err := p.log.Corruption(); err != nil && !errors.Is(err, log.ErrProducerStateLost) {
+		return err.Error()
 	}
 	if f := p.tiered.failure.Load(); f != nil && f.offset >= p.log.Offsets().LogStart &&
 		time.Since(f.at) < failureShown {

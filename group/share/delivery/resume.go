@@ -34,15 +34,9 @@ const (
 	maxSummaries = 4096
 )
 
-// lister is an optional part of States. Without it, a share partition is loaded only for a client.
-type lister interface {
-	List(ctx context.Context, shard int32, known state.Listing) (state.Listing, error)
-}
-
 // resumer is the state of the goroutine that runs the rounds.
 type resumer struct {
 	m        *Manager
-	lister   lister
 	listings []state.Listing // by partition of state.Topic
 	led      map[state.Key]*dormant
 	warnedAt time.Time
@@ -75,12 +69,11 @@ type candidate struct {
 // resumeSoon brings the next round forward. The rounds start once the cluster has share state.
 func (m *Manager) resumeSoon() {
 	async.Signal(m.resumeDue)
-	l, ok := m.o.States.(lister)
-	if !ok || m.resuming.Load() {
+	if m.resuming.Load() {
 		return
 	}
 	if _, exists := m.o.Cluster().Topic(state.Topic); exists && !m.resuming.Swap(true) {
-		m.running.start((&resumer{m: m, lister: l}).run)
+		m.running.start((&resumer{m: m}).run)
 	}
 }
 
@@ -112,7 +105,7 @@ func (r *resumer) list() (keys int) {
 	defer cancel()
 	errs := make([]error, len(r.listings))
 	async.Each(r.listings, func(shard int, known state.Listing) {
-		r.listings[shard], errs[shard] = r.lister.List(ctx, int32(shard), known)
+		r.listings[shard], errs[shard] = r.m.o.States.List(ctx, int32(shard), known)
 	})
 	for shard, err := range errs {
 		keys += len(r.listings[shard].Incarnations)

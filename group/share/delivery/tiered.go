@@ -80,19 +80,14 @@ type readFailure struct {
 	at     time.Time
 }
 
-func (p *partition) hasPointers() bool {
-	l, ok := p.log.(interface{ HasPointers() bool })
-	return ok && l.HasPointers()
-}
-
 // inStore reports whether a read at the offset may need the object store.
 func (p *partition) inStore(offset protocol.Offset) bool {
-	return offset < p.log.Offsets().LocalStart || p.hasPointers()
+	return offset < p.log.Offsets().LocalStart || p.log.HasPointers()
 }
 
 // readLimit returns maxBytes, but at most ifResolved for a log with pointers.
 func (p *partition) readLimit(maxBytes, ifResolved int) int {
-	if p.hasPointers() {
+	if p.log.HasPointers() {
 		return min(maxBytes, ifResolved)
 	}
 	return maxBytes

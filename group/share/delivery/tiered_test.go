@@ -299,3 +299,6 @@ func TestAFailedStoreCostsNoRecordAndNoDeliveryAttempt(t *testing.T) {
 		})
 	}
 }
+
+func (*tieredLog) Corruption() error { return nil }
+func (*tieredLog) HasPointers() bool { return false }

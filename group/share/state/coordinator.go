@@ -24,11 +24,10 @@ type Cluster interface {
 	// Locate returns the partition of Topic that holds a key, and its leader or NoBroker. exists is
 	// false while Topic is missing.
 	Locate(key Key) (shard int32, leader protocol.BrokerID, exists bool)
-}
-
-// leaderEpochs is an optional part of a Cluster. With it, a start offset that is reset remembers the
-// leader epoch of its partition, so that a later loss of records is noticed; see Stored.WrittenIn.
-type leaderEpochs interface {
+	// ShardLeader returns the leader of a partition of Topic, or NoBroker.
+	ShardLeader(shard int32) (leader protocol.BrokerID, exists bool)
+	// LeaderEpoch is stored with a start offset that is reset, so that a later loss of records is noticed; see
+	// Stored.WrittenIn.
 	LeaderEpoch(id protocol.TopicID, partition int32) protocol.LeaderEpoch
 }
 

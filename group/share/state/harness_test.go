@@ -260,3 +260,7 @@ func awaitPruning() {
 	time.Sleep(checkInterval + 2*pruneDelay)
 	synctest.Wait()
 }
+
+func (*world) LeaderEpoch(protocol.TopicID, int32) protocol.LeaderEpoch {
+	return protocol.NoLeaderEpoch
+}

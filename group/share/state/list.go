@@ -31,12 +31,6 @@ type Listing struct {
 	Incarnations map[Key]int64
 }
 
-// shardLeaders is an optional part of a Cluster, which List needs.
-type shardLeaders interface {
-	// ShardLeader returns the leader of a partition of Topic, or NoBroker.
-	ShardLeader(shard int32) (leader protocol.BrokerID, exists bool)
-}
-
 // List returns the share partitions in one partition of Topic. If they are still those of known, it
 // returns that, at the cost of one small operation. It never creates Topic. A coordinator that is too
 // old to list answers INVALID_REQUEST.
@@ -71,10 +65,8 @@ func (op *operation) locate(cluster Cluster) (shard int32, leader protocol.Broke
 	if op.kind != opList {
 		return cluster.Locate(op.key)
 	}
-	shard, leader = int32(op.StartOffset), protocol.NoBroker
-	if leaders, ok := cluster.(shardLeaders); ok {
-		leader, exists = leaders.ShardLeader(shard)
-	}
+	shard = int32(op.StartOffset)
+	leader, exists = cluster.ShardLeader(shard)
 	return shard, leader, exists
 }
 

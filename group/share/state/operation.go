@@ -171,8 +171,8 @@ func (s *shard) initialize(op *operation, p partition, exists bool, now time.Tim
 	v.initialStart, v.createdMs, v.writtenIn = op.StartOffset, now.UnixMilli(), protocol.NoLeaderEpoch
 	if op.StartOffset == protocol.NoOffset {
 		v.finished = -1
-	} else if epochs, ok := s.cluster.(leaderEpochs); ok {
-		v.writtenIn = epochs.LeaderEpoch(op.key.TopicID, op.key.Partition)
+	} else {
+		v.writtenIn = s.cluster.LeaderEpoch(op.key.TopicID, op.key.Partition)
 	}
 	if exists {
 		sameStart := op.StartOffset == protocol.NoOffset || op.StartOffset == p.initialStart

@@ -25,6 +25,7 @@ type partition struct {
 // each update. So Apply only notes an update in the journal, and the update reaches its progress
 // once it is known to be in the log.
 type shard struct {
+	runtime.Plain
 	cluster    Cluster
 	timeline   *timeline.Timeline
 	partitions *timeline.Map[Key, partition]

@@ -18,7 +18,7 @@ import (
 
 // rule stands for one ACL for each of its operations and resources.
 type rule struct {
-	position  `yaml:"-"`
+	Position  `yaml:"-"`
 	Principal string `yaml:"principal"`
 	Allow     words  `yaml:"allow,omitempty"`
 	Deny      words  `yaml:"deny,omitempty"`

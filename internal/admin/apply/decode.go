@@ -18,16 +18,14 @@ import (
 // Anchors can make a small file stand for a huge or an endless one.
 const maxNodes, maxMergeDepth = 2_000_000, 16
 
-// position is where an entry and its keys stand in the file.
-type position struct {
+// Position is where an entry and its keys stand in the file.
+type Position struct {
 	line int
 	keys map[string]int
 }
 
-func (p *position) locate(at position) { *p = at }
-
 // lineOf returns the line of a key, or that of the entry if it lacks the key.
-func (p *position) lineOf(key string) int {
+func (p *Position) lineOf(key string) int {
 	if line, ok := p.keys[key]; ok {
 		return line
 	}
@@ -185,8 +183,9 @@ func (p *parser) decodeStruct(n *yaml.Node, what string, into reflect.Value) {
 			fields[name] = value
 		}
 	}
-	entry, isEntry := into.Addr().Interface().(interface{ locate(position) })
-	at := position{n.Line, map[string]int{}}
+	located := into.FieldByName("Position")
+	isEntry := located.IsValid()
+	at := Position{n.Line, map[string]int{}}
 	for _, pair := range p.pairs(n, what, 0) {
 		at.keys[pair.key] = pair.line
 		if field, ok := fields[pair.key]; ok {
@@ -196,7 +195,7 @@ func (p *parser) decodeStruct(n *yaml.Node, what string, into reflect.Value) {
 		}
 	}
 	if isEntry {
-		entry.locate(at)
+		located.Set(reflect.ValueOf(at))
 	}
 }
 

@@ -24,7 +24,7 @@ const (
 )
 
 type queue struct {
-	position        `yaml:"-"`
+	Position        `yaml:"-"`
 	Name            string   `yaml:"name"`
 	Topics          words    `yaml:"topic,omitempty"`
 	DeadLetterTopic string   `yaml:"dead-letter-topic,omitempty"`
@@ -168,7 +168,7 @@ func isFIFO(name string) bool { return strings.HasSuffix(name, ".fifo") }
 func (p *planner) needTopics(q *queue, topics []string, deadLetters string) {
 	need := func(name string) *topic {
 		if p.queueTopics[name] == nil {
-			p.queueTopics[name] = &topic{position: q.position, Name: name, Configs: settings{}, implied: true}
+			p.queueTopics[name] = &topic{Position: q.Position, Name: name, Configs: settings{}, implied: true}
 		}
 		return p.queueTopics[name]
 	}

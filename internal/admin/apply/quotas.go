@@ -16,7 +16,7 @@ import (
 )
 
 type quota struct {
-	position `yaml:"-"`
+	Position `yaml:"-"`
 	Entity   string   `yaml:"entity"`
 	Limits   settings `yaml:"limits"`
 

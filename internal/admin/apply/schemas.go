@@ -16,14 +16,14 @@ import (
 )
 
 type subject struct {
-	position      `yaml:"-"`
+	Position      `yaml:"-"`
 	Name          string     `yaml:"subject"`
 	Compatibility setting    `yaml:"compatibility,omitempty"`
 	Versions      []*version `yaml:"versions"` // the oldest first
 }
 
 type version struct {
-	position   `yaml:"-"`
+	Position   `yaml:"-"`
 	Type       string       `yaml:"type,omitempty"`
 	File       string       `yaml:"file,omitempty"`
 	Text       string       `yaml:"schema,omitempty"`
@@ -38,7 +38,7 @@ type version struct {
 // reference names a version by its number in the registry, or by its place among a subject's versions in the file.
 // Only the second is the same in every cluster. With neither, it means the last version.
 type reference struct {
-	position `yaml:"-"`
+	Position `yaml:"-"`
 	Name     string `yaml:"name"`
 	Subject  string `yaml:"subject"`
 	Version  int32  `yaml:"version,omitempty"`

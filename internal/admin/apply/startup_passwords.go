@@ -24,7 +24,7 @@ func (f *File) reconcilePasswords(ctx context.Context, logger *slog.Logger, cl *
 	passwords := &File{layout: f.layout}
 	for _, u := range f.Users {
 		if salts[u.Name] != "" {
-			passwords.Users = append(passwords.Users, &user{position: u.position, Name: u.Name, password: u.password})
+			passwords.Users = append(passwords.Users, &user{Position: u.Position, Name: u.Name, password: u.password})
 		}
 	}
 	plan, err := NewPlan(ctx, cl, passwords, Options{})

@@ -21,7 +21,7 @@ var adviceByKind = map[string]string{
 var obsoleteConfigs = []string{"message.format.version", "message.downconversion.enable"}
 
 type kafkaTopicSpec struct {
-	position   `yaml:"-"`
+	Position   `yaml:"-"`
 	TopicName  string   `yaml:"topicName"`
 	Partitions int32    `yaml:"partitions"`
 	Replicas   int16    `yaml:"replicas"`
@@ -143,12 +143,12 @@ func (p *parser) decodeKafkaTopic(n *yaml.Node, f *File) {
 			delete(spec.Config, key)
 		}
 	}
-	at := position{n.Line, map[string]int{
+	at := Position{n.Line, map[string]int{
 		"partitions":         cmp.Or(spec.lineOf("partitions"), n.Line),
 		"replication-factor": cmp.Or(spec.lineOf("replicas"), n.Line),
 	}}
 	f.Topics = append(f.Topics, &topic{
-		position: at, Name: name, Partitions: spec.Partitions, Replicas: spec.Replicas, Configs: spec.Config,
+		Position: at, Name: name, Partitions: spec.Partitions, Replicas: spec.Replicas, Configs: spec.Config,
 	})
 }
 

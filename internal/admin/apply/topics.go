@@ -24,7 +24,7 @@ import (
 
 // topic leaves a number that is 0 to the cluster.
 type topic struct {
-	position   `yaml:"-"`
+	Position   `yaml:"-"`
 	Name       string   `yaml:"name"`
 	Partitions int32    `yaml:"partitions,omitempty"`
 	Replicas   int16    `yaml:"replication-factor,omitempty"`

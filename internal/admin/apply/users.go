@@ -20,7 +20,7 @@ import (
 )
 
 type user struct {
-	position     `yaml:"-"`
+	Position     `yaml:"-"`
 	Name         string `yaml:"name"`
 	PasswordFile string `yaml:"password-file,omitempty"`
 	PasswordEnv  string `yaml:"password-env,omitempty"`

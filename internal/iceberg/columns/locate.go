@@ -82,7 +82,7 @@ func (c *Converter) locateBareAvro(ctx context.Context, from *sources, data []by
 
 // planOf returns the plan for the bytes after a schema id, and the bytes after any message indexes.
 func (c *Converter) planOf(s *source, afterID []byte, inHeader bool) (_ *plan, rest []byte) {
-	if s.indexed == nil {
+	if s.format != schema.Protobuf {
 		return c.firstPlan(s), afterID
 	}
 	n := indexesSize(afterID)
@@ -90,7 +90,7 @@ func (c *Converter) planOf(s *source, afterID []byte, inHeader bool) (_ *plan, r
 	switch {
 	case known != nil && known.refusal == nil:
 		return known, afterID[n:]
-	case !inHeader && s.indexed.OmitsIndexes(afterID):
+	case !inHeader && s.codec.OmitsIndexes(afterID):
 		return c.firstPlan(s), afterID
 	}
 	return c.planOfMessage(s, afterID[:n]), afterID[n:]

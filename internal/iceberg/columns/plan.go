@@ -133,7 +133,7 @@ func (p *plan) isValid(payload []byte, arena *typed.Arena) bool {
 
 // typeName returns the record_type of a payload. A schema without a name gets that of its subject.
 func (p *plan) typeName(payload []byte) []byte {
-	if p.storedName != nil && p.source.indexed != nil {
+	if p.storedName != nil && p.source.format == schema.Protobuf {
 		return p.storedName // each message has its own plan
 	}
 	if name := p.source.codec.TypeName(payload, p.message); p.storedName == nil || name != p.lastName {

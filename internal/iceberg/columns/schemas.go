@@ -52,15 +52,12 @@ type parsed struct {
 	number   int32
 	version  api.SubjectVersion
 	codec    schema.Codec
-	indexed  indexed // nil unless message indexes follow the id, as in Protobuf
 	size     int
 
 	guid         schema.GUID
 	registeredMs int64
 	askedAt      time.Time
 }
-
-type indexed interface{ OmitsIndexes(afterID []byte) bool }
 
 // NewSchemas returns a cache of about cacheBytes. registry must be allowed to read every subject, and hasACLs says
 // that the cluster's users may not be.
@@ -158,7 +155,6 @@ func (s *Schemas) parse(ctx context.Context, version api.Schema, side string) (p
 	if err != nil {
 		return parsed{}, p.unusable(err)
 	}
-	p.indexed, _ = p.codec.(indexed)
 	p.size = format.Size(source, p.codec)
 	return p, nil
 }

@@ -36,6 +36,8 @@ type Log interface {
 	Append(batches []byte, arrival log.Arrival, catchingUp bool) error
 	FollowLogStart(protocol.Offset) error
 	SkipTo(protocol.Offset) error
+	Diskless() bool
+	AppendPointers(batches []byte, arrival log.Arrival, catchingUp bool) error
 }
 
 type logReader interface {

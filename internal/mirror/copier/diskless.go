@@ -7,18 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/log"
 	"ottla/protocol"
 )
 
 // Store puts batches into shared objects, and returns what the log is to hold in their place. See write.Writer.Store.
 type Store func(ctx context.Context, to protocol.TopicIDPartition, batches []byte) ([]byte, error)
-
-// disklessLog is a Log that can hold pointers.
-type disklessLog interface {
-	Diskless() bool
-	AppendPointers(batches []byte, arrival log.Arrival, catchingUp bool) error
-}
 
 // uploadFetches is how many full responses may be uploading before no diskless partition is fetched.
 const uploadFetches = 4
@@ -32,11 +25,6 @@ type uploads struct {
 // UseStore has the records of diskless topics go through s. It must be called before Run.
 func (c *Copier) UseStore(s Store) { c.uploads.store = s }
 
-func (p *partition) diskless() bool {
-	l, ok := p.log.(disklessLog)
-	return ok && l.Diskless()
-}
-
 func (c *Copier) uploadsFull() bool {
 	return c.uploads.bytes.Load() > uploadFetches*int64(c.fetchBytes.Load())
 }
@@ -45,7 +33,7 @@ func (c *Copier) uploadsFull() bool {
 // the partition's lock waits for the store, so all partitions share its objects and other topics go on.
 func (l *lane) upload(ctx context.Context, a ask, r reply) bool {
 	c, p := l.copier, a.p
-	if len(r.data) == 0 || c.uploads.store == nil || !p.diskless() {
+	if len(r.data) == 0 || c.uploads.store == nil || !p.log.Diskless() {
 		return false
 	}
 	if r.data = p.beginUpload(a.query, r); len(r.data) == 0 {

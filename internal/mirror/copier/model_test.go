@@ -319,3 +319,5 @@ func TestASourceThatLosesRecordsStopsTheCopyAndChangesNothing(t *testing.T) {
 		}
 	})
 }
+
+func (*memoryLog) Diskless() bool { return false }

@@ -100,7 +100,7 @@ func (p *partition) ask(l *lane, now time.Time) (a ask, delay time.Duration) {
 		return ask{}, 0
 	}
 	own := p.lane()
-	held := p.frozen() || p.uploading || l.copier.uploadsFull() && p.diskless()
+	held := p.frozen() || p.uploading || l.copier.uploadsFull() && p.log.Diskless()
 	if !held && (own == l.kind || own == tail && l.kind == prompt && !p.watched) {
 		if delay = p.delay(now); delay <= 0 {
 			a = ask{p.cursor.query(), p, p.maxBytes(), p.turn}
@@ -265,7 +265,7 @@ func (p *partition) write(s step, catchingUp bool) (err error) {
 		err = p.log.FollowLogStart(s.padTo)
 	}
 	if err == nil && s.pointers != nil {
-		err = p.log.(disklessLog).AppendPointers(s.pointers, s.arrival, catchingUp)
+		err = p.log.AppendPointers(s.pointers, s.arrival, catchingUp)
 	} else if err == nil && len(s.batches) > 0 {
 		err = p.log.Append(s.batches, s.arrival, catchingUp)
 	}

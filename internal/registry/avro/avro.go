@@ -87,3 +87,7 @@ func (s *parsed) Message(name string) ([]int, error) {
 	}
 	return nil, nil
 }
+
+func (*parsed) CheckImports() error      { return nil }
+func (*parsed) OmitsIndexes([]byte) bool { return true }
+func (*parsed) ExtraSize() int           { return 0 }

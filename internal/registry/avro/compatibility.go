@@ -241,3 +241,8 @@ func sourcesOf(f *field, w *node) (sources []*node) {
 	}
 	return sources
 }
+
+// CanReadLeniently implements schema.Schema.
+func (s *parsed) CanReadLeniently(writer schema.Schema) ([]schema.Difference, error) {
+	return s.CanRead(writer)
+}

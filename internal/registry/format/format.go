@@ -40,8 +40,8 @@ func Size(source schema.Source, parsed schema.Codec) int {
 		n += len(d.Text)
 	}
 	size := 4096 + 40*n
-	if p, ok := parsed.(interface{ ExtraSize() int }); ok {
-		size += p.ExtraSize()
+	if parsed != nil {
+		size += parsed.ExtraSize()
 	}
 	return size
 }

@@ -99,3 +99,7 @@ func compact(document []byte) ([]byte, error) {
 	err := json.Compact(&b, document)
 	return b.Bytes(), err
 }
+
+func (*parsed) CheckImports() error              { return nil }
+func (*parsed) OmitsIndexes([]byte) bool         { return true }
+func (p *parsed) WithStandardJSON() schema.Codec { return p }

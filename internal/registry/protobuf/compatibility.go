@@ -237,3 +237,8 @@ func family(kind protoreflect.Kind) protoreflect.Kind {
 	}
 	return kind
 }
+
+// CanReadLeniently implements schema.Schema.
+func (s *parsed) CanReadLeniently(writer schema.Schema) ([]schema.Difference, error) {
+	return s.CanRead(writer)
+}

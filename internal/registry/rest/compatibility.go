@@ -136,19 +136,14 @@ type comparison struct {
 	lenient        bool
 }
 
-// lenientReader is a schema of a format whose rules depend on compatibilityPolicy.
-type lenientReader interface {
-	CanReadLeniently(writer schema.Schema) ([]schema.Difference, error)
-}
-
 func (c *Call) canRead(reader, writer parsed, lenient bool) ([]schema.Difference, error) {
 	key := comparison{reader.source, writer.source, lenient}
 	if differences, known := c.differences[key]; known {
 		return differences, nil
 	}
 	check := reader.CanRead
-	if r, ok := reader.Schema.(lenientReader); ok && lenient {
-		check = r.CanReadLeniently
+	if lenient {
+		check = reader.CanReadLeniently
 	}
 	differences, err := work(c, func() ([]schema.Difference, error) { return check(writer.Schema) })
 	if err != nil {

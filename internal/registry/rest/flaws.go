@@ -36,10 +36,8 @@ func (c *Call) prepareNew(subject string, content api.Content) (candidate, error
 	if err != nil || !isTrue(config.ValidateFields) {
 		return s, err
 	}
-	if p, ok := s.parsed.Schema.(interface{ CheckImports() error }); ok {
-		if err := p.CheckImports(); err != nil {
-			return candidate{}, withRemedy(subject, invalidSchema(err))
-		}
+	if err := s.parsed.CheckImports(); err != nil {
+		return candidate{}, withRemedy(subject, invalidSchema(err))
 	}
 	return s, nil
 }

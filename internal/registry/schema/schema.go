@@ -84,6 +84,10 @@ type Schema interface {
 	Fields() []string
 	// CanRead lists why this schema is not backward compatible with writer, which has the same Type.
 	CanRead(writer Schema) ([]Difference, error)
+	// CanReadLeniently is CanRead for the lenient compatibilityPolicy, which only JSON Schema has.
+	CanReadLeniently(writer Schema) ([]Difference, error)
+	// CheckImports is for the config validateFields. Only Protobuf has imports.
+	CheckImports() error
 	Codec
 }
 
@@ -103,6 +107,13 @@ type Codec interface {
 	TypeName(payload []byte, message []int) string
 	// Typed returns a reader of the payloads as the values of a table.
 	Typed(message []int) (typed.Reader, error)
+	// OmitsIndexes reports whether the bytes after a schema id are a payload without message indexes. That is always so
+	// unless the format is Protobuf.
+	OmitsIndexes(afterID []byte) bool
+	// WithStandardJSON returns a codec for the JSON encoding of the format's own specification.
+	WithStandardJSON() Codec
+	// ExtraSize estimates the bytes of memory that the length of the text does not predict.
+	ExtraSize() int
 }
 
 // Difference is one reason why a reader's schema cannot read what a writer's schema allows.

@@ -68,22 +68,12 @@ type View struct {
 	StandardJSON bool
 }
 
-func withStandardJSON(codec schema.Codec) schema.Codec {
-	if c, ok := codec.(interface{ WithStandardJSON() schema.Codec }); ok {
-		return c.WithStandardJSON()
-	}
-	return codec
-}
-
 type entry struct {
 	about   Decoded
 	codec   schema.Codec
 	err     error
 	expires time.Time // of err
 }
-
-// indexed is a codec whose records have message indexes after the schema id, as Protobuf's do.
-type indexed interface{ OmitsIndexes(afterID []byte) bool }
 
 // NewDecoder returns a Decoder that fetches each schema when a record first needs it.
 func NewDecoder(registry client.Client) *Decoder {
@@ -140,7 +130,7 @@ func (d *Decoder) decode(ctx context.Context, subject string, header, payload []
 		return e.about, e.err
 	}
 	var message []int
-	if c, ok := e.codec.(indexed); ok && (header != nil || !c.OmitsIndexes(rest)) {
+	if e.about.Type == schema.Protobuf && (header != nil || !e.codec.OmitsIndexes(rest)) {
 		if message, rest, err = schema.CutMessage(rest); err != nil {
 			return e.about, undecodable(id, err)
 		}
@@ -197,7 +187,7 @@ func (d *Decoder) fetch(ctx context.Context, u use) (e entry, size int) {
 		return e.failed(err, unavailable), 0
 	}
 	if d.view.StandardJSON {
-		e.codec = withStandardJSON(e.codec)
+		e.codec = e.codec.WithStandardJSON()
 	}
 	return e, format.Size(source, e.codec)
 }

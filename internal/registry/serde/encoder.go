@@ -55,7 +55,7 @@ func NewEncoder(
 }
 
 // UseStandardJSON is View.StandardJSON for an Encoder that is not in use yet.
-func (e *Encoder) UseStandardJSON() { e.codec = withStandardJSON(e.codec) }
+func (e *Encoder) UseStandardJSON() { e.codec = e.codec.WithStandardJSON() }
 
 // Encode returns the key or value for a JSON document, with the schema id in front. Its error names the field.
 func (e *Encoder) Encode(document []byte) ([]byte, error) {

@@ -11,6 +11,7 @@ import (
 // machine is the registry in one leadership. Requests read its state on their own goroutines, so a record
 // reaches the state only once it is committed.
 type machine struct {
+	runtime.Plain
 	state   *State
 	active  *atomic.Pointer[machine] // the coordinator's
 	writing chan struct{}            // a lock, held from a write's decision until it is committed or has failed

@@ -171,6 +171,8 @@ func TestNoIDPassesUncheckedWhenAVerdictChangesDuringTheWait(t *testing.T) {
 
 type panickingSchema struct{ schema.Schema }
 
+func (panickingSchema) ExtraSize() int { return 0 }
+
 func (panickingSchema) Validate([]byte, []int) error { panic("in Validate") }
 
 func TestAPanicInAFormatRefusesTheRecord(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"ottla/internal/storage/backup/archive"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/status"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/replica"
@@ -50,7 +51,7 @@ type Options struct {
 	Replicas     *replica.Manager
 	Transactions *txn.Router
 	Entries      func() map[protocol.TopicIDPartition]*catalog.Entry // see tier.Manager.Entries
-	Shared       SharedCache
+	Shared       log.Resolver
 }
 
 // Backup is one broker's part in the backup: a leader, and at times the coordinator.

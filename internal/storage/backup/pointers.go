@@ -20,12 +20,6 @@ const (
 	readBytes, batchesAhead = 1 << 20, 4096
 )
 
-// SharedCache is the cache of shared objects.
-type SharedCache interface {
-	log.Resolver
-	log.Preloader
-}
-
 // pointerQueue has pointers, and the batches that follow them in their logs. Those of a partition are consecutive.
 type pointerQueue struct {
 	batches []queuedBatch

@@ -92,14 +92,6 @@ func (b attemptBody) ReadAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// CRC32C implements Checksummed.
-func (b attemptBody) CRC32C(size int64) (crc uint32, ok bool) {
-	if body, ok := b.body.(Checksummed); ok {
-		return body.CRC32C(size)
-	}
-	return 0, false
-}
-
 // deliver copies into the buffer of a Get, for a goroutine that may outlive the request.
 func (a *attempt) deliver(to, from []byte) error {
 	a.mu.Lock()

@@ -33,9 +33,9 @@ type Bucket interface {
 }
 
 // Checksummed is a body of Put that knows its checksum, which spares a pass over its bytes.
-type Checksummed interface {
-	// CRC32C returns the checksum of the first size bytes, if it is known.
-	CRC32C(size int64) (crc uint32, ok bool)
+type Checksummed struct {
+	io.ReaderAt
+	CRC32C uint32 // of the bytes that Put stores
 }
 
 // Info describes an object.

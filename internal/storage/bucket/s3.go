@@ -216,9 +216,7 @@ func checksumOf(body io.ReaderAt, size int64, useMD5 bool) ([]byte, error) {
 	if useMD5 {
 		sum = md5.New()
 	} else if body, ok := body.(Checksummed); ok {
-		if crc, ok := body.CRC32C(size); ok {
-			return binary.BigEndian.AppendUint32(nil, crc), nil
-		}
+		return binary.BigEndian.AppendUint32(nil, body.CRC32C), nil
 	}
 	_, err := copyInChunks(sum, io.NewSectionReader(body, 0, size))
 	return sum.Sum(nil), err

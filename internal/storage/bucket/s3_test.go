@@ -291,14 +291,6 @@ func TestUnverifiedPutOverPlainHTTPIsRepeatedWithMD5(t *testing.T) {
 	}
 }
 
-// checksummed is a body that names a CRC32C.
-type checksummed struct {
-	io.ReaderAt
-	crc uint32
-}
-
-func (c checksummed) CRC32C(int64) (uint32, bool) { return c.crc, true }
-
 func TestPutSendsTheChecksumThatItsBodyKnows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const actual = "4waSgw=="
@@ -307,8 +299,8 @@ func TestPutSendsTheChecksumThatItsBodyKnows(t *testing.T) {
 			store(w, r)
 		}))
 		body := strings.NewReader("123456789")
-		must(t, b.Put(t.Context(), "key", checksummed{body, 0xE3069283}, body.Size()))
-		wantError(t, b.Put(t.Context(), "key", checksummed{body, 1}, body.Size()), "its CRC32C differs")
+		must(t, b.Put(t.Context(), "key", bucket.Checksummed{ReaderAt: body, CRC32C: 0xE3069283}, body.Size()))
+		wantError(t, b.Put(t.Context(), "key", bucket.Checksummed{ReaderAt: body, CRC32C: 1}, body.Size()), "its CRC32C differs")
 	})
 }
 

@@ -56,6 +56,9 @@ func (s *store) Put(ctx context.Context, key string, body io.ReaderAt, size int6
 		return fmt.Errorf("put %q of %d bytes: invalid key or size", key, size)
 	}
 	return s.call(ctx, OpPut, key, size, func(a *attempt) error {
+		if known, ok := body.(Checksummed); ok {
+			return s.backend.put(a, key, Checksummed{attemptBody{a, body}, known.CRC32C}, size)
+		}
 		return s.backend.put(a, key, attemptBody{a, body}, size)
 	})
 }

@@ -25,6 +25,7 @@ func ShardOf(id protocol.TopicID, shards int) int32 { return protocol.Shard(id.S
 // the records of each decision before the next, as one batch, and reveals a decision's result only when
 // the log is committed up to it.
 type Machine struct {
+	runtime.Plain
 	entries *timeline.Map[protocol.TopicIDPartition, state]
 	// garbage has, for each object to delete, the offset of a record from which on no replay lists it.
 	garbage       *timeline.Map[objectKey, protocol.Offset]

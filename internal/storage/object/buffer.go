@@ -42,13 +42,7 @@ type body struct {
 	mu     sync.RWMutex
 	data   buffer
 	footer []byte
-	crc    uint32 // of data and footer
 	closed bool
-}
-
-// CRC32C implements bucket.Checksummed.
-func (b *body) CRC32C(size int64) (crc uint32, ok bool) {
-	return b.crc, size == b.data.size+int64(len(b.footer))
 }
 
 func (b *body) ReadAt(p []byte, position int64) (n int, err error) {

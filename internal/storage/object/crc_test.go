@@ -18,11 +18,8 @@ type crcChecker struct {
 
 func (c crcChecker) Put(_ context.Context, _ string, body io.ReaderAt, size int64) error {
 	data, err := io.ReadAll(io.NewSectionReader(body, 0, size))
-	if crc, ok := body.(bucket.Checksummed).CRC32C(size); !ok || crc != crc32.Checksum(data, castagnoli) {
-		c.t.Errorf("an object of %d bytes names the CRC %x (%v)", size, crc, ok)
-	}
-	if _, ok := body.(bucket.Checksummed).CRC32C(size - 1); ok {
-		c.t.Error("the CRC of the whole object is named for a part")
+	if crc := body.(bucket.Checksummed).CRC32C; crc != crc32.Checksum(data, castagnoli) {
+		c.t.Errorf("an object of %d bytes names the CRC %x", size, crc)
 	}
 	return err
 }

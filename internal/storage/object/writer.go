@@ -224,9 +224,10 @@ func (w *Writer) Put(ctx context.Context, b bucket.Bucket) error {
 	if w.footer == nil {
 		return errors.New("cannot upload an object that is not finished")
 	}
-	content := &body{data: w.data, footer: w.footer, crc: objectCRC(w.blocks, w.footer)}
+	content := &body{data: w.data, footer: w.footer}
 	defer content.close()
-	return WithKey("upload", w.key, b.Put(ctx, w.key, content, w.data.size+int64(len(w.footer))))
+	checked := bucket.Checksummed{ReaderAt: content, CRC32C: objectCRC(w.blocks, w.footer)}
+	return WithKey("upload", w.key, b.Put(ctx, w.key, checked, w.data.size+int64(len(w.footer))))
 }
 
 // Close gives the memory back. It may be called more than once.

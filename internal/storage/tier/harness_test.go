@@ -203,19 +203,21 @@ func (w *world) brokerIn(store *log.Store, partition int32, c log.Config) *broke
 	var err error
 	b := &broker{world: w, id: protocol.TopicIDPartition{ID: topicID, Partition: partition}, store: store}
 	b.hold.Store(int64(log.NotHeld))
-	b.log, err = store.Open(protocol.TopicPartition{Topic: "t", Partition: partition}, topicID, c, observer{b})
+	b.log, err = store.Open(protocol.TopicPartition{Topic: "t", Partition: partition}, topicID, c, observer{b: b})
 	w.must(err)
 	return b
 }
 
-type observer struct{ b *broker }
+type observer struct {
+	log.NopObserver
+	b *broker
+}
 
 func (o observer) Hold(*log.Log) log.Hold {
 	return log.Hold{Offset: protocol.Offset(o.b.hold.Load()), Epoch: protocol.NoLeaderEpoch}
 }
 
-func (observer) Durable(*log.Log, protocol.Offset) {}
-func (o observer) Offline(_ *log.Log, err error)   { o.b.Errorf("the log is offline: %v", err) }
+func (o observer) Offline(_ *log.Log, err error) { o.b.Errorf("the log is offline: %v", err) }
 
 func (b *broker) configure(change func(*log.Config)) {
 	c := b.log.Config()

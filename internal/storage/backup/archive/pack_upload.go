@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/frame"
 	"ottla/internal/storage/object"
 )
@@ -33,9 +34,6 @@ func (b *packBody) add(part []byte, crc uint32) {
 	b.parts, b.ends = append(b.parts, part), append(b.ends, b.size)
 }
 
-// CRC32C implements bucket.Checksummed.
-func (b *packBody) CRC32C(size int64) (uint32, bool) { return b.crc, size == b.size }
-
 func (b *packBody) ReadAt(p []byte, at int64) (n int, _ error) {
 	for i, _ := slices.BinarySearch(b.ends, at); n < len(p); i++ {
 		if i == len(b.parts) {
@@ -58,7 +56,7 @@ func (w *PackWriter) startUpload(ctx context.Context, key string, body *packBody
 	result := make(chan error, 1)
 	w.uploads = append(w.uploads, result)
 	go func() {
-		err := w.bucket.Put(ctx, key, body, body.size)
+		err := w.bucket.Put(ctx, key, bucket.Checksummed{ReaderAt: body, CRC32C: body.crc}, body.size)
 		packBuffers.Put(new(buffer[:0]))
 		result <- object.WithKey("write", key, err)
 	}()

@@ -11,7 +11,7 @@ func TestAPackKnowsTheChecksumOfItsParts(t *testing.T) {
 		body.add([]byte(part), crc32.Checksum([]byte(part), castagnoli))
 	}
 	want := crc32.Checksum([]byte("indexfirstsecond"), castagnoli)
-	if got, ok := body.CRC32C(body.size); !ok || got != want {
-		t.Errorf("got %x, %v; want %x", got, ok, want)
+	if body.crc != want {
+		t.Errorf("got %x, want %x", body.crc, want)
 	}
 }

@@ -99,7 +99,7 @@ func (c *Cache) Resolve(stored []byte, cachedOnly bool) (log.Range, error) {
 	return log.Range{}, err
 }
 
-// Preload implements log.Preloader.
+// Preload implements log.Resolver.
 func (c *Cache) Preload(stored []byte) {
 	pieces, _ := appendPieces(nil, stored) // the read of a corrupt batch reports it
 	findRuns(pieces, c.memory.maxSpans/windowShare)

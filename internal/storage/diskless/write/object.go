@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/diskless/pool"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/sabotage"
@@ -48,9 +49,6 @@ type body struct {
 	sent atomic.Int64 // the furthest position that a request has read
 }
 
-// CRC32C implements bucket.Checksummed.
-func (b *body) CRC32C(size int64) (uint32, bool) { return b.crc, size == int64(len(b.bytes)) }
-
 func (b *body) ReadAt(p []byte, position int64) (int, error) {
 	n, err := bytes.NewReader(b.bytes).ReadAt(p, position)
 	b.sent.Store(max(b.sent.Load(), position+int64(n)))
@@ -72,7 +70,7 @@ func (w *Writer) upload(ctx context.Context, o *object, img *image.Image) {
 }
 
 func (w *Writer) put(ctx context.Context, o *object) {
-	err := w.o.Bucket.Put(ctx, shared.Key(o.id), &o.body, o.size)
+	err := w.o.Bucket.Put(ctx, shared.Key(o.id), bucket.Checksummed{ReaderAt: &o.body, CRC32C: o.body.crc}, o.size)
 	if sabotage.On(sabotage.WriteIgnoresFailedPut) {
 		err = nil
 	}
