@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin/apply"
+	"ottla/internal/base/charset"
 )
 
 // maxApplyBytes bounds all files of one run together.
@@ -115,8 +115,8 @@ func isStrimziJSON(path string) (bool, error) {
 		return false, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(decodeText(bufio.NewReader(file)), maxApplyBytes))
-	if errors.Is(err, errNeedsRaw) { // if it is a resource, reading it as one reports that
+	text, err := io.ReadAll(io.LimitReader(charset.NewReader(file), maxApplyBytes))
+	if errors.Is(err, charset.ErrInvalid) { // if it is a resource, reading it as one reports that
 		err = nil
 	}
 	return strimziInJSON.Match(text), err

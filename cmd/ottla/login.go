@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"ottla/internal/base/charset"
 	"ottla/internal/base/login"
 	"ottla/protocol/config"
 	"ottla/protocol/sasl"
@@ -163,14 +164,16 @@ func readSecret(name string, stdin io.Reader) (string, error) {
 		from = file
 	}
 	b, err := io.ReadAll(io.LimitReader(from, maxSecretBytes+1))
-	secret := strings.TrimRight(strings.TrimPrefix(string(b), "\ufeff"), "\r\n")
+	if err != nil {
+		return "", err
+	}
+	text, err := charset.Decode(b, "")
+	secret := strings.TrimRight(string(text), "\r\n")
 	switch {
 	case err != nil:
-		return "", err
+		return "", fmt.Errorf("%s: %w", name, err)
 	case secret == "":
 		return "", fmt.Errorf("%s is empty", name)
-	case strings.ContainsRune(secret, 0):
-		return "", fmt.Errorf("%s is not UTF-8 text; if it is UTF-16, save it as UTF-8", name)
 	case len(b) > maxSecretBytes || strings.ContainsAny(secret, "\r\n"):
 		return "", fmt.Errorf("%s must have one line, of at most %d bytes", name, maxSecretBytes)
 	}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"ottla/internal/base/charset"
 )
 
 // inputBuffer is how far produce reads ahead of the line that it sends.
@@ -19,12 +21,14 @@ type lineReader struct {
 	raw   bool // change no byte: keep a byte order mark and carriage returns
 
 	lines    int64 // lines read so far, including one that is too long
-	started  bool  // the byte order mark has been looked for
 	overlong bool  // the position is inside a line that is too long
 	ended    bool  // the whole input has been read
 }
 
 func newLineReader(in io.Reader, limit int, raw bool) *lineReader {
+	if !raw {
+		in = charset.NewReader(bufio.NewReaderSize(in, inputBuffer))
+	}
 	return &lineReader{r: bufio.NewReaderSize(in, inputBuffer), limit: limit, raw: raw}
 }
 
@@ -33,10 +37,6 @@ func (l *lineReader) readSlice() ([]byte, error) {
 	if l.ended {
 		return nil, io.EOF // a terminal would wait for more
 	}
-	if !l.started && !l.raw {
-		l.r = decodeText(l.r)
-	}
-	l.started = true
 	part, err := l.r.ReadSlice('\n')
 	l.ended = errors.Is(err, io.EOF)
 	return part, err
@@ -52,6 +52,10 @@ func (l *lineReader) next() ([]byte, error) {
 		more := errors.Is(err, bufio.ErrBufferFull)
 		if l.ended && len(line) == 0 {
 			return nil, io.EOF
+		}
+		if errors.Is(err, charset.ErrInvalid) {
+			return nil, fmt.Errorf("read line %d: %w, although it begins with that byte order mark; use --raw to "+
+				"send its bytes unchanged", l.lines+1, err)
 		}
 		if err != nil && !more && !l.ended {
 			return nil, fmt.Errorf("read line %d: %w", l.lines+1, err)

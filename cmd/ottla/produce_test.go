@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -53,7 +54,7 @@ func TestInputIsSplitIntoLines(t *testing.T) {
 		"only a UTF-16 mark":      {in: "\xff\xfe"},
 		"later marks are data":    {in: "\ufeff\ufeffa\n\ufeffb", want: []string{"\ufeffa", "\ufeffb"}},
 		"part of a mark":          {in: "\xef\xbb", want: []string{"\xef\xbb"}},
-		"binary like a mark":      {in: "\xff\xfe\x01\n\x00\xff\n", want: []string{"\xff\xfe\x01", "\x00\xff"}},
+		"binary like a mark":      {in: "\xff\xfe\x01\n\x00\xff\n", err: "--raw"},
 		"inner carriage return":   {in: "a\rb\n", want: []string{"a\rb"}},
 		"raw":                     {in: "\ufeffa\r\nb\r", raw: true, want: []string{"\ufeffa\r", "b\r"}},
 		"raw UTF-16":              {in: utf16Text(be, "a\n"), raw: true, want: []string{"\xfe\xff\x00a\x00"}},
@@ -125,6 +126,16 @@ func TestAFailedProduceCountsItsRecords(t *testing.T) {
 		code := report(&stderr, err, false)
 		if got := stderr.String(); code != 1 || !strings.Contains(got, c.cause) || !strings.HasSuffix(got, c.want+"\n") {
 			t.Errorf("exit code %d: %s", code, got)
+		}
+	}
+}
+
+func TestASecretFileIsTextInAnyMarkedCharset(t *testing.T) {
+	for file, want := range map[string]string{
+		utf16Text(binary.LittleEndian, "pässword\r\n"): "pässword<nil>", "p\xe4ssword\n": "not valid UTF-8",
+	} {
+		if secret, err := readSecret("-", strings.NewReader(file)); !strings.Contains(secret+fmt.Sprint(err), want) {
+			t.Errorf("%q: got %q, %v", file, secret, err)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -12,10 +11,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/base/charset"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/schema"
@@ -111,18 +110,18 @@ func readTextFile(name string, in io.Reader, maxBytes int) (string, error) {
 		defer file.Close()
 		in = file
 	}
-	text, err := io.ReadAll(io.LimitReader(decodeText(bufio.NewReader(in)), int64(maxBytes)+1))
+	data, err := io.ReadAll(io.LimitReader(in, int64(maxBytes)+1))
+	if err != nil {
+		return "", err
+	}
+	text, err := charset.Decode(data, "")
 	switch {
-	case errors.Is(err, errNeedsRaw):
-		return "", errors.New("its text is not in the encoding of its byte order mark; save it as UTF-8")
+	case len(data) > maxBytes:
+		return "", fmt.Errorf("it has more than %d bytes", maxBytes)
 	case err != nil:
 		return "", err
-	case len(text) > maxBytes:
-		return "", fmt.Errorf("it has more than %d bytes", maxBytes)
 	case len(bytes.TrimSpace(text)) == 0:
 		return "", errors.New("it is empty")
-	case !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0:
-		return "", errors.New("it is neither UTF-8 nor text with a byte order mark; save it as UTF-8")
 	}
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), nil
 }

@@ -219,6 +219,7 @@ var Rules = []Rule{
 	{"internal/base/tableconfig", nil, "parses topic configs"},
 	{"internal/base/nullable", nil, "conversions"},
 	{"internal/base/jsonfield", nil, "reads the errors of encoding/json"},
+	{"internal/base/charset", nil, "turns bytes into text"},
 	{"internal/base/tagged", nil, "knows no tag by name"},
 	{"internal/base/async", nil, "knows channels and contexts, and nothing of ours"},
 	{"internal/base/task", nil, "runs functions, and knows no component"},
@@ -377,6 +378,7 @@ var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
 	"internal/base/tableconfig", "internal/base/phrase", "internal/meta/finding",
 	"internal/meta/private", "internal/meta/trash", "internal/base/fair", "internal/base/jsonfield",
+	"internal/base/charset",
 }
 
 // Budget is the process's memory budget. Every package may import it: it has no effect without a limit, and the
@@ -453,6 +455,7 @@ var ThirdParty = []Rule{
 			"terminal and its output pipe, and suites for what a process is"},
 	{"golang.org/x/crypto/x509roots", []string{"deploy/dist"}, "the image's public certificate authorities"},
 	{"golang.org/x/crypto", []string{"protocol/listener/certs"}, "ASN.1, for key stores and distinguished names"},
+	{"golang.org/x/text", []string{"internal/base/charset"}, "one decoder of text serves all"},
 	{"golang.org/x/term", []string{"cmd/..."}, "the password prompt"},
 	{"github.com/go-jose/go-jose", []string{"protocol/sasl", "integration/..."}, "JWTs only where logins are checked"},
 	{"github.com/jcmturner", []string{"internal/base/kerberos"}, "the ciphers and formats of Kerberos"},

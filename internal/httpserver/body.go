@@ -201,13 +201,11 @@ func (b *Body) ReadText(h http.Header) ([]byte, error) {
 // ParseForm is r.ParseForm for a request with this body.
 func (b *Body) ParseForm(r *http.Request) error {
 	text, err := b.ReadText(r.Header)
-	if err == nil {
-		text, err = FormText(text)
-	}
 	if err != nil {
 		r.PostForm = url.Values{} // so that a later FormValue does not take the rest of the body for a form
 		return err
 	}
+	text = bytes.TrimRight(text, "\r\n") // an editor's line end is not a part of the last value
 	r.Body = io.NopCloser(bytes.NewReader(text))
 	return r.ParseForm()
 }

@@ -12,20 +12,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"slices"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/charset"
 	"ottla/log/batch"
 )
-
-// ByteOrderMark is what Windows tools put in front of UTF-8 text.
-const ByteOrderMark = "\uFEFF"
 
 // DecodeError says why a body cannot be decoded. It quotes nothing of the body.
 type DecodeError struct {
@@ -56,18 +53,24 @@ func compression(h http.Header) string {
 	}), ", ")
 }
 
-// IsEncoded reports whether a body that begins with head is compressed or UTF-16, so that decoding may enlarge it.
+// IsEncoded reports whether a body that begins with head is compressed or in another charset than UTF-8, so that
+// decoding may enlarge it.
 func IsEncoded(h http.Header, head []byte) bool {
-	return compression(h) != "" || utf16Order(h, head) != nil
+	return compression(h) != "" || charset.Converts(head, declaredCharset(h))
 }
 
-// Decode returns a body that has to be text as UTF-8. It ignores an unknown Content-Encoding on a body that is UTF-8
-// already, because some clients put a charset there.
+func declaredCharset(h http.Header) string {
+	contentType := h.Get("Content-Type")
+	if !strings.Contains(contentType, ";") { // saves most requests an allocation
+		return ""
+	}
+	_, parameters, _ := mime.ParseMediaType(contentType) // a malformed type declares nothing
+	return parameters["charset"]
+}
+
+// Decode returns a body that has to be text, decompressed and as UTF-8.
 func (d Decoder) Decode(sent []byte) ([]byte, error) {
 	body, err := d.Decompress(sent)
-	if e, ok := errors.AsType[*DecodeError](err); ok && e.Status == http.StatusUnsupportedMediaType && utf8.Valid(sent) {
-		return d.Text(sent)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -143,88 +146,30 @@ func openInflater(name string, body []byte) inflater {
 	}
 }
 
-// isHighByte is true for those of UTF-16 in most alphabets, but not for the control characters of terminals.
-func isHighByte(r rune) bool { return r < ' ' && !strings.ContainsRune("\a\b\t\n\r\x1b", r) }
-
-// Text converts UTF-16 to UTF-8, and removes a byte order mark. Other text stays as it is.
+// Text returns a decompressed body as UTF-8. If the body is not valid in its charset, Text returns the text before the
+// mistake with the error.
 func (d Decoder) Text(body []byte) ([]byte, error) {
-	order := utf16Order(d.Header, body)
+	declared := declaredCharset(d.Header)
+	converts := charset.Converts(body, declared)
+	if converts {
+		if err := d.Reserve(min(3*len(body), d.Limit)); err != nil {
+			return nil, err
+		}
+	}
+	text, err := charset.Decode(body, declared)
 	switch {
-	case hasPrefix(body, "\x1f\x8b\x08", "\x28\xb5\x2f\xfd"):
+	case errors.Is(err, charset.ErrUnknown):
+		return nil, undecodable(http.StatusUnsupportedMediaType, "%v", err)
+	case err != nil && hasPrefix(body, "\x1f\x8b\x08", "\x28\xb5\x2f\xfd"):
 		return nil, undecodable(http.StatusBadRequest, "the body is compressed; send Content-Encoding: gzip or zstd")
-	case hasPrefix(body, "\xff\xfe\x00\x00", "\x00\x00\xfe\xff"):
-		return nil, undecodable(http.StatusUnsupportedMediaType, "the body is UTF-32; save it as UTF-8")
-	case order == nil, !bytes.ContainsFunc(body, isHighByte) && utf8.Valid(body): // the charset may be wrong
-		return bytes.TrimPrefix(body, []byte(ByteOrderMark)), nil
+	case err != nil:
+		return text, undecodable(http.StatusBadRequest, "%v, or name its charset in the Content-Type", err)
+	case !converts:
+		return text, nil
+	case len(text) > d.Limit:
+		return nil, &http.MaxBytesError{Limit: int64(d.Limit)}
 	}
-	if err := d.Reserve(min(len(body)/2*3, d.Limit)); err != nil {
-		return nil, err
-	}
-	out := make([]byte, 0, len(body)/2)
-	for at := 0; at < len(body); {
-		r, size := nextUTF16(body[at:], order)
-		if size == 0 {
-			return nil, undecodable(http.StatusBadRequest, "the body is not valid UTF-16 at byte %d; save it as UTF-8", at)
-		}
-		out, at = utf8.AppendRune(out, r), at+size
-		if len(out) > d.Limit {
-			return nil, &http.MaxBytesError{Limit: int64(d.Limit)}
-		}
-	}
-	return bytes.TrimPrefix(out, []byte(ByteOrderMark)), d.Reserve(len(out))
-}
-
-// FormText returns a decoded body as a form. An editor's line end would become a part of the last value, and binary data
-// would be a form without any known field.
-func FormText(body []byte) ([]byte, error) {
-	if bytes.IndexByte(body, 0) >= 0 || !utf8.Valid(body) {
-		return nil, undecodable(http.StatusBadRequest, "the form is not UTF-8 text; convert it, or name its compression")
-	}
-	return bytes.TrimRight(body, "\r\n"), nil
-}
-
-// GuessesUTF16 reports whether Text takes a body for UTF-16 only because it begins as JSON does in that encoding.
-func (d Decoder) GuessesUTF16(body []byte) bool {
-	return hasPrefix(body, "{\x00", "[\x00", "\x00{", "\x00[") && !strings.HasPrefix(charsetOf(d.Header), "utf-16")
-}
-
-// charsetOf returns the Content-Type from its charset on, in lower case.
-func charsetOf(h http.Header) string {
-	_, charset, _ := strings.Cut(strings.ToLower(h.Get("Content-Type")), "charset=")
-	return strings.TrimPrefix(charset, `"`)
-}
-
-// utf16Order returns nil unless the text is UTF-16 by its byte order mark, by beginning as JSON, or by its charset.
-func utf16Order(h http.Header, text []byte) binary.ByteOrder {
-	charset := charsetOf(h)
-	switch {
-	case hasPrefix(text, "\xff\xfe", "{\x00", "[\x00"):
-		return binary.LittleEndian
-	case hasPrefix(text, "\xfe\xff", "\x00{", "\x00["):
-		return binary.BigEndian
-	case !strings.HasPrefix(charset, "utf-16"), hasPrefix(text, ByteOrderMark):
-		return nil
-	case strings.HasPrefix(charset, "utf-16be"), !strings.HasPrefix(charset, "utf-16le") && hasPrefix(text, "\x00"):
-		return binary.BigEndian
-	}
-	return binary.LittleEndian // what Windows and browsers mean by utf-16
-}
-
-// nextUTF16 returns the first character and its bytes, which are 0 if it is incomplete.
-func nextUTF16(text []byte, order binary.ByteOrder) (r rune, size int) {
-	if len(text) < 2 {
-		return 0, 0
-	}
-	r = rune(order.Uint16(text))
-	if !utf16.IsSurrogate(r) {
-		return r, 2
-	}
-	if len(text) >= 4 {
-		if pair := utf16.DecodeRune(r, rune(order.Uint16(text[2:]))); pair != utf8.RuneError {
-			return pair, 4
-		}
-	}
-	return 0, 0
+	return text, d.Reserve(len(text))
 }
 
 func hasPrefix(b []byte, prefixes ...string) bool {

@@ -21,6 +21,8 @@ import (
 	"ottla/protocol/audit"
 )
 
+const mark = "\uFEFF"
+
 type compressed struct{ encoding, body string }
 
 // compressions returns text in every form that a sender may use.
@@ -94,24 +96,25 @@ func TestTextBecomesUTF8OrIsRefusedWithTheCause(t *testing.T) {
 	}
 	le, be, gzipped := binary.LittleEndian, binary.BigEndian, compressions(t, text)[0].body
 	for _, row := range []struct{ encoding, charset, sent, want, cause string }{
-		{sent: ByteOrderMark + text, want: text},
-		{sent: in(le, ByteOrderMark+text), want: text},
-		{sent: in(be, ByteOrderMark+text), charset: "utf-8", want: text},
-		{sent: in(le, "["+text), want: "[" + text},
+		{sent: mark + text, want: text},
+		{sent: in(le, mark+text), want: text},
+		{sent: in(be, mark+text), charset: "utf-8", want: text},
+		{sent: in(le, "["+text), cause: "UTF-16 without a byte order mark"},
 		{sent: in(le, text), charset: "UTF-16", want: text},
-		{sent: in(be, text), charset: "utf-16", want: text},
 		{sent: in(be, "東京"), charset: `"utf-16BE"`, want: "東京"},
-		{sent: text, charset: "utf-16", want: text},
-		{sent: "even", charset: "utf-16le", want: "even"},
-		{sent: text, encoding: "ISO-8859-1", want: text},
-		{sent: compressions(t, in(le, ByteOrderMark+text))[0].body, encoding: "gzip", want: text},
+		{sent: "Z\xfcrich", charset: "ISO-8859-1; a=b", want: "Zürich"},
+		{sent: "Z\xfcrich", cause: "not valid UTF-8; save it as UTF-8, or name its charset"},
+		{sent: "odd", charset: "utf-16le", cause: "not valid UTF-16LE"},
+		{sent: text, charset: "ebcdic", cause: `unknown charset "ebcdic"`},
+		{sent: text, encoding: "ISO-8859-1", cause: `"iso-8859-1" is not supported`},
+		{sent: compressions(t, in(le, mark+text))[0].body, encoding: "gzip", want: text},
 		{sent: gzipped + gzipped, encoding: "gzip", want: text + text},
 		{sent: text, encoding: "UTF-8", want: text},
 		{sent: "", encoding: "gzip"},
-		{sent: "\xff\xfea\x00b", cause: "UTF-16 at byte 4"},
-		{sent: "\xff\xfe\x3d\xd8a\x00", cause: "UTF-16 at byte 2"},
-		{sent: "\xff\xfe\x00\x00a\x00\x00\x00", cause: "UTF-32"},
-		{sent: in(le, ByteOrderMark+strings.Repeat("東", 400)), cause: "too large"},
+		{sent: "\xff\xfea\x00b", cause: "not valid UTF-16LE"},
+		{sent: "\xff\xfe\x3d\xd8a\x00", cause: "not valid UTF-16LE"},
+		{sent: "\xff\xfe\x00\x00a\x00\x00\x00", want: "a"},
+		{sent: in(le, mark+strings.Repeat("東", 400)), cause: "too large"},
 		{sent: gzipped, cause: "send Content-Encoding"},
 		{sent: "\x1b\xff", encoding: "br", cause: `"br" is not supported`},
 		{sent: gzipped, encoding: "gzip,gzip", cause: "not supported"},
@@ -122,7 +125,7 @@ func TestTextBecomesUTF8OrIsRefusedWithTheCause(t *testing.T) {
 		if err != nil {
 			cause = err.Error()
 		}
-		if string(got) != row.want || !strings.Contains(cause, cmp.Or(row.cause, "no error")) {
+		if (err == nil && string(got) != row.want) || !strings.Contains(cause, cmp.Or(row.cause, "no error")) {
 			t.Errorf("%.80q: got %q, %v", row, got, err)
 		}
 	}
@@ -131,7 +134,7 @@ func TestTextBecomesUTF8OrIsRefusedWithTheCause(t *testing.T) {
 func TestAFormMayBeCompressed(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "/", nil)
 	r.Header = http.Header{"Content-Encoding": {"gzip"}, "Content-Type": {"application/x-www-form-urlencoded"}}
-	err := bodyOf(t, &Memory{Max: 1 << 20}, compressions(t, ByteOrderMark+"a=b\r\n")[0].body, 1000).ParseForm(r)
+	err := bodyOf(t, &Memory{Max: 1 << 20}, compressions(t, mark+"a=b\r\n")[0].body, 1000).ParseForm(r)
 	if err != nil || r.PostForm.Get("a") != "b" {
 		t.Errorf("got %v, %v", r.PostForm, err)
 	}
@@ -142,7 +145,7 @@ func TestBinaryDataIsNoForm(t *testing.T) {
 		r := httptest.NewRequest(http.MethodPost, "/", nil)
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		err := bodyOf(t, &Memory{Max: 1 << 20}, body, 1000).ParseForm(r)
-		if err == nil || !strings.Contains(err.Error(), "not UTF-8") {
+		if err == nil || !strings.Contains(err.Error(), "not valid") {
 			t.Errorf("%q: got %v, %v", body, r.PostForm, err)
 		}
 	}

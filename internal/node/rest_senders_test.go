@@ -110,10 +110,12 @@ func TestRESTDecodesBodiesButChangesNoBinaryOne(t *testing.T) {
 			{"", lines, valueLines(`{"a":1}`, `{"a":2}`)},
 			{"text/plain", asPowerShellSaves("hi"), valueLines(`"hi"`)},
 			{"", "\xff\xfea\x00", valueLines(`{"base64":"//5hAA=="}`)},
-			{"text/plain; charset=utf-16", "even", valueLines(`"even"`)},
-			{"text/plain", "\x1f\x8b\x08", valueLines(`{"base64":"H4sI"}`)},
-			{"text/plain", "{\x00\xff\x01", valueLines(`{"base64":"ewD/AQ=="}`)},
-			{"text/plain", "\x00[\xff", valueLines(`{"base64":"AFv/"}`)},
+			{"text/plain; charset=iso-8859-1", "Z\xfcrich", valueLines(`"Zürich"`)},
+			{"application/json; charset=windows-1252", "[\"\x80\"]", valueLines(`["€"]`)},
+			{"text/xml; charset=iso-8859-1", "<\xfc>", valueLines(`{"base64":"PPw+"}`)},
+			{"", "\x1f\x8b\x08", valueLines(`{"base64":"H4sI"}`)},
+			{"", "{\x00\xff\x01", valueLines(`{"base64":"ewD/AQ=="}`)},
+			{"", "\x00[\xff", valueLines(`{"base64":"AFv/"}`)},
 			{"", "\xfe\xff\x00 ", valueLines(`{"base64":"/v8AIA=="}`)},
 			{"", "\xff\xfea", valueLines(`{"base64":"//5h"}`)},
 			{"application/octet-stream", asPowerShellSaves("{}"), valueLines(`{"base64":"//57AH0A"}`)},
@@ -123,6 +125,12 @@ func TestRESTDecodesBodiesButChangesNoBinaryOne(t *testing.T) {
 			a.with("Content-Type", row.mediaType, "Content-Encoding", "gzip").expect("POST "+path, a.gzipped(row.body), "200 *")
 			a.expect("GET "+path, "", row.want)
 		}
+		for _, mediaType := range []string{"", "application/json", "text/plain"} {
+			a.with("Content-Type", mediaType).expect("POST /topics/t/records", "{\"a\":\"Z\xfcrich\"}",
+				restError(400, "*not valid UTF-8*octet-stream"))
+		}
+		a.with("Content-Type", "text/plain").expect("POST /topics/t/records", "Z\xfcrich", restError(400, "*UTF-8"))
+		a.with("Content-Type", "text/plain; charset=x").expect("POST /topics/t/records", "a", restError(415, "*charset"))
 		a.with("Content-Type", "image/png").expect("POST /topics/t/records", "", "422 *empty*")
 		zipped := a.with("Content-Encoding", "gzip")
 		zipped.in("json").expect("POST /topics/t", a.gzipped(asPowerShellSaves(`{"records":[{"value":1}]}`)), "200 *")
@@ -145,6 +153,7 @@ func TestRESTDecodesBodiesButChangesNoBinaryOne(t *testing.T) {
 		}
 		stream(zipped, a.gzipped(record), `{"error_code":200,*`)
 		stream(a, "\uFEFF"+record, `{"error_code":200,*`)
-		stream(a, asPowerShellSaves(record), `{"error_code":415,*UTF-8*`)
+		stream(a, asPowerShellSaves(record), `{"error_code":200,*`)
+		stream(a, `{"value":{"type":"JSON","data":"`+"\xfc\"}}", `{"error_code":400,*UTF-8*`)
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"ottla/internal/httpserver"
 	"ottla/internal/registry/api"
@@ -20,9 +19,6 @@ func (r *Registry) ServeUser(w http.ResponseWriter, req *http.Request, root stri
 	defer memory.Release()
 	sent := httpserver.Body{ReadCloser: req.Body, Hold: memory, Copies: 1, Limit: api.MaxRequestBytes}
 	body, err := sent.ReadText(req.Header)
-	if err == nil && !utf8.Valid(body) { // encoding/json would replace the bytes, and so change the schema
-		err = errors.New("it is not UTF-8; save it as UTF-8, and not as ANSI or Latin-1")
-	}
 	if err != nil {
 		Refuse(w, req, explainReadError(err))
 		return

@@ -86,9 +86,6 @@ func (r *request) readStructuredEvents() (plainBody, error) {
 	if err != nil {
 		return plainBody{}, err
 	}
-	if !utf8.Valid(text) { // encoding/json would replace the bytes, and so change the key
-		return plainBody{}, errorf(badRequest, "The JSON is not UTF-8.")
-	}
 	out := plainBody{contentType: eventMediaType + "+json; charset=UTF-8"}
 	if isBatch {
 		out.values, err = r.splitBatch(text)

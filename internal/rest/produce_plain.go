@@ -141,24 +141,28 @@ func (r *request) readValues(signed bool) (values []json.RawMessage, _ error) {
 		return nil, err
 	}
 	declared := mediaType == plainJSON || strings.HasSuffix(mediaType, "ndjson") || strings.Contains(mediaType, "jsonl")
-	isBinary := binaryMediaType.MatchString(mediaType) || (!declared && decoder.GuessesUTF16(body))
-	if mediaType == octetStream || (isBinary && len(body) > 0) {
+	if mediaType == octetStream || (binaryMediaType.MatchString(mediaType) && len(body) > 0) {
 		return []json.RawMessage{append([]byte{}, body...)}, nil
 	}
 	text, err := decoder.Text(body)
 	_, notText := errors.AsType[*httpserver.DecodeError](err)
 	trimmed := bytes.TrimSpace(text)
+	asJSON := declared || beginsWithObject(trimmed) || beginsWithObject(bytes.TrimSpace(body))
+	asText := mediaType == "text/plain" && !signed
 	switch {
-	case notText && !declared:
+	case notText && !asJSON && !asText:
 		return []json.RawMessage{body}, nil
+	case notText:
+		return nil, errorf(codeOf(explainBody(err)), "Cannot read the body: %v. To store it as it is, send it as %s.",
+			err, octetStream)
 	case err != nil:
 		return nil, explainBody(err)
-	case len(trimmed) == 0 && (declared || utf8.Valid(body)): // other bytes may only look like blank UTF-16
+	case len(trimmed) == 0 && (asJSON || asText || utf8.Valid(body)): // other bytes may only look like blank UTF-16
 		return nil, errorf(invalidPayload, "The body is empty.")
-	case declared, beginsWithObject(trimmed):
-	case mediaType == "text/plain" && !signed && len(trimmed) > 0:
+	case asJSON:
+	case asText:
 		return []json.RawMessage{text}, nil
-	default: // it may only look like UTF-16, or name its own encoding as XML does
+	default: // it may only look like text, or name its own encoding as XML does
 		return []json.RawMessage{body}, r.charge(bodyCopies * max(len(body)-len(text), 0))
 	}
 	values, err = r.splitJSON(trimmed)

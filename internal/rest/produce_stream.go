@@ -11,8 +11,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
-	"unicode/utf8"
 
+	"ottla/internal/base/charset"
 	"ottla/internal/base/mem"
 	"ottla/internal/httpserver"
 )
@@ -26,10 +26,7 @@ const (
 	streamFreeBytes = slotBytes * 3 / 4
 )
 
-var (
-	errNoRecords     = errorf(invalidPayload, "The body has no record.")
-	errStreamNotUTF8 = errorf(wrongMediaType, "A stream must be UTF-8. Send UTF-16 with its charset or a Content-Length.")
-)
+var errNoRecords = errorf(invalidPayload, "The body has no record.")
 
 func produceV3(r *request) error {
 	if r.PathValue("cluster") != r.s.ClusterID {
@@ -86,12 +83,12 @@ func newRecordStream(memory *httpserver.Hold) *recordStream {
 	return s
 }
 
-func (s *recordStream) read(ctx context.Context, from io.ReadCloser, setDeadline func(time.Time) error) error {
+func (s *recordStream) read(ctx context.Context, from io.Reader, setDeadline func(time.Time) error) error {
 	body := &httpserver.Body{
-		ReadCloser: from, Hold: s.memory, Copies: bodyCopies, Limit: maxStreamedRecord,
+		ReadCloser: io.NopCloser(charset.NewReader(from)), Hold: s.memory, Copies: bodyCopies, Limit: maxStreamedRecord,
 		Relieve: func() { s.awaitRoom(ctx, aheadBytes) }, // so a stream slows down before it is refused
 	}
-	d := json.NewDecoder(&unmarked{Reader: body})
+	d := json.NewDecoder(body)
 	for index := 0; ; index++ {
 		s.awaitRoom(ctx, 1)
 		// The deadline comes first, so that it cannot undo the one that follows the end of ctx.
@@ -110,8 +107,6 @@ func (s *recordStream) read(ctx context.Context, from io.ReadCloser, setDeadline
 			return inRecord(index, errorf(tooLarge, "a record of a stream has at most %d bytes", maxStreamedRecord))
 		case err == io.EOF:
 			return nil
-		case err == errStreamNotUTF8:
-			return err
 		default:
 			return inRecord(index, errorf(badRequest, "the JSON is invalid or incomplete: %v", err))
 		}
@@ -132,33 +127,6 @@ func (s *recordStream) read(ctx context.Context, from io.ReadCloser, setDeadline
 		case <-ctx.Done():
 		}
 	}
-}
-
-// unmarked reads a stream without its byte order mark.
-type unmarked struct {
-	io.Reader
-	begun bool
-}
-
-func (u *unmarked) Read(p []byte) (int, error) {
-	if u.begun {
-		return u.Reader.Read(p)
-	}
-	u.begun = true
-	head := p[:len(httpserver.ByteOrderMark)] // a json.Decoder reads at least 512 bytes
-	n, err := u.Reader.Read(head)
-	if n > 0 && n < len(head) && head[0] >= utf8.RuneSelf && err == nil {
-		var more int
-		more, err = io.ReadFull(u.Reader, head[n:])
-		n += more
-	}
-	switch {
-	case string(head[:n]) == httpserver.ByteOrderMark:
-		return 0, err
-	case httpserver.IsEncoded(nil, head[:n]):
-		return 0, errStreamNotUTF8
-	}
-	return n, err
 }
 
 // next waits for a record, and returns it with all that have arrived. It returns none at the end.

@@ -43,9 +43,6 @@ func ParseJAAS(text string) ([]LoginModule, error) {
 // parseJAASFile reads a JAAS file, `Section { modules };` repeated, into its sections by name. It applies
 // expand, if it is not nil, to the values that a listener may use.
 func parseJAASFile(text string, expand func(string) (string, bool)) (map[string][]LoginModule, error) {
-	if strings.IndexByte(text[:min(len(text), 4)], 0) >= 0 {
-		return nil, errors.New("the file is not UTF-8 text; if it is UTF-16, save it as UTF-8")
-	}
 	p := newJAASParser(text, "=;{}")
 	sections := map[string][]LoginModule{}
 	for p.err == nil && p.kind != jaasEnd {
@@ -96,7 +93,7 @@ type jaasParser struct {
 }
 
 func newJAASParser(text, punctuation string) *jaasParser {
-	p := &jaasParser{text: strings.TrimPrefix(text, "\ufeff"), punctuation: punctuation, unclosed: -1}
+	p := &jaasParser{text: text, punctuation: punctuation, unclosed: -1}
 	p.advance()
 	return p
 }

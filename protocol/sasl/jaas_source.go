@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"ottla/internal/base/charset"
 	"ottla/internal/base/jvm"
 )
 
@@ -129,6 +130,10 @@ func (s *settings) readJAASFile(path string) (jaasEntries, error) {
 	if withPath, ok := errors.AsType[*fs.PathError](err); ok {
 		return e, withPath.Err
 	}
+	if err != nil {
+		return e, err
+	}
+	text, err = charset.Decode(text, "")
 	if err != nil {
 		return e, err
 	}

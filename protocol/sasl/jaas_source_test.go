@@ -19,6 +19,8 @@ func TestJAASFilesThatKafkaStartsWithAreAccepted(t *testing.T) {
 	for _, text := range []string{
 		"KafkaServer {\r\n MODULE\r\n user_a=\"hunter2\";\r\n};\r\n\x1a",
 		"\ufeffKafkaServer { MODULE user_a=hunter2; };",
+		"\xfe\xff\x00" + strings.Join(strings.Split("KafkaServer { "+PlainModule+" required user_a=hunter2; };", ""),
+			"\x00"),
 		"// one\rKafkaServer { / two\r MODULE user_a=\"hunter2\" / three\n; };",
 		"KafkaServer { MODULE\n user_a=\"hunter2\n user_b=\"x\"; };",
 		`KafkaServer { MODULE user_a="hun${word}2" user_b="${{x}}" home="${user.dir}${/}x"; };`,
@@ -52,7 +54,8 @@ func TestJAASFileErrorsNameTheFileTheLineAndTheCause(t *testing.T) {
 		"KafkaServer {\n\u00a0 MODULE user_a=hunter2; };":        "line 2, column 1: found a non-breaking",
 		"KafkaServer { MODULE\nuser_a=\"${hunter2}\"; };":        "line 2, column 8: the value has a ${NAME}",
 		"MODULE user_a=hunter2;":                                 "login modules stand in a section",
-		"\xff\xfeK\x00a\x00":                                     "if it is UTF-16",
+		"KafkaServer { MODULE\nuser_a=\"hunter2\xfc\"; };":       "line 2: the text is not valid UTF-8",
+		"K\x00a\x00": "UTF-16 without a byte order mark",
 		"KafkaClient { MODULE password=hunter2; };": "section KafkaServer or out.KafkaServer " +
 			`(its sections are ["KafkaClient"])`,
 	} {

@@ -15,6 +15,8 @@ import (
 	"math/big"
 	"slices"
 	"strings"
+
+	"ottla/internal/base/charset"
 )
 
 // This file reads a JSON Web Key Set (RFC 7517). Identity providers bend that format, and Kafka's
@@ -39,8 +41,15 @@ func parseKeys(document []byte) ([]signingKey, error) {
 		Keys []any
 		URL  string `json:"jwks_uri"`
 	}
-	err := json.Unmarshal(repairJSON(document), &set)
+	text, err := charset.Decode(document, "")
+	if err == nil {
+		err = json.Unmarshal(text, &set)
+	}
+	syntax, malformed := errors.AsType[*json.SyntaxError](err)
 	switch {
+	case malformed:
+		return nil, fmt.Errorf("the document is not a JSON Web Key Set: %w, at byte %d; make it valid JSON, which has "+
+			"no comma before a closing bracket and no line break in a string", err, syntax.Offset)
 	case err != nil:
 		return nil, fmt.Errorf("the document is not a JSON Web Key Set: %w", err)
 	case set.Keys == nil && set.URL != "":
@@ -70,27 +79,6 @@ func canVerify(key crypto.PublicKey, algorithm string) bool {
 		return algorithm == map[string]string{"P-256": "ES256", "P-384": "ES384", "P-521": "ES512"}[key.Params().Name]
 	}
 	return algorithm == "EdDSA"
-}
-
-// repairJSON removes what hand-written files have and encoding/json refuses: a byte order mark,
-// line breaks in strings, and a comma before a closing bracket.
-func repairJSON(document []byte) []byte {
-	var out []byte
-	var inString, escaped bool
-	for _, c := range bytes.TrimPrefix(document, []byte("\ufeff")) {
-		switch {
-		case inString && c < ' ':
-			continue
-		case inString:
-			inString, escaped = escaped || c != '"', !escaped && c == '\\'
-		case c == '"':
-			inString = true
-		case c == ']' || c == '}':
-			out = bytes.TrimSuffix(bytes.TrimRight(out, " \t\r\n"), []byte(","))
-		}
-		out = append(out, c)
-	}
-	return out
 }
 
 // jwk is the members of a JSON Web Key.

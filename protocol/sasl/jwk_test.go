@@ -124,11 +124,12 @@ func TestLooselyWrittenKeysVerifyTokensAndUnusableOnesAreNamed(t *testing.T) {
 func TestKeySetsAsPeopleWriteThem(t *testing.T) {
 	key := string(must(newProvider(t).key.Public().MarshalJSON()))
 	for document, want := range map[string]string{
-		"\ufeff{\"keys\": [" + key + ",\r\n],}":                                                        "",
-		`{"keys": [` + strings.Replace(key, `"x":"`, "\"x\":\"\n  ", 1) + `], "a": "\\", "b": "\",]"}`: "",
-		`{"issuer": "a", "jwks_uri": "b"}`:                                                             "use the URL in its jwks_uri",
-		key:                                                                                            `no "keys" array`,
-		"<html>":                                                                                       "not a JSON Web Key Set",
+		"\ufeff{\"keys\": [" + key + "\r\n]}": "",
+		`{"keys": [` + key + ",]}":            "no comma before a closing bracket",
+		"{\"keys\": [\"\n\"]}":                "no line break in a string",
+		`{"issuer": "a", "jwks_uri": "b"}`:    "use the URL in its jwks_uri",
+		key:                                   `no "keys" array`,
+		"<html>":                              "not a JSON Web Key Set",
 	} {
 		keys, err := parseKeys([]byte(document))
 		if want == "" && (len(keys) != 1 || keys[0].unusable != nil) || !strings.Contains(fmt.Sprint(err), want) {

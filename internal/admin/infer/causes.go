@@ -12,8 +12,7 @@ import (
 
 const (
 	gzipped  = "they are compressed with gzip; produce the output of gunzip -c FILE"
-	binary   = "they are binary, or text that is not UTF-8; decompress or convert the file first"
-	wideText = "they are UTF-16; produce the output of iconv -f UTF-16 -t UTF-8 FILE"
+	binary   = "they are binary, or text that is not UTF-8, such as UTF-16; decompress or convert the file first"
 	oneArray = "they come from a file that is one array; produce the output of jq -c '.[]' FILE"
 	indented = "they are the lines of pretty-printed JSON; produce the output of jq -c . FILE"
 	broken   = "they begin like JSON, but are cut off, hold several documents, or have single quotes, NaN or the like"
@@ -43,8 +42,6 @@ func causeOf(record []byte) string {
 	switch {
 	case bytes.HasPrefix(record, []byte("\x1f\x8b")):
 		return gzipped
-	case isUTF16(record):
-		return wideText
 	case !utf8.Valid(record) || bytes.IndexByte(record, 0) >= 0:
 		return binary
 	case record[0] == '[' && (len(element) == 0 || element[0] == '{'):
@@ -59,16 +56,6 @@ func causeOf(record []byte) string {
 		return csv
 	}
 	return text
-}
-
-// isUTF16 looks for a byte order mark, or for two characters of ASCII. A line can begin with either half of one.
-func isUTF16(b []byte) bool {
-	if len(b) < 4 {
-		return false
-	}
-	hasMark := string(b[:2]) == "\xff\xfe" || string(b[:2]) == "\xfe\xff"
-	isASCII := func(low, high byte) bool { return high == 0 && '\t' <= low && low <= '~' }
-	return hasMark || (isASCII(b[0], b[1]) && isASCII(b[2], b[3])) || (isASCII(b[1], b[0]) && isASCII(b[3], b[2]))
 }
 
 func isArrayOfObjects(record []byte) bool {

@@ -159,9 +159,9 @@ func (s *sample) add(r *batch.Record) {
 	s.seen++
 	s.cost += len(data)
 	data = bytes.TrimPrefix(data, []byte(utf8Mark))
-	_, _, err := schema.CutID(data)
+	id, _, err := schema.CutID(data)
 	hasID := err == nil && (!s.keys || len(data) != 8) // a small 64-bit integer begins like an id
-	hasID = hasID && !isUTF16(data)
+	hasID = hasID && id.Number < 1<<27                 // a line of UTF-16 begins like a higher one
 	for name, value := range r.Headers.All() {
 		hasID = hasID || (string(name) == header && value != nil)
 	}

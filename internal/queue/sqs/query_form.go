@@ -14,7 +14,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"ottla/internal/httpserver"
 	"ottla/internal/queue/sqs/api"
 )
 
@@ -51,10 +50,7 @@ func parseForm(query string, body []byte) (f form, _ error) {
 	if strings.Contains(query, ";") { // net/url drops such a parameter, so the signature would not cover it
 		return nil, api.MalformedQueryString.Errorf("A semicolon in the URL must be written as %%3B.")
 	}
-	body, err := httpserver.FormText(body)
-	if err != nil {
-		return nil, api.MalformedQueryString.Errorf("The body cannot be read: %v.", err)
-	}
+	body = bytes.TrimRight(body, "\r\n") // an editor's line end is not a part of the last value
 	if strings.Count(query, "&")+bytes.Count(body, []byte("&")) >= maxValues {
 		return nil, api.InvalidParameterValue.Errorf("The request has more than %d parameters.", maxValues)
 	}

@@ -38,9 +38,10 @@ func TestBadRequestsGetTheErrorsOfSQSAndChangeNothing(t *testing.T) {
 	send(api.MissingParameter, "MessageBody", ``)
 	send(invalid, "1048576", body(1<<20+1))
 	send(invalid, "The request has more", body(7<<20))
-	for _, character := range []string{`\u0000`, `\ud800`, `\\ufffd\udc00`, `\uffff`, "\xff", "\xff\\n"} {
+	for _, character := range []string{`\u0000`, `\ud800`, `\\ufffd\udc00`, `\uffff`} {
 		send(api.InvalidMessageContents, "invalid character", `'MessageBody':'a`+character+`'`)
 	}
+	send(api.Serialization, "not valid UTF-8", "'MessageBody':'a\xff'")
 	send(invalid, "<= 900", `'MessageBody':'x','DelaySeconds':901`)
 	send(api.UnsupportedOperation, "no delays", `'MessageBody':'x','DelaySeconds':1`)
 	send(invalid, "queue type", `'MessageBody':'x','MessageDeduplicationId':'d'`)

@@ -158,7 +158,7 @@ func (c *Call) decodeBody(into any) error { return decode(c.body, into) }
 
 // decode ignores unknown fields, because clients send those of newer registries.
 func decode(body []byte, into any) error {
-	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
+	body = bytes.TrimSpace(body)
 	if len(body) == 0 || string(body) == "null" {
 		return api.Errorf(api.Unprocessable, "The request needs a JSON object as its body.")
 	}

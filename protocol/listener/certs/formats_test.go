@@ -192,3 +192,10 @@ func TestATruncatedStoreIsAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestPEMMayBeUTF16WithAByteOrderMark(t *testing.T) {
+	wide := "\xff\xfe" + strings.Join(strings.Split(testdata("ca.pem"), ""), "\x00") + "\x00"
+	if c, err := decode([]byte(wide), password{}); len(c.trusted) == 0 || err != nil {
+		t.Errorf("got %d certificates, %v", len(c.trusted), err)
+	}
+}

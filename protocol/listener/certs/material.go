@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ottla/internal/base/charset"
 )
 
 // material is one usable version of the stores. It does not change once it is published.
@@ -270,10 +272,16 @@ func decode(data []byte, storePassword password) (contents, error) {
 			return contents{trusted: [][]byte{data}}, nil
 		}
 		return decodePKCS12(data, storePassword)
-	case bytes.Contains(data, []byte(pemBegin)):
-		return decodePEM(data)
 	}
-	return contents{}, errUnknownFormat
+	// Not charset.Decode: OpenSSL writes names in Latin-1 between the blocks.
+	text, err := io.ReadAll(charset.NewReader(bytes.NewReader(data)))
+	if err != nil {
+		return contents{}, err
+	}
+	if !bytes.Contains(text, []byte(pemBegin)) {
+		return contents{}, errUnknownFormat
+	}
+	return decodePEM(text)
 }
 
 var errNotYetValid = errors.New("is not valid until")
