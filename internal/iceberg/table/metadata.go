@@ -2,8 +2,8 @@ package table
 
 import (
 	"encoding/json"
-	"fmt"
 	"math/rand/v2"
+	"uuid"
 )
 
 // NoSnapshot is the current snapshot id of a table that has never had rows.
@@ -112,7 +112,7 @@ type MetadataLogEntry struct {
 func newMetadata(location string) Metadata {
 	return Metadata{
 		FormatVersion:     2,
-		TableUUID:         newUUID(),
+		TableUUID:         uuid.NewV4().String(),
 		Location:          location,
 		LastPartitionID:   999, // the ids of partition fields begin at 1000
 		SortOrders:        []SortOrder{{Fields: []struct{}{}}},
@@ -123,12 +123,6 @@ func newMetadata(location string) Metadata {
 		SnapshotLog:       []SnapshotLogEntry{},
 		MetadataLog:       []MetadataLogEntry{},
 	}
-}
-
-// newUUID returns a random UUID of version 4.
-func newUUID() string {
-	return fmt.Sprintf("%08x-%04x-4%03x-%04x-%012x",
-		rand.Uint32(), rand.N(1<<16), rand.N(1<<12), 1<<15|rand.N(1<<14), rand.Int64N(1<<48))
 }
 
 // current returns the current snapshot, or the zero Snapshot.

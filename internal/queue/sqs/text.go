@@ -25,8 +25,8 @@ func isText(b []byte) bool {
 	return utf8.Valid(b) && !bytes.Contains(b, []byte("\ufffe")) && !bytes.Contains(b, []byte("\uffff"))
 }
 
-// text is a JSON string that is never altered silently. encoding/json replaces invalid UTF-8 and unpaired surrogates
-// with U+FFFD; a text that had one fails isText.
+// text is a JSON string that is never altered silently. encoding/json replaces an unpaired surrogate with U+FFFD;
+// a text that had one fails isText.
 type text []byte
 
 func (t text) MarshalText() ([]byte, error) { return t, nil }
@@ -34,21 +34,19 @@ func (t text) MarshalText() ([]byte, error) { return t, nil }
 func (t *text) UnmarshalJSONFrom(d *jsontext.Decoder) error { return jsonfield.Read(d, t.unmarshal) }
 
 func (t *text) unmarshal(raw []byte) error {
-	if raw[0] == '"' && bytes.IndexByte(raw, '\\') < 0 {
+	if raw[0] != '"' {
+		*t = text{}
+		return json.Unmarshal(raw, new(string)) // names the wrong type
+	}
+	if bytes.IndexByte(raw, '\\') < 0 { // several times faster than AppendUnquote
 		*t = bytes.Clone(raw[1 : len(raw)-1])
 		return nil
 	}
-	var s string
-	if err := json.Unmarshal(raw, &s); err != nil {
-		return err
+	unquoted, err := jsontext.AppendUnquote(nil, raw)
+	if err != nil { // the decoder has checked all else
+		unquoted = append(unquoted, 0xff)
 	}
-	*t = text(s)
-	if decoded := strings.Count(s, "\ufffd"); decoded > 0 {
-		escapes := bytes.ToLower(bytes.ReplaceAll(raw, []byte(`\\`), nil))
-		if decoded > bytes.Count(raw, []byte("\ufffd"))+bytes.Count(escapes, []byte(`\ufffd`)) {
-			*t = append(*t, 0xff)
-		}
-	}
+	*t = unquoted
 	return nil
 }
 
