@@ -16,7 +16,7 @@ import (
 func (s *Session) mayFetchAhead(f *follow) bool {
 	p := f.part
 	inSync := p.flags.has(inISR) && !f.last.lags // the metadata may be stale
-	return s.version >= peer.FetchAheadReplicateVersion && f.continues && inSync && s.FetchesAhead(p.log)
+	return f.continues && inSync && s.FetchesAhead(p.log)
 }
 
 // queueAcknowledgement has the next call report the durable end.

@@ -11,16 +11,16 @@ import (
 )
 
 // eagerFollower returns a fleet of two, and an exchange in which broker 2 fetches ahead if it may, and never flushes.
-func eagerFollower(t *testing.T, version int16) (f *fleet, exchange func()) {
+func eagerFollower(t *testing.T) (f *fleet, exchange func()) {
 	f = newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...)
-	s := f.brokers[2].FollowVersion(1, version)
+	s := f.brokers[2].Follow(1)
 	s.FetchesAhead = func(*log.Log) bool { return true }
-	return f, func() { f.must(s.Take(f.answerIn(version, 2, 1, s.Call(true)))) }
+	return f, func() { f.must(s.Take(f.answer(2, 1, s.Call(true)))) }
 }
 
 func TestFetchingAheadAcknowledgesOnlyWhatIsFlushed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, exchange := eagerFollower(t, peer.FetchAheadReplicateVersion)
+		f, exchange := eagerFollower(t)
 		for range 3 {
 			f.produce(1, 2)
 			exchange()
@@ -35,17 +35,6 @@ func TestFetchingAheadAcknowledgesOnlyWhatIsFlushed(t *testing.T) {
 		f.must(f.part(2).log.Flush())
 		exchange()
 		f.expect("without further records", [2]protocol.Offset{8, 8}, [2]protocol.Offset{8, 8})
-	})
-}
-
-func TestAFollowerOfAnEarlierReleaseDoesNotFetchAhead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, exchange := eagerFollower(t, peer.PackedReplicateVersion)
-		for range 3 {
-			f.produce(1, 2)
-			exchange()
-		}
-		f.expect("before the flush", [2]protocol.Offset{6, 0}, [2]protocol.Offset{2, 0})
 	})
 }
 

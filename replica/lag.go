@@ -24,8 +24,7 @@ func (f *follow) lag(o *peer.Portion) log.Lag {
 	switch {
 	case !at.lags || at.bytes <= few:
 		return log.Current
-	case h.loses, at.remaining < 0, p.flags.has(pacedCopy) && p.receives().isChosen():
-		// with a leader that does not tell what remains it might lose unnoticed
+	case h.loses, p.flags.has(pacedCopy) && p.receives().isChosen():
 		return log.Urgent
 	}
 	p.mu.Lock()

@@ -137,13 +137,8 @@ func (f *fleet) exchange(follower, leader protocol.BrokerID) {
 // answer is what a handler does.
 func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 	f.t.Helper()
-	return f.answerIn(peer.TieredReplicateVersion, from, by, body)
-}
-
-func (f *fleet) answerIn(version int16, from, by protocol.BrokerID, body []byte) []byte {
-	f.t.Helper()
-	writer := peer.ReplicateWriter{Version: version}
-	call, wants, err := peer.ScanReplicateVersion(body, version)
+	writer := peer.ReplicateWriter{Version: peer.AgeReplicateVersion}
+	call, wants, err := peer.ScanReplicate(body)
 	if err != nil {
 		f.t.Fatal(err)
 	}

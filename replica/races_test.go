@@ -35,7 +35,7 @@ func TestA08AProposalIsAboutOneProcess(t *testing.T) {
 		if now := f.image.Broker(3).Epoch; was == now {
 			t.Fatalf("the controller cannot know that the proposal is about an earlier process than that of epoch %d", now)
 		}
-		if _, err := peer.ScanReplicated(f.answer(3, 1, late), peer.TieredReplicateVersion); protocol.ErrorCode(err) != kerr.StaleBrokerEpoch.Code {
+		if _, err := peer.ScanReplicated(f.answer(3, 1, late), peer.AgeReplicateVersion); protocol.ErrorCode(err) != kerr.StaleBrokerEpoch.Code {
 			t.Errorf("the earlier process is told %v", err)
 		}
 		f.produce(1, 1)

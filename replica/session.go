@@ -31,12 +31,7 @@ type Session struct {
 
 // Follow begins a session with a leader. Run does that by itself, for every leader that there is; this is for who brings the bytes from one to the other in another way.
 func (m *Manager) Follow(leader protocol.BrokerID) *Session {
-	return m.FollowVersion(leader, peer.TieredReplicateVersion)
-}
-
-// FollowVersion is Follow in any version of peer.KeyReplicate.
-func (m *Manager) FollowVersion(leader protocol.BrokerID, version int16) *Session {
-	return m.following.link(leader).session(version)
+	return m.following.link(leader).session(peer.AgeReplicateVersion)
 }
 
 func (l *link) session(version int16) *Session {

@@ -293,7 +293,8 @@ func TestAReplicaIsNotGivenUpForNothing(t *testing.T) {
 		s := f.brokers[2].sessions[1]
 		s.Call(true)
 		p := peer.Portion{TopicIDPartition: wantOf("t", 0, 0).TopicIDPartition, ErrorCode: kerr.OffsetOutOfRange.Code, DivergingEpoch: protocol.NoLeaderEpoch}
-		if err := s.Take(p.Append(peer.AppendReplicated(nil, nil), peer.TieredReplicateVersion)); err != nil {
+		writer := peer.ReplicateWriter{Version: peer.AgeReplicateVersion}
+		if err := s.Take(writer.Portion(peer.AppendReplicated(nil, nil), &p)); err != nil {
 			t.Fatal(err)
 		}
 		f.expect("after the answer", [2]protocol.Offset{5, 5}, [2]protocol.Offset{5, 5})

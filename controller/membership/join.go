@@ -207,7 +207,8 @@ func (d *Discovery) passOver(ctx context.Context, seed string, cause error) {
 
 func isPermanent(err error) bool {
 	return errors.Is(err, peer.ErrWrongSecret) || errors.Is(err, peer.ErrVersion) ||
-		errors.Is(err, peer.ErrOtherCluster) || errors.Is(err, kerr.UnsupportedVersion)
+		errors.Is(err, peer.ErrOtherCluster) || errors.Is(err, peer.ErrOldRelease) ||
+		errors.Is(err, kerr.UnsupportedVersion)
 }
 
 // askToJoin asks the node at address for an id, and adds the controllers that it names to the seeds.
@@ -220,6 +221,9 @@ func (d *Discovery) askToJoin(ctx context.Context, address string) (node peer.Id
 	}
 	defer c.Close()
 	node = c.Node()
+	if err := c.CheckRelease(); err != nil {
+		return node, false, err
+	}
 	version, supported := c.Version(peer.KeyJoin)
 	if node.ClusterID == "" || !supported || node.Directory == d.self.directory {
 		return node, false, nil
@@ -336,7 +340,7 @@ func (d *Discovery) checkCluster(ctx context.Context) error {
 		case errors.Is(err, peer.ErrOtherCluster):
 			return fmt.Errorf("log directory %s belongs to cluster %s, but %s is a node of another cluster: "+
 				"check --join and --data; nothing was changed", d.o.Dir, d.clusterID, address)
-		case errors.Is(err, peer.ErrWrongSecret):
+		case errors.Is(err, peer.ErrWrongSecret), errors.Is(err, peer.ErrOldRelease):
 			return fmt.Errorf("%s: %w", address, err)
 		case err == nil && node.Directory != d.self.directory:
 			d.book.learn(node.ID, address)

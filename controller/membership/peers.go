@@ -49,6 +49,8 @@ type Peers struct {
 
 	needed   chan struct{} // closed once there are other nodes
 	needOnce sync.Once
+
+	oldReleases sync.Map // the nodes that logOldRelease has logged
 }
 
 func newPeers(d *Discovery) *Peers {
@@ -202,6 +204,11 @@ func (p *Peers) Forward(by protocol.Caller, req kmsg.Request, done func(kmsg.Res
 	}
 	if p.quorum == nil {
 		done(nil, protocol.NoOffset, kerr.NotController)
+		return
+	}
+	if id, isOld := oldReleaseIn(req, p.quorum.Applied()); isOld {
+		p.logOldRelease(slog.Int("node", int(id)))
+		done(nil, protocol.NoOffset, peer.ErrOldRelease)
 		return
 	}
 	p.quorum.Decide(by, req, func(resp kmsg.Response, err error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -304,6 +305,9 @@ func (p *Peers) probe(ctx context.Context, o client.Options, address string, ask
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, local, err := p.self.connectWith(ctx, o, address)
+	if errors.Is(err, peer.ErrOldRelease) {
+		p.logOldRelease(slog.String("address", address))
+	}
 	if err != nil {
 		return probe{err: err}
 	}

@@ -33,7 +33,6 @@ const (
 	// unprovedMemory is how long a claim without proof lasts after it was last made.
 	unprovedMemory = time.Minute
 	unprovedMark   = "@unproved" // ends the value of config.SplitClaimedBy for such a claim
-	raftClientID   = "ottla-raft"
 )
 
 // claimPattern matches what follows claimPrefix. A stranger chooses these strings, which reach the log
@@ -51,7 +50,6 @@ type splitState struct {
 	// pending and recorded are values of config.SplitClaimedBy: one to be set, and the one in the image.
 	pending, recorded string
 	lastClaim         time.Time
-	lastRaftHello     time.Time
 	lastIgnored       time.Time // when a claim without proof was logged
 	conflicts         map[protocol.NodeAddress]time.Time
 }
@@ -199,7 +197,7 @@ func (m *Member) parseClaim(
 ) (c bootstrap.Claim, claimant string, ok bool) {
 	rest, isClaim := strings.CutPrefix(clientID, claimPrefix)
 	if !isClaim {
-		return m.inferClaim(clientID, ip, proved)
+		return c, "", false
 	}
 	fields := claimPattern().FindStringSubmatch(rest)
 	if fields == nil {
@@ -210,24 +208,6 @@ func (m *Member) parseClaim(
 	c.AtAddress = fields[3] != noAddress && (proved || m.self.mayBeAt(fields[3], local))
 	claimant, ok = callerAddress(fields[4], ip)
 	return c, claimant, ok && err == nil
-}
-
-// inferClaim recognizes the members of a release that makes no claims. They dial a member's address for
-// raft, and follow a refusal with an id exchange. A node that is alone has no other reason to see both.
-func (m *Member) inferClaim(
-	clientID string, ip netip.Addr, proved bool,
-) (c bootstrap.Claim, claimant string, ok bool) {
-	cluster, claimant, isExchange := parseExchange(clientID, ip)
-	if clientID != raftClientID && !isExchange || m.Peers.HasOthers() {
-		return c, "", false
-	}
-	m.split.mu.Lock()
-	defer m.split.mu.Unlock()
-	if !isExchange {
-		m.split.lastRaftHello = time.Now()
-	}
-	c = bootstrap.Claim{ClusterID: cluster, Node: protocol.NoBroker, AtAddress: true, Proved: true}
-	return c, claimant, isExchange && proved && time.Since(m.split.lastRaftHello) < slowSearchInterval
 }
 
 // splitWatch is the state of WatchSplits.

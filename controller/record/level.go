@@ -31,6 +31,9 @@ const (
 	MaxLevel int16 = 10
 )
 
+// LevelOfPreviousRelease is the level that a node must support to run beside this build. Its data may have any level.
+const LevelOfPreviousRelease int16 = 9
+
 // The levels of Feature from which a cluster can store ACLs, SCRAM credentials and delegation
 // tokens, the configs of groups, and client metrics subscriptions.
 const (
@@ -173,9 +176,6 @@ const LevelOfWidening int16 = 9
 
 // LevelOfRESTKeys is the level of Feature from which the REST API stores a JSON key as Confluent's proxy spells it.
 const LevelOfRESTKeys int16 = 9
-
-// LevelOfRESTForwarding is the level of Feature from which every broker answers for its REST consumer instances.
-const LevelOfRESTForwarding int16 = 9
 
 // LevelOfSafeDefaults is the level of Feature from which a cluster applies the defaults that all nodes must agree on,
 // and writes the formats that they need.

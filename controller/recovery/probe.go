@@ -155,7 +155,7 @@ func (p prober) probe(e image.Endpoint, expected *image.Controller) (a answer) {
 	}
 	to := client.Target{Node: protocol.NoBroker, Address: a.address}
 	c, err := client.Dial(ctx, o, to)
-	if errors.Is(err, peer.ErrOtherCluster) {
+	if errors.Is(err, peer.ErrOtherCluster) || errors.Is(err, peer.ErrOldRelease) {
 		self.ClusterID = "" // to learn which
 		c, err = client.Dial(ctx, o, to)
 		a.presence = listening

@@ -21,7 +21,7 @@ const (
 	// nodeAddress is that of the only Kubernetes node, and of its DNS server.
 	nodeAddress = "10.200.0.1"
 	// earlierRelease is the commit whose image and chart an upgrade starts from.
-	earlierRelease = "44850e5"
+	earlierRelease = "3a787ce9"
 )
 
 var kubernetesFlag = flag.String("kubernetes", "",
@@ -121,7 +121,7 @@ func (k *kubernetes) loadEarlierRelease(t *testing.T) (chart, tag string) {
 	source := t.TempDir()
 	mustRun(t, "bash", "-o", "pipefail", "-c", `git -C "$0" archive "$1" | tar -x -C "$2"`,
 		repository, earlierRelease, source)
-	tag = "0.1.0-" + earlierRelease
+	tag = "1.0.0-" + earlierRelease
 	mustRun(t, k.script("load", buildImage(t, source, filepath.Join(k.dir, earlierRelease), tag))...)
 	return source + "/deploy/helm/ottla", tag
 }

@@ -110,7 +110,7 @@ func (r *replicas) connect(leader *node) *stream {
 	}
 	s.cover.Sessions++
 	f := &stream{
-		from: r, to: to, session: r.manager.FollowVersion(leader.id, peer.AgeReplicateVersion),
+		from: r, to: to, session: r.manager.Follow(leader.id),
 		there: pipe{from: r.n, to: leader}, back: pipe{from: leader, to: r.n, isReply: true},
 		heard: s.now, wants: map[protocol.TopicIDPartition]protocol.Offset{},
 	}
@@ -171,7 +171,7 @@ func (f *stream) arrive(body []byte) {
 		return
 	}
 	r.do(func() {
-		call, wants, err := peer.ScanReplicateVersion(body, peer.AgeReplicateVersion)
+		call, wants, err := peer.ScanReplicate(body)
 		if err != nil {
 			panic(err)
 		}

@@ -1,4 +1,4 @@
-// Package skew runs nodes of this build beside nodes of earlier commits, and on their data directories
+// Package skew runs nodes of this build beside nodes of the previous release, and on the data directories of all
 // (build tag skew, make skew). Metadata is written in a format that all nodes read, and in the next one
 // once the upgrade is finalized. Until then the earlier build can return.
 //

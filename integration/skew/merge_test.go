@@ -131,10 +131,10 @@ func TestTheTrashOfAReleaseIsRestoredBesideItsNamesakes(t *testing.T) {
 		r.send("alike", "cde")
 		r.expect("alike", "abcde")
 
-		refusal := "has 1 partitions and the earlier one 3.*--replace.*trash restore --as"
+		refusal := "has 1 partitions and the earlier one 3.*--replace.*topic restore unlike --id=.* --as NAME"
 		r.ottla(r.now, 1, refusal, "topic", "restore", "unlike")
 		r.ottla(r.now, 0, "", "topic", "restore", "unlike", "--replace")
-		r.ottla(r.now, 0, "", "trash", "restore", "unlike", "--as", "later")
+		r.ottla(r.now, 0, "", "topic", "restore", "unlike", "--as", "later")
 		r.send("unlike", "e")
 		r.expect("unlike", "abe")
 		r.expect("later", "cd")
@@ -186,7 +186,7 @@ func TestAMergeOfDifferentCountsThatAReleaseHasBegunIsCancelledWithoutLoss(t *te
 		r.awaitHealth("`ottla topic delete unlike` cancels that")
 		r.ottla(r.now, 0, "", "topic", "delete", "unlike")
 		r.ottla(r.now, 0, "", "topic", "restore", "unlike", "--id="+id)
-		r.ottla(r.now, 0, "", "trash", "restore", "unlike", "--as", "later")
+		r.ottla(r.now, 0, "", "topic", "restore", "unlike", "--as", "later")
 		r.expect("unlike", "abc")
 		r.expect("later", "bcXd")
 	})

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -38,11 +39,21 @@ func newNode(t *testing.T, join ...string) *node {
 // start serves the folder with a build, and waits until clients are answered.
 func (n *node) start(b build) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
-	defer cancel()
+	n.launch(b)
+	n.awaitClients(b)
+}
+
+func (n *node) launch(b build) {
+	n.t.Helper()
 	n.Binary = b.binary
 	n.owner.Start(n.Node, n.join...)
 	n.join = nil
+}
+
+func (n *node) awaitClients(b build) {
+	n.t.Helper()
+	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
+	defer cancel()
 	for { // its port is open before clients are answered, so that others of its cluster are heard
 		_, err := n.askLevel(ctx)
 		if err == nil {
@@ -61,6 +72,38 @@ func (n *node) start(b build) {
 func (n *node) stop() {
 	n.t.Helper()
 	n.owner.Stop(n.Node)
+}
+
+// rolls reports whether a build can run beside this tree's.
+func (b build) rolls() bool { return b.level >= record.LevelOfPreviousRelease }
+
+// switchTo takes a cluster from the release old to this tree or back: one node at a time if old allows that, and
+// otherwise through a stop of all nodes. It calls check for each node once that runs the build to.
+func switchTo(nodes []*node, old, to build, check func(*node)) {
+	size := len(nodes)
+	if old.rolls() {
+		size = 1
+	}
+	for group := range slices.Chunk(nodes, size) {
+		var stopping sync.WaitGroup
+		for _, n := range group {
+			stopping.Go(func() {
+				if err := n.Stop(n.t.Context()); err != nil {
+					n.t.Error(err)
+				}
+			})
+		}
+		stopping.Wait()
+		for _, n := range group {
+			n.launch(to)
+		}
+		for _, n := range group {
+			n.awaitClients(to)
+		}
+		for _, n := range group {
+			check(n)
+		}
+	}
 }
 
 // awaitHealth waits until all is well, except that health cannot check the brokers before 1.0. It returns the notices.

@@ -43,15 +43,13 @@ func registerAfterAnUpgrade(t *testing.T, old, now build) {
 		return client.OverKafka(cl.SeedBrokers()[0]).Register(t.Context(),
 			api.Schema{Subject: "orders-value", Content: api.Content{Text: `"string"`}}, false)
 	}
-	for _, n := range nodes {
-		n.stop()
-		n.start(now)
+	switchTo(nodes, old, now, func(n *node) {
 		n.awaitHealth(now)
-		a.ottla(now, 1, "ottla cluster finalize|Unknown topic config", check...) // by the controller's build
+		a.ottla(now, 1, "ottla cluster finalize", check...)
 		if _, err := register(); api.CodeOf(err) == 0 {
 			t.Fatalf("a registration before finalization: %v", err)
 		}
-	}
+	})
 	a.awaitClock()
 	a.ottla(now, 0, "the upgrade is finalized", "cluster", "finalize")
 	for _, n := range nodes {
@@ -113,11 +111,7 @@ func TestTheRegistryAnswersOnEveryNodeThroughAnUpgradeAndARollback(t *testing.T)
 		}
 		registerEverywhere()
 		for _, b := range []build{now, old} {
-			for _, n := range nodes {
-				n.stop()
-				n.start(b)
-				registerEverywhere()
-			}
+			switchTo(nodes, old, b, func(*node) { registerEverywhere() })
 		}
 	})
 }

@@ -36,7 +36,7 @@ func (n *node) rest(request, body, pattern string) {
 	}
 }
 
-func TestRESTWorksBesideAnEarlierNodeAndMovesKeysAtFinalization(t *testing.T) {
+func TestRESTMovesKeysAtFinalization(t *testing.T) {
 	old := past(t, firstWithREST)
 	now := present(t, old)
 	a := newNode(t)
@@ -44,19 +44,17 @@ func TestRESTWorksBesideAnEarlierNodeAndMovesKeysAtFinalization(t *testing.T) {
 	a.start(old)
 	b, c := newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)
 	b.HTTP, c.HTTP = b.owner.FreeAddress(), c.owner.FreeAddress()
-	b.start(now)
-	c.start(now)
+	b.start(old)
+	c.start(old)
 	nodes := []*node{a, b, c}
+	a.awaitHealth(now)
+	switchTo(nodes, old, now, func(n *node) { n.awaitHealth(now) })
 	a.ottla(now, 0, "", "topic", "create", "t", "--partitions", "1", "--replication-factor", "3")
 
 	const in, spelled = "/consumers/g/instances/i", `"Z\u00fcrich"`
 	b.rest("POST /consumers/g", `{"name":"i","auto.offset.reset":"earliest"}`, "^200")
 	c.rest("POST /consumers/g", `{"name":"i"}`, "^409")
 	c.rest("POST "+in+"/assignments", `{"partitions":[{"topic":"t","partition":0}]}`, "^204")
-	a.rest("GET "+in+"/records", "", "^404 .*40403")
-	a.rest("POST /consumers/g", `{"name":"earlier"}`, "^200")
-	b.rest("GET /consumers/g/instances/earlier/subscription", "", "^404 .*40403")
-	a.rest("GET /consumers/g/instances/earlier/subscription", "", "^200")
 	storeAs := func(key string) {
 		t.Helper()
 		for _, n := range nodes {
@@ -64,10 +62,6 @@ func TestRESTWorksBesideAnEarlierNodeAndMovesKeysAtFinalization(t *testing.T) {
 			c.rest("GET "+in+"/records?timeout=30000", "", regexp.QuoteMeta(base64.StdEncoding.EncodeToString([]byte(key))))
 		}
 	}
-	storeAs(spelled)
-
-	a.stop()
-	a.start(now)
 	a.awaitClock()
 	storeAs(spelled)
 	a.ottla(now, 0, "the upgrade is finalized", "cluster", "finalize")

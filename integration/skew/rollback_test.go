@@ -189,10 +189,8 @@ func rollBackUnderLoad(t *testing.T, old, now build) {
 		t.Fatalf("a new cluster has notices: %+v", findings)
 	}
 	l := startLoad(t, nodes)
-	restart := func(n *node, b build) {
+	check := func(n *node) {
 		t.Helper()
-		n.stop()
-		n.start(b)
 		n.awaitHealth(now)
 		from := l.acknowledged.Load()
 		await(t, "records are acknowledged", func() bool { return l.acknowledged.Load() > from+1000 })
@@ -201,11 +199,15 @@ func rollBackUnderLoad(t *testing.T, old, now build) {
 		}
 	}
 
-	restart(nodes[2], now)
-	a.ottla(now, 1, "older version is registered for nodes 1, 2", "cluster", "finalize")
-	restart(nodes[0], now)
-	a.ottla(now, 1, "older version is registered for node 2", "cluster", "finalize", "--dry-run")
-	restart(nodes[1], now)
+	if old.rolls() {
+		switchTo(nodes[2:], old, now, check)
+		a.ottla(now, 1, "older version is registered for nodes 1, 2", "cluster", "finalize")
+		switchTo(nodes[:1], old, now, check)
+		a.ottla(now, 1, "older version is registered for node 2", "cluster", "finalize", "--dry-run")
+		switchTo(nodes[1:2], old, now, check)
+	} else {
+		switchTo(nodes, old, now, check)
+	}
 	firstClock := a.awaitClock()
 	a.ottla(now, 0, "features wait: ottla.metadata.*turned on at", "cluster", "health", "--check")
 	if old.name == firstRelease { // it has no group configs
@@ -213,9 +215,7 @@ func rollBackUnderLoad(t *testing.T, old, now build) {
 	}
 
 	for _, b := range []build{old, now} {
-		for _, n := range nodes {
-			restart(n, b)
-		}
+		switchTo(nodes, old, b, check)
 	}
 	if again := a.awaitClock(); again <= firstClock {
 		t.Errorf("the clock ran on through the rollback: %d, and before it %d", again, firstClock)

@@ -25,7 +25,7 @@ func (n *node) starve(rounds int, done func() bool) {
 	}
 }
 
-// A half-upgraded cluster bears a sick node of either build, and a crash beside it, as the release does. Once the
+// Until the upgrade is finalized, a cluster bears a sick node, and a crash beside it, as the release does. Once the
 // upgrade is finalized, a sick node steps aside without another restart.
 func TestASickNodeStepsAsideOnceTheUpgradeIsFinalized(t *testing.T) {
 	old := past(t, "2202fd19")
@@ -33,18 +33,16 @@ func TestASickNodeStepsAsideOnceTheUpgradeIsFinalized(t *testing.T) {
 	a := newNode(t)
 	a.start(old)
 	b, c := newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)
-	b.start(now)
-	c.start(now)
+	b.start(old)
+	c.start(old)
 	awaitHealth := func() { b.awaitHealth(now) }
 	awaitHealth()
 	b.ottla(now, 1, "node 1 runs a release before 1.0", "cluster", "health", "--check")
+	switchTo([]*node{a, b, c}, old, now, func(*node) { awaitHealth() })
 	l := startLoad(t, []*node{a, b, c})
 	hasSteppedAside := func() bool { return strings.Contains(b.Said()+c.Said(), "broker has stepped aside") }
 
-	for _, step := range []struct {
-		sick, crashes *node
-		build         build // of the node that crashes
-	}{{c, a, old}, {a, b, now}} {
+	for _, step := range []struct{ sick, crashes *node }{{c, a}, {a, b}} {
 		before := l.acknowledged.Load()
 		step.sick.starve(40, hasSteppedAside)
 		if hasSteppedAside() || l.acknowledged.Load() == before {
@@ -57,13 +55,10 @@ func TestASickNodeStepsAsideOnceTheUpgradeIsFinalized(t *testing.T) {
 		if !hasResumed() {
 			t.Fatal("writes do not resume after a crash beside the sick node")
 		}
-		step.crashes.start(step.build)
+		step.crashes.start(now)
 		awaitHealth()
 	}
 
-	a.stop()
-	a.start(now)
-	awaitHealth()
 	a.awaitClock()
 	a.ottla(now, 0, "the upgrade is finalized", "cluster", "finalize")
 	c.starve(240, hasSteppedAside)

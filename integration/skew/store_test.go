@@ -141,13 +141,11 @@ func TestAStoreIsContinuedThroughAnUpgradeAndARollback(t *testing.T) {
 		a.ottla(old, 0, "^all is well", "cluster", "health", "--wait", "1m")
 		h.fill(a, old)
 		for _, b := range []build{h.now, old, h.now} {
-			for _, n := range nodes {
-				n.stop()
-				n.start(b)
+			switchTo(nodes, old, b, func(n *node) {
 				n.awaitHealth(h.now)
 				h.write(n, b)
 				h.check(n, b)
-			}
+			})
 		}
 		a.awaitClock()
 		a.ottla(h.now, 0, "the upgrade is finalized", "cluster", "finalize")

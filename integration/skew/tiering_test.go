@@ -36,11 +36,9 @@ func tierAfterAnUpgrade(t *testing.T, old, now build) {
 	roll := func(b build, settings []string) {
 		t.Helper()
 		for _, n := range nodes {
-			n.stop()
 			n.Args = settings
-			n.start(b)
-			n.awaitHealth(now)
 		}
+		switchTo(nodes, old, b, func(n *node) { n.awaitHealth(now) })
 	}
 	tier := []string{"config", "set", "topic/" + loadTopic, "remote.storage.enable=true", "local.retention.ms=1000"}
 

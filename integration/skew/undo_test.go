@@ -31,7 +31,7 @@ func TestAnUpgradedClusterGetsATrashAndABackupOnlyWhenAsked(t *testing.T) {
 		n.ottla(now, 0, "the upgrade is finalized", "cluster", "finalize")
 		n.ottla(now, 0, `(?m)^ottla.trash.ms +0 `, "config", "list", "broker/1", "--all")
 		n.ottla(now, 0, "", "topic", "delete", "gone")
-		n.ottla(now, 1, "gone", "trash", "restore", "gone")
+		n.ottla(now, 1, "gone", "topic", "restore", "gone")
 
 		for _, setting := range settings {
 			n.ottla(now, 0, "", "config", "set", "cluster", setting)
@@ -41,7 +41,7 @@ func TestAnUpgradedClusterGetsATrashAndABackupOnlyWhenAsked(t *testing.T) {
 		n.ottla(old, 0, "", "topic", "delete", "kept")
 		n.stop()
 		n.start(now)
-		n.ottla(now, 0, "", "trash", "restore", "kept", "--as", "renamed")
+		n.ottla(now, 0, "", "topic", "restore", "kept", "--as", "renamed", "--retention", "7d") // from the trash
 		n.check("copied", "renamed")
 		n.ottla(now, 0, "renamed", "group", "describe", "readers")
 		n.ottla(now, 0, "", "backup", "verify")
@@ -68,7 +68,11 @@ func TestTheTrashAndTheBackupAreContinuedThroughAnUpgradeAndARollback(t *testing
 
 			n.start(reader)
 			n.ottla(reader, 0, "", "topic", "restore", saved, "--as", saved+"-copy")
-			n.ottla(reader, 0, "", "trash", "restore", deleted)
+			if reader == old {
+				n.ottla(old, 0, "", "trash", "restore", deleted)
+			} else {
+				n.ottla(now, 0, "", "topic", "restore", deleted)
+			}
 			n.check(saved+"-copy", deleted)
 			n.ottla(reader, 0, "", "backup", "verify")
 			writer = reader

@@ -30,7 +30,7 @@ func fromEachRelease(t *testing.T, test func(t *testing.T, old, now build)) {
 }
 
 // refusal is how builds say that they are too old for a folder or a cluster. Before they said it of the level itself, they came as far as their registration where nothing was written that is new.
-var refusal = regexp.MustCompile(`newer version|register: UNSUPPORTED_VERSION`)
+var refusal = regexp.MustCompile(`newer version|register: .*UNSUPPORTED_VERSION|release before 1\.0`)
 
 // refuses starts a build over the folder of a node that has stopped, and wants it to say that it is too old.
 func (n *node) refuses(b build) {
@@ -51,6 +51,9 @@ func (n *node) refuses(b build) {
 func TestUpgradeOneByOne(t *testing.T) { fromEachRelease(t, upgradeOneByOne) }
 
 func upgradeOneByOne(t *testing.T, old, now build) {
+	if !old.rolls() {
+		t.Skipf("%s needs a stop of all nodes", old.name)
+	}
 	a := newNode(t)
 	a.start(old)
 	b, c := newNode(t, a.JoinArgs()...), newNode(t, a.JoinArgs()...)

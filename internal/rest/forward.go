@@ -8,16 +8,13 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/gob"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 	"time"
 
-	"ottla/controller/record"
 	"ottla/internal/base/async"
-	"ottla/internal/base/relay"
 	"ottla/protocol"
 	"ottla/protocol/audit"
 )
@@ -120,7 +117,6 @@ func (s *service) find(ctx context.Context, key instanceKey, scope string) searc
 			}()
 		}
 	}
-	allCanAnswer := s.Image().MetadataLevel() >= record.LevelOfRESTForwarding // an earlier release is not waited for
 	for range asked {
 		a := <-answers
 		if a.found {
@@ -128,8 +124,6 @@ func (s *service) find(ctx context.Context, key instanceKey, scope string) searc
 		}
 		if a.err != nil {
 			result.unasked = append(result.unasked, a.from)
-		}
-		if errors.Is(a.err, relay.ErrNoReply) || (a.err != nil && allCanAnswer) {
 			result.silence = a.err
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
-	"ottla/controller/record"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/tier"
 	"ottla/log"
@@ -93,8 +92,7 @@ func (r *Repairs) Suspect(ctx context.Context, p protocol.TopicIDPartition, lost
 	return err
 }
 
-// CheckRewritten implements custody.Options.CheckRewritten. During an upgrade it does without the answers of brokers
-// that cannot be asked, since earlier releases do not know the request.
+// CheckRewritten implements custody.Options.CheckRewritten.
 func (r *Repairs) CheckRewritten(ctx context.Context) error {
 	img := r.Image()
 	for t := range img.Topics() {
@@ -107,8 +105,7 @@ func (r *Repairs) CheckRewritten(ctx context.Context) error {
 		if b.ID == r.Broker || b.Fenced {
 			continue
 		}
-		_, err := r.call(ctx, b.ID, repairRequest{CheckRewritten: true})
-		if errors.Is(err, kerr.KafkaStorageError) || err != nil && img.MetadataLevel() >= record.LevelOfCustody {
+		if _, err := r.call(ctx, b.ID, repairRequest{CheckRewritten: true}); err != nil {
 			return err
 		}
 	}

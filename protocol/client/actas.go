@@ -3,15 +3,11 @@ package client
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 
 	"ottla/protocol/peer"
 )
-
-// ErrCannotActAs means that the other node's version does not know peer.ActAs.
-var ErrCannotActAs = errors.New("the node runs a version that does not serve the console: upgrade it")
 
 // DialAs connects as Dial does, and then gives up the node's rights; see peer.ActAs. The result is a
 // plain Kafka connection that needs no TLS handshake and no login.
@@ -19,10 +15,6 @@ func DialAs(ctx context.Context, o Options, to Target, user peer.ActAs) (net.Con
 	c, err := handshake(ctx, o, to)
 	if err != nil {
 		return nil, err
-	}
-	if version, _ := c.Version(peer.KeyHello); version < peer.ActAsVersion {
-		c.Close()
-		return nil, fmt.Errorf("node %d: %w", c.node.ID, ErrCannotActAs)
 	}
 	nc := userConn{c.nc, c.socket}
 	if err := ActAs(ctx, nc, user); err != nil {

@@ -36,7 +36,7 @@ type replicateCall struct {
 }
 
 func (h *Handlers) replicate(_ *row, c *server.Call) {
-	call, wants, err := peer.ScanReplicateVersion(c.Body, c.Version)
+	call, wants, err := peer.ScanReplicate(c.Body)
 	if err != nil {
 		c.Close(err)
 		return

@@ -40,7 +40,7 @@ func TestReplicateLimitsTheHighWatermarksOfAResponse(t *testing.T) {
 		"nothing else":     {waitIsOver: true, want: 16_000},
 		"beside an answer": {waitIsOver: true, answers: 1, want: 1000},
 	} {
-		for version := range int16(peer.AgeReplicateVersion + 1) {
+		for _, version := range []int16{peer.MinReplicateVersion, peer.AgeReplicateVersion} {
 			sub := &pendingWatermarks{answers: c.answers, watermarks: pending}
 			call := &server.Call{Version: version}
 			(&replicateCall{sub: sub, most: 1}).answer(call, c.waitIsOver)

@@ -27,26 +27,25 @@ func TestGoldenBytes(t *testing.T) {
 	prove := Hello{step: stepProve, proof: Proof{0xab}}
 	reply := helloReply{versions: []KeyVersions{{KeyRaft, 0, 1}}, begun: true, who: Identity{"c", protocol.Node{ID: 1, Roles: 3}}}
 	zeros := func(n int) string { return strings.Repeat("00", n) }
-	portion := "0000" + "0000" + "07" + zeros(15) + "00000003" + "00000005" + "0000" + "0000000000000064" + "000000000000000a" + "ffffffff" + "ffffffffffffffff"
+	writer := func() *ReplicateWriter { return &ReplicateWriter{Version: MinReplicateVersion} }
 	for name, c := range map[string]struct {
 		got  []byte
 		want string
 	}{
-		"begin":     {begin.append(nil), "01" + "00000003" + zeros(16) + "01" + zeros(32) + "000163"},
-		"prove":     {prove.append(nil), "02" + "ab" + zeros(31)},
-		"reply":     {reply.append(nil), "0000" + "0000" + "01" + "271100000001" + "00000001" + zeros(16) + "03" + zeros(32) + "000163" + zeros(32)},
-		"refused":   {(&helloReply{err: protocol.Errorf(kerr.InvalidRequest, "no")}).append(nil), "002a" + "00026e6f" + "00"},
-		"raft":      {AppendWhole(BeginRaft(nil, 0), []byte{9, 8}), "00000000" + "00" + "00000002" + "0908"},
-		"chunk":     {AppendChunk(BeginRaft(nil, 0), Chunk{1, 2, 5, []byte{7, 6, 5}}), "00000000" + "01" + "0000000000000001" + "0000000000000002" + "0000000000000005" + "00000003" + "070605"},
-		"forward":   {aForward.Append(nil), "000455736572" + "0005616c696365" + "000561646d696e" + "0013" + "0007" + "00007530" + "00000003" + "010203"},
-		"decided":   {(&Decided{Offset: 77, Body: []byte{5}}).Append(nil), "0000" + "0000" + "000000000000004d" + "05"},
-		"join":      {(&Join{protocol.Node{ID: -1, Roles: 3}}).Append(nil), "ffffffff" + zeros(16) + "03"},
-		"joined":    {(&Joined{ClusterID: "c", ID: 4, Nodes: aJoined.Nodes[1:]}).Append(nil), "0000" + "0000" + "000163" + "00000004" + "0001" + "00000002" + zeros(16) + "00" + "00033a3a31" + "0001"},
-		"committed": {(&Committed{Offset: 77}).Append(nil), "0000" + "0000" + "000000000000004d"},
-		"replicate": {aWant.Append((&Replicate{Session: 9, Begins: true, BrokerEpoch: 7, MaxWaitMs: 500, MaxBytes: 1 << 20}).Append(nil)), "0000000000000009" + "01" + "0000000000000007" + "000001f4" + "00100000" +
-			"07" + zeros(15) + "00000003" + "00000005" + "0000000000000064" + "00000004" + "000000000000000a"},
-		"portion 0":     {aPortion.Append(AppendReplicated(nil, nil), 0), portion + "00000002"},
-		"portion 1":     {aPortion.Append(AppendReplicated(nil, nil), 1), portion + "0000000140000000" + "00000002"},
+		"begin":         {begin.append(nil), "01" + "00000003" + zeros(16) + "01" + zeros(32) + "000163"},
+		"prove":         {prove.append(nil), "02" + "ab" + zeros(31)},
+		"reply":         {reply.append(nil), "0000" + "0000" + "01" + "271100000001" + "00000001" + zeros(16) + "03" + zeros(32) + "000163" + zeros(32)},
+		"refused":       {(&helloReply{err: protocol.Errorf(kerr.InvalidRequest, "no")}).append(nil), "002a" + "00026e6f" + "00"},
+		"raft":          {AppendWhole(BeginRaft(nil, 0), []byte{9, 8}), "00000000" + "00" + "00000002" + "0908"},
+		"chunk":         {AppendChunk(BeginRaft(nil, 0), Chunk{1, 2, 5, []byte{7, 6, 5}}), "00000000" + "01" + "0000000000000001" + "0000000000000002" + "0000000000000005" + "00000003" + "070605"},
+		"forward":       {aForward.Append(nil), "000455736572" + "0005616c696365" + "000561646d696e" + "0013" + "0007" + "00007530" + "00000003" + "010203"},
+		"decided":       {(&Decided{Offset: 77, Body: []byte{5}}).Append(nil), "0000" + "0000" + "000000000000004d" + "05"},
+		"join":          {(&Join{protocol.Node{ID: -1, Roles: 3}}).Append(nil), "ffffffff" + zeros(16) + "03"},
+		"joined":        {(&Joined{ClusterID: "c", ID: 4, Nodes: aJoined.Nodes[1:]}).Append(nil), "0000" + "0000" + "000163" + "00000004" + "0001" + "00000002" + zeros(16) + "00" + "00033a3a31" + "0001"},
+		"committed":     {(&Committed{Offset: 77}).Append(nil), "0000" + "0000" + "000000000000004d"},
+		"replicate":     {(&Replicate{Session: 9, Begins: true, BrokerEpoch: 7, MaxWaitMs: 500, MaxBytes: 1 << 20}).Append(nil), "0000000000000009" + "01" + "0000000000000007" + "000001f4" + "00100000"},
+		"want":          {writer().Want(nil, &aWant), "3f" + "07" + zeros(15) + "06" + "c801" + "14" + "0a" + "08"},
+		"portion":       {writer().Portion(nil, &aPortion), "bf34" + "07" + zeros(15) + "06" + "c801" + "14" + "0a" + "04" + "8080808028" + "01" + "01"},
 		"a proof's sum": {proofOf("correct horse battery"), "d5b8cdd2"},
 	} {
 		if name == "a proof's sum" {
@@ -90,8 +89,9 @@ func TestRoundTrips(t *testing.T) {
 
 func TestReplication(t *testing.T) {
 	body := (&Replicate{Session: 9, BrokerEpoch: 7, MaxWaitMs: 500, MaxBytes: 1 << 20}).Append(nil)
+	writer := ReplicateWriter{Version: MinReplicateVersion}
 	for range 2 {
-		body = aWant.Append(body)
+		body = writer.Want(body, &aWant)
 	}
 	call, wants, err := ScanReplicate(body)
 	var w Want
@@ -104,16 +104,17 @@ func TestReplication(t *testing.T) {
 	if err != nil || n != 2 || call.Session != 9 || call.Begins || call.BrokerEpoch != 7 {
 		t.Errorf("%+v, %d wants, %v", call, n, err)
 	}
-	for _, cut := range []int{len(body) - 1, 3, replicateSize - 1} {
+	for _, cut := range []int{replicateSize + 1, 3, replicateSize - 1} {
 		if _, _, err := ScanReplicate(body[:cut]); !errors.Is(err, ErrMalformed) {
 			t.Errorf("cut at %d: %v", cut, err)
 		}
 	}
-	for version, remaining := range map[int16]int64{0: -1, 1: aPortion.Remaining} {
-		reply := append(aPortion.Append(AppendReplicated(nil, nil), version), 8, 9)
+	for _, version := range []int16{MinReplicateVersion, AgeReplicateVersion} {
+		writer := ReplicateWriter{Version: version}
+		reply := append(writer.Portion(AppendReplicated(nil, nil), &aPortion), 8, 9)
 		s, err := ScanReplicated(reply, version)
 		var p Portion
-		if err != nil || !s.Next(&p) || !p.Answers() || p.Remaining != remaining || string(p.Records) != "\x08\x09" || s.Next(&p) || s.Err() != nil {
+		if err != nil || !s.Next(&p) || !p.Answers() || p.Remaining != aPortion.Remaining || string(p.Records) != "\x08\x09" || s.Next(&p) || s.Err() != nil {
 			t.Errorf("version %d: %+v, %v, %v", version, p, err, s.Err())
 		}
 		s, _ = ScanReplicated(reply[:len(reply)-1], version)
@@ -124,7 +125,7 @@ func TestReplication(t *testing.T) {
 		}
 	}
 	stale := AppendReplicated(nil, protocol.Errorf(kerr.StaleBrokerEpoch, "another"))
-	if _, err := ScanReplicated(stale, TieredReplicateVersion); !errors.Is(err, kerr.StaleBrokerEpoch) {
+	if _, err := ScanReplicated(stale, AgeReplicateVersion); !errors.Is(err, kerr.StaleBrokerEpoch) {
 		t.Errorf("refused: %v", err)
 	}
 }
@@ -292,8 +293,8 @@ func FuzzHandshake(f *testing.F) {
 
 // Calls and replies of followers are read to their end or refused; what is read lies within the body.
 func FuzzReplication(f *testing.F) {
-	f.Add(aWant.Append((&Replicate{Session: 9}).Append(nil)))
-	f.Add(append(aPortion.Append(AppendReplicated(nil, nil), TieredReplicateVersion), 8, 9))
+	f.Add(packWants([]Want{aWant}))
+	f.Add(append(packPortions([]Portion{aPortion}), 8, 9))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var w Want
 		_, wants, err := ScanReplicate(body)
@@ -301,11 +302,11 @@ func FuzzReplication(f *testing.F) {
 		for wants.Next(&w) {
 			n++
 		}
-		if err == nil && n != (len(body)-replicateSize)/wantSize {
+		if err == nil && n > len(body)-replicateSize {
 			t.Errorf("%d wants in %d bytes", n, len(body))
 		}
 		var p Portion
-		s, _ := ScanReplicated(body, TieredReplicateVersion)
+		s, _ := ScanReplicated(body, AgeReplicateVersion)
 		read := 0
 		for s.Next(&p) {
 			read += len(p.Records)

@@ -169,6 +169,9 @@ var (
 	// ErrVersion (UNSUPPORTED_VERSION): there is no version of Hello that both speak.
 	ErrVersion = protocol.Errorf(kerr.UnsupportedVersion,
 		"the nodes have no version of this inter-node request in common: upgrade the older node")
+	// ErrOldRelease (UNSUPPORTED_VERSION) refuses a node that is too old to run beside this one.
+	ErrOldRelease = protocol.Errorf(kerr.UnsupportedVersion, "the node runs a release before 1.0, which cannot be in "+
+		"one cluster with this release: stop all nodes before you upgrade them, or upgrade all nodes to 1.0 first")
 )
 
 // known gives an error that came over the wire its place among ours, with the words of the other side.

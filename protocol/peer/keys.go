@@ -75,7 +75,8 @@ type KeyVersions struct{ Key, Min, Max int16 }
 func Versions() []KeyVersions {
 	return []KeyVersions{
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
-		{KeyReplicate, 0, AgeReplicateVersion}, {KeyPointers, 0, 0}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
+		{KeyReplicate, MinReplicateVersion, AgeReplicateVersion},
+		{KeyPointers, 0, 0}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
 		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, 0}, {KeyMirror, 0, 0}, {KeyTables, 0, 0},
 		{KeySweep, 0, 0}, {KeyZones, 0, 0}, {KeyRepair, 0, 0}, {KeyBackup, 0, 0}, {KeyPing, 0, 0},
 		{KeySwap, 0, 0}, {KeyPositions, 0, 0}, {KeyInstances, 0, 0},

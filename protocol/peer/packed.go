@@ -1,6 +1,6 @@
 package peer
 
-// From PackedReplicateVersion on, each want or portion has only what differs from the one before it in the body.
+// Each want or portion has only what differs from the one before it in the body.
 // A batch of a diskless topic is a pointer of about 100 bytes, which fields of fixed size would triple.
 //
 //	mask    uvarint  bit 0: the topic id differs; bit n+1: field n differs
@@ -79,16 +79,23 @@ type ReplicateWriter struct {
 
 // Want appends a want.
 func (w *ReplicateWriter) Want(b []byte, want *Want) []byte {
-	if w.Version < PackedReplicateVersion {
-		return want.Append(b)
-	}
 	return w.previous.appendNext(b, packed{want.ID, packedFields{
 		int64(want.Partition), int64(want.Offset), int64(want.LogStart), int64(want.LeaderEpoch), int64(want.LastEpoch),
 		int64(want.Kind),
 	}})
 }
 
-func (s *WantScanner) nextPacked(w *Want) bool {
+// WantScanner reads the wants of a call. It allocates nothing.
+type WantScanner struct {
+	c        cursor
+	previous packed
+}
+
+// Next reads the next want into w. It returns false at the end.
+func (s *WantScanner) Next(w *Want) bool {
+	if len(s.c.b) == 0 {
+		return false
+	}
 	s.previous.readNext(&s.c)
 	f := &s.previous.fields
 	w.ID, w.Partition, w.Offset, w.LogStart = s.previous.topic, int32(f[0]), protocol.Offset(f[1]), protocol.Offset(f[2])
@@ -96,16 +103,14 @@ func (s *WantScanner) nextPacked(w *Want) bool {
 	return !s.c.bad
 }
 
-// ScanReplicateVersion is ScanReplicate for any version.
-func ScanReplicateVersion(body []byte, version int16) (Replicate, WantScanner, error) {
-	if version < PackedReplicateVersion || len(body) < replicateSize {
-		return ScanReplicate(body)
+// ScanReplicate reads the front of a call's body, and checks all of it. Its error wraps ErrMalformed.
+func ScanReplicate(body []byte) (Replicate, WantScanner, error) {
+	c := cursor{b: body}
+	r := Replicate{
+		Session: c.uint64(), Begins: c.uint8() == 1, BrokerEpoch: protocol.BrokerEpoch(c.uint64()),
+		MaxWaitMs: int32(c.uint32()), MaxBytes: int32(c.uint32()),
 	}
-	r, _, err := ScanReplicate(body[:replicateSize])
-	if err != nil {
-		return r, WantScanner{}, err
-	}
-	s := WantScanner{c: cursor{b: body[replicateSize:]}, packed: true}
+	s := WantScanner{c: c}
 	check := s
 	for len(check.c.b) > 0 {
 		check.previous.readNext(&check.c)
@@ -115,9 +120,6 @@ func ScanReplicateVersion(body []byte, version int16) (Replicate, WantScanner, e
 
 // Portion appends a portion without its records, of which Size bytes have to follow.
 func (w *ReplicateWriter) Portion(b []byte, p *Portion) []byte {
-	if w.Version < PackedReplicateVersion {
-		return p.Append(b, w.Version)
-	}
 	var ageMs, widthMs, lateMs int64 // the width is one more than the difference of the ages, and 0 without them
 	if p.Age.Known && w.Version >= AgeReplicateVersion {
 		ageMs, widthMs, lateMs = p.Age.NewestMs, p.Age.OldestMs-p.Age.NewestMs+1, p.Age.LateMs
@@ -130,7 +132,11 @@ func (w *ReplicateWriter) Portion(b []byte, p *Portion) []byte {
 	return p.Restart.append(b)
 }
 
-func (s *PortionScanner) nextPacked(p *Portion) bool {
+// Next reads the next portion into p. It returns false at the end, and where the body is malformed, which Err tells.
+func (s *PortionScanner) Next(p *Portion) bool {
+	if s.c.bad || len(s.c.b) == 0 {
+		return false
+	}
 	s.previous.readNext(&s.c)
 	f := &s.previous.fields
 	flags := f[7]

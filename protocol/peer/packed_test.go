@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bytes"
 	"errors"
 	"math"
 	"math/rand/v2"
@@ -18,7 +17,7 @@ func TestPackedPortionsSurviveTheRoundTrip(t *testing.T) {
 	extreme := plain
 	extreme.ID[3], extreme.HighWatermark, extreme.LogStart = 99, math.MaxInt64, math.MinInt64
 	portions := []Portion{plain, plain, tieredPortion(), extreme, plain}
-	w, body := ReplicateWriter{Version: PackedReplicateVersion}, AppendReplicated(nil, nil)
+	w, body := ReplicateWriter{Version: MinReplicateVersion}, AppendReplicated(nil, nil)
 	empty := len(body)
 	whole := map[int]bool{empty: true}
 	for _, p := range portions {
@@ -45,11 +44,11 @@ func TestPackedWantsSurviveTheRoundTrip(t *testing.T) {
 		{protocol.TopicIDPartition{ID: protocol.TopicID{1}, Partition: 2}, 3, 0, -1, 0, AcknowledgeOnly},
 		{protocol.TopicIDPartition{ID: protocol.TopicID{2}, Partition: 2}, 4, 9, 4, 1, 0},
 	}
-	w, body := ReplicateWriter{Version: FetchAheadReplicateVersion}, (&Replicate{Session: 5}).Append(nil)
+	w, body := ReplicateWriter{Version: MinReplicateVersion}, (&Replicate{Session: 5}).Append(nil)
 	for _, want := range wants {
 		body = w.Want(body, &want)
 	}
-	call, s, err := ScanReplicateVersion(body, w.Version)
+	call, s, err := ScanReplicate(body)
 	var got []Want
 	for want := (Want{}); s.Next(&want); {
 		got = append(got, want)
@@ -58,7 +57,7 @@ func TestPackedWantsSurviveTheRoundTrip(t *testing.T) {
 		t.Fatalf("%+v, %+v, %v", call, got, err)
 	}
 	for _, bad := range [][]byte{body[:3], body[:len(body)-1], append(body, 0x80, 0x40)} {
-		if _, _, err := ScanReplicateVersion(bad, w.Version); !errors.Is(err, ErrMalformed) {
+		if _, _, err := ScanReplicate(bad); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%x: %v", bad, err)
 		}
 	}
@@ -82,7 +81,7 @@ func scramble(dice *rand.Rand, v reflect.Value) {
 }
 
 func packWants(wants []Want) []byte {
-	w, body := ReplicateWriter{Version: PackedReplicateVersion}, new(Replicate).Append(nil)
+	w, body := ReplicateWriter{Version: MinReplicateVersion}, new(Replicate).Append(nil)
 	for i := range wants {
 		body = w.Want(body, &wants[i])
 	}
@@ -90,7 +89,7 @@ func packWants(wants []Want) []byte {
 }
 
 func unpackWants(body []byte) (wants []Want) {
-	_, s, err := ScanReplicateVersion(body, PackedReplicateVersion)
+	_, s, err := ScanReplicate(body)
 	for w := new(Want); err == nil && s.Next(w); {
 		wants = append(wants, *w)
 	}
@@ -138,18 +137,4 @@ func FuzzPackedReplication(f *testing.F) {
 			t.Errorf("got %+v, want %+v", got, portions)
 		}
 	})
-}
-
-func TestOlderNodesReplicateUnpacked(t *testing.T) {
-	for theirs := range int16(PackedReplicateVersion) {
-		version, _ := Highest([]KeyVersions{{KeyReplicate, 0, theirs}}, KeyReplicate)
-		w := ReplicateWriter{Version: version}
-		if !bytes.Equal(w.Portion(w.Want(nil, &aWant), &aPortion), aPortion.Append(aWant.Append(nil), theirs)) {
-			t.Errorf("a node of version %d gets other bytes", theirs)
-		}
-		_, s, err := ScanReplicateVersion(aWant.Append(new(Replicate).Append(nil)), theirs)
-		if got := new(Want); err != nil || !s.Next(got) || *got != aWant {
-			t.Errorf("version %d: %+v, %v", theirs, got, err)
-		}
-	}
 }

@@ -38,11 +38,9 @@ func (r *Restart) Size() int {
 	return 8 + 4 + len(r.Epochs)*epochStartSize + 4 + len(r.Producers)
 }
 
-// The tiering field of a portion is a byte of flags, followed by the parts that it names:
+// The tiering flags of a portion. With hasRestart, its fields are followed by
 //
-//	hasTier     tiered end 8, cleaned offset 8
-//	hasRestart  offset 8, size of the epochs 4, epochs (epoch 4, start 8), size of the snapshot 4, snapshot
-//	isTiered    nothing
+//	offset 8, size of the epochs 4, epochs (epoch 4, start 8), size of the snapshot 4, snapshot
 const (
 	hasTier = 1 << iota
 	hasRestart
@@ -62,15 +60,6 @@ func (p *Portion) tieringFlags() (flags byte) {
 	return flags
 }
 
-func (p *Portion) appendTiering(b []byte) []byte {
-	b = append(b, p.tieringFlags())
-	if p.Tier.Announced {
-		b = binary.BigEndian.AppendUint64(b, uint64(p.Tier.End))
-		b = binary.BigEndian.AppendUint64(b, uint64(p.Tier.Cleaned))
-	}
-	return p.Restart.append(b)
-}
-
 // append appends nothing if r is nil.
 func (r *Restart) append(b []byte) []byte {
 	if r == nil {
@@ -84,21 +73,6 @@ func (r *Restart) append(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(len(r.Producers)))
 	return append(b, r.Producers...)
-}
-
-func (c *cursor) tiering() (tier Tier, restart *Restart) {
-	flags := c.uint8()
-	if flags&hasTier != 0 {
-		tier = Tier{Announced: true, End: protocol.Offset(c.uint64()), Cleaned: protocol.Offset(c.uint64())}
-	}
-	tier.Enabled = flags&isTiered != 0
-	if flags&hasRestart != 0 {
-		restart = c.restart()
-	}
-	if flags&^(hasTier|hasRestart|isTiered) != 0 {
-		c.b, c.bad = nil, true
-	}
-	return tier, restart
 }
 
 func (c *cursor) restart() *Restart {

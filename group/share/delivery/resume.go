@@ -7,13 +7,9 @@ package delivery
 import (
 	"cmp"
 	"context"
-	"errors"
-	"log/slog"
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/share/state"
 	"ottla/internal/base/async"
@@ -39,7 +35,6 @@ type resumer struct {
 	m        *Manager
 	listings []state.Listing // by partition of state.Topic
 	led      map[state.Key]*dormant
-	warnedAt time.Time
 }
 
 // dormant is what the resumer knows about a share partition that this broker leads.
@@ -103,18 +98,11 @@ func (r *resumer) list() (keys int) {
 	}
 	ctx, cancel := context.WithTimeout(r.m.ctx, resumeTimeout)
 	defer cancel()
-	errs := make([]error, len(r.listings))
 	async.Each(r.listings, func(shard int, known state.Listing) {
-		r.listings[shard], errs[shard] = r.m.o.States.List(ctx, int32(shard), known)
+		r.listings[shard], _ = r.m.o.States.List(ctx, int32(shard), known) // health reports an unavailable coordinator
 	})
-	for shard, err := range errs {
-		keys += len(r.listings[shard].Incarnations)
-		// The other errors are those of an unavailable coordinator, which the cluster's health reports.
-		if errors.Is(err, kerr.InvalidRequest) && time.Since(r.warnedAt) >= time.Hour {
-			r.warnedAt = time.Now()
-			r.m.o.Logger.Info("a share coordinator runs an older version: its queues resume with a client's request "+
-				"until it is upgraded", slog.String("topic", state.Topic), slog.Int("partition", shard))
-		}
+	for _, listing := range r.listings {
+		keys += len(listing.Incarnations)
 	}
 	return keys
 }

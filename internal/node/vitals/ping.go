@@ -2,7 +2,6 @@ package vitals
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -17,8 +16,6 @@ import (
 
 // pingTimeout is how long a ping or a dial may take before the next one tries another connection.
 const pingTimeout = 3 * time.Second
-
-var errNoPing = errors.New("the node's release does not answer pings")
 
 // pinger keeps a connection to each of the broker's neighbors. One goroutine calls its methods.
 type pinger struct {
@@ -98,9 +95,6 @@ func (p *pinger) open(ctx context.Context, id protocol.BrokerID, epoch protocol.
 }
 
 func (p *pinger) pingForever(ctx context.Context, c *client.Conn, l *link) error {
-	if _, speaks := c.Version(peer.KeyPing); !speaks {
-		return errNoPing
-	}
 	for {
 		sent := time.Now()
 		l.begin(sent)
