@@ -250,12 +250,9 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
   ottla config set group/billing consumer.session.timeout.ms=60000`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			pairs, err := configPairs(c, args[1:])
+			pairs, err := configPairs(args[1:])
 			if err != nil {
 				return usageErrorf(c, "%w", err)
-			}
-			if len(pairs) != len(args)-1 {
-				return usageErrorf(c, "a key is given twice: give each key once")
 			}
 			var changes []kadm.AlterConfig
 			for k, v := range pairs {

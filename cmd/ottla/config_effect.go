@@ -20,7 +20,7 @@ import (
 )
 
 // configPairs reads KEY=VALUE arguments, and converts a duration such as 7d to the unit of its key.
-func configPairs(c *cobra.Command, args []string) (map[string]*string, error) {
+func configPairs(args []string) (map[string]*string, error) {
 	pairs := make(map[string]*string, len(args))
 	for _, arg := range args {
 		key, value, err := cutPair(arg)
@@ -28,7 +28,7 @@ func configPairs(c *cobra.Command, args []string) (map[string]*string, error) {
 			return nil, err
 		}
 		if value = admin.ConfigValue(key, value); pairs[key] != nil && *pairs[key] != value {
-			warnf(c, "%s is given more than once, and only the last value counts", cell(key))
+			return nil, fmt.Errorf("%s is given twice, with different values", cell(key))
 		}
 		pairs[key] = &value
 	}

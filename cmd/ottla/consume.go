@@ -79,7 +79,7 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.count < -1 {
-				warnf(c, "--count %d is negative, which means no limit; --offset %[1]d starts before the end", f.count)
+				return usageErrorf(c, "invalid --count %d: it is negative; --offset %[1]d starts before the end", f.count)
 			}
 			if f.isolation != "read_committed" && f.isolation != "read_uncommitted" {
 				return usageErrorf(c, "invalid --isolation %q: use read_committed or read_uncommitted", f.isolation)

@@ -19,8 +19,7 @@ import (
 func namedTopics(c *cobra.Command, args []string) []string {
 	switch strings.TrimPrefix(c.CommandPath(), "ottla ") {
 	case "produce", "consume", "topic create", "topic describe", "topic alter", "topic trim", "topic delete",
-		"topic accept-loss", "schema infer", "storage flush", "storage status", "storage verify", "storage retry-table",
-		"table retry":
+		"topic accept-loss", "schema infer", "storage flush", "storage status", "storage verify", "table retry":
 		return args
 	case "config list", "config get", "config set", "config unset":
 		if topic, isTopic := strings.CutPrefix(args[0], "topic/"); isTopic {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,7 +31,6 @@ func warnEach(c *cobra.Command, warnings []string) {
 type singleValue struct {
 	pflag.Value
 	given, replaced bool
-	mayBeNegative   bool // the command takes a negative duration as 0
 }
 
 func (v *singleValue) Set(text string) error {
@@ -39,7 +39,7 @@ func (v *singleValue) Set(text string) error {
 		if err != nil {
 			return err
 		}
-		if d < 0 && !v.mayBeNegative {
+		if d < 0 {
 			return errors.New("it must not be negative")
 		}
 		text = d.String()
@@ -50,14 +50,14 @@ func (v *singleValue) Set(text string) error {
 	return err
 }
 
-// checkFlags makes every duration flag of c and its subcommands take days, and makes the commands warn
-// of flags that they would ignore.
+// checkFlags makes every duration flag of c and its subcommands take days, and makes the commands refuse
+// flags that they would ignore.
 func checkFlags(c *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
 		if _, list := f.Value.(pflag.SliceValue); list || f.Value.Type() == "bool" {
 			return
 		}
-		f.Value = &singleValue{Value: f.Value, mayBeNegative: f.Name == "longer" || f.Name == "drain"}
+		f.Value = &singleValue{Value: f.Value}
 		if f.DefValue == "0s" {
 			f.DefValue = "0" // or the help shows it
 		}
@@ -66,7 +66,11 @@ func checkFlags(c *cobra.Command) {
 	c.PersistentFlags().VisitAll(wrap)
 	if run := c.RunE; run != nil {
 		c.RunE = func(c *cobra.Command, args []string) error {
-			c.Flags().Visit(func(f *pflag.Flag) { warnIfIgnored(c, f) })
+			var refusal error
+			c.Flags().Visit(func(f *pflag.Flag) { refusal = cmp.Or(refusal, refuseIfIgnored(c, f)) })
+			if refusal != nil {
+				return refusal
+			}
 			return run(c, args)
 		}
 	}
@@ -77,44 +81,37 @@ func checkFlags(c *cobra.Command) {
 
 // emptyIsChecked lists the flags whose command gives an empty value a meaning, or refuses it.
 var emptyIsChecked = []string{"create --filter", "explain --key", "unblock --key", "import --config",
-	"reset-offsets --topic", "reset-offsets --to", "consume --exec", "create --retention",
-	"alter --topics", "alter --exclude-topics", "alter --groups", "purge --id"}
+	"reset-offsets --to", "consume --exec", "create --retention",
+	"alter --topics", "alter --exclude-topics", "alter --groups", "purge --id", "restore --at"}
 
-func warnIfIgnored(c *cobra.Command, f *pflag.Flag) {
+func refuseIfIgnored(c *cobra.Command, f *pflag.Flag) error {
 	single, _ := f.Value.(*singleValue)
 	list, _ := f.Value.(pflag.SliceValue)
 	empty := f.Value.String() == "" && f.DefValue == "" || list != nil && len(list.GetSlice()) == 0 && f.DefValue == "[]"
 	switch {
-	case single != nil && single.replaced:
-		warnf(c, "--%s takes one value, so only the last one counts", f.Name)
-	case single != nil && single.mayBeNegative && strings.HasPrefix(single.String(), "-"):
-		warnf(c, "--%s is negative, and counts as 0", f.Name)
 	case empty && c.Name() != "serve" && !slices.Contains(emptyIsChecked, c.Name()+" --"+f.Name):
-		warnf(c, "--%s is empty and has no effect", f.Name)
+		return usageErrorf(c, "--%s is empty: give it a value, or leave it out", f.Name)
 	case f.Name == "sasl-token-file" && c.Flags().Changed("sasl-user") && !c.Flags().Changed("sasl-mechanism"):
-		warnf(c, "--sasl-token-file has no effect with --sasl-user, which logs in with a password")
+		return usageErrorf(c, "--sasl-token-file does not go with --sasl-user, which logs in with a password")
 	case c.Name() == "recover" && c.InheritedFlags().Lookup(f.Name) != nil:
-		warnf(c, "--%s has no effect: this command works on the directories of --data", f.Name)
+		return usageErrorf(c, "--%s does not apply: this command works on the directories of --data", f.Name)
+	case single != nil && single.replaced: // an alias or a unit file may have given the first
+		warnf(c, "--%s takes one value, so only the last one counts", f.Name)
 	}
+	return nil
 }
 
-// chooseFrom returns the values of a list flag in the spelling of known. It warns of other values,
-// and refuses a list that has only such values.
+// chooseFrom returns the values of a list flag in the spelling of known. It refuses other values.
 func chooseFrom(c *cobra.Command, flag string, values []string, known ...string) ([]string, error) {
-	var chosen, unknown []string
+	var chosen []string
 	for _, value := range values {
 		plain := strings.ReplaceAll(strings.TrimSpace(value), "_", "")
 		at := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, plain) })
 		if at < 0 {
-			unknown = append(unknown, fmt.Sprintf("invalid --%s %q: use one of %s", flag, value, strings.Join(known, ", ")))
-			continue
+			return nil, usageErrorf(c, "invalid --%s %q: use one of %s", flag, value, strings.Join(known, ", "))
 		}
 		chosen = append(chosen, known[at])
 	}
-	if len(chosen) == 0 && len(unknown) > 0 {
-		return nil, usageErrorf(c, "%s", unknown[0])
-	}
-	warnEach(c, unknown)
 	return chosen, nil
 }
 

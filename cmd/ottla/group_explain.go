@@ -42,7 +42,6 @@ prints a warning, the state and the lag.`,
 		ValidArgsFunction: to.completeGroups,
 		RunE:              to.withClient(f.run),
 	}
-	c.Flags().String("http", "", "has no effect; scripts for 1.0 may give it")
 	f.out.flag(c)
 	return c
 }

@@ -63,9 +63,6 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 	if f.where == "" && len(exact) == 0 {
 		return usageErrorf(c, "missing flag --to: use start, end, an offset, -N or @TIME")
 	}
-	if c.Flags().Changed("topic") && len(f.topics) == 0 {
-		warnf(c, "--topic is empty, which means every topic for which the group has offsets")
-	}
 	return f.to.use(c, func(cl *kgo.Client) error {
 		plan, err := f.plan(c.Context(), cl, group, exact)
 		if errors.Is(err, groupadmin.ErrNoOffsets) {

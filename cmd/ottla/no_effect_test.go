@@ -69,11 +69,8 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 	b.says(t, "", "config get topic/t retention.ms", "604800000")
 	for _, c := range [][2]string{
 		{"produce t", "the input is empty"},
-		{"produce t --idempotent --acks 1", "--idempotent has no effect"},
-		{"consume t -e --group=", "--group is empty"},
 		{"consume t -e -s 0 -s end", "--offset takes one value"},
 		{"consume t -e -g g -s start", "--offset has no effect on 1 partition"},
-		{"topic alter t --set segment.ms=1d --set segment.ms=2d", "only the last value counts"},
 		{"topic alter t --unset flush.ms", "does not set flush.ms"},
 		{"config unset broker/1 log.retention.ms", "does not set log.retention.ms"},
 		{"config set group/g-* consumer.session.timeout.ms=1m", "no group g-*"},
@@ -86,7 +83,6 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 		{"queue create q3 --default-delay 1d --default-ttl 1h", "expire before they are due"},
 		{"group reset-offsets typo --topic t --to start", "had no committed offsets"},
 		{"consume t -e -s @-2", "v 1 b"},
-		{"group reset-offsets typo --topic= --to @-1 --dry-run", "--topic is empty, which means every topic"},
 		{"group reset-offsets typo --topic t --to @-1", "t 0 0 5"},
 		{"topic create c --config cleanup.policy=compact --config retention.ms=1d", "retention.ms has no effect on"},
 		{"topic alter c --set retention.bytes=1000", "retention.bytes has no effect on topic c"},
@@ -161,24 +157,16 @@ func TestACommandThatAlsoDoesSomethingUsefulOnlyWarns(t *testing.T) {
 		{`-K \t`, "k\tv\\tw\na\\tb\tc\n", "", `"key":"a\\tb","value":"c"`},
 		{`-K \\`, `k\\v`, "as it is written", `"key":"k","value":"v"`},
 		{`-K \n`, `k\nv`, "", `"key":"k","value":"v"`},
-		{"-H a=1 -H a=2", "v", "only the last value counts", `[{"key":"a","value":"2"}]`},
-		{"-p -2", "v", "is negative", `"value":"v"`},
 	} {
 		b.says(t, c.input, fmt.Sprint("produce t", i, " ", c.flags), c.warning)
 		b.says(t, "", fmt.Sprint("consume -e -o json -g g t", i), c.want)
 	}
 	for _, c := range [][]string{
-		{"consume t5 -e -c -2", "means no limit"},
-		{"group reset-offsets g --topic= --to start", "--topic is empty", "t0", "t5"},
-		{"group list --state Empty,active", `invalid --state "active"`, "g Empty"},
-		{"txn list --longer -1m", "counts as 0"},
-		{"topic alter t0 -p 0 --set flush.ms=1234 --unset retention", "--partitions 0", "no such config"},
+		{"topic alter t0 --set flush.ms=1234 --unset retention", "no such config"},
 		{"config get topic/t0 flush.ms", "1234"},
 		{"config unset topic/t0 flush.ms retention", "no such config"},
 		{"quota set user=a producer_byte_rate=1"},
 		{"quota unset user=a producer_byte_rate producer_bytes", "has no producer_bytes"},
-		{"queue create q -p 0", "the cluster's default", "dlq.q"},
-		{"queue redrive q --to=", "--to is empty", "No dead letters"},
 	} {
 		b.says(t, "", c[0], c[1:]...)
 	}
@@ -188,6 +176,31 @@ func TestACommandThatAlsoDoesSomethingUsefulOnlyWarns(t *testing.T) {
 	}
 	if _, err := run(t.Context(), strings.NewReader(""), "dump", t.TempDir(), full); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestFlagsThatWouldBeIgnoredAreRefused(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	for line, want := range map[string]string{
+		"produce t --idempotent --acks 1":                       "--idempotent needs --acks all",
+		"produce t -H a=1 -H a=2":                               "more than once",
+		"produce t -p -2":                                       "is negative",
+		"consume t -e -c -2":                                    "--offset -2 starts before the end",
+		"consume t -e --group=":                                 "--group is empty",
+		"topic alter t --set segment.ms=1d --set segment.ms=2d": "given twice",
+		"topic alter t -p 0 --set flush.ms=1":                   "at least 1",
+		"group reset-offsets g --topic= --to start":             "--topic is empty",
+		"group list --state Empty,active":                       `invalid --state "active"`,
+		"txn list --longer -1m":                                 "must not be negative",
+		"queue create q -p 0":                                   "at least 1",
+		"queue create q --order key -c ottla.share.order=none":  "contradicts",
+		"queue explain q -p -2 --offset 0":                      "is negative",
+		"queue redrive q --to=":                                 "--to is empty",
+		"cluster recover --data d --brokers 127.0.0.1:1":        "does not apply",
+		"topic list --sasl-user u --sasl-token-file token":      "does not go with --sasl-user",
+	} {
+		b.failsWith(t, line, want)
 	}
 }
 

@@ -191,10 +191,8 @@ var outageCommands = map[string][2]string{
 	"backup status":        {"", `nodes \d and \d: no answer`},
 	"storage check":        {"", `failed the check:\nnodes \d and \d: not checked: no answer`},
 	"storage status":       {"", `nodes \d and \d: no answer`},
-	"storage drop-table":   {"orders --yes", "cannot drop table orders"},
 	"storage flush":        {"", `nodes \d and \d: no answer`},
 	"storage reclaim":      {"", `node \d cannot reclaim the object store: (no answer|the cluster has not adopted)`},
-	"storage retry-table":  {"orders", "writes to no table"},
 	"storage verify":       {"", `nodes \d and \d: no answer`},
 	"table list":           {"", `nodes \d and \d: `},
 	"table describe":       {"orders", `cannot describe table orders: nodes \d and \d: `},
@@ -207,7 +205,6 @@ var outageCommands = map[string][2]string{
 	"topic describe":       {"orders", `orders .* 0 +1\n(?s:.*)incomplete`},
 	"topic list":           {"", "orders"},
 	"trash list":           {"", "NAME +ID(?s:.*)may be outdated"},
-	"trash restore":        {"orders", "cannot list the trash: .*quorum"},
 	"trash purge":          {"--all", "cannot list the trash: .*quorum"},
 	"txn abort":            {"unused", "does not exist|" + anyOutcome}, // the survivor may be its coordinator
 	"txn list":             {"", "TXN +Ongoing(?s:.*)incomplete"},

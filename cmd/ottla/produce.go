@@ -70,10 +70,10 @@ Blank lines are skipped, and the command stops at the first line that does not f
 				return err
 			}
 			if f.partition < -1 {
-				warnf(c, "--partition %d is negative, which means that the key chooses the partition", f.partition)
+				return usageErrorf(c, "invalid --partition %d: it is negative", f.partition)
 			}
 			if c.Flags().Changed("idempotent") && f.idempotent && (f.acks == "0" || f.acks == "1") {
-				warnf(c, "--idempotent has no effect with --acks %s, so a retry may write duplicates", f.acks)
+				return usageErrorf(c, "--idempotent needs --acks all")
 			}
 			if err := f.loadSchemas(c); err != nil {
 				return err
@@ -302,7 +302,7 @@ func (p *production) summary() string {
 	return text
 }
 
-// recordHeaders returns the headers sorted by key. Of those with the same key, the last one counts.
+// recordHeaders returns the headers sorted by key.
 func (f *produceFlags) recordHeaders(c *cobra.Command) ([]kgo.RecordHeader, error) {
 	var headers []kgo.RecordHeader
 	for _, header := range f.headers {
@@ -310,9 +310,8 @@ func (f *produceFlags) recordHeaders(c *cobra.Command) ([]kgo.RecordHeader, erro
 		if err != nil {
 			return nil, fmt.Errorf("--header: %w", err)
 		}
-		if at := slices.IndexFunc(headers, func(h kgo.RecordHeader) bool { return h.Key == key }); at >= 0 {
-			warnf(c, "the header %s is given more than once, and only the last value counts", cell(key))
-			headers = slices.Delete(headers, at, at+1)
+		if slices.ContainsFunc(headers, func(h kgo.RecordHeader) bool { return h.Key == key }) {
+			return nil, usageErrorf(c, "the header %s is given more than once", cell(key))
 		}
 		headers = append(headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
 	}

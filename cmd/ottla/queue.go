@@ -155,7 +155,7 @@ func (f *recordFlags) flag(c *cobra.Command) {
 func (f *recordFlags) question(c *cobra.Command) (groupadmin.QueueQuestion, error) {
 	q := groupadmin.QueueQuestion{Topic: f.topic}
 	if f.partition < -1 {
-		warnf(c, "--partition %d is negative, which means all partitions", f.partition)
+		return q, usageErrorf(c, "invalid --partition %d: it is negative", f.partition)
 	}
 	if f.partition >= 0 {
 		q.Partition = &f.partition

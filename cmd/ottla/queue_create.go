@@ -71,7 +71,7 @@ Run the command again to change a queue: it keeps its position and the settings 
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			spec.Name = args[0]
 			if p, r := spec.Partitions, spec.ReplicationFactor; p < -1 || p == 0 || r < -1 || r == 0 {
-				warnf(c, "--partitions or --replication-factor is less than 1, which means the cluster's default")
+				return usageErrorf(c, "--partitions and --replication-factor must be at least 1")
 			}
 			if spec.Configs, err = queueConfigs(c, pairs); err != nil {
 				return err
@@ -125,13 +125,13 @@ func queueConfigs(c *cobra.Command, pairs []string) (map[string]string, error) {
 			configs[f.config] = milliseconds(d)
 		}
 	}
-	named, err := configPairs(c, pairs)
+	named, err := configPairs(pairs)
 	if err != nil {
 		return nil, usageErrorf(c, "--config: %w", err)
 	}
 	for name, value := range named {
 		if byFlag, set := configs[name]; set && byFlag != *value {
-			warnf(c, "--config %s overrides the value %s, which another flag sets", name, cell(byFlag))
+			return nil, usageErrorf(c, "--config %s contradicts the value %s of another flag", name, cell(byFlag))
 		}
 		configs[name] = *value
 	}

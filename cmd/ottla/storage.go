@@ -23,8 +23,7 @@ func newStorage() *cobra.Command {
 	}
 	to.flag(c)
 	c.AddCommand(newStorageCheck(&to), newStorageStatus(&to), newStorageFlush(&to), newStorageVerify(&to),
-		newStorageReclaim(&to), newStorageRelease(&to),
-		newTableDrop(&to, "storage", "drop-table"), newTableRetry(&to, "storage", "retry-table"))
+		newStorageReclaim(&to), newStorageRelease(&to))
 	return c
 }
 

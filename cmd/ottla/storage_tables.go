@@ -15,12 +15,11 @@ import (
 	"ottla/protocol/config"
 )
 
-// newTableDrop returns `ottla table drop`, or the same command under another name.
-func newTableDrop(to *connection, parent, name string) *cobra.Command {
+func newTableDrop(to *connection) *cobra.Command {
 	var out output
 	var yes bool
 	c := &cobra.Command{
-		Use:   name + " NAME",
+		Use:   "drop NAME",
 		Short: "Delete an Iceberg table and its files",
 		Long: `Delete an Iceberg table, its side table and their files. NAME is as "ottla table list" shows it. The
 topic must be deleted or have ottla.iceberg.mode=disabled. Its records are not touched.
@@ -30,7 +29,7 @@ are gone for good, and a new upsert table can get deleted rows back. On a termin
 Elsewhere it changes nothing without --yes.
 
 It needs Describe and Alter on the cluster, and for its warnings Describe and DescribeConfigs on the topic.`,
-		Example: fmt.Sprintf("  ottla %s %s orders --yes", parent, name),
+		Example: "  ottla table drop orders --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withTable(func(c *cobra.Command, cl *kgo.Client, name string) error {
 			forecast := storageadmin.ForecastDrop(c.Context(), cl, name)
@@ -67,11 +66,10 @@ func confirmDrop(c *cobra.Command, name string, refusal error) error {
 		cell(name))
 }
 
-// newTableRetry returns `ottla table retry`, or the same command under another name.
-func newTableRetry(to *connection, parent, name string) *cobra.Command {
+func newTableRetry(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use:   name + " TOPIC",
+		Use:   "retry TOPIC",
 		Short: "Try the records in an Iceberg side table again",
 		Long: `Decode the rejected records of a topic again, after you have registered or corrected a schema, and
 then flush its table. Those that decode move from the side table to the table, even if the topic no
@@ -80,7 +78,7 @@ has changed since is dropped.
 
 The brokers go on if you interrupt the command, and it is safe to repeat. It needs Describe and Alter
 on the cluster, and DescribeConfigs on the topic.`,
-		Example:           fmt.Sprintf("  ottla %s %s orders", parent, name),
+		Example:           "  ottla table retry orders",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeTopics,
 		RunE: to.withTable(func(c *cobra.Command, cl *kgo.Client, topic string) error {

@@ -29,14 +29,14 @@ func TestStorageCommandsFollowATable(t *testing.T) {
 	b.prints(t, "cluster health --wait 1m", "table t (1 record)", "ottla_errors")
 	b.prints(t, "storage verify t", "verified 1 object")
 
-	b.failsWith(t, "storage drop-table t", "nothing was changed")
-	b.failsWith(t, "storage drop-table t --yes", "cannot drop table t")
-	b.failsWith(t, "storage drop-table absent --yes", "cannot drop table absent")
+	b.failsWith(t, "table drop t", "nothing was changed")
+	b.failsWith(t, "table drop t --yes", "cannot drop table t")
+	b.failsWith(t, "table drop absent --yes", "cannot drop table absent")
 	b.prints(t, "topic alter t --set ottla.iceberg.mode=disabled")
 	b.prints(t, "storage status t", "disabled", "/tables/t")
 	b.failsWith(t, "storage flush t", "is not written to a table")
-	b.failsWith(t, "storage drop-table t", "add --yes")
-	b.prints(t, "storage drop-table t --yes", "dropped table t")
+	b.failsWith(t, "table drop t", "add --yes")
+	b.prints(t, "table drop t --yes", "dropped table t")
 }
 
 func TestDeletingRecordsCommitsThemToTheTableFirst(t *testing.T) {
@@ -155,7 +155,7 @@ func TestATablesRecordsAreNotLostForLackOfAPermission(t *testing.T) {
 	if _, err := run(t.Context(), nil, b.as(u.name, u.password, "topic delete t")...); err != nil {
 		t.Fatal(err)
 	}
-	_, err := run(t.Context(), nil, b.as(u.name, u.password, "storage drop-table t --yes")...)
+	_, err := run(t.Context(), nil, b.as(u.name, u.password, "table drop t --yes")...)
 	if err == nil || !strings.Contains(err.Error(), "allow alice alter cluster") {
 		t.Errorf("dropping the table: %v", err)
 	}
@@ -213,17 +213,17 @@ func TestTableConfigsThatDoNotFitAreRefused(t *testing.T) {
 	b.prints(t, "topic create e --iceberg -c ottla.iceberg.retention.ms=3600000")
 	b.ottla(t, "v\n", "produce", "e")
 	b.prints(t, "topic delete e")
-	b.prints(t, "trash restore e", "ottla.iceberg.retention.ms=3600000 is unset")
+	b.prints(t, "topic restore e", "ottla.iceberg.retention.ms=3600000 is unset")
 }
 
 func TestRetryTableTakesTheRecordsThatANewSchemaDecodes(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	b.ottla(t, `{"n": 1}`+"\n"+`{"n": 2}`+"\n42\n", "produce", "t")
-	b.failsWith(t, "storage retry-table t", "writes to no table")
+	b.failsWith(t, "table retry t", "writes to no table")
 	b.prints(t, "topic alter t --set ottla.iceberg.mode=schema")
-	b.prints(t, "storage retry-table t -o json", `"rows": 0`, `"rejected": 3`)
+	b.prints(t, "table retry t -o json", `"rows": 0`, `"rejected": 3`)
 	b.prints(t, "schema infer t --register", "table retry")
 	b.prints(t, "topic trim t --all")
-	b.prints(t, "storage retry-table t -o json", `"rows": 2`, `"rejected": 1`)
+	b.prints(t, "table retry t -o json", `"rows": 2`, `"rejected": 1`)
 }

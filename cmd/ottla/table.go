@@ -20,7 +20,7 @@ func newTable() *cobra.Command {
 	}
 	to.flag(c)
 	c.AddCommand(newTableList(&to), newTableDescribe(&to), newTableRejected(&to),
-		newTableRetry(&to, "table", "retry"), newTableDrop(&to, "table", "drop"))
+		newTableRetry(&to), newTableDrop(&to))
 	return c
 }
 

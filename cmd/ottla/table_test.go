@@ -56,10 +56,8 @@ func TestADropSaysWhatIsLost(t *testing.T) {
 		}
 	}
 	b.prints(t, "topic alter t --set ottla.iceberg.mode=disabled")
-	for _, line := range []string{"table drop t", "storage drop-table t"} {
-		if out := b.failsWith(t, line, "add --yes"); !strings.Contains(out, "at least 90 of these 100") {
-			t.Errorf("%s does not warn:\n%s", line, out)
-		}
+	if out := b.failsWith(t, "table drop t", "add --yes"); !strings.Contains(out, "at least 90 of these 100") {
+		t.Errorf("the drop does not warn:\n%s", out)
 	}
 	b.prints(t, "topic delete t")
 	b.prints(t, "table drop t --yes -o json", "it can rebuild none of the rows", "topic restore t", `"dropped": true`)

@@ -52,7 +52,7 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
   ottla topic create payments --iceberg=schema`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
-			pairs, err := configPairs(c, configs)
+			pairs, err := configPairs(configs)
 			if err != nil {
 				return usageErrorf(c, "--config: %w", err)
 			}

@@ -74,9 +74,9 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 		return err
 	}
 	if c.Flags().Changed("partitions") && f.partitions == 0 {
-		warnf(c, "--partitions 0 has no effect")
+		return usageErrorf(c, "--partitions must be at least 1")
 	}
-	pairs, err := configPairs(c, f.set)
+	pairs, err := configPairs(f.set)
 	if err != nil {
 		return usageErrorf(c, "--set: %w", err)
 	}

@@ -131,8 +131,8 @@ func (r *topicRestore) choose(c *cobra.Command, history trashadmin.History) (non
 			protocol.Printable(name), protocol.Printable(r.id)))
 	case r.request.As != name && history.Live.Backup != nil:
 		if len(candidates) > 0 && candidates[0].Trashed != nil {
-			warnf(c, "this copies the live topic %s, not the deleted one; `ottla trash restore %s` brings that back",
-				name, admin.ShellName(name, "--as NAME"))
+			warnf(c, "this copies the live topic %s, not the deleted one; `ottla topic restore %s` brings that back",
+				name, admin.ShellName(name, fmt.Sprint("--id=", candidates[0].ID), "--as NAME"))
 		}
 		return history.Live, nil
 	case r.Replace && (len(candidates) == 0 || candidates[0].Trashed == nil):

@@ -1,6 +1,6 @@
 package main
 
-// This file has what "topic restore" and "trash restore" share.
+// This file has the part of "topic restore" that works on the trash.
 
 import (
 	"cmp"

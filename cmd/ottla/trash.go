@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -18,12 +17,12 @@ func newTrash() *cobra.Command {
 	var to connection
 	c := &cobra.Command{
 		Use:   "trash",
-		Short: "List, restore and purge deleted topics",
+		Short: "List and purge deleted topics",
 		Long: `A deleted topic stays in the trash for ottla.trash.ms, or until the cluster needs its space. Clients
-do not see it there, and its name is free.`,
+do not see it there, and its name is free. "ottla topic restore" brings it back.`,
 	}
 	to.flag(c)
-	c.AddCommand(newTrashList(&to), newTrashRestore(&to), newTrashPurge(&to))
+	c.AddCommand(newTrashList(&to), newTrashPurge(&to))
 	return c
 }
 
@@ -64,43 +63,6 @@ func newTrashList(to *connection) *cobra.Command {
 	}
 	out.flag(c)
 	return c
-}
-
-func newTrashRestore(to *connection) *cobra.Command {
-	var r undoFlags
-	c := &cobra.Command{
-		Use:     "restore TOPIC",
-		Short:   "Bring a deleted topic back, with its records, configs and the positions of its groups",
-		Long:    `This is "ottla topic restore" for a topic in the trash. It never takes one from the backup.`,
-		Example: "  ottla trash restore orders\n  ottla trash restore orders --as orders-old",
-		Args:    cobra.ExactArgs(1),
-		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			name := cmp.Or(r.as, args[0])
-			resumed, err := r.resumeSwap(c, cl, args[0])
-			if !resumed && err == nil {
-				err = r.fromTrashByName(c, cl, args[0])
-			}
-			if err != nil {
-				return err
-			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "Restored topic %s.\n", name)
-			return err
-		}),
-	}
-	r.add(c)
-	return c
-}
-
-func (r *undoFlags) fromTrashByName(c *cobra.Command, cl *kgo.Client, name string) error {
-	found, err := trashadmin.Find(c.Context(), cl, name, r.id)
-	if err != nil {
-		return err
-	}
-	if len(found) > 1 {
-		fmt.Fprint(c.ErrOrStderr(), trashTable(found))
-		return fmt.Errorf("the trash has %d topics named %s: %s", len(found), name, chooseByID)
-	}
-	return r.fromTrash(c, cl, found[0])
 }
 
 func newTrashPurge(to *connection) *cobra.Command {

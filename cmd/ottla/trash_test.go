@@ -21,14 +21,14 @@ func TestDeletedTopicsOfOneNameAreRestoredAndPurged(t *testing.T) {
 	b.says(t, "", "topic delete orders", "the trash keeps it for up to 1d")
 	b.says(t, "", "topic create orders")
 	b.says(t, "second\n", "produce orders")
-	b.failsWith(t, "trash restore orders", "--as")
+	b.failsWith(t, "topic restore orders", "--as")
 	printed := b.says(t, "", "topic delete orders")
-	b.failsWith(t, "trash restore orders", "has 2 topics named orders")
+	b.failsWith(t, "topic restore orders", "2 deleted topics were named orders")
 	runUndo(t, printed)
 	b.says(t, "", "consume orders -e", "second")
 	b.says(t, "", "topic delete orders --purge", "not in the trash", "an earlier topic orders")
-	b.failsWith(t, "trash restore orders --retention 7", "invalid retention")
-	b.says(t, "", "trash restore orders --as old --retention 30d")
+	b.failsWith(t, "topic restore orders --retention 7", "invalid retention")
+	b.says(t, "", "topic restore orders --as old --retention 30d")
 	b.says(t, "", "consume old -e", "first")
 	b.says(t, "", "config get topic/old retention.ms", "2592000000")
 
@@ -52,10 +52,10 @@ func TestARestoreCountsWhatItsRetentionDeletes(t *testing.T) {
 		b.says(t, "a\nb\n", "produce "+topic+" --key k")
 	}
 	b.says(t, "", "topic delete orders table")
-	if out := b.says(t, "", "trash restore table --retention 1ms"); strings.Contains(out, "the restore") {
+	if out := b.says(t, "", "topic restore table --retention 1ms"); strings.Contains(out, "the restore") {
 		t.Errorf("retention does not apply to a compacted topic, but: %s", out)
 	}
-	b.says(t, "", "trash restore orders --retention 1ms", "deletes up to 2 of 2 records")
+	b.says(t, "", "topic restore orders --retention 1ms", "deletes up to 2 of 2 records")
 }
 
 func TestShorteningTheTrashIsALoss(t *testing.T) {
@@ -68,7 +68,7 @@ func TestShorteningTheTrashIsALoss(t *testing.T) {
 	b.failsWith(t, applying(t, "cluster: {ottla.backup.retention.ms: 1h}"), "ottla.backup.retention.ms keeps less")
 	b.says(t, "", "config set cluster ottla.trash.ms=0", "erases 1 topic in the trash (b)")
 	b.says(t, "", "topic delete a", "the trash is off")
-	b.failsWith(t, "trash restore a", "it is off")
+	b.failsWith(t, "trash purge a", "it is off")
 }
 
 func TestADeletionThatTheTrashWouldNotKeepPromisesNoUndo(t *testing.T) {

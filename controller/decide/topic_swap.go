@@ -118,8 +118,8 @@ func (d *decision) addSource(swap *topicrestore.Swap, t *image.Topic) error {
 	case swap.Merge && len(t.Partitions) != swap.Partitions:
 		return protocol.Errorf(kerr.PolicyViolation, "The later topic %s has %d partitions and the earlier one %d, so a "+
 			"merge would spread a key over two. Add --replace to move the later one to the trash, from where "+
-			"`ottla trash restore --as` brings it back under another name. Or restore the earlier one with --as.",
-			swap.Name, len(t.Partitions), swap.Partitions)
+			"`ottla topic restore %[1]s --id=%[4]s --as NAME` brings it back under another name. "+
+			"Or restore the earlier one with --as.", swap.Name, len(t.Partitions), swap.Partitions, t.ID)
 	case swap.Merge && t.HasOfflinePartition():
 		return refuse("has offline partitions. Bring them back")
 	case swap.Merge && len(d.view.Return(t.ID).Unmerged) > 0:

@@ -23,7 +23,8 @@ func TestReleasedCommandsFlagsMetricsAndSettingsRemain(t *testing.T) {
 			t.Errorf("found only %d names in %s of %s", len(before), page, release)
 		}
 		for _, name := range before {
-			if !slices.Contains(after, name) && !slices.Contains(removed, name) {
+			command, _, _ := strings.Cut(name, " -") // a command's flags go with it
+			if !slices.Contains(after, name) && !slices.Contains(removed, name) && !slices.Contains(removed, command) {
 				t.Errorf("%s of %s has %q, which is gone without a step in the changelog", page, release, name)
 			}
 		}

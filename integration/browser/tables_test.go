@@ -25,7 +25,7 @@ func TestATableIsCreatedAndOutlivesItsTopic(t *testing.T) {
 		b.confirm()
 		b.open("/console/storage")
 		b.await("analyzed disabled topic deleted")
-		c.run(t, "storage", "drop-table", "analyzed", "--yes")
+		c.run(t, "table", "drop", "analyzed", "--yes")
 	})
 }
 

@@ -115,7 +115,7 @@ func TestTheCLIRestoresWhatKafkaTopicsHasDeleted(t *testing.T) {
 	records := c.deleteAll()
 	c.restartAll()
 	for topic := range trashedKinds {
-		c.run("trash restore " + topic)
+		c.run("topic restore " + topic)
 		c.expectRecords(topic, records[topic])
 		c.produceAndConsume(topic, topic, "c", "b")
 	}
@@ -128,7 +128,7 @@ func TestTheCLIRestoresWhatKafkaTopicsHasDeleted(t *testing.T) {
 	c.restartAll()
 	for topic := range trashedKinds {
 		old := topic + "-old"
-		c.run("trash restore " + topic + " --as " + old)
+		c.run("topic restore " + topic + " --as " + old)
 		c.expectRecords(old, strings.ReplaceAll(records[topic], topic, old))
 		c.produceAndConsume(topic, old, "d", "c")
 		c.produceAndConsume(topic, topic, "y", "y")

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/storage/bucket"
 	"ottla/log/vfs"
+	"ottla/protocol"
 )
 
 const firstSegment = "/00000000000000000000.log"
@@ -91,7 +92,7 @@ func TestAFollowerSetsAsideItsPartOfALostObjectUntilATrim(t *testing.T) {
 		if !refused || !strings.Contains(err.Error(), directory) {
 			t.Fatalf("the plan of the trim has the error %v, want a refusal that names %s", err, directory)
 		}
-		_, err = storageadmin.TrimAcceptingLoss(t.Context(), cl, "t", loss.Plan)
+		_, err = storageadmin.Trim(t.Context(), cl, "t", loss.Plan, protocol.DeleteOverrides{AcceptLoss: true})
 		r.check(err)
 		r.awaitNothingAside()
 		r.append(1)

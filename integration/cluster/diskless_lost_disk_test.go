@@ -14,6 +14,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/protocol"
 )
 
 // assignReplicas moves t-0.
@@ -74,7 +75,7 @@ func TestTrimmingRepairsAWrittenOffDiskWithPointersToSweptObjects(t *testing.T) 
 		}
 		plan, err := storageadmin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: fmt.Sprint(lost[0].Next)})
 		r.check(err)
-		_, err = storageadmin.Trim(t.Context(), cl, "t", plan)
+		_, err = storageadmin.Trim(t.Context(), cl, "t", plan, protocol.DeleteOverrides{})
 		r.check(err)
 
 		if time.Sleep(time.Minute); strings.Contains(r.health(0), "objects") {

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/admin/storageadmin"
 	"ottla/log/vfs"
+	"ottla/protocol"
 )
 
 // put produces uncompressed KEY=VALUE records to partition 0. A key alone is a tombstone.
@@ -132,7 +133,8 @@ func TestATrimIsNotAcknowledgedWhileAnEligibleReplicaLacksIt(t *testing.T) {
 		if err := c.nodes[0].trim(t, "t", 2); !errors.Is(err, kerr.RequestTimedOut) {
 			t.Fatalf("the trim returns %v", err)
 		}
-		_, err := storageadmin.Trim(t.Context(), c.nodes[0].client(t), "t", []storageadmin.PartitionTrim{{NewStart: 2}})
+		_, err := storageadmin.Trim(t.Context(), c.nodes[0].client(t), "t", []storageadmin.PartitionTrim{{NewStart: 2}},
+			protocol.DeleteOverrides{})
 		if !errors.Is(err, kerr.RequestTimedOut) || !strings.Contains(err.Error(), "could come back") {
 			t.Fatalf("the command says: %v", err)
 		}

@@ -16,7 +16,7 @@ func TestExplainWorksThroughAnyBroker(t *testing.T) {
 	produceIn(t, first.client(t, kgo.TransactionalID("shop"), kgo.DefaultProduceTopic("t")), 1, true, "v")
 
 	for _, n := range c.nodes {
-		stdout, stderr, err := n.run(t, "group", "explain", "g", "--http", n.http) // as 1.0 allows
+		stdout, stderr, err := n.run(t, "group", "explain", "g")
 		if err != nil || stderr != "" {
 			t.Errorf("group explain through %s: %v\n%s", n.kafka, err, stderr)
 		}

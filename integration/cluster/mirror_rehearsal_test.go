@@ -19,6 +19,7 @@ import (
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
+	"ottla/protocol"
 )
 
 // explicitConfigs returns the configs that a topic or group sets itself.
@@ -198,7 +199,8 @@ func TestTrimOfAMirroredTopicNamesTheMirror(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1)
 		r.create()
-		_, err := storageadmin.Trim(t.Context(), r.target.all.client(t), "t", []storageadmin.PartitionTrim{{NewStart: 1}})
+		_, err := storageadmin.Trim(t.Context(), r.target.all.client(t), "t", []storageadmin.PartitionTrim{{NewStart: 1}},
+			protocol.DeleteOverrides{})
 		if err == nil || !strings.Contains(err.Error(), "ottla mirror promote "+rigMirror) {
 			t.Fatalf("the refusal names no remedy: %v", err)
 		}

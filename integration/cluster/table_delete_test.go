@@ -128,7 +128,7 @@ func TestAStalledTableRefusesDeletionsUnlessTheyAreForced(t *testing.T) {
 		r.all.createQueue(t, groupadmin.QueueSpec{Name: "q", Topic: "t"})
 		r.writeValues("t", 0, "a", "b")
 		cl, plan := r.all.client(t), []storageadmin.PartitionTrim{{NewStart: 1, End: 2}}
-		_, err := storageadmin.Trim(t.Context(), cl, "t", plan)
+		_, err := storageadmin.Trim(t.Context(), cl, "t", plan, protocol.DeleteOverrides{})
 		r.expectTableRefusal(err)
 		r.expectTableRefusal(r.deleteTopic())
 		r.expectTableRefusal(groupadmin.QueueParts{Name: "q", Topic: "t"}.Delete(t.Context(), cl))
@@ -136,7 +136,7 @@ func TestAStalledTableRefusesDeletionsUnlessTheyAreForced(t *testing.T) {
 		r.check(err)
 		r.all.expectKeptFrom(t, 0)
 
-		_, err = storageadmin.TrimWith(t.Context(), cl, "t", plan, protocol.DeleteOverrides{SkipTable: true})
+		_, err = storageadmin.Trim(t.Context(), cl, "t", plan, protocol.DeleteOverrides{SkipTable: true})
 		r.check(err)
 		r.all.expectKeptFrom(t, 1)
 		results, err := storageadmin.DeleteTopics(t.Context(), cl, storageadmin.DeleteOptions{SkipTables: true}, "t")

@@ -269,7 +269,7 @@ func TestASecondCopyGetsOnlyCommittedOffsetsAndOnlyOnRequest(t *testing.T) {
 	})
 }
 
-// restoreFromTrash does what `ottla trash restore` does for the oldest topic of a name.
+// restoreFromTrash does what `ottla topic restore` does for the oldest topic of a name.
 func (r usableRig) restoreFromTrash(cl *kgo.Client, topic string, req trash.Request) (string, error) {
 	r.t.Helper()
 	found, err := trashadmin.Find(r.t.Context(), cl, topic, "")

@@ -48,17 +48,6 @@ func anchors(page string) map[string]bool {
 	return found
 }
 
-// forwardingPages only link to another page. Released binaries and their configuration files name these paths.
-var forwardingPages = []string{"getting-started.md", "monitoring.md", "tables.md", "tls.md"}
-
-func TestPathsThatReleasesNameLeadToTheirPages(t *testing.T) {
-	for _, name := range forwardingPages {
-		if !strings.Contains(read(t, "docs/"+name), "/"+name+")") {
-			t.Errorf("docs/%s does not link to its page", name)
-		}
-	}
-}
-
 func TestSourceFilesNamePagesThatExist(t *testing.T) {
 	pagePath := regexp.MustCompile(`\bdocs/[a-z/-]+\.md`)
 	for _, file := range slices.Concat(productFiles(t), files(t, "*.html"), files(t, "*.y*ml"), files(t, "Makefile")) {
@@ -74,7 +63,7 @@ func TestIndexListsEveryPage(t *testing.T) {
 	index := read(t, "docs/README.md")
 	for _, page := range files(t, "*.md") {
 		name, inManual := strings.CutPrefix(page, "docs/")
-		if !inManual || name == "README.md" || slices.Contains(forwardingPages, name) {
+		if !inManual || name == "README.md" {
 			continue
 		}
 		if !strings.Contains(index, "]("+name+")") {

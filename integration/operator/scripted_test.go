@@ -106,7 +106,7 @@ func TestAStaleRecoveryKeepsATopicThatWasRestoredUnderATakenName(t *testing.T) {
 		entry := h.listTrash()[restored.id]
 		h.must(h.create(&topic{name: entry.Name, kind: tiered}))
 		h.rename(restored, taken)
-		h.succeed("ottla trash restore b --as "+taken, func(ctx context.Context, cl *kgo.Client) error {
+		h.succeed("ottla topic restore b --as "+taken, func(ctx context.Context, cl *kgo.Client) error {
 			_, err := trashadmin.Restore(ctx, cl, entry, trash.Request{As: taken})
 			return err
 		})

@@ -155,15 +155,15 @@ func (h *history) trimSomewhere(t *topic) {
 func (h *history) trim(t *topic, below int64, acceptLoss bool) {
 	line := fmt.Sprintf("ottla topic trim %s --before %d --accept-loss=%t", t.name, below, acceptLoss)
 	_ = h.command(line, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		trim := storageadmin.Trim
+		var overrides protocol.DeleteOverrides
 		plan, err := storageadmin.PlanTrim(ctx, cl, t.name, nil, admin.Position{Text: fmt.Sprint(below)})
 		if loss, ok := errors.AsType[*storageadmin.TrimLoss](err); ok && acceptLoss {
-			plan, trim = loss.Plan, storageadmin.TrimAcceptingLoss
+			plan, overrides.AcceptLoss = loss.Plan, true
 		} else if err != nil {
 			return err
 		}
 		t.release(plan[0].NewStart, "a trim") // even if it fails, because its outcome is then not known
-		_, err = trim(ctx, cl, t.name, plan)
+		_, err = storageadmin.Trim(ctx, cl, t.name, plan, overrides)
 		for _, r := range t.records {
 			if err == nil && r.offset < plan[0].NewStart && r.trimmedAt.IsZero() {
 				r.trimmedAt = time.Now()

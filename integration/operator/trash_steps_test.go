@@ -162,7 +162,7 @@ func (h *history) restoreFromTrash(*topic) {
 		return err
 	}
 	if h.isTaken(name) {
-		if h.command("ottla trash restore "+name, commandTimeout, restore) == nil {
+		if h.command("ottla topic restore "+name, commandTimeout, restore) == nil {
 			h.fail(undoIsExact, "a topic from the trash has replaced %s", name)
 		}
 		h.achieved("trash restore refused")
@@ -171,7 +171,7 @@ func (h *history) restoreFromTrash(*topic) {
 		name, outcome = h.newName(), "trash restore --as"
 	}
 	h.rename(t, name)
-	h.succeed(fmt.Sprintf("ottla trash restore %s --as %s  # %x", entry.Name, name, t.id[:]), restore)
+	h.succeed(fmt.Sprintf("ottla topic restore %s --as %s  # %x", entry.Name, name, t.id[:]), restore)
 	h.checkNames()
 	h.checkReturned(t, t.past.at(t.deletedAt).configs)
 	h.achieved(outcome)

@@ -66,7 +66,7 @@ var actionRules = []adviceRule{
 	{`run ‹topic create orders --[a-z -]+›`, "press [Create topic]", "topics/new"},
 	{`as with ‹topic alter § --replication-factor §›`, "under [Replication]", "topic/replication?name=$1"},
 	{`‹topic delete ([\w.][\w.-]*)›`, "“Delete” on [the page of topic $1]", "topic?name=$1"},
-	{`‹trash restore›`, "“Restore” on [the Trash page]", "trash"},
+	{`‹topic restore § --id=[^\x60"]+›`, "“Restore” on [the Trash page]", "trash"},
 	{`run ‹trash purge›`, "purge it on [the Trash page]", "trash"},
 	{`run ‹quota set [^\x60"]+›`, "add a quota under [Quotas]", "quotas"},
 	{`with ‹schema register›`, "under [Schemas]", "schemas"},

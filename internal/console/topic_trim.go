@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
+	"ottla/protocol"
 )
 
 // trimPreview is what deleting records would do.
@@ -110,7 +111,7 @@ func trimTopic(r *request, t *topicLayout) error {
 			return err
 		}
 	}
-	if _, err := storageadmin.Trim(r.ctx, r.client, t.Name, plan); err != nil {
+	if _, err := storageadmin.Trim(r.ctx, r.client, t.Name, plan, protocol.DeleteOverrides{}); err != nil {
 		return err
 	}
 	if deleted == 0 {

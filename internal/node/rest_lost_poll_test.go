@@ -5,8 +5,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"ottla/internal/meta/finding"
 )
 
 const redelivering = `"redeliver.uncommitted":true`
@@ -129,7 +127,7 @@ func TestRESTLogNamesTheGroupsThatWouldSkipALostPoll(t *testing.T) {
 			t.Errorf("%s %+v: the log has %s", group, row, c.logged)
 		}
 	}
-	if got := c.findings(finding.RESTMaySkip); len(got) > 0 {
+	if got := c.findings("rest_may_skip"); len(got) > 0 {
 		t.Errorf("health reports a client's defaults: %+v", got)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"ottla/internal/admin/clusteradmin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/meta/finding"
+	"ottla/protocol"
 )
 
 // damageTest is a cluster with a client for the topic t.
@@ -77,7 +78,7 @@ func (d *damageTest) trimAcceptingLoss(before, refusal string) {
 	if !ok || !strings.Contains(err.Error(), refusal) {
 		d.Fatalf("the plan's error is %v, want a loss with %q", err, refusal)
 	}
-	_, err = storageadmin.TrimAcceptingLoss(d.Context(), d.cl, "t", loss.Plan)
+	_, err = storageadmin.Trim(d.Context(), d.cl, "t", loss.Plan, protocol.DeleteOverrides{AcceptLoss: true})
 	d.succeeds(err)
 }
 

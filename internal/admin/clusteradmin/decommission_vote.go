@@ -51,11 +51,6 @@ func (r Removal) releaseVote(ctx context.Context, cl *kgo.Client, id int32) erro
 	}
 	deadline := time.Now().Add(voterChangeTimeout)
 	for {
-		if q.successors == nil && len(q.nonVoters()) > 0 {
-			return fmt.Errorf("node %d is empty but still a voter, and an active controller of ottla 0.3 or earlier "+
-				"could give its vote to a node that is leaving; keep it running if it is up, upgrade the other "+
-				"nodes, then run the command again", id)
-		}
 		refusal := RemoveVoter(ctx, cl, id)
 		if refusal != nil && !retry.Sleep(ctx, admin.PollInterval) {
 			return ctx.Err()

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/controller/record"
 	"ottla/internal/admin"
 	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
@@ -85,16 +84,6 @@ func (l *layout) clusterFindings(ctx context.Context, via *probe, q *Quorum) ([]
 	c := l.forHealth()
 	if q != nil {
 		c.Quorum = &q.facts
-		var answering []int32
-		for _, b := range l.brokers {
-			if b.logDirs != nil {
-				answering = append(answering, b.id)
-			}
-		}
-		var err error
-		if q.facts.Upgrade, err = readUpgrade(ctx, via.client, q, answering); err != nil {
-			return nil, err
-		}
 	}
 	if err := confirmSilentVoters(ctx, via.node, c); err != nil {
 		return nil, err
@@ -185,9 +174,6 @@ func AwaitHealthy(
 // Dismiss ends the past events of the given kinds that health reports at present, and returns their findings. The
 // same event does not come back, but a further one does.
 func Dismiss(ctx context.Context, seeds admin.Seeds, cl *kgo.Client, kinds []finding.Kind) ([]finding.Finding, error) {
-	if err := requireDismissals(ctx, cl); err != nil {
-		return nil, err
-	}
 	raised, dismissed, err := survey(ctx, seeds)
 	if err != nil {
 		return nil, err
@@ -209,18 +195,6 @@ func Dismiss(ctx context.Context, seeds admin.Seeds, cl *kgo.Client, kinds []fin
 	return ended, alterClusterConfig(ctx, cl, kadm.AlterConfig{
 		Name: marker.Dismissed, Value: new(finding.Dismiss(dismissed, events)),
 	})
-}
-
-// requireDismissals refuses a cluster that may have a node of an earlier release, which would store the unknown config
-// as a secret.
-func requireDismissals(ctx context.Context, cl *kgo.Client) error {
-	features, err := admin.DescribeFeatures(ctx, cl)
-	isRecent := func(f admin.Feature) bool { return f.Name == record.Feature && f.Level >= record.LevelOfFitness }
-	if err != nil || slices.ContainsFunc(features, isRecent) {
-		return err
-	}
-	return fmt.Errorf("cannot dismiss findings below level %d of %s: upgrade all nodes, then run `ottla cluster finalize`",
-		record.LevelOfFitness, record.Feature)
 }
 
 func nothingToDismiss(kind finding.Kind, all []finding.Finding) error {

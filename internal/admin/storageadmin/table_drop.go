@@ -25,8 +25,8 @@ type DropForecast struct {
 	Refusal error
 }
 
-// ForecastDrop does not fail, because a table must be droppable when it is damaged, and on older brokers. What it
-// cannot find out is a warning.
+// ForecastDrop does not fail, because a table must be droppable when it is damaged. What it cannot find out
+// is a warning.
 func ForecastDrop(ctx context.Context, cl *kgo.Client, name string) (f DropForecast) {
 	subject := "table " + protocol.Printable(name)
 	v, err := ViewTable(ctx, cl, name, false)

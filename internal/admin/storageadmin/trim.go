@@ -34,7 +34,7 @@ func (p PartitionTrim) Deleted() int64 { return p.NewStart - p.Start }
 // Kept counts the offsets that remain.
 func (p PartitionTrim) Kept() int64 { return p.End - p.NewStart }
 
-// TrimLoss is the error of a trim that loses more than old records. TrimAcceptingLoss carries its plan out.
+// TrimLoss is the error of a trim that loses more than old records. Trim with AcceptLoss carries its plan out.
 type TrimLoss struct {
 	Plan            []PartitionTrim
 	reasons, losses []string
@@ -107,19 +107,9 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 }
 
 // Trim moves the start of each partition to NewStart. It returns the partitions that have succeeded,
-// also with an error.
-func Trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim) ([]PartitionTrim, error) {
-	return TrimWith(ctx, cl, topic, plan, protocol.DeleteOverrides{})
-}
-
-// TrimAcceptingLoss is Trim for the plan of a TrimLoss. It needs the permission AlterConfigs on the topic too.
-func TrimAcceptingLoss(ctx context.Context, cl *kgo.Client, topic string,
-	plan []PartitionTrim) ([]PartitionTrim, error) {
-	return TrimWith(ctx, cl, topic, plan, protocol.DeleteOverrides{AcceptLoss: true})
-}
-
-// TrimWith is Trim without some of the leaders' checks.
-func TrimWith(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim,
+// also with an error. The overrides switch off some of the leaders' checks, and AcceptLoss needs the permission
+// AlterConfigs on the topic.
+func Trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim,
 	o protocol.DeleteOverrides) ([]PartitionTrim, error) {
 	done, err := trim(ctx, cl, topic, plan, o)
 	if o.AcceptLoss {

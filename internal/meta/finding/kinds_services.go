@@ -53,11 +53,6 @@ var (
 			"too](../use/push.md#after-a-restore).",
 		Advice: "Let the endpoints skip repeats by Ottla-Record-Id",
 		Ends:   "no queue pushes, or the disk has both"})
-	RESTMaySkip = service.add("rest_may_skip", Row{Severity: Notice, Passes: true, SetUp: true,
-		Meaning: "Only brokers of 0.4 raise it: REST consumers use defaults with which they [can skip " +
-			"records](../use/rest.md#lost-poll-responses).",
-		Advice: "Commit explicit offsets",
-		Ends:   "the broker is upgraded"})
 )
 
 // The kinds about mirrors. One that makes progress passes the check, so that a copy of several days does not hold up a

@@ -228,7 +228,8 @@ func (s *service) caveats(m *moment, plan *topicrestore.Begin) (lines []string) 
 		lines = append(lines, "the topic had no records at that moment; --at chooses an earlier one")
 	}
 	if t := s.Image().WithTrash().TopicByID(plan.Origin.ID); t != nil && t.Trashed != nil {
-		lines = append(lines, "the original is in the trash; `ottla trash restore` brings it back with its latest records")
+		lines = append(lines, fmt.Sprintf("the original is in the trash; `ottla topic restore %s --id=%s` brings it "+
+			"back with its latest records", plan.Origin.Topic, t.ID))
 	}
 	if plan.Name == plan.Origin.Topic && m.image.ACLDigest(plan.Name) != s.Image().ACLDigest(plan.Name) {
 		lines = append(lines, "other ACLs apply to the name than at that moment; check them with `ottla acl list`")
