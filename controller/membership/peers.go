@@ -206,7 +206,7 @@ func (p *Peers) Forward(by protocol.Caller, req kmsg.Request, done func(kmsg.Res
 		done(nil, protocol.NoOffset, kerr.NotController)
 		return
 	}
-	if id, isOld := oldReleaseIn(req, p.quorum.Applied()); isOld {
+	if id, isOld := decide.FromOldRelease(req, p.quorum.Applied()); isOld {
 		p.logOldRelease(slog.Int("node", int(id)))
 		done(nil, protocol.NoOffset, peer.ErrOldRelease)
 		return
@@ -269,4 +269,11 @@ func (p *Peers) endpoints(at net.Addr) (out []peer.Endpoint) {
 		out = append(out, e)
 	}
 	return out
+}
+
+// logOldRelease logs once for each node.
+func (p *Peers) logOldRelease(node slog.Attr) {
+	if _, logged := p.oldReleases.LoadOrStore(node.String(), true); !logged {
+		p.logger.Error("refusing another node", node, "error", peer.ErrOldRelease)
+	}
 }

@@ -1,10 +1,6 @@
-package membership
-
-// This file keeps out the nodes of releases that are too old. client.Dial refuses to call such a node, which stops raft
-// and replication. A caller's Hello has no version, so the controller refuses registrations and heartbeats too.
+package decide
 
 import (
-	"log/slog"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,11 +8,12 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/protocol"
-	"ottla/protocol/peer"
 )
 
-// oldReleaseIn reports whether req is the registration or the heartbeat of a node that is too old.
-func oldReleaseIn(req kmsg.Request, img *image.Image) (id int32, isOld bool) {
+// FromOldRelease reports whether req is the registration or the heartbeat of a node that is too old to run beside
+// this build. client.Dial refuses to call such a node, which stops raft and replication. But a caller's Hello has no
+// version, so the controller must refuse these requests too.
+func FromOldRelease(req kmsg.Request, img *image.Image) (id int32, isOld bool) {
 	tooLow := func(feature string, level int16) bool {
 		return feature == record.Feature && level < record.LevelOfPreviousRelease
 	}
@@ -36,11 +33,4 @@ func oldReleaseIn(req kmsg.Request, img *image.Image) (id int32, isOld bool) {
 		}
 	}
 	return 0, false
-}
-
-// logOldRelease logs once for each node.
-func (p *Peers) logOldRelease(node slog.Attr) {
-	if _, logged := p.oldReleases.LoadOrStore(node.String(), true); !logged {
-		p.logger.Error("refusing another node", node, "error", peer.ErrOldRelease)
-	}
 }

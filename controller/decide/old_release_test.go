@@ -1,4 +1,4 @@
-package membership
+package decide
 
 import (
 	"testing"
@@ -18,7 +18,7 @@ func TestOnlyNodesOfThePreviousReleaseOrLaterMayRegister(t *testing.T) {
 				{Name: record.Feature, MaxSupportedVersion: level},
 			}},
 		} {
-			if _, isOld := oldReleaseIn(req, nil); isOld != want {
+			if _, isOld := FromOldRelease(req, nil); isOld != want {
 				t.Errorf("%T with level %d: refused is %t", req, level, isOld)
 			}
 		}
