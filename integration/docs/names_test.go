@@ -31,6 +31,10 @@ var (
 	commandUse = regexp.MustCompile(`(?:^|[|;&(] *)(?:bin/)?ottla ([^|;&#]*)`)
 	flagUse    = regexp.MustCompile(`^--[a-z-]+`)
 	quoted     = regexp.MustCompile(`'[^']*'|"[^"]*"`)
+
+	// In the changelog's table "Removed", only the replacements must exist.
+	removedTable = regexp.MustCompile(`\n### Removed\n\n(\|.*\n)+`)
+	firstCell    = regexp.MustCompile(`(?m)^\|[^|]*`)
 )
 
 func TestPagesNameSettingsMetricsAndTargetsThatExist(t *testing.T) {
@@ -60,7 +64,10 @@ func TestPagesNameSettingsMetricsAndTargetsThatExist(t *testing.T) {
 func TestPagesNameCommandsAndFlagsThatExist(t *testing.T) {
 	uses := map[string]string{} // arguments → a page that has them
 	for _, page := range files(t, "*.md") {
-		for _, span := range spans(read(t, page)) {
+		text := removedTable.ReplaceAllStringFunc(read(t, page), func(table string) string {
+			return firstCell.ReplaceAllString(table, "|")
+		})
+		for _, span := range spans(text) {
 			for _, m := range commandUse.FindAllStringSubmatch(quoted.ReplaceAllString(span, "TEXT"), -1) {
 				uses[m[1]] = page
 			}
