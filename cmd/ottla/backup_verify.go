@@ -63,7 +63,7 @@ func (f *restoreFlags) verify(c *cobra.Command, to *connection) (v *status.Backu
 		if err == nil {
 			v, err = restore.Verify(c.Context(), o)
 		}
-		return v, admin.Cannot("verify the backup", err, "")
+		return v, admin.ToAlter.Cannot("verify the backup", err, "")
 	case c.Flags().Changed("from") || f.serve.file != "" || f.serve.secretFile != "":
 		return nil, usageErrorf(c, "--config and --secret-file need --from, which must name a store")
 	}

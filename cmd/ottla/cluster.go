@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/clusteradmin"
 	"ottla/protocol"
 )
@@ -72,7 +73,7 @@ func newClusterDescribe(to *connection) *cobra.Command {
 				return err
 			}
 			cluster.ReadMarks(c.Context(), cl)
-			incomplete := cannot("describe the quorum", outage.Err(), "")
+			incomplete := admin.Cannot("describe the quorum", outage.Err(), "")
 			if out.json() {
 				return errors.Join(out.value(c, cluster), incomplete)
 			}

@@ -90,14 +90,14 @@ func (t target) describe(ctx context.Context, adm *kadm.Client) ([]kadm.Config, 
 		rs, err = adm.DescribeBrokerConfigs(ctx)
 	}
 	if err != nil {
-		return nil, t.cannot("describe", err, "")
+		return nil, t.cannot(admin.ToDescribeConfigs, "describe", err, "")
 	}
 	if len(rs) != 1 {
 		return nil, fmt.Errorf("cannot describe the configs of %s: the broker returned %d resources", t, len(rs))
 	}
 	r := rs[0]
 	if r.Err != nil {
-		return nil, t.cannot("describe", r.Err, r.ErrMessage)
+		return nil, t.cannot(admin.ToDescribeConfigs, "describe", r.Err, r.ErrMessage)
 	}
 	slices.SortFunc(r.Configs, func(a, b kadm.Config) int { return strings.Compare(a.Key, b.Key) })
 	return r.Configs, nil
@@ -117,17 +117,19 @@ func (t target) alter(ctx context.Context, adm *kadm.Client, changes []kadm.Alte
 		rs, err = adm.AlterBrokerConfigs(ctx, changes)
 	}
 	if err != nil {
-		return t.cannot("change", err, "")
+		return t.cannot(admin.ToAlterConfigs, "change", err, "")
 	}
-	return joinEach(rs, func(r kadm.AlterConfigsResponse) error { return t.cannot("change", r.Err, r.ErrMessage) })
+	return joinEach(rs, func(r kadm.AlterConfigsResponse) error {
+		return t.cannot(admin.ToAlterConfigs, "change", r.Err, r.ErrMessage)
+	})
 }
 
 // cannot describes a failure to describe or change the target's configs; nil if err is nil.
-func (t target) cannot(verb string, err error, message string) error {
+func (t target) cannot(need admin.Need, verb string, err error, message string) error {
 	if _, unreachable := errors.AsType[*kadm.ShardErrors](err); unreachable && t.broker != nil {
 		err = fmt.Errorf(`%w; "ottla cluster describe" shows the brokers that are up`, err)
 	}
-	return cannot(fmt.Sprintf("%s the configs of %s", verb, t), err, message)
+	return need.CannotConfigure(verb, t.String(), err, message)
 }
 
 // withTarget is the frame of the four commands.

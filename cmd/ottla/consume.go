@@ -214,7 +214,7 @@ func (f *consumeFlags) poll(
 		}
 		var failed error
 		fetches.EachError(func(topic string, partition int32, err error) {
-			failed = cannot(fmt.Sprintf("consume partition %s-%d", topic, partition), err, "")
+			failed = admin.ToRead.Cannot(fmt.Sprintf("consume partition %s-%d", topic, partition), err, "")
 		})
 		if failed != nil {
 			return failed

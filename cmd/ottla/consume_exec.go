@@ -139,7 +139,7 @@ func (r *jobRunner) next(w *groupadmin.QueueWorker, limit int) ([]*groupadmin.Jo
 	stalls := newStallReporter(r.c.ErrOrStderr())
 	for r.taking.Err() == nil && (r.pipe == nil || !r.pipe.readerGone()) {
 		jobs, err := w.TakeUpTo(fetching, limit)
-		err = admin.Cannot("consume queue "+r.queue, err, "")
+		err = admin.ToRead.Group(r.queue).Cannot("consume queue", err, "")
 		if len(jobs) > 0 || groupadmin.IsRefusal(err) {
 			return jobs, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/base/retry"
 )
 
@@ -39,7 +40,7 @@ func (f *consumeFlags) endAtOpenTransactions(
 			o, found := stable.Lookup(topic, partition)
 			if !found || o.Err != nil { // other partitions may fail
 				err = cmp.Or(o.Err, err, error(kerr.UnknownTopicOrPartition))
-				return cannot("list the offsets of topic "+topic, err, "")
+				return admin.ToDescribe.Topic(topic).Cannot("list the offsets of topic", err, "")
 			}
 			if s := spans[partition]; max(o.Offset, s.next) < s.end {
 				held = append(held, partition)

@@ -104,7 +104,7 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer, stalls *sta
 			return nil // interrupted: closing the client releases what was not printed
 		}
 		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) && !kerr.IsRetriable(err) {
-			return admin.Cannot("consume queue "+s.queue, err, "")
+			return admin.ToRead.Group(s.queue).Cannot("consume queue", err, "")
 		}
 		records := fetches.Records()
 		if len(records) > 0 {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/admin"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -49,7 +51,7 @@ func TestErrorsNameTheCauseAndTheNextStep(t *testing.T) {
 }
 
 func TestBrokerErrorKeepsItsCodeAndMessage(t *testing.T) {
-	err := cannot("create topic a", kerr.TopicAlreadyExists, "Topic 'a' already exists.")
+	err := admin.ToCreate.Cannot("create topic a", kerr.TopicAlreadyExists, "Topic 'a' already exists.")
 	const want = "cannot create topic a: Topic 'a' already exists (TOPIC_ALREADY_EXISTS)"
 	if err.Error() != want || !errors.Is(err, kerr.TopicAlreadyExists) {
 		t.Errorf("got %q, want %q", err, want)

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -146,10 +144,10 @@ func newGroupDelete(to *connection) *cobra.Command {
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, names []string) error {
 			rs, err := kadm.NewClient(cl).DeleteGroups(c.Context(), names...)
 			if err != nil {
-				return admin.Needs(cannot("delete group "+strings.Join(names, ", "), err, ""), "delete", "group", names...)
+				return admin.ToDelete.Group(names...).Cannot("delete group", err, "")
 			}
 			return joinEach(rs.Sorted(), func(r kadm.DeleteGroupResponse) error {
-				return cannot("delete group "+r.Group, r.Err, r.ErrMessage)
+				return admin.ToDelete.Group(r.Group).Cannot("delete group", r.Err, r.ErrMessage)
 			})
 		}),
 	}

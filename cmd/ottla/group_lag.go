@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/admin/groupadmin"
 	"ottla/protocol"
 )
@@ -18,10 +19,10 @@ import (
 func groupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.DescribedGroupLag, error) {
 	lags, err := groupadmin.GroupLags(ctx, cl, names...)
 	if err != nil {
-		return nil, cannot("describe groups", err, "")
+		return nil, admin.Cannot("describe groups", err, "")
 	}
 	return lags, joinEach(lags, func(l kadm.DescribedGroupLag) error {
-		return cannot("describe group "+l.Group, l.Error(), "")
+		return admin.ToDescribe.Group(l.Group).Cannot("describe group", l.Error(), "")
 	})
 }
 

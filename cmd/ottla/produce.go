@@ -272,7 +272,7 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 	flushErr := cl.Flush(alive)
 	if failure := p.failure.Load(); failure != nil {
 		text := cmp.Or(refusalText(p.topic, *failure), mirroradmin.ExplainMirrorPolicy(alive, cl, p.topic, *failure))
-		err := cannot("produce to topic "+p.topic, *failure, text)
+		err := admin.ToWrite.Topic(p.topic).Cannot("produce to topic", *failure, text)
 		if errors.Is(*failure, kgo.ErrRecordTimeout) { // franz-go does not say which error it has retried
 			err = fmt.Errorf(`%w; "ottla cluster health" shows failed brokers, disks and object stores`, err)
 		}

@@ -101,7 +101,7 @@ func (f *schemaImport) readTopic(ctx context.Context) (*importer.Snapshot, error
 		}
 	}
 	source, err := importer.FromTopic(recordsOf(ctx, cl, spans[0]))
-	return source, admin.Needs(cannot("read topic "+f.topic, err, ""), "read", "topic", f.topic)
+	return source, admin.ToRead.Topic(f.topic).Cannot("read topic", err, "")
 }
 
 // recordsOf yields the records of the one partition that cl consumes, at least up to the end of s.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"ottla/internal/admin"
 	"ottla/internal/base/login"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
@@ -110,7 +111,7 @@ func cannotInRegistry(operation string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return cannot(operation, &registryError{err}, "")
+	return admin.Cannot(operation, &registryError{err}, "")
 }
 
 // registryError adds the error code and the next step to its cause.

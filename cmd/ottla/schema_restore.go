@@ -61,12 +61,13 @@ It needs Write on the topic and, to bring back a subject that belongs to no topi
 			return f.to.use(c, func(cl *kgo.Client) error {
 				s.Restore(c.Context(), cl)
 				if errors.Is(s.Failure, kerr.UnknownTopicOrPartition) {
-					return cannot("restore the schemas", s.Failure, "")
+					return admin.ToAlter.Cannot("restore the schemas", s.Failure, "")
 				}
 				s.Check(c.Context(), cl)
 				if len(s.Problems) > 0 {
 					printSchemas(c, &s)
-					return cmp.Or(cannot("restore all schemas", s.Failure, ""), errors.New("not all schemas are restored"))
+					return cmp.Or(admin.ToAlter.Cannot("restore all schemas", s.Failure, ""),
+						errors.New("not all schemas are restored"))
 				}
 				result := table{columns: []string{"restored"}}
 				for _, note := range s.Notes {

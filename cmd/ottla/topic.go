@@ -78,13 +78,13 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 			defer cl.Close()
 			rs, err := kadm.NewClient(cl).CreateTopics(c.Context(), partitions, factor, pairs, names...)
 			if err != nil {
-				return cannot("create topic "+strings.Join(names, ", "), err, "")
+				return admin.ToCreate.Topic(names...).Cannot("create topic", err, "")
 			}
 			t := table{columns: []string{"name", "id", "partitions", "replication factor"}}
 			var failed []error
 			for _, r := range rs.Sorted() {
 				if r.Err != nil {
-					failed = append(failed, cannot("create topic "+r.Topic, r.Err, r.ErrMessage))
+					failed = append(failed, admin.ToCreate.Topic(r.Topic).Cannot("create topic", r.Err, r.ErrMessage))
 					continue
 				}
 				warnOfOtherPolicy(c, r.Topic, r.Configs["cleanup.policy"], pairs)
@@ -212,9 +212,11 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 	t := table{columns: []string{"topic", "partition", "leader", "epoch", "replicas", "isr", "start", "end"}}
 	topics, err := adm.ListTopicsWithInternal(ctx, names...)
 	if err != nil {
-		return t, cannot("describe topic "+strings.Join(names, ", "), err, "")
+		return t, admin.ToDescribe.Topic(names...).Cannot("describe topic", err, "")
 	}
-	describeError := func(d kadm.TopicDetail) error { return cannot("describe topic "+d.Topic, d.Err, "") }
+	describeError := func(d kadm.TopicDetail) error {
+		return admin.ToDescribe.Topic(d.Topic).Cannot("describe topic", d.Err, "")
+	}
 	if err := joinEach(topics.Sorted(), describeError); err != nil {
 		return t, err
 	}
@@ -265,7 +267,7 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 		}
 	}
 	addMirrorColumns(&t, mirroradmin.MirroredAmong(ctx, cl, names))
-	err = cannot("list offsets", cmp.Or(startsErr, endsErr), "")
+	err = admin.Cannot("list offsets", cmp.Or(startsErr, endsErr), "")
 	if err != nil && slices.Contains(slices.Collect(maps.Values(leaders)), -1) {
 		// A user who may not describe the cluster gets no explanation, and err says where to find it.
 		offline, _ := clusteradmin.ExplainOffline(ctx, cl, names...)
@@ -287,11 +289,11 @@ func describeConfigs(ctx context.Context, cl *kgo.Client, names []string) (table
 	t := table{columns: []string{"topic", "config", "value", "source"}}
 	rs, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return t, cannot("describe the configs of topic "+strings.Join(names, ", "), err, "")
+		return t, admin.ToDescribeConfigs.Topic(names...).Cannot("describe the configs of topic", err, "")
 	}
 	for _, r := range rs {
 		if r.Err != nil {
-			return t, cannot("describe the configs of topic "+r.Name, r.Err, r.ErrMessage)
+			return t, admin.ToDescribeConfigs.Topic(r.Name).Cannot("describe the configs of topic", r.Err, r.ErrMessage)
 		}
 		slices.SortFunc(r.Configs, func(a, b kadm.Config) int { return strings.Compare(a.Key, b.Key) })
 		for _, v := range r.Configs {

@@ -47,7 +47,7 @@ Without --yes the command lists what each partition would keep and lose, and cha
 			lost, err := clusteradmin.PreviewLoss(c.Context(), cl, topic)
 			switch {
 			case err != nil:
-				return cannot("examine topic "+topic, err, "")
+				return admin.ToDescribe.Topic(topic).Cannot("examine topic", err, "")
 			case len(lost) == 0:
 				return fmt.Errorf("no partition of topic %s has lost its only complete copy on a live broker; "+
 					"`ottla cluster health` says what other offline partitions wait for", topic)

@@ -3,11 +3,11 @@ package main
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/admin"
 	"ottla/protocol/config"
 )
 
@@ -132,19 +132,19 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 func alterConfigs(ctx context.Context, adm *kadm.Client, changes []kadm.AlterConfig, names []string) error {
 	rs, err := adm.AlterTopicConfigs(ctx, changes, names...)
 	if err != nil {
-		return cannot("change the configs of topic "+strings.Join(names, ", "), err, "")
+		return admin.ToAlterConfigs.Topic(names...).Cannot("change the configs of topic", err, "")
 	}
 	return joinEach(rs, func(r kadm.AlterConfigsResponse) error {
-		return cannot("change the configs of topic "+r.Name, r.Err, r.ErrMessage)
+		return admin.ToAlterConfigs.Topic(r.Name).Cannot("change the configs of topic", r.Err, r.ErrMessage)
 	})
 }
 
 func growTopics(ctx context.Context, adm *kadm.Client, partitions int, names []string) error {
 	rs, err := adm.UpdatePartitions(ctx, partitions, names...)
 	if err != nil {
-		return cannot("add partitions to topic "+strings.Join(names, ", "), err, "")
+		return admin.ToAlter.Topic(names...).Cannot("add partitions to topic", err, "")
 	}
 	return joinEach(rs.Sorted(), func(r kadm.CreatePartitionsResponse) error {
-		return cannot("add partitions to topic "+r.Topic, r.Err, r.ErrMessage)
+		return admin.ToAlter.Topic(r.Topic).Cannot("add partitions to topic", r.Err, r.ErrMessage)
 	})
 }

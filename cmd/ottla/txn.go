@@ -43,7 +43,7 @@ func newTxnList(to *connection) *cobra.Command {
 			}
 			adm := kadm.NewClient(cl)
 			listed, missing := adm.ListTransactions(c.Context(), nil, states)
-			if missing = cannot("list transactions", missing, ""); missing != nil && !admin.Unavailable(missing) {
+			if missing = admin.Cannot("list transactions", missing, ""); missing != nil && !admin.Unavailable(missing) {
 				return missing
 			}
 			t := table{columns: []string{"id", "state", "open for seconds", "partitions", "producer", "coordinator"}}
@@ -88,7 +88,7 @@ read_committed consumers cannot read yet.`,
 			var missing error
 			for _, id := range ids {
 				s, err := clusteradmin.ExplainTxn(c.Context(), kadm.NewClient(cl), id)
-				if err = cannot("describe transactional id "+id, err, ""); s == nil {
+				if err = admin.ToDescribe.Txn(id).Cannot("describe transactional id", err, ""); s == nil {
 					return err
 				}
 				missing = errors.Join(missing, err)
@@ -118,7 +118,7 @@ instance of it would: the application has to create a new producer.`,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, ids []string) error {
 			for _, id := range ids {
 				if err := clusteradmin.AbortTxn(c.Context(), cl, id); err != nil {
-					return cannot("abort the transaction of "+id, err, "")
+					return admin.ToWrite.Txn(id).Cannot("abort the transaction of", err, "")
 				}
 				fmt.Fprintf(c.OutOrStdout(), "aborted the transaction of %s\n", id)
 			}

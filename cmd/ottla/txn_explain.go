@@ -28,7 +28,7 @@ how many records it holds back from read_committed consumers.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
 			r, missing := clusteradmin.ExplainTxn(c.Context(), kadm.NewClient(cl), args[0])
-			if missing = cannot("describe transactional id "+args[0], missing, ""); r == nil {
+			if missing = admin.ToDescribe.Txn(args[0]).Cannot("describe transactional id", missing, ""); r == nil {
 				return missing
 			}
 			if out.json() {

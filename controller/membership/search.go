@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -116,8 +117,8 @@ func (m *Member) searchForever(ctx context.Context) error {
 		}
 		if mayWarn && len(unreachable) > 0 {
 			warned = time.Now()
-			m.logger.Warn("no contact with the active controller: cannot reach other nodes; check that they are "+
-				"running and, if their addresses have changed, that --join names a current one",
+			m.logger.WarnContext(marker.Absence, "no contact with the active controller: cannot reach other nodes; "+
+				"check that they are running and, if their addresses have changed, that --join names a current one",
 				"unreachable", unreachable, "join", m.discovery.seeds)
 		}
 		if inARow < quickSearches {

@@ -3,6 +3,8 @@ package quorum
 import (
 	"log/slog"
 	"time"
+
+	"ottla/internal/base/marker"
 )
 
 // ContactReporter publishes whether a node is in contact with a leader of the metadata quorum: as
@@ -52,9 +54,9 @@ func (r *ContactReporter) Absent() {
 			"check that a majority of the voters is running and reachable")
 	case contactPresent:
 		r.state = contactLost
-		r.Logger.Error("lost contact with the metadata quorum: a majority of the voters is down or unreachable, " +
-			"so leaders cannot be elected and writes may hang; start the stopped controllers, or repair the network " +
-			"to them; `ottla cluster health` names the nodes that do not answer")
+		r.Logger.ErrorContext(marker.Absence, "lost contact with the metadata quorum: a majority of the voters is "+
+			"down or unreachable, so leaders cannot be elected and writes may hang; start the stopped controllers, "+
+			"or repair the network to them; `ottla cluster health` names the nodes that do not answer")
 		r.Metrics.hasLeader.Set(0)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
+	"ottla/internal/base/marker"
 	"ottla/internal/meta/drain"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -203,7 +204,7 @@ func (q *Machine) logRebuilds(outages []decide.Outage, states []protocol.Rebuild
 		if s.State == protocol.RebuildWaiting {
 			fields = append(fields, "in", s.Wait.Round(time.Second))
 		}
-		q.o.Logger.Warn(rebuildMessages[s.State], fields...)
+		q.o.Logger.WarnContext(marker.Absence, rebuildMessages[s.State], fields...)
 	}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		if _, still := q.rebuilding.logged[id]; !still && before[id] == protocol.RebuildRunning {

@@ -144,7 +144,7 @@ func (h *history) createQueuePosition(t *topic) {
 		for _, answer := range resp.Topics {
 			resp.ErrorCode = cmp.Or(resp.ErrorCode, answer.Partitions[0].ErrorCode)
 		}
-		return admin.CannotCode("set the queue's position", resp.ErrorCode, resp.ErrorMessage)
+		return admin.ToAlter.CannotCode("set the queue's position", resp.ErrorCode, resp.ErrorMessage)
 	})
 }
 

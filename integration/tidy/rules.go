@@ -198,6 +198,7 @@ var Rules = []Rule{
 		"a client of the source, which reaches groups and the controller through interfaces"},
 	{"internal/base/fair", nil, "compares names"},
 	{"internal/base/phrase", []string{"protocol"}, "the words of messages"},
+	{"internal/base/remedy", nil, "the next steps that messages suggest"},
 	{"internal/meta/finding", nil, "the table of findings stands below all that raise one"},
 	{"internal/meta/mirror/wording", []string{"protocol", "internal/meta/mirror/..."}, "pure: a status in, sentences out"},
 	{"internal/health", []string{"protocol", "protocol/config", "protocol/sharestatus", "log", "controller/record",
@@ -376,7 +377,7 @@ var Waiting = []string{"internal/base/async", "internal/base/retry"}
 // whatever Rules says.
 var Fields = []string{
 	"internal/base/marker", "internal/base/metric", "internal/base/nullable", "internal/base/tagged",
-	"internal/base/tableconfig", "internal/base/phrase", "internal/meta/finding",
+	"internal/base/tableconfig", "internal/base/phrase", "internal/base/remedy", "internal/meta/finding",
 	"internal/meta/private", "internal/meta/trash", "internal/base/fair", "internal/base/jsonfield",
 	"internal/base/charset",
 }

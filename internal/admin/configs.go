@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/base/marker"
@@ -30,10 +32,15 @@ func ConfigTarget(scope config.Scope, name string) string {
 	return map[config.Scope]string{config.Topic: "topic/", config.Broker: "broker/"}[scope] + name
 }
 
+// CannotConfigure is Cannot for the configs of a target such as topic/NAME or group/NAME.
+func (n Need) CannotConfigure(verb, target string, err error, message string) error {
+	resourceType, name, _ := strings.Cut(target, "/")
+	return Need{n.operation, resourceType, []string{name}}.cannot(verb+" the configs of "+target, err, message)
+}
+
 // ReadLiveConfigs returns the configs that it can read, by the name of their resource, and the first error.
 func ReadLiveConfigs(ctx context.Context, broker kmsg.Requestor, scope config.Scope,
 	names ...string) (map[string]LiveConfigs, error) {
-	const operation = "describe the configs of "
 	live := map[string]LiveConfigs{}
 	if len(names) == 0 {
 		return live, nil
@@ -46,10 +53,11 @@ func ReadLiveConfigs(ctx context.Context, broker kmsg.Requestor, scope config.Sc
 	}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
-		return nil, Cannot(operation+ConfigTarget(scope, names[0]), err, "")
+		return nil, ToDescribeConfigs.CannotConfigure("describe", ConfigTarget(scope, names[0]), err, "")
 	}
 	for _, r := range resp.Resources {
-		err = cmp.Or(err, CannotCode(operation+ConfigTarget(scope, r.ResourceName), r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, ToDescribeConfigs.CannotConfigure("describe", ConfigTarget(scope, r.ResourceName),
+			kerr.ErrorForCode(r.ErrorCode), nullable.OrEmpty(r.ErrorMessage)))
 		if r.ErrorCode == 0 {
 			live[r.ResourceName] = splitIntoLayers(scope, r)
 		}

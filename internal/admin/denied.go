@@ -3,109 +3,98 @@ package admin
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/base/remedy"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )
 
-// deniedKind is a type of resource, with Kafka's error for a missing permission on it. The error names
-// neither the resource nor the operation, so a message takes both from what the caller was doing.
+// deniedKind is a type of resource, with Kafka's error for a missing permission on it.
 type deniedKind struct {
 	code         *kerr.Error
-	prefix, noun string         // in an ACL's resource, and in a sentence
-	named        *regexp.Regexp // finds the name in an operation of Cannot
+	prefix, noun string // in an ACL's resource, and in a sentence
 }
 
 var deniedKinds = []deniedKind{
-	{kerr.TopicAuthorizationFailed, "topic", "topic", regexp.MustCompile(`topic[ /](.+)|partition (\S+)-\d+`)},
-	{kerr.GroupAuthorizationFailed, "group", "group", regexp.MustCompile(`(?:group is named|group|queue)[ /](.+)`)},
-	{kerr.TransactionalIDAuthorizationFailed, "txn", "transactional id",
-		regexp.MustCompile(`(?:transactional id|transaction of) (.+)`)},
-	{kerr.ClusterAuthorizationFailed, "cluster", "the cluster", nil},
+	{kerr.TopicAuthorizationFailed, "topic", "topic"},
+	{kerr.GroupAuthorizationFailed, "group", "group"},
+	{kerr.TransactionalIDAuthorizationFailed, "txn", "transactional id"},
+	{kerr.ClusterAuthorizationFailed, "cluster", "the cluster"},
 }
 
-// neededOperations maps the first words of an operation of Cannot to the ACL operation that it needs.
-// The first match counts, and any other operation needs alter.
-var neededOperations = []struct {
-	words     *regexp.Regexp
-	operation string
-}{
-	{regexp.MustCompile(`^(change the (configs|quotas)|configure)`), "alter-configs"},
-	{regexp.MustCompile(`^((describe|read) the configs|list quotas|read (min\.|which nodes))`), "describe-configs"},
-	{regexp.MustCompile(`^(produce|abort)`), "write"},
-	{regexp.MustCompile(`^(consume|commit|set the offsets|read (offset|topic))`), "read"},
-	{regexp.MustCompile(`^create topic`), "create"},
-	{regexp.MustCompile(`^delete (topic|records|group|share group)`), "delete"},
-	{regexp.MustCompile(`^(describe|list|read|fetch|examine|check|ask|plan)`), "describe"},
+// Need is the permission that an operation takes. Kafka's error names only the type of the resource.
+type Need struct {
+	operation, resourceType string
+	names                   []string
 }
 
-// anyPrincipal stands for the caller in the command that a refusal suggests.
-const anyPrincipal = "ottla acl allow PRINCIPAL "
+var (
+	ToDescribe, ToDescribeConfigs = Need{operation: "describe"}, Need{operation: "describe-configs"}
+	ToAlter, ToAlterConfigs       = Need{operation: "alter"}, Need{operation: "alter-configs"}
+	ToRead, ToWrite               = Need{operation: "read"}, Need{operation: "write"}
+	ToCreate, ToDelete            = Need{operation: "create"}, Need{operation: "delete"}
+)
 
-// NamePrincipal puts a user's name into the commands that a message suggests. It leaves the placeholder
-// for a name that would allow everybody.
-func NamePrincipal(message, user string) string {
+// Topic, Group and Txn name the resources. Cannot appends the names to its operation.
+func (n Need) Topic(names ...string) Need { return Need{n.operation, "topic", names} }
+func (n Need) Group(names ...string) Need { return Need{n.operation, "group", names} }
+func (n Need) Txn(names ...string) Need   { return Need{n.operation, "txn", names} }
+
+// denial explains a missing permission. It is nil for any other error.
+func (n Need) denial(code *kerr.Error) *BrokerError {
+	at := slices.IndexFunc(deniedKinds, func(k deniedKind) bool { return k.code == code })
+	if at < 0 {
+		return nil
+	}
+	if deniedKinds[at].prefix != n.resourceType {
+		n.names = nil
+	}
+	return deniedKinds[at].explain(n.operation, n.names)
+}
+
+// AnyPrincipal stands for the caller in the command that a refusal suggests.
+const AnyPrincipal = "PRINCIPAL"
+
+// Principal returns a user's name as `ottla acl` takes it, or AnyPrincipal if that would allow everybody.
+func Principal(user string) string {
 	if user == "" || user == acl.Wildcard || user == protocol.Anonymous.Name {
-		return message
+		return AnyPrincipal
 	}
 	if strings.Contains(user, ":") || strings.HasPrefix(user, "-") {
-		user = "User:" + user
+		return "User:" + user
 	}
-	return strings.ReplaceAll(message, anyPrincipal, "ottla acl allow "+ShellName(user)+" ")
+	return user
 }
 
-// denialText explains a missing permission for an operation of Cannot. It is empty for any other error.
-func denialText(code *kerr.Error, operation string) string {
-	for _, kind := range deniedKinds {
-		if kind.code != code {
-			continue
-		}
-		var names []string
-		if kind.named != nil {
-			if m := kind.named.FindStringSubmatch(operation); m != nil {
-				names = []string{strings.Join(m[1:], "")}
-				if kind.prefix == "topic" { // only a topic's name cannot contain the separator
-					names = strings.Split(names[0], ", ")
-				}
-			}
-		}
-		for _, needed := range neededOperations {
-			if needed.words.MatchString(operation) {
-				return kind.text(needed.operation, names)
-			}
-		}
-		return kind.text("alter", names)
-	}
-	return ""
+// NamePrincipal fills in AnyPrincipal in the commands that a message suggests.
+func NamePrincipal(message, user string) string {
+	const allow = "ottla acl allow "
+	return strings.ReplaceAll(message, allow+AnyPrincipal+" ", allow+ShellName(Principal(user))+" ")
 }
 
-func (k deniedKind) text(operations string, names []string) string {
-	subject, resources := k.noun, k.prefix
-	switch {
-	case k.named == nil:
-	case len(names) == 0:
-		subject, resources = "a "+k.noun+" that the broker does not name", k.prefix+"/NAME"
-	default:
-		var words []string
-		for _, name := range names {
-			if strings.Contains(name, "*") { // "ottla acl" would read it as a pattern, and allow more
-				name = "NAME"
-			}
-			words = append(words, ShellQuote(k.prefix+"/"+name))
+func (k deniedKind) explain(operations string, names []string) *BrokerError {
+	subject := k.noun + " " + protocol.Printable(strings.Join(names, " or "))
+	allow := remedy.Allow.On(AnyPrincipal, operations)
+	for _, name := range names {
+		if strings.Contains(name, "*") { // "ottla acl" would read it as a pattern, and allow more
+			name = "NAME"
 		}
-		subject, resources = k.noun+" "+protocol.Printable(strings.Join(names, " or ")), strings.Join(words, " ")
+		allow.Args = append(allow.Args, k.prefix+"/"+name)
 	}
-	text := fmt.Sprintf(`no ACL allows you that on %s, or one denies it; an administrator can allow it with "%s%s %s"`,
-		subject, anyPrincipal, operations, resources)
-	if k.named == nil && slices.Contains(strings.Split(operations, ","), "alter") {
+	if k.prefix == "cluster" {
+		subject, allow.Args = k.noun, []string{operations, k.prefix}
+	} else if len(names) == 0 {
+		subject, allow.Args = "a "+k.noun+" that the broker does not name", []string{operations, k.prefix + "/NAME"}
+	}
+	text := fmt.Sprintf("no ACL allows you that on %s, or one denies it; an administrator can %s", subject, allow)
+	if k.prefix == "cluster" && slices.Contains(strings.Split(operations, ","), "alter") {
 		text += ", which also lets you change all ACLs and users"
 	}
-	return text
+	return &BrokerError{k.code, text, &allow}
 }
 
 // Needs explains err if it is a missing permission on a type of resource (topic, group, txn or cluster):
@@ -114,7 +103,7 @@ func (k deniedKind) text(operations string, names []string) string {
 func Needs(err error, operations, resourceType string, names ...string) error {
 	for _, kind := range deniedKinds {
 		if kind.prefix == resourceType && errors.Is(err, kind.code) {
-			return explainDenial(err, &BrokerError{kind.code, kind.text(operations, names)})
+			return explainDenial(err, kind.explain(operations, names))
 		}
 	}
 	return err
@@ -124,8 +113,9 @@ func Needs(err error, operations, resourceType string, names ...string) error {
 // caller may write to no topic.
 func NeedsWrite(err error, topic string) error {
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		text := denialText(kerr.TopicAuthorizationFailed, "produce to topic "+topic)
-		return explainDenial(err, &BrokerError{kerr.ClusterAuthorizationFailed, text})
+		denial := ToWrite.Topic(topic).denial(kerr.TopicAuthorizationFailed)
+		denial.Code = kerr.ClusterAuthorizationFailed
+		return explainDenial(err, denial)
 	}
 	return Needs(err, "write", "topic", topic)
 }

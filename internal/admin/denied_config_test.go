@@ -8,7 +8,7 @@ import (
 )
 
 func TestAConfigThatNeedsAlterSuggestsThatPermission(t *testing.T) {
-	err := Cannot("change the configs of the cluster", kerr.ClusterAuthorizationFailed,
+	err := ToAlterConfigs.Cannot("change the configs of the cluster", kerr.ClusterAuthorizationFailed,
 		"Changing ottla.recovery.incomplete needs the permission Alter on the cluster.")
 	if !strings.Contains(err.Error(), "PRINCIPAL alter cluster") {
 		t.Error(err)

@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/base/nullable"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/private"
+	"ottla/protocol"
 	"ottla/protocol/sharestatus"
 )
 
@@ -33,43 +35,53 @@ var advice = map[*kerr.Error]string{
 
 // BrokerError is a Kafka error code with the best description that is known for it.
 type BrokerError struct {
-	Code *kerr.Error
-	Text string
+	Code  *kerr.Error
+	Text  string
+	Allow *remedy.Remedy // for a missing permission, the ACL that Text suggests
 }
 
 func (e *BrokerError) Error() string { return fmt.Sprintf("%s (%s)", e.Text, e.Code.Message) }
 func (e *BrokerError) Unwrap() error { return e.Code }
 
-// Cannot describes a failed operation, such as "delete topic orders". message is the broker's error
-// message, if it sent one. The result is nil if err is nil. For a missing permission, the words of
-// operation decide which ACL the error suggests; see neededOperations.
+// Cannot is Need.Cannot for an operation that only describes.
 func Cannot(operation string, err error, message string) error {
+	return ToDescribe.Cannot(operation, err, message)
+}
+
+// Cannot describes a failed operation, such as "delete topic orders". message is the broker's error
+// message, if it sent one. The result is nil if err is nil.
+func (n Need) Cannot(operation string, err error, message string) error {
+	if len(n.names) > 0 {
+		operation += " " + protocol.Printable(Abbreviate(n.names))
+	}
+	return n.cannot(operation, err, message)
+}
+
+func (n Need) cannot(operation string, err error, message string) error {
 	if err == nil {
 		return nil
 	}
 	if denied, ok := errors.AsType[*kadm.AuthError](err); ok {
 		err = denied.Err
 	}
+	if strings.Contains(message, private.AlterDenial) {
+		n = ToAlter
+	}
 	_, explained := errors.AsType[*BrokerError](err)
-	if code, ok := errors.AsType[*kerr.Error](err); ok && err == error(code) {
-		denial := denialText(code, operation)
-		if strings.Contains(message, private.AlterDenial) {
-			denial = denialText(code, "alter")
-		}
-		if strings.HasPrefix(message, sharestatus.BacklogDenial) {
-			denial = message
-		}
-		text := cmp.Or(denial, advice[code], message, code.Description)
-		err = &BrokerError{code, strings.TrimSuffix(text, ".")}
-	} else if ok && !explained && denialText(code, operation) != "" {
-		err = explainDenial(err, &BrokerError{code, denialText(code, operation)})
+	code, _ := errors.AsType[*kerr.Error](err)
+	switch denial := n.denial(code); {
+	case code == nil || explained:
+	case denial != nil && !strings.HasPrefix(message, sharestatus.BacklogDenial):
+		err = explainDenial(err, denial)
+	case err == error(code):
+		err = &BrokerError{Code: code, Text: strings.TrimSuffix(cmp.Or(advice[code], message, code.Description), ".")}
 	}
 	return fmt.Errorf("cannot %s: %w", operation, Plain(err))
 }
 
 // CannotCode is Cannot for the error code and message of a raw response.
-func CannotCode(operation string, code int16, message *string) error {
-	return Cannot(operation, kerr.ErrorForCode(code), nullable.OrEmpty(message))
+func (n Need) CannotCode(operation string, code int16, message *string) error {
+	return n.Cannot(operation, kerr.ErrorForCode(code), nullable.OrEmpty(message))
 }
 
 // ErrorWithMessage returns the error for a response's code, led by the broker's message if it sent one.
@@ -87,7 +99,7 @@ func ConfigError(code int16, message *string) error {
 		kerr.InvalidConfig.Code, kerr.InvalidRequest.Code, kerr.UnsupportedVersion.Code, kerr.PolicyViolation.Code,
 	}
 	if message != nil && (slices.Contains(worded, code) || strings.HasPrefix(*message, sharestatus.BacklogDenial)) {
-		return &BrokerError{kerr.TypedErrorForCode(code), *message}
+		return &BrokerError{Code: kerr.TypedErrorForCode(code), Text: *message}
 	}
 	return kerr.ErrorForCode(code)
 }

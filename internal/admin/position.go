@@ -96,7 +96,7 @@ func listError(topic string, chosen []int32, listed kadm.ListedOffsets, err erro
 	if len(chosen) > 0 && !slices.ContainsFunc(chosen, missing) {
 		return nil
 	}
-	return Cannot("list the offsets of topic "+topic, cmp.Or(err, listed.Error()), "")
+	return ToDescribe.Topic(topic).Cannot("list the offsets of topic", cmp.Or(err, listed.Error()), "")
 }
 
 // locator returns the function that gives the position's offset in a partition.

@@ -11,6 +11,8 @@ import (
 
 	"ottla/internal/base/async"
 	"ottla/internal/base/tagged"
+	"ottla/internal/meta/private"
+	"ottla/protocol"
 )
 
 // TaggedCall is a question or a command that travels as JSON in a tagged field of DescribeCluster, and is
@@ -51,7 +53,10 @@ func (c TaggedCall[T]) Send(ctx context.Context, broker kmsg.Requestor, request 
 // Decode returns the answer that a response carries, or the error for a refused or ignored call.
 func (c TaggedCall[T]) Decode(resp *kmsg.DescribeClusterResponse) (answer T, err error) {
 	if code := kerr.ErrorForCode(resp.ErrorCode); code != nil {
-		if resp.ErrorMessage == nil || errors.Is(code, kerr.ClusterAuthorizationFailed) {
+		isDenied := errors.Is(code, kerr.ClusterAuthorizationFailed)
+		if row, _ := private.Lookup(c.Tag); isDenied && row.Needs == protocol.OpAlter {
+			return answer, ToAlter.denial(kerr.ClusterAuthorizationFailed)
+		} else if isDenied || resp.ErrorMessage == nil {
 			return answer, code
 		}
 		return answer, &TaggedRefusal{code, *resp.ErrorMessage}

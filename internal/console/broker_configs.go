@@ -92,7 +92,7 @@ func (l configLayer) read(r *request) (rows []brokerConfig, _ error) {
 	described, err := r.adm.DescribeBrokerConfigs(r.ctx, l.brokers...)
 	resource, missing := described.On(l.resource, nil)
 	if err = cmp.Or(err, missing, resource.Err); err != nil {
-		return nil, admin.Cannot("describe the configs of "+l.label, err, resource.ErrMessage)
+		return nil, admin.ToDescribeConfigs.Cannot("describe the configs of "+l.label, err, resource.ErrMessage)
 	}
 	listed := map[string]bool{}
 	for _, c := range resource.Configs {
@@ -186,7 +186,7 @@ func changeBrokerConfig(r *request) error {
 	altered, err := r.adm.AlterBrokerConfigs(r.ctx, []kadm.AlterConfig{change}, layer.brokers...)
 	outcome, missing := altered.On(layer.resource, nil)
 	if err = cmp.Or(err, missing, outcome.Err); err != nil {
-		return admin.Cannot("change the configs of "+layer.label, err, outcome.ErrMessage)
+		return admin.ToAlterConfigs.Cannot("change the configs of "+layer.label, err, outcome.ErrMessage)
 	}
 	return r.done(back, "%s.", action)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/remedy"
 	"ottla/protocol"
 )
 
@@ -21,6 +22,12 @@ type problem struct {
 	Title  string
 	Text   string
 	Hint   string // the next step; may be empty
+
+	Remedies []remedy.Remedy // that Text shows
+}
+
+func newProblem(status int, title, text, hint string) *problem {
+	return &problem{Status: status, Title: title, Text: text, Hint: hint}
 }
 
 func (p *problem) Error() string { return p.Text }
@@ -36,13 +43,13 @@ func notFound(format string, args ...any) error {
 }
 
 var (
-	errNoBrokers = &problem{http.StatusServiceUnavailable, "No broker is running",
-		"This node is only a controller, and it knows of no broker that is up.", "Start a broker."}
-	errReadOnly = &problem{http.StatusForbidden, "The console is read-only",
-		"This node's console makes no changes, because ottla.console.read.only is true.", "Use the command line."}
+	errNoBrokers = newProblem(http.StatusServiceUnavailable, "No broker is running",
+		"This node is only a controller, and it knows of no broker that is up.", "Start a broker.")
+	errReadOnly = newProblem(http.StatusForbidden, "The console is read-only",
+		"This node's console makes no changes, because ottla.console.read.only is true.", "Use the command line.")
 	errLoggedOut = &problem{Status: http.StatusUnauthorized, Title: "Not logged in", Text: "Log in to go on."}
-	errBusy      = &problem{http.StatusTooManyRequests, "The console is busy",
-		"Too many pages, large forms, searches or live tails are being served by this node.", "Try again in a moment."}
+	errBusy      = newProblem(http.StatusTooManyRequests, "The console is busy",
+		"Too many pages, large forms, searches or live tails are being served by this node.", "Try again in a moment.")
 )
 
 // denied reports whether err is a refusal by the ACLs.
@@ -64,20 +71,20 @@ func describeError(err error) *problem {
 	text := asSentence(admin.PlainText(err.Error()))
 	switch {
 	case denied(err):
-		return &problem{http.StatusForbidden, "Permission denied", text,
-			"The broker's audit log has the denied request."}
+		return newProblem(http.StatusForbidden, "Permission denied", text,
+			"The broker's audit log has the denied request.")
 	case code == kerr.UnknownTopicOrPartition, code == kerr.GroupIDNotFound, code == kerr.TransactionalIDNotFound,
 		code == kerr.ResourceNotFound:
-		return &problem{http.StatusNotFound, "Not found", text, "It may have been deleted."}
+		return newProblem(http.StatusNotFound, "Not found", text, "It may have been deleted.")
 	case errors.Is(err, context.DeadlineExceeded):
-		return &problem{http.StatusGatewayTimeout, "The cluster did not answer in time", text,
-			"The overview shows which nodes are down."}
+		return newProblem(http.StatusGatewayTimeout, "The cluster did not answer in time", text,
+			"The overview shows which nodes are down.")
 	case admin.Unavailable(err), errors.Is(err, context.Canceled), errors.Is(err, kgo.ErrClientClosed):
-		return &problem{http.StatusServiceUnavailable, "A part of the cluster is unavailable", text, ""}
+		return newProblem(http.StatusServiceUnavailable, "A part of the cluster is unavailable", text, "")
 	case fromBroker && !code.Retriable:
-		return &problem{http.StatusUnprocessableEntity, "The cluster refused the request", text, ""}
+		return newProblem(http.StatusUnprocessableEntity, "The cluster refused the request", text, "")
 	}
-	return &problem{http.StatusBadGateway, "The request failed", text, ""}
+	return newProblem(http.StatusBadGateway, "The request failed", text, "")
 }
 
 // problemOf is describeError with the user's name in the ACL that a refusal suggests.
@@ -85,10 +92,17 @@ func (r *request) problemOf(err error) *problem { return problemFor(r.caller.Pri
 
 func problemFor(user protocol.Principal, err error) *problem {
 	p := describeError(err)
-	if p == nil || p.Status != http.StatusForbidden {
-		return p
+	if p == nil {
+		return nil
 	}
 	named := *p
+	if m, ok := errors.AsType[*remedy.Message](err); ok {
+		named.Remedies = m.Remedies
+	} else if refused, ok := errors.AsType[*admin.BrokerError](err); ok && refused.Allow != nil {
+		allow := *refused.Allow
+		allow.Subject = admin.Principal(user.Name)
+		named.Remedies = []remedy.Remedy{allow}
+	}
 	named.Text = admin.NamePrincipal(p.Text, user.Name)
 	return &named
 }

@@ -11,14 +11,19 @@ import (
 )
 
 func TestARefusalNamesTheUserUnlessThatAllowsEverybody(t *testing.T) {
-	denied := admin.Cannot("delete topic t", kerr.TopicAuthorizationFailed, "")
+	denied := admin.ToDelete.Topic("t").Cannot("delete topic", kerr.TopicAuthorizationFailed, "")
 	for user, want := range map[string]string{
 		"alice": "alice", "CN=a b": "'CN=a b'", "-a": "User:-a", "$(a)\x01": `$'\x24\x28\x61\x29\x01'`,
 		"*": "PRINCIPAL", "ANONYMOUS": "PRINCIPAL",
 	} {
 		r := &request{caller: Caller{Principal: protocol.Principal{Type: "User", Name: user}}}
-		if got := r.problemOf(denied).Text; !strings.Contains(got, "ottla acl allow "+want+" delete topic/t") {
-			t.Errorf("%q is told: %s", user, got)
+		p := r.problemOf(denied)
+		if !strings.Contains(p.Text, "ottla acl allow "+want+" delete topic/t") {
+			t.Errorf("%q is told: %s", user, p.Text)
+		}
+		shown := markdown(actionLinks.advise(p.Text, p.Remedies))
+		if !strings.Contains(shown, "[add an ACL]") || strings.Contains(shown, "?principal=") == (want == "PRINCIPAL") {
+			t.Errorf("%q is shown: %s", user, shown)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"name":     protocol.Printable, // for every name that a client chose
 		"link":     link,
-		"advice":   advice,
+		"advise":   actionLinks.advise,
 		"icon":     icon,
 		"asset":    assetURL,
 		"list":     func(items ...any) []any { return items },

@@ -66,7 +66,7 @@ func (r *request) findGroup() (groupadmin.ListedGroup, error) {
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return g, notFound("There is no group %s.", protocol.Printable(name))
 	}
-	return g, admin.Cannot("describe group "+protocol.Printable(name), err, "")
+	return g, admin.ToDescribe.Group(name).Cannot("describe group", err, "")
 }
 
 // groupRow is a group in the list.
@@ -133,7 +133,7 @@ type groupOffsets struct {
 func showGroup(r *request, listed groupadmin.ListedGroup) (err error) {
 	g := groupadmin.DescribeGroups(r.ctx, r.client, listed)[0]
 	if err := g.Error(); err != nil {
-		return admin.Cannot("describe group "+protocol.Printable(g.Group), err, "")
+		return admin.ToDescribe.Group(g.Group).Cannot("describe group", err, "")
 	}
 	rows, unread := r.lagRows(g.Lag.Sorted())
 	body := groupOffsets{groupRow: newGroupRow(g, unread), Assignor: g.Protocol, Rows: rows.Rows, Pager: rows.Pager}
@@ -216,7 +216,7 @@ func (s groupSection) showMembers(r *request, listed groupadmin.ListedGroup) err
 	const topicsShown = 10
 	g := groupadmin.DescribeMembers(r.ctx, r.client, listed)
 	if g.DescribeErr != nil {
-		return admin.Cannot("describe group "+protocol.Printable(g.Group), g.DescribeErr, "")
+		return admin.ToDescribe.Group(g.Group).Cannot("describe group", g.DescribeErr, "")
 	}
 	var rows []memberRow
 	for i, m := range g.Members {
@@ -245,7 +245,7 @@ func deleteGroup(r *request) error {
 		return err
 	}
 	if deleted, err := r.adm.DeleteGroup(r.ctx, r.arg("name")); err != nil {
-		return admin.Cannot("delete group "+name, err, deleted.ErrMessage)
+		return admin.ToDelete.Group(name).Cannot("delete group", err, deleted.ErrMessage)
 	}
 	return r.done("/console/groups", "Deleted group %s.", name)
 }

@@ -62,7 +62,7 @@ type jobRun struct {
 // the page at target, which shows jobStatus(key). work returns its outcome as a sentence.
 func (r *request) startJob(key, target, text string, work func(jobRun) (string, error)) error {
 	if err := r.outage().Err(); err != nil {
-		return admin.Cannot("start the operation", err, "")
+		return admin.ToAlter.Cannot("start the operation", err, "")
 	}
 	js, seeds := &r.console.jobs, r.seeds()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -101,8 +101,8 @@ func (r *request) startJob(key, target, text string, work func(jobRun) (string, 
 	}
 }
 
-var errRevoked = &problem{http.StatusForbidden, "The operation was stopped",
-	"The password of the user who started it has been changed or deleted.", "Start it again to finish it."}
+var errRevoked = newProblem(http.StatusForbidden, "The operation was stopped",
+	"The password of the user who started it has been changed or deleted.", "Start it again to finish it.")
 
 // perform runs work, and calls cancel once revoked, which may be nil, reports true.
 func (run jobRun) perform(work func(jobRun) (string, error), revoked func() bool, cancel func()) (_ string, err error) {
@@ -143,8 +143,8 @@ func (js *jobs) add(key string, j *job, run func()) error {
 		}
 	}
 	if own >= maxJobsPerUser && j.owner != protocol.Anonymous {
-		return &problem{http.StatusTooManyRequests, "The operation cannot start",
-			"You run too many operations on this node.", "Wait for one of them to finish."}
+		return newProblem(http.StatusTooManyRequests, "The operation cannot start",
+			"You run too many operations on this node.", "Wait for one of them to finish.")
 	}
 	if len(js.byKey) >= maxJobs {
 		maps.DeleteFunc(js.byKey, func(_ string, j *job) bool { return j.status.Finished })

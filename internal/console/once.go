@@ -28,11 +28,11 @@ const (
 )
 
 var (
-	errAlreadySent = &problem{http.StatusConflict, "The form was already sent",
-		"It was not carried out again, and its result is no longer available.", ""}
-	errFormTooOld = &problem{http.StatusConflict, "The form is too old",
+	errAlreadySent = newProblem(http.StatusConflict, "The form was already sent",
+		"It was not carried out again, and its result is no longer available.", "")
+	errFormTooOld = newProblem(http.StatusConflict, "The form is too old",
 		"This node cannot tell whether the form was already sent, so it did nothing this time.",
-		"Check whether the change has been made. If not, try again."}
+		"Check whether the change has been made. If not, try again.")
 )
 
 // outcome is how an action has ended. It is zero if the action has only asked a question or shown a preview.

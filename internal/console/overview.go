@@ -44,7 +44,10 @@ type healthSummary struct {
 	Failure         *problem
 }
 
-type shownFinding struct{ Tone, Text string }
+type shownFinding struct {
+	finding.Finding
+	Tone string
+}
 
 // findings skips the timeouts of the health check for the overview, if the request knows already that
 // the quorum is lost. The health page waits for them, to name every node that does not answer.
@@ -62,7 +65,8 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	h.Caveat = finding.Caveat(findings)
 	tones := map[finding.Severity]string{finding.Problem: "bad", finding.Warning: "warn", finding.Notice: "info"}
 	for _, f := range findings[:len(findings)-h.More] {
-		h.Findings = append(h.Findings, shownFinding{Tone: tones[f.Severity], Text: asSentence(admin.PlainText(f.Message))})
+		f.Message = asSentence(admin.PlainText(f.Message))
+		h.Findings = append(h.Findings, shownFinding{f, tones[f.Severity]})
 	}
 	return h
 }

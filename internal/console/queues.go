@@ -235,7 +235,7 @@ func createQueue(r *request) error {
 	if _, err := groupadmin.FindGroup(r.ctx, r.client, spec.Name); err == nil {
 		return badInput("A group named %s exists.", protocol.Printable(spec.Name))
 	} else if !errors.Is(err, kerr.GroupIDNotFound) && !denied(err) {
-		return admin.Cannot("check that no group is named "+protocol.Printable(spec.Name), err, "")
+		return admin.ToDescribe.Group(spec.Name).Cannot("check that no group is named", err, "")
 	}
 	question := confirmation{Section: "queues", Title: "Create the queue?", Button: "Create queue", Cancel: r.linkWith()}
 	err := r.confirmLoss(question, func() []string { return loss.ForecastQueue(r.ctx, r.client, spec, nil) })

@@ -34,8 +34,8 @@ func exportRecords(r *request) error {
 	case r.console.exports <- struct{}{}:
 		defer func() { <-r.console.exports }()
 	default:
-		return &problem{http.StatusTooManyRequests, errBusy.Title,
-			fmt.Sprintf("This node is already sending %d downloads.", maxExports), errBusy.Hint}
+		return newProblem(http.StatusTooManyRequests, errBusy.Title,
+			fmt.Sprintf("This node is already sending %d downloads.", maxExports), errBusy.Hint)
 	}
 	t, err := r.readLinkedTopic()
 	if err != nil {
@@ -70,7 +70,7 @@ func (s *recordScan) export(w io.Writer, format exportFormat, fetch func(*partit
 		if denied(err) {
 			return cannotRead(p.topic, err)
 		}
-		return admin.Cannot(fmt.Sprintf("download partition %d", p.Partition), err, "")
+		return admin.ToRead.Cannot(fmt.Sprintf("download partition %d", p.Partition), err, "")
 	}
 	for _, p := range s.partitions {
 		if p.err != nil {

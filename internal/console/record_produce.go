@@ -62,7 +62,7 @@ func produceRecord(r *request, t *topicLayout) error {
 			return err
 		}
 		if r.outage().Stale() && r.outage().IsSilent(p.Leader) { // and no other leader can be elected
-			return admin.Cannot(fmt.Sprintf("produce to partition %d, whose leader, node %d, does not answer",
+			return admin.ToWrite.Cannot(fmt.Sprintf("produce to partition %d, whose leader, node %d, does not answer",
 				p.Partition, p.Leader), r.outage().Err(), "")
 		}
 		record.Partition, options = p.Partition, append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))

@@ -40,21 +40,22 @@ func (a *produceAttempts) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, 
 // message, so a refused record is sent once more in a plain request. If the leader accepts it this
 // time, explainRefused sets the record's offset and returns nil.
 func (r *request) explainRefused(t *topicLayout, record *kgo.Record, err error, attempts *produceAttempts) error {
-	operation := "produce to topic " + t.Name
+	const operation = "produce to topic"
+	write := admin.ToWrite.Topic(t.Name)
 	code, _ := errors.AsType[*kerr.Error](err)
 	_, refused := produceRemedies[code]
 	if refused && attempts.Load() > 1 { // another request could double the record
-		shown := describeError(admin.Cannot(operation, err, ""))
+		shown := describeError(write.Cannot(operation, err, ""))
 		shown.Hint = "An earlier attempt may have written the record. Look at the topic before you try again."
 		return shown
 	}
 	p, partitionErr := t.partition(fmt.Sprint(record.Partition))
 	if !refused || partitionErr != nil {
-		return admin.Cannot(operation, err, "")
+		return write.Cannot(operation, err, "")
 	}
 	answer, err := r.producePlainly(p, record)
 	if err != nil {
-		return admin.Cannot(operation, err, "")
+		return write.Cannot(operation, err, "")
 	}
 	if answer.ErrorCode == 0 {
 		record.Offset = answer.BaseOffset
@@ -65,7 +66,7 @@ func (r *request) explainRefused(t *topicLayout, record *kgo.Record, err error, 
 		message = cmp.Or(answer.ErrorRecords[0].ErrorMessage, message)
 	}
 	code = kerr.TypedErrorForCode(answer.ErrorCode)
-	err = admin.Cannot(operation, code, *message)
+	err = write.Cannot(operation, code, *message)
 	if remedy := produceRemedies[code]; remedy != "" {
 		shown := describeError(err)
 		shown.Hint = remedy

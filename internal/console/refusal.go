@@ -3,6 +3,8 @@ package console
 import (
 	"errors"
 	"net/http"
+
+	"ottla/protocol"
 )
 
 // refusal presents an error that admin has raised itself, such as for a group that still has members,
@@ -12,5 +14,7 @@ func refusal(err error) error {
 		describeError(err).Status != http.StatusBadGateway {
 		return err
 	}
-	return &problem{Status: http.StatusConflict, Title: "That is not possible", Text: asSentence(err.Error())}
+	p := problemFor(protocol.Anonymous, err)
+	p.Status, p.Title = http.StatusConflict, "That is not possible"
+	return p
 }

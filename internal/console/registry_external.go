@@ -76,8 +76,8 @@ func (e *externalRegistry) forward(ctx context.Context, req api.Request) (api.Re
 	}
 	switch {
 	case err != nil:
-		p := &problem{http.StatusBadGateway, "The schema registry is unavailable",
-			asSentence(admin.PlainText(err.Error())), ""}
+		p := newProblem(http.StatusBadGateway, "The schema registry is unavailable",
+			asSentence(admin.PlainText(err.Error())), "")
 		if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
 			p.Hint = "Name its certificate authority in the node's setting ottla.console.registry.ca.location."
 		} else if client.IsChange(req) {
@@ -85,9 +85,9 @@ func (e *externalRegistry) forward(ctx context.Context, req api.Request) (api.Re
 		}
 		return api.Response{}, p
 	case resp.Status == http.StatusUnauthorized, resp.Status == http.StatusForbidden:
-		return api.Response{}, &problem{http.StatusBadGateway, "The schema registry refuses the console",
+		return api.Response{}, newProblem(http.StatusBadGateway, "The schema registry refuses the console",
 			fmt.Sprintf("The external registry answers the console's login with HTTP status %d.", resp.Status),
-			"Check the node's settings ottla.console.registry.*, and that login's permissions."}
+			"Check the node's settings ottla.console.registry.*, and that login's permissions.")
 	case api.CodeOf(resp.Err()) == api.ReferenceExists: // its text may name a subject that the user may not read
 		return api.Response{}, api.Errorf(api.ReferenceExists, "It cannot be deleted while another schema refers to it.")
 	}
@@ -100,9 +100,9 @@ func (e *externalRegistry) get(ctx context.Context, target string, out any) erro
 
 func (e *externalRegistry) subjects(ctx context.Context, target string) (all []string, _ error) {
 	if err := e.get(ctx, target, &all); api.CodeOf(err) == api.NoRoute {
-		return nil, &problem{http.StatusBadGateway, "The URL is not that of a schema registry",
+		return nil, newProblem(http.StatusBadGateway, "The URL is not that of a schema registry",
 			"The server answers a request for /subjects with HTTP status 404.",
-			"Check the port and the path in the node's setting ottla.console.registry.url."}
+			"Check the port and the path in the node's setting ottla.console.registry.url.")
 	} else if err != nil {
 		return nil, err
 	}

@@ -135,7 +135,7 @@ func parsed(name string, readOnly bool) (*template.Template, error) {
 	}
 	funcs := templateFuncs()
 	if readOnly {
-		funcs["advice"] = readOnlyAdvice
+		funcs["advise"] = links(nil).advise
 	}
 	t, err := template.New(name).Funcs(funcs).
 		ParseFS(files, "templates/shared/*.html", "templates/"+name+".html")

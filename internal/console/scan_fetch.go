@@ -166,7 +166,7 @@ func (r *request) fetcher(s *recordScan, isolation int8) func([]*partitionScan) 
 }
 
 func cannotRead(t *topicLayout, err error) error {
-	return admin.Cannot("read topic "+protocol.Printable(t.Name), err, "")
+	return admin.ToRead.Topic(t.Name).Cannot("read topic", err, "")
 }
 
 // beginScan takes one of the maxScans. The caller must call the function that it returns.

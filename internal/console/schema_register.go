@@ -92,8 +92,8 @@ func registerSchema(r *request) error {
 	registry, normalize := r.registry(), r.field("normalize") != ""
 	registered, err := registry.Register(r.ctx, s, normalize)
 	if api.CodeOf(err) == api.Incompatible {
-		r.problem = &problem{http.StatusConflict, "The schema was not registered",
-			"It breaks the subject’s compatibility level.", ""}
+		r.problem = newProblem(http.StatusConflict, "The schema was not registered",
+			"It breaks the subject’s compatibility level.", "")
 		return r.showVerdict(registry, s, normalize)
 	} else if err != nil {
 		return registryError("register the schema", err)

@@ -94,8 +94,8 @@ func (r *request) observe(s subject) error {
 	if r.problem != nil { // the form is being shown again
 		return nil
 	}
-	return cmp.Or[error](s.unknown, &problem{http.StatusConflict, "The form is out of date",
-		s.change + " since the previous page.", "Nothing was changed. Check the present state, and try again."})
+	return cmp.Or[error](s.unknown, newProblem(http.StatusConflict, "The form is out of date",
+		s.change+" since the previous page.", "Nothing was changed. Check the present state, and try again."))
 }
 
 // observeTopic is readTopic for a page or an action.

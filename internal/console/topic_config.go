@@ -64,7 +64,7 @@ func showTopicConfig(r *request, t *topicLayout) error {
 	described, err := r.adm.DescribeTopicConfigs(r.ctx, t.Name)
 	topic, missing := described.On(t.Name, nil)
 	if err = cmp.Or(err, missing, topic.Err); err != nil {
-		return admin.Cannot("describe the configs of topic "+t.Name, err, topic.ErrMessage)
+		return admin.ToDescribeConfigs.Topic(t.Name).Cannot("describe the configs of topic", err, topic.ErrMessage)
 	}
 	var data struct {
 		Topic  *topicLayout
@@ -116,7 +116,7 @@ func changeTopicConfig(r *request, t *topicLayout) error {
 	altered, err := r.adm.AlterTopicConfigs(r.ctx, []kadm.AlterConfig{change}, topic)
 	outcome, missing := altered.On(topic, nil)
 	if err = cmp.Or(err, missing, outcome.Err); err != nil {
-		return admin.Cannot("change the configs of topic "+protocol.Printable(topic), err, outcome.ErrMessage)
+		return admin.ToAlterConfigs.Topic(topic).Cannot("change the configs of topic", err, outcome.ErrMessage)
 	}
 	return r.done(back, "Set %s.", result)
 }

@@ -69,7 +69,7 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 		if err == kerr.UnknownTopicOrPartition || err == kerr.InvalidTopicException {
 			return nil, notFound("There is no topic %q.%s", t.Name, r.earlierTopicNote(t.Name))
 		} else if err != nil {
-			return nil, admin.Cannot("describe topic "+t.Name, err, "")
+			return nil, admin.ToDescribe.Topic(t.Name).Cannot("describe topic", err, "")
 		}
 		for _, p := range described.Partitions {
 			t.Partitions = append(t.Partitions,
@@ -107,8 +107,8 @@ func (t *topicLayout) checkSame(identity, hint string) error {
 	if identity == "" || identity == t.identity() {
 		return nil
 	}
-	return &problem{http.StatusConflict, "The topic has been replaced",
-		fmt.Sprintf("Topic %s has been deleted and created again since the previous page.", t.Name), hint}
+	return newProblem(http.StatusConflict, "The topic has been replaced",
+		fmt.Sprintf("Topic %s has been deleted and created again since the previous page.", t.Name), hint)
 }
 
 // partition returns the partition whose index a person has typed.

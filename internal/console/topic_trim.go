@@ -94,7 +94,7 @@ func trimTopic(r *request, t *topicLayout) error {
 		return err
 	}
 	if err := r.outage().Err(); err != nil { // leaders would wait for dead replicas that nothing can fence
-		return admin.Cannot("delete records of topic "+t.Name, err, "")
+		return admin.ToDelete.Topic(t.Name).Cannot("delete records of topic", err, "")
 	}
 	plan, deleted, err := r.postedTrims(t)
 	if err != nil {

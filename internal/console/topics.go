@@ -11,6 +11,7 @@ import (
 	"ottla/internal/admin/mirroradmin"
 	"ottla/internal/admin/storageadmin"
 	"ottla/internal/admin/trashadmin"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/trash"
 	"ottla/protocol"
 )
@@ -57,12 +58,18 @@ func topicPage(t *topicLayout, template, current string, data any) page {
 func showTopic(r *request, t *topicLayout) error {
 	r.readDetails(t)
 	rows, pages := paginate(r, sorted(r, slices.Clone(t.Partitions), partitionColumns()))
+	mirrored := mirroradmin.MirroredAmong(r.ctx, r.client, []string{t.Name})
+	var remedies []remedy.Remedy
+	for _, m := range mirrored {
+		remedies = append(remedies, remedy.MirrorStatus.On(m.Mirror))
+	}
 	p := topicPage(t, "topic", topicPath, struct {
 		Topic      *topicLayout
 		Rows       []*partitionLayout
 		Pager      pager
 		MirrorNote []string
-	}{t, rows, pages, mirroradmin.ExplainMirrored(mirroradmin.MirroredAmong(r.ctx, r.client, []string{t.Name}))})
+		Remedies   []remedy.Remedy
+	}{t, rows, pages, mirroradmin.ExplainMirrored(mirrored), remedies})
 	p.Subtitle = strings.TrimSpace(p.Subtitle + r.earlierTopicNote(t.Name))
 	return r.render(p)
 }
@@ -94,7 +101,7 @@ func createTopic(r *request) error {
 		configs[pair[0]] = new(admin.ConfigValue(pair[0], strings.TrimSpace(pair[1])))
 	}
 	if created, err := r.adm.CreateTopic(r.ctx, int32(partitions), int16(replicas), configs, name); err != nil {
-		return admin.Cannot("create topic "+protocol.Printable(name), err, created.ErrMessage)
+		return admin.ToCreate.Topic(name).Cannot("create topic", err, created.ErrMessage)
 	}
 	next := link(topicPath, "name", name)
 	if r.arg("first") != "" {
@@ -143,7 +150,7 @@ func addPartitions(r *request, t *topicLayout) error {
 	}
 	grown, err := r.adm.UpdatePartitions(r.ctx, int(total), t.Name)
 	if err = cmp.Or(err, grown[t.Name].Err); err != nil {
-		return admin.Cannot("add partitions to topic "+t.Name, err, grown[t.Name].ErrMessage)
+		return admin.ToAlter.Topic(t.Name).Cannot("add partitions to topic", err, grown[t.Name].ErrMessage)
 	}
 	return r.done(back, "Topic %s has %s.", t.Name, plural(total, "partition"))
 }

@@ -102,7 +102,7 @@ func showTransaction(r *request) error {
 		return notFound("There is no transactional id %s.", protocol.Printable(id))
 	}
 	if report == nil {
-		return admin.Cannot("describe transactional id "+protocol.Printable(id), err, "")
+		return admin.ToDescribe.Txn(id).Cannot("describe transactional id", err, "")
 	}
 	data := struct {
 		*clusteradmin.TxnReport
@@ -133,7 +133,7 @@ func abortTransaction(r *request) error {
 		return err
 	}
 	if err := clusteradmin.AbortTxn(r.ctx, r.client, id); err != nil {
-		return admin.Cannot("abort the transaction", refusal(err), "")
+		return admin.ToWrite.Cannot("abort the transaction", refusal(err), "")
 	}
 	return r.done(target, "Aborted the transaction.")
 }

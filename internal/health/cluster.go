@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ottla/internal/base/phrase"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/drain"
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
@@ -135,7 +136,9 @@ func (c *Cluster) offline(p *Partition) finding.Raised {
 	if otherwise == "" && len(p.Eligible) < len(p.Replicas) {
 		otherwise = ". Its other replicas may lack records, so they cannot lead"
 	}
-	return f.Advise("%s, on %s%s", f.Advice, phrase.AnyOfNodes(p.Eligible), otherwise)
+	f = f.Advise("%s, on %s%s", f.Advice, phrase.AnyOfNodes(p.Eligible), otherwise)
+	f.Remedies = []remedy.Remedy{electUnclean(p)}
+	return f
 }
 
 // offlineSinceRemoval returns the advice for a partition that waits only for removed nodes, which a decommission can
@@ -210,7 +213,7 @@ func (c *Cluster) leftoverMarks() (found []finding.Raised) {
 		}
 		found = append(found, finding.Decommissioned.At(id, "node %d is not registered as a broker, but is still "+
 			"marked as decommissioned, so a node with this id gets no replicas", id).
-			Advise("To remove the mark, run `ottla cluster drain --end %d`", id).MildIf(true))
+			Advise("Remove the mark %s", remedy.EndDrain.On(id)).MildIf(true))
 	}
 	return found
 }

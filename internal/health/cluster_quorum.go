@@ -16,6 +16,7 @@ import (
 	"ottla/controller/record"
 	"ottla/internal/base/marker"
 	"ottla/internal/base/phrase"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
@@ -155,7 +156,7 @@ func (q *Quorum) findings() (found []finding.Raised) {
 
 // rebuildAdvice says what the active controller does about the replicas of a broker that is down, and names the next
 // step. remedy is what brings the broker back. q may be nil.
-func (q *Quorum) rebuildAdvice(down finding.Raised, remedy string) string {
+func (q *Quorum) rebuildAdvice(down finding.Raised, repair string) string {
 	var r protocol.Rebuild
 	if q != nil {
 		for _, each := range q.Rebuilds {
@@ -164,15 +165,15 @@ func (q *Quorum) rebuildAdvice(down finding.Raised, remedy string) string {
 			}
 		}
 	}
-	decommission := fmt.Sprintf("`ottla cluster decommission %d`", down.Node)
-	byHand := remedy + ". If it is gone for good, run " + decommission
+	decommission := remedy.Decommission.On(down.Node).String()
+	byHand := repair + ". If it is gone for good, " + decommission
 	if len(down.Partitions) == 0 {
 		return "It holds no replicas. " + byHand
 	}
 	switch r.State {
 	case protocol.RebuildWaiting:
-		return fmt.Sprintf("%s, or its replicas will be rebuilt on other brokers in %s. To start that now, run %s",
-			remedy, phrase.RoundedDuration(r.Wait), decommission)
+		return fmt.Sprintf("%s, or its replicas will be rebuilt on other brokers in %s. To start that now, %s",
+			repair, phrase.RoundedDuration(r.Wait), decommission)
 	case protocol.RebuildRunning:
 		return "Its replicas are being rebuilt on other brokers. " + byHand
 	case protocol.RebuildOff:
@@ -182,12 +183,12 @@ func (q *Quorum) rebuildAdvice(down finding.Raised, remedy string) string {
 	case protocol.RebuildManyDown:
 		return "Its replicas are not rebuilt automatically while so many brokers are down. " + byHand
 	case protocol.RebuildNoSource:
-		return "Its replicas cannot be rebuilt: their partitions have no in-sync replica to copy from. " + remedy
+		return "Its replicas cannot be rebuilt: their partitions have no in-sync replica to copy from. " + repair
 	case protocol.RebuildNoTarget:
-		return "No other broker can take its replicas. " + remedy + ", with an empty disk if its own is lost. " +
-			"If it is gone for good, add a node in its place and run " + decommission
+		return "No other broker can take its replicas. " + repair + ", with an empty disk if its own is lost. " +
+			"If it is gone for good, add a node in its place and " + decommission
 	}
-	return remedy + ". If it is gone for good, add a node in its place and run " + decommission
+	return repair + ". If it is gone for good, add a node in its place and " + decommission
 }
 
 // pendingUpgrade reports the features that wait for finalization.

@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/base/bootstrap"
 	"ottla/internal/base/phrase"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/finding"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -47,8 +48,11 @@ func (c *Cluster) offlineSinceRecovery(p *Partition) string {
 			"`ottla topic accept-loss %s`, which keeps the other partitions, and what the object store has of a tiered "+
 			"or diskless topic", phrase.ShellName(p.Topic))
 	}
-	return fmt.Sprintf(". To go on with a replica that may lack records, run "+
-		"`ottla config set topic/%s unclean.leader.election.enable=true`", p.Topic)
+	return fmt.Sprint(". To go on with a replica that may lack records, use ", electUnclean(p))
+}
+
+func electUnclean(p *Partition) remedy.Remedy {
+	return remedy.SetTopicConfig.On(p.Topic, "unclean.leader.election.enable", true)
 }
 
 // recoveryAdvice is for a node that is lostInRecovery.

@@ -1,10 +1,10 @@
 package health
 
 import (
-	"fmt"
 	"time"
 
 	"ottla/internal/base/phrase"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/finding"
 	"ottla/log"
 	"ottla/protocol"
@@ -62,8 +62,7 @@ func corruptReplica(node int32, r Repair) finding.Raised {
 		return f.Advise("It has no other replica: restore a backup, or delete the topic and create it again")
 	}
 	return f.Advise("It has no other replica: restore a backup, or give up the corrupt records and all earlier ones "+
-		"with `ottla topic trim %s`",
-		phrase.ShellName(tp.Topic, fmt.Sprint("--partition ", tp.Partition), "--before-offset OFFSET"))
+		"with %s", remedy.Trim.On(tp.Topic, tp.Partition))
 }
 
 // Uncompacted reports a replica that the log cleaner has set aside after an error.

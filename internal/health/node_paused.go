@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ottla/internal/base/phrase"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 )
@@ -44,28 +45,28 @@ func describePause(r *report.Node, p report.Pause, topics []string) (_ finding.R
 		return finding.Paused.At(r.ID, "node %d has not compacted %s for %s, so old values and deleted keys pile up: %s",
 			r.ID, names, phrase.RoundedDuration(waited), cause).MildIf(waited < pauseGrace)
 	}
-	const resumeUploads = "Resume with `ottla config set topic/%s remote.log.copy.disable=false`"
+	upload := remedy.SetTopicConfig.On(p.Topic, "remote.log.copy.disable", false)
 	switch {
 	case p.Cause == report.CleanerDisabled:
 		return uncompacted("it has log.cleaner.enable=false").Advise("Remove that from its settings, and restart it"), true
 	case p.Cause == report.NoCleanerThreads:
 		return uncompacted("it has log.cleaner.threads=0").
-			Advise("Resume with `ottla config set cluster log.cleaner.threads=1`"), true
+			Advise("Resume with %s", remedy.SetConfig.On("log.cleaner.threads", 1)), true
 	case p.Cause == report.CopyDisabled && p.Compacted:
 		return uncompacted("remote.log.copy.disable=true keeps new records out of the object store, and a tiered topic "+
-			"is compacted only there").Advise(resumeUploads, p.Topic), true
+			"is compacted only there").Advise("Resume with %s", upload), true
 	case p.Cause == report.CopyDisabled && waited >= pauseGrace: // this is also the way to stop tiering for good
 		return finding.Paused.At(r.ID, "node %d has not uploaded %s for %s, because of remote.log.copy.disable=true. "+
 			"The newer records stay on the disks, and a restore would lack them",
 			r.ID, names, phrase.RoundedDuration(waited)).
-			Advise(resumeUploads, p.Topic).MildIf(true).Past(slices.Sorted(slices.Values(topics))), true
+			Advise("Resume with %s", upload).MildIf(true).Past(slices.Sorted(slices.Values(topics))), true
 	case p.Cause == report.BelowMinISR:
 		isFull := slices.ContainsFunc(r.Disks, func(d report.Disk) bool { return d.Full })
 		return finding.Paused.At(r.ID, "node %d cannot commit the newest records of %s, because fewer replicas are in "+
 			"sync than min.insync.replicas. Consumers do not get those records, and they are not uploaded, compacted "+
 			"or deleted, even on a full disk", r.ID, names).
-			Advise("Bring the replicas back, or accept fewer copies with `ottla config set topic/%s "+
-				"min.insync.replicas=%d`", p.Topic, p.InSync).MildIf(!isFull), true
+			Advise("Bring the replicas back, or accept fewer copies with %s",
+				remedy.SetTopicConfig.On(p.Topic, "min.insync.replicas", p.InSync)).MildIf(!isFull), true
 	}
 	return finding.Raised{}, false
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/phrase"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 	"ottla/protocol"
@@ -24,7 +25,7 @@ func queueFindings(r *report.Node) (found []finding.Raised) {
 	for _, held := range r.HeldQueues {
 		names := partitionNames(held.Topic, held.Partitions)
 		fact, advice := ExplainHold(held.Group, held.Cause, names)
-		found = append(found, finding.QueueHeld.At(r.ID, "%s", fact).On(names...).Advise("%s", advice))
+		found = append(found, finding.QueueHeld.At(r.ID, "%s", fact).On(names...).About(held.Group).Advise("%s", advice))
 	}
 	if r.PushHeld != "" {
 		found = append(found, finding.PushHeld.At(r.ID, "node %d pushes no records, because %s", r.ID, r.PushHeld))
@@ -54,13 +55,13 @@ func describeQueueProblem(p report.QueueProblem) finding.Raised {
 	}
 	why, advice := ExplainRetention(p.Kept, p.Group, "")
 	return finding.RetentionBlocked.At(finding.NoNode, "topic %s deletes no finished records %s",
-		cmp.Or(p.Topic, undescribable), why).Advise("%s", strings.TrimSuffix(advice, "."))
+		cmp.Or(p.Topic, undescribable), why).About(p.Group).Advise("%s", strings.TrimSuffix(advice, "."))
 }
 
 // ExplainHold explains a report.HeldQueue.Cause.
 func ExplainHold(group, cause string, partitions []string) (fact, advice string) {
 	why, advice := "its leader has reached a limit", "Upgrade this program to see which."
-	switch name := phrase.ShellName(group); cause {
+	switch name, explain := phrase.ShellName(group), remedy.ExplainQueue.On(group); cause {
 	case report.HeldByRetries:
 		why = "too many records have failed and are not finished"
 		advice = fmt.Sprintf(`Repair the consumer, or let failing records go sooner: lower --max-deliveries (in SQS, `+
@@ -70,12 +71,12 @@ func ExplainHold(group, cause string, partitions []string) (fact, advice string)
 		advice = "Let the workers delete or release their messages, shorten the visibility timeout, or add partitions."
 	case report.HeldByOldest:
 		why = "the oldest unfinished record is share.partition.max.record.locks offsets behind"
-		advice = fmt.Sprintf(`Run "ottla queue explain %s" to see its consumer. Any queue feature lifts this limit, `+
-			`as in "ottla config set %s ottla.share.delay.enable=true".`, name, phrase.ShellQuote("group/"+group))
+		advice = fmt.Sprintf(`Use %s to see its consumer. Any queue feature lifts this limit, `+
+			`as in "ottla config set %s ottla.share.delay.enable=true".`, explain, phrase.ShellQuote("group/"+group))
 	case report.HeldByPush:
 		why = "push has slowed down after many failures in a row"
-		advice = fmt.Sprintf(`Run "ottla queue explain %s" to see the last one. Repair the endpoint, or let it `+
-			`answer 422 to a bad record, which does not slow the queue.`, name)
+		advice = fmt.Sprintf(`Use %s to see the last one. Repair the endpoint, or let it `+
+			`answer 422 to a bad record, which does not slow the queue.`, explain)
 	}
 	return fmt.Sprintf("New records of share group %q wait in %s, because %s",
 		group, phrase.Abbreviate(partitions), why), advice
@@ -89,7 +90,7 @@ func ExplainRetention(reason, group, subject string) (why, advice string) {
 	} else if group == "" {
 		holder = "a queue that you may not describe"
 	} else if group != subject {
-		advice = fmt.Sprintf(`Run "ottla queue explain %s", or delete that queue if it is not needed.`, phrase.ShellName(group))
+		advice = fmt.Sprintf("See %s, or delete that queue if it is not needed.", remedy.ExplainQueue.On(group))
 	}
 	switch reason {
 	case sharestatus.KeptUntilCheck:
@@ -117,5 +118,5 @@ func ExplainRetention(reason, group, subject string) (why, advice string) {
 	case sharestatus.KeptWithoutQueue:
 		return "because none of its share groups is a queue", `"ottla queue create" makes a share group a queue.`
 	}
-	return "because the leader cannot find out what is finished", `If that lasts, run "ottla cluster health".`
+	return "because the leader cannot find out what is finished", `If that lasts, see "ottla cluster health".`
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/base/async"
+	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
@@ -126,7 +127,8 @@ func (p *Peer) tell(to Target, err error) {
 	case errors.Is(err, errNoAddress):
 		p.o.Logger.Debug("cannot connect to node", "node", to.Node, "error", err)
 	default:
-		p.o.Logger.Warn("cannot connect to node", "node", to.Node, "address", to.Address, "error", err)
+		p.o.Logger.WarnContext(marker.Absence, "cannot connect to node", "node", to.Node, "address", to.Address,
+			"error", err)
 	}
 }
 

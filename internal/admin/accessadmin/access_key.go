@@ -33,7 +33,7 @@ func ListAccessKeys(ctx context.Context, r kmsg.Requestor, f accesskey.Filter) (
 	if err != nil {
 		return nil, admin.Cannot(operation, err, "")
 	}
-	if err := admin.CannotCode(operation, resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := admin.ToDescribe.CannotCode(operation, resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return nil, err
 	}
 	keys, found, err := accesskey.Read[[]accesskey.Description](&resp.UnknownTags)
@@ -71,12 +71,12 @@ func changeAccessKeys(ctx context.Context, cl *kgo.Client, operation string, cha
 	accesskey.Write(&req.UnknownTags, change)
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return admin.Cannot(operation, err, "")
+		return admin.ToAlter.Cannot(operation, err, "")
 	}
 	if len(resp.Results) == 0 {
 		return errNoAccessKeys
 	}
-	if err := admin.CannotCode(operation, resp.Results[0].ErrorCode, resp.Results[0].ErrorMessage); err != nil {
+	if err := admin.ToAlter.CannotCode(operation, resp.Results[0].ErrorCode, resp.Results[0].ErrorMessage); err != nil {
 		return err
 	}
 	if err := awaitKeyChange(ctx, cl, change); err != nil {

@@ -146,21 +146,21 @@ func ListACLs(ctx context.Context, cl *kgo.Client, filter *kmsg.DescribeACLsRequ
 			})
 		}
 	}
-	return acls, admin.CannotCode("list ACLs", resp.ErrorCode, resp.ErrorMessage)
+	return acls, admin.ToDescribe.CannotCode("list ACLs", resp.ErrorCode, resp.ErrorMessage)
 }
 
 // AddACLs returns the ACLs that it has added, the broker's warnings about them, and an error for the others.
 func AddACLs(ctx context.Context, cl *kgo.Client, acls []ACL) (added []ACL, warnings []string, _ error) {
 	resp, err := (&kmsg.CreateACLsRequest{Creations: acls}).RequestWith(ctx, cl)
 	if err != nil {
-		return nil, nil, admin.Cannot("add ACLs", err, "")
+		return nil, nil, admin.ToAlter.Cannot("add ACLs", err, "")
 	}
 	if len(resp.Results) != len(acls) {
 		return nil, nil, fmt.Errorf("cannot add ACLs: the broker answered %d of %d", len(resp.Results), len(acls))
 	}
 	var failed []error
 	for i, r := range resp.Results {
-		failed = append(failed, admin.CannotCode("add "+DescribeACL(acls[i]), r.ErrorCode, r.ErrorMessage))
+		failed = append(failed, admin.ToAlter.CannotCode("add "+DescribeACL(acls[i]), r.ErrorCode, r.ErrorMessage))
 		if r.ErrorCode == 0 {
 			added = append(added, acls[i])
 			if r.ErrorMessage != nil && *r.ErrorMessage != "" {
@@ -182,7 +182,7 @@ func DeleteACLs(ctx context.Context, cl *kgo.Client, acls []ACL) ([]ACL, error) 
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return nil, admin.Cannot("delete ACLs", err, "")
+		return nil, admin.ToAlter.Cannot("delete ACLs", err, "")
 	}
 	return deletedACLs(acls, resp)
 }
@@ -197,12 +197,13 @@ func deletedACLs(acls []ACL, resp *kmsg.DeleteACLsResponse) (deleted []ACL, err 
 		operation := "delete " + DescribeACL(acls[i])
 		switch {
 		case r.ErrorCode != 0:
-			failed = append(failed, admin.CannotCode(operation, r.ErrorCode, r.ErrorMessage))
+			failed = append(failed, admin.ToAlter.CannotCode(operation, r.ErrorCode, r.ErrorMessage))
 		case len(r.MatchingACLs) == 0:
 			failed = append(failed,
 				fmt.Errorf(`cannot %s: it does not exist; "ottla acl list" shows the ACLs`, operation))
 		case r.MatchingACLs[0].ErrorCode != 0:
-			failed = append(failed, admin.CannotCode(operation, r.MatchingACLs[0].ErrorCode, r.MatchingACLs[0].ErrorMessage))
+			m := r.MatchingACLs[0]
+			failed = append(failed, admin.ToAlter.CannotCode(operation, m.ErrorCode, m.ErrorMessage))
 		default:
 			deleted = append(deleted, acls[i])
 		}

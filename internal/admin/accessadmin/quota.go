@@ -108,7 +108,7 @@ type Quota struct {
 func ListQuotas(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
 	described, err := kadm.NewClient(cl).DescribeClientQuotas(ctx, false, nil)
 	if err != nil {
-		return nil, admin.Cannot("list quotas", err, "")
+		return nil, admin.ToDescribeConfigs.Cannot("list quotas", err, "")
 	}
 	var quotas []Quota
 	for _, q := range described {
@@ -127,9 +127,9 @@ func AlterQuotas(ctx context.Context, cl *kgo.Client, entity kadm.ClientQuotaEnt
 	ops []kadm.AlterClientQuotaOp) error {
 	operation := "change the quotas of " + FormatEntity(entity)
 	altered, err := kadm.NewClient(cl).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: ops}})
-	failed := []error{admin.Cannot(operation, err, "")}
+	failed := []error{admin.ToAlterConfigs.Cannot(operation, err, "")}
 	for _, a := range altered {
-		failed = append(failed, admin.Cannot(operation, a.Err, a.ErrMessage))
+		failed = append(failed, admin.ToAlterConfigs.Cannot(operation, a.Err, a.ErrMessage))
 	}
 	return errors.Join(failed...)
 }

@@ -129,7 +129,7 @@ func StorePassword(ctx context.Context, cl *kgo.Client, name, password string,
 			{User: name, Mechanism: info.Mechanism, Iterations: info.Iterations, Password: password},
 		})
 		operation := fmt.Sprintf("set the %s password of %s", info.Mechanism, name)
-		if err := admin.Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
+		if err := admin.ToAlter.Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
 			return inForce, err
 		}
 		inForce = true
@@ -167,7 +167,7 @@ func DeletePasswords(ctx context.Context, cl *kgo.Client, name string, credentia
 		deletion := []kadm.DeleteSCRAM{{User: name, Mechanism: info.Mechanism}}
 		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, deletion, nil)
 		operation := fmt.Sprintf("delete the %s password of %s", info.Mechanism, name)
-		if err := admin.Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
+		if err := admin.ToAlter.Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
 			return err
 		}
 	}

@@ -179,5 +179,5 @@ func (c *cluster) readConfigs(ctx context.Context, scope config.Scope, name stri
 
 func (c *cluster) alterConfigs(ctx context.Context, scope config.Scope, name string, e edits, validateOnly bool) error {
 	err := groupadmin.AlterConfigs(ctx, c.client, kmsg.ConfigResourceType(scope), name, e, validateOnly)
-	return admin.Cannot("change the configs of "+admin.ConfigTarget(scope, name), err, "")
+	return admin.ToAlterConfigs.CannotConfigure("change", admin.ConfigTarget(scope, name), err, "")
 }

@@ -112,7 +112,7 @@ func (p *planner) planQuota(ctx context.Context, action string, q *quota, live m
 	for _, r := range results {
 		err, message = cmp.Or(err, r.Err), r.ErrMessage
 	}
-	err = admin.Cannot("change the quotas of "+q.Entity, err, message)
+	err = admin.ToAlterConfigs.Cannot("change the quotas of "+q.Entity, err, message)
 	p.check(q.Limits.blame(err, q.line), err)
 	p.add(setQuotas, q.line, Change{Action: action, Kind: "quota", Name: q.Entity, Detail: shown.describe(live)},
 		func(ctx context.Context) error { return accessadmin.AlterQuotas(ctx, p.client, q.entity, ops) })

@@ -106,7 +106,8 @@ func (p *planner) planNewTopic(ctx context.Context, t *topic) {
 			create, configs = kadm.NewClient(p.client).ValidateCreateTopics, p.withNewDefaults(nil, configs)
 		}
 		results, err := create(ctx, cmp.Or(t.Partitions, -1), cmp.Or(t.Replicas, -1), configs, t.Name)
-		return admin.Cannot("create topic "+t.Name, cmp.Or(err, results.Error()), results[t.Name].ErrMessage)
+		return admin.ToCreate.Topic(t.Name).Cannot("create topic", cmp.Or(err, results.Error()),
+			results[t.Name].ErrMessage)
 	}
 	err := send(ctx, true)
 	p.check(t.Configs.blame(err, t.line), err)
@@ -131,7 +132,7 @@ func (p *planner) planPartitions(ctx context.Context, t *topic, live liveTopic) 
 	}
 	outcome := func(results kadm.CreatePartitionsResponses, err error) error {
 		result := results[t.Name]
-		return admin.Cannot("add partitions to topic "+t.Name, cmp.Or(err, result.Err), result.ErrMessage)
+		return admin.ToAlter.Topic(t.Name).Cannot("add partitions to topic", cmp.Or(err, result.Err), result.ErrMessage)
 	}
 	adm, count := kadm.NewClient(p.client), int(t.Partitions)
 	trial := outcome(adm.ValidateUpdatePartitions(ctx, count, t.Name))
@@ -214,7 +215,7 @@ func (p *planner) planTopicDeletions(ctx context.Context, names []string) {
 
 func (p *planner) planTopicDeletion(name, undo string, isAtRisk bool) {
 	if !p.topics[name].mayDelete {
-		p.check(0, admin.Cannot("delete topic "+name, kerr.TopicAuthorizationFailed, ""))
+		p.check(0, admin.ToDelete.Topic(name).Cannot("delete topic", kerr.TopicAuthorizationFailed, ""))
 	}
 	p.add(deleteTopics, 0, Change{Action: "delete", Kind: "topic", Name: name, Loss: "all that it holds", Undo: undo}, nil)
 	change := p.changes[len(p.changes)-1]

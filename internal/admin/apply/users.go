@@ -64,7 +64,7 @@ func (p *parser) checkUsers(users []*user) {
 // addAccessChange is add for users and ACLs, whose requests cannot be sent for validation only.
 func (p *planner) addAccessChange(when phase, line int, c Change, run func(context.Context) error) {
 	if !p.caller.MayAlter {
-		p.check(line, admin.Cannot("alter users and ACLs", kerr.ClusterAuthorizationFailed, ""))
+		p.check(line, admin.ToAlter.Cannot("alter users and ACLs", kerr.ClusterAuthorizationFailed, ""))
 	}
 	p.add(when, line, c, run)
 }
@@ -93,7 +93,7 @@ func (p *planner) planUsers(ctx context.Context) error {
 		}
 		about, err := accessadmin.StandingCall.Send(ctx, p.client, standing.Question{User: name})
 		if err != nil {
-			return admin.Cannot("alter user "+name, err, "")
+			return admin.ToAlter.Cannot("alter user "+name, err, "")
 		}
 		if p.isCaller(name) || about.SuperUser { // the nodes may log in as a super user
 			p.warn(0, "--prune keeps user "+admin.ShellQuote(name)+", who is you or a super user")
@@ -117,7 +117,7 @@ func (p *planner) planUser(ctx context.Context, u *user, live []kadm.CredInfo) e
 			remove = append(remove, info)
 			details = append(details, "no "+info.Mechanism.String())
 		} else if differs, err := p.passwordDiffers(ctx, u, info); err != nil {
-			return admin.Cannot("alter user "+u.Name, err, "")
+			return admin.ToAlter.Cannot("alter user "+u.Name, err, "")
 		} else if differs {
 			store = append(store, info)
 			details = append(details, "new password for "+info.Mechanism.String())

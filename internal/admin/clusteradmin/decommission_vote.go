@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/remedy"
 	"ottla/internal/base/retry"
 )
 
@@ -38,7 +39,7 @@ func (r Removal) checkEnoughControllers(ctx context.Context, cl *kgo.Client, l *
 	if remaining >= voters {
 		return nil
 	}
-	return fmt.Errorf("cannot decommission node %s: that leaves %s for a metadata quorum of %s; %s",
+	return remedy.Sprintf("cannot decommission node %s: that leaves %s for a metadata quorum of %s; %s",
 		nodeList(r.Nodes, " and node "), admin.Quantity(remaining, "controller"), admin.Quantity(voters, "voter"),
 		quorumRemedy(remaining))
 }
@@ -63,8 +64,8 @@ func (r Removal) releaseVote(ctx context.Context, cl *kgo.Client, id int32) erro
 			r.Progress(DecommissionProgress{Node: id, Step: VoteRemoved})
 			return nil
 		case errors.Is(refusal, kerr.InvalidRequest) && (!q.mayLoseVoter() || time.Now().After(deadline)):
-			return fmt.Errorf("node %d is empty but still a voter of the metadata quorum, and no other controller can "+
-				"take its vote; keep it running if it is up, %s, then run the command again",
+			return remedy.Sprintf("node %d is empty but still a voter of the metadata quorum, and no other controller "+
+				"can take its vote; keep it running if it is up, %s, then run the command again",
 				id, quorumRemedy(len(q.Voters)-1))
 		case refusal != nil && time.Now().After(deadline):
 			return fmt.Errorf("node %d is empty but still a voter; keep it running and run the command again: %w",
@@ -76,11 +77,11 @@ func (r Removal) releaseVote(ctx context.Context, cl *kgo.Client, id int32) erro
 func (q *Quorum) mayLoseVoter() bool { return q.facts.Changing || len(q.nonVoters()) > 0 }
 
 // quorumRemedy tells the operator how to get a quorum that fits the remaining controllers.
-func quorumRemedy(remaining int) string {
-	remedy := "add a node with the controller role"
-	if remaining > 0 {
-		odd := remaining - 1 + remaining%2
-		remedy += fmt.Sprintf(", or shrink the quorum with `ottla config set cluster ottla.quorum.voters=%d`", odd)
+func quorumRemedy(remaining int) *remedy.Message {
+	const add = "add a node with the controller role"
+	if remaining <= 0 {
+		return remedy.Sprintf(add)
 	}
-	return remedy
+	odd := remaining - 1 + remaining%2
+	return remedy.Sprintf(add+", or shrink the quorum with %s", remedy.SetConfig.On("ottla.quorum.voters", odd))
 }

@@ -64,7 +64,7 @@ func EndDrain(ctx context.Context, cl *kgo.Client, ids ...int32) error {
 func IsOutOfService(ctx context.Context, cl *kgo.Client, id int32) (bool, error) {
 	_, configs, err := admin.ReadConfigs(ctx, cl, kmsg.ConfigResourceTypeBroker, "")
 	if err != nil {
-		return false, admin.Cannot("read which nodes are drained", err, "")
+		return false, admin.ToDescribeConfigs.Cannot("read which nodes are drained", err, "")
 	}
 	for listed := range strings.SplitSeq(configs[drainedConfig]+","+configs[decommissionedConfig], ",") {
 		if strings.TrimSpace(listed) == strconv.Itoa(int(id)) {

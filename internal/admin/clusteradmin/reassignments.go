@@ -60,5 +60,5 @@ func CancelReassignment(ctx context.Context, cl *kgo.Client, tp protocol.TopicPa
 	resp, err := kadm.NewClient(cl).AlterPartitionAssignments(ctx, req)
 	result := resp[tp.Topic][tp.Partition]
 	err = cmp.Or(err, result.Err)
-	return admin.Cannot("cancel the reassignment of "+tp.String(), err, result.ErrMessage)
+	return admin.ToAlter.Cannot("cancel the reassignment of "+tp.String(), err, result.ErrMessage)
 }

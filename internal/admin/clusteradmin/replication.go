@@ -93,12 +93,13 @@ func (m *replicaMap) topics() (names []string) {
 func minISRWarnings(ctx context.Context, adm *kadm.Client, topics []string, factor int) (warnings []string, _ error) {
 	described, err := adm.DescribeTopicConfigs(ctx, topics...)
 	if err != nil {
-		return nil, admin.Cannot("read min.insync.replicas", err, "")
+		return nil, admin.ToDescribeConfigs.Cannot("read min.insync.replicas", err, "")
 	}
 	admin.Sort(described, func(a, b kadm.ResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	for _, r := range described {
 		if r.Err != nil {
-			return nil, admin.Cannot("read min.insync.replicas of topic "+r.Name, r.Err, r.ErrMessage)
+			return nil, admin.ToDescribeConfigs.Topic(r.Name).Cannot("read min.insync.replicas of topic", r.Err,
+				r.ErrMessage)
 		}
 		at := slices.IndexFunc(r.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
 		if at < 0 || r.Configs[at].Source == kmsg.ConfigSourceDefaultConfig { // the default follows the factor
@@ -106,7 +107,7 @@ func minISRWarnings(ctx context.Context, adm *kadm.Client, topics []string, fact
 		}
 		minISR, err := strconv.Atoi(strings.TrimSpace(r.Configs[at].MaybeValue()))
 		if err != nil {
-			return nil, admin.Cannot("read min.insync.replicas of topic "+r.Name, err, "")
+			return nil, admin.ToDescribeConfigs.Topic(r.Name).Cannot("read min.insync.replicas of topic", err, "")
 		}
 		if text := minISRWarning(r.Name, minISR, factor); text != "" {
 			warnings = append(warnings, text)
@@ -150,9 +151,9 @@ func (c *ReplicationChange) Start(ctx context.Context, cl *kgo.Client) error {
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return admin.Cannot("start the reassignment", err, "")
+		return admin.ToAlter.Cannot("start the reassignment", err, "")
 	}
-	if err := admin.CannotCode("start the reassignment", resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := admin.ToAlter.CannotCode("start the reassignment", resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return err
 	}
 	var failed []error
@@ -160,7 +161,7 @@ func (c *ReplicationChange) Start(ctx context.Context, cl *kgo.Client) error {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				operation := fmt.Sprintf("reassign partition %s-%d", t.Topic, p.Partition)
-				failed = append(failed, admin.Cannot(operation, err, *cmp.Or(p.ErrorMessage, new(""))))
+				failed = append(failed, admin.ToAlter.Cannot(operation, err, *cmp.Or(p.ErrorMessage, new(""))))
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func readReplicaMap(ctx context.Context, cl *kgo.Client) (*replicaMap, error) {
 	adm := kadm.NewClient(cl)
 	states, err := readNodeFitness(ctx, cl)
 	if err != nil {
-		return nil, admin.Cannot("read which nodes are drained", err, "")
+		return nil, admin.ToDescribeConfigs.Cannot("read which nodes are drained", err, "")
 	}
 	m := &replicaMap{nodes: map[int32]replicaNode{}}
 	for _, b := range metadata.Brokers {

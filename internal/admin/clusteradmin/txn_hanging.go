@@ -183,5 +183,5 @@ func AbortHangingTxn(ctx context.Context, cl *kgo.Client, tp protocol.TopicParti
 		CoordinatorEpoch: max(hanging[at].CoordinatorEpoch, 0), Topics: in,
 	})
 	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
-	return admin.Cannot(operation, err, "")
+	return admin.ToWrite.Cannot(operation, err, "")
 }

@@ -60,5 +60,5 @@ func HasRecordsArrivedBy(ctx context.Context, cl *kgo.Client, topic string, ms i
 			found = found || offset > starts[topic][tp.Partition].Offset
 		}
 	}
-	return found, admin.Cannot("list the offsets of topic "+topic, err, "")
+	return found, admin.ToDescribe.Topic(topic).Cannot("list the offsets of topic", err, "")
 }

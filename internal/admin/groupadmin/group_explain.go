@@ -12,7 +12,6 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/meta/mirror/api"
-	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
 
@@ -154,11 +153,11 @@ func ExplainGroup(ctx context.Context, cl *kgo.Client, coordinator int32,
 func Incarnation(ctx context.Context, cl *kgo.Client, group string) (string, error) {
 	at := kadm.NewClient(cl).FindGroupCoordinators(ctx, group)[group]
 	if at.Err != nil {
-		return "", admin.Cannot("describe group "+protocol.Printable(group), at.Err, "")
+		return "", admin.ToDescribe.Group(group).Cannot("describe group", at.Err, "")
 	}
 	e, err := ExplainGroup(ctx, cl, at.NodeID, group)
 	if err != nil {
-		return "", admin.Cannot("describe group "+protocol.Printable(group), err, "")
+		return "", admin.ToDescribe.Group(group).Cannot("describe group", err, "")
 	}
 	return e.Incarnation, nil
 }

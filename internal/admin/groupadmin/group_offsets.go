@@ -135,5 +135,5 @@ func (g *Group) setLag(commits kadm.OffsetResponses, shares kadm.ShareOffsets, s
 // GroupConfigs returns the configs that a group sets, and those together with the defaults.
 func GroupConfigs(ctx context.Context, cl *kgo.Client, group string) (set, all map[string]string, _ error) {
 	set, all, err := admin.ReadConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group)
-	return set, all, admin.Cannot("read the configs of group "+group, err, "")
+	return set, all, admin.ToDescribeConfigs.Group(group).Cannot("read the configs of group", err, "")
 }

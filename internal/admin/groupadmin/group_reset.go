@@ -107,7 +107,7 @@ func beginPlan(ctx context.Context, cl *kgo.Client, group string) (ResetPlan, er
 		before, err = adm.FetchOffsets(ctx, group)
 	}
 	if err := cmp.Or(err, before.Error()); err != nil {
-		return ResetPlan{}, admin.Cannot("fetch the offsets of group "+group, err, "")
+		return ResetPlan{}, admin.ToDescribe.Group(group).Cannot("fetch the offsets of group", err, "")
 	}
 	return ResetPlan{Before: before, IsQueue: share, ServesLeases: share && QueueServesLeases(ctx, cl, group)}, nil
 }
@@ -122,7 +122,7 @@ func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.
 		err = setShareOffsets(ctx, cl, group, offsets)
 	} else {
 		committed, failure := kadm.NewClient(cl).CommitOffsets(ctx, group, offsets)
-		err = admin.Cannot("commit the offsets of group "+group, cmp.Or(failure, committed.Error()), "")
+		err = admin.ToRead.Group(group).Cannot("commit the offsets of group", cmp.Or(failure, committed.Error()), "")
 	}
 	if err != nil {
 		return admin.Needs(err, "read", "topic", slices.Sorted(maps.Keys(offsets))...)
@@ -131,7 +131,7 @@ func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.
 	if errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return nil // a reset does not need Delete on the group, and consumers take -1 for no offset
 	}
-	return admin.Cannot("delete offsets of group "+group, err, "")
+	return admin.ToDelete.Group(group).Cannot("delete offsets of group", err, "")
 }
 
 // deleteUnset removes the offsets that were set to -1. A share group can only give up whole topics.
@@ -175,7 +175,7 @@ func checkNoMembers(ctx context.Context, cl *kgo.Client, group string) (share bo
 		}
 	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return false, admin.Cannot("describe group "+group, err, "")
+		return false, admin.ToDescribe.Group(group).Cannot("describe group", err, "")
 	}
 	if len(members) > 0 {
 		return false, fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+

@@ -121,7 +121,7 @@ func describeShareGroup(ctx context.Context, cl *kgo.Client, name string) (*Queu
 			Text: `no share group has this name; "ottla queue list" shows the queues`}
 	}
 	if err != nil {
-		return nil, admin.Cannot("describe queue "+name, err, "")
+		return nil, admin.ToDescribe.Group(name).Cannot("describe queue", err, "")
 	}
 	offsets, err := shareOffsets(ctx, cl, name)
 	if err != nil {
@@ -152,7 +152,7 @@ func shareOffsets(ctx context.Context, cl *kgo.Client, group string) (kadm.Share
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, nil
 	}
-	return offsets, admin.Cannot("read the offsets of share group "+group, err, "")
+	return offsets, admin.ToDescribe.Group(group).Cannot("read the offsets of share group", err, "")
 }
 
 // setShareOffsets sets the start offsets of a share group without members, and creates it if necessary.
@@ -161,7 +161,7 @@ func setShareOffsets(ctx context.Context, cl *kgo.Client, group string, offsets 
 		altered, err := kadm.NewClient(cl).AlterShareGroupOffsets(ctx, group, offsets)
 		return altered, cmp.Or(err, altered.Error())
 	})
-	return admin.Cannot("set the offsets of share group "+group, err, "")
+	return admin.ToRead.Group(group).Cannot("set the offsets of share group", err, "")
 }
 
 // askLeaders sends a query about the partitions of some topics to their leaders; only, if not nil, is

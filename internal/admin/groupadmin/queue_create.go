@@ -137,7 +137,7 @@ func PlanQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	if spec.Topic == "" && existing.State != "" {
 		// No response names a deleted topic, so the queue's name is only a guess.
 		c.Warnings = append(c.Warnings, fmt.Sprintf("queue %[1]s had no topic left and takes the topic %[1]s; if it "+
-			"should consume another one, delete the queue and create it with --topic", spec.Name))
+			"should consume another one, delete the queue and create it with that topic", spec.Name))
 	}
 	if !config.IsQueue(existing.Configs) || existing.State == "" {
 		maps.Copy(c.Configs, config.NewQueueConfigs())
@@ -220,7 +220,7 @@ func (c *CreatedQueue) ensureTopic(ctx context.Context, cl *kgo.Client, topic st
 			c.NewTopics = append(c.NewTopics, topic)
 		}
 		if !errors.Is(err, kerr.TopicAlreadyExists) {
-			return admin.Cannot("create topic "+topic, err, resp.ErrMessage)
+			return admin.ToCreate.Topic(topic).Cannot("create topic", err, resp.ErrMessage)
 		}
 	}
 	if len(configs) == 0 {
@@ -264,7 +264,7 @@ func (c *CreatedQueue) checkDeadLetterRights(ctx context.Context, cl *kgo.Client
 	req.Topics, req.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &c.DeadLetterTopic}}, true
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return admin.Cannot("describe topic "+c.DeadLetterTopic, err, "")
+		return admin.ToDescribe.Topic(c.DeadLetterTopic).Cannot("describe topic", err, "")
 	}
 	const sufficient = 1<<kmsg.ACLOperationWrite | 1<<kmsg.ACLOperationAlterConfigs
 	for _, t := range resp.Topics {
@@ -292,7 +292,7 @@ func (c *CreatedQueue) ensureGroup(ctx context.Context, cl *kgo.Client) error {
 		return listed, err
 	})
 	if err != nil {
-		return admin.Cannot("list the offsets of topic "+c.Topic, err, "")
+		return admin.ToDescribe.Topic(c.Topic).Cannot("list the offsets of topic", err, "")
 	}
 	if err := c.skipPredecessor(ctx, cl, starts[c.Topic]); err != nil {
 		return err
@@ -336,7 +336,7 @@ func predecessorEnds(ctx context.Context, cl *kgo.Client, p config.Predecessor, 
 	for _, l := range leaders {
 		ends[l.index] = p.End(l.topicID.String(), l.index, listed[topic][l.index].Offset)
 	}
-	return ends, admin.Cannot("list the offsets of topic "+topic, err, "")
+	return ends, admin.ToDescribe.Topic(topic).Cannot("list the offsets of topic", err, "")
 }
 
 // listFirstOffsets applies share.auto.offset.reset to the queue's topic as it is now.
@@ -375,7 +375,7 @@ func deleteShareGroup(ctx context.Context, cl *kgo.Client, group string) error {
 	if err = cmp.Or(err, deleted.Err); errors.Is(err, kerr.GroupIDNotFound) {
 		return nil
 	}
-	return admin.Cannot("delete share group "+group, err, deleted.ErrMessage)
+	return admin.ToDelete.Group(group).Cannot("delete share group", err, deleted.ErrMessage)
 }
 
 // SetGroupConfigs sets configs of a group, and deletes those whose value is nil.
@@ -384,7 +384,7 @@ func SetGroupConfigs(ctx context.Context, cl *kgo.Client, group string, configs 
 }
 
 func alterGroupConfigs(ctx context.Context, cl *kgo.Client, group string, configs map[string]*string, dry bool) error {
-	return admin.Cannot("configure group "+group,
+	return admin.ToAlterConfigs.Group(group).Cannot("configure group",
 		AlterConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, configs, dry), "")
 }
 

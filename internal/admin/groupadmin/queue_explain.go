@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/mirroradmin"
+	"ottla/internal/base/remedy"
 	"ottla/protocol/sharestatus"
 )
 
@@ -28,8 +29,18 @@ type QueueQuestion struct {
 
 // QueueFinding is one reason why records do or do not move, in whole sentences.
 type QueueFinding struct {
-	Problem string `json:"problem"`
-	Advice  string `json:"advice,omitempty"`
+	Problem  string          `json:"problem"`
+	Advice   string          `json:"advice,omitempty"`
+	Remedies []remedy.Remedy `json:"-"` // that Advice may show
+}
+
+func (f QueueFinding) equal(g QueueFinding) bool {
+	return f.Problem == g.Problem && f.Advice == g.Advice
+}
+
+func newFinding(problem, advice string, args ...any) QueueFinding {
+	m := remedy.Sprintf(advice, args...)
+	return QueueFinding{problem, m.Text, m.Remedies}
 }
 
 // explainedPartitions is how many partitions get a finding about their oldest record.
@@ -114,7 +125,7 @@ func (q *Queue) explainRecord(ctx context.Context, cl *kgo.Client, question Queu
 	if len(findings) == 0 {
 		findings = append(findings, QueueFinding{Problem: absent})
 	}
-	return slices.Compact(findings), nil // all partitions of a topic have the same filter error
+	return slices.CompactFunc(findings, QueueFinding.equal), nil // all partitions of a topic have the same filter error
 }
 
 // awaitsScan reports whether the answer lies in records that the partition's leader has not read.
@@ -208,21 +219,15 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 		f.Advice = fmt.Sprintf("If it stays there, look at %s. Unless renewed, the lock expires at %s.", holder, until)
 	case sharestatus.Blocked:
 		if e.BlockedBy != nil {
-			f.Advice = fmt.Sprintf(`To see what holds the key, run "ottla queue explain %s".`,
-				q.recordArguments(p, *e.BlockedBy))
+			f = newFinding(f.Problem, "To see what holds the key, %s.",
+				remedy.ExplainRecord.On(q.Name, p.Topic, p.Partition, *e.BlockedBy))
 		}
 	case sharestatus.Failed:
-		f.Advice = fmt.Sprintf(`To let its key go on, run "ottla queue unblock %s" with --retry or --skip.`,
-			q.recordArguments(p, e.Offset))
+		f = newFinding(f.Problem, "To let its key go on, %s.", remedy.Unblock.On(q.Name, p.Topic, p.Partition, e.Offset))
 	case sharestatus.DeadLettering:
 		f.Advice = p.Status.DeadLetterError
 	}
 	return f
-}
-
-// recordArguments selects a record in a suggested command.
-func (q *Queue) recordArguments(p *QueuePartition, offset int64) string {
-	return admin.ShellName(q.Name, fmt.Sprintf("--topic %s --partition %d --offset %d", p.Topic, p.Partition, offset))
 }
 
 func (q *Queue) startConsumer(topic string) string {
@@ -232,28 +237,28 @@ func (q *Queue) startConsumer(topic string) string {
 }
 
 func unanswered(p *QueuePartition) QueueFinding {
-	return QueueFinding{fmt.Sprintf("The state of %s is not known: %s.", p.name(), strings.TrimSuffix(p.Error, ".")),
-		`Run "ottla cluster health" to see whether the partition and __share_group_state are online.`}
+	return newFinding(fmt.Sprintf("The state of %s is not known: %s.", p.name(), strings.TrimSuffix(p.Error, ".")),
+		`Use "ottla cluster health" to see whether the partition and __share_group_state are online.`)
 }
 
 func filterDenied(p *QueuePartition) QueueFinding {
-	return QueueFinding{fmt.Sprintf("The filter cannot be applied, and the records wait: %s.", p.Status.FilterError),
-		`Run "ottla queue create" again to take the filter over.`}
+	return newFinding(fmt.Sprintf("The filter cannot be applied, and the records wait: %s.", p.Status.FilterError),
+		`Run "ottla queue create" again to take the filter over.`)
 }
 
 func logUnreadable(p *QueuePartition) QueueFinding {
-	return QueueFinding{
+	return newFinding(
 		fmt.Sprintf("Some records of %s cannot be read, and the queue waits before them: %s.", p.name(),
 			p.Status.LogError),
-		`Run "ottla cluster health" to see whether another replica can repair the partition, why tiered ` +
-			"storage fails, or whether the broker lacks memory."}
+		`Use "ottla cluster health" to see whether another replica can repair the partition, why tiered `+
+			"storage fails, or whether the broker lacks memory.")
 }
 
 func (q *Queue) notStarted(partitions []string) QueueFinding {
 	f := QueueFinding{Problem: "No consumer has fetched from " + admin.Abbreviate(partitions) + " yet."}
 	if q.effective[offsetResetConfig] == "latest" {
-		f.Advice = fmt.Sprintf(`The first fetch skips the records that are there. To get them, run `+
-			`"ottla config set %s %s=earliest" before it.`, admin.ShellQuote("group/"+q.Name), offsetResetConfig)
+		f = newFinding(f.Problem, "The first fetch skips the records that are there. To get them, %s before it.",
+			remedy.SetGroupConfig.On(q.Name, offsetResetConfig, "earliest"))
 	}
 	return f
 }
@@ -261,9 +266,10 @@ func (q *Queue) notStarted(partitions []string) QueueFinding {
 // findings explains the queue's counts.
 func (q *Queue) findings() []QueueFinding {
 	findings := slices.Concat(q.PushFindings(), q.heldFindings(), q.partitionFindings())
-	add := func(count int64, problem, advice string) {
+	add := func(count int64, problem, advice string, args ...any) {
 		if count > 0 {
-			findings = append(findings, QueueFinding{fmt.Sprintf(problem, admin.Quantity(int(count), "record")), advice})
+			problem = fmt.Sprintf(problem, admin.Quantity(int(count), "record"))
+			findings = append(findings, newFinding(problem, advice, args...))
 		}
 	}
 	total := q.Total()
@@ -271,23 +277,21 @@ func (q *Queue) findings() []QueueFinding {
 	if backlog := total.Ready + total.Unscanned; q.PushDestination() != "" {
 		add(backlog, "Push has a backlog of %s.", "If it does not shrink although pushes succeed, raise --push-concurrency.")
 	} else if len(q.Members) == 0 && !q.ServesLeases() && len(q.Topics) > 0 {
-		add(backlog, "The queue has no consumers, and a backlog of %s.", q.startConsumer(q.Topics[0]))
+		add(backlog, "The queue has no consumers, and a backlog of %s.", "%s", q.startConsumer(q.Topics[0]))
 	} else {
 		add(backlog, "The consumers have a backlog of %s.",
 			"If it does not shrink, check that they poll and acknowledge, or add more of them.")
 	}
-	add(total.Failed, "Keys are blocked by %s that failed.", fmt.Sprintf(`Resolve one with "ottla queue unblock", or `+
-		`give all of them up with "ottla queue create %s".`, admin.ShellName(q.Name, "--on-failure continue")))
+	add(total.Failed, "Keys are blocked by %s that failed.",
+		`Resolve one with "ottla queue unblock", or give all of them up with %s.`, remedy.GiveUp.On(q.Name))
 	add(total.Blocked-total.Failed, "Key order holds back %s.",
-		"A key's records are delivered one at a time; --key explains one key.")
+		`A key's records are delivered one at a time; "ottla queue explain --key" explains one key.`)
 	add(total.Delayed, "A delay or a retry backoff holds back %s.", "")
 	add(total.InFlight, "Consumers hold %s without having acknowledged yet.", "")
-	add(q.uncommitted, "An open transaction holds back %s.", `Run "ottla txn list" to see the open transactions.`)
+	add(q.uncommitted, "An open transaction holds back %s.", `"ottla txn list" shows the open transactions.`)
 	add(total.DeadLettering, "Dead letters are still being written for %s.", "")
 	if q.DeadLetters != nil {
-		add(*q.DeadLetters, "The dead-letter topic holds %s.", fmt.Sprintf(
-			`See why with "ottla consume %s", and send them back with "ottla queue redrive %s".`,
-			admin.ShellName(q.DeadLetterTopic, "-e -o json"), admin.ShellName(q.Name)))
+		add(*q.DeadLetters, "The dead-letter topic holds %s.", "%s.", remedy.Redrive.On(q.Name, q.DeadLetterTopic))
 	}
 	add(total.MalformedHeaders, "A malformed ottla.* header was ignored in %s.",
 		"Producers must write these values as decimal text, and priorities from 0 to 9.")
@@ -344,9 +348,9 @@ func (q *Queue) partitionFindings() (findings []QueueFinding) {
 			findings = append(findings, logUnreadable(&p))
 		case failure != "" && !reported[failure]:
 			reported[failure] = true
-			findings = append(findings, QueueFinding{
+			findings = append(findings, newFinding(
 				fmt.Sprintf("The dead letters of %s cannot be written: %s.", p.name(), strings.TrimSuffix(failure, ".")),
-				"The broker keeps them and tries again until the cause is removed."})
+				"The broker keeps them and tries again until the cause is removed."))
 		case p.Status.StartOffset < 0:
 			notStarted = append(notStarted, p.name())
 		case err == nil && q.locksIn(&p) >= lockLimit:
@@ -354,17 +358,17 @@ func (q *Queue) partitionFindings() (findings []QueueFinding) {
 		}
 	}
 	if len(atLimit) > 0 {
-		findings = append(findings, QueueFinding{
+		findings = append(findings, newFinding(
 			fmt.Sprintf("Consumers hold the limit of %d records in %s, so no more are delivered.",
 				lockLimit, admin.Abbreviate(atLimit)),
-			"Acknowledge sooner, or raise the group's share.partition.max.record.locks."})
+			"Acknowledge sooner, or raise the group's share.partition.max.record.locks."))
 	}
 	if len(notStarted) > 0 {
 		findings = append(findings, q.notStarted(notStarted))
 	}
 	if len(q.Partitions) == 0 {
-		findings = append(findings, QueueFinding{"The queue consumes no topic that exists.",
-			"Check the topic names that its consumers subscribe to."})
+		findings = append(findings, newFinding("The queue consumes no topic that exists.",
+			"Check the topic names that its consumers subscribe to."))
 	}
 	return findings
 }

@@ -2,6 +2,7 @@ package groupadmin
 
 import (
 	"ottla/internal/admin"
+	"ottla/internal/base/remedy"
 	"ottla/internal/health"
 )
 
@@ -15,7 +16,7 @@ func (q *Queue) heldFindings() (findings []QueueFinding) {
 	}
 	for _, cause := range held.Order {
 		fact, advice := health.ExplainHold(q.Name, cause, held.Affected[cause])
-		findings = append(findings, QueueFinding{fact + ".", advice})
+		findings = append(findings, QueueFinding{fact + ".", advice, []remedy.Remedy{remedy.ExplainQueue.On(q.Name)}})
 	}
 	return findings
 }

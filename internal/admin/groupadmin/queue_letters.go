@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
+	"ottla/internal/base/remedy"
 	"ottla/protocol/config"
 	"ottla/protocol/queueheader"
 	"ottla/protocol/sharestatus"
@@ -88,8 +88,8 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 		return nil, err
 	}
 	if q.DeadLetterTopic == "" {
-		return nil, fmt.Errorf(`queue %s has no dead-letter topic; "ottla queue create %s" adds one`,
-			name, admin.ShellName(name, "--dead-letter-topic", admin.ShellQuote("dlq."+name)))
+		return nil, remedy.Sprintf("queue %s has no dead-letter topic; %s", name,
+			remedy.AddDeadLetters.On(name, "dlq."+name))
 	}
 	return q, nil
 }

@@ -83,7 +83,7 @@ func (m *shareMember) Leave(ctx context.Context) error {
 	m.stop()
 	m.running.Wait()
 	if _, err := m.heartbeat(ctx, -1); !IsRefusal(err) && !errors.Is(err, kerr.UnknownMemberID) {
-		return admin.Cannot("leave queue "+m.group, err, "")
+		return admin.ToRead.Group(m.group).Cannot("leave queue", err, "")
 	}
 	return nil // it was no member
 }

@@ -22,12 +22,12 @@ import (
 // CreateTopic creates a topic with the cluster's replication factor, and with its partitions for -1.
 func CreateTopic(ctx context.Context, cl *kgo.Client, topic string, partitions int32, configs map[string]*string) error {
 	resp, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, -1, configs, topic)
-	return admin.Cannot("create topic "+topic, err, resp.ErrMessage)
+	return admin.ToCreate.Topic(topic).Cannot("create topic", err, resp.ErrMessage)
 }
 
 // SetTopicConfigs sets configs of a topic, and deletes those whose value is nil.
 func SetTopicConfigs(ctx context.Context, cl *kgo.Client, topic string, configs map[string]*string) error {
-	return admin.Cannot("configure topic "+topic,
+	return admin.ToAlterConfigs.Topic(topic).Cannot("configure topic",
 		AlterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, configs, false), "")
 }
 
@@ -42,7 +42,7 @@ func HasRecordsBefore(ctx context.Context, cl *kgo.Client, topic string, t time.
 	oldest, err := kadm.NewClient(cl).ListOffsetsAfterMilli(ctx, 0, topic)
 	oldest.Each(func(o kadm.ListedOffset) { found = found || o.Timestamp >= 0 && o.Timestamp < t.UnixMilli() })
 	if err = cmp.Or(err, oldest.Error()); err != nil || found {
-		return found, admin.Cannot("list the offsets of topic "+topic, err, "")
+		return found, admin.ToDescribe.Topic(topic).Cannot("list the offsets of topic", err, "")
 	}
 	return HasRecordsArrivedBy(ctx, cl, topic, t.UnixMilli())
 }
@@ -78,7 +78,7 @@ func initializeShareOffsets(ctx context.Context, cl *kgo.Client, group, topic st
 		}
 		return resp, kerr.ErrorForCode(code)
 	})
-	return admin.Cannot("set the offsets of share group "+group, err, "")
+	return admin.ToRead.Group(group).Cannot("set the offsets of share group", err, "")
 }
 
 // QueueParts is what to delete of a queue.
@@ -112,7 +112,7 @@ func (p QueueParts) Delete(ctx context.Context, cl *kgo.Client) error {
 	if p.Topic != "" { // first, so that the queue stays whole if the topic's Iceberg table refuses
 		resp, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
 		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return admin.Cannot("delete topic "+p.Topic, err, resp.ErrMessage)
+			return admin.ToDelete.Topic(p.Topic).Cannot("delete topic", err, resp.ErrMessage)
 		}
 	}
 	if isShare {

@@ -69,11 +69,11 @@ func pendingLetters(ctx context.Context, cl *kgo.Client, q *Queue) ([]*letterSpa
 	adm, topic := kadm.NewClient(cl), q.DeadLetterTopic
 	starts, err := adm.ListStartOffsets(ctx, topic)
 	if err = cmp.Or(err, starts.Error()); err != nil {
-		return nil, admin.Cannot("list the offsets of dead-letter topic "+topic, err, "")
+		return nil, admin.ToDescribe.Topic(topic).Cannot("list the offsets of dead-letter topic", err, "")
 	}
 	ends, err := adm.ListEndOffsets(ctx, topic)
 	if err = cmp.Or(err, ends.Error()); err != nil {
-		return nil, admin.Cannot("list the offsets of dead-letter topic "+topic, err, "")
+		return nil, admin.ToDescribe.Topic(topic).Cannot("list the offsets of dead-letter topic", err, "")
 	}
 	progress, err := redriveProgress(ctx, cl, q, nil)
 	if err != nil {
@@ -191,7 +191,7 @@ func (s *letterSpan) change(ctx context.Context, cl *kgo.Client, q sharestatus.Q
 		s.marked = true
 		s.update(status)
 	}
-	return status, admin.Cannot("set the offsets of share group "+s.group(), err, "")
+	return status, admin.ToRead.Group(s.group()).Cannot("set the offsets of share group", err, "")
 }
 
 // initialize gives the redrive's group a start offset, unless another caller has done so meanwhile.

@@ -33,7 +33,7 @@ func (q *Queue) topicsToPush() []string {
 // PushFindings says why the queue's leaders cannot push, once for each reason.
 func (q *Queue) PushFindings() (findings []QueueFinding) {
 	for _, p := range q.Partitions {
-		if f, failing := pushFinding(p.Topic, p.Status.Push); failing && !slices.Contains(findings, f) {
+		if f, failing := pushFinding(p.Topic, p.Status.Push); failing && !slices.ContainsFunc(findings, f.equal) {
 			findings = append(findings, f)
 		}
 	}
@@ -45,15 +45,15 @@ func pushFinding(topic string, s *sharestatus.Push) (f QueueFinding, failing boo
 	case s == nil || s.Refused+s.Error == "":
 		return f, false
 	case s.Refused != "":
-		return QueueFinding{fmt.Sprintf("Topic %s is not pushed to %s: %s.", topic, s.Destination, s.Refused),
-			"The records wait and lose no delivery attempt. Push resumes when the cause is removed."}, true
+		return newFinding(fmt.Sprintf("Topic %s is not pushed to %s: %s.", topic, s.Destination, s.Refused),
+			"The records wait and lose no delivery attempt. Push resumes when the cause is removed."), true
 	case s.Throttled:
-		return QueueFinding{fmt.Sprintf("Pushes to %s keep failing: %s.", s.Destination, s.Error),
-			"Check the endpoint. Until it accepts a record, the broker starts one new one a second, or up to " +
-				"20 if the endpoint rejects them."}, true
+		return newFinding(fmt.Sprintf("Pushes to %s keep failing: %s.", s.Destination, s.Error),
+			"Check the endpoint. Until it accepts a record, the broker starts one new one a second, or up to "+
+				"20 if the endpoint rejects them."), true
 	}
-	return QueueFinding{fmt.Sprintf("The last push to %s failed: %s.", s.Destination, s.Error),
-		"A record is tried again after its backoff, up to the queue's delivery limit."}, true
+	return newFinding(fmt.Sprintf("The last push to %s failed: %s.", s.Destination, s.Error),
+		"A record is tried again after its backoff, up to the queue's delivery limit."), true
 }
 
 // PushRefusal asks a queue's leaders why they will not push to the destination that it has just been given.

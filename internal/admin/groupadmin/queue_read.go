@@ -52,14 +52,14 @@ type partitionLeader struct {
 func topicLeaders(ctx context.Context, cl *kgo.Client, topics ...string) ([]partitionLeader, error) {
 	resp, err := admin.MetadataRequest(topics...).RequestWith(ctx, cl)
 	if err != nil {
-		return nil, admin.Cannot("describe topic "+admin.Abbreviate(topics), err, "")
+		return nil, admin.ToDescribe.Topic(topics...).Cannot("describe topic", err, "")
 	}
 	var leaders []partitionLeader
 	for _, t := range resp.Topics {
 		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.Topic == nil {
 			continue
 		}
-		if err := admin.CannotCode("describe topic "+*t.Topic, t.ErrorCode, nil); err != nil {
+		if err := admin.ToDescribe.Topic(*t.Topic).CannotCode("describe topic", t.ErrorCode, nil); err != nil {
 			return nil, err
 		}
 		for _, p := range t.Partitions {
@@ -124,7 +124,8 @@ func cannotFetch(topic string, partition int32, from int64, err error) error {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		message = unreadable[code]
 	}
-	return admin.Cannot(fmt.Sprintf("read offset %d of partition %s-%d", from, topic, partition), err, message)
+	return admin.Needs(admin.Cannot(fmt.Sprintf("read offset %d of partition %s-%d", from, topic, partition), err,
+		message), "read", "topic", topic)
 }
 
 // FindUnreadable returns why a leader cannot send the records at one of the positions, which are offsets

@@ -102,7 +102,8 @@ func (r QueueRetention) validate(ctx context.Context, cl *kgo.Client, spec Queue
 	}
 	checked, err := kadm.NewClient(cl).ValidateCreateTopics(ctx, 1, cmp.Or(max(spec.ReplicationFactor, 0), -1), r,
 		plan.Topic)
-	return admin.Cannot("create topic "+plan.Topic, cmp.Or(err, checked.Error()), checked[plan.Topic].ErrMessage)
+	return admin.ToCreate.Topic(plan.Topic).Cannot("create topic", cmp.Or(err, checked.Error()),
+		checked[plan.Topic].ErrMessage)
 }
 
 // checkBacklog refuses a duration that would at once delete what until-finished has kept.
@@ -112,7 +113,7 @@ func (r QueueRetention) checkBacklog(ctx context.Context, cl *kgo.Client, topic 
 	}
 	_, configs, err := admin.ReadConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic)
 	if err != nil || !config.UntilFinished(configs) {
-		return admin.Cannot("read the configs of topic "+topic, err, "")
+		return admin.ToDescribeConfigs.Topic(topic).Cannot("read the configs of topic", err, "")
 	}
 	if old, err := HasRecordsArrivedBy(ctx, cl, topic, time.Now().Add(-r.duration()).UnixMilli()); err != nil || !old {
 		return err
@@ -146,11 +147,11 @@ func maxMessageBytes(ctx context.Context, cl *kgo.Client, topic string) (int, er
 		}
 		return strconv.Atoi(strings.TrimSpace(configs["max.message.bytes"]))
 	})
-	return limit, admin.Needs(admin.Cannot("read max.message.bytes of topic "+topic, err, ""), "alter-configs", "topic", topic)
+	return limit, admin.ToAlterConfigs.Topic(topic).Cannot("read max.message.bytes of topic", err, "")
 }
 
 func (r QueueRetention) set(ctx context.Context, cl *kgo.Client, topic string, validateOnly bool) error {
-	return admin.Cannot("configure topic "+topic,
+	return admin.ToAlterConfigs.Topic(topic).Cannot("configure topic",
 		AlterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, r, validateOnly), "")
 }
 
@@ -190,8 +191,9 @@ func (q *Queue) RetentionFindings() (findings []QueueFinding) {
 	}
 	for _, c := range causes {
 		why, advice := health.ExplainRetention(c.reason, c.group, q.Name)
-		findings = append(findings, QueueFinding{
-			fmt.Sprintf("Topic %s keeps %s on disk %s.", c.topic, admin.Quantity(int(offsets[c]), "record"), why), advice})
+		findings = append(findings, newFinding(
+			fmt.Sprintf("Topic %s keeps %s on disk %s.", c.topic, admin.Quantity(int(offsets[c]), "record"), why),
+			"%s", advice))
 	}
 	return findings
 }

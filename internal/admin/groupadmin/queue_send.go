@@ -205,10 +205,10 @@ func (r *redrive) appendBatch(
 	case errors.Is(err, kerr.OutOfOrderSequenceNumber): // it had more letters, which were marked or discarded since
 		return false, nil
 	case errors.Is(err, kerr.InvalidRecord):
-		return refused, admin.Cannot("produce to topic "+topic, err, "A letter fails the topic's checks, such as its "+
-			"schema. Discard it in the console, or send the letters to another topic with --to")
+		return refused, admin.ToWrite.Topic(topic).Cannot("produce to topic", err, "A letter fails the topic's "+
+			"checks, such as its schema. Discard it in the console, or send the letters to another topic with --to")
 	}
-	return refused, admin.Cannot("produce to topic "+topic, err, "")
+	return refused, admin.ToWrite.Topic(topic).Cannot("produce to topic", err, "")
 }
 
 // mayPass reports whether an error comes from a change of leader or a lost connection.

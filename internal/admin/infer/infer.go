@@ -20,7 +20,6 @@ import (
 	"ottla/internal/registry/jsonschema"
 	"ottla/internal/registry/schema"
 	"ottla/log/batch"
-	"ottla/protocol"
 )
 
 const (
@@ -56,7 +55,7 @@ func Schema(ctx context.Context, cl *kgo.Client, registry client.Client, topic, 
 	s := sample{client: cl, keys: part == "key", anyJSON: anyJSON, skipped: map[string]int{}, causes: causes{}}
 	s.visit = s.add
 	if err := s.readTopic(ctx, topic); err != nil {
-		return Proposal{}, admin.Cannot("read topic "+protocol.Printable(topic), err, "")
+		return Proposal{}, admin.ToRead.Topic(topic).Cannot("read topic", err, "")
 	}
 	if s.seen == 0 {
 		return Proposal{}, fmt.Errorf("%w: the sample has no committed records; produce some first", ErrNoSample)

@@ -33,7 +33,7 @@ func (f *forecast) report(ctx context.Context, c cause, topics []string) {
 	ends, endErr := f.adm.ListEndOffsets(ctx, topics...)
 	if err := cmp.Or(startErr, endErr, starts.Error(), ends.Error()); err != nil {
 		f.sayf("the change may delete records of %s: %s; %v", nameTopics(topics), c.explain(),
-			admin.Cannot("list the offsets of topic "+admin.Abbreviate(topics), err, ""))
+			admin.ToDescribe.Topic(topics...).Cannot("list the offsets of topic", err, ""))
 		return
 	}
 	precision, caveat := "up to", ""

@@ -22,7 +22,7 @@ func (f *forecast) examineQueue(ctx context.Context, name string, e Edits) (topi
 		return nil, nil
 	}
 	if err != nil || group.Type != "share" {
-		return nil, admin.Cannot("describe group "+protocol.Printable(name), err, "")
+		return nil, admin.ToDescribe.Group(name).Cannot("describe group", err, "")
 	}
 	q, err := groupadmin.DescribeWithConfigs(ctx, f.client, name)
 	if err != nil {

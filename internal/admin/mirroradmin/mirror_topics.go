@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/remedy"
 	"ottla/internal/meta/mirror/api"
 	"ottla/internal/meta/mirror/state"
-	"ottla/internal/meta/mirror/wording"
 )
 
 // MirroredAmong returns those of topics that a mirror still copies. That is a remark beside a command's result,
@@ -50,8 +50,8 @@ func ExplainMirrored(topics []api.MirroredTopic) []string {
 	}
 	var found admin.Causes[string]
 	for _, t := range topics {
-		found.Add(fmt.Sprintf("records come from the source of mirror %s, and %s. `%s` shows more.",
-			t.Mirror, producers[t.State], wording.MirrorCommand("status", t.Mirror)), t.Topic)
+		found.Add(fmt.Sprintf("records come from the source of mirror %s, and %s. %s shows more.",
+			t.Mirror, producers[t.State], remedy.MirrorStatus.On(t.Mirror)), t.Topic)
 	}
 	return found.Lines(func(names []string) string {
 		if len(names) == 1 {

@@ -68,7 +68,7 @@ func AskBrokers(ctx context.Context, cl *kgo.Client, ids []int32, r status.Reque
 func denial(operation string, answers []storageAnswer) error {
 	for _, a := range answers {
 		if errors.Is(a.err, kerr.ClusterAuthorizationFailed) {
-			return admin.Cannot(operation, kerr.ClusterAuthorizationFailed, "")
+			return admin.Cannot(operation, a.err, "")
 		}
 	}
 	return nil
@@ -142,7 +142,7 @@ func readStorageLayout(ctx context.Context, r kmsg.Requestor, topic string) (*st
 	}
 	slices.Sort(t.untiered)
 	if topic != "" && !listed {
-		return nil, admin.Cannot("describe topic "+topic, kerr.UnknownTopicOrPartition, "")
+		return nil, admin.ToDescribe.Topic(topic).Cannot("describe topic", kerr.UnknownTopicOrPartition, "")
 	}
 	return t, nil
 }
@@ -188,14 +188,16 @@ func readStorageConfigs(ctx context.Context, r kmsg.Requestor, topics []string,
 	}
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
-		return nil, admin.Cannot("describe the configs of the topics", err, "")
+		return nil, admin.ToDescribeConfigs.Cannot("describe the configs of the topics", err, "")
 	}
 	for _, topic := range resp.Resources {
 		if topic.ErrorCode == kerr.UnknownTopicOrPartition.Code && !required {
 			continue
 		}
 		name := topic.ResourceName
-		if err := admin.CannotCode("describe the configs of topic "+name, topic.ErrorCode, topic.ErrorMessage); err != nil {
+		err := admin.ToDescribeConfigs.Topic(name).CannotCode("describe the configs of topic", topic.ErrorCode,
+			topic.ErrorMessage)
+		if err != nil {
 			return nil, err
 		}
 		configs[name] = map[string]string{}

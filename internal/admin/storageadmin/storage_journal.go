@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -25,7 +24,7 @@ func verifyJournal(ctx context.Context, cl *kgo.Client, brokers []int32, rangeOb
 		switch {
 		case a.err == nil:
 			able = append(able, a.node)
-		case errors.Is(a.err, ErrNoTiering) || isUnknownOperation(a.err):
+		case errors.Is(a.err, ErrNoTiering):
 			skipped.Add("the journal was not checked, because this version cannot; upgrade it", a.node)
 		default:
 			failed.Add("cannot check the journal: "+health.WithoutObjectKeys(a.err.Error()), a.node)
@@ -48,9 +47,4 @@ func verifyJournal(ctx context.Context, cl *kgo.Client, brokers []int32, rangeOb
 			"leaders write a lost journal again")
 	}
 	return warnings, problems
-}
-
-// isUnknownOperation recognizes the refusal of a released broker, which has no code for it.
-func isUnknownOperation(err error) bool {
-	return strings.Contains(err.Error(), "does not know the storage operation")
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -96,13 +95,13 @@ func DeleteTopics(ctx context.Context, cl *kgo.Client, o DeleteOptions, topics .
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return nil, admin.Cannot("delete topic "+strings.Join(topics, ", "), err, "")
+		return nil, admin.ToDelete.Topic(topics...).Cannot("delete topic", err, "")
 	}
 	results := map[string]Deletion{}
 	for _, t := range resp.Topics {
 		if t.Topic != nil {
 			results[*t.Topic] = Deletion{
-				Err:     admin.CannotCode("delete topic "+*t.Topic, t.ErrorCode, t.ErrorMessage),
+				Err:     admin.ToDelete.Topic(*t.Topic).CannotCode("delete topic", t.ErrorCode, t.ErrorMessage),
 				ID:      t.TopicID,
 				InTrash: tagged.Has(&t.UnknownTags, trash.KeptTag),
 			}
@@ -118,5 +117,5 @@ func DropTable(ctx context.Context, cl *kgo.Client, name string) error {
 	if refusal, ok := errors.AsType[*admin.TaggedRefusal](err); ok {
 		return fmt.Errorf("cannot %s: %w", operation, refusal)
 	}
-	return admin.Cannot(operation, err, "")
+	return admin.ToAlter.Cannot(operation, err, "")
 }

@@ -66,7 +66,7 @@ func forecastLosses(ctx context.Context, cl *kgo.Client, v *TableView) ([]string
 	topic := v.Content.Topic
 	_, configs, err := admin.ReadConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic)
 	if err != nil {
-		return nil, admin.Cannot("read the configs of topic "+topic, err, "")
+		return nil, admin.ToDescribeConfigs.Topic(topic).Cannot("read the configs of topic", err, "")
 	}
 	spans, err := admin.Position{Text: "start"}.Resolve(ctx, kadm.NewClient(cl), topic, nil)
 	if err != nil {

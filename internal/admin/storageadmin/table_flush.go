@@ -48,9 +48,6 @@ func RetryTable(ctx context.Context, cl *kgo.Client, topic string) (FlushedTable
 		return FlushedTable{}, err
 	}
 	t := f[topic]
-	if strings.Contains(t.Error, "does not know the storage operation") {
-		t.Error = "upgrade all brokers, and finalize the upgrade"
-	}
 	if t.Error == unfinished {
 		err = fmt.Errorf("the retry of table %s has not finished in time", topic)
 	} else if t.Error != "" {

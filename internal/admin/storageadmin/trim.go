@@ -80,7 +80,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 	case protocol.IsInternal(topic):
 		return nil, fmt.Errorf("cannot delete records of topic %s: it is internal", topic)
 	case configsErr != nil && !errors.Is(configsErr, kerr.TopicAuthorizationFailed): // deleting needs no DescribeConfigs
-		return nil, admin.Cannot("read the configs of topic "+topic, configsErr, "")
+		return nil, admin.ToDescribeConfigs.Topic(topic).Cannot("read the configs of topic", configsErr, "")
 	}
 	partitions = slices.Sorted(maps.Keys(starts))
 	kept, err := before.Resolve(ctx, adm, topic, partitions)
@@ -170,10 +170,10 @@ func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTri
 			done = append(done, p)
 		case failure != nil:
 		case answered && errors.Is(err, kerr.RequestTimedOut):
-			failure = admin.Cannot("confirm the trim of partition "+admin.PartitionName(topic, p.Partition), err,
+			failure = admin.ToAlter.Cannot("confirm the trim of partition "+admin.PartitionName(topic, p.Partition), err,
 				unconfirmedTrim)
 		default:
-			failure = admin.Cannot("delete records of partition "+admin.PartitionName(topic, p.Partition), err,
+			failure = admin.ToDelete.Cannot("delete records of partition "+admin.PartitionName(topic, p.Partition), err,
 				refusals[p.Partition])
 		}
 	}

@@ -42,7 +42,7 @@ func Restore(ctx context.Context, cl *kgo.Client, e trash.Entry, req trash.Reque
 	if err == nil && !answer.Swaps {
 		awaitBrokers(ctx, cl, e.ID)
 	}
-	err = admin.Cannot("restore topic "+e.Name, err, "")
+	err = admin.ToAlter.Topic(e.Name).Cannot("restore topic", err, "")
 	return answer, admin.Needs(err, "read,create", "topic", slices.Compact([]string{e.Name, req.As})...)
 }
 

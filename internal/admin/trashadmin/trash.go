@@ -123,7 +123,7 @@ func PurgeFirst(ctx context.Context, cl *kgo.Client, entries []trash.Entry) (int
 	}
 	answer, err := change(ctx, cl, req)
 	if err != nil {
-		return 0, admin.Needs(admin.Cannot("purge topic "+first.Name, err, ""), "delete", "topic", first.Name)
+		return 0, admin.ToDelete.Topic(first.Name).Cannot("purge topic", err, "")
 	}
 	return 1 + answer.Further, nil
 }

@@ -2,11 +2,17 @@
 // the Go API, but other nodes and the audit log depend on them.
 package marker
 
+import "context"
+
 // NodeClientID is the client id of a node's SASL requests. It proves nothing.
 const NodeClientID = "ottla"
 
 // ConsoleClientID is the client id of the console's requests. It proves nothing either.
 const ConsoleClientID = "ottla-console"
+
+// Absence is the context of a log record which says that other nodes are gone. That is expected when a whole
+// cluster stops, and otherwise the nodes that keep running report it, so a stopping node lowers its level.
+var Absence = context.WithValue(context.Background(), new(int), nil)
 
 // UnknownUser is the sasl.Failure.Cause for a clear-text password whose user does not exist.
 const UnknownUser = "unknown user"

@@ -10,7 +10,12 @@
 //	list.go     dismissing, merging, ordering and wording
 package finding
 
-import "slices"
+import (
+	"slices"
+	"strings"
+
+	"ottla/internal/base/remedy"
+)
 
 // Severity says how urgent a finding is. It is a label of ottla_health_findings, and the status in `ottla doctor`.
 type Severity string
@@ -40,8 +45,10 @@ type Row struct {
 	Caveat string
 
 	Meaning string
-	// Advice ends the message, unless the cause has its own. {node} and {name} stand for the finding's values.
+	// Advice ends the message, unless the cause has its own. {node} and {name} stand for the finding's values,
+	// and {remedy} for Remedy, whose subject is the finding's name, or else its node.
 	Advice string
+	Remedy remedy.Action
 	Ends   string
 
 	area *area
@@ -65,7 +72,7 @@ var (
 )
 
 func (a *area) add(name Kind, r Row) Kind {
-	r.Kind, r.area = name, a
+	r.Kind, r.area, r.Advice = name, a, strings.Replace(r.Advice, "{remedy}", string(r.Remedy), 1)
 	a.rows, rows[name] = append(a.rows, &r), &r
 	return name
 }

@@ -1,5 +1,7 @@
 package finding
 
+import "ottla/internal/base/remedy"
+
 // The kinds about nodes and partitions.
 var (
 	NoQuorum = cluster.add("no_quorum", Row{Severity: Problem,
@@ -32,8 +34,8 @@ var (
 		Ends:   "the broker has returned"})
 	Down = cluster.add("down", Row{Severity: Problem,
 		Meaning: "A broker is fenced, or is unregistered but still has replicas.",
-		Advice:  "Restart it. If it is gone for good, run `ottla cluster decommission {node}`",
-		Ends:    "the broker runs, or is decommissioned"})
+		Advice:  "Restart it. If it is gone for good, {remedy}", Remedy: remedy.Decommission,
+		Ends: "the broker runs, or is decommissioned"})
 	VoterDown = cluster.add("voter_down", Row{Severity: Problem,
 		Meaning: "A voter does not answer the quorum's leader.",
 		Advice:  "Restart it, or start another controller and run `ottla cluster remove-voter {node}`",
@@ -106,12 +108,12 @@ var (
 		Ends:   "the work goes on; for uploads also when you dismiss it"})
 	Drained = cluster.add("drained", Row{Severity: Warning,
 		Meaning: "A broker is drained.",
-		Advice:  "Return it to service with `ottla cluster drain --end {node}`",
-		Ends:    "the drain is ended"})
+		Advice:  "Return it to service {remedy}", Remedy: remedy.EndDrain,
+		Ends: "the drain is ended"})
 	Decommissioned = cluster.add("decommissioned", Row{Severity: Warning,
 		Meaning: "A broker is being decommissioned. It is a notice if only the broker's mark is left.",
-		Advice:  "Finish with `ottla cluster decommission {node}`, or cancel with `ottla cluster drain --end {node}`",
-		Ends:    "the decommission is finished or cancelled"})
+		Advice:  "{remedy}", Remedy: remedy.FinishOrCancel,
+		Ends: "the decommission is finished or cancelled"})
 	Slow = cluster.add("slow", Row{Severity: Warning, Passes: true,
 		Meaning: "For seconds, an fsync or the wait for a CPU has taken 50 ms or more on a broker that has not " +
 			"stepped aside, or on most brokers.",

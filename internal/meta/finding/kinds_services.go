@@ -1,11 +1,13 @@
 package finding
 
+import "ottla/internal/base/remedy"
+
 // The kinds about groups, queues and clients.
 var (
 	CoordinatorFailed = service.add("coordinator_failed", Row{Severity: Problem,
 		Meaning: "A coordinator cannot load a partition of its internal topic.",
-		Advice:  "If the partition has another in-sync replica, `ottla cluster drain {node}` lets that one try",
-		Ends:    "the partition is loaded"})
+		Advice:  "If the partition has another in-sync replica, {remedy} lets that one try", Remedy: remedy.Drain,
+		Ends: "the partition is loaded"})
 	CoordinatorFull = service.add("coordinator_full", Row{Severity: Notice, Passes: true,
 		Meaning: "A coordinator has refused requests at a [memory limit](limits.md#when-a-coordinator-is-full).",
 		Advice:  "Stop the application that leaks ids, delete unused groups, or raise the setting",
@@ -21,13 +23,13 @@ var (
 		Ends:    "none was sent for an hour"})
 	DeadLettersFailing = service.add("dead_letters_failing", Row{Severity: Problem,
 		Meaning: "A broker cannot write a share group's dead letters.",
-		Advice:  "See `ottla queue explain {name}`",
-		Ends:    "the letters are written"})
+		Advice:  "See {remedy}", Remedy: remedy.ExplainQueue,
+		Ends: "the letters are written"})
 	QueueHeld = service.add("queue_held", Row{Severity: Problem,
 		Meaning: "[Failing or unfinished records](../use/queues.md#records-that-keep-failing) keep a queue's new " +
 			"ones waiting.",
-		Advice: "See `ottla queue explain {name}`",
-		Ends:   "new records are delivered"})
+		Advice: "See {remedy}", Remedy: remedy.ExplainQueue,
+		Ends: "new records are delivered"})
 	PushHeld = service.add("push_held", Row{Severity: Problem,
 		Meaning: "A broker runs on a copy of its files, and [pushes nothing](../use/push.md#after-a-restore).",
 		Ends:    "you delete `push.origin`"})
@@ -36,8 +38,8 @@ var (
 		Ends:    "another user has configured the queue"})
 	RetentionBlocked = service.add("retention_blocked", Row{Severity: Problem,
 		Meaning: "A share group without the right to read a topic keeps all its records.",
-		Advice:  "Delete that queue, or give it the right",
-		Ends:    "the group has the right, or is deleted"})
+		Advice:  "Delete that queue, or give it the right", Remedy: remedy.ExplainQueue,
+		Ends: "the group has the right, or is deleted"})
 	QueueKeepsRecords = service.add("queue_keeps_records", Row{Severity: Notice, Passes: true, SetUp: true,
 		Meaning: "A topic keeps records beyond retention.ms for due jobs that no consumer takes.",
 		Advice:  "Start a consumer, or delete the queue",
@@ -60,27 +62,27 @@ var (
 var (
 	MirrorStopped = mirrors.add("mirror_stopped", Row{Severity: Problem,
 		Meaning: "A [mirror](../operate/standby.md#monitoring) has stopped copying a partition, and will not resume.",
-		Advice:  "See `ottla mirror status {name}`",
-		Ends:    "the topic is promoted or deleted"})
+		Advice:  "See {remedy}", Remedy: remedy.MirrorStatus,
+		Ends: "the topic is promoted or deleted"})
 	MirrorDiverged = mirrors.add("mirror_diverged", Row{Severity: Problem,
 		Meaning: "The source has records that a promoted topic lacks.",
-		Advice:  "See `ottla mirror status {name}`",
-		Ends:    "the mirror is deleted"})
+		Advice:  "See {remedy}", Remedy: remedy.MirrorStatus,
+		Ends: "the mirror is deleted"})
 	MirrorFailing = mirrors.add("mirror_failing", Row{Severity: Problem, Mild: Problem, Caveat: "a mirror is failing",
 		Meaning: "A mirror has stalled, for example without its source or disk space. It passes the check while " +
 			"records are still copied.",
-		Advice: "See `ottla mirror status {name}`",
-		Ends:   "the mirror copies everything again"})
+		Advice: "See {remedy}", Remedy: remedy.MirrorStatus,
+		Ends: "the mirror copies everything again"})
 	MirrorMissed = mirrors.add("mirror_missed", Row{Severity: Warning, Passes: true, Caveat: "a mirror may have missed records",
 		Meaning: "A mirror has missed records, or may have. Compare the topic with the source.",
-		Advice:  "See `ottla mirror status {name}`",
-		Ends:    "the topic or the mirror is deleted, or you dismiss it"})
+		Advice:  "See {remedy}", Remedy: remedy.MirrorStatus,
+		Ends: "the topic or the mirror is deleted, or you dismiss it"})
 	MirrorLagging = mirrors.add("mirror_lagging", Row{Severity: Warning, Passes: true, Caveat: "a mirror is behind its source",
 		Meaning: "A mirror is a minute behind, or its backlog does not shrink.",
-		Advice:  "See `ottla mirror status {name}`",
-		Ends:    "the mirror has caught up"})
+		Advice:  "See {remedy}", Remedy: remedy.MirrorStatus,
+		Ends: "the mirror has caught up"})
 	MirrorCopying = mirrors.add("mirror_copying", Row{Severity: Notice, Passes: true, Caveat: "a mirror is behind its source",
 		Meaning: "A mirror is catching up.",
-		Advice:  "See `ottla mirror status {name}`",
-		Ends:    "the mirror has caught up"})
+		Advice:  "See {remedy}", Remedy: remedy.MirrorStatus,
+		Ends: "the mirror has caught up"})
 )

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ottla/internal/base/phrase"
+	"ottla/internal/base/remedy"
 )
 
 // Finding is one problem in a cluster, or one operation in progress. Its JSON form is the output of
@@ -23,8 +24,9 @@ type Finding struct {
 	// Notice marks a finding that does not make the cluster unhealthy.
 	Notice bool `json:"notice,omitempty"`
 
-	SetUp  bool     `json:"-"` // see Row
-	Events []string `json:"-"` // to dismiss; see Raised.Event
+	SetUp    bool            `json:"-"` // see Row
+	Events   []string        `json:"-"` // to dismiss; see Raised.Event
+	Remedies []remedy.Remedy `json:"-"` // that Message may show
 }
 
 // Problems counts the findings that make the cluster unhealthy.
@@ -130,7 +132,10 @@ func (g *group) finding() Finding {
 	r := g.first
 	f := Finding{
 		Kind: r.Kind, Severity: r.Severity, Notice: r.Passes, SetUp: r.SetUp, Events: g.events,
-		Node: r.Node, Partitions: r.Partitions, SecondsLeft: r.SecondsLeft,
+		Node: r.Node, Partitions: r.Partitions, SecondsLeft: r.SecondsLeft, Remedies: r.Remedies,
+	}
+	if action := r.Kind.Row().Remedy; action != "" {
+		f.Remedies = append(f.Remedies, action.On(cmp.Or(r.Name, strconv.Itoa(int(r.Node)))))
 	}
 	sentences := []string{r.Fact}
 	if r.Shared {

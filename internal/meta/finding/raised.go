@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+
+	"ottla/internal/base/remedy"
 )
 
 // NoNode is the node of a finding about the whole cluster.
@@ -34,6 +36,8 @@ type Raised struct {
 	Detail string `json:"detail,omitempty"`
 	Advice string `json:"advice,omitempty"`
 	Shared bool   `json:"shared,omitempty"`
+	// Remedies are those in Advice, except the row's.
+	Remedies []remedy.Remedy `json:"remedies,omitempty"`
 
 	// Event identifies a past event, which an operator can dismiss. It is empty for a present state.
 	Event string `json:"event,omitempty"`
@@ -69,7 +73,8 @@ func (r Raised) About(name string) Raised {
 
 // Advise replaces the kind's advice by one for this cause.
 func (r Raised) Advise(format string, args ...any) Raised {
-	r.Advice = fmt.Sprintf(format, args...)
+	advice := remedy.Sprintf(format, args...)
+	r.Advice, r.Remedies = advice.Text, advice.Remedies
 	return r
 }
 
