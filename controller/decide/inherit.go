@@ -87,12 +87,8 @@ func retentionDefaults(img *image.Image) map[string]string {
 // InheritRequest returns the request with which a broker ends image.JournalUnread. old is the last metadata in that
 // generation of the store, or nil if there is none. The response's data names the topics that have changed. As with
 // MirrorRequest, a client cannot make a broker pass one on.
-func InheritRequest(old *image.Image, generation int32) (kmsg.Request, error) {
-	return InheritRequestFrom(protocol.NoBroker, old, generation, JournalGaps{})
-}
-
-// InheritRequestFrom is InheritRequest with the sender, which can take the partitions that the recovery has missed.
-func InheritRequestFrom(
+// The sender, from, can take the partitions that the recovery has missed.
+func InheritRequest(
 	from protocol.BrokerID, old *image.Image, generation int32, gaps JournalGaps,
 ) (kmsg.Request, error) {
 	in := inheritance{Broker: from}

@@ -18,7 +18,7 @@ func recovered(survivor *image.Image) *image.Image {
 }
 
 func inheritFrom(t *testing.T, journaled *image.Image) kmsg.Request {
-	req, err := InheritRequestFrom(1, journaled, 3, JournalGaps{})
+	req, err := InheritRequest(1, journaled, 3, JournalGaps{})
 	if err != nil {
 		t.Fatal(err)
 	}

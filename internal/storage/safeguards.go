@@ -176,7 +176,7 @@ func (s *Parts) inheritRequest(ctx context.Context, storeID string) (kmsg.Reques
 			"remote.log.storage.system.enable=false", err)
 	}
 	if m == nil {
-		return decide.InheritRequest(nil, 0)
+		return decide.InheritRequest(protocol.NoBroker, nil, 0, decide.JournalGaps{})
 	}
 	old, gaps := m.Image, decide.JournalGaps{Damaged: damaged, Credentials: m.Secrets > 0}
 	if m.Sealed() {
@@ -184,5 +184,5 @@ func (s *Parts) inheritRequest(ctx context.Context, storeID string) (kmsg.Reques
 			old, gaps.Credentials = whole, false
 		}
 	}
-	return decide.InheritRequestFrom(s.ID, old, int32(m.Generation), gaps)
+	return decide.InheritRequest(s.ID, old, int32(m.Generation), gaps)
 }

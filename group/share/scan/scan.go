@@ -42,15 +42,10 @@ func New(settings queue.Settings) (*Scanner, error) {
 	return s, nil
 }
 
-// Entries appends an entry for each record of the batch at the start of b, and none for a control
-// batch. The caller leaves out aborted batches. After an error, dst is as it was.
-func (s *Scanner) Entries(dst []queue.Entry, b []byte, maxDecompressed int) ([]queue.Entry, error) {
-	return s.EntriesIn(dst, b, maxDecompressed, 0, math.MaxInt64, math.MaxInt, 0)
-}
-
-// EntriesIn is Entries for the first limit records with from <= offset < to. A compressed batch can
-// hold millions of records, and limit bounds the memory for them. If it appends limit entries, the
-// scan has reached the offset after the last of them, and not the end of the batch.
+// EntriesIn appends an entry for the first limit records with from <= offset < to of the batch at the start of b, and
+// none for a control batch. The caller leaves out aborted batches. After an error, dst is as it was.
+// A compressed batch can hold millions of records, and limit bounds the memory for them. If it appends limit entries,
+// the scan has reached the offset after the last of them, and not the end of the batch.
 // The records arrived at arrivedMs, which is 0 if that is not known.
 func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, from, to protocol.Offset,
 	limit int, arrivedMs int64) ([]queue.Entry, error) {

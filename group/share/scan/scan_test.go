@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -84,7 +85,7 @@ func TestHeadersBecomeEntries(t *testing.T) {
 		b := batch.NewBuilder()
 		b.Add(stamp, nil, nil, headersIn(headers)...)
 		for s, want := range map[*Scanner]queue.Entry{on: want, off: {}} {
-			got, err := s.Entries(nil, b.Build(nil), roomy)
+			got, err := allEntries(s, b.Build(nil), roomy)
 			if err != nil || len(got) != 1 {
 				t.Fatal(got, err)
 			}
@@ -105,7 +106,7 @@ func TestEntriesFollowKeysFilterAndAppendTime(t *testing.T) {
 		b.Add(3, nil, nil, headersIn("region=us region=eu")...)
 		raw := b.Build(nil)
 		batch.StampLogAppendTime(raw, 500)
-		got, err := s.Entries(nil, raw, roomy)
+		got, err := allEntries(s, raw, roomy)
 		want := []queue.Entry{
 			{Offset: 10, TimestampMs: 500, Key: KeyHash([]byte("k")), DeliverAtMs: 505, Size: 2<<20 + 38,
 				Flags: queue.HasKey | queue.HasDeliverAt},
@@ -123,7 +124,7 @@ func TestEntriesFollowKeysFilterAndAppendTime(t *testing.T) {
 		if got, err = s.EntriesIn(nil, raw, roomy, 11, 13, 1, 0); err != nil || !slices.Equal(got, want[1:2]) {
 			t.Errorf("%v, one entry from offset 11: %+v, %v", codec, got, err)
 		}
-		if got, err = s.Entries(nil, raw, 3<<19); codec != batch.None && (!errors.Is(err, kerr.MessageTooLarge) || got != nil) {
+		if got, err = allEntries(s, raw, 3<<19); codec != batch.None && (!errors.Is(err, kerr.MessageTooLarge) || got != nil) {
 			t.Errorf("%v, beyond the limit: %+v, %v", codec, got, err)
 		}
 	}
@@ -132,13 +133,13 @@ func TestEntriesFollowKeysFilterAndAppendTime(t *testing.T) {
 func TestMarkersAndRecordsWithoutTimestamp(t *testing.T) {
 	s, b := scanner(t, featuresOn), batch.NewBuilder()
 	b.Add(protocol.NoTimestamp, nil, nil, headersIn("ottla.ttl.ms=0")...)
-	if got, err := s.Entries(nil, b.Build(nil), roomy); err != nil || got[0].Flags != queue.Malformed {
+	if got, err := allEntries(s, b.Build(nil), roomy); err != nil || got[0].Flags != queue.Malformed {
 		t.Errorf("a TTL without a timestamp: %+v, %v", got, err)
 	}
 	b.Reset()
 	b.Control, b.Transactional = true, true
 	b.AddMarker(1, batch.Marker{Type: batch.MarkerCommit})
-	if got, err := s.Entries(nil, b.Build(nil), roomy); err != nil || len(got) > 0 {
+	if got, err := allEntries(s, b.Build(nil), roomy); err != nil || len(got) > 0 {
 		t.Errorf("a marker: %+v, %v", got, err)
 	}
 }
@@ -222,4 +223,8 @@ func TestOnlyACopyThatIsNotDueYetKeepsItsTimestampsDueTime(t *testing.T) {
 			t.Errorf("%s: %+v, %v, want it due after %d ms", name, got, err, c.due)
 		}
 	}
+}
+
+func allEntries(s *Scanner, b []byte, maxDecompressed int) ([]queue.Entry, error) {
+	return s.EntriesIn(nil, b, maxDecompressed, 0, math.MaxInt64, math.MaxInt, 0)
 }

@@ -97,11 +97,6 @@ func (c *Client) Read(ctx context.Context, key Key, leader protocol.LeaderEpoch)
 	}
 }
 
-// Peek is Read for a caller that only describes the state. It fences and writes nothing.
-func (c *Client) Peek(ctx context.Context, key Key) (Stored, error) {
-	return c.read(ctx, key, protocol.NoLeaderEpoch)
-}
-
 // read fetches one window after the other, and starts again if the state is reset in between.
 func (c *Client) read(ctx context.Context, key Key, leader protocol.LeaderEpoch) (Stored, error) {
 	var epochs Epochs

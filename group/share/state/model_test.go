@@ -189,7 +189,6 @@ func TestOffsetSetAgreesWithABooleanSlice(t *testing.T) {
 				set.RemoveBelow(below)
 				clear(has[:below])
 			}
-			set = *set.Clone()
 			for range 10 {
 				o := pick()
 				last := min(o+pick(), span)

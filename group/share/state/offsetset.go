@@ -120,15 +120,6 @@ func (s *OffsetSet) RemoveBelow(o protocol.Offset) {
 	}
 }
 
-// Clone returns an independent copy.
-func (s *OffsetSet) Clone() *OffsetSet {
-	c := &OffsetSet{pages: make([]*page, len(s.pages)), count: s.count}
-	for i, p := range s.pages {
-		c.pages[i] = p.clone()
-	}
-	return c
-}
-
 func pageOf(o protocol.Offset) int64 { return int64(o) >> pageBits }
 
 // addPage adds the members of a page that is not empty, and may keep it.

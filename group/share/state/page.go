@@ -154,11 +154,3 @@ func (p *page) removeBelow(at int) (removed int) {
 	}
 	return removed
 }
-
-func (p *page) clone() *page {
-	c := &page{number: p.number, count: p.count, runs: slices.Clone(p.runs)}
-	if p.bits != nil {
-		c.bits = new(*p.bits)
-	}
-	return c
-}
