@@ -21,9 +21,9 @@ type topicSettings struct {
 	mirrored           *mirror.Topic // nil unless a mirror has created the topic
 	restoring          bool          // see image.Image.Unfinished
 	undo               *undo
-	minInSync          int32  // see image.Image.ConfiguredMinISR
-	sending, receiving listed // replicas that are copied slowly
-	stranger           bool   // who is registered as this broker is an earlier process: what the image has it lead is not this one's
+	minInSync          int32             // see image.Image.ConfiguredMinISR
+	sending, receiving throttledReplicas // replicas that are copied slowly
+	stranger           bool              // who is registered as this broker is an earlier process: what the image has it lead is not this one's
 }
 
 func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings {
@@ -53,11 +53,11 @@ func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettin
 	if override == nil && m.standard != nil {
 		return *m.standard
 	}
-	v := m.settings()
+	v := m.o.Settings()
 	v.DynamicDefault, v.DynamicBroker = img.Config(config.Broker, ""), img.Config(config.Broker, m.name)
 	v.Override = override
-	b := img.Broker(m.broker)
-	s := topicSettings{log: log.ConfigFrom(v), stranger: b != nil && b.Incarnation != m.process}
+	b := img.Broker(m.o.Broker)
+	s := topicSettings{log: log.ConfigFrom(v), stranger: b != nil && b.Incarnation != m.o.Incarnation}
 	if img.MetadataLevel() < record.LevelOfSafeDefaults {
 		s.log.TrustTimestamps(v)
 	}
@@ -65,7 +65,7 @@ func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettin
 		m.standard = &s
 		return s
 	}
-	s.sending, s.receiving = listedFor(m.name, v.List("leader.replication.throttled.replicas")), listedFor(m.name, v.List("follower.replication.throttled.replicas"))
+	s.sending, s.receiving = throttledOn(m.name, v.List("leader.replication.throttled.replicas")), throttledOn(m.name, v.List("follower.replication.throttled.replicas"))
 	return s
 }
 
@@ -82,13 +82,13 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 	if first || len(d.Configs) > 0 {
 		m.setRates(img)
 	}
-	if mark := img.Unfit(m.broker); mark != nil {
-		m.store.SetSlow(mark.Directories)
+	if mark := img.Unfit(m.o.Broker); mark != nil {
+		m.o.Store.SetSlow(mark.Directories)
 	} else {
-		m.store.SetSlow(nil)
+		m.o.Store.SetSlow(nil)
 	}
 	if first {
-		m.store.ResolveUnproven(func(f log.Folder) bool { return m.belongs(img, f) })
+		m.o.Store.ResolveUnproven(func(f log.Folder) bool { return m.belongs(img, f) })
 		m.findRenames(img)
 		m.removeStrays(img, func(f log.Folder) bool { return m.renames.pending[f.ID] == nil })
 	}
@@ -117,11 +117,12 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 	if d.Mirrors {
 		m.mirrorChanges.notify()
 	}
-	m.metrics.partitions.Set(float64(m.count))
+	m.o.Metrics.partitions.Set(float64(m.count))
 	returned := slices.ContainsFunc(d.Brokers, func(c image.BrokerChange) bool { return c.New != nil && c.New.Active() })
 	mayBeNeeded := len(d.Topics)+len(d.Configs) > 0 && img.HasUnfit()
 	if returned || mayBeNeeded {
-		m.proposals.brokerReturned()
+		m.isrMonitor.brokerReturned.Store(true)
+		m.wakeUp()
 	}
 	if len(d.Brokers) > 0 {
 		m.checkDrops()
@@ -146,12 +147,12 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic, highs map[i
 	copy(next, old)
 	hosted := false
 	for n := range t.Partitions {
-		here := hosts(&t.Partitions[n], m.broker)
+		here := hosts(&t.Partitions[n], m.o.Broker)
 		switch p := next[n]; {
 		case here && p == nil:
 			next[n] = m.open(t, int32(n), settings)
 			if next[n] != nil && highs != nil {
-				next[n].high.Store(int64(highs[int32(n)]))
+				next[n].highWatermark.Store(int64(highs[int32(n)]))
 			}
 		case !here && p != nil:
 			m.delete(p)
@@ -163,7 +164,7 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic, highs map[i
 			next[n] = m.open(t, int32(n), settings)
 		}
 		hosted = hosted || next[n] != nil
-		m.mendings.follow(t, int32(n))
+		m.repairs.applyImage(t, int32(n))
 	}
 	if !hosted {
 		next = nil
@@ -180,10 +181,10 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic, highs map[i
 			before = &was.Partitions[n]
 		}
 		if before != nil && unclean(img, before, &t.Partitions[n]) {
-			p.unclean.Store(int32(t.Partitions[n].LeaderEpoch))
+			p.uncleanEpoch.Store(int32(t.Partitions[n].LeaderEpoch))
 		}
-		if before != nil && t.Partitions[n].Leader == m.broker {
-			m.metrics.countISRChange(before, &t.Partitions[n])
+		if before != nil && t.Partitions[n].Leader == m.o.Broker {
+			m.o.Metrics.countISRChange(before, &t.Partitions[n])
 		}
 		p.noteElection(img, before, &t.Partitions[n], &settings)
 		p.configure(settings.logConfig(int32(n)))
@@ -205,10 +206,10 @@ func moved(img *image.Image, was, is *image.Partition) bool {
 
 // newPartition returns a replica without a log.
 func (m *Manager) newPartition(t *image.Topic) *Partition {
-	p := &Partition{hostedTopic: m.hosted(t), past: protocol.NoLeaderEpoch}
-	p.epoch.Store(int32(protocol.NoLeaderEpoch))
-	p.since.Store(int32(protocol.NoLeaderEpoch))
-	p.unclean.Store(int32(protocol.NoLeaderEpoch))
+	p := &Partition{hostedTopic: m.hosted(t), staleEpoch: protocol.NoLeaderEpoch}
+	p.leaderEpoch.Store(int32(protocol.NoLeaderEpoch))
+	p.firstEpoch.Store(int32(protocol.NoLeaderEpoch))
+	p.uncleanEpoch.Store(int32(protocol.NoLeaderEpoch))
 	return p
 }
 
@@ -225,7 +226,7 @@ func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) 
 		level = slog.LevelDebug // the controller elects a leader or assigns a directory, or the node reports the loss
 	}
 	tp := protocol.TopicPartition{Topic: t.Name, Partition: partition}
-	m.logger.Log(context.Background(), level, "cannot open replica",
+	m.o.Logger.Log(context.Background(), level, "cannot open replica",
 		slog.String("partition", tp.String()), slog.Any("error", err))
 	return nil
 }
@@ -247,7 +248,7 @@ func (m *Manager) openLog(t *image.Topic, partition int32, settings topicSetting
 // takeTopic forgets a topic, and returns its replicas by partition.
 func (m *Manager) takeTopic(t *image.Topic) []*Partition {
 	ps := m.table.topic(t.ID)
-	m.mendings.forget(t)
+	m.repairs.forget(t)
 	m.topics.forget(t.ID)
 	m.table.set(t.ID, nil)
 	return ps
@@ -269,7 +270,7 @@ func (m *Manager) delete(p *Partition) {
 	m.discard(p)
 }
 
-// hosts tells whether a broker is to have a replica. It has none of a partition that it has given up: see mend.go.
+// hosts tells whether a broker is to have a replica. It has none of a partition that it has given up: see repair.go.
 func hosts(state *image.Partition, broker protocol.BrokerID) bool {
 	at := slices.Index(state.Replicas, broker)
 	return at >= 0 && state.Directories[at] != image.Lost

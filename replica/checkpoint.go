@@ -17,6 +17,7 @@ type checkpointer struct {
 	wake  chan struct{}
 	// delay is how long a change may wait: replica.high.watermark.checkpoint.interval.ms.
 	delay time.Duration
+	due   time.Time // of the next write, or zero; only Step uses it
 }
 
 // moved says that a high watermark is not what is written down.
@@ -32,7 +33,7 @@ func (m *Manager) writeCheckpoints() {
 	m.checkpoint.dirty.Store(false)
 	var all []log.HighWatermark
 	for p := range m.table.all() {
-		at := protocol.Offset(p.high.Load())
+		at := protocol.Offset(p.highWatermark.Load())
 		if !p.begun.Load() {
 			at = max(at, p.log.Committed())
 		}
@@ -40,8 +41,8 @@ func (m *Manager) writeCheckpoints() {
 			all = append(all, log.HighWatermark{Log: p.log, Offset: at})
 		}
 	}
-	if err := m.store.CheckpointHighWatermarks(all); err != nil {
-		m.logger.Error("cannot checkpoint high watermarks", slog.Any("error", err))
+	if err := m.o.Store.CheckpointHighWatermarks(all); err != nil {
+		m.o.Logger.Error("cannot checkpoint high watermarks", slog.Any("error", err))
 	}
 }
 

@@ -17,7 +17,7 @@ const rackAware = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 //
 // Errors: those of Leader.
 func (m *Manager) Readable(id protocol.TopicID, partition int32) (*Partition, error) {
-	if p := m.table.partition(id, partition); p != nil && p.follows.Load() != nil {
+	if p := m.table.partition(id, partition); p != nil && p.follower.Load() != nil {
 		if err := p.log.Err(); err != nil {
 			return nil, kerr.KafkaStorageError
 		}
@@ -29,7 +29,7 @@ func (m *Manager) Readable(id protocol.TopicID, partition int32) (*Partition, er
 // Closest is the replica in a rack that a consumer at from had better read from, NoBroker if it is the leader's. Of several the one with most records, as Kafka's RackAwareReplicaSelector.
 func (p *Partition) Closest(rack string, from protocol.Offset) protocol.BrokerID {
 	m := p.manager
-	if p.epoch.Load() == int32(protocol.NoLeaderEpoch) || rack == "" || !m.rackAware {
+	if p.leaderEpoch.Load() == int32(protocol.NoLeaderEpoch) || rack == "" || !m.rackAware {
 		return protocol.NoBroker
 	}
 	if p.tiered.Load() != nil && from < p.log.TierState().End {
@@ -37,14 +37,14 @@ func (p *Partition) Closest(rack string, from protocol.Offset) protocol.BrokerID
 	}
 	img := m.image.Load()
 	in := func(id protocol.BrokerID) bool { return img.Rack(id) == rack && !img.Broker(id).Fenced }
-	if in(m.broker) {
+	if in(m.o.Broker) {
 		return protocol.NoBroker
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	best, end := protocol.NoBroker, from
-	for i := range p.sync.others {
-		if o := &p.sync.others[i]; o.in && o.end >= end && (best == protocol.NoBroker || o.end > end) && in(o.broker) {
+	for i := range p.isr.followers {
+		if o := &p.isr.followers[i]; o.inISR && o.end >= end && (best == protocol.NoBroker || o.end > end) && in(o.broker) {
 			best, end = o.broker, o.end
 		}
 	}
@@ -52,11 +52,11 @@ func (p *Partition) Closest(rack string, from protocol.Offset) protocol.BrokerID
 }
 
 // readFollowed is Read on a follower.
-func (p *Partition) readFollowed(f *follow, o log.ReadOptions, out *log.ReadResult) error {
+func (p *Partition) readFollowed(f *follower, o log.ReadOptions, out *log.ReadResult) error {
 	if err := p.checkEpoch(o.CurrentEpoch, f.epoch); err != nil {
 		return err
 	}
-	f.read.Store(true)
+	f.hasConsumers.Store(true)
 	p.reviveWaiters()
 	out.Offsets = p.Offsets()
 	return p.readCommitted(o, out)

@@ -59,7 +59,7 @@ func (c *Copier) AppendPointers(batches []byte, arrival log.Arrival, catchingUp 
 func (c *Copier) append(batches []byte, origin log.Origin, arrival log.Arrival, catchingUp bool) error {
 	p := c.partition
 	o := log.AppendOptions{Origin: origin, Awaited: p.durable.Load(), Arrival: arrival}
-	if catchingUp && len(batches) > few {
+	if catchingUp && len(batches) > smallFlushBytes {
 		o.Lag = log.Moving
 	}
 	for len(batches) > 0 {
@@ -89,15 +89,15 @@ func (c *Copier) write(info *log.AppendInfo, appendIn func(protocol.LeaderEpoch)
 			return err
 		}
 		if p.flags.has(belowMinISR) {
-			return p.notEnough()
+			return p.errNotEnoughReplicas()
 		}
 		err = appendIn(epoch)
 		if info.Bytes > 0 {
-			p.appended(info)
-			p.hurry()
+			p.noteAppend(info)
+			p.requestFlush()
 			return err
 		}
-		if err == nil || protocol.LeaderEpoch(p.epoch.Load()) == epoch {
+		if err == nil || p.currentEpoch() == epoch {
 			return err
 		}
 	}
@@ -125,12 +125,12 @@ func (c *Copier) FollowLogStart(offset protocol.Offset) error {
 		return p.notCopied()
 	}
 	p.mu.Lock()
-	if !p.leadsSince(c.epoch, protocol.LeaderEpoch(p.epoch.Load())) {
+	if !p.leadsSince(c.epoch, p.currentEpoch()) {
 		p.mu.Unlock()
 		return p.notLeader()
 	}
 	p.sourceStart = max(p.sourceStart, offset)
-	high := protocol.Offset(p.high.Load())
+	high := protocol.Offset(p.highWatermark.Load())
 	p.mu.Unlock()
 	return p.followSourceStart(min(offset, high))
 }

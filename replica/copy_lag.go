@@ -9,7 +9,7 @@ func (p *Partition) ReplicaLag(broker protocol.BrokerID) int64 {
 	o, tiered := p.Offsets(), p.log.TierState().End
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	m := p.sync.find(broker)
+	m := p.isr.find(broker)
 	if m == nil {
 		return 0
 	}

@@ -30,13 +30,13 @@ func (trustingCustodian) Retire(_ *log.Log, release func())                     
 func (trustingCustodian) MayRestartFollower(*log.Log) bool                       { return true }
 
 func (o *observer) Release(l *log.Log, to protocol.Offset) protocol.Offset {
-	return o.manager.custodian.Release(l, to)
+	return o.manager.o.Custodian.Release(l, to)
 }
 
 // leftTiered returns the topic of a replica that was reassigned away from this broker, if that topic is tiered. The
 // new replicas begin at the tiered end, so this one may have the last copy of a lost object's records.
 func (m *Manager) leftTiered(img *image.Image, id protocol.TopicID, partition int32) *image.Topic {
-	if state := img.Partition(id, partition); state == nil || slices.Contains(state.Replicas, m.broker) {
+	if state := img.Partition(id, partition); state == nil || slices.Contains(state.Replicas, m.o.Broker) {
 		return nil
 	}
 	return tieredTopic(img, id)
@@ -69,7 +69,7 @@ func (m *Manager) discard(p *Partition) {
 		return
 	}
 	m.deletions.hold(p)
-	m.custodian.Retire(l, func() { m.deletions.release(p) })
+	m.o.Custodian.Retire(l, func() { m.deletions.release(p) })
 }
 
 // takeBack returns the former replica that waits for the custodian, or nil. It goes on like one whose broker has been
@@ -91,14 +91,14 @@ func (m *Manager) discardStray(img *image.Image, f log.Folder) (err error) {
 	tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 	t := m.leftTiered(img, f.ID, f.Partition)
 	if t == nil {
-		l, err := m.store.Open(tp, f.ID, log.DefaultConfig(), log.NopObserver{})
+		l, err := m.o.Store.Open(tp, f.ID, log.DefaultConfig(), log.NopObserver{})
 		if err == nil {
 			m.deletions.add(l)
 		}
 		return err
 	}
 	p, settings := m.newPartition(t), m.topicSettings(img, t)
-	if p.log, err = m.store.Open(tp, f.ID, settings.logConfig(f.Partition), (*observer)(p)); err == nil {
+	if p.log, err = m.o.Store.Open(tp, f.ID, settings.logConfig(f.Partition), (*observer)(p)); err == nil {
 		m.discard(p)
 	}
 	return err

@@ -151,7 +151,7 @@ func (m *Manager) deleteNext(now time.Time) bool {
 	}
 	m.deletions.end()
 	if !m.Deleting() {
-		m.store.Checkpoint() // while it has a deleted name, a start would delete any directory of that name
+		m.o.Store.Checkpoint() // while it has a deleted name, a start would delete any directory of that name
 	}
 	return true
 }
@@ -175,25 +175,25 @@ func (m *Manager) vacateTopic(t *image.Topic) {
 	d.mu.Lock()
 	for n := range t.Partitions {
 		tp := protocol.TopicPartition{Topic: t.Name, Partition: int32(n)}
-		if l := d.waiting[tp]; l != nil && hosts(&t.Partitions[n], m.broker) && !m.isUnconfirmed(l) {
+		if l := d.waiting[tp]; l != nil && hosts(&t.Partitions[n], m.o.Broker) && !m.isUnconfirmed(l) {
 			delete(d.waiting, tp)
 			logs = append(logs, l)
 		}
 	}
 	d.mu.Unlock()
-	if err := m.store.DeleteAll(logs); err != nil { // the store then replaces the old directories
-		m.logger.Error("cannot delete the replicas of a deleted topic", "topic", t.Name, "error", err)
+	if err := m.o.Store.DeleteAll(logs); err != nil { // the store then replaces the old directories
+		m.o.Logger.Error("cannot delete the replicas of a deleted topic", "topic", t.Name, "error", err)
 	}
 }
 
 func (m *Manager) deleteLog(l *log.Log) error {
-	remove := m.store.Delete
+	remove := m.o.Store.Delete
 	if m.isUnconfirmed(l) {
-		remove = m.store.SetAside
+		remove = m.o.Store.SetAside
 	}
 	err := remove(l)
 	if err != nil {
-		m.logger.Error("cannot delete replica", slog.String("partition", l.TopicPartition().String()),
+		m.o.Logger.Error("cannot delete replica", slog.String("partition", l.TopicPartition().String()),
 			slog.Any("error", err))
 	}
 	return err
@@ -202,16 +202,16 @@ func (m *Manager) deleteLog(l *log.Log) error {
 // removeStrays has the folders deleted that the cluster does not know, or not here: their topic went while this broker was down. img must hold all that was ever
 // committed.
 func (m *Manager) removeStrays(img *image.Image, among func(log.Folder) bool) {
-	for _, f := range m.store.Folders() {
+	for _, f := range m.o.Store.Folders() {
 		tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 		if f.Topic == protocol.MetadataTopic || !among(f) || m.belongs(img, f) {
 			continue
 		}
 		if err := m.discardStray(img, f); err != nil {
-			m.logger.Error("cannot remove stray replica", slog.String("partition", tp.String()), slog.Any("error", err))
+			m.o.Logger.Error("cannot remove stray replica", slog.String("partition", tp.String()), slog.Any("error", err))
 			continue
 		}
-		m.logger.Warn("removing stray replica: the cluster metadata does not assign it to this broker",
+		m.o.Logger.Warn("removing stray replica: the cluster metadata does not assign it to this broker",
 			slog.String("partition", tp.String()), slog.String("topic_id", f.ID.String()),
 			slog.String("directory", f.Directory))
 	}
@@ -223,5 +223,5 @@ func (m *Manager) belongs(img *image.Image, f log.Folder) bool {
 	if t == nil || int(f.Partition) >= len(t.Partitions) || !f.ID.IsZero() && f.ID != t.ID {
 		return false
 	}
-	return hosts(&t.Partitions[f.Partition], m.broker)
+	return hosts(&t.Partitions[f.Partition], m.o.Broker)
 }

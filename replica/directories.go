@@ -27,8 +27,8 @@ const maxPlaces = 2000
 
 // check has the controller told if the image is wrong about p. A replica that is being copied has no directory there until it is in sync, and one that was given up (mend.go) has none.
 func (q *places) check(p *Partition, state *image.Partition) {
-	at := slices.Index(state.Replicas, p.manager.broker)
-	if p.manager.controller == nil || at < 0 || state.Directories[at] == image.Copying || state.Directories[at] == image.Lost || state.Directories[at] == p.log.DirectoryID() || p.manager.moves.agreed(p) {
+	at := slices.Index(state.Replicas, p.manager.o.Broker)
+	if p.manager.o.Controller == nil || at < 0 || state.Directories[at] == image.Copying || state.Directories[at] == image.Lost || state.Directories[at] == p.log.DirectoryID() || p.manager.moves.agreed(p) {
 		return
 	}
 	q.mu.Lock()
@@ -55,7 +55,7 @@ func (m *Manager) tellPlaces(now time.Time) (next time.Time) {
 	}
 	// Until the broker is in service, the image may not show what its registration has made of a replica.
 	img := m.newest.Load()
-	if b := img.Broker(m.broker); b != nil && (b.Incarnation != m.process || b.Fenced) {
+	if b := img.Broker(m.o.Broker); b != nil && (b.Incarnation != m.o.Incarnation || b.Fenced) {
 		q.mu.Unlock()
 		return now.Add(placesPause)
 	}
@@ -78,7 +78,7 @@ func (m *Manager) tellPlaces(now time.Time) (next time.Time) {
 	for i, p := range sent {
 		list[i] = protocol.TopicIDPartition{ID: p.log.TopicID(), Partition: p.log.TopicPartition().Partition}
 	}
-	m.controller.Assign(dir, list, func(each []error, err error) { m.toldPlaces(sent, each, err) })
+	m.o.Controller.Assign(dir, list, func(each []error, err error) { m.toldPlaces(sent, each, err) })
 	return time.Time{}
 }
 
@@ -87,7 +87,7 @@ func (m *Manager) tellPlaces(now time.Time) (next time.Time) {
 func (m *Manager) withoutUnlocated(img *image.Image, partitions []*Partition) []*Partition {
 	onDisk := sync.OnceValue(func() map[protocol.TopicPartition]bool {
 		found := map[protocol.TopicPartition]bool{}
-		for _, f := range m.store.Folders() {
+		for _, f := range m.o.Store.Folders() {
 			found[protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}] = !f.Missing
 		}
 		return found
@@ -98,7 +98,7 @@ func (m *Manager) withoutUnlocated(img *image.Image, partitions []*Partition) []
 		if state == nil {
 			return false
 		}
-		at := slices.Index(state.Replicas, m.broker)
+		at := slices.Index(state.Replicas, m.o.Broker)
 		return at >= 0 && state.Directories[at] == image.Unlocated && !onDisk()[tp]
 	})
 }
@@ -117,7 +117,7 @@ func (m *Manager) toldPlaces(sent []*Partition, each []error, err error) {
 		q.again = time.Now().Add(placesPause)
 	}
 	if err != nil {
-		m.logger.Debug("cannot report the replicas' log directories to the controller", slog.Any("error", err))
+		m.o.Logger.Debug("cannot report the replicas' log directories to the controller", slog.Any("error", err))
 	}
 	if len(q.untold) > 0 {
 		q.stir()
@@ -130,15 +130,15 @@ const placesPause = time.Second
 // opened is the log of a replica here, in the directory that the cluster knows it to be in.
 func (m *Manager) opened(tp protocol.TopicPartition, t *image.Topic, settings topicSettings, p *Partition) (*log.Log, error) {
 	state := &t.Partitions[tp.Partition]
-	dir := state.Directories[slices.Index(state.Replicas, m.broker)]
+	dir := state.Directories[slices.Index(state.Replicas, m.o.Broker)]
 	if dir == image.Copying || dir == image.Lost {
 		dir = protocol.DirectoryID{}
 	}
-	return m.store.OpenIn(dir, tp, t.ID, settings.log, (*observer)(p))
+	return m.o.Store.OpenIn(dir, tp, t.ID, settings.log, (*observer)(p))
 }
 
 // lacksDirectory reports whether the metadata has the replica in a log directory that is not online.
 func (m *Manager) lacksDirectory(state *image.Partition) bool {
-	dir := state.Directories[slices.Index(state.Replicas, m.broker)]
-	return !dir.IsZero() && dir != image.Copying && !slices.Contains(m.store.Directories(), dir)
+	dir := state.Directories[slices.Index(state.Replicas, m.o.Broker)]
+	return !dir.IsZero() && dir != image.Copying && !slices.Contains(m.o.Store.Directories(), dir)
 }

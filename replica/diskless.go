@@ -60,7 +60,7 @@ func (m *Manager) OldestPointer(id protocol.TopicIDPartition, epoch protocol.Lea
 func (p *Partition) checkWritersOf(epoch protocol.LeaderEpoch) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	current, f := protocol.LeaderEpoch(p.epoch.Load()), p.follows.Load()
+	current, f := p.currentEpoch(), p.follower.Load()
 	if f != nil {
 		current = f.epoch
 	}
@@ -70,7 +70,7 @@ func (p *Partition) checkWritersOf(epoch protocol.LeaderEpoch) error {
 			p.log.TopicPartition(), epoch)
 	case p.flags.has(heldLeader):
 		return p.heldError(kerr.NotLeaderForPartition)
-	case p.written && (f == nil || !f.begun.Load()):
+	case p.exclusiveWrite && (f == nil || !f.begun.Load()):
 		return protocol.Errorf(kerr.NotLeaderForPartition, "%s is still applying a response of its previous leader",
 			p.log.TopicPartition())
 	}

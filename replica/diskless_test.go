@@ -48,13 +48,13 @@ func TestEveryReplicaReportsItsOldestPointerInItsLeaderEpoch(t *testing.T) {
 			expect(2, 0, want)
 		}
 
-		response := f.part(2).follows.Load()
-		response.enter()
+		response := f.part(2).follower.Load()
+		response.beginWrite()
 		expect(2, 0, log.NoPointer)
 		f.change(1, 1, 2)
 		expect(1, 0, 0)
 		expect(2, 1, 0)
-		response.exit()
+		response.partition.endWrite()
 		expect(2, 1, log.NoPointer)
 	})
 }
@@ -69,7 +69,7 @@ func TestAFollowerTakesNoPointerBeforeItsMetadataAllowsIt(t *testing.T) {
 		f.must(f.producePointer(records(1), 1))
 		f.catchUp(1, 2)
 		f.expectLog("behind", 2, 0, 0, 0)
-		if n := f.part(1).followers()[0].repeated; n > 0 {
+		if n := f.part(1).currentSubscribers()[0].repeats; n > 0 {
 			t.Errorf("the follower has asked for the pointer %d more times", n)
 		}
 		late.Manager.Apply(f.image, image.Diff(known, f.image))

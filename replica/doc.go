@@ -1,20 +1,17 @@
-// Package replica implements partition leadership and replication on this broker: who may append and
-// read, which replicas are in sync, and how far records are committed.
+// Package replica leads and follows this broker's partitions. It decides who may append and read, which replicas are
+// in sync, and which records are committed. DESIGN.md has the picture and the reasons.
 //
-// It sits between the request handlers, which use it through an interface of their own, and package
-// log. One Manager follows the metadata image. One Partition per local replica holds its leadership,
-// ISR and high watermark. DESIGN.md describes the design.
+// One Manager follows the metadata, and has a Partition for each local replica. A record with acks=all goes like this:
 //
-// Manager.Run owns the package's goroutines: its own, one for moves between log directories, and
-// those of the connections to leaders. No partition has one. Manager.Apply runs on the controller's
-// goroutine, a Partition's methods on those of client connections, and durability is reported by
-// the goroutine that flushed the log.
+//  1. Partition.Append (append.go) appends it to the leader's log, and requests a flush.
+//  2. The leader sends it to each follower (subscription_response.go).
+//  3. A follower appends and flushes it, and then fetches from the next offset (follower.go).
+//  4. The leader records that offset (leader_fetch.go), and its own flush (observer.go).
+//  5. The high watermark passes the record once all in-sync replicas have it (isr.go, high_watermark.go). That wakes
+//     the producer's request, and the consumers'.
 //
-// The only durable state is the high watermark checkpoint, a lower bound that Run writes
-// periodically. A record is committed, and visible to consumers, once it is below the high
-// watermark: on the disk of every in-sync replica, or in the page cache of each for a topic with
-// ottla.durability=memory.
+// A topic with ottla.durability=memory skips the flushes.
 //
-// A partition's mutex is never held across I/O. Start reading at partition.go, then insync.go and
-// manager.go.
+// Manager.Run owns the package's goroutines, and no partition has one. Manager.Apply runs on the controller's
+// goroutine, and a Partition's methods on those of the clients' connections. Partition.mu is never held across I/O.
 package replica

@@ -14,14 +14,14 @@ func TestOldRecordsAreSentAtLast(t *testing.T) {
 		f := newFleet(t, 2, append(topicOn("t", 1, []int32{1, 2}, []int32{1}, 1), topicOn("u", 1, []int32{1, 2}, []int32{1, 2}, 1)...)...)
 		f.produce(1, 5)
 		s := f.subscribe(2, 1, 1)
-		s.want(wantOf("t", 0, 0))
+		s.handle(wantOf("t", 0, 0))
 		u, err := f.brokers[1].Leader(topicID("u"), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for n := range protocol.Offset(100) {
 			u.mustAppend(t, 1, 1)
-			s.want(wantOf("u", 0, n))
+			s.handle(wantOf("u", 0, n))
 			if p, _ := s.next(1, true); p.ID == topicID("t") {
 				return
 			}
@@ -46,11 +46,11 @@ func TestOldRecordsOfAllPartitionsAreSentAtLast(t *testing.T) {
 			}
 		}
 		f.produce(1, 5)
-		s.want(wantOf("t", 0, 0))
+		s.handle(wantOf("t", 0, 0))
 		add()
 		for n := range protocol.Offset(1000) {
 			add()
-			s.want(wantOf("u", 0, n))
+			s.handle(wantOf("u", 0, n))
 			if p, _ := s.next(1, true); p.ID == topicID("t") {
 				return
 			}
@@ -63,7 +63,7 @@ func TestOldRecordsOfAllPartitionsAreSentAtLast(t *testing.T) {
 func TestPortionsOfOldRecordsGoByTheFollowersRoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, append(topicOn("t", 1, []int32{1, 2}, []int32{1}, 1), topicOn("u", 1, []int32{1, 2}, []int32{1, 2}, 1)...)...)
-		for range 2*maxReply/len(records(1000)) + 1 {
+		for range 2*maxResponseBytes/len(records(1000)) + 1 {
 			f.produce(1, 1000)
 		}
 		u, err := f.brokers[1].Leader(topicID("u"), 0)
@@ -71,22 +71,22 @@ func TestPortionsOfOldRecordsGoByTheFollowersRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := f.subscribe(2, 1, 1)
-		s.want(wantOf("u", 0, 0))
+		s.handle(wantOf("u", 0, 0))
 		for i, c := range []struct {
 			trip    time.Duration
 			portion int
-		}{{time.Second, maxReply}, {4 * time.Millisecond, 1e6}, {time.Second, 1e6}, {time.Millisecond, leastOldPortion}} {
-			s.want(wantOf("t", 0, protocol.Offset(i*1000)))
+		}{{time.Second, maxResponseBytes}, {4 * time.Millisecond, 1e6}, {time.Second, 1e6}, {time.Millisecond, minOldBytes}} {
+			s.handle(wantOf("t", 0, protocol.Offset(i*1000)))
 			u.mustAppend(t, 1, 1)
-			if p, _ := s.next(maxReply, true); p.ID != topicID("u") {
+			if p, _ := s.next(maxResponseBytes, true); p.ID != topicID("u") {
 				t.Fatal("new records do not come first")
 			}
-			if _, ok := s.next(maxReply, false); ok {
+			if _, ok := s.next(maxResponseBytes, false); ok {
 				t.Fatal("old records are in the reply that a producer waits for")
 			}
 			time.Sleep(c.trip)
-			s.want(wantOf("u", 0, protocol.Offset(i+1)))
-			if p, _ := s.next(maxReply, true); p.Size > c.portion || p.Size < c.portion*3/4 {
+			s.handle(wantOf("u", 0, protocol.Offset(i+1)))
+			if p, _ := s.next(maxResponseBytes, true); p.Size > c.portion || p.Size < c.portion*3/4 {
 				t.Errorf("after a round trip of %v: %d bytes, want about %d", c.trip, p.Size, c.portion)
 			}
 		}
@@ -110,7 +110,7 @@ func TestOldRecordsOfManyPartitionsShareAReply(t *testing.T) {
 			}
 			w := wantOf(topic, 0, from)
 			w.Partition = partition
-			s.want(w)
+			s.handle(w)
 		}
 		for partition := range int32(many) {
 			lack("t", partition, 0)
@@ -118,7 +118,7 @@ func TestOldRecordsOfManyPartitionsShareAReply(t *testing.T) {
 		for reply, want := range []int{1, 1 + many} {
 			lack("u", 0, protocol.Offset(reply))
 			portions := 0
-			for _, ok := s.next(maxReply, true); ok; _, ok = s.next(maxReply, false) {
+			for _, ok := s.next(maxResponseBytes, true); ok; _, ok = s.next(maxResponseBytes, false) {
 				portions++
 			}
 			if portions != want {
@@ -132,17 +132,17 @@ func TestOldRecordsOfManyPartitionsShareAReply(t *testing.T) {
 func TestALargeOldBatchIsSentAtLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, append(topicOn("t", 1, []int32{1, 2}, []int32{1}, 1), topicOn("u", 1, []int32{1, 2}, []int32{1, 2}, 1)...)...)
-		f.produce(1, 1000*(leastOldPortion/len(records(1000))+2))
+		f.produce(1, 1000*(minOldBytes/len(records(1000))+2))
 		u, err := f.brokers[1].Leader(topicID("u"), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		s := f.subscribe(2, 1, 1)
-		s.want(wantOf("t", 0, 0))
+		s.handle(wantOf("t", 0, 0))
 		for n := range protocol.Offset(100) {
 			u.mustAppend(t, 1, 1)
-			s.want(wantOf("u", 0, n))
-			for p, ok := s.next(maxReply, true); ok; p, ok = s.next(maxReply, false) {
+			s.handle(wantOf("u", 0, n))
+			for p, ok := s.next(maxResponseBytes, true); ok; p, ok = s.next(maxResponseBytes, false) {
 				if p.ID == topicID("t") {
 					return
 				}

@@ -15,7 +15,7 @@ func eagerFollower(t *testing.T) (f *fleet, exchange func()) {
 	f = newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...)
 	s := f.brokers[2].Follow(1)
 	s.FetchesAhead = func(*log.Log) bool { return true }
-	return f, func() { f.must(s.Take(f.answer(2, 1, s.Call(true)))) }
+	return f, func() { f.must(s.ApplyResponse(f.answer(2, 1, s.NextRequest(true)))) }
 }
 
 func TestFetchingAheadAcknowledgesOnlyWhatIsFlushed(t *testing.T) {
@@ -39,14 +39,14 @@ func TestFetchingAheadAcknowledgesOnlyWhatIsFlushed(t *testing.T) {
 }
 
 func TestLagIsMeasuredByAcknowledgementsThatTrailTheLogEnd(t *testing.T) {
-	s, from := insync{others: []member{{broker: 2, in: true}}}, &Subscription{broker: 2}
+	s, from := isrState{followers: []followerState{{broker: 2, inISR: true}}}, &Subscription{broker: 2}
 	now := time.Unix(1000, 0)
-	play := func(kind peer.WantKind, first, behind protocol.Offset) time.Duration {
+	play := func(kind peer.RequestKind, first, behind protocol.Offset) time.Duration {
 		for end := first; end < first+60; end++ {
 			now = now.Add(time.Second)
-			s.record(from, &peer.Want{Kind: kind, Offset: end - behind}, end, now)
+			s.recordFetch(from, &peer.PartitionRequest{Kind: kind, Offset: end - behind}, end, now)
 		}
-		return now.Sub(s.others[0].caught)
+		return now.Sub(s.followers[0].caughtUpAt)
 	}
 	if lag := play(peer.AcknowledgeOnly, 2, 2); lag > 4*time.Second {
 		t.Errorf("a follower that is two seconds behind lags by %v", lag)

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// silence is how long a leader may be late with its answer.
-	silence = 5 * time.Second
-	// linger is how long a call with nothing to tell waits for a flush, after which it has: that saves a call and a reply. What it could fetch would mostly wait for the same disk.
+	// responseTimeout is how long after maxWait a leader's response may come.
+	responseTimeout = 5 * time.Second
+	// linger is how long an empty request waits for a running flush, whose acknowledgement it can then carry. The records
+	// that it could fetch meanwhile would mostly wait for the same disk.
 	linger = 2 * time.Millisecond
 )
 
@@ -22,34 +23,36 @@ var (
 	errSilent          = errors.New("the leader is not responding")
 )
 
-// use has a connection to the leader for as long as it lasts.
-func (l *link) use(ctx context.Context, c *client.Conn) {
-	version, speaks := c.Version(peer.KeyReplicate)
-	if !speaks {
+// serve fetches over a connection for as long as that lasts.
+func (l *leaderLink) serve(ctx context.Context, c *client.Conn) {
+	version, ok := c.Version(peer.KeyReplicate)
+	if !ok {
 		c.End(errCannotReplicate)
 		return
 	}
-	l.up.Store(true)
-	defer l.up.Store(false)
+	l.connected.Store(true)
+	defer l.connected.Store(false)
 	defer l.buffers.releaseAll()
-	replies := make(chan reply, maxCalls)
+	replies := make(chan reply, maxInFlightRequests)
 	done := func(body []byte, err error) { replies <- reply{body, err} }
-	calls := context.WithoutCancel(ctx) // they end with the connection
-	f := fetcher{session: l.session(version), replies: replies, send: func(body []byte) { c.Go(calls, peer.KeyReplicate, version, body, done) }}
+	requestCtx := context.WithoutCancel(ctx) // requests end with the connection
+	send := func(body []byte) { c.Go(requestCtx, peer.KeyReplicate, version, body, done) }
+	f := fetcher{session: l.session(version), replies: replies, send: send}
 	f.session.truncations.isLive = true
 	if err := f.run(ctx); err != nil {
 		c.End(err)
 	}
 }
 
-// fetcher gives a Session its connection and its clock.
+// fetcher gives a Session its connection and its timers.
 type fetcher struct {
 	session *Session
-	send    func(body []byte) // makes a call
-	replies <-chan reply      // one for each call, also when the connection has ended
+	send    func(body []byte)
+	replies <-chan reply // one for each request, also when the connection has ended
 
 	inFlight int
-	heard    time.Time // when the leader's last reply was done with, or it was called with no other call in flight
+	// waitsSince is when the last response was applied, or a request was sent with no other in flight.
+	waitsSince time.Time
 }
 
 type reply struct {
@@ -57,26 +60,23 @@ type reply struct {
 	err  error
 }
 
-// run fetches until ctx ends; an error is why the connection has to before.
+// run fetches until ctx ends, or returns why the connection must end.
 func (f *fetcher) run(ctx context.Context) error {
 	l := f.session.link
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for l.follows.Load() > 0 {
-		f.call()
-		now, next := time.Now(), f.heard.Add(maxWait+silence)
+	for l.partitions.Load() > 0 {
+		f.sendRequests()
+		now, deadline := time.Now(), f.waitsSince.Add(maxWait+responseTimeout)
 		if f.inFlight == 0 {
-			next = f.heard.Add(linger)
-		} else if !now.Before(next) && len(f.replies) == 0 {
+			deadline = f.waitsSince.Add(linger)
+		} else if !now.Before(deadline) && len(f.replies) == 0 {
 			return errSilent
 		}
-		if at, any := l.ripen(now); any { // after the calls: some of them may have to wait
-			next = minTime(next, at)
-		}
-		timer.Reset(next.Sub(now))
+		timer.Reset(earliest(deadline, l.resumeDue(now)).Sub(now)) // after the requests, which may have paused followers
 		select {
 		case r := <-f.replies:
-			if err := f.take(r); err != nil {
+			if err := f.apply(r); err != nil {
 				return err
 			}
 		case <-l.wake:
@@ -88,32 +88,32 @@ func (f *fetcher) run(ctx context.Context) error {
 	return errNothingToFollow
 }
 
-// call tells what there is to tell, and sees to it that a call is with the leader: see linger.
-func (f *fetcher) call() {
-	for ; f.inFlight < maxCalls; f.inFlight++ {
-		first := f.inFlight == 0
-		body := f.session.Call(first && (!f.session.flushing() || time.Since(f.heard) >= linger))
+// sendRequests sends what is queued, and keeps a request at the leader, except for linger.
+func (f *fetcher) sendRequests() {
+	for ; f.inFlight < maxInFlightRequests; f.inFlight++ {
+		isFirst := f.inFlight == 0
+		body := f.session.NextRequest(isFirst && (!f.session.isFlushing() || time.Since(f.waitsSince) >= linger))
 		if body == nil {
 			return
 		}
-		if first {
-			f.heard = time.Now()
+		if isFirst {
+			f.waitsSince = time.Now()
 		}
 		f.send(body)
 	}
 }
 
-func (f *fetcher) take(r reply) error {
+func (f *fetcher) apply(r reply) error {
 	f.inFlight--
 	if r.err != nil {
 		return r.err
 	}
 	l := f.session.link
 	l.silence.end()
-	err := f.session.Take(r.body)
-	l.manager.store.Settle()
-	f.heard = time.Now()
-	l.buffers.put(r.body, f.heard)
-	l.silence.begin(f.heard)
+	err := f.session.ApplyResponse(r.body)
+	l.manager.o.Store.Settle()
+	f.waitsSince = time.Now()
+	l.buffers.put(r.body, f.waitsSince)
+	l.silence.begin(f.waitsSince)
 	return err
 }

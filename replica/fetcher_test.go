@@ -19,15 +19,15 @@ func TestACallWithNothingToTellWaitsForTheFlush(t *testing.T) {
 				f := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...)
 				f.produce(1, 1)
 				s := f.brokers[2].Follow(1)
-				if err := s.Take(f.answer(2, 1, s.Call(true))); err != nil {
+				if err := s.ApplyResponse(f.answer(2, 1, s.NextRequest(true))); err != nil {
 					t.Fatal(err)
 				}
-				follower := fetcher{session: s, send: func([]byte) {}, heard: time.Now()}
-				if follower.call(); follower.inFlight != 0 {
+				follower := fetcher{session: s, send: func([]byte) {}, waitsSince: time.Now()}
+				if follower.sendRequests(); follower.inFlight != 0 {
 					t.Fatal("it calls before the flush")
 				}
 				then(f.brokers[2])
-				if follower.call(); follower.inFlight != 1 {
+				if follower.sendRequests(); follower.inFlight != 1 {
 					t.Errorf("%d calls", follower.inFlight)
 				}
 			})
@@ -41,7 +41,7 @@ func TestTopicsInMemoryWaitForNobodysFlush(t *testing.T) {
 	f.produce(1, 1)
 	f.exchange(2, 1)
 	s := f.brokers[2].sessions[1]
-	if s.link.awaited = f.part(2).log; s.flushing() { // it stands for a durable one that is not flushed yet
+	if s.link.awaitedLog = f.part(2).log; s.isFlushing() { // it stands for a durable one that is not flushed yet
 		t.Error("the next call waits")
 	}
 }
@@ -50,7 +50,7 @@ func TestASilentLeaderIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const answers = 100 // which take much longer than silence, together
 		f := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...)
-		replies, calls := make(chan reply, maxCalls), 0
+		replies, calls := make(chan reply, maxInFlightRequests), 0
 		follower := fetcher{session: f.brokers[2].Follow(1), replies: replies, send: func(body []byte) {
 			if calls++; calls <= answers {
 				r := reply{body: f.answer(2, 1, body)}

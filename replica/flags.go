@@ -13,7 +13,7 @@ const (
 	// belowMinISR: the ISR is smaller than min.insync.replicas.
 	belowMinISR
 	// pacedCopy: a throttle applies to the copying of this replica.
-	pacedCopy
+	throttledCopy
 	// ownRate: the throttle of this copy is the cluster's own, not an administrator's.
 	ownRate
 	// heldLeader: the leadership serves neither clients nor followers until tiered storage confirms it.

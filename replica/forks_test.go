@@ -153,7 +153,7 @@ func TestAnUncleanLeaderSaysSo(t *testing.T) {
 			says        bool
 		}{{2, 2, false}, {2, 2, false}, {1, 1, true}} {
 			var said bytes.Buffer
-			f.brokers[protocol.BrokerID(c.leader)].logger = slog.New(slog.NewTextHandler(&said, nil))
+			f.brokers[protocol.BrokerID(c.leader)].o.Logger = slog.New(slog.NewTextHandler(&said, nil))
 			f.change(c.leader, c.isr)
 			f.produce(protocol.BrokerID(c.leader), 1)
 			if says := strings.Contains(said.String(), "level=WARN") && strings.Contains(said.String(), "partition=t-0"); says != c.says {
@@ -168,7 +168,7 @@ func TestWhoWasAddedLeadsCleanly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, topicOn("t", 1, []int32{1}, []int32{1}, 1)...)
 		var said bytes.Buffer
-		f.brokers[2].logger = slog.New(slog.NewTextHandler(&said, nil))
+		f.brokers[2].o.Logger = slog.New(slog.NewTextHandler(&said, nil))
 		id, only, both, none, leader := topicID("t"), &record.BrokerList{Ids: []int32{2}}, &record.BrokerList{Ids: []int32{1, 2}}, &record.BrokerList{}, int32(2)
 		f.apply(record.Of(&record.PartitionChange{TopicId: id[:], Replicas: both, Directories: make([]byte, 32), Adding: only, Removing: &record.BrokerList{Ids: []int32{1}}}))
 		f.apply(record.Of(&record.PartitionChange{TopicId: id[:], Replicas: only, Directories: make([]byte, 16), Isr: only, Leader: &leader, Adding: none, Removing: none}))

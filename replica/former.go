@@ -34,7 +34,7 @@ func (m *Manager) removeOutdated(t *image.Topic, partition int32, settings topic
 	if p == nil {
 		m.vacate(tp)
 	}
-	exists, checkpointed := m.store.HasDirectory(tp)
+	exists, checkpointed := m.o.Store.HasDirectory(tp)
 	if p == nil {
 		if !exists || (checkpointed && !switchedOff) {
 			return nil
@@ -61,8 +61,8 @@ func (m *Manager) removeOutdated(t *image.Topic, partition int32, settings topic
 
 // isCopying reports whether this broker's replica is being copied, and cannot be elected yet.
 func (m *Manager) isCopying(state *image.Partition) bool {
-	eligible := slices.Contains(state.ISR, m.broker) || slices.Contains(state.ELR, m.broker)
-	return !eligible && state.Directories[slices.Index(state.Replicas, m.broker)] == image.Copying
+	eligible := slices.Contains(state.ISR, m.o.Broker) || slices.Contains(state.ELR, m.o.Broker)
+	return !eligible && state.Directories[slices.Index(state.Replicas, m.o.Broker)] == image.Copying
 }
 
 // missedSwitchOff reports whether img may combine three changes for an open replica, as a snapshot does: it was moved

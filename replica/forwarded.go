@@ -18,7 +18,7 @@ func (m *MirroredLeader) Expect(h *batch.Header) (protocol.Offset, error) {
 			return protocol.NoOffset, err
 		}
 		offset, err := m.partition.log.Expect(h, epoch)
-		if protocol.LeaderEpoch(m.partition.epoch.Load()) == epoch {
+		if m.partition.currentEpoch() == epoch {
 			return offset, err
 		}
 	}

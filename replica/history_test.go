@@ -92,7 +92,7 @@ func (h *history) boot(id protocol.BrokerID, disk *vfs.Mem) {
 	h.disks[id] = disk
 	h.start(id, disk)
 	b := h.brokers[id]
-	b.controller = asker{h, id}
+	b.o.Controller = asker{h, id}
 	b.epoch = h.image.Broker(id).Epoch
 	b.Manager.Apply(h.image, image.Diff(image.Empty(), h.image))
 	h.seen[id] = len(h.images)
@@ -132,7 +132,7 @@ func (h *history) append(id protocol.BrokerID) {
 
 // carry moves one call or answer of a follower on, or ends the connection.
 func (h *history) carry(from protocol.BrokerID) {
-	f := h.part(from).follows.Load()
+	f := h.part(from).follower.Load()
 	if f == nil {
 		return
 	}
@@ -142,10 +142,10 @@ func (h *history) carry(from protocol.BrokerID) {
 		c = &line{session: h.brokers[from].Follow(f.link.leader)}
 		h.lines[key] = c
 	}
-	f.link.ripen(time.Now())
+	f.link.resumeDue(time.Now())
 	switch n := h.rng.IntN(3); {
-	case n == 0 && len(c.calls)+len(c.replies) < maxCalls:
-		if body := c.session.Call(len(c.calls)+len(c.replies) == 0); body != nil {
+	case n == 0 && len(c.calls)+len(c.replies) < maxInFlightRequests:
+		if body := c.session.NextRequest(len(c.calls)+len(c.replies) == 0); body != nil {
 			c.calls = append(c.calls, slices.Clone(body))
 		}
 	case n == 1 && len(c.calls) > 0:
@@ -155,7 +155,7 @@ func (h *history) carry(from protocol.BrokerID) {
 	case n == 2 && len(c.replies) > 0:
 		body := c.replies[0]
 		c.replies = c.replies[1:]
-		if err := c.session.Take(body); err != nil {
+		if err := c.session.ApplyResponse(body); err != nil {
 			delete(h.lines, key)
 		}
 	}
@@ -275,14 +275,14 @@ func (h *history) check() {
 		if !p.begun.Load() {
 			continue
 		}
-		for at := protocol.Offset(0); at < protocol.Offset(p.high.Load()); at++ {
+		for at := protocol.Offset(0); at < protocol.Offset(p.highWatermark.Load()); at++ {
 			if now, was := string(rawAt(h.t, p.log, at)), h.committed[at]; was == "" {
 				h.committed[at] = now
 			} else if now != was {
 				h.t.Fatalf("offset %d was committed, and is another record at broker %d", at, id)
 			}
 		}
-		if protocol.LeaderEpoch(p.epoch.Load()) == h.state().LeaderEpoch && p.log.LogEndOffset() < protocol.Offset(len(h.committed)) {
+		if p.currentEpoch() == h.state().LeaderEpoch && p.log.LogEndOffset() < protocol.Offset(len(h.committed)) {
 			h.t.Fatalf("%d records were committed, and broker %d leads with %d", len(h.committed), id, p.log.LogEndOffset())
 		}
 	}
@@ -315,7 +315,7 @@ func (h *history) rest() {
 			h.t.Errorf("broker %d ends at %d, the leader at %d", id, l.LogEndOffset(), end)
 		}
 	}
-	if high := protocol.Offset(leader.high.Load()); high != end || len(h.state().ISR) != 3 {
+	if high := protocol.Offset(leader.highWatermark.Load()); high != end || len(h.state().ISR) != 3 {
 		h.t.Errorf("committed are %d of %d, in sync are %v", high, end, h.state().ISR)
 	}
 	for at := range end {

@@ -18,15 +18,15 @@ func TestWhoCatchesUpJoinsUnderLoad(t *testing.T) {
 		s := f.brokers[2].Follow(1)
 		f.produce(1, 5)
 		for range 10 {
-			reply := f.answer(2, 1, s.Call(true))
+			reply := f.answer(2, 1, s.NextRequest(true))
 			f.produce(1, 1)
-			if err := s.Take(reply); err != nil {
+			if err := s.ApplyResponse(reply); err != nil {
 				t.Fatal(err)
 			}
 			f.brokers[2].store.Settle()
 		}
-		if len(f.brokers[1].proposals) == 0 && !f.part(1).sync.pending {
-			t.Errorf("the follower is not proposed: %+v", f.part(1).sync)
+		if len(f.brokers[1].proposals) == 0 && !f.part(1).isr.pending {
+			t.Errorf("the follower is not proposed: %+v", f.part(1).isr)
 		}
 	})
 }
@@ -37,13 +37,13 @@ func TestWhoIsGoneIsNotWaitedFor(t *testing.T) {
 		f := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1}, 1)...)
 		s := f.brokers[2].Follow(1)
 		f.produce(1, 5)
-		reply := f.answer(2, 1, s.Call(true))
+		reply := f.answer(2, 1, s.NextRequest(true))
 		f.produce(1, 1)
-		if err := s.Take(reply); err != nil {
+		if err := s.ApplyResponse(reply); err != nil {
 			t.Fatal(err)
 		}
 		f.brokers[2].store.Settle()
-		f.answer(2, 1, s.Call(true))
+		f.answer(2, 1, s.NextRequest(true))
 		f.produce(1, 1)
 		f.expect("it is waited for", [2]protocol.Offset{7, 6})
 		f.brokers[1].Step(time.Now())

@@ -9,10 +9,11 @@ import (
 	"ottla/protocol"
 )
 
-// Leadership is a partition that this broker leads from one epoch on: what a coordinator keeps its state in (runtime.PartitionLog). It goes on in later epochs as long as nobody else leads; then every method fails,
-// also if this broker leads again. Its methods are safe for concurrent use, but there is one Await at a time.
+// Leadership is a partition that this broker leads from one epoch on, in which a coordinator keeps its state
+// (runtime.PartitionLog). Once another broker has led, every method fails for good. The methods are safe for concurrent
+// use, but only one Await may run at a time.
 //
-// Errors: NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH and UNKNOWN_LEADER_EPOCH for an epoch that is over or has not come, KAFKA_STORAGE_ERROR.
+// Errors: NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, KAFKA_STORAGE_ERROR.
 type Leadership struct {
 	partition *Partition
 	epoch     protocol.LeaderEpoch
@@ -21,9 +22,10 @@ type Leadership struct {
 	wake   func()
 }
 
-// Leadership is a partition in the epoch in which this broker leads it. It is made without a lock and loads nothing: the log is loaded at the first use.
+// Leadership returns a partition in an epoch in which this broker leads it. It takes no lock, and does not load the
+// log.
 //
-// Errors: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER if there is no replica here.
+// Errors: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER if this broker has no replica.
 func (m *Manager) Leadership(id protocol.TopicID, partition int32, epoch protocol.LeaderEpoch) (*Leadership, error) {
 	p := m.table.partition(id, partition)
 	if p == nil {
@@ -32,16 +34,16 @@ func (m *Manager) Leadership(id protocol.TopicID, partition int32, epoch protoco
 	return &Leadership{partition: p, epoch: epoch}, nil
 }
 
-// Since is the epoch in which the leadership began that this one is a part of; its own, if this broker does not lead in that.
+// Since returns the leadership's first epoch, or l's own if the leadership is over.
 func (l *Leadership) Since() protocol.LeaderEpoch {
 	p := l.partition
-	if now := protocol.LeaderEpoch(p.epoch.Load()); p.leadsSince(l.epoch, now) {
-		return min(l.epoch, protocol.LeaderEpoch(p.since.Load()))
+	if now := p.currentEpoch(); p.leadsSince(l.epoch, now) {
+		return min(l.epoch, protocol.LeaderEpoch(p.firstEpoch.Load()))
 	}
 	return l.epoch
 }
 
-// now is the epoch that the leadership has come to.
+// now returns the leadership's present epoch.
 func (l *Leadership) now() (protocol.LeaderEpoch, error) {
 	epoch, err := l.partition.leads(protocol.NoLeaderEpoch)
 	if !l.partition.leadsSince(l.epoch, epoch) {
@@ -50,8 +52,8 @@ func (l *Leadership) now() (protocol.LeaderEpoch, error) {
 	return epoch, err
 }
 
-// Append adds one batch of the broker's own, patched in place, with acks=all, and says at which offset it is. It waits neither for the flush nor for replicas: the
-// caller comes to Store.Settle when it has nothing more to append.
+// Append appends one of the broker's own batches with acks=all, and returns its offset. It waits neither for the flush
+// nor for the followers. The caller calls log.Store.Settle when it has nothing more to append.
 //
 // Errors: those of a Leadership and of Partition.Append.
 func (l *Leadership) Append(records []byte, guard log.Guard) (base protocol.Offset, err error) {
@@ -60,7 +62,8 @@ func (l *Leadership) Append(records []byte, guard log.Guard) (base protocol.Offs
 		return protocol.NoOffset, err
 	}
 	var info log.AppendInfo
-	if err := l.partition.appendIn(epoch, records, acksAll, log.AppendOptions{Origin: log.Internal, Settles: true, Guard: guard}, &info); err != nil {
+	o := log.AppendOptions{Origin: log.Internal, Settles: true, Guard: guard}
+	if err := l.partition.appendIn(epoch, records, acksAll, o, &info); err != nil {
 		return protocol.NoOffset, err
 	}
 	return info.BaseOffset, nil
@@ -71,10 +74,11 @@ func (l *Leadership) Enlisted(id protocol.ProducerID, epoch protocol.ProducerEpo
 	if _, err := l.now(); err != nil {
 		return 0, err
 	}
-	return l.partition.log.Enlisted(&batch.Header{ProducerID: id, ProducerEpoch: epoch, BaseSequence: protocol.NoSequence})
+	h := batch.Header{ProducerID: id, ProducerEpoch: epoch, BaseSequence: protocol.NoSequence}
+	return l.partition.log.Enlisted(&h)
 }
 
-// EndTransaction appends a marker as Append does records. Errors: those of a Leadership and of Partition.EndTransaction.
+// EndTransaction is Append for a marker. It also has the errors of Partition.EndTransaction.
 func (l *Leadership) EndTransaction(e log.TransactionEnd) (base protocol.Offset, err error) {
 	epoch, err := l.now()
 	if err != nil {
@@ -119,14 +123,15 @@ func (l *Leadership) Offsets() (log.Offsets, error) {
 	return l.partition.Offsets(), nil
 }
 
-// Await calls wake once, when the high watermark has reached at or Offsets has an error to tell; from any goroutine, possibly before it returns.
+// Await calls wake once, when the high watermark has reached at or the leadership has failed. It may do so from any
+// goroutine, and before it returns.
 func (l *Leadership) Await(at protocol.Offset, wake func()) {
-	l.waiter.Finish() // of the wait before; of none, it does nothing
+	l.waiter.Finish() // the previous wait, if there was one
 	l.wake = wake
 	l.partition.manager.waits.Start(&l.waiter, (*leadershipWaker)(l), time.Time{})
 	l.waiter.Offset(l.partition.Waiters(), at)
-	// A leadership that ended before the condition was registered has failed others, not this one; one that ends from here on fails it.
-	if !l.partition.leadsSince(l.epoch, protocol.LeaderEpoch(l.partition.epoch.Load())) {
+	// The end of a leadership fails only the waits that are registered by then.
+	if !l.partition.leadsSince(l.epoch, l.partition.currentEpoch()) {
 		l.waiter.Finish()
 		wake()
 		return
@@ -134,7 +139,7 @@ func (l *Leadership) Await(at protocol.Offset, wake func()) {
 	l.waiter.Ready(0)
 }
 
-// leadershipWaker is the Leadership as the purgatory sees it. The wait is over when it calls, so the next one may begin meanwhile.
+// leadershipWaker is the Leadership as the purgatory sees it. The next wait may begin during its call.
 type leadershipWaker Leadership
 
 func (w *leadershipWaker) Wake() { w.wake() }

@@ -17,18 +17,20 @@ import (
 	"ottla/protocol/config"
 )
 
-// Options of a Manager. All but Metrics, Tier and Resolver are needed.
+// Options configure a Manager.
 type Options struct {
 	Store  *log.Store
 	Broker protocol.BrokerID
-	// Incarnation is this process, as it registers: what an earlier one has led it does not lead.
+	// Incarnation identifies this process. It does not take over the leaderships of an earlier one.
 	Incarnation protocol.ID
-	// Settings are this broker's configs. Only the static ones are taken: the others come from the image that is being applied, which Settings may not know yet.
+	// Settings returns this broker's configs. The manager uses only the static ones, and takes the others from the
+	// metadata that it is applying, which Settings may not have yet.
 	Settings func() config.Values
-	// Controller decides who is in sync, Leaders are whom this broker follows. Without them every partition has one replica.
+	// Controller and Leaders may be zero if every partition has one replica.
 	Controller Controller
 	Leaders    Leaders
-	// Confirmed tells whether nobody else can have been given yet what this broker leads: the cluster has heard of it a moment ago. Nil: always.
+	// Confirmed reports whether the controller has just answered a heartbeat, so that no other broker can have been given
+	// this one's leaderships. Nil: always.
 	Confirmed func() bool
 	// Tier is called when this broker begins to lead a tiered partition, or a partition that it leads becomes
 	// tiered. It runs on the controller's goroutine and must not block. Nil: the broker has no tiered storage.
@@ -45,54 +47,46 @@ type Options struct {
 	Metrics   *Metrics // nil: counted, but shown nowhere
 }
 
-// Manager keeps the partitions of this broker as the image wants them.
+// Manager keeps this broker's replicas as the metadata assigns them.
 type Manager struct {
-	store    *log.Store
-	broker   protocol.BrokerID
-	process  protocol.ID
-	name     string // broker, as config resources are named
-	settings func() config.Values
-	logger   *slog.Logger
-	metrics  *Metrics
+	o         Options
+	name      string        // of the broker's config resource
+	maxLag    time.Duration // replica.lag.time.max.ms
+	rackAware bool          // replica.selector.class
+	wake      chan struct{} // Step has new work
 
-	controller Controller
-	leaders    Leaders
-	custodian  Custodian
-	mayExpire  func(*image.Image, *log.Log, protocol.Offset) protocol.Offset
-	confirmed  func() bool
-	lag        time.Duration // replica.lag.time.max.ms
-	rackAware  bool          // replica.selector.class
+	table  table
+	image  atomic.Pointer[image.Image]
+	newest atomic.Pointer[image.Image] // image, or the one that is being applied
+	topics hostedTopics
+	waits  *purgatory.Purgatory // of Leaderships; without deadlines
+	applier
 
-	table      table
-	image      atomic.Pointer[image.Image]
-	newest     atomic.Pointer[image.Image] // image, or the one that is being applied
-	checkpoint checkpointer
-	deletions  deletions
-	waits      *purgatory.Purgatory // of Leaderships; without deadlines
-	count      int                  // partitions here; Apply's
-	standard   *topicSettings       // of topics that set nothing, with these brokers and their configs; nil until wanted; Apply's
-
-	subscriptions subscriptions
-	proposals     proposals
-	following     following
-	drops         drops
+	subscriptions subscriptions // of the brokers that follow this one
+	links         leaderLinks   // to the brokers that this one follows
+	isrChanges    isrChanges
+	isrMonitor    isrMonitor
 	throttles     throttles
+	checkpoint    checkpointer
+	drops         drops
+
+	deletions     deletions
 	places        places
 	moves         moves
-	mendings      mendings
-	topics        hostedTopics
+	repairs       repairs
 	tiered        tieredLeaders
 	mirrorChanges broadcast
+	doubles       possibleDoubles
+}
 
-	// applying is held by Apply, and by Step while it opens renamed replicas.
+// applier is the state of Manager.Apply.
+type applier struct {
+	// applying is held by Apply, and by Step while it opens renamed replicas. It guards the fields but hasRenames.
 	applying   chan struct{}
+	count      int            // of the replicas
+	standard   *topicSettings // of topics that set no config; nil until it is needed
 	renames    renames
 	hasRenames atomic.Bool
-
-	doubles possibleDoubles
-
-	wake   chan struct{} // one token: Step has something new
-	agenda agenda
 }
 
 // New returns a manager without partitions: the first Apply brings them.
@@ -106,10 +100,11 @@ func New(o Options) *Manager {
 	if o.Custodian == nil {
 		o.Custodian = trustingCustodian{}
 	}
-	m := &Manager{controller: o.Controller, leaders: o.Leaders, confirmed: o.Confirmed, lag: o.Settings().Millis("replica.lag.time.max.ms"), store: o.Store, broker: o.Broker, process: o.Incarnation, name: strconv.Itoa(int(o.Broker)), settings: o.Settings, logger: o.Logger, metrics: o.Metrics, waits: purgatory.New()}
-	m.rackAware = o.Settings().String("replica.selector.class") == rackAware
+	m := &Manager{
+		o: o, name: strconv.Itoa(int(o.Broker)), maxLag: o.Settings().Millis("replica.lag.time.max.ms"),
+		rackAware: o.Settings().String("replica.selector.class") == rackAware, waits: purgatory.New(),
+	}
 	m.tiered.attach, m.tiered.resolver, m.tiered.readFollowed = o.Tier, o.Resolver, o.ReadTiered
-	m.custodian, m.mayExpire = o.Custodian, o.MayExpire
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
 	m.applying = make(chan struct{}, 1)
@@ -120,18 +115,18 @@ func New(o Options) *Manager {
 	m.checkpoint.wake = m.wake
 	m.checkpoint.delay = o.Settings().Millis("replica.high.watermark.checkpoint.interval.ms")
 	m.subscriptions.all = map[protocol.BrokerID]*Subscription{}
-	m.proposals.wake = m.wake
+	m.isrChanges.wake = m.wake
 	m.places, m.moves.wake = places{wake: m.wake}, make(chan struct{}, 1)
-	m.mendings = mendings{manager: m, all: map[protocol.TopicIDPartition]*mending{}}
-	m.following = following{manager: m, links: map[protocol.BrokerID]*link{}}
+	m.repairs = repairs{manager: m, all: map[protocol.TopicIDPartition]*repair{}}
+	m.links = leaderLinks{manager: m, links: map[protocol.BrokerID]*leaderLink{}}
 	return m
 }
 
-// Run follows the leaders of other brokers, has in-sync sets changed, deletes what is to be deleted, and writes the checkpoints of high watermarks: some seconds after one has moved, and at the end. With
-// nothing to do it has no timer. It ends before the store is closed.
+// Run fetches from the leaders, moves replicas between log directories, and calls Step. It must end before the store
+// is closed.
 func (m *Manager) Run(ctx context.Context) error {
 	var followers sync.WaitGroup
-	followers.Go(func() { m.following.run(ctx) })
+	followers.Go(func() { m.links.run(ctx) })
 	followers.Go(func() { m.moves.run(ctx, m) })
 	defer followers.Wait()
 	timer := time.NewTimer(0)
@@ -152,10 +147,12 @@ func (m *Manager) Run(ctx context.Context) error {
 	return nil
 }
 
-// Newest is the state by which partitions lead or do not; nil before the first one. The controller shows it a moment later.
+// Newest returns the metadata that decides which partitions this broker leads, or nil before the first. The controller
+// publishes it a moment later.
 func (m *Manager) Newest() *image.Image { return m.newest.Load() }
 
-// Leader is the partition if this broker leads it. It takes no lock, allocates nothing, and loads the log at the first use.
+// Leader returns a partition that this broker leads. It takes no lock and allocates nothing, except that its first
+// call loads the log.
 //
 // Errors: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
 func (m *Manager) Leader(id protocol.TopicID, partition int32) (*Partition, error) {

@@ -144,7 +144,7 @@ func (m *MirroredLeader) AwaitCopied(ctx context.Context, end protocol.Offset) e
 		changed := p.manager.mirrorChanges.next()
 		p.manager.waits.Start(&waiter, woken, time.Time{})
 		waiter.Offset(&p.waiters, end)
-		reached := protocol.Offset(p.high.Load()) >= end // before the checks
+		reached := protocol.Offset(p.highWatermark.Load()) >= end // before the checks
 		_, err := m.currentEpoch()
 		if err = cmp.Or(err, p.checkCopiedUpTo(end)); err != nil || reached {
 			return err

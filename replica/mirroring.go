@@ -46,7 +46,7 @@ func (p *Partition) followSourceStart(to protocol.Offset) error {
 func (p *Partition) committedSourceStart() protocol.Offset {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return min(p.sourceStart, protocol.Offset(p.high.Load()))
+	return min(p.sourceStart, protocol.Offset(p.highWatermark.Load()))
 }
 
 // checkCopiedUpTo returns an error if a local batch may lie below end. The newest image shows a promotion

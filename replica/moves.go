@@ -43,7 +43,7 @@ func (m *Manager) MoveTo(tp protocol.TopicPartition, to protocol.DirectoryID) er
 	p := m.named(tp)
 	if p == nil || trash.IsHiddenName(tp.Topic) {
 		if m.exists(tp) { // others could be made up without end
-			m.store.Prefer(tp, to)
+			m.o.Store.Prefer(tp, to)
 		}
 		return protocol.Errorf(kerr.ReplicaNotAvailable, "this broker has no replica of %s", tp)
 	}
@@ -170,10 +170,10 @@ func (m *Manager) move(ctx context.Context, k *moving) error {
 	switch {
 	case state == nil || m.table.partition(l.TopicID(), l.TopicPartition().Partition) != k.part:
 		return log.ErrClosed
-	case state.Directories[slices.Index(state.Replicas, m.broker)] == image.Copying:
+	case state.Directories[slices.Index(state.Replicas, m.o.Broker)] == image.Copying:
 		return errNotYet
 	}
-	err := m.store.Move(ctx, l, k.to, log.MoveOptions{Rate: m.moveRate, Decided: func() error { return m.agree(ctx, k) }})
+	err := m.o.Store.Move(ctx, l, k.to, log.MoveOptions{Rate: m.moveRate, Decided: func() error { return m.agree(ctx, k) }})
 	if errors.Is(err, kerr.ReplicaNotAvailable) { // what an earlier move has left is being removed
 		return errNotYet
 	}
@@ -183,7 +183,7 @@ func (m *Manager) move(ctx context.Context, k *moving) error {
 // state is what the image says of a replica here; nil if it has none.
 func (m *Manager) state(p *Partition) *image.Partition {
 	state := m.image.Load().Partition(p.log.TopicID(), p.log.TopicPartition().Partition)
-	if state == nil || !hosts(state, m.broker) {
+	if state == nil || !hosts(state, m.o.Broker) {
 		return nil
 	}
 	return state
@@ -191,13 +191,13 @@ func (m *Manager) state(p *Partition) *image.Partition {
 
 func (m *Manager) moveRate() int64 {
 	img := m.image.Load()
-	v := config.Values{Static: m.settings().Static, DynamicDefault: img.Config(config.Broker, ""), DynamicBroker: img.Config(config.Broker, m.name)}
+	v := config.Values{Static: m.o.Settings().Static, DynamicDefault: img.Config(config.Broker, ""), DynamicBroker: img.Config(config.Broker, m.name)}
 	return v.Int("replica.alter.log.dirs.io.max.bytes.per.second")
 }
 
 // agree has the controller take the replica to be in its new directory, and waits for that.
 func (m *Manager) agree(ctx context.Context, k *moving) error {
-	if m.controller == nil {
+	if m.o.Controller == nil {
 		return nil
 	}
 	m.moves.mu.Lock()
@@ -206,7 +206,7 @@ func (m *Manager) agree(ctx context.Context, k *moving) error {
 	l := k.part.log
 	for {
 		answered := make(chan error, 1)
-		m.controller.Assign(k.to, []protocol.TopicIDPartition{{ID: l.TopicID(), Partition: l.TopicPartition().Partition}}, func(each []error, err error) {
+		m.o.Controller.Assign(k.to, []protocol.TopicIDPartition{{ID: l.TopicID(), Partition: l.TopicPartition().Partition}}, func(each []error, err error) {
 			if err == nil {
 				err = each[0]
 			}
@@ -236,7 +236,7 @@ func (q *moves) agreed(p *Partition) bool {
 // moved has the controller told if the replica is not where it was to be.
 func (m *Manager) moved(k *moving, err error) {
 	if err != nil && !errors.Is(err, errNotYet) {
-		m.logger.Warn("cannot move replica to another log directory",
+		m.o.Logger.Warn("cannot move replica to another log directory",
 			slog.String("partition", k.part.log.TopicPartition().String()), slog.String("directory_id", k.to.String()),
 			slog.Any("error", err))
 	}
@@ -247,9 +247,9 @@ func (m *Manager) moved(k *moving, err error) {
 
 // resumeMoves goes on with what the last run has not finished.
 func (m *Manager) resumeMoves() {
-	for tp, to := range m.store.Futures() {
+	for tp, to := range m.o.Store.Futures() {
 		if err := m.MoveTo(tp, to); err != nil {
-			m.logger.Warn("cannot resume moving replica to another log directory",
+			m.o.Logger.Warn("cannot resume moving replica to another log directory",
 				slog.String("partition", tp.String()), slog.Any("error", err))
 		}
 	}

@@ -127,8 +127,8 @@ func (f *fleet) exchange(follower, leader protocol.BrokerID) {
 		s = b.Follow(leader)
 		b.sessions[leader] = s
 	}
-	reply := f.answer(follower, leader, s.Call(true))
-	if err := s.Take(reply); err != nil {
+	reply := f.answer(follower, leader, s.NextRequest(true))
+	if err := s.ApplyResponse(reply); err != nil {
 		f.t.Fatalf("%d follows %d: %v", follower, leader, err)
 	}
 	b.store.Settle()
@@ -148,11 +148,11 @@ func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 		return reply
 	}
 	var (
-		p peer.Portion
+		p peer.PartitionResponse
 		r log.Range
 	)
 	for first := true; s.Next(1<<20, first, &p, &r); first = false {
-		reply = writer.Portion(reply, &p)
+		reply = writer.Response(reply, &p)
 		if r.Source != nil {
 			records := make([]byte, r.Size)
 			if _, err := r.Source.ReadAt(records, r.Position); err != nil && err != io.EOF {
@@ -162,8 +162,8 @@ func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 			reply = append(reply, records...)
 		}
 	}
-	for s.Watermark(&p) {
-		reply = writer.Portion(reply, &p)
+	for s.NextOffsets(&p) {
+		reply = writer.Response(reply, &p)
 	}
 	return reply
 }
@@ -189,7 +189,7 @@ func (f *fleet) expect(when string, want ...[2]protocol.Offset) {
 	f.t.Helper()
 	for i, w := range want {
 		p := f.part(protocol.BrokerID(i + 1))
-		if end, high := p.log.LogEndOffset(), protocol.Offset(p.high.Load()); end != w[0] || high != w[1] {
+		if end, high := p.log.LogEndOffset(), protocol.Offset(p.highWatermark.Load()); end != w[0] || high != w[1] {
 			f.t.Errorf("%s: broker %d ends at %d, committed %d; want %v", when, i+1, end, high, w)
 		}
 	}
@@ -268,7 +268,7 @@ func TestWhoHasCaughtUpJoins(t *testing.T) {
 		f.expect("3 has asked once", [2]protocol.Offset{5, 5})
 		f.exchange(3, 1) // it has all of it now
 		b := f.brokers[1]
-		b.propose()
+		b.sendISRChanges()
 		if len(b.proposals) != 1 || fmt.Sprint(members(b.proposals[0][0].ISR)) != "[1 2 3]" {
 			t.Fatalf("proposed %+v", b.proposals)
 		}
@@ -284,8 +284,8 @@ func TestWhoHasCaughtUpJoins(t *testing.T) {
 		time.Sleep(31 * time.Second)
 		f.exchange(2, 1)
 		f.exchange(2, 1)
-		b.look(time.Now())
-		b.propose()
+		b.checkISRs(time.Now())
+		b.sendISRChanges()
 		if n := len(b.proposals); n != 2 || fmt.Sprint(members(b.proposals[1][0].ISR)) != "[1 2]" {
 			t.Fatalf("proposed %+v", b.proposals)
 		}

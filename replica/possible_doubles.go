@@ -34,7 +34,7 @@ func (m *Manager) PossibleDoubles() []PossibleDouble {
 func (p *Partition) reportPossibleDouble(id protocol.ProducerID, offset protocol.Offset) {
 	tp, d := p.log.TopicPartition(), &p.manager.doubles
 	double := PossibleDouble{protocol.TopicIDPartition{ID: p.log.TopicID(), Partition: tp.Partition}, offset, time.Now()}
-	p.manager.logger.Warn("possible double: this batch and its producer's next four may repeat earlier records",
+	p.manager.o.Logger.Warn("possible double: this batch and its producer's next four may repeat earlier records",
 		slog.String("partition", tp.String()), slog.Int64("offset", int64(offset)), slog.Int64("producer_id", int64(id)))
 	d.mu.Lock()
 	defer d.mu.Unlock()

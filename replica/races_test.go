@@ -26,9 +26,9 @@ func TestA08AProposalIsAboutOneProcess(t *testing.T) {
 		}
 		b := f.brokers[1]
 		b.refusal = kerr.IneligibleReplica
-		b.propose()
+		b.sendISRChanges()
 		was := f.proposed(1, 1, 2, 3)
-		late := slices.Clone(f.brokers[3].sessions[1].Call(true))
+		late := slices.Clone(f.brokers[3].sessions[1].NextRequest(true))
 		f.process = protocol.ID{1}
 		f.apply(record.Of(&record.BrokerRegistration{Id: 3, IncarnationId: f.process[:]}))
 		f.restart(3, vfs.NewMem())
@@ -80,7 +80,7 @@ func TestA10WhoIsProposedCounts(t *testing.T) {
 			f.exchange(2, 1)
 			f.exchange(3, 1)
 		}
-		f.brokers[1].propose()
+		f.brokers[1].sendISRChanges()
 		f.proposed(1, 1, 2, 3)
 		leader := f.brokers[1]
 		delete(f.brokers, 1) // it hears of nothing from here on
@@ -103,7 +103,7 @@ func TestA10WhoIsProposedCounts(t *testing.T) {
 		for range 3 {
 			f.exchange(2, 3)
 		}
-		if high := protocol.Offset(f.part(3).high.Load()); high != 7 {
+		if high := protocol.Offset(f.part(3).highWatermark.Load()); high != 7 {
 			t.Errorf("the next leader has committed %d", high)
 		}
 		f.same(2, 3)

@@ -9,11 +9,13 @@ import (
 	"ottla/replica/sabotage"
 )
 
-// leads checks that this broker leads the partition, in the epoch that the caller has in mind (-1: any), and that its log works.
+// leads returns the leader epoch if this broker leads and its log works. current is the epoch that the caller expects,
+// or -1 for any.
 //
-// Errors: NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH (the caller's is over), UNKNOWN_LEADER_EPOCH (it is ahead of what this broker knows), KAFKA_STORAGE_ERROR.
+// Errors: NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH for an older epoch, UNKNOWN_LEADER_EPOCH for a newer one,
+// KAFKA_STORAGE_ERROR.
 func (p *Partition) leads(current protocol.LeaderEpoch) (protocol.LeaderEpoch, error) {
-	epoch := protocol.LeaderEpoch(p.epoch.Load())
+	epoch := p.currentEpoch()
 	if epoch == protocol.NoLeaderEpoch {
 		return epoch, p.notLeader()
 	}
@@ -23,7 +25,7 @@ func (p *Partition) leads(current protocol.LeaderEpoch) (protocol.LeaderEpoch, e
 	return epoch, p.ready()
 }
 
-// checkEpoch holds the epoch that a caller has in mind, -1 for any, against the one that there is.
+// checkEpoch compares the epoch that a caller expects, or -1 for any, with this broker's.
 func (p *Partition) checkEpoch(current, epoch protocol.LeaderEpoch) error {
 	switch {
 	case current >= 0 && current < epoch:
@@ -36,16 +38,16 @@ func (p *Partition) checkEpoch(current, epoch protocol.LeaderEpoch) error {
 	return nil
 }
 
-// Read finds committed records from o.From on; on a follower those that it knows to be. What it found is pinned: see log.Range. It never waits; out.Range is empty at the high watermark, and if the
-// fetcher's log diverges from this one, which out.Diverging then tells. In steady state it allocates nothing.
+// Read pins committed records from o.From on; see log.Range. A follower serves those that it knows to be committed.
+// Read never waits: out.Range is empty at the high watermark, and if out.Diverging is set. It allocates nothing in
+// steady state.
 //
-// Errors: those of leadership; OFFSET_OUT_OF_RANGE before the log start, beyond the log end, or for a last fetched epoch that this log does not know.
-// Below the local start offset: a *log.PendingError or another error of tiered storage, and on a follower
-// NOT_LEADER_OR_FOLLOWER unless the topic is diskless.
-// The same holds for a tiered pointer whose object is not cached. Any other may be pending.
+// Errors: those of leads; OFFSET_OUT_OF_RANGE outside the log, or for a last fetched epoch that the log does not know.
+// Records in the object store can give a *log.PendingError or an error of the store. A follower answers
+// NOT_LEADER_OR_FOLLOWER for them, unless the topic is diskless.
 func (p *Partition) Read(o log.ReadOptions, out *log.ReadResult) error {
 	*out = log.ReadResult{}
-	if f := p.follows.Load(); f != nil {
+	if f := p.follower.Load(); f != nil {
 		return p.readFollowed(f, o, out)
 	}
 	if _, err := p.leads(o.CurrentEpoch); err != nil {
@@ -55,7 +57,7 @@ func (p *Partition) Read(o log.ReadOptions, out *log.ReadResult) error {
 	return p.readCommitted(o, out)
 }
 
-// readCommitted reads where out.Offsets says that records may be read.
+// readCommitted reads within out.Offsets.
 func (p *Partition) readCommitted(o log.ReadOptions, out *log.ReadResult) error {
 	if o.LastFetchedEpoch >= 0 {
 		if diverges, err := p.diverging(o, out); diverges || err != nil {
@@ -79,18 +81,19 @@ func (p *Partition) readCommitted(o log.ReadOptions, out *log.ReadResult) error 
 	}
 	if o.From >= limit {
 		if out.Offsets.HighWatermark < out.Offsets.LogEnd {
-			p.hurry() // somebody wants to see it
+			p.requestFlush() // a consumer waits for these records
 		}
 		return nil
 	}
 	return p.fetch(o, limit, out)
 }
 
-// diverging compares the fetcher's last record with this log's history of epochs (KIP-595, as in Kafka's Partition.readRecords).
+// diverging compares the consumer's last record with this log's leader epochs (KIP-595).
 func (p *Partition) diverging(o log.ReadOptions, out *log.ReadResult) (bool, error) {
 	epoch, end := p.log.EpochEnd(o.LastFetchedEpoch)
 	if epoch == protocol.NoLeaderEpoch || end == protocol.NoOffset {
-		return false, protocol.Errorf(kerr.OffsetOutOfRange, "the last fetched epoch %d is not known in %s", o.LastFetchedEpoch, p.log.TopicPartition())
+		return false, protocol.Errorf(kerr.OffsetOutOfRange, "the last fetched epoch %d is not known in %s",
+			o.LastFetchedEpoch, p.log.TopicPartition())
 	}
 	if o.From < out.Offsets.LogStart {
 		return false, p.outOfRange(o.From, out.Offsets)
@@ -101,24 +104,26 @@ func (p *Partition) diverging(o log.ReadOptions, out *log.ReadResult) (bool, err
 	return out.Diverging.Found, nil
 }
 
-// superseded is for a client that knows of more than this log has. Either that is lost, which makes the client give up its position; or the partition has another leader that this broker has not heard of, since the
-// cluster does not hear it either: then the client is to look for that one. Apache Kafka always says the former.
+// superseded is asked about a client that has seen more than this log has. Either those records are lost, and the
+// client must reset its position, or this broker has missed the election of another leader. It returns an error unless
+// it can rule out the second. Apache Kafka always assumes the first.
 func (p *Partition) superseded() error {
-	if p.follows.Load() != nil || p.manager.confirmed() {
+	if p.follower.Load() != nil || p.manager.o.Confirmed() {
 		return nil
 	}
 	return p.notLeader()
 }
 
 func (p *Partition) outOfRange(at protocol.Offset, s log.Offsets) error {
-	return protocol.Errorf(kerr.OffsetOutOfRange, "offset %d of %s is out of range: the log is from %d to %d", at, p.log.TopicPartition(), s.LogStart, s.LogEnd)
+	return protocol.Errorf(kerr.OffsetOutOfRange, "offset %d of %s is out of range: the log is from %d to %d",
+		at, p.log.TopicPartition(), s.LogStart, s.LogEnd)
 }
 
-// Offsets tells where the partition stands.
+// Offsets returns the partition's offsets without a lock.
 func (p *Partition) Offsets() log.Offsets {
 	// In this order each is at most the next, whatever moves meanwhile. A replica that has just been loaded
 	// or reset may not know yet that its start is committed.
-	high := protocol.Offset(p.high.Load())
+	high := protocol.Offset(p.highWatermark.Load())
 	local := p.log.LocalStartOffset()
 	start := p.log.LogStartOffset()
 	local = max(local, start)
@@ -126,40 +131,41 @@ func (p *Partition) Offsets() log.Offsets {
 	return log.Offsets{
 		LogStart: start, LocalStart: local, HighWatermark: high,
 		LastStable: max(p.log.LastStable(high), start), LogEnd: max(p.log.LogEndOffset(), high),
-		Epoch: protocol.LeaderEpoch(p.epoch.Load()), Since: protocol.LeaderEpoch(p.since.Load()), EpochStart: protocol.Offset(p.starts.Load()),
+		Epoch: p.currentEpoch(), Since: protocol.LeaderEpoch(p.firstEpoch.Load()),
+		EpochStart: protocol.Offset(p.epochStart.Load()),
 	}
 }
 
-// Promised is how far records are there that a producer with acks=1 may have been told of, if nobody else is in sync. Apache Kafka has them committed by then; here their flush commits them, and this call has asked for it.
-// Elsewhere it is the high watermark.
+// Promised returns the high watermark, or the log end offset if the leader commits alone. Apache Kafka would then have
+// committed every record that a producer with acks=1 was told of. Here their flush does that, and Promised requests it.
 func (p *Partition) Promised() protocol.Offset {
-	high, end := protocol.Offset(p.high.Load()), p.log.LogEndOffset()
+	high, end := protocol.Offset(p.highWatermark.Load()), p.log.LogEndOffset()
 	if end <= high {
 		return high
 	}
 	p.mu.Lock()
-	alone := p.begun.Load() && p.sync.alone()
+	alone := p.begun.Load() && p.isr.commitsAlone()
 	p.mu.Unlock()
 	if !alone {
 		return high
 	}
-	p.hurry()
+	p.requestFlush()
 	return end
 }
 
 // Corruption returns why some records of this replica cannot be read, or nil if none is known to be corrupt.
 func (p *Partition) Corruption() error { return p.log.Damage() }
 
-// Waiters is advanced as the high watermark moves, and failed when the leadership or the log is lost; not by another epoch of the same leadership.
+// Waiters is advanced with the high watermark, and fails when the leadership ends or the log goes offline.
 func (p *Partition) Waiters() *purgatory.List { return &p.waiters }
 
-// EpochEnd is where the records of the leader epoch wanted end here, with the largest epoch up to it that this log has; (-1, -1) if that is not known (KIP-320).
-// current is the epoch that the caller believes in, -1 for any. Errors: those of leadership.
+// EpochEnd returns the largest leader epoch up to wanted that the log has, and its end offset, or -1 for both
+// (KIP-320). current and the errors are those of leads.
 func (p *Partition) EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error) {
 	if _, err := p.leads(current); err != nil {
 		return protocol.NoLeaderEpoch, protocol.NoOffset, err
 	}
-	if int32(wanted) > p.epoch.Load() {
+	if int32(wanted) > p.leaderEpoch.Load() {
 		if err := p.superseded(); err != nil {
 			return protocol.NoLeaderEpoch, protocol.NoOffset, err
 		}

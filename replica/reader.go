@@ -34,7 +34,7 @@ func (m *Manager) Reader(id protocol.TopicID, partition int32) (*Reader, error) 
 // leadership may have truncated and written again.
 func (r *Reader) check() error {
 	p := r.partition
-	if !p.leadsSince(r.epoch, protocol.LeaderEpoch(p.epoch.Load())) {
+	if !p.leadsSince(r.epoch, p.currentEpoch()) {
 		return p.notLeader()
 	}
 	return p.ready()
@@ -59,7 +59,7 @@ func (r *Reader) EpochEnd(wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, pr
 	p := r.partition
 	epoch, end := p.log.EpochEnd(wanted)
 	err := r.check()
-	if err == nil && int32(wanted) > p.epoch.Load() {
+	if err == nil && int32(wanted) > p.leaderEpoch.Load() {
 		err = p.notLeader()
 	}
 	if err != nil {

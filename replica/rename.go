@@ -62,7 +62,7 @@ func (r *renames) blocks(t *image.Topic) bool {
 
 // findRenames notes the topics that were renamed while this broker was down.
 func (m *Manager) findRenames(img *image.Image) {
-	for _, f := range m.store.Folders() {
+	for _, f := range m.o.Store.Folders() {
 		if t := img.TopicByID(f.ID); t != nil && t.Name != f.Topic {
 			m.addRename(f.ID, f.Topic)
 		}
@@ -76,7 +76,7 @@ func (m *Manager) beginRename(t *image.Topic) {
 		if p != nil {
 			p.resign()
 			m.count--
-			r.highs[int32(n)] = max(protocol.Offset(p.high.Load()), p.log.Committed())
+			r.highs[int32(n)] = max(protocol.Offset(p.highWatermark.Load()), p.log.Committed())
 		}
 	}
 	for n := range t.Partitions { // a former replica that the custodian holds is found again under its new name
@@ -94,7 +94,7 @@ func (m *Manager) abandonRename(img *image.Image, id protocol.TopicID) {
 	}
 	m.renames.working <- struct{}{}
 	defer func() { <-m.renames.working }()
-	open := m.store.LogsOf(id)
+	open := m.o.Store.LogsOf(id)
 	m.removeStrays(img, func(f log.Folder) bool {
 		tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 		return f.ID == id && !slices.ContainsFunc(open, func(l *log.Log) bool { return l.TopicPartition() == tp })
@@ -112,7 +112,7 @@ func (m *Manager) renameNow(img *image.Image) {
 	m.renames.working <- struct{}{}
 	defer func() { <-m.renames.working }()
 	names := m.hiddenNames()
-	if err := m.store.Rename(names); err != nil {
+	if err := m.o.Store.Rename(names); err != nil {
 		m.postponeRenames(err)
 		return
 	}
@@ -124,7 +124,7 @@ func (m *Manager) renameNow(img *image.Image) {
 		for n := range t.Partitions {
 			m.vacate(protocol.TopicPartition{Topic: t.Name, Partition: int32(n)})
 		}
-		if err := m.store.Rename(map[protocol.TopicID]string{id: t.Name}); err != nil {
+		if err := m.o.Store.Rename(map[protocol.TopicID]string{id: t.Name}); err != nil {
 			m.postponeRenames(err)
 			delete(names, id)
 		}
@@ -145,7 +145,7 @@ func (m *Manager) stepRenames(now time.Time) time.Time {
 	names, begun := m.hiddenNames(), maps.Clone(m.renames.pending)
 	m.renames.working <- struct{}{}
 	<-m.applying
-	err := m.store.Rename(names)
+	err := m.o.Store.Rename(names)
 	<-m.renames.working
 	m.applying <- struct{}{}
 
@@ -169,7 +169,7 @@ func (m *Manager) stepRenames(now time.Time) time.Time {
 }
 
 func (m *Manager) postponeRenames(err error) {
-	m.logger.Error("cannot rename the directories of a deleted or restored topic; retrying", "error", err)
+	m.o.Logger.Error("cannot rename the directories of a deleted or restored topic; retrying", "error", err)
 	m.renames.retryAt = time.Now().Add(renameRetryPause)
 	m.renames.failure.Store(&err)
 }
@@ -208,7 +208,7 @@ func (m *Manager) reopen(img *image.Image, renamed map[protocol.TopicID]string) 
 		m.openFormerNames(img, ended[id])
 	}
 	m.checkpoint.moved()
-	m.metrics.partitions.Set(float64(m.count))
+	m.o.Metrics.partitions.Set(float64(m.count))
 }
 
 // openFormerNames opens the topics of earlier images that have waited for a rename to free their names.

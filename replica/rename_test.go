@@ -89,7 +89,7 @@ func TestACorruptReplicaInTheTrashRaisesNoAlert(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := onThree(t)
 		b, registry := f.brokers[1], prometheus.NewRegistry()
-		registry.MustRegister(b.metrics.damaged)
+		registry.MustRegister(b.o.Metrics.damaged)
 		expectCorrupt := func(want float64) {
 			t.Helper()
 			b.turn()

@@ -8,7 +8,7 @@ import (
 
 const (
 	// replyBufferSize fits all but the rare replies with one very large batch.
-	replyBufferSize = maxReply + 64<<10
+	replyBufferSize = maxResponseBytes + 64<<10
 	// maxBufferIdle is how long an unused buffer is kept. Without this limit, one burst would cost several MB for each
 	// leader until the broker restarts.
 	maxBufferIdle = time.Minute
@@ -42,7 +42,7 @@ func (r *replyBuffers) put(body []byte, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.free = slices.DeleteFunc(r.free, func(b freeBuffer) bool { return now.Sub(b.since) >= maxBufferIdle })
-	if cap(body) == replyBufferSize && len(r.free) < maxCalls {
+	if cap(body) == replyBufferSize && len(r.free) < maxInFlightRequests {
 		r.free = append(r.free, freeBuffer{body[:replyBufferSize], now})
 	}
 }

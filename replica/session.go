@@ -11,16 +11,17 @@ import (
 	"ottla/protocol/peer"
 )
 
-// maxCallBytes leaves room in a frame for its header and one more want.
-const maxCallBytes = peer.MaxReplicateFrame - 512
+// maxRequestBytes leaves space in a frame for its header and one more partition.
+const maxRequestBytes = peer.MaxReplicateFrame - 512
 
-// Session is what this broker tells one leader on one connection, and what it does with the answers: a machine, which changes logs but knows neither connection nor clock. It belongs to one goroutine.
+// Session is the follower's end of one connection to a leader. It builds requests and applies responses, but does no
+// network I/O, so the simulator can run it. It belongs to one goroutine.
 type Session struct {
 	// FetchesAhead decides whether a log gets more records before it has flushed the last ones. It is log.Log.Gathers,
 	// unless a simulation replaces it.
 	FetchesAhead func(*log.Log) bool
 
-	link    *link
+	link    *leaderLink
 	version int16 // of peer.KeyReplicate
 	id      uint64
 	begun   bool
@@ -29,134 +30,126 @@ type Session struct {
 	truncations truncations
 }
 
-// Follow begins a session with a leader. Run does that by itself, for every leader that there is; this is for who brings the bytes from one to the other in another way.
+// Follow begins a session, for a caller that takes the place of Run.
 func (m *Manager) Follow(leader protocol.BrokerID) *Session {
-	return m.following.link(leader).session(peer.AgeReplicateVersion)
+	return m.links.link(leader).session(peer.AgeReplicateVersion)
 }
 
-func (l *link) session(version int16) *Session {
+func (l *leaderLink) session(version int16) *Session {
 	l.restart()
-	l.awaited, l.inMemory = nil, false
+	l.awaitedLog, l.hasMemoryRecords = nil, false
 	return &Session{FetchesAhead: (*log.Log).Gathers, link: l, version: version, id: rand.Uint64()}
 }
 
-// Call is the body of the next call (peer.Replicate), good until the one after; nil if there is nothing to tell, unless a call is needed anyway: one should always be with the leader.
-func (s *Session) Call(needed bool) []byte {
+// NextRequest returns the body of a request with the queued partitions, which is valid until the next call. Without
+// any it returns nil, unless evenIfEmpty is set: the leader can send records only while it has a request.
+func (s *Session) NextRequest(evenIfEmpty bool) []byte {
 	l := s.link
-	head := peer.Replicate{Session: s.id, Begins: !s.begun, BrokerEpoch: l.manager.leaders.Epoch(), MaxWaitMs: int32(maxWait.Milliseconds()), MaxBytes: maxReply}
+	head := peer.Replicate{
+		Session: s.id, Begins: !s.begun, BrokerEpoch: l.manager.o.Leaders.Epoch(),
+		MaxWaitMs: int32(maxWait.Milliseconds()), MaxBytes: maxResponseBytes,
+	}
 	s.body = head.Append(s.body[:0])
-	wants, writer := 0, peer.ReplicateWriter{Version: s.version}
-	for wants < peer.MaxWants && len(s.body) < maxCallBytes {
-		var w peer.Want
+	count, writer := 0, peer.ReplicateWriter{Version: s.version}
+	for count < peer.MaxPartitionRequests && len(s.body) < maxRequestBytes {
+		var r peer.PartitionRequest
+		var isReady bool
 		if f := l.nextAcknowledgement(); f != nil {
-			if f.acknowledgement(&w) {
-				s.body = writer.Want(s.body, &w)
-				wants++
-			}
-			continue
-		}
-		f := l.next()
-		if f == nil {
+			isReady = f.acknowledgement(&r)
+		} else if f := l.next(); f != nil {
+			isReady = s.prepare(f, &r)
+		} else {
 			break
 		}
-		if at := f.held(time.Now()); !at.IsZero() {
-			l.hold(f, at)
-			continue
-		}
-		switch ready, err := f.want(&w, s.mayFetchAhead(f)); {
-		case err != nil:
-			l.postpone(f, err)
-		case ready:
-			l.mark(f, told)
-			s.body = writer.Want(s.body, &w)
-			wants++
-			if w.Kind == peer.FetchOnly {
-				l.queueAcknowledgement(f) // a flush may have ended meanwhile
-			}
-		default:
-			f.flushed() // it may have been meanwhile
+		if isReady {
+			s.body = writer.Request(s.body, &r)
+			count++
 		}
 	}
-	if wants == 0 && !needed {
+	if count == 0 && !evenIfEmpty {
 		return nil
 	}
 	s.begun = true
 	return s.body
 }
 
-// flushing tells whether new records of the last reply are on their way to a disk, as the next ones will have to be: there is something to tell soon.
-func (s *Session) flushing() bool {
-	l := s.link.awaited
-	return l != nil && !s.link.inMemory && l.DurableEndOffset() < l.LogEndOffset()
+// prepare fills in a queued follower's request, or lets the follower wait and returns false.
+func (s *Session) prepare(f *follower, r *peer.PartitionRequest) bool {
+	l := s.link
+	if until := f.throttledUntil(time.Now()); !until.IsZero() {
+		l.pauseUntil(f, until)
+		return false
+	}
+	switch isReady, err := f.nextRequest(r, s.mayFetchAhead(f)); {
+	case err != nil:
+		l.backOff(f, err)
+		return false
+	case !isReady:
+		f.flushed() // the flush may have ended meanwhile
+		return false
+	}
+	l.setState(f, awaitingResponse)
+	if r.Kind == peer.FetchOnly {
+		l.queueAcknowledgement(f) // likewise
+	}
+	return true
 }
 
-// Resume has those told by the next call whose pause after an error is over, and says when the next one's is.
-func (s *Session) Resume(now time.Time) (at time.Time, any bool) { return s.link.ripen(now) }
-
-func (l *link) mark(f *follow, state followState) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f.state = state
+// isFlushing reports whether the last response's new records are being flushed, so that an acknowledgement is near.
+func (s *Session) isFlushing() bool {
+	l := s.link.awaitedLog
+	return l != nil && !s.link.hasMemoryRecords && l.DurableEndOffset() < l.LogEndOffset()
 }
 
-// Take does what a reply says. What it appends is told when the disk has it: the caller has it flushed (log.Store.Settle). An error ends the connection.
-func (s *Session) Take(body []byte) error {
-	portions, err := peer.ScanReplicated(body, s.version)
+// Resume queues the followers whose pause is over. It returns when the next one's is, or the zero time.
+func (s *Session) Resume(now time.Time) time.Time { return s.link.resumeDue(now) }
+
+// ApplyResponse appends a response's records. The caller then has them flushed (log.Store.Settle), which queues their
+// acknowledgements. An error ends the connection.
+func (s *Session) ApplyResponse(body []byte) error {
+	responses, err := peer.ScanReplicated(body, s.version)
 	if err != nil {
 		return err
 	}
-	s.link.awaited = nil
-	var o peer.Portion
-	for portions.Next(&o) {
-		s.truncations.take(s.link, &o)
+	s.link.awaitedLog = nil
+	var resp peer.PartitionResponse
+	for responses.Next(&resp) {
+		s.truncations.apply(s.link, &resp)
 	}
 	s.truncations.wait()
-	return portions.Err()
+	return responses.Err()
 }
 
-// take does what the leader says of one partition, if that still follows it so.
-func (l *link) take(o *peer.Portion) {
-	p := l.manager.table.partition(o.ID, o.Partition)
+// apply ignores a response unless its partition still follows this leader in that epoch, and awaits one.
+func (l *leaderLink) apply(resp *peer.PartitionResponse) {
+	p := l.manager.table.partition(resp.ID, resp.Partition)
 	if p == nil {
 		return
 	}
-	f := p.follows.Load()
-	if f == nil || f.link != l || f.epoch != o.LeaderEpoch || !l.awaits(f) {
+	f := p.follower.Load()
+	if f == nil || f.link != l || f.epoch != resp.LeaderEpoch || !l.awaitsResponse(f) {
 		return
 	}
-	if !f.enter() {
-		l.postpone(f, kerr.NotLeaderForPartition) // another follow is at its last portion
+	if !f.beginWrite() {
+		l.backOff(f, kerr.NotLeaderForPartition)
 		return
 	}
 	start := p.log.LogStartOffset()
-	err := f.take(o)
-	if err != nil || o.Answers() {
-		f.continues = err == nil && len(o.Records) > 0 && p.log.LatestEpoch() == f.epoch && !f.askedTwice
+	err := f.apply(resp)
+	if err != nil || resp.Answers() {
+		f.continues = err == nil && len(resp.Records) > 0 && p.log.LatestEpoch() == f.epoch && !f.askedTwice
 		f.askedTwice = err != nil
 	}
-	f.exit()
-	if p.flags.has(pacedCopy) && !f.near {
-		p.receives().took(len(o.Records), time.Now())
+	p.endWrite()
+	if p.flags.has(throttledCopy) && !f.hasCommitted {
+		p.inboundThrottle().charge(len(resp.Records), time.Now())
 	}
 	switch {
 	case err != nil:
-		l.postpone(f, err)
-	case !o.Answers() && p.log.LogStartOffset() > start: // somebody waits for that
+		l.backOff(f, err)
+	case resp.Answers():
+		l.answered(f)
+	case p.log.LogStartOffset() > start: // a DeleteRecords request waits for the followers
 		p.log.SaveLogStart(p.startSaved)
-	case o.Answers():
-		l.succeeded(f)
-		l.resume(f, told)
 	}
-}
-
-func (l *link) awaits(f *follow) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return f.state == told
-}
-
-func (l *link) succeeded(f *follow) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	f.tries = 0
 }

@@ -25,10 +25,10 @@ func (s *leaderSilence) end() { s.since.Store(0) }
 // Unanswered returns how long this broker has waited for a leader to answer a fetch, or 0 if that is not much longer
 // than a fetch may wait for records.
 func (m *Manager) Unanswered(leader protocol.BrokerID) time.Duration {
-	m.following.mu.Lock()
-	l := m.following.links[leader]
-	m.following.mu.Unlock()
-	if l == nil || l.follows.Load() == 0 {
+	m.links.mu.Lock()
+	l := m.links.links[leader]
+	m.links.mu.Unlock()
+	if l == nil || l.partitions.Load() == 0 {
 		return 0
 	}
 	since := l.silence.since.Load()

@@ -8,7 +8,8 @@ import (
 	"ottla/protocol"
 )
 
-// stable are the consumers that read committed transactions alone and wait for more. While a transaction is open the high watermark moves without them: they would only look again, and find nothing.
+// stable has the read_committed fetches that wait. While a transaction is open, the high watermark would wake them in
+// vain.
 type stable struct {
 	waiters purgatory.List
 
@@ -17,12 +18,12 @@ type stable struct {
 	high protocol.Offset // the high watermark at the last call of wake
 }
 
-// StableWaiters are the Waiters of who reads with isolation.level=read_committed: they are advanced when the last stable offset moves. Of a partition that has seen no transaction they are the same.
+// StableWaiters is Waiters for the last stable offset. The two are one list until a fetch waits during a transaction.
 func (p *Partition) StableWaiters() *purgatory.List {
 	if s := p.stable.Load(); s != nil {
 		return &s.waiters
 	}
-	high := protocol.Offset(p.high.Load())
+	high := protocol.Offset(p.highWatermark.Load())
 	at := p.log.LastStable(high)
 	if at == high {
 		return &p.waiters
@@ -33,11 +34,11 @@ func (p *Partition) StableWaiters() *purgatory.List {
 	return &p.stable.Load().waiters
 }
 
-// wake tells those who wait that the high watermark is at high, and that bytes more lie below it.
+// wake tells the waiting requests the high watermark, and how many more bytes lie below it.
 func (p *Partition) wake(high protocol.Offset, bytes int64) {
 	p.waiters.Advance(high, bytes)
 	p.waiters.EnterSegment(p.log.SegmentBefore(high))
-	at := p.log.LastStable(high) // also where nobody waits: transactions that are committed now need not be remembered
+	at := p.log.LastStable(high) // also lets the log forget the transactions that are committed
 	s := p.stable.Load()
 	if s == nil {
 		return
@@ -93,7 +94,7 @@ func (p *Partition) rewindWaiters(high protocol.Offset) {
 	}
 }
 
-// failWaiters is for a leadership, or a log, that is lost.
+// failWaiters ends all waits, because the leadership is over or the log is offline.
 func (p *Partition) failWaiters() {
 	p.waiters.Fail()
 	if s := p.stable.Load(); s != nil {

@@ -1,56 +1,51 @@
 package replica
 
-import "time"
+import (
+	"time"
 
-// agenda is what Step has planned; a zero time: nothing.
-type agenda struct{ checkpoint, look time.Time }
+	"ottla/internal/base/async"
+)
 
-// Step does what is due of all that no caller waits for: it has in-sync sets changed, deletes a log, writes the checkpoints of high watermarks; next is when there is more, the zero time if nothing
-// is planned. Run calls it whenever something has come up; whoever has everything on one goroutine does so in its place. One call at a time.
+// Step does the background work that is due, and returns when there is more, or the zero time. Run calls it whenever
+// the manager is woken, and the simulator does so in its place. Calls must not overlap.
 func (m *Manager) Step(now time.Time) (next time.Time) {
-	plan := func(at time.Time) {
-		if next.IsZero() || at.Before(next) {
-			next = at
-		}
-	}
-	if at, any := m.proposals.ripen(now); any {
-		plan(at)
-	}
-	if at := m.throttles.release(now); !at.IsZero() {
-		plan(at)
-	}
-	m.propose()
+	plan := func(at time.Time) { next = earliest(next, at) }
+	plan(m.isrChanges.retryDue(now))
+	plan(m.throttles.release(now))
+	m.sendISRChanges()
 	m.tiered.closeOffline()
-	if at := m.tellPlaces(now); !at.IsZero() {
-		plan(at)
+	plan(m.tellPlaces(now))
+	plan(m.stepISRMonitor(now))
+	plan(m.stepRenames(now))
+	plan(m.stepCheckpoints(now))
+	plan(m.deletions.resume(now))
+	if m.deleteNext(now) {
+		plan(now) // the next deletion comes after whatever has become due meanwhile
 	}
-	if m.agenda.look.IsZero() && m.proposals.watches() {
-		m.agenda.look = now.Add(lookAfter)
+	plan(m.stepRepairs(now))
+	return next
+}
+
+// stepCheckpoints writes the high watermarks some seconds after one has moved.
+func (m *Manager) stepCheckpoints(now time.Time) time.Time {
+	c := &m.checkpoint
+	if c.due.IsZero() && c.dirty.Load() {
+		c.due = now.Add(c.delay)
 	}
-	if at := m.agenda.look; !at.IsZero() && !now.Before(at) {
-		if m.agenda.look = (time.Time{}); m.look(now) {
-			m.agenda.look = now.Add(lookAfter)
-		}
-		m.propose()
-	}
-	if at := m.stepRenames(now); !at.IsZero() {
-		plan(at)
-	}
-	if m.agenda.checkpoint.IsZero() && m.checkpoint.dirty.Load() {
-		m.agenda.checkpoint = now.Add(m.checkpoint.delay)
-	}
-	if at := m.agenda.checkpoint; !at.IsZero() && !now.Before(at) {
-		m.agenda.checkpoint = time.Time{}
+	if !c.due.IsZero() && !now.Before(c.due) {
+		c.due = time.Time{}
 		m.writeCheckpoints()
 	}
-	retryDeletions := m.deletions.resume(now)
-	if m.deleteNext(now) {
-		plan(now) // the next one comes after whatever has come up meanwhile
+	return c.due
+}
+
+// wakeUp has Run call Step.
+func (m *Manager) wakeUp() { async.Signal(m.wake) }
+
+// earliest takes the zero time for never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
 	}
-	for _, at := range []time.Time{m.agenda.look, m.agenda.checkpoint, retryDeletions, m.mend(now)} {
-		if !at.IsZero() {
-			plan(at)
-		}
-	}
-	return next
+	return a
 }

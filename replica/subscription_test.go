@@ -33,16 +33,16 @@ func (f *fleet) subscribe(from, to protocol.BrokerID, session uint64) *Subscript
 	return s
 }
 
-func wantOf(topic string, epoch protocol.LeaderEpoch, offset protocol.Offset) *peer.Want {
+func wantOf(topic string, epoch protocol.LeaderEpoch, offset protocol.Offset) *peer.PartitionRequest {
 	last := protocol.NoLeaderEpoch
 	if offset > 0 {
 		last = epoch
 	}
-	return &peer.Want{TopicIDPartition: protocol.TopicIDPartition{ID: topicID(topic)}, LeaderEpoch: epoch, Offset: offset, LastEpoch: last}
+	return &peer.PartitionRequest{TopicIDPartition: protocol.TopicIDPartition{ID: topicID(topic)}, LeaderEpoch: epoch, Offset: offset, LastEpoch: last}
 }
 
 // next is what Next gives, with the records let go of.
-func (s *Subscription) next(most int, first bool) (p peer.Portion, ok bool) {
+func (s *Subscription) next(most int, first bool) (p peer.PartitionResponse, ok bool) {
 	var r log.Range
 	ok = s.Next(most, first, &p, &r)
 	if r.Source != nil {
@@ -59,9 +59,9 @@ func TestOnlyRecordsThatWereSentAreDoubted(t *testing.T) {
 		s := f.subscribe(2, 1, 1)
 		ask := func(epoch protocol.LeaderEpoch) (repeated int) {
 			w := wantOf("t", epoch, 0)
-			s.want(w)
+			s.handle(w)
 			s.next(1<<20, true)
-			return s.place(w.TopicIDPartition).repeated
+			return s.subscriberOf(w.TopicIDPartition).repeats
 		}
 		for range 3 {
 			if n := ask(1); n > 0 {
@@ -80,16 +80,16 @@ func TestAnEndedConnectionIsNotHeard(t *testing.T) {
 		f := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...)
 		f.produce(1, 5)
 		old := f.subscribe(2, 1, 1)
-		late := old.place(wantOf("t", 0, 0).TopicIDPartition)
+		late := old.subscriberOf(wantOf("t", 0, 0).TopicIDPartition)
 		s := f.subscribe(2, 1, 2)
-		s.want(wantOf("t", 0, 5))
+		s.handle(wantOf("t", 0, 5))
 		f.expect("told", [2]protocol.Offset{5, 5})
-		late.want(wantOf("t", 0, 3))
+		late.handle(wantOf("t", 0, 3))
 		f.produce(1, 1)
 		if p, ok := s.next(1<<20, true); !ok || p.Size == 0 {
 			t.Errorf("what was appended goes to %+v, %v", p, ok)
 		}
-		if m := f.part(1).sync.find(2); m.end != 5 {
+		if m := f.part(1).isr.find(2); m.end != 5 {
 			t.Errorf("the follower is taken to end at %d", m.end)
 		}
 	})
@@ -101,7 +101,7 @@ func TestWhatDoesNotFitIsNews(t *testing.T) {
 		f := newFleet(t, 2, append(topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1), topicOn("u", 1, []int32{1, 2}, []int32{1, 2}, 1)...)...)
 		f.produce(1, 1)
 		s := f.subscribe(2, 1, 1)
-		s.want(wantOf("t", 0, 0))
+		s.handle(wantOf("t", 0, 0))
 		seen := s.News().Visible()
 		if p, ok := s.next(1, false); ok {
 			t.Fatalf("%+v fits into one byte", p)
@@ -118,8 +118,8 @@ func TestOldRecordsHoldUpNothing(t *testing.T) {
 		f := newFleet(t, 2, append(topicOn("t", 1, []int32{1, 2}, []int32{1}, 1), topicOn("u", 1, []int32{1, 2}, []int32{1, 2}, 1)...)...)
 		f.produce(1, 5)
 		s := f.subscribe(2, 1, 1)
-		s.want(wantOf("t", 0, 0))
-		s.want(wantOf("u", 0, 0))
+		s.handle(wantOf("t", 0, 0))
+		s.handle(wantOf("u", 0, 0))
 		u, err := f.brokers[1].Leader(topicID("u"), 0)
 		if err != nil {
 			t.Fatal(err)
@@ -148,12 +148,12 @@ func TestOldRecordsComeOnePartitionAfterTheOther(t *testing.T) {
 			if err := p.log.Flush(); err != nil {
 				t.Fatal(err)
 			}
-			s.want(wantOf(topic, 0, 0))
+			s.handle(wantOf(topic, 0, 0))
 		}
 		first, _ := s.next(1, true)
 		again := wantOf("t", 0, 1)
 		again.TopicIDPartition = first.TopicIDPartition
-		s.want(again)
+		s.handle(again)
 		if second, ok := s.next(1, true); !ok || second.ID != first.ID {
 			t.Errorf("%+v, and then %+v", first, second)
 		}
@@ -165,14 +165,14 @@ func TestAnOvertakenErrorHoldsUpNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, append(topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1), topicOn("u", 1, []int32{1, 2}, []int32{1, 2}, 1)...)...)
 		s := f.subscribe(2, 1, 1)
-		s.want(wantOf("t", 1, 0)) // of an epoch that the leader does not know
-		s.want(wantOf("t", 0, 0))
+		s.handle(wantOf("t", 1, 0)) // of an epoch that the leader does not know
+		s.handle(wantOf("t", 0, 0))
 		p, err := f.brokers[1].Leader(topicID("u"), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		p.mustAppend(t, 1, 1)
-		s.want(wantOf("u", 0, 0))
+		s.handle(wantOf("u", 0, 0))
 		if got, ok := s.next(1<<20, true); !ok || got.ID != topicID("u") || got.Size == 0 {
 			t.Errorf("%+v, %v", got, ok)
 		}
@@ -192,10 +192,10 @@ func TestWhoDivergesHearsNoHighWatermark(t *testing.T) {
 		f.change(1, 1)
 		f.produce(1, 4)
 		s := f.subscribe(2, 1, 1)
-		s.want(&peer.Want{TopicIDPartition: wantOf("t", 0, 0).TopicIDPartition, LeaderEpoch: 2, Offset: 9, LastEpoch: 1})
-		f.part(1).tell()
-		var p peer.Portion
-		if s.Watermark(&p) {
+		s.handle(&peer.PartitionRequest{TopicIDPartition: wantOf("t", 0, 0).TopicIDPartition, LeaderEpoch: 2, Offset: 9, LastEpoch: 1})
+		f.part(1).announceOffsets()
+		var p peer.PartitionResponse
+		if s.NextOffsets(&p) {
 			t.Errorf("told %+v", p)
 		}
 		if p, ok := s.next(1<<20, true); !ok || p.DivergingEpoch != 0 || p.HighWatermark != protocol.NoOffset {
@@ -210,17 +210,17 @@ func TestWhoCatchesUpMeanwhileJoinsToo(t *testing.T) {
 		f := newFleet(t, 3, topicOn("t", 1, []int32{1, 2, 3}, []int32{1}, 1)...)
 		f.produce(1, 5)
 		b := f.brokers[1]
-		if b.look(time.Now()) {
+		if b.checkISRs(time.Now()) {
 			t.Fatal("nobody can join yet")
 		}
 		for range 2 {
 			f.exchange(2, 1)
 			f.exchange(3, 1)
 		}
-		b.propose()
+		b.sendISRChanges()
 		f.insync(1, 2)
-		b.look(time.Now())
-		b.propose()
+		b.checkISRs(time.Now())
+		b.sendISRChanges()
 		if n := len(b.proposals); n != 2 || fmt.Sprint(members(b.proposals[1][0].ISR)) != "[1 2 3]" {
 			t.Errorf("proposed %+v", b.proposals)
 		}
@@ -238,14 +238,14 @@ func TestAnIdleFollowerIsNotLate(t *testing.T) {
 			f.exchange(3, 1)
 		}
 		b := f.brokers[1]
-		if b.look(time.Now()) {
+		if b.checkISRs(time.Now()) {
 			t.Fatal("everybody has everything")
 		}
 		time.Sleep(time.Hour)
-		b.watchJoinable() // 3 could be in service again
+		b.monitorJoinable() // 3 could be in service again
 		f.produce(1, 1)
-		b.look(time.Now())
-		b.propose()
+		b.checkISRs(time.Now())
+		b.sendISRChanges()
 		if len(b.proposals) > 0 {
 			t.Errorf("proposed %+v", b.proposals)
 		}
@@ -257,24 +257,24 @@ func TestAConnectionThatBeginsMeanwhileFollowsAll(t *testing.T) {
 	const partitions = 5000
 	f := newFleet(t, 2)
 	b := f.brokers[2]
-	l := b.following.link(1)
+	l := b.links.link(1)
 	applied := make(chan struct{})
 	next, delta := f.image.Apply(f.image.Offset()+1, 1, topicOn("t", partitions, []int32{1, 2}, []int32{1, 2}, 1))
 	go func() {
 		b.Manager.Apply(next, delta)
 		close(applied)
 	}()
-	for l.follows.Load() == 0 {
+	for l.partitions.Load() == 0 {
 		runtime.Gosched()
 	}
 	s := b.Follow(1)
 	<-applied
-	_, wants, err := peer.ScanReplicate(s.Call(true))
+	_, wants, err := peer.ScanReplicate(s.NextRequest(true))
 	if err != nil {
 		t.Fatal(err)
 	}
 	told := map[int32]bool{}
-	for w := (peer.Want{}); wants.Next(&w); {
+	for w := (peer.PartitionRequest{}); wants.Next(&w); {
 		told[w.Partition] = true
 	}
 	if len(told) != partitions {
@@ -291,10 +291,10 @@ func TestAReplicaIsNotGivenUpForNothing(t *testing.T) {
 			f.exchange(2, 1)
 		}
 		s := f.brokers[2].sessions[1]
-		s.Call(true)
-		p := peer.Portion{TopicIDPartition: wantOf("t", 0, 0).TopicIDPartition, ErrorCode: kerr.OffsetOutOfRange.Code, DivergingEpoch: protocol.NoLeaderEpoch}
+		s.NextRequest(true)
+		p := peer.PartitionResponse{TopicIDPartition: wantOf("t", 0, 0).TopicIDPartition, ErrorCode: kerr.OffsetOutOfRange.Code, DivergingEpoch: protocol.NoLeaderEpoch}
 		writer := peer.ReplicateWriter{Version: peer.AgeReplicateVersion}
-		if err := s.Take(writer.Portion(peer.AppendReplicated(nil, nil), &p)); err != nil {
+		if err := s.ApplyResponse(writer.Response(peer.AppendReplicated(nil, nil), &p)); err != nil {
 			t.Fatal(err)
 		}
 		f.expect("after the answer", [2]protocol.Offset{5, 5}, [2]protocol.Offset{5, 5})

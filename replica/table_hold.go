@@ -33,10 +33,10 @@ func (o *observer) Hold(l *log.Log) log.Hold {
 
 // MayExpire implements log.Keeper.
 func (o *observer) MayExpire(l *log.Log, below protocol.Offset) protocol.Offset {
-	if o.manager.mayExpire == nil {
+	if o.manager.o.MayExpire == nil {
 		return below
 	}
-	return o.manager.mayExpire(o.manager.Newest(), l, below)
+	return o.manager.o.MayExpire(o.manager.Newest(), l, below)
 }
 
 // HeldFrom returns the first offset that the topic's table still needs, or log.NotHeld.
@@ -120,7 +120,7 @@ func (m *Manager) resumeSourceStart(img *image.Image, id protocol.TopicID) {
 			continue
 		}
 		if err := p.followSourceStart(p.committedSourceStart()); err != nil {
-			m.logger.Warn("cannot follow the log start offset of the mirror's source",
+			m.o.Logger.Warn("cannot follow the log start offset of the mirror's source",
 				slog.String("partition", p.log.TopicPartition().String()), slog.Any("error", err))
 		}
 	}

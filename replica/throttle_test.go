@@ -24,7 +24,7 @@ func TestWhoCountsIsNotThrottled(t *testing.T) {
 					t.Errorf("the follower ends at %d", end)
 				}
 				f.exchange(2, 1)
-				if high := protocol.Offset(f.part(1).high.Load()); high != 2 {
+				if high := protocol.Offset(f.part(1).highWatermark.Load()); high != 2 {
 					t.Errorf("%d is committed", high)
 				}
 			})

@@ -25,15 +25,15 @@ const (
 	restartPatience = 5 * time.Second
 )
 
-// tieredPlace is what a place knows about tiered storage. The subscription's mutex guards it.
-type tieredPlace struct {
+// tieredSubscriber is what a subscriber knows about tiered storage. The subscription's mutex guards it.
+type tieredSubscriber struct {
 	told    *log.TierState // the announcement that the follower has got since its last request
 	empty   bool           // the follower's log has no record, local or tiered
 	waiting time.Time      // since when its restart has been pending; zero if it is not
 }
 
 // requested takes note of a follower's request. previous is the offset of the one before.
-func (t *tieredPlace) requested(w *peer.Want, previous protocol.Offset) {
+func (t *tieredSubscriber) requested(w *peer.PartitionRequest, previous protocol.Offset) {
 	t.told, t.empty = nil, w.Offset == w.LogStart
 	if w.Offset != previous {
 		t.waiting = time.Time{}
@@ -50,30 +50,30 @@ func (p *Partition) announcement() *log.TierState {
 
 // hasTierNews reports whether the follower lacks the latest announcement. The caller holds the
 // subscription's mutex.
-func (at *place) hasTierNews() bool {
-	state := at.part.announcement()
+func (at *subscriber) hasTierNews() bool {
+	state := at.partition.announcement()
 	return state != nil && state != at.tiered.told
 }
 
 // outOfTieredRange reports whether err, the answer to the follower's request, makes it replace a tiered log.
-func (at *place) outOfTieredRange(err error) bool {
-	return errors.Is(err, kerr.OffsetOutOfRange) && at.part.tiered.Load() != nil
+func (at *subscriber) outOfTieredRange(err error) bool {
+	return errors.Is(err, kerr.OffsetOutOfRange) && at.partition.tiered.Load() != nil
 }
 
-// endReply makes the current portion the last of its reply. Replacing a tiered log costs the follower some
+// endResponse makes the current partition the last of its response. Replacing a tiered log costs the follower some
 // twenty syncs, during which it replicates no other partition of this leader.
-func (s *Subscription) endReply() {
+func (s *Subscription) endResponse() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.full = true
+	s.queues.isFull = true
 }
 
 // answerWithRestart answers a follower that is to continue at the tiered end: its log ends below the
 // leader's local start offset, or it is empty, or the leader's own copy may be corrupt. It returns false if
 // the follower is to copy records. While the restart is not available the answer is an error, after which the
 // follower asks again.
-func (at *place) answerWithRestart(from protocol.Offset, p *peer.Portion) bool {
-	t, s := at.part.tiered.Load(), at.sub
+func (at *subscriber) answerWithRestart(from protocol.Offset, p *peer.PartitionResponse) bool {
+	t, s := at.partition.tiered.Load(), at.subscription
 	if t == nil || p.LogStart == protocol.NoOffset {
 		return false
 	}
@@ -87,8 +87,8 @@ func (at *place) answerWithRestart(from protocol.Offset, p *peer.Portion) bool {
 		}
 		return err == nil
 	}
-	needed := from < at.part.log.LocalStartOffset()
-	if !needed && (from >= p.Tier.End || !at.isEmpty() && at.part.log.Damage() == nil) {
+	needed := from < at.partition.log.LocalStartOffset()
+	if !needed && (from >= p.Tier.End || !at.isEmpty() && at.partition.log.Damage() == nil) {
 		return false
 	}
 	restart, err := t.restartFor(from)
@@ -103,14 +103,14 @@ func (at *place) answerWithRestart(from protocol.Offset, p *peer.Portion) bool {
 	if err != nil && !needed && (pending == nil || time.Since(at.tiered.waiting) >= restartPatience) {
 		return false
 	}
-	at.given, at.givenAt = protocol.NoOffset, time.Time{} // a repeated request does not mean corrupt records
+	at.sentFrom, at.sentAt = protocol.NoOffset, time.Time{} // a repeated request does not mean corrupt records
 	p.ErrorCode, p.Restart = kerr.OffsetMovedToTieredStorage.Code, restart
 	return true
 }
 
-func (at *place) isEmpty() bool {
-	at.sub.mu.Lock()
-	defer at.sub.mu.Unlock()
+func (at *subscriber) isEmpty() bool {
+	at.subscription.mu.Lock()
+	defer at.subscription.mu.Unlock()
 	return at.tiered.empty
 }
 
@@ -147,7 +147,7 @@ func (t *TieredLeader) restartAt(offset protocol.Offset, producers []byte) (*pee
 		err := fmt.Errorf("the producer state of %s takes %d bytes, and the limit is %d",
 			l.TopicPartition(), r.Size(), maxRestartBytes)
 		t.warnedOfSize.Do(func() {
-			t.partition.manager.logger.Error("cannot start followers at the tiered end", slog.Any("error", err))
+			t.partition.manager.o.Logger.Error("cannot start followers at the tiered end", slog.Any("error", err))
 		})
 		return nil, err
 	}
@@ -159,8 +159,8 @@ func (t *TieredLeader) restartAt(offset protocol.Offset, producers []byte) (*pee
 
 // restartTiered replaces the follower's log by one that begins at the tiered end, or at the leader's log
 // start offset.
-func (f *follow) restartTiered(o *peer.Portion) error {
-	l := f.part.log
+func (f *follower) restartTiered(o *peer.PartitionResponse) error {
+	l := f.partition.log
 	switch {
 	case !l.Config().Tiering.Enabled:
 		// The log would take the records below the tiered end for deleted.
@@ -168,31 +168,31 @@ func (f *follow) restartTiered(o *peer.Portion) error {
 			"the leader of %s uses tiered storage, but this broker's metadata does not say so", l.TopicPartition())
 	case o.Restart.Offset <= l.LogEndOffset():
 		return nil // the answer to a request that was sent twice
-	case o.LogStart < l.LogEndOffset() && !f.part.manager.custodian.MayRestartFollower(l):
+	case o.LogStart < l.LogEndOffset() && !f.partition.manager.o.Custodian.MayRestartFollower(l):
 		return fmt.Errorf("%s keeps its records until their copy in the store is confirmed", l.TopicPartition())
 	}
 	r := log.Restart{LogStart: o.LogStart, Offset: o.Restart.Offset, Producers: o.Restart.Producers}
 	for _, e := range o.Restart.Epochs {
 		r.Epochs = append(r.Epochs, checkpoint.Epoch{Epoch: e.Epoch, Start: e.Start})
 	}
-	f.part.manager.logger.Info("starting replica at the tiered end",
+	f.partition.manager.o.Logger.Info("starting replica at the tiered end",
 		slog.String("partition", l.TopicPartition().String()), slog.Int64("log_end", int64(l.LogEndOffset())),
 		slog.Int64("offset", int64(r.Offset)))
 	return l.RestartAt(r)
 }
 
-// takeTierState applies the leader's announcement, as far as the follower's log reaches. It also notes
+// applyTierState applies the leader's announcement, as far as the follower's log reaches. It also notes
 // whether the log has everything that the leader knows to be committed.
-func (f *follow) takeTierState(o *peer.Portion) error {
+func (f *follower) applyTierState(o *peer.PartitionResponse) error {
 	if o.HighWatermark == protocol.NoOffset {
 		return nil // the log is not known to be a prefix of the leader's
 	}
-	p := f.part
+	p := f.partition
 	f.pauseCleaning(o.Tier.Enabled)
 	end := p.log.LogEndOffset()
 	if complete := max(o.HighWatermark, o.Tier.End) <= end; complete != p.flags.has(completeLog) {
 		p.mu.Lock()
-		if f.current() {
+		if f.isCurrent() {
 			p.flags.set(completeLog, complete)
 		}
 		p.mu.Unlock()
@@ -210,14 +210,14 @@ func (f *follow) takeTierState(o *peer.Portion) error {
 // pauseCleaning keeps the local cleaner off while the leader's topic is tiered, which this broker's metadata
 // may not show yet. It must precede the rise of the high watermark. Otherwise the cleaner could remove a
 // tombstone that this replica later has to upload, after its value has reached the bucket.
-func (f *follow) pauseCleaning(paused bool) {
-	p := f.part
+func (f *follower) pauseCleaning(paused bool) {
+	p := f.partition
 	if paused == p.log.CleaningPaused() {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f.current() {
+	if f.isCurrent() {
 		p.log.PauseCleaning(paused)
 	}
 }
@@ -230,7 +230,7 @@ func (p *Partition) configureTiering(c *log.Config) {
 		return
 	}
 	p.log.SetConfig(*c)
-	if f := p.follows.Load(); f != nil && c.Tiering.Enabled {
-		f.link.resume(f, told)
+	if f := p.follower.Load(); f != nil && c.Tiering.Enabled {
+		f.link.resume(f, awaitingResponse)
 	}
 }

@@ -43,7 +43,7 @@ func TestIdleFollowersLearnTheTierState(t *testing.T) {
 		f.must(f.remote(1).leader.AdvanceLogStart(1))
 		f.catchUp(1, 2)
 		f.expectLog("trimmed", 2, 1, 2, 4)
-		if reply := f.answer(2, 1, f.brokers[2].sessions[1].Call(true)); len(reply) != 4 {
+		if reply := f.answer(2, 1, f.brokers[2].sessions[1].NextRequest(true)); len(reply) != 4 {
 			t.Errorf("a response without news has %d bytes", len(reply))
 		}
 	})

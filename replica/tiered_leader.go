@@ -54,7 +54,7 @@ func (t *TieredLeader) Held() bool { return t.partition.flags.has(heldLeader) &&
 // does not record below record.LevelOfCustody.
 func (t *TieredLeader) LossEpoch() protocol.LeaderEpoch {
 	img, id := t.partition.manager.Newest(), t.Partition()
-	seen := max(0, protocol.LeaderEpoch(t.partition.unclean.Load()))
+	seen := max(0, protocol.LeaderEpoch(t.partition.uncleanEpoch.Load()))
 	if img.Partition(id.ID, id.Partition) == nil {
 		return seen
 	}
@@ -82,7 +82,7 @@ func (t *TieredLeader) Offsets() (log.Offsets, error) {
 	}
 	// Tiered storage follows a log start offset at the high watermark only as far as that is checkpointed.
 	// A leadership can begin above the checkpoint, and an idle partition would never write another.
-	if offsets.HighWatermark == offsets.LogStart && protocol.Offset(p.high.Load()) > p.log.Committed() {
+	if offsets.HighWatermark == offsets.LogStart && protocol.Offset(p.highWatermark.Load()) > p.log.Committed() {
 		p.manager.checkpoint.moved()
 	}
 	return offsets, nil
@@ -112,7 +112,7 @@ func (t *TieredLeader) Confirm(restart *log.Restart, markers []log.TransactionEn
 		return err
 	}
 	if restart != nil {
-		p.high.Store(0) // it belongs to the old log; the leadership begins at the new local start offset
+		p.highWatermark.Store(0) // it belongs to the old log; the leadership begins at the new local start offset
 		if err := p.log.RestartAt(*restart); err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (t *TieredLeader) Rebuild(change func(*log.Log) error) error {
 			kerr.KafkaStorageError, p.log.TopicPartition())
 	}
 	defer p.endWrite()
-	epoch := protocol.LeaderEpoch(p.epoch.Load())
+	epoch := p.currentEpoch()
 	if err := cmp.Or(t.check(), t.checkUninterrupted()); err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (t *TieredLeader) Rebuild(change func(*log.Log) error) error {
 		return err
 	}
 	err = change(p.log)
-	p.high.Store(min(p.high.Load(), int64(p.log.LogEndOffset())))
+	p.highWatermark.Store(min(p.highWatermark.Load(), int64(p.log.LogEndOffset())))
 	return err
 }
 
@@ -178,13 +178,13 @@ func (t *TieredLeader) lockIfHeld() (held bool, err error) {
 			p.mu.Unlock()
 			return false, err
 		}
-		if !p.written {
-			p.written = true
+		if !p.exclusiveWrite {
+			p.exclusiveWrite = true
 			p.mu.Unlock()
 			return true, nil
 		}
 		p.mu.Unlock()
-		p.awaitFree()
+		p.awaitExclusiveWrite()
 	}
 }
 
@@ -218,7 +218,7 @@ func (t *TieredLeader) appendLostMarkers(markers []log.TransactionEnd) error {
 		return nil
 	}
 	p := t.partition
-	epoch := protocol.LeaderEpoch(p.epoch.Load())
+	epoch := p.currentEpoch()
 	if err := t.check(); err != nil {
 		return err
 	}
@@ -248,7 +248,7 @@ func (t *TieredLeader) Announce(state log.TierState) error {
 	}
 	if known := t.announced.Load(); known == nil || *known != state {
 		t.announced.Store(&state)
-		p.tell()
+		p.announceOffsets()
 	}
 	return nil
 }
@@ -264,7 +264,7 @@ func (t *TieredLeader) AdvanceLogStart(to protocol.Offset) error {
 	if err := p.log.AdvanceLogStart(to); err != nil {
 		return err
 	}
-	p.tell()
+	p.announceOffsets()
 	return nil
 }
 

@@ -236,8 +236,8 @@ func TestConfirmAppendsMarkersBelowTheMinimumISR(t *testing.T) {
 func TestConfirmIsRefusedOnceIfTheLogWasStillBeingWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newTieredFleet(t, 1)
-		follower := f.part(2).follows.Load()
-		if !follower.enter() {
+		follower := f.part(2).follower.Load()
+		if !follower.beginWrite() {
 			t.Fatal("the follower cannot write")
 		}
 		f.change(2, 2)
@@ -247,7 +247,7 @@ func TestConfirmIsRefusedOnceIfTheLogWasStillBeingWritten(t *testing.T) {
 		if len(result) > 0 {
 			t.Fatal("Confirm does not wait for the follower")
 		}
-		follower.exit()
+		follower.partition.endWrite()
 		if err := <-result; !errors.Is(err, kerr.LeaderNotAvailable) || !leader.Held() {
 			t.Fatalf("the first call returns %v", err)
 		}

@@ -46,7 +46,7 @@ func (p *Partition) remote() (Remote, error) {
 	if t := p.tiered.Load(); t != nil {
 		return t.storage()
 	}
-	if p.epoch.Load() == int32(protocol.NoLeaderEpoch) {
+	if p.leaderEpoch.Load() == int32(protocol.NoLeaderEpoch) {
 		return nil, protocol.Errorf(kerr.NotLeaderForPartition,
 			"only the leader of %s serves the records in tiered storage", p.log.TopicPartition())
 	}

@@ -37,17 +37,17 @@ type Remote interface {
 // partition that the previous image did not have.
 func (p *Partition) noteElection(img *image.Image, was, is *image.Partition, settings *topicSettings) {
 	m := p.manager
-	if was != nil && is.Leader == m.broker && was.Leader == protocol.NoBroker && was.DirectoryGone(img, m.broker) &&
+	if was != nil && is.Leader == m.o.Broker && was.Leader == protocol.NoBroker && was.DirectoryGone(img, m.o.Broker) &&
 		!slices.Equal(was.Directories, is.Directories) { // an empty replica leads in place of the lost one
-		p.unclean.Store(int32(is.LeaderEpoch))
+		p.uncleanEpoch.Store(int32(is.LeaderEpoch))
 	}
 	switch {
 	case was == nil:
 		// The first image says nothing about when its partitions were created, or restored.
 		created := m.image.Load() != nil && is.HasFirstLeader() && !settings.stranger
 		p.flags.set(completeLog, created)
-	case mayLackRecords(img, was, is, m.broker):
-		p.unfollow() // a response that is being applied must not count any more
+	case mayLackRecords(img, was, is, m.o.Broker):
+		p.stopFollowing() // a response that is being applied must not count any more
 		p.mu.Lock()
 		p.flags.set(completeLog, false)
 		p.mu.Unlock()
@@ -86,7 +86,7 @@ func (p *Partition) changeTiering(epoch protocol.LeaderEpoch, continues, enabled
 	if tiered && p.log.Err() == nil {
 		begun = &TieredLeader{
 			partition: p, epoch: epoch, metadata: m.newest.Load().Offset(), attached: make(chan struct{}),
-			interrupted: p.written,
+			interrupted: p.exclusiveWrite,
 		}
 	}
 	p.flags.set(heldLeader, tiered && !p.flags.has(completeLog))
@@ -136,7 +136,7 @@ func (p *Partition) detachOffline() {
 	all.mu.Lock()
 	all.offline = append(all.offline, t)
 	all.mu.Unlock()
-	p.manager.proposals.stir()
+	p.manager.wakeUp()
 }
 
 func (all *tieredLeaders) closeOffline() {

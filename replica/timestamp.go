@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log"
@@ -54,10 +56,10 @@ func (p *Partition) OffsetForTimestamp(ts int64, isolation int8) (log.TimestampO
 		return noTimestampOffset, err
 	case ok && found.Offset < limit:
 		return found, nil
-	case o.HighWatermark < protocol.Offset(p.starts.Load()):
+	case o.HighWatermark < protocol.Offset(p.epochStart.Load()):
 		return noTimestampOffset, protocol.Errorf(kerr.OffsetNotAvailable,
 			"the high watermark of %s has not yet reached the start of leader epoch %d at offset %d",
-			p.log.TopicPartition(), epoch, p.starts.Load())
+			p.log.TopicPartition(), epoch, p.epochStart.Load())
 	}
 	return noTimestampOffset, nil
 }
@@ -130,7 +132,7 @@ func (p *Partition) search(ts int64, limit protocol.Offset) (log.TimestampOffset
 		var found log.TimestampOffset
 		var ok bool
 		if ts == maxTimestamp {
-			found, ok, err = p.log.MaxTimestamp(unlimited)
+			found, ok, err = p.log.MaxTimestamp(math.MaxInt64)
 		} else {
 			found, ok, err = p.log.OffsetForTimestamp(ts, limit)
 		}

@@ -17,9 +17,9 @@ func (p *Partition) Enlisted(h *batch.Header) (log.Guard, error) {
 	return p.log.Enlisted(h)
 }
 
-// EndTransaction appends the marker of a transaction as Append with acks -1 does a batch: it is committed when Waiters pass info.NextOffset.
+// EndTransaction is Append with acks=all for a transaction's marker.
 //
-// Errors: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH; those of Append.
+// Errors: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH, and those of Append.
 func (p *Partition) EndTransaction(e log.TransactionEnd, info *log.AppendInfo) error {
 	epoch, err := p.leads(protocol.NoLeaderEpoch)
 	if err != nil {
@@ -28,26 +28,26 @@ func (p *Partition) EndTransaction(e log.TransactionEnd, info *log.AppendInfo) e
 	return p.endIn(epoch, e, false, info)
 }
 
-// endIn is EndTransaction in a leader epoch, that of this broker's leadership a moment ago; settles is that of log.AppendOptions.
+// endIn is appendIn for a marker.
 func (p *Partition) endIn(epoch protocol.LeaderEpoch, e log.TransactionEnd, settles bool, info *log.AppendInfo) error {
 	if p.flags.has(belowMinISR) {
-		return p.notEnough()
+		return p.errNotEnoughReplicas()
 	}
 	if err := p.log.EndTransaction(e, epoch, info); err != nil {
-		if now := protocol.LeaderEpoch(p.epoch.Load()); now != epoch && p.leadsSince(epoch, now) {
+		if now := p.currentEpoch(); now != epoch && p.leadsSince(epoch, now) {
 			return p.endIn(now, e, settles, info)
 		}
 		return p.failed(epoch, err)
 	}
-	p.appended(info)
+	p.noteAppend(info)
 	p.flush(settles)
 	return nil
 }
 
 // failed is the error of an append in a leader epoch.
 func (p *Partition) failed(epoch protocol.LeaderEpoch, err error) error {
-	if protocol.LeaderEpoch(p.epoch.Load()) != epoch {
-		return p.notLeader() // deleted, or led by another one, meanwhile: the log's own words would mislead
+	if p.currentEpoch() != epoch {
+		return p.notLeader() // the log's own error would mislead
 	}
 	return err
 }

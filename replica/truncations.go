@@ -23,18 +23,18 @@ type truncations struct {
 	running sync.WaitGroup
 }
 
-// take is link.take, but may leave a truncation running. The entries of one partition keep their order.
-func (t *truncations) take(l *link, o *peer.Portion) {
+// apply is link.take, but may leave a truncation running. The entries of one partition keep their order.
+func (t *truncations) apply(l *leaderLink, o *peer.PartitionResponse) {
 	if t.started[o.TopicIDPartition] {
 		t.wait()
 	}
-	limit := min(int(l.follows.Load())/followsPerTruncator, maxTruncators)
+	limit := min(int(l.partitions.Load())/followsPerTruncator, maxTruncators)
 	onlyTruncates := o.DivergingEpoch >= 0 && o.ErrorCode == 0 && o.Restart == nil && len(o.Records) == 0
-	if onlyTruncates && t.isLive && l.manager.newest.Load().Unfit(l.manager.broker) != nil {
+	if onlyTruncates && t.isLive && l.manager.newest.Load().Unfit(l.manager.o.Broker) != nil {
 		limit = maxTruncators
 	}
 	if !onlyTruncates || limit < 2 {
-		l.take(o)
+		l.apply(o)
 		return
 	}
 	if t.started == nil {
@@ -42,7 +42,7 @@ func (t *truncations) take(l *link, o *peer.Portion) {
 	}
 	t.started[o.TopicIDPartition] = true
 	own := *o
-	t.running.Go(func() { l.take(&own) })
+	t.running.Go(func() { l.apply(&own) })
 	if len(t.started) >= limit {
 		t.wait()
 	}

@@ -22,8 +22,8 @@ func TestAFollowerThatHasSteppedAsideCopiesUnawaitedUntilItIsNeeded(t *testing.T
 		exchange := func(follower protocol.BrokerID) {
 			f.exchange(follower, 1)
 			f.exchange(follower, 1)
-			leader.look(time.Now())
-			leader.propose()
+			leader.checkISRs(time.Now())
+			leader.sendISRChanges()
 		}
 		f.produce(1, 5)
 		exchange(2)
@@ -32,13 +32,13 @@ func TestAFollowerThatHasSteppedAsideCopiesUnawaitedUntilItIsNeeded(t *testing.T
 		exchange(2)
 		f.expect("3 is not waited for", [2]protocol.Offset{6, 6})
 		exchange(3)
-		if len(leader.proposals) > 0 || leader.Manager.proposals.watches() {
+		if len(leader.proposals) > 0 || leader.Manager.isrMonitor.hasWork() {
 			t.Fatalf("proposed %+v, or the partition is still watched", leader.proposals)
 		}
 
 		f.insync(1) // nothing is written, so 3 has no reason to fetch again
-		leader.look(time.Now())
-		leader.propose()
+		leader.checkISRs(time.Now())
+		leader.sendISRChanges()
 		if len(leader.proposals) != 1 || fmt.Sprint(members(leader.proposals[0][0].ISR)) != "[1 2 3]" {
 			t.Fatalf("proposed %+v", leader.proposals)
 		}
@@ -48,7 +48,7 @@ func TestAFollowerThatHasSteppedAsideCopiesUnawaitedUntilItIsNeeded(t *testing.T
 func TestAFollowerKnowsHowLongItsLeaderHasNotAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		follower := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...).brokers[2]
-		silence := &follower.following.link(1).silence
+		silence := &follower.links.link(1).silence
 		expect := func(after, want time.Duration) {
 			t.Helper()
 			silence.begin(time.Now()) // as each new connection does

@@ -19,7 +19,7 @@ func (p *Partition) readTiered(o log.ReadOptions, limit protocol.Offset, out *lo
 }
 
 func (p *Partition) followerReadsBucket() bool {
-	return p.flags.has(servesZone) && p.follows.Load() != nil && p.manager.tiered.readFollowed != nil
+	return p.flags.has(servesZone) && p.follower.Load() != nil && p.manager.tiered.readFollowed != nil
 }
 
 // reviveWaiters lets fetches wait on a follower whose lists were failed when it lost the leadership. Until the next
@@ -33,11 +33,11 @@ func (p *Partition) reviveWaiters() {
 
 // Replicating reports whether this replica is a follower whose leader answers it, and without errors.
 func (p *Partition) Replicating() bool {
-	f := p.follows.Load()
-	if f == nil || !f.link.up.Load() {
+	f := p.follower.Load()
+	if f == nil || !f.link.connected.Load() {
 		return false
 	}
 	f.link.mu.Lock()
 	defer f.link.mu.Unlock()
-	return f.state != pausing
+	return f.state != backingOff
 }

@@ -154,7 +154,7 @@ func (l *ledger) checkPointersOn(n *node, how string) (pointers int) {
 func (f *stream) checkCopiedPointers(reply []byte) {
 	s := f.from.n.s
 	portions, err := peer.ScanReplicated(reply, peer.AgeReplicateVersion)
-	for p := new(peer.Portion); err == nil && portions.Next(p); {
+	for p := new(peer.PartitionResponse); err == nil && portions.Next(p); {
 		for h, b := range batchesOf(p.Records) {
 			if s.diskless.dangles(h, b) {
 				s.data.ledger(p.ID, int(p.Partition)).checkPointersOn(f.from.n, "has copied")

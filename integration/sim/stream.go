@@ -138,11 +138,11 @@ func (f *stream) end(why string) {
 func (f *stream) call() {
 	r := f.from
 	s := r.n.s
-	if at, any := f.session.Resume(time.Now()); any {
+	if at := f.session.Resume(time.Now()); !at.IsZero() {
 		r.plan(s.data.when(at))
 	}
 	for f.inFlight < maxCalls {
-		body := f.session.Call(f.inFlight == 0)
+		body := f.session.NextRequest(f.inFlight == 0)
 		if body == nil {
 			break
 		}
@@ -175,7 +175,7 @@ func (f *stream) arrive(body []byte) {
 		if err != nil {
 			panic(err)
 		}
-		var w peer.Want
+		var w peer.PartitionRequest
 		for seen := wants; seen.Next(&w); {
 			if w.Kind == peer.AcknowledgeOnly {
 				r.n.s.say("%d acknowledges %d-%d up to %d", f.from.n.number, w.ID[15], w.Partition, w.Offset)
@@ -215,7 +215,7 @@ func (r *replicas) answerFollowers() {
 func (c *parked) answer(now bool) bool {
 	s := c.to.n.s
 	var (
-		p     peer.Portion
+		p     peer.PartitionResponse
 		found log.Range
 		any   bool
 	)
@@ -223,7 +223,7 @@ func (c *parked) answer(now bool) bool {
 	const most = 1 << 20
 	for left := most; (left > 0 || !any) && c.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true
-		reply = w.Portion(reply, &p)
+		reply = w.Response(reply, &p)
 		s.say("%d answers %d: %d-%d %d bytes, error %d, diverging %d at %d", c.to.n.number, c.from.n.number, p.ID[15], p.Partition, p.Size, p.ErrorCode, p.DivergingEpoch, p.DivergingEnd)
 		if p.Restart != nil {
 			s.cover.FollowersAtTieredEnd++
@@ -247,8 +247,8 @@ func (c *parked) answer(now bool) bool {
 			}
 		}
 	}
-	for (any || now) && c.sub.Watermark(&p) {
-		reply = w.Portion(reply, &p)
+	for (any || now) && c.sub.NextOffsets(&p) {
+		reply = w.Response(reply, &p)
 	}
 	if any || now {
 		c.reply(reply)
@@ -264,7 +264,7 @@ func (f *stream) reply(body []byte) {
 		f.heard = f.from.n.s.now
 		f.inFlight--
 		f.from.do(func() {
-			if err := f.session.Take(body); err != nil {
+			if err := f.session.ApplyResponse(body); err != nil {
 				f.end(err.Error())
 			}
 			if f.from.n.s.diskless != nil {

@@ -53,9 +53,9 @@ func asPartition(p *replica.Partition, err error) (handlers.Partition, error) {
 
 // subscribe serves a follower's replication request.
 func (l leaders) subscribe(
-	from protocol.BrokerID, call peer.Replicate, wants peer.WantScanner,
+	from protocol.BrokerID, call peer.Replicate, requests peer.RequestScanner,
 ) (handlers.Subscription, error) {
-	s, err := l.Manager.Subscribe(from, call, wants)
+	s, err := l.Manager.Subscribe(from, call, requests)
 	if err != nil {
 		return nil, err
 	}

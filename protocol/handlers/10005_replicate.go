@@ -1,10 +1,10 @@
 package handlers
 
-// Replicate (key 10005), versions 0 to 4: a follower asks the leader of partitions for their records, which
-// also reports its log end offsets (protocol/peer). Only nodes may send it.
+// Replicate (key 10005), versions 4 and 5: a follower asks a leader for records, and so acknowledges the ones that it has
+// (protocol/peer). Only nodes may send it.
 //
-// It takes the place of Fetch between brokers. A follower tells what has changed since its last call, and the answer has what there is news of: neither side goes through partitions that are idle. The call waits for
-// news until max_wait_ms is over or the follower's next call comes.
+// It replaces Fetch between brokers. A request has only the partitions that have changed, and a response only those
+// with news. A request waits until there is news, max_wait_ms is over, or the follower's next request comes.
 
 import (
 	"time"
@@ -18,38 +18,35 @@ import (
 	"ottla/protocol/server"
 )
 
-// Subscription is what one follower wants of this broker.
+// Subscription is a follower's connection. *replica.Subscription documents the methods.
 type Subscription interface {
-	// Next is the next portion that leaves room in most bytes of records; the first always does. False: there is none. Whoever gets r.Source releases it once.
-	Next(most int, first bool, p *peer.Portion, r *log.Range) bool
-	// Watermark is the next partition of which only the high watermark is new; false: there is none.
-	Watermark(p *peer.Portion) bool
-	// News is advanced, in bytes, when there is something; it fails when the subscription is over.
+	Next(maxBytes int, first bool, p *peer.PartitionResponse, r *log.Range) bool
+	NextOffsets(p *peer.PartitionResponse) bool
 	News() *purgatory.List
 }
 
-// replicateCall is a call that waits, or is being answered.
+// replicateCall is a request that waits, or is being answered.
 type replicateCall struct {
-	sub    Subscription
-	most   int
-	waiter purgatory.Waiter
+	sub      Subscription
+	maxBytes int
+	waiter   purgatory.Waiter
 }
 
 func (h *Handlers) replicate(_ *row, c *server.Call) {
-	call, wants, err := peer.ScanReplicate(c.Body)
+	call, requests, err := peer.ScanReplicate(c.Body)
 	if err != nil {
 		c.Close(err)
 		return
 	}
 	from, _ := c.Conn.Peer()
-	sub, err := h.subscribe(from.ID, call, wants)
+	sub, err := h.subscribe(from.ID, call, requests)
 	if err != nil {
 		c.Reply.SetError(protocol.ErrorCode(err))
 		c.Reply.SetBuf(peer.AppendReplicated(c.Reply.Buf(), err))
 		c.Done()
 		return
 	}
-	r := &replicateCall{sub: sub, most: int(max(call.MaxBytes, 0))}
+	r := &replicateCall{sub: sub, maxBytes: int(max(call.MaxBytes, 0))}
 	seen := sub.News().Visible()
 	if r.answer(c, call.MaxWaitMs <= 0) {
 		c.Done()
@@ -62,25 +59,28 @@ func (h *Handlers) replicate(_ *row, c *server.Call) {
 	r.waiter.Ready(1)
 }
 
-func (h *Handlers) subscribe(from protocol.BrokerID, call peer.Replicate, wants peer.WantScanner) (Subscription, error) {
+func (h *Handlers) subscribe(
+	from protocol.BrokerID, call peer.Replicate, requests peer.RequestScanner,
+) (Subscription, error) {
 	if h.Nodes.Subscribe == nil {
 		return nil, kerr.NotLeaderForPartition
 	}
-	return h.Nodes.Subscribe(from, call, wants)
+	return h.Nodes.Subscribe(from, call, requests)
 }
 
-// answer writes what there is, and tells whether the reply is to leave: if there is anything, or now. Records are not copied: the reply takes over the pinned ranges.
+// answer writes the response, and reports whether it is to be sent: if it has an answer, or now is set. The reply takes
+// over the pinned records without a copy.
 func (r *replicateCall) answer(c *server.Call, now bool) bool {
 	var (
-		p     peer.Portion
+		p     peer.PartitionResponse
 		found log.Range
 		any   bool
 	)
 	w := peer.ReplicateWriter{Version: c.Version}
 	c.Reply.SetBuf(peer.AppendReplicated(c.Reply.Buf(), nil))
-	for left := r.most; (left > 0 || !any) && r.sub.Next(left, !any, &p, &found); left -= found.Size {
+	for left := r.maxBytes; (left > 0 || !any) && r.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true
-		c.Reply.SetBuf(w.Portion(c.Reply.Buf(), &p))
+		c.Reply.SetBuf(w.Response(c.Reply.Buf(), &p))
 		if found.Source != nil {
 			c.Reply.Range(found.Source.ForReply(), found.Position, found.Size)
 		}
@@ -89,8 +89,8 @@ func (r *replicateCall) answer(c *server.Call, now bool) bool {
 	if any {
 		limit = maxWatermarks
 	}
-	for n := 0; (any || now) && n < limit && r.sub.Watermark(&p); n++ {
-		c.Reply.SetBuf(w.Portion(c.Reply.Buf(), &p))
+	for n := 0; (any || now) && n < limit && r.sub.NextOffsets(&p); n++ {
+		c.Reply.SetBuf(w.Response(c.Reply.Buf(), &p))
 	}
 	return any || now
 }
@@ -101,7 +101,7 @@ const (
 	maxIdleWatermarks = 16_000
 )
 
-// Finish answers with what there is now, whatever woke it.
+// Finish sends what there is, whatever has ended the wait.
 func (r *replicateCall) Finish(c *server.Call) {
 	r.waiter.Finish()
 	if c.Alive() {

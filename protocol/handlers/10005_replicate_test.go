@@ -14,18 +14,20 @@ type pendingWatermarks struct {
 	answers, watermarks int
 }
 
-func (s *pendingWatermarks) Next(_ int, _ bool, p *peer.Portion, _ *log.Range) bool {
+func (s *pendingWatermarks) Next(_ int, _ bool, p *peer.PartitionResponse, _ *log.Range) bool {
 	return takePending(&s.answers, p)
 }
 
-func (s *pendingWatermarks) Watermark(p *peer.Portion) bool { return takePending(&s.watermarks, p) }
+func (s *pendingWatermarks) NextOffsets(p *peer.PartitionResponse) bool {
+	return takePending(&s.watermarks, p)
+}
 
-func takePending(left *int, p *peer.Portion) bool {
+func takePending(left *int, p *peer.PartitionResponse) bool {
 	if *left == 0 {
 		return false
 	}
 	*left--
-	*p = peer.Portion{HighWatermark: 1, DivergingEpoch: -1}
+	*p = peer.PartitionResponse{HighWatermark: 1, DivergingEpoch: -1}
 	p.Partition = int32(*left)
 	return true
 }
@@ -43,10 +45,10 @@ func TestReplicateLimitsTheHighWatermarksOfAResponse(t *testing.T) {
 		for _, version := range []int16{peer.MinReplicateVersion, peer.AgeReplicateVersion} {
 			sub := &pendingWatermarks{answers: c.answers, watermarks: pending}
 			call := &server.Call{Version: version}
-			(&replicateCall{sub: sub, most: 1}).answer(call, c.waitIsOver)
+			(&replicateCall{sub: sub, maxBytes: 1}).answer(call, c.waitIsOver)
 			response, err := peer.ScanReplicated(call.Reply.Buf(), version)
 			sent := -c.answers
-			for p := new(peer.Portion); response.Next(p); {
+			for p := new(peer.PartitionResponse); response.Next(p); {
 				sent++
 			}
 			if err != nil || response.Err() != nil || sent != c.want || sub.watermarks != pending-sent {

@@ -31,8 +31,8 @@ type Nodes struct {
 	Raft func(from protocol.Node, body []byte) error
 	// Joiner nil: this node gives no node ids.
 	Joiner Joiner
-	// Subscribe takes what a follower wants of this broker's partitions. An error answers the call as a whole. Nil: this node leads none.
-	Subscribe func(from protocol.BrokerID, call peer.Replicate, wants peer.WantScanner) (Subscription, error)
+	// Subscribe takes a follower's request. An error answers it as a whole. Nil: this node leads no partition.
+	Subscribe func(from protocol.BrokerID, call peer.Replicate, requests peer.RequestScanner) (Subscription, error)
 	// ShareCoordinator is nil on a node that is no broker.
 	ShareCoordinator ShareCoordinator
 	// Catalog is nil on a node that is no broker.

@@ -16,8 +16,8 @@ import (
 
 var (
 	aForward = Forward{Principal: protocol.Principal{Type: "User", Name: "alice"}, ClientID: "admin", Key: 19, Version: 7, TimeLeft: 30 * time.Second, Body: []byte{1, 2, 3}}
-	aWant    = Want{protocol.TopicIDPartition{ID: protocol.TopicID{7}, Partition: 3}, 5, 100, 4, 10, FetchAndAcknowledge}
-	aPortion = Portion{TopicIDPartition: aWant.TopicIDPartition, LeaderEpoch: 5, HighWatermark: 100, LogStart: 10, Remaining: 5 << 30, DivergingEpoch: -1, DivergingEnd: -1, Size: 2}
+	aWant    = PartitionRequest{protocol.TopicIDPartition{ID: protocol.TopicID{7}, Partition: 3}, 5, 100, 4, 10, FetchAndAcknowledge}
+	aPortion = PartitionResponse{TopicIDPartition: aWant.TopicIDPartition, LeaderEpoch: 5, HighWatermark: 100, LogStart: 10, Remaining: 5 << 30, DivergingEpoch: -1, DivergingEnd: -1, Size: 2}
 	aJoined  = Joined{ClusterID: "c", ID: 4, Nodes: []Endpoint{{protocol.Node{ID: 1, Directory: protocol.DirectoryID{7}, Roles: 3}, "host-1", 9092}, {protocol.Node{ID: 2}, "::1", 1}}}
 )
 
@@ -44,8 +44,8 @@ func TestGoldenBytes(t *testing.T) {
 		"joined":        {(&Joined{ClusterID: "c", ID: 4, Nodes: aJoined.Nodes[1:]}).Append(nil), "0000" + "0000" + "000163" + "00000004" + "0001" + "00000002" + zeros(16) + "00" + "00033a3a31" + "0001"},
 		"committed":     {(&Committed{Offset: 77}).Append(nil), "0000" + "0000" + "000000000000004d"},
 		"replicate":     {(&Replicate{Session: 9, Begins: true, BrokerEpoch: 7, MaxWaitMs: 500, MaxBytes: 1 << 20}).Append(nil), "0000000000000009" + "01" + "0000000000000007" + "000001f4" + "00100000"},
-		"want":          {writer().Want(nil, &aWant), "3f" + "07" + zeros(15) + "06" + "c801" + "14" + "0a" + "08"},
-		"portion":       {writer().Portion(nil, &aPortion), "bf34" + "07" + zeros(15) + "06" + "c801" + "14" + "0a" + "04" + "8080808028" + "01" + "01"},
+		"want":          {writer().Request(nil, &aWant), "3f" + "07" + zeros(15) + "06" + "c801" + "14" + "0a" + "08"},
+		"portion":       {writer().Response(nil, &aPortion), "bf34" + "07" + zeros(15) + "06" + "c801" + "14" + "0a" + "04" + "8080808028" + "01" + "01"},
 		"a proof's sum": {proofOf("correct horse battery"), "d5b8cdd2"},
 	} {
 		if name == "a proof's sum" {
@@ -91,10 +91,10 @@ func TestReplication(t *testing.T) {
 	body := (&Replicate{Session: 9, BrokerEpoch: 7, MaxWaitMs: 500, MaxBytes: 1 << 20}).Append(nil)
 	writer := ReplicateWriter{Version: MinReplicateVersion}
 	for range 2 {
-		body = writer.Want(body, &aWant)
+		body = writer.Request(body, &aWant)
 	}
 	call, wants, err := ScanReplicate(body)
-	var w Want
+	var w PartitionRequest
 	n := 0
 	for wants.Next(&w) {
 		if n++; w != aWant {
@@ -111,9 +111,9 @@ func TestReplication(t *testing.T) {
 	}
 	for _, version := range []int16{MinReplicateVersion, AgeReplicateVersion} {
 		writer := ReplicateWriter{Version: version}
-		reply := append(writer.Portion(AppendReplicated(nil, nil), &aPortion), 8, 9)
+		reply := append(writer.Response(AppendReplicated(nil, nil), &aPortion), 8, 9)
 		s, err := ScanReplicated(reply, version)
-		var p Portion
+		var p PartitionResponse
 		if err != nil || !s.Next(&p) || !p.Answers() || p.Remaining != aPortion.Remaining || string(p.Records) != "\x08\x09" || s.Next(&p) || s.Err() != nil {
 			t.Errorf("version %d: %+v, %v, %v", version, p, err, s.Err())
 		}
@@ -293,10 +293,10 @@ func FuzzHandshake(f *testing.F) {
 
 // Calls and replies of followers are read to their end or refused; what is read lies within the body.
 func FuzzReplication(f *testing.F) {
-	f.Add(packWants([]Want{aWant}))
-	f.Add(append(packPortions([]Portion{aPortion}), 8, 9))
+	f.Add(packWants([]PartitionRequest{aWant}))
+	f.Add(append(packPortions([]PartitionResponse{aPortion}), 8, 9))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		var w Want
+		var w PartitionRequest
 		_, wants, err := ScanReplicate(body)
 		n := 0
 		for wants.Next(&w) {
@@ -305,7 +305,7 @@ func FuzzReplication(f *testing.F) {
 		if err == nil && n > len(body)-replicateSize {
 			t.Errorf("%d wants in %d bytes", n, len(body))
 		}
-		var p Portion
+		var p PartitionResponse
 		s, _ := ScanReplicated(body, AgeReplicateVersion)
 		read := 0
 		for s.Next(&p) {

@@ -62,7 +62,7 @@ const (
 	MaxJoinFrame    = 64 << 10
 	// MaxCommittedFrame holds a header: there is no body.
 	MaxCommittedFrame = 4 << 10
-	// MaxReplicateFrame holds what a follower wants of some ten thousand partitions.
+	// MaxReplicateFrame holds a follower's requests for some ten thousand partitions.
 	MaxReplicateFrame = 1 << 20
 	// MaxCatalogFrame holds a request that names as many objects as the catalog accepts.
 	MaxCatalogFrame = 1 << 20

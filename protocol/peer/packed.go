@@ -1,13 +1,13 @@
 package peer
 
-// Each want or portion has only what differs from the one before it in the body.
+// Each request or response has only what differs from the one before it in the body.
 // A batch of a diskless topic is a pointer of about 100 bytes, which fields of fixed size would triple.
 //
 //	mask    uvarint  bit 0: the topic id differs; bit n+1: field n differs
 //	topic   16       if it differs
 //	fields  varint   the difference of each that differs
 //
-// The first is compared with zeros. A portion goes on with its restart, if it has one, and its records.
+// The first is compared with zeros. A response goes on with its restart, if it has one, and its records.
 
 import (
 	"encoding/binary"
@@ -15,7 +15,7 @@ import (
 	"ottla/protocol"
 )
 
-// packed is a want or a portion as numbers. Those that change most often come first, to keep the mask short.
+// packed is a request or a response as numbers. Those that change most often come first, to keep the mask short.
 type packed struct {
 	topic  protocol.TopicID
 	fields packedFields
@@ -71,46 +71,46 @@ func varint[T any](c *cursor, read func([]byte) (T, int)) T {
 	return v
 }
 
-// ReplicateWriter appends the wants of one call or the portions of one reply, in any version of KeyReplicate.
+// ReplicateWriter appends the requests of one message or the responses of one message, in any version of KeyReplicate.
 type ReplicateWriter struct {
 	Version  int16
 	previous packed
 }
 
-// Want appends a want.
-func (w *ReplicateWriter) Want(b []byte, want *Want) []byte {
-	return w.previous.appendNext(b, packed{want.ID, packedFields{
-		int64(want.Partition), int64(want.Offset), int64(want.LogStart), int64(want.LeaderEpoch), int64(want.LastEpoch),
-		int64(want.Kind),
+// Request appends a request.
+func (w *ReplicateWriter) Request(b []byte, r *PartitionRequest) []byte {
+	return w.previous.appendNext(b, packed{r.ID, packedFields{
+		int64(r.Partition), int64(r.Offset), int64(r.LogStart), int64(r.LeaderEpoch), int64(r.LastEpoch),
+		int64(r.Kind),
 	}})
 }
 
-// WantScanner reads the wants of a call. It allocates nothing.
-type WantScanner struct {
+// RequestScanner reads the requests of a Replicate. It allocates nothing.
+type RequestScanner struct {
 	c        cursor
 	previous packed
 }
 
-// Next reads the next want into w. It returns false at the end.
-func (s *WantScanner) Next(w *Want) bool {
+// Next reads the next request into w. It returns false at the end.
+func (s *RequestScanner) Next(w *PartitionRequest) bool {
 	if len(s.c.b) == 0 {
 		return false
 	}
 	s.previous.readNext(&s.c)
 	f := &s.previous.fields
 	w.ID, w.Partition, w.Offset, w.LogStart = s.previous.topic, int32(f[0]), protocol.Offset(f[1]), protocol.Offset(f[2])
-	w.LeaderEpoch, w.LastEpoch, w.Kind = protocol.LeaderEpoch(f[3]), protocol.LeaderEpoch(f[4]), WantKind(f[5])
+	w.LeaderEpoch, w.LastEpoch, w.Kind = protocol.LeaderEpoch(f[3]), protocol.LeaderEpoch(f[4]), RequestKind(f[5])
 	return !s.c.bad
 }
 
-// ScanReplicate reads the front of a call's body, and checks all of it. Its error wraps ErrMalformed.
-func ScanReplicate(body []byte) (Replicate, WantScanner, error) {
+// ScanReplicate reads the front of a Replicate's body, and checks all of it. Its error wraps ErrMalformed.
+func ScanReplicate(body []byte) (Replicate, RequestScanner, error) {
 	c := cursor{b: body}
 	r := Replicate{
 		Session: c.uint64(), Begins: c.uint8() == 1, BrokerEpoch: protocol.BrokerEpoch(c.uint64()),
 		MaxWaitMs: int32(c.uint32()), MaxBytes: int32(c.uint32()),
 	}
-	s := WantScanner{c: c}
+	s := RequestScanner{c: c}
 	check := s
 	for len(check.c.b) > 0 {
 		check.previous.readNext(&check.c)
@@ -118,8 +118,8 @@ func ScanReplicate(body []byte) (Replicate, WantScanner, error) {
 	return r, s, check.c.end("replication request")
 }
 
-// Portion appends a portion without its records, of which Size bytes have to follow.
-func (w *ReplicateWriter) Portion(b []byte, p *Portion) []byte {
+// Response appends a response without its records, of which Size bytes have to follow.
+func (w *ReplicateWriter) Response(b []byte, p *PartitionResponse) []byte {
 	var ageMs, widthMs, lateMs int64 // the width is one more than the difference of the ages, and 0 without them
 	if p.Age.Known && w.Version >= AgeReplicateVersion {
 		ageMs, widthMs, lateMs = p.Age.NewestMs, p.Age.OldestMs-p.Age.NewestMs+1, p.Age.LateMs
@@ -132,15 +132,15 @@ func (w *ReplicateWriter) Portion(b []byte, p *Portion) []byte {
 	return p.Restart.append(b)
 }
 
-// Next reads the next portion into p. It returns false at the end, and where the body is malformed, which Err tells.
-func (s *PortionScanner) Next(p *Portion) bool {
+// Next reads the next response into p. It returns false at the end, and where the body is malformed, which Err tells.
+func (s *ResponseScanner) Next(p *PartitionResponse) bool {
 	if s.c.bad || len(s.c.b) == 0 {
 		return false
 	}
 	s.previous.readNext(&s.c)
 	f := &s.previous.fields
 	flags := f[7]
-	*p = Portion{
+	*p = PartitionResponse{
 		TopicIDPartition: protocol.TopicIDPartition{ID: s.previous.topic, Partition: int32(f[0])},
 		HighWatermark:    protocol.Offset(f[1]), LogStart: protocol.Offset(f[2]),
 		LeaderEpoch: protocol.LeaderEpoch(f[3]), Size: int(f[4]),

@@ -16,17 +16,17 @@ func TestPackedPortionsSurviveTheRoundTrip(t *testing.T) {
 	plain.Records = []byte{8, 9}
 	extreme := plain
 	extreme.ID[3], extreme.HighWatermark, extreme.LogStart = 99, math.MaxInt64, math.MinInt64
-	portions := []Portion{plain, plain, tieredPortion(), extreme, plain}
+	portions := []PartitionResponse{plain, plain, tieredPortion(), extreme, plain}
 	w, body := ReplicateWriter{Version: MinReplicateVersion}, AppendReplicated(nil, nil)
 	empty := len(body)
 	whole := map[int]bool{empty: true}
 	for _, p := range portions {
-		body = append(w.Portion(body, &p), p.Records...)
+		body = append(w.Response(body, &p), p.Records...)
 		whole[len(body)] = true
 	}
 	for size := empty; size <= len(body); size++ {
 		s, err := ScanReplicated(body[:size], w.Version)
-		var got Portion
+		var got PartitionResponse
 		for i := 0; s.Next(&got); i++ {
 			if !reflect.DeepEqual(got, portions[i]) {
 				t.Fatalf("portion %d is %+v, want %+v", i, got, portions[i])
@@ -39,18 +39,18 @@ func TestPackedPortionsSurviveTheRoundTrip(t *testing.T) {
 }
 
 func TestPackedWantsSurviveTheRoundTrip(t *testing.T) {
-	wants := []Want{
+	wants := []PartitionRequest{
 		{protocol.TopicIDPartition{ID: protocol.TopicID{1}, Partition: 7}, 3, 1 << 40, 2, 500, FetchOnly},
 		{protocol.TopicIDPartition{ID: protocol.TopicID{1}, Partition: 2}, 3, 0, -1, 0, AcknowledgeOnly},
 		{protocol.TopicIDPartition{ID: protocol.TopicID{2}, Partition: 2}, 4, 9, 4, 1, 0},
 	}
 	w, body := ReplicateWriter{Version: MinReplicateVersion}, (&Replicate{Session: 5}).Append(nil)
 	for _, want := range wants {
-		body = w.Want(body, &want)
+		body = w.Request(body, &want)
 	}
 	call, s, err := ScanReplicate(body)
-	var got []Want
-	for want := (Want{}); s.Next(&want); {
+	var got []PartitionRequest
+	for want := (PartitionRequest{}); s.Next(&want); {
 		got = append(got, want)
 	}
 	if err != nil || call.Session != 5 || !reflect.DeepEqual(got, wants) {
@@ -80,33 +80,33 @@ func scramble(dice *rand.Rand, v reflect.Value) {
 	}
 }
 
-func packWants(wants []Want) []byte {
+func packWants(wants []PartitionRequest) []byte {
 	w, body := ReplicateWriter{Version: MinReplicateVersion}, new(Replicate).Append(nil)
 	for i := range wants {
-		body = w.Want(body, &wants[i])
+		body = w.Request(body, &wants[i])
 	}
 	return body
 }
 
-func unpackWants(body []byte) (wants []Want) {
+func unpackWants(body []byte) (wants []PartitionRequest) {
 	_, s, err := ScanReplicate(body)
-	for w := new(Want); err == nil && s.Next(w); {
+	for w := new(PartitionRequest); err == nil && s.Next(w); {
 		wants = append(wants, *w)
 	}
 	return wants
 }
 
-func packPortions(portions []Portion) []byte {
+func packPortions(portions []PartitionResponse) []byte {
 	w, body := ReplicateWriter{Version: AgeReplicateVersion}, AppendReplicated(nil, nil)
 	for _, p := range portions {
-		body = append(w.Portion(body, &p), p.Records...)
+		body = append(w.Response(body, &p), p.Records...)
 	}
 	return body
 }
 
-func unpackPortions(body []byte) (portions []Portion) {
+func unpackPortions(body []byte) (portions []PartitionResponse) {
 	s, err := ScanReplicated(body, AgeReplicateVersion)
-	for p := new(Portion); err == nil && s.Next(p); {
+	for p := new(PartitionResponse); err == nil && s.Next(p); {
 		portions = append(portions, *p)
 	}
 	return portions
@@ -114,12 +114,12 @@ func unpackPortions(body []byte) (portions []Portion) {
 
 // Whatever can be read from body, followed by random values, survives the round trip.
 func FuzzPackedReplication(f *testing.F) {
-	f.Add(packWants([]Want{aWant}), uint64(1))
-	f.Add(packPortions([]Portion{tieredPortion()}), uint64(2))
+	f.Add(packWants([]PartitionRequest{aWant}), uint64(1))
+	f.Add(packPortions([]PartitionResponse{tieredPortion()}), uint64(2))
 	f.Fuzz(func(t *testing.T, body []byte, seed uint64) {
 		dice, wants, portions := rand.New(rand.NewPCG(seed, 0)), unpackWants(body), unpackPortions(body)
-		var w Want
-		var p Portion
+		var w PartitionRequest
+		var p PartitionResponse
 		for range 100 {
 			scramble(dice, reflect.ValueOf(&w).Elem())
 			scramble(dice, reflect.ValueOf(&p).Elem())

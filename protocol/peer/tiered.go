@@ -15,7 +15,7 @@ type Tier struct {
 }
 
 // Restart tells a follower to replace its log by an empty one that begins at the tiered end. Its
-// portion has the error OFFSET_MOVED_TO_TIERED_STORAGE, and the new log's start offset.
+// response has the error OFFSET_MOVED_TO_TIERED_STORAGE, and the new log's start offset.
 type Restart struct {
 	Offset    protocol.Offset // the tiered end, or else the leader's log start offset
 	Epochs    []EpochStart    // of the records below Offset, in ascending order
@@ -30,7 +30,7 @@ type EpochStart struct {
 
 const epochStartSize = 4 + 8
 
-// Size returns the number of bytes that r adds to its portion; 0 if r is nil.
+// Size returns the number of bytes that r adds to its response; 0 if r is nil.
 func (r *Restart) Size() int {
 	if r == nil {
 		return 0
@@ -38,7 +38,7 @@ func (r *Restart) Size() int {
 	return 8 + 4 + len(r.Epochs)*epochStartSize + 4 + len(r.Producers)
 }
 
-// The tiering flags of a portion. With hasRestart, its fields are followed by
+// The tiering flags of a response. With hasRestart, its fields are followed by
 //
 //	offset 8, size of the epochs 4, epochs (epoch 4, start 8), size of the snapshot 4, snapshot
 const (
@@ -47,7 +47,7 @@ const (
 	isTiered
 )
 
-func (p *Portion) tieringFlags() (flags byte) {
+func (p *PartitionResponse) tieringFlags() (flags byte) {
 	if p.Tier.Enabled {
 		flags |= isTiered
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func tieredPortion() Portion {
+func tieredPortion() PartitionResponse {
 	p := aPortion
 	p.ErrorCode, p.Size, p.Records = 109, 0, []byte{}
 	p.Tier = Tier{Enabled: true, Announced: true, End: 80, Cleaned: 20}
@@ -25,7 +25,7 @@ func TestARestartKeepsItsBytes(t *testing.T) {
 
 func TestMalformedTieringIsRejected(t *testing.T) {
 	p := tieredPortion()
-	body, partialEpoch := packPortions([]Portion{p}), packPortions([]Portion{p})
+	body, partialEpoch := packPortions([]PartitionResponse{p}), packPortions([]PartitionResponse{p})
 	epochsSize := len(body) - p.Restart.Size() + 8 + 3
 	partialEpoch[epochsSize]--
 	bad := [][]byte{append(partialEpoch[:epochsSize+1], partialEpoch[epochsSize+2:]...)}
@@ -34,7 +34,7 @@ func TestMalformedTieringIsRejected(t *testing.T) {
 	}
 	for _, b := range bad {
 		s, _ := ScanReplicated(b, AgeReplicateVersion)
-		if s.Next(&Portion{}) || !errors.Is(s.Err(), ErrMalformed) {
+		if s.Next(&PartitionResponse{}) || !errors.Is(s.Err(), ErrMalformed) {
 			t.Errorf("%x: %v", b, s.Err())
 		}
 	}

@@ -44,7 +44,7 @@ func TestHighWatermarkIsLowestEndOfMaximalSet(t *testing.T) {
 	now := time.Unix(0, 0)
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		var s insync
+		var s isrState
 		m := model{ends: map[protocol.BrokerID]protocol.Offset{1: 0}, then: map[protocol.BrokerID]protocol.Offset{}, near: map[protocol.BrokerID]bool{}}
 		state := image.Partition{Replicas: all}
 		decide := func(newEpoch bool) {
@@ -63,7 +63,7 @@ func TestHighWatermarkIsLowestEndOfMaximalSet(t *testing.T) {
 			state.PartitionEpoch++
 			minInSync := 1 + rng.IntN(7)
 			m.need, m.set, m.asks = min(minInSync, len(all)), state.ISR, nil
-			s.lead(1, &state, int32(minInSync), newEpoch)
+			s.update(1, &state, int32(minInSync), newEpoch)
 		}
 		decide(true)
 		s.begin(0, 0, now)
@@ -73,8 +73,8 @@ func TestHighWatermarkIsLowestEndOfMaximalSet(t *testing.T) {
 				decide(false)
 			case 1, 2:
 				m.ends[1] += protocol.Offset(rng.IntN(4))
-				s.reach(m.ends[1])
-				s.reach(m.ends[1] - 1)
+				s.raiseLeaderEnd(m.ends[1])
+				s.raiseLeaderEnd(m.ends[1] - 1)
 			case 3:
 				if set, differs := s.propose(0, now, everybody); differs {
 					m.asks = nil
@@ -93,16 +93,16 @@ func TestHighWatermarkIsLowestEndOfMaximalSet(t *testing.T) {
 					m.near[b] = true
 				}
 				m.then[b] = m.ends[1]
-				s.hear(b, 1, m.ends[b], m.ends[1], now)
+				s.recordOffset(b, 1, m.ends[b], m.ends[1], now)
 			}
-			before := s.high
-			from, to := s.advance()
+			before := s.highWatermark
+			from, to := s.advanceHighWatermark()
 			m.advance()
-			if from != before || to != s.high || to != m.high || to < from {
+			if from != before || to != s.highWatermark || to != m.high || to < from {
 				t.Fatalf("seed %d, step %d: from %d to %d, model %d", seed, step, from, to, m.high)
 			}
-			if s.enough() != (len(m.set) >= m.need) {
-				t.Fatalf("seed %d, step %d: enough %v with %d of %d", seed, step, s.enough(), len(m.set), m.need)
+			if s.hasMinISR() != (len(m.set) >= m.need) {
+				t.Fatalf("seed %d, step %d: enough %v with %d of %d", seed, step, s.hasMinISR(), len(m.set), m.need)
 			}
 		}
 	}
@@ -110,13 +110,13 @@ func TestHighWatermarkIsLowestEndOfMaximalSet(t *testing.T) {
 
 // TestFewReplicasNeedNoMore: as in Kafka, a topic of one replica takes acks=all whatever min.insync.replicas says.
 func TestFewReplicasNeedNoMore(t *testing.T) {
-	var s insync
-	s.lead(1, &image.Partition{Replicas: []protocol.BrokerID{1}, ISR: []protocol.BrokerID{1}}, 2, true)
-	if !s.enough() {
+	var s isrState
+	s.update(1, &image.Partition{Replicas: []protocol.BrokerID{1}, ISR: []protocol.BrokerID{1}}, 2, true)
+	if !s.hasMinISR() {
 		t.Error("one replica of one is not enough")
 	}
-	s.lead(1, &image.Partition{Replicas: []protocol.BrokerID{1, 2, 3}, ISR: []protocol.BrokerID{1}}, 2, true)
-	if s.enough() {
+	s.update(1, &image.Partition{Replicas: []protocol.BrokerID{1, 2, 3}, ISR: []protocol.BrokerID{1}}, 2, true)
+	if s.hasMinISR() {
 		t.Error("one replica of three is enough where two are wanted")
 	}
 }
@@ -133,8 +133,8 @@ func TestWhoIsInSync(t *testing.T) {
 	began := time.Unix(0, 0)
 	at := func(s int) time.Time { return began.Add(time.Duration(s) * time.Second) }
 	state := image.Partition{Replicas: []protocol.BrokerID{1, 2, 3}, ISR: []protocol.BrokerID{1, 2}, PartitionEpoch: 7}
-	var s insync
-	s.lead(1, &state, 1, true)
+	var s isrState
+	s.update(1, &state, 1, true)
 	s.begin(10, 10, at(0))
 	want := func(what string, now int, want ...protocol.BrokerID) {
 		t.Helper()
@@ -144,32 +144,32 @@ func TestWhoIsInSync(t *testing.T) {
 		}
 	}
 	want("at the beginning", 0)
-	s.hear(2, 1, 10, 10, at(1))
-	s.hear(3, 1, 9, 10, at(1))
+	s.recordOffset(2, 1, 10, 10, at(1))
+	s.recordOffset(3, 1, 9, 10, at(1))
 	want("3 lacks what is committed", 1)
-	s.hear(3, 1, 10, 10, at(2))
+	s.recordOffset(3, 1, 10, 10, at(2))
 	want("3 has everything", 2, 2, 3)
 	want("while that is proposed", 2)
-	s.reach(11)
-	s.hear(2, 1, 11, 11, at(3))
-	if _, to := s.advance(); to != 10 {
+	s.raiseLeaderEnd(11)
+	s.recordOffset(2, 1, 11, 11, at(3))
+	if _, to := s.advanceHighWatermark(); to != 10 {
 		t.Errorf("high watermark %d without one who may be in sync by now", to)
 	}
 	state.ISR, state.PartitionEpoch = []protocol.BrokerID{1, 2, 3}, 8
-	s.lead(1, &state, 1, false)
-	s.hear(3, 1, 11, 11, at(3))
-	if _, to := s.advance(); to != 11 {
+	s.update(1, &state, 1, false)
+	s.recordOffset(3, 1, 11, 11, at(3))
+	if _, to := s.advanceHighWatermark(); to != 11 {
 		t.Errorf("high watermark %d", to)
 	}
 	// 2 falls behind, but goes on; 3 hangs.
 	for n := 4; n < 40; n++ {
-		s.reach(protocol.Offset(8 + n))
-		s.hear(2, 1, protocol.Offset(7+n), protocol.Offset(8+n), at(n))
+		s.raiseLeaderEnd(protocol.Offset(8 + n))
+		s.recordOffset(2, 1, protocol.Offset(7+n), protocol.Offset(8+n), at(n))
 	}
 	want("3 was not heard of for 30 s", 40, 2)
 	state.ISR, state.PartitionEpoch = []protocol.BrokerID{1, 2}, 9
-	s.lead(1, &state, 1, false)
-	if s.hear(3, 0, 100, 47, at(40)) || s.hear(9, 1, 100, 47, at(40)) {
+	s.update(1, &state, 1, false)
+	if s.recordOffset(3, 0, 100, 47, at(40)) || s.recordOffset(9, 1, 100, 47, at(40)) {
 		t.Error("an earlier process, or a stranger, was heard")
 	}
 }
@@ -178,14 +178,14 @@ func TestWhoIsInSync(t *testing.T) {
 func TestNobodyWaitsForWhoHasJustComeBack(t *testing.T) {
 	now := time.Unix(0, 0)
 	state := image.Partition{Replicas: []protocol.BrokerID{1, 2}, ISR: []protocol.BrokerID{1, 2}}
-	var s insync
-	s.lead(1, &state, 1, true)
-	s.hear(2, 7, 10, 10, now)
+	var s isrState
+	s.update(1, &state, 1, true)
+	s.recordOffset(2, 7, 10, 10, now)
 	state.ISR, state.PartitionEpoch = state.ISR[:1], 1
-	s.lead(1, &state, 1, false)
-	s.hear(2, 8, 10, 1000, now)
-	s.reach(1000)
-	if _, high := s.advance(); high != 1000 {
+	s.update(1, &state, 1, false)
+	s.recordOffset(2, 8, 10, 1000, now)
+	s.raiseLeaderEnd(1000)
+	if _, high := s.advanceHighWatermark(); high != 1000 {
 		t.Errorf("committed up to %d of 1000", high)
 	}
 }

@@ -134,8 +134,8 @@ func TestADamagedReplicaIsFetchedAgain(t *testing.T) {
 			}
 			f.insync(1, 2, 3)
 			b.wants(t, "in sync")
-			if len(b.mendings.all) != 0 {
-				t.Errorf("still under repair: %+v", b.mendings.all)
+			if len(b.repairs.all) != 0 {
+				t.Errorf("still under repair: %+v", b.repairs.all)
 			}
 		})
 	}
@@ -149,9 +149,9 @@ func TestAnAnswerAfterTheImageChangesNothing(t *testing.T) {
 		f.assign(2, image.Lost, 3, 1, 3)
 		b.wants(t, "given up", protocol.DirectoryID{})
 		f.assign(2, protocol.DirectoryID{}, 3, 1, 3)
-		b.mendings.answered(slices.Collect(maps.Values(b.mendings.all)), nil, context.DeadlineExceeded)
+		b.repairs.handleResponse(slices.Collect(maps.Values(b.repairs.all)), nil, context.DeadlineExceeded)
 		time.Sleep(time.Minute)
-		if next := b.mend(time.Now()); !next.IsZero() {
+		if next := b.stepRepairs(time.Now()); !next.IsZero() {
 			t.Errorf("at %v it looks again at %v, and again", time.Now(), next)
 		}
 	})
@@ -174,7 +174,7 @@ func TestTheLastSoundReplicaStays(t *testing.T) {
 			t.Error("what is sound is not served")
 		}
 		f.insync(1, 2)
-		time.Sleep(mendAgain)
+		time.Sleep(repairRecheck)
 		b.wants(t, "not alone any more", image.Lost)
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 func TestHeadway(t *testing.T) {
 	type replica struct{ copied, written int64 } // bytes with every portion; it is 1000 behind
-	var h headway
+	var h copySpeed
 	now := time.Now()
 	for _, c := range []struct {
 		name     string
@@ -31,14 +31,14 @@ func TestHeadway(t *testing.T) {
 		{"that move was called off long ago", time.Hour, []replica{{10, 1}}, false},
 	} {
 		now = now.Add(c.after)
-		for end := now.Add(3 * headwayTime); now.Before(end); now = now.Add(time.Second) {
+		for end := now.Add(3 * copySpeedWindow); now.Before(end); now = now.Add(time.Second) {
 			for _, r := range c.replicas {
 				left := 1000 - r.copied + r.written
-				h.note(stand{lags: true, remaining: 1000}, stand{lags: left > 0, bytes: r.copied, remaining: left}, now)
+				h.note(copyProgress{lags: true, remaining: 1000}, copyProgress{lags: left > 0, bytes: r.copied, remaining: left}, now)
 			}
 		}
-		if h.loses != c.loses {
-			t.Errorf("%s: loses is %v", c.name, h.loses)
+		if h.tooSlow != c.loses {
+			t.Errorf("%s: loses is %v", c.name, h.tooSlow)
 		}
 	}
 }
@@ -71,9 +71,9 @@ func TestHeadwayIsInBytes(t *testing.T) {
 			for range 4 {
 				f.exchange(2, 1)
 				write(c.written())
-				time.Sleep(headwayTime / 2)
+				time.Sleep(copySpeedWindow / 2)
 			}
-			if loses := f.part(2).follows.Load().link.headway.loses; loses != c.loses {
+			if loses := f.part(2).follower.Load().link.copySpeed.tooSlow; loses != c.loses {
 				t.Errorf("%s: loses is %v", name, loses)
 			}
 		})
@@ -115,8 +115,8 @@ func TestOnlyCopiesThatNobodyWaitsForAreStaggered(t *testing.T) {
 			state.Directories = append(state.Directories, image.Copying)
 			moments := map[time.Time]bool{}
 			for partition := range int32(1000) {
-				f := follow{part: &Partition{}, notBefore: staggered(state, 3, topicID("t"), partition)}
-				if at := f.held(time.Now().Add(-1)); !at.IsZero() {
+				f := follower{partition: &Partition{}, notBefore: staggered(state, 3, protocol.TopicIDPartition{ID: topicID("t"), Partition: partition})}
+				if at := f.throttledUntil(time.Now().Add(-1)); !at.IsZero() {
 					moments[at] = true
 				}
 			}
