@@ -113,7 +113,8 @@ func deadLetterQueueOffsets(ctx context.Context, cl *kgo.Client, q *Queue) (kadm
 	}
 	return retrying(ctx, func() (kadm.ShareOffsets, error) {
 		offsets, err := shareOffsets(ctx, cl, target)
-		return offsets, cmp.Or(err, admin.Cannot("read the position of dead-letter queue "+target, offsets.Error(), ""))
+		return offsets, cmp.Or(err, admin.ToDescribe.Group(target).Cannot("read the position of dead-letter queue",
+			offsets.Error(), ""))
 	})
 }
 
