@@ -40,7 +40,7 @@ func (d *decision) assignment(replicas []int32) assignment {
 // the others do not suffice. The error is that of Kafka's placer.
 func (d *decision) place(count, factor int) ([]assignment, error) {
 	brokers := make([]placement.Broker, 0, len(d.view.Brokers()))
-	avoided := func(b *image.Broker) bool { return d.drained(b.ID) || b.Unfit != nil }
+	avoided := func(b *image.Broker) bool { return d.brokerState(b.ID, nil, nil).avoidedForReplicas() }
 	others := slices.ContainsFunc(d.view.Brokers(), func(b *image.Broker) bool { return b.Active() && !avoided(b) })
 	for _, b := range d.view.Brokers() {
 		p := placed(b)

@@ -30,11 +30,6 @@ func (d *decision) drained(id protocol.BrokerID) bool {
 	return slices.Contains(k.leaders, id) || slices.Contains(k.replicas, id)
 }
 
-// spared reports whether a broker is not to lead p, a partition of t, if another replica can.
-func (d *decision) spared(t *image.Topic, p *image.Partition, id protocol.BrokerID) bool {
-	return d.drained(id) || d.view.CutOffFor(t, id) || d.view.UnfitFor(p, id) != nil
-}
-
 // Spread is how the replicas of a cluster lie, for placement.Balance and placement.Leaders.
 type Spread struct {
 	Holders []placement.Holder
@@ -119,8 +114,8 @@ func (s *Spread) KeepArrivals(arrivals Arrivals) {
 // Copying tells whether a replica is being copied to a broker that is in service.
 func (s *Spread) Copying() bool { return s.moving > 0 }
 
-// Vacate moves replicas away from brokers that are to have none, no more than so many at a time. Before that it ends the reassignments that waited for a broker that was forgotten meanwhile.
-func Vacate(env Env, v *image.Image, s *Spread, most int) []*record.Record {
+// Decommission moves replicas away from brokers that are to have none, no more than so many at a time. Before that it ends the reassignments that waited for a broker that was forgotten meanwhile.
+func Decommission(env Env, v *image.Image, s *Spread, most int) []*record.Record {
 	if len(s.over) > 0 {
 		d := &decision{Env: env, view: v}
 		for _, n := range s.over {

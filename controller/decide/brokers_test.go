@@ -157,7 +157,7 @@ func (c *cluster) arrange(l line, step func(Env, *image.Image, int, func(protoco
 }
 
 func giveBack(env Env, v *image.Image, most int, rested func(protocol.BrokerID) bool) []*record.Record {
-	return GiveBack(env, v, most, rested, true)
+	return ElectPreferred(env, v, most, rested, true)
 }
 
 func (c *cluster) expire(l line, _ []line) string {

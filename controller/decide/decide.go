@@ -138,8 +138,9 @@ type decision struct {
 
 	// standard is the configs of a topic that sets none, for fewer than standardFactor replicas and for more.
 	standard [2][]kmsg.CreateTopicsResponseTopicConfig
-	drain    *drains                   // nil until wanted
-	taken    map[protocol.TopicID]bool // topics whose replication factor this decision changes
+	hasSpace func(protocol.BrokerID) bool // false for a broker with a full disk; nil: not known
+	drain    *drains                      // nil until wanted
+	taken    map[protocol.TopicID]bool    // topics whose replication factor this decision changes
 
 	newPartitions int  // that the records create
 	tables        *int // see tableCount; nil until wanted

@@ -141,15 +141,21 @@ func (d *decision) survivor(p *image.Partition) int {
 	return d.survivorAmong(p, func(protocol.BrokerID) bool { return true })
 }
 
-// GiveBack has preferred leaders lead again that are in sync, have rested, and are not to lead nothing, but no more than so many at once; of internal topics only if coordinators may move.
-func GiveBack(env Env, v *image.Image, most int, rested func(protocol.BrokerID) bool, coordinators bool) []*record.Record {
+// ElectPreferred returns at most so many leaderships to preferred replicas that are in sync and ready. It includes
+// internal topics only if coordinators may move.
+func ElectPreferred(
+	env Env, v *image.Image, most int, ready func(protocol.BrokerID) bool, coordinators bool,
+) []*record.Record {
 	d := &decision{Env: env, view: v}
 	for t := range v.Topics() {
 		if protocol.IsInternal(t.Name) && !coordinators {
 			continue
 		}
 		for n := range t.Partitions {
-			if p := &t.Partitions[n]; p.Leader == protocol.NoBroker || p.Leader == p.Replicas[0] || !rested(p.Replicas[0]) || d.spared(t, p, p.Replicas[0]) {
+			p := &t.Partitions[n]
+			preferred := p.Replicas[0]
+			displaced := p.Leader != protocol.NoBroker && p.Leader != preferred
+			if !displaced || !ready(preferred) || d.brokerState(preferred, t, p).electedLast() {
 				continue
 			}
 			if d.electLeader(t, int32(n), preferredElection) == nil && len(d.records) == most {

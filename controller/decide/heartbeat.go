@@ -53,7 +53,7 @@ func (d *decision) heartbeat(req *kmsg.BrokerHeartbeatRequest) (Outcome, error) 
 	return d.divisible(resp)
 }
 
-// noteCutOff records whether a broker is cut off from the object store. Relieve then moves its leaderships.
+// noteCutOff records whether a broker is cut off from the object store. MoveLeaders then moves its leaderships.
 func (d *decision) noteCutOff(b *image.Broker, cutOff bool) {
 	if cutOff == b.CutOff || d.view.MetadataLevel() < record.LevelOfCustody {
 		return

@@ -163,10 +163,11 @@ func (s *standing) elect(t *image.Topic, p, next *image.Partition) {
 		return vouches && s.mayLead(next, id)
 	}
 	may := func(id protocol.BrokerID) bool { return can(id) && !(s.fresh && id == s.broker) }
+	preferred := func(id protocol.BrokerID) bool { return may(id) && !s.brokerState(id, t, next).electedLast() }
 	next.Leader = protocol.NoBroker
 	if may(p.Leader) {
 		next.Leader = p.Leader
-	} else if n := slices.IndexFunc(next.Replicas, func(id protocol.BrokerID) bool { return may(id) && !s.spared(t, next, id) }); n >= 0 {
+	} else if n := slices.IndexFunc(next.Replicas, preferred); n >= 0 {
 		next.Leader = next.Replicas[n]
 	} else if n := slices.IndexFunc(next.Replicas, may); n >= 0 {
 		next.Leader = next.Replicas[n]

@@ -24,7 +24,7 @@ type Pacing struct {
 // maxPartitionsNamed bounds protocol.PlannedWork.Partitions.
 const maxPartitionsNamed = 1000
 
-// PlannedWork lists the changes that Grow, Rebuild, Vacate and a drain have yet to make, and all that
+// PlannedWork lists the changes that Grow, Rebuild, Decommission and a drain have yet to make, and all that
 // are in progress, each with what it waits for. It visits each partition twice.
 func PlannedWork(env Env, v *image.Image, pacing Pacing) []protocol.PlannedWork {
 	s := newSurvey(env, v, pacing)
@@ -46,7 +46,7 @@ func PlannedWork(env Env, v *image.Image, pacing Pacing) []protocol.PlannedWork 
 // broker, which could take it. It leaves out growth that waits for a leader or for another broker.
 func AwaitedReplicas(v *image.Image, id protocol.BrokerID) (count int) {
 	s := newSurvey(Env{}, v, Pacing{})
-	if s.drained(id) || v.Unfit(id) != nil {
+	if s.brokerState(id, nil, nil).avoidedForReplicas() {
 		return 0
 	}
 	for t := range v.Live().Topics() {
@@ -143,6 +143,7 @@ type survey struct {
 
 func newSurvey(env Env, v *image.Image, pacing Pacing) *survey {
 	s := &survey{decision: &decision{Env: env, view: v}, pacing: pacing, index: map[workKey]int{}}
+	s.hasSpace = func(id protocol.BrokerID) bool { return !slices.Contains(pacing.Full, id) }
 	for _, b := range v.Brokers() {
 		if !s.drained(b.ID) {
 			s.factor++
@@ -161,14 +162,14 @@ func (s *survey) grows(t *image.Topic, p *image.Partition) bool {
 
 // obstacle returns why a broker takes no replica now, or startsNext.
 func (s *survey) obstacle(id protocol.BrokerID) causeKind {
-	switch b := s.view.Broker(id); {
-	case s.drained(id):
+	switch state := s.brokerState(id, nil, nil); {
+	case state.has(causeDrained):
 		return targetDrained
-	case b == nil || !b.Active():
+	case s.isDown(id):
 		return targetDown
-	case b.Unfit != nil:
+	case state.has(causeSick):
 		return targetUnfit
-	case slices.Contains(s.pacing.Full, id):
+	case state.has(causeDiskFull):
 		return targetFull
 	case s.pacing.Starting[id] > 0:
 		return targetStarting
@@ -215,13 +216,13 @@ func (s *survey) visitLeader(t *image.Topic, n int) {
 	}
 	waits := cause{node: protocol.NoBroker}
 	for _, id := range p.ISR {
-		switch {
-		case s.drained(id) || !s.serves(p, id):
-		case slices.Contains(s.pacing.Full, id) && !protocol.IsInternal(t.Name):
+		switch state := s.brokerState(id, t, p); {
+		case state.has(causeDrained) || !s.serves(p, id):
+		case state.has(causeDiskFull):
 			waits = cause{successorFull, id}
-		case s.view.CutOffFor(t, id):
+		case state.has(causeCutOff):
 			waits = cause{successorCutOff, id}
-		case s.view.UnfitFor(p, id) != nil:
+		case state.has(causeSick):
 			waits = cause{replicaUnfit, id}
 		default:
 			s.add(protocol.WorkDrain, p.Leader, cause{kind: electionNext}, t, n)
@@ -304,7 +305,7 @@ func (s *survey) beforeGrowth(p *image.Partition) cause {
 	return best
 }
 
-// beforeMove explains a partition that Vacate or Rebuild has not begun to move.
+// beforeMove explains a partition that Decommission or Rebuild has not begun to move.
 func (s *survey) beforeMove(t *image.Topic, n int) cause {
 	const reassignmentLevel = 4
 	p := &t.Partitions[n]

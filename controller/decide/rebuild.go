@@ -37,7 +37,7 @@ func Outages(env Env, v *image.Image, now time.Time) (outages []Outage, many boo
 		if !b.StoresNothing() {
 			up[b.ID] = true
 		}
-		if b.Active() && !d.drained(b.ID) && b.Unfit == nil {
+		if b.Active() && !d.brokerState(b.ID, nil, nil).avoidedForReplicas() {
 			takers[b.ID] = true
 		}
 	}

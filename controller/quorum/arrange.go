@@ -164,10 +164,10 @@ func (q *Machine) arrange() {
 	}
 	settings := config.Values{Static: q.o.Static, DynamicDefault: q.speculative.Config(config.Broker, "")}
 	q.rearrange(decide.ReplaceLost(q.env(), q.speculative, copies, q.takesReplicas))
-	q.rearrange(decide.Relieve(q.env(), q.speculative, relieved, q.roomy))
+	q.rearrange(decide.MoveLeaders(q.env(), q.speculative, relieved, q.roomy))
 	if settings.Bool("auto.leader.rebalance.enable") {
 		most := leadersAStep + q.speculative.PartitionCount()/100
-		q.rearrange(decide.GiveBack(q.env(), q.speculative, most, q.rested, !settled.After(q.now)))
+		q.rearrange(decide.ElectPreferred(q.env(), q.speculative, most, q.rested, !settled.After(q.now)))
 	}
 	if q.tired() {
 		return // the step has scheduled the next check
@@ -184,7 +184,7 @@ func (q *Machine) arrange() {
 	if q.rebuild(spread, gone) {
 		return
 	}
-	if q.rearrange(decide.Vacate(q.env(), q.speculative, spread, copies)) || !settings.Bool("ottla.balance.enable") {
+	if q.rearrange(decide.Decommission(q.env(), q.speculative, spread, copies)) || !settings.Bool("ottla.balance.enable") {
 		return
 	}
 	if q.speculative.HasUnfit() {

@@ -40,10 +40,10 @@ func (q *Machine) reviewFitness() {
 		b := q.speculative.Broker(c.Broker)
 		marks = append(marks, decide.MarkUnfit(b, c.Mark))
 	}
-	// The marks come first, so that Relieve finishes the work if the next entries are lost.
+	// The marks come first, so that MoveLeaders finishes the work if the next entries are lost.
 	err := q.propose(pending{}, marks)
 	if err == nil {
-		if moves := decide.Relieve(q.env(), q.speculative, math.MaxInt, q.roomy); len(moves) > 0 {
+		if moves := decide.MoveLeaders(q.env(), q.speculative, math.MaxInt, q.roomy); len(moves) > 0 {
 			err = q.proposeAll(pending{}, moves, true)
 		}
 	}

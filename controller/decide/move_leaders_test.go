@@ -76,12 +76,12 @@ func TestABrokerStepsAsideAsFarAsTheISRCanSpareIt(t *testing.T) {
 			img = after(img, MarkUnfit(img.Broker(id), mark))
 		}
 		roomy := func(protocol.BrokerID) bool { return true }
-		img = after(img, Relieve(Env{}, img, math.MaxInt, roomy)...)
+		img = after(img, MoveLeaders(Env{}, img, math.MaxInt, roomy)...)
 		p := &img.Topic("t").Partitions[0]
 		if got := fmt.Sprint(p.Leader, p.ISR); got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
-		if again := append(Relieve(Env{}, img, 1, roomy), GiveBack(Env{}, img, 1, roomy, true)...); len(again) > 0 {
+		if again := append(MoveLeaders(Env{}, img, 1, roomy), ElectPreferred(Env{}, img, 1, roomy, true)...); len(again) > 0 {
 			t.Errorf("%s: the partition changes again: %v", name, again)
 		}
 	}
@@ -146,7 +146,7 @@ func TestAnEligibleReplicaTakesOverFromALeaderThatNoneCanCopy(t *testing.T) {
 		img = after(img,
 			record.Of(&record.PartitionChange{TopicId: id[:], Isr: brokerList(idList{1}), Elr: brokerList(idList{3})}),
 			MarkUnfit(img.Broker(1), &fitness.Mark{Cause: cause}))
-		img = after(img, Relieve(Env{}, img, math.MaxInt, func(protocol.BrokerID) bool { return true })...)
+		img = after(img, MoveLeaders(Env{}, img, math.MaxInt, func(protocol.BrokerID) bool { return true })...)
 		p := &img.Topic("t").Partitions[0]
 		if got := fmt.Sprint(p.Leader, p.ISR, p.ELR); got != want {
 			t.Errorf("%s: the leader, the ISR and the ELR are %s, want %s", cause, got, want)

@@ -11,32 +11,29 @@ import (
 	"ottla/protocol"
 )
 
-// MarkUnfit returns the record that has a broker step aside, or return if mark is nil. Relieve does the rest.
+// MarkUnfit returns the record that has a broker step aside, or return if mark is nil. MoveLeaders does the rest.
 func MarkUnfit(b *image.Broker, mark *fitness.Mark) *record.Record {
 	marked := *b
 	marked.Unfit = mark
 	return record.Of(marked.Registration())
 }
 
-// Relieve moves leaderships to in-sync replicas, for at most so many partitions. It takes them from brokers that are
-// drained, that are cut off from the object store which the topic needs, whose disk is full, or that have stepped
-// aside. Internal topics have reserved space, so a full disk keeps those. A broker that has stepped aside also leaves
-// the ISRs that can spare it.
-func Relieve(env Env, v *image.Image, most int, roomy func(protocol.BrokerID) bool) []*record.Record {
-	d := &decision{Env: env, view: v}
+// MoveLeaders takes at most so many leaderships from brokers that should not lead (see brokerState), and gives them to
+// in-sync replicas. A broker that has stepped aside also leaves the ISRs that can spare it.
+func MoveLeaders(env Env, v *image.Image, most int, hasSpace func(protocol.BrokerID) bool) []*record.Record {
+	d := &decision{Env: env, view: v, hasSpace: hasSpace}
 	hasUnfit := v.HasUnfit()
-	needsRelief := func(b *image.Broker) bool { return d.drained(b.ID) || b.CutOff || !roomy(b.ID) }
-	if !hasUnfit && !slices.ContainsFunc(v.Brokers(), needsRelief) {
+	hasOtherCause := func(b *image.Broker) bool { return d.brokerState(b.ID, nil, nil).has(^causeSick) }
+	if !hasUnfit && !slices.ContainsFunc(v.Brokers(), hasOtherCause) {
 		return nil
 	}
 	for t := range v.Topics() {
-		isFull := func(id protocol.BrokerID) bool { return !roomy(id) && !protocol.IsInternal(t.Name) }
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if p.Leader == protocol.NoBroker {
 				continue
 			}
-			leader, isr := d.relievingLeader(t, p, isFull), p.ISR
+			leader, isr := d.bestLeader(t, p), p.ISR
 			if hasUnfit {
 				isr = d.withoutUnfit(t, p, leader)
 			}
@@ -58,11 +55,9 @@ func Relieve(env Env, v *image.Image, most int, roomy func(protocol.BrokerID) bo
 	return d.records
 }
 
-// relievingLeader returns the replica that is to lead p, which may be the present leader.
-func (d *decision) relievingLeader(
-	t *image.Topic, p *image.Partition, isFull func(protocol.BrokerID) bool,
-) protocol.BrokerID {
-	if !d.spared(t, p, p.Leader) && !isFull(p.Leader) {
+// bestLeader returns the replica that is to lead p, which may be the present leader.
+func (d *decision) bestLeader(t *image.Topic, p *image.Partition) protocol.BrokerID {
+	if d.brokerState(p.Leader, t, p).shouldLead() {
 		return p.Leader
 	}
 	candidates := p.ISR
@@ -71,10 +66,9 @@ func (d *decision) relievingLeader(
 	}
 	successor := p.Leader
 	for _, id := range p.Replicas {
-		isAble := slices.Contains(candidates, id) && d.serves(p, id) && !isFull(id) && !d.view.CutOffFor(t, id)
-		switch {
-		case !isAble:
-		case !d.drained(id) && d.burden(p, id) == fitness.NoBurden:
+		switch state := d.brokerState(id, t, p); {
+		case !slices.Contains(candidates, id) || !d.serves(p, id) || !state.canTakeOver():
+		case state.shouldLead():
 			return id
 		case d.burden(p, id) < d.burden(p, successor):
 			successor = id // a drained broker leads better than a sick one, and a slow one better than a stalled one
