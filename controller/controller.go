@@ -60,7 +60,7 @@ func Open(o Options) (*Controller, error) {
 	c.machine, err = quorum.Open(quorum.Options{
 		Storage: c.storage, NodeID: o.NodeID, ClusterID: o.ClusterID, Publish: c.publish, Features: o.Features, Founding: o.Founding, Static: o.Static,
 		NewTopicID: protocol.NewID, Rand: o.Rand, Logger: o.Logger, Metrics: o.Metrics, SnapshotEntries: o.SnapshotEntries, SnapshotBytes: o.SnapshotBytes,
-		Join: o.Join, Govern: o.Govern, Joining: o.Joining, Liveness: o.Liveness, Sealer: o.Sealer,
+		Join: o.Join, AutoManage: o.AutoManage, Joining: o.Joining, Liveness: o.Liveness, Sealer: o.Sealer,
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open metadata: %w", err), c.storage.Close())

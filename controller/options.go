@@ -26,8 +26,8 @@ type Options struct {
 	ClusterID string
 	// Join says that an empty folder is that of a node which joins the cluster ClusterID, and founds none.
 	Join bool
-	// Govern has this node, when it leads, make registered controllers members of the quorum, and raise the format of records.
-	Govern bool
+	// AutoManage is quorum.Options.AutoManage.
+	AutoManage bool
 	// Joining counts the nodes that have begun to join and have not registered yet; nil: none.
 	Joining func() int
 	// Liveness keeps the sessions of brokers while this node leads; nil: nobody knows who is alive. It belongs to Run's goroutine.

@@ -31,7 +31,7 @@ func three(t *testing.T) *several {
 	s.nodes = make([]*node, 3)
 	for i := range s.nodes {
 		n, err := open(vfs.NewMem(), Options{
-			Join: i > 0, Govern: true, Features: decide.Founding(),
+			Join: i > 0, AutoManage: true, Features: decide.Founding(),
 			Send: func(ms []*quorum.Message) { s.send(i, ms) },
 			Forward: func(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error)) {
 				go s.forward(by, req, done)

@@ -241,8 +241,8 @@ func (m *Machine) Followed(id protocol.BrokerID) bool {
 	return true
 }
 
-// Roomy tells whether a broker takes what clients send, as far as is known: its disk is not full.
-func (m *Machine) Roomy(id protocol.BrokerID) bool {
+// HasSpace tells whether a broker takes what clients send, as far as is known: its disk is not full.
+func (m *Machine) HasSpace(id protocol.BrokerID) bool {
 	s := m.sessions[id]
 	return s == nil || !s.full
 }

@@ -105,7 +105,7 @@ func (r *rig) start(o controller.Options) *member {
 		r.t.Fatal(err)
 	}
 	o.FS, o.Dir, o.NodeID, o.ClusterID, o.Logger, o.Features = fs, "quorum", m.id, clusterID, quiet, decide.Founding()
-	o.Join, o.Govern = m.id > 1, true
+	o.Join, o.AutoManage = m.id > 1, true
 	o.Send = func(ms []*quorum.Message) { r.send(m, ms) }
 	o.Forward = func(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error)) {
 		go r.forward(by, req, done)

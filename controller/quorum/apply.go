@@ -9,10 +9,13 @@ import (
 	"ottla/protocol"
 )
 
-// apply makes a committed entry part of the state: the same at start-up, live, and on every voter.
+// apply makes a committed entry part of the state, in the same way on every member, live and at start-up.
 func (q *Machine) apply(e *pb.Entry) error {
-	q.checkChange(e)
 	switch e.GetType() {
+	case pb.EntryNormal:
+		if p := q.queue.proposedAt(e.GetIndex()); p != nil && p.confChange {
+			p.err = ErrChanging // raft had another change in progress, and has put an empty entry in this one's place
+		}
 	case pb.EntryConfChange:
 		var change pb.ConfChange
 		if err := proto.Unmarshal(e.GetData(), &change); err != nil {
@@ -27,7 +30,7 @@ func (q *Machine) apply(e *pb.Entry) error {
 		q.conf = q.node.ApplyConfChange(&change)
 	}
 	if e.GetType() != pb.EntryNormal {
-		// Who has left may be gone for good from here on. Without this a power cut would bring a configuration back that still needs them.
+		// A removed member may now be gone for good. A power cut must not bring back a configuration that needs it.
 		if err := q.storage.SyncCommit(); err != nil {
 			return err
 		}
@@ -39,30 +42,28 @@ func (q *Machine) apply(e *pb.Entry) error {
 	kept := sabotage.On(sabotage.KeepSpeculation) && q.speculative != q.committed
 	aclsChanged := next.ACLs() != q.committed.ACLs()
 	q.committed, q.applied = next, e.GetIndex()
-	if len(q.pending) == 0 && !kept {
+	if len(q.queue.proposed) == 0 && !kept {
 		q.speculative = next
 	}
 	q.snapshot.bytes += int64(len(e.GetData()))
-	q.turn.bytes += len(e.GetData())
+	q.budget.bytes += len(e.GetData())
 	q.snapshot.noteGrowth(delta, aclsChanged)
 	q.noteOutdatedSecrets()
 	q.noteRegistered(delta)
-	q.noteArranged(delta)
+	q.notePlacement(delta)
 	q.noteOutages(delta)
 	q.noteOffline(delta)
 	q.sessions.due = q.sessions.due || len(delta.Brokers) > 0
 	q.publish(delta)
-	q.answer()
+	q.replyApplied()
 	return nil
 }
 
-// next is the state after e. What we decided ourselves against the very state that is committed now need not be decoded and applied again.
+// next returns the state after e. The leader reuses the speculative image that it has built from the committed one.
 func (q *Machine) next(e *pb.Entry) (*image.Image, *image.Delta, error) {
 	at, term := protocol.Offset(e.GetIndex()), protocol.Term(e.GetTerm())
-	if len(q.pending) > 0 {
-		if p := &q.pending[0]; p.before == q.committed && p.index == e.GetIndex() && q.term == e.GetTerm() {
-			return p.after, p.delta, nil
-		}
+	if p := q.queue.proposedAt(e.GetIndex()); p != nil && p.before == q.committed && q.term == e.GetTerm() {
+		return p.after, p.delta, nil
 	}
 	if e.GetType() != pb.EntryNormal || len(e.GetData()) == 0 {
 		next, delta := q.committed.Apply(at, term, nil)
@@ -76,24 +77,24 @@ func (q *Machine) next(e *pb.Entry) (*image.Image, *image.Delta, error) {
 	return next, delta, err
 }
 
-// answer replies to the requests whose entry, or the one before them, is applied.
-func (q *Machine) answer() {
-	n := 0
-	for ; n < len(q.pending) && q.pending[n].index <= q.applied; n++ {
-		p := &q.pending[n]
-		if p.after != nil {
-			q.o.Metrics.commitLatency.Observe(q.now.Sub(p.proposed).Seconds())
-			q.election.noteCommit(q.now.Sub(p.proposed))
-		}
-		q.inFlight -= p.size
+// replyApplied answers the requests whose entry is applied.
+func (q *Machine) replyApplied() {
+	u, n := &q.queue, 0
+	for ; n < len(u.proposed) && u.proposed[n].index <= q.applied; n++ {
+		p := &u.proposed[n]
 		if p.after == nil {
-			q.confirm(*p) // the entry before it may have been on its way since before the question
+			u.confirm(*p, q.soleVoter()) // the entry before it may be older than the request, and so proves nothing
 			continue
 		}
+		latency := q.now.Sub(p.proposedAt)
+		q.o.Metrics.commitLatency.Observe(latency.Seconds())
+		q.election.noteCommit(latency)
+		u.inFlight -= p.size
 		p.answer()
 	}
-	clear(q.pending[:n])
-	if q.pending = q.pending[n:]; len(q.pending) == 0 {
-		q.pending = nil
+	clear(u.proposed[:n])
+	u.proposed = u.proposed[n:]
+	if len(u.proposed) == 0 {
+		u.proposed = nil
 	}
 }

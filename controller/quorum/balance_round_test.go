@@ -60,7 +60,7 @@ func TestARoundOfBalancingMovesNoReplicaTwice(t *testing.T) {
 			a.request(req)
 		}
 	})
-	if len(arrived) < copies {
+	if len(arrived) < maxCopies {
 		t.Errorf("%d replicas were moved", len(arrived))
 	}
 }

@@ -6,14 +6,14 @@ import (
 	"ottla/protocol"
 )
 
-// catchUp is how far a node has to apply before its image may be seen: what the leader had committed at some moment after this start.
+// catchUp is how far a node must apply before it publishes: what the leader had committed after this process started.
 type catchUp struct {
 	done   bool   // the image has been published
 	asking bool   // for index
-	index  uint64 // 0 is not known yet, since the first entry adds the founder
+	index  uint64 // 0 until it is known
 }
 
-// askCommit asks the leader what it has committed, until that is known. Who leads itself will know without.
+// askCommit asks the leader for its commit index, until that is known.
 func (q *Machine) askCommit() {
 	c := &q.catchUp
 	if c.done || c.asking || c.index > 0 || q.leads {
@@ -27,14 +27,14 @@ func (q *Machine) askCommit() {
 	})
 }
 
-// caughtUp tells whether everything that may ever have been answered before this start is applied. A leader knows when its term's first entry is; others ask it.
+// caughtUp reports whether every change that was acknowledged before this process started is applied.
 func (q *Machine) caughtUp() bool {
 	c := &q.catchUp
 	return c.done || q.committed.ClusterID() != "" && (q.mayDecide() || c.index > 0 && q.applied >= c.index)
 }
 
-// publish shows the committed state, to which delta led. The first time comes when the node has caught up, and shows everything.
-// Before that, topics would seem to be missing whose records are further on in the log.
+// publish shows the committed image. The first time is when the node has caught up, and its delta has everything.
+// Before that, topics whose records come later in the log would seem to be missing.
 func (q *Machine) publish(delta *image.Delta) {
 	switch {
 	case q.catchUp.done:

@@ -127,7 +127,7 @@ func (n *node) open() error {
 	}
 	n.Machine, err = Open(Options{
 		Liveness: sessions,
-		Storage:  storage, NodeID: n.id, ClusterID: "the-cluster", Join: n.join, Govern: n.c.govern, Features: decide.Founding(),
+		Storage:  storage, NodeID: n.id, ClusterID: "the-cluster", Join: n.join, AutoManage: n.c.govern, Features: decide.Founding(),
 		Publish:    func(img *image.Image, _ *image.Delta) { n.shown, n.deltas = img, n.deltas+1 },
 		NewTopicID: protocol.NewID, Rand: rand.New(rand.NewPCG(1, uint64(n.id))), Logger: quiet, Metrics: NewMetrics(nil),
 		SnapshotEntries: n.c.entries, SnapshotBytes: 20 << 20,

@@ -11,9 +11,9 @@ import (
 	"ottla/protocol"
 )
 
-// describe is the quorum as its leader sees it, as the answer to DescribeQuorum (KIP-595, KIP-836, KIP-853) about the one partition that there is; who was asked has checked that it is
-// the one that is meant. Learners are observers, and so are the brokers that follow without a part in the quorum. A member whose node is not registered any more, as its disk was lost, has node id -1. What is not known is -1: where a member's log ends and
-// when it was heard of, until that happens in this leadership. The leader's own times are the present, as from Apache Kafka; the others are wall-clock times made of ticks (Member).
+// describe answers DescribeQuorum (KIP-595, KIP-836, KIP-853). The handler has checked the partition. Learners and
+// broker-only nodes are observers. A member that is no longer registered has node id -1. Its offset and times are -1
+// until it responds in this leadership. The leader's own times are the present, as in Apache Kafka.
 func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 	g := q.newRoster(q.controllers())
 	resp := kmsg.NewPtrDescribeQuorumResponse()
@@ -60,7 +60,7 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 // to grow or shrink towards want.
 func (g *roster) votersChanging(want int) bool {
 	voters := len(g.voters())
-	step := pair(voters)
+	step := voterStep(voters)
 	return g.Changing || voters+step <= min(want, g.possibleVoters()) || voters-step >= want
 }
 

@@ -1,9 +1,15 @@
-// Package quorum is one node's part in the metadata quorum, as a machine: requests, messages of other voters and the time go in; committed records become images, and messages, replies
-// and the next deadline come out. It has no goroutine, no clock and no connection, and all of its methods belong to one goroutine (controller.Run, or the simulator's). Its disk is
-// the raft log (controller/raftlog), which it writes, and waits for, inside Ready.
+// Package quorum is one node's part in the metadata quorum, as a state machine. Requests, Raft messages and the time go
+// in. Images, messages, replies and the next deadline come out. It has no goroutine, clock or connection, and one
+// goroutine calls all of its methods: that of controller.Run, or the simulator's.
 //
-// What is durable when: a message leaves after the term, vote and entries that it speaks of are on disk. A request is answered after its records are in the log of a majority, flushed,
-// and applied here. So a reply is never taken back by a crash, and the image after a restart equals the one before it.
+// Machine joins three parts:
 //
-// Start reading at machine.go, then propose.go and apply.go.
+//	raftDriver     feeds etcd's raft, and stores what it asks for     driver.go, apply.go
+//	proposalQueue  holds a request from Submit until its reply        queue.go, propose.go
+//	voterChanges   changes the voters and learners, one at a time     voter_*.go
+//
+// Ready writes the Raft log and waits for the disk. A message leaves only when the term, vote and entries that it
+// refers to are durable. A reply leaves only when its records are durable on a majority and applied here.
+//
+// Start reading at Machine.Ready.
 package quorum

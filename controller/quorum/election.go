@@ -21,14 +21,14 @@ const (
 	maxPatience = 64
 	// sickPatience is the least patience while the next failure would make the quorum depend on a sick voter.
 	sickPatience = 8
-	// settledTicks is how long a node follows one leader before it forgets its patience.
-	settledTicks = uint64(10 * time.Second / Tick)
+	// stableTicks is how long a node follows one leader before it forgets its patience.
+	stableTicks = uint64(10 * time.Second / Tick)
 )
 
 // election is this node's part in choosing the active controller.
 type election struct {
-	succession succession
-	preVote    *pb.Message // the last one that came
+	failover failover
+	preVote  *pb.Message // the last one that came
 
 	state    raft.StateType
 	changed  uint64 // the tick at which the state or the leader last changed
@@ -51,10 +51,10 @@ type writeTimer struct {
 func (q *Machine) followerPatience() uint64 {
 	w, term := &q.election.writes, q.node.BasicStatus().GetTerm()
 	hasWritten := !w.nextTick.IsZero() && (term != w.term || q.lastIndex != w.index)
-	if needed := patienceFor(q.tick.Sub(w.nextTick)); hasWritten && needed > 1 {
-		w.patience, w.expires = min(needed, sickPatience), q.ticks+settledTicks
+	if needed := patienceFor(q.nextTick.Sub(w.nextTick)); hasWritten && needed > 1 {
+		w.patience, w.expires = min(needed, sickPatience), q.ticks+stableTicks
 	}
-	w.nextTick, w.term, w.index = q.tick, term, q.lastIndex
+	w.nextTick, w.term, w.index = q.nextTick, term, q.lastIndex
 	if q.ticks >= w.expires {
 		return 1
 	}
@@ -105,10 +105,10 @@ func (q *Machine) tickRaft() {
 		q.keepSlowVotersActive()
 	case e.state == raft.StateCandidate:
 		every = q.patience()
-	case q.leader != raft.None && q.ticks-e.changed >= settledTicks:
+	case q.leader != raft.None && q.ticks-e.changed >= stableTicks:
 		e.patience = 1
 	}
-	if e.state != raft.StateLeader && q.isUnfit(q.storage.RaftID()) {
+	if e.state != raft.StateLeader && q.isUnfit(q.RaftID()) {
 		every = max(every, 3) // so that a healthy voter campaigns first
 	} else if e.state == raft.StateFollower {
 		every = asFollower
@@ -137,8 +137,8 @@ func (q *Machine) keepSlowVotersActive() {
 	}
 	allAnswer := true
 	for _, id := range slices.Concat(q.conf.GetVoters(), q.conf.GetVotersOutgoing()) {
-		silent := q.ticks - max(q.heard.start, q.heard.members[id].at)
-		if id == q.storage.RaftID() || silent < electionTicks/2 {
+		silent := q.ticks - max(q.activity.start, q.activity.members[id].at)
+		if id == q.RaftID() || silent < electionTicks/2 {
 			continue
 		}
 		allAnswer = false
@@ -146,12 +146,12 @@ func (q *Machine) keepSlowVotersActive() {
 		if isLost || silent >= patience*electionTicks {
 			continue
 		}
-		answer := &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &id, To: new(q.storage.RaftID()), Term: new(q.term)}
+		answer := &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &id, To: new(q.RaftID()), Term: new(q.term)}
 		if err := q.node.Step(answer); err != nil {
 			q.o.Logger.Debug("failed to keep a slow voter active", "error", err)
 		}
 	}
-	if allAnswer && q.ticks%settledTicks == 0 {
+	if allAnswer && q.ticks%stableTicks == 0 {
 		q.election.patience /= 2
 	}
 }

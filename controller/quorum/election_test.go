@@ -141,7 +141,7 @@ func TestQuickCommitsEndTheBackOff(t *testing.T) {
 	for n := range 6 {
 		c.retention(n + 1)
 	}
-	c.run(int(settledTicks))
+	c.run(int(stableTicks))
 	for _, n := range c.nodes {
 		if got := n.patience(); got != 1 {
 			t.Errorf("node %d has a patience of %d", n.id, got)

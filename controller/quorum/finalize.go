@@ -13,7 +13,7 @@ import (
 // reviewStaticMinISR keeps the metadata's copy of the properties' min.insync.replicas current. It runs before
 // reviewUpgrade, which compares that copy with the cluster's value.
 func (q *Machine) reviewStaticMinISR() {
-	if !q.o.Govern || !q.mayDecide() || !q.mayPropose() {
+	if !q.o.AutoManage || !q.mayDecide() || !q.mayPropose() {
 		return
 	}
 	env := decide.Env{At: protocol.Offset(q.lastIndex + 1), Static: q.o.Static}
@@ -28,7 +28,7 @@ func (q *Machine) reviewStaticMinISR() {
 // before waiting requests are decided; see decide.ReviewUpgrade.
 func (q *Machine) reviewUpgrade() {
 	q.finalizeAt = time.Time{}
-	if !q.o.Govern || !q.mayDecide() || !q.mayPropose() {
+	if !q.o.AutoManage || !q.mayDecide() || !q.mayPropose() {
 		return
 	}
 	before := q.speculative.MetadataLevel()
@@ -51,7 +51,7 @@ func (q *Machine) reviewUpgrade() {
 // describeUpgrade adds protocol.UpgradeTag to resp while an upgrade is not finalized.
 func (q *Machine) describeUpgrade(resp *kmsg.DescribeQuorumResponse) {
 	u := decide.DescribeUpgrade(q.o.Static, q.speculative)
-	if !q.o.Govern || u == nil {
+	if !q.o.AutoManage || u == nil {
 		return
 	}
 	value, err := json.Marshal(u)

@@ -8,7 +8,6 @@ import (
 	"ottla/controller/decide"
 	"ottla/controller/record"
 	"ottla/internal/meta/fitness"
-	"ottla/protocol/config"
 )
 
 const (
@@ -21,11 +20,11 @@ const (
 // reviewFitness has sick brokers step aside, and others return. Heartbeats drive it, so it needs no timer.
 func (q *Machine) reviewFitness() {
 	s := &q.sessions
-	if !s.reviewDue || q.now.Sub(s.reviewedAt) < fitnessPause || !q.mayDecide() || !q.mayPropose() || q.tired() {
+	if !s.reviewDue || q.now.Sub(s.reviewedAt) < fitnessPause || !q.mayDecide() || !q.mayPropose() || q.overBudget() {
 		return
 	}
 	s.reviewDue, s.reviewedAt = false, q.now
-	if !q.o.Govern || q.speculative.MetadataLevel() < record.LevelOfFitness {
+	if !q.o.AutoManage || q.speculative.MetadataLevel() < record.LevelOfFitness {
 		return
 	}
 	changes := q.fitnessChanges()
@@ -43,7 +42,7 @@ func (q *Machine) reviewFitness() {
 	// The marks come first, so that MoveLeaders finishes the work if the next entries are lost.
 	err := q.propose(pending{}, marks)
 	if err == nil {
-		if moves := decide.MoveLeaders(q.env(), q.speculative, math.MaxInt, q.roomy); len(moves) > 0 {
+		if moves := decide.MoveLeaders(q.env(), q.speculative, math.MaxInt, q.hasSpace); len(moves) > 0 {
 			err = q.proposeAll(pending{}, moves, true)
 		}
 	}
@@ -54,7 +53,7 @@ func (q *Machine) reviewFitness() {
 
 func (q *Machine) fitnessChanges() (changes []fitness.Change) {
 	img := q.speculative
-	settings := config.Values{Static: q.o.Static, DynamicDefault: img.Config(config.Broker, "")}
+	settings := q.settings(img)
 	if !settings.Bool("ottla.step.aside.enable") {
 		for _, b := range img.Brokers() {
 			if b.Unfit != nil {
@@ -92,14 +91,14 @@ func (q *Machine) resignIfSick(changes []fitness.Change) bool {
 		return tried < resignTime
 	}
 	successors := slices.DeleteFunc(slices.Clone(q.conf.GetVoters()), func(id uint64) bool {
-		return id == q.storage.RaftID() || !q.responds(id) || q.isUnfit(id)
+		return id == q.RaftID() || !q.responds(id) || q.isUnfit(id)
 	})
 	if len(successors) <= len(q.conf.GetVoters())/2 {
 		return false
 	}
 	q.o.Logger.Warn("this node is sick, and gives up the role of the active controller", "reason", mark.Reason())
 	s.resignedAt = q.now
-	q.handOver(func(id uint64) bool { return slices.Contains(successors, id) })
+	q.transferLeadership(func(id uint64) bool { return slices.Contains(successors, id) })
 	return true
 }
 

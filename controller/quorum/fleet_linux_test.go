@@ -99,7 +99,7 @@ func newFleet(t *testing.T, brokers, partitions, perTopic int) *fleet {
 		f.boot(b)
 	}
 	f.await("all nodes are members", func() bool { return len(f.active.conf.GetLearners()) == brokers-3 })
-	f.pass(rest)
+	f.pass(warmUp)
 	f.createTopics(partitions/perTopic, perTopic)
 	return f
 }
@@ -120,7 +120,7 @@ func (f *fleet) drive(n *node, input func()) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.spent.mostTurnBytes = max(f.spent.mostTurnBytes, n.Machine.turn.bytes)
+	f.spent.mostTurnBytes = max(f.spent.mostTurnBytes, n.Machine.budget.bytes)
 	f.queue = append(f.queue, rd.Messages...)
 	if rd.Snapshot == nil {
 		return
@@ -306,7 +306,7 @@ func (f *fleet) eachPartition(visit func(*image.Topic, int32, *image.Partition))
 
 // checkPlacement runs the periodic placement check without waiting for it.
 func (f *fleet) checkPlacement() {
-	f.active.arrangement.lookAt(f.now)
+	f.active.placement.reviewBy(f.now)
 	f.settle()
 }
 
@@ -362,6 +362,6 @@ func (f *fleet) restart(b *scriptedBroker) {
 	b.stopping = true
 	f.await("the broker may stop", func() bool { return b.down })
 	f.revive(b)
-	f.pass(rest)
+	f.pass(warmUp)
 	f.checkPlacement()
 }

@@ -63,7 +63,7 @@ func stepped(t *testing.T) *voter {
 	v := open(t, vfs.NewMem())
 	v.turn(t)
 	if !v.mayDecide() || v.shown.ClusterID() == "" {
-		t.Fatalf("leads %v, applied %d, barrier %d", v.leads, v.applied, v.barrier)
+		t.Fatalf("leads %v, applied %d, barrier %d", v.leads, v.applied, v.queue.barrier)
 	}
 	return v
 }

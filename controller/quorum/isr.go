@@ -45,7 +45,7 @@ func (q *Machine) decideISRChanges(waiting []submission) (left []submission) {
 		return bytes.Compare(a.GetPartitionChange().GetTopicId(), b.GetPartitionChange().GetTopicId())
 	})
 	if len(records) == 0 {
-		q.park(all)
+		q.replyAfterCommit(all)
 	} else if err := q.proposeAll(all, records, true); err != nil {
 		all.done(nil, err)
 	}

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -13,33 +14,32 @@ import (
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
-// Options of a machine. Storage, NodeID, ClusterID, Publish, NewTopicID, Rand, Logger and Metrics are needed.
+// Options configure a machine. Storage, NodeID, ClusterID, Publish, NewTopicID, Rand, Logger and Metrics are required.
 type Options struct {
 	Storage   *raftlog.Storage
 	NodeID    protocol.BrokerID
 	ClusterID string
-	// Join says that an empty storage is that of a node which joins the cluster, and founds none.
+	// Join makes a node with an empty storage join the cluster, and not bootstrap it.
 	Join bool
-	// Publish is told of every change, in order, before who asked for it is answered. The first delta is all that was restored, as a change of the empty image; it comes when everything
-	// that had ever been answered is in it.
+	// Publish gets every change, in order, before its request is answered. The first delta has the whole image.
 	Publish func(*image.Image, *image.Delta)
 
-	// Govern has the leader look after the members: who is registered as a controller becomes one (members.go), and records are written in the newest format that all nodes read.
-	// Without it, members change by ChangeMembers and by requests only.
-	Govern bool
+	// AutoManage lets the active controller act by itself: choose the members, place leaders and replicas, mark sick
+	// brokers and finalize upgrades. Only tests switch it off.
+	AutoManage bool
 	// Joining counts the nodes that have begun to join and have not registered yet; nil: none.
 	Joining func() int
-	// Liveness keeps the sessions of brokers while this node leads: the machine tells it of leaderships and decisions, and fences whom it finds silent. Nil: nobody knows who is alive.
-	// It belongs to the machine.
+	// Liveness keeps the brokers' sessions, and belongs to the machine. Without it no broker's session expires.
 	Liveness *liveness.Machine
 
-	// Features are finalized when the cluster is founded: name to level.
+	// Features are the levels of a new cluster, by name.
 	Features map[string]int16
-	// Founding are further records that the cluster is founded with: topics that were imported. They ride in one list (record.MaxCount, record.MaxSize).
+	// Founding are further first records of a new cluster, such as imported topics. They must fit one entry.
 	Founding []*record.Record
-	// Static is this node's broker properties, for the defaults of what is decided. Only read.
+	// Static is this node's broker properties. It is only read.
 	Static map[string]string
 	// NewTopicID gives the ids of topics, Rand places replicas.
 	NewTopicID func() protocol.TopicID
@@ -64,22 +64,47 @@ const defaultMaxWaiting = 1_000
 
 func (o *Options) setDefaults() {
 	o.Patience = cmp.Or(o.Patience, patience)
-	o.Rest = cmp.Or(o.Rest, rest)
+	o.Rest = cmp.Or(o.Rest, warmUp)
 	o.MaxWaiting = cmp.Or(o.MaxWaiting, defaultMaxWaiting)
 }
 
-// What raft counts in ticks. A silent leader is missed after 400 to 800 ms.
+// Raft's timers. A silent leader is missed after 400 to 800 ms.
 const (
 	Tick           = 25 * time.Millisecond
 	heartbeatTicks = 4
 	electionTicks  = 16
 )
 
-// founding is the records of a new cluster, the first of all.
-func (o *Options) founding() []*record.Record {
+// bootstrapRecords returns the first records of a new cluster.
+func (o *Options) bootstrapRecords() []*record.Record {
 	rs := []*record.Record{record.Of(&record.Cluster{Id: o.ClusterID})}
 	for _, name := range slices.Sorted(maps.Keys(o.Features)) {
 		rs = append(rs, record.Of(&record.FeatureLevel{Name: name, Level: int32(o.Features[name])}))
 	}
 	return append(rs, o.Founding...)
+}
+
+// initStorage bootstraps or joins a cluster in an empty storage, and checks the cluster id of any other.
+func (o *Options) initStorage() error {
+	s := o.Storage
+	if !s.Fresh() {
+		if id := s.ClusterID(); id != o.ClusterID {
+			return fmt.Errorf("%w: found cluster id %q, expected %q", ErrOtherCluster, id, o.ClusterID)
+		}
+		return nil
+	}
+	start, message := s.Bootstrap, "bootstrapped a new cluster"
+	if o.Join {
+		start, message = s.Join, "joining a cluster"
+	}
+	if err := start(o.ClusterID); err != nil {
+		return err
+	}
+	o.Logger.Info(message, "cluster", o.ClusterID, "raft_id", s.RaftID())
+	return nil
+}
+
+// settings returns the cluster-wide broker configs of an image, with this node's properties as defaults.
+func (q *Machine) settings(img *image.Image) config.Values {
+	return config.Values{Static: q.o.Static, DynamicDefault: img.Config(config.Broker, "")}
 }

@@ -10,12 +10,11 @@ import (
 
 	"ottla/controller/decide"
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
 
 // describePlannedWork adds protocol.PlannedWorkTag to resp while there is any such work.
 func (q *Machine) describePlannedWork(resp *kmsg.DescribeQuorumResponse, g *roster, rebuilds []protocol.Rebuild) {
-	if !q.o.Govern {
+	if !q.o.AutoManage {
 		return
 	}
 	work := slices.Concat(decide.PlannedWork(q.env(), q.speculative, q.pacing(rebuilds)),
@@ -32,9 +31,9 @@ func (q *Machine) describePlannedWork(resp *kmsg.DescribeQuorumResponse, g *rost
 }
 
 func (q *Machine) pacing(rebuilds []protocol.Rebuild) decide.Pacing {
-	p := decide.Pacing{Starting: map[protocol.BrokerID]time.Duration{}, Copies: copies}
+	p := decide.Pacing{Starting: map[protocol.BrokerID]time.Duration{}, Copies: maxCopies}
 	for _, b := range q.speculative.Brokers() {
-		if p.Starting[b.ID], _ = q.restLeft(b.ID); !q.roomy(b.ID) {
+		if p.Starting[b.ID], _ = q.warmUpLeft(b.ID); !q.hasSpace(b.ID) {
 			p.Full = append(p.Full, b.ID)
 		}
 	}
@@ -55,7 +54,7 @@ func waiting(kind string, left time.Duration, format string, args ...any) protoc
 
 // awaitedVoters names the controllers that keep the quorum from growing to want voters.
 func (g *roster) awaitedVoters(want int) (work []protocol.PlannedWork) {
-	if voters := len(g.voters()); voters+pair(voters) > min(want, len(g.controllers)) {
+	if voters := len(g.voters()); voters+voterStep(voters) > min(want, len(g.controllers)) {
 		return nil
 	}
 	for _, c := range g.controllers {
@@ -75,14 +74,14 @@ func (g *roster) awaitedVoters(want int) (work []protocol.PlannedWork) {
 // awaitedLeaders explains the leaderships that stay away from their preferred replicas for longer than
 // the few seconds after a restart.
 func (q *Machine) awaitedLeaders() (work []protocol.PlannedWork) {
-	settings := config.Values{Static: q.o.Static, DynamicDefault: q.speculative.Config(config.Broker, "")}
+	settings := q.settings(q.speculative)
 	if !settings.Bool("auto.leader.rebalance.enable") {
 		return nil
 	}
 	for _, b := range q.speculative.Brokers() {
-		switch first, all := q.restLeft(b.ID); {
+		switch first, all := q.warmUpLeft(b.ID); {
 		case !b.Active(), b.Unfit != nil:
-		case !q.roomy(b.ID):
+		case !q.hasSpace(b.ID):
 			if q.displaced(func(_ string, preferred protocol.BrokerID) bool { return preferred == b.ID }) {
 				work = append(work,
 					waiting(protocol.WorkLeaders, 0, "the disk of node %d is full; free some space", b.ID))
@@ -92,7 +91,7 @@ func (q *Machine) awaitedLeaders() (work []protocol.PlannedWork) {
 				"node %d has failed again soon after its return, and must stay up for longer", b.ID))
 		}
 	}
-	left := q.arrangement.gone.Add(calm).Sub(q.now)
+	left := q.placement.gone.Add(coordinatorDelay).Sub(q.now)
 	internal := func(topic string, _ protocol.BrokerID) bool { return protocol.IsInternal(topic) }
 	if left > 0 && q.displaced(internal) {
 		work = append(work, waiting(protocol.WorkLeaders, left,
@@ -114,9 +113,9 @@ func (q *Machine) displaced(matches func(topic string, preferred protocol.Broker
 	return false
 }
 
-// awaitedBalance explains load that was uneven at the last look, and that nothing evens out yet.
+// awaitedBalance explains load that was uneven at the last review, and that nothing evens out yet.
 func (q *Machine) awaitedBalance() []protocol.PlannedWork {
-	d := q.arrangement.deferred
+	d := q.placement.deferred
 	left := d.until.Sub(q.now)
 	switch {
 	case left <= 0:

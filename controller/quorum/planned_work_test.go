@@ -52,7 +52,7 @@ func (a *arranged) fillDisk(id protocol.BrokerID) {
 
 // flap has a broker fail three times, each time just after its wait, and then return.
 func (a *arranged) flap(id protocol.BrokerID) {
-	for _, stay := range []time.Duration{rest, 2 * rest, 4 * rest} {
+	for _, stay := range []time.Duration{warmUp, 2 * warmUp, 4 * warmUp} {
 		a.serve(id)
 		a.pass(stay+time.Second, nil)
 		a.fall(id)
@@ -70,7 +70,7 @@ func TestGrowthIsPlannedFromTheRegistrationUntilItHasFinished(t *testing.T) {
 	a.expectPlanned("growth 12: node 2, which is to take replicas, is down")
 	a.serveAll(3)
 	a.expectPlanned("growth 12: node 2, which is to take replicas, has only just come into service")
-	a.run(int((rest + arrangeEvery) / Tick))
+	a.run(int((warmUp + placementPause) / Tick))
 	a.expectPlanned("growth 2: the controller copies only a few replicas at a time")
 	a.expectPlanned("is copying")
 	finished := false
@@ -120,7 +120,7 @@ func TestADrainNamesTheSuccessorWhoseDiskIsFull(t *testing.T) {
 	a.place("t", 3, 1, 2)
 	a.fillDisk(2)
 	a.set("", "ottla.drained", "1")
-	a.pass(2*arrangeEvery, nil)
+	a.pass(2*placementPause, nil)
 	a.expectPlanned("drain 3: the disk of node 2, which is to lead, is full")
 }
 
@@ -146,7 +146,7 @@ func TestAFlappingBrokerWaitsForLeadershipsButDelaysNoDecommission(t *testing.T)
 	a.flap(4)
 	a.expectPlanned("leaders 0: node 4 has failed again soon after its return")
 	a.set("", "ottla.decommissioned", "1")
-	if a.pass(rest+3*arrangeEvery, nil); a.held(1) != 0 {
+	if a.pass(warmUp+3*placementPause, nil); a.held(1) != 0 {
 		t.Errorf("broker 1 still holds %d replicas:\n%s", a.held(1), a.planned())
 	}
 }
@@ -170,7 +170,7 @@ func TestOnlyFailuresThatWasteMovesLengthenTheWait(t *testing.T) {
 		"a clean shutdown": func(a *arranged) {
 			a.serve(2)
 			a.place("t", 1, 2, 1)
-			a.pass(2*rest, nil)
+			a.pass(2*warmUp, nil)
 			req := kmsg.NewPtrBrokerHeartbeatRequest()
 			req.BrokerID, req.BrokerEpoch, req.WantShutdown = 2, int64(a.epochs[2]), true
 			a.request(req)
@@ -180,7 +180,7 @@ func TestOnlyFailuresThatWasteMovesLengthenTheWait(t *testing.T) {
 			a := newArranged(t, 45)
 			a.serve(1)
 			disturb(a)
-			if wait := a.leader().arrangement.stays[2].rest; wait != rest {
+			if wait := a.leader().placement.stays[2].warmUp; wait != warmUp {
 				t.Errorf("broker 2 waits %v", wait)
 			}
 		})
@@ -191,19 +191,19 @@ func TestBalancingAndLeadershipsSayWhyTheyWait(t *testing.T) {
 	a := newArranged(t, 46)
 	a.serveAll(3)
 	a.place("t", 12, 1, 2)
-	a.pass(2*rest, nil)
+	a.pass(2*warmUp, nil)
 	a.expectPlanned("balance 0: the load has not been uneven for long")
 	a.set("", "ottla.balance.not.before.ms", fmt.Sprint(a.now.Add(time.Hour).UnixMilli()))
-	a.pass(2*arrangeEvery, nil)
+	a.pass(2*placementPause, nil)
 	a.expectPlanned("balance 0: a manual reassignment has paused it")
 	a.set("", "ottla.balance.enable", "false")
-	a.pass(2*arrangeEvery, nil)
+	a.pass(2*placementPause, nil)
 	a.expectPlanned("")
 
 	a.place("__consumer_offsets", 1, 3, 1, 2)
 	a.fall(3)
 	a.serve(3)
-	a.pass(2*rest, nil)
+	a.pass(2*warmUp, nil)
 	a.expectPlanned("leaders 0: those of internal topics stay")
 }
 
@@ -213,10 +213,10 @@ func TestOnlyLeadershipsThatWouldReturnWaitForAFullDisk(t *testing.T) {
 	a.set("", "ottla.balance.enable", "false")
 	a.place("alone", 1, 1)
 	a.fillDisk(1)
-	a.pass(2*rest, nil)
+	a.pass(2*warmUp, nil)
 	a.expectPlanned("")
 	a.place("replicated", 1, 1, 2)
-	a.pass(2*rest, nil)
+	a.pass(2*warmUp, nil)
 	a.expectPlanned("leaders 0: the disk of node 1 is full")
 	a.leader().o.Static = map[string]string{"auto.leader.rebalance.enable": "false"}
 	a.expectPlanned("")

@@ -10,14 +10,14 @@ import (
 	"ottla/protocol"
 )
 
-// An entry's data, numbers big-endian:
+// The data of an entry, with big-endian numbers:
 //
 //	 0  version      1  1
-//	 1  term         8  it was decided in
-//	 9  proposal id  8  the offset it was decided for
+//	 1  term         8  in which it was decided
+//	 9  proposal id  8  the offset for which it was decided
 //	17  records      …  see controller/record/FORMAT.md
 //
-// An entry counts only where its term and its proposal id are those of its place in the log: then, and only then, it follows the state it was decided against.
+// An entry counts only in that term and at that offset. Only there does it follow the state it was decided against.
 const (
 	proposalVersion = 1
 	proposalSize    = 17
@@ -47,12 +47,14 @@ func parseProposal(b []byte) (proposal, error) {
 	return proposal{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[proposalSize:]}, nil
 }
 
-// Misplaced is where an entry of metadata was decided for, if that is not where it stands.
+// Misplaced is the term and offset for which an entry was decided, if it was appended elsewhere.
 type Misplaced struct{ Term, ID uint64 }
 
-// Next is the state after a committed entry of metadata, and what it changed: the same on every member, at a start or live, and on every observer. One that was decided for
-// another place (misplaced is not nil) changes nothing. Errors are those of record.Each.
-func Next(was *image.Image, at protocol.Offset, term protocol.Term, data []byte) (next *image.Image, delta *image.Delta, misplaced *Misplaced, err error) {
+// Next applies a committed entry, in the same way on every member and observer. A misplaced entry changes nothing. The
+// errors are those of record.Each.
+func Next(
+	was *image.Image, at protocol.Offset, term protocol.Term, data []byte,
+) (next *image.Image, delta *image.Delta, misplaced *Misplaced, err error) {
 	p, err := parseProposal(data)
 	if err != nil {
 		return nil, nil, nil, err

@@ -2,10 +2,10 @@ package quorum
 
 import (
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"ottla/controller/decide"
@@ -15,42 +15,69 @@ import (
 	"ottla/protocol"
 )
 
-// pending is a request that was decided and is not answered yet. Those without records wait for the entry before them.
-type pending struct {
-	index  uint64 // answered when this entry is applied
-	change bool   // of the members
-	reply  kmsg.Response
-	err    error
-	done   func(kmsg.Response, error) // nil for our own proposals
-
-	// With records: the state before them, after them, and the difference; applying the entry to the same state needs not be done twice.
-	before, after *image.Image
-	delta         *image.Delta
-	proposed      time.Time
-	size          int // bytes proposed
-}
-
-func (p *pending) answer() {
-	switch {
-	case p.done == nil:
-	case p.err != nil:
-		p.done(nil, p.err)
-	default:
-		p.done(p.reply, nil)
-	}
-}
-
-// decideOne decides s against the speculative image and proposes what comes of it.
-func (q *Machine) decideOne(s *submission) {
-	if refused, ok := q.byHand(*s); ok {
-		if refused != nil {
-			q.park(*refused)
-		}
+// Submit queues a request. Ready or Close calls done once: when the request's records are applied here, or, if it has
+// none, when everything decided before it is. The errors are NOT_CONTROLLER and those of package decide. If the queue
+// is full, Submit itself calls done with REQUEST_TIMED_OUT.
+func (q *Machine) Submit(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error)) {
+	if len(q.queue.waiting) >= q.o.MaxWaiting {
+		done(nil, protocol.Errorf(kerr.RequestTimedOut,
+			"The controller is overloaded: %d metadata requests are already queued. Retry later.", q.o.MaxWaiting))
 		return
 	}
-	if _, ok := s.request.(*kmsg.DescribeQuorumRequest); ok {
+	q.queue.waiting = append(q.queue.waiting, submission{by, req, done})
+}
+
+// mayDecide reports whether this node leads, and has applied all that earlier leaders and dropped proposals have left.
+func (q *Machine) mayDecide() bool { return q.leads && q.applied >= q.queue.barrier }
+
+// mayPropose bounds what a leader takes on while its followers do not answer.
+func (q *Machine) mayPropose() bool {
+	return len(q.queue.proposed) < q.o.MaxWaiting && q.queue.inFlight < maxInFlight && q.changePhase() != leavingJoint
+}
+
+func (q *Machine) decideWaiting() {
+	switch {
+	case !q.Leads():
+		q.queue.refuseWaiting()
+		return
+	case !q.mayDecide() || q.changePhase() == leavingJoint:
+		return
+	case q.node.BasicStatus().LeadTransferee != raft.None:
+		return // raft drops proposals during a transfer, and the caller would resubmit them in a loop
+	}
+	q.proposeFirstRecords()
+	q.fenceExpired()
+	if q.queue.holdsBatch(q.o.MaxWaiting) {
+		return
+	}
+	n := 0
+	for n < len(q.queue.waiting) && q.mayPropose() && !q.overBudget() {
+		if _, ok := q.queue.waiting[n].request.(*kmsg.AlterPartitionRequest); ok {
+			left := q.decideISRChanges(q.queue.waiting[n:])
+			q.queue.waiting = q.queue.waiting[:n+len(left)]
+			continue
+		}
+		q.decideOne(q.queue.waiting[n])
+		n++
+	}
+	q.queue.waiting = slices.Delete(q.queue.waiting, 0, n)
+	q.decideRoutineHeartbeats()
+}
+
+// decideOne decides a request against the speculative image, and proposes its records.
+func (q *Machine) decideOne(s submission) {
+	switch r := s.request.(type) {
+	case *kmsg.AddRaftVoterRequest:
+		changes, err := q.addVoter(r)
+		q.serveVoterRequest(s, changes, err)
+		return
+	case *kmsg.RemoveRaftVoterRequest:
+		changes, err := q.removeVoter(r)
+		q.serveVoterRequest(s, changes, err)
+		return
+	case *kmsg.DescribeQuorumRequest:
 		q.chargeWalk()
-		q.park(pending{reply: q.describe(), done: s.done})
+		q.replyAfterCommit(pending{reply: q.describe(), done: s.done})
 		return
 	}
 	outcome, err := decide.Decide(q.env(), q.speculative, q.now, s.by, s.request)
@@ -60,10 +87,10 @@ func (q *Machine) decideOne(s *submission) {
 	p := pending{reply: outcome.Reply, err: err, done: s.done}
 	switch {
 	case err != nil:
-		q.park(p)
+		q.replyAfterCommit(p)
 	case len(outcome.Records) == 0:
 		q.noteDecided(protocol.NoOffset, s.request, outcome.Reply)
-		q.park(p)
+		q.replyAfterCommit(p)
 	default:
 		if err := q.proposeAll(p, outcome.Records, outcome.Divisible); err != nil {
 			s.done(nil, err)
@@ -85,23 +112,23 @@ func (q *Machine) env() decide.Env {
 	return env
 }
 
-// park has p, which needs no entry of its own, answered when everything decided before it is committed.
-func (q *Machine) park(p pending) {
-	if len(q.pending) == 0 {
-		q.confirm(p)
+// replyAfterCommit answers p, which has no entry, when everything decided before it has committed.
+func (q *Machine) replyAfterCommit(p pending) {
+	if len(q.queue.proposed) == 0 {
+		q.queue.confirm(p, q.soleVoter())
 		return
 	}
 	p.index = q.lastIndex
-	q.pending = append(q.pending, p)
+	q.queue.proposed = append(q.queue.proposed, p)
 }
 
-// proposeAll proposes records as one entry, and parks p behind it. A request that no entry can hold is refused: half of it must never be all that a crash leaves.
-// Only what is divisible (decide.Outcome) is cut: into entries that leave others time to be heard (turnBytes). An error means that p is not parked.
+// proposeAll is propose, but splits divisible records (see decide.Outcome) into entries of readyBytes. Other records
+// must fit one entry, so that a crash never leaves half of a request.
 func (q *Machine) proposeAll(p pending, rs []*record.Record, divisible bool) error {
 	if !divisible {
 		return q.propose(p, rs)
 	}
-	parts := slices.Collect(record.Split(slices.Values(rs), turnBytes))
+	parts := slices.Collect(record.Split(slices.Values(rs), readyBytes))
 	for _, part := range parts[:len(parts)-1] {
 		if err := q.propose(pending{}, part); err != nil {
 			return err
@@ -110,24 +137,10 @@ func (q *Machine) proposeAll(p pending, rs []*record.Record, divisible bool) err
 	return q.propose(p, parts[len(parts)-1])
 }
 
-// errTooLarge has Kafka's words.
+// errTooLarge has Kafka's message.
 var errTooLarge = protocol.Errorf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
 
-// mayPropose keeps what is in flight bounded: a leader that its followers do not answer takes no more than this, until it is none any more.
-func (q *Machine) mayPropose() bool {
-	return len(q.pending) < q.o.MaxWaiting && q.inFlight < maxInFlight && !q.ending()
-}
-
-// gathers tells whether requests wait for what is on its way, to follow it together: each entry that is sent by itself costs every member a flush and messages, and then brokers calls to one another. What is large goes on by itself.
-// Heartbeats never wait: a disk that is slow would have their brokers fenced.
-func (q *Machine) gathers() bool {
-	return q.inFlight > 0 && q.inFlight < turnBytes && len(q.waiting) < q.o.MaxWaiting && !slices.ContainsFunc(q.waiting, func(s submission) bool { return s.request.Key() == int16(kmsg.BrokerHeartbeat) })
-}
-
-// maxInFlight is the bytes of proposals that are not applied yet.
-const maxInFlight = 16 << 20
-
-// propose puts records into the log as one entry and parks p behind it. An error means that nothing was proposed.
+// propose appends the records as one entry, and answers p when it is applied. After an error it has done neither.
 func (q *Machine) propose(p pending, rs []*record.Record) error {
 	cloned := false
 	for n, r := range rs {
@@ -142,31 +155,35 @@ func (q *Machine) propose(p pending, rs []*record.Record) error {
 	if !ok {
 		return errTooLarge
 	}
-	p.index = q.lastIndex + 1
-	data := proposal{term: q.term, id: p.index, records: list}.encode()
+	data := proposal{term: q.term, id: q.lastIndex + 1, records: list}.encode()
 	if err := q.node.Propose(data); err != nil {
 		return ErrNotController // raft.ErrProposalDropped is the only one
 	}
-	q.lastIndex = p.index
 	p.size = len(data)
-	q.inFlight += p.size
-	q.turn.bytes += p.size
-	p.before, p.proposed = q.speculative, q.now
-	p.after, p.delta = q.speculative.Apply(protocol.Offset(p.index), protocol.Term(q.term), rs)
-	q.speculative = p.after
-	if len(p.delta.Brokers) > 0 {
+	if delta := q.speculate(p, rs); len(delta.Brokers) > 0 {
 		q.chargeWalk() // the decision has searched for the broker's replicas
 	}
-	q.pending = append(q.pending, p)
 	q.o.Metrics.proposals.Inc()
 	return nil
 }
 
-// found proposes what a new cluster, or a new leadership, begins with.
-func (q *Machine) found() {
+// speculate applies the entry that was just proposed to the speculative image, and queues p behind it.
+func (q *Machine) speculate(p pending, rs []*record.Record) *image.Delta {
+	q.lastIndex++
+	p.index, p.before, p.proposedAt = q.lastIndex, q.speculative, q.now
+	p.after, p.delta = q.speculative.Apply(protocol.Offset(p.index), protocol.Term(q.term), rs)
+	q.speculative = p.after
+	q.queue.proposed = append(q.queue.proposed, p)
+	q.queue.inFlight += p.size
+	q.budget.bytes += p.size
+	return p.delta
+}
+
+// proposeFirstRecords proposes the records that begin a new cluster, and those that begin a new leadership.
+func (q *Machine) proposeFirstRecords() {
 	var rs []*record.Record
 	if q.speculative.ClusterID() == "" {
-		rs = q.o.founding()
+		rs = q.o.bootstrapRecords()
 	}
 	if q.speculative.ControllerID() != q.o.NodeID {
 		rs = append(rs, record.Of(&record.ControllerChange{NodeId: int32(q.o.NodeID)}))
@@ -179,15 +196,15 @@ func (q *Machine) found() {
 	}
 }
 
-// noteAppended checks that what we proposed is where it was decided for. If raft put something between, everything in flight is void.
+// noteAppended drops the speculation if raft has appended a proposal at another index than it was decided for.
 func (q *Machine) noteAppended(entries []*pb.Entry) {
 	misplaced := false
 	for _, e := range entries {
 		q.lastIndex = e.GetIndex()
 		switch {
-		case len(e.GetData()) == 0: // raft's own, or a change of the members that it has refused
+		case len(e.GetData()) == 0: // raft's own, or in place of a membership change that it refused
 		case e.GetType() != pb.EntryNormal:
-			misplaced = misplaced || e.GetIndex() != q.changeIndex
+			misplaced = misplaced || e.GetIndex() != q.voters.index
 		default:
 			p, err := parseProposal(e.GetData())
 			misplaced = misplaced || err != nil || p.id != e.GetIndex()
@@ -198,19 +215,16 @@ func (q *Machine) noteAppended(entries []*pb.Entry) {
 	}
 }
 
-// dropSpeculation fails every request in flight. Whether an entry of theirs is committed yet is not known; deciding goes on when the log up to here is applied.
+// dropSpeculation fails every decided request, although its entry may still commit. Deciding resumes when the log up to
+// here is applied.
 func (q *Machine) dropSpeculation() {
-	dropped := q.pending
-	q.pending, q.inFlight = nil, 0
-	q.barrier = q.lastIndex
+	dropped := q.queue
+	q.queue = proposalQueue{waiting: dropped.waiting, round: dropped.round, barrier: q.lastIndex}
 	q.sessions.due, q.uncleanDue = true, true
 	if q.speculative == nil || !sabotage.On(sabotage.KeepSpeculation) {
 		q.speculative = q.committed
 	}
-	q.dropConfirmations()
-	q.dismiss(ErrNotController)
-	for i := range dropped {
-		dropped[i].err = ErrNotController
-		dropped[i].answer()
-	}
+	failAll(dropped.unconfirmed)
+	q.voters.check.fail(ErrNotController)
+	failAll(dropped.proposed)
 }

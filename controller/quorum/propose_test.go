@@ -31,7 +31,7 @@ func TestLostLeadership(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.drain(); err != nil {
+	if err := n.runRaft(); err != nil {
 		t.Fatal(err)
 	}
 	if n.leads || len(got) != 2 || !errors.Is(got[0], kerr.NotController) || !errors.Is(got[1], kerr.NotController) {
@@ -77,7 +77,7 @@ func TestMisplacedEntriesAreIgnored(t *testing.T) {
 		t.Errorf("configs %v", configs)
 	}
 	if n.speculative != n.committed || !n.mayDecide() {
-		t.Errorf("speculation goes on: applied %d, barrier %d", n.applied, n.barrier)
+		t.Errorf("speculation goes on: applied %d, barrier %d", n.applied, n.queue.barrier)
 	}
 	if err := n.propose(p, n.config("a", "1")); err != nil {
 		t.Fatal(err)
@@ -111,8 +111,8 @@ func TestLargeDecisionsAreCut(t *testing.T) {
 	if err := n.proposeAll(pending{done: func(_ kmsg.Response, err error) { answered = err == nil }}, rs, true); err != nil {
 		t.Fatal(err)
 	}
-	if len(n.pending) < 2 {
-		t.Errorf("%d entries", len(n.pending))
+	if len(n.queue.proposed) < 2 {
+		t.Errorf("%d entries", len(n.queue.proposed))
 	}
 	n.turn(t)
 	if !answered || n.committed.Config(4, "")["name"] != "value" {

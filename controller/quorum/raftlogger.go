@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// raftLogger gives raft's messages to slog. What raft calls information is for those who debug it. Fatal and Panic are bugs: nobody catches them.
+// raftLogger passes raft's messages to slog, its Info as Debug. Fatal and Panic are bugs, which nothing recovers from.
 type raftLogger struct{ to *slog.Logger }
 
 var _ raft.Logger = raftLogger{}

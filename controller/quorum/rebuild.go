@@ -32,7 +32,7 @@ type rebuilding struct {
 	downSince map[protocol.BrokerID]time.Time
 	// The rest belongs to one leadership.
 	ledSince time.Time
-	paused   bool      // many brokers were down at the last look
+	paused   bool      // many brokers were down at the last review
 	resumed  time.Time // when that ended; the others get a full timeout to follow
 	logged   map[protocol.BrokerID]protocol.RebuildState
 }
@@ -70,7 +70,7 @@ func (r *rebuilding) noteDown(id protocol.BrokerID, now time.Time) {
 }
 
 // countFrom starts all timers again after a snapshot, in whose entries a broker may have been back.
-// now is zero while the machine opens; the timers then start at the first look.
+// now is zero while the machine opens; the timers then start at the first review.
 func (r *rebuilding) countFrom(now time.Time, img *image.Image) {
 	clear(r.downSince)
 	for _, b := range img.Brokers() {
@@ -99,7 +99,7 @@ func (r *rebuilding) wait(id protocol.BrokerID, timeout time.Duration, now time.
 
 // rebuildStates says what is to be done about each outage.
 func (q *Machine) rebuildStates(outages []decide.Outage, many bool) (states []protocol.Rebuild) {
-	settings := config.Values{Static: q.o.Static, DynamicDefault: q.speculative.Config(config.Broker, "")}
+	settings := q.settings(q.speculative)
 	timeoutMs := min(settings.Int("ottla.rebuild.after.ms"), longestRebuildWait.Milliseconds())
 	for _, o := range outages {
 		r := protocol.Rebuild{Broker: o.Broker, State: protocol.RebuildRunning}
@@ -118,7 +118,7 @@ func (q *Machine) rebuildStates(outages []decide.Outage, many bool) (states []pr
 		case wait > 0:
 			r.State, r.Wait = protocol.RebuildWaiting, wait
 		case o.Starting:
-			r.State, r.Wait = protocol.RebuildWaiting, arrangeEvery
+			r.State, r.Wait = protocol.RebuildWaiting, placementPause
 		}
 		states = append(states, r)
 	}
@@ -127,14 +127,14 @@ func (q *Machine) rebuildStates(outages []decide.Outage, many bool) (states []pr
 
 // describeRebuilds returns the state of each broker that is down and has replicas.
 func (q *Machine) describeRebuilds() []protocol.Rebuild {
-	if !q.o.Govern || len(q.rebuilding.downSince) == 0 {
+	if !q.o.AutoManage || len(q.rebuilding.downSince) == 0 {
 		return nil // spares a healthy cluster the pass over all partitions
 	}
 	return q.rebuildStates(decide.Outages(q.env(), q.speculative, q.now))
 }
 
 // overdueBrokers updates the timers, logs what has changed, and returns the brokers whose replicas
-// are to be rebuilt now. It schedules a look for the others.
+// are to be rebuilt now. It schedules a review for the others.
 func (q *Machine) overdueBrokers() (gone []protocol.BrokerID) {
 	r := &q.rebuilding
 	outages, many := decide.Outages(q.env(), q.speculative, q.now)
@@ -158,10 +158,10 @@ func (q *Machine) overdueBrokers() (gone []protocol.BrokerID) {
 	for _, s := range states {
 		switch s.State {
 		case protocol.RebuildWaiting:
-			q.arrangement.lookAt(q.now.Add(s.Wait))
+			q.placement.reviewBy(q.now.Add(s.Wait))
 		case protocol.RebuildRunning:
 			gone = append(gone, s.Broker)
-			q.arrangement.lookAt(q.now.Add(rebuildRecheck))
+			q.placement.reviewBy(q.now.Add(rebuildRecheck))
 		}
 	}
 	return gone
@@ -169,7 +169,7 @@ func (q *Machine) overdueBrokers() (gone []protocol.BrokerID) {
 
 // rebuild proposes the next reassignments away from brokers that are gone; false if there are none.
 func (q *Machine) rebuild(spread *decide.Spread, gone []protocol.BrokerID) bool {
-	return len(gone) > 0 && q.rearrange(decide.Rebuild(q.env(), q.speculative, spread, gone, copies))
+	return len(gone) > 0 && q.proposeStep(decide.Rebuild(q.env(), q.speculative, spread, gone, maxCopies))
 }
 
 var rebuildMessages = map[protocol.RebuildState]string{

@@ -24,7 +24,7 @@ func TestUncommittedFencingStartsNoRebuildTimer(t *testing.T) {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.WantFence = 2, int64(a.epochs[2]), true
 	first.ask(req)
-	first.arrangement.lookAt(c.now)
+	first.placement.reviewBy(c.now)
 	first.turn()
 	if !first.speculative.Broker(2).Fenced || first.shown.Broker(2).Fenced {
 		t.Fatal("the fencing is not pending")

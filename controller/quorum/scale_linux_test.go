@@ -188,11 +188,11 @@ func TestSlowTurnsInARowSendHeartbeats(t *testing.T) {
 	for range 30 {
 		f.active.Submit(protocol.Itself, kmsg.NewPtrDescribeQuorumRequest(), func(kmsg.Response, error) {})
 	}
-	for turn := 0; len(f.active.waiting) > 0; turn++ {
-		waiting := len(f.active.waiting)
+	for turn := 0; len(f.active.queue.waiting) > 0; turn++ {
+		waiting := len(f.active.queue.waiting)
 		f.queue = nil
 		f.active.turn()
-		decided := waiting - len(f.active.waiting)
+		decided := waiting - len(f.active.queue.waiting)
 		if brief := turn%2 == 1; decided > 5 || brief != (decided == 0) || (brief && len(f.queue) == 0) {
 			t.Fatalf("turn %d has decided %d requests and sent %d messages", turn, decided, len(f.queue))
 		}

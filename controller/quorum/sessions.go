@@ -54,7 +54,7 @@ func (q *Machine) sessionsCheck() time.Time {
 	return q.now.Add(min(end.Sub(q.now), q.o.Liveness.SessionTimeout()/4))
 }
 
-// notePause extends sessions if the driver is overdue, and began its last turn over half a session ago.
+// notePause extends sessions if the driver is overdue, and began its last Ready over half a session ago.
 func (q *Machine) notePause(now time.Time) {
 	if l := q.o.Liveness; l != nil && now.Sub(q.now) > l.SessionTimeout()/2 && now.After(q.Deadline()) {
 		l.Resumed(now)
@@ -67,7 +67,7 @@ func (q *Machine) expireSessions(now time.Time) {
 	if at := q.sessionsEnd(); at.IsZero() || now.Before(at) {
 		return
 	}
-	for _, s := range q.waiting {
+	for _, s := range q.queue.waiting {
 		if h, ok := s.request.(*kmsg.BrokerHeartbeatRequest); ok {
 			q.o.Liveness.Heard(now, senderOf(h), protocol.NoOffset)
 		}
@@ -82,7 +82,7 @@ func senderOf(h *kmsg.BrokerHeartbeatRequest) liveness.Broker {
 // decideRoutineHeartbeats lets the heartbeats of brokers that stay in service pass the other waiting requests.
 // Fencing a rack can take longer than brokers wait for a response.
 func (q *Machine) decideRoutineHeartbeats() {
-	q.waiting = slices.DeleteFunc(q.waiting, func(s submission) bool {
+	q.queue.waiting = slices.DeleteFunc(q.queue.waiting, func(s submission) bool {
 		h, ok := s.request.(*kmsg.BrokerHeartbeatRequest)
 		if !ok || h.WantShutdown || h.WantFence || !q.mayPropose() {
 			return false
@@ -91,25 +91,25 @@ func (q *Machine) decideRoutineHeartbeats() {
 		if b == nil || b.Fenced || slices.Contains(q.sessions.fence, senderOf(h)) {
 			return false
 		}
-		q.decideOne(&s)
+		q.decideOne(s)
 		return true
 	})
 }
 
-// Lost says that the process of a broker's incarnation is known to be gone, not only silent: nobody listens at its address any more. The leader takes it out of service at once; others do nothing.
+// Lost reports that a broker's process is gone: its address refuses connections. The leader fences it at once.
 func (q *Machine) Lost(now time.Time, id protocol.BrokerID, epoch protocol.BrokerEpoch) {
 	if q.o.Liveness != nil && q.mayDecide() && q.sessions.term == q.term {
 		q.o.Liveness.Lost(now, liveness.Broker{ID: id, Epoch: epoch})
 	}
 }
 
-// fenceExpired proposes what expireSessions has gathered. A proposal that is dropped is asked for again by the machine of sessions.
+// fenceExpired fences the brokers that expireSessions has found. If a proposal is dropped, Liveness finds them again.
 func (q *Machine) fenceExpired() {
 	s := &q.sessions
 	if len(s.fence) > 0 && q.leads && !q.HearsMajority() {
 		s.fence = nil // the silence may be this node's, and its successor would commit the fencings
 	}
-	for len(s.fence) > 0 && q.mayDecide() && s.term == q.term && q.mayPropose() && !q.tired() {
+	for len(s.fence) > 0 && q.mayDecide() && s.term == q.term && q.mayPropose() && !q.overBudget() {
 		b := s.fence[0]
 		s.fence = s.fence[1:]
 		rs := decide.Fence(q.env(), q.speculative, b.ID, b.Epoch)
@@ -136,11 +136,11 @@ func (q *Machine) noteDecided(offset protocol.Offset, req kmsg.Request, resp kms
 		return
 	}
 	id := protocol.BrokerID(h.BrokerID)
-	wasRoomy, wasUnclean := q.o.Liveness.Roomy(id), q.o.Liveness.StaticUnclean(id)
+	hadSpace, wasUnclean := q.o.Liveness.HasSpace(id), q.o.Liveness.StaticUnclean(id)
 	q.o.Liveness.Decided(q.now, offset, req, resp)
 	q.sessions.reviewDue = true
 	q.uncleanDue = q.uncleanDue || !wasUnclean && q.o.Liveness.StaticUnclean(id)
-	if !wasRoomy || !q.o.Liveness.Roomy(id) || decide.HasLoads(h) {
-		q.arrangeSoon()
+	if !hadSpace || !q.o.Liveness.HasSpace(id) || decide.HasLoads(h) {
+		q.schedulePlacement()
 	}
 }

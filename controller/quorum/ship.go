@@ -18,8 +18,8 @@ type raftStorage struct {
 	q *Machine
 }
 
-// Snapshot implements raft.Storage: it is for another node. One in which that node is no member would be ignored there, so there is none until a new one is written,
-// which raft asks for again with the next heartbeat.
+// Snapshot implements raft.Storage. A member ignores a snapshot that does not list it, so a new one is written first.
+// Raft asks again with the next heartbeat.
 func (s raftStorage) Snapshot() (*pb.Snapshot, error) {
 	if s.q.Reencrypting() && s.q.snapshot.writing { // until then the erasure may need that node for a majority
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
@@ -62,10 +62,10 @@ func covers(then, now *pb.ConfState) bool {
 // shipments is when a snapshot was sent to whom, in ticks.
 type shipments map[uint64]uint64
 
-// shipmentTicks is how long raft waits for the effect of a snapshot before it looks where the other node stands. It would wait for ever: a message can be lost.
+// shipmentTicks is how long a snapshot's outcome is awaited. Raft would wait forever for a lost message.
 const shipmentTicks = uint64(10 * time.Second / Tick)
 
-// SnapshotSent says what became of a snapshot that was to be sent to a node: all of it left, or it will not. Nothing comes of saying it twice or about one never sent.
+// SnapshotSent reports whether all of a snapshot was sent. A repeated or unexpected report has no effect.
 func (q *Machine) SnapshotSent(raftID uint64, ok bool) {
 	delete(q.shipped, raftID)
 	status := raft.SnapshotFailure

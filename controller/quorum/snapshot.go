@@ -111,7 +111,8 @@ func chunks(state *image.Image) iter.Seq[[]byte] {
 	}
 }
 
-// Wrote takes a snapshot back that has been written, or not: the log forgets what is in it, or, where other nodes may still be behind, what was in the one before. An error is final.
+// Wrote takes the result of SnapshotWork.Write, and truncates the log: up to this snapshot, or up to the previous one
+// if other nodes may be behind. An error is fatal.
 func (q *Machine) Wrote(w *SnapshotWork) error {
 	q.snapshot.writing = false
 	if w.err != nil && vfs.DiskFull(w.err) {

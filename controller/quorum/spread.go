@@ -25,7 +25,7 @@ type site struct {
 // newRoster describes the members and the given controllers as of the committed metadata.
 func (q *Machine) newRoster(controllers []*image.Controller) *roster {
 	g := &roster{Status: q.Status(), controllers: controllers, sites: map[uint64]site{}}
-	g.quiet = q.ticks-max(q.heard.start, q.review.registeredAt) >= spreadAfterTicks
+	g.quiet = q.ticks-max(q.activity.start, q.voters.registeredAt) >= spreadAfterTicks
 	values := config.Values{DynamicDefault: q.committed.Config(config.Broker, "")}
 	drained, decommissioned := drain.Drained(values), drain.Decommissioned(values)
 	for _, c := range controllers {
@@ -114,5 +114,5 @@ func (g *roster) spread() []Change {
 		return nil
 	}
 	in := g.promote(candidates)
-	return []Change{in, g.instead(g.leastUseful(g.crowded(in.RaftID)))}
+	return []Change{in, g.demote(g.leastUseful(g.crowded(in.RaftID)))}
 }

@@ -1,9 +1,11 @@
 package quorum
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 )
@@ -31,15 +33,15 @@ type Member struct {
 
 	Match  uint64 // the last index known to be on its disk
 	Next   uint64 // the next one to be sent to it
-	Active bool   // heard of since the last two election timeouts
-	// Following says that it takes entries as they come, and is neither searched for where it stands nor given a snapshot.
+	Active bool   // it has responded within the last two election timeouts
+	// Following says that it gets entries as they come: raft neither probes it nor sends it a snapshot.
 	Following bool
-	// Silent is for how long it has not been heard of; 0 for the leader itself. It counts time in which the leader was awake, from the start of the leadership on.
+	// Silent is the time since its last message or the start of this leadership, in ticks of the leader.
 	Silent time.Duration
-	// Heard says that it was heard of in this leadership.
+	// Heard says that it has responded during this leadership.
 	Heard bool
-	// Caught says that it has been known to have all that the leader had; Behind is how long ago that was last so, counted like Silent. As Apache Kafka does, who has at one sign of life all that
-	// there was at the one before was caught up then.
+	// Caught says that it has had the leader's whole log, and Behind how long ago. As in Apache Kafka, a member that has
+	// all that existed at its previous response was caught up then.
 	Caught bool
 	Behind time.Duration
 }
@@ -48,7 +50,8 @@ type Member struct {
 func (q *Machine) Status() Status {
 	rs := q.node.Status()
 	s := Status{
-		RaftID: rs.ID, Leader: rs.Lead, Leads: q.mayDecide(), Term: rs.GetTerm(), Commit: rs.GetCommit(), Applied: q.applied, LastIndex: q.lastIndex, Changing: q.changing(),
+		RaftID: rs.ID, Leader: rs.Lead, Leads: q.mayDecide(), Term: rs.GetTerm(), Commit: rs.GetCommit(),
+		Applied: q.applied, LastIndex: q.lastIndex, Changing: q.changing(),
 	}
 	add := func(role Role, ids ...uint64) {
 		for _, id := range ids {
@@ -68,57 +71,53 @@ func (q *Machine) Status() Status {
 			q.fill(m, p)
 		}
 	}
-	slices.SortFunc(s.Members, func(a, b Member) int {
-		if a.RaftID < b.RaftID {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(s.Members, func(a, b Member) int { return cmp.Compare(a.RaftID, b.RaftID) })
 	return s
 }
 
 func (q *Machine) fill(m *Member, p tracker.Progress) {
 	m.Match, m.Next, m.Active = p.Match, p.Next, p.RecentActive
 	m.Following = p.State == tracker.StateReplicate
-	if m.RaftID == q.storage.RaftID() {
+	if m.RaftID == q.RaftID() {
 		m.Heard, m.Caught = true, true
 		return
 	}
-	h, heard := q.heard.members[m.RaftID]
+	h, heard := q.activity.members[m.RaftID]
 	m.Heard, m.Caught = heard, h.caught
-	m.Silent = time.Duration(q.ticks-max(q.heard.start, h.at)) * Tick
+	m.Silent = time.Duration(q.ticks-max(q.activity.start, h.at)) * Tick
 	if h.caught {
 		m.Behind = time.Duration(q.ticks-h.caughtAt) * Tick
 	}
 }
 
-// hearing is when each member was heard of, in ticks: a leader that slept does not take everybody for dead.
-type hearing struct {
-	members map[uint64]heardOf
+// activity is the leader's record of each member's last message. It counts in ticks, so that a leader that was paused
+// does not take the others for dead.
+type activity struct {
+	members map[uint64]memberActivity
 	start   uint64 // of the leadership: nobody was silent before
 
 	heartbeatDue map[uint64]uint64 // the tick, by learner; see admitHeartbeat
 }
 
-// heardOf is the last sign of life of one member, and when it was last caught up.
-type heardOf struct {
+// memberActivity is when one member last sent a message, and when it was last caught up.
+type memberActivity struct {
 	at, end  uint64 // the tick, and our last index then
 	caughtAt uint64 // the tick
 	caught   bool
 	match    uint64 // the last index that it has acknowledged; Raft tells that only for all members at once
 }
 
-func (h *hearing) restart(ticks uint64) {
-	*h = hearing{start: ticks, members: make(map[uint64]heardOf), heartbeatDue: make(map[uint64]uint64)}
+func (h *activity) restart(ticks uint64) {
+	*h = activity{start: ticks, members: make(map[uint64]memberActivity), heartbeatDue: make(map[uint64]uint64)}
 }
 
-// hear notes a sign of life of a member, after raft has taken it.
-func (q *Machine) hear(m *Message) {
+// recordActivity notes a message that raft has processed.
+func (q *Machine) recordActivity(m *Message) {
 	id := m.GetFrom()
 	if !q.leads || !q.member(id) {
 		return
 	}
-	h, before := q.heard.members[id]
+	h, before := q.activity.members[id]
 	if m.GetType() == pb.MsgAppResp && !m.GetReject() && m.GetTerm() == q.term {
 		h.match = max(h.match, m.GetIndex())
 	}
@@ -129,7 +128,7 @@ func (q *Machine) hear(m *Message) {
 		h.caught, h.caughtAt = true, h.at
 	}
 	h.at, h.end = q.ticks, q.lastIndex
-	q.heard.members[id] = h
+	q.activity.members[id] = h
 }
 
 // ReplaceableAfter is how long a member must have been silent before a node with another data
@@ -139,25 +138,18 @@ const ReplaceableAfter = time.Second
 // responds reports whether the active controller has heard from a member within ReplaceableAfter, or
 // has not led for that long.
 func (q *Machine) responds(raftID uint64) bool {
-	silent := time.Duration(q.ticks-max(q.heard.start, q.heard.members[raftID].at)) * Tick
-	return raftID == q.storage.RaftID() || q.member(raftID) && silent < ReplaceableAfter
+	silent := time.Duration(q.ticks-max(q.activity.start, q.activity.members[raftID].at)) * Tick
+	return raftID == q.RaftID() || q.member(raftID) && silent < ReplaceableAfter
 }
 
-// Alone tells whether this node is the only member, as far as applied: there is nobody to wait for, and nobody to tell.
-func (q *Machine) Alone() bool {
-	return q.soleVoter() && len(q.conf.GetLearners()) == 0 && len(q.conf.GetLearnersNext()) == 0
+// Standing is the part of Status that costs no allocation.
+type Standing struct {
+	Term, Commit, Applied uint64
+	Leads                 bool // according to raft; deciding may begin later
 }
 
-func (q *Machine) soleVoter() bool {
-	return slices.Equal(q.conf.GetVoters(), []uint64{q.storage.RaftID()}) && len(q.conf.GetVotersOutgoing()) == 0
-}
-
-func (q *Machine) member(id uint64) bool {
-	c := q.conf
-	for _, ids := range [][]uint64{c.GetVoters(), c.GetLearners(), c.GetLearnersNext(), c.GetVotersOutgoing()} {
-		if slices.Contains(ids, id) {
-			return true
-		}
-	}
-	return false
+// Standing returns the node's position in the log.
+func (q *Machine) Standing() Standing {
+	s := q.node.BasicStatus()
+	return Standing{s.GetTerm(), s.GetCommit(), q.applied, s.RaftState == raft.StateLeader}
 }

@@ -26,7 +26,7 @@ func (q *Machine) noteOffline(d *image.Delta) {
 // electUnclean elects leaders for offline partitions where unclean.leader.election.enable allows it.
 // Expired sessions are fenced first, so that a broker known to be dead is not elected.
 func (q *Machine) electUnclean() {
-	if !q.uncleanDue || !q.mayDecide() || !q.mayPropose() || len(q.sessions.fence) > 0 || q.tired() {
+	if !q.uncleanDue || !q.mayDecide() || !q.mayPropose() || len(q.sessions.fence) > 0 || q.overBudget() {
 		return
 	}
 	q.uncleanDue = false

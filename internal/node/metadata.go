@@ -53,7 +53,7 @@ func (n *Node) openController() error {
 	}
 	n.controller, err = controller.Open(controller.Options{
 		Log: metadataLog, FS: n.FS, Dir: path.Join(n.dirs[0], QuorumDir), NodeID: n.id, ClusterID: n.clusterID,
-		Join: n.discovery.MustJoin(), Govern: true, Joining: n.member.Peers.Joining,
+		Join: n.discovery.MustJoin(), AutoManage: true, Joining: n.member.Peers.Joining,
 		Liveness: liveness.New(n.member.SessionTimeout(), liveness.Self{ID: n.id, Incarnation: n.self.Incarnation()}),
 		Features: decide.Founding(), Founding: append(users, assignment, image.TrashMark()),
 		Send: n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,

@@ -64,7 +64,7 @@ func TestRollCallEndsWithTheLeadership(t *testing.T) {
 	l.ChangeMembers([]Change{{learner.raftID, Voter}, {c.nodes[1].raftID, Learner}}, func(err error) { outcome, answers = err, answers+1 })
 	l.turn()
 	c.until("it leads no more", func() bool { return !l.leads })
-	c.run(2 * int(rollCallTicks))
+	c.run(2 * int(voterCheckTicks))
 	if answers != 1 || !errors.Is(outcome, ErrNotController) {
 		t.Errorf("%d answers, %v", answers, outcome)
 	}

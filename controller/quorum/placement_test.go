@@ -132,7 +132,7 @@ func TestReplicasComeWithNodes(t *testing.T) {
 		for _, p := range a.partitions("__consumer_offsets") {
 			replicas += len(p.Replicas)
 		}
-		if replicas > before+copies {
+		if replicas > before+maxCopies {
 			t.Fatalf("%d replicas are copied at a time", replicas-before)
 		}
 		before = replicas
@@ -147,7 +147,7 @@ func TestReplicasComeWithNodes(t *testing.T) {
 			t.Errorf("broker %d leads %d of 30", id+1, n)
 		}
 	}
-	if !a.leader().arrangeAt().IsZero() {
+	if !a.leader().placementDue().IsZero() {
 		t.Error("there is still something to arrange")
 	}
 }
@@ -159,7 +159,7 @@ func TestLeadershipsAreGivenBack(t *testing.T) {
 		a.serve(id + 1)
 	}
 	a.create("t", 90)
-	for _, c := range []struct{ stayed, rest time.Duration }{{2 * time.Minute, rest}, {0, 2 * rest}, {0, 4 * rest}, {2 * time.Minute, rest}} {
+	for _, c := range []struct{ stayed, warmUp time.Duration }{{2 * time.Minute, warmUp}, {0, 2 * warmUp}, {0, 4 * warmUp}, {2 * time.Minute, warmUp}} {
 		a.pass(c.stayed, nil)
 		a.fall(2)
 		if a.led(2) != 0 {
@@ -170,11 +170,11 @@ func TestLeadershipsAreGivenBack(t *testing.T) {
 		for was := 0; was < 30; {
 			a.pass(Tick, nil)
 			led := a.led(2)
-			if led > was+leadersAStep {
+			if led > was+preferredPerStep {
 				t.Fatalf("%d leaderships are given back at once", led-was)
 			}
-			if waited := a.now.Sub(began); was == 0 && led > 0 && (waited < c.rest || waited > c.rest+2*arrangeEvery) {
-				t.Errorf("after %v in service leaderships are given back %v after the return, not %v", c.stayed, waited, c.rest)
+			if waited := a.now.Sub(began); was == 0 && led > 0 && (waited < c.warmUp || waited > c.warmUp+2*placementPause) {
+				t.Errorf("after %v in service leaderships are given back %v after the return, not %v", c.stayed, waited, c.warmUp)
 			}
 			if was = led; a.now.Sub(began) > time.Minute {
 				t.Fatalf("broker 2 leads %d of 90", led)
@@ -193,10 +193,10 @@ func TestANewProcessWaitsForItsLeaderships(t *testing.T) {
 	a.pass(time.Minute, nil)
 	me := a.leader()
 	a.epochs[me.id] = a.registerProcess(me, 2)
-	if a.pass(rest-time.Second, nil); a.led(me.id) != 0 {
+	if a.pass(warmUp-time.Second, nil); a.led(me.id) != 0 {
 		t.Fatalf("it leads %d before it has had time to catch up", a.led(me.id))
 	}
-	if a.pass(time.Second+2*arrangeEvery, nil); a.led(me.id) != 3 {
+	if a.pass(time.Second+2*placementPause, nil); a.led(me.id) != 3 {
 		t.Errorf("it leads %d of 9", a.led(me.id))
 	}
 }
@@ -212,12 +212,12 @@ func TestCoordinatorsMoveBackInCalm(t *testing.T) {
 	for _, id := range []protocol.BrokerID{2, 3} {
 		a.fall(id)
 		a.serve(id)
-		a.pass(calm/2, nil)
+		a.pass(coordinatorDelay/2, nil)
 		if n := a.led(id); n != 0 {
 			t.Errorf("broker %d was given %d of 30 back", id, n)
 		}
 	}
-	a.pass(calm, nil)
+	a.pass(coordinatorDelay, nil)
 	for id := range protocol.BrokerID(3) {
 		if n := a.led(id + 1); n != 10 {
 			t.Errorf("broker %d leads %d of 30", id+1, n)
@@ -243,11 +243,11 @@ func TestCoordinatorsMoveForLoadInCalm(t *testing.T) {
 		}
 		return count
 	}
-	a.pass(calm-10*time.Second, nil)
+	a.pass(coordinatorDelay-10*time.Second, nil)
 	if offsets, other := moved("__consumer_offsets"), moved("t"); offsets != 0 || other < 20 {
 		t.Errorf("soon after broker 3 was gone it has %d replicas of __consumer_offsets, and %d of another topic", offsets, other)
 	}
-	a.pass(calm, nil)
+	a.pass(coordinatorDelay, nil)
 	if moved("__consumer_offsets") == 0 {
 		t.Error("broker 3 has no replica of __consumer_offsets")
 	}
@@ -271,7 +271,7 @@ func TestAFullDiskLeadsNothing(t *testing.T) {
 		t.Fatalf("broker 2 leads %d of 90", a.led(2))
 	}
 	beat([16]byte{1})
-	a.pass(2*arrangeEvery, nil)
+	a.pass(2*placementPause, nil)
 	if a.led(2) != 0 {
 		t.Errorf("with a full disk broker 2 leads %d of 90", a.led(2))
 	}
@@ -371,7 +371,7 @@ func TestLoadIsSpread(t *testing.T) {
 	for _, p := range a.partitions("t") {
 		epochs -= p.PartitionEpoch
 	}
-	if epochs != 0 || !a.leader().arrangeAt().IsZero() {
+	if epochs != 0 || !a.leader().placementDue().IsZero() {
 		t.Errorf("%d changes where there is nothing to do", -epochs)
 	}
 	a.set("", "ottla.drained", "4")

@@ -26,14 +26,14 @@ func TestLargeChangesLeaveTimeForOthers(t *testing.T) {
 		answers = append(answers, a)
 	}
 	l.turn()
-	one := l.Machine.turn.bytes
-	if len(l.waiting) != 3 || one < turnBytes {
-		t.Fatalf("%d requests wait after a turn of %d bytes", len(l.waiting), one)
+	one := l.Machine.budget.bytes
+	if len(l.queue.waiting) != 3 || one < readyBytes {
+		t.Fatalf("%d requests wait after a turn of %d bytes", len(l.queue.waiting), one)
 	}
 	c.lose = func(_, _ *node, _ *Message) bool {
 		for _, n := range c.nodes {
-			if n.Machine.turn.bytes >= turnBytes+one {
-				t.Fatalf("node %d: a turn of %d bytes", n.id, n.Machine.turn.bytes)
+			if n.Machine.budget.bytes >= readyBytes+one {
+				t.Fatalf("node %d: a turn of %d bytes", n.id, n.Machine.budget.bytes)
 			}
 		}
 		return false

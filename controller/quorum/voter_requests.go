@@ -13,21 +13,12 @@ import (
 	"ottla/protocol"
 )
 
-// byHand decides AddRaftVoter and RemoveRaftVoter (KIP-853) in the ways of the policy: voters come and go so that there are 1, 3 or 5. It answers with the change, or returns what is to
-// be answered instead. False: it is another request. Codes and words are those of Apache Kafka where it has the case.
-func (q *Machine) byHand(s submission) (refused *pending, ok bool) {
-	var changes []Change
-	var err error
-	switch r := s.request.(type) {
-	case *kmsg.AddRaftVoterRequest:
-		changes, err = q.addVoter(r)
-	case *kmsg.RemoveRaftVoterRequest:
-		changes, err = q.removeVoter(r)
-	default:
-		return nil, false
-	}
-	if err != nil {
-		return &pending{reply: voterReply(s.request, err), done: s.done}, true
+// serveVoterRequest makes the changes that AddRaftVoter or RemoveRaftVoter (KIP-853) asks for, or replies with the
+// refusal. Both keep the rules of roster.plan. Codes and messages are Apache Kafka's where it has the same case.
+func (q *Machine) serveVoterRequest(s submission, changes []Change, refusal error) {
+	if refusal != nil {
+		q.replyAfterCommit(pending{reply: voterReply(s.request, refusal), done: s.done})
+		return
 	}
 	q.ChangeMembers(changes, func(err error) {
 		switch {
@@ -39,7 +30,6 @@ func (q *Machine) byHand(s submission) (refused *pending, ok bool) {
 			s.done(voterReply(s.request, err), nil)
 		}
 	})
-	return nil, true
 }
 
 func voterReply(req kmsg.Request, err error) kmsg.Response {
@@ -60,7 +50,7 @@ func voterReply(req kmsg.Request, err error) kmsg.Response {
 var errPreviousVoter = protocol.Errorf(kerr.RequestTimedOut, "Request timed out waiting for leader to handle previous voter change request")
 
 func (q *Machine) addVoter(r *kmsg.AddRaftVoterRequest) ([]Change, error) {
-	g, err := q.roster("Add", r.ClusterID, r.VoterID, r.VoterDirectoryID)
+	g, err := q.rosterForRequest("Add", r.ClusterID, r.VoterID, r.VoterDirectoryID)
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +83,12 @@ func (q *Machine) addVoter(r *kmsg.AddRaftVoterRequest) ([]Change, error) {
 	return changes, nil
 }
 
-// adding is a change after which the candidate id is a voter.
+// adding returns the changes that make the candidate id a voter and keep the number of voters odd.
 func (g *roster) adding(id uint64, candidates []uint64, want int, key string) ([]Change, error) {
 	voters := g.voters()
 	for _, m := range voters {
 		if g.lost(m) {
-			return []Change{{id, Voter}, g.instead(m)}, nil
+			return []Change{{id, Voter}, g.demote(m)}, nil
 		}
 	}
 	if !g.knowsVoters() {
@@ -125,7 +115,7 @@ func (g *roster) adding(id uint64, candidates []uint64, want int, key string) ([
 }
 
 func (q *Machine) removeVoter(r *kmsg.RemoveRaftVoterRequest) ([]Change, error) {
-	g, err := q.roster("Remove", r.ClusterID, r.VoterID, r.VoterDirectoryID)
+	g, err := q.rosterForRequest("Remove", r.ClusterID, r.VoterID, r.VoterDirectoryID)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +127,7 @@ func (q *Machine) removeVoter(r *kmsg.RemoveRaftVoterRequest) ([]Change, error) 
 	return g.removing(c.RaftID, key)
 }
 
-// removing is a change that gives a voter's vote to a learner. It refuses one that spread would undo.
+// removing returns the changes that give a voter's vote to a learner. It refuses those that spread would undo.
 func (g *roster) removing(id uint64, key string) ([]Change, error) {
 	candidates := g.candidates()
 	if len(candidates) == 0 {
@@ -157,20 +147,20 @@ func (g *roster) removing(id uint64, key string) ([]Change, error) {
 	return []Change{in, out}, nil
 }
 
-// roster is the members as they are now, if the request is for this cluster, names a voter, and nothing is changing them. what begins the words of a refusal.
-func (q *Machine) roster(what string, clusterID *string, id int32, directory protocol.DirectoryID) (*roster, error) {
+// rosterForRequest returns the roster, if the request is valid and no change is in progress.
+func (q *Machine) rosterForRequest(verb string, clusterID *string, id int32, dir protocol.DirectoryID) (*roster, error) {
 	switch {
 	case clusterID != nil && *clusterID != q.o.ClusterID:
 		return nil, protocol.Errorf(kerr.InconsistentClusterID, "The given id %q doesn't match the cluster id %q", *clusterID, q.o.ClusterID)
-	case id < 0 || directory.IsZero():
-		return nil, protocol.Errorf(kerr.InvalidRequest, "%s voter request didn't include a valid voter", what)
+	case id < 0 || dir.IsZero():
+		return nil, protocol.Errorf(kerr.InvalidRequest, "%s voter request didn't include a valid voter", verb)
 	case q.changing():
 		return nil, errPreviousVoter
 	}
 	return q.newRoster(q.controllers()), nil
 }
 
-// voterKeys is the voters in Kafka's words.
+// voterKeys formats the voters as Kafka does.
 func (g *roster) voterKeys() string {
 	var keys []string
 	for _, c := range g.controllers {

@@ -23,7 +23,7 @@ func TestForgottenLeaderIsReplacedAtOnce(t *testing.T) {
 		for ; c.leader() == nil; ticks++ {
 			c.run(1)
 		}
-		if l := c.leader(); ticks > turnTicks || l.term != term+1 {
+		if l := c.leader(); ticks > campaignTicks || l.term != term+1 {
 			t.Errorf("seed %d: %d ticks, term %d after %d", seed, ticks, l.term, term)
 		}
 	}
@@ -37,7 +37,7 @@ func TestTheNextSuccessorTakesItsTurn(t *testing.T) {
 	var first *node
 	for _, n := range c.up() {
 		n.Forget(gone.raftID)
-		if n.election.succession.rounds < turnRounds {
+		if n.election.failover.rounds < maxCampaigns {
 			first = n
 		}
 	}
@@ -46,7 +46,7 @@ func TestTheNextSuccessorTakesItsTurn(t *testing.T) {
 	for ; c.leader() == nil; ticks++ {
 		c.run(1)
 	}
-	if ticks > 3*turnTicks {
+	if ticks > 3*campaignTicks {
 		t.Errorf("%d ticks", ticks)
 	}
 }

@@ -96,7 +96,7 @@ func TestQuestionsAreAskedAgain(t *testing.T) {
 		return false
 	}
 	a := n.committed()
-	c.run(questionTicks / 2)
+	c.run(readTimeoutTicks / 2)
 	if a.count != 0 || len(kept) < 5 {
 		t.Fatalf("%+v after %d questions", a, len(kept))
 	}
@@ -115,13 +115,13 @@ func TestQuestionsAreAskedAgain(t *testing.T) {
 		t.Fatalf("an answer to another process was believed: %+v", a)
 	}
 	c.lose = nil
-	c.run(2 * askEvery)
+	c.run(2 * readRetryTicks)
 	if a.count != 1 || a.err != nil {
 		t.Errorf("%+v", a)
 	}
 	c.lose = func(from, to *node, _ *Message) bool { return from == n || to == n }
 	a = n.committed()
-	c.run(questionTicks + 1)
+	c.run(readTimeoutTicks + 1)
 	if a.count != 1 || !errors.Is(a.err, kerr.NotController) {
 		t.Errorf("cut off: %+v", a)
 	}
