@@ -18,7 +18,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// In governed runs the leader's policy makes the members of those who are registered (controller/quorum/members.go). Operators only ask for what Kafka lets them ask for: AddRaftVoter and
+// In governed runs the leader's policy makes the members of those who are registered (controller/quorum/voter_policy.go). Operators only ask for what Kafka lets them ask for: AddRaftVoter and
 // RemoveRaftVoter, and how many voters there are to be.
 
 // wantedVoters is the property that says so.
