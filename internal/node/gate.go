@@ -139,12 +139,12 @@ func (g *gate) setStale(s *server.Server, isStale bool) {
 	}
 }
 
-// early is server.Options.Early. The handlers can answer it only once they have the metadata.
-func (g *gate) early(ip netip.Addr) time.Duration {
+// connectDelay is server.Options.ConnectDelay. The handlers can answer it only once they have the metadata.
+func (g *gate) connectDelay(ip netip.Addr) time.Duration {
 	if !g.open.Load() {
 		return 0
 	}
-	return g.handlers.Load().Early(ip)
+	return g.handlers.Load().ConnectDelay(ip)
 }
 
 // peerEnded is server.Options.PeerEnded.
@@ -172,20 +172,20 @@ func (g *gate) Unsettled() bool {
 
 func (g *gate) Settle() { g.backend.Load().store.Settle() }
 
-// Patient, Worthwhile and Gathered let the server batch the requests of group members while the
+// Batchable, BatchingActive and BatchDispatched let the server batch the requests of group members while the
 // group coordinator batches offset commits.
 
-func (g *gate) Patient(key int16) bool {
+func (g *gate) Batchable(key int16) bool {
 	return key == int16(kmsg.OffsetCommit) || key == int16(kmsg.Heartbeat) || key == int16(kmsg.ConsumerGroupHeartbeat) ||
 		key == int16(kmsg.StreamsGroupHeartbeat)
 }
 
-func (g *gate) Worthwhile() bool {
+func (g *gate) BatchingActive() bool {
 	groups := g.groups()
 	return groups != nil && groups.Lingers()
 }
 
-func (g *gate) Gathered() {
+func (g *gate) BatchDispatched() {
 	if groups := g.groups(); groups != nil {
 		groups.Hasten()
 	}

@@ -88,7 +88,8 @@ func (n *Node) listen(ctx context.Context) error {
 	v := n.static()
 	frame := int(v.Int("socket.request.max.bytes"))
 	n.server = server.New(server.Options{
-		Dispatcher: n.gate, Settler: n.gate, Patience: n.gate, Early: n.gate.early, PeerEnded: n.gate.peerEnded,
+		Dispatcher: n.gate, Settler: n.gate, ReadBatching: n.gate,
+		ConnectDelay: n.gate.connectDelay, PeerEnded: n.gate.peerEnded,
 		MaxFrame: handlers.MaxFrame(frame), MaxPeerFrame: handlers.MaxPeerFrame(frame), Oversized: n.gate.oversized,
 		MemoryBudget: v.Int("ottla.memory.budget.bytes"), MaxPeers: n.budgets.Descriptors.Peers,
 		IdleTimeout: idleTimeout(v), Logger: n.Logger, Metrics: n.metrics.server, Usage: n.metrics.usage,

@@ -27,8 +27,8 @@ func pause(c *server.Call, wait time.Duration) int32 {
 	return int32(wait.Milliseconds())
 }
 
-// Early is how long an address has to wait that opens more connections than its quota allows (KIP-612); zero: it may have this one.
-func (h *Handlers) Early(ip netip.Addr) time.Duration {
+// ConnectDelay returns how long an address must wait that has exceeded its connection rate (KIP-612), or zero.
+func (h *Handlers) ConnectDelay(ip netip.Addr) time.Duration {
 	quotas := h.Controller.Image().Quotas()
 	if !quotas.Any(quota.ConnectionCreations) {
 		return 0

@@ -106,11 +106,11 @@ func TestForgottenAndDoubleAnswersPanic(t *testing.T) {
 		f()
 	}
 	c := newConn(New(Options{}), &net.TCPConn{}, "TEST")
-	forgotten, err := c.takeSlot()
+	forgotten, err := c.reader.newCall()
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustPanic("no answer", func() { _ = c.publish(forgotten) })
+	mustPanic("no answer", func() { _ = c.responses.dispatched(forgotten) })
 	forgotten.Done()
 	mustPanic("two answers", forgotten.NoReply)
 }

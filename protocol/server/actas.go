@@ -25,19 +25,19 @@ func (c *Conn) ActAs(principal protocol.Principal, address netip.AddrPort) error
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.slot == clientSlot {
+	if c.admission.slot == clientSlot {
 		return nil
 	}
 	if s.conns.clients >= s.conns.max {
 		return errTooManyConnections
 	}
-	s.conns.vacate(c)
+	s.conns.freeSlot(c)
 	s.conns.countClient(c)
 	return nil
 }
 
 // ActsAsUser reports whether ActAs was called.
-func (c *Conn) ActsAsUser() bool { return c.user.Load() != nil }
+func (i *identity) ActsAsUser() bool { return i.user.Load() != nil }
 
 // ServeLocal serves a connection that this process has made to itself, as if a node had completed
 // its handshake on the named listener. It closes nc if the server has stopped or is full.
@@ -47,7 +47,7 @@ func (s *Server) ServeLocal(nc net.Conn, listener string) {
 		return
 	}
 	if !c.SetPeer(protocol.Node{ID: protocol.NoBroker}) {
-		c.kill(errTooManyConnections)
+		c.Abort(errTooManyConnections)
 	}
 	go c.run(&ListenerOptions{Name: listener})
 }

@@ -17,7 +17,7 @@ func TestLargeFramesShareTheBudget(t *testing.T) {
 		f := start(Options{MemoryBudget: 5 << 20, Dispatcher: dispatcherFunc(echo)})
 		// On a busy machine a client can be a second late, which would get its connection closed.
 		s := f.Server
-		for _, b := range []*mem.Semaphore{s.clients.frames, s.clients.large, s.clients.strangers, s.clients.replies} {
+		for _, b := range []*mem.Semaphore{s.clients.frames, s.clients.large, s.clients.untrusted, s.clients.replies} {
 			b.Reclaim = nil
 			b.Add(0) // takes its lock, which publishes the change to the running server
 		}
@@ -56,7 +56,7 @@ func TestBudgetIsReleasedWhenFramesNeverComplete(t *testing.T) {
 		hangsUp.Close()
 		synctest.Wait()
 		held := func() (int64, int) {
-			return f.clients.frames.Used(), f.clients.strangers.Waiting()
+			return f.clients.frames.Used(), f.clients.untrusted.Waiting()
 		}
 		if used, waiting := held(); used != 4<<20+1<<20 || waiting != 1 {
 			t.Errorf("%d bytes held and %d waiting after one of three hung up", used, waiting)

@@ -43,7 +43,7 @@ func (c *Conn) handshake(o *ListenerOptions) error {
 	if err := c.nc.SetDeadline(time.Now().Add(c.server.o.HandshakeTimeout)); err != nil {
 		return err
 	}
-	if c.stopping.Load() { // after SetDeadline, which may have replaced the deadline of stopReading
+	if c.reached(connStopping) { // after SetDeadline, which may have replaced the deadline of Conn.advance
 		return errStopped
 	}
 	err := c.tls.conn.Handshake()
@@ -57,9 +57,9 @@ func (c *Conn) handshake(o *ListenerOptions) error {
 	case err == nil:
 		c.tls.transport.handshaking = false
 		return nil // the reader and the writer each set a deadline before they wait
-	case c.stopping.Load():
-		return errStopped
-	case c.tls.transport.heard && !c.gone.Load():
+	case c.reached(connStopping):
+		return c.stopCause()
+	case c.tls.transport.heard:
 		c.reportHandshake(o, c.explainHandshake(err))
 		c.deliverAlert()
 	}
@@ -110,17 +110,18 @@ func (c *Conn) sendCloseNotify() {
 	if c.tls == nil || c.raw == nil {
 		return
 	}
-	c.mu.Lock()
-	idle := !c.writing && !c.dead && !c.traffic.lastSent.IsZero()
-	c.writing = c.writing || idle
-	c.mu.Unlock()
+	q := &c.responses
+	q.mu.Lock()
+	idle := !q.hasWriter && !c.reached(connClosed) && !q.lastSent.IsZero()
+	q.hasWriter = q.hasWriter || idle
+	q.mu.Unlock()
 	if !idle {
 		return
 	}
 	_ = c.tls.conn.CloseWrite() // fails if an alert is queued already, which then leaves instead
 	records := c.tls.transport.take()
 	_ = c.raw.Control(func(fd uintptr) { _, _ = sendBytes(int(fd), records, false) })
-	c.mu.Lock()
-	c.writing = false
-	c.mu.Unlock()
+	q.mu.Lock()
+	q.hasWriter = false
+	q.mu.Unlock()
 }

@@ -1,52 +1,36 @@
 package server
 
 import (
-	"io"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"ottla/internal/base/mem"
 )
 
-// input is what the reader holds. Between passes that is nothing but a few bytes, unless the beginning of a frame has come: those with less than eight bytes
-// lie in head, others in a buffer that holds all of the frame, or a stranger's so far. Buffers larger than the smallest are charged to the memory budget.
+// input is the bytes that a reader has read and not dispatched. Between passes that is at most the start of one frame.
+// Fewer than peekSize bytes stay in head, so that an idle connection holds no buffer. All buffers but the smallest are
+// charged to the memory budget.
 type input struct {
-	buf     *buffer    // nil between passes
-	have    int        // bytes in buf
-	limit   int        // how far buf is filled
-	charged frameClaim // taken from the budget; size 0: nothing
-	hold    hold       // tells others about charged
-	largest int        // bytes of the largest frame that came whole
-	// granted is the bytes that had come when the peer's turn for memory came after it had had patience to send more; 0 else.
-	granted int
+	buf   *buffer // nil: the bytes are in head
+	have  int     // bytes in buf
+	limit int     // how far buf may be filled
 
-	head     [peekSize]byte // valid while buf is nil, then also the first bytes of buf
+	head     [peekSize]byte
 	headSize int
 
-	// usual is the size of the buffer that a pass begins with: it grows when reads fill it, and shrinks after many small ones.
-	usual, smallReads int
+	frameStart time.Time // when the incomplete frame began; zero if there is none
+	frameSize  int       // its size; 0 if not known yet
+	hadAtGrant int       // its bytes when it got memory after a long wait; otherwise 0
 
-	patient int   // calls of the last ones that were patient, but for those without a pause before; see lobby.go
-	visited bool  // the lobby dispatches
-	left    int   // bytes that the lobby has read, and the reader is to dispatch
-	failed  error // what ends the connection, as the lobby has found
+	charged frameClaim // what buf has taken from the budget
+	hold    memoryHold // the same, for Server.reclaim
+	largest int        // size of the largest complete frame so far
 
-	lastUsed   time.Time // when the last request came, or the connection, or as much later as readTimedOut found
-	frameStart time.Time // when the frame began whose rest is awaited; zero if none is
-	frameSize  int       // its size, 0 if not known yet
-	deadline   time.Time // as set on the socket
-	idleArmed  bool      // deadline is that of an idle connection
-	clientID   string    // of the last request; written under Conn.mu, for lastClientID
-
-	// For the callback of RawConn.Read, stored so that no call allocates.
-	readFn func(fd uintptr) bool
-	atOnce bool // do not wait
-	n      int
-	err    error
+	usual      int // size of the buffer with which a pass begins; see adapt
+	smallReads int
 }
 
-// pending is the bytes read and not yet dispatched.
+func (in *input) inFrame() bool { return !in.frameStart.IsZero() }
+
 func (in *input) pending() []byte {
 	if in.buf == nil {
 		return in.head[:in.headSize]
@@ -54,11 +38,11 @@ func (in *input) pending() []byte {
 	return in.buf.b[:in.have]
 }
 
-// take begins a pass with a buffer: of the usual size if the budget has it at once, else a small one, which is not charged.
-func (in *input) take(c *Conn) {
+// take gets the buffer for a pass. It has the usual size if the budget allows that at once, and otherwise the smallest.
+func (in *input) take(from *share) {
 	size := max(in.usual, smallBuffer)
 	if size > smallBuffer {
-		if claim := c.claim(size, false); claim.tryAcquire() {
+		if claim := (frameClaim{size: size, from: from}); claim.tryAcquire() {
 			in.charge(claim)
 		} else {
 			size = smallBuffer
@@ -69,30 +53,31 @@ func (in *input) take(c *Conn) {
 	in.limit = len(in.buf.b)
 }
 
-// setLimit has a large frame read to its end and no further, so that the next one need not be moved; small ones come together.
+// setLimit has a large frame read to its end and no further, so that the next one need not be moved. Small frames are
+// read together.
 func (in *input) setLimit(frameSize int) {
 	in.limit = len(in.buf.b)
 	if frameSize > largeBuffer {
 		in.limit = min(in.limit, frameSize)
-		in.usual = smallBuffer // the next one's beginning has to be moved too: let it be short
+		in.usual = smallBuffer // the start of the next frame has to be moved too, so keep it short
 	} else if frameSize > in.limit/2 {
-		in.limit = min(in.limit, frameSize+peekSize) // a second one like it would not fit
+		in.limit = min(in.limit, frameSize+peekSize) // a second frame of this size would not fit
 	}
 }
 
-// waitSmall keeps the beginning of a large frame in the smallest buffer, until that is full.
-func (in *input) waitSmall(c *Conn, rest []byte) {
+// keepSmall keeps the start of a large frame in the smallest buffer.
+func (in *input) keepSmall(rest []byte) {
 	if len(in.buf.b) == smallBuffer {
 		in.have = copy(in.buf.b, rest)
 		return
 	}
 	small := takeBuffer(smallBuffer)
 	n := copy(small.b, rest)
-	in.drop(c)
+	in.drop()
 	in.buf, in.have = small, n
 }
 
-// move puts the beginning of a frame into a buffer of at least n bytes.
+// move puts the start of a frame into a buffer of at least n bytes.
 func (in *input) move(rest []byte, n int) {
 	larger := takeBuffer(n)
 	in.have = copy(larger.b, rest)
@@ -100,8 +85,8 @@ func (in *input) move(rest []byte, n int) {
 	in.buf = larger
 }
 
-// drop gives the buffer back.
-func (in *input) drop(c *Conn) {
+// drop returns the buffer to its pool, and its bytes to the budget.
+func (in *input) drop() {
 	if in.buf != nil {
 		in.uncharge()
 		in.buf.put()
@@ -109,10 +94,10 @@ func (in *input) drop(c *Conn) {
 	}
 }
 
-// charge notes what was taken from the budget.
+// charge records what was taken from the budget.
 func (in *input) charge(f frameClaim) {
 	in.charged = f
-	in.hold.stranger.Store(f.stranger)
+	in.hold.untrusted.Store(f.untrusted)
 	in.hold.bytes.Store(int64(f.size))
 }
 
@@ -123,26 +108,26 @@ func (in *input) uncharge() {
 	}
 }
 
-// waitingRoom is what the socket of a peer holds at least that has had patience to send.
-const waitingRoom = 32 << 10
+// minSocketBuffer is the least that a socket holds if its client has been sending while the reader waited.
+const minSocketBuffer = 32 << 10
 
-// pace tells others from when on the peer is late with its frame. One that has waited for memory had time to fill its socket: until that much was read it is late almost at once.
+// pace sets from when on the client is late with the rest of its frame. After a long wait for memory it has had time to
+// fill its socket, so it is late almost at once if those bytes are missing.
 func (in *input) pace(now time.Time, within time.Duration) {
-	if in.granted > 0 && in.have < in.granted+waitingRoom {
-		in.hold.until(now.Add(mem.RecheckInterval / 2))
+	if in.hadAtGrant > 0 && in.have < in.hadAtGrant+minSocketBuffer {
+		in.hold.lateFrom(now.Add(mem.RecheckInterval / 2))
 		return
 	}
-	in.granted = 0
+	in.hadAtGrant = 0
 	in.hold.pace(now, in.frameStart, in.have, in.frameSize, within)
 }
 
-// Buffers grow and shrink by this factor; shrinking takes so many reads that filled less than that part.
 const (
-	growth        = 4
-	readsToShrink = 16
+	growth        = 4  // the factor by which the usual buffer grows and shrinks
+	readsToShrink = 16 // reads in a row that would have fitted into the smaller buffer
 )
 
-// adapt learns from a read of n bytes.
+// adapt adjusts the usual buffer size after a read of n bytes.
 func (in *input) adapt(n int) {
 	usual := max(in.usual, smallBuffer)
 	switch {
@@ -153,49 +138,6 @@ func (in *input) adapt(n int) {
 	default:
 		if in.smallReads++; in.smallReads == readsToShrink {
 			in.usual, in.smallReads = max(usual/growth, smallBuffer), 0
-		}
-	}
-}
-
-// readSocket reads without waiting, and decrypts if the connection uses TLS.
-func (c *Conn) readSocket(fd int, b []byte) (int, error) {
-	if c.tls != nil {
-		return c.tls.read(fd, b)
-	}
-	return unix.Read(fd, b)
-}
-
-// readReady is the callback of RawConn.Read: it reads what there is; if that is nothing, it gives the buffer back and has the runtime wait, unless atOnce.
-func (c *Conn) readReady(fd uintptr) bool {
-	in := &c.in
-	if in.left > 0 || in.failed != nil {
-		in.n, in.err = in.left, in.failed
-		in.left, in.failed = 0, nil
-		return true
-	}
-	fresh := in.buf == nil
-	if fresh {
-		in.take(c)
-	}
-	for {
-		n, err := c.readSocket(int(fd), in.buf.b[in.have:in.limit])
-		switch {
-		case err == unix.EINTR:
-		case err == unix.EAGAIN:
-			if fresh {
-				in.drop(c)
-			}
-			return in.atOnce
-		case err != nil:
-			in.err = err
-			return true
-		case n == 0:
-			in.err = io.EOF
-			return true
-		default:
-			in.n = n
-			in.have += n
-			return true
 		}
 	}
 }

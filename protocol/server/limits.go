@@ -2,8 +2,10 @@ package server
 
 import (
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -12,12 +14,12 @@ type connections struct {
 	max, maxPerIP int                // for clients
 	hosts         map[string]int     // Limits.PerHost
 	overrides     map[netip.Addr]int // hosts, resolved; these replace maxPerIP
-	maxPeers      int                // slots of nodes, those that have yet to prove it among them
+	maxPeers      int                // slots for nodes, including those on probation
 	open          map[*Conn]struct{}
 	perIP         map[netip.Addr]int // clients
 	clients       int
 	peers         int
-	proving       []*Conn // oldest first
+	onProbation   []*Conn // oldest first
 
 	maxPerListener, perListener map[string]int // clients, by listener name
 
@@ -39,21 +41,21 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 		cs.open, cs.perIP, cs.perListener = map[*Conn]struct{}{}, map[netip.Addr]int{}, map[string]int{}
 	}
 	switch {
-	case c.early > 0:
-		evicted, err = cs.prove(c, errTooEarly)
+	case c.admission.delay > 0:
+		evicted, err = cs.addOnProbation(c, errTooEarly)
 	case cs.clients >= cs.max:
 		cs.lastFull = time.Now()
-		evicted, err = cs.prove(c, errTooManyConnections)
+		evicted, err = cs.addOnProbation(c, errTooManyConnections)
 	case cs.outOfDescriptors(0):
 		cs.lastFull = time.Now()
-		evicted, err = cs.prove(c, errNoDescriptors)
+		evicted, err = cs.addOnProbation(c, errNoDescriptors)
 	case cs.perIP[c.ip] >= cs.limitFor(c.ip):
-		evicted, err = cs.prove(c, errTooManyConnectionsPerIP)
+		evicted, err = cs.addOnProbation(c, errTooManyConnectionsPerIP)
 	case cs.listenerFull(c.listener):
 		cs.lastFull = time.Now()
-		evicted, err = cs.prove(c, errListenerFull)
+		evicted, err = cs.addOnProbation(c, errListenerFull)
 	default:
-		c.traffic.reserves = cs.nextReserves(c.listener)
+		c.admission.reserves = cs.nextReserves(c.listener)
 		cs.countClient(c)
 	}
 	if err == nil {
@@ -64,7 +66,7 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 
 // countClient gives c a client's slot.
 func (cs *connections) countClient(c *Conn) {
-	c.slot = clientSlot
+	c.admission.slot = clientSlot
 	cs.clients++
 	cs.perListener[c.listener]++
 	cs.perIP[c.ip]++
@@ -72,15 +74,18 @@ func (cs *connections) countClient(c *Conn) {
 
 func (cs *connections) remove(c *Conn) {
 	delete(cs.open, c)
-	cs.vacate(c)
+	cs.freeSlot(c)
 }
 
-func (cs *connections) all() []*Conn {
-	all := make([]*Conn, 0, len(cs.open))
-	for c := range cs.open {
-		all = append(all, c)
-	}
-	return all
+func (s *Server) openConns() []*Conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.conns.open))
+}
+
+// Clients returns the open connections in any order, except those that nodes have made.
+func (s *Server) Clients() []*Conn {
+	return slices.DeleteFunc(s.openConns(), func(c *Conn) bool { return c.isNode() || c.ActsAsUser() })
 }
 
 // ipOf is the address without its port; addresses that are not of IP count as one.

@@ -13,7 +13,7 @@ func TestALocalClientThatHangsUpIsNotLogged(t *testing.T) {
 	c := newConn(New(Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))}), far, "LOCAL")
 	_ = near.Close()
 	_, err := far.Write([]byte("a response"))
-	c.kill(err)
+	c.Abort(err)
 	if c.logEnd(); err == nil || logged.Len() > 0 {
 		t.Errorf("error %v, log %q", err, &logged)
 	}

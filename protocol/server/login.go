@@ -31,57 +31,57 @@ const gssTokenTag = 0x60
 var errLoginTimeout = errors.New("timed out waiting for a SASL login: check the client's security.protocol")
 
 // LoginRequired reports whether the connection's listener requires a login.
-func (c *Conn) LoginRequired() bool { return c.login.required }
+func (i *identity) LoginRequired() bool { return i.login.required }
 
 // LoggedIn reports whether the listener requires a login and SetLoggedIn was called.
-func (c *Conn) LoggedIn() bool { return c.login.required && !c.login.pending.Load() }
+func (i *identity) LoggedIn() bool { return i.login.required && !i.login.pending.Load() }
 
 // SetLoggedIn lifts the login deadline and the frame limit, also for frames that have arrived
 // already. Dispatch only.
-func (c *Conn) SetLoggedIn() {
-	c.login.pending.Store(false)
-	c.stopLoginDeadline()
+func (i *identity) SetLoggedIn() {
+	i.login.pending.Store(false)
+	i.login.stopDeadline()
 }
 
 // Session returns what SetSession stored, or nil. Dispatch only.
-func (c *Conn) Session() any { return c.login.session }
+func (i *identity) Session() any { return i.login.session }
 
 // SetSession stores the dispatcher's state of the login. Dispatch only.
-func (c *Conn) SetSession(session any) { c.login.session = session }
+func (i *identity) SetSession(session any) { i.login.session = session }
 
 // SetRecheck stores a test of whether the caller still has the right by which it was admitted. Dispatch only.
-func (c *Conn) SetRecheck(recheck func() error) { c.login.recheck = recheck }
+func (i *identity) SetRecheck(recheck func() error) { i.login.recheck = recheck }
 
 // Recheck runs the test that SetRecheck stored, if there is one. Dispatch only.
-func (c *Conn) Recheck() error {
-	if c.login.recheck == nil {
+func (i *identity) Recheck() error {
+	if i.login.recheck == nil {
 		return nil
 	}
-	return c.login.recheck()
+	return i.login.recheck()
 }
 
 // SetRawFrames switches to and from the framing that follows SaslHandshake v0, in which requests and
 // responses are a length and a token, without a header. See Call.Raw. Dispatch only.
-func (c *Conn) SetRawFrames(on bool) { c.login.rawFrames = on }
+func (i *identity) SetRawFrames(on bool) { i.login.rawFrames = on }
 
 // RawFrames returns what SetRawFrames stored. Dispatch only.
-func (c *Conn) RawFrames() bool { return c.login.rawFrames }
+func (i *identity) RawFrames() bool { return i.login.rawFrames }
 
-func (c *Conn) startLoginDeadline() {
-	if !c.login.required {
+func (l *login) startDeadline(c *Conn) {
+	if !l.required {
 		return
 	}
-	c.login.deadline = time.AfterFunc(c.server.o.LoginTimeout, func() {
-		if c.login.pending.Load() {
-			c.kill(errLoginTimeout)
+	l.deadline = time.AfterFunc(c.server.o.LoginTimeout, func() {
+		if l.pending.Load() {
+			c.Abort(errLoginTimeout)
 		}
 	})
 }
 
-func (c *Conn) stopLoginDeadline() {
-	if c.login.deadline != nil {
-		c.login.deadline.Stop()
-		c.login.deadline = nil
+func (l *login) stopDeadline() {
+	if l.deadline != nil {
+		l.deadline.Stop()
+		l.deadline = nil
 	}
 }
 
@@ -93,14 +93,7 @@ func rawFrameSize(length int32) (int, error) {
 	return lengthSize + int(length), nil
 }
 
-// dispatchRaw is dispatch for a raw frame.
-func (c *Conn) dispatchRaw(token []byte, received time.Time) error {
-	call, err := c.takeSlot()
-	if err != nil {
-		return err
-	}
-	call.Key, call.Version, call.CorrelationID, call.Raw = rawFrameKey, 0, 0, true
-	call.ClientID, call.Body, call.Received = c.in.clientID, token, received
-	c.server.o.Dispatcher.Dispatch(call)
-	return c.publish(call)
+// isRaw reports whether a frame is a SASL token without a request header.
+func (l *login) isRaw(frame []byte) bool {
+	return l.rawFrames || frame[0] == gssTokenTag && l.pending.Load()
 }

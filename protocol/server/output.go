@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A reply as it stands on the socket; the length does not count itself, the tag section is there for flexible headers only:
+// A response on the wire. The length does not count itself, and only flexible headers have the empty tag section:
 //
 //	| length (4) | correlation id (4) | 0 (1) | body: byte runs and ranges …
 const maxReplyHeader = 9
 
 const (
-	// sendfileFrom is the smallest range of a file that is worth a sendfile; smaller ones are read into the buffer that goes out with their header.
+	// sendfileFrom is the smallest file range that is worth a sendfile. Smaller ones are copied behind their header.
 	sendfileFrom = 8 << 10
 	// copyUpTo is the largest byte run that is gathered with its neighbours; a larger one is sent from where it lies.
 	copyUpTo = 8 << 10
@@ -29,7 +29,7 @@ const (
 	sendAtMost = 1 << 20
 )
 
-// output sends replies. It belongs to whoever has the writer's role, and holds a buffer only meanwhile.
+// output writes responses to the socket. It belongs to the writer, and holds a buffer only during sendAll.
 type output struct {
 	nc           net.Conn
 	socket       socket
@@ -39,13 +39,11 @@ type output struct {
 	metrics      *Metrics
 	deadline     time.Time
 
-	// What a peer that does not read holds is told to others.
-	hold        hold
-	begun       time.Time // when sendAll began
-	sent, total int       // bytes of it
+	hold        memoryHold // the memory of the connection's responses
+	begun       time.Time  // when sendAll began
+	sent, total int        // bytes of it
 
-	claimed []*Call  // see claimFinished
-	courier *courier // who has the role, until it is held up; nil: somebody else
+	burstWriter *burstWriter // the writer, if it is one of those and has not detached
 
 	buf    *buffer // what is gathered
 	have   int
@@ -59,8 +57,16 @@ type output struct {
 	sendfileState
 }
 
-// sendAll sends the replies of the claimed calls; size is the sum of their sizes.
-func (o *output) sendAll(size int) error {
+func (o *output) init(c *Conn) {
+	o.nc, o.socket, o.writeTimeout, o.metrics = c.nc, c.nc, c.server.o.WriteTimeout, c.server.o.Metrics
+	if c.raw != nil {
+		o.raw, o.sendFn = c.raw, o.send
+		o.prepareSendfile()
+	}
+}
+
+// sendAll sends the responses of the calls, which have size bytes together.
+func (o *output) sendAll(calls []*Call, size int) error {
 	gather := gatherSize
 	if o.tls != nil {
 		gather = sealAtMost // every range is copied, so larger writes pay
@@ -68,12 +74,12 @@ func (o *output) sendAll(size int) error {
 	o.buf, o.have = takeBuffer(min(size, gather)), 0
 	o.begun, o.sent, o.total = time.Now(), 0, size
 	defer func() {
-		o.hold.blameless()
+		o.hold.onTime()
 		o.buf.put()
 		o.buf = nil
 	}()
-	for _, call := range o.claimed {
-		if call.answer == replyNever {
+	for _, call := range calls {
+		if call.outcome == replyNever {
 			continue
 		}
 		if err := o.reply(call); err != nil {
@@ -175,7 +181,8 @@ func (o *output) sourceRange(r *sourceRange) error {
 		}
 		part := o.buf.b[o.have:min(len(o.buf.b), o.have+left)]
 		if n, err := r.source.ReadAt(part, pos); n < len(part) {
-			return fmt.Errorf("%w: read %d of %d bytes: %v", errShortRange, n, len(part), err) // an io.EOF of the file is not one of the client
+			// Not %w: the file's io.EOF must not pass for a client that has hung up.
+			return fmt.Errorf("%w: read %d of %d bytes: %v", errShortRange, n, len(part), err)
 		}
 		o.have += len(part)
 		pos += int64(len(part))
@@ -186,7 +193,7 @@ func (o *output) sourceRange(r *sourceRange) error {
 
 var errShortRange = errors.New("log segment is shorter than the range being sent")
 
-// flush sends what is gathered. more tells the kernel that other bytes follow at once, so that they share segments; it must be true then only: the peer would wait.
+// flush sends what is gathered. With more, the kernel holds back a partial TCP segment, so other bytes must follow.
 func (o *output) flush(more bool) error {
 	n := o.have
 	o.have = 0
@@ -236,7 +243,8 @@ func (o *output) callback(f func(uintptr) bool) error {
 	return o.err
 }
 
-// send is the callback for bytes. After some progress a full socket ends the call instead of the wait, so that every wait has a deadline of its own.
+// send is the callback for bytes. If the socket fills after some progress, it returns instead of waiting, so that each
+// wait gets a fresh deadline.
 func (o *output) send(fd uintptr) bool {
 	progress := false
 	for len(o.bytes) > 0 {
@@ -244,7 +252,7 @@ func (o *output) send(fd uintptr) bool {
 		switch {
 		case err == unix.EINTR:
 		case err == unix.EAGAIN:
-			return progress || o.holdsUp()
+			return progress || o.wouldBlock()
 		case err != nil:
 			o.err = err
 			return true
@@ -256,16 +264,17 @@ func (o *output) send(fd uintptr) bool {
 	return true
 }
 
-// holdsUp says that whoever writes will wait for the peer. It is always false, as a callback that is not done.
-func (o *output) holdsUp() bool {
-	if o.courier != nil {
-		o.courier.heldUp()
-		o.courier = nil
+// wouldBlock is called before the writer waits for the client. It returns false, which has RawConn.Write wait.
+func (o *output) wouldBlock() bool {
+	if o.burstWriter != nil {
+		o.burstWriter.detach()
+		o.burstWriter = nil
 	}
 	return false
 }
 
-// armDeadline moves the write deadline only when half of it is gone: a peer that takes nothing is cut off after between half and all of the time-out.
+// armDeadline moves the write deadline only when half of it has passed. So a client that reads nothing is closed after
+// between half and all of the timeout.
 func (o *output) armDeadline() error {
 	now := time.Now()
 	o.hold.pace(now, o.begun, o.sent, o.total, o.writeTimeout)

@@ -70,7 +70,7 @@ func (o *output) sendfile(fd uintptr) bool {
 		switch {
 		case err == unix.EINTR:
 		case err == unix.EAGAIN:
-			return progress || o.holdsUp()
+			return progress || o.wouldBlock()
 		case err != nil:
 			o.err = err
 			return true

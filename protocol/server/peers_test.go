@@ -247,7 +247,7 @@ func TestTheLastReplyLeavesBeforeTheClose(t *testing.T) {
 func TestEarlyConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var early atomic.Int64
-		f := startMem(t, Options{Dispatcher: dispatcherFunc(proving), MaxPeers: 2, Early: func(netip.Addr) time.Duration { return time.Duration(early.Load()) }})
+		f := startMem(t, Options{Dispatcher: dispatcherFunc(proving), MaxPeers: 2, ConnectDelay: func(netip.Addr) time.Duration { return time.Duration(early.Load()) }})
 		ask(t, f.dial(), "in time")
 		early.Store(int64(time.Second))
 		ask(t, f.dial(), "node")

@@ -162,7 +162,7 @@ func TestStrangersBufferGrowsWithItsFrame(t *testing.T) {
 		}
 		synctest.Wait()
 		runtime.ReadMemStats(&after)
-		if used := f.clients.strangers.Used(); used < strangers*size {
+		if used := f.clients.untrusted.Used(); used < strangers*size {
 			t.Errorf("%d bytes are taken for %d frames of %d", used, strangers, size)
 		}
 		if n := after.TotalAlloc - before.TotalAlloc; n > size/4 {
@@ -175,8 +175,8 @@ func TestStrangersBufferGrowsWithItsFrame(t *testing.T) {
 			c.Close()
 		}
 		synctest.Wait()
-		if f.clients.strangers.Used() != 0 || f.clients.frames.Used() != 0 {
-			t.Errorf("%d and %d bytes stay taken", f.clients.strangers.Used(), f.clients.frames.Used())
+		if f.clients.untrusted.Used() != 0 || f.clients.frames.Used() != 0 {
+			t.Errorf("%d and %d bytes stay taken", f.clients.untrusted.Used(), f.clients.frames.Used())
 		}
 		f.shutdown()
 	})
@@ -237,7 +237,7 @@ func TestRepliesThatNobodyReadsAreBounded(t *testing.T) {
 			defer c.Close()
 			send(t, c, request(keyEcho, 1, ""))
 		}
-		time.Sleep(patience / 2)
+		time.Sleep(gracePeriod / 2)
 		if n := made.Load() * size; n > budget/2+2*size*int64(runtime.GOMAXPROCS(0)) {
 			t.Errorf("%d bytes of replies wait for clients that do not read", n)
 		}

@@ -1,154 +1,76 @@
 package server
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"time"
 
-	"ottla/protocol/wire"
+	"golang.org/x/sys/unix"
 )
 
-// A frame as it stands on the socket; lengths do not count themselves:
-//
-//	0        4     6        8                12
-//	| length | key | version | correlation id | client id, tags, body …
-//
-// Its first eight bytes tell its size and the limit for its key, so nothing larger than that is ever held for a frame that is too large.
-const (
-	lengthSize = 4
-	peekSize   = 8
-	minLength  = 8 // key, version, correlation id
-)
+// reader reads a connection's socket and dispatches its requests, in passes (see pass.go). It belongs to the
+// connection's goroutine. The batch poller borrows it while that goroutine sleeps (see batching.go).
+type reader struct {
+	conn     *Conn
+	in       input
+	batching batchingState
 
-// frameRate is added to the frame time-out: a second per so many bytes of the frame.
+	lastUsed     time.Time   // the last request, or later activity that timedOut has found
+	deadline     time.Time   // as set on the socket
+	idleDeadline bool        // deadline is the idle timeout's, not a frame's
+	slowCommit   *time.Timer // see groupCommit; nil until first needed
+
+	// The callback of RawConn.Read with its argument and results, stored so that a read does not allocate.
+	readFn func(fd uintptr) bool
+	noWait bool
+	n      int
+	err    error
+}
+
+// frameRate extends the frame timeout by one second for so many bytes of the frame.
 const frameRate = 64 << 10
 
 var errStopped = fmt.Errorf("stopped reading requests: %w", ErrShutdown)
 
-// readLoop runs passes until the connection ends; it always returns an error.
-func (c *Conn) readLoop() error {
+func (r *reader) init(c *Conn) {
+	r.conn, r.lastUsed, r.readFn = c, time.Now(), r.readReady
+}
+
+// run reads and dispatches until the connection ends, and returns why it did.
+func (r *reader) run() error {
 	for {
-		if err := c.pauseIfThrottled(); err != nil {
+		if err := r.waitWhileMuted(); err != nil {
 			return err
 		}
-		c.enterLobby()
-		if err := c.fill(); err != nil {
+		r.joinBatchPoller()
+		if err := r.fill(); err != nil {
 			return err
 		}
-		c.in.hold.blameless()
-		if err := c.pauseIfThrottled(); err != nil { // a reply that left while we waited may have said so
+		r.in.hold.onTime()
+		if err := r.waitWhileMuted(); err != nil { // a response that was sent meanwhile may have throttled the client
 			return err
 		}
-		if err := c.pass(); err != nil {
+		if err := r.pass(); err != nil {
 			return err
 		}
 	}
 }
 
-// dispatchFrames hands out every complete frame and returns how many bytes they took.
-func (c *Conn) dispatchFrames() (used int, err error) {
-	now := time.Now()
-	pending := c.in.pending()
+// fill waits until it has read at least one more byte.
+func (r *reader) fill() error {
 	for {
-		size, err := c.frameSize(pending[used:])
-		if err != nil || size == 0 || size > len(pending)-used {
-			return used, err
-		}
-		if err := c.dispatch(pending[used+lengthSize:used+size], now); err != nil {
-			return used, err
-		}
-		used += size
-		c.in.lastUsed = now
-		c.in.largest = max(c.in.largest, size)
-		if c.paused.Load() {
-			c.endPass()
-			if err := c.pauseIfThrottled(); err != nil {
-				return used, err
-			}
-			now = time.Now()
-			c.beginPass()
-		}
-	}
-}
-
-// frameSize is the bytes of the frame that b begins with, 0 if that cannot be told yet, or an error if it must not be read.
-func (c *Conn) frameSize(b []byte) (int, error) {
-	if len(b) < lengthSize {
-		return 0, nil
-	}
-	length := int32(binary.BigEndian.Uint32(b))
-	if c.login.rawFrames {
-		return rawFrameSize(length)
-	}
-	if length < minLength {
-		return 0, fmt.Errorf("request size %d is too small for a Kafka request header", length)
-	}
-	if len(b) < peekSize {
-		return 0, nil
-	}
-	key := int16(binary.BigEndian.Uint16(b[lengthSize:]))
-	if limit := c.maxFrame(key); int64(length) > int64(limit) {
-		err := fmt.Errorf("request size %d exceeds the limit of %d bytes for API key %d: the request is too large, "+
-			"or the client uses TLS or another protocol", length, limit, key)
-		if tell := c.server.o.Oversized; tell != nil {
-			tell(c, int(length), b[lengthSize:], err)
-		}
-		return 0, err
-	}
-	return lengthSize + int(length), nil
-}
-
-// dispatch runs the first stage of one request.
-func (c *Conn) dispatch(frame []byte, received time.Time) error {
-	if c.login.rawFrames || (frame[0] == gssTokenTag && c.login.pending.Load()) {
-		return c.dispatchRaw(frame, received)
-	}
-	h, body, err := wire.ParseHeader(frame)
-	if err != nil {
-		return err
-	}
-	call, err := c.takeSlot()
-	if err != nil {
-		return err
-	}
-	if string(h.ClientID) != c.in.clientID {
-		c.mu.Lock()
-		c.in.clientID = string(h.ClientID)
-		c.mu.Unlock()
-	}
-	call.Key, call.Version, call.CorrelationID = h.Key, h.Version, h.CorrelationID
-	call.ClientID, call.Body, call.Received = c.in.clientID, body, received
-	if !c.server.o.Patience.Patient(h.Key) {
-		c.in.patient = 0
-	} else if received.Sub(c.in.lastUsed) >= c.server.o.PatientPause {
-		c.in.patient++
-	}
-	c.meterRequest(call, lengthSize+len(frame))
-	if err := c.checkReserve(call); err != nil {
-		call.Close(err)
-	} else {
-		c.server.o.Dispatcher.Dispatch(call)
-	}
-	return c.publish(call)
-}
-
-// fill waits until at least one more byte was read.
-func (c *Conn) fill() error {
-	for {
-		if err := c.armReadDeadline(); err != nil {
+		if err := r.setDeadline(); err != nil {
 			return err
 		}
-		n, err := c.read()
+		n, err := r.read()
 		if n > 0 {
-			c.server.o.Metrics.received(n)
-			c.in.adapt(n)
+			r.received(n)
 			return nil
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			err = c.readTimedOut()
+			err = r.timedOut()
 		}
 		if err != nil {
 			return err
@@ -156,19 +78,23 @@ func (c *Conn) fill() error {
 	}
 }
 
-// read reads once, holding no buffer while it waits for the first bytes of a frame.
-func (c *Conn) read() (int, error) {
-	in := &c.in
+func (r *reader) received(n int) {
+	r.conn.server.o.Metrics.received(n)
+	r.in.adapt(n)
+}
+
+// read reads once. It holds no buffer while it waits for the first bytes of a frame.
+func (r *reader) read() (int, error) {
+	c, in := r.conn, &r.in
 	if c.raw != nil {
-		in.n, in.err = 0, nil
-		err := c.raw.Read(in.readFn)
+		err := r.readRaw(false)
 		if err == nil {
-			err = in.err
+			err = r.err
 		}
-		if c.patient != nil {
-			c.patient.drained = err == nil && in.have < in.limit && !c.tls.failed()
+		if s := r.batching.socket; s != nil {
+			s.drained = err == nil && in.have < in.limit && !c.tls.failed()
 		}
-		return in.n, err
+		return r.n, err
 	}
 	var stream io.Reader = c.nc
 	if c.tls != nil {
@@ -180,179 +106,148 @@ func (c *Conn) read() (int, error) {
 		return n, err
 	}
 	if in.buf == nil {
-		in.take(c)
+		in.take(c.share())
 	}
 	n, err := stream.Read(in.buf.b[in.have:in.limit])
 	in.have += n
 	return n, err
 }
 
-// armReadDeadline sets the deadline that fits what is awaited. The idle one is set rarely: readTimedOut looks at when the connection was last used.
-func (c *Conn) armReadDeadline() error {
-	in, o := &c.in, &c.server.o
-	var want time.Time
+// readRaw reads a TCP socket and leaves the result in r.n and r.err. It returns an error if the socket is closed or
+// its deadline has passed.
+func (r *reader) readRaw(noWait bool) error {
+	r.n, r.err, r.noWait = 0, nil, noWait
+	return r.conn.raw.Read(r.readFn)
+}
+
+// readReady is the callback of RawConn.Read. If the socket is empty, it returns the buffer to its pool and, unless
+// noWait is set, has the runtime wait.
+func (r *reader) readReady(fd uintptr) bool {
+	if b := &r.batching; b.leftBytes > 0 || b.leftErr != nil {
+		r.n, r.err = b.leftBytes, b.leftErr
+		b.leftBytes, b.leftErr = 0, nil
+		return true
+	}
+	in := &r.in
+	hadBuffer := in.buf != nil
+	if !hadBuffer {
+		in.take(r.conn.share())
+	}
+	for {
+		n, err := r.readSocket(int(fd), in.buf.b[in.have:in.limit])
+		switch {
+		case err == unix.EINTR:
+			continue
+		case err == unix.EAGAIN:
+			if !hadBuffer {
+				in.drop()
+			}
+			return r.noWait
+		case err != nil:
+			r.err = err
+		case n == 0:
+			r.err = io.EOF
+		default:
+			r.n = n
+			in.have += n
+		}
+		return true
+	}
+}
+
+// readSocket reads without waiting, and decrypts if the connection uses TLS.
+func (r *reader) readSocket(fd int, b []byte) (int, error) {
+	if tls := r.conn.tls; tls != nil {
+		return tls.read(fd, b)
+	}
+	return unix.Read(fd, b)
+}
+
+// setDeadline sets the frame timeout if a frame has begun, and otherwise the idle timeout. That one is not moved for
+// each request: when it expires, timedOut checks whether the connection was really idle.
+func (r *reader) setDeadline() error {
+	in, o := &r.in, &r.conn.server.o
+	want := r.deadline
 	switch {
-	case !in.frameStart.IsZero():
+	case in.inFrame():
 		want = in.frameStart.Add(o.FrameTimeout + time.Duration(in.frameSize/frameRate)*time.Second)
-	case in.idleArmed:
-		want = in.deadline
-	default:
-		want = in.lastUsed.Add(o.IdleTimeout)
-	}
-	in.idleArmed = in.frameStart.IsZero()
-	if !in.frameStart.IsZero() {
 		in.pace(time.Now(), o.FrameTimeout)
+	case !r.idleDeadline:
+		want = r.lastUsed.Add(o.IdleTimeout)
 	}
-	if !want.Equal(in.deadline) {
-		in.deadline = want
-		if err := c.socket.SetReadDeadline(want); err != nil {
+	r.idleDeadline = !in.inFrame()
+	if !want.Equal(r.deadline) {
+		r.deadline = want
+		if err := r.conn.socket.SetReadDeadline(want); err != nil {
 			return err
 		}
 	}
-	// Last, so that a deadline set here cannot undo the one of stopReading unseen.
-	if c.stopping.Load() {
-		return errStopped
+	if r.conn.reached(connStopping) { // checked last: the line above may have replaced the deadline of Conn.advance
+		return r.conn.stopCause()
 	}
 	return nil
 }
 
-// readTimedOut tells why, or moves an idle deadline that did not count what happened since it was set.
-func (c *Conn) readTimedOut() error {
-	in := &c.in
+// timedOut returns why the read deadline ends the connection, or nil if the connection was in use after all.
+func (r *reader) timedOut() error {
+	c, now := r.conn, time.Now()
 	switch {
-	case c.stopping.Load():
-		return errStopped
-	case !in.frameStart.IsZero():
+	case c.reached(connStopping):
+		return c.stopCause()
+	case r.in.inFrame():
 		return errFrameTimeout
 	}
-	c.mu.Lock()
-	inUse, used := c.ring.len() > 0 || time.Now().Before(c.keepUntil), c.traffic.lastSent
-	c.mu.Unlock()
-	if inUse {
-		used = time.Now()
+	used := c.responses.lastActive(now)
+	if c.keptOpen(now) {
+		used = now
 	}
-	if in.lastUsed.After(used) {
-		used = in.lastUsed
+	if used.After(r.lastUsed) {
+		r.lastUsed = used
 	}
-	in.lastUsed, in.idleArmed = used, false
-	if time.Since(used) >= c.server.o.IdleTimeout {
+	r.idleDeadline = false
+	if now.Sub(r.lastUsed) >= c.server.o.IdleTimeout {
 		return errIdle
 	}
 	return nil
 }
 
-// keep makes room for the rest of a frame of which the bytes after used have come. It may wait for the memory budget.
-func (c *Conn) keep(used int) error {
-	in := &c.in
-	rest := in.pending()[used:]
-	if len(rest) == 0 {
-		in.drop(c)
-		in.headSize, in.frameStart, in.frameSize = 0, time.Time{}, 0
+// waitWhileMuted waits out a quota's throttle time. It waits no longer than the idle timeout, because a client that
+// has gone may stay unnoticed meanwhile.
+func (r *reader) waitWhileMuted() error {
+	c := r.conn
+	if !c.muted() {
 		return nil
 	}
-	size, err := c.frameSize(rest)
-	if err != nil {
-		return err
-	}
-	if used > 0 || in.frameStart.IsZero() {
-		in.frameStart, in.granted = time.Now(), 0
-	}
-	in.frameSize = size
-	switch {
-	case len(rest) < peekSize || in.buf == nil:
-		in.headSize = copy(in.head[:], rest)
-		in.drop(c)
-		return nil
-	case size <= len(in.buf.b):
-		in.have = copy(in.buf.b, rest)
-	case used == 0 && in.charged.stranger && size <= in.charged.size: // its memory was taken already
-		if len(rest) == len(in.buf.b) {
-			in.move(rest, in.charged.room(len(rest)))
-		}
-	case len(rest) < smallBuffer: // announcing a frame is not enough to get memory for it
-		in.waitSmall(c, rest)
-	default:
-		if err := c.moveToLarger(rest, size); err != nil {
-			return err
-		}
-	}
-	in.headSize = 0
-	in.setLimit(size)
-	return nil
-}
-
-// moveToLarger takes memory for all of a frame and moves its beginning to a larger buffer. The old buffer's bytes go back to the budget first: holding some while waiting for more
-// could end in a deadlock. What is held meanwhile is no more than what was received. A frame that there is no slot for yet waits for one before it takes memory.
-func (c *Conn) moveToLarger(rest []byte, size int) error {
-	in := &c.in
-	in.uncharge()
-	if err := c.awaitSlot(); err != nil {
-		return err
-	}
-	claim := c.claim(classSize(classFor(max(size, in.usual))), size > growth*in.largest)
-	asked := time.Now()
-	if err := c.acquireFrame(claim); err != nil {
-		return err
-	}
-	in.move(rest, claim.room(len(rest)))
-	in.charge(claim)
-	in.frameStart = time.Now() // the wait was ours
-	if in.frameStart.Sub(asked) >= patience {
-		in.granted = in.have
-	}
-	return nil
-}
-
-// acquireFrame takes memory for a frame. If it has to wait for it, the pass ends first: its replies hold memory too.
-func (c *Conn) acquireFrame(f frameClaim) error {
-	if f.tryAcquire() {
-		return nil
-	}
-	c.endPass()
-	defer c.beginPass()
-	if !c.server.acquireFrame(f, c.done) {
-		return c.endedWhileWaiting()
-	}
-	return nil
-}
-
-// pauseIfThrottled waits until reading is allowed again, but no longer than a connection may be idle: a peer that has gone may not be noticed before.
-func (c *Conn) pauseIfThrottled() error {
-	if !c.paused.Load() {
-		return nil
-	}
-	c.mu.Lock()
-	until := c.pauseTo
-	c.pauseTo = time.Time{}
-	c.paused.Store(false)
-	c.mu.Unlock()
-	wait := min(time.Until(until), c.server.o.IdleTimeout)
+	wait := min(time.Until(*c.mutedUntil.Swap(nil)), c.server.o.IdleTimeout)
 	if wait <= 0 {
 		return nil
 	}
-	c.watchPeer(true)
-	defer c.watchPeer(false)
-	c.in.hold.until(time.Now()) // it has used too much already: others do not wait for the memory of what it has begun to send
-	defer c.in.hold.blameless()
+	c.hangUp.start(c)
+	defer c.hangUp.stop()
+	r.in.hold.lateFrom(time.Now()) // others must not wait for the memory of a client that is over its quota
+	defer r.in.hold.onTime()
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		if !c.in.frameStart.IsZero() {
-			c.in.frameStart = time.Now() // the pause was ours
+		if r.in.inFrame() {
+			r.in.frameStart = time.Now() // the pause does not count against the client
 		}
 		return nil
 	case <-c.done:
 	case <-c.server.stop:
 	}
-	return c.endedWhileWaiting()
+	return c.stopCause()
 }
 
-func (c *Conn) endedWhileWaiting() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.dead {
-		return c.cause
+// mute keeps the connection from being read until the given time, or longer if it is muted for longer already.
+func (c *Conn) mute(until time.Time) {
+	for {
+		old := c.mutedUntil.Load()
+		if old != nil && old.After(until) || c.mutedUntil.CompareAndSwap(old, &until) {
+			return
+		}
 	}
-	return errStopped
 }
+
+func (c *Conn) muted() bool { return c.mutedUntil.Load() != nil }

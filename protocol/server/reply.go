@@ -1,6 +1,7 @@
 package server
 
-// Source is something pinned that holds bytes; FD is its descriptor for sendfile, false where there is none. ReadAt and FD are valid until Release.
+// Source is pinned bytes, such as a segment. FD returns its descriptor for sendfile, or false if it has none. ReadAt and
+// FD are valid until Release.
 type Source interface {
 	ReadAt(p []byte, off int64) (int, error)
 	FD() (uintptr, bool)
@@ -12,8 +13,8 @@ type Source interface {
 	Release()
 }
 
-// Reply collects the body of a response: one run of bytes, and ranges of pinned sources that stand between them. Large ranges of files are sent by sendfile.
-// The server writes the length, the correlation id and the header's empty tag section (SetFlexible) itself.
+// Reply collects the body of a response: bytes, and between them ranges of pinned sources. The server writes the
+// response header itself.
 type Reply struct {
 	flexible  bool
 	errorCode int16
@@ -44,8 +45,8 @@ func (r *Reply) SetError(code int16) {
 	}
 }
 
-// Buf is all bytes appended so far, without the ranges between them. Append with r.SetBuf(append(r.Buf(), …)); what stands at an index of Buf can be patched
-// until the reply is done.
+// Buf returns the bytes so far, without the ranges. Append with r.SetBuf(append(r.Buf(), …)). They can be patched until
+// the response is done.
 func (r *Reply) Buf() []byte {
 	if r.buf == nil {
 		r.buf = takeBuffer(max(r.usual, smallBuffer))
@@ -78,7 +79,7 @@ func (r *Reply) memory() int64 {
 	return int64(cap(r.buf.b))
 }
 
-// Range adds n bytes of s from pos on. The reply owns s from now on: it is released once the bytes were sent or dropped.
+// Range adds n bytes of s from pos on. The reply takes over s, and releases it once the bytes are sent or dropped.
 func (r *Reply) Range(s Source, pos int64, n int) {
 	if n <= 0 {
 		s.Release()

@@ -26,12 +26,12 @@ func (cs *connections) nextReserves(listener string) reserves {
 // checkReserve refuses a connection from a reserve at its first request after the login, if its application fills that
 // limit.
 func (c *Conn) checkReserve(call *Call) error {
-	taken := c.traffic.reserves
+	taken := c.admission.reserves
 	if taken == (reserves{}) || c.login.pending.Load() {
 		return nil
 	}
-	c.traffic.reserves = reserves{}
-	if call.Key >= knownKeys || c.peer.Load() != nil { // a node's handshake, or what follows it
+	c.admission.reserves = reserves{}
+	if call.Key >= knownKeys || c.isNode() { // a node's handshake, or what follows it
 		return nil
 	}
 	s := c.server

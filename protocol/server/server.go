@@ -1,16 +1,15 @@
-// Package server takes Kafka connections: it frames requests, hands them to a Dispatcher in order, and sends the replies in the same order however late some of
-// them are ready. It knows sockets, time and memory, and nothing of what a request means.
+// Package server accepts Kafka connections, splits their bytes into requests, passes those to a Dispatcher in order, and
+// sends the responses in the same order. It knows sockets, time and memory, but not what a request means.
 //
-// It sits between package wire (headers) and package handlers (the Dispatcher); nothing here is durable.
+// A Conn (conn.go) has three parts:
 //
-// Goroutines: the lobby (lobby.go) has one, and couriers (post.go) while it has replies; a connection has one that reads, dispatches and, at the end of each pass, writes; and for as
-// long as parked replies leave, a second one that writes. None per request. All belong to the Server: Shutdown waits for them. An idle connection holds no buffer.
+//   - its identity and admission: TLS, the login, and the limit that it counts against (identity.go, admission.go);
+//   - the reader, which reads and dispatches requests in passes (reader.go, pass.go);
+//   - the response queue, which holds each Call until its response is sent (responses.go, call.go).
 //
-// A pass: read into a pooled buffer and dispatch every complete frame in it, as long as the socket has more, up to a bound; settle what the calls have left to be done
-// for all of them; send the finished replies with one call. Start reading at reader.go, then pass.go, ring.go and writer.go.
-//
-// A listener can require TLS (handshake.go, tlsstream.go) and a login (login.go). An idle TLS
-// connection keeps the record buffer of crypto/tls, which is as large as two of its largest records.
+// A connection has one goroutine, and a second one while it sends the responses of parked calls. There is none per
+// request, and Shutdown waits for all of them. An idle connection holds no buffer, except that of crypto/tls, which is
+// as large as two of its largest records.
 package server
 
 import (
@@ -30,38 +29,39 @@ import (
 
 // Options are a server's settings. Zero values of the limits and time-outs mean the defaults below.
 type Options struct {
-	Dispatcher Dispatcher
-	Settler    Settler  // nil: there is nothing to settle
-	Patience   Patience // nil: nobody is patient
-	Logger     *slog.Logger
-	Metrics    *Metrics     // nil counts nothing
-	Usage      *usage.Table // of clients; nil counts nothing
-	// MaxFrame is the largest frame per API key in bytes, from the API table; for a key that it does not know it gives wire.MaxUnauthenticatedFrame.
+	Dispatcher   Dispatcher
+	Settler      Settler      // nil: there is no group commit
+	ReadBatching ReadBatching // nil: every request is read at once
+	Logger       *slog.Logger
+	Metrics      *Metrics     // nil counts nothing
+	Usage        *usage.Table // of clients; nil counts nothing
+	// MaxFrame returns the largest frame of an API key in bytes, and wire.MaxUnauthenticatedFrame for an unknown key.
 	MaxFrame func(key int16) int
 	// Oversized is told of a frame that exceeds its limit, before the connection is closed. start is what has arrived
 	// after the frame's length, at least the key and version. It is valid only during the call. Nil: nobody is told.
 	Oversized func(c *Conn, size int, start []byte, cause error)
-	// MemoryBudget bounds the bytes of frames held by the whole node; half as much again is for replies that have not left. Who waits for either, see pressure.go.
+	// MemoryBudget bounds the bytes of all request frames. Unsent responses get half as much again. See pressure.go.
 	MemoryBudget                        int64
 	MaxConnections, MaxConnectionsPerIP int // until SetLimits is called
 	// LookupHost resolves the host names of Limits.PerHost; nil means net.DefaultResolver.
 	LookupHost func(ctx context.Context, network, host string) ([]netip.Addr, error)
-	// Early is how much too early a connection from an address comes; zero: it may stay. One that comes early may do nothing but prove that it is a node's, as if there were too many (see MaxPeers), and is closed no sooner
-	// than that: else its client would come again at once. Nil: none is early.
-	Early func(ip netip.Addr) time.Duration
-	// MaxPeers is how many connections of the cluster's nodes have slots of their own, beyond both limits; zero: none. PeerMemory bounds what such connections hold, besides MemoryBudget;
-	// zero: an eighth of that. MaxPeerFrame is MaxFrame for them; nil: the same. See peers.go.
+	// ConnectDelay returns for how long an address has exceeded its connection rate, or zero. Such a connection goes on
+	// probation (see admission.go), and is closed no sooner than after that time. Nil: there is no such quota.
+	ConnectDelay func(ip netip.Addr) time.Duration
+	// The cluster's nodes have MaxPeers slots beyond the connection limits, and PeerMemory beside MemoryBudget (by
+	// default an eighth of it). MaxPeerFrame, if set, replaces MaxFrame for them.
 	MaxPeers     int
 	PeerMemory   int64
 	MaxPeerFrame func(key int16) int
-	// PeerEnded is told when a node's connection has ended, and why; on its reader's goroutine, which must not wait. Nil: nobody is.
+	// PeerEnded, if set, is told when and why a node's connection has ended. It must not wait.
 	PeerEnded func(c *Conn, cause error)
-	// FrameTimeout is how long a frame may take (plus a second per 64 KiB of it). IdleTimeout closes a connection without requests, read or parked (connections.max.idle.ms), a new one as
-	// well: clients connect ahead of their first request. WriteTimeout one that takes no byte of its replies.
+	// FrameTimeout is how long a frame may take, plus a second per 64 KiB. IdleTimeout (connections.max.idle.ms) closes a
+	// connection without requests, also a new one. WriteTimeout closes one that reads no byte of its responses.
 	FrameTimeout, IdleTimeout, WriteTimeout time.Duration
 	MaxInFlight                             int // calls per connection whose replies have not left
-	// PatientPause is how long a client rests between two requests if it can be patient: who sends the next one sooner may wait for us.
-	PatientPause time.Duration
+	// BatchablePause is how long a client must pause between requests to be read late. One that sends sooner may be
+	// waiting for the response.
+	BatchablePause time.Duration
 	// HandshakeTimeout bounds a TLS handshake. LoginTimeout bounds the time from then until the first
 	// login, on listeners that require one.
 	HandshakeTimeout, LoginTimeout time.Duration
@@ -78,12 +78,12 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.HandshakeTimeout, 10*time.Second)
 	setDefault(&o.LoginTimeout, 10*time.Second)
 	setDefault(&o.MaxInFlight, 64)
-	setDefault(&o.PatientPause, 100*time.Millisecond)
+	setDefault(&o.BatchablePause, 100*time.Millisecond)
 	if o.MaxFrame == nil {
 		o.MaxFrame = func(int16) int { return wire.MaxUnauthenticatedFrame }
 	}
-	if o.Patience == nil {
-		o.Patience = impatient{}
+	if o.ReadBatching == nil {
+		o.ReadBatching = noBatching{}
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -109,7 +109,7 @@ type Server struct {
 	writers spareWriters
 	stop    chan struct{} // closed when Shutdown begins
 	running sync.WaitGroup
-	lobby   lobby
+	poller  batchPoller
 
 	mu        sync.Mutex
 	stopped   bool
@@ -127,12 +127,12 @@ func New(o Options) *Server {
 		listeners: map[net.Listener]struct{}{},
 		conns:     connections{max: o.MaxConnections, maxPerIP: o.MaxConnectionsPerIP, maxPeers: o.MaxPeers},
 	}
-	s.lobby.patience = o.Patience
+	s.poller.batching = o.ReadBatching
 	s.clients, s.peers = newShare(s, &s.clients, o.MemoryBudget), newShare(s, &s.peers, o.PeerMemory)
 	s.clients.frames.Gauge, s.clients.replies.Gauge = o.Metrics.setRequestMemory, o.Metrics.setReplyMemory
-	reclaim := func(need int64) { s.reclaim(&s.clients, frameHold, strangersHold, need) }
-	s.clients.strangers = &mem.Semaphore{Max: o.MemoryBudget / 2, Fixed: true, Reclaim: reclaim}
-	s.clients.smallStrangers = &mem.Semaphore{Max: o.MemoryBudget / 2, Reclaim: reclaim}
+	reclaim := func(need int64) { s.reclaim(&s.clients, frameHold, untrustedHold, need) }
+	s.clients.untrusted = &mem.Semaphore{Max: o.MemoryBudget / 2, Fixed: true, Reclaim: reclaim}
+	s.clients.smallUntrusted = &mem.Semaphore{Max: o.MemoryBudget / 2, Reclaim: reclaim}
 	return s
 }
 
@@ -143,7 +143,7 @@ var ErrShutdown = errors.New("server is shut down")
 // node is ready for it. Clients retry, so the server does not log it.
 var ErrStarting = errors.New("the node is still starting")
 
-// acceptRetry is the pause after an accept that failed for want of descriptors or memory: the listener never closes under load.
+// acceptRetry is the pause after an accept that lacked descriptors or memory. A listener never closes under load.
 const acceptRetry = 50 * time.Millisecond
 
 func transient(err error) bool {
@@ -155,8 +155,8 @@ func transient(err error) bool {
 func (s *Server) accept(nc net.Conn, listener *ListenerOptions) {
 	c := newConn(s, nc, listener.Name)
 	c.secure(listener)
-	if s.o.Early != nil {
-		c.early = s.o.Early(c.ip)
+	if s.o.ConnectDelay != nil {
+		c.admission.delay = s.o.ConnectDelay(c.ip)
 	}
 	if s.admit(c) {
 		go c.run(listener)
@@ -177,7 +177,8 @@ func (s *Server) admit(c *Conn) bool {
 	s.mu.Unlock()
 	if err != nil {
 		s.o.Metrics.refuse()
-		s.refused.warn(s.log, "connection rejected", "listener", c.listener, "peer", c.nc.RemoteAddr().String(), "err", err)
+		s.refused.warn(s.log, "connection rejected",
+			"listener", c.listener, "peer", c.nc.RemoteAddr().String(), "err", err)
 		c.meterEnd(true)
 		_ = c.nc.Close()
 		return false
@@ -185,7 +186,7 @@ func (s *Server) admit(c *Conn) bool {
 	s.o.Metrics.connection(1)
 	if evicted != nil {
 		s.o.Metrics.refuse()
-		evicted.kill(errTooManyConnections)
+		evicted.Abort(errTooManyConnections)
 	}
 	return true
 }

@@ -161,9 +161,9 @@ func (f *fixture) end() {
 func (f *fixture) nothingIsHeld() {
 	f.t.Helper()
 	for name, b := range map[string]*mem.Semaphore{"frames": f.clients.frames, "large frames": f.clients.large,
-		"strangers": f.clients.strangers, "replies": f.clients.replies,
+		"strangers": f.clients.untrusted, "replies": f.clients.replies,
 		"small frames": f.clients.small, "nodes' small frames": f.peers.small,
-		"small strangers": f.clients.smallStrangers,
+		"small strangers": f.clients.smallUntrusted,
 		"nodes' frames":   f.peers.frames, "nodes' large frames": f.peers.large, "nodes' replies": f.peers.replies} {
 		if b.Used() != 0 || b.Waiting() != 0 {
 			f.t.Errorf("budget of %s: %d bytes are held, %d wait", name, b.Used(), b.Waiting())
@@ -171,8 +171,8 @@ func (f *fixture) nothingIsHeld() {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if cs := &f.conns; len(cs.open) != 0 || len(cs.perIP) != 0 || cs.clients != 0 || cs.peers != 0 || len(cs.proving) != 0 {
-		f.t.Errorf("%d connections, %d addresses, %d clients, %d nodes, %d on probation are left", len(cs.open), len(cs.perIP), cs.clients, cs.peers, len(cs.proving))
+	if cs := &f.conns; len(cs.open) != 0 || len(cs.perIP) != 0 || cs.clients != 0 || cs.peers != 0 || len(cs.onProbation) != 0 {
+		f.t.Errorf("%d connections, %d addresses, %d clients, %d nodes, %d on probation are left", len(cs.open), len(cs.perIP), cs.clients, cs.peers, len(cs.onProbation))
 	}
 }
 

@@ -6,22 +6,23 @@ import (
 	"time"
 )
 
-// shutdownGrace is how long parked replies may still become ready: an append that waits for its flush does, a long poll is cut short.
-const shutdownGrace = 100 * time.Millisecond
+const (
+	// shutdownGrace is how long parked calls may still finish. That is enough for an append that waits for its sync.
+	shutdownGrace = 100 * time.Millisecond
+	// drainTime is how long finished responses may take to be sent after that.
+	drainTime = 5 * time.Second
+)
 
-// drainTime is how long replies that are ready may take to leave after that.
-const drainTime = 5 * time.Second
-
-// Shutdown stops accepting and reading. Replies that are ready, or become so within a moment, still leave; then what is parked is finished with Alive false and its
-// connection closed. Connections that still cannot send after drainTime, or when ctx ends, are cut, which is logged: a client that does not read is no failure of the
-// server's. All goroutines of the server have ended after it.
+// Shutdown takes all connections through their remaining states (see connState), and returns when all goroutines of the
+// server have ended. A connection that has not sent its responses after drainTime, or when ctx ends, is closed and
+// logged. That is no error, because it is the client that does not read.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stopAccepting()
-	defer s.lobby.close()
+	defer s.poller.close()
 	defer s.writers.stop()
 	done := make(chan struct{})
 	go func() { s.running.Wait(); close(done) }()
-	s.eachConn((*Conn).stopReading)
+	s.advanceAll(connStopping, nil)
 
 	grace := time.NewTimer(shutdownGrace)
 	defer grace.Stop()
@@ -29,7 +30,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-done:
 		return nil
 	case <-grace.C:
-		s.eachConn((*Conn).stopWaiting)
+		s.advanceAll(connDraining, nil)
 	case <-ctx.Done():
 	}
 	drain := time.NewTimer(drainTime)
@@ -40,8 +41,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-drain.C:
 	case <-ctx.Done():
 	}
-	open := 0
-	s.eachConn(func(c *Conn) { open++; c.kill(ErrShutdown) })
+	open := s.advanceAll(connClosed, ErrShutdown)
 	<-done
 	if open > 0 {
 		s.log.Warn("closed connections at shutdown: their clients did not read the remaining responses",
@@ -66,11 +66,11 @@ func (s *Server) stopAccepting() {
 	}
 }
 
-func (s *Server) eachConn(f func(*Conn)) {
-	s.mu.Lock()
-	all := s.conns.all()
-	s.mu.Unlock()
-	for _, c := range all {
-		f(c)
+// advanceAll moves all connections to a state, and returns their number.
+func (s *Server) advanceAll(state connState, cause error) int {
+	open := s.openConns()
+	for _, c := range open {
+		c.advance(state, cause)
 	}
+	return len(open)
 }

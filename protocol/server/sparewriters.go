@@ -15,15 +15,15 @@ const (
 // connection. A new goroutine would first have to grow its stack several times.
 type spareWriters struct {
 	mu       sync.Mutex
-	waiting  []chan *Conn // the last one has run most recently
-	expiry   *time.Timer  // calls dismiss; nil only if none waits
+	waiting  []chan *responseQueue // the last one has run most recently
+	expiry   *time.Timer           // calls dismiss; nil only if none waits
 	stopped  bool
 	awaiting sync.WaitGroup
 }
 
-// offer has a spare writer run writeFinished for c, whose writer's role the caller took. It returns false if
-// there is none.
-func (s *spareWriters) offer(c *Conn) bool {
+// offer has a spare writer call q.write for the caller, who has become q's writer. It returns false if there
+// is none.
+func (s *spareWriters) offer(q *responseQueue) bool {
 	s.mu.Lock()
 	last := len(s.waiting) - 1
 	if last < 0 {
@@ -33,19 +33,19 @@ func (s *spareWriters) offer(c *Conn) bool {
 	next := s.waiting[last]
 	s.waiting = s.waiting[:last]
 	s.mu.Unlock()
-	next <- c
+	next <- q
 	return true
 }
 
-// await returns the next connection to write to, or nil if the caller is not needed. It makes next on first use.
-func (s *spareWriters) await(next *chan *Conn) *Conn {
+// await returns the next queue to write, or nil if the caller is not needed. It makes next on first use.
+func (s *spareWriters) await(next *chan *responseQueue) *responseQueue {
 	s.mu.Lock()
 	if s.stopped || len(s.waiting) == maxSpareWriters {
 		s.mu.Unlock()
 		return nil
 	}
 	if *next == nil {
-		*next = make(chan *Conn, 1)
+		*next = make(chan *responseQueue, 1)
 	}
 	if s.expiry == nil {
 		s.expiry = time.AfterFunc(spareWriterTime, s.dismiss)
@@ -79,10 +79,10 @@ func (s *spareWriters) stop() {
 	s.awaiting.Wait()
 }
 
-// runWriter writes the responses of c, and then serves as a spare writer.
-func (c *Conn) runWriter() {
-	var next chan *Conn
-	for spare := &c.server.writers; c != nil; c = spare.await(&next) {
-		c.writeFinished()
+// runWriter writes q, and then serves as a spare writer.
+func (q *responseQueue) runWriter() {
+	var next chan *responseQueue
+	for spare := &q.conn.server.writers; q != nil; q = spare.await(&next) {
+		q.write()
 	}
 }

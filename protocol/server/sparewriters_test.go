@@ -8,8 +8,8 @@ import (
 func TestSpareWritersAreBoundedAndEndWithTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var spare spareWriters
-		c, got := new(Conn), make(chan *Conn, 2*maxSpareWriters)
-		wait := func() { got <- spare.await(new(chan *Conn)) }
+		c, got := new(responseQueue), make(chan *responseQueue, 2*maxSpareWriters)
+		wait := func() { got <- spare.await(new(chan *responseQueue)) }
 		wait()
 		if <-got != nil {
 			t.Fatal("an unused writer has not expired")

@@ -47,7 +47,7 @@ func TestHangUpInsideATLSRecordIsNoticedAtOnce(t *testing.T) {
 func TestTLSConnectionsAreAnsweredInTheLobby(t *testing.T) {
 	p := &patient{key: keyEcho}
 	p.on.Store(true)
-	o := Options{Dispatcher: dispatcherFunc(echo), Patience: p, PatientPause: 1}
+	o := Options{Dispatcher: dispatcherFunc(echo), ReadBatching: p, BatchablePause: 1}
 	f := encrypted(startTCPListener(t, o, tlsListener()))
 	c, other := f.dial(), f.dial()
 	defer other.Close()

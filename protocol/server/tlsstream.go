@@ -16,7 +16,7 @@ import (
 // tlsStream encrypts and decrypts beside a connection's socket. After the handshake, crypto/tls
 // never waits for a TCP socket: it reads inside the reader's RawConn callback, and writes to memory,
 // from where the writer sends many records with one system call. So a TLS connection drains its
-// socket in one pass, joins the lobby and notices a hang-up exactly as a plaintext one does.
+// socket in one pass, joins the batch poller and notices a hang-up exactly as a plaintext one does.
 type tlsStream struct {
 	conn      *tls.Conn
 	transport transport

@@ -9,6 +9,13 @@ import (
 
 const keyProduce = 0
 
+// traffic is what a connection counts for the table of clients.
+type traffic struct {
+	meter      usage.Meter
+	ofNode     bool  // belongs to the reader: the connection has sent a request that only nodes send
+	loginError int16 // belongs to the writer: the last error code before the connection had an account
+}
+
 // Account returns where the client's use of the broker is counted. It is nil for a node's connection, and
 // before the first request that follows the login.
 func (c *Conn) Account() *usage.Account { return c.traffic.meter.Account() }
@@ -25,7 +32,7 @@ func (c *Conn) meterRequest(call *Call, size int) {
 	if table == nil || c.login.pending.Load() {
 		return
 	}
-	if call.Key >= knownKeys || c.peer.Load() != nil { // a node's handshake, or what follows it
+	if call.Key >= knownKeys || c.isNode() { // a node's handshake, or what follows it
 		t.ofNode = true
 		return
 	}
@@ -38,9 +45,9 @@ func (c *Conn) meterRequest(call *Call, size int) {
 	account.Request(call.Received, call.Key, size)
 }
 
-// meterReply counts a reply that has left. The caller has the writer's role.
+// meterReply counts a reply that has left. The caller is the writer.
 func (c *Conn) meterReply(call *Call, now time.Time) {
-	if call.answer == replyNever {
+	if call.outcome == replyNever {
 		return
 	}
 	if account := c.Account(); account != nil {
@@ -55,14 +62,14 @@ func (c *Conn) meterReply(call *Call, now time.Time) {
 func (c *Conn) meterEnd(refused bool) {
 	t, now := &c.traffic, time.Now()
 	if t.meter.Account() == nil {
-		if c.server.o.Usage == nil || t.ofNode || c.peer.Load() != nil {
+		if c.server.o.Usage == nil || t.ofNode || c.isNode() {
 			return
 		}
 		user := ""
 		if c.LoggedIn() {
 			user = c.Principal().Name
 		}
-		account := t.meter.Resolve(c.server.o.Usage, now, user, c.in.clientID, c.IP())
+		account := t.meter.Resolve(c.server.o.Usage, now, user, c.clientID, c.IP())
 		account.SetSoftware(c.Software())
 		account.Reply(now, t.loginError, 0)
 	}

@@ -27,9 +27,9 @@ type batching struct {
 	batched atomic.Bool  // the last request was dispatched by the server's batch reader
 }
 
-func (*batching) Patient(key int16) bool { return key == 8 || key == 12 || key == 68 }
-func (*batching) Worthwhile() bool       { return true }
-func (*batching) Gathered()              {}
+func (*batching) Batchable(key int16) bool { return key == 8 || key == 12 || key == 68 }
+func (*batching) BatchingActive() bool     { return true }
+func (*batching) BatchDispatched()         {}
 
 func (b *batching) Dispatch(c *server.Call) {
 	b.batched.Store(bytes.Contains(debug.Stack(), []byte("server.(*Conn).visit(")))
@@ -55,7 +55,7 @@ func startBatching(t *testing.T) *batching {
 	}
 	b := &batching{broker: newBroker(t), address: l.Addr().String()}
 	b.Logins, b.groups.decide = sasl.Servers{logins}, kmsg.Request.ResponseKind
-	s := server.New(server.Options{Dispatcher: b, Patience: b, PatientPause: 1, MaxFrame: MaxFrame(1 << 20)})
+	s := server.New(server.Options{Dispatcher: b, ReadBatching: b, BatchablePause: 1, MaxFrame: MaxFrame(1 << 20)})
 	served := make(chan error, 1)
 	go func() {
 		served <- s.ServeListener(t.Context(), l, server.ListenerOptions{Name: "SASL", LoginRequired: true})

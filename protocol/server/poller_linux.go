@@ -15,19 +15,18 @@ const (
 	gatherLeast   = 20 * time.Millisecond // the shortest batching interval
 	gatherMost    = 40 * time.Millisecond // the interval at thousands of events per second
 	eventsAtOnce  = 256
-	visitsAtOnce  = 1000 // further events wake the readers, which can use all CPUs
+	maxDispatches = 1000 // further events wake the readers, which can use all CPUs
 	readEvents    = unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR
 	writeEvents   = unix.EPOLLOUT | unix.EPOLLHUP | unix.EPOLLERR
-	lobbyInterest = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET&0xffffffff
+	pollInterest  = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET&0xffffffff
 )
 
-// lobby polls the connections whose requests may be read in batches (see Patience). It has its own
-// epoll, which it checks once per gatherTime while batching pays off; Go's poller would wake a
-// thread for each request. Its goroutine starts with the first such connection, and handles small
-// requests in the readers' place (see visit.go).
-type lobby struct {
-	patience Patience
-	post     post
+// batchPoller polls the connections whose requests may be read late (see batching.go). It has its own epoll, which it
+// checks once per gatherTime while batching pays off; Go's poller would wake a thread for each request. Its goroutine
+// starts with the first such connection.
+type batchPoller struct {
+	batching ReadBatching
+	writers  burstWriters
 
 	once  sync.Once
 	err   error // from open, which is not retried
@@ -38,14 +37,14 @@ type lobby struct {
 	ended chan struct{} // nil until it is open
 
 	mu      sync.Mutex
-	sockets map[int32]*patientSocket // by descriptor
+	sockets map[int32]*polledSocket // by descriptor
 
 	events []unix.EpollEvent // owned by the goroutine
-	up     []*patientSocket  // scratch space of attend
+	up     []*polledSocket   // scratch space of attend
 }
 
 // open creates the epoll and starts the goroutine on its first call.
-func (l *lobby) open() error {
+func (l *batchPoller) open() error {
 	l.once.Do(func() {
 		if l.epoll, l.err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); l.err != nil {
 			return
@@ -61,7 +60,7 @@ func (l *lobby) open() error {
 			return
 		}
 		l.mu.Lock()
-		l.sockets = make(map[int32]*patientSocket)
+		l.sockets = make(map[int32]*polledSocket)
 		l.mu.Unlock()
 		l.events = make([]unix.EpollEvent, eventsAtOnce)
 		l.timer, l.stop, l.ended = time.NewTimer(gatherLeast), make(chan struct{}), make(chan struct{})
@@ -71,9 +70,9 @@ func (l *lobby) open() error {
 }
 
 // close ends the goroutine. The caller has closed all sockets and stopped accepting connections.
-func (l *lobby) close() {
+func (l *batchPoller) close() {
 	l.once.Do(func() { l.err = ErrShutdown })
-	l.post.couriers.Wait()
+	l.writers.goroutines.Wait()
 	if l.ended == nil {
 		return
 	}
@@ -84,13 +83,13 @@ func (l *lobby) close() {
 	_ = unix.Close(l.epoll)
 }
 
-func (l *lobby) run() {
+func (l *batchPoller) run() {
 	defer close(l.ended)
 	last := time.Now()
 	for !l.stopped() {
 		began, n := l.round()
-		l.patience.Gathered()
-		if l.patience.Worthwhile() {
+		l.batching.BatchDispatched()
+		if l.batching.BatchingActive() {
 			l.gather(time.Until(began.Add(gatherTime(n, began.Sub(last)))))
 		}
 		last = began
@@ -98,7 +97,7 @@ func (l *lobby) run() {
 }
 
 // round waits for events and handles all that are pending.
-func (l *lobby) round() (began time.Time, came int) {
+func (l *batchPoller) round() (began time.Time, came int) {
 	n := l.poll(0)
 	if n == 0 {
 		n = l.poll(-1)
@@ -106,7 +105,7 @@ func (l *lobby) round() (began time.Time, came int) {
 	began = time.Now()
 	for {
 		came += n
-		l.attend(l.events[:n], came <= visitsAtOnce)
+		l.attend(l.events[:n], came <= maxDispatches)
 		if n < len(l.events) {
 			return began, came
 		}
@@ -115,7 +114,7 @@ func (l *lobby) round() (began time.Time, came int) {
 }
 
 // poll fills l.events and returns their number. It blocks if timeout is -1.
-func (l *lobby) poll(timeout int) int {
+func (l *batchPoller) poll(timeout int) int {
 	n, err := unix.EpollWait(l.epoll, l.events, timeout)
 	if err != nil && err != unix.EINTR {
 		panic(err) // EBADF, EFAULT or EINVAL: a bug here
@@ -130,7 +129,7 @@ func gatherTime(n int, since time.Duration) time.Duration {
 	return min(max(time.Duration(perSecond)*10*time.Microsecond, gatherLeast), gatherMost)
 }
 
-func (l *lobby) stopped() bool {
+func (l *batchPoller) stopped() bool {
 	select {
 	case <-l.stop:
 		return true
@@ -140,7 +139,7 @@ func (l *lobby) stopped() bool {
 }
 
 // gather sleeps for d, or until the lobby stops.
-func (l *lobby) gather(d time.Duration) {
+func (l *batchPoller) gather(d time.Duration) {
 	l.timer.Reset(d)
 	select {
 	case <-l.stop:
@@ -148,9 +147,9 @@ func (l *lobby) gather(d time.Duration) {
 	}
 }
 
-// attend wakes the goroutines that wait for these events. With visit, it first tries to handle a
+// attend wakes the goroutines that wait for these events. With dispatch, it first tries to handle a
 // readable socket itself.
-func (l *lobby) attend(events []unix.EpollEvent, visit bool) {
+func (l *batchPoller) attend(events []unix.EpollEvent, dispatch bool) {
 	l.mu.Lock()
 	for _, e := range events {
 		l.up = append(l.up, l.sockets[e.Fd])
@@ -163,7 +162,7 @@ func (l *lobby) attend(events []unix.EpollEvent, visit bool) {
 		if events[i].Events&writeEvents != 0 {
 			s.write.wake()
 		}
-		if events[i].Events&readEvents != 0 && !(visit && s.visited()) {
+		if events[i].Events&readEvents != 0 && !(dispatch && s.tryDispatch()) {
 			s.read.wake()
 		}
 	}
@@ -171,9 +170,9 @@ func (l *lobby) attend(events []unix.EpollEvent, visit bool) {
 	l.up = l.up[:0]
 }
 
-// adopt moves a socket from Go's poller to the lobby, on a duplicate of its descriptor. The caller
+// adopt moves a socket from Go's poller to this one, on a duplicate of its descriptor. The caller
 // closes the original.
-func (l *lobby) adopt(raw syscall.RawConn) (*patientSocket, error) {
+func (l *batchPoller) adopt(raw syscall.RawConn) (*polledSocket, error) {
 	if err := l.open(); err != nil {
 		return nil, err
 	}
@@ -182,11 +181,11 @@ func (l *lobby) adopt(raw syscall.RawConn) (*patientSocket, error) {
 	if e := raw.Control(duplicate); e != nil || err != nil {
 		return nil, cmp.Or(e, err)
 	}
-	s := newPatientSocket(l, fd)
+	s := newPolledSocket(l, fd)
 	l.mu.Lock()
 	l.sockets[int32(fd)] = s
 	l.mu.Unlock()
-	event := unix.EpollEvent{Events: lobbyInterest, Fd: int32(fd)}
+	event := unix.EpollEvent{Events: pollInterest, Fd: int32(fd)}
 	if err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_ADD, fd, &event); err != nil {
 		_ = s.Close()
 		return nil, err
@@ -196,7 +195,7 @@ func (l *lobby) adopt(raw syscall.RawConn) (*patientSocket, error) {
 
 // leave must be called before the descriptor is closed. Otherwise the epoll keeps its entry for as
 // long as another descriptor has the socket open, and refuses that number when it is reused.
-func (l *lobby) leave(s *patientSocket) {
+func (l *batchPoller) leave(s *polledSocket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.sockets, int32(s.fd))

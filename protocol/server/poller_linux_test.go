@@ -19,21 +19,21 @@ type patient struct {
 	on  atomic.Bool
 }
 
-func (p *patient) Patient(key int16) bool { return key == p.key }
-func (p *patient) Worthwhile() bool       { return p.on.Load() }
-func (p *patient) Gathered()              {}
+func (p *patient) Batchable(key int16) bool { return key == p.key }
+func (p *patient) BatchingActive() bool     { return p.on.Load() }
+func (p *patient) BatchDispatched()         {}
 
 // inLobby tells how many connections wait in the lobby.
 func (s *Server) inLobby() int {
-	s.lobby.mu.Lock()
-	defer s.lobby.mu.Unlock()
-	return len(s.lobby.sockets)
+	s.poller.mu.Lock()
+	defer s.poller.mu.Unlock()
+	return len(s.poller.sockets)
 }
 
 func startPatient(t *testing.T, dispatch func(*Call)) (*fixture, *patient) {
 	p := &patient{key: keyEcho}
 	p.on.Store(true)
-	return startTCP(t, Options{Dispatcher: dispatcherFunc(dispatch), Patience: p, PatientPause: 1}), p
+	return startTCP(t, Options{Dispatcher: dispatcherFunc(dispatch), ReadBatching: p, BatchablePause: 1}), p
 }
 
 // roundTrip sends a request and reads its reply, which is an echo.
@@ -43,8 +43,8 @@ func roundTrip(t *testing.T, c net.Conn, key int16, body string) {
 	wantReply(t, c, 1, body)
 }
 
-// After patientCalls replies a connection enters the lobby before it reads again: so one more tells that it has.
-const entering = patientCalls + 1
+// After batchableRun replies a connection enters the lobby before it reads again: so one more tells that it has.
+const entering = batchableRun + 1
 
 func TestPatientConnectionsAreAnsweredInTheLobby(t *testing.T) {
 	f, p := startPatient(t, echo)
@@ -53,7 +53,7 @@ func TestPatientConnectionsAreAnsweredInTheLobby(t *testing.T) {
 		for _, c := range clients {
 			roundTrip(t, c, keyEcho, "ping")
 		}
-		if n := f.inLobby(); round < patientCalls-1 && n > 0 {
+		if n := f.inLobby(); round < batchableRun-1 && n > 0 {
 			t.Fatalf("%d connections are in the lobby after %d calls", n, round+1)
 		}
 	}
@@ -89,7 +89,7 @@ func TestOthersStayOutOfTheLobby(t *testing.T) {
 func TestWhoMayWaitForUsStaysOutOfTheLobby(t *testing.T) {
 	p := &patient{key: keyEcho}
 	p.on.Store(true)
-	f := startTCP(t, Options{Dispatcher: dispatcherFunc(echo), Patience: p, PatientPause: time.Hour})
+	f := startTCP(t, Options{Dispatcher: dispatcherFunc(echo), ReadBatching: p, BatchablePause: time.Hour})
 	c := f.dial()
 	for range 2 * entering {
 		roundTrip(t, c, keyEcho, "the next one at once")
@@ -209,7 +209,7 @@ func TestShutdownEndsTheLobby(t *testing.T) {
 
 // A connection that somebody writes to when it comes to the lobby stays where it is, and comes again.
 func TestWhoLeavesTheLobbyMayComeBack(t *testing.T) {
-	l := &lobby{patience: impatient{}}
+	l := &batchPoller{batching: noBatching{}}
 	defer l.close()
 	nc, _ := tcpPair(t)
 	raw := rawOf(t, nc)
@@ -254,8 +254,8 @@ func rawOf(t *testing.T, nc *net.TCPConn) syscall.RawConn {
 }
 
 // socketPair is a socket in a lobby of its own, and its peer.
-func socketPair(t *testing.T) (*patientSocket, net.Conn) {
-	l := &lobby{patience: impatient{}}
+func socketPair(t *testing.T) (*polledSocket, net.Conn) {
+	l := &batchPoller{batching: noBatching{}}
 	nc, peer := tcpPair(t)
 	s, err := l.adopt(rawOf(t, nc))
 	if err != nil {

@@ -19,15 +19,18 @@ type socket interface {
 	SetWriteDeadline(t time.Time) error
 }
 
-// patientSocket is a TCP socket that the lobby waits for instead of Go's poller. It does what a net.TCPConn and its RawConn do.
-type patientSocket struct {
-	lobby       *lobby
+// polledSocket is a TCP socket that waits in the batch poller instead of Go's. It stands in for a net.TCPConn and its
+// RawConn.
+type polledSocket struct {
+	poller      *batchPoller
 	fd          int
 	read, write direction
-	drained     bool        // there was less to read than there was room for: whatever comes is told. The reader's
-	visit       func() bool // Conn.visit; nil: nobody can do the reader's work. The reader's
 
-	reader sync.Mutex // held by the reader but while it waits: what is the reader's is the lobby's then
+	// The connection's goroutine holds reader except while it waits for bytes. The lock guards the connection's reader
+	// and the two fields below.
+	reader   sync.Mutex
+	drained  bool        // the last read emptied the socket, so the next bytes come with an event
+	dispatch func() bool // reader.dispatchInPoller; may be nil
 
 	mu     sync.Mutex
 	users  int // callbacks that have fd
@@ -35,20 +38,21 @@ type patientSocket struct {
 }
 
 var (
-	_ socket          = (*patientSocket)(nil)
-	_ syscall.RawConn = (*patientSocket)(nil)
+	_ socket          = (*polledSocket)(nil)
+	_ syscall.RawConn = (*polledSocket)(nil)
 )
 
-// direction is one that a goroutine may wait for.
+// direction is reading or writing, as something to wait for.
 type direction struct {
 	ready    chan struct{} // one token: look again
 	deadline time.Time     // guarded by the socket's mu
 	alarm    *time.Timer   // wakes at the deadline; guarded likewise
 }
 
-// newPatientSocket is a socket whose reader is at work.
-func newPatientSocket(l *lobby, fd int) *patientSocket {
-	s := &patientSocket{lobby: l, fd: fd, read: direction{ready: make(chan struct{}, 1)}, write: direction{ready: make(chan struct{}, 1)}}
+// newPolledSocket returns a socket whose reader lock is held for the caller.
+func newPolledSocket(l *batchPoller, fd int) *polledSocket {
+	s := &polledSocket{poller: l, fd: fd}
+	s.read.ready, s.write.ready = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.reader.Lock()
 	return s
 }
@@ -70,8 +74,9 @@ func (d *direction) until(t time.Time) {
 	}
 }
 
-// Read calls f until it says that it is done, whenever there may be something to read. Errors: net.ErrClosed, os.ErrDeadlineExceeded.
-func (s *patientSocket) Read(f func(fd uintptr) bool) error {
+// Read calls f whenever there may be something to read, until it returns true. It fails with net.ErrClosed or
+// os.ErrDeadlineExceeded.
+func (s *polledSocket) Read(f func(fd uintptr) bool) error {
 	if s.drained {
 		s.drained = false
 		s.wait(&s.read)
@@ -80,7 +85,7 @@ func (s *patientSocket) Read(f func(fd uintptr) bool) error {
 }
 
 // wait waits for a token.
-func (s *patientSocket) wait(d *direction) {
+func (s *polledSocket) wait(d *direction) {
 	if d == &s.read {
 		s.reader.Unlock()
 		defer s.reader.Lock()
@@ -88,19 +93,19 @@ func (s *patientSocket) wait(d *direction) {
 	<-d.ready
 }
 
-// visited has the lobby do the reader's work if the reader waits for it. False: the reader has to look.
-func (s *patientSocket) visited() bool {
+// tryDispatch does the reader's work if its goroutine is waiting. If it returns false, that goroutine must be woken.
+func (s *polledSocket) tryDispatch() bool {
 	if !s.reader.TryLock() {
 		return false
 	}
 	defer s.reader.Unlock()
-	return s.visit != nil && s.visit()
+	return s.dispatch != nil && s.dispatch()
 }
 
 // Write is Read for when there may be room to write.
-func (s *patientSocket) Write(f func(fd uintptr) bool) error { return s.attempt(&s.write, f) }
+func (s *polledSocket) Write(f func(fd uintptr) bool) error { return s.attempt(&s.write, f) }
 
-func (s *patientSocket) attempt(d *direction, f func(fd uintptr) bool) error {
+func (s *polledSocket) attempt(d *direction, f func(fd uintptr) bool) error {
 	for {
 		if err := s.enter(d); err != nil {
 			return err
@@ -115,7 +120,7 @@ func (s *patientSocket) attempt(d *direction, f func(fd uintptr) bool) error {
 }
 
 // Control calls f with the descriptor.
-func (s *patientSocket) Control(f func(fd uintptr)) error {
+func (s *polledSocket) Control(f func(fd uintptr)) error {
 	if err := s.enter(nil); err != nil {
 		return err
 	}
@@ -125,7 +130,7 @@ func (s *patientSocket) Control(f func(fd uintptr)) error {
 }
 
 // enter keeps the descriptor from being closed until leave.
-func (s *patientSocket) enter(d *direction) error {
+func (s *polledSocket) enter(d *direction) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -138,7 +143,7 @@ func (s *patientSocket) enter(d *direction) error {
 	return nil
 }
 
-func (s *patientSocket) leave() {
+func (s *polledSocket) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.users--; s.closed && s.users == 0 {
@@ -147,14 +152,14 @@ func (s *patientSocket) leave() {
 }
 
 // Close ends all waits. The descriptor is closed when nobody has it any more.
-func (s *patientSocket) Close() error {
+func (s *polledSocket) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return net.ErrClosed
 	}
 	s.closed = true
-	s.lobby.leave(s)
+	s.poller.leave(s)
 	for _, d := range []*direction{&s.read, &s.write} {
 		d.until(time.Time{})
 		d.wake()
@@ -166,12 +171,12 @@ func (s *patientSocket) Close() error {
 }
 
 // SetReadDeadline sets when Read gives up; the zero time is never.
-func (s *patientSocket) SetReadDeadline(t time.Time) error { return s.setDeadline(&s.read, t) }
+func (s *polledSocket) SetReadDeadline(t time.Time) error { return s.setDeadline(&s.read, t) }
 
 // SetWriteDeadline is SetReadDeadline for Write.
-func (s *patientSocket) SetWriteDeadline(t time.Time) error { return s.setDeadline(&s.write, t) }
+func (s *polledSocket) SetWriteDeadline(t time.Time) error { return s.setDeadline(&s.write, t) }
 
-func (s *patientSocket) setDeadline(d *direction, t time.Time) error {
+func (s *polledSocket) setDeadline(d *direction, t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
