@@ -44,7 +44,7 @@ type reporter struct {
 	lastLag int64
 }
 
-// openReporter starts sampling, and sets o.ReportFor and o.Inquiries.
+// openReporter starts sampling, and sets o.Report and o.Inquiries.
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		host: n.host, roles: n.roles, started: time.Now(), metrics: n.metrics, server: n.server,
@@ -72,7 +72,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 	}
 	n.metrics.registry.MustRegister(findingsCollector(r.allFindings))
 	n.host.Run("history", r.run)
-	o.ReportFor = r.encode
+	o.Report = r.encode
 }
 
 // inquiryOf reads the query of answer from JSON, and writes its result as JSON.

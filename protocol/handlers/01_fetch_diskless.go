@@ -17,13 +17,13 @@ func (f *fetchCall) noteResolved(r *fetchRead, o log.ReadOptions) {
 	// A response takes half of what can still be lent, and leaves the other partitions to the next one.
 	free := f.h.limitsOf(f.img).maxResolvedLoans - f.h.resolvedLoans.Load()
 	if int64(f.resolvedBytes) >= max(free/2, maxInline) {
-		f.full, f.urgent = true, true
+		f.full, f.found.urgent = true, true
 	}
-	if f.bytes+size >= f.minBytes {
+	if f.found.bytes+size >= f.minBytes {
 		return
 	}
 	// The cache may drop the records during a wait for more, so those that were skipped before go at once.
-	if f.urgent = f.urgent || f.h.skipped.has(r); int64(size) >= f.out.Available {
+	if f.found.urgent = f.found.urgent || f.h.skipped.has(r); int64(size) >= f.out.Available {
 		return
 	}
 	// The range may end at a batch that is being loaded. That does not count towards min_bytes yet.

@@ -101,7 +101,7 @@ func (s *skippedReads) takeOverdue(reads []fetchRead) int {
 // chooseOverdue follows the first pass over the partitions. A checked fetch learns that a read is pending, and
 // decides itself whether to wait.
 func (f *fetchCall) chooseOverdue() {
-	if len(f.postponed) == 0 && f.zone.forwarding == nil && f.caughtUp == nil && !f.scanner.Checked {
+	if f.step != awaitSession && f.zone.forwarding == nil && f.caughtUp == nil && !f.scanner.Checked {
 		f.tiered.overdue = f.h.skipped.takeOverdue(f.reads)
 	}
 }

@@ -2,7 +2,7 @@ package handlers
 
 // This file is the seam between Fetch and the sources of records other than the leader's own log: the bucket
 // (01_fetch_tiered.go), the pointers of diskless topics (01_fetch_diskless.go) and a zone's replica
-// (01_fetch_zones.go). 01_fetch.go calls only the methods here, which do next to nothing for a plain read.
+// (01_fetch_zones.go). The methods here do next to nothing for a plain read.
 //
 // Records that are only in tiered storage load in the background, for all partitions at once. A fetch
 // that has nothing else to send waits for the first of them, up to remote.fetch.max.wait.ms whatever
@@ -36,10 +36,12 @@ type fetchSources struct {
 
 // readSource is what the sources keep about the read of one partition.
 type readSource struct {
-	load     <-chan struct{} // that the read waits for, unless it has failed before
-	standsIn bool            // the partition is the client's zone replica
-	inMemory bool            // the range comes from the object store
-	resolved bool            // and there from shared objects
+	load      <-chan struct{} // that the read waits for, unless it has failed before
+	stalled   bool            // the read is pending, or its source has failed
+	staysHere bool            // the client must not be sent to a closer replica
+	standsIn  bool            // the partition is the client's zone replica
+	inMemory  bool            // the range comes from the object store
+	resolved  bool            // and there from shared objects
 }
 
 // beginPass comes before each pass over the partitions.
@@ -53,7 +55,7 @@ func (f *fetchCall) beginPass() {
 // firstPass reads for the first time, and starts what the sources need for a second pass.
 func (f *fetchCall) firstPass() {
 	f.zone.tagged = strings.Contains(f.c.ClientID, zoneTag)
-	f.read(len(f.postponed) == 0)
+	f.read(f.step != awaitSession)
 	if f.zone.forwarding != nil {
 		f.checkPositions()
 	}
@@ -67,7 +69,7 @@ func (f *fetchCall) firstPass() {
 
 // repeatFirstPass reads again at once, for a call that cannot wait for what firstPass has started.
 func (f *fetchCall) repeatFirstPass() {
-	f.release()
+	f.releaseRanges()
 	f.zone.checks = nil // the leaders have not answered yet
 	f.read(false)
 }
@@ -77,7 +79,7 @@ func (f *fetchCall) findSource(r *fetchRead, topic *image.Topic) (Partition, err
 	if f.zone.tagged {
 		return f.findInZone(r, topic)
 	}
-	return f.find(topic, r.asked.Index)
+	return f.findReplica(topic, r.asked.Index)
 }
 
 // readFromSource reads into f.out. If the source has no records yet, it sets r.result itself and returns true.
@@ -109,13 +111,8 @@ func (f *fetchCall) readFromSource(r *fetchRead, o log.ReadOptions) (answered bo
 		_, r.inMemory = source.Memory()
 	}
 	f.inMemory = f.inMemory || r.inMemory
-	f.urgent = f.urgent || (r.inMemory && !r.resolved)
+	f.found.urgent = f.found.urgent || (r.inMemory && !r.resolved)
 	return false, nil
-}
-
-// awaitsSources reports whether a source is worth waiting for, whatever min_bytes and max_wait_ms say.
-func (f *fetchCall) awaitsSources() bool {
-	return f.awaitsOverdue() || (!f.urgent && f.found && f.awaitsLoads())
 }
 
 // adjustWait returns until when the fetch waits and for how many more bytes, given those of a plain fetch.

@@ -114,7 +114,7 @@ func (f *fetchCall) stall(r *fetchRead, o log.ReadOptions, err error) bool {
 		}
 	}
 	if err == nil {
-		f.answerEmpty(r, at, protocol.NoBroker)
+		f.setOffsets(r, at, protocol.NoBroker)
 		return true
 	}
 	code := protocol.ErrorCode(err)
@@ -127,7 +127,7 @@ func (f *fetchCall) stall(r *fetchRead, o log.ReadOptions, err error) bool {
 // awaitsLoads reports whether the fetch has nothing to send but records that are being loaded. It then
 // waits for them whatever max_wait_ms and min_bytes say, or such a client might never get a record.
 func (f *fetchCall) awaitsLoads() bool {
-	return f.tiered != nil && len(f.tiered.pending) > 0 && f.bytes == 0 && len(f.postponed) == 0
+	return f.tiered != nil && len(f.tiered.pending) > 0 && f.found.bytes == 0 && f.step != awaitSession
 }
 
 // tieredWait adjusts until when the fetch waits and for how many more bytes.
@@ -173,13 +173,13 @@ func (f *fetchCall) waitsAgain(bytesBefore int) bool {
 		return false
 	case len(t.pending) == 0:
 		f.tiered = nil
-	case f.bytes > bytesBefore:
+	case f.found.bytes > bytesBefore:
 		t.since = now
-	case f.bytes > 0:
+	case f.found.bytes > 0:
 		t.futile++
 	}
 	deadline, _ := f.waitLimits()
-	return f.short && f.wantsMore() && now.Before(deadline) && t.futile < maxFutilePasses
+	return f.step == awaitRecords && f.nextStep() == awaitRecords && now.Before(deadline) && t.futile < maxFutilePasses
 }
 
 // borrow reports whether the response may send r from the cache without a copy, and then counts the loan.
@@ -233,7 +233,7 @@ func (f *fetchCall) unpinCache() {
 		copies.Add(-size)
 		r.inlineRecords(maxInline-inline, inline == 0)
 		inline += len(r.inline)
-		f.bytes -= r.result.RecordsSize - len(r.inline)
+		f.found.bytes -= r.result.RecordsSize - len(r.inline)
 		if r.result.RecordsSize = len(r.inline); len(r.inline) == 0 {
 			r.result.Aborted = r.result.Aborted[:0]
 		}

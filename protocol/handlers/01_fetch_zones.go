@@ -21,7 +21,7 @@ type zoneFetch struct {
 	forwarding forwarding
 }
 
-// findInZone is find for a tagged client. A follower that is not, or is no longer, its zone replica refuses it,
+// findInZone is findReplica for a tagged client. A follower that is not, or is no longer, its zone replica refuses it,
 // because a client that sends no leader epoch would stay there.
 func (f *fetchCall) findInZone(r *fetchRead, topic *image.Topic) (part Partition, err error) {
 	index := r.asked.Index
@@ -32,7 +32,7 @@ func (f *fetchCall) findInZone(r *fetchRead, topic *image.Topic) (part Partition
 	if r.staysHere || f.rack == "" {
 		return f.h.leader(topic, true, index)
 	}
-	return f.find(topic, index)
+	return f.findReplica(topic, index)
 }
 
 // readAsZoneReplica is Partition.Read into f.out. The replica may have left the ISR without knowing it, so only
@@ -82,5 +82,5 @@ func (h *Handlers) isCutOff(part Partition) bool {
 func (f *fetchCall) checkPositions() {
 	answered := make(chan struct{})
 	f.h.sendForwarded(f.zone.forwarding, 0, func() { close(answered) })
-	f.urgent, f.prefetches = true, append(f.prefetches, answered)
+	f.found.urgent, f.found.io = true, append(f.found.io, answered)
 }

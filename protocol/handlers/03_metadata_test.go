@@ -209,7 +209,7 @@ func TestMetadataNamesTheLocalAddress(t *testing.T) {
 				record.Of(&record.BrokerUnregistration{Id: 2, Epoch: 41}), record.Of(&record.BrokerUnregistration{Id: 3, Epoch: 41}),
 			})
 			b.controller.image.Store(alone)
-			b.AnswerLocalAddress = true
+			b.Listeners = []Listener{{Name: "PLAINTEXT", Shared: true}}
 		},
 		func(b *broker) { b.controller.image.Store(image.Empty()) }, // before the registration
 	} {

@@ -30,7 +30,7 @@ func (h *Handlers) listenerOf(c *server.Call) Listener {
 			return l
 		}
 	}
-	return Listener{Name: name, Advertised: !h.AnswerLocalAddress, Shared: true}
+	return Listener{Name: name, Advertised: true, Shared: true}
 }
 
 // endpointFor finds, among a node's endpoints, the one for the listener that a call came in on.

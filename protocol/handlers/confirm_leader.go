@@ -64,5 +64,5 @@ func (f *fetchCall) startCatchUp() {
 		caughtUp.Store(h.catchUp())
 		close(done)
 	}()
-	f.urgent, f.prefetches = true, append(f.prefetches, done)
+	f.found.urgent, f.found.io = true, append(f.found.io, done)
 }

@@ -32,7 +32,7 @@ func (*batching) BatchingActive() bool     { return true }
 func (*batching) BatchDispatched()         {}
 
 func (b *batching) Dispatch(c *server.Call) {
-	b.batched.Store(bytes.Contains(debug.Stack(), []byte("server.(*Conn).visit(")))
+	b.batched.Store(bytes.Contains(debug.Stack(), []byte("server.(*reader).dispatchInPoller(")))
 	c.Received = c.Received.Add(time.Duration(b.late.Load()))
 	b.Handlers.Dispatch(c)
 }

@@ -104,7 +104,7 @@ func (p *produceCall) answerPending(w wire.ProduceWriter, wait *produceWait, out
 			r.LogStart = protocol.NoOffset
 		}
 		p.logRefusal(p.h.topicName(nil, wait.partition.ID), wait.bytes, err)
-		p.fail(&r, p.h.Controller.Image().TopicByID(wait.partition.ID), err)
+		p.setError(&r, p.h.Controller.Image().TopicByID(wait.partition.ID), err)
 	}
 	answer, _ := w.Partition(make([]byte, 0, wait.end-wait.at), &r)
 	p.c.Reply.SetBuf(slices.Replace(p.c.Reply.Buf(), wait.at, wait.end, answer...))
@@ -116,7 +116,7 @@ func (p *produceCall) awaitUnacknowledged() {
 	for _, w := range p.waits {
 		if err := p.request.Await(w.pending); err != nil {
 			p.logRefusal(p.h.topicName(nil, w.partition.ID), w.bytes, err)
-			p.failed = cmp.Or(p.failed, err)
+			p.firstErr = cmp.Or(p.firstErr, err)
 		}
 	}
 }

@@ -23,13 +23,10 @@ func (f *fetchCall) countFetched(r *fetchRead) {
 	f.c.Conn.Account().Read(f.countedAt, r.asked.Topic, read)
 }
 
-func hasReport(o *Options) bool { return o.Report != nil || o.ReportFor != nil }
+func hasReport(o *Options) bool { return o.Report != nil }
 
 // tellReport answers protocol.ReportTag, on brokers and controllers alike.
 func tellReport(c *privateCall) (any, error) {
 	history := len(c.body) > 0 && c.body[0] == 1
-	if c.ReportFor == nil {
-		return c.Report(history)
-	}
-	return c.ReportFor(history, c.describeCheck())
+	return c.Report(history, c.describeCheck())
 }

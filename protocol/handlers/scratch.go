@@ -6,8 +6,8 @@ import (
 	"ottla/protocol/server"
 )
 
-// Produce and Fetch keep what they need in calls of their own, which are used again and again: so they allocate nothing once those have grown to the clients' habits.
-// They belong to nobody in between: a connection that once had many large requests in flight keeps nothing of it.
+// Produce and Fetch reuse their state, so they do not allocate once it has grown to fit the clients' requests. The pools
+// belong to the process, so a connection that once had many large requests in flight retains nothing.
 var (
 	produceCalls = sync.Pool{New: func() any { return new(produceCall) }}
 	fetchCalls   = sync.Pool{New: func() any { return new(fetchCall) }}
@@ -23,7 +23,7 @@ func take[T any](pool *sync.Pool, c *server.Call) *T {
 	return t
 }
 
-// giveBack ends the use of c's own: the reply is complete, or there is none.
+// giveBack returns c's state to the pool, once the response is complete or there is none.
 func giveBack(pool *sync.Pool, c *server.Call) {
 	pool.Put(c.Scratch)
 	c.Scratch = nil

@@ -46,13 +46,14 @@ func isNode(c *server.Call) bool {
 	return node
 }
 
-// throttle is that of the answer's records. Denied: the client is beyond its quota, and they are not to be sent.
+// throttle counts the response against the client's quota. If it is denied, its records must not be sent.
 func (f *fetchCall) throttle() (throttleMs int32, denied bool) {
 	quotas := f.img.Quotas()
 	if quotas == nil || isNode(f.c) {
 		return 0, false
 	}
-	wait, denied := f.h.Quotas.Ask(quotas, quota.ConsumerBytes, f.c.Conn.Principal().Name, f.c.ClientID, float64(f.bytes), time.Now())
+	user, bytes := f.c.Conn.Principal().Name, float64(f.found.bytes)
+	wait, denied := f.h.Quotas.Ask(quotas, quota.ConsumerBytes, user, f.c.ClientID, bytes, time.Now())
 	return max(f.h.overworkedMs(f.c), pause(f.c, wait)), denied
 }
 

@@ -13,25 +13,25 @@ import (
 	"time"
 )
 
-// patient finds calls of one kind patient; it can be switched off.
-type patient struct {
+// keyBatching batches calls of one kind; it can be switched off.
+type keyBatching struct {
 	key int16
 	on  atomic.Bool
 }
 
-func (p *patient) Batchable(key int16) bool { return key == p.key }
-func (p *patient) BatchingActive() bool     { return p.on.Load() }
-func (p *patient) BatchDispatched()         {}
+func (p *keyBatching) Batchable(key int16) bool { return key == p.key }
+func (p *keyBatching) BatchingActive() bool     { return p.on.Load() }
+func (p *keyBatching) BatchDispatched()         {}
 
-// inLobby tells how many connections wait in the lobby.
-func (s *Server) inLobby() int {
+// inPoller tells how many connections wait in the poller.
+func (s *Server) inPoller() int {
 	s.poller.mu.Lock()
 	defer s.poller.mu.Unlock()
 	return len(s.poller.sockets)
 }
 
-func startPatient(t *testing.T, dispatch func(*Call)) (*fixture, *patient) {
-	p := &patient{key: keyEcho}
+func startBatching(t *testing.T, dispatch func(*Call)) (*fixture, *keyBatching) {
+	p := &keyBatching{key: keyEcho}
 	p.on.Store(true)
 	return startTCP(t, Options{Dispatcher: dispatcherFunc(dispatch), ReadBatching: p, BatchablePause: 1}), p
 }
@@ -43,22 +43,22 @@ func roundTrip(t *testing.T, c net.Conn, key int16, body string) {
 	wantReply(t, c, 1, body)
 }
 
-// After batchableRun replies a connection enters the lobby before it reads again: so one more tells that it has.
+// After batchableRun replies a connection enters the poller before it reads again: so one more tells that it has.
 const entering = batchableRun + 1
 
-func TestPatientConnectionsAreAnsweredInTheLobby(t *testing.T) {
-	f, p := startPatient(t, echo)
+func TestBatchableConnectionsAreAnsweredInThePoller(t *testing.T) {
+	f, p := startBatching(t, echo)
 	clients := []net.Conn{f.dial(), f.dial(), f.dial()}
 	for round := range entering {
 		for _, c := range clients {
 			roundTrip(t, c, keyEcho, "ping")
 		}
-		if n := f.inLobby(); round < batchableRun-1 && n > 0 {
-			t.Fatalf("%d connections are in the lobby after %d calls", n, round+1)
+		if n := f.inPoller(); round < batchableRun-1 && n > 0 {
+			t.Fatalf("%d connections are in the poller after %d calls", n, round+1)
 		}
 	}
-	if n := f.inLobby(); n != len(clients) {
-		t.Fatalf("%d connections are in the lobby", n)
+	if n := f.inPoller(); n != len(clients) {
+		t.Fatalf("%d connections are in the poller", n)
 	}
 	p.on.Store(false)
 	for i := range int32(200) {
@@ -69,33 +69,33 @@ func TestPatientConnectionsAreAnsweredInTheLobby(t *testing.T) {
 	}
 	roundTrip(t, clients[1], keyBig, strings.Repeat("x", 1<<20))
 	clients[0].Close()
-	for f.inLobby() == len(clients) {
+	for f.inPoller() == len(clients) {
 		roundTrip(t, clients[1], keyEcho, "until the first has gone")
 	}
 }
 
-func TestOthersStayOutOfTheLobby(t *testing.T) {
-	f, _ := startPatient(t, echo)
+func TestOthersStayOutOfThePoller(t *testing.T) {
+	f, _ := startBatching(t, echo)
 	c := f.dial()
 	for range 2 * entering {
 		roundTrip(t, c, keyEcho, "ping")
 		roundTrip(t, c, keyBig, "something else")
 	}
-	if n := f.inLobby(); n != 0 {
-		t.Fatalf("%d connections are in the lobby", n)
+	if n := f.inPoller(); n != 0 {
+		t.Fatalf("%d connections are in the poller", n)
 	}
 }
 
-func TestWhoMayWaitForUsStaysOutOfTheLobby(t *testing.T) {
-	p := &patient{key: keyEcho}
+func TestWhoMayWaitForUsStaysOutOfThePoller(t *testing.T) {
+	p := &keyBatching{key: keyEcho}
 	p.on.Store(true)
 	f := startTCP(t, Options{Dispatcher: dispatcherFunc(echo), ReadBatching: p, BatchablePause: time.Hour})
 	c := f.dial()
 	for range 2 * entering {
 		roundTrip(t, c, keyEcho, "the next one at once")
 	}
-	if n := f.inLobby(); n != 0 {
-		t.Fatalf("%d connections are in the lobby", n)
+	if n := f.inPoller(); n != 0 {
+		t.Fatalf("%d connections are in the poller", n)
 	}
 }
 
@@ -110,9 +110,9 @@ func TestMoreGathersWhileMoreComes(t *testing.T) {
 	}
 }
 
-// What the lobby cannot dispatch by itself is the reader's: the rest of a frame, several of them, another kind.
-func TestTheLobbyLeavesOthersToTheReader(t *testing.T) {
-	f, _ := startPatient(t, echo)
+// What the poller cannot dispatch by itself is the reader's: the rest of a frame, several of them, another kind.
+func TestThePollerLeavesOthersToTheReader(t *testing.T) {
+	f, _ := startBatching(t, echo)
 	c := f.dial()
 	for range entering {
 		roundTrip(t, c, keyEcho, "ping")
@@ -131,8 +131,8 @@ func TestTheLobbyLeavesOthersToTheReader(t *testing.T) {
 	roundTrip(t, c, keyBig, "another kind")
 }
 
-func TestACallThatClosesEndsItsConnectionInTheLobby(t *testing.T) {
-	f, _ := startPatient(t, func(c *Call) {
+func TestACallThatClosesEndsItsConnectionInThePoller(t *testing.T) {
+	f, _ := startBatching(t, func(c *Call) {
 		switch string(c.Body) {
 		case "too late":
 			t.Error("a call after the last one")
@@ -156,7 +156,7 @@ func TestACallThatClosesEndsItsConnectionInTheLobby(t *testing.T) {
 // The replies of a connection that takes none must not keep back those of others, which the same goroutine writes.
 func TestAPeerThatTakesNothingHoldsUpNoOther(t *testing.T) {
 	large := strings.Repeat("x", 16<<20)
-	f, _ := startPatient(t, func(c *Call) {
+	f, _ := startBatching(t, func(c *Call) {
 		body := string(c.Body)
 		c.Park(finisherFunc(func(c *Call) {
 			if body == "large" {
@@ -180,35 +180,35 @@ func TestAPeerThatTakesNothingHoldsUpNoOther(t *testing.T) {
 }
 
 // The second stage answers from another goroutine, with more than the socket holds.
-func TestLargeRepliesLeaveTheLobby(t *testing.T) {
+func TestLargeRepliesLeaveThePoller(t *testing.T) {
 	large := strings.Repeat("x", 4<<20)
-	f, _ := startPatient(t, func(c *Call) {
+	f, _ := startBatching(t, func(c *Call) {
 		c.Park(finisherFunc(func(c *Call) { c.Reply.SetBuf(append(c.Reply.Buf(), large...)) }))
 		go c.Wake()
 	})
 	c := f.dial()
 	defer c.Close()
-	for i := int32(0); f.inLobby() == 0 || i < 2*entering; i++ {
+	for i := int32(0); f.inPoller() == 0 || i < 2*entering; i++ {
 		send(t, c, request(keyEcho, i, "ping"))
 		wantReply(t, c, i, large)
 	}
 }
 
-func TestShutdownEndsTheLobby(t *testing.T) {
-	f, _ := startPatient(t, echo)
+func TestShutdownEndsThePoller(t *testing.T) {
+	f, _ := startBatching(t, echo)
 	c := f.dial()
 	for range entering {
 		roundTrip(t, c, keyEcho, "ping")
 	}
 	f.shutdown()
 	wantClosed(t, c)
-	if n := f.inLobby(); n != 0 {
-		t.Fatalf("%d connections are in the lobby", n)
+	if n := f.inPoller(); n != 0 {
+		t.Fatalf("%d connections are in the poller", n)
 	}
 }
 
-// A connection that somebody writes to when it comes to the lobby stays where it is, and comes again.
-func TestWhoLeavesTheLobbyMayComeBack(t *testing.T) {
+// A connection that somebody writes to when it comes to the poller stays where it is, and comes again.
+func TestWhoLeavesThePollerMayComeBack(t *testing.T) {
 	l := &batchPoller{batching: noBatching{}}
 	defer l.close()
 	nc, _ := tcpPair(t)
@@ -253,7 +253,7 @@ func rawOf(t *testing.T, nc *net.TCPConn) syscall.RawConn {
 	return raw
 }
 
-// socketPair is a socket in a lobby of its own, and its peer.
+// socketPair is a socket in a poller of its own, and its peer.
 func socketPair(t *testing.T) (*polledSocket, net.Conn) {
 	l := &batchPoller{batching: noBatching{}}
 	nc, peer := tcpPair(t)
@@ -273,7 +273,7 @@ func socketPair(t *testing.T) (*polledSocket, net.Conn) {
 
 func never(uintptr) bool { return false }
 
-func TestADeadlineEndsTheWaitInTheLobby(t *testing.T) {
+func TestADeadlineEndsTheWaitInThePoller(t *testing.T) {
 	s, _ := socketPair(t)
 	for range 2 { // set before the wait, and during it
 		if err := s.SetReadDeadline(time.Now().Add(time.Millisecond)); err != nil {
@@ -297,7 +297,7 @@ func TestADeadlineEndsTheWaitInTheLobby(t *testing.T) {
 	}
 }
 
-func TestCloseEndsTheWaitInTheLobby(t *testing.T) {
+func TestCloseEndsTheWaitInThePoller(t *testing.T) {
 	s, _ := socketPair(t)
 	ended := make(chan error)
 	go func() { ended <- s.Read(never) }()

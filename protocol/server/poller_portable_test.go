@@ -4,14 +4,14 @@ package server
 
 import "testing"
 
-type alwaysPatient struct{}
+type alwaysBatching struct{}
 
-func (alwaysPatient) Batchable(int16) bool { return true }
-func (alwaysPatient) BatchingActive() bool { return true }
-func (alwaysPatient) BatchDispatched()     {}
+func (alwaysBatching) Batchable(int16) bool { return true }
+func (alwaysBatching) BatchingActive() bool { return true }
+func (alwaysBatching) BatchDispatched()     {}
 
-func TestPatientConnectionsAreAnsweredWithoutALobby(t *testing.T) {
-	f := startTCP(t, Options{Dispatcher: dispatcherFunc(echo), ReadBatching: alwaysPatient{}, BatchablePause: 1})
+func TestBatchableConnectionsAreAnsweredWithoutAPoller(t *testing.T) {
+	f := startTCP(t, Options{Dispatcher: dispatcherFunc(echo), ReadBatching: alwaysBatching{}, BatchablePause: 1})
 	c := f.dial()
 	for i := range int32(4 * batchableRun) {
 		send(t, c, request(keyEcho, i, "ping"))

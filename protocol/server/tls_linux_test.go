@@ -44,8 +44,8 @@ func TestHangUpInsideATLSRecordIsNoticedAtOnce(t *testing.T) {
 	}
 }
 
-func TestTLSConnectionsAreAnsweredInTheLobby(t *testing.T) {
-	p := &patient{key: keyEcho}
+func TestTLSConnectionsAreAnsweredInThePoller(t *testing.T) {
+	p := &keyBatching{key: keyEcho}
 	p.on.Store(true)
 	o := Options{Dispatcher: dispatcherFunc(echo), ReadBatching: p, BatchablePause: 1}
 	f := encrypted(startTCPListener(t, o, tlsListener()))
@@ -54,11 +54,11 @@ func TestTLSConnectionsAreAnsweredInTheLobby(t *testing.T) {
 	for range entering {
 		roundTrip(t, c, keyEcho, "ping")
 	}
-	if n := f.inLobby(); n != 1 {
-		t.Fatalf("%d connections are in the lobby", n)
+	if n := f.inPoller(); n != 1 {
+		t.Fatalf("%d connections are in the poller", n)
 	}
 	p.on.Store(false)
-	// One record with more than the lobby reads: no socket event announces the rest.
+	// One record with more than the poller reads: no socket event announces the rest.
 	var frames []byte
 	for i := range int32(12) {
 		frames = append(frames, request(keyEcho, i, strings.Repeat("x", 1010))...)
@@ -70,7 +70,7 @@ func TestTLSConnectionsAreAnsweredInTheLobby(t *testing.T) {
 	roundTrip(t, c, keyBig, strings.Repeat("x", 1<<20))
 	send(t, c, request(keyEcho, 1, "and gone"))
 	c.Close()
-	for f.inLobby() > 0 {
+	for f.inPoller() > 0 {
 		roundTrip(t, other, keyBig, "until the hang-up is noticed")
 	}
 }

@@ -26,18 +26,14 @@ type Context struct {
 // keepPartitions is how many partitions a Context keeps room for between requests.
 const keepPartitions = 1024
 
-// Begin opens a request: a full one, which may open a session, or the next of a session, with what it adds, changes and forgets. All that is needed of the scanner is copied,
-// so the frame may go while the request waits. r tells which topics there are.
+// Begin applies a request to its session. A full request may open a session, and an incremental one adds, changes and
+// forgets partitions. Only the principal that has opened a session can use or close it. Begin copies what it needs of
+// the scanner, so the frame need not outlast a wait.
 //
-// An error is the whole answer, with session id 0 and no partitions: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH (ErrInUse if an earlier request of the session is not over), or FETCH_SESSION_TOPIC_ID_ERROR for a session
-// that went from names to topic ids or back. End is then not needed.
-func (c *Cache) Begin(x *Context, s *wire.FetchScanner, r Resolver, now time.Time) error {
-	return c.BeginAs(protocol.Principal{}, x, s, r, now)
-}
-
-// BeginAs is Begin for a client with a principal. Only the principal that has opened a session can use
-// or close it.
-func (c *Cache) BeginAs(p protocol.Principal, x *Context, s *wire.FetchScanner, r Resolver, now time.Time) error {
+// An error is the whole response, and End is then not needed. It is FETCH_SESSION_ID_NOT_FOUND,
+// INVALID_FETCH_SESSION_EPOCH (ErrInUse while an earlier request of the session is unanswered), or
+// FETCH_SESSION_TOPIC_ID_ERROR for a session that has switched between topic names and ids.
+func (c *Cache) Begin(p protocol.Principal, x *Context, s *wire.FetchScanner, r Resolver, now time.Time) error {
 	*x = Context{cache: c, principal: p, byID: s.Version() >= topicIDVersion, asked: x.asked[:0], moved: x.moved[:0]}
 	if s.SessionEpoch == wire.InitialSessionEpoch || s.SessionEpoch == wire.FinalSessionEpoch {
 		x.beginFull(s, r, now)

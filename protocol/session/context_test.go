@@ -57,7 +57,7 @@ func TestContextOutlivesTheFrame(t *testing.T) {
 			t.Fatal(err)
 		}
 		x := new(Context)
-		if err := c.Begin(x, &s, m, start); err != nil {
+		if err := c.Begin(protocol.Anonymous, x, &s, m, start); err != nil {
 			t.Fatal(err)
 		}
 		for i := range body {
@@ -100,7 +100,7 @@ func TestCacheIsSafeForManyGoroutines(t *testing.T) {
 			f := fetch{version: 18, replica: int32(g%3) - 1}
 			for i := range 300 {
 				f.want = []wanted{{id: topicID(1), partition: int32(i % 5)}}
-				if err := c.Begin(x, f.scanner(t), m, start.Add(time.Duration(i)*time.Millisecond)); err != nil {
+				if err := c.Begin(protocol.Anonymous, x, f.scanner(t), m, start.Add(time.Duration(i)*time.Millisecond)); err != nil {
 					f.id, f.epoch = 0, 0
 					continue
 				}
@@ -177,7 +177,7 @@ func (st *steady) request(t testing.TB) {
 	if err := st.s.Reset(st.f.version, st.body); err != nil {
 		t.Fatal(err)
 	}
-	if err := st.c.Begin(&st.x, &st.s, st.m, start); err != nil {
+	if err := st.c.Begin(protocol.Anonymous, &st.x, &st.s, st.m, start); err != nil {
 		t.Fatal(err)
 	}
 	st.x.Each(st.include)

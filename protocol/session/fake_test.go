@@ -99,7 +99,7 @@ var start = time.Unix(1_000_000, 0)
 func (c *Cache) mustBegin(t testing.TB, f fetch, m *metadata, at time.Duration) *Context {
 	t.Helper()
 	x := new(Context)
-	if err := c.Begin(x, f.scanner(t), m, start.Add(at)); err != nil {
+	if err := c.Begin(protocol.Anonymous, x, f.scanner(t), m, start.Add(at)); err != nil {
 		t.Fatal(err)
 	}
 	return x

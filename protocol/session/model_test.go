@@ -175,7 +175,7 @@ func (w *world) begin(f fetch) {
 	if n := len(w.spare); n > 0 {
 		x, w.spare = w.spare[n-1], w.spare[:n-1]
 	}
-	err := w.cache.Begin(x, f.scanner(w.t), w.m, start)
+	err := w.cache.Begin(protocol.Anonymous, x, f.scanner(w.t), w.m, start)
 	newID := int32(0)
 	if f.epoch == 0 {
 		newID = x.SessionID()

@@ -16,7 +16,7 @@ func TestOnlyItsPrincipalCanUseOrCloseASession(t *testing.T) {
 	send := func(user string, f fetch) (id int32, err error) {
 		var x Context
 		f.version, f.replica = 12, -1
-		if err := c.BeginAs(protocol.Principal{Type: "User", Name: user}, &x, f.scanner(t), m, start); err != nil {
+		if err := c.Begin(protocol.Principal{Type: "User", Name: user}, &x, f.scanner(t), m, start); err != nil {
 			return 0, err
 		}
 		defer x.End()
@@ -49,7 +49,7 @@ func TestASessionKeepsNoNameThatIsTooLongForATopic(t *testing.T) {
 	x = c.mustBegin(t, fetch{version: 12, replica: -1, want: []wanted{{name: "absent"}}}, m, 0)
 	next := fetch{version: 12, replica: -1, id: x.SessionID(), epoch: 1, want: long}
 	x.End()
-	err := c.Begin(x, next.scanner(t), m, start)
+	err := c.Begin(protocol.Anonymous, x, next.scanner(t), m, start)
 	if !errors.Is(err, kerr.FetchSessionIDNotFound) || c.Stats() != (Stats{}) {
 		t.Fatalf("error %v, and the cache holds %+v", err, c.Stats())
 	}

@@ -150,7 +150,7 @@ func (s *script) begin(name string, args []string) []string {
 		}
 	}
 	x := new(Context)
-	if err := s.cache.Begin(x, f.scanner(s.t), s.m, start.Add(time.Duration(at)*time.Second)); err != nil {
+	if err := s.cache.Begin(protocol.Anonymous, x, f.scanner(s.t), s.m, start.Add(time.Duration(at)*time.Second)); err != nil {
 		return []string{err.Error()[:strings.IndexByte(err.Error(), ':')], s.order(x)}
 	}
 	s.open[name] = x
