@@ -5,5 +5,5 @@
 // gets the new epoch and those of its new partitions that nobody holds.
 //
 // The package is a pure state machine. A decision reads the replayed state and returns records, and
-// only Apply changes that state. Start reading at Groups.Heartbeat; ../DESIGN.md has a file map.
+// only Apply changes that state. Start reading at Groups.Heartbeat; ../DESIGN.md has the invariants.
 package consumer

@@ -2,7 +2,7 @@
 // assigns the tasks of a Kafka Streams application. It implements kind.Groups.
 //
 // The machine has no log, clock, lock or goroutine. A heartbeat or a timeout yields records, and only
-// Apply changes the replayed state. DESIGN.md has the invariants and a file map.
+// Apply changes the replayed state. DESIGN.md has the invariants.
 package streams
 
 import (
