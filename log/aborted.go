@@ -55,7 +55,7 @@ func (q *logReader) listAborted(
 ) (all []segment.Aborted, bad *segment.Segment, err error) {
 	span := offsetSpan{q.from, r.Next}
 	q.prefetched = nil
-	if q.mayPrefetch && q.log.unconfirmed.overlaps(span) {
+	if q.mayPrefetch && q.log.transactions.unconfirmed.overlaps(span) {
 		q.prefetched = q.prefetch(r)
 	}
 	if q.prefetched == nil { // otherwise the scan would wait for the disk, and the caller reads again
@@ -76,7 +76,7 @@ func (q *logReader) listAborted(
 //
 // Errors: those of Read.
 func (l *Log) AbortedBetween(from, to protocol.Offset) ([]segment.Aborted, error) {
-	if err := l.ensure(); err != nil || from >= to {
+	if err := l.ensureLoaded(); err != nil || from >= to {
 		return nil, err
 	}
 	for try := 1; ; try++ {
@@ -163,9 +163,9 @@ func (l *Log) trimmedCorruptionEnd(s *segment.Segment) (end protocol.Offset) {
 func (l *Log) deriveAborted(s *segment.Segment, doubtAbsence bool) error {
 	doubtAbsence = doubtAbsence && !l.whollyCleaned(s)
 	right, differs, err := s.CheckAborted(doubtAbsence, func() ([]segment.Aborted, error) {
-		l.takeTurn()
+		l.lockIO()
 		replay, err := l.prepareAbortedReplay(s)
-		l.endTurn() // flushes go on while the batches are read
+		l.unlockIO() // flushes go on while the batches are read
 		if err != nil {
 			return nil, err
 		}
@@ -175,11 +175,11 @@ func (l *Log) deriveAborted(s *segment.Segment, doubtAbsence bool) error {
 	if err != nil || !differs {
 		return err
 	}
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() == nil && l.has(s) {
 		// Compaction removes aborted batches, so an intact index can differ from what the rest implies.
-		if l.cleaned.Load() == neverCleaned {
+		if l.cleaning.offset.Load() == neverCleaned {
 			l.warnOfAbortedIndex(s)
 		}
 		s.ReplaceAborted(right)
@@ -191,9 +191,9 @@ func (l *Log) whollyCleaned(s *segment.Segment) bool {
 	segs := *l.segments.Load()
 	next := segmentAt(segs, s.Base()) + 1
 	if next < len(segs) {
-		return int64(segs[next].Base()) <= l.cleaned.Load()
+		return int64(segs[next].Base()) <= l.cleaning.offset.Load()
 	}
-	return l.end.Load() <= l.cleaned.Load()
+	return l.end.Load() <= l.cleaning.offset.Load()
 }
 
 func (l *Log) warnOfAbortedIndex(s *segment.Segment) {
@@ -203,8 +203,8 @@ func (l *Log) warnOfAbortedIndex(s *segment.Segment) {
 
 // relearnAborted rebuilds a transaction index that cannot be read.
 func (l *Log) relearnAborted(s *segment.Segment) error {
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if !l.has(s) {
 		return nil // it was replaced: the caller looks at its successor
 	}
@@ -231,7 +231,7 @@ func (l *Log) rebuildAborted(s *segment.Segment) error {
 func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborted, error), error) {
 	l.mu.Lock()
 	segs, end := *l.segments.Load(), protocol.Offset(l.end.Load())
-	truncating := l.reshaping
+	truncating := l.appending.paused
 	l.mu.Unlock()
 	i := slices.Index(segs, s)
 	if i < 0 || l.Err() != nil {

@@ -61,7 +61,7 @@ func (u *unconfirmedOffsets) remove(s offsetSpan) {
 func (l *Log) confirmAborted(
 	segs []*segment.Segment, span offsetSpan, limit protocol.Offset,
 ) (bad *segment.Segment, err error) {
-	if !l.unconfirmed.overlaps(span) {
+	if !l.transactions.unconfirmed.overlaps(span) {
 		return nil, nil
 	}
 	scan := markerScan{span: span, limit: limit}
@@ -91,7 +91,7 @@ func (l *Log) confirmAborted(
 		_, bad, err = abortedIn(segs, span.from, scanned, check)
 	}
 	if err == nil && l.onlyRolledSince(segs) {
-		l.unconfirmed.remove(scan.span)
+		l.transactions.unconfirmed.remove(scan.span)
 	}
 	return bad, err
 }

@@ -159,7 +159,7 @@ func TestAConsumerReadsAheadOnceForALongTransaction(t *testing.T) {
 	_, err := l.ReadCommitted(5, batches+2, 1, true, &r)
 	noError(t, err)
 	r.Source.Release()
-	left, want := *l.unconfirmed.spans.Load(), []offsetSpan{{0, 5}, {batches + 1, batches + 2}}
+	left, want := *l.transactions.unconfirmed.spans.Load(), []offsetSpan{{0, 5}, {batches + 1, batches + 2}}
 	if !slices.Equal(left, want) {
 		t.Errorf("the unconfirmed offsets are %v, want %v", left, want)
 	}
@@ -169,7 +169,7 @@ func TestAnUnreadableMarkerLeavesAConsumerWithTheIndex(t *testing.T) {
 	mem, c, committed := interleavedTransactions(t, 1)
 	disk := vfs.NewFaulty(mem)
 	l := openLog(t, openStore(t, disk), c, NopObserver{})
-	noError(t, l.ensure())
+	noError(t, l.ensureLoaded())
 	second := l.Bases()[1]
 	disk.Set(vfs.Rule{Ops: vfs.OpRead, Glob: segment.Name(second, segment.LogSuffix), Err: syscall.EIO})
 	n, _ := slices.BinarySearch(committed, second)
@@ -207,7 +207,7 @@ func TestAScrubConfirmsALogWithoutAbortedTransactions(t *testing.T) {
 	for mem, want := range map[*vfs.Mem]bool{plain: false, transactional: true} {
 		l := openLog(t, openStore(t, mem), c, NopObserver{})
 		noError(t, logScrub{l, unpaced}.run(t.Context()))
-		if got := l.unconfirmed.overlaps(offsetSpan{0, 1}); got != want {
+		if got := l.transactions.unconfirmed.overlaps(offsetSpan{0, 1}); got != want {
 			t.Errorf("the first record is unconfirmed: %v, want %v", got, want)
 		}
 	}
@@ -248,8 +248,8 @@ func TestAScrubThatPassesOverASegmentConfirmsNothing(t *testing.T) {
 
 func TestTheMissingIndexOfAPartlyCompactedSegmentIsRebuilt(t *testing.T) {
 	_, l := withChangedTransactionIndex(t, func([]byte) []byte { return nil })
-	noError(t, l.ensure())
-	l.cleaned.Store(2)
+	noError(t, l.ensureLoaded())
+	l.cleaning.offset.Store(2)
 	if got := consumeCommitted(t, l, 2, 8, mib); len(got) > 0 {
 		t.Errorf("a consumer gets the aborted records %v", got)
 	}
@@ -258,12 +258,12 @@ func TestTheMissingIndexOfAPartlyCompactedSegmentIsRebuilt(t *testing.T) {
 func TestARollDuringAScanDoesNotDiscardIt(t *testing.T) {
 	mem, c, _ := interleavedTransactions(t, 1)
 	l := openLog(t, openStore(t, mem), c, NopObserver{})
-	noError(t, l.ensure())
+	noError(t, l.ensureLoaded())
 	before := *l.segments.Load()
 	mustAppend(t, l, records(nowMs(), strings.Repeat("x", 1000)), 0)
 	_, err := l.confirmAborted(before, offsetSpan{0, 53}, 53)
-	if err != nil || len(l.Bases()) == len(before) || l.unconfirmed.overlaps(offsetSpan{0, 53}) {
-		t.Errorf("segments at %v, unconfirmed %v: %v", l.Bases(), *l.unconfirmed.spans.Load(), err)
+	if err != nil || len(l.Bases()) == len(before) || l.transactions.unconfirmed.overlaps(offsetSpan{0, 53}) {
+		t.Errorf("segments at %v, unconfirmed %v: %v", l.Bases(), *l.transactions.unconfirmed.spans.Load(), err)
 	}
 }
 
@@ -336,7 +336,7 @@ func TestAFetchLeavesTheWaitForUnconfirmedRecordsToItsCaller(t *testing.T) {
 			mustAppend(t, l, records(nowMs(), strings.Repeat("v", 500_000)), 0)
 		}
 		mustFlush(t, l)
-		l.unconfirmed.reset(offsetSpan{0, 16})
+		l.transactions.unconfirmed.reset(offsetSpan{0, 16})
 		s := l.active()
 		file, err := vfs.OS{}.OpenReadOnly(s.Name())
 		noError(t, err)
@@ -349,15 +349,15 @@ func TestAFetchLeavesTheWaitForUnconfirmedRecordsToItsCaller(t *testing.T) {
 		o := ReadOptions{MaxBytes: mib, Isolation: 1, Prefetch: true}
 		noError(t, l.Fetch(o, 16, &cold))
 		defer cold.Range.Source.Release()
-		if cold.Prefetched == nil || !l.unconfirmed.overlaps(offsetSpan{0, 1}) {
+		if cold.Prefetched == nil || !l.transactions.unconfirmed.overlaps(offsetSpan{0, 1}) {
 			t.Fatal("the fetch of evicted records has waited for the disk itself")
 		}
 		<-cold.Prefetched
 		o.Prefetch = false
 		noError(t, l.Fetch(o, 16, &warm))
 		defer warm.Range.Source.Release()
-		if warm.Range.Next != 2 || l.unconfirmed.overlaps(offsetSpan{0, 2}) {
-			t.Errorf("the second fetch ends at %d, and %v is unconfirmed", warm.Range.Next, *l.unconfirmed.spans.Load())
+		if warm.Range.Next != 2 || l.transactions.unconfirmed.overlaps(offsetSpan{0, 2}) {
+			t.Errorf("the second fetch ends at %d, and %v is unconfirmed", warm.Range.Next, *l.transactions.unconfirmed.spans.Load())
 		}
 		synctest.Wait()
 	})

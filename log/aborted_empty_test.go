@@ -24,7 +24,7 @@ func TestRetentionDeletesAnEmptyTransactionIndex(t *testing.T) {
 			noError(t, s.Close())
 			s = openStore(t, mem)
 			l = openLog(t, s, DefaultConfig(), NopObserver{})
-			noError(t, l.ensure())
+			noError(t, l.ensureLoaded())
 			noError(t, (*l.segments.Load())[0].EachAborted(0, func(segment.Aborted) bool { return true }))
 		}
 		noError(t, l.AdvanceLogStart(1))

@@ -15,29 +15,52 @@ import (
 	"ottla/protocol"
 )
 
-// Append adds records to the end of the log and tells in info what it did. It returns once they are readable, and in the page cache unless they are Awaited; DurableEndOffset follows later. The bytes of
-// records are patched in place (offsets, epoch, append time) and not kept. It allocates nothing in steady state.
+// appendState decides whether a log takes an append, and when it rolls. Log.mu guards it.
+type appendState struct {
+	rollAfterMs int64                // segment.ms minus this partition's jitter
+	leaderEpoch protocol.LeaderEpoch // the latest since the start, whichever broker leads in it
+	paused      bool                 // a truncation or a move is replacing the segments
+	unchanged   bool                 // no append or truncation since the log was loaded after a clean shutdown
+}
+
+// beginEpoch fences the leaders of earlier epochs. It returns false if a later epoch has already begun.
+func (a *appendState) beginEpoch(epoch protocol.LeaderEpoch) bool {
+	if epoch < a.leaderEpoch {
+		return false
+	}
+	a.leaderEpoch = epoch
+	return true
+}
+
+// Append adds records to the end of the log, and describes the result in info. It returns once they are readable. They
+// become durable later, in a flush. Append writes the offsets, the leader epoch and the append time into records, and
+// keeps no reference to it. It allocates nothing in steady state.
 //
-// Errors: those of batch.Single and batch.Validate (info.RecordErrors lists the records), MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, those of producer.State.Check,
-// INVALID_TXN_STATE for a batch that would begin a transaction without the Guard of a check, or after its end; NOT_LEADER_OR_FOLLOWER for an epoch older than the log's, OFFSET_OUT_OF_RANGE for a replica's batch that does not follow the end, KAFKA_STORAGE_ERROR (also for want of room, which
-// comes back: Kafka's clients retry it). POLICY_VIOLATION while the topic is mirrored, except for a Replica.
+// Errors:
+//   - those of batch.Single, batch.Validate (info.RecordErrors lists the records) and producer.State.Check
+//   - MESSAGE_TOO_LARGE and RECORD_LIST_TOO_LARGE
+//   - INVALID_TXN_STATE if the batch would begin a transaction without a valid Guard
+//   - NOT_LEADER_OR_FOLLOWER if the leader epoch is older than the log's
+//   - OFFSET_OUT_OF_RANGE if a Replica's batch does not follow the log end
+//   - POLICY_VIOLATION while the topic is mirrored, except for a Replica
+//   - KAFKA_STORAGE_ERROR, also while the disk is full; Kafka's clients retry it
 func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	info.reset(l.start.log())
 	if o.Origin == Client || o.Origin == Pointer {
-		if err := l.admits(o.role); err != nil { // before any complaint about the batch
+		if err := l.checkMirrorRole(o.role); err != nil { // this error comes before the batch's own
 			return err
 		}
-		if err := l.dir().room.refused(len(records)); err != nil {
+		if err := l.dir().space.checkAppend(len(records)); err != nil {
 			return err
 		}
 	}
 	c := l.config.Load()
 	if o.Origin == Replica {
 		if c.Copied() && !c.Mirror.Forced { // a forced promotion waits for the followers
-			if err := l.dir().room.admitMirrored(records); err != nil {
+			if err := l.dir().space.admitMirrored(records); err != nil {
 				return err
 			}
 		}
@@ -55,17 +78,20 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 		return err
 	}
 	if err := l.appendOne(records, &h, o, c, now, info); err != nil {
-		l.dir().report()
+		l.dir().reportFailure()
 		return err
 	}
 	if !info.Duplicate {
-		l.appended(c, len(records))
+		l.afterAppend(c, len(records))
 	}
 	return nil
 }
 
-// prepare is what can be done before the lock: checks, and the rewriting that the topic's configuration demands. The batch that is to be written is returned.
-func (l *Log) prepare(records []byte, h *batch.Header, o AppendOptions, c *Config, now int64, info *AppendInfo) ([]byte, error) {
+// prepare does the work that needs no lock. It validates the batch, and recompresses or timestamps it if the topic's
+// configuration says so. It returns the batch to write.
+func (l *Log) prepare(records []byte, h *batch.Header, o AppendOptions, c *Config, now int64,
+	info *AppendInfo,
+) ([]byte, error) {
 	switch o.Origin {
 	case Internal:
 		return records, l.checkInternal(records, h)
@@ -117,9 +143,11 @@ func (l *Log) checkInternal(records []byte, h *batch.Header) error {
 func (l *Log) checkSize(h *batch.Header, c *Config) error {
 	switch {
 	case h.Size() > c.MaxMessageBytes:
-		return protocol.Errorf(kerr.MessageTooLarge, "the record batch size in the append to %s is %d bytes which exceeds the maximum configured value of %d", l.tp, h.Size(), c.MaxMessageBytes)
+		return protocol.Errorf(kerr.MessageTooLarge, "the record batch size in the append to %s is %d bytes which "+
+			"exceeds the maximum configured value of %d", l.tp, h.Size(), c.MaxMessageBytes)
 	case int64(h.Size()) > c.SegmentBytes:
-		return protocol.Errorf(kerr.RecordListTooLarge, "message batch size is %d bytes in append to partition %s, which exceeds the maximum configured segment size of %d", h.Size(), l.tp, c.SegmentBytes)
+		return protocol.Errorf(kerr.RecordListTooLarge, "message batch size is %d bytes in append to partition %s, "+
+			"which exceeds the maximum configured segment size of %d", h.Size(), l.tp, c.SegmentBytes)
 	}
 	return nil
 }
@@ -136,7 +164,7 @@ func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c
 		MaxRecordBytes: c.MaxRecordBytes, TrustHeader: c.TrustHeader && !c.Recompress, Checker: checker,
 	})
 	if err == nil {
-		return nil // before the variable that follows, which is allocated
+		return nil // an early return, because the variable rejected is allocated
 	}
 	if limit < batch.MaxDecompressed && errors.Is(err, kerr.MessageTooLarge) {
 		return protocol.Errorf(kerr.MessageTooLarge, "the record batch for %s decompresses to more than the broker's "+
@@ -149,25 +177,29 @@ func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c
 	return err
 }
 
-// appendOne is the part under the lock: sequence, offset, bytes.
-func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Config, now int64, info *AppendInfo) error {
+// appendOne does the work that needs mu. It checks the producer's sequence, assigns the offsets, writes the batch and
+// publishes it.
+func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Config, now int64,
+	info *AppendInfo,
+) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.mayAppend(&o, o.Epoch); err != nil {
+	if err := l.checkWriter(&o, o.Epoch); err != nil {
 		return err
 	}
 	if m := o.marker; m != nil {
-		if err := l.producers.CheckMarker(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Version); err != nil && !sabotage.On(sabotage.MarkerTwice) {
+		err := l.producers.CheckMarker(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Version)
+		if err != nil && !sabotage.On(sabotage.MarkerTwice) {
 			return err
 		}
 	}
 	if h.HasProducer() && !h.Attributes.Control() {
-		verdict, original, err := l.producers.Check(h, l.proof(&o))
+		verdict, original, err := l.producers.Check(h, o.proof())
 		if err != nil {
 			return err
 		}
 		if verdict == producer.Duplicate {
-			info.duplicates(original)
+			info.setDuplicate(original)
 			return nil
 		}
 		if err := l.admitProducer(h, o.Floods, now); err != nil {
@@ -185,7 +217,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	base := protocol.Offset(l.end.Load())
 	batch.Place(records, base, o.Epoch)
 	h.BaseOffset, h.LeaderEpoch = base, o.Epoch
-	active, err := l.room(int64(len(records)), h, c, now, now)
+	active, err := l.segmentFor(int64(len(records)), h, c, now, now)
 	if err != nil {
 		return err
 	}
@@ -198,7 +230,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	}
 	l.arrivals.add(h.NextOffset(), arrival, *l.segments.Load(), now)
 	l.noteLateness(arrival)
-	l.added(active, h, records, c, now)
+	l.publishBatch(active, h, records, c, now)
 	if m := o.marker; m != nil {
 		l.producers.MarkerWritten(m.ProducerID, m.ProducerEpoch, m.Version)
 	}
@@ -206,49 +238,48 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	return nil
 }
 
-func (l *Log) proof(o *AppendOptions) producer.Proof {
+func (o *AppendOptions) proof() producer.Proof {
 	return producer.Proof{Needed: !o.Unverified, Guard: uint64(o.Guard), Bumps: o.Bumps, RestartsAt: o.RestartsAt}
 }
 
-// duplicates gives a retried batch the answer of its original.
-func (i *AppendInfo) duplicates(original producer.Entry) {
+// setDuplicate answers a retried batch with the offsets of its first attempt.
+func (i *AppendInfo) setDuplicate(original producer.Entry) {
 	i.Duplicate, i.BaseOffset, i.NextOffset = true, original.FirstOffset(), original.LastOffset+1
 	i.LogAppendTime = original.Timestamp // as Kafka, under CreateTime too
 }
 
-// mayAppend checks that the writer may append batches of an epoch. The caller holds mu.
-func (l *Log) mayAppend(o *AppendOptions, epoch protocol.LeaderEpoch) error {
+// checkWriter checks that the writer may append batches of an epoch. The caller holds mu.
+func (l *Log) checkWriter(o *AppendOptions, epoch protocol.LeaderEpoch) error {
 	if o.Origin == Replica {
-		return l.writable(epoch)
+		return l.checkWritable(epoch)
 	}
-	if err := l.leads(epoch); err != nil {
+	if err := l.checkLeader(epoch); err != nil {
 		return err
 	}
-	return l.admits(o.role)
+	return l.checkMirrorRole(o.role)
 }
 
-// leads checks that the leader of an epoch may append. The caller holds mu.
-func (l *Log) leads(epoch protocol.LeaderEpoch) error {
-	if err := l.writable(epoch); err != nil {
+// checkLeader checks that the leader of an epoch may append. The caller holds mu.
+func (l *Log) checkLeader(epoch protocol.LeaderEpoch) error {
+	if err := l.checkWritable(epoch); err != nil {
 		return err
 	}
-	if epoch >= 0 && epoch < l.reign {
-		return l.over(epoch)
+	if epoch >= 0 && epoch < l.appending.leaderEpoch {
+		return l.supersededError(epoch)
 	}
 	return nil
 }
 
-// over is the error of a leadership that has a successor.
-func (l *Log) over(epoch protocol.LeaderEpoch) error {
+func (l *Log) supersededError(epoch protocol.LeaderEpoch) error {
 	return protocol.Errorf(kerr.NotLeaderForPartition, "leader epoch %d of %s has been superseded", epoch, l.tp)
 }
 
-// writable is called under mu.
-func (l *Log) writable(epoch protocol.LeaderEpoch) error {
+// checkWritable checks that the log can take a batch of an epoch from any writer. The caller holds mu.
+func (l *Log) checkWritable(epoch protocol.LeaderEpoch) error {
 	if err := l.Err(); err != nil {
 		return storageError(err)
 	}
-	if l.reshaping {
+	if l.appending.paused {
 		return protocol.Errorf(kerr.NotLeaderForPartition, "%s is being truncated", l.tp)
 	}
 	if epoch >= 0 && epoch < l.epochs.latest() {
@@ -258,18 +289,21 @@ func (l *Log) writable(epoch protocol.LeaderEpoch) error {
 	return nil
 }
 
-// write puts bytes of whole batches at the active segment's end. What a failed write leaves is cut off again. A full disk, or no descriptor left, is an answer to the client; anything else, and a
-// cut that fails, takes the whole directory offline. The caller holds mu.
+// write puts whole batches at the end of the active segment. Records that are acknowledged only after their flush may
+// wait in memory, or bypass the page cache. The caller holds mu.
+//
+// The segment removes what a failed write has left. If that fails too, or the error is not transient, the whole log
+// directory goes offline.
 func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions, now int64) error {
-	c := l.config.Load() // as SetConfig has left it by now
-	later := o.Awaited && c.Durable
+	c := l.config.Load() // SetConfig may have changed it since Append loaded it
+	mayWait := o.Awaited && c.Durable
 	var err error
 	switch {
-	case !later:
+	case !mayWait:
 		l.cache.wroteAtOnce(len(records))
 		err = active.Write(records, false)
 	case !l.bypassesCache(c, len(records), now):
-		err = active.WriteLater(records, l.dir().room.leastReservation(active.Size()+int64(len(records))))
+		err = active.WriteLater(records, l.dir().space.leastReservation(active.Size()+int64(len(records))))
 	case o.Standby || !l.cache.hasReaders(now):
 		err = active.WriteDirect(records)
 	default:
@@ -278,35 +312,37 @@ func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions, no
 	if err == nil {
 		return nil
 	}
-	if segment.Torn(err) || !passing(err) {
-		l.dir().failed(err)
+	if segment.Torn(err) || !isTransient(err) {
+		l.dir().markFailed(err)
 	}
 	return storageError(err)
 }
 
-// added makes a written batch part of the log, in this order: index, epoch, producer, position, log end. The caller holds mu.
-func (l *Log) added(active *segment.Segment, h *batch.Header, b []byte, c *Config, now int64) {
+// publishBatch makes a written batch part of the log. It advances the log end offset only after the indexes, the leader
+// epochs and the producer state know the batch. The caller holds mu.
+func (l *Log) publishBatch(active *segment.Segment, h *batch.Header, b []byte, c *Config, now int64) {
 	active.Added(h, c.IndexIntervalBytes)
 	l.epochs.assign(h.LeaderEpoch, h.BaseOffset)
 	l.epochs.begun = true
-	l.applied(active, h, b, lastSeenMs(h, c, now))
+	l.applyToProducers(active, h, b, lastSeenMs(h, c, now))
 	l.recent.add(appended, active, h.NextOffset(), active.Size())
-	l.appends += int64(h.Count)
-	l.asFound = false
+	l.flushing.records += int64(h.Count)
+	l.appending.unchanged = false
 	l.end.Store(int64(h.NextOffset()))
-	l.grown(h.Size(), c)
+	l.countSnapshotBytes(h.Size(), c)
 	if c.Durable && Lag(l.flushing.lag.Load()) == Current {
 		l.dir().flusher.gather.appended(h.Size())
 	}
 }
 
-// flushDelay is how long an append that nobody waits for may stay in the page cache alone.
+// flushDelay is how soon a durable topic flushes an append that no caller waits for.
 const flushDelay = 5 * time.Millisecond
 
-// appended calls the flusher as the configuration demands, and counts. No lock is held.
-func (l *Log) appended(c *Config, bytes int) {
+// afterAppend counts an append, and schedules the flush that the topic's configuration asks for. The caller holds no
+// lock.
+func (l *Log) afterAppend(c *Config, bytes int) {
 	l.dir().metrics().appended(bytes)
-	l.dir().room.appended()
+	l.dir().space.appended()
 	if l.arrivals.isUrgent.Load() {
 		l.CheckLocalRetention()
 	}
@@ -317,34 +353,35 @@ func (l *Log) appended(c *Config, bytes int) {
 	switch {
 	case c.Durable:
 		l.writeEarly(int64(bytes))
-		f.touch(l, f.after(flushDelay))
-	case c.FlushMessages < math.MaxInt64 && l.unflushed() >= c.FlushMessages:
-		f.touch(l, urgent)
+		f.schedule(l, f.after(flushDelay))
+	case c.FlushMessages < math.MaxInt64 && l.unflushedRecords() >= c.FlushMessages:
+		f.schedule(l, urgent)
 	case l.flushing.rolled.Load() && l.flushing.rolled.Swap(false):
-		f.touch(l, f.after(flushDelay))
+		f.schedule(l, f.after(flushDelay))
 	case c.FlushMs < math.MaxInt64:
-		f.touch(l, f.after(time.Duration(min(c.FlushMs, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond))
+		f.schedule(l, f.after(time.Duration(min(c.FlushMs, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond))
 	}
 }
 
-func (l *Log) unflushed() int64 {
+func (l *Log) unflushedRecords() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.appends
+	return l.flushing.records
 }
 
 // RequestFlush says that a reply or a consumer waits for what was appended. The flush begins at once, or at the end
 // of an open commit window: followers and consumers would otherwise close every window.
 func (l *Log) RequestFlush() {
-	if l.loaded.Load() && l.durable.Load() < l.end.Load() {
+	if l.status.loaded.Load() && l.durable.Load() < l.end.Load() {
 		f := l.dir().flusher
-		f.touch(l, f.window.deadline(f.after(0)))
+		f.schedule(l, f.window.deadline(f.after(0)))
 	}
 }
 
-// WantFlush is RequestFlush by a caller who comes to Store.Settle when it has nothing more to append: nobody is woken meanwhile.
+// WantFlush is like RequestFlush, but does not wake the flusher. The caller promises to call Store.Settle when it has
+// nothing more to append.
 func (l *Log) WantFlush() {
-	if l.loaded.Load() && l.durable.Load() < l.end.Load() {
-		l.dir().flusher.want(l)
+	if l.status.loaded.Load() && l.durable.Load() < l.end.Load() {
+		l.dir().flusher.scheduleInline(l)
 	}
 }

@@ -14,7 +14,7 @@ func mayBeStored(refusal error, h *batch.Header, info *AppendInfo) bool {
 
 // HasBatch reports whether this replica would take a client's batch for a retry of one that it has.
 func (l *Log) HasBatch(id batch.Identity) bool {
-	if l.ensure() != nil {
+	if l.ensureLoaded() != nil {
 		return false
 	}
 	l.mu.Lock()
@@ -30,14 +30,14 @@ func (l *Log) answerRefused(refusal error, h *batch.Header, o AppendOptions, inf
 	info.RecordErrors = refused[:0]
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.leads(o.Epoch); err != nil {
+	if err := l.checkLeader(o.Epoch); err != nil {
 		return err
 	}
-	switch verdict, original, err := l.producers.Check(h, l.proof(&o)); {
+	switch verdict, original, err := l.producers.Check(h, o.proof()); {
 	case err != nil:
 		return err
 	case verdict == producer.Duplicate:
-		info.duplicates(original)
+		info.setDuplicate(original)
 		return nil
 	case errors.Is(refusal, batch.ErrUndecided):
 		l.producers.Postpone(h)

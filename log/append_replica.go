@@ -87,7 +87,7 @@ func (r *replicaRun) arrival(told Arrival, c *Config, now int64) Arrival {
 }
 
 func (l *Log) appendRun(r *replicaRun, o AppendOptions, c *Config, info *AppendInfo) error {
-	if l.cleaned.Load() == neverCleaned && (r.gaps || r.first.BaseOffset > protocol.Offset(l.end.Load())) {
+	if l.cleaning.offset.Load() == neverCleaned && (r.gaps || r.first.BaseOffset > protocol.Offset(l.end.Load())) {
 		// The leader's log was compacted, be it long ago.
 		if err := l.noteCleaning(); err != nil {
 			return storageError(err)
@@ -95,7 +95,7 @@ func (l *Log) appendRun(r *replicaRun, o AppendOptions, c *Config, info *AppendI
 	}
 	skipped, err := l.writeRun(r, o, c, nowMs())
 	if err != nil {
-		l.dir().report()
+		l.dir().reportFailure()
 		return err
 	}
 	if info.StoredBytes == 0 {
@@ -103,7 +103,7 @@ func (l *Log) appendRun(r *replicaRun, o AppendOptions, c *Config, info *AppendI
 	}
 	info.NextOffset = r.last.NextOffset()
 	info.Bytes, info.StoredBytes = info.Bytes+r.original, info.StoredBytes+len(r.batches)
-	l.appended(c, len(r.batches))
+	l.afterAppend(c, len(r.batches))
 	if skipped {
 		return l.keepGap(r.first.BaseOffset)
 	}
@@ -115,7 +115,7 @@ func (l *Log) appendRun(r *replicaRun, o AppendOptions, c *Config, info *AppendI
 func (l *Log) writeRun(r *replicaRun, o AppendOptions, c *Config, now int64) (skipped bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err = l.mayAppend(&o, r.first.LeaderEpoch); err == nil && r.first.Attributes.Pointer() {
+	if err = l.checkWriter(&o, r.first.LeaderEpoch); err == nil && r.first.Attributes.Pointer() {
 		err = pointers{l}.admit(o.Origin, r.oldest)
 	}
 	end, delta := protocol.Offset(l.end.Load()), r.last.LastOffset()-r.first.BaseOffset
@@ -132,7 +132,7 @@ func (l *Log) writeRun(r *replicaRun, o AppendOptions, c *Config, now int64) (sk
 	span := r.first
 	span.LastOffsetDelta = int32(delta)
 	arrival := r.arrival(o.Arrival, c, now)
-	active, err := l.room(int64(len(r.batches)), &span, c, arrival.FirstMs, now)
+	active, err := l.segmentFor(int64(len(r.batches)), &span, c, arrival.FirstMs, now)
 	if err != nil {
 		return false, err
 	}
@@ -149,7 +149,7 @@ func (l *Log) writeRun(r *replicaRun, o AppendOptions, c *Config, now int64) (sk
 		if err := batch.ParseHeader(rest, &h); err != nil {
 			panic(err) // check has seen it
 		}
-		l.added(active, &h, rest[:h.Size()], c, now)
+		l.publishBatch(active, &h, rest[:h.Size()], c, now)
 	}
 	return active.Base() > end, nil
 }

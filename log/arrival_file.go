@@ -15,10 +15,10 @@ import (
 )
 
 // loadArrivals reads the file, and estimates the arrival of the records after it. The epochs must be
-// loaded. The caller holds Log.turn.
+// loaded. The caller holds Log.ioLock.
 func (l *Log) loadArrivals(segs []*segment.Segment, end protocol.Offset, c *Config) error {
 	stored, err := checkpoint.ReadArrivals(l.dir().fs, l.path(), l.id)
-	if err != nil && passing(err) { // after any other error, the estimates do
+	if err != nil && isTransient(err) { // after any other error, the estimates do
 		return err
 	}
 	l.arrivals.hasFile = !gone(err)
@@ -77,7 +77,7 @@ func (l *Log) estimateArrival(s *segment.Segment, active bool, c *Config) (Arriv
 	newest, _, err := s.MaxTimestamp()
 	first, firstErr := s.FirstTimestamp()
 	if err = errors.Join(err, firstErr); err != nil {
-		if passing(err) {
+		if isTransient(err) {
 			return a, err
 		}
 		l.corruption.suspectIn(err) // it must stop neither the load nor retention
@@ -117,7 +117,7 @@ func (l *Log) markArrivals(timestamp int64, a Arrival) error {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return l.fileFailed(err)
 	}
-	l.arrivals.hasFile, l.pending.names = true, true
+	l.arrivals.hasFile, l.pending.newFiles = true, true
 	return nil
 }
 
@@ -129,7 +129,7 @@ func (l *Log) hasUnsavedArrivals() bool {
 }
 
 // saveArrivals replaces the file if it is outdated. After an error, the next call tries again. The
-// caller holds Log.turn.
+// caller holds Log.ioLock.
 func (l *Log) saveArrivals() {
 	l.arrivals.isUrgent.Store(false)
 	if l.Err() != nil || !l.hasUnsavedArrivals() {
@@ -150,7 +150,7 @@ func (l *Log) saveArrivals() {
 	l.arrivals.mu.Lock()
 	l.arrivals.unsaved = true
 	l.arrivals.mu.Unlock()
-	if !passing(err) {
+	if !isTransient(err) {
 		l.dir().logger().Warn("cannot save the arrival times of records; after a restart they may be kept longer",
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}

@@ -58,7 +58,7 @@ func (s *Store) Asides() (all []Aside) {
 	for _, d := range s.dirs {
 		if d.err() == nil {
 			d.mu.Lock()
-			all = append(all, d.asides...)
+			all = append(all, d.contents.asides...)
 			d.mu.Unlock()
 		}
 	}
@@ -75,7 +75,7 @@ func (a Aside) Exists() bool {
 func (a Aside) Remove() {
 	d := a.dir
 	d.mu.Lock()
-	d.asides = slices.DeleteFunc(d.asides, func(other Aside) bool { return other == a })
+	d.contents.asides = slices.DeleteFunc(d.contents.asides, func(other Aside) bool { return other == a })
 	d.mu.Unlock()
 	d.removeLater(0, a.Path)
 }
@@ -83,7 +83,7 @@ func (a Aside) Remove() {
 func (a Aside) list() {
 	a.dir.mu.Lock()
 	defer a.dir.mu.Unlock()
-	a.dir.asides = append(a.dir.asides, a)
+	a.dir.contents.asides = append(a.dir.contents.asides, a)
 }
 
 // setSegmentsAside closes the segments and durably moves their .log files away, if they may have tiered records in

@@ -119,7 +119,7 @@ func TestAwaitedRecordsComeToTheirFile(t *testing.T) {
 			if fileSize(t, mem, l) == l.active().Size() {
 				t.Fatal("nothing has waited")
 			}
-			time.Sleep(writeTime)
+			time.Sleep(writeOutDelay)
 			synctest.Wait()
 			if size := fileSize(t, mem, l); size != l.active().Size() {
 				t.Errorf("the file has %d of %d bytes", size, l.active().Size())

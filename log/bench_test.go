@@ -29,9 +29,9 @@ func BenchmarkFlushThousandPartitions(b *testing.B) {
 			mustAppend(b, l, records(1, "value"), 0)
 			l.WantFlush()
 		}
-		d.flusher.turn <- struct{}{}
-		d.flusher.pass()
-		<-d.flusher.turn
+		d.flusher.commitLock.acquire()
+		d.flusher.groupCommit()
+		d.flusher.commitLock.release()
 		for _, l := range logs {
 			if l.DurableEndOffset() != l.LogEndOffset() {
 				b.Fatalf("%s is durable up to %d of %d: %v", l.tp, l.DurableEndOffset(), l.LogEndOffset(), l.Err())

@@ -90,7 +90,7 @@ func (d *directory) remounted() (bool, error) {
 func (s *Store) previous() protocol.BrokerEpoch {
 	var all []protocol.BrokerEpoch
 	for _, d := range s.dirs {
-		if d.err() == nil && len(d.folders) > 0 {
+		if d.err() == nil && len(d.contents.partitions) > 0 {
 			all = append(all, d.boot.broker)
 		}
 	}
@@ -112,7 +112,7 @@ func (s *Store) Registered(as protocol.BrokerEpoch) {
 		d.boot.broker, d.boot.changed = as, d.boot.changed || news
 		d.mu.Unlock()
 		if news && d.boot.id != "" {
-			d.changed()
+			d.checkpoints.markDirty()
 		}
 	}
 }
@@ -125,18 +125,18 @@ func (d *directory) noteBoot() error {
 	}
 	d.mu.Lock()
 	if !d.clean && !d.boot.same {
-		for tp := range d.folders {
+		for tp := range d.contents.partitions {
 			d.boot.suspects[tp] = struct{}{}
 		}
 	}
 	d.boot.changed = true
 	d.mu.Unlock()
 	err := d.writeBoot()
-	if err != nil && passing(err) {
+	if err != nil && isTransient(err) {
 		// The old note stays, and says at worst that there was a power cut. The next checkpoint tries again.
 		d.logger().Warn("cannot record the boot id; retrying at the next checkpoint", slog.String("directory", d.path),
 			slog.Any("error", err))
-		d.dirty.Store(true)
+		d.checkpoints.dirty.Store(true)
 		return nil
 	}
 	return err
@@ -152,7 +152,7 @@ func (d *directory) writeBoot() error {
 		return nil
 	}
 	// Recovery trusts the high watermark of a log that is no longer a suspect, and its load may have lowered that.
-	err := d.writeLowered()
+	err := d.checkpoints.writeLowered()
 	if err == nil {
 		err = checkpoint.WriteBoot(d.fs, d.path, now)
 	}
@@ -195,6 +195,6 @@ func (d *directory) acquit(tp protocol.TopicPartition) {
 	}
 	d.mu.Unlock()
 	if suspect && d.boot.id != "" {
-		d.changed()
+		d.checkpoints.markDirty()
 	}
 }

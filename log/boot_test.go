@@ -191,7 +191,7 @@ func (r *crashRun) use() {
 			mustFlush(r.t, r.log)
 			r.vouched = r.log.DurableEndOffset()
 		case n < 98:
-			r.log.dir().dirty.Store(true)
+			r.log.dir().checkpoints.dirty.Store(true)
 			if err := r.log.dir().checkpoint(); err != nil {
 				r.t.Fatal(err)
 			}

@@ -113,8 +113,8 @@ func (d *directory) syncBurst(work []flush) bool {
 
 // mayStage tells whether w has work beside its records, and a burst can do all of it.
 func (w *flush) mayStage() bool {
-	healthy := w.err == nil && w.unwritten == nil && w.l.Err() == nil
-	return healthy && (w.folder || w.names || w.newEpochs) && len(w.sealed) == 0 && len(w.snapshots) == 0
+	healthy := w.err == nil && w.unwritten == nil && w.log.Err() == nil
+	return healthy && (w.newDirectory || w.newFiles || w.writeEpochs) && len(w.sealed) == 0 && len(w.snapshots) == 0
 }
 
 // replaceableSyncs is how many syncs a burst saves w.
@@ -123,10 +123,10 @@ func (w *flush) replaceableSyncs() int {
 	if !w.mayStage() {
 		return syncs
 	}
-	if w.folder {
+	if w.newDirectory {
 		syncs++
 	}
-	if w.newEpochs {
+	if w.writeEpochs {
 		syncs++
 	}
 	return syncs + 1 // the directory
@@ -137,10 +137,10 @@ func (w *flush) confirmRecords(b vfs.Barrier) {
 	for _, h := range w.files {
 		if w.err == nil {
 			w.err = h.Confirm(b)
-			w.lost = w.err != nil
+			w.syncFailed = w.err != nil
 		}
 	}
-	w.synced = true
+	w.recordsSynced = true
 }
 
 // stagedFiles is one log's small files on their way through a burst. After an error flush.sync writes them
@@ -152,12 +152,12 @@ type stagedFiles struct {
 }
 
 func (s *stagedFiles) write(w *flush, b vfs.Barrier) {
-	l := w.l
+	l := w.log
 	s.ok = w.mayStage() && b.Covers(l.path())
-	if s.ok && w.folder {
+	if s.ok && w.newDirectory {
 		s.drafts = append(s.drafts, checkpoint.DraftPartition(l.path(), l.id))
 	}
-	if s.ok && w.newEpochs {
+	if s.ok && w.writeEpochs {
 		s.epochs = l.epochsToSave()
 		s.drafts = append(s.drafts, checkpoint.DraftEpochs(l.path(), s.epochs))
 	}
@@ -169,13 +169,13 @@ func (s *stagedFiles) write(w *flush, b vfs.Barrier) {
 func (s *stagedFiles) rename(w *flush) {
 	s.ok = s.ok && w.mayStage()
 	for _, draft := range s.drafts {
-		s.ok = s.ok && draft.Rename(w.l.dir().fs) == nil
+		s.ok = s.ok && draft.Rename(w.log.dir().fs) == nil
 	}
 }
 
 func (s *stagedFiles) finish(w *flush) {
-	w.complete = s.ok
-	if s.ok && w.newEpochs {
-		w.l.savedEpochs(s.epochs)
+	w.allSynced = s.ok
+	if s.ok && w.writeEpochs {
+		w.log.savedEpochs(s.epochs)
 	}
 }

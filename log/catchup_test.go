@@ -93,7 +93,7 @@ func TestWhatIsDurableIsNotSyncedAgain(t *testing.T) {
 	recorded(t, s, l, "x")
 	syncs := 0
 	disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/", Before: func() { syncs++ }})
-	l.dir().flusher.touch(l, urgent)
+	l.dir().flusher.schedule(l, urgent)
 	s.Pass()
 	if syncs > 0 {
 		t.Errorf("%d syncs of the log's own files", syncs)

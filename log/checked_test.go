@@ -61,7 +61,7 @@ func (f *flipLog) flipped(file string, at int64, bit int, loaded bool) *Log {
 	mem := f.mem.CrashClone(nil, 1)
 	l := openLog(f.t, openStore(f.t, mem), f.config, NopObserver{})
 	if loaded {
-		f.must(l.ensure())
+		f.must(l.ensureLoaded())
 	}
 	b := bytesOf(f.t, mem, file)
 	h, err := mem.Open(file)
@@ -329,7 +329,7 @@ func TestCorruptTransactionIndexChangesNoOutcome(t *testing.T) {
 		}
 
 		l = open(at)
-		f.must(l.ensure())
+		f.must(l.ensureLoaded())
 		cleanNow(t, l.dir().store)
 		kept := slices.DeleteFunc(readAll(t, l, 0, 10, mib), func(b string) bool { return b[len(b)-2] != 'v' })
 		if !slices.Equal(kept, []string{"0@0 v0", "4@0 v2", "8@0 v4"}) {
@@ -347,7 +347,7 @@ func TestCompactionKeepsACorruptLogAndStartsItsRepair(t *testing.T) {
 		}
 	})
 	f.eachFlip(func(name string, b placedBatch, l *Log) {
-		if b.file != segmentZero || l.ensure() != nil {
+		if b.file != segmentZero || l.ensureLoaded() != nil {
 			return
 		}
 		size := l.Size()

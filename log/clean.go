@@ -114,7 +114,7 @@ func (l *Log) pass(ctx context.Context, p *compact.Pass, segs []*segment.Segment
 	if n < len(segs) {
 		end = segs[n].Base()
 	}
-	groups := compact.Groups(segs[:n], end, l.dir().room.segmentBytes(c.SegmentBytes))
+	groups := compact.Groups(segs[:n], end, l.dir().space.segmentBytes(c.SegmentBytes))
 	var out []*segment.Segment
 	for i, group := range groups {
 		next := end
@@ -130,7 +130,7 @@ func (l *Log) pass(ctx context.Context, p *compact.Pass, segs []*segment.Segment
 	return append(out, segs[n:]...), nil
 }
 
-// cleanGroup puts what stays of a group, which ends before end, in its place, and returns what is there then: the group itself, if nothing would change. The log's token is taken for the changes of names
+// cleanGroup puts what stays of a group, which ends before end, in its place, and returns what is there then: the group itself, if nothing would change. The caller holds Log.ioLock for the changes of names
 // alone: flushes go on while the records are copied.
 func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.Segment, end protocol.Offset, c *Config) ([]*segment.Segment, error) {
 	draft, err := l.draft(group, c)
@@ -139,8 +139,8 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 	}
 	draft.Schedule = l.dir().disk.writeInTurns
 	changed, err := p.Clean(ctx, group, end, draft)
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if err == nil {
 		err = l.corruption.ranges().among(group) // the scrub may have found them meanwhile
 	}
@@ -168,7 +168,7 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 	defer l.dir().store.mustOpen()()
 	next, renamed, committed, err := draft.Replace(group, nowMs())
 	if err != nil {
-		if committed && passing(err) {
+		if committed && isTransient(err) {
 			l.fail(err) // only a load can finish the swap
 		}
 		l.cleanBroke(err)
@@ -181,15 +181,15 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 
 // cleanBroke takes the directory offline if err is of a file and does not pass: a write or a sync that fails is not tried again.
 func (l *Log) cleanBroke(err error) {
-	if err != nil && !passing(err) && l.dir().err() == nil {
+	if err != nil && !isTransient(err) && l.dir().err() == nil {
 		l.dir().fail(err)
 	}
 }
 
 // draft makes the file for a group.
 func (l *Log) draft(group []*segment.Segment, c *Config) (*segment.Draft, error) {
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() != nil || !l.holds(group) || l.config.Load().Tiering.Enabled {
 		return nil, errReshaped
 	}
@@ -200,7 +200,7 @@ func (l *Log) draft(group []*segment.Segment, c *Config) (*segment.Draft, error)
 	return d, err
 }
 
-// holds tells whether the group is a part of the log, and not its end. The caller has the token.
+// holds tells whether the group is a part of the log, and not its end. The caller holds Log.ioLock.
 func (l *Log) holds(group []*segment.Segment) bool {
 	segs := *l.segments.Load()
 	at := slices.Index(segs, group[0])
@@ -212,7 +212,7 @@ func (l *Log) replace(group []*segment.Segment, next *segment.Segment) {
 	l.mu.Lock()
 	segs := *l.segments.Load()
 	at := slices.Index(segs, group[0])
-	l.publish(slices.Concat(segs[:at], []*segment.Segment{next}, segs[at+len(group):]))
+	l.setSegments(slices.Concat(segs[:at], []*segment.Segment{next}, segs[at+len(group):]))
 	l.mu.Unlock()
 	for _, s := range group {
 		s.Close()
@@ -222,12 +222,12 @@ func (l *Log) replace(group []*segment.Segment, next *segment.Segment) {
 
 // noteCleaned notes that a pass over segs, which are still the log's first, has covered the records below covered.
 func (l *Log) noteCleaned(segs []*segment.Segment, covered protocol.Offset) error {
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() != nil || !l.holds(segs) {
 		return errReshaped
 	}
-	l.cleaned.Store(int64(covered))
-	l.dir().changed()
+	l.cleaning.offset.Store(int64(covered))
+	l.dir().checkpoints.markDirty()
 	return nil
 }

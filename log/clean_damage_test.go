@@ -184,10 +184,10 @@ func TestCleaningLeavesBadRangesAlone(t *testing.T) {
 	l := openLog(t, s, compacted(), NopObserver{})
 	fill(t, l, 20, 2)
 	first := (*l.segments.Load())[0]
-	l.takeTurn()
+	l.lockIO()
 	err := l.corruption.setRanges(first, []segment.Extent{{From: 1, To: 2, Position: 72, End: 144,
 		Damage: &segment.DamageError{Err: fmt.Errorf("epoch")}}})
-	l.endTurn()
+	l.unlockIO()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -217,7 +217,7 @@ func (k *keeper) clean() {
 	}
 	k.covered(k.l, began)
 	for _, o := range k.found(k.l.LogStartOffset()) {
-		if m, ended := k.outcome(o, k.records[o].producer); ended && !m.commit && int64(m.at) < k.l.cleaned.Load() {
+		if m, ended := k.outcome(o, k.records[o].producer); ended && !m.commit && int64(m.at) < k.l.cleaning.offset.Load() {
 			k.fatalf("record %d was aborted by the marker at %d, and is still there", o, m.at)
 		}
 	}
@@ -231,7 +231,7 @@ func (k *keeper) clean() {
 
 func (k *keeper) covered(l *Log, began int64) {
 	for o, r := range k.records {
-		if int64(o) < l.cleaned.Load() && r.seen == 0 {
+		if int64(o) < l.cleaning.offset.Load() && r.seen == 0 {
 			r.seen = began
 		}
 	}

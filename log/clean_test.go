@@ -279,7 +279,7 @@ func TestOnlyCommittedRecordsAreCleaned(t *testing.T) {
 	l := openLog(t, s, compacted(), committedUpTo{offset: 7})
 	fill(t, l, 40, 2)
 	cleanNow(t, s)
-	if got := l.cleaned.Load(); got <= 0 || got > 7 {
+	if got := l.cleaning.offset.Load(); got <= 0 || got > 7 {
 		t.Fatalf("cleaned up to %d", got)
 	}
 }
@@ -298,12 +298,12 @@ func TestCleanerLeavesCleanLogsAlone(t *testing.T) {
 	s = openStore(t, faulty)
 	l = openLog(t, s, compacted(), NopObserver{})
 	faulty.Set(vfs.Rule{Ops: ^vfs.Op(0), Err: syscall.EIO})
-	if c := cleanNow(t, s); l.loaded.Load() || len(c.aside) > 0 {
+	if c := cleanNow(t, s); l.status.loaded.Load() || len(c.aside) > 0 {
 		t.Fatal("the cleaner has loaded a log")
 	}
 	faulty.Set()
-	if l.LogEndOffset() != 20 || l.cleaned.Load() <= 0 {
-		t.Fatalf("ends at %d, cleaned up to %d", l.LogEndOffset(), l.cleaned.Load())
+	if l.LogEndOffset() != 20 || l.cleaning.offset.Load() <= 0 {
+		t.Fatalf("ends at %d, cleaned up to %d", l.LogEndOffset(), l.cleaning.offset.Load())
 	}
 	cleanNow(t, s) // looks for tombstones once after a start
 	faulty.Set(vfs.Rule{Ops: ^vfs.Op(0), Err: syscall.EIO})
@@ -322,8 +322,8 @@ func TestWhatWasLeftDirtyIsCleaned(t *testing.T) {
 	}
 	s = openStore(t, fsys)
 	l := openLog(t, s, compacted(), NopObserver{})
-	if cleanNow(t, s); l.cleaned.Load() <= 0 {
-		t.Fatalf("loaded: %v, cleaned up to %d", l.loaded.Load(), l.cleaned.Load())
+	if cleanNow(t, s); l.cleaning.offset.Load() <= 0 {
+		t.Fatalf("loaded: %v, cleaned up to %d", l.status.loaded.Load(), l.cleaning.offset.Load())
 	}
 }
 

@@ -24,7 +24,7 @@ func (d *dirty) worthwhile(c *Config) bool {
 
 // cleanable looks what of the log is dirty. A log that was not used since the start is left alone, unless the last run has left it dirty: nothing was appended to it.
 func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
-	if !c.cleanedLocally() || l.Err() != nil || !l.loaded.Load() && (!l.leftDirty(c) || l.ensure() != nil) {
+	if !c.cleanedLocally() || l.Err() != nil || !l.status.loaded.Load() && (!l.leftDirty(c) || l.ensureLoaded() != nil) {
 		return d, nil
 	}
 	segs := *l.segments.Load()
@@ -42,7 +42,7 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	if n == 0 {
 		return d, nil
 	}
-	d.from = max(protocol.Offset(l.cleaned.Load()), segs[0].Base())
+	d.from = max(protocol.Offset(l.cleaning.offset.Load()), segs[0].Base())
 	for d.firstNew < n && segs[d.firstNew+1].Base() <= d.from {
 		d.firstNew++
 	}
@@ -77,8 +77,8 @@ func (l *Log) leftDirty(c *Config) bool {
 	}
 	l.cleaning.inspected = true
 	l.dir().mu.Lock()
-	_, there := l.dir().folders[l.tp]
-	cleaned := l.dir().cleans[l.tp]
+	_, there := l.dir().contents.partitions[l.tp]
+	cleaned := l.dir().checkpoints.cleanerOffsets[l.tp]
 	l.dir().mu.Unlock()
 	if !there {
 		return false

@@ -10,55 +10,55 @@ import (
 	"ottla/protocol"
 )
 
-// Log.cleaned is the offset below which cleanings have seen every record. It may be lower than that, which only costs work; if it were higher, a tombstone could go whose value stays.
+// cleanerState.offset is the offset below which cleanings have seen every record. It may be lower than that, which only costs work; if it were higher, a tombstone could go whose value stays.
 // So it falls with the log's end, and the table on disk falls before the files do. neverCleaned is a log without gaps in its offsets; the table has no line for it.
 const neverCleaned = -1
 
 // readCleaned reads the table of the last run. Without it everything counts as new.
-func (d *directory) readCleaned() (err error) {
-	d.cleans, err = checkpoint.ReadOffsets(d.fs, d.path, checkpoint.Cleaned)
+func (c *checkpoints) readCleaned() (err error) {
+	c.cleanerOffsets, err = checkpoint.ReadOffsets(c.dir.fs, c.dir.path, checkpoint.Cleaned)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, checkpoint.ErrMalformed):
-		d.logger().Warn("ignoring malformed checkpoint file", slog.String("directory", d.path), slog.Any("error", err))
+		c.dir.logger().Warn("ignoring malformed checkpoint file", slog.String("directory", c.dir.path), slog.Any("error", err))
 		return nil
 	}
 	return err
 }
 
 // writeCleaned writes the table, if it says something new.
-func (d *directory) writeCleaned() error {
-	d.mu.Lock()
+func (c *checkpoints) writeCleaned() error {
+	c.dir.mu.Lock()
 	table := offsetTable{}
-	for tp := range d.folders {
-		if o, ok := d.cleans[tp]; ok {
+	for tp := range c.dir.contents.partitions {
+		if o, ok := c.cleanerOffsets[tp]; ok {
 			table[tp] = o
 		}
 	}
-	for tp, l := range d.logs {
-		if !l.loaded.Load() || l.offline.Load() != nil {
+	for tp, l := range c.dir.logs {
+		if !l.status.isOnline() {
 			continue // of one that is offline the last word holds
 		}
 		delete(table, tp)
-		if o := protocol.Offset(l.cleaned.Load()); o >= 0 {
+		if o := protocol.Offset(l.cleaning.offset.Load()); o >= 0 {
 			table[tp] = o
 		}
 	}
-	same := len(table) == len(d.cleans)
+	same := len(table) == len(c.cleanerOffsets)
 	for tp, o := range table {
-		same = same && d.cleans[tp] == o
+		same = same && c.cleanerOffsets[tp] == o
 	}
-	d.mu.Unlock()
+	c.dir.mu.Unlock()
 	if same {
 		return nil
 	}
-	if err := checkpoint.WriteOffsets(d.fs, d.path, checkpoint.Cleaned, table); err != nil {
+	if err := checkpoint.WriteOffsets(c.dir.fs, c.dir.path, checkpoint.Cleaned, table); err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.cleans = table
+	c.dir.mu.Lock()
+	defer c.dir.mu.Unlock()
+	c.cleanerOffsets = table
 	return nil
 }
 
@@ -67,8 +67,8 @@ func (d *directory) writeCleaned() error {
 func (l *Log) loadCleaned() {
 	d := l.dir()
 	d.mu.Lock()
-	o, ok := d.cleans[l.tp]
-	_, vouched := d.vouch[l.tp]
+	o, ok := d.checkpoints.cleanerOffsets[l.tp]
+	_, vouched := d.manifest.listed[l.tp]
 	d.mu.Unlock()
 	switch {
 	case !ok || !vouched && l.active() == nil:
@@ -78,22 +78,22 @@ func (l *Log) loadCleaned() {
 	case int64(o) > l.end.Load():
 		o = 0
 	}
-	l.cleaned.Store(int64(o))
+	l.cleaning.offset.Store(int64(o))
 }
 
 // noteCleaning has a line in the table before the first gap can be made.
 func (l *Log) noteCleaning() error {
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() != nil {
 		return errReshaped
 	}
-	if !l.cleaned.CompareAndSwap(neverCleaned, 0) {
+	if !l.cleaning.offset.CompareAndSwap(neverCleaned, 0) {
 		return nil
 	}
 	err := l.checkpointNow()
 	if err != nil {
-		l.cleaned.Store(neverCleaned) // to be tried again
+		l.cleaning.offset.Store(neverCleaned) // to be tried again
 	}
 	return err
 }
@@ -102,10 +102,10 @@ func (l *Log) noteCleaning() error {
 // is not above the recovery point. Recovery would otherwise take such a gap for a lost write, and
 // truncate the log there.
 func (l *Log) allowGaps(end protocol.Offset) error {
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	checkpointed := func() bool {
-		point, known := l.dir().checkpointedPoint(l.tp)
+		point, known := l.dir().checkpoints.recoveryPoint(l.tp)
 		return known && point >= end
 	}
 	if l.Err() == nil && !checkpointed() {
@@ -133,19 +133,19 @@ func (l *Log) keepGap(base protocol.Offset) error {
 
 // gapless is the offset from which on every segment begins where the one before it ends: past what was durable and what was cleaned. It is out of reach if no checkpoint tells.
 func (l *Log) gapless() protocol.Offset {
-	point, known := l.dir().checkpointedPoint(l.tp)
+	point, known := l.dir().checkpoints.recoveryPoint(l.tp)
 	if !known {
 		return math.MaxInt64
 	}
 	l.dir().mu.Lock()
 	defer l.dir().mu.Unlock()
-	return max(point, l.dir().cleans[l.tp])
+	return max(point, l.dir().checkpoints.cleanerOffsets[l.tp])
 }
 
 // contiguous tells whether the log's offsets have no gaps.
 func (l *Log) contiguous(c *Config) bool {
 	l.dir().mu.Lock()
 	defer l.dir().mu.Unlock()
-	_, cleaned := l.dir().cleans[l.tp]
+	_, cleaned := l.dir().checkpoints.cleanerOffsets[l.tp]
 	return !c.Compact && !cleaned
 }

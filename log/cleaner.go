@@ -40,6 +40,7 @@ type cleaner struct {
 
 // cleanerState is what the cleaner keeps in each log.
 type cleanerState struct {
+	offset    atomic.Int64                // compaction has seen every record below it: see cleaned.go
 	failure   atomic.Pointer[Uncompacted] // nil unless the log is quarantined
 	paused    atomic.Bool                 // see Log.PauseCleaning
 	inspected bool                        // the cleaner has looked at the files of the log before it was loaded

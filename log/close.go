@@ -35,20 +35,20 @@ func (d *directory) close() error {
 	d.tellRecovered()
 	d.mu.Lock()
 	logs := maps.Clone(d.logs)
-	unknown := maps.Clone(d.folders)
+	unknown := maps.Clone(d.contents.partitions)
 	d.mu.Unlock()
 	whole := true
 	var changed []*Log
 	for _, l := range slices.SortedFunc(maps.Values(logs), compareLogs) {
-		l.takeTurn()
-		defer func() { <-l.turn }()
+		l.lockIO()
+		defer l.ioLock.release()
 		switch {
 		case l.Err() != nil && d.store.options.Staging:
 			return l.Err()
 		case l.Err() != nil:
 			whole = false
 			continue
-		case !l.loaded.Load():
+		case !l.status.loaded.Load():
 			continue
 		}
 		delete(unknown, l.tp)
@@ -73,7 +73,7 @@ func (d *directory) close() error {
 	if err := d.closeLogs(logs, work); err != nil {
 		return err
 	}
-	if err := d.manifest.Close(); err != nil || !whole {
+	if err := d.manifest.file.Close(); err != nil || !whole {
 		return err
 	}
 	if err := d.redo.remove(); err != nil {
@@ -88,7 +88,7 @@ func (d *directory) close() error {
 // closeLogs syncs what close has sealed, writes the checkpoints and ends the logs.
 func (d *directory) closeLogs(logs map[protocol.TopicPartition]*Log, work []flush) error {
 	d.syncAll(work)
-	d.addFolders(work)
+	d.commitNewPartitions(work)
 	for i := range work {
 		w := &work[i]
 		if w.err != nil {
@@ -96,11 +96,11 @@ func (d *directory) closeLogs(logs map[protocol.TopicPartition]*Log, work []flus
 		}
 		w.finishLast()
 	}
-	d.dirty.Store(true)
-	err := d.writeCheckpoints()
+	d.checkpoints.dirty.Store(true)
+	err := d.checkpoints.write()
 	for _, l := range logs {
 		closed := error(ErrClosed)
-		l.offline.CompareAndSwap(nil, &closed)
+		l.status.offline.CompareAndSwap(nil, &closed)
 		for _, s := range *l.segments.Load() {
 			s.Close()
 		}
@@ -110,29 +110,29 @@ func (d *directory) closeLogs(logs map[protocol.TopicPartition]*Log, work []flus
 
 // finishLast notes that the work of collectLast is durable.
 func (w *flush) finishLast() {
-	w.l.mu.Lock()
-	defer w.l.mu.Unlock()
-	w.l.durable.Store(int64(w.end))
-	w.l.pending = pending{}
+	w.log.mu.Lock()
+	defer w.log.mu.Unlock()
+	w.log.durable.Store(int64(w.end))
+	w.log.pending = pendingFlush{}
 }
 
 // untouched tells whether the log is as a clean stop has left it.
 func (l *Log) untouched() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.asFound && !l.pending.names && !l.pending.folder && !l.epochs.changed && !slices.ContainsFunc(*l.segments.Load(), (*segment.Segment).Unsaved)
+	return l.appending.unchanged && !l.pending.newFiles && !l.pending.newDirectory && !l.epochs.changed && !slices.ContainsFunc(*l.segments.Load(), (*segment.Segment).Unsaved)
 }
 
-// collectLast seals the log and notes in w the work of its last flush. The caller holds l.turn.
+// collectLast seals the log and notes in w the work of its last flush. The caller holds Log.ioLock.
 func (l *Log) collectLast(w *flush, mayOmit bool) error {
 	if err := l.seal(mayOmit); err != nil {
 		return err
 	}
-	l.collect(w)
+	l.beginFlush(w)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// The recovery point is about to pass the records whose epochs were left to the redo log.
-	w.newEpochs = w.newEpochs || l.pending.epochs
+	w.writeEpochs = w.writeEpochs || l.pending.deferredEpochs
 	return nil
 }
 
@@ -152,9 +152,9 @@ func (l *Log) seal(mayOmit bool) error {
 	}
 	// The outcome of a transaction must not depend on its marker alone. Writing the snapshot also
 	// writes the aborted transactions that are only in memory.
-	mayOmit = mayOmit && !l.usedTxn
+	mayOmit = mayOmit && !l.transactions.seen
 	switch {
-	case mayOmit && l.asFound && !active.Unsaved():
+	case mayOmit && l.appending.unchanged && !active.Unsaved():
 		return nil // the files of the previous shutdown are still current
 	case mayOmit && l.cheapToRebuild(active):
 		return l.removeIndexes(active)
@@ -169,7 +169,7 @@ func (l *Log) seal(mayOmit bool) error {
 // cheapToRebuild tells whether the next load can restore the indexes and the producer state from a
 // small active segment alone. A .txnindex file is kept in step with a snapshot. The caller holds mu.
 func (l *Log) cheapToRebuild(active *segment.Segment) bool {
-	return active.Size() <= maxRebuildBytes && l.sinceSnapshot <= active.Size() &&
+	return active.Size() <= maxRebuildBytes && l.snapshots.bytesSince <= active.Size() &&
 		!active.HasAborted() && len(l.corruption.ranges()) == 0
 }
 
@@ -185,7 +185,7 @@ func (l *Log) removeIndexes(active *segment.Segment) error {
 		if err != nil {
 			return err
 		}
-		l.pending.names = true
+		l.pending.newFiles = true
 	}
 	return nil
 }

@@ -74,8 +74,8 @@ func (c *crowd) restart() (next *crowd, operations int64) {
 func (c *crowd) check(end, newest protocol.Offset) {
 	c.t.Helper()
 	for _, l := range c.logs {
-		if got := l.DurableEndOffset(); got != end || !l.asFound {
-			c.t.Fatalf("%s is durable up to %d, want %d; loaded without recovery: %v", l.tp, got, end, l.asFound)
+		if got := l.DurableEndOffset(); got != end || !l.appending.unchanged {
+			c.t.Fatalf("%s is durable up to %d, want %d; loaded without recovery: %v", l.tp, got, end, l.appending.unchanged)
 		}
 		if found, ok, err := l.MaxTimestamp(end); err != nil || !ok || found.Offset != newest {
 			c.t.Fatalf("%s has its largest timestamp at %+v (%v, %v), want offset %d", l.tp, found, ok, err, newest)
@@ -187,7 +187,7 @@ func TestShutdownOfManyLogsSyncsRecordsAndEpochsOfTheRedoLog(t *testing.T) {
 		l.RequestFlush()
 	}
 	c.store.Pass()
-	if !c.logs[0].pending.epochs {
+	if !c.logs[0].pending.deferredEpochs {
 		t.Fatal("the flush did not use the redo log")
 	}
 	c, _ = c.restart()

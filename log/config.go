@@ -10,34 +10,43 @@ import (
 
 // Config is the configuration of one partition that is in force, with Kafka's names and units. It is never changed once a Log has it.
 type Config struct {
-	SegmentBytes, SegmentMs, SegmentJitterMs int64
-	SegmentIndexBytes, IndexIntervalBytes    int64
-	Durable                                  bool  // ottla.durability is not "memory": the flusher works for every append
-	FlushMessages, FlushMs                   int64 // math.MaxInt64: never
-	RetentionBytes, RetentionMs              int64 // -1: no limit
-	FileDeleteDelayMs                        int64
-	MaxMessageBytes                          int
-	MaxRecordBytes                           int  // of a compressed batch, after decompression; 0: no limit
-	TrustHeader                              bool // ottla.validation is "header"
-	Compact, Delete                          bool // cleanup.policy
-	MinCleanableRatio                        float64
-	DeleteRetentionMs                        int64 // of tombstones
-	MinCompactionLagMs, MaxCompactionLagMs   int64
-	Recompress                               bool // compression.type is not "producer"
-	Codec                                    batch.Codec
-	Level                                    int // of Codec
-	Timestamps                               batch.TimestampRule
-	ProducerExpirationMs                     int64 // producer.id.expiration.ms; 0: StoreOptions.ProducerExpiration
-	Tiering                                  Tiering
-	Diskless                                 Diskless
-	// KeepsLastTombstone says that compaction leaves a tombstone or marker in the log's last batch.
-	KeepsLastTombstone bool
+	SegmentConfig
+	CompactionConfig
+	Durable                     bool  // ottla.durability is not "memory": the flusher works for every append
+	FlushMessages, FlushMs      int64 // math.MaxInt64: never
+	RetentionBytes, RetentionMs int64 // -1: no limit
+	FileDeleteDelayMs           int64
+	MaxMessageBytes             int
+	MaxRecordBytes              int  // of a compressed batch, after decompression; 0: no limit
+	TrustHeader                 bool // ottla.validation is "header"
+	Compact, Delete             bool // cleanup.policy
+	Recompress                  bool // compression.type is not "producer"
+	Codec                       batch.Codec
+	Level                       int // of Codec
+	Timestamps                  batch.TimestampRule
+	ProducerExpirationMs        int64 // producer.id.expiration.ms; 0: StoreOptions.ProducerExpiration
+	Tiering                     Tiering
+	Diskless                    Diskless
 	// UntilFinished says that only AdvanceLogStart deletes records, and that their space is freed at once.
 	UntilFinished bool
 	Mirror        Mirror // see SetMirror
 	Restoring     bool   // see SetRestoring
 	// TrustsTimestamps says that a node may run a release that counts ages from timestamps; see TrustTimestamps.
 	TrustsTimestamps bool
+}
+
+// SegmentConfig says when a segment is rolled, and how dense its indexes are.
+type SegmentConfig struct {
+	SegmentBytes, SegmentMs, SegmentJitterMs int64
+	SegmentIndexBytes, IndexIntervalBytes    int64
+}
+
+// CompactionConfig says when a compacted log is cleaned, and how long its tombstones stay.
+type CompactionConfig struct {
+	MinCleanableRatio                      float64
+	MinCompactionLagMs, MaxCompactionLagMs int64
+	DeleteRetentionMs                      int64
+	KeepsLastTombstone                     bool // a tombstone or marker in the log's last batch stays
 }
 
 // ConfigFrom reads the topic configurations that a log follows.

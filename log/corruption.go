@@ -19,7 +19,7 @@ import (
 // to the scrubber, and repairs nothing.
 type corruption struct {
 	log        *Log
-	known      atomic.Pointer[ranges] // replaced by the holder of Log.turn
+	known      atomic.Pointer[ranges] // replaced by the holder of Log.ioLock
 	suspect    atomic.Int64           // one more than an offset that the scrubber is to check at once; 0: none
 	readError  atomic.Pointer[error]  // why records could not be read; nil: all could
 	scrubbedMs atomic.Int64           // when the scrubber last finished the log; 0: not since the start
@@ -72,7 +72,7 @@ func (c *corruption) checkFirstSegment(logStart, start protocol.Offset) error {
 	}
 	l.start.set(logStart, start) // followers delete what lies below their leader's, and may have all of it
 	if start == base {
-		l.dir().changed()
+		l.dir().checkpoints.markDirty()
 		return nil
 	}
 	if len(all) > 0 && all[0].From == start {
@@ -98,7 +98,7 @@ func (c *corruption) unreadable(err error) {
 	}
 }
 
-// setRanges durably replaces the corrupt ranges of one segment. The caller holds Log.turn.
+// setRanges durably replaces the corrupt ranges of one segment. The caller holds Log.ioLock.
 func (c *corruption) setRanges(s *segment.Segment, found []segment.Extent) error {
 	l := c.log
 	before := c.ranges()
@@ -115,7 +115,7 @@ func (c *corruption) setRanges(s *segment.Segment, found []segment.Extent) error
 			l.dir().metrics().foundBadRange()
 			l.dir().logger().Error("found corrupt records; fetches of these offsets will fail",
 				append([]any{slog.String("partition", l.tp.String()), slog.Int64("from", int64(e.From)),
-					slog.Int64("to", int64(e.To)), slog.Int64("bytes", e.End-e.Position)}, damagePlace(e.Damage)...)...)
+					slog.Int64("to", int64(e.To)), slog.Int64("bytes", e.End-e.Position)}, corruptionAttrs(e.Damage)...)...)
 		}
 	}
 	slices.SortFunc(all, func(a, b checkpoint.Damage) int { return int(min(1, max(-1, a.From-b.From))) })
@@ -135,7 +135,7 @@ func (c *corruption) setRanges(s *segment.Segment, found []segment.Extent) error
 }
 
 // keepRanges forgets the ranges outside [start, end), whose records are gone. The caller holds
-// Log.turn.
+// Log.ioLock.
 func (c *corruption) keepRanges(start, end protocol.Offset) error {
 	before := c.ranges()
 	all := slices.DeleteFunc(slices.Clone(before), func(d checkpoint.Damage) bool {
@@ -199,7 +199,7 @@ func (c *corruption) corruptIn(s *segment.Segment, err error) error {
 		return err
 	}
 	l.mu.Lock()
-	truncating, current := l.reshaping, s != nil && l.has(s)
+	truncating, current := l.appending.paused, s != nil && l.has(s)
 	l.mu.Unlock()
 	// What the reader knew about the segment's offsets may be out of date.
 	switch {

@@ -19,7 +19,7 @@ func (l *Log) CheckLocalRetention() { l.dir().store.localChecks.schedule(l, nowM
 // StoredStartOffset returns the first offset that the segments still have. It is below the local start offset if that
 // has risen into a segment, as it does when tiered storage is compacted. See ReadOptions.Unserved.
 func (l *Log) StoredStartOffset() protocol.Offset {
-	_ = l.ensure() // as in LogStartOffset
+	_ = l.ensureLoaded() // as in LogStartOffset
 	return l.storedStart()
 }
 

@@ -61,7 +61,7 @@ func (l *Log) Damage() error {
 	if l.dir().err() != nil {
 		return nil
 	}
-	if p := l.offline.Load(); p != nil {
+	if p := l.status.offline.Load(); p != nil {
 		if errors.Is(*p, ErrClosed) {
 			return nil
 		}

@@ -377,8 +377,8 @@ func TestSnapshotsBetweenRolls(t *testing.T) {
 		t.Fatalf("%v %v", offsets, err)
 	}
 	l = openLog(t, openStore(t, mem.CrashClone(nil, 1)), DefaultConfig(), NopObserver{})
-	if l.LogEndOffset() != 50 || l.sinceSnapshot > 20<<20 {
-		t.Fatalf("%d bytes were gone through again", l.sinceSnapshot)
+	if l.LogEndOffset() != 50 || l.snapshots.bytesSince > 20<<20 {
+		t.Fatalf("%d bytes were gone through again", l.snapshots.bytesSince)
 	}
 }
 
@@ -402,10 +402,10 @@ func TestRetentionForgetsBadRanges(t *testing.T) {
 	l := openLog(t, s, c, NopObserver{})
 	fill(t, l, 40, 40)
 	segs := *l.segments.Load()
-	l.takeTurn()
+	l.lockIO()
 	err := l.corruption.setRanges(segs[0], []segment.Extent{{From: 1, To: 2, Position: 72, End: 144,
 		Damage: &segment.DamageError{Err: fmt.Errorf("x")}}})
-	l.endTurn()
+	l.unlockIO()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,8 +32,8 @@ func (s *Store) DeleteAll(logs []*Log) error { return s.delete(logs, false) }
 func (s *Store) delete(logs []*Log, setAside bool) (err error) {
 	byDirectory := map[*directory][]*Log{}
 	for _, l := range slices.SortedFunc(slices.Values(logs), compareLogs) {
-		l.takeTurn() // a load, a flush or a move that was under way is over, and none comes any more
-		defer func() { <-l.turn }()
+		l.lockIO() // a load, a flush or a move that was under way is over, and none comes any more
+		defer l.ioLock.release()
 		byDirectory[l.dir()] = append(byDirectory[l.dir()], l)
 	}
 	for _, d := range s.dirs {
@@ -47,7 +47,7 @@ func (s *Store) delete(logs []*Log, setAside bool) (err error) {
 // deleteLogs returns the first error. The caller holds the logs' turns.
 func (d *directory) deleteLogs(logs []*Log, setAside bool) (first error) {
 	d.start()
-	defer d.report()
+	defer d.reportFailure()
 	if len(logs) > 1 && slices.ContainsFunc(logs, func(l *Log) bool { return d.isYoung(l.tp) }) {
 		_ = logs[0].checkpointNow() // it spares keepProof a sync for each; a directory that fails is reported
 	}
@@ -64,7 +64,7 @@ func (d *directory) deleteLogs(logs []*Log, setAside bool) (first error) {
 	// The manifest lets go first, then the redo log. A crash in between leaves directories that nothing refers to.
 	err := d.disownListed(partitions)
 	if err == nil {
-		err = d.redo.void(closed...)
+		err = d.redo.invalidate(closed...)
 	}
 	if err != nil {
 		return cmp.Or(first, d.deletionFailed(err))
@@ -74,11 +74,11 @@ func (d *directory) deleteLogs(logs []*Log, setAside bool) (first error) {
 
 func (d *directory) closeForDeletion(l *Log, setAside bool) error {
 	closed := error(ErrClosed)
-	inUse := l.offline.CompareAndSwap(nil, &closed) && l.loaded.Load()
+	inUse := l.status.offline.CompareAndSwap(nil, &closed) && l.status.loaded.Load()
 	l.mu.Lock() // an append that was under way is over
 	segs, unsynced := *l.segments.Load(), l.pending.sealed
-	l.publish(nil)
-	l.pending = pending{}
+	l.setSegments(nil)
+	l.pending = pendingFlush{}
 	l.mu.Unlock()
 	err := d.preventGaps(l, unsynced, inUse)
 	if setAside {
@@ -108,15 +108,15 @@ func (d *directory) unlist(l *Log) {
 // Its checkpoints count no more once the manifest has forgotten it. A gap that a power loss then left between two
 // segments would pass for the work of compaction, should the replica be assigned here again.
 func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment, inUse bool) error {
-	if l.gapFree() || !d.vouched(l.tp) || d.err() != nil {
+	if l.gapFree() || !d.manifest.has(l.tp) || d.err() != nil {
 		return nil
 	}
 	var w flush
 	for _, s := range unsynced {
-		w.take(s)
+		w.takeFile(s)
 	}
 	if w.syncRecords(); w.err != nil {
-		d.failed(w.err) // a failed sync is never repeated
+		d.markFailed(w.err) // a failed sync is never repeated
 		return storageError(w.err)
 	}
 	switch err := d.fs.SyncDir(l.path()); {
@@ -131,13 +131,13 @@ func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment, inUse bool)
 }
 
 func (d *directory) disownListed(partitions []protocol.TopicPartition) error {
-	if !slices.ContainsFunc(partitions, d.vouched) {
+	if !slices.ContainsFunc(partitions, d.manifest.has) {
 		return nil
 	}
 	if err := d.keepProof(partitions); err != nil {
 		return err
 	}
-	return d.disown(partitions...)
+	return d.manifest.remove(partitions...)
 }
 
 // deleteFolder takes each partition out of the manifest, and then renames its directory away.
@@ -167,11 +167,11 @@ func (d *directory) deleteFolder(partitions ...protocol.TopicPartition) (first e
 		if err := d.syncIfSpace(d.path); err != nil {
 			return d.deletionFailed(err)
 		}
-		defer d.changed()
+		defer d.checkpoints.markDirty()
 	}
 	d.mu.Lock()
 	for _, tp := range deleted {
-		delete(d.folders, tp)
+		delete(d.contents.partitions, tp)
 	}
 	d.mu.Unlock()
 	d.removeLater(0, renamed...)
@@ -209,8 +209,8 @@ func (d *directory) syncIfSpace(dir string) error {
 
 // deletionFailed is the error of a deletion. Unless it passes, the directory is done; the caller reports it.
 func (d *directory) deletionFailed(err error) error {
-	if !passing(err) {
-		d.failed(err)
+	if !isTransient(err) {
+		d.markFailed(err)
 	}
 	return storageError(err)
 }

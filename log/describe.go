@@ -59,7 +59,7 @@ func (d *directory) describeLogs(load bool) (all []LogInfo) {
 	logs := slices.Collect(maps.Values(d.logs))
 	d.mu.Unlock()
 	for _, l := range logs {
-		if load || l.loaded.Load() {
+		if load || l.status.loaded.Load() {
 			all = append(all, LogInfo{l.tp, l.Size(), l.cleaning.failure.Load()})
 		}
 	}
@@ -76,7 +76,7 @@ func (s *Store) Paths() (list []DirectoryInfo) {
 
 // Producers are the idempotent producers that the log remembers, by id.
 func (l *Log) Producers() ([]producer.Info, error) {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	l.mu.Lock()
@@ -86,7 +86,7 @@ func (l *Log) Producers() ([]producer.Info, error) {
 
 // OpenTransactions returns those of Producers that have a transaction open. It is cheap if there is none.
 func (l *Log) OpenTransactions() ([]producer.Info, error) {
-	if err := l.ensure(); err != nil || l.unstable.Load() == nil {
+	if err := l.ensureLoaded(); err != nil || l.transactions.unstable.Load() == nil {
 		return nil, err
 	}
 	all, err := l.Producers()

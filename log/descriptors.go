@@ -86,14 +86,14 @@ func (s *Store) mustOpen() (done func()) {
 	return func() { s.descriptors.critical.Add(-1) }
 }
 
-// logsPerLap limits the logs of one redo log generation, whose files stay pinned until it ends. Two
+// logsPerGeneration limits the logs of one redo log generation, whose files stay pinned until it ends. Two
 // generations are open at a time and each may overshoot by one flush, so together they pin at most
 // half of the budget.
-func (s *Store) logsPerLap() int {
+func (s *Store) logsPerGeneration() int {
 	if s.descriptors.segments == 0 {
-		return lapLogs
+		return generationLogs
 	}
-	return max(1, min(lapLogs, s.descriptors.segments/8/len(s.options.Dirs)))
+	return max(1, min(generationLogs, s.descriptors.segments/8/len(s.options.Dirs)))
 }
 
 // mustUnpin is called after a write has pinned a file. It wakes flushPinned when descriptors get
@@ -120,9 +120,9 @@ func (s *Store) flushPinned(ctx context.Context) {
 		case <-s.descriptors.crowded:
 		}
 		// Queued only after the search, so that one flush pass gets all of them.
-		pinning := slices.DeleteFunc(s.logsWithPins(), func(l *Log) bool { return !l.loaded.Load() || !l.pinsFile() })
+		pinning := slices.DeleteFunc(s.logsWithPins(), func(l *Log) bool { return !l.status.loaded.Load() || !l.pinsFile() })
 		for _, l := range pinning {
-			l.dir().flusher.touch(l, urgent)
+			l.dir().flusher.schedule(l, urgent)
 		}
 		if !retry.Sleep(ctx, pause) {
 			return
@@ -161,14 +161,14 @@ func (l *Log) pinsFile() bool {
 
 // stableActive is the active segment, or nil while it may be replaced or closed. The caller holds mu.
 func (l *Log) stableActive() *segment.Segment {
-	if l.reshaping || l.Err() != nil {
+	if l.appending.paused || l.Err() != nil {
 		return nil
 	}
 	return l.active()
 }
 
 // syncAndUnpin syncs the active segment's file, so that the cache may close it. The durable end
-// offset and the observer are left to the flusher. It does not take the log's token, which a flush
+// offset and the observer are left to the flusher. It does not take Log.ioLock, which a flush
 // holds while it calls observers whose locks the appender may hold.
 func (l *Log) syncAndUnpin() {
 	l.mu.Lock()

@@ -285,7 +285,7 @@ func TestRecoveryThatRunsOutOfDescriptorsLeaksNone(t *testing.T) {
 	s.Begin()
 	l := openLog(t, s, smallSegments(), NopObserver{})
 	disk.left.Store(5)
-	if err := l.ensure(); !errors.Is(err, syscall.EMFILE) || disk.left.Load() != 5 {
+	if err := l.ensureLoaded(); !errors.Is(err, syscall.EMFILE) || disk.left.Load() != 5 {
 		t.Fatalf("%v, and %d of 5 descriptors are left", err, disk.left.Load())
 	}
 	disk.left.Store(fewFiles)
@@ -304,7 +304,7 @@ func TestALoadThatRunsOutOfDescriptorsLeavesNothingToFlush(t *testing.T) {
 		s.Begin()
 		l := openLog(t, s, smallSegments(), NopObserver{})
 		disk.Set(vfs.Rule{Ops: vfs.OpOpen | vfs.OpReadDir, Path: "t-0", Nth: nth, Since: true, Err: syscall.EMFILE})
-		if l.ensure() == nil {
+		if l.ensureLoaded() == nil {
 			if nth < 4 {
 				t.Fatalf("the load needed only %d opens", nth-1)
 			}

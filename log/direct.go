@@ -5,15 +5,15 @@ package log
 
 // waitsForDirect tells whether the flush is to write whole blocks directly, before it syncs the log's own file.
 func (w *flush) waitsForDirect() bool {
-	return w.active != nil && !w.recorded && w.active.WaitsForDirect()
+	return w.active != nil && !w.activeDurable && w.active.WaitsForDirect()
 }
 
-// writeDirect leaves less than a block of the flush to the page cache. Log.turn keeps the file's name stable.
+// writeDirect leaves less than a block of the flush to the page cache. Log.ioLock keeps the file's name stable.
 func (w *flush) writeDirect() {
 	if w.waitsForDirect() {
 		written, err := w.active.WriteOutDirect()
 		w.unwritten = err
-		w.l.dir().metrics().wroteDirect(written)
+		w.log.dir().metrics().wroteDirect(written)
 	}
 }
 
@@ -28,7 +28,7 @@ func (l *Log) writeBlocks() int64 {
 	}
 	written, err := active.WriteBlocks()
 	d.metrics().wroteDirect(written)
-	if err != nil && !passing(err) {
+	if err != nil && !isTransient(err) {
 		d.fail(err)
 	}
 	l.mu.Lock()

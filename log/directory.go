@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"maps"
 	"path"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -20,65 +19,47 @@ import (
 	"ottla/protocol"
 )
 
-// directory is one log directory: its lock, what its checkpoints said when it was opened, its logs, and its flusher.
+// directory is one entry of log.dirs. Its logs share one flusher and one redo log.
 type directory struct {
 	store *Store
 	fs    vfs.FS
 	files *segment.Files
 	path  string
-	lock  io.Closer
+	lock  io.Closer // keeps other processes out
 
-	unseated seat // of logs that have no folder yet
+	sharedLocation location // of the logs that have not needed their path yet
 
-	meta    checkpoint.Meta // zero before Format
-	clean   bool            // the last run ended with a clean stop
-	unsure  bool            // a checkpoint of ours was damaged
-	boot    boot
-	room    *room
-	begin   sync.Once
+	meta      checkpoint.Meta // zero before Format
+	clean     bool            // the last run ended with a clean shutdown
+	boot      boot
+	begin     sync.Once // see start
+	fullSeals int       // see the constant; tests lower it
+
 	flusher *flusher
 	redo    *redoLog
 	disk    *scheduler
+	space   *diskSpace
 
-	fullSeals int // see the constant; tests lower it
+	failure  atomic.Pointer[error] // why the directory is offline
+	reported atomic.Bool           // the logs' observers know of the failure
 
-	manifest     *checkpoint.Manifest // belongs to who has the token below
-	manifestTurn chan struct{}
-
-	checkpointTurn chan struct{} // the token of who writes the checkpoints
-	startsWritten  bool          // belongs to who has it: the table of log starts was written in this run
-	lacksSnapshots bool          // see completeSnapshots; constant once a log is loaded
-
-	checkpointsBegun atomic.Int64
-	lastCheckpoint   int64 // the number of the last one that succeeded; guarded by checkpointTurn
-
-	failure  atomic.Pointer[error]
-	reported atomic.Bool
-	dirty    atomic.Bool // a checkpointed offset has changed
-
-	mu      sync.Mutex
-	points  offsetTable                                  // recovery points as the checkpoint has them
-	starts  startTables                                  // as the checkpoints have them
-	highs   offsetTable                                  // high watermarks as the checkpoint has them
-	lowered offsetTable                                  // high watermarks that are not as high any more as the checkpoint has them
-	cleans  offsetTable                                  // see cleaned.go, as the checkpoint has them
-	folders map[protocol.TopicPartition]protocol.TopicID // on disk when the directory was opened, or made durable since
-	vouch   map[protocol.TopicPartition]protocol.TopicID // what the manifest says
-	logs    map[protocol.TopicPartition]*Log
-	sealed  map[protocol.TopicPartition]bool // overrides clean for the logs that Rename has closed
-	futures []protocol.TopicPartition        // what was on its way here when the last run ended
-	asides  []Aside
-
-	unproven map[protocol.TopicPartition]bool // folders that may not be the node's; see Store.ResolveUnproven
-	inTheWay sync.Map                         // the partitions for which nameTaken has logged its error
-
-	// unlisted are the logs that the last checkpoint has recorded before they were in the manifest.
-	unlisted map[*Log]bool
-
-	recoveries recoveries
+	mu          sync.Mutex // also guards the tables of contents, manifest and checkpoints
+	logs        map[protocol.TopicPartition]*Log
+	contents    contents
+	manifest    manifest
+	checkpoints checkpoints
+	recoveries  recoveries
 }
 
-type offsetTable = map[protocol.TopicPartition]protocol.Offset
+// contents is the subdirectories that a log directory has on disk.
+type contents struct {
+	partitions map[protocol.TopicPartition]protocol.TopicID // found at the start, or made durable since
+	unproven   map[protocol.TopicPartition]bool             // those that may not be the node's; see Store.ResolveUnproven
+	sealed     map[protocol.TopicPartition]bool             // overrides directory.clean for the logs that Rename has closed
+	futures    []protocol.TopicPartition                    // copies that a move had not finished when the last run ended
+	asides     []Aside
+	inTheWay   sync.Map // the partitions for which nameTaken has logged its error
+}
 
 func (d *directory) join(name string) string { return path.Join(d.path, name) }
 func (d *directory) logger() *slog.Logger    { return d.store.logger }
@@ -86,18 +67,19 @@ func (d *directory) metrics() *Metrics       { return d.store.metrics }
 
 func newDirectory(s *Store, name string) *directory {
 	d := &directory{
-		store: s, fs: s.fs, files: s.files, path: name, manifestTurn: make(chan struct{}, 1), checkpointTurn: make(chan struct{}, 1),
-		logs: map[protocol.TopicPartition]*Log{}, lowered: offsetTable{}, vouch: map[protocol.TopicPartition]protocol.TopicID{},
+		store: s, fs: s.fs, files: s.files, path: name, fullSeals: fullSeals, logs: map[protocol.TopicPartition]*Log{},
 	}
-	d.unseated.dir = d
-	d.sealed, d.unproven = map[protocol.TopicPartition]bool{}, map[protocol.TopicPartition]bool{}
-	d.starts = startTables{offsetTable{}, offsetTable{}}
-	d.fullSeals = fullSeals
+	d.sharedLocation.dir = d
+	d.contents.sealed, d.contents.unproven = map[protocol.TopicPartition]bool{}, map[protocol.TopicPartition]bool{}
+	d.manifest = manifest{dir: d, lock: newSemaphore(), listed: map[protocol.TopicPartition]protocol.TopicID{}}
+	d.checkpoints = checkpoints{
+		dir: d, lock: newSemaphore(), lowered: offsetTable{}, startOffsets: startTables{offsetTable{}, offsetTable{}},
+	}
 	d.flusher = newFlusher(d)
 	d.flusher.parallel = s.options.syncWorkers()
 	d.redo = newRedoLog(d)
 	d.disk = newScheduler(d)
-	d.room = newRoom(d)
+	d.space = newDiskSpace(d)
 	return d
 }
 
@@ -117,7 +99,7 @@ func openDirectory(s *Store, name string) (_ *directory, err error) {
 		err = d.read()
 	}
 	if err == nil {
-		d.room.ballast, err = s.fs.Add(name, ballastName)
+		d.space.ballast, err = s.fs.Add(name, ballastName)
 	}
 	if err != nil {
 		d.unmount()
@@ -148,40 +130,25 @@ func (d *directory) read() (err error) {
 	if !d.clean && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if d.points, err = d.readOffsets(checkpoint.RecoveryPoints); err != nil {
+	if d.checkpoints.recoveryPoints, err = d.checkpoints.readOffsets(checkpoint.RecoveryPoints); err != nil {
 		return err
 	}
-	if d.starts.log, err = d.readOffsets(checkpoint.LogStarts); err != nil {
+	if d.checkpoints.startOffsets.log, err = d.checkpoints.readOffsets(checkpoint.LogStarts); err != nil {
 		return err
 	}
-	if err := d.readLocalStarts(); err != nil {
+	if err := d.checkpoints.readLocalStarts(); err != nil {
 		return err
 	}
-	if err := d.readHighs(); err != nil {
+	if err := d.checkpoints.readHighWatermarks(); err != nil {
 		return err
 	}
 	if err := d.readBoot(stopped); err != nil {
 		return err
 	}
-	if err := d.readCleaned(); err != nil {
+	if err := d.checkpoints.readCleaned(); err != nil {
 		return err
 	}
 	return d.readNames()
-}
-
-// readOffsets reads a table of offsets. One that is damaged is as good as none, but then no stop counts as clean.
-func (d *directory) readOffsets(name string) (offsetTable, error) {
-	table, err := checkpoint.ReadOffsets(d.fs, d.path, name)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return offsetTable{}, nil
-	case errors.Is(err, checkpoint.ErrMalformed):
-		d.logger().Warn("ignoring malformed checkpoint file", slog.String("directory", d.path), slog.Any("error", err))
-		d.clean = false
-		d.unsure = true
-		return offsetTable{}, nil
-	}
-	return table, err
 }
 
 // readNames lists the partitions' folders; their topic ids follow.
@@ -191,28 +158,14 @@ func (d *directory) readNames() error {
 		return err
 	}
 	d.leaveSharedMount(entries)
-	d.folders = map[protocol.TopicPartition]protocol.TopicID{}
+	d.contents.partitions = map[protocol.TopicPartition]protocol.TopicID{}
 	for _, e := range entries {
 		if tp, ok := parseFolder(e.Name()); ok && e.IsDir() {
-			d.folders[tp] = protocol.TopicID{}
+			d.contents.partitions[tp] = protocol.TopicID{}
 		} else if tp, ok := parseFuture(e.Name()); ok && e.IsDir() {
-			d.futures = append(d.futures, tp)
+			d.contents.futures = append(d.contents.futures, tp)
 		} else if a, ok := d.parseAside(e.Name()); ok && e.IsDir() {
-			d.asides = append(d.asides, a)
-		}
-	}
-	return nil
-}
-
-// openManifest reads which partition directories should be there.
-func (d *directory) openManifest() (err error) {
-	d.manifest, err = checkpoint.OpenManifest(d.fs, d.path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("log directory %s: %w", d.path, err)
-	}
-	if d.manifest != nil {
-		for _, f := range d.manifest.Folders() {
-			d.vouch[f.Partition] = f.ID
+			d.contents.asides = append(d.contents.asides, a)
 		}
 	}
 	return nil
@@ -220,9 +173,9 @@ func (d *directory) openManifest() (err error) {
 
 // identifyFolders learns the topic ids, and which directories are the node's. All manifests are open.
 func (d *directory) identifyFolders() error {
-	for tp := range d.folders {
-		if id := d.vouch[tp]; !id.IsZero() {
-			d.folders[tp] = id
+	for tp := range d.contents.partitions {
+		if id := d.manifest.listed[tp]; !id.IsZero() {
+			d.contents.partitions[tp] = id
 		} else if err := d.identify(tp); err != nil {
 			return fmt.Errorf("log directory %s: %w", d.path, err)
 		}
@@ -256,15 +209,15 @@ func (d *directory) prepare() error {
 			return err
 		}
 	}
-	if d.manifest != nil && !d.clean {
-		if err := d.manifest.Sync(!d.boot.fresh); err != nil {
+	if d.manifest.file != nil && !d.clean {
+		if err := d.manifest.file.Sync(!d.boot.fresh); err != nil {
 			return err
 		}
 	}
-	if err := d.completeManifest(); err != nil {
+	if err := d.manifest.complete(); err != nil {
 		return err
 	}
-	d.completeSnapshots()
+	d.checkpoints.completeSnapshots()
 	return d.removeDeleted()
 }
 
@@ -282,24 +235,6 @@ func (d *directory) syncParents() error {
 	return nil
 }
 
-// completeManifest lists what identify has found: in a log directory that is new or comes from Kafka, or moved here.
-func (d *directory) completeManifest() (err error) {
-	var found []checkpoint.Folder
-	d.mu.Lock()
-	for tp, id := range d.vouch {
-		found = append(found, checkpoint.Folder{Partition: tp, ID: id})
-	}
-	d.mu.Unlock()
-	if d.manifest != nil {
-		return d.manifest.Add(found...)
-	}
-	if err := d.syncParents(); err != nil {
-		return err
-	}
-	d.manifest, err = checkpoint.CreateManifest(d.fs, d.path, found)
-	return err
-}
-
 // removeDeleted has the folders removed that an earlier run has renamed, and copies that it has not finished.
 func (d *directory) removeDeleted() error {
 	entries, err := d.fs.ReadDir(d.path)
@@ -314,227 +249,25 @@ func (d *directory) removeDeleted() error {
 	return nil
 }
 
-// vouched tells whether the partition's folder was made durable here.
-func (d *directory) vouched(tp protocol.TopicPartition) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	_, ok := d.vouch[tp]
-	return ok
-}
-
 // knows tells whether the partition has a folder here, or should have one.
 func (d *directory) knows(tp protocol.TopicPartition) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_, found := d.folders[tp]
-	_, vouched := d.vouch[tp]
+	_, found := d.contents.partitions[tp]
+	_, vouched := d.manifest.listed[tp]
 	return found || vouched
 }
 
-// checkpointedPoint returns a partition's recovery point as the checkpoint has it, or 0. An entry for a
-// directory that is not in the manifest belongs to a deleted topic of the same name, and does not count.
-func (d *directory) checkpointedPoint(tp protocol.TopicPartition) (point protocol.Offset, known bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, vouched := d.vouch[tp]; !vouched {
-		return 0, false
-	}
-	point, known = d.points[tp]
-	return point, known
-}
-
-// checkpointedStarts returns the start offsets with which a log is loaded. If it is not tiered any more,
-// its log start offset is its local one.
-func (d *directory) checkpointedStarts(tp protocol.TopicPartition, c *Config) (log, local protocol.Offset, known bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, vouched := d.vouch[tp]; !vouched {
-		return 0, 0, false
-	}
-	log, local, known = d.starts.of(tp)
-	if log < local && !c.Tiering.Enabled {
-		log = local
-		d.changed()
-	}
-	return log, local, known
-}
-
-// record notes the folders of new partitions in the manifest, durably. The checkpoints must not know their names from deleted topics any more: from here on they are believed.
-func (d *directory) record(added []*flush) error {
-	if slices.ContainsFunc(added, d.remembered) {
-		d.dirty.Store(true)
-		if err := d.checkpoint(); err != nil {
-			return err
-		}
-	}
-	if err := d.dropHighs(added); err != nil {
-		return err
-	}
-	folders := make([]checkpoint.Folder, len(added))
-	for i, w := range added {
-		folders[i] = checkpoint.Folder{Partition: w.l.tp, ID: w.l.id}
-	}
-	if err := d.list(folders); err != nil {
-		return err
-	}
-	for _, f := range folders {
-		_ = d.unmark(f.Partition) // one that stays is still true, and goes with the directory
-	}
-	return nil
-}
-
-// list adds partition directories to the manifest, durably.
-func (d *directory) list(folders []checkpoint.Folder) error {
-	d.manifestTurn <- struct{}{}
-	defer func() { <-d.manifestTurn }()
-	if err := d.manifest.Add(folders...); err != nil {
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, f := range folders {
-		d.vouch[f.Partition], d.folders[f.Partition] = f.ID, f.ID
-	}
-	return nil
-}
-
-// remembered tells whether the checkpoints on disk hold offsets of an earlier partition of the name.
-func (d *directory) remembered(w *flush) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	_, point := d.points[w.l.tp]
-	_, _, start := d.starts.of(w.l.tp)
-	_, cleaned := d.cleans[w.l.tp]
-	return (point || start) && !d.unlisted[w.l] || cleaned
-}
-
-// disown takes partitions off the manifest, durably.
-func (d *directory) disown(partitions ...protocol.TopicPartition) error {
-	d.manifestTurn <- struct{}{}
-	defer func() { <-d.manifestTurn }()
-	if err := d.manifest.Remove(partitions...); err != nil {
-		return err
-	}
-	d.forgetListed(partitions)
-	return nil
-}
-
-func (d *directory) forgetListed(partitions []protocol.TopicPartition) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, tp := range partitions {
-		delete(d.vouch, tp)
-		delete(d.sealed, tp)
-	}
-}
-
-// changed says that offsets of the checkpoints have moved.
-func (d *directory) changed() {
-	if !d.dirty.Swap(true) {
-		d.store.stir()
-	}
-}
-
-// checkpoint is writeCheckpoints, unless StoreOptions.Staging leaves that to Close.
+// checkpoint writes the checkpoints, unless StoreOptions.Staging leaves that to Close.
 func (d *directory) checkpoint() error {
 	if d.store.options.Staging {
 		return d.err()
 	}
-	return d.writeCheckpoints()
+	return d.checkpoints.write()
 }
 
-// writeCheckpoints writes the offset files, if something has changed. Callers that wait together share one write.
-func (d *directory) writeCheckpoints() error {
-	earlier := d.checkpointsBegun.Load()
-	d.checkpointTurn <- struct{}{}
-	defer func() { <-d.checkpointTurn }()
-	if d.lastCheckpoint > earlier {
-		d.store.stir() // the caller may have set dirty after that write cleared it, and changed wakes nothing then
-		return d.err()
-	}
-	if !d.dirty.Swap(false) || d.err() != nil {
-		return d.err()
-	}
-	number := d.checkpointsBegun.Add(1)
-	points, starts, unlisted := d.offsets()
-	// A lowered high watermark goes first: above a lowered recovery point it would make a gap look like damage.
-	err := d.writeLowered()
-	if err == nil {
-		err = d.writeFirstStarts(starts.log)
-	}
-	if err == nil {
-		err = checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points)
-	}
-	if err == nil {
-		err = d.writeStarts(starts)
-	}
-	if err == nil {
-		err = d.writeBoot()
-	}
-	if err == nil {
-		err = d.writeCleaned()
-	}
-	if err != nil && passing(err) {
-		d.dirty.Store(true)
-		return err
-	}
-	if err != nil {
-		d.fail(err)
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.points, d.unlisted = points, unlisted
-	d.lastCheckpoint = number
-	return nil
-}
-
-// offsets are the checkpoints' contents: what the logs say, and what was read for those that were not loaded.
-// The caller holds checkpointTurn, so d.points and d.starts do not change.
-func (d *directory) offsets() (points offsetTable, starts startTables, unlisted map[*Log]bool) {
-	unlisted = map[*Log]bool{}
-	d.mu.Lock()
-	logs := slices.AppendSeq(make([]*Log, 0, len(d.logs)), maps.Values(d.logs))
-	unchanged := maps.Clone(d.folders) // in the end, the partitions that keep their entries
-	d.mu.Unlock()
-	points = make(offsetTable, len(unchanged))
-	starts = startTables{log: make(offsetTable, len(unchanged)), local: offsetTable{}}
-	for _, l := range logs {
-		if !l.loaded.Load() || l.offline.Load() != nil {
-			continue
-		}
-		tp := l.tp
-		previous := d.starts.local[tp]
-		if _, exists := unchanged[tp]; !exists || (previous > 0 && previous <= d.starts.log[tp]) {
-			previous = 0
-		}
-		delete(unchanged, tp)
-		// An empty log that the manifest lists keeps its recovery point: see dropHeadless.
-		if l.end.Load() == 0 && len(*l.segments.Load()) == 0 && !d.vouched(tp) {
-			continue
-		}
-		point, log, local := l.checkpointOffsets(previous)
-		// Whichever checkpoint first sees a truncation lowers the high watermark with the recovery point. It holds
-		// checkpointTurn, so no higher one is being written meanwhile.
-		d.lowerHigh(l)
-		points[tp] = point
-		starts.put(tp, log, local)
-		if point == 0 && !d.vouched(tp) {
-			unlisted[l] = true
-		}
-	}
-	for tp := range unchanged {
-		if o, ok := d.points[tp]; ok {
-			points[tp] = o
-		}
-		if log, local, ok := d.starts.of(tp); ok {
-			starts.put(tp, log, local)
-		}
-	}
-	return points, starts, unlisted
-}
-
-// recoveryPoint is the offset from which on a crash would make the log look at its files: the durable end, the first segment whose indexes are not synced, or the first record whose epoch may not be written down.
+// recoveryPoint is the offset from which recovery would check the log after a crash. It is the lowest of the durable
+// end, the first segment with unsynced indexes, and the first record whose leader epoch may not be checkpointed.
 func (l *Log) recoveryPoint() protocol.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -542,8 +275,8 @@ func (l *Log) recoveryPoint() protocol.Offset {
 	if len(l.pending.sealed) > 0 {
 		point = min(point, l.pending.sealed[0].Base())
 	}
-	if l.pending.epochs {
-		point = min(point, l.pending.epochsFrom)
+	if l.pending.deferredEpochs {
+		point = min(point, l.pending.deferredFrom)
 	}
 	return point
 }
@@ -556,20 +289,21 @@ func (d *directory) err() error {
 	return nil
 }
 
-// failed takes the directory offline for callers who hold a lock: report follows when they have let go.
-func (d *directory) failed(err error) {
+// markFailed takes the directory offline, and may be called under a lock. The caller calls reportFailure once it holds
+// none.
+func (d *directory) markFailed(err error) {
 	err = fmt.Errorf("log directory %s: %w", d.path, err)
 	d.failure.CompareAndSwap(nil, &err)
 }
 
 // fail takes the directory and all its logs offline.
 func (d *directory) fail(err error) {
-	d.failed(err)
-	d.report()
+	d.markFailed(err)
+	d.reportFailure()
 }
 
-// report tells the observers of all logs that the directory is offline, once.
-func (d *directory) report() {
+// reportFailure tells the observers of all logs that the directory is offline, once.
+func (d *directory) reportFailure() {
 	err := d.err()
 	if err == nil || d.reported.Swap(true) {
 		return

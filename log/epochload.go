@@ -45,11 +45,11 @@ func (l *Log) epochsToSave() []checkpoint.Epoch {
 func (l *Log) savedEpochs(entries []checkpoint.Epoch) {
 	l.mu.Lock()
 	l.epochs.changed = !slices.Equal(entries, l.epochs.entries)
-	deferred := l.pending.epochs
-	l.pending.epochs = false
+	deferred := l.pending.deferredEpochs
+	l.pending.deferredEpochs = false
 	l.mu.Unlock()
 	if deferred {
-		l.dir().changed() // the recovery point moves on
+		l.dir().checkpoints.markDirty() // the recovery point moves on
 	}
 }
 

@@ -46,9 +46,9 @@ func damaged(err error) error {
 	return err
 }
 
-// passing tells whether err is transient: a lack of space or descriptors, or a name that is taken.
+// isTransient tells whether err is transient: a lack of space or descriptors, or a name that is taken.
 // Nothing is lost by these. Any other error of a write takes its log directory offline.
-func passing(err error) bool {
+func isTransient(err error) bool {
 	return vfs.DiskFull(err) || noDescriptor(err) || errors.Is(err, vfs.ErrCaseCollision) ||
 		errors.Is(err, errNameTaken)
 }

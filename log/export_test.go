@@ -27,7 +27,7 @@ func (s *Store) ShortLaps(bytes int64, logs int) {
 	s.direct.busyBytes = 0
 	s.files.WriteBehind(behind)
 	for _, d := range s.dirs {
-		d.redo.bytes, d.redo.longest, d.redo.logs = bytes, 2*bytes, logs
+		d.redo.usualBytes, d.redo.maxBytes, d.redo.maxLogs = bytes, 2*bytes, logs
 		d.disk.leastRedo = 150
 	}
 }
@@ -85,10 +85,10 @@ func (l *Log) SnapshotOffsets() ([]protocol.Offset, error) { return l.snapshotOf
 // TrustTransactionIndexes keeps fetches from repairing the indexes, which would hide a fault in writing them. It
 // fails if a fetch below stable would have begun a repair.
 func (l *Log) TrustTransactionIndexes(stable protocol.Offset) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
-	l.unconfirmed.reset(offsetSpan{})
+	l.transactions.unconfirmed.reset(offsetSpan{})
 	segs, from := *l.segments.Load(), l.LocalStartOffset()
 	if from >= stable {
 		return nil

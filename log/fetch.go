@@ -120,7 +120,7 @@ func (r *ReadResult) SkipOmitted(from protocol.Offset) error {
 // boundaries. A pointer counts as the batch that it stands for. Without pointers it reads no file if
 // both offsets were recently appended or read.
 func (l *Log) BytesBetween(from, to protocol.Offset) (n int64, err error) {
-	if err := l.ensure(); err != nil || from >= to {
+	if err := l.ensureLoaded(); err != nil || from >= to {
 		return 0, err
 	}
 	q, segs := logReader{log: l}, *l.segments.Load()

@@ -13,46 +13,70 @@ import (
 	"ottla/protocol"
 )
 
-// flush is what one log has to sync, taken under its mutex.
-type flush struct {
-	l         *Log
-	end       protocol.Offset
-	active    *segment.Segment  // nil before the first append
-	size      int64             // of the active one, at end
-	redoOnly  int64             // see pending.redoOnly
-	recorded  bool              // the active segment is durable, in its file or in the redo log
-	files     []*segment.Handle // unsynced .log files, pinned
-	sealed    []*segment.Segment
-	snapshots []snapshot
-	newEpochs bool // their checkpoint is to be written
-	lapEpochs bool // that is left to the end of the redo generation
-	folder    bool
-	names     bool
-	inPass    bool  // it is part of a flush pass
-	synced    bool  // the files are, but not what is beside them
-	complete  bool  // a burst has synced what is beside them too, and the names
-	lost      bool  // a sync of records has failed: err is final, also for a log that is offline
-	unwritten error // records of the active segment are in memory still, and here is why
-	err       error
-	retry     bool // err passes, and has lost nothing
+// pendingFlush is the work that appends have left for the next flush, besides syncing the active segment.
+// Log.mu guards it.
+type pendingFlush struct {
+	newDirectory bool               // the partition's directory is new: its name and manifest entry are not durable
+	newFiles     bool               // the names of some files in that directory are not durable
+	sealed       []*segment.Segment // not synced since they were rolled, oldest first
+	snapshots    []snapshot         // producer snapshots that are not written yet
+	// redoOnly is how many durable bytes of the active segment the disk has only in the redo log. It steers the
+	// write-back, and is negative while that is ahead of the flushes. No sync relies on it.
+	redoOnly int64
+	// deferredEpochs means that the leader epoch checkpoint may lack the epochs of durable records from
+	// deferredFrom on. Recovery must then read those records.
+	deferredEpochs bool
+	deferredFrom   protocol.Offset
 }
 
-// collect notes the work for l, except for the active segment's file: see takeActive. The caller holds Log.turn.
-func (l *Log) collect(w *flush) {
+// flush is one log's part of a group commit. Log.beginFlush fills it in, redoLog.commit or directory.flush makes the
+// records durable, and finish reports that. Log.ioLock is held from beginFlush to finish.
+type flush struct {
+	// The work, as beginFlush found it. See pendingFlush.
+	log          *Log
+	end          protocol.Offset  // the durable end offset after a success
+	active       *segment.Segment // nil before the first append
+	size         int64            // of the active segment at end
+	redoOnly     int64
+	sealed       []*segment.Segment
+	snapshots    []snapshot
+	newDirectory bool
+	newFiles     bool
+	writeEpochs  bool // the leader epoch checkpoint has to be written
+
+	// The progress.
+	inGroupCommit bool              // false for a flush of one log on its own
+	files         []*segment.Handle // the pinned .log files that need a sync
+	activeDurable bool              // the active segment is durable up to size, in its file or in the redo log
+	deferEpochs   bool              // the end of the redo log's generation will write the leader epoch checkpoint
+	recordsSynced bool              // one sync of the whole file system has covered files
+	allSynced     bool              // a burst has also done the work of syncMetadata
+
+	// The failure.
+	err        error
+	unwritten  error // why records of the active segment are still in memory
+	retry      bool  // err is transient, and nothing is lost
+	syncFailed bool  // a sync of records has failed: the directory goes offline, even if the log already is
+}
+
+// beginFlush moves the log's pending work into w. It leaves the active segment's file to takeActive, because the redo
+// log may make that sync unnecessary. The caller holds Log.ioLock.
+func (l *Log) beginFlush(w *flush) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	w.l, w.end = l, protocol.Offset(l.end.Load())
+	w.log, w.end = l, protocol.Offset(l.end.Load())
 	// The manifest lists a log only once its first segment is durable: see dropHeadless.
-	w.folder, w.names = l.pending.folder && l.active() != nil, l.pending.names
+	w.newDirectory, w.newFiles = l.pending.newDirectory && l.active() != nil, l.pending.newFiles
 	w.sealed, w.snapshots = slices.Clone(l.pending.sealed), l.pending.snapshots
-	l.pending.names, l.pending.snapshots = false, nil
-	l.appends = 0
+	l.pending.newFiles, l.pending.snapshots = false, nil
+	l.flushing.records = 0
 	for _, s := range w.sealed {
-		w.take(s)
+		w.takeFile(s)
 	}
 	if w.active = l.active(); w.active != nil {
 		w.size, w.redoOnly = w.active.Size(), l.pending.redoOnly
-		w.newEpochs = l.epochs.changed && (int64(w.end) > l.durable.Load() || !w.plain()) // only epochs with records
+		// An epoch is not worth a write until it has records.
+		w.writeEpochs = l.epochs.changed && (int64(w.end) > l.durable.Load() || !w.onlyRecords())
 	}
 }
 
@@ -64,35 +88,36 @@ func (w *flush) newBytes() int64 {
 	return w.size - max(w.active.Durable(), 0)
 }
 
-// plain tells whether there is nothing to do but for records of the active segment, and their epochs.
-func (w *flush) plain() bool {
-	return !w.folder && !w.names && len(w.sealed) == 0 && len(w.snapshots) == 0
+// onlyRecords reports whether the only work is the new records of the active segment, and their leader epochs.
+func (w *flush) onlyRecords() bool {
+	return !w.newDirectory && !w.newFiles && len(w.sealed) == 0 && len(w.snapshots) == 0
 }
 
-// takeActive has the active segment's file synced as well, unless the redo log has what was written to it.
+// takeActive writes out the active segment and adds its file to w.files, unless its records are durable already.
 func (w *flush) takeActive() {
-	if w.active == nil || w.recorded || w.unwritten != nil {
+	if w.active == nil || w.activeDurable || w.unwritten != nil {
 		return
 	}
-	w.l.mu.Lock()
-	defer w.l.mu.Unlock()
+	w.log.mu.Lock()
+	defer w.log.mu.Unlock()
 	if w.unwritten = w.active.WriteOutTo(w.size); w.unwritten != nil {
 		return
 	}
 	if w.active.Written() == w.active.Size() {
-		w.take(w.active)
+		w.takeFile(w.active)
 	} else if h := w.active.PinDirty(); h != nil { // later appends wait in memory, and keep the file pinned
 		w.files = append(w.files, h)
 	}
 }
 
-func (w *flush) take(s *segment.Segment) {
+func (w *flush) takeFile(s *segment.Segment) {
 	if h := s.TakeDirty(); h != nil {
 		w.files = append(w.files, h)
 	}
 }
 
-// flush makes the logs durable, releases each Log.turn and tells the observers. It reorders work.
+// flush syncs what the redo log has not made durable. It then releases each Log.ioLock and tells the observers. It
+// reorders work.
 func (d *directory) flush(work []flush) {
 	if len(work) == 0 {
 		return
@@ -100,8 +125,8 @@ func (d *directory) flush(work []flush) {
 	began := time.Now()
 	if sabotage.On(sabotage.AckEarly) {
 		for i := range work {
-			work[i].l.durable.Store(int64(work[i].end))
-			work[i].l.observer.Durable(work[i].l, work[i].end)
+			work[i].log.durable.Store(int64(work[i].end))
+			work[i].log.observer.Durable(work[i].log, work[i].end)
 		}
 	}
 	durable := 0 // logs that need no sync go first, and do not wait for the others
@@ -118,17 +143,17 @@ func (d *directory) flush(work []flush) {
 	d.metrics().flushed(time.Since(began))
 }
 
-// needsSync tells whether the redo log has left something to sync.
-func (w *flush) needsSync() bool { return !w.recorded || w.newEpochs || !w.plain() }
+// needsSync reports whether the redo log has left anything to sync.
+func (w *flush) needsSync() bool { return !w.activeDurable || w.writeEpochs || !w.onlyRecords() }
 
 func (d *directory) syncAndFinish(work []flush) {
 	if len(work) == 0 {
 		return
 	}
 	d.syncAll(work)
-	d.addFolders(work)
+	d.commitNewPartitions(work)
 	d.checkJournal(work)
-	if g := &d.flusher.gather; work[0].inPass {
+	if g := &d.flusher.gather; work[0].inGroupCommit {
 		g.arrived.swap(g.unflushed.load())
 	}
 	for i := range work {
@@ -166,7 +191,7 @@ func (d *directory) awaitRecords(work []flush, began time.Time) {
 		w := &work[i]
 		w.awaitRecords()
 		hasRolled = hasRolled || len(w.sealed) > 0
-		if len(w.files) > 0 && !w.synced {
+		if len(w.files) > 0 && !w.recordsSynced {
 			batch.files++
 			batch.bytes += w.newBytes() + max(w.redoOnly, 0)
 		}
@@ -229,7 +254,7 @@ func runWorkers(workers, n int, do func(i int)) {
 // of the CPU time of each sync.
 func (w *flush) startSync() {
 	for _, h := range w.files {
-		if !w.synced && !sabotage.On(sabotage.SkipFsync) {
+		if !w.recordsSynced && !sabotage.On(sabotage.SkipFsync) {
 			h.StartSync()
 		}
 	}
@@ -239,9 +264,9 @@ func (w *flush) startSync() {
 // so the syncs of many files share one commit of its journal only if all writes end before the first sync.
 func (w *flush) awaitRecords() {
 	for _, h := range w.files {
-		if w.err == nil && !w.synced && !sabotage.On(sabotage.SkipFsync) {
-			w.err = w.l.dir().awaitFile(h)
-			w.lost = w.err != nil
+		if w.err == nil && !w.recordsSynced && !sabotage.On(sabotage.SkipFsync) {
+			w.err = w.log.dir().awaitFile(h)
+			w.syncFailed = w.err != nil
 		}
 	}
 }
@@ -254,59 +279,59 @@ func (w *flush) sync() {
 		return
 	}
 	if w.unwritten != nil {
-		w.err, w.retry = w.unwritten, passing(w.unwritten)
+		w.err, w.retry = w.unwritten, isTransient(w.unwritten)
 		return
 	}
-	if w.err = w.l.Err(); w.err != nil { // a deleted partition must not enter the manifest
+	if w.err = w.log.Err(); w.err != nil { // a deleted partition must not enter the manifest
 		return
 	}
-	if !w.complete {
-		w.err = w.syncBeside()
-		w.retry = w.err != nil && passing(w.err)
+	if !w.allSynced {
+		w.err = w.syncMetadata()
+		w.retry = w.err != nil && isTransient(w.err)
 	}
 }
 
-// syncBeside writes the files beside the records, and syncs the names. All of it can be done again: unlike
-// pages, names stay in memory until a sync succeeds.
-func (w *flush) syncBeside() error {
+// syncMetadata makes everything but the records durable: indexes, producer snapshots, the topic id, leader epochs and
+// file names. It may be repeated after a failure. Unlike pages, names stay in memory until a sync succeeds.
+func (w *flush) syncMetadata() error {
 	for _, s := range w.sealed {
 		if err := s.SyncIndexes(); err != nil {
 			return err
 		}
 	}
-	if err := w.l.writeSnapshots(w.snapshots); err != nil {
+	if err := w.log.writeSnapshots(w.snapshots); err != nil {
 		return err
 	}
-	if w.folder {
-		if err := checkpoint.DraftPartition(w.l.path(), w.l.id).Install(w.l.dir().fs); err != nil {
+	if w.newDirectory {
+		if err := checkpoint.DraftPartition(w.log.path(), w.log.id).Install(w.log.dir().fs); err != nil {
 			return err
 		}
 	}
-	if w.newEpochs {
-		return w.l.saveEpochs() // which syncs the names
+	if w.writeEpochs {
+		return w.log.saveEpochs() // which syncs the names
 	}
-	if w.plain() || sabotage.On(sabotage.SkipDirSync) {
+	if w.onlyRecords() || sabotage.On(sabotage.SkipDirSync) {
 		return nil
 	}
-	return w.l.syncDir()
+	return w.log.syncDir()
 }
 
-// syncRecords syncs the files that were taken, unless that is done or something has failed, and lets go of them.
+// syncRecords syncs w.files, unless that is done or the flush has failed. It unpins them in any case.
 func (w *flush) syncRecords() {
 	for _, h := range w.files {
-		if w.err == nil && !w.synced && !sabotage.On(sabotage.SkipFsync) {
+		if w.err == nil && !w.recordsSynced && !sabotage.On(sabotage.SkipFsync) {
 			w.err = h.SyncData()
-			w.lost = w.err != nil
+			w.syncFailed = w.err != nil
 		}
 		h.Release()
 	}
 }
 
-// addFolders makes the directories of new partitions durable: first their names, then their manifest entries.
-func (d *directory) addFolders(work []flush) {
+// commitNewPartitions makes the directories of new partitions durable: first their names, then their manifest entries.
+func (d *directory) commitNewPartitions(work []flush) {
 	var added []*flush
 	for i := range work {
-		if work[i].folder && work[i].err == nil {
+		if work[i].newDirectory && work[i].err == nil {
 			added = append(added, &work[i])
 		}
 	}
@@ -315,116 +340,113 @@ func (d *directory) addFolders(work []flush) {
 	}
 	err := d.fs.SyncDir(d.path)
 	if err == nil {
-		err = d.record(added)
+		err = d.manifest.addNew(added)
 	}
 	for _, w := range added {
-		w.err, w.retry = err, err != nil && passing(err)
+		w.err, w.retry = err, err != nil && isTransient(err)
 	}
 }
 
-// retryDelay is how long a flush waits that has met a full disk, or no descriptor left.
+// retryDelay is how long a flush waits after a transient error, such as a full disk.
 const retryDelay = time.Second
 
-// finish advances the durable end, releases Log.turn and then tells the observer, which may need a lock whose holder
-// waits for Log.turn.
-// A failed sync is never repeated: what it left unwritten may be gone from the page cache, so the directory is done.
+// finish advances the durable end offset, releases Log.ioLock and then tells the observer. That order matters: the
+// observer may need a lock whose holder waits for Log.ioLock.
+//
+// A failed sync is never repeated, because the kernel may have dropped the pages that it could not write. The log
+// directory goes offline instead.
 func (w *flush) finish() {
-	l := w.l
+	l := w.log
 	switch {
-	case l.Err() != nil && !w.lost:
-		<-l.turn
+	case l.Err() != nil && !w.syncFailed:
+		l.ioLock.release()
 		return
 	case w.retry:
-		w.putBack()
-		<-l.turn
-		l.dir().flusher.touch(l, l.dir().flusher.after(retryDelay))
+		w.restorePending()
+		l.ioLock.release()
+		l.dir().flusher.schedule(l, l.dir().flusher.after(retryDelay))
 		return
 	case w.err != nil:
-		d := l.dir()    // the log cannot move while Log.turn is held
-		d.failed(w.err) // before another flush of the log finds nothing left to sync
-		<-l.turn
-		d.report()
+		d := l.dir()        // the log cannot move while Log.ioLock is held
+		d.markFailed(w.err) // before another flush of the log finds nothing left to sync
+		l.ioLock.release()
+		d.reportFailure()
 		return
 	}
 	l.mu.Lock()
-	l.pending.folder = l.pending.folder && !w.folder
+	l.pending.newDirectory = l.pending.newDirectory && !w.newDirectory
 	l.pending.sealed = slices.Delete(l.pending.sealed, 0, len(w.sealed))
 	if w.active != nil {
 		l.pending.redoOnly += w.newBytes()
-		if !w.recorded {
+		if !w.activeDurable {
 			l.pending.redoOnly = 0
 		}
 		w.active.SetDurable(w.size)
 	}
-	if w.lapEpochs && !l.pending.epochs {
-		l.pending.epochs, l.pending.epochsFrom = true, protocol.Offset(l.durable.Load())
+	if w.deferEpochs && !l.pending.deferredEpochs {
+		l.pending.deferredEpochs, l.pending.deferredFrom = true, protocol.Offset(l.durable.Load())
 	}
-	moved := int64(w.end) > l.durable.Load()
-	if moved {
+	advanced := int64(w.end) > l.durable.Load()
+	if advanced {
 		l.durable.Store(int64(w.end))
 	}
 	l.mu.Unlock()
-	l.endTurn()
-	if moved {
-		l.dir().changed()
+	l.unlockIO()
+	if advanced {
+		l.dir().checkpoints.markDirty()
 		l.observer.Durable(l, w.end)
 	}
-	if w.active != nil && !w.recorded {
+	if w.active != nil && !w.activeDurable {
 		l.uncache(w.active, w.size)
 	}
 }
 
-// putBack makes what collect took pending again.
-func (w *flush) putBack() {
-	l := w.l
+// restorePending gives the work of a failed flush back to the log.
+func (w *flush) restorePending() {
+	l := w.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pending.names = l.pending.names || w.names
+	l.pending.newFiles = l.pending.newFiles || w.newFiles
 	l.pending.snapshots = append(w.snapshots, l.pending.snapshots...)
 }
 
-// tryTurn takes Log.turn if it is free. If not, the holder sees flushing.skipped, which is set first.
-func (l *Log) tryTurn() bool {
+// tryLockIO takes Log.ioLock if it is free. It sets flushing.skipped first, so that a holder cannot miss the attempt.
+func (l *Log) tryLockIO() bool {
 	l.flushing.skipped.Store(true)
-	select {
-	case l.turn <- struct{}{}:
-		return true
-	default:
-		return false
-	}
+	return l.ioLock.tryAcquire()
 }
 
-// takeTurn waits for Log.turn.
-func (l *Log) takeTurn() { l.turn <- struct{}{} }
+func (l *Log) lockIO() { l.ioLock.acquire() }
 
-// endTurn gives it back, and calls the flusher if it has passed by meanwhile, or if something came up.
-func (l *Log) endTurn() {
-	<-l.turn
+// unlockIO releases Log.ioLock. It schedules a flush if a group commit has skipped the log, or if one is needed.
+func (l *Log) unlockIO() {
+	l.ioLock.release()
 	if l.flushing.skipped.Swap(false) {
-		l.dir().flusher.touch(l, urgent)
-	} else if l.unsynced() {
-		l.dir().flusher.touch(l, l.dir().flusher.after(flushDelay))
+		l.dir().flusher.schedule(l, urgent)
+	} else if l.needsFlush() {
+		l.dir().flusher.schedule(l, l.dir().flusher.after(flushDelay))
 	}
 }
 
-// unsynced tells whether a flush of l is due by itself: a durable log's records, or what a roll has left.
-func (l *Log) unsynced() bool {
+// needsFlush reports whether the log has a rolled segment to sync, or unflushed records of a durable topic.
+func (l *Log) needsFlush() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.Err() != nil {
 		return false
 	}
-	return l.config.Load().Durable && l.durable.Load() < l.end.Load() || len(l.pending.sealed) > 0
+	hasUnflushed := l.config.Load().Durable && l.durable.Load() < l.end.Load()
+	return hasUnflushed || len(l.pending.sealed) > 0
 }
 
-// Flush makes everything that is in the log durable before it returns nil. Observer.Durable is called from here.
+// Flush makes the whole log durable in its own files. It calls Observer.Durable on the caller's goroutine.
 func (l *Log) Flush() error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
-	l.takeTurn()
+	l.lockIO()
 	work := make([]flush, 1)
-	l.collect(&work[0])
+	l.beginFlush(&work[0])
 	l.dir().flush(work)
 	if err := work[0].err; err != nil {
 		return storageError(err)

@@ -8,64 +8,72 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/log/vfs"
 )
 
-// flusher makes the logs of one directory durable. All that is due goes in one pass: several files are synced side by side, new folders get one manifest write and one sync
-// of the parent, then every observer hears of it. What becomes due meanwhile waits for the next pass. With nothing to do there is no timer.
+// flusher makes the logs of one log directory durable. It keeps a queue of logs with deadlines, and flushes all that
+// are due in one group commit. A log that becomes due meanwhile waits for the next one. An idle flusher has no timer.
 //
-// A pass is run by the flusher's own goroutine or, on a disk that answers quickly, by a caller who has appended and would only wait for it (see Store.Settle): that saves waking
-// one thread to sync and another to go on.
+// The flusher's goroutine runs the group commits. On a quick disk, an appender that would only wait for the result
+// runs one inline instead (Store.Settle). That saves waking two threads, a third of a small produce's CPU time.
 type flusher struct {
 	dir      *directory
-	parallel int           // how many logs a pass syncs at a time
-	origin   time.Time     // of the clock that deadlines are on; some time ago, so that urgent is over from the start
-	wake     chan struct{} // one token: something is due
-	alarm    *time.Timer   // gives that token at the earliest deadline
+	parallel int           // how many logs a group commit syncs at a time
+	origin   time.Time     // zero on the flusher's clock; in the past, so that the deadline urgent has always passed
+	wake     chan struct{} // signals that a log may be due
+	timer    *time.Timer   // signals wake at the earliest deadline
 
-	wanted atomic.Bool // somebody counts on Settle
-	window commitWindow
-	gather gatherer
+	inlineRequested atomic.Bool  // an appender has promised to call Store.Settle
+	window          commitWindow // delays a group commit on a quick disk, to collect more appends
+	gather          gatherer     // does the same on a slow disk
 
 	barriers barriers
-	mount    vfs.Mount   // nil: files are synced one by one
-	journal  vfs.Journal // nil: syncs can be believed
+	mount    vfs.Mount   // syncs many files at once; nil if they must be synced one by one
+	journal  vfs.Journal // checks that a successful sync is true; nil if the file system needs no check
 
 	mu    sync.Mutex
-	queue []*Log // those whose flushing.at is set
-	next  int64  // the earliest of them, 0 if there is none
+	queue []*Log // the logs that have a deadline
+	next  int64  // the earliest deadline, or 0
 
-	turn chan struct{} // the token of who runs a pass; what follows is theirs
-	due  []*Log
-	work []flush
-	slow bool // the last pass took longer than a caller should be held up
+	commitLock semaphore // held during a group commit; guards the fields below
+	due        []*Log
+	work       []flush
+	slow       bool // group commits take too long to run inline
 }
 
-// flushState is what decides when and how a log is flushed.
+// flushState decides when and how a log is flushed.
 type flushState struct {
-	at      atomic.Int64  // the deadline, on the flusher's clock; 0: the log is not queued
-	lag     atomic.Uint32 // the Lag of the newest records: see catchup.go
-	rolled  atomic.Bool   // a new file needs a flush, whatever the durability
-	skipped atomic.Bool   // a pass found Log.turn taken
-	seenEnd int64         // the log end at the housekeeper's last visit: see Log.rest
+	deadline atomic.Int64  // on the flusher's clock; 0 while the log is not in the flusher's queue
+	lag      atomic.Uint32 // the Lag of the newest records
+	rolled   atomic.Bool   // a new segment needs a flush, even in a topic that is not durable
+	skipped  atomic.Bool   // a group commit found Log.ioLock taken
+	records  int64         // appended since the last flush began; guarded by Log.mu
+	seenEnd  int64         // the log end at the housekeeper's last visit: see Log.rest
+	// generation is the newest generation of the redo log with records of this log, or 0.
+	// Guarded by redoLog.writeLock.
+	generation uint64
 }
 
-// urgent is the deadline that is always over.
+// urgent is a deadline that has always passed.
 const urgent = 1
 
-// parallelSyncs is how many logs one pass syncs at a time on a small machine: see StoreOptions.syncWorkers.
+// parallelSyncs is how many logs a group commit syncs at a time on a small machine: see StoreOptions.syncWorkers.
 const parallelSyncs = 8
 
 func newFlusher(d *directory) *flusher {
-	f := &flusher{dir: d, parallel: parallelSyncs, origin: time.Now().Add(-time.Second), wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+	f := &flusher{
+		dir: d, parallel: parallelSyncs, origin: time.Now().Add(-time.Second), wake: make(chan struct{}, 1),
+		commitLock: newSemaphore(),
+	}
 	f.barriers = barriers{dir: d, leastSyncs: burstSyncs}
 	f.gather.complete = make(chan struct{}, 1)
-	f.alarm = time.AfterFunc(time.Hour, f.stir)
-	f.alarm.Stop()
+	f.timer = time.AfterFunc(time.Hour, f.wakeUp)
+	f.timer.Stop()
 	return f
 }
 
-// after is the deadline d from now.
+// after returns the deadline that is d from now, on the flusher's clock.
 func (f *flusher) after(d time.Duration) int64 {
 	if since := time.Since(f.origin); d < math.MaxInt64-since {
 		return int64(since + d)
@@ -73,24 +81,25 @@ func (f *flusher) after(d time.Duration) int64 {
 	return math.MaxInt64
 }
 
-// touch asks for a flush of l at the deadline, or at an earlier one that is already set. Records that were in the log before the call are in the pass that follows: the pass
-// resets flushing.at before it looks at the log.
-func (f *flusher) touch(l *Log, deadline int64) {
-	if f.put(l, deadline) && deadline == urgent {
-		f.stir()
+// schedule asks for a flush of l by the deadline. That flush covers all records that were in the log before the call,
+// because a group commit clears the log's deadline before it reads the log end offset.
+func (f *flusher) schedule(l *Log, deadline int64) {
+	if f.enqueue(l, deadline) && deadline == urgent {
+		f.wakeUp()
 	}
 }
 
-// want is touch for a caller that goes on to settle, so it wakes no goroutine.
-func (f *flusher) want(l *Log) {
-	f.put(l, f.window.add(f.after(0), f.gather.unflushed.bytes.Load()))
-	f.wanted.Store(true)
+// scheduleInline is like schedule, but wakes no goroutine, because the caller will call commitInline.
+func (f *flusher) scheduleInline(l *Log) {
+	f.enqueue(l, f.window.add(f.after(0), f.gather.unflushed.bytes.Load()))
+	f.inlineRequested.Store(true)
 }
 
-// mustSettle tells whether appends wait for a flush that is not to wait for more of them. An urgent log
-// overrides the window, which may have opened after that log's deadline was chosen: no alarm is set for it.
-func (f *flusher) mustSettle() bool {
-	if !f.wanted.Load() {
+// inlineCommitIsDue reports whether an appender should run a group commit now, and not wait for more appends. An urgent
+// log overrides the commit window. The window may have opened after that log's deadline was chosen, and no timer is set
+// for such a deadline.
+func (f *flusher) inlineCommitIsDue() bool {
+	if !f.inlineRequested.Load() {
 		return false
 	}
 	if !f.window.holds(f.after(0)) {
@@ -101,19 +110,20 @@ func (f *flusher) mustSettle() bool {
 	return f.next == urgent
 }
 
-// put queues l and tells whether its deadline is the earliest now; then the alarm is set, unless it is over.
-func (f *flusher) put(l *Log, deadline int64) (earliest bool) {
-	if at := l.flushing.at.Load(); at != 0 && at <= deadline {
+// enqueue queues l, or moves its deadline forward. If that is now the earliest deadline, it sets the timer and returns
+// true.
+func (f *flusher) enqueue(l *Log, deadline int64) (earliest bool) {
+	if at := l.flushing.deadline.Load(); at != 0 && at <= deadline {
 		return false
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	at := l.flushing.at.Load()
+	at := l.flushing.deadline.Load()
 	if at == 0 {
 		f.queue = append(f.queue, l)
 	}
 	if at == 0 || deadline < at {
-		l.flushing.at.Store(deadline)
+		l.flushing.deadline.Store(deadline)
 	}
 	if f.next != 0 && f.next <= deadline {
 		return false
@@ -121,35 +131,29 @@ func (f *flusher) put(l *Log, deadline int64) (earliest bool) {
 	previous := f.next
 	f.next = deadline
 	if deadline != urgent {
-		f.setAlarm()
+		f.setTimer()
 	} else if previous == 0 || previous > f.after(flushDelay) {
-		f.alarm.Reset(flushDelay) // in case the caller is held up before it settles
+		f.timer.Reset(flushDelay) // in case an appender is held up before it calls commitInline
 	}
 	return true
 }
 
-// setAlarm is called under mu.
-func (f *flusher) setAlarm() { f.alarm.Reset(time.Duration(f.next) - time.Since(f.origin)) }
+// setTimer sets the timer to the earliest deadline. The caller holds mu.
+func (f *flusher) setTimer() { f.timer.Reset(time.Duration(f.next) - time.Since(f.origin)) }
 
-// stir wakes the flusher up.
-func (f *flusher) stir() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
-}
+func (f *flusher) wakeUp() { async.Signal(f.wake) }
 
-// run works until ctx ends.
+// run does a group commit whenever a deadline has passed, until ctx ends.
 func (f *flusher) run(ctx context.Context) {
-	defer f.alarm.Stop()
+	defer f.timer.Stop()
 	f.window.enable(true)
 	defer f.window.enable(false)
 	for ctx.Err() == nil {
 		if f.overdue() {
-			f.turn <- struct{}{}
+			f.commitLock.acquire()
 			f.awaitGathered()
-			f.pass()
-			<-f.turn
+			f.groupCommit()
+			f.commitLock.release()
 			continue
 		}
 		select {
@@ -159,33 +163,30 @@ func (f *flusher) run(ctx context.Context) {
 	}
 }
 
-// holdUp is how long a caller may be held up by a flush that it could leave to the flusher's goroutine.
-const holdUp = 5 * time.Millisecond
+// maxInlineCommit is how long a group commit may hold up an appender. After a longer one, the flusher's goroutine runs
+// the next, so that the appender can read its connection meanwhile.
+const maxInlineCommit = 5 * time.Millisecond
 
-// settle runs the pass that somebody counts on, unless one is running: then whoever runs it sees to the next.
-func (f *flusher) settle() {
-	if !f.mustSettle() {
-		return
-	}
-	select {
-	case f.turn <- struct{}{}:
-	default:
+// commitInline runs a group commit on the caller's goroutine, if one is due. If another is running, the goroutine that
+// runs it also takes care of the next.
+func (f *flusher) commitInline() {
+	if !f.inlineCommitIsDue() || !f.commitLock.tryAcquire() {
 		return
 	}
 	if f.slow {
-		<-f.turn
-		f.stir()
+		f.commitLock.release()
+		f.wakeUp()
 		return
 	}
-	f.pass()
-	<-f.turn
-	// What came meanwhile is not the caller's to wait for.
-	if f.mustSettle() {
-		f.stir()
+	f.groupCommit()
+	f.commitLock.release()
+	// The caller need not wait for what was appended meanwhile.
+	if f.inlineCommitIsDue() {
+		f.wakeUp()
 	}
 }
 
-// overdue tells whether a deadline is over; if not, the alarm is set for the earliest.
+// overdue reports whether a deadline has passed. If not, it sets the timer for the earliest one.
 func (f *flusher) overdue() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -195,19 +196,19 @@ func (f *flusher) overdue() bool {
 	case time.Duration(f.next) <= time.Since(f.origin):
 		return true
 	}
-	f.setAlarm()
+	f.setTimer()
 	return false
 }
 
-// nextPass is the earliest deadline, false if there is none.
-func (f *flusher) nextPass() (at time.Time, any bool) {
+// nextDeadline returns the earliest deadline, or false if there is none.
+func (f *flusher) nextDeadline() (at time.Time, any bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.origin.Add(time.Duration(f.next)), f.next != 0
 }
 
-// take moves what is due from the queue to f.due: all whose deadline is over, and with them every durable log.
-func (f *flusher) take() {
+// takeDue moves logs from the queue to f.due: those whose deadline has passed, and all logs of durable topics.
+func (f *flusher) takeDue() {
 	now := f.after(0)
 	f.due = f.due[:0]
 	f.mu.Lock()
@@ -215,9 +216,9 @@ func (f *flusher) take() {
 	kept := f.queue[:0]
 	f.next = 0
 	for _, l := range f.queue {
-		at := l.flushing.at.Load()
+		at := l.flushing.deadline.Load()
 		if at <= now || l.config.Load().Durable {
-			l.flushing.at.Store(0)
+			l.flushing.deadline.Store(0)
 			f.due = append(f.due, l)
 			continue
 		}
@@ -229,35 +230,40 @@ func (f *flusher) take() {
 	clear(f.queue[len(kept):])
 	f.queue = kept
 	if f.next != 0 {
-		f.setAlarm()
+		f.setTimer()
 	} else {
-		f.alarm.Stop() // it would wake the flusher in vain
+		f.timer.Stop() // it would wake the flusher in vain
 	}
 }
 
-// pass flushes everything that is due. A log whose token somebody else has is left out: the holder asks for a flush when done. The caller has the turn.
-func (f *flusher) pass() {
+// groupCommit makes all logs that are due durable: small appends in the redo log, and the rest in the logs' own files.
+// The caller holds commitLock.
+func (f *flusher) groupCommit() {
 	began := time.Now()
-	f.wanted.Store(false)
+	f.inlineRequested.Store(false)
 	f.window.flushBegins(int64(began.Sub(f.origin)))
 	gathered := f.gather.unflushed.swap(amount{})
-	f.take()
+	f.takeDue()
 	f.due = slices.DeleteFunc(f.due, f.dir.disk.deferFlush)
-	f.work = f.collect(f.due, f.work)
+	f.work = f.beginFlushes(f.due, f.work)
 	clear(f.due)
 	for i := range f.work {
-		f.work[i].inPass = true
+		f.work[i].inGroupCommit = true
 	}
 	if gathered.batches > 0 {
 		f.dir.disk.setFlushing(true)
 		defer f.dir.disk.setFlushing(false)
 	}
-	redoTrips := f.dir.redo.record(f.work)
+	redoTrips := f.dir.redo.commit(f.work)
 	sample := measure(f.work)
 	sample.trips += redoTrips
 	f.dir.flush(f.work)
 	sample.took = time.Since(began)
-	ended := began.Sub(f.origin) + sample.took
+	f.adapt(sample, gathered, began.Sub(f.origin)+sample.took)
+}
+
+// adapt tells the commit window, the scheduler and the gatherer how a group commit went. They shape the next one.
+func (f *flusher) adapt(sample flushSample, gathered amount, ended time.Duration) {
 	if len(f.work) > 0 {
 		f.window.flushed(sample.took, int64(ended))
 	}
@@ -268,24 +274,24 @@ func (f *flusher) pass() {
 			f.gather.stop()
 		}
 	}
-	f.slow = sample.took > holdUp || f.gather.isOn()
+	f.slow = sample.took > maxInlineCommit || f.gather.isOn()
 }
 
-// measure returns the sizes of a flush that the redo log has been offered. The caller holds each Log.turn.
+// measure returns the sizes of a flush that the redo log has been offered. The caller holds each Log.ioLock.
 func measure(work []flush) (sample flushSample) {
 	for i := range work {
 		w := &work[i]
 		if w.active == nil || w.active.Durable() < 0 { // the new part of a segment that was just loaded is unknown
 			continue
 		}
-		sample.hasOtherWork = sample.hasOtherWork || !w.plain()
+		sample.hasOtherWork = sample.hasOtherWork || !w.onlyRecords()
 		bytes := w.newBytes()
-		if !w.l.config.Load().Durable {
+		if !w.log.config.Load().Durable {
 			bytes = min(bytes, largestPiece) // the kernel may have written them long ago
 		}
 		sample.records += bytes
 		sample.written += bytes
-		if !w.recorded {
+		if !w.activeDurable {
 			sample.trips = syncTrips
 			sample.synced += bytes
 			sample.written += w.redoOnly + syncOverhead
@@ -294,32 +300,35 @@ func measure(work []flush) (sample flushSample) {
 	return sample
 }
 
-// flushAlone syncs one log's own files outside the passes, and returns about how many bytes that has written.
+// flushAlone syncs one log's own files outside a group commit. It returns about how many bytes that has written.
 func (f *flusher) flushAlone(l *Log) int64 {
-	work := f.collect([]*Log{l}, nil)
+	work := f.beginFlushes([]*Log{l}, nil)
 	written := measure(work).written
 	f.dir.flush(work)
 	return written
 }
 
-// collect notes what there is to do for logs, in the memory of work.
-func (f *flusher) collect(logs []*Log, work []flush) []flush {
+// beginFlushes takes each Log.ioLock and begins the log's flush, reusing the memory of work. It skips a log whose lock
+// is taken: Log.unlockIO schedules that log again.
+func (f *flusher) beginFlushes(logs []*Log, work []flush) []flush {
 	work = slices.Grow(work[:0], len(logs))
 	for _, l := range logs {
-		if !l.tryTurn() {
+		if !l.tryLockIO() {
 			continue
 		}
 		l.flushing.skipped.Store(false)
 		if d := l.dir(); d != f.dir { // it has moved since it was queued
-			<-l.turn
-			d.flusher.touch(l, urgent)
+			l.ioLock.release()
+			d.flusher.schedule(l, urgent)
 			continue
 		}
 		n := len(work)
 		work = work[:n+1]
-		work[n] = flush{files: work[n].files[:0]} // keep the memory
-		l.collect(&work[n])
-		work[n].recorded = work[n].active != nil && work[n].size > 0 && work[n].active.Durable() == work[n].size // in the pass before, which came after it was queued
+		w := &work[n]
+		*w = flush{files: w.files[:0]}
+		l.beginFlush(w)
+		// The previous group commit may have covered the append that queued the log.
+		w.activeDurable = w.active != nil && w.size > 0 && w.active.Durable() == w.size
 	}
 	return work
 }

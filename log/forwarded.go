@@ -25,12 +25,12 @@ func (l *Log) Validate(records []byte, h *batch.Header, checker batch.Checker) e
 //
 // Errors: those of producer.State.Check, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
 func (l *Log) Expect(h *batch.Header, epoch protocol.LeaderEpoch) (protocol.Offset, error) {
-	if err := l.ensure(); err != nil || !h.HasProducer() || h.BaseSequence < 0 {
+	if err := l.ensureLoaded(); err != nil || !h.HasProducer() || h.BaseSequence < 0 {
 		return protocol.NoOffset, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.leads(epoch); err != nil {
+	if err := l.checkLeader(epoch); err != nil {
 		return protocol.NoOffset, err
 	}
 	verdict, original, err := l.producers.Check(h, producer.Proof{})

@@ -42,7 +42,7 @@ type gatherer struct {
 	target    sharedAmount  // either half ends the wait; zero: flushes do not gather
 	complete  chan struct{} // signals that the target is reached
 
-	// Guarded by flusher.turn.
+	// Guarded by flusher.commitLock.
 	flushTime   time.Duration // a moving average
 	lastFlush   time.Duration // when it ended
 	seenBytes   int64
@@ -105,7 +105,7 @@ func (g *gatherer) wait(now time.Duration) time.Duration {
 	return min(max(end-now, 0), max(g.flushTime/4, timerSlack))
 }
 
-// awaitGathered returns when the gatherer lets the next pass begin. The caller holds flusher.turn.
+// awaitGathered returns when the gatherer lets the next pass begin. The caller holds flusher.commitLock.
 func (f *flusher) awaitGathered() {
 	for {
 		wait := f.gather.wait(time.Since(f.origin))

@@ -50,7 +50,8 @@ func (w *commitWindow) enable(on bool) {
 func (w *commitWindow) add(now, unflushedBytes int64) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.appends++; w.appends == 1 && w.enabled {
+	w.appends++
+	if w.appends == 1 && w.enabled {
 		w.open(now)
 	}
 	if now >= w.end || (w.appends >= w.target && !w.probing) || unflushedBytes >= windowBytes {
@@ -63,9 +64,11 @@ func (w *commitWindow) add(now, unflushedBytes int64) int64 {
 // open begins a window if flushes follow each other closely. The first probe needs a disk that is busy for
 // half of the time.
 func (w *commitWindow) open(now int64) {
-	length, idle := min(windowFlushes*w.flushTime, int64(maxWindow)), now-w.lastFlush
+	length := min(windowFlushes*w.flushTime, int64(maxWindow))
+	idle := now - w.lastFlush
 	gathers := idle < length && w.target >= leastGathered
-	if w.probing = (gathers || idle < w.flushTime) && now-w.lastProbe >= int64(probeInterval); w.probing {
+	w.probing = (gathers || idle < w.flushTime) && now-w.lastProbe >= int64(probeInterval)
+	if w.probing {
 		w.lastProbe = now
 	}
 	if w.probing || gathers {
@@ -73,7 +76,7 @@ func (w *commitWindow) open(now int64) {
 	}
 }
 
-// holds tells whether the appends so far are to wait for more.
+// holds reports whether the flush should wait for more appends.
 func (w *commitWindow) holds(now int64) bool { return w.deadline(now) != urgent }
 
 // deadline returns when the open window's flush begins at the latest, or urgent if no window is open.
@@ -101,7 +104,7 @@ func (w *commitWindow) flushBegins(now int64) {
 	w.appends, w.end, w.probing = 0, 0, false
 }
 
-// flushed notes a flush that had something to do.
+// flushed records the duration of a flush that had work to do.
 func (w *commitWindow) flushed(took time.Duration, now int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

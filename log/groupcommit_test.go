@@ -97,7 +97,7 @@ func TestAnUrgentAppendThatIsQueuedLateOverridesTheNextWindow(t *testing.T) {
 		synctest.Wait()
 		f := l.dir().flusher
 		f.window.flushed(maxWindow, f.after(0))
-		f.put(l, urgent) // the second half of a want whose first half came before that flush
+		f.enqueue(l, urgent) // the second half of a want whose first half came before that flush
 		mustAppend(t, l, records(0, "a"), 0)
 		l.WantFlush()
 		if s.Settle(); l.DurableEndOffset() != 1 {
@@ -157,7 +157,7 @@ func TestAnAppenderThatNeverSettlesDoesNotStopOtherFlushes(t *testing.T) {
 		l, other := openLog(t, s, DefaultConfig(), NopObserver{}), openOther(t, s, 0)
 		defer run(s)()
 		time.Sleep(2 * flushDelay)
-		l.dir().flusher.put(other, urgent) // a want whose append the last pass has taken
+		l.dir().flusher.enqueue(other, urgent) // a want whose append the last pass has taken
 		mustAppend(t, l, records(0, "a"), 0)
 		time.Sleep(flushDelay)
 		synctest.Wait()

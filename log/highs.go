@@ -26,7 +26,7 @@ func (s *Store) CheckpointHighWatermarks(all []HighWatermark) error {
 		if d.err() != nil {
 			continue
 		}
-		if err := d.writeHighs(all); err != nil {
+		if err := d.checkpoints.writeHighWatermarks(all); err != nil {
 			errs = append(errs, fmt.Errorf("checkpoint high watermarks in %s: %w", d.path, err))
 		}
 	}
@@ -34,55 +34,55 @@ func (s *Store) CheckpointHighWatermarks(all []HighWatermark) error {
 }
 
 // Committed is a lower bound of the log's high watermark: the one that was written down last, 0 if there is none.
-func (l *Log) Committed() protocol.Offset { return l.dir().committed(l) }
+func (l *Log) Committed() protocol.Offset { return l.dir().checkpoints.highWatermark(l) }
 
-func (d *directory) committed(l *Log) protocol.Offset {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if id, vouched := d.vouch[l.tp]; !vouched || id != l.id {
+func (c *checkpoints) highWatermark(l *Log) protocol.Offset {
+	c.dir.mu.Lock()
+	defer c.dir.mu.Unlock()
+	if id, vouched := c.dir.manifest.listed[l.tp]; !vouched || id != l.id {
 		return 0
 	}
-	o := d.highs[l.tp]
-	if low, ok := d.lowered[l.tp]; ok {
+	o := c.highWatermarks[l.tp]
+	if low, ok := c.lowered[l.tp]; ok {
 		o = min(o, low)
 	}
 	return o
 }
 
-// lowerHigh keeps the checkpointed high watermark of l at or below its log end offset, because other records
+// lowerHighWatermark keeps the checkpointed high watermark of l at or below its log end offset, because other records
 // will take the offsets above. It reports whether that leaves something for writeLowered.
-func (d *directory) lowerHigh(l *Log) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	high, ok := d.lowered[l.tp]
+func (c *checkpoints) lowerHighWatermark(l *Log) bool {
+	c.dir.mu.Lock()
+	defer c.dir.mu.Unlock()
+	high, ok := c.lowered[l.tp]
 	if !ok {
-		high = d.highs[l.tp]
+		high = c.highWatermarks[l.tp]
 	}
 	end := protocol.Offset(l.end.Load())
 	if high > end {
-		d.lowered[l.tp] = end
+		c.lowered[l.tp] = end
 	}
 	return high > end
 }
 
-// writeLowered writes down what lowerHigh has found. The caller has the token of the checkpoints.
-func (d *directory) writeLowered() error {
-	d.mu.Lock()
-	if len(d.lowered) == 0 {
-		d.mu.Unlock()
+// writeLowered writes down what lowerHighWatermark has found. The caller holds checkpoints.lock.
+func (c *checkpoints) writeLowered() error {
+	c.dir.mu.Lock()
+	if len(c.lowered) == 0 {
+		c.dir.mu.Unlock()
 		return nil
 	}
-	table := maps.Clone(d.highs)
-	d.mu.Unlock()
-	return d.replaceHighs(table)
+	table := maps.Clone(c.highWatermarks)
+	c.dir.mu.Unlock()
+	return c.replaceHighWatermarks(table)
 }
 
-// readHighs reads the file. Without it only the recovery points tell damage from a torn end.
-func (d *directory) readHighs() (err error) {
-	d.highs, err = checkpoint.ReadOffsets(d.fs, d.path, checkpoint.HighWatermarks)
+// readHighWatermarks reads the file. Without it only the recovery points tell damage from a torn end.
+func (c *checkpoints) readHighWatermarks() (err error) {
+	c.highWatermarks, err = checkpoint.ReadOffsets(c.dir.fs, c.dir.path, checkpoint.HighWatermarks)
 	switch {
 	case errors.Is(err, checkpoint.ErrMalformed):
-		d.logger().Warn("ignoring malformed high watermark checkpoint", "directory", d.path, "error", err)
+		c.dir.logger().Warn("ignoring malformed high watermark checkpoint", "directory", c.dir.path, "error", err)
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -93,7 +93,7 @@ func (d *directory) readHighs() (err error) {
 // bound is the offset, unless a truncation has overtaken it.
 func (h HighWatermark) bound() protocol.Offset {
 	switch l := h.Log; {
-	case !l.loaded.Load():
+	case !l.status.loaded.Load():
 		return h.Offset
 	case l.config.Load().Durable:
 		return min(h.Offset, protocol.Offset(l.durable.Load()))
@@ -102,58 +102,58 @@ func (h HighWatermark) bound() protocol.Offset {
 	}
 }
 
-func (d *directory) writeHighs(all []HighWatermark) error {
-	d.checkpointTurn <- struct{}{}
-	defer func() { <-d.checkpointTurn }()
-	d.mu.Lock()
-	table := make(offsetTable, len(d.highs))
+func (c *checkpoints) writeHighWatermarks(all []HighWatermark) error {
+	c.lock.acquire()
+	defer c.lock.release()
+	c.dir.mu.Lock()
+	table := make(offsetTable, len(c.highWatermarks))
 	for _, h := range all {
-		if h.Log.dir() == d && d.logs[h.Log.tp] == h.Log {
+		if h.Log.dir() == c.dir && c.dir.logs[h.Log.tp] == h.Log {
 			if o := h.bound(); o > 0 {
 				table[h.Log.tp] = o
 			}
 		}
 	}
-	d.mu.Unlock()
-	return d.replaceHighs(table)
+	c.dir.mu.Unlock()
+	return c.replaceHighWatermarks(table)
 }
 
-// dropHighs has the file know nothing of partitions that begin.
-func (d *directory) dropHighs(added []*flush) error {
-	d.checkpointTurn <- struct{}{}
-	defer func() { <-d.checkpointTurn }()
+// dropHighWatermarks has the file know nothing of partitions that begin.
+func (c *checkpoints) dropHighWatermarks(added []*flush) error {
+	c.lock.acquire()
+	defer c.lock.release()
 	var table offsetTable // copied only if it changes, which is rare
-	d.mu.Lock()
+	c.dir.mu.Lock()
 	for _, w := range added {
-		if _, known := d.highs[w.l.tp]; known && table == nil {
-			table = maps.Clone(d.highs)
+		if _, known := c.highWatermarks[w.log.tp]; known && table == nil {
+			table = maps.Clone(c.highWatermarks)
 		}
-		delete(table, w.l.tp)
+		delete(table, w.log.tp)
 	}
-	d.mu.Unlock()
+	c.dir.mu.Unlock()
 	if table == nil {
 		return nil
 	}
-	return d.replaceHighs(table)
+	return c.replaceHighWatermarks(table)
 }
 
-// replaceHighs writes the file, with table, which it takes over, no higher than the logs allow. The caller has the token of the checkpoints.
-func (d *directory) replaceHighs(table offsetTable) error {
-	d.mu.Lock()
-	lowered := maps.Clone(d.lowered)
-	d.mu.Unlock()
+// replaceHighWatermarks writes the file, with table, which it takes over, no higher than the logs allow. The caller holds checkpoints.lock.
+func (c *checkpoints) replaceHighWatermarks(table offsetTable) error {
+	c.dir.mu.Lock()
+	lowered := maps.Clone(c.lowered)
+	c.dir.mu.Unlock()
 	for tp, o := range lowered {
 		if table[tp] > o {
 			table[tp] = o
 		}
 	}
-	if err := checkpoint.WriteOffsets(d.fs, d.path, checkpoint.HighWatermarks, table); err != nil {
+	if err := checkpoint.WriteOffsets(c.dir.fs, c.dir.path, checkpoint.HighWatermarks, table); err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.highs = table
-	maps.DeleteFunc(d.lowered, func(tp protocol.TopicPartition, o protocol.Offset) bool {
+	c.dir.mu.Lock()
+	defer c.dir.mu.Unlock()
+	c.highWatermarks = table
+	maps.DeleteFunc(c.lowered, func(tp protocol.TopicPartition, o protocol.Offset) bool {
 		written, ok := lowered[tp]
 		return ok && written == o
 	})

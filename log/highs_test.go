@@ -88,7 +88,7 @@ func TestACheckpointInTheMiddleOfAResetLowersTheHighWatermark(t *testing.T) {
 	err := l.reshape(func() error {
 		r := restarter{log: l, Restart: Restart{LogStart: 1, Offset: 1}}
 		old := r.publish()
-		l.dir().changed()
+		l.dir().checkpoints.markDirty()
 		s.checkpoint() // the periodic one, before that of the reset
 		crashed = mem.CrashClone(nil, 1)
 		return r.replaceFiles(old)

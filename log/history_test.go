@@ -20,12 +20,28 @@ import (
 	"ottla/protocol"
 )
 
-// A history is a random life of a log directory: a hundred partitions and more, the metadata log among them, appends, flushes, rolls, truncations, deletions, retention,
-// checkpoints, snapshots, clean stops, and crashes. Before and after every sync the power is cut in a copy of the disk (vfs.Mem.CrashClone), the copy is opened again and compared with
-// what was promised; some cuts are real: the history goes on with what they have left. One seed is one history; time is virtual and all runs on one goroutine, so that
-// a seed that fails does so again:
+// A history is a random life of a log directory with a hundred partitions and the metadata log. One seed is one
+// history. It runs on one goroutine and in virtual time, so a seed that fails does so again:
 //
 //	go test ./log -run TestHistories -histories 1 -seed 4711
+//
+// The store's goroutines do not run: the test takes their steps (steps.go, export_test.go). The write path is scaled
+// down, so that batches of a few hundred bytes end generations of the redo log, wait in memory and are written
+// directly. The disk switches between local, remote and scarce. In every third history two syncs are enough for a
+// barrier, and some barriers fail.
+//
+// cutDisk simulates a power loss before or after a sync, and opens a vfs.Mem.CrashClone as a new node. Sometimes the
+// history goes on with the clone. The model, part, has the batches, what was promised, and what is in progress, for
+// which either outcome is right. Promises come only from Observer.Durable and from completed calls.
+//
+// The checks cover log ends, bytes, random reads, timestamps, epochs and directories. A second recovery must change no
+// file. Every producer then retries its newest batches and continues. A read_committed consumer must get all committed
+// and no aborted records. Some partitions are tiered, and some of those have pointers: a restart at the tiered end must
+// leave exactly the old log or the new one, and epochs and producers must survive below the local start.
+//
+// Two things are not promised. A new log start is not durable before the next checkpoint. A retry of a batch older than
+// the producer's last one before a snapshot may be rejected as out of order, because Kafka's format holds no more; it
+// is never appended twice.
 var historySteps = flag.Int("steps", 40, "the steps of a history")
 
 // everyPoint is how many of a step's cuts are all looked at.

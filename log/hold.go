@@ -46,7 +46,7 @@ func (l *Log) MayExpire(below protocol.Offset) protocol.Offset {
 // ExpiredBelow returns the offset below which retention.ms and retention.bytes would delete the segments if
 // there were no hold. It is 0 if there are none, or if retention is the job of tiered storage.
 func (l *Log) ExpiredBelow() (protocol.Offset, error) {
-	if err := l.ensure(); err != nil || l.start.split() {
+	if err := l.ensureLoaded(); err != nil || l.start.split() {
 		return 0, err
 	}
 	end, segs := protocol.Offset(l.end.Load()), *l.segments.Load()

@@ -20,22 +20,31 @@ type stale struct {
 
 var metadataLog = protocol.TopicPartition{Topic: protocol.MetadataTopic}
 
-// home is the directory that has the partition. Of several it is the one that the cluster knows it to be in; the others have what is stale. If none has it, it is the known one, else the one with the fewest. The caller
+// placement decides which log directory holds each partition. Store.mu guards it.
+type placement struct {
+	store     *Store
+	preferred map[protocol.TopicPartition]protocol.DirectoryID // for partitions that are not on this node yet
+	slow      []protocol.DirectoryID                           // see Store.SetSlow
+	moves     map[protocol.TopicPartition]*move                // in progress
+	stale     []stale                                          // copies that are to be removed
+}
+
+// choose is the directory that has the partition. Of several it is the one that the cluster knows it to be in; the others have what is stale. If none has it, it is the known one, else the one with the fewest. The caller
 // holds mu.
-func (s *Store) home(known protocol.DirectoryID, tp protocol.TopicPartition, id protocol.TopicID) (*directory, error) {
+func (p *placement) choose(known protocol.DirectoryID, tp protocol.TopicPartition, id protocol.TopicID) (*directory, error) {
 	var found, lost []*directory
 	var best *directory
 	var fewest int64
-	for _, d := range s.dirs {
+	for _, d := range p.store.dirs {
 		d.mu.Lock()
-		onDisk, ok := d.folders[tp]
-		_, vouched := d.vouch[tp]
-		n := int64(max(len(d.folders), len(d.logs))) // few are in one of them alone
+		onDisk, ok := d.contents.partitions[tp]
+		_, vouched := d.manifest.listed[tp]
+		n := int64(max(len(d.contents.partitions), len(d.logs))) // few are in one of them alone
 		if d.logs[metadataLog] != nil {
 			n-- // as Apache Kafka counts
 		}
 		d.mu.Unlock()
-		n += s.reluctance(d) * math.MaxInt32
+		n += p.reluctance(d) * math.MaxInt32
 		switch {
 		case ok && !onDisk.IsZero() && onDisk != id:
 			return nil, protocol.Errorf(kerr.InconsistentTopicID,
@@ -50,7 +59,7 @@ func (s *Store) home(known protocol.DirectoryID, tp protocol.TopicPartition, id 
 	}
 	switch {
 	case len(found) > 0:
-		return s.newest(known, tp, found, lost)
+		return p.newest(known, tp, found, lost)
 	case len(lost) > 0:
 		return lost[0], nil
 	case best != nil:
@@ -63,14 +72,14 @@ func (s *Store) home(known protocol.DirectoryID, tp protocol.TopicPartition, id 
 
 // reluctance ranks the directories for a new replica. One with a higher rank gets it only if no other is online. The
 // caller holds mu.
-func (s *Store) reluctance(d *directory) int64 {
+func (p *placement) reluctance(d *directory) int64 {
 	switch {
-	case len(s.dirs) == 1:
-	case s.options.Cordoned != nil && s.options.Cordoned(d.path):
+	case len(p.store.dirs) == 1:
+	case p.store.options.Cordoned != nil && p.store.options.Cordoned(d.path):
 		return 3
-	case d.room.refusal.Load() != nil:
+	case d.space.refusal.Load() != nil:
 		return 2
-	case slices.Contains(s.slow, d.meta.DirectoryID):
+	case slices.Contains(p.slow, d.meta.DirectoryID):
 		return 1
 	}
 	return 0
@@ -80,11 +89,11 @@ func (s *Store) reluctance(d *directory) int64 {
 func (s *Store) SetSlow(dirs []protocol.DirectoryID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.slow = dirs
+	s.placement.slow = dirs
 }
 
 // newest is the directory whose folder counts, of those that have one. What the others have or miss goes.
-func (s *Store) newest(known protocol.DirectoryID, tp protocol.TopicPartition, found, lost []*directory) (*directory, error) {
+func (p *placement) newest(known protocol.DirectoryID, tp protocol.TopicPartition, found, lost []*directory) (*directory, error) {
 	home := found[0]
 	for _, d := range found {
 		if d.meta.DirectoryID == known {
@@ -98,8 +107,8 @@ func (s *Store) newest(known protocol.DirectoryID, tp protocol.TopicPartition, f
 	}
 	for _, d := range append(found, lost...) {
 		if d != home {
-			s.stale = append(s.stale, stale{d, tp})
-			s.stir()
+			p.stale = append(p.stale, stale{d, tp})
+			p.store.wakeHousekeeper()
 		}
 	}
 	return home, nil
@@ -108,8 +117,8 @@ func (s *Store) newest(known protocol.DirectoryID, tp protocol.TopicPartition, f
 // removeStale removes the folders that home has found.
 func (s *Store) removeStale() {
 	s.mu.Lock()
-	list := s.stale
-	s.stale = nil
+	list := s.placement.stale
+	s.placement.stale = nil
 	s.mu.Unlock()
 	for _, f := range list {
 		if f.dir.err() != nil {
@@ -122,6 +131,6 @@ func (s *Store) removeStale() {
 			s.logger.Error("cannot remove stale replica", slog.String("partition", f.tp.String()),
 				slog.String("directory", f.dir.path), slog.Any("error", err))
 		}
-		f.dir.report()
+		f.dir.reportFailure()
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"ottla/log/vfs"
 )
 
-// stir wakes the housekeeper up.
-func (s *Store) stir() {
+// wakeHousekeeper wakes the housekeeper up.
+func (s *Store) wakeHousekeeper() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -88,7 +88,7 @@ func (s *Store) keepHouse(ctx context.Context) {
 }
 
 func (s *Store) dirty() bool {
-	return slices.ContainsFunc(s.dirs, func(d *directory) bool { return d.dirty.Load() && d.err() == nil })
+	return slices.ContainsFunc(s.dirs, func(d *directory) bool { return d.checkpoints.dirty.Load() && d.err() == nil })
 }
 
 // checkpoint writes the checkpoints of all directories, and returns the errors of those that failed.
@@ -122,9 +122,9 @@ func (s *Store) retain() {
 func saveArrivals(logs []*Log, isDue func(*Log) bool) {
 	for _, l := range logs {
 		if isDue(l) {
-			l.takeTurn()
+			l.lockIO()
 			l.saveArrivals()
-			l.endTurn()
+			l.unlockIO()
 		}
 	}
 }
@@ -172,7 +172,7 @@ func (l *Log) rest() {
 	}
 	l.recent.drop()
 	if l.durable.Load() < end {
-		l.dir().flusher.touch(l, l.dir().flusher.after(flushDelay))
+		l.dir().flusher.schedule(l, l.dir().flusher.after(flushDelay))
 	}
 }
 

@@ -13,7 +13,7 @@ func (s *Store) InTheWay() map[protocol.TopicPartition]string {
 	paths := map[protocol.TopicPartition]string{}
 	for _, d := range s.dirs {
 		var entries []fs.DirEntry
-		for key := range d.inTheWay.Range {
+		for key := range d.contents.inTheWay.Range {
 			tp := key.(protocol.TopicPartition)
 			if entries == nil {
 				entries, _ = d.fs.ReadDir(d.path) // the next write reports a directory that fails
@@ -23,7 +23,7 @@ func (s *Store) InTheWay() map[protocol.TopicPartition]string {
 			d.mu.Unlock()
 			exists := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == tp.String() })
 			if owned, _ := d.owns(tp); owned || !exists {
-				d.inTheWay.Delete(tp)
+				d.contents.inTheWay.Delete(tp)
 			} else if isOpen {
 				paths[tp] = d.join(tp.String())
 			}

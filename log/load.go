@@ -18,9 +18,9 @@ import (
 // loadOnce loads the log unless that was done, or the log is done for: a deleted one must not touch the folder, which may be another's by now. The error is one that passes;
 // the next use tries again.
 func (l *Log) loadOnce() error {
-	l.takeTurn()
-	defer l.endTurn()
-	if l.loaded.Load() || l.Err() != nil {
+	l.lockIO()
+	defer l.unlockIO()
+	if l.status.loaded.Load() || l.Err() != nil {
 		return nil
 	}
 	l.dir().start()
@@ -28,7 +28,7 @@ func (l *Log) loadOnce() error {
 	if err == nil {
 		err = damaged(l.load())
 	}
-	if err != nil && passing(err) && !l.loaded.Load() {
+	if err != nil && isTransient(err) && !l.status.loaded.Load() {
 		l.abandonLoad()
 		return err
 	}
@@ -37,7 +37,7 @@ func (l *Log) loadOnce() error {
 	} else {
 		l.dir().acquit(l.tp)
 	}
-	l.loaded.Store(true)
+	l.status.loaded.Store(true)
 	l.followTiering() // the configuration may have changed during the load
 	return nil
 }
@@ -47,7 +47,7 @@ func (l *Log) loadOnce() error {
 func (l *Log) abandonLoad() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pending, l.epochs = pending{}, epochs{}
+	l.pending, l.epochs = pendingFlush{}, epochs{}
 	l.segments.Store(&noSegments)
 	l.start.set(0, 0)
 	l.end.Store(0)
@@ -57,9 +57,9 @@ func (l *Log) abandonLoad() {
 // load brings the log from disk to where it was. After a clean stop that is a look at names, sizes and the last batches; otherwise it recovers.
 // A failure that does not pass takes the log offline: its files are left as they are.
 func (l *Log) load() error {
-	l.reckonRoll()
+	l.updateRollTime()
 	c := l.config.Load()
-	if err := l.loadFolder(c); err != nil || l.loaded.Load() { // see resumeRestart
+	if err := l.loadFolder(c); err != nil || l.status.loaded.Load() { // see resumeRestart
 		return err
 	}
 	l.loadCleaned()
@@ -70,8 +70,8 @@ func (l *Log) load() error {
 			slog.String("partition", l.tp.String()), slog.Int64("log_end_offset", l.end.Load()))
 		l.dir().metrics().maybeLost()
 	}
-	if d := l.dir(); d.lowerHigh(l) { // a power loss may have taken committed records of a log that is not durable
-		d.dirty.Store(true)
+	if d := l.dir(); d.checkpoints.lowerHighWatermark(l) { // a power loss may have taken committed records of a log that is not durable
+		d.checkpoints.dirty.Store(true)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	}
 	found, restarting, err := l.find()
 	if errors.Is(err, fs.ErrNotExist) {
-		if l.dir().vouched(l.tp) {
+		if l.dir().manifest.has(l.tp) {
 			return fmt.Errorf("%s: %w", l.path(), ErrLost)
 		}
 		return nil // never written to
@@ -91,19 +91,19 @@ func (l *Log) loadFolder(c *Config) (err error) {
 		return err
 	}
 	defer func(all []*segment.Segment) {
-		if err != nil && passing(err) { // the next attempt opens them anew
+		if err != nil && isTransient(err) { // the next attempt opens them anew
 			for _, s := range all {
 				s.Close()
 			}
 		}
 	}(found)
 	if restarting {
-		if err := resumeRestart(l, found); err != nil || l.loaded.Load() {
+		if err := resumeRestart(l, found); err != nil || l.status.loaded.Load() {
 			return err
 		}
 	}
-	point, known := l.dir().checkpointedPoint(l.tp)
-	logStart, start, startKnown := l.dir().checkpointedStarts(l.tp, c)
+	point, known := l.dir().checkpoints.recoveryPoint(l.tp)
+	logStart, start, startKnown := l.dir().checkpoints.startOffsetsOf(l.tp, c)
 	if found, err = l.dropDeleted(found, logStart, start); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	}
 	if clean {
 		l.durable.Store(int64(end))
-		l.asFound = true
+		l.appending.unchanged = true
 	} else if found, end, err = l.recover(found, point, c); err != nil {
 		return err
 	}
@@ -279,7 +279,7 @@ func (l *Log) dropHeadless(found []*segment.Segment, start protocol.Offset, unwr
 		return found, nil
 	}
 	base := found[0].Base()
-	if lost := base > 0 && !l.dir().vouched(l.tp) || base > start && unwritten; !lost {
+	if lost := base > 0 && !l.dir().manifest.has(l.tp) || base > start && unwritten; !lost {
 		return found, nil
 	}
 	l.dir().logger().Warn("deleting a log that lost its first segment in a crash; none of its records were durable",
@@ -302,7 +302,7 @@ func (l *Log) loadEmpty(start protocol.Offset) error {
 	l.durable.Store(int64(start))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pending.folder = !l.dir().vouched(l.tp)
+	l.pending.newDirectory = !l.dir().manifest.has(l.tp)
 	return nil
 }
 
@@ -338,7 +338,7 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 	}
 	l.segments.Store(&found)
 	if !l.dir().boot.fresh {
-		l.cachedSnapshotsTo = active.Base()
+		l.snapshots.cachedTo = active.Base()
 	}
 	l.end.Store(int64(end))
 	// Without checkpoints a tiered log's start is not known. Its leader learns that from the catalog.
@@ -347,7 +347,7 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 	}
 	start = max(start, found[0].Base())
 	l.start.set(min(logStart, end), min(start, end))
-	l.pending.folder = !l.dir().vouched(l.tp)
+	l.pending.newDirectory = !l.dir().manifest.has(l.tp)
 	l.epochs.cutEnd(end)
 	l.trimEpochs()
 	if start > end {
@@ -355,7 +355,7 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 		r := restarter{log: l, Restart: Restart{LogStart: logStart, Offset: logStart}}
 		return r.reset()
 	}
-	l.unconfirmed.reset(offsetSpan{found[0].Base(), end})
+	l.transactions.unconfirmed.reset(offsetSpan{found[0].Base(), end})
 	l.corruption.load()
 	if err := l.checkEpochs(c); err != nil {
 		return err

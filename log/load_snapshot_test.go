@@ -22,7 +22,7 @@ func TestALoadKeepsDeletedSegmentsUntilAnIntactSnapshotCoversThem(t *testing.T) 
 		}
 
 		l, _ = openMeasuredLog(t, disk.CrashClone(nil, 0), "d")
-		if err := l.ensure(); err != nil {
+		if err := l.ensureLoaded(); err != nil {
 			t.Fatal(err)
 		}
 		if got := len(*l.segments.Load()); got != want {

@@ -38,7 +38,7 @@ func (r localRetention) advance() error {
 	}
 	l.mu.Lock()
 	current := *l.segments.Load()
-	unchanged := len(segs) <= len(current) && slices.Equal(segs, current[:len(segs)]) && !l.reshaping
+	unchanged := len(segs) <= len(current) && slices.Equal(segs, current[:len(segs)]) && !l.appending.paused
 	limit := min(l.start.tierState().End, protocol.Offset(l.end.Load()))
 	raised := unchanged && to > l.start.local() && to <= limit && !l.LocalStartPinned()
 	if raised {
@@ -46,7 +46,7 @@ func (r localRetention) advance() error {
 	}
 	l.mu.Unlock()
 	if raised {
-		l.dir().changed()
+		l.dir().checkpoints.markDirty()
 	}
 	return r.flush()
 }
@@ -121,8 +121,8 @@ func (r localRetention) flush() error {
 	if err := l.Flush(); err != nil || l.recoveryPoint() >= l.start.local() {
 		return err
 	}
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() != nil {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (c *localChecks) schedule(l *Log, atMs int64) {
 	}
 	if len(c.dueMs) == 0 || atMs < c.earliest {
 		c.earliest = atMs
-		c.store.stir()
+		c.store.wakeHousekeeper()
 	}
 	c.dueMs[l] = atMs
 }

@@ -37,7 +37,7 @@ func (l *Log) lacksTieredProducers(segs []*segment.Segment, snapshots []protocol
 func (l *Log) missingTieredProducers(first *segment.Segment) {
 	// Those producers last wrote before the segment began.
 	expired := nowMs()-first.ModifiedMs() > l.dir().store.producerExpirationMs(l)
-	if expired || l.dir().lacksSnapshots {
+	if expired || l.dir().checkpoints.lacksSnapshots {
 		l.writeEmptySnapshot(first.Base())
 		return
 	}

@@ -133,7 +133,7 @@ func TestARemovedProducerSnapshotIsReportedOnceATruncationNeedsIt(t *testing.T) 
 	l, c := partlyTiered(t, s)
 	noError(t, errors.Join(s.Close(), mem.Remove(l.snapshotName(10))))
 	l = openLog(t, openStore(t, mem), c, NopObserver{})
-	noError(t, errors.Join(l.ensure(), l.Damage(), l.Truncate(10)))
+	noError(t, errors.Join(l.ensureLoaded(), l.Damage(), l.Truncate(10)))
 	if !errors.Is(l.Damage(), ErrProducerStateLost) {
 		t.Errorf("damage: %v", l.Damage())
 	}
@@ -151,7 +151,7 @@ func TestLostProducerStateIsReportedUntilItWouldHaveExpired(t *testing.T) {
 			t.Helper()
 			mem, owner := mem.CrashClone(nil, 0), &mender{}
 			l := openLog(t, openStore(t, mem), c, owner)
-			noError(t, l.ensure())
+			noError(t, l.ensureLoaded())
 			if errors.Is(l.Damage(), ErrProducerStateLost) != wantReport || (owner.told.Load() > 0) != wantReport {
 				t.Errorf("the owner was told %d times, damage: %v", owner.told.Load(), l.Damage())
 			}

@@ -68,7 +68,7 @@ func (s *Store) OfflineDirectories() []protocol.DirectoryID {
 func (s *Store) FullDirectories() []protocol.DirectoryID {
 	var out []protocol.DirectoryID
 	for _, d := range s.dirs {
-		if d.room.refusal.Load() != nil && d.err() == nil {
+		if d.space.refusal.Load() != nil && d.err() == nil {
 			out = append(out, d.meta.DirectoryID)
 		}
 	}

@@ -14,12 +14,21 @@ type Metrics struct {
 	appends, bytes, rolls, reads, failures, refusals            prometheus.Counter
 	recoveries, recoveredBytes, recoverySeconds, cuts, cutBytes prometheus.Counter
 	damages, scrubbedBytes, badRanges, losses                   prometheus.Counter
-	cleanings, cleanedRead, cleanedWritten, cleanFailures       prometheus.Counter
 	directBytes, prefetchedBytes, syncfs                        prometheus.Counter
-	quarantined                                                 prometheus.Gauge
 
 	flush, fsync prometheus.Histogram
-	store        atomic.Pointer[Store] // whose sizes are shown
+	cleaner      cleanerMetrics
+	gauges       storeGauges
+}
+
+type cleanerMetrics struct {
+	passes, readBytes, writtenBytes, failures prometheus.Counter
+	quarantined                               prometheus.Gauge
+}
+
+// storeGauges reads its values from the store at each scrape.
+type storeGauges struct {
+	store atomic.Pointer[Store]
 
 	size, logs, files, offline, free, total, full, ballast, stalled, bypassed *prometheus.Desc
 }
@@ -63,13 +72,15 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		refusals: counter("appends_refused_total",
 			"Client appends rejected because free disk space was below ottla.disk.free.min.bytes."),
 
-		cleanings:      counter("cleaner_passes_total", "Log compaction passes."),
-		cleanedRead:    counter("cleaner_read_bytes_total", "Bytes read by log compaction while rewriting segments."),
-		cleanedWritten: counter("cleaner_written_bytes_total", "Bytes written by log compaction."),
-		cleanFailures:  counter("cleaner_failures_total", "Failed attempts to compact a partition."),
-		quarantined: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "ottla", Subsystem: "log",
-			Name: "cleaner_quarantined_partitions",
-			Help: "Partitions whose compaction failed and is waiting to be retried."}),
+		cleaner: cleanerMetrics{
+			passes:       counter("cleaner_passes_total", "Log compaction passes."),
+			readBytes:    counter("cleaner_read_bytes_total", "Bytes read by log compaction while rewriting segments."),
+			writtenBytes: counter("cleaner_written_bytes_total", "Bytes written by log compaction."),
+			failures:     counter("cleaner_failures_total", "Failed attempts to compact a partition."),
+			quarantined: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "ottla", Subsystem: "log",
+				Name: "cleaner_quarantined_partitions",
+				Help: "Partitions whose compaction failed and is waiting to be retried."}),
+		},
 
 		flush: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "ottla", Subsystem: "log", Name: "flush_seconds",
@@ -81,6 +92,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Help:    "Duration of one fsync of a file in a log directory, without those that a volume had no work for.",
 			Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 16),
 		}),
+	}
+	m.gauges = storeGauges{
 		total: gauge("disk_total_bytes", "Size of the log directory's file system."),
 		size: gauge("size_bytes",
 			"Size of the partitions in the log directory that have been loaded since the node started."),
@@ -98,46 +111,46 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		stalled: gauge("disk_stalled_seconds",
 			"Age of a write or fsync that has been running for 5 seconds or more, otherwise 0."),
 	}
-	r.MustRegister(m.flush, m.fsync, m.quarantined, m)
+	r.MustRegister(m.flush, m.fsync, m.cleaner.quarantined, &m.gauges)
 	return m
 }
 
 // Describe implements prometheus.Collector.
-func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
-	c <- m.size
-	c <- m.logs
-	c <- m.files
-	c <- m.offline
-	c <- m.free
-	c <- m.total
-	c <- m.full
-	c <- m.ballast
-	c <- m.stalled
-	c <- m.bypassed
+func (g *storeGauges) Describe(c chan<- *prometheus.Desc) {
+	c <- g.size
+	c <- g.logs
+	c <- g.files
+	c <- g.offline
+	c <- g.free
+	c <- g.total
+	c <- g.full
+	c <- g.ballast
+	c <- g.stalled
+	c <- g.bypassed
 }
 
-// Collect implements prometheus.Collector: what is cheaper to ask for than to count.
-func (m *Metrics) Collect(c chan<- prometheus.Metric) {
-	s := m.store.Load()
+// Collect implements prometheus.Collector.
+func (g *storeGauges) Collect(c chan<- prometheus.Metric) {
+	s := g.store.Load()
 	if s == nil {
 		return
 	}
-	c <- prometheus.MustNewConstMetric(m.files, prometheus.GaugeValue, float64(s.files.Open()))
+	c <- prometheus.MustNewConstMetric(g.files, prometheus.GaugeValue, float64(s.files.Open()))
 	for _, d := range s.dirs {
 		size, logs := d.figures()
 		path := metric.PathLabel(d.path)
-		c <- prometheus.MustNewConstMetric(m.size, prometheus.GaugeValue, float64(size), path)
-		c <- prometheus.MustNewConstMetric(m.logs, prometheus.GaugeValue, float64(logs), path)
-		c <- prometheus.MustNewConstMetric(m.offline, prometheus.GaugeValue, one(d.err() != nil), path)
-		c <- prometheus.MustNewConstMetric(m.free, prometheus.GaugeValue, float64(d.room.free.Load()), path)
-		c <- prometheus.MustNewConstMetric(m.total, prometheus.GaugeValue, float64(d.room.total.Load()), path)
-		c <- prometheus.MustNewConstMetric(m.full, prometheus.GaugeValue, one(d.room.refusal.Load() != nil), path)
-		if d.room.ballast != nil { // the directory could be read
-			c <- prometheus.MustNewConstMetric(m.ballast, prometheus.GaugeValue, float64(d.room.ballast.Size()), path)
+		c <- prometheus.MustNewConstMetric(g.size, prometheus.GaugeValue, float64(size), path)
+		c <- prometheus.MustNewConstMetric(g.logs, prometheus.GaugeValue, float64(logs), path)
+		c <- prometheus.MustNewConstMetric(g.offline, prometheus.GaugeValue, one(d.err() != nil), path)
+		c <- prometheus.MustNewConstMetric(g.free, prometheus.GaugeValue, float64(d.space.free.Load()), path)
+		c <- prometheus.MustNewConstMetric(g.total, prometheus.GaugeValue, float64(d.space.total.Load()), path)
+		c <- prometheus.MustNewConstMetric(g.full, prometheus.GaugeValue, one(d.space.refusal.Load() != nil), path)
+		if d.space.ballast != nil { // the directory could be read
+			c <- prometheus.MustNewConstMetric(g.ballast, prometheus.GaugeValue, float64(d.space.ballast.Size()), path)
 		}
-		c <- prometheus.MustNewConstMetric(m.stalled, prometheus.GaugeValue, d.stallIn().Seconds(), path)
+		c <- prometheus.MustNewConstMetric(g.stalled, prometheus.GaugeValue, d.stallIn().Seconds(), path)
 		bypassed := d.disk.scarce.Load() && d.disk.hasProducers() // an idle directory decides nothing
-		c <- prometheus.MustNewConstMetric(m.bypassed, prometheus.GaugeValue, one(bypassed), path)
+		c <- prometheus.MustNewConstMetric(g.bypassed, prometheus.GaugeValue, one(bypassed), path)
 	}
 }
 
@@ -181,7 +194,7 @@ func (s *Store) observeSync(name string, took time.Duration) {
 
 func (m *Metrics) observe(s *Store) {
 	if m != nil {
-		m.store.Store(s)
+		m.gauges.store.Store(s)
 	}
 }
 
@@ -237,7 +250,7 @@ func (m *Metrics) cutTail(bytes int64) {
 	}
 }
 
-func (m *Metrics) damaged() {
+func (m *Metrics) foundCorruptLog() {
 	if m != nil {
 		m.damages.Inc()
 	}
@@ -275,21 +288,21 @@ func (m *Metrics) appendRefused() {
 
 func (m *Metrics) cleaned(s cleanStats) {
 	if m != nil {
-		m.cleanings.Add(float64(s.passes))
-		m.cleanedRead.Add(float64(s.BytesRead))
-		m.cleanedWritten.Add(float64(s.BytesWritten))
+		m.cleaner.passes.Add(float64(s.passes))
+		m.cleaner.readBytes.Add(float64(s.BytesRead))
+		m.cleaner.writtenBytes.Add(float64(s.BytesWritten))
 	}
 }
 
 func (m *Metrics) cleanFailed() {
 	if m != nil {
-		m.cleanFailures.Inc()
+		m.cleaner.failures.Inc()
 	}
 }
 
 func (m *Metrics) setAside(partitions int) {
 	if m != nil {
-		m.quarantined.Set(float64(partitions))
+		m.cleaner.quarantined.Set(float64(partitions))
 	}
 }
 

@@ -58,9 +58,9 @@ const (
 	mirrorAbort
 )
 
-// admits keeps the source's batches and local ones apart. The answer is binding only under mu, which
+// checkMirrorRole keeps the source's batches and local ones apart. The answer is binding only under mu, which
 // SetConfig takes before it returns.
-func (l *Log) admits(role mirrorRole) error {
+func (l *Log) checkMirrorRole(role mirrorRole) error {
 	c := l.config.Load()
 	switch m := &c.Mirror; {
 	case c.Restoring && role == mirrorCopy:
@@ -86,20 +86,20 @@ func (l *Log) admits(role mirrorRole) error {
 // Errors: POLICY_VIOLATION once copying is over, OFFSET_OUT_OF_RANGE for a batch that starts below the log end,
 // those of batch.ParseHeader, CORRUPT_MESSAGE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
 func (l *Log) AppendCopied(batches []byte, o AppendOptions, info *AppendInfo) (records int64, err error) {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return 0, err
 	}
 	info.reset(l.start.log())
 	o.role = mirrorCopy
-	if err := l.admits(o.role); err != nil {
+	if err := l.checkMirrorRole(o.role); err != nil {
 		return 0, err
 	}
 	c := l.config.Load()
-	size, records, err := stampRun(batches, o.Epoch, l.dir().room.mirrorRunBytes(c.SegmentBytes))
+	size, records, err := stampRun(batches, o.Epoch, l.dir().space.mirrorRunBytes(c.SegmentBytes))
 	if size == 0 {
 		return 0, err // otherwise the next call meets the error
 	}
-	if err := l.dir().room.admitMirrored(batches[:size]); err != nil {
+	if err := l.dir().space.admitMirrored(batches[:size]); err != nil {
 		return 0, err
 	}
 	l.flushing.lag.Store(uint32(o.Lag))

@@ -15,15 +15,15 @@ import (
 // would hide that until the next start.
 func (c logScrub) checkFiles() {
 	l := c.log
-	l.takeTurn()
+	l.lockIO()
 	err := c.missing(*l.segments.Load())
-	l.endTurn()
+	l.unlockIO()
 	if err != nil && l.Err() == nil {
 		l.fail(err)
 	}
 }
 
-// missing returns the error of the first such segment, or nil. The caller holds Log.turn, so that no
+// missing returns the error of the first such segment, or nil. The caller holds Log.ioLock, so that no
 // file is replaced meanwhile.
 func (c logScrub) missing(segs []*segment.Segment) error {
 	l := c.log

@@ -219,7 +219,7 @@ func (p *player) play() {
 			p.fatalf("close: %v", err)
 		}
 		p.open()
-		if !p.s.dirs[0].clean || !p.l.asFound && p.l.active() != nil {
+		if !p.s.dirs[0].clean || !p.l.appending.unchanged && p.l.active() != nil {
 			p.fatalf("not a clean start")
 		}
 		p.trim()

@@ -80,7 +80,7 @@ func (d *directory) syncMany(work []flush) {
 	}
 	for i := range work {
 		if w := &work[i]; w.err == nil { // else the redo log has failed for it
-			w.synced, w.err, w.lost = true, err, err != nil
+			w.recordsSynced, w.err, w.syncFailed = true, err, err != nil
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (d *directory) checkJournal(work []flush) {
 	}
 	for i := range work {
 		if work[i].err == nil || work[i].retry {
-			work[i].err, work[i].retry, work[i].lost = err, false, true
+			work[i].err, work[i].retry, work[i].syncFailed = err, false, true
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (s *Store) Move(ctx context.Context, l *Log, to protocol.DirectoryID, o Mov
 	}
 	err = m.run(ctx)
 	s.mu.Lock()
-	delete(s.moves, l.tp)
+	delete(s.placement.moves, l.tp)
 	s.mu.Unlock()
 	if err != nil {
 		m.abandon()
@@ -62,7 +62,7 @@ type move struct {
 
 // beginMove gives nil if the log is there already.
 func (s *Store) beginMove(l *Log, to protocol.DirectoryID, o MoveOptions) (*move, error) {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	at := slices.IndexFunc(s.dirs, func(d *directory) bool { return d.meta.DirectoryID == to && d.err() == nil })
@@ -76,15 +76,15 @@ func (s *Store) beginMove(l *Log, to protocol.DirectoryID, o MoveOptions) (*move
 	}
 	m.to.start()
 	m.to.mu.Lock()
-	_, taken := m.to.folders[l.tp]
+	_, taken := m.to.contents.partitions[l.tp]
 	m.to.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if taken || s.moves[l.tp] != nil || s.logs[l.tp] != l {
+	if taken || s.placement.moves[l.tp] != nil || s.logs[l.tp] != l {
 		return nil, protocol.Errorf(kerr.ReplicaNotAvailable,
 			"%s is already moving between log directories, or an earlier copy is still being removed", l.tp)
 	}
-	s.moves[l.tp] = m
+	s.placement.moves[l.tp] = m
 	return m, m.to.err()
 }
 
@@ -132,15 +132,15 @@ func (m *move) catchUp(ctx context.Context) error {
 // maxTail is how many bytes may be copied while no records are appended.
 const maxTail = 256 << 10
 
-// finish makes the copy durable and puts it into the log's place; false if there is more to copy first. What is acknowledged meanwhile waits for the new directory: the log's token keeps the flusher away.
+// finish makes the copy durable and puts it into the log's place; false if there is more to copy first. What is acknowledged meanwhile waits for the new directory: Log.ioLock keeps the flusher away.
 func (m *move) finish(refusing bool) (done bool, err error) {
 	l := m.l
 	if refusing {
 		l.refuse(true) // a truncation under way may end that
 	}
 	err = l.Flush()
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	defer l.refuse(false)
 	if err != nil {
 		return false, err
@@ -176,7 +176,7 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 	l.takeUndeleted() // they go with the old directory
 	defer m.to.store.mustOpen()()
 	unsynced := vfs.AwaitSpace(func() error { return m.to.fs.SyncDir(m.to.path) })
-	if passing(unsynced) {
+	if isTransient(unsynced) {
 		l.fail(unsynced)
 	} else if unsynced != nil {
 		m.to.fail(unsynced)
@@ -191,11 +191,11 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 	return true, nil
 }
 
-// refuse has appends refused, or taken again: that only by who has the log's token, or it would end the refusals of another one.
+// refuse has appends refused, or taken again: that only by who has Log.ioLock, or it would end the refusals of another one.
 func (l *Log) refuse(is bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reshaping = is
+	l.appending.paused = is
 }
 
 // halfSealed tells whether a segment was sealed and not synced yet.
@@ -228,9 +228,9 @@ func (m *move) swap(next []*segment.Segment) (done bool, err error) {
 	for _, s := range next {
 		s.Renamed(final)
 	}
-	l.seat.Store(&seat{m.to, final})
-	l.publish(next)
-	l.pending.names, l.epochs.changed, l.asFound = true, true, false
+	l.location.Store(&location{m.to, final})
+	l.setSegments(next)
+	l.pending.newFiles, l.epochs.changed, l.appending.unchanged = true, true, false
 	m.to.mu.Lock()
 	m.to.logs[l.tp] = l
 	m.to.mu.Unlock()
@@ -277,15 +277,15 @@ func (m *move) toFailed(err error) error {
 		return nil
 	}
 	var wire *kerr.Error
-	if !errors.As(err, &wire) && !passing(err) {
-		m.to.failed(err)
+	if !errors.As(err, &wire) && !isTransient(err) {
+		m.to.markFailed(err)
 	}
 	return storageError(err)
 }
 
 // abandon removes what there is of the copy.
 func (m *move) abandon() {
-	m.to.report()
+	m.to.reportFailure()
 	for _, c := range m.copies {
 		c.close()
 	}
@@ -294,13 +294,13 @@ func (m *move) abandon() {
 	}
 	if m.adopted {
 		defer m.to.store.mustOpen()()
-		if err := vfs.AwaitSpace(func() error { return m.to.disown(m.l.tp) }); err != nil {
+		if err := vfs.AwaitSpace(func() error { return m.to.manifest.remove(m.l.tp) }); err != nil {
 			m.to.fail(err)
 		}
 		m.to.mu.Lock()
-		delete(m.to.folders, m.l.tp)
+		delete(m.to.contents.partitions, m.l.tp)
 		m.to.mu.Unlock()
-		m.to.changed()
+		m.to.checkpoints.markDirty()
 	}
 	m.to.removeLater(0, m.path)
 }
@@ -308,7 +308,7 @@ func (m *move) abandon() {
 // Moved tells how far the copy of a log is: its bytes, and how many offsets it lacks.
 func (s *Store) Moved(l *Log) (size, lag int64) {
 	s.mu.Lock()
-	m := s.moves[l.tp]
+	m := s.placement.moves[l.tp]
 	s.mu.Unlock()
 	if m == nil {
 		return 0, int64(l.LogEndOffset())
@@ -321,7 +321,7 @@ func (s *Store) Prefer(tp protocol.TopicPartition, dir protocol.DirectoryID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.logs[tp] == nil {
-		s.preferred[tp] = dir
+		s.placement.preferred[tp] = dir
 	}
 }
 
@@ -329,7 +329,7 @@ func (s *Store) Prefer(tp protocol.TopicPartition, dir protocol.DirectoryID) {
 func (s *Store) Futures() map[protocol.TopicPartition]protocol.DirectoryID {
 	all := map[protocol.TopicPartition]protocol.DirectoryID{}
 	for _, d := range s.dirs {
-		for _, tp := range d.futures {
+		for _, tp := range d.contents.futures {
 			all[tp] = d.meta.DirectoryID
 		}
 	}

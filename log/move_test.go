@@ -225,7 +225,7 @@ func TestAMoveTakesAbortionsAlong(t *testing.T) {
 	late := func(do func()) func() {
 		done := false
 		return func() {
-			if !done && len(l.turn) > 0 {
+			if !done && len(l.ioLock) > 0 {
 				done = true
 				do()
 			}

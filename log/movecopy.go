@@ -174,7 +174,7 @@ func (m *move) upToDate() bool {
 	})
 }
 
-// complete copies what is beside the records, makes all of it durable, and opens it as a clean start would. The log's token is taken.
+// complete copies what is beside the records, makes all of it durable, and opens it as a clean start would. The caller holds Log.ioLock.
 func (m *move) complete() ([]*segment.Segment, error) {
 	fsys, l := m.to.fs, m.l
 	aborted, err := m.beside()
@@ -250,41 +250,41 @@ func copySmall(from vfs.FS, name string, to vfs.FS, target string) error {
 	return vfs.WriteFile(to, target, b)
 }
 
-// adopt vouches for a log that is about to come: a crash from now on may find it here, and what is known of it has to be as well. While its folder is missing here and there is one elsewhere, that one counts (home.go). The log's token is taken.
+// adopt vouches for a log that is about to come: a crash from now on may find it here, and what is known of it has to be as well. While its folder is missing here and there is one elsewhere, that one counts (home.go). The caller holds Log.ioLock.
 func (d *directory) adopt(l *Log) error {
-	d.manifestTurn <- struct{}{}
-	err := d.manifest.Add(checkpoint.Folder{Partition: l.tp, ID: l.id})
-	<-d.manifestTurn
+	d.manifest.lock.acquire()
+	err := d.manifest.file.Add(checkpoint.Folder{Partition: l.tp, ID: l.id})
+	d.manifest.lock.release()
 	if err != nil {
 		return err
 	}
-	committed, cleaned := l.Committed(), protocol.Offset(l.cleaned.Load())
-	_, previous, _ := l.dir().checkpointedStarts(l.tp, l.config.Load())
+	committed, cleaned := l.Committed(), protocol.Offset(l.cleaning.offset.Load())
+	_, previous, _ := l.dir().checkpoints.startOffsetsOf(l.tp, l.config.Load())
 	point, start, local := l.checkpointOffsets(previous)
-	d.checkpointTurn <- struct{}{}
-	defer func() { <-d.checkpointTurn }()
+	d.checkpoints.lock.acquire()
+	defer d.checkpoints.lock.release()
 	d.mu.Lock()
-	d.vouch[l.tp], d.folders[l.tp] = l.id, l.id
-	d.points[l.tp] = point
-	delete(d.lowered, l.tp)
+	d.manifest.listed[l.tp], d.contents.partitions[l.tp] = l.id, l.id
+	d.checkpoints.recoveryPoints[l.tp] = point
+	delete(d.checkpoints.lowered, l.tp)
 	d.mu.Unlock()
-	points, starts, _ := d.offsets()
-	if err := d.writeLowered(); err != nil { // before the recovery points, as in checkpoint
+	points, starts, _ := d.checkpoints.collect()
+	if err := d.checkpoints.writeLowered(); err != nil { // before the recovery points, as in checkpoint
 		return err
 	}
 	starts.put(l.tp, start, local)
 	d.mu.Lock()
-	highs, cleans := with(maps.Clone(d.highs), l.tp, committed), with(maps.Clone(d.cleans), l.tp, cleaned)
+	highs, cleans := with(maps.Clone(d.checkpoints.highWatermarks), l.tp, committed), with(maps.Clone(d.checkpoints.cleanerOffsets), l.tp, cleaned)
 	d.mu.Unlock()
-	err = errors.Join(checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points), d.writeStarts(starts),
+	err = errors.Join(checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points), d.checkpoints.writeStarts(starts),
 		checkpoint.WriteOffsets(d.fs, d.path, checkpoint.Cleaned, cleans))
 	if err != nil {
 		return err
 	}
 	d.mu.Lock()
-	d.points, d.cleans = points, cleans
+	d.checkpoints.recoveryPoints, d.checkpoints.cleanerOffsets = points, cleans
 	d.mu.Unlock()
-	return d.replaceHighs(highs)
+	return d.checkpoints.replaceHighWatermarks(highs)
 }
 
 // with is a table in which tp has an offset; neverCleaned is none.
@@ -306,9 +306,9 @@ func (d *directory) release(l *Log, moved bool) {
 	if !moved {
 		return
 	}
-	if err := d.redo.void(l); err != nil || d.err() != nil {
+	if err := d.redo.invalidate(l); err != nil || d.err() != nil {
 		return
 	}
 	_ = d.deleteFolder(l.tp) // a directory that fails is reported; the folder is stale at the next start
-	d.report()
+	d.reportFailure()
 }

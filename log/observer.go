@@ -24,7 +24,7 @@ type Events interface {
 	// Offline says, once, that every call that can fail now returns KAFKA_STORAGE_ERROR.
 	Offline(l *Log, err error)
 	// Damaged says that some records are corrupt or unreadable, and Log.Damage which. The log still serves the others.
-	// The caller holds Log.turn, so the owner must not use the log.
+	// The caller holds Log.ioLock, so the owner must not use the log.
 	Damaged(l *Log)
 }
 

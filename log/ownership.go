@@ -45,7 +45,7 @@ func (d *directory) mark(tp protocol.TopicPartition) error {
 
 // unmark turns the marker into the log's empty file of arrivals, if there is none yet. A removal would free an inode
 // while more partitions are being created. Without a journal, a power cut can then leave two names for that inode, and
-// fsck may drop the new partition's. The caller holds Log.turn.
+// fsck may drop the new partition's. The caller holds Log.ioLock.
 func (d *directory) unmark(tp protocol.TopicPartition) error {
 	arrivals := path.Join(d.path, tp.String(), checkpoint.ArrivalsName)
 	if _, err := d.fs.Stat(arrivals); gone(err) {
@@ -94,7 +94,7 @@ func isOutOfReach(err error) bool {
 // owns reports whether the entry with the partition's name is a directory of this node.
 func (d *directory) owns(tp protocol.TopicPartition) (bool, error) {
 	d.mu.Lock()
-	_, found := d.folders[tp]
+	_, found := d.contents.partitions[tp]
 	d.mu.Unlock()
 	if found {
 		return true, nil
@@ -139,20 +139,20 @@ func (d *directory) checkVacant(tp protocol.TopicPartition) error {
 
 func (d *directory) nameTaken(tp protocol.TopicPartition) error {
 	err := fmt.Errorf("%s is in the way: %w", d.join(tp.String()), errNameTaken)
-	if _, reported := d.inTheWay.LoadOrStore(tp, true); !reported {
+	if _, reported := d.contents.inTheWay.LoadOrStore(tp, true); !reported {
 		d.logger().Error("cannot create partition directory", "partition", tp.String(), "error", err)
 	}
 	return err
 }
 
-// makeFolder creates the log's directory, unless the log has one. It can be repeated after an error.
-func (l *Log) makeFolder() error {
+// createDirectory creates the log's directory, unless the log has one. It can be repeated after an error.
+func (l *Log) createDirectory() error {
 	d := l.dir()
 	owned, err := d.owns(l.tp)
 	if err != nil {
 		return err
 	}
-	if owned || d.vouched(l.tp) {
+	if owned || d.manifest.has(l.tp) {
 		return d.fs.MkdirAll(l.path())
 	}
 	if err := d.checkVacant(l.tp); err != nil {
@@ -172,8 +172,8 @@ func (l *Log) makeFolder() error {
 func (d *directory) isYoung(tp protocol.TopicPartition) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_, found := d.folders[tp]
-	_, checkpointed := d.points[tp]
+	_, found := d.contents.partitions[tp]
+	_, checkpointed := d.checkpoints.recoveryPoints[tp]
 	return found && !checkpointed
 }
 
@@ -187,7 +187,7 @@ func (d *directory) keepProof(partitions []protocol.TopicPartition) error {
 		if err == nil {
 			err = d.fs.SyncDir(d.join(young[i].String()))
 		}
-		if !passing(err) && !isOutOfReach(err) { // freeing the space matters more
+		if !isTransient(err) && !isOutOfReach(err) { // freeing the space matters more
 			errs[i] = err
 		}
 	})
@@ -201,7 +201,7 @@ func (d *directory) identify(tp protocol.TopicPartition) error {
 	if err != nil {
 		return err
 	}
-	if _, checkpointed := d.points[tp]; checkpointed {
+	if _, checkpointed := d.checkpoints.recoveryPoints[tp]; checkpointed {
 		proven = true
 	}
 	id, err := checkpoint.ReadPartition(d.fs, d.join(tp.String()))
@@ -210,9 +210,9 @@ func (d *directory) identify(tp protocol.TopicPartition) error {
 		return err
 	}
 	isTwin, wasMoved := d.lookElsewhere(tp, id)
-	d.folders[tp] = id
-	if wasMoved || (proven && d.manifest == nil) {
-		d.vouch[tp] = id
+	d.contents.partitions[tp] = id
+	if wasMoved || (proven && d.manifest.file == nil) {
+		d.manifest.listed[tp] = id
 	}
 	if proven || wasMoved {
 		return nil
@@ -226,14 +226,14 @@ func (d *directory) identify(tp protocol.TopicPartition) error {
 		isPartition = len(entries) > 0 && arePartitionFiles(entries)
 	}
 	// After a clean shutdown, the manifest names all of the node's directories.
-	_, listed := d.vouch[tp]
-	if !isPartition || isTwin || (d.clean && d.manifest != nil && !listed) {
+	_, listed := d.manifest.listed[tp]
+	if !isPartition || isTwin || (d.clean && d.manifest.file != nil && !listed) {
 		d.leaveAlone(tp)
 		return nil
 	}
-	d.unproven[tp] = true
-	if d.manifest == nil {
-		d.vouch[tp] = protocol.TopicID{} // a load trusts its segments, and the zero id keeps it unproven
+	d.contents.unproven[tp] = true
+	if d.manifest.file == nil {
+		d.manifest.listed[tp] = protocol.TopicID{} // a load trusts its segments, and the zero id keeps it unproven
 	}
 	return nil
 }
@@ -242,17 +242,17 @@ func (d *directory) identify(tp protocol.TopicPartition) error {
 // this topic id. In that case an operator has moved it here.
 func (d *directory) lookElsewhere(tp protocol.TopicPartition, id protocol.TopicID) (isTwin, wasMoved bool) {
 	for _, other := range d.store.dirs {
-		if _, found := other.folders[tp]; found && other != d {
+		if _, found := other.contents.partitions[tp]; found && other != d {
 			return true, false
 		}
-		wasMoved = wasMoved || (other != d && !id.IsZero() && other.vouch[tp] == id)
+		wasMoved = wasMoved || (other != d && !id.IsZero() && other.manifest.listed[tp] == id)
 	}
 	return false, wasMoved
 }
 
 // leaveAlone forgets a directory. The caller holds mu, or is opening the store.
 func (d *directory) leaveAlone(tp protocol.TopicPartition) {
-	delete(d.folders, tp)
+	delete(d.contents.partitions, tp)
 	d.logger().Info("ignoring a directory that this node did not create", "path", d.join(tp.String()))
 }
 
@@ -263,9 +263,9 @@ func (s *Store) ResolveUnproven(assigned func(Folder) bool) {
 		var kept []checkpoint.Folder
 		var foreign []protocol.TopicPartition
 		d.mu.Lock()
-		for tp := range d.unproven {
-			id, found := d.folders[tp]
-			_, listed := d.vouch[tp]
+		for tp := range d.contents.unproven {
+			id, found := d.contents.partitions[tp]
+			_, listed := d.manifest.listed[tp]
 			switch {
 			case !found:
 			case d.logs[tp] == nil && !assigned(Folder{Topic: tp.Topic, Partition: tp.Partition, ID: id}):
@@ -275,7 +275,7 @@ func (s *Store) ResolveUnproven(assigned func(Folder) bool) {
 				kept = append(kept, checkpoint.Folder{Partition: tp, ID: id})
 			}
 		}
-		clear(d.unproven)
+		clear(d.contents.unproven)
 		d.mu.Unlock()
 		if len(kept)+len(foreign) == 0 {
 			continue
@@ -283,7 +283,7 @@ func (s *Store) ResolveUnproven(assigned func(Folder) bool) {
 		if d.start(); d.err() != nil {
 			continue
 		}
-		if err := errors.Join(d.list(kept), d.disownListed(foreign)); passing(err) {
+		if err := errors.Join(d.manifest.add(kept), d.disownListed(foreign)); isTransient(err) {
 			d.logger().Warn("cannot update the manifest; the next start tries again", "directory", d.path, "error", err)
 		} else if err != nil {
 			d.fail(err)

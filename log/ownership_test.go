@@ -291,6 +291,6 @@ func TestNewReplicasAvoidSlowFullAndCordonedDirectories(t *testing.T) {
 	s.SetSlow(s.Directories()[:2])
 	want("c")
 	s.options.Cordoned = func(dir string) bool { return dir == "c" }
-	s.dirs[0].room.refusal.Store(new(error(syscall.ENOSPC)))
+	s.dirs[0].space.refusal.Store(new(error(syscall.ENOSPC)))
 	want("b")
 }

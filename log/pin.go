@@ -10,7 +10,7 @@ import (
 // offset. It raises the local start offset to at, unless that is beyond the tiered end. Local retention then leaves
 // the offset alone for the duration d, or until tiering is off. A pin does not survive a restart.
 func (l *Log) PinLocalStart(at protocol.Offset, d time.Duration) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -25,7 +25,7 @@ func (l *Log) PinLocalStart(at protocol.Offset, d time.Duration) error {
 	}
 	l.mu.Unlock()
 	if raised {
-		l.dir().changed()
+		l.dir().checkpoints.markDirty()
 	}
 	return nil
 }

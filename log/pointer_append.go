@@ -17,11 +17,11 @@ import (
 //
 // Errors: those of Append that concern the batch alone, POLICY_VIOLATION, KAFKA_STORAGE_ERROR.
 func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, info *AppendInfo) ([]byte, error) {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	info.reset(l.start.log())
-	if err := l.admits(localWrite); err != nil {
+	if err := l.checkMirrorRole(localWrite); err != nil {
 		return nil, err
 	}
 	prepared, err := l.prepare(records, h, AppendOptions{Checker: checker}, l.config.Load(), nowMs(), info)
@@ -41,7 +41,7 @@ func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, in
 // AdmitFlooding returns the refusal, if any, that AppendOptions.Floods would bring a batch. The broker that receives
 // a diskless batch asks its own replica, because the leader does not know the client.
 func (l *Log) AdmitFlooding(h *batch.Header) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -51,7 +51,7 @@ func (l *Log) AdmitFlooding(h *batch.Header) error {
 
 // KnowsProducer reports whether this replica checks a producer's sequences. Any other may begin anywhere.
 func (l *Log) KnowsProducer(id protocol.ProducerID) bool {
-	if l.ensure() != nil {
+	if l.ensureLoaded() != nil {
 		return false
 	}
 	l.mu.Lock()
@@ -75,7 +75,7 @@ func (p pointers) prepare(b []byte, h *batch.Header, c *Config, now int64, info 
 // admitOne is admit for a producer's pointer. It returns the size of the original batch.
 func (p pointers) admitOne(b []byte, h *batch.Header, o *AppendOptions) (size int, err error) {
 	if o.SameEpoch && h.LeaderEpoch < o.Epoch {
-		return 0, p.log.over(h.LeaderEpoch)
+		return 0, p.log.supersededError(h.LeaderEpoch)
 	}
 	pointer, err := batch.ParsePointer(b)
 	if err == nil {

@@ -45,7 +45,7 @@ func (d *disklessLog) reopenFaulty() *vfs.Faulty {
 	disk := vfs.NewFaulty(d.disk)
 	d.store = openStore(d.t, disk)
 	d.Log = openLog(d.t, d.store, d.Config(), d)
-	noError(d.t, d.ensure())
+	noError(d.t, d.ensureLoaded())
 	return disk
 }
 

@@ -94,8 +94,8 @@ func TestALogKnowsItsPointersWithoutTheMetadata(t *testing.T) {
 	if err := d.fetchError(2); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("a read without a resolver: %v", err)
 	}
-	if failed := d.store.CleanAll(); failed > 0 || d.cleaned.Load() != 2 {
-		t.Errorf("%d cleanings have failed, and the cleaned offset is %d", failed, d.cleaned.Load())
+	if failed := d.store.CleanAll(); failed > 0 || d.cleaning.offset.Load() != 2 {
+		t.Errorf("%d cleanings have failed, and the cleaned offset is %d", failed, d.cleaning.offset.Load())
 	}
 	if end, err := d.PointerEnd(); end != 3 {
 		t.Errorf("the pointers end at %d, %v", end, err)

@@ -68,7 +68,7 @@ func (p pointers) retainedSize(segs ...*segment.Segment) (total int64, err error
 //
 // Errors: KAFKA_STORAGE_ERROR.
 func (l *Log) PointerEnd() (protocol.Offset, error) {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return 0, err
 	}
 	for try := 1; ; try++ {
@@ -104,12 +104,12 @@ func (p pointers) end() (protocol.Offset, error) {
 //
 // Errors: KAFKA_STORAGE_ERROR, also for corruption and during a truncation.
 func (l *Log) OldestPointer() (batch.StorageEpoch, error) {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return 0, err
 	}
 	l.mu.Lock()
 	v := segmentView{segs: *l.segments.Load(), end: protocol.Offset(l.end.Load())}
-	from, truncating := l.start.tierState().End, l.reshaping
+	from, truncating := l.start.tierState().End, l.appending.paused
 	l.mu.Unlock()
 	if truncating { // a crash would bring the records back
 		return 0, storageError(errors.New("the log is being truncated"))

@@ -19,7 +19,7 @@ func (s *Store) expireProducers() {
 	var logs []*Log
 	total := 0
 	for _, l := range s.all() {
-		if l.loaded.Load() && l.Err() == nil {
+		if l.status.loaded.Load() && l.Err() == nil {
 			_, left := l.expireProducers(s.producerExpirationMs(l))
 			if total += left; left > 0 {
 				logs = append(logs, l)

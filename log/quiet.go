@@ -33,14 +33,14 @@ func (l *Log) rollIfOlder(limitMs, now int64) (rolled bool, err error) {
 // rollForCleaning closes the active segment once segment.ms or max.compaction.lag.ms has passed. A
 // full disk is no error, because cleaning the closed segments may free space.
 func (l *Log) rollForCleaning(c *Config, now int64) error {
-	if !l.loaded.Load() || l.Err() != nil { // the first retention check loads every log
+	if !l.status.loaded.Load() || l.Err() != nil { // the first retention check loads every log
 		return nil
 	}
 	rolled, err := l.rollIfOlder(l.segmentMs(c), now)
 	if rolled {
 		err = l.Flush() // the cleaner stops at the recovery point
 	}
-	if passing(err) || l.Err() != nil {
+	if isTransient(err) || l.Err() != nil {
 		return nil
 	}
 	return err
@@ -51,8 +51,8 @@ func (l *Log) rollForCleaning(c *Config, now int64) error {
 // a large log would be rewritten every delete.retention.ms whatever its dirty ratio.
 func (c *cleaner) removeTombstones(ctx context.Context, l *Log) (worked bool) {
 	now, config := nowMs(), l.config.Load()
-	cleaned := protocol.Offset(l.cleaned.Load())
-	if now < l.cleaning.nextSearchMs || !l.loaded.Load() || cleaned <= 0 || c.isAside(l, time.Now()) {
+	cleaned := protocol.Offset(l.cleaning.offset.Load())
+	if now < l.cleaning.nextSearchMs || !l.status.loaded.Load() || cleaned <= 0 || c.isAside(l, time.Now()) {
 		return false
 	}
 	if config.Copied() || l.observer.UnderReplicated() { // a mirror's source may keep them for longer

@@ -47,7 +47,7 @@ type logReader struct {
 // run executes q, and retries if the segments change meanwhile.
 func (q *logReader) run(out *Range) error {
 	*out = Range{}
-	if err := q.log.ensure(); err != nil {
+	if err := q.log.ensureLoaded(); err != nil {
 		return err
 	}
 	q.log.cache.noteReader()
@@ -146,7 +146,7 @@ func (q *logReader) read(out *Range) error {
 
 // gapFree tells whether the offsets of a loaded log follow each other without gaps: nothing was ever compacted.
 func (l *Log) gapFree() bool {
-	return !l.config.Load().Compact && l.cleaned.Load() == neverCleaned
+	return !l.config.Load().Compact && l.cleaning.offset.Load() == neverCleaned
 }
 
 // readSegment reads q from s, up to offset until. last says that until lies inside s. found is also

@@ -71,8 +71,8 @@ func TestFlushAfterDelete(t *testing.T) {
 	old := openLog(t, s, DefaultConfig(), NopObserver{})
 	mustAppend(t, old, records(nowMs(), "old"), 0)
 	l := reborn(t, s, old, DefaultConfig())
-	old.dir().flusher.pass()
-	if s.dirs[0].vouched(tp0) {
+	old.dir().flusher.groupCommit()
+	if s.dirs[0].manifest.has(tp0) {
 		t.Fatal("the manifest has a deleted folder")
 	}
 	mustAppend(t, l, records(nowMs(), "new"), 0)
@@ -165,10 +165,10 @@ func TestFlushPassesBy(t *testing.T) {
 	c.Durable, c.FlushMessages = false, 1
 	l := openLog(t, s, c, NopObserver{})
 	mustAppend(t, l, records(nowMs(), "a"), 0)
-	l.takeTurn()
-	l.dir().flusher.pass()
-	l.endTurn()
-	l.dir().flusher.pass()
+	l.lockIO()
+	l.dir().flusher.groupCommit()
+	l.unlockIO()
+	l.dir().flusher.groupCommit()
 	if got := l.DurableEndOffset(); got != 1 {
 		t.Fatalf("durable up to %d", got)
 	}
@@ -232,7 +232,7 @@ func TestAnInterruptedDeletionLeavesNoGapInACompactedLog(t *testing.T) {
 		"after retention": retain,
 		"offline after retention": func(t *testing.T, s *Store, l *Log) {
 			retain(t, s, l)
-			l.offline.Store(new(error(ErrDamaged)))
+			l.status.offline.Store(new(error(ErrDamaged)))
 		},
 		"after rolls without a flush": func(t *testing.T, s *Store, l *Log) {
 			for range 3 {
@@ -300,7 +300,7 @@ func TestALogThatWasMovedWhileEmptyKeepsAPrefixAfterAPowerLoss(t *testing.T) {
 			break
 		}
 	}
-	l.dir().changed() // as by any other log of the directory
+	l.dir().checkpoints.markDirty() // as by any other log of the directory
 	s.Checkpoint()
 	for range 3 {
 		mustAppend(t, l, records(nowMs(), "one segment each"), 0)
@@ -333,9 +333,9 @@ func TestALogWhoseDirectoryCannotBeOpenedIsDeleted(t *testing.T) {
 func TestTheDeletionOfAnOfflineLogStopsAtAFailedSync(t *testing.T) {
 	disk := vfs.NewFaulty(vfs.NewMem())
 	s, l := gappedLog(t, disk)
-	l.offline.Store(new(error(ErrDamaged)))
+	l.status.offline.Store(new(error(ErrDamaged)))
 	disk.Set(vfs.Rule{Ops: vfs.OpSyncDir, Glob: "t-0", Err: syscall.EIO})
-	if err := s.Delete(l); err == nil || !l.dir().vouched(l.tp) {
+	if err := s.Delete(l); err == nil || !l.dir().manifest.has(l.tp) {
 		t.Errorf("the manifest has forgotten the log, or the deletion succeeded: %v", err)
 	}
 }

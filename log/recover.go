@@ -21,12 +21,12 @@ type demand struct {
 // Demand loads a log that was not used before under stricter rules: records below floor were durable, whatever the checkpoints say; and if only the process died, so that every
 // byte that was written is there, nothing but an end that is cut short is a torn tail. Damage is then an error, and the files stay as they are: the log is offline.
 func (l *Log) Demand(floor protocol.Offset) error {
-	l.takeTurn()
-	if !l.loaded.Load() {
-		l.demand = demand{floor: floor, whole: true}
+	l.lockIO()
+	if !l.status.loaded.Load() {
+		l.status.demand = demand{floor: floor, whole: true}
 	}
-	l.endTurn()
-	return l.ensure()
+	l.unlockIO()
+	return l.ensureLoaded()
 }
 
 // renewed is how many bytes past its recovery point a log in memory has written once more at a start after a kill: a whole segment may lie there, of each partition, and nothing was promised.
@@ -77,7 +77,7 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 		}
 		break
 	}
-	if bound := max(point, l.demand.floor); r.rules.Next < bound {
+	if bound := max(point, l.status.demand.floor); r.rules.Next < bound {
 		return nil, 0, fmt.Errorf("%w: records were durable up to offset %d, but the log ends at %d", ErrDamaged, bound,
 			r.rules.Next)
 	}
@@ -87,7 +87,7 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 	if slices.Equal(checkpointed, l.epochs.entries) {
 		l.epochs.changed = false // the file was synced before it got its name, and the next flush syncs that
 	}
-	l.pending.names = true
+	l.pending.newFiles = true
 	l.durable.Store(int64(point))
 	l.dir().recovered(&r, time.Since(began))
 	l.dir().logger().Debug("log recovered", slog.String("partition", l.tp.String()), slog.Int64("end", int64(r.rules.Next)), slog.Int64("bytes_read", r.bytes),
@@ -130,7 +130,7 @@ func (r *recovery) keepPointAboveGap(rest []*segment.Segment) error {
 
 // setFloor takes the highest bound that is known. A high watermark is one only for records that were durable before it passed them, or that the page cache still has.
 func (r *recovery) setFloor() {
-	r.floor = max(r.point, r.l.demand.floor)
+	r.floor = max(r.point, r.l.status.demand.floor)
 	if r.c.Durable || r.whole {
 		r.floor = max(r.floor, r.l.Committed())
 	}
@@ -207,7 +207,7 @@ func (r *recovery) judge(s *segment.Segment, damage *segment.DamageError) error 
 	if r.rules.Next < r.floor || before {
 		return fmt.Errorf("%w (durable up to offset %d): %w", ErrDamaged, r.floor, damage)
 	}
-	if !r.l.demand.whole || !r.whole {
+	if !r.l.status.demand.whole || !r.whole {
 		return nil
 	}
 	torn := damage.Short()
@@ -242,7 +242,7 @@ func (r *recovery) cutTail(found []*segment.Segment, i int, damage *segment.Dama
 	}
 	l.dir().logger().Warn("truncating log at the first invalid batch past the recovery point",
 		append([]any{slog.String("partition", l.tp.String()), slog.Int64("bytes_cut", r.cut),
-			slog.Int("segments_dropped", len(found)-drop)}, damagePlace(damage)...)...)
+			slog.Int("segments_dropped", len(found)-drop)}, corruptionAttrs(damage)...)...)
 	l.dir().metrics().cutTail(r.cut)
 	// Durable, all of it, before the log goes on: a second crash could bring back what follows, and it would fit.
 	if err := l.discard(found[drop:]); err != nil {
@@ -259,8 +259,8 @@ func (r *recovery) cutTail(found []*segment.Segment, i int, damage *segment.Dama
 	return found[:drop], nil
 }
 
-// damagePlace is the attributes of a log line that name the place of a damage.
-func damagePlace(err error) []any {
+// corruptionAttrs is the attributes of a log line that name the place of a damage.
+func corruptionAttrs(err error) []any {
 	var d *segment.DamageError
 	if !errors.As(err, &d) {
 		return nil
@@ -284,7 +284,7 @@ func (d *directory) recovered(r *recovery, took time.Duration) {
 	d.recoveries.bytes += r.bytes
 	d.recoveries.cut += r.cut
 	d.recoveries.took += took
-	d.dirty.Store(true)
+	d.checkpoints.dirty.Store(true)
 }
 
 // tellRecovered logs one line about all recoveries since the last one.

@@ -239,7 +239,7 @@ func TestCrashInTheFirstCheckpoint(t *testing.T) {
 	looked := false
 	fsys.before = func(string) {
 		crashed := openLog(t, openStore(t, without(t, fsys.Mem, 0)), c, NopObserver{})
-		if point, _ := crashed.dir().checkpointedPoint(crashed.tp); point == 0 {
+		if point, _ := crashed.dir().checkpoints.recoveryPoint(crashed.tp); point == 0 {
 			return
 		}
 		if looked = true; crashed.LogStartOffset() != 0 || crashed.Damage() == nil {
@@ -318,7 +318,7 @@ func failedSync(t *testing.T, file string, durable, cut bool) {
 	}
 	mustFlush(t, l)
 	s = openStore(t, mem.CrashClone(nil, 0))
-	if now := openLog(t, s, c, NopObserver{}).LogEndOffset(); now != end+1 || !s.dirs[0].vouched(tp0) {
-		t.Errorf("the log was durable up to offset %d, and ends at %d; its folder is known: %v", end+1, now, s.dirs[0].vouched(tp0))
+	if now := openLog(t, s, c, NopObserver{}).LogEndOffset(); now != end+1 || !s.dirs[0].manifest.has(tp0) {
+		t.Errorf("the log was durable up to offset %d, and ends at %d; its folder is known: %v", end+1, now, s.dirs[0].manifest.has(tp0))
 	}
 }

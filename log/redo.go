@@ -6,150 +6,157 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/base/async"
 	"ottla/log/redo"
 	"ottla/log/sabotage"
 	"ottla/log/segment"
 )
 
+// What one group commit writes to the redo log.
 const (
-	// redoBytes is the most that the redo log usually takes of one log in a pass. Beyond it, a sync of the log's
-	// own file costs less.
+	// redoBytes is the usual limit for one log. Beyond it, a sync of the log's own file costs less.
 	redoBytes = redo.MaxBytes
-	// lapBytes is how long a lap of the redo log is, more or less: what a start after a crash has to put back is no more than two of them. On a small disk it is a part of it, down to leastLap. A long one means that logs'
-	// own files are synced for more bytes at a time, and are done before the next lap ends, so that passes need not do without.
-	lapBytes = 32 << 20
-	leastLap = 8 << 20
-	lapPart  = 512
-	// A generation of many logs goes on until it has lapBytesPerLog for each, up to longestLap, because each
-	// of them costs a sync at its end. It takes disk space for that in steps of lapGrowth.
-	lapBytesPerLog = 256 << 10
-	longestLap     = 128 << 20
-	lapGrowth      = 8 << 20
-	// requestSaving multiplies redoBytes and lapBytesPerLog on a disk that is short of requests.
+	// The files always have space for commitBytes. A group commit writes up to maxCommitBytes if the disk has space.
+	// Each log beyond the limit syncs its own file, and that delay makes the next group commit larger still.
+	commitBytes    = 1 << 20
+	maxCommitBytes = 16 << 20
+	// requestSaving multiplies redoBytes and generationBytesPerLog on a disk that is short of requests.
 	requestSaving = 4
-	// The files always have space for a pass of passBytes. A pass takes up to maxPassBytes if the disk has space:
-	// each log beyond the limit syncs its own file, and the slower pass makes the next one larger still.
-	passBytes    = 1 << 20
-	maxPassBytes = 16 << 20
-	// lapLogs is how many logs a lap is for, more or less, and a pass at most: the files of all of them stay open until it is over.
-	lapLogs = 2048
-	// lapTime is how long records may be in the redo log without being durable in their own file.
-	lapTime = 5 * time.Second
-	// writeTime is how long records may be in memory and the redo log alone while nothing else is written: backups and tools that read the files are to find them there.
-	writeTime = 100 * time.Millisecond
-	// redoPause is how long passes do without after a full disk.
+)
+
+// When a generation ends. A start after a crash replays at most two. Long generations need fewer syncs of the logs'
+// own files, and leave those syncs time to finish before the next generation is full.
+const (
+	// A generation usually has generationBytes. On a small disk it has 1/generationDiskShare of the disk, but at
+	// least minGenerationBytes.
+	generationBytes     = 32 << 20
+	minGenerationBytes  = 8 << 20
+	generationDiskShare = 512
+	// Each log costs a sync at the end. So a generation with many logs goes on until it has generationBytesPerLog
+	// for each, up to maxGenerationBytes. It reserves disk space for that in steps of generationGrowth.
+	generationBytesPerLog = 256 << 10
+	maxGenerationBytes    = 128 << 20
+	generationGrowth      = 8 << 20
+	// generationLogs is about how many logs a generation takes. Their files stay open until it ends.
+	generationLogs = 2048
+	// generationTime is how long records may be durable in the redo log alone.
+	generationTime = 5 * time.Second
+)
+
+const (
+	// writeOutDelay is how long durable records may wait in memory before they are written to their segment.
+	// Backups and other tools read the segments of a running node.
+	writeOutDelay = 100 * time.Millisecond
+	// redoPause is how long group commits bypass the redo log after a transient error, such as a full disk.
 	redoPause = 10 * time.Second
 )
 
-// redoLog has the flusher's passes sync one file instead of many: see package redo. A pass writes down there what was appended to logs with few new bytes. When a lap is over, a goroutine
-// syncs the logs' own files; the next lap but one overwrites it, and until these syncs are done passes do without.
+// redoLog is the write-ahead log of a log directory. A group commit copies the small appends of many logs into it,
+// and so syncs one file instead of many. Package redo has the format.
+//
+// Two files are overwritten in alternation, and one use of a file is a generation. When a generation ends, a goroutine
+// retires it by syncing the segments that it covers (redo_retire.go). Only then may its file be reused. If the next
+// generation is full before that, group commits sync each log's own file.
 type redoLog struct {
-	dir     *directory
-	bytes   int64         // see lapBytes
-	longest int64         // see longestLap
-	logs    int           // see lapLogs
-	wake    chan struct{} // signals that a generation is full or too old
-	alarm   *time.Timer   // signals wake some time after a generation has begun
-	idle    chan struct{} // signals that bytes in memory are due to be written
-	late    *time.Timer   // signals idle
+	dir        *directory
+	usualBytes int64 // generationBytes for this disk
+	maxBytes   int64 // maxGenerationBytes for this disk
+	maxLogs    int   // generationLogs for this node's limit of open files
 
-	turn chan struct{} // the token of who writes; what follows is theirs
-	file *redo.Log
-	used [2]int64 // bytes of each file that have been written, and are overwritten without a journal commit
-	// spoiled is a generation in which a write has failed, and may have left frames that count. It takes no more
+	retireDue     chan struct{} // signals that a generation is full or too old
+	retireTimer   *time.Timer
+	writeOutDue   chan struct{} // signals that writeOutDelay has passed
+	writeOutTimer *time.Timer
+
+	writeLock semaphore // held while the redo log is written; guards the fields below
+	file      *redo.Log
+	used      [2]int64 // bytes of each file that have been written, and are overwritten without a journal commit
+	// failedGeneration is a generation in which a write has failed, and may have left valid frames. It takes no more
 	// records, so that no new frame can end where one of those begins.
-	spoiled uint64
-	placed  bool      // the disk has had space for the files
-	pause   time.Time // nothing is written before
-	waits   bool      // late is set
-	now     []*Log    // with records in this lap
-	past    []*Log    // with records in the lap before that may not be durable in their own files
-	// retiring says that the previous generation's file must not be reused yet. past may be empty meanwhile.
-	retiring bool
+	failedGeneration  uint64
+	hasSpace          bool      // the disk has had space for the files
+	pausedUntil       time.Time // see redoPause
+	writeOutScheduled bool      // writeOutTimer is set
+	current           []*Log    // the logs with records in the current generation
+	previous          []*Log    // those of the previous one, whose own files may not be synced yet
+	retiring          bool      // the previous generation's file must not be reused yet, even if previous is empty
 }
 
 func newRedoLog(d *directory) *redoLog {
-	longest := int64(leastLap)
+	longest := int64(minGenerationBytes)
 	if disk, err := d.fs.Space(d.path); err == nil {
-		longest = min(max(longest, disk.Total/lapPart), longestLap)
+		longest = min(max(longest, disk.Total/generationDiskShare), maxGenerationBytes)
 	}
-	bytes := min(longest, lapBytes)
+	usual := min(longest, generationBytes)
 	r := &redoLog{
-		dir: d, bytes: bytes, longest: longest, logs: d.store.logsPerLap(),
-		wake: make(chan struct{}, 1), idle: make(chan struct{}, 1), turn: make(chan struct{}, 1),
-		file: redo.New(d.fs, d.path, bytes+2*passBytes),
+		dir: d, usualBytes: usual, maxBytes: longest, maxLogs: d.store.logsPerGeneration(),
+		retireDue: make(chan struct{}, 1), writeOutDue: make(chan struct{}, 1), writeLock: newSemaphore(),
+		file: redo.New(d.fs, d.path, usual+2*commitBytes),
 	}
-	r.alarm = time.AfterFunc(time.Hour, r.stir)
-	r.alarm.Stop()
-	r.late = time.AfterFunc(time.Hour, func() { r.idle <- struct{}{} })
-	r.late.Stop()
+	r.retireTimer = time.AfterFunc(time.Hour, func() { async.Signal(r.retireDue) })
+	r.retireTimer.Stop()
+	r.writeOutTimer = time.AfterFunc(time.Hour, func() { r.writeOutDue <- struct{}{} })
+	r.writeOutTimer.Stop()
 	return r
 }
 
-func (r *redoLog) stir() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
-
-// record makes those logs durable that have little to sync and nothing else to do. What it cannot do is left to the logs' own files. The caller has the tokens of all logs.
-// It returns how many round trips to the disk that has taken.
-func (r *redoLog) record(work []flush) (trips int) {
+// commit makes those flushes durable that have few new records and no other work. It leaves the others to the logs' own
+// files. It returns how many round trips to the disk it took. The caller holds each Log.ioLock.
+func (r *redoLog) commit(work []flush) (trips int) {
 	if sabotage.On(sabotage.SkipFsync) {
 		return 0
 	}
-	var few [16]*flush // a small pass allocates nothing
+	var few [16]*flush // a small group commit allocates nothing
 	perLog := r.dir.disk.redoLimit()
-	taken, bytes := r.choose(few[:0], work, perLog, max(passBytes, r.longest/(longestLap/maxPassBytes)))
+	taken, bytes := r.choose(few[:0], work, perLog, max(commitBytes, r.maxBytes/(maxGenerationBytes/maxCommitBytes)))
 	if len(taken) == 0 {
 		return 0
 	}
-	r.turn <- struct{}{}
-	defer func() { <-r.turn }()
+	r.writeLock.acquire()
+	defer r.writeLock.release()
 	if r.dir.err() != nil || !r.ready() {
 		return 0
 	}
-	if bytes > passBytes+redoBytes && !r.reserve(r.file.Size()+bytes) {
-		taken, _ = r.choose(taken[:0], work, min(perLog, redoBytes), passBytes)
+	if bytes > commitBytes+redoBytes && !r.reserve(r.file.Size()+bytes) {
+		taken, _ = r.choose(taken[:0], work, min(perLog, redoBytes), commitBytes)
 	}
 	before := r.file.Size()
 	taken, err := r.write(taken)
 	if err != nil && r.file.IsOpen() {
-		r.spoiled = r.file.Lap()
+		r.failedGeneration = r.file.Generation()
 	}
-	if r.file.Size() > before || r.spoiled == r.file.Lap() {
-		r.note(taken)
+	if r.file.Size() > before || r.failedGeneration == r.file.Generation() {
+		r.track(taken)
 	}
-	r.file.Drop() // what an error has left
-	if err != nil && passing(err) {
-		r.pause, r.placed = time.Now().Add(redoPause), false
+	r.file.Drop() // entries that an error has left unwritten
+	if err != nil && isTransient(err) {
+		r.pausedUntil, r.hasSpace = time.Now().Add(redoPause), false
 		return 0
 	}
 	for _, w := range taken {
-		w.recorded, w.err, w.lost = true, err, err != nil
-		if w.newEpochs && w.l.lap == r.file.Lap() {
-			w.newEpochs, w.lapEpochs = false, true
+		w.activeDurable, w.err, w.syncFailed = true, err, err != nil
+		if w.writeEpochs && w.log.flushing.generation == r.file.Generation() {
+			w.writeEpochs, w.deferEpochs = false, true
 		}
 		if err == nil {
 			r.dir.disk.offerWriteBack(w)
 		}
 	}
-	if !r.waits {
-		r.waits = true
-		r.late.Reset(writeTime)
+	if !r.writeOutScheduled {
+		r.writeOutScheduled = true
+		r.writeOutTimer.Reset(writeOutDelay)
 	}
-	if used := &r.used[r.file.Lap()%2]; r.file.Size() > *used {
+	if used := &r.used[r.file.Generation()%2]; r.file.Size() > *used {
 		*used = r.file.Size()
 		return syncTrips
 	}
 	return 1
 }
 
-// choose appends to taken the flushes that the redo log can stand for, until their new bytes reach a limit.
+// choose appends to taken the flushes that fit the redo log, until their new bytes reach limit.
 func (r *redoLog) choose(taken []*flush, work []flush, perLog, limit int64) (_ []*flush, bytes int64) {
 	for i := range work {
-		if w := &work[i]; bytes < limit && len(taken) < r.logs && w.little(perLog) {
+		if w := &work[i]; bytes < limit && len(taken) < r.maxLogs && w.fitsRedoLog(perLog) {
 			taken = append(taken, w)
 			bytes += w.newBytes()
 		}
@@ -159,10 +166,10 @@ func (r *redoLog) choose(taken []*flush, work []flush, perLog, limit int64) (_ [
 
 // writeOut puts the records that wait in memory into their logs' own files.
 func (r *redoLog) writeOut() {
-	r.turn <- struct{}{}
-	r.waits = false
-	logs := slices.Concat(r.past, r.now)
-	<-r.turn
+	r.writeLock.acquire()
+	r.writeOutScheduled = false
+	logs := slices.Concat(r.previous, r.current)
+	r.writeLock.release()
 	for _, l := range logs {
 		l.writeBlocks()
 		l.writeOut()
@@ -170,7 +177,7 @@ func (r *redoLog) writeOut() {
 	r.dir.disk.startNextWriteBack(logs)
 }
 
-// startSync has the disk begin with what is unsynced of the active segment. Nothing is durable by that.
+// startSync starts the write-back of the active segment. It does not wait, and makes nothing durable.
 func (l *Log) startSync() {
 	var h *segment.Handle
 	l.mu.Lock()
@@ -184,79 +191,83 @@ func (l *Log) startSync() {
 	}
 }
 
-// note makes this lap one with records of the logs.
-func (r *redoLog) note(taken []*flush) {
+// track records that the current generation has entries of these logs.
+func (r *redoLog) track(taken []*flush) {
 	for _, w := range taken {
-		if w.l.lap != r.file.Lap() {
-			w.l.lap = r.file.Lap()
-			r.now = append(r.now, w.l)
+		if w.log.flushing.generation != r.file.Generation() {
+			w.log.flushing.generation = r.file.Generation()
+			r.current = append(r.current, w.log)
 		}
 	}
 }
 
-// little tells whether the redo log can stand for w.
-func (w *flush) little(limit int64) bool {
-	if w.active == nil || !w.plain() || w.l.tp == metadataLog { // its secrets could not be erased here
+// fitsRedoLog reports whether an entry of at most limit bytes can replace the sync of w. The metadata log never uses
+// the redo log, because its secrets could not be erased there.
+func (w *flush) fitsRedoLog(limit int64) bool {
+	if w.active == nil || !w.onlyRecords() || w.log.tp == metadataLog {
 		return false
 	}
 	from := w.active.Durable()
 	return from >= 0 && from < w.size && w.size-from <= limit
 }
 
-// ready tells whether this lap takes more, or begins the next if the one before can be overwritten.
+// ready reports whether the redo log can take records. If the current generation is full and the previous one is
+// retired, it begins the next. The caller holds writeLock.
 func (r *redoLog) ready() bool {
-	if !r.pause.IsZero() && time.Now().Before(r.pause) {
+	if !r.pausedUntil.IsZero() && time.Now().Before(r.pausedUntil) {
 		return false
 	}
-	if !r.placed {
-		r.placed = r.dir.room.takeSpare(2 * (r.bytes + 2*passBytes))
+	if !r.hasSpace {
+		r.hasSpace = r.dir.space.takeSpare(2 * (r.usualBytes + 2*commitBytes))
 	}
-	if !r.placed {
+	if !r.hasSpace {
 		return false
 	}
-	if len(r.now) == 0 {
-		r.alarm.Reset(lapTime)
+	if len(r.current) == 0 {
+		r.retireTimer.Reset(generationTime)
 	}
-	if len(r.now) < r.logs && r.spoiled != r.file.Lap() && (r.file.Size() < r.bytes || r.lengthen()) {
+	isOpen := len(r.current) < r.maxLogs && r.failedGeneration != r.file.Generation()
+	if isOpen && (r.file.Size() < r.usualBytes || r.lengthen()) {
 		return true
 	}
 	if r.retiring {
 		return false
 	}
-	r.next()
-	r.stir()
+	r.nextGeneration()
+	async.Signal(r.retireDue)
 	return true
 }
 
-// lengthen tells whether a generation that has reached the usual size may go on, and reserves disk space
-// for that.
+// lengthen reports whether a generation that has reached the usual size may go on, and reserves disk space for that.
 func (r *redoLog) lengthen() bool {
 	size := r.file.Size()
 	return size < r.capacity() && r.reserve(size)
 }
 
-// capacity is the size at which the current generation ends, if the disk has space. The caller holds turn.
+// capacity is the size at which the current generation ends, if the disk has space. The caller holds writeLock.
 func (r *redoLog) capacity() int64 {
-	bytes := int64(len(r.now)) * lapBytesPerLog
+	bytes := int64(len(r.current)) * generationBytesPerLog
 	if r.dir.disk.fewRequests.Load() {
 		bytes *= requestSaving
 	}
-	return max(r.bytes, min(bytes, r.longest))
+	return max(r.usualBytes, min(bytes, r.maxBytes))
 }
 
-// reserve makes the generation's file large enough for size bytes and a further pass. It leaves the last space of a
-// disk to the records.
+// reserve makes the generation's file large enough for size bytes and a further group commit. It leaves the last free
+// space of a disk to the segments.
 func (r *redoLog) reserve(size int64) bool {
-	return r.dir.room.left.Load() >= r.longest && r.file.Grow((size/lapGrowth+1)*lapGrowth+2*passBytes) == nil
+	needed := (size/generationGrowth+1)*generationGrowth + 2*commitBytes
+	return r.dir.space.left.Load() >= r.maxBytes && r.file.Grow(needed) == nil
 }
 
-// next begins a lap. That before the last is over, and nobody needs it.
-func (r *redoLog) next() {
-	r.past, r.now, r.retiring = r.now, nil, true
-	r.file.Turn()
+// nextGeneration ends the current generation. The previous one must be retired, because its file is reused.
+func (r *redoLog) nextGeneration() {
+	r.previous, r.current, r.retiring = r.current, nil, true
+	r.file.NextGeneration()
 }
 
-// write leaves out logs whose records cannot be read: their own files are synced.
+// write appends the new records of each log, and syncs the redo log once. It leaves out a log whose records cannot be
+// read, and that log then syncs its own file.
 func (r *redoLog) write(taken []*flush) (written []*flush, err error) {
 	written = taken[:0]
 	for _, w := range taken {
@@ -271,10 +282,11 @@ func (r *redoLog) write(taken []*flush) (written []*flush, err error) {
 	return written, r.file.Sync()
 }
 
+// add copies one log's new records from its active segment into the redo log.
 func (r *redoLog) add(w *flush) (readable bool, err error) {
-	w.l.mu.Lock()
+	w.log.mu.Lock()
 	from, h := w.active.Durable(), w.active.PinDirty()
-	w.l.mu.Unlock()
+	w.log.mu.Unlock()
 	if h == nil {
 		return true, nil // another flush of the log's own file came first
 	}
@@ -282,32 +294,32 @@ func (r *redoLog) add(w *flush) (readable bool, err error) {
 	var unreadable error
 	for at := from; at < w.size && err == nil; at += redo.MaxBytes {
 		size := int(min(w.size-at, redo.MaxBytes))
-		err = r.file.Add(path.Base(w.l.path()), w.active.Base(), at, size, func(b []byte) error {
+		err = r.file.Add(path.Base(w.log.path()), w.active.Base(), at, size, func(b []byte) error {
 			_, unreadable = h.ReadAt(b, at)
 			return unreadable
 		})
 		if unreadable != nil && at > from {
-			r.note([]*flush{w}) // a truncation has to void the earlier entries
+			r.track([]*flush{w}) // a truncation has to invalidate the entries so far
 		}
 	}
 	if unreadable != nil {
-		w.l.corruption.unreadable(unreadable)
+		w.log.corruption.unreadable(unreadable)
 		return false, nil
 	}
 	return true, err
 }
 
-// run ends laps until ctx does.
+// run retires generations, and writes out records that wait in memory, until ctx ends.
 func (r *redoLog) run(ctx context.Context) {
-	defer r.alarm.Stop()
-	defer r.late.Stop()
+	defer r.retireTimer.Stop()
+	defer r.writeOutTimer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.wake:
+		case <-r.retireDue:
 			r.retire()
-		case <-r.idle:
+		case <-r.writeOutDue:
 			r.writeOut()
 		}
 	}

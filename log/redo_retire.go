@@ -28,12 +28,12 @@ func (r *redoLog) retire() {
 	if r.dir.err() != nil {
 		return // the redo log may have what the files' own syncs have lost
 	}
-	r.turn <- struct{}{}
-	if !r.retiring && (len(r.now) > 0 || r.file.HasRemains()) {
-		r.next()
+	r.writeLock.acquire()
+	if !r.retiring && (len(r.current) > 0 || r.file.HasRemains()) {
+		r.nextGeneration()
 	}
-	retiring, past, forget := r.retiring, r.past, r.file.Forgetting()
-	<-r.turn
+	retiring, past, forget := r.retiring, r.previous, r.file.Forgetting()
+	r.writeLock.release()
 	if !retiring {
 		return
 	}
@@ -41,22 +41,22 @@ func (r *redoLog) retire() {
 		past = nil
 	}
 	if !r.syncLogs(past) {
-		r.alarm.Reset(lapTime) // until then passes do without
+		r.retireTimer.Reset(generationTime) // until then group commits may have to bypass the redo log
 		return
 	}
 	if err := forget(); err != nil {
-		if passing(err) {
-			r.alarm.Reset(lapTime) // until then passes do without
+		if isTransient(err) {
+			r.retireTimer.Reset(generationTime) // until then group commits may have to bypass the redo log
 			return
 		}
 		r.dir.fail(err)
 		return
 	}
-	r.turn <- struct{}{}
-	defer func() { <-r.turn }()
-	r.past, r.retiring = nil, false
-	if len(r.now) > 0 || r.file.HasRemains() {
-		r.alarm.Reset(lapTime)
+	r.writeLock.acquire()
+	defer r.writeLock.release()
+	r.previous, r.retiring = nil, false
+	if len(r.current) > 0 || r.file.HasRemains() {
+		r.retireTimer.Reset(generationTime)
 	}
 }
 
@@ -65,7 +65,7 @@ func (r *redoLog) retire() {
 func (r *redoLog) syncLogs(logs []*Log) bool {
 	disk, began, triedBarrier := r.dir.disk, time.Now(), false
 	for left := logs; len(left) > 0; {
-		isLate := time.Since(began) > lapTime/2 || r.isOverdue(len(logs), len(left))
+		isLate := time.Since(began) > generationTime/2 || r.isOverdue(len(logs), len(left))
 		hurries := isLate || !disk.hasProducers() || !disk.frugal.Load()
 		if hurries && !triedBarrier {
 			triedBarrier = true
@@ -84,8 +84,8 @@ func (r *redoLog) syncLogs(logs []*Log) bool {
 			return false
 		}
 		left = left[len(group):]
-		if len(left) > 0 && len(r.idle) > 0 { // only this goroutine receives
-			<-r.idle
+		if len(left) > 0 && len(r.writeOutDue) > 0 { // only this goroutine receives
+			<-r.writeOutDue
 			r.writeOut()
 		}
 	}
@@ -118,10 +118,10 @@ func (r *redoLog) syncInTurn(logs []*Log, b vfs.Barrier) (done bool) {
 
 // isOverdue reports whether the current generation may be full before the rest of the previous one's logs are synced.
 func (r *redoLog) isOverdue(logs, left int) bool {
-	r.turn <- struct{}{}
-	defer func() { <-r.turn }()
+	r.writeLock.acquire()
+	defer r.writeLock.release()
 	used, synced := float64(r.file.Size())/float64(r.capacity()), 1-float64(left)/float64(logs)
-	return max(logs, len(r.now)) >= r.logs || used > 0.25+synced/2
+	return max(logs, len(r.current)) >= r.maxLogs || used > 0.25+synced/2
 }
 
 // redoOnly returns about how many bytes a sync of the log would write.
@@ -143,7 +143,7 @@ func (r *redoLog) syncGroup(logs []*Log, b vfs.Barrier) bool {
 	} else {
 		for group := range slices.Chunk(work, retireGroup) {
 			for i := range group {
-				group[i].l.startSync()
+				group[i].log.startSync()
 			}
 			if len(group) > 1 && r.dir.disk.frugal.Load() {
 				for i := range group {
@@ -160,7 +160,7 @@ func (r *redoLog) syncGroup(logs []*Log, b vfs.Barrier) bool {
 			dirs[i].failIfJournalAborted()
 		}
 		done = work[i].endRetire(dirs[i]) && done
-		dirs[i].report()
+		dirs[i].reportFailure()
 	}
 	return done && r.dir.err() == nil
 }
@@ -170,7 +170,7 @@ func (d *directory) failIfJournalAborted() {
 		return
 	}
 	if err := d.flusher.journal.Check(); err != nil {
-		d.failed(err)
+		d.markFailed(err)
 	}
 }
 
@@ -178,55 +178,55 @@ func (d *directory) failIfJournalAborted() {
 // nothing, because a truncation would wait for that pin until the whole group is synced.
 func (l *Log) beginRetire(w *flush) *directory {
 	l.writeBlocks()
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w.err = l.writeActive(w)
 	return l.dir()
 }
 
-// syncUnlocked calls sync for the log's unsynced files, while flush passes go on. The files stay marked as
-// unsynced, and a file's handle repeats a failure to those passes. A failure takes the directory offline before the
+// syncUnlocked calls sync for the log's unsynced files, while group commits go on. The files stay marked as
+// unsynced, and a file's handle repeats a failure to them. A failure takes the directory offline before the
 // file is unpinned: a truncation then opens a new descriptor, which would not report it.
 func (w *flush) syncUnlocked(sync func(*segment.Handle) error) {
 	if w.err != nil {
 		return
 	}
-	l := w.l
-	l.takeTurn() // no flush is still syncing a file that it has taken
+	l := w.log
+	l.lockIO() // no flush is still syncing a file that it has taken
 	l.mu.Lock()
 	d, files := l.dir(), l.pinFiles((*segment.Segment).PinDirty)
 	l.mu.Unlock()
-	l.endTurn()
+	l.unlockIO()
 	for _, h := range files {
 		if err := sync(h); err != nil {
-			d.failed(err)
+			d.markFailed(err)
 		}
 		h.Release()
 	}
-	d.report()
+	d.reportFailure()
 }
 
 // endRetire notes that the files of w, which are in d, are synced, and saves the deferred leader epochs.
 // It returns false if the log is to be tried again.
 func (w *flush) endRetire(d *directory) bool {
-	l := w.l
-	l.takeTurn()
-	defer l.endTurn()
+	l := w.log
+	l.lockIO()
+	defer l.unlockIO()
 	if w.err == nil && d.err() == nil && l.dir() == d { // a move syncs its copy
 		w.markSynced()
-		w.err = l.saveLapEpochs()
+		w.err = l.saveDeferredEpochs()
 	}
-	if w.err != nil && !waits(w.err) {
-		d.failed(w.err)
+	if w.err != nil && !isRetriable(w.err) {
+		d.markFailed(w.err)
 	}
-	return !waits(w.err)
+	return !isRetriable(w.err)
 }
 
 // writeActive writes the records that wait in memory, and notes the active segment in w. The caller holds mu.
 func (l *Log) writeActive(w *flush) error {
-	w.l, w.active = l, l.active()
+	w.log, w.active = l, l.active()
 	if w.active == nil {
 		return nil
 	}
@@ -248,9 +248,9 @@ func (l *Log) pinFiles(pin func(*segment.Segment) *segment.Handle) (files []*seg
 }
 
 // markSynced notes that the file of w.active is durable up to w.size, and lets it close unless it has grown.
-// A segment that was rolled or replaced meanwhile is left alone. The caller holds Log.turn.
+// A segment that was rolled or replaced meanwhile is left alone. The caller holds Log.ioLock.
 func (w *flush) markSynced() {
-	l := w.l
+	l := w.log
 	l.mu.Lock()
 	if w.active == nil || w.active != l.active() {
 		l.mu.Unlock()
@@ -267,11 +267,11 @@ func (w *flush) markSynced() {
 	l.uncache(w.active, w.size)
 }
 
-// saveLapEpochs writes the leader epoch checkpoint, if passes have deferred it to the end of the generation. Locking
+// saveDeferredEpochs writes the leader epoch checkpoint, if a flush has deferred it to the end of the generation. Locking
 // and errors are as for syncFiles.
-func (l *Log) saveLapEpochs() error {
+func (l *Log) saveDeferredEpochs() error {
 	l.mu.Lock()
-	due := l.pending.epochs
+	due := l.pending.deferredEpochs
 	l.mu.Unlock()
 	if !due || l.Err() != nil {
 		return nil
@@ -285,11 +285,11 @@ func (l *Log) saveLapEpochs() error {
 // errUnwritten says that records, or their epochs, are still in memory alone, but for the redo log.
 var errUnwritten = errors.New("cannot write the partition's files")
 
-// waits tells whether syncFiles has failed for want of what comes back, and has lost nothing.
-func waits(err error) bool { return errors.Is(err, errUnwritten) && passing(err) }
+// isRetriable reports whether syncFiles has failed for a transient reason, and has lost nothing.
+func isRetriable(err error) bool { return errors.Is(err, errUnwritten) && isTransient(err) }
 
-// syncFiles makes all appends so far durable in the log's own files. The caller holds Log.turn. It retries an error
-// for which waits is true, and any other is final.
+// syncFiles makes all appends so far durable in the log's own files. The caller holds Log.ioLock. It retries an error
+// for which isRetriable is true, and any other is final.
 func (l *Log) syncFiles() error {
 	var w flush
 	l.mu.Lock()
@@ -308,20 +308,20 @@ func (l *Log) syncFiles() error {
 	return w.err
 }
 
-// leaveRedo is called before the log's files are replaced. It syncs them, and voids their entries in the redo log.
-// The caller holds Log.turn.
+// leaveRedo is called before the log's files are replaced. It syncs them, and invalidates their entries in the redo log.
+// The caller holds Log.ioLock.
 func (l *Log) leaveRedo() error {
 	if !l.dir().redo.has(l) {
 		return nil
 	}
-	if err := l.syncFiles(); waits(err) {
+	if err := l.syncFiles(); isRetriable(err) {
 		return err
 	} else if err != nil {
 		l.dir().fail(err) // a full disk, too: what was not synced may be gone
 		return err
 	}
-	err := l.dir().redo.void(l)
-	if err != nil && !passing(err) {
+	err := l.dir().redo.invalidate(l)
+	if err != nil && !isTransient(err) {
 		l.dir().fail(err)
 	}
 	return err
@@ -329,21 +329,23 @@ func (l *Log) leaveRedo() error {
 
 // has tells whether the redo log's files have records of the log.
 func (r *redoLog) has(l *Log) bool {
-	r.turn <- struct{}{}
-	defer func() { <-r.turn }()
-	return r.holds(l.lap)
+	r.writeLock.acquire()
+	defer r.writeLock.release()
+	return r.holds(l.flushing.generation)
 }
 
 // holds tells whether a generation can still be replayed.
-func (r *redoLog) holds(lap uint64) bool { return lap > 0 && lap+1 >= r.file.Lap() }
+func (r *redoLog) holds(generation uint64) bool {
+	return generation > 0 && generation+1 >= r.file.Generation()
+}
 
-// void keeps a replay from restoring any record of these logs. The caller holds their turns.
-func (r *redoLog) void(logs ...*Log) (err error) {
-	r.turn <- struct{}{}
-	defer func() { <-r.turn }()
+// invalidate keeps a replay from restoring any record of these logs. The caller holds each Log.ioLock.
+func (r *redoLog) invalidate(logs ...*Log) (err error) {
+	r.writeLock.acquire()
+	defer r.writeLock.release()
 	added := false
 	for _, l := range logs {
-		if err == nil && r.holds(l.lap) && r.dir.err() == nil && !sabotage.On(sabotage.KeepRedo) {
+		if err == nil && r.holds(l.flushing.generation) && r.dir.err() == nil && !sabotage.On(sabotage.KeepRedo) {
 			err = r.file.Void(path.Base(l.path()))
 			added = true
 		}
@@ -356,7 +358,7 @@ func (r *redoLog) void(logs ...*Log) (err error) {
 		return err
 	}
 	for _, l := range logs {
-		l.lap = 0 // the next records may be another directory's
+		l.flushing.generation = 0 // the next records may be another directory's
 	}
 	return nil
 }

@@ -141,7 +141,7 @@ func TestNewEpochsWaitForTheLap(t *testing.T) {
 	check := func(when string, wantWritten int, wantPoint protocol.Offset) {
 		t.Helper()
 		s.Checkpoint()
-		point, _ := l.dir().checkpointedPoint(l.tp)
+		point, _ := l.dir().checkpoints.recoveryPoint(l.tp)
 		if written != wantWritten || point != wantPoint || l.DurableEndOffset() != epochs+1 {
 			t.Errorf("%s: epochs were written %d times, the recovery point is %d, durable up to %d", when, written, point, l.DurableEndOffset())
 		}
@@ -340,7 +340,7 @@ func TestAnOfflineLogIsSynced(t *testing.T) {
 		t.Fatal("the redo log has nothing")
 	}
 	l.fail(syscall.EIO)
-	l.dir().flusher.touch(l, urgent)
+	l.dir().flusher.schedule(l, urgent)
 	s.Pass()
 	s.Retire()
 	s.Retire()
@@ -379,19 +379,19 @@ func TestAGenerationOfManyLogsIsLongerWhileTheDiskHasSpace(t *testing.T) {
 			mustAppend(t, l, records(nowMs(), "first"), 0)
 			mustFlush(t, l)
 			d := l.dir()
-			d.redo.bytes = lapBytesPerLog
-			first := d.redo.file.Lap()
+			d.redo.usualBytes = generationBytesPerLog
+			first := d.redo.file.Generation()
 			for i := range c.logs - 1 {
 				recorded(t, s, openOther(t, s, i), "x")
 			}
 			for range 8 {
-				d.room.left.Store(1 << 40)
-				mustAppend(t, l, records(nowMs(), strings.Repeat("v", lapBytesPerLog/5)), 0)
-				d.room.left.Store(c.spare)
+				d.space.left.Store(1 << 40)
+				mustAppend(t, l, records(nowMs(), strings.Repeat("v", generationBytesPerLog/5)), 0)
+				d.space.left.Store(c.spare)
 				l.RequestFlush()
 				s.Pass()
 			}
-			if got := d.redo.file.Lap() - first; got != c.generations {
+			if got := d.redo.file.Generation() - first; got != c.generations {
 				t.Errorf("%d generations have ended, want %d", got, c.generations)
 			}
 			if end := restarted(t, mem.CrashClone(nil, 0)); end != 9 {
@@ -403,7 +403,7 @@ func TestAGenerationOfManyLogsIsLongerWhileTheDiskHasSpace(t *testing.T) {
 
 func TestALargePassSyncsOnlyTheRedoLogWhileTheDiskHasSpace(t *testing.T) {
 	const logs, logBytes = 30, 100_000
-	for spare, ownSyncs := range map[int64]int64{1 << 40: 0, 1000: logs - passBytes/logBytes - 1} {
+	for spare, ownSyncs := range map[int64]int64{1 << 40: 0, 1000: logs - commitBytes/logBytes - 1} {
 		mem := vfs.NewMem()
 		disk := vfs.NewFaulty(mem)
 		s := openStore(t, disk)
@@ -419,7 +419,7 @@ func TestALargePassSyncsOnlyTheRedoLogWhileTheDiskHasSpace(t *testing.T) {
 		}
 		var syncs atomic.Int64
 		disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: ".log", Before: func() { syncs.Add(1) }})
-		last.dir().room.left.Store(spare)
+		last.dir().space.left.Store(spare)
 		last.RequestFlush()
 		s.Pass()
 		if syncs.Load() != ownSyncs {

@@ -24,7 +24,7 @@ func (s *Store) Rename(names map[protocol.TopicID]string) error {
 		if d.err() == nil {
 			d.start() // the redo log is replayed by name
 		}
-		defer d.report()
+		defer d.reportFailure()
 	}
 	if err := s.closeForRename(names); err != nil {
 		return err
@@ -57,8 +57,8 @@ func (s *Store) logsWhere(wanted func(*Log) bool) (logs []*Log) {
 func (s *Store) closeForRename(names map[protocol.TopicID]string) error {
 	byDirectory := map[*directory][]*Log{}
 	for _, l := range s.logsWhere(func(l *Log) bool { return names[l.id] != "" && names[l.id] != l.tp.Topic }) {
-		l.takeTurn()
-		defer func() { <-l.turn }()
+		l.lockIO()
+		defer l.ioLock.release()
 		l.refuse(true)
 		d := l.dir()
 		byDirectory[d] = append(byDirectory[d], l)
@@ -80,12 +80,12 @@ func (s *Store) closeForRename(names map[protocol.TopicID]string) error {
 }
 
 // sealLogs does for some logs what a clean shutdown does for all. A log that cannot be sealed is recovered at its
-// next load. The caller holds their turns.
+// next load. The caller holds each Log.ioLock.
 func (d *directory) sealLogs(logs []*Log) error {
 	var work []flush
 	hasFiles := false
 	for _, l := range logs {
-		if !l.loaded.Load() || (l.active() == nil && !d.knows(l.tp)) {
+		if !l.status.loaded.Load() || (l.active() == nil && !d.knows(l.tp)) {
 			continue
 		}
 		hasFiles = true
@@ -104,24 +104,24 @@ func (d *directory) sealLogs(logs []*Log) error {
 		return nil
 	}
 	d.syncAll(work)
-	d.addFolders(work)
+	d.commitNewPartitions(work)
 	d.checkJournal(work)
 	for i := range work {
 		w := &work[i]
 		if w.err == nil {
 			w.finishLast()
-			d.noteSealed(w.l, true)
+			d.noteSealed(w.log, true)
 			continue
 		}
-		d.warnUnsealed(w.l, w.err)
+		d.warnUnsealed(w.log, w.err)
 		// A topic may be deleted because its own directory is broken, which is no fault of the log directory.
 		harmless := w.retry || gone(w.err) || errors.Is(w.err, fs.ErrPermission)
-		if w.lost || !harmless {
-			d.failed(w.err) // a failed sync is never repeated
+		if w.syncFailed || !harmless {
+			d.markFailed(w.err) // a failed sync is never repeated
 		}
 	}
-	d.dirty.Store(true)
-	return d.writeCheckpoints()
+	d.checkpoints.dirty.Store(true)
+	return d.checkpoints.write()
 }
 
 func (d *directory) warnUnsealed(l *Log, err error) {
@@ -132,9 +132,9 @@ func (d *directory) warnUnsealed(l *Log, err error) {
 func (d *directory) noteSealed(l *Log, sealed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.sealed[l.tp] = sealed
+	d.contents.sealed[l.tp] = sealed
 	if l.active() != nil {
-		d.folders[l.tp] = l.id // its first flush may not have listed it
+		d.contents.partitions[l.tp] = l.id // its first flush may not have listed it
 	}
 }
 
@@ -142,7 +142,7 @@ func (d *directory) noteSealed(l *Log, sealed bool) {
 func (d *directory) closedCleanly(tp protocol.TopicPartition) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if sealed, renamed := d.sealed[tp]; renamed {
+	if sealed, renamed := d.contents.sealed[tp]; renamed {
 		return sealed
 	}
 	return d.clean
@@ -150,11 +150,11 @@ func (d *directory) closedCleanly(tp protocol.TopicPartition) bool {
 
 // dropLog closes a log and leaves its files. The caller holds its turn.
 func (d *directory) dropLog(l *Log) {
-	l.offline.CompareAndSwap(nil, new(error(ErrClosed)))
+	l.status.offline.CompareAndSwap(nil, new(error(ErrClosed)))
 	l.mu.Lock()
 	segs := *l.segments.Load()
-	l.publish(nil)
-	l.pending = pending{}
+	l.setSegments(nil)
+	l.pending = pendingFlush{}
 	l.mu.Unlock()
 	for _, seg := range segs {
 		seg.Close()
@@ -177,16 +177,16 @@ func (d *directory) planRenames(
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	sources := map[protocol.TopicPartition]renaming{}
-	for _, known := range []map[protocol.TopicPartition]protocol.TopicID{d.vouch, d.folders} {
+	for _, known := range []map[protocol.TopicPartition]protocol.TopicID{d.manifest.listed, d.contents.partitions} {
 		for from, id := range known {
 			if names[id] == "" {
 				continue
 			}
 			to := protocol.TopicPartition{Topic: names[id], Partition: from.Partition}
-			if other := cmp.Or(d.folders[to], d.vouch[to], id); other != id && d.err() == nil {
+			if other := cmp.Or(d.contents.partitions[to], d.manifest.listed[to], id); other != id && d.err() == nil {
 				return nil, nil, fmt.Errorf("cannot rename %s: %s belongs to topic id %s", from, d.join(to.String()), other)
 			}
-			_, listed := d.vouch[from]
+			_, listed := d.manifest.listed[from]
 			sources[to] = renaming{from, to, id, listed}
 			if listed && from != to {
 				outdated = append(outdated, from)
@@ -208,7 +208,7 @@ func (d *directory) rename(names map[protocol.TopicID]string) error {
 		for _, r := range plan {
 			d.noteRenamed(r)
 		}
-		d.forgetListed(outdated)
+		d.manifest.forget(outdated)
 		return nil
 	}
 	for _, r := range plan {
@@ -218,8 +218,8 @@ func (d *directory) rename(names map[protocol.TopicID]string) error {
 			}
 		}
 	}
-	d.checkpointTurn <- struct{}{} // another checkpoint would drop the names that have no directory yet
-	defer func() { <-d.checkpointTurn }()
+	d.checkpoints.lock.acquire() // another checkpoint would drop the names that have no directory yet
+	defer d.checkpoints.lock.release()
 	if err := d.copyCheckpoints(plan); err != nil {
 		return d.deletionFailed(err)
 	}
@@ -234,28 +234,28 @@ func (d *directory) rename(names map[protocol.TopicID]string) error {
 	}
 	err = d.fs.SyncDir(d.path)
 	if err == nil {
-		err = d.disown(outdated...)
+		err = d.manifest.remove(outdated...)
 	}
 	if err != nil {
 		return d.deletionFailed(err)
 	}
-	d.changed()
+	d.checkpoints.markDirty()
 	return nil
 }
 
 // copyCheckpoints makes the checkpoints say about each new name what they say about the old one.
 func (d *directory) copyCheckpoints(plan []renaming) error {
 	d.mu.Lock()
-	points, cleans, highs := withNewNames(d.points, plan), withNewNames(d.cleans, plan), withNewNames(d.highs, plan)
-	starts := startTables{withNewNames(d.starts.log, plan), withNewNames(d.starts.local, plan)}
-	d.lowered = withNewNames(d.lowered, plan)
+	points, cleans, highs := withNewNames(d.checkpoints.recoveryPoints, plan), withNewNames(d.checkpoints.cleanerOffsets, plan), withNewNames(d.checkpoints.highWatermarks, plan)
+	starts := startTables{withNewNames(d.checkpoints.startOffsets.log, plan), withNewNames(d.checkpoints.startOffsets.local, plan)}
+	d.checkpoints.lowered = withNewNames(d.checkpoints.lowered, plan)
 	suspects := withNewNames(d.boot.suspects, plan)
 	d.boot.changed = d.boot.changed || !maps.Equal(suspects, d.boot.suspects)
 	d.boot.suspects = suspects
 	d.mu.Unlock()
-	return errors.Join(d.replaceHighs(highs), d.writeStarts(starts), d.writeBoot(),
-		d.replaceTable(checkpoint.RecoveryPoints, &d.points, points),
-		d.replaceTable(checkpoint.Cleaned, &d.cleans, cleans))
+	return errors.Join(d.checkpoints.replaceHighWatermarks(highs), d.checkpoints.writeStarts(starts), d.writeBoot(),
+		d.replaceTable(checkpoint.RecoveryPoints, &d.checkpoints.recoveryPoints, points),
+		d.replaceTable(checkpoint.Cleaned, &d.checkpoints.cleanerOffsets, cleans))
 }
 
 func withNewNames[V any](table map[protocol.TopicPartition]V, plan []renaming) map[protocol.TopicPartition]V {
@@ -294,15 +294,15 @@ func (d *directory) listNewNames(plan []renaming) error {
 			added = append(added, checkpoint.Folder{Partition: r.to, ID: r.id})
 		}
 	}
-	d.manifestTurn <- struct{}{}
-	defer func() { <-d.manifestTurn }()
-	if err := d.manifest.Add(added...); err != nil {
+	d.manifest.lock.acquire()
+	defer d.manifest.lock.release()
+	if err := d.manifest.file.Add(added...); err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, f := range added {
-		d.vouch[f.Partition] = f.ID
+		d.manifest.listed[f.Partition] = f.ID
 	}
 	return nil
 }
@@ -310,9 +310,9 @@ func (d *directory) listNewNames(plan []renaming) error {
 func (d *directory) noteRenamed(r renaming) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	copyEntry(d.folders, r)
-	copyEntry(d.sealed, r)
-	delete(d.folders, r.from)
-	delete(d.sealed, r.from)
+	copyEntry(d.contents.partitions, r)
+	copyEntry(d.contents.sealed, r)
+	delete(d.contents.partitions, r.from)
+	delete(d.contents.sealed, r.from)
 	delete(d.boot.suspects, r.from)
 }

@@ -20,7 +20,7 @@ var (
 func (l *Log) replay(state *producer.State, segs []*segment.Segment, from, end protocol.Offset) error {
 	r := replayer{l: l, state: state, segs: segs, end: end, toLogEnd: true, contiguous: l.contiguous(l.config.Load())}
 	r.in = func(o protocol.Offset) abortions { return segs[segmentAt(segs, o)] }
-	if !l.loaded.Load() && l.asFound {
+	if !l.status.loaded.Load() && l.appending.unchanged {
 		// The shutdown may have omitted the snapshot, and no recovery has checked these batches.
 		active := segs[len(segs)-1]
 		r.checkAll = from >= active.Base() && active.Size() <= maxRebuildBytes
@@ -30,9 +30,9 @@ func (l *Log) replay(state *producer.State, segs []*segment.Segment, from, end p
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers, l.sinceSnapshot = *state, r.bytes
-	l.usedTxn = l.usedTxn || r.usedTxn
-	l.noteUnstable()
+	l.producers, l.snapshots.bytesSince = *state, r.bytes
+	l.transactions.seen = l.transactions.seen || r.usedTxn
+	l.transactions.update(&l.producers)
 	return nil
 }
 

@@ -26,7 +26,7 @@ import (
 // ResetTo removes everything and begins anew at start, as a replica does that is too far behind. It is
 // durable when it returns.
 func (l *Log) ResetTo(start protocol.Offset) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	if start < 0 {
@@ -56,7 +56,7 @@ func (l *Log) resetTo(start protocol.Offset) error {
 // Errors: OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE for an invalid snapshot, NOT_LEADER_OR_FOLLOWER if the log
 // is not tiered (yet), KAFKA_STORAGE_ERROR.
 func (l *Log) RestartAt(at Restart) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	if at.LogStart < 0 || at.LogStart > at.Offset {
@@ -74,7 +74,7 @@ func (l *Log) RestartAt(at Restart) error {
 	return l.reshape(r.run)
 }
 
-// restarter replaces the contents of one log. Its caller holds Log.turn and keeps appends out.
+// restarter replaces the contents of one log. Its caller holds Log.ioLock and keeps appends out.
 type restarter struct {
 	log *Log
 	Restart
@@ -93,7 +93,7 @@ func (r *restarter) parseProducers() error {
 
 // reset is for a log that is not tiered. A crash may leave a part of the old segments.
 func (r *restarter) reset() error {
-	if err := vfs.AwaitSpace(r.log.makeFolder); err != nil { // the checkpoints name only the node's own directories
+	if err := vfs.AwaitSpace(r.log.createDirectory); err != nil { // the checkpoints name only the node's own directories
 		return err
 	}
 	old := r.publish()
@@ -103,7 +103,7 @@ func (r *restarter) reset() error {
 	if err := r.replaceFiles(old); err != nil {
 		return err
 	}
-	r.log.dir().changed()
+	r.log.dir().checkpoints.markDirty()
 	return nil
 }
 
@@ -125,13 +125,13 @@ func (r *restarter) publish() []*segment.Segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	old := *l.segments.Load()
-	l.publish(nil)
+	l.setSegments(nil)
 	l.pending.sealed, l.pending.snapshots = nil, nil
 	l.end.Store(int64(r.Offset))
 	l.start.set(r.LogStart, r.Offset)
 	l.durable.Store(min(l.durable.Load(), int64(r.Offset)))
-	l.cleaned.Store(neverCleaned)
-	l.committed.Store(0)
+	l.cleaning.offset.Store(neverCleaned)
+	l.transactions.highWatermark.Store(0)
 	l.arrivals.reset(nil, true)
 	l.epochs.entries, l.epochs.changed = nil, true
 	for _, e := range r.Epochs {
@@ -140,8 +140,8 @@ func (r *restarter) publish() []*segment.Segment {
 		}
 	}
 	l.trimEpochs()
-	l.producers, l.asFound = r.producers, false
-	l.noteUnstable()
+	l.producers, l.appending.unchanged = r.producers, false
+	l.transactions.update(&l.producers)
 	return old
 }
 
@@ -189,8 +189,8 @@ func (r *restarter) addSegment() error {
 	defer l.recent.drop()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pending.folder = l.pending.folder || !l.dir().vouched(l.tp)
-	_, err := l.add(r.Offset, l.config.Load(), nowMs())
+	l.pending.newDirectory = l.pending.newDirectory || !l.dir().manifest.has(l.tp)
+	_, err := l.addSegment(r.Offset, l.config.Load(), nowMs())
 	return err
 }
 
@@ -216,7 +216,7 @@ func (r *restarter) complete(old []*segment.Segment, unconfirmedEnd protocol.Off
 	if err := r.replaceFiles(old); err != nil {
 		return err
 	}
-	if !d.vouched(l.tp) {
+	if !d.manifest.has(l.tp) {
 		if err := vfs.AwaitSpace(r.addToManifest); err != nil {
 			return err
 		}
@@ -238,13 +238,13 @@ func (r *restarter) addToManifest() error {
 	if err := checkpoint.WritePartition(d.fs, l.path(), l.id); err != nil {
 		return err
 	}
-	work := []flush{{l: l, folder: true}}
-	if d.addFolders(work); work[0].err != nil {
+	work := []flush{{log: l, newDirectory: true}}
+	if d.commitNewPartitions(work); work[0].err != nil {
 		return work[0].err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pending.folder = false
+	l.pending.newDirectory = false
 	return nil
 }
 
@@ -272,7 +272,7 @@ func resumeRestart(l *Log, found []*segment.Segment) error {
 	l.refuse(true)
 	defer l.refuse(false)
 	r.publish()
-	l.loaded.Store(true) // the checkpoints take their offsets only from loaded logs
+	l.status.loaded.Store(true) // the checkpoints take their offsets only from loaded logs
 	return r.complete(found, r.Offset)
 }
 
@@ -307,7 +307,7 @@ func (r *restarter) writeIntent() error {
 	be.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
 
 	fsys, name := l.dir().fs, path.Join(l.path(), restartName)
-	if err := l.makeFolder(); err != nil {
+	if err := l.createDirectory(); err != nil {
 		return err
 	}
 	if err := vfs.ReplaceFile(fsys, name, b); err != nil || sabotage.On(sabotage.RestartEarly) {

@@ -21,7 +21,7 @@ func (c Config) Copied() bool { return c.Mirrored() || c.Restoring }
 func (l *Log) LatestBatches(
 	id protocol.ProducerID, below protocol.Offset,
 ) (protocol.ProducerEpoch, []batch.Header, error) {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return protocol.NoProducerEpoch, nil, err
 	}
 	l.mu.Lock()

@@ -16,7 +16,7 @@ import (
 // retention check; the new start is durable within five seconds, or after SaveLogStart.
 // Errors: OFFSET_OUT_OF_RANGE beyond the log's end.
 func (l *Log) AdvanceLogStart(to protocol.Offset) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -30,7 +30,7 @@ func (l *Log) AdvanceLogStart(to protocol.Offset) error {
 		return protocol.Errorf(kerr.OffsetOutOfRange, "log start offset of %s cannot move to %d: the log ends at %d", l.tp, to, end)
 	}
 	if to > start {
-		l.dir().changed()
+		l.dir().checkpoints.markDirty()
 		if l.config.Load().UntilFinished {
 			l.dir().store.localChecks.schedule(l, nowMs())
 		}
@@ -40,7 +40,7 @@ func (l *Log) AdvanceLogStart(to protocol.Offset) error {
 
 // Roll starts a new segment, unless the active one is empty.
 func (l *Log) Roll() error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -71,7 +71,7 @@ type retention struct {
 // below the local start offset afterwards.
 func (r retention) advance() ([]*segment.Segment, error) {
 	l := r.log
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	// On a full disk a roll fails, and the older segments must go all the same.
@@ -85,7 +85,7 @@ func (r retention) advance() ([]*segment.Segment, error) {
 	}
 	old, keptErr := pointers{l}.deletable(old)
 	if len(old) > 0 {
-		l.dir().dirty.Store(true)
+		l.dir().checkpoints.dirty.Store(true)
 	}
 	return old, errors.Join(err, rollErr, keptErr)
 }
@@ -121,9 +121,9 @@ func (r retention) rollIfExpiring() error {
 // roll starts a new segment, unless active has been rolled meanwhile.
 func (r retention) roll(active *segment.Segment, atMs int64) error {
 	l := r.log
-	defer l.dir().report()
-	l.takeTurn()
-	defer l.endTurn() // has the new segment flushed
+	defer l.dir().reportFailure()
+	l.lockIO()
+	defer l.unlockIO() // has the new segment flushed
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.Err() != nil || l.active() != active {
@@ -152,12 +152,12 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 	if err != nil || n == 0 {
 		return nil, err
 	}
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() != nil {
 		return nil, nil
 	}
-	defer l.dir().report()
+	defer l.dir().reportFailure()
 	return r.startAfter(segs, n, end)
 }
 
@@ -274,8 +274,8 @@ func (r retention) mayDropEarly() bool {
 		return false
 	}
 	c := l.config.Load()
-	_, start, startKnown := l.dir().checkpointedStarts(l.tp, c)
-	point, pointKnown := l.dir().checkpointedPoint(l.tp)
+	_, start, startKnown := l.dir().checkpoints.startOffsetsOf(l.tp, c)
+	point, pointKnown := l.dir().checkpoints.recoveryPoint(l.tp)
 	// A checkpoint that failed after it had written the first start offset may have left a recovery point too.
 	if (pointKnown || startKnown) && point <= start {
 		return false
@@ -291,8 +291,8 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 	if !r.saveProducers() {
 		return
 	}
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	l.mu.Lock()
 	segs, n := *l.segments.Load(), len(old)
 	if l.Err() != nil || n >= len(segs) || segs[n-1] != old[n-1] {
@@ -300,7 +300,7 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 		return // deleted, so that the names may be another log's, or changed meanwhile
 	}
 	segs = slices.Clone(segs[n:])
-	l.publish(segs)
+	l.setSegments(segs)
 	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool {
 		return s.Base() < segs[0].Base()
 	})
@@ -313,7 +313,7 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 		}
 	}
 	err := l.corruption.keepRanges(segs[0].Base(), math.MaxInt64)
-	if passing(err) {
+	if isTransient(err) {
 		err = nil // outdated ranges do no harm
 	}
 	if err = errors.Join(err, r.remove(old, early)); err != nil {
@@ -335,7 +335,7 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 
 // remove deletes the files of segments that have left the log, oldest first. If that is early, neither an error nor
 // a power loss may leave a hole above the checkpointed start, so each deletion is durable before the next. What a
-// full disk refuses stays for retryRemoval. The caller holds Log.turn.
+// full disk refuses stays for retryRemoval. The caller holds Log.ioLock.
 func (r retention) remove(old []*segment.Segment, early bool) error {
 	l := r.log
 	for _, s := range old {
@@ -346,7 +346,7 @@ func (r retention) remove(old []*segment.Segment, early bool) error {
 	old = slices.Concat(refused, old)
 	for i, s := range old {
 		err := l.remove(s)
-		if passing(err) {
+		if isTransient(err) {
 			if len(refused) == 0 {
 				l.dir().logger().Warn("cannot delete a segment; retrying at each retention check",
 					slog.String("partition", l.tp.String()), slog.Any("error", err))
@@ -358,12 +358,12 @@ func (r retention) remove(old []*segment.Segment, early bool) error {
 		if err == nil && early {
 			err = l.syncDir()
 		}
-		if err != nil && !passing(err) { // the space matters more than the sync
+		if err != nil && !isTransient(err) { // the space matters more than the sync
 			return err
 		}
 	}
 	// The next load removes a transaction index without a segment.
-	if err := l.removeAborted(old); !passing(err) {
+	if err := l.removeAborted(old); !isTransient(err) {
 		return err
 	}
 	return nil
@@ -375,8 +375,8 @@ func (r retention) retryRemoval() {
 	if l.undeleted.Load() == nil {
 		return
 	}
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() != nil {
 		return // deleted, so that the names may be another log's
 	}
@@ -385,7 +385,7 @@ func (r retention) retryRemoval() {
 	}
 }
 
-// takeUndeleted hands Log.undeleted to the caller, who holds Log.turn.
+// takeUndeleted hands Log.undeleted to the caller, who holds Log.ioLock.
 func (l *Log) takeUndeleted() []*segment.Segment {
 	if segs := l.undeleted.Swap(nil); segs != nil {
 		return *segs

@@ -34,7 +34,7 @@ func (r retention) prepareSnapshot(old []*segment.Segment) bool {
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
 	if l.hasPendingSnapshots() {
-		l.dir().flusher.touch(l, urgent)
+		l.dir().flusher.schedule(l, urgent)
 	}
 	return true
 }
@@ -42,8 +42,8 @@ func (r retention) prepareSnapshot(old []*segment.Segment) bool {
 // queueSnapshotAfter leaves the snapshot that follows old, the oldest segments, for the next flush, unless it is known
 // to be durable or pending. It rebuilds one that is corrupt, or missing after a crash that followed the roll.
 func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	segs, n := *l.segments.Load(), len(old)
 	if l.Err() != nil || !l.holds(old) {
 		return errSegmentsChanged
@@ -58,7 +58,7 @@ func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
 	}
 	var state producer.State
 	from, err := l.stateBefore(snapshots, segs, base, &state)
-	isDurable := from == base && base > l.cachedSnapshotsTo
+	isDurable := from == base && base > l.snapshots.cachedTo
 	if err != nil || isDurable {
 		return err
 	}
@@ -73,9 +73,9 @@ func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
 
 	r := replayer{l: l, state: &state, segs: segs[:n], end: base, contiguous: l.gapFree()}
 	r.in = func(protocol.Offset) abortions { return nil }
-	l.endTurn() // flushes go on while the batches are read
+	l.unlockIO() // flushes go on while the batches are read
 	err = r.run(from)
-	l.takeTurn()
+	l.lockIO()
 	if l.Err() != nil || !l.holds(old) {
 		return errSegmentsChanged
 	}
@@ -111,8 +111,8 @@ func (l *Log) refusedSnapshot(segs []*segment.Segment, from protocol.Offset) []b
 
 // hasPendingSnapshots first waits for a flush that has taken the pending snapshots, because that flush may fail.
 func (l *Log) hasPendingSnapshots() bool {
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.pending.snapshots) > 0

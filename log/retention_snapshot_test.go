@@ -43,7 +43,7 @@ func killBeforeSnapshotSync(t *testing.T, disk *vfs.Mem, isStartCheckpointed boo
 
 func wantSegments(t *testing.T, l *Log, want int) {
 	t.Helper()
-	noError(t, l.ensure())
+	noError(t, l.ensureLoaded())
 	if got := len(l.Bases()); got != want {
 		t.Fatalf("the log has %d segments, want %d", got, want)
 	}
@@ -200,7 +200,7 @@ func TestAShutdownOnAFullDiskKeepsTheOnlySnapshot(t *testing.T) {
 	s, l := logWithBatchOfProducer(t, faulty, DefaultConfig(), nowMs())
 	noError(t, errors.Join(l.Roll(), l.AdvanceLogStart(1)))
 	s.retain()
-	l.usedTxn = true // a shutdown then always writes a snapshot
+	l.transactions.seen = true // a shutdown then always writes a snapshot
 	faulty.Set(vfs.Rule{Ops: vfs.OpWrite, Glob: "*.snapshot*", Err: syscall.ENOSPC})
 	if err := s.Close(); !vfs.DiskFull(err) {
 		t.Fatalf("the shutdown has returned %v, want a full disk", err)

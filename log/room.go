@@ -41,9 +41,9 @@ const (
 	lookEvery, lookAtRest = time.Second, 10 * time.Second
 )
 
-// room is what is left on the file system of one directory. Appends of clients are refused before it is used up, so that what must not fail has enough: reads, deletions and
+// diskSpace is what is left on the file system of one directory. Appends of clients are refused before it is used up, so that what must not fail has enough: reads, deletions and
 // configuration changes go on, and the deletions bring the appends back. One goroutine looks; nobody else asks the disk.
-type room struct {
+type diskSpace struct {
 	dir     *directory
 	ballast *vfs.Ballast
 
@@ -75,7 +75,7 @@ func bulk(name string) bool {
 }
 
 // appended says that the disk is being filled.
-func (r *room) appended() {
+func (r *diskSpace) appended() {
 	if r.busy.Load() || r.busy.Swap(true) {
 		return
 	}
@@ -85,15 +85,15 @@ func (r *room) appended() {
 	}
 }
 
-func newRoom(d *directory) *room {
-	r := &room{dir: d, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1)}
+func newDiskSpace(d *directory) *diskSpace {
+	r := &diskSpace{dir: d, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1)}
 	r.left.Store(math.MaxInt64)
 	return r
 }
 
-// refused is why a client's append of size bytes is not taken, nil if it is. One that comes when all is used up that was left at the last look is refused too: the
+// checkAppend is why a client's append of size bytes is not taken, nil if it is. One that comes when all is used up that was left at the last look is refused too: the
 // next look is a moment away, and may find more.
-func (r *room) refused(size int) error {
+func (r *diskSpace) checkAppend(size int) error {
 	p := r.refusal.Load()
 	if p == nil && r.left.Add(-int64(size)) >= 0 {
 		return nil
@@ -111,7 +111,7 @@ func (r *room) refused(size int) error {
 
 // takeSpare takes space for a file that only adds speed, unless the records are about to need it. It leaves them
 // what mirrors leave, or four times the size if that is less.
-func (r *room) takeSpare(size int64) bool {
+func (r *diskSpace) takeSpare(size int64) bool {
 	if r.left.Load()-size < min(r.reserve.Load(), 4*size) {
 		return false
 	}
@@ -121,20 +121,20 @@ func (r *room) takeSpare(size int64) bool {
 
 // leastReservation is how much disk space a segment of a size reserves at a time. Small reservations scatter a young
 // segment over the disk, and each fragment costs a volume a request.
-func (r *room) leastReservation(size int64) int64 {
+func (r *diskSpace) leastReservation(size int64) int64 {
 	if size < behindChunk || !r.dir.disk.frugal.Load() || !r.ample.Load() {
 		return 0
 	}
 	return min(16*size, largeReservation)
 }
 
-func (r *room) noRoom() error {
+func (r *diskSpace) noRoom() error {
 	return storageError(fmt.Errorf("the disk of %s is nearly full: free space is below ottla.disk.free.min.bytes",
 		r.dir.path))
 }
 
 // run looks until ctx ends.
-func (r *room) run(ctx context.Context) {
+func (r *diskSpace) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for r.dir.err() == nil {
@@ -174,7 +174,7 @@ func (r *room) run(ctx context.Context) {
 }
 
 // look asks the file system, decides whether clients may append, and makes the ballast whole when there is room for it.
-func (r *room) look() {
+func (r *diskSpace) look() {
 	space, err := r.dir.fs.Space(r.dir.path)
 	if err != nil {
 		if !r.failing {
@@ -204,7 +204,7 @@ func (r *room) look() {
 	}
 }
 
-func (r *room) freeMin(total int64) int64 {
+func (r *diskSpace) freeMin(total int64) int64 {
 	if f := r.dir.store.options.Room.FreeMin; f != nil {
 		if n := f(); n >= 0 {
 			return n
@@ -214,7 +214,7 @@ func (r *room) freeMin(total int64) int64 {
 }
 
 // segmentBytes lowers the size of a segment on a small disk, because deletions free only whole segments.
-func (r *room) segmentBytes(configured int64) int64 {
+func (r *diskSpace) segmentBytes(configured int64) int64 {
 	const least = 4 << 20
 	if total := r.total.Load(); total > 0 {
 		return min(configured, max(total/freeMinShare, least))
@@ -222,7 +222,7 @@ func (r *room) segmentBytes(configured int64) int64 {
 	return configured
 }
 
-func (r *room) ballastSize(s vfs.Space) int64 {
+func (r *diskSpace) ballastSize(s vfs.Space) int64 {
 	if n := r.dir.store.options.Room.Ballast; n >= 0 {
 		return n
 	}
@@ -233,7 +233,7 @@ func (r *room) ballastSize(s vfs.Space) int64 {
 const roomMargin = 2 << 20
 
 // decide ends or begins the refusals. They end a little above the limit, and begin there if an append wants more than is left: so one does not follow the other.
-func (r *room) decide(free, limit int64) {
+func (r *diskSpace) decide(free, limit int64) {
 	d, refusing := r.dir, r.refusal.Load() != nil
 	margin := max(limit/16, roomMargin)
 	hurried := r.hurried && limit > 0
@@ -244,7 +244,7 @@ func (r *room) decide(free, limit int64) {
 		r.refusal.Store(&err)
 		d.logger().Error("disk is nearly full: rejecting produce requests; free up space or lower retention",
 			slog.String("directory", d.path), slog.Int64("free", free), slog.Int64("limit", limit))
-		d.store.stir() // what may go is to go now
+		d.store.wakeHousekeeper() // what may go is to go now
 		r.changed()
 	case refusing && free >= limit+margin:
 		r.refusal.Store(nil)
@@ -254,14 +254,14 @@ func (r *room) decide(free, limit int64) {
 	}
 }
 
-func (r *room) changed() {
+func (r *diskSpace) changed() {
 	if f := r.dir.store.options.Room.Changed; f != nil {
 		f()
 	}
 }
 
 // fill has the ballast made. Its failing is no harm: there is room, and the next look tries again.
-func (r *room) fill(size int64) {
+func (r *diskSpace) fill(size int64) {
 	was := r.ballast.Size()
 	if err := r.ballast.Fill(size); err != nil {
 		r.dir.logger().Debug("cannot allocate the ballast file", slog.String("directory", r.dir.path),
@@ -275,7 +275,7 @@ func (r *room) fill(size int64) {
 // Full tells whether a directory's disk is, as far as clients are concerned: their appends are refused.
 func (s *Store) Full() bool {
 	for _, d := range s.dirs {
-		if d.room.refusal.Load() != nil && d.err() == nil {
+		if d.space.refusal.Load() != nil && d.err() == nil {
 			return true
 		}
 	}
@@ -286,7 +286,7 @@ func (s *Store) Full() bool {
 func (s *Store) Free() (most int64) {
 	for _, d := range s.dirs {
 		if d.err() == nil {
-			most = max(most, d.room.free.Load())
+			most = max(most, d.space.free.Load())
 		}
 	}
 	return most

@@ -29,30 +29,30 @@ func (mirrorPaused) Error() string {
 func (mirrorPaused) Unwrap() error { return syscall.ENOSPC }
 
 // setReserve is called at each look.
-func (r *room) setReserve(total int64) {
+func (r *diskSpace) setReserve(total int64) {
 	r.reserve.Store(reserveFactor * min(r.freeMin(total), DefaultFreeMin(total)))
 }
 
 // pausesMirrors reports whether only the reserve is left. If so, deletions are hurried for a while.
-func (r *room) pausesMirrors() bool {
+func (r *diskSpace) pausesMirrors() bool {
 	if r.refusal.Load() == nil && r.left.Load() >= r.reserve.Load() {
 		return false
 	}
 	waited := r.mirrorWaits()
 	if r.mirrorPausedMs.Store(nowMs()); !waited {
-		r.dir.store.stir()
+		r.dir.store.wakeHousekeeper()
 	}
 	r.appended() // the next look comes within a second
 	return true
 }
 
-func (r *room) mirrorWaits() bool {
+func (r *diskSpace) mirrorWaits() bool {
 	return nowMs()-r.mirrorPausedMs.Load() < mirrorWait.Milliseconds()
 }
 
 // admitMirrored counts a mirror's batches against the free space. Padding and markers always pass, because the log
 // start offset cannot follow the source's without them.
-func (r *room) admitMirrored(batches []byte) error {
+func (r *diskSpace) admitMirrored(batches []byte) error {
 	if holdsRecords(batches) && r.pausesMirrors() {
 		return storageError(ErrCopyPaused)
 	}
@@ -61,7 +61,7 @@ func (r *room) admitMirrored(batches []byte) error {
 }
 
 // mirrorRunBytes lowers the size of one append, so that it cannot take much of the reserve.
-func (r *room) mirrorRunBytes(size int64) int64 {
+func (r *diskSpace) mirrorRunBytes(size int64) int64 {
 	if reserve := r.reserve.Load(); reserve > 0 {
 		return min(size, reserve/reserveSteps)
 	}
@@ -82,7 +82,7 @@ func holdsRecords(batches []byte) bool {
 // PausesCopies reports whether a log directory has too little free space for the records of mirrors.
 func (s *Store) PausesCopies() bool {
 	for _, d := range s.dirs {
-		if d.err() == nil && d.room.pausesMirrors() {
+		if d.err() == nil && d.space.pausesMirrors() {
 			return true
 		}
 	}
@@ -92,7 +92,7 @@ func (s *Store) PausesCopies() bool {
 // needsSpace reports whether producers or a mirror wait for deletions.
 func (s *Store) needsSpace() bool {
 	for _, d := range s.dirs {
-		if d.err() == nil && d.room.mirrorWaits() {
+		if d.err() == nil && d.space.mirrorWaits() {
 			return true
 		}
 	}

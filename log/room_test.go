@@ -104,7 +104,7 @@ func TestNearlyFullDiskRefusesClientsAlone(t *testing.T) {
 func TestTheRedoLogIsReplayedOnAFullDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	s := openStore(t, mem)
-	if err := s.dirs[0].room.ballast.Fill(4 * mib); err != nil {
+	if err := s.dirs[0].space.ballast.Fill(4 * mib); err != nil {
 		t.Fatal(err)
 	}
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
@@ -132,7 +132,7 @@ func TestWhatMustNotFailGetsTheBallast(t *testing.T) {
 		l := openLog(t, s, DefaultConfig(), NopObserver{})
 		mustAppend(t, l, records(nowMs(), "a"), 0)
 		time.Sleep(2 * time.Second)
-		if got := s.dirs[0].room.ballast.Size(); got != mib {
+		if got := s.dirs[0].space.ballast.Size(); got != mib {
 			t.Fatalf("a ballast of %d bytes", got)
 		}
 		hog(t, mem, 0)
@@ -153,12 +153,12 @@ func TestWhatMustNotFailGetsTheBallast(t *testing.T) {
 		if err := s.dirs[0].checkpoint(); err != nil {
 			t.Error(err)
 		}
-		if got := s.dirs[0].room.ballast.Size(); got >= mib {
+		if got := s.dirs[0].space.ballast.Size(); got >= mib {
 			t.Errorf("a ballast of %d bytes is left", got)
 		}
 		mem.SetCapacity(24 * mib) // enough for the ballast, for what is to stay free, and for the margin of who was refused
 		time.Sleep(5 * time.Second)
-		if got := s.dirs[0].room.ballast.Size(); got != mib {
+		if got := s.dirs[0].space.ballast.Size(); got != mib {
 			t.Errorf("with room again, a ballast of %d bytes", got)
 		}
 		if n, err := fillUp(t, l, 3); err != nil {
@@ -253,7 +253,7 @@ func TestCompactionKeepsSegmentsSmallOnASmallDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	s := smallDisk(t, mem)
 	mem.SetCapacity(64 * mib)
-	s.dirs[0].room.look()
+	s.dirs[0].space.look()
 	c := compacted()
 	c.SegmentBytes = 1 << 30
 	l := openLog(t, s, c, NopObserver{})
@@ -278,9 +278,9 @@ func TestTheRedoLogIsCreatedOnlyWhenTheDiskCanSpareTheSpace(t *testing.T) {
 	mustAppend(t, l, records(nowMs(), "a"), 0)
 	mustFlush(t, l)
 	d := l.dir()
-	d.room.reserve.Store(30 << 20)
+	d.space.reserve.Store(30 << 20)
 	for _, left := range []int64{30 << 20, 1 << 30} {
-		d.room.left.Store(left)
+		d.space.left.Store(left)
 		mustAppend(t, l, records(nowMs(), "b"), 0)
 		l.RequestFlush()
 		s.Pass()

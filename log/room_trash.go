@@ -24,7 +24,7 @@ const (
 // writes. While deleted files are still being removed, it hurries that and returns none. It may load logs.
 func (s *Store) Surplus(expendable []protocol.TopicID) []protocol.TopicID {
 	for _, d := range s.dirs {
-		lacking, writable := d.room.shortage(0)
+		lacking, writable := d.space.shortage(0)
 		if lacking <= 0 {
 			continue
 		}
@@ -44,7 +44,7 @@ func (s *Store) Surplus(expendable []protocol.TopicID) []protocol.TopicID {
 // That may be zero.
 func (s *Store) ForeseeSurplus(expendable []protocol.TopicID, doubled protocol.TopicID) (all []protocol.TopicID) {
 	for _, d := range s.dirs {
-		if lacking, writable := d.room.shortage(d.topicSizes(doubled)[doubled]); lacking > 0 {
+		if lacking, writable := d.space.shortage(d.topicSizes(doubled)[doubled]); lacking > 0 {
 			all = append(all, d.surplus(expendable, lacking, writable)...)
 		}
 	}
@@ -80,7 +80,7 @@ func (d *directory) surplus(
 	}
 	present := map[protocol.TopicID]bool{}
 	d.mu.Lock()
-	for _, id := range d.folders {
+	for _, id := range d.contents.partitions {
 		present[id] = true
 	}
 	d.mu.Unlock()
@@ -99,7 +99,7 @@ func (d *directory) surplus(
 
 // shortage returns how many bytes expendable topics must give up, and if any, how many can still be written.
 // comingBytes count as written.
-func (r *room) shortage(comingBytes int64) (lacking, writable int64) {
+func (r *diskSpace) shortage(comingBytes int64) (lacking, writable int64) {
 	total := r.total.Load()
 	floor := r.freeMin(total) + comingBytes
 	if r.mirrorWaits() {

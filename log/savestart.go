@@ -16,10 +16,10 @@ func (l *Log) DurableLogStart() protocol.Offset {
 	start, d := l.LogStartOffset(), l.dir()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, vouched := d.vouch[l.tp]; !vouched { // a load ignores the checkpoints then
+	if _, vouched := d.manifest.listed[l.tp]; !vouched { // a load ignores the checkpoints then
 		return 0
 	}
-	return min(start, d.starts.log[l.tp])
+	return min(start, d.checkpoints.startOffsets.log[l.tp])
 }
 
 // SaveLogStart has the log start offset checkpointed soon, and returns at once. The housekeeper calls
@@ -28,7 +28,7 @@ func (l *Log) DurableLogStart() protocol.Offset {
 func (l *Log) SaveLogStart(saved func()) {
 	s := l.dir().store
 	s.startSaves.add(l, saved)
-	s.stir()
+	s.wakeHousekeeper()
 }
 
 // startSaves has the logs that wait for a checkpoint.
@@ -65,10 +65,10 @@ func (w *startSaves) around(checkpoint func() map[*directory]error) map[*directo
 	}
 	began, ordered, unsaved := time.Now(), slices.SortedFunc(maps.Keys(logs), compareLogs), map[*Log]bool{}
 	for _, l := range ordered {
-		if !l.dir().vouched(l.tp) { // nothing else flushes a memory topic
+		if !l.dir().manifest.has(l.tp) { // nothing else flushes a memory topic
 			unsaved[l] = l.Flush() != nil
 		}
-		l.dir().dirty.Store(true)
+		l.dir().checkpoints.dirty.Store(true)
 	}
 	failed := checkpoint()
 	pause := max(time.Millisecond, 4*time.Since(began)) // trims get at most a fifth of the disk's time

@@ -89,7 +89,7 @@ func (s *scrubber) checkDue(ctx context.Context) (rested time.Duration) {
 		if ctx.Err() != nil {
 			break
 		}
-		if l.loaded.Load() && l.Err() == nil {
+		if l.status.loaded.Load() && l.Err() == nil {
 			logScrub{log: l}.checkFiles()
 		}
 		if nowMs()-l.corruption.scrubbedMs.Load() < s.store.options.Scrub.Period.Milliseconds() || l.Err() != nil {
@@ -134,7 +134,7 @@ type logScrub struct {
 // run checks the whole log. A segment that cannot be checked keeps the log due, and does not stop the others.
 func (c logScrub) run(ctx context.Context) error {
 	l := c.log
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	var failed error
@@ -150,7 +150,7 @@ func (c logScrub) run(ctx context.Context) error {
 		return failed
 	}
 	if len(l.corruption.ranges()) == 0 && !slices.ContainsFunc(*l.segments.Load(), (*segment.Segment).HasAborted) {
-		l.unconfirmed.reset(offsetSpan{}) // nothing was aborted
+		l.transactions.unconfirmed.reset(offsetSpan{}) // nothing was aborted
 	}
 	l.corruption.readError.Store(nil) // all of it was read now
 	l.corruption.scrubbedMs.Store(nowMs())
@@ -221,11 +221,11 @@ func (c logScrub) checkActive(ctx context.Context, s *segment.Segment) error {
 	}
 	l.mu.Lock()
 	end = protocol.Offset(l.end.Load())
-	if err = l.writable(-1); err == nil && l.active() == s {
+	if err = l.checkWritable(-1); err == nil && l.active() == s {
 		_, err = l.roll(end, l.config.Load(), nowMs())
 	}
 	l.mu.Unlock()
-	l.dir().report()
+	l.dir().reportFailure()
 	if err == nil {
 		err = l.Flush()
 	}
@@ -242,8 +242,8 @@ func (c logScrub) checkSegment(ctx context.Context, s *segment.Segment, next pro
 	if err != nil {
 		return err
 	}
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() != nil || !l.has(s) {
 		return nil
 	}

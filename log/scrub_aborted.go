@@ -64,8 +64,8 @@ func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, ma
 // On a full disk the repair stays in memory, where readers use it.
 func (c logScrub) saveAbortedIndex(s *segment.Segment) {
 	l := c.log
-	l.takeTurn()
-	defer l.endTurn()
+	l.lockIO()
+	defer l.unlockIO()
 	if l.Err() != nil || !l.has(s) {
 		return
 	}

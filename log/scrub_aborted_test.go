@@ -153,7 +153,7 @@ func TestTheScrubberReportsATransactionIndexUntilItCanBeRebuilt(t *testing.T) {
 	mem = mem.CrashClone(nil, 0)
 	disk := vfs.NewFaulty(mem)
 	l := openLog(t, openStore(t, disk), DefaultConfig(), NopObserver{})
-	noError(t, l.ensure())
+	noError(t, l.ensureLoaded())
 
 	badIndex := vfs.Rule{Ops: vfs.OpRead, Glob: "*.txnindex", Err: syscall.EIO}
 	thenBadDisk := badIndex
@@ -177,7 +177,7 @@ func TestASegmentThatCannotBeReadDoesNotKeepTheScrubberFromTheOthers(t *testing.
 	noError(t, mem.Remove(last))
 	disk := vfs.NewFaulty(mem)
 	l := openLog(t, openStore(t, disk), c, NopObserver{})
-	noError(t, l.ensure())
+	noError(t, l.ensureLoaded())
 
 	disk.Set(vfs.Rule{Ops: vfs.OpRead, Glob: segment.Name(0, segment.LogSuffix), Err: syscall.EIO})
 	err := logScrub{l, unpaced}.run(t.Context())

@@ -30,7 +30,7 @@ func BenchmarkSerialFlush(b *testing.B) {
 				}
 				passes += threadTime(b, s.Pass)
 				s.WritePieces()
-				if len(redo.past) > 0 {
+				if len(redo.previous) > 0 {
 					generations += threadTime(b, s.Retire)
 				}
 			}

@@ -22,6 +22,15 @@ type snapshot struct {
 	isRewrite bool
 }
 
+// snapshotState tracks a log's producer snapshots.
+type snapshotState struct {
+	bytesSince int64 // appended since the last one was captured; guarded by Log.mu
+
+	// Guarded by Log.ioLock.
+	newest   protocol.Offset // of those on disk
+	cachedTo protocol.Offset // a killed process may have left those up to here in the page cache only
+}
+
 // maxSnapshotBytes bounds what is read of one: more than a million producers of one partition.
 const maxSnapshotBytes = 64 << 20
 
@@ -36,14 +45,14 @@ const (
 	snapshotProducerBytes = 4 << 10
 )
 
-// grown counts appended bytes toward the next snapshot. That costs several syncs, so the write-back takes it outside
+// countSnapshotBytes counts appended bytes toward the next snapshot. That costs several syncs, so the write-back takes it outside
 // the flush passes, unless it is far behind. The caller holds mu.
-func (l *Log) grown(bytes int, c *Config) {
-	l.sinceSnapshot += int64(bytes)
-	if !c.Durable || l.sinceSnapshot < l.snapshotInterval() {
+func (l *Log) countSnapshotBytes(bytes int, c *Config) {
+	l.snapshots.bytesSince += int64(bytes)
+	if !c.Durable || l.snapshots.bytesSince < l.snapshotInterval() {
 		return
 	}
-	if queue := &l.dir().disk.writeBack; queue.served.Load() && l.sinceSnapshot < 2*l.snapshotInterval() {
+	if queue := &l.dir().disk.writeBack; queue.served.Load() && l.snapshots.bytesSince < 2*l.snapshotInterval() {
 		queue.add(l)
 		return
 	}
@@ -58,15 +67,15 @@ func (l *Log) snapshotInterval() int64 {
 func (l *Log) isSnapshotDue() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.sinceSnapshot >= l.snapshotInterval()
+	return l.snapshots.bytesSince >= l.snapshotInterval()
 }
 
 // captureSnapshotIfDue leaves a snapshot for the next flush. The caller holds mu.
 func (l *Log) captureSnapshotIfDue() {
-	if l.sinceSnapshot < l.snapshotInterval() || l.stableActive() == nil {
+	if l.snapshots.bytesSince < l.snapshotInterval() || l.stableActive() == nil {
 		return
 	}
-	l.sinceSnapshot = 0
+	l.snapshots.bytesSince = 0
 	l.captureSnapshot()
 }
 
@@ -76,7 +85,7 @@ func (l *Log) captureSnapshot() {
 	l.pending.snapshots = append(l.pending.snapshots, snapshot{offset: end, bytes: l.producers.AppendSnapshot(nil)})
 }
 
-// writeSnapshots makes the files durable, but not their names: the caller, who has the log's token, syncs the folder. The newest takes the place of the one before, unless that stands
+// writeSnapshots makes the files durable, but not their names: the caller, who has Log.ioLock, syncs the folder. The newest takes the place of the one before, unless that stands
 // at a segment's base.
 func (l *Log) writeSnapshots(all []snapshot) error {
 	if len(all) > 0 {
@@ -86,7 +95,7 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 	}
 	for _, s := range all {
 		write := vfs.WriteFile
-		if s.isRewrite || s.offset == l.newestSnapshot || l.config.Load().Tiering.Enabled && l.onlySnapshot(s.offset) {
+		if s.isRewrite || s.offset == l.snapshots.newest || l.config.Load().Tiering.Enabled && l.onlySnapshot(s.offset) {
 			write = vfs.ReplaceFile // the records that it stands for may be deleted, or in tiered storage only
 		}
 		if err := write(l.dir().fs, l.snapshotName(s.offset), s.bytes); err != nil {
@@ -95,12 +104,12 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 		if s.isRewrite {
 			continue
 		}
-		if l.newestSnapshot < s.offset && !isBase(*l.segments.Load(), l.newestSnapshot) {
-			if err := l.dir().fs.Remove(l.snapshotName(l.newestSnapshot)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if l.snapshots.newest < s.offset && !isBase(*l.segments.Load(), l.snapshots.newest) {
+			if err := l.dir().fs.Remove(l.snapshotName(l.snapshots.newest)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}
-		l.newestSnapshot = s.offset
+		l.snapshots.newest = s.offset
 	}
 	return nil
 }
@@ -205,7 +214,7 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 			err = l.dir().fs.Remove(l.snapshotName(offset))
 		case !found:
 			if found, err = l.loadSnapshot(offset, &state); found {
-				from, l.newestSnapshot = offset, offset
+				from, l.snapshots.newest = offset, offset
 			}
 		case !isBase(segs, offset):
 			err = l.dir().fs.Remove(l.snapshotName(offset))
@@ -251,7 +260,7 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 
 // readyAborted readies the transaction indexes for a replay of what follows from, where state stands. If one is damaged the replay has to begin before its segment: it returns where, with the state there.
 func (l *Log) readyAborted(segs []*segment.Segment, snapshots []protocol.Offset, from, end protocol.Offset, state *producer.State) (protocol.Offset, error) {
-	if l.loaded.Load() {
+	if l.status.loaded.Load() {
 		// After a truncation what the indexes say of the rest is right, and readers go by it meanwhile.
 		_, err := l.cutAborted(segs, end)
 		return from, err

@@ -21,36 +21,36 @@ import (
 var snapshotsComplete = protocol.TopicPartition{Topic: "__producer_snapshots", Partition: math.MaxInt32}
 
 // readLocalStarts reads the table, and whether completeSnapshots has work to do.
-func (d *directory) readLocalStarts() (err error) {
-	if d.starts.local, err = d.readOffsets(localStartsName); err != nil {
+func (c *checkpoints) readLocalStarts() (err error) {
+	if c.startOffsets.local, err = c.readOffsets(localStartsName); err != nil {
 		return err
 	}
-	_, complete := d.starts.local[snapshotsComplete]
-	delete(d.starts.local, snapshotsComplete)
-	d.lacksSnapshots = len(d.starts.local) > 0 && !complete
+	_, complete := c.startOffsets.local[snapshotsComplete]
+	delete(c.startOffsets.local, snapshotsComplete)
+	c.lacksSnapshots = len(c.startOffsets.local) > 0 && !complete
 	return nil
 }
 
 // completeSnapshots runs before any log is loaded. After a failure the next start tries again.
-func (d *directory) completeSnapshots() {
-	d.checkpointTurn <- struct{}{}
-	defer func() { <-d.checkpointTurn }()
-	if !d.lacksSnapshots {
+func (c *checkpoints) completeSnapshots() {
+	c.lock.acquire()
+	defer c.lock.release()
+	if !c.lacksSnapshots {
 		return
 	}
 	var err error
-	for tp := range d.starts.local {
-		if err = addFirstSnapshot(d.fs, d.join(tp.String()), d.starts.log[tp]); err != nil {
+	for tp := range c.startOffsets.local {
+		if err = addFirstSnapshot(c.dir.fs, c.dir.join(tp.String()), c.startOffsets.log[tp]); err != nil {
 			break
 		}
 	}
 	if err == nil {
-		d.lacksSnapshots = false
-		err = d.writeLocalStarts(d.starts.local)
+		c.lacksSnapshots = false
+		err = c.writeLocalStarts(c.startOffsets.local)
 	}
 	if err != nil {
-		d.logger().Warn("cannot upgrade the producer snapshots of tiered partitions; retrying at the next start",
-			slog.String("directory", d.path), slog.Any("error", err))
+		c.dir.logger().Warn("cannot upgrade the producer snapshots of tiered partitions; retrying at the next start",
+			slog.String("directory", c.dir.path), slog.Any("error", err))
 	}
 }
 

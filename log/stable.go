@@ -2,6 +2,7 @@ package log
 
 import (
 	"log/slog"
+	"sync/atomic"
 
 	"ottla/log/batch"
 	"ottla/log/producer"
@@ -9,6 +10,14 @@ import (
 	"ottla/log/segment"
 	"ottla/protocol"
 )
+
+// transactionState is what read_committed consumers need of a log. They read it without Log.mu.
+type transactionState struct {
+	unstable      atomic.Pointer[unstable] // nil if no transaction holds the last stable offset back
+	highWatermark atomic.Int64             // the last argument of LastStable while one does
+	unconfirmed   unconfirmedOffsets
+	seen          bool // a transactional or control batch was appended or replayed in this run; guarded by Log.mu
+}
 
 // unstable is the oldest transaction that holds the last stable offset back.
 type unstable struct {
@@ -20,41 +29,41 @@ type unstable struct {
 // transactions takes no lock.
 func (l *Log) LastStable(high protocol.Offset) protocol.Offset {
 	for {
-		u := l.unstable.Load()
+		u := l.transactions.unstable.Load()
 		if u == nil || sabotage.On(sabotage.ReadOpen) {
 			return high
 		}
-		l.committed.Store(int64(high))
+		l.transactions.highWatermark.Store(int64(high))
 		if high <= u.until {
 			return min(high, u.first)
 		}
 		l.mu.Lock()
 		l.producers.Committed(high)
-		l.noteUnstable()
+		l.transactions.update(&l.producers)
 		l.mu.Unlock()
 	}
 }
 
-// noteUnstable follows the producers' state. The caller holds mu.
-func (l *Log) noteUnstable() {
-	first, until, ok := l.producers.FirstUnstable()
-	switch u := l.unstable.Load(); {
+// update finds the oldest unstable transaction after a change of the producer state. The caller holds Log.mu.
+func (t *transactionState) update(producers *producer.State) {
+	first, until, ok := producers.FirstUnstable()
+	switch u := t.unstable.Load(); {
 	case !ok && u != nil:
-		l.unstable.Store(nil)
+		t.unstable.Store(nil)
 	case ok && (u == nil || u.first != first || u.until != until):
-		l.unstable.Store(&unstable{first, until})
+		t.unstable.Store(&unstable{first, until})
 	}
 }
 
-// applied tells the producer state of a batch that was appended to the segment s. The caller holds mu.
-func (l *Log) applied(s *segment.Segment, h *batch.Header, b []byte, now int64) {
+// applyToProducers tells the producer state of a batch that was appended to the segment s. The caller holds mu.
+func (l *Log) applyToProducers(s *segment.Segment, h *batch.Header, b []byte, now int64) {
 	apply(&l.producers, s, h, b, now)
-	l.usedTxn = l.usedTxn || inTransaction(h)
+	l.transactions.seen = l.transactions.seen || inTransaction(h)
 	if h.Attributes.Transactional() {
 		if l.producers.Crowded() {
-			l.producers.Committed(protocol.Offset(l.committed.Load()))
+			l.producers.Committed(protocol.Offset(l.transactions.highWatermark.Load()))
 		}
-		l.noteUnstable()
+		l.transactions.update(&l.producers)
 	}
 }
 
@@ -88,8 +97,8 @@ func apply(state *producer.State, s abortions, h *batch.Header, b []byte, now in
 func (l *Log) decide() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers.Decided(protocol.Offset(l.cleaned.Load()))
-	l.noteUnstable()
+	l.producers.Decided(protocol.Offset(l.cleaning.offset.Load()))
+	l.transactions.update(&l.producers)
 }
 
 // syncAborted makes durable which transactions were aborted: before a producer snapshot that stands for their markers.

@@ -47,7 +47,7 @@ func readStartNote(fsys vfs.FS, dir string) (n startNote, found bool, err error)
 }
 
 // write makes the note durable. A full XFS disk refuses even an empty file, so it renames the previous note
-// or an index of old, a segment that has left the log. The caller holds Log.turn.
+// or an index of old, a segment that has left the log. The caller holds Log.ioLock.
 func (n startNote) write(l *Log, old *segment.Segment) error {
 	fsys, dir := l.dir().fs, l.path()
 	previous, found, err := readStartNote(fsys, dir)
@@ -94,7 +94,7 @@ func (l *Log) removeStartNote() error {
 // caught up with, and lowers one whose deletions a crash has cut short.
 func (n startNote) fit(l *Log, found []*segment.Segment) error {
 	fsys, dir := l.dir().fs, l.path()
-	_, start, _ := l.dir().checkpointedStarts(l.tp, l.config.Load())
+	_, start, _ := l.dir().checkpoints.startOffsetsOf(l.tp, l.config.Load())
 	if len(found) == 0 || min(n.local, found[0].Base()) <= start {
 		return l.removeStartNote()
 	}

@@ -51,65 +51,65 @@ func (l *Log) checkpointOffsets(previous protocol.Offset) (point, log, local pro
 
 // writeFirstStarts checkpoints the log start offsets of the logs that have no recovery point yet. With a
 // recovery point alone they would pass for Apache Kafka's, whose first segments may be missing.
-func (d *directory) writeFirstStarts(starts offsetTable) error {
+func (c *checkpoints) writeFirstStarts(starts offsetTable) error {
 	first := offsetTable{}
 	for tp, start := range starts {
-		if _, known := d.points[tp]; !known {
+		if _, known := c.recoveryPoints[tp]; !known {
 			first[tp] = start
 		}
 	}
 	if len(first) == 0 {
 		return nil
 	}
-	maps.Copy(first, d.starts.log)
-	return d.writeLogStarts(first)
+	maps.Copy(first, c.startOffsets.log)
+	return c.writeLogStarts(first)
 }
 
-// writeStarts updates both files. The caller holds checkpointTurn.
+// writeStarts updates both files. The caller holds checkpoints.lock.
 //
 // The log start offsets go first: when tiering is switched off, they take over from the local ones.
-func (d *directory) writeStarts(starts startTables) error {
-	replaceMalformed := d.unsure && !d.startsWritten
-	if err := d.writeLogStarts(starts.log); err != nil {
+func (c *checkpoints) writeStarts(starts startTables) error {
+	replaceMalformed := c.malformed && !c.startsWritten
+	if err := c.writeLogStarts(starts.log); err != nil {
 		return err
 	}
-	if maps.Equal(starts.local, d.starts.local) && !replaceMalformed || sabotage.On(sabotage.ForgetLocalStart) {
+	if maps.Equal(starts.local, c.startOffsets.local) && !replaceMalformed || sabotage.On(sabotage.ForgetLocalStart) {
 		return nil
 	}
-	if err := d.writeLocalStarts(starts.local); err != nil {
+	if err := c.writeLocalStarts(starts.local); err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.starts.local = starts.local
+	c.dir.mu.Lock()
+	defer c.dir.mu.Unlock()
+	c.startOffsets.local = starts.local
 	return nil
 }
 
-func (d *directory) writeLogStarts(starts offsetTable) error {
-	if d.startsWritten && maps.Equal(starts, d.starts.log) {
+func (c *checkpoints) writeLogStarts(starts offsetTable) error {
+	if c.startsWritten && maps.Equal(starts, c.startOffsets.log) {
 		return nil
 	}
-	err := checkpoint.WriteOffsets(d.fs, d.path, checkpoint.LogStarts, starts)
-	if d.startsWritten = err == nil; err != nil {
+	err := checkpoint.WriteOffsets(c.dir.fs, c.dir.path, checkpoint.LogStarts, starts)
+	if c.startsWritten = err == nil; err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.starts.log = starts
+	c.dir.mu.Lock()
+	defer c.dir.mu.Unlock()
+	c.startOffsets.log = starts
 	return nil
 }
 
-func (d *directory) writeLocalStarts(table offsetTable) error {
+func (c *checkpoints) writeLocalStarts(table offsetTable) error {
 	if len(table) > 0 {
-		if !d.lacksSnapshots {
+		if !c.lacksSnapshots {
 			table = maps.Clone(table)
 			table[snapshotsComplete] = 0
 		}
-		return checkpoint.WriteOffsets(d.fs, d.path, localStartsName, table)
+		return checkpoint.WriteOffsets(c.dir.fs, c.dir.path, localStartsName, table)
 	}
 	// The directory is synced in any case, because an earlier attempt may have failed at that.
-	if err := d.fs.Remove(d.join(localStartsName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := c.dir.fs.Remove(c.dir.join(localStartsName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return d.fs.SyncDir(d.path)
+	return c.dir.fs.SyncDir(c.dir.path)
 }

@@ -24,16 +24,16 @@ func (s *Store) Begin() {
 // Pass flushes all that is due.
 func (s *Store) Pass() {
 	for _, d := range s.dirs {
-		d.flusher.turn <- struct{}{}
-		d.flusher.pass()
-		<-d.flusher.turn
+		d.flusher.commitLock.acquire()
+		d.flusher.groupCommit()
+		d.flusher.commitLock.release()
 	}
 }
 
 // NextPass is when the next flush is due; false if nothing is to be flushed.
 func (s *Store) NextPass() (at time.Time, any bool) {
 	for _, d := range s.dirs {
-		if due, ok := d.flusher.nextPass(); ok && (!any || due.Before(at)) {
+		if due, ok := d.flusher.nextDeadline(); ok && (!any || due.Before(at)) {
 			at, any = due, true
 		}
 	}
@@ -62,7 +62,7 @@ func (s *Store) CleanAll() (failed int) {
 // Scrub reads all logs that are in use once, without a pause.
 func (s *Store) Scrub() {
 	for _, l := range s.all() {
-		if !l.loaded.Load() || l.Err() != nil {
+		if !l.status.loaded.Load() || l.Err() != nil {
 			continue
 		}
 		scrub := logScrub{l, unpaced}

@@ -103,14 +103,10 @@ type Store struct {
 	ended  sync.Once              // closes dead
 	before protocol.BrokerEpoch   // see Previous
 
-	mu       sync.Mutex
-	logs     map[protocol.TopicPartition]*Log
-	removals removals
-	stale    []stale // see home.go
-	slow     []protocol.DirectoryID
-	moves    map[protocol.TopicPartition]*move
-	// preferred is where partitions are to begin that are not here yet.
-	preferred map[protocol.TopicPartition]protocol.DirectoryID
+	mu        sync.Mutex
+	logs      map[protocol.TopicPartition]*Log
+	removals  removals
+	placement placement
 }
 
 const (
@@ -129,9 +125,10 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	s := &Store{
 		fs: reserve, watch: watch, files: segment.NewFiles(reserve, o.OpenFiles), logger: o.Logger, metrics: o.Metrics, options: o,
 		wake: make(chan struct{}, 1), removals: removals{wake: make(chan struct{}, 1)}, dead: make(chan struct{}),
-		logs: map[protocol.TopicPartition]*Log{}, moves: map[protocol.TopicPartition]*move{},
-		preferred: map[protocol.TopicPartition]protocol.DirectoryID{},
-		pace:      compact.NewPace(0),
+		logs: map[protocol.TopicPartition]*Log{}, pace: compact.NewPace(0),
+	}
+	s.placement = placement{
+		store: s, moves: map[protocol.TopicPartition]*move{}, preferred: map[protocol.TopicPartition]protocol.DirectoryID{},
 	}
 	s.localChecks.store = s
 	s.scrubber = scrubber{s, make(chan struct{}, 1)}
@@ -150,7 +147,7 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	}
 	for _, d := range s.dirs {
 		if err == nil && d.err() == nil {
-			err = d.openManifest()
+			err = d.manifest.open()
 		}
 	}
 	for _, d := range s.dirs {
@@ -219,13 +216,13 @@ func (s *Store) Folders() []Folder {
 	var out []Folder
 	for _, d := range s.dirs {
 		d.mu.Lock()
-		for tp, id := range d.folders {
+		for tp, id := range d.contents.partitions {
 			out = append(out, Folder{
-				Topic: tp.Topic, Partition: tp.Partition, ID: id, Directory: d.path, Unproven: d.unproven[tp],
+				Topic: tp.Topic, Partition: tp.Partition, ID: id, Directory: d.path, Unproven: d.contents.unproven[tp],
 			})
 		}
-		for tp, id := range d.vouch {
-			if _, ok := d.folders[tp]; !ok {
+		for tp, id := range d.manifest.listed {
+			if _, ok := d.contents.partitions[tp]; !ok {
 				out = append(out, Folder{Topic: tp.Topic, Partition: tp.Partition, ID: id, Directory: d.path, Missing: true})
 			}
 		}
@@ -244,7 +241,7 @@ func (s *Store) Folders() []Folder {
 // before its first flush, or once its deletion has begun.
 func (s *Store) HasDirectory(tp protocol.TopicPartition) (exists, checkpointed bool) {
 	for _, d := range s.dirs {
-		exists, checkpointed = exists || d.knows(tp), checkpointed || d.vouched(tp)
+		exists, checkpointed = exists || d.knows(tp), checkpointed || d.manifest.has(tp)
 	}
 	return exists, checkpointed
 }
@@ -262,11 +259,11 @@ func (s *Store) OpenIn(dir protocol.DirectoryID, tp protocol.TopicPartition, id 
 	if s.logs[tp] != nil {
 		return nil, fmt.Errorf("open log %s: already open", tp)
 	}
-	if wish := s.preferred[tp]; dir.IsZero() && slices.Contains(s.Directories(), wish) {
+	if wish := s.placement.preferred[tp]; dir.IsZero() && slices.Contains(s.Directories(), wish) {
 		dir = wish
 	}
-	delete(s.preferred, tp)
-	d, err := s.home(dir, tp, id)
+	delete(s.placement.preferred, tp)
+	d, err := s.placement.choose(dir, tp, id)
 	if err != nil {
 		return nil, fmt.Errorf("open log %s: %w", tp, err)
 	}
@@ -291,28 +288,29 @@ func (s *Store) shared(c Config) *Config {
 // Unsettled tells whether Settle has something to do. It is cheap.
 func (s *Store) Unsettled() bool {
 	for _, d := range s.dirs {
-		if d.flusher.wanted.Load() {
+		if d.flusher.inlineRequested.Load() {
 			return true
 		}
 	}
 	return false
 }
 
-// Settle flushes what Log.WantFlush was called for, on the caller's goroutine if the disks are quick and idle.
-// Otherwise, and while a flush waits for more appends (see commitWindow), it leaves that to a later call or to Run.
+// Settle runs the group commit that Log.WantFlush has asked for, on the caller's goroutine if the disks are quick and
+// idle. Otherwise, and while the flush waits for more appends (see commitWindow), it leaves that to a later call or to
+// Run.
 func (s *Store) Settle() {
 	// The caller takes the first directory. The flushers of the others start meanwhile.
 	first := true
 	for _, d := range s.dirs {
-		if len(s.dirs) > 1 && d.flusher.mustSettle() {
+		if len(s.dirs) > 1 && d.flusher.inlineCommitIsDue() {
 			if !first {
-				d.flusher.stir()
+				d.flusher.wakeUp()
 			}
 			first = false
 		}
 	}
 	for _, d := range s.dirs {
-		d.flusher.settle()
+		d.flusher.commitInline()
 	}
 }
 
@@ -331,7 +329,7 @@ func (s *Store) Run(ctx context.Context) error {
 		wg.Go(func() { d.disk.run(ctx) })
 	}
 	for _, d := range s.dirs {
-		wg.Go(func() { d.room.run(ctx) })
+		wg.Go(func() { d.space.run(ctx) })
 	}
 	for _, d := range s.dirs {
 		wg.Go(func() { d.redo.run(ctx) })

@@ -53,14 +53,14 @@ func (e *PendingError) Unwrap() error { return kerr.KafkaStorageError }
 // LocalStartOffset is the first offset that is read from this replica's segments. It is above the log
 // start offset only in a tiered log.
 func (l *Log) LocalStartOffset() protocol.Offset {
-	_ = l.ensure() // as in LogStartOffset
+	_ = l.ensureLoaded() // as in LogStartOffset
 	return l.start.local()
 }
 
 // TierState returns what SetTierState has set. It does not survive a restart, because tiering may have been
 // switched off and on meanwhile: End is then the local start offset, or 0 if that is the log start offset.
 func (l *Log) TierState() TierState {
-	_ = l.ensure()
+	_ = l.ensureLoaded()
 	return l.start.tierState()
 }
 
@@ -68,7 +68,7 @@ func (l *Log) TierState() TierState {
 // offset rises to state.Cleaned, or to the log end offset if that is lower. The log's own records below
 // state.End must be those of tiered storage. A log that is not tiered ignores the call.
 func (l *Log) SetTierState(state TierState) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	if state.Cleaned < 0 || state.End < state.Cleaned {
@@ -88,7 +88,7 @@ func (l *Log) SetTierState(state TierState) error {
 		l.dir().store.localChecks.schedule(l, nowMs())
 	}
 	if changed && raised {
-		l.dir().changed()
+		l.dir().checkpoints.markDirty()
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (l *Log) followTiering() {
 	l.mu.Unlock()
 	switch {
 	case !tiered && split:
-		l.dir().changed()
+		l.dir().checkpoints.markDirty()
 	case tiered && end > l.start.local():
 		l.dir().store.localChecks.schedule(l, nowMs())
 	}
@@ -133,7 +133,7 @@ func (l *Log) trimEpochs() {
 // LeaderEpochs returns a copy of the leader epoch history, which reaches down to the log start offset. That
 // of a tiered log may reach further.
 func (l *Log) LeaderEpochs() []checkpoint.Epoch {
-	_ = l.ensure()
+	_ = l.ensureLoaded()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.epochs.entries)
@@ -142,6 +142,6 @@ func (l *Log) LeaderEpochs() []checkpoint.Epoch {
 // MayHaveGaps tells whether the local log may have been compacted, here or on a replica that it was copied
 // from: its cleanup policy includes compaction, or did.
 func (l *Log) MayHaveGaps() bool {
-	_ = l.ensure()
+	_ = l.ensureLoaded()
 	return !l.gapFree()
 }

@@ -72,7 +72,7 @@ func (t timestampSearch) run(
 ) (TimestampOffset, bool, error) {
 	l := t.log
 	none := TimestampOffset{Timestamp: protocol.NoTimestamp, Offset: protocol.NoOffset, LeaderEpoch: protocol.NoLeaderEpoch}
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return none, false, err
 	}
 	for try := 1; ; try++ {

@@ -24,10 +24,10 @@ type Guard uint64
 //
 // Errors: POLICY_VIOLATION while the topic is mirrored, KAFKA_STORAGE_ERROR.
 func (l *Log) Enlisted(h *batch.Header) (Guard, error) {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return 0, err
 	}
-	if err := l.admits(localWrite); err != nil { // before the coordinator adds the partition
+	if err := l.checkMirrorRole(localWrite); err != nil { // before the coordinator adds the partition
 		return 0, err
 	}
 	l.mu.Lock()

@@ -16,7 +16,7 @@ import (
 // Below the local start offset the producer state is not known, so the log becomes empty at its log start
 // offset, or at to if that is lower.
 func (l *Log) Truncate(to protocol.Offset) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	if to >= protocol.Offset(l.end.Load()) {
@@ -36,7 +36,7 @@ func (l *Log) Truncate(to protocol.Offset) error {
 // Follow makes the log ready for the records of a broker that leads in epoch: what this one still wants to append as an earlier leader is refused from now on, and an epoch that began here without a record has never
 // been.
 func (l *Log) Follow(epoch protocol.LeaderEpoch) error {
-	if err := l.ensure(); err != nil {
+	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
 	if err := l.dropNewer(epoch); err != nil {
@@ -44,21 +44,20 @@ func (l *Log) Follow(epoch protocol.LeaderEpoch) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if epoch < l.reign {
-		return l.over(epoch)
+	if !l.appending.beginEpoch(epoch) {
+		return l.supersededError(epoch)
 	}
-	l.reign = epoch
 	l.producers.DropChecks() // the new leader's markers end transactions, and do not say which checks
 	l.epochs.cutEnd(protocol.Offset(l.end.Load()))
 	return nil
 }
 
-// reshape runs change with the log's token and without appends, so that it may be slow. If it fails nobody knows what is on disk: the directory is done, or,
+// reshape runs change with Log.ioLock and without appends, so that it may be slow. If it fails nobody knows what is on disk: the directory is done, or,
 // for want of room or descriptors, this log: its files are as a crash on the way would have left them.
 func (l *Log) reshape(change func() error) error {
-	l.takeTurn()
+	l.lockIO()
 	l.mu.Lock()
-	l.reshaping = true
+	l.appending.paused = true
 	l.mu.Unlock()
 	err := l.Err()
 	if err == nil {
@@ -73,16 +72,16 @@ func (l *Log) reshape(change func() error) error {
 		case errors.Is(err, errWentOffline): // its files are as a crash would have left them
 		case errors.As(err, &damage):
 			l.fail(damaged(err)) // it was met before a file was touched, or in a file of the log's own
-		case err != nil && passing(err):
+		case err != nil && isTransient(err):
 			l.fail(err)
 		case err != nil:
 			l.dir().fail(err)
 		}
 	}
 	l.mu.Lock()
-	l.reshaping = false
+	l.appending.paused = false
 	l.mu.Unlock()
-	l.endTurn()
+	l.unlockIO()
 	if err != nil {
 		return storageError(err)
 	}
@@ -91,7 +90,7 @@ func (l *Log) reshape(change func() error) error {
 
 // checkpointNow writes the checkpoints of the log's directory.
 func (l *Log) checkpointNow() error {
-	l.dir().dirty.Store(true)
+	l.dir().checkpoints.dirty.Store(true)
 	return l.dir().checkpoint()
 }
 
@@ -101,7 +100,7 @@ var errWentOffline = errors.New("the log went offline during its truncation")
 // if it succeeds, or a crash would look like corruption. A checkpoint leaves out an offline log.
 func (l *Log) checkpointNewEnd() error {
 	err := l.checkpointNow()
-	if err == nil && l.offline.Load() != nil {
+	if err == nil && l.status.offline.Load() != nil {
 		return errWentOffline
 	}
 	return err
@@ -117,7 +116,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	}
 	kept, dropped := segs[:i+1], segs[i+1:]
 	l.mu.Lock()
-	l.publish(slices.Clone(kept)) // readers stay below the new end from here on
+	l.setSegments(slices.Clone(kept)) // readers stay below the new end from here on
 	l.shrink(end)
 	l.mu.Unlock()
 	if err := vfs.AwaitSpace(l.checkpointNewEnd, func() error { return l.discard(dropped) }); err != nil {
@@ -139,7 +138,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 		}
 		l.replaceLast(whole)
 		l.mu.Lock()
-		l.pending.names = true
+		l.pending.newFiles = true
 		l.mu.Unlock()
 	}
 	if err := vfs.AwaitSpace(func() error { return l.restoreProducers(end) }); err != nil {
@@ -152,7 +151,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	if err := vfs.AwaitSpace(l.saveEpochs, l.syncDir); err != nil {
 		return err
 	}
-	l.dir().changed()
+	l.dir().checkpoints.markDirty()
 	l.dir().logger().Info("log truncated", slog.String("partition", l.tp.String()), slog.Int64("offset", int64(end)))
 	return nil
 }
@@ -163,7 +162,7 @@ func (l *Log) shorten(s *segment.Segment, size, nowMs int64) (*segment.Segment, 
 	if damagedIndex(err) {
 		err = l.rebuildAborted(s)
 	}
-	if err != nil && l.offline.Load() != nil {
+	if err != nil && l.status.offline.Load() != nil {
 		return nil, errWentOffline
 	}
 	if err != nil {
@@ -180,7 +179,7 @@ func (l *Log) replaceLast(by *segment.Segment) {
 	segs := slices.Clone(*l.segments.Load())
 	old := segs[len(segs)-1]
 	segs[len(segs)-1] = by
-	l.publish(segs)
+	l.setSegments(segs)
 	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool { return s == old })
 	l.mu.Unlock()
 	old.Close()
@@ -233,11 +232,11 @@ func (l *Log) shrink(end protocol.Offset) {
 	l.end.Store(int64(end))
 	l.durable.Store(min(l.durable.Load(), int64(end)))
 	l.start.truncate(end)
-	l.cleaned.Store(min(l.cleaned.Load(), int64(end)))
-	l.committed.Store(min(l.committed.Load(), int64(end)))
+	l.cleaning.offset.Store(min(l.cleaning.offset.Load(), int64(end)))
+	l.transactions.highWatermark.Store(min(l.transactions.highWatermark.Load(), int64(end)))
 	l.epochs.cutEnd(end)
 	l.arrivals.truncate(end)
-	l.asFound = false
+	l.appending.unchanged = false
 	active := l.active()
 	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool { return s.Base() > active.Base() })
 	l.pending.snapshots = slices.DeleteFunc(l.pending.snapshots, func(s snapshot) bool { return s.offset > end })

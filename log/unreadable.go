@@ -10,7 +10,7 @@ import (
 func unreadable(s *Store, name string, cause error) *directory {
 	d := newDirectory(s, name)
 	d.begin.Do(func() {}) // nothing is prepared there
-	d.failed(cause)
+	d.markFailed(cause)
 	d.reported.Store(true)
 	d.logger().Error("log directory is offline: its disk cannot be read", slog.String("directory", name), slog.Any("error", cause))
 	d.metrics().directoryFailed()

@@ -20,10 +20,10 @@ type DiskUsage struct {
 func (s *Store) Usage() []DiskUsage {
 	all := make([]DiskUsage, len(s.dirs))
 	for i, d := range s.dirs {
-		total := d.room.total.Load()
+		total := d.space.total.Load()
 		all[i] = DiskUsage{
-			Path: d.path, Total: total, Free: d.room.free.Load(), FreeMin: d.room.freeMin(total),
-			Full: d.room.refusal.Load() != nil, Stalled: d.stallIn(), Err: d.err(),
+			Path: d.path, Total: total, Free: d.space.free.Load(), FreeMin: d.space.freeMin(total),
+			Full: d.space.refusal.Load() != nil, Stalled: d.stallIn(), Err: d.err(),
 		}
 	}
 	return all

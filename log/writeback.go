@@ -11,11 +11,11 @@ import (
 // makes nothing durable, but it leaves little for the segment's next sync, which producers may have to wait for.
 
 // offerWriteBack queues a log whose records the redo log has taken, if it has a piece to write. The caller holds
-// Log.turn.
+// Log.ioLock.
 func (s *scheduler) offerWriteBack(w *flush) {
 	w.active.OpenDirect()
 	if w.active.PieceIsDue() || w.size/behindPiece > (w.size-w.newBytes()-w.redoOnly)/behindPiece {
-		s.writeBack.add(w.l)
+		s.writeBack.add(w.log)
 	}
 }
 
@@ -95,10 +95,10 @@ func (l *Log) writeBack(size int64) (bytes int64) {
 		return 0
 	}
 	if err := d.awaitWrites(func() error { return file.WriteBack(span) }); err != nil {
-		d.failed(err)
+		d.markFailed(err)
 	}
 	file.Release()
-	d.report()
+	d.reportFailure()
 	return span.Size()
 }
 

@@ -43,8 +43,8 @@ func TestOnlyALocalDiskWritesSlowLogsBackInRotation(t *testing.T) {
 				recorded(t, s, l, "x")
 			}
 			redo := logs[0].dir().redo
-			if len(redo.now) != len(logs) {
-				t.Fatalf("the redo log has records of %d logs, want %d", len(redo.now), len(logs))
+			if len(redo.current) != len(logs) {
+				t.Fatalf("the redo log has records of %d logs, want %d", len(redo.current), len(logs))
 			}
 			clear(disk.started)
 			for tick := 1; tick <= len(logs); tick++ {

@@ -88,8 +88,8 @@ func New(fsys vfs.FS, dir string, room int64) *Log {
 	return &Log{fs: fsys, dir: dir, room: [2]int64{room, room}, block: 1, lap: rand.Uint64()>>1 | 1}
 }
 
-// Lap is the number of the lap under way, never 0.
-func (l *Log) Lap() uint64 { return l.lap }
+// Generation is the number of the current generation, never 0.
+func (l *Log) Generation() uint64 { return l.lap }
 
 // Size is how many bytes this lap has so far.
 func (l *Log) Size() int64 { return l.at }
@@ -267,7 +267,7 @@ func (l *Log) open() error {
 	return err
 }
 
-// Forgetting is the call that makes the lap before this one void, durably: all that it stands for is durable in its own files. It may run beside the other calls, but Turn waits for it. Without it the old lap
+// Forgetting is the call that makes the lap before this one void, durably: all that it stands for is durable in its own files. It may run beside the other calls, but NextGeneration waits for it. Without it the old lap
 // would count until the new one has overwritten it, and in part if a power cut has torn that: with entries that were void, perhaps.
 //
 // The call then erases some of the file, so that deleted records do not stay in it. It spares a large generation,
@@ -309,8 +309,9 @@ func (l *Log) erase(i uint64, from int64) error {
 // HasRemains reports whether a file has bytes that are not erased. It must not run beside Forgetting's call.
 func (l *Log) HasRemains() bool { return l.IsOpen() && l.remains != [2]int64{} }
 
-// Turn begins the next lap: the one before the last is overwritten. What was added has been synced or dropped.
-func (l *Log) Turn() { l.lap, l.number, l.at, l.previous = l.lap+1, 0, 0, l.at }
+// NextGeneration begins the next generation, which overwrites the previous one's file. All entries must be synced or
+// dropped.
+func (l *Log) NextGeneration() { l.lap, l.number, l.at, l.previous = l.lap+1, 0, 0, l.at }
 
 // Close closes the files and leaves them.
 func (l *Log) Close() error {

@@ -70,12 +70,12 @@ func TestWhatWasNotedComesBackInOrder(t *testing.T) {
 
 	add(t, l, "t-0", 0, 2, "dropped")
 	l.Drop()
-	l.Turn()
+	l.NextGeneration()
 	add(t, l, "t-0", 0, 2, "d")
 	must(t, l.Sync())
 	expect(t, disk, "t-0/0@0 a", "t-1/7@100 b", "t-0/0@1 c", "t-0/0@2 d")
 
-	l.Turn() // overwrites the first lap, of which a second frame is left behind the new one
+	l.NextGeneration() // overwrites the first lap, of which a second frame is left behind the new one
 	add(t, l, "t-1", 7, 101, "e")
 	must(t, l.Sync())
 	expect(t, disk, "t-0/0@2 d", "t-1/7@101 e")
@@ -95,7 +95,7 @@ func TestWholeBlocksKeepTheFramesBefore(t *testing.T) {
 	var want []string
 	for i := range int64(200) {
 		if i%50 == 49 {
-			l.Turn()
+			l.NextGeneration()
 			must(t, l.Forgetting()())
 			want = nil
 		}
@@ -131,7 +131,7 @@ func TestOnTheMachinesDisk(t *testing.T) {
 			must(t, l.Sync())
 			expect(t, disk, want...)
 		}
-		l.Turn()
+		l.NextGeneration()
 		must(t, l.Forgetting()())
 	}
 	must(t, l.Close())
@@ -143,7 +143,7 @@ func TestWhatIsVoidStaysAway(t *testing.T) {
 	add(t, l, "t-0", 0, 0, "a")
 	add(t, l, "t-1", 0, 0, "b")
 	must(t, l.Sync())
-	l.Turn()
+	l.NextGeneration()
 	must(t, l.Void("t-0"))
 	must(t, l.Sync())
 	expect(t, disk, "t-1/0@0 b")
@@ -246,11 +246,11 @@ func TestACutWhileTheFilesAreRemoved(t *testing.T) {
 		disk := newDisk(t)
 		l := New(disk, "d", 1<<20)
 		for range lap {
-			l.Turn()
+			l.NextGeneration()
 		}
 		add(t, l, "t-0", 0, 0, "a")
 		must(t, l.Sync())
-		l.Turn()
+		l.NextGeneration()
 		must(t, l.Void("t-0"))
 		must(t, l.Sync())
 		faulty := vfs.NewFaulty(disk)
@@ -274,9 +274,9 @@ func TestACutWhileALapIsOverwritten(t *testing.T) {
 	must(t, l.Sync())
 	must(t, l.Void("t-0"))
 	must(t, l.Sync())
-	l.Turn()
+	l.NextGeneration()
 	must(t, l.Forgetting()())
-	l.Turn()
+	l.NextGeneration()
 	add(t, l, "t-2", 0, 0, string(make([]byte, 10000)))
 	must(t, l.write())
 	for seed := range uint64(100) {

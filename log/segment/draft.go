@@ -33,7 +33,7 @@ var errUnaddressable = errors.New("compacted segment exceeds the size or offset 
 func NewDraft(files *Files, dir string, base protocol.Offset, interval int64) (*Draft, error) {
 	s := newSegment(files, dir, base)
 	s.log.name += cleanedSuffix
-	s.known, s.offsets.held, s.times.held = true, true, true
+	s.timestamps.known, s.offsets.held, s.times.held = true, true, true
 	s.startIndexes()
 	h, err := s.log.create()
 	if err != nil {

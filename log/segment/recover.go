@@ -113,7 +113,7 @@ func (e *epochError) Error() string {
 // forget makes the segment an empty one whose indexes are in memory; the files are as they were.
 func (s *Segment) forget() {
 	s.mu.Lock()
-	s.known, s.max, s.maxAt, s.first = true, protocol.NoTimestamp, s.base, protocol.NoTimestamp
+	s.timestamps = timestamps{true, protocol.NoTimestamp, s.base, protocol.NoTimestamp}
 	s.mu.Unlock()
 	s.offsets.reset()
 	s.times.reset()
@@ -165,7 +165,7 @@ func (s *Segment) rebuild() error {
 	s.checked.Store(true)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.known, s.max, s.maxAt, s.first = true, fresh.max, fresh.maxAt, fresh.first
+	s.timestamps = timestamps{true, fresh.timestamps.max, fresh.timestamps.maxAt, fresh.timestamps.first}
 	return nil
 }
 

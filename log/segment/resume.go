@@ -219,7 +219,7 @@ func (s *Segment) Resume(a Anchor, r Rules, interval int64, visit func(h *batch.
 		return rec, false, err
 	}
 	s.mu.Lock()
-	s.known, s.max, s.maxAt, s.first = true, a.max, a.maxAt, a.first
+	s.timestamps = timestamps{true, a.max, a.maxAt, a.first}
 	s.mu.Unlock()
 	s.indexed, s.noted = a.indexed, a.max
 	s.size.Store(a.Position)

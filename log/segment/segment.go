@@ -43,19 +43,16 @@ type Segment struct {
 	checked atomic.Bool // the indexes were made here, or looked at
 	settled atomic.Bool // the writer has finished: readers may rebuild the indexes
 
-	mu    sync.Mutex // never held across I/O
-	known bool       // the three below: a segment that was found on disk learns them when asked
-	max   int64      // the largest timestamp, -1 if there is none
-	maxAt protocol.Offset
-	first int64 // the max timestamp of the first batch, -1 if there is none
-
-	filled filledSpans // guarded by mu
+	mu         sync.Mutex // never held across I/O; guards the next two fields
+	timestamps timestamps
+	filled     filledSpans
 
 	pointers atomic.Pointer[summary] // nil until the first batch is known
 }
 
 func newSegment(files *Files, dir string, base protocol.Offset) *Segment {
-	s := &Segment{base: base, dir: dir, durable: -1, max: protocol.NoTimestamp, maxAt: base, first: protocol.NoTimestamp, noted: protocol.NoTimestamp}
+	s := &Segment{base: base, dir: dir, durable: -1, noted: protocol.NoTimestamp}
+	s.timestamps = timestamps{max: protocol.NoTimestamp, maxAt: base, first: protocol.NoTimestamp}
 	name := path.Join(dir, Name(base, LogSuffix))
 	s.log.files, s.log.name, s.log.behind = files, name, true
 	s.offsets.files, s.offsets.name, s.offsets.kind, s.offsets.width = files, name, offsetIndexFile, offsetEntrySize
@@ -67,7 +64,7 @@ func newSegment(files *Files, dir string, base protocol.Offset) *Segment {
 // Create makes an empty segment: its .log file exists when it returns, and stays open until the first sync. The index files follow with their first entries or Seal.
 func Create(files *Files, dir string, base protocol.Offset, nowMs int64) (*Segment, error) {
 	s := newSegment(files, dir, base)
-	s.known, s.modified, s.durable = true, nowMs, 0
+	s.timestamps.known, s.modified, s.durable = true, nowMs, 0
 	s.startIndexes()
 	h, err := s.log.create()
 	if err != nil {
@@ -230,14 +227,14 @@ func (s *Segment) Added(h *batch.Header, interval int64) {
 	at := s.size.Load()
 	s.mu.Lock()
 	if at == 0 {
-		s.first = h.MaxTimestamp
+		s.timestamps.first = h.MaxTimestamp
 		s.noteFirst(h)
 	}
-	if h.MaxTimestamp > s.max && h.Count > 0 { // what compaction has emptied has a time that no record has
-		s.max, s.maxAt = h.MaxTimestamp, h.LastOffset()
+	if h.MaxTimestamp > s.timestamps.max && h.Count > 0 { // what compaction has emptied has a time that no record has
+		s.timestamps.max, s.timestamps.maxAt = h.MaxTimestamp, h.LastOffset()
 	}
 	s.filled.added(at, h)
-	max, maxAt := s.max, s.maxAt
+	max, maxAt := s.timestamps.max, s.timestamps.maxAt
 	s.mu.Unlock()
 	end := at + int64(h.Size())
 	s.saveIndexes(at, end)

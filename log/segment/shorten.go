@@ -65,13 +65,13 @@ func (s *Segment) takeIndexes(from *Segment, size, first, interval int64) error 
 			return false, nil
 		}
 		s.times.add(e)
-		s.max, s.maxAt = byTimestamp.key(e), s.timeOffset(&latest)
+		s.timestamps.max, s.timestamps.maxAt = byTimestamp.key(e), s.timeOffset(&latest)
 		return true, nil
 	})
 	if err != nil {
 		return err
 	}
-	s.first, s.noted, s.indexed, s.saved = first, s.max, at.Position, at.Position
+	s.timestamps.first, s.noted, s.indexed, s.saved = first, s.timestamps.max, at.Position, at.Position
 	s.size.Store(at.Position)
 	return s.add(s.before, size, interval)
 }

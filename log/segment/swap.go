@@ -73,7 +73,7 @@ func (d *Draft) Replace(old []*Segment, nowMs int64) (next *Segment, renamed []s
 	next.checked.Store(true)
 	next.NoAborted()
 	next.size.Store(s.Size())
-	next.known, next.max, next.maxAt, next.first = true, s.max, s.maxAt, s.first
+	next.timestamps = timestamps{true, s.timestamps.max, s.timestamps.maxAt, s.timestamps.first}
 	next.filled = s.filled
 	next.indexed, next.noted, next.modified = s.indexed, s.noted, first.modified
 	for _, o := range old {

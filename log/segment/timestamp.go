@@ -8,6 +8,14 @@ import (
 	"ottla/protocol"
 )
 
+// timestamps is the first and the largest timestamp of a segment's batches. Each is -1 if there is none.
+type timestamps struct {
+	known bool // false until a segment that was found on disk is first asked: see learn
+	max   int64
+	maxAt protocol.Offset // the last offset of the first batch that has max
+	first int64           // the max timestamp of the first batch
+}
+
 // Stamp is a record's place in time and in the log.
 type Stamp struct {
 	Timestamp int64
@@ -22,7 +30,7 @@ func (s *Segment) MaxTimestamp() (int64, protocol.Offset, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.max, s.maxAt, nil
+	return s.timestamps.max, s.timestamps.maxAt, nil
 }
 
 // FirstTimestamp is the max timestamp of the first batch, -1 if there is none.
@@ -32,7 +40,7 @@ func (s *Segment) FirstTimestamp() (int64, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.first, nil
+	return s.timestamps.first, nil
 }
 
 // Newest is the largest timestamp, or when the file was last written if no record has one.
@@ -51,7 +59,7 @@ func (s *Segment) ModifiedMs() int64 { return s.modified }
 // Seal has left it, if the batches agree.
 func (s *Segment) learn() error {
 	s.mu.Lock()
-	known := s.known
+	known := s.timestamps.known
 	s.mu.Unlock()
 	if known {
 		return nil
@@ -89,8 +97,8 @@ func (s *Segment) learn() error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.known {
-		s.known, s.max, s.maxAt, s.first = true, max, maxAt, first
+	if !s.timestamps.known {
+		s.timestamps = timestamps{true, max, maxAt, first}
 	}
 	return nil
 }
