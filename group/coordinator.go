@@ -32,7 +32,7 @@ type Options struct {
 	Topics   Topics
 	Logger   *slog.Logger
 	Metrics  *runtime.Metrics // nil: shown nowhere
-	Settle   func()           // see runtime.Options
+	RunFlush func()           // see runtime.Options
 	NewID    func() string    // makes the part of a member's id that tells it from all others; nil: a random UUID
 	// Enlist asks the coordinator of a transaction whether a partition of __consumer_offsets belongs to it, or adds it. done is called once, from any goroutine.
 	Enlist func(e Enlistment, done func(error))
@@ -135,7 +135,7 @@ func New(o Options) *Coordinator {
 		Logger:    o.Logger,
 		Metrics:   o.Metrics,
 		Linger:    o.Settings.Linger,
-		Settle:    o.Settle,
+		RunFlush:  o.RunFlush,
 		MaxWrite:  o.MaxWrite,
 		Oversized: c.refuseRecords,
 	})

@@ -378,7 +378,7 @@ func (l *Log) RequestFlush() {
 	}
 }
 
-// WantFlush is like RequestFlush, but does not wake the flusher. The caller promises to call Store.Settle when it has
+// WantFlush is like RequestFlush, but does not wake the flusher. The caller promises to call Store.RunFlush when it has
 // nothing more to append.
 func (l *Log) WantFlush() {
 	if l.status.loaded.Load() && l.durable.Load() < l.end.Load() {

@@ -29,8 +29,8 @@ type AppendOptions struct {
 	// Awaited says that a durable topic acknowledges the batch only after its flush. Until then the batch may wait in
 	// memory, where a process crash loses it.
 	Awaited bool
-	// Settles says that the caller will call Store.Settle, and so runs the flush itself.
-	Settles bool
+	// CallerFlushes says that the caller will call Store.RunFlush, and so runs the flush itself.
+	CallerFlushes bool
 
 	// For a Replica:
 	Lag     Lag     // unless it is Current, the records are old, and are flushed in the background

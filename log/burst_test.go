@@ -382,7 +382,7 @@ func TestSettleFlushesDirectoriesSideBySide(t *testing.T) {
 		for _, l := range r.logs {
 			l.WantFlush()
 		}
-		go s.Settle()
+		go s.RunFlush()
 		synctest.Wait()
 		if durable := r.logs[0].DurableEndOffset() + r.logs[1].DurableEndOffset(); durable != 1 {
 			t.Errorf("%d logs are durable while the first disk hangs", durable)

@@ -16,7 +16,7 @@ import (
 // are due in one group commit. A log that becomes due meanwhile waits for the next one. An idle flusher has no timer.
 //
 // The flusher's goroutine runs the group commits. On a quick disk, an appender that would only wait for the result
-// runs one inline instead (Store.Settle). That saves waking two threads, a third of a small produce's CPU time.
+// runs one inline instead (Store.RunFlush). That saves waking two threads, a third of a small produce's CPU time.
 type flusher struct {
 	dir      *directory
 	parallel int           // how many logs a group commit syncs at a time
@@ -24,7 +24,7 @@ type flusher struct {
 	wake     chan struct{} // signals that a log may be due
 	timer    *time.Timer   // signals wake at the earliest deadline
 
-	inlineRequested atomic.Bool  // an appender has promised to call Store.Settle
+	inlineRequested atomic.Bool  // an appender has promised to call Store.RunFlush
 	window          commitWindow // delays a group commit on a quick disk, to collect more appends
 	gather          gatherer     // does the same on a slow disk
 

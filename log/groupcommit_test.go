@@ -100,7 +100,7 @@ func TestAnUrgentAppendThatIsQueuedLateOverridesTheNextWindow(t *testing.T) {
 		f.enqueue(l, urgent) // the second half of a want whose first half came before that flush
 		mustAppend(t, l, records(0, "a"), 0)
 		l.WantFlush()
-		if s.Settle(); l.DurableEndOffset() != 1 {
+		if s.RunFlush(); l.DurableEndOffset() != 1 {
 			t.Error("the append waits, and no alarm is set")
 		}
 	})
@@ -116,7 +116,7 @@ func TestATimerClosesACommitWindowThatNoAppendCloses(t *testing.T) {
 		f.window.flushed(maxWindow, f.after(0))
 		mustAppend(t, l, records(0, "a"), 0)
 		l.WantFlush()
-		s.Settle()
+		s.RunFlush()
 		if synctest.Wait(); l.DurableEndOffset() != 0 {
 			t.Fatal("the flush has not waited")
 		}

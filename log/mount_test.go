@@ -90,7 +90,7 @@ func TestManyFilesAreSyncedAtOnce(t *testing.T) {
 			l.WantFlush()
 			logs = append(logs, l)
 		}
-		s.Settle()
+		s.RunFlush()
 		if fsys.calls != c.calls {
 			t.Errorf("%+v: %d calls", c, fsys.calls)
 		}
@@ -177,7 +177,7 @@ func TestErrorOfAnotherProgramsFileDoesNotFailTheDirectory(t *testing.T) {
 			if c.foreignLater {
 				addForeign()
 			}
-			s.Settle()
+			s.RunFlush()
 			if failed := last.Err() != nil; failed != c.fails || fsys.calls != c.calls {
 				t.Fatalf("%d calls of syncfs, want %d; error %v", fsys.calls, c.calls, last.Err())
 			}

@@ -113,7 +113,7 @@ func TestStalledDiskHoldsUpOnlyItsSyncs(t *testing.T) {
 		}
 		mustAppend(t, a, records(0, "b"), 0)
 		a.WantFlush()
-		s.Settle()
+		s.RunFlush()
 		if got := readAll(t, a, 0, 2, mib); len(got) != 2 {
 			t.Errorf("read %v", got)
 		}

@@ -22,7 +22,7 @@ func logToRename(t *testing.T, disk vfs.FS) (s *Store, content []string) {
 	for n := range renamedRecords {
 		mustAppend(t, l, records(0, fmt.Sprint("record ", n)), protocol.LeaderEpoch(n/29))
 		l.WantFlush()
-		s.Settle()
+		s.RunFlush()
 	}
 	if err := errors.Join(l.AdvanceLogStart(3), s.CheckpointHighWatermarks([]HighWatermark{{l, 50}})); err != nil {
 		t.Fatal(err)

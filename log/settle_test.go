@@ -8,22 +8,22 @@ import (
 	"ottla/protocol"
 )
 
-// TestSettleFlushesWithoutTheFlusher: no goroutine of the store runs, and what was wanted is durable when Settle returns.
+// TestSettleFlushesWithoutTheFlusher: no goroutine of the store runs, and what was wanted is durable when RunFlush returns.
 func TestSettleFlushesWithoutTheFlusher(t *testing.T) {
 	s := openStore(t, vfs.NewMem())
 	w := new(watcher)
 	l := openLog(t, s, DefaultConfig(), w)
-	if s.Unsettled() {
+	if s.FlushIsDue() {
 		t.Error("unsettled before anything was wanted")
 	}
 	mustAppend(t, l, records(0, "a", "b"), 0)
 	l.WantFlush()
-	if !s.Unsettled() {
-		t.Error("settled before Settle")
+	if !s.FlushIsDue() {
+		t.Error("settled before RunFlush")
 	}
-	s.Settle()
-	if got := w.last(); got != 2 || s.Unsettled() {
-		t.Errorf("durable up to %d, unsettled %t", got, s.Unsettled())
+	s.RunFlush()
+	if got := w.last(); got != 2 || s.FlushIsDue() {
+		t.Errorf("durable up to %d, unsettled %t", got, s.FlushIsDue())
 	}
 }
 
@@ -54,7 +54,7 @@ func TestSettlingBesideTheFlusherLosesNoWish(t *testing.T) {
 			l.RequestFlush()
 		} else {
 			l.WantFlush()
-			s.Settle()
+			s.RunFlush()
 		}
 		for int(l.DurableEndOffset()) <= i {
 			<-w.reached

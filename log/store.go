@@ -285,8 +285,8 @@ func (s *Store) shared(c Config) *Config {
 	return &own
 }
 
-// Unsettled tells whether Settle has something to do. It is cheap.
-func (s *Store) Unsettled() bool {
+// FlushIsDue tells whether RunFlush has something to do. It is cheap.
+func (s *Store) FlushIsDue() bool {
 	for _, d := range s.dirs {
 		if d.flusher.inlineRequested.Load() {
 			return true
@@ -295,10 +295,10 @@ func (s *Store) Unsettled() bool {
 	return false
 }
 
-// Settle runs the group commit that Log.WantFlush has asked for, on the caller's goroutine if the disks are quick and
+// RunFlush runs the group commit that Log.WantFlush has asked for, on the caller's goroutine if the disks are quick and
 // idle. Otherwise, and while the flush waits for more appends (see commitWindow), it leaves that to a later call or to
 // Run.
-func (s *Store) Settle() {
+func (s *Store) RunFlush() {
 	// The caller takes the first directory. The flushers of the others start meanwhile.
 	first := true
 	for _, d := range s.dirs {

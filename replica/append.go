@@ -62,7 +62,7 @@ func (p *Partition) appendIn(
 		p.waiters.Touch() // a fetch that finds the records asks for their flush
 	}
 	if acks == acksAll || p.hasWaiters() {
-		p.flush(o.Settles)
+		p.flush(o.CallerFlushes)
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ func (f *fetcher) apply(r reply) error {
 	l := f.session.link
 	l.silence.end()
 	err := f.session.ApplyResponse(r.body)
-	l.manager.o.Store.Settle()
+	l.manager.o.Store.RunFlush()
 	f.waitsSince = time.Now()
 	l.buffers.put(r.body, f.waitsSince)
 	l.silence.begin(f.waitsSince)

@@ -11,7 +11,7 @@ import (
 
 func TestACallWithNothingToTellWaitsForTheFlush(t *testing.T) {
 	for name, then := range map[string]func(*station){
-		"which comes":       func(b *station) { b.store.Settle() },
+		"which comes":       func(b *station) { b.store.RunFlush() },
 		"but not for a day": func(*station) { time.Sleep(linger) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,11 +20,11 @@ func (p *Partition) safeEnd() protocol.Offset {
 // requestFlush has the log flushed now, unless the topic commits without that.
 func (p *Partition) requestFlush() { p.flush(false) }
 
-// flush is requestFlush, but leaves the flush to the caller's log.Store.Settle if callerSettles.
-func (p *Partition) flush(callerSettles bool) {
+// flush is requestFlush, but leaves the flush to the caller's log.Store.RunFlush if callerFlushes.
+func (p *Partition) flush(callerFlushes bool) {
 	switch {
 	case !p.durable.Load():
-	case callerSettles:
+	case callerFlushes:
 		p.log.WantFlush()
 	default:
 		p.log.RequestFlush()

@@ -23,7 +23,7 @@ func TestWhoCatchesUpJoinsUnderLoad(t *testing.T) {
 			if err := s.ApplyResponse(reply); err != nil {
 				t.Fatal(err)
 			}
-			f.brokers[2].store.Settle()
+			f.brokers[2].store.RunFlush()
 		}
 		if len(f.brokers[1].proposals) == 0 && !f.part(1).isr.pending {
 			t.Errorf("the follower is not proposed: %+v", f.part(1).isr)
@@ -42,7 +42,7 @@ func TestWhoIsGoneIsNotWaitedFor(t *testing.T) {
 		if err := s.ApplyResponse(reply); err != nil {
 			t.Fatal(err)
 		}
-		f.brokers[2].store.Settle()
+		f.brokers[2].store.RunFlush()
 		f.answer(2, 1, s.NextRequest(true))
 		f.produce(1, 1)
 		f.expect("it is waited for", [2]protocol.Offset{7, 6})

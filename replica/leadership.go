@@ -53,7 +53,7 @@ func (l *Leadership) now() (protocol.LeaderEpoch, error) {
 }
 
 // Append appends one of the broker's own batches with acks=all, and returns its offset. It waits neither for the flush
-// nor for the followers. The caller calls log.Store.Settle when it has nothing more to append.
+// nor for the followers. The caller calls log.Store.RunFlush when it has nothing more to append.
 //
 // Errors: those of a Leadership and of Partition.Append.
 func (l *Leadership) Append(records []byte, guard log.Guard) (base protocol.Offset, err error) {
@@ -62,7 +62,7 @@ func (l *Leadership) Append(records []byte, guard log.Guard) (base protocol.Offs
 		return protocol.NoOffset, err
 	}
 	var info log.AppendInfo
-	o := log.AppendOptions{Origin: log.Internal, Settles: true, Guard: guard}
+	o := log.AppendOptions{Origin: log.Internal, CallerFlushes: true, Guard: guard}
 	if err := l.partition.appendIn(epoch, records, acksAll, o, &info); err != nil {
 		return protocol.NoOffset, err
 	}

@@ -47,7 +47,7 @@ func TestALeadershipEndsWithItsEpoch(t *testing.T) {
 		}
 		reached := 0
 		l.Await(2, func() { reached++ })
-		b.store.Settle()
+		b.store.RunFlush()
 		synctest.Wait()
 		if reached != 1 {
 			t.Fatalf("woken %d times when the records were durable", reached)
@@ -101,7 +101,7 @@ func TestALeadershipGoesOnInTheNextEpoch(t *testing.T) {
 		}
 		woken, w := false, p.waitOffset(2)
 		l.Await(2, func() { woken = true })
-		b.store.Settle()
+		b.store.RunFlush()
 		synctest.Wait()
 		id, leader := topicID("t"), int32(me)
 		b.apply(record.Of(&record.PartitionChange{TopicId: id[:], Leader: &leader, Replicas: &record.BrokerList{Ids: []int32{leader}}, Directories: make([]byte, 16), Isr: &record.BrokerList{Ids: []int32{leader}}}))
@@ -190,7 +190,7 @@ func TestACoordinatorOnALeadership(t *testing.T) {
 		want := make(map[string]string)
 		for round := range 3 {
 			b := launch(t, fs, rs...)
-			c := runtime.New(runtime.Options[tally]{Topic: "coordinated", Logger: quiet, Settle: b.store.Settle, NewMachine: func(_ int32, t *timeline.Timeline) tally {
+			c := runtime.New(runtime.Options[tally]{Topic: "coordinated", Logger: quiet, RunFlush: b.store.RunFlush, NewMachine: func(_ int32, t *timeline.Timeline) tally {
 				return tally{values: timeline.NewMap[string, string](t)}
 			}})
 			c.Lead(0, 0, b.leadership(t, "coordinated", 0))

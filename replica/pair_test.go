@@ -131,7 +131,7 @@ func (f *fleet) exchange(follower, leader protocol.BrokerID) {
 	if err := s.ApplyResponse(reply); err != nil {
 		f.t.Fatalf("%d follows %d: %v", follower, leader, err)
 	}
-	b.store.Settle()
+	b.store.RunFlush()
 }
 
 // answer is what a handler does.

@@ -104,7 +104,7 @@ func (s *Session) isFlushing() bool {
 // Resume queues the followers whose pause is over. It returns when the next one's is, or the zero time.
 func (s *Session) Resume(now time.Time) time.Time { return s.link.resumeDue(now) }
 
-// ApplyResponse appends a response's records. The caller then has them flushed (log.Store.Settle), which queues their
+// ApplyResponse appends a response's records. The caller then has them flushed (log.Store.RunFlush), which queues their
 // acknowledgements. An error ends the connection.
 func (s *Session) ApplyResponse(body []byte) error {
 	responses, err := peer.ScanReplicated(body, s.version)

@@ -29,18 +29,18 @@ func (p *Partition) EndTransaction(e log.TransactionEnd, info *log.AppendInfo) e
 }
 
 // endIn is appendIn for a marker.
-func (p *Partition) endIn(epoch protocol.LeaderEpoch, e log.TransactionEnd, settles bool, info *log.AppendInfo) error {
+func (p *Partition) endIn(epoch protocol.LeaderEpoch, e log.TransactionEnd, callerFlushes bool, info *log.AppendInfo) error {
 	if p.flags.has(belowMinISR) {
 		return p.errNotEnoughReplicas()
 	}
 	if err := p.log.EndTransaction(e, epoch, info); err != nil {
 		if now := p.currentEpoch(); now != epoch && p.leadsSince(epoch, now) {
-			return p.endIn(now, e, settles, info)
+			return p.endIn(now, e, callerFlushes, info)
 		}
 		return p.failed(epoch, err)
 	}
 	p.noteAppend(info)
-	p.flush(settles)
+	p.flush(callerFlushes)
 	return nil
 }
 

@@ -85,7 +85,7 @@ func (l *linger[M]) tick() {
 		l.arm()
 	}
 	l.mu.Unlock()
-	l.worker.runtime.Settle() // the next tick does not wait for it: a disk that hangs is not everybody's
+	l.worker.runtime.RunFlush() // the next tick does not wait for it: a disk that hangs is not everybody's
 	t.ended()
 }
 

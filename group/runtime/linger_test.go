@@ -18,7 +18,7 @@ func (g *rig) later(shard int32, key, value string) {
 
 func TestWhatLingersSharesAnAppendAndASettling(t *testing.T) {
 	settled := 0
-	inBubble(t, Options[*toy]{Linger: 5 * time.Millisecond, Settle: func() { settled++ }}, func(t *testing.T, g *rig, p *partition) {
+	inBubble(t, Options[*toy]{Linger: 5 * time.Millisecond, RunFlush: func() { settled++ }}, func(t *testing.T, g *rig, p *partition) {
 		p.follow = true
 		other := g.lead(1, 1)
 		other.follow = true
@@ -49,7 +49,7 @@ func TestASettlingThatHangsHoldsUpNoTick(t *testing.T) {
 			<-*c
 		}
 	}
-	inBubble(t, Options[*toy]{Linger: 5 * time.Millisecond, Settle: settle}, func(t *testing.T, g *rig, p *partition) {
+	inBubble(t, Options[*toy]{Linger: 5 * time.Millisecond, RunFlush: settle}, func(t *testing.T, g *rig, p *partition) {
 		p.follow = true
 		c := make(chan struct{})
 		defer close(c)

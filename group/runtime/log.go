@@ -13,7 +13,7 @@ import (
 // Errors carry a wire code: NOT_LEADER_OR_FOLLOWER when the epoch is over, KAFKA_STORAGE_ERROR, for what appends NOT_ENOUGH_REPLICAS and MESSAGE_TOO_LARGE besides.
 type PartitionLog interface {
 	// Append adds one batch, all or nothing, and says at which offset it is. It asks for acks=all (min.insync.replicas counts) and waits for nobody: the flush is hastened by
-	// Options.Settle at the latest. guard is 0 but for a transaction's records.
+	// Options.RunFlush at the latest. guard is 0 but for a transaction's records.
 	// records are patched in place and not kept.
 	Append(records []byte, guard log.Guard) (base protocol.Offset, err error)
 	// Read copies whole batches into buf, which it overwrites, and returns them: from the one that holds the offset from on, also above the high watermark. A batch larger

@@ -28,8 +28,9 @@ type Options[M Machine] struct {
 	MaxQueue   int           // operations of one shard that wait, for their turn or for the high watermark; 0: 100,000
 	Workers    int           // shards that work at a time; 0: one a processor, at least 2
 	Linger     time.Duration // how long what came by WriteLater lingers; negative: up to the runtime, which has it linger only while much comes
-	Settle     func()        // called when workers have nothing to do at the moment: the flush that Append asked for may be left to it. nil: nothing
-	Loads      int           // shards that load at a time; 0: 2
+	// RunFlush, if set, runs the flush that Append has asked for. A worker calls it when it has nothing else to do.
+	RunFlush func()
+	Loads    int // shards that load at a time; 0: 2
 	// MaxWrite returns the most bytes of one operation's records. It is asked only about those that exceed MaxBatch,
 	// which get an append of their own. nil: MaxBatch.
 	MaxWrite func() int
@@ -75,10 +76,10 @@ func New[M Machine](o Options[M]) *Runtime[M] {
 		}
 	}
 	o.MaxQueue = cmp.Or(o.MaxQueue, defaultMaxQueue)
-	o.Workers = cmp.Or(o.Workers, max(goruntime.GOMAXPROCS(0), 2)) // one may be held up by Settle
+	o.Workers = cmp.Or(o.Workers, max(goruntime.GOMAXPROCS(0), 2)) // one may be held up by RunFlush
 	o.Loads = cmp.Or(o.Loads, defaultLoads)
-	if o.Settle == nil {
-		o.Settle = func() {}
+	if o.RunFlush == nil {
+		o.RunFlush = func() {}
 	}
 	r := &Runtime[M]{Options: o, shards: make(map[int32]*shard[M])}
 	r.linger.worker, r.linger.pace.fixed = newWorker(r), o.Linger

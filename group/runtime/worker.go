@@ -25,7 +25,7 @@ func (w *worker[M]) run() {
 	for s := t.pull(); s != nil; s = t.pull() {
 		w.take(s)
 		if unsettled++; t.ended() || unsettled == settleAfter {
-			w.runtime.Settle()
+			w.runtime.RunFlush()
 			unsettled = 0
 		}
 	}

@@ -29,7 +29,7 @@ type Options struct {
 	Cluster  Cluster
 	Logger   *slog.Logger
 	Metrics  *Metrics // nil: shown nowhere
-	Settle   func()   // see runtime.Options
+	RunFlush func()   // see runtime.Options
 	// MaxBytes returns ottla.transactional.ids.max.bytes. nil: there is no limit.
 	MaxBytes func() int64
 	// MaxWrite returns the most bytes of a transaction's record. nil: runtime.DefaultMaxBatch.
@@ -75,7 +75,7 @@ func New(o Options) *Coordinator {
 		NewMachine: c.newShard,
 		Logger:     o.Logger,
 		Metrics:    o.Metrics.Metrics,
-		Settle:     o.Settle,
+		RunFlush:   o.RunFlush,
 		MaxWrite:   o.MaxWrite,
 	})
 	c.shards = c.runtime

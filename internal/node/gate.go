@@ -163,14 +163,14 @@ func (g *gate) oversized(c *server.Conn, size int, start []byte, cause error) {
 	}
 }
 
-// Unsettled and Settle pass the server's group commit on to the store.
+// FlushIsDue and RunFlush pass the server's group commit on to the store.
 
-func (g *gate) Unsettled() bool {
+func (g *gate) FlushIsDue() bool {
 	b := g.backend.Load()
-	return b != nil && b.store.Unsettled()
+	return b != nil && b.store.FlushIsDue()
 }
 
-func (g *gate) Settle() { g.backend.Load().store.Settle() }
+func (g *gate) RunFlush() { g.backend.Load().store.RunFlush() }
 
 // Batchable, BatchingActive and BatchDispatched let the server batch the requests of group members while the
 // group coordinator batches offset commits.

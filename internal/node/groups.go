@@ -31,7 +31,7 @@ func (n *Node) openGroups() {
 	n.mirrors.Groups = mirror.NewGroups(n.host)
 	groups := group.New(group.Options{
 		Settings: group.SettingsOf(configs.values()), Topics: topics, Logger: n.Logger, Metrics: n.metrics.groups,
-		Settle: n.store.Settle, Enlist: transactions{n.transactions}.verifyOffsets,
+		RunFlush: n.store.RunFlush, Enlist: transactions{n.transactions}.verifyOffsets,
 		Leaders:      lagLeaders{topics, pool},
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Cluster:      cluster.snapshot,

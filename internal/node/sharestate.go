@@ -26,7 +26,7 @@ func (n *Node) openShareState() {
 	n.metrics.shareState = runtime.NewMetrics(n.metrics.registry, state.Topic)
 	coordinator := state.NewCoordinator(state.CoordinatorOptions{
 		Cluster: cluster, WriteTimeout: configs.values().Millis("share.coordinator.write.timeout.ms"),
-		Settle: n.store.Settle, Logger: n.Logger, Metrics: n.metrics.shareState,
+		RunFlush: n.store.RunFlush, Logger: n.Logger, Metrics: n.metrics.shareState,
 		Prune: func(shard int32, before protocol.Offset) error {
 			p, err := topics.leader(protocol.TopicPartition{Topic: state.Topic, Partition: shard})
 			if err == nil {

@@ -88,7 +88,7 @@ func (n *Node) listen(ctx context.Context) error {
 	v := n.static()
 	frame := int(v.Int("socket.request.max.bytes"))
 	n.server = server.New(server.Options{
-		Dispatcher: n.gate, Settler: n.gate, ReadBatching: n.gate,
+		Dispatcher: n.gate, Flusher: n.gate, ReadBatching: n.gate,
 		ConnectDelay: n.gate.connectDelay, PeerEnded: n.gate.peerEnded,
 		MaxFrame: handlers.MaxFrame(frame), MaxPeerFrame: handlers.MaxPeerFrame(frame), Oversized: n.gate.oversized,
 		MemoryBudget: v.Int("ottla.memory.budget.bytes"), MaxPeers: n.budgets.Descriptors.Peers,

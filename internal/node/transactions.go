@@ -28,7 +28,7 @@ func (n *Node) openTransactions(router *txn.Router) {
 	cluster := &txnCluster{host: n.host, pool: pool, gate: n.gate, producerIDs: n.producerIDs}
 	configs := n.configs
 	coordinator := txn.New(txn.Options{
-		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,
+		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, RunFlush: n.store.RunFlush,
 		Logger: n.Logger, Metrics: n.metrics.transactions, MaxWrite: maxWrite(n.host, txn.Topic),
 		MaxBytes: func() int64 { return configs.values().Int("ottla.transactional.ids.max.bytes") },
 		Retired: func(id protocol.ProducerID) bool {

@@ -38,7 +38,7 @@ func (p *Parts) AsNode(ctx context.Context, r api.Request) (api.Response, error)
 // registry is used.
 func (p *Parts) Open() feature.Feature {
 	metrics := runtime.NewMetrics(p.Metrics, protocol.RegistryTopic)
-	coordinator := store.NewCoordinator(store.Options{Settle: p.Logs.Settle, Logger: p.Logger, Metrics: metrics})
+	coordinator := store.NewCoordinator(store.Options{RunFlush: p.Logs.RunFlush, Logger: p.Logger, Metrics: metrics})
 	cluster := &hostCluster{host: p.Host}
 	o := Options{
 		ClusterID: p.ClusterID, Version: report.Version,

@@ -33,7 +33,7 @@ func (s *Parts) openCatalog(j *journal.Journal) objectCatalog {
 	cluster := catalogCluster{s.Host}
 	c := objectCatalog{metrics: runtime.NewMetrics(s.Metrics, catalog.Topic)}
 	c.coordinator = catalog.NewCoordinator(catalog.CoordinatorOptions{
-		Cluster: cluster, Settle: s.Logs.Settle, Logger: s.Logger, Metrics: c.metrics,
+		Cluster: cluster, RunFlush: s.Logs.RunFlush, Logger: s.Logger, Metrics: c.metrics,
 	})
 	s.Catalog = catalog.NewClient(catalog.ClientOptions{
 		Broker: s.ID, Cluster: cluster, Local: c.coordinator,

@@ -169,7 +169,7 @@ func (h *Handlers) fetch(row *row, c *server.Call) {
 	}
 }
 
-// dispatch settles the call, or else sets f.step to what it must wait for.
+// dispatch answers the call or closes its connection, or else sets f.step to what it must wait for.
 func (f *fetchCall) dispatch() {
 	c := f.c
 	if err := f.parse(); err != nil {

@@ -12,11 +12,11 @@ import (
 // ParkLight and Close.
 type Dispatcher interface{ Dispatch(c *Call) }
 
-// Settler runs the group commit at the end of a pass: one disk sync for all that the pass has appended. It runs on the
+// Flusher runs the group commit at the end of a pass: one disk sync for all that the pass has appended. It runs on the
 // connection's reader, which reads nothing meanwhile, so it leaves long work to other goroutines.
-type Settler interface {
-	Unsettled() bool // cheap
-	Settle()
+type Flusher interface {
+	FlushIsDue() bool // cheap
+	RunFlush()
 }
 
 // Finisher builds the response of a parked call. It may read a log, but never waits. It runs with no lock held, after

@@ -53,8 +53,8 @@ func (r *reader) send() {
 // groupCommit syncs what the calls of this pass have appended. If that is slow, a timer stops holding the responses
 // back, so that a call that times out or is finished by another goroutine is answered without the reader.
 func (r *reader) groupCommit() {
-	s := r.conn.server.o.Settler
-	if s == nil || !s.Unsettled() {
+	s := r.conn.server.o.Flusher
+	if s == nil || !s.FlushIsDue() {
 		return
 	}
 	if r.slowCommit == nil {
@@ -66,15 +66,15 @@ func (r *reader) groupCommit() {
 	} else {
 		r.slowCommit.Reset(slowCommitTime)
 	}
-	s.Settle()
+	s.RunFlush()
 	r.slowCommit.Stop()
 }
 
 // hasWorkToShare reports whether ending the pass would sync or send, which further requests could share. Otherwise
 // reading ahead would only cost a system call.
 func (r *reader) hasWorkToShare() bool {
-	s := r.conn.server.o.Settler
-	return s != nil && s.Unsettled() || r.conn.responses.hasFinished()
+	s := r.conn.server.o.Flusher
+	return s != nil && s.FlushIsDue() || r.conn.responses.hasFinished()
 }
 
 // readMore reads what the socket has, without waiting. It drops an error, which the next blocking read gets again.

@@ -19,9 +19,9 @@ func (s *settler) Dispatch(c *Call) {
 	s.parking.Dispatch(c)
 }
 
-func (s *settler) Unsettled() bool { return s.left.Load() > 0 }
+func (s *settler) FlushIsDue() bool { return s.left.Load() > 0 }
 
-func (s *settler) Settle() {
+func (s *settler) RunFlush() {
 	if s.stuck != nil {
 		<-s.stuck
 	}
@@ -39,7 +39,7 @@ func newSettler() *settler { return &settler{parking: *newParking()} }
 func TestAPassSettles(t *testing.T) {
 	networks(t, func(t *testing.T, start func(Options) *fixture) {
 		s := newSettler()
-		f := start(Options{Dispatcher: s, Settler: s, MaxInFlight: 8})
+		f := start(Options{Dispatcher: s, Flusher: s, MaxInFlight: 8})
 		c := f.dial()
 		defer c.Close()
 		for _, n := range []int32{5, 50} {
@@ -57,12 +57,12 @@ func TestAPassSettles(t *testing.T) {
 	})
 }
 
-// TestRepliesLeaveWhileAPassSettles: a disk that hangs in Settle holds up the connection's reader, not the replies to calls that are finished by somebody else.
+// TestRepliesLeaveWhileAPassSettles: a disk that hangs in RunFlush holds up the connection's reader, not the replies to calls that are finished by somebody else.
 func TestRepliesLeaveWhileAPassSettles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSettler()
 		s.stuck = make(chan struct{})
-		f := startMem(t, Options{Dispatcher: s, Settler: s})
+		f := startMem(t, Options{Dispatcher: s, Flusher: s})
 		c := f.dial()
 		defer c.Close()
 		if _, err := c.Write(request(keyEcho, 7, "hello")); err != nil {

@@ -30,7 +30,7 @@ import (
 // Options are a server's settings. Zero values of the limits and time-outs mean the defaults below.
 type Options struct {
 	Dispatcher   Dispatcher
-	Settler      Settler      // nil: there is no group commit
+	Flusher      Flusher      // nil: there is no group commit
 	ReadBatching ReadBatching // nil: every request is read at once
 	Logger       *slog.Logger
 	Metrics      *Metrics     // nil counts nothing

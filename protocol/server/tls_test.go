@@ -91,9 +91,9 @@ type countingSettler struct {
 	syncs atomic.Int32
 }
 
-func (s *countingSettler) Settle() {
+func (s *countingSettler) RunFlush() {
 	s.syncs.Add(1)
-	s.settler.Settle()
+	s.settler.RunFlush()
 }
 
 func TestPipelinedRequestsOverTLSShareOneSync(t *testing.T) {
@@ -103,7 +103,7 @@ func TestPipelinedRequestsOverTLSShareOneSync(t *testing.T) {
 		<-sent // the pass begins when everything is in the socket
 		s.Dispatch(c)
 	})
-	socket := startTCPListener(t, Options{Dispatcher: dispatch, Settler: s}, tlsListener()).dial()
+	socket := startTCPListener(t, Options{Dispatcher: dispatch, Flusher: s}, tlsListener()).dial()
 	c, seal := dialCorked(t, socket)
 	defer c.Close()
 	const requests = 20
@@ -249,7 +249,7 @@ func BenchmarkPipelinedSyncs(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			const inFlight = 5
 			s := &slowSettler{}
-			server := New(Options{Dispatcher: s, Settler: s, MaxFrame: testMaxFrameOf})
+			server := New(Options{Dispatcher: s, Flusher: s, MaxFrame: testMaxFrameOf})
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				b.Fatal(err)
@@ -286,9 +286,9 @@ type slowSettler struct {
 
 func (s *slowSettler) Dispatch(c *Call) { c.Park(s); s.parked = append(s.parked, c) }
 func (s *slowSettler) Finish(*Call)     {}
-func (s *slowSettler) Unsettled() bool  { return len(s.parked) > 0 }
+func (s *slowSettler) FlushIsDue() bool { return len(s.parked) > 0 }
 
-func (s *slowSettler) Settle() {
+func (s *slowSettler) RunFlush() {
 	<-time.After(time.Millisecond)
 	for _, c := range s.parked {
 		c.Wake()

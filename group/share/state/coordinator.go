@@ -31,14 +31,14 @@ type Cluster interface {
 	LeaderEpoch(id protocol.TopicID, partition int32) protocol.LeaderEpoch
 }
 
-// CoordinatorOptions configure a Coordinator. Only Metrics and Settle may be nil.
+// CoordinatorOptions configure a Coordinator. Only Metrics and RunFlush may be nil.
 type CoordinatorOptions struct {
 	Cluster Cluster
 	// Prune deletes the records before an offset from a partition of Topic that this broker leads.
 	Prune func(shard int32, before protocol.Offset) error
 	// WriteTimeout bounds an operation's wait for the replicas: share.coordinator.write.timeout.ms.
 	WriteTimeout time.Duration
-	Settle       func() // see runtime.Options
+	RunFlush     func() // see runtime.Options
 	Logger       *slog.Logger
 	Metrics      *runtime.Metrics
 }
@@ -65,7 +65,7 @@ func (c *Coordinator) Lead(id int32, epoch protocol.LeaderEpoch, log runtime.Par
 	}
 	if c.runtime.Load() == nil {
 		c.runtime.Store(runtime.New(runtime.Options[*shard]{
-			Topic: Topic, NewMachine: c.newShard, Logger: c.o.Logger, Metrics: c.o.Metrics, Settle: c.o.Settle,
+			Topic: Topic, NewMachine: c.newShard, Logger: c.o.Logger, Metrics: c.o.Metrics, RunFlush: c.o.RunFlush,
 		}))
 	}
 	c.runtime.Load().Lead(id, epoch, log)

@@ -21,9 +21,9 @@ const maxBatchBytes = 8 << 20
 
 // Options configure a Coordinator.
 type Options struct {
-	Settle  func() // see runtime.Options
-	Logger  *slog.Logger
-	Metrics *runtime.Metrics
+	RunFlush func() // see runtime.Options
+	Logger   *slog.Logger
+	Metrics  *runtime.Metrics
 }
 
 // Coordinator holds the registry's state while this broker leads the topic's only partition. It starts no
@@ -49,7 +49,7 @@ func (c *Coordinator) Lead(epoch protocol.LeaderEpoch, log runtime.PartitionLog)
 	}
 	if c.runtime == nil {
 		c.runtime = runtime.New(runtime.Options[*machine]{
-			Topic: protocol.RegistryTopic, Logger: c.o.Logger, Metrics: c.o.Metrics, Settle: c.o.Settle,
+			Topic: protocol.RegistryTopic, Logger: c.o.Logger, Metrics: c.o.Metrics, RunFlush: c.o.RunFlush,
 			Workers: 2, MaxBatch: maxBatchBytes,
 			NewMachine: func(int32, *timeline.Timeline) *machine {
 				return &machine{state: NewState(), active: &c.active, writing: make(chan struct{}, 1)}

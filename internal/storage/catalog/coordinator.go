@@ -29,12 +29,12 @@ type Cluster interface {
 	Locate(id protocol.TopicID) (shard int32, leader protocol.BrokerID, exists bool)
 }
 
-// CoordinatorOptions configure a Coordinator. Only Settle and Metrics may be nil.
+// CoordinatorOptions configure a Coordinator. Only RunFlush and Metrics may be nil.
 type CoordinatorOptions struct {
-	Cluster Cluster
-	Settle  func() // see runtime.Options
-	Logger  *slog.Logger
-	Metrics *runtime.Metrics
+	Cluster  Cluster
+	RunFlush func() // see runtime.Options
+	Logger   *slog.Logger
+	Metrics  *runtime.Metrics
 }
 
 // Coordinator runs the shards that this broker leads. It starts no goroutine until it leads one, and
@@ -62,7 +62,7 @@ func (c *Coordinator) Lead(shard int32, epoch protocol.LeaderEpoch, log runtime.
 	}
 	if c.runtime == nil {
 		c.runtime = runtime.New(runtime.Options[*Machine]{
-			Topic: Topic, Logger: c.o.Logger, Metrics: c.o.Metrics, Settle: c.o.Settle, Workers: 2,
+			Topic: Topic, Logger: c.o.Logger, Metrics: c.o.Metrics, RunFlush: c.o.RunFlush, Workers: 2,
 			NewMachine: func(_ int32, t *timeline.Timeline) *Machine { return NewMachine(t) },
 		})
 	}
