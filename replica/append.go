@@ -59,10 +59,12 @@ func (p *Partition) appendIn(
 	p.countAppended(info)
 	p.noteAppend(info)
 	if acks != acksAll {
-		p.waiters.Touch() // a fetch that finds the records asks for their flush
+		// These records are flushed only when somebody needs them. Touch keeps the next fetch from skipping the
+		// partition as idle, and that fetch then requests the flush.
+		p.waiters.Touch()
 	}
 	if acks == acksAll || p.hasWaiters() {
-		p.flush(o.CallerFlushes)
+		p.requestFlush(o.CallerFlushes)
 	}
 	return nil
 }

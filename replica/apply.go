@@ -125,7 +125,7 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 		m.wakeUp()
 	}
 	if len(d.Brokers) > 0 {
-		m.checkDrops()
+		m.checkDeletions()
 	}
 	if first {
 		m.resumeMoves()

@@ -59,5 +59,5 @@ func (p *Partition) readFollowed(f *follower, o log.ReadOptions, out *log.ReadRe
 	f.hasConsumers.Store(true)
 	p.reviveWaiters()
 	out.Offsets = p.Offsets()
-	return p.readCommitted(o, out)
+	return p.readVisible(o, out)
 }

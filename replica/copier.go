@@ -94,7 +94,7 @@ func (c *Copier) write(info *log.AppendInfo, appendIn func(protocol.LeaderEpoch)
 		err = appendIn(epoch)
 		if info.Bytes > 0 {
 			p.noteAppend(info)
-			p.requestFlush()
+			p.requestFlush(false)
 			return err
 		}
 		if err == nil || p.currentEpoch() == epoch {

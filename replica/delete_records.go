@@ -91,11 +91,11 @@ func (p *Partition) AwaitDeleted(before protocol.Offset, done func(error)) {
 	d.count.Add(1)
 	d.mu.Unlock()
 	p.urge()
-	p.checkDrops()
+	p.checkDeletions()
 }
 
-// checkDrops completes the requests whose records every replica has deleted, or all if the leadership is over.
-func (p *Partition) checkDrops() {
+// checkDeletions completes the requests whose records every replica has deleted, or all if the leadership is over.
+func (p *Partition) checkDeletions() {
 	d := &p.manager.drops
 	if d.count.Load() == 0 {
 		return
@@ -131,13 +131,13 @@ func (p *Partition) checkDrops() {
 	}
 }
 
-// checkDrops follows a change of the brokers, because requests do not wait for a fenced one.
-func (m *Manager) checkDrops() {
+// checkDeletions follows a change of the brokers, because requests do not wait for a fenced one.
+func (m *Manager) checkDeletions() {
 	m.drops.mu.Lock()
 	waiting := slices.Collect(maps.Keys(m.drops.all))
 	m.drops.mu.Unlock()
 	for _, p := range waiting {
-		p.checkDrops()
+		p.checkDeletions()
 	}
 }
 
@@ -170,7 +170,7 @@ func (p *Partition) durableStart() protocol.Offset {
 
 // startSaved ends the leader's waits, or has the follower report its new start.
 func (p *Partition) startSaved() {
-	p.checkDrops()
+	p.checkDeletions()
 	if f := p.follower.Load(); f != nil {
 		f.link.resume(f, awaitingResponse)
 	}

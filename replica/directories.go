@@ -25,7 +25,7 @@ type places struct {
 // maxPlaces is how many are told together.
 const maxPlaces = 2000
 
-// check has the controller told if the image is wrong about p. A replica that is being copied has no directory there until it is in sync, and one that was given up (mend.go) has none.
+// check has the controller told if the image is wrong about p. A replica that is being copied has no directory there until it is in sync, and one that was given up (repair.go) has none.
 func (q *places) check(p *Partition, state *image.Partition) {
 	at := slices.Index(state.Replicas, p.manager.o.Broker)
 	if p.manager.o.Controller == nil || at < 0 || state.Directories[at] == image.Copying || state.Directories[at] == image.Lost || state.Directories[at] == p.log.DirectoryID() || p.manager.moves.agreed(p) {

@@ -12,7 +12,7 @@ const (
 	inISR flagBit = 1 << iota
 	// belowMinISR: the ISR is smaller than min.insync.replicas.
 	belowMinISR
-	// pacedCopy: a throttle applies to the copying of this replica.
+	// throttledCopy: a throttle applies to the copying of this replica.
 	throttledCopy
 	// ownRate: the throttle of this copy is the cluster's own, not an administrator's.
 	ownRate

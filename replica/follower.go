@@ -29,7 +29,7 @@ type follower struct {
 	isAhead      atomic.Bool // the last fetch request has acknowledged nothing: see fetchahead.go
 	notBefore    time.Time   // see staggered
 
-	// Only the link's goroutine uses these.
+	// Only the link's goroutine uses these, or a truncation that it waits for.
 	hasCommitted bool // the log reaches the last high watermark that the leader has sent
 	last         copyProgress
 	awaitsCheck  bool // see refuseUnchecked

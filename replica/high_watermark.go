@@ -1,8 +1,8 @@
 package replica
 
-// This file commits records on the leader. Three events can advance the high watermark: an append to a memory topic,
-// the leader's own flush, and a follower's fetch (leader_fetch.go). Each ends in unlockAndCommit, which wakes the
-// producers that wait with acks=all, and the consumers.
+// This file commits records on the leader. The high watermark advances with the leader's own flush (or its append, for a
+// memory topic), with a follower's fetch (leader_fetch.go), and when the ISR shrinks or a leadership begins
+// (partition.go). Each ends in unlockAndCommit, which wakes the producers that wait with acks=all, and the consumers.
 
 import (
 	"ottla/log"
@@ -17,11 +17,9 @@ func (p *Partition) safeEnd() protocol.Offset {
 	return p.log.LogEndOffset()
 }
 
-// requestFlush has the log flushed now, unless the topic commits without that.
-func (p *Partition) requestFlush() { p.flush(false) }
-
-// flush is requestFlush, but leaves the flush to the caller's log.Store.RunFlush if callerFlushes.
-func (p *Partition) flush(callerFlushes bool) {
+// requestFlush asks for a flush, unless the topic commits without one. With callerFlushes it leaves the flush to the
+// caller's log.Store.RunFlush, and otherwise it wakes the flusher.
+func (p *Partition) requestFlush(callerFlushes bool) {
 	switch {
 	case !p.durable.Load():
 	case callerFlushes:

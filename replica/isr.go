@@ -116,8 +116,8 @@ func (s *isrState) recordFetch(from *Subscription, r *peer.PartitionRequest, log
 	if !s.recordOffset(from.broker, from.epoch, r.Offset, logEnd, now) {
 		return false
 	}
-	// The next flush may have begun before the leader got this acknowledgement, and so never reach the present log
-	// end. The follower's lag is measured against the earlier one until it has reached that.
+	// The follower's next flush may have begun before this acknowledgement arrived, so it may not reach the leader's
+	// present log end. Keep measuring its lag against the leader's log end at its previous fetch, until it reaches that.
 	if r.Kind == peer.AcknowledgeOnly && r.Offset < before.leaderEndAtFetch {
 		f.fetchedAt, f.leaderEndAtFetch = before.fetchedAt, before.leaderEndAtFetch
 	}

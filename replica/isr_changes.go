@@ -78,8 +78,9 @@ func (p *Partition) proposeISR(now time.Time) isrChange {
 	}}
 }
 
-// mayJoin reports whether a follower may join the ISR once it has caught up. One that has stepped aside may do so
-// only while the ISR is short, or to replace a sicker follower. The caller holds mu.
+// mayJoin reports whether a follower may join the ISR once it has caught up. One whose broker the controller has
+// marked as unfit (slow or stalled) may join only while the ISR is short, or to replace a follower that is worse off.
+// The caller holds mu.
 func (p *Partition) mayJoin(id protocol.BrokerID) bool {
 	img := p.manager.image.Load()
 	b := img.Broker(id)

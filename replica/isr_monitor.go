@@ -1,7 +1,7 @@
 package replica
 
-// A follower's request changes the ISR at once; see Partition.recordFetch. This file makes the changes that time alone
-// brings: above all, it removes a follower that has stopped fetching.
+// A leader proposes ISR changes when it gets a follower's request; see Partition.recordFetch. This file proposes those
+// that time alone brings: above all, the removal of a follower that is behind and has stopped fetching.
 
 import (
 	"sync"

@@ -52,7 +52,7 @@ func (p *Partition) recordFetch(s *Subscription, r *peer.PartitionRequest) (log.
 			p.manager.monitor(p)
 		}
 		p.manager.isrChanges.add(change)
-		p.checkDrops()
+		p.checkDeletions()
 		return log.Diverging{}, nil
 	}
 	p.mu.Unlock()

@@ -17,7 +17,7 @@ func (o *observer) Durable(_ *log.Log, end protocol.Offset) {
 	}
 }
 
-// Offline wakes the waiting requests, which then find the storage error.
+// Offline wakes the waiting requests. A fetch then finds the storage error, and a produce gets NOT_LEADER_OR_FOLLOWER.
 func (o *observer) Offline(l *log.Log, _ error) {
 	p := (*Partition)(o)
 	p.manager.o.Metrics.offline.Inc()

@@ -29,7 +29,7 @@ type Partition struct {
 	waiters purgatory.List
 	stable  atomic.Pointer[stable] // nil until it is needed
 
-	// These are changed under mu, and read without it.
+	// These are read without mu.
 	leaderEpoch   atomic.Int32 // -1 unless this broker leads
 	firstEpoch    atomic.Int32 // of the leadership; changed before leaderEpoch
 	begun         atomic.Bool  // the leadership has loaded the log, and knows the high watermark
@@ -69,7 +69,7 @@ func (p *Partition) currentEpoch() protocol.LeaderEpoch {
 type roleChange struct {
 	previous protocol.LeaderEpoch // in which this broker has led, or -1
 	// continues says that the leadership goes on. No other broker can have led between consecutive epochs, so the leader
-	// still has all that it wrote. The epoch rises like that when another replica is removed.
+	// still has all that it wrote. The epoch rises like that when another replica is unassigned.
 	continues bool
 
 	continuesInNewEpoch        bool
@@ -104,7 +104,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 		}
 	}
 	p.dropSubscribers(state.Replicas)
-	p.checkDrops()
+	p.checkDeletions()
 	switch {
 	case c.previous != protocol.NoLeaderEpoch && !c.continues:
 		p.failWaiters()
@@ -112,7 +112,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 		// A smaller ISR, a lower min.insync.replicas or another durability may commit more records.
 		p.noteLeaderEnd(p.safeEnd(), t.log.Durable)
 	}
-	p.requestFlush() // a memory topic may have become durable
+	p.requestFlush(false) // a memory topic may have become durable
 }
 
 // changeRole is the part of update that needs mu.
@@ -175,7 +175,7 @@ func (p *Partition) resign() {
 	p.manager.tiered.replace(ended, nil)
 	p.stopFollowing()
 	p.dropSubscribers(nil)
-	p.checkDrops()
+	p.checkDeletions()
 	p.failWaiters()
 }
 
@@ -242,7 +242,7 @@ func (p *Partition) begin() error {
 		p.manager.monitor(p)
 	}
 	p.wake(high, 0)
-	p.requestFlush()
+	p.requestFlush(false)
 	return nil
 }
 

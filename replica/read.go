@@ -54,11 +54,11 @@ func (p *Partition) Read(o log.ReadOptions, out *log.ReadResult) error {
 		return err
 	}
 	out.Offsets = p.Offsets()
-	return p.readCommitted(o, out)
+	return p.readVisible(o, out)
 }
 
-// readCommitted reads within out.Offsets.
-func (p *Partition) readCommitted(o log.ReadOptions, out *log.ReadResult) error {
+// readVisible reads what the isolation level may see of out.Offsets.
+func (p *Partition) readVisible(o log.ReadOptions, out *log.ReadResult) error {
 	if o.LastFetchedEpoch >= 0 {
 		if diverges, err := p.diverging(o, out); diverges || err != nil {
 			return err
@@ -81,7 +81,7 @@ func (p *Partition) readCommitted(o log.ReadOptions, out *log.ReadResult) error 
 	}
 	if o.From >= limit {
 		if out.Offsets.HighWatermark < out.Offsets.LogEnd {
-			p.requestFlush() // a consumer waits for these records
+			p.requestFlush(false) // a consumer waits for these records
 		}
 		return nil
 	}
@@ -149,7 +149,7 @@ func (p *Partition) Promised() protocol.Offset {
 	if !alone {
 		return high
 	}
-	p.requestFlush()
+	p.requestFlush(false)
 	return end
 }
 

@@ -40,7 +40,7 @@ func (p *Partition) endIn(epoch protocol.LeaderEpoch, e log.TransactionEnd, call
 		return p.failed(epoch, err)
 	}
 	p.noteAppend(info)
-	p.flush(callerFlushes)
+	p.requestFlush(callerFlushes)
 	return nil
 }
 

@@ -23,7 +23,7 @@ type truncations struct {
 	running sync.WaitGroup
 }
 
-// apply is link.take, but may leave a truncation running. The entries of one partition keep their order.
+// apply applies one partition's response, but may leave a truncation running. A partition's responses keep their order.
 func (t *truncations) apply(l *leaderLink, o *peer.PartitionResponse) {
 	if t.started[o.TopicIDPartition] {
 		t.wait()

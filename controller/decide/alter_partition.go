@@ -15,8 +15,8 @@ import (
 //
 // A proposal that puts the last replica in sync that a reassignment adds also ends that.
 //
-// Differs from Apache Kafka: who proposes the ISR that there is gets a new partition epoch all the same. By that a leader makes sure that an earlier proposal, of which it has heard nothing,
-// will not be committed any more.
+// Differs from Apache Kafka: proposing the current ISR raises the partition epoch too. A leader does that to make sure
+// that an earlier proposal, whose outcome it has not learned, can no longer be committed.
 func (d *decision) alterPartitions(req *kmsg.AlterPartitionRequest) (Outcome, error) {
 	if req.Version < 3 {
 		return Outcome{}, protocol.Errorf(kerr.UnsupportedVersion,
@@ -80,7 +80,7 @@ func (d *decision) alterPartition(by protocol.BrokerID, topic protocol.TopicID, 
 func (d *decision) checkProposal(by protocol.BrokerID, p *image.Partition, req *kmsg.AlterPartitionRequestTopicPartition) (isr []protocol.BrokerID, err error) {
 	switch {
 	case req.LeaderEpoch > int32(p.LeaderEpoch), req.PartitionEpoch > int32(p.PartitionEpoch):
-		return nil, kerr.NotController // another one is, and has decided what is not known here
+		return nil, kerr.NotController // a newer active controller has made that epoch
 	case req.LeaderEpoch < int32(p.LeaderEpoch):
 		return nil, kerr.FencedLeaderEpoch
 	case by != p.Leader:
@@ -101,7 +101,7 @@ func (d *decision) checkProposal(by protocol.BrokerID, p *image.Partition, req *
 		return nil, kerr.InvalidRequest
 	}
 	for _, id := range isr {
-		// Who has been away since the leader saw it may lack what it had then. -1 is whoever is registered, as in Kafka.
+		// A broker that has restarted since the leader saw it may have lost records. As in Kafka, -1 matches any epoch.
 		if !d.serves(p, id) || epochs[id] != -1 && int64(d.view.Broker(id).Epoch) != epochs[id] {
 			return nil, kerr.IneligibleReplica
 		}

@@ -6,7 +6,7 @@ import (
 	"ottla/protocol"
 )
 
-// Fence takes a broker out of service whose session is over; nil if that incarnation is out of it already. Like the outcome of a heartbeat it may be cut.
+// Fence fences a broker whose session has expired. It returns nil if that incarnation is fenced already.
 func Fence(env Env, v *image.Image, id protocol.BrokerID, epoch protocol.BrokerEpoch) []*record.Record {
 	d := &decision{Env: env, view: v}
 	b := v.Broker(id)
@@ -17,7 +17,8 @@ func Fence(env Env, v *image.Image, id protocol.BrokerID, epoch protocol.BrokerE
 	return d.records
 }
 
-// The record about the broker comes last: where the entry is cut, who does it again does what is missing.
+// These records may span several raft entries, of which only the first ones may be committed. So the record about the
+// broker comes last, and the next controller repeats the decision for the partitions that are left.
 
 func (d *decision) fence(b *image.Broker) {
 	(&standing{decision: d, broker: b.ID, online: b.Dirs}).settle()

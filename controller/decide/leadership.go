@@ -10,26 +10,28 @@ import (
 	"ottla/protocol/config"
 )
 
-// standing is what becomes of one broker: whether it may lead from now on, and which of its directories are online. The partitions that it holds follow from it:
+// standing is a broker's new state, from which the ISR, ELR and leader of each of its partitions follow:
 //
-//   - One that may not lead leaves the ISR, and what it led goes to the first replica in sync that may lead, or stays without a leader.
-//   - While the ISR is smaller than min.insync.replicas, who leaves it joins the ELR: it holds all that is committed, as nothing more is committed until the ISR is
-//     large enough again (KIP-966). With an empty ISR a member of the ELR leads.
-//   - One that may lead gets what has no leader and what it is in sync with.
-//   - A replica that may have lost records that it answered for leaves the ELR too: its directory is not online, or the page cache was lost and the topic's records need not be on a disk
-//     to count. Unless nobody else vouches for the partition: then it stays. It leads when it can be read, as nothing better will come.
+//   - A broker that may not lead leaves the ISR. Its leaderships go to the first in-sync replica that may lead, if any.
+//   - While the ISR is below min.insync.replicas, a replica that leaves it joins the ELR. It has all committed records,
+//     because nothing is committed until the ISR has grown again (KIP-966). If the ISR is empty, an ELR member leads.
+//   - A broker that may lead takes the leaderless partitions that it is in sync with.
+//   - A replica that may have lost acknowledged records leaves the ELR too, unless it is the last member of the ISR and
+//     the ELR. Then it stays, and leads once it can be read, because no better replica will come.
 type standing struct {
 	*decision
 	broker protocol.BrokerID
-	leads  bool // it may
+	leads  bool // it may lead
 	online []protocol.DirectoryID
-	// fewer says that a directory that it had is not online, or may not be: replicas that lie nobody knows where may be lost with it.
-	fewer bool
-	// fresh says that the process is another one. It cannot tell damage in its newest records from a torn end, and followers would cut off what it lacks: so it is not in sync where another replica is up,
-	// and leads only what nobody else can. That it does in a new leader epoch, as what it lost in between must not pass for the same history.
-	fresh bool
-	// forgot says that the page cache was lost with the process before; careless, that the broker's own settings let records count that were nowhere else.
-	forgot, careless bool
+	// lostDirectory says that one of its log directories is or may be offline. A replica whose directory is not known
+	// may have been in that one.
+	lostDirectory bool
+	// restarted says that this is a new process. It cannot tell corruption in its newest records from a torn write, and
+	// followers would truncate what it lacks. So it leaves the ISR wherever another replica is up, and leads only what
+	// nobody else can. It does so in a new leader epoch, so that a loss does not pass for the same history.
+	restarted     bool
+	lostPageCache bool // the machine went down with the previous process
+	staticMemory  bool // the broker's static settings had ottla.durability=memory
 	// outdated says that the directories were last used by an earlier process than the one that was registered.
 	outdated bool
 }
@@ -50,7 +52,8 @@ func (s *standing) settle() {
 
 // mayLeadIncomplete tells whether the broker may have lost committed records, and may lead all the same.
 func (s *standing) mayLeadIncomplete(t *image.Topic, p *image.Partition) bool {
-	return (s.outdated || s.forgot) && isEligible(p, s.broker) && !s.outlived(p) && (s.outdated || s.inMemory(t))
+	return (s.outdated || s.lostPageCache) && isEligible(p, s.broker) && !s.otherReplicaIsUp(p) &&
+		(s.outdated || s.inMemory(t))
 }
 
 // change is what becomes of one partition; nil if nothing does.
@@ -61,17 +64,17 @@ func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
 		return nil
 	}
 	next := new(*p)
-	if lost := s.lost(t, p.Directories[at]); lost || !s.leads || s.fresh && s.outlived(p) {
+	if lost := s.lost(t, p.Directories[at]); lost || !s.leads || s.restarted && s.otherReplicaIsUp(p) {
 		next.ISR, next.ELR = s.leave(t, p, lost)
 	}
-	if s.fresh {
+	if s.restarted {
 		s.markUnlocated(next, at)
 	}
-	if s.elect(t, p, next); s.fresh {
+	if s.elect(t, p, next); s.restarted {
 		s.replaceDirectory(next, at)
 	}
 	k := s.zonedDifference(t, p, next)
-	if s.fresh && next.Leader == s.broker {
+	if s.restarted && next.Leader == s.broker {
 		k.Leader = (*int32)(&next.Leader)
 	}
 	if k.Isr == nil && k.Elr == nil && k.LastKnownElr == nil && k.Leader == nil && k.Directories == nil {
@@ -81,8 +84,8 @@ func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
 	return k
 }
 
-// outlived tells whether somebody else vouches for a partition who is known to be up.
-func (s *standing) outlived(p *image.Partition) bool {
+// otherReplicaIsUp reports whether another member of the ISR or the ELR is known to be up.
+func (s *standing) otherReplicaIsUp(p *image.Partition) bool {
 	up := func(id protocol.BrokerID) bool {
 		return id != s.broker && s.serves(p, id) && s.sessions().Alive(s.now, id)
 	}
@@ -105,9 +108,9 @@ func (s *standing) has(d protocol.DirectoryID) bool {
 // unknown tells whether a replica may be in any directory of its broker.
 func unknown(d protocol.DirectoryID) bool { return d.IsZero() || d == image.Copying }
 
-// lost tells whether a replica of the broker may lack records that it answered for.
+// lost reports whether a replica of the broker may lack records that it has acknowledged.
 func (s *standing) lost(t *image.Topic, d protocol.DirectoryID) bool {
-	return !s.has(d) || s.fewer && unknown(d) || s.forgot && s.inMemory(t)
+	return !s.has(d) || s.lostDirectory && unknown(d) || s.lostPageCache && s.inMemory(t)
 }
 
 // leave is the ISR and the ELR without the broker, or with it in the ELR.
@@ -137,17 +140,17 @@ func (d *decision) eligible(t *image.Topic, p, next *image.Partition) []protocol
 	})
 }
 
-// inMemory tells whether the broker's replicas of a topic answer for records that are in the page cache only.
+// inMemory reports whether the broker's replicas of a topic acknowledge records that are only in the page cache.
 func (s *standing) inMemory(t *image.Topic) bool {
 	v := s.settings(t)
 	v.DynamicBroker, v.Static = s.view.Config(config.Broker, strconv.Itoa(int(s.broker))), nil // not those of the node that decides
-	if s.careless {
-		v.Static = carelessSettings
+	if s.staticMemory {
+		v.Static = memorySettings
 	}
 	return v.String("ottla.durability") == "memory"
 }
 
-var carelessSettings = map[string]string{"ottla.durability": "memory"}
+var memorySettings = map[string]string{"ottla.durability": "memory"}
 
 // settings is what holds for a topic.
 func (d *decision) settings(t *image.Topic) config.Values {
@@ -156,13 +159,14 @@ func (d *decision) settings(t *image.Topic) config.Values {
 	return v
 }
 
-// elect gives next, which p becomes, a leader if there is one: the one so far, else the first replica that may be. A fresh process comes last.
+// elect sets the leader of next, which p becomes: the current one, or else the first replica that may lead. A restarted
+// broker comes last.
 func (s *standing) elect(t *image.Topic, p, next *image.Partition) {
 	can := func(id protocol.BrokerID) bool {
 		vouches := slices.Contains(next.ISR, id) || len(next.ISR) == 0 && slices.Contains(next.ELR, id)
 		return vouches && s.mayLead(next, id)
 	}
-	may := func(id protocol.BrokerID) bool { return can(id) && !(s.fresh && id == s.broker) }
+	may := func(id protocol.BrokerID) bool { return can(id) && !(s.restarted && id == s.broker) }
 	preferred := func(id protocol.BrokerID) bool { return may(id) && !s.brokerState(id, t, next).electedLast() }
 	next.Leader = protocol.NoBroker
 	if may(p.Leader) {
@@ -220,7 +224,8 @@ func (d *decision) change(t *image.Topic, n int32, next *image.Partition) *recor
 	return k
 }
 
-// difference is the change that makes of p what next is. The same leader stays in its epoch, unless a replica goes: what that one has told, or still tells, must not count when it comes again, with nothing.
+// difference returns the record that turns p into next. An unchanged leader keeps its epoch, unless a replica is
+// unassigned. That replica may be added again with an empty log, and the offsets that it reported must not count then.
 func difference(p, next *image.Partition) *record.PartitionChange {
 	k := &record.PartitionChange{
 		Replicas: changed(p.Replicas, next.Replicas), Isr: changed(p.ISR, next.ISR), Elr: changed(p.ELR, next.ELR), LastKnownElr: changed(p.LastKnownELR, next.LastKnownELR),

@@ -32,7 +32,7 @@ func setDirectory(p *image.Partition, at int, directory protocol.DirectoryID) {
 // replica is. If no other replica is eligible, the broker must not create this one anew and lead.
 func (s *standing) markUnlocated(next *image.Partition, at int) {
 	was := s.view.Broker(s.broker)
-	if was != nil && s.fewer && next.Directories[at].IsZero() && isEligible(next, s.broker) {
+	if was != nil && s.lostDirectory && next.Directories[at].IsZero() && isEligible(next, s.broker) {
 		setDirectory(next, at, image.Unlocated)
 	}
 }
@@ -56,7 +56,7 @@ func (s *standing) replaceDirectory(next *image.Partition, at int) {
 
 // registering is the broker whose directories the image does not show yet, or NoBroker.
 func (s *standing) registering() protocol.BrokerID {
-	if s.fresh {
+	if s.restarted {
 		return s.broker
 	}
 	return protocol.NoBroker

@@ -57,9 +57,10 @@ func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome,
 	fresh := !amends || was.Fenced
 	(&standing{
 		decision: d, broker: id, leads: !k.Fenced && !k.InControlledShutdown, online: online,
-		fewer: was == nil || !containsAll(online, was.Dirs),
-		fresh: fresh, forgot: fresh && req.PreviousBrokerEpoch < 0, careless: req.PreviousBrokerEpoch == CacheLostInMemory,
-		outdated: was != nil && !amends && 0 <= req.PreviousBrokerEpoch && req.PreviousBrokerEpoch < int64(was.Epoch),
+		lostDirectory: was == nil || !containsAll(online, was.Dirs),
+		restarted:     fresh, lostPageCache: fresh && req.PreviousBrokerEpoch < 0,
+		staticMemory: req.PreviousBrokerEpoch == CacheLostInMemory,
+		outdated:     was != nil && !amends && 0 <= req.PreviousBrokerEpoch && req.PreviousBrokerEpoch < int64(was.Epoch),
 	}).settle()
 	if fresh && !k.Fenced && len(d.records) > 1 { // in service with the last record: of an entry that is cut only the first part may be committed
 		k.Fenced = true

@@ -100,8 +100,9 @@ func CheckSuperseded(s Storage, img *image.Image, topic string) error {
 	return nil
 }
 
-// Confirm is the last step before a committed batch is acknowledged. The wait for its replicas can take longer than a
-// restore waits for the old cluster's last acknowledgements.
+// Confirm is the last step before a committed batch is acknowledged. It checks again that no restored cluster has taken
+// over the object store. A restore waits only a limited time for this cluster's last acknowledgements, and the batch may
+// have waited longer than that for its replicas.
 func (r *Router) Confirm(id protocol.TopicID) error {
 	if r.Storage == nil || !r.Storage.Superseded() {
 		return nil

@@ -23,7 +23,8 @@ package handlers
 //  1. The whole body is parsed. A malformed one closes the connection before anything is appended.
 //  2. The first batch of a transaction in a partition is verified with the coordinator (00_produce_transaction.go).
 //  3. Each batch is checked and appended, and its result is written to the response (00_produce_batch.go).
-//  4. With acks=-1 the call is parked until the high watermark has passed every batch (00_produce_acks.go). With acks=1
+//  4. The connection's reader syncs the appends of all its pending requests together (server.Flusher).
+//  5. With acks=-1 the call is parked until the high watermark has passed every batch (00_produce_acks.go). With acks=1
 //     the response is sent at once. With acks=0 there is none, so an error closes the connection instead, which makes
 //     the client refresh its metadata.
 //
@@ -103,7 +104,8 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 		p.end()
 		return
 	}
-	// librdkafka sends a request for each partition, so many small requests must be able to wait at once.
+	// A batch of a diskless topic waits long for its upload, and librdkafka sends a request for each partition. So such
+	// requests do not count towards the connection's limit of calls in flight.
 	light := p.batch.Topic.Deferred() && p.scanner.AllPartitions == 1
 	p.releaseRequest()
 	if p.scanner.Acks == acksNone {
@@ -140,7 +142,8 @@ func (p *produceCall) appendAll() error {
 	p.request = ingest.Request{
 		Router: h.router(), Writer: p, Conn: c.Conn, Acks: p.scanner.Acks, FrameBytes: len(c.Body),
 		TransactionalID: p.scanner.TransactionalID, AddsPartitions: c.Version >= addsSince,
-		Deadline: c.Received.Add(min(p.timeout(), defaultTimeout) * 9 / 10), // so that the producer is told the reason
+		// For batches that ingest sends elsewhere. They give up before the request does, so the producer learns why.
+		Deadline: c.Received.Add(min(p.timeout(), defaultTimeout) * 9 / 10),
 	}
 	refusal := p.authorizeTransaction()
 	if refusal == nil && p.request.Transactional {

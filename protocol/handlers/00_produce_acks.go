@@ -1,8 +1,9 @@
 package handlers
 
 // This file is the wait of a Produce with acks=-1. The response is written at the append, as if all batches succeed,
-// and the call is parked. The purgatory wakes it when the high watermark has passed every batch, when a partition has
-// lost its leadership, or after timeout_ms. Finish then corrects the results of the batches that were not acknowledged.
+// and the call is parked. The purgatory wakes it after timeout_ms, or once each batch is either below the high
+// watermark or in a partition that has failed or lost its leadership. Finish then corrects the results of the batches
+// that were not acknowledged.
 
 import (
 	"slices"

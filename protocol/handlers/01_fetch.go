@@ -86,10 +86,12 @@ var errNoPartitions = errors.New("fetch request sent to a controller-only node: 
 type fetchStep uint8
 
 const (
-	respond      fetchStep = iota
-	awaitRecords           // until min_bytes are available, a partition fails, or the deadline passes
-	awaitIO                // until fetchPass.io is done; as in Kafka, max_wait_ms does not limit that
-	awaitSession           // until the connection's earlier fetch in the same session is answered
+	respond fetchStep = iota
+	// awaitRecords lasts until min_bytes are available, a partition fails or begins a new segment, a load from the object
+	// store ends, or the deadline passes.
+	awaitRecords
+	awaitIO      // until fetchPass.io is done; as in Kafka, max_wait_ms does not limit that
+	awaitSession // until the connection's earlier fetch in the same session is answered
 )
 
 // fetchPass is what one pass over the partitions has found.
@@ -114,8 +116,11 @@ type fetchPass struct {
 // chooseStep decides whether a fetch responds or waits.
 func chooseStep(found fetchPass, minBytes int, maxWaitMs int32) fetchStep {
 	tooLittle := found.available < int64(minBytes) && maxWaitMs > 0
+	waitHelps := found.readable && !found.urgent
 	switch {
-	case found.overdue, (tooLittle || found.loading) && found.readable && !found.urgent:
+	case found.overdue:
+		return awaitRecords
+	case waitHelps && (tooLittle || found.loading):
 		return awaitRecords
 	case len(found.io) > 0:
 		return awaitIO
@@ -128,7 +133,7 @@ type fetchCall struct {
 	h   *Handlers
 	row *row
 	c   *server.Call
-	img *image.Image // nil while the call is parked
+	img *image.Image // of the current pass
 
 	scanner            wire.FetchScanner
 	session            session.Context
@@ -222,7 +227,7 @@ func (f *fetchCall) parse() error {
 
 // check returns the error that fails all partitions of the request.
 func (f *fetchCall) check() error {
-	if !isReplica(f.c, f.scanner.ReplicaID) {
+	if !mayUseReplicaID(f.c, f.scanner.ReplicaID) {
 		f.h.auditNodesOnly(f.c)
 		return kerr.TopicAuthorizationFailed
 	}

@@ -1,7 +1,8 @@
 package handlers
 
-// This file is the part of Fetch for batches that were resolved from pointers. They are the response's own
-// copy, but in the memory of the cache of shared objects.
+// This file is the part of Fetch for diskless topics. Their log holds pointers into shared objects, which a read resolves
+// to the producers' batches. Limits and min_bytes count those batches. They are the response's own copy, but in the
+// memory of the cache of shared objects.
 
 import "ottla/log"
 

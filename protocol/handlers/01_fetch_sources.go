@@ -4,13 +4,14 @@ package handlers
 // (01_fetch_tiered.go), the pointers of diskless topics (01_fetch_diskless.go) and a zone's replica
 // (01_fetch_zones.go). The methods here do next to nothing for a plain read.
 //
-// Records that are only in tiered storage load in the background, for all partitions at once. A fetch
-// that has nothing else to send waits for the first of them, up to remote.fetch.max.wait.ms whatever
-// max_wait_ms is, and local records end that wait as usual. A partition that is still loading is answered
-// empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag. A failure of the store is
-// KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send. The same holds
-// for diskless topics, where that wait begins when new pointers wake the fetch. All sizes are the originals'.
-// A slow consumer's fetch waits longer for a load, and even if it has other records (01_fetch_overdue.go).
+// Records that are only in tiered storage load in the background, for all partitions at once:
+//
+//   - A fetch that has nothing else to send waits for the first load, up to remote.fetch.max.wait.ms, whatever
+//     max_wait_ms is. Local records end that wait as usual. For a diskless topic it begins when new records wake it.
+//   - A partition that is still loading is answered empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag.
+//   - A failure of the store is KAFKA_STORAGE_ERROR. Unless there are records to send, it comes after max_wait_ms or
+//     remote.fetch.max.wait.ms, whichever is shorter.
+//   - A slow consumer's fetch waits longer for a load, even if it has other records (01_fetch_overdue.go).
 
 import (
 	"strings"

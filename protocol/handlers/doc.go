@@ -1,12 +1,11 @@
-// Package handlers answers Kafka's requests: one table of API keys and one file per key.
+// Package handlers answers Kafka's requests, with one table of API keys and one file for each key.
 //
-// It sits between server (which knows bytes, connections and the order of replies) and the rest of the broker, which it sees through the small interfaces of broker.go:
-// partitions, the controller, producer ids, the authorizer. It owns no goroutine and no state but caches that derive from the metadata image; nothing here is durable.
-// First stages run on a connection's reader goroutine, in request order; second stages (Finish) on its writer's.
+// It sits between package server, which knows connections and the order of responses, and the rest of the broker, which
+// it reaches through the interfaces in Options. Nothing here is stored on disk.
 //
-// A handler reads top to bottom: resolve, authorise, validate, call, fill in. What it answers, per version, stands in the first comment of its file, with the
-// differences from Apache Kafka and their reasons. Produce and Fetch are scanned and written by hand and allocate nothing in steady state; the other keys
-// take and return kmsg's types, decoded under a budget by package wire.
+// A handler resolves names, authorizes, validates, calls the broker, and fills in the response. The first comment of
+// its file lists its versions and its differences from Apache Kafka. Produce and Fetch are parsed and written in place,
+// and do not allocate. The other keys use kmsg's types, which package wire decodes under a memory limit.
 //
-// Start reading at table.go, then dispatch.go, then 60_describe_cluster.go (the simplest key) and 00_produce.go (the hottest).
+// Start reading at table.go and dispatch.go, then 64_unregister_broker.go (a small key) and 00_produce.go.
 package handlers

@@ -173,10 +173,10 @@ const (
 type frame uint8
 
 const (
-	firstFrame frame = iota
-	adminFrame
-	metadataFrame
-	dataFrame
+	firstFrame    frame = iota // a small request, with the limit that also applies before a login
+	adminFrame                 // an admin request
+	metadataFrame              // a request that may list every topic or partition
+	dataFrame                  // a request with records, up to socket.request.max.bytes
 	raftFrame
 	forwardFrame
 	joinFrame

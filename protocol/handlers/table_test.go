@@ -302,5 +302,5 @@ func populated(key, version int16) kmsg.Request {
 	if req := populatedTransaction(key); req != nil {
 		return req
 	}
-	panic("a key of the table has no example here")
+	panic(kmsg.NameForKey(key) + " has no example: add a case to populated")
 }

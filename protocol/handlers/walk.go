@@ -72,16 +72,16 @@ func repeated[In any, K comparable](in []In, key func(*In) K) map[K]bool {
 	return seen
 }
 
-// isReplica tells whether a call may come from the replica that it says, if it says one: a node may pass for itself, and nobody else for any. (What it reads is what a consumer reads:
-// there is no replication from this broker yet.)
-func isReplica(c *server.Call, id protocol.BrokerID) bool {
+// mayUseReplicaID reports whether a request may carry this replica id. Anyone may send a consumer's, which is negative,
+// and a node may send its own.
+func mayUseReplicaID(c *server.Call, id protocol.BrokerID) bool {
 	n, proved := c.Conn.Peer()
 	return id < 0 || proved && n.ID == id
 }
 
 // checkReplica refuses requests that only another broker may send.
 func checkReplica(c *server.Call, id int32) error {
-	if !isReplica(c, protocol.BrokerID(id)) {
+	if !mayUseReplicaID(c, protocol.BrokerID(id)) {
 		return kerr.ClusterAuthorizationFailed
 	}
 	return nil

@@ -108,8 +108,8 @@ func (c *Call) ParkAgain() {
 }
 
 // ParkLight is Park for a call that waits long and holds little. Up to 2,048 of them do not count towards
-// Options.MaxInFlight. Those beyond that number need room in a quarter of the memory for responses, which leaves
-// another quarter to Hold.
+// Options.MaxInFlight. The first MaxInFlight of them are free. The others need room in a quarter of the memory for
+// responses, which leaves another quarter to Hold.
 func (c *Call) ParkLight(f Finisher) {
 	c.Park(f)
 	q := &c.Conn.responses

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -163,7 +164,7 @@ func (c *Conn) advance(state connState, cause error) {
 
 // Abort closes the connection at once and logs the cause. Only the first cause counts. Handlers use it for a call
 // without a response that fails after its Dispatch.
-func (c *Conn) Abort(cause error) { c.advance(connClosed, cause) }
+func (c *Conn) Abort(cause error) { c.advance(connClosed, cmp.Or(cause, net.ErrClosed)) }
 
 func (c *Conn) closeCause() error {
 	c.mu.Lock()

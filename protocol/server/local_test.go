@@ -2,10 +2,19 @@ package server
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"net"
 	"testing"
 )
+
+func TestAbortWithoutACauseEndsTheReader(t *testing.T) {
+	c := newConn(New(Options{}), &net.TCPConn{}, "TEST")
+	c.Abort(nil)
+	if _, err := c.reader.newCall(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("got %v", err)
+	}
+}
 
 func TestALocalClientThatHangsUpIsNotLogged(t *testing.T) {
 	var logged bytes.Buffer

@@ -138,7 +138,7 @@ func (l *batchPoller) stopped() bool {
 	}
 }
 
-// gather sleeps for d, or until the lobby stops.
+// gather sleeps for d, or until the poller stops.
 func (l *batchPoller) gather(d time.Duration) {
 	l.timer.Reset(d)
 	select {
