@@ -81,7 +81,7 @@ func checkFlags(c *cobra.Command) {
 
 // emptyIsChecked lists the flags whose command gives an empty value a meaning, or refuses it.
 var emptyIsChecked = []string{"create --filter", "explain --key", "unblock --key", "import --config",
-	"reset-offsets --to", "consume --exec", "create --retention",
+	"reset-offsets --to", "consume --exec", "create --retention", "create --topics", "create --groups",
 	"alter --topics", "alter --exclude-topics", "alter --groups", "purge --id", "restore --at"}
 
 func refuseIfIgnored(c *cobra.Command, f *pflag.Flag) error {

@@ -75,7 +75,7 @@ func TestAUserWithoutRightsOnTheClusterSeesOnlyThatATopicIsMirrored(t *testing.T
 	t.Parallel()
 	old, b := startBroker(t), startSecuredBroker(t)
 	old.prints(t, "topic create orders hidden")
-	b.admin("mirror create old --from " + old.address)
+	b.admin("mirror create old --topics= --groups= --from " + old.address)
 	u := newQueueUser(b, "alice", "describe topic/orders")
 	u.says("topic describe orders", "mirroring")
 	b.fails("alice describe cluster", b.as(u.name, u.password, "mirror status old")...)

@@ -204,6 +204,25 @@ func TestFlagsThatWouldBeIgnoredAreRefused(t *testing.T) {
 	}
 }
 
+func TestAConfigWinsOverWhatAQueueFlagImplies(t *testing.T) {
+	const mode = "share.release.backoff.mode"
+	for _, c := range commandTree(t) {
+		if c.CommandPath() != "ottla queue create" {
+			continue
+		}
+		if err := c.ParseFlags([]string{"--backoff", "1s"}); err != nil {
+			t.Fatal(err)
+		}
+		for pair, want := range map[string]string{"share.record.lock.duration.ms=30000": "fixed", mode + "=exponential": "exponential"} {
+			if configs, err := queueConfigs(c, []string{pair}); err != nil || configs[mode] != want {
+				t.Errorf("with --config %s: %v, %v", pair, configs, err)
+			}
+		}
+		return
+	}
+	t.Fatal("there is no such command")
+}
+
 func TestATopicWithoutAQueueIsKnownToHaveNone(t *testing.T) {
 	t.Parallel()
 	n := startFailingNode(t)

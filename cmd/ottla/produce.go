@@ -97,7 +97,7 @@ Blank lines are skipped, and the command stops at the first line that does not f
 	c.Flags().Int32Var(&f.maxBytes, "max-bytes", 1000012,
 		"largest line and largest batch, in bytes; the topic's max.message.bytes must allow it")
 	c.Flags().BoolVar(&f.idempotent, "idempotent", true,
-		"use the idempotent producer, so that retries write no duplicates; applies only with --acks all")
+		"use the idempotent producer, so that retries write no duplicates; needs --acks all")
 	c.Flags().BoolVar(&f.progress, "progress", false,
 		"always print progress; by default it goes only to a terminal on which the records are not typed")
 	c.Flags().BoolVarP(&f.tombstone, "tombstone", "Z", false,

@@ -110,11 +110,6 @@ Run the command again to change a queue: it keeps its position and the settings 
 // queueConfigs returns the group configs that the command line sets.
 func queueConfigs(c *cobra.Command, pairs []string) (map[string]string, error) {
 	configs := map[string]string{}
-	for _, implied := range impliedConfigs {
-		if c.Flags().Changed(implied.flag) {
-			configs[implied.config] = implied.value
-		}
-	}
 	for _, f := range queueFlags {
 		flag := c.Flags().Lookup(f.name)
 		if !flag.Changed {
@@ -134,6 +129,11 @@ func queueConfigs(c *cobra.Command, pairs []string) (map[string]string, error) {
 			return nil, usageErrorf(c, "--config %s contradicts the value %s of another flag", name, cell(byFlag))
 		}
 		configs[name] = *value
+	}
+	for _, implied := range slices.Backward(impliedConfigs) { // a later one wins
+		if _, set := configs[implied.config]; !set && c.Flags().Changed(implied.flag) {
+			configs[implied.config] = implied.value
+		}
 	}
 	return configs, nil
 }

@@ -132,6 +132,7 @@ func TestRESTDecodesBodiesButChangesNoBinaryOne(t *testing.T) {
 		a.with("Content-Type", "text/plain").expect("POST /topics/t/records", "Z\xfcrich", restError(400, "*UTF-8"))
 		a.with("Content-Type", "text/plain; charset=x").expect("POST /topics/t/records", "a", restError(415, "*charset"))
 		a.with("Content-Type", "image/png").expect("POST /topics/t/records", "", "422 *empty*")
+		a.with("Content-Type", "application/xml; charset=binary").expect("POST /topics/t/records", "", "422 *empty*")
 		zipped := a.with("Content-Encoding", "gzip")
 		zipped.in("json").expect("POST /topics/t", a.gzipped(asPowerShellSaves(`{"records":[{"value":1}]}`)), "200 *")
 		zipped.expect("POST /topics/t/records", a.gzipped(strings.Repeat(" ", 16<<20+1)), restError(413, "*decoded"))

@@ -141,7 +141,10 @@ func (r *request) readValues(signed bool) (values []json.RawMessage, _ error) {
 		return nil, err
 	}
 	declared := mediaType == plainJSON || strings.HasSuffix(mediaType, "ndjson") || strings.Contains(mediaType, "jsonl")
-	if mediaType == octetStream || (binaryMediaType.MatchString(mediaType) && len(body) > 0) {
+	if len(body) == 0 && mediaType != octetStream {
+		return nil, errEmptyBody
+	}
+	if mediaType == octetStream || binaryMediaType.MatchString(mediaType) {
 		return []json.RawMessage{append([]byte{}, body...)}, nil
 	}
 	text, err := decoder.Text(body)
@@ -158,7 +161,7 @@ func (r *request) readValues(signed bool) (values []json.RawMessage, _ error) {
 	case err != nil:
 		return nil, explainBody(err)
 	case len(trimmed) == 0 && (asJSON || asText || utf8.Valid(body)): // other bytes may only look like blank UTF-16
-		return nil, errorf(invalidPayload, "The body is empty.")
+		return nil, errEmptyBody
 	case asJSON:
 	case asText:
 		return []json.RawMessage{text}, nil
@@ -174,6 +177,8 @@ func (r *request) readValues(signed bool) (values []json.RawMessage, _ error) {
 	}
 	return values, err
 }
+
+var errEmptyBody = errorf(invalidPayload, "The body is empty.")
 
 func beginsWithObject(text []byte) bool {
 	members, ok := bytes.CutPrefix(text, []byte("{"))

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/controller/record"
 	"ottla/internal/admin"
 	"ottla/internal/base/marker"
 	"ottla/internal/base/retry"
@@ -174,6 +175,9 @@ func AwaitHealthy(
 // Dismiss ends the past events of the given kinds that health reports at present, and returns their findings. The
 // same event does not come back, but a further one does.
 func Dismiss(ctx context.Context, seeds admin.Seeds, cl *kgo.Client, kinds []finding.Kind) ([]finding.Finding, error) {
+	if err := requireDismissals(ctx, cl); err != nil {
+		return nil, err
+	}
 	raised, dismissed, err := survey(ctx, seeds)
 	if err != nil {
 		return nil, err
@@ -195,6 +199,18 @@ func Dismiss(ctx context.Context, seeds admin.Seeds, cl *kgo.Client, kinds []fin
 	return ended, alterClusterConfig(ctx, cl, kadm.AlterConfig{
 		Name: marker.Dismissed, Value: new(finding.Dismiss(dismissed, events)),
 	})
+}
+
+// requireDismissals refuses a cluster that can still go back to a release before 1.0, which would store the unknown
+// config as a secret.
+func requireDismissals(ctx context.Context, cl *kgo.Client) error {
+	features, err := admin.DescribeFeatures(ctx, cl)
+	isRecent := func(f admin.Feature) bool { return f.Name == record.Feature && f.Level >= record.LevelOfFitness }
+	if err != nil || slices.ContainsFunc(features, isRecent) {
+		return err
+	}
+	return fmt.Errorf("cannot dismiss findings below level %d of %s: upgrade all nodes, then run `ottla cluster finalize`",
+		record.LevelOfFitness, record.Feature)
 }
 
 func nothingToDismiss(kind finding.Kind, all []finding.Finding) error {
