@@ -3,15 +3,8 @@
 //	cluster.go              nodes, roles and feature levels
 //	quorum.go               the metadata quorum: its state, adding and removing voters, unregistering
 //	layout.go               a snapshot of brokers, replicas and loads, on which the rest is computed
-//	health.go               findings about brokers and partitions, and waiting until there are none
+//	health*.go              findings about brokers and partitions, and waiting until there are none
 //	health_quorum.go        whether the quorum has a leader, asked so that dead nodes cannot block it
-//	health_fitness.go       brokers that have stepped aside, are stale or are slow
-//	health_copy.go          replicas that are catching up, with an estimate of the time left
-//	health_work.go          the controller's planned work, and why it waits
-//	health_coordinators.go  coordinators that cannot load, and failing dead letters
-//	health_logs.go          corrupt replicas and failed compactions
-//	health_mirrors.go       mirrors that have stopped, fail or lag
-//	health_secrets.go       stored secrets that a broker cannot decrypt
 //	replication*.go         changing a replication factor: the plan, starting it and waiting for it
 //	doctor*.go              the checks of `ottla doctor`: cluster, nodes' reports, and a host without a node
 //	balance.go              the balancing plan, and reassignments
