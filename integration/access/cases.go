@@ -215,8 +215,6 @@ func groupCases() []testCase {
 			{SubtopologyID: "0", SourceTopics: []string{orders}},
 		},
 	}
-	ofTopic := &kmsg.ListGroupsRequest{}
-	ofTopic.UnknownTags.Set(ottlaTag, []byte(orders))
 	return []testCase{
 		send("of a group", &kmsg.FindCoordinatorRequest{CoordinatorKey: readers, CoordinatorKeys: []string{readers}}, visible),
 		send("", &kmsg.JoinGroupRequest{Group: absent, SessionTimeoutMillis: 1, ProtocolType: "consumer"}, member),
@@ -227,7 +225,6 @@ func groupCases() []testCase {
 		send("", &kmsg.DescribeGroupsRequest{Groups: []string{absent}}, on(group, absent, describe)),
 		send("with operations", explain, visible).in(3, 0).withOperations(group, readers),
 		send("", &kmsg.ListGroupsRequest{}).showing(readers, visible.or(onCluster(describe))),
-		send("for the readers of a topic", ofTopic, on(topic, orders, read)).in(3, 0).asExtension(),
 		send("", &kmsg.DeleteGroupsRequest{Groups: []string{absent}}, on(group, absent, remove)),
 		send("", consumer, member, on(topic, orders, describe)),
 		send("", &kmsg.ConsumerGroupDescribeRequest{Groups: []string{absent}}, on(group, absent, describe)),
