@@ -95,7 +95,7 @@ func (c *storageChecker) step(ctx context.Context, ids []int32, op status.Op, fa
 	record func(*CheckedBroker, status.Response)) (passed []int32) {
 	answers := AskBrokers(ctx, c.cl, ids, status.Request{Op: op, Probe: c.probe})
 	if err := denial("test the object store", answers); err != nil {
-		c.denied = err
+		c.denied = admin.Needs(err, "alter", "cluster") // also if this step only describes
 	}
 	for _, a := range answers {
 		if a.err != nil {
