@@ -22,7 +22,10 @@ func TestTheRootPackageIsOnlyTheEmbeddingAPI(t *testing.T) {
 func TestProduceAndFetchNameNoFeature(t *testing.T) {
 	// Capitals are left out, because one of Kafka's error codes names tiered storage.
 	feature := regexp.MustCompile(`[Mm]irror|[Dd]iskless|[Tt]iered|[Ss]chema|[Rr]egistry|[Pp]ointer|[Zz]one|[Bb]ucket|SQS`)
-	for _, name := range []string{"00_produce.go", "01_fetch.go"} {
+	for _, name := range []string{
+		"00_produce.go", "00_produce_batch.go", "00_produce_acks.go", "01_fetch.go", "01_fetch_read.go",
+		"01_fetch_response.go",
+	} {
 		text, err := os.ReadFile(root + "/protocol/handlers/" + name)
 		if err != nil {
 			t.Fatal(err)

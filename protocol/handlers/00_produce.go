@@ -104,7 +104,7 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 		p.end()
 		return
 	}
-	// A batch of a diskless topic waits long for its upload, and librdkafka sends a request for each partition. So such
+	// A batch that ingest stores elsewhere first waits long, and librdkafka sends a request for each partition. So such
 	// requests do not count towards the connection's limit of calls in flight.
 	light := p.batch.Topic.Deferred() && p.scanner.AllPartitions == 1
 	p.releaseRequest()
