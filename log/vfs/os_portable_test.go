@@ -51,7 +51,7 @@ func TestSyncReportsTheKernelsError(t *testing.T) {
 }
 
 func TestOnlySystemVolumesHaveAStableMountID(t *testing.T) {
-	if a, b := (OS{}).MountID("/"), MountID(NewFaulty(OS{}), "/"); a == "" || a != b {
+	if a, b := (OS{}).MountID("/"), NewFaulty(OS{}).MountID("/"); a == "" || a != b {
 		t.Errorf("the root volume has the ids %q and %q", a, b)
 	}
 	defer func(volumes []string) { systemVolumes = volumes }(systemVolumes)
