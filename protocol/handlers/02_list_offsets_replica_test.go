@@ -31,12 +31,14 @@ func (b *broker) openReplica(t *testing.T, config log.Config, partitions ...int3
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.partitions.replica, b.partitions.replicated = l, partitions
+	with(func() { b.partitions.replica, b.partitions.replicated = l, partitions })
 	return l
 }
 
 // ReplicaLog answers in leader epoch 5.
 func (ps *fakePartitions) ReplicaLog(_ protocol.TopicID, partition int32) (*log.Log, protocol.LeaderEpoch, error) {
+	fakes.Lock()
+	defer fakes.Unlock()
 	if !slices.Contains(ps.replicated, partition) {
 		return nil, 0, kerr.NotLeaderForPartition
 	}
