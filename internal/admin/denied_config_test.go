@@ -14,3 +14,28 @@ func TestAConfigThatNeedsAlterSuggestsThatPermission(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOnlyABrokersOwnReasonReplacesTheUsualPermission(t *testing.T) {
+	const usual, own = "ottla acl allow PRINCIPAL alter-configs ", "You also need Read on topic jobs"
+	for _, c := range []struct {
+		code          *kerr.Error
+		message, want string
+	}{
+		{kerr.TopicAuthorizationFailed, own + ".", own},
+		{kerr.TopicAuthorizationFailed, "", usual},
+		{kerr.TopicAuthorizationFailed, "Topic authorization failed.", usual},
+		{kerr.TopicAuthorizationFailed, "Authorization failed.", usual},
+		{kerr.ClusterAuthorizationFailed, "Cluster authorization failed.", usual},
+		{kerr.ClusterAuthorizationFailed, "Request Request(processor=0) is not authorized.", usual},
+	} {
+		need := ToAlterConfigs.Topic("jobs")
+		for _, err := range []error{
+			need.Cannot("configure topic", c.code, c.message),
+			need.Cannot("configure topic", ConfigError(c.code.Code, &c.message), ""),
+		} {
+			if !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%q: %v", c.message, err)
+			}
+		}
+	}
+}

@@ -12,9 +12,7 @@ import (
 
 	"ottla/internal/base/nullable"
 	"ottla/internal/base/remedy"
-	"ottla/internal/meta/private"
 	"ottla/protocol"
-	"ottla/protocol/sharestatus"
 )
 
 // advice replaces Kafka's generic description of the errors that users meet most with the cause and
@@ -64,19 +62,25 @@ func (n Need) cannot(operation string, err error, message string) error {
 	if denied, ok := errors.AsType[*kadm.AuthError](err); ok {
 		err = denied.Err
 	}
-	if strings.Contains(message, private.AlterDenial) {
-		n = ToAlter
-	}
 	_, explained := errors.AsType[*BrokerError](err)
 	code, _ := errors.AsType[*kerr.Error](err)
+	if code == kerr.ClusterAuthorizationFailed && n.operation == ToAlterConfigs.operation && hasOwnReason(message) {
+		n = ToAlter // a few of the cluster's configs need that too
+	}
 	switch denial := n.denial(code); {
 	case code == nil || explained:
-	case denial != nil && !strings.HasPrefix(message, sharestatus.BacklogDenial):
+	case denial != nil && (code != kerr.TopicAuthorizationFailed || !hasOwnReason(message)):
 		err = explainDenial(err, denial)
 	case err == error(code):
 		err = &BrokerError{Code: code, Text: strings.TrimSuffix(cmp.Or(advice[code], message, code.Description), ".")}
 	}
 	return fmt.Errorf("cannot %s: %w", operation, Plain(err))
+}
+
+// hasOwnReason reports whether the message of a denial is other than Kafka's standard ones. A broker gives its own
+// reason if the permission that the request usually needs would not help.
+func hasOwnReason(message string) bool {
+	return message != "" && !strings.Contains(message, "uthorization failed") && !strings.HasPrefix(message, "Request ")
 }
 
 // CannotCode is Cannot for the error code and message of a raw response.
@@ -98,7 +102,8 @@ func ConfigError(code int16, message *string) error {
 	worded := []int16{
 		kerr.InvalidConfig.Code, kerr.InvalidRequest.Code, kerr.UnsupportedVersion.Code, kerr.PolicyViolation.Code,
 	}
-	if message != nil && (slices.Contains(worded, code) || strings.HasPrefix(*message, sharestatus.BacklogDenial)) {
+	needsMore := code == kerr.TopicAuthorizationFailed.Code && hasOwnReason(nullable.OrEmpty(message))
+	if needsMore || (message != nil && slices.Contains(worded, code)) {
 		return &BrokerError{Code: kerr.TypedErrorForCode(code), Text: *message}
 	}
 	return kerr.ErrorForCode(code)

@@ -17,7 +17,6 @@ import (
 	"ottla/controller/image"
 	"ottla/protocol"
 	"ottla/protocol/config"
-	"ottla/protocol/sharestatus"
 )
 
 // backlogTimeout is how long the checks of one request wait for group coordinators.
@@ -151,5 +150,6 @@ func (g *backlogGuard) refuse(topic string) error {
 	if g.r.requesterOf(g.r.call).permits(protocol.OpDescribe, on) {
 		name = "topic " + topic
 	}
-	return protocol.Errorf(kerr.TopicAuthorizationFailed, "%s%s.", sharestatus.BacklogDenial, name)
+	return protocol.Errorf(kerr.TopicAuthorizationFailed,
+		"This can give up a queue's backlog, so it needs the permission Read or Delete on %s.", name)
 }

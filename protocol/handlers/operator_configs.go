@@ -8,7 +8,6 @@ import (
 
 	"ottla/internal/base/marker"
 	"ottla/internal/base/nullable"
-	"ottla/internal/meta/private"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -35,7 +34,8 @@ func (r *request) requireAlter(name string) error {
 	if r.mayCluster(protocol.OpAlter) {
 		return nil
 	}
-	return protocol.Errorf(kerr.ClusterAuthorizationFailed, "Changing %s %s.", name, private.AlterDenial)
+	return protocol.Errorf(kerr.ClusterAuthorizationFailed,
+		"Changing %s needs the permission Alter on the cluster.", name)
 }
 
 // unsetOnlyConfigs are set by the cluster alone. Each has the advice for a client that tries to set it.

@@ -165,10 +165,6 @@ const (
 	KeptUnavailable      = "unavailable" // a coordinator, the metadata quorum or the log did not answer
 )
 
-// BacklogDenial begins the message of a TOPIC_AUTHORIZATION_FAILED for a request that can give up a backlog. Tools
-// show that message, because the permission that the request usually needs would not help.
-const BacklogDenial = "This can give up a queue's backlog, so it needs the permission Read or Delete on "
-
 // The values of Explanation.State.
 const (
 	Ready         = "ready"

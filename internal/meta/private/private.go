@@ -23,10 +23,6 @@ const (
 	StopStateTag = 10_040
 )
 
-// AlterDenial is in the message with which a broker refuses one of the few configs that need Alter besides
-// AlterConfigs. Kafka's response has no field for that, so tools look for these words, which must stay.
-const AlterDenial = "needs the permission Alter on the cluster"
-
 // OwnRights, in Row.Needs, says that the feature checks the caller's rights, which depend on what is asked.
 // It is not the zero value, so that a row cannot leave its right out by accident.
 const OwnRights protocol.Operation = -1
