@@ -152,7 +152,7 @@ func TestInterruptedSchemaImportResumes(t *testing.T) {
 	s.interruptImport("--from-topic", "_schemas")
 	s.prints("", "schema config", "READWRITE")
 	s.prints("", "schema config :.eu: --mode import --force", "IMPORT") // as a killed import leaves it
-	s.fails(`"int"`, "schema register :.eu:new -", `run "ottla schema import" again`)
+	s.fails(`"int"`, "schema register :.eu:new -", "run `ottla schema import` again")
 	s.prints("", "schema import --from-topic _schemas", "imported 4 versions; 1 already present")
 	s.hasOldRegistry()
 }

@@ -133,9 +133,6 @@ func (e *registryError) Error() string {
 		return text + `; "ottla schema list SUBJECT" shows the versions`
 	case code == api.SubjectNotSoftDeleted, code == api.VersionNotSoftDeleted:
 		return text + "; delete it without --permanent first"
-	case code == api.NotPermitted && strings.Contains(text, "is in import mode"):
-		return text + `; if no import is running, run "ottla schema import" again to finish it, or end the mode with ` +
-			`"ottla schema config [:.CONTEXT: or SUBJECT] --mode readwrite"`
 	case code.Status() == http.StatusUnauthorized:
 		return text + "; the brokers' login is not sent to a URL, so give one in the URL or its properties file"
 	case code == api.NoRoute:

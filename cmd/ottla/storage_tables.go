@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/admin/storageadmin"
-	"ottla/protocol/config"
 )
 
 func newTableDrop(to *connection) *cobra.Command {
@@ -188,14 +186,6 @@ func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, topics ...string) (
 		return fmt.Errorf("nothing was deleted: %w, or add --force to give those records up", err)
 	}
 	return nil
-}
-
-// explain adds the flag to a broker's refusal.
-func (g *tableGuard) explain(err error) error {
-	if err != nil && strings.Contains(err.Error(), config.IcebergMode) {
-		return fmt.Errorf("%w, or add --force", err)
-	}
-	return err
 }
 
 // remark follows a deletion.

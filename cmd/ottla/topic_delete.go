@@ -51,7 +51,7 @@ the topic if that fails.`,
 					explainDeletion(c, topic, results[topic], listed, listErr)
 					tables.remark(c, topic)
 				}
-				return tables.explain(results[topic].Err)
+				return results[topic].Err
 			})
 		}),
 	}

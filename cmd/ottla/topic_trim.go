@@ -113,7 +113,6 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 	} else {
 		overrides := protocol.DeleteOverrides{AcceptLoss: lossy, SkipTable: o.tables.force}
 		trims, err = storageadmin.Trim(c.Context(), cl, topic, trims, overrides)
-		err = o.tables.explain(err)
 		if len(trims) == 0 {
 			return err
 		}

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -254,19 +254,17 @@ func (w *Watch) GaveUp() error {
 	return nil
 }
 
-// Explain rewords the operation's error. If the watch has ended the operation, the result names the
+// Explain returns Plain of the operation's error. If the watch has ended the operation, the result also names the
 // reason and is Unavailable, even if err is nil.
 func (w *Watch) Explain(err error) error {
 	cause := w.GaveUp()
 	switch {
-	case cause == nil:
+	case cause == nil || errors.Is(err, cause):
 		return Plain(err)
 	case err == nil:
 		return cause
 	}
-	text := strings.NewReplacer(noAnswerInTime, cause.Error(), "interrupted: ", cause.Error()+": ").
-		Replace(PlainText(err.Error()))
-	return &rewordedError{text, errors.Join(cause, err)}
+	return fmt.Errorf("%w; %w", Plain(err), cause)
 }
 
 // Outcome says in a sentence what became of a change whose error is Unavailable.

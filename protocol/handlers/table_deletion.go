@@ -196,7 +196,7 @@ func (d *tableDeletion) refuse(id protocol.TopicID, cause error) {
 	d.Logger.Warn("refused to delete a topic whose Iceberg table may lack records", "topic", name, "cause", cause)
 	err := protocol.Errorf(kerr.PolicyViolation, "Topic %[1]s was not deleted: its Iceberg table may lack records, "+
 		"because it is behind or a transaction is open. See `ottla storage status %[1]s`. To give those records up, "+
-		"set the topic's %[2]s to disabled.", name, config.IcebergMode)
+		"set the topic's %[2]s to disabled, or add --force to `ottla topic delete`.", name, config.IcebergMode)
 	d.resp.Topics = append(d.resp.Topics, kmsg.DeleteTopicsResponseTopic{
 		TopicID: id, ErrorCode: protocol.ErrorCode(err), ErrorMessage: protocol.ErrorMessage(err),
 	})

@@ -105,7 +105,8 @@ func (c *Call) newVersion(subject string, request api.Schema) (*store.Version, e
 		return nil, api.Errorf(api.NotPermitted, "Subject '%s' is not in import mode, so it takes no id.", subject)
 	case c.modeOf(subject) == api.Import:
 		return nil, api.Errorf(api.NotPermitted, "Subject '%s' is in import mode, so a schema needs an id. If no "+
-			"import is running, finish the interrupted one, or set the mode to READWRITE.", subject)
+			"import is running, run `ottla schema import` again to finish it, or set the mode to READWRITE with "+
+			"`ottla schema config`.", subject)
 	case request.Version > 0 && request.Version != number:
 		return nil, invalidSchema(fmt.Errorf("the next version of '%s' is %d, not %d",
 			subject, number, request.Version))
