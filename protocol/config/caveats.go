@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,10 +64,9 @@ func invalidInternal(static map[string]string) (notes []string) {
 		if d == nil || !d.Internal {
 			continue
 		}
-		if err := d.Validate(static[name]); err != nil {
+		if invalid, ok := errors.AsType[invalidError](d.Validate(static[name])); ok {
 			// Only the cause is kept, since the value may come from a config provider.
-			cause := err.Error()[strings.LastIndex(err.Error(), ": ")+2:]
-			notes = append(notes, fmt.Sprintf("%s has no effect, because its value is invalid: %s", name, cause))
+			notes = append(notes, fmt.Sprintf("%s has no effect, because its value is invalid: %s", name, invalid.why))
 		}
 	}
 	return notes

@@ -32,7 +32,7 @@ func (d *Definition) explain(value string, err error) error {
 		return nil
 	case errors.As(err, &list):
 		return wholeError("Configuration '" + d.Name + "' " + list.Error())
-	case errors.As(err, new(wholeError)):
+	case errors.As(err, new(wholeError)), errors.As(err, new(invalidError)):
 		return err
 	}
 	var element elementError
@@ -42,12 +42,14 @@ func (d *Definition) explain(value string, err error) error {
 	if d.Type == Password {
 		value = Hidden
 	}
-	return invalid(value, d.Name, err.Error())
+	return invalidError{value, d.Name, err.Error()}
 }
 
-// invalid is the text of Kafka's ConfigException.
-func invalid(value, name, why string) error {
-	return wholeError("Invalid value " + value + " for configuration " + name + ": " + why)
+// invalidError has the text of Kafka's ConfigException.
+type invalidError struct{ value, name, why string }
+
+func (e invalidError) Error() string {
+	return "Invalid value " + e.value + " for configuration " + e.name + ": " + e.why
 }
 
 // listError is about a list as a whole; elementError about one element, which the message then shows; wholeError is a complete message, capital letter and all: it
@@ -67,16 +69,16 @@ func (d *Definition) parse(value string) error {
 	switch d.Type {
 	case Boolean:
 		if !strings.EqualFold(value, "true") && !strings.EqualFold(value, "false") {
-			return invalid(value, d.Name, "Expected value to be either true or false")
+			return invalidError{value, d.Name, "Expected value to be either true or false"}
 		}
 	case Short, Int, Long:
 		bits := map[Type]int{Short: 16, Int: 32, Long: 64}[d.Type]
 		if _, err := strconv.ParseInt(value, 10, bits); err != nil {
-			return invalid(value, d.Name, "Not a number of type "+d.Type.String())
+			return invalidError{value, d.Name, "Not a number of type " + d.Type.String()}
 		}
 	case Double:
 		if _, err := parseDouble(value); err != nil {
-			return invalid(value, d.Name, "Not a number of type DOUBLE")
+			return invalidError{value, d.Name, "Not a number of type DOUBLE"}
 		}
 	}
 	return nil

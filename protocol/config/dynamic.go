@@ -66,10 +66,10 @@ func CheckDynamic(changed map[string]string, v Values) error {
 		}
 	}
 	if n, err := strconv.ParseInt(strings.TrimSpace(changed["log.roll.ms"]), 10, 64); err == nil && n < 1 {
-		return invalid(changed["log.roll.ms"], "log.roll.ms", "Value must be at least 1")
+		return invalidError{changed["log.roll.ms"], "log.roll.ms", "Value must be at least 1"}
 	}
 	if n, err := strconv.Atoi(strings.TrimSpace(changed["log.cleaner.threads"])); err == nil && n == 0 {
-		return invalid(changed["log.cleaner.threads"], "log.cleaner.threads", "Value must be at least 1")
+		return invalidError{changed["log.cleaner.threads"], "log.cleaner.threads", "Value must be at least 1"}
 	}
 	_, newLimit := changed[perIPName]
 	_, newOverrides := changed[overridesName]
@@ -152,7 +152,7 @@ func HostLimits(value string) (limits map[string]int, err error) {
 		case host != "" && countErr == nil:
 			limits[host] = max(int(count), 0)
 		case err == nil:
-			err = invalid(entry, overridesName, "each entry must be HOST:COUNT")
+			err = invalidError{entry, overridesName, "each entry must be HOST:COUNT"}
 		}
 	}
 	return limits, err

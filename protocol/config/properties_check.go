@@ -90,8 +90,8 @@ func (d *Definition) refusal(value string, err error) error {
 			err = errors.New("not a valid value")
 		}
 	}
-	if value != "" && strings.HasPrefix(err.Error(), "Invalid value "+Mask(value)+" for configuration "+d.Name) &&
-		strconv.QuoteToASCII(value) == `"`+value+`"` {
+	invalid, _ := errors.AsType[invalidError](err)
+	if value != "" && invalid.value == Mask(value) && strconv.QuoteToASCII(value) == `"`+value+`"` {
 		return err
 	}
 	return Refuse(d.Name, value, "%s", err)

@@ -39,13 +39,14 @@ func validateLocalRetention(v Values, unit string) error {
 	}
 	switch {
 	case total != unlimited && local == unlimited:
-		return invalid("-1", localName, fmt.Sprintf("Value must not be -1 as %s value is set as %d.", totalName, total))
+		return invalidError{"-1", localName,
+			fmt.Sprintf("Value must not be -1 as %s value is set as %d.", totalName, total)}
 	case total != unlimited && local > total:
-		return invalid(strconv.FormatInt(local, 10), localName,
-			fmt.Sprintf("Value must not be more than %s property value: %d", totalName, total))
+		return invalidError{strconv.FormatInt(local, 10), localName,
+			fmt.Sprintf("Value must not be more than %s property value: %d", totalName, total)}
 	case local != unlimited && lag > local:
-		return invalid(strconv.FormatInt(lag, 10), lagName,
-			fmt.Sprintf("Value must not exceed %s (effective value: %d)", localName, local))
+		return invalidError{strconv.FormatInt(lag, 10), lagName,
+			fmt.Sprintf("Value must not exceed %s (effective value: %d)", localName, local)}
 	case local != total && v.Bool("remote.log.copy.disable"):
 		return wholeError(fmt.Sprintf("With `remote.log.copy.disable=true` no more records are copied to the object "+
 			"store, so `%s` must be -2 or equal to `%s`.", localName, totalName))
