@@ -2,10 +2,10 @@ package node
 
 import (
 	"context"
-	"regexp"
+	"errors"
 	"slices"
-	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -69,9 +69,6 @@ func (r *reporter) raise(ctx context.Context, own *report.Node, mayDescribe feat
 	return answer
 }
 
-// partitionName finds the names of partitions in a path.
-var partitionName = regexp.MustCompile(`[\w.-]+-\d+`)
-
 func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Raised {
 	id, now, dirs := int32(r.host.ID), time.Now(), r.host.Logs.DescribeLoaded()
 	isShown := func(topic string) bool {
@@ -92,15 +89,12 @@ func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Rais
 		found = append(found, f.On(tp.String()).Advise("Move that elsewhere"))
 	}
 	if err := r.host.Replicas.RenameFailure(); err != nil {
-		cause := partitionName.ReplaceAllStringFunc(err.Error(), func(name string) string {
-			if topic := name[:strings.LastIndex(name, "-")]; isShown(topic) || trash.IsHiddenName(topic) {
-				return name
-			}
-			return "(hidden)"
-		})
 		f := finding.DiskFailing.At(id, "deleted or restored topics are offline on node %d, which cannot rename their "+
-			"directories: %s", id, cause)
-		found = append(found, f.Advise("Remove the cause. The node tries again every few seconds"))
+			"directories", id)
+		if errno, ok := errors.AsType[syscall.Errno](err); ok { // the rest may name a topic that the caller may not see
+			f.Fact += ": " + errno.Error()
+		}
+		found = append(found, f.Advise("Remove the cause that the node logs. It tries again every few seconds"))
 	}
 	for _, d := range r.host.Replicas.PossibleDoubles() {
 		if t := r.host.Image().TopicByID(d.Partition.ID); t != nil && now.Sub(d.At) < 24*time.Hour && isShown(t.Name) {

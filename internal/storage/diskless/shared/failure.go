@@ -3,7 +3,6 @@ package shared
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -62,11 +61,8 @@ func (f *failure) read(e extent) {
 	}
 }
 
-// fail makes err the answer to the reads of s for a while, and reports it.
+// fail makes err the answer to the reads of s for a while, and reports it. err must name the object.
 func (c *Cache) fail(s *span, err error, now time.Time) {
-	if key := Key(s.id); !strings.Contains(err.Error(), key) {
-		err = fmt.Errorf("%s: %w", key, err)
-	}
 	c.free(s)
 	if s.err = err; s.Reserved.IsZero() {
 		s.Reserved = now.Add(failureTime)

@@ -193,7 +193,7 @@ func (c *Cache) finish(pieces []piece, intact int, corruption error) (err error)
 			c.remove(p.source)
 		}
 		s := c.addSpan(p.extent) // the object's other batches stay readable
-		c.fail(s, corruptError{corruption}, now)
+		c.fail(s, fmt.Errorf("%s: %w", Key(s.id), corruptError{corruption}), now)
 		err = storageError(s.err)
 	}
 	c.admit(now)
