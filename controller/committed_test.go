@@ -219,7 +219,7 @@ func TestReadCommittedSendsNoEntryWithACorruptTerm(t *testing.T) {
 		if err := errors.Join(err, f.Close()); err != nil {
 			t.Fatal(err)
 		}
-		if entries, _, err := entriesFrom(n, last, 1); !errors.Is(err, log.ErrDamaged) {
+		if entries, _, err := entriesFrom(n, last, 1); !errors.Is(err, log.ErrCorrupt) {
 			t.Errorf("got %+v, %v", entries, err)
 		}
 	})

@@ -137,8 +137,8 @@ func (b *bench) ReadAll(read func(int32, *Shard, protocol.Offset, time.Time), do
 	done(nil)
 }
 
-// Enlisted is 0 while the log has a transaction of the producer.
-func (b *bench) Enlisted(_ int32, of protocol.ProducerID, _ protocol.ProducerEpoch) (log.Guard, error) {
+// StartVerification is 0 while the log has a transaction of the producer.
+func (b *bench) StartVerification(_ int32, of protocol.ProducerID, _ protocol.ProducerEpoch) (log.Guard, error) {
 	for _, e := range slices.Backward(b.log) {
 		switch {
 		case e.end != nil && e.end.ProducerID == of:

@@ -100,7 +100,7 @@ type shards interface {
 	Touch(shard int32, touch func(*Shard, time.Time), failed func(error))
 	Read(shard int32, read func(*Shard, protocol.Offset, time.Time), failed func(error))
 	ReadAll(read func(int32, *Shard, protocol.Offset, time.Time), done func(error))
-	Enlisted(shard int32, of protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error)
+	StartVerification(shard int32, of protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error)
 	EndTransaction(shard int32, e log.TransactionEnd, done func(error))
 }
 

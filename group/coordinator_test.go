@@ -66,7 +66,7 @@ func (l *sliceLog) Offsets() (log.Offsets, error) {
 
 func (l *sliceLog) Await(_ protocol.Offset, wake func()) { wake() }
 
-func (l *sliceLog) Enlisted(protocol.ProducerID, protocol.ProducerEpoch) (log.Guard, error) {
+func (l *sliceLog) StartVerification(protocol.ProducerID, protocol.ProducerEpoch) (log.Guard, error) {
 	return 1, nil
 }
 

@@ -54,7 +54,7 @@ func (c *Coordinator) commitInTransaction(req *kmsg.TxnOffsetCommitRequest, done
 
 // enlist finds out whether there is such a transaction, and gives it its guard. Only its own coordinator knows, which is asked at most once a transaction: then the log does.
 func (c *Coordinator) enlist(shard int32, t runtime.Transaction, req *kmsg.TxnOffsetCommitRequest, then func(runtime.Transaction, error)) {
-	guard, err := c.shards.Enlisted(shard, t.ProducerID, t.ProducerEpoch)
+	guard, err := c.shards.StartVerification(shard, t.ProducerID, t.ProducerEpoch)
 	if t.Guard = guard; err != nil || guard == 0 {
 		then(t, err)
 		return

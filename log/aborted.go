@@ -40,10 +40,10 @@ func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransact
 		}
 		out.Source.Release()
 		*out = Range{}
-		if bad != nil && damagedIndex(err) && try < lookAgain {
+		if bad != nil && isCorruptIndex(err) && try < maxReadAttempts {
 			err = l.relearnAborted(bad)
 		}
-		if err != nil && (try >= lookAgain || !gone(err)) {
+		if err != nil && (try >= maxReadAttempts || !gone(err)) {
 			return nil, storageError(err)
 		}
 	}
@@ -96,17 +96,18 @@ func (l *Log) AbortedBetween(from, to protocol.Offset) ([]segment.Aborted, error
 		if err == nil && l.segments.Load() == segs {
 			return all, nil
 		}
-		if bad != nil && damagedIndex(err) && try < lookAgain {
+		if bad != nil && isCorruptIndex(err) && try < maxReadAttempts {
 			err = l.relearnAborted(bad)
 		}
-		if err != nil && (try >= lookAgain || !gone(err)) {
+		if err != nil && (try >= maxReadAttempts || !gone(err)) {
 			return nil, storageError(err)
 		}
 	}
 }
 
-// damagedIndex tells whether err is about a transaction index, which can be learnt from the batches. Somebody may have removed it.
-func damagedIndex(err error) bool {
+// isCorruptIndex tells whether err is about a transaction index, which can be learnt from the batches. Somebody may
+// have removed it.
+func isCorruptIndex(err error) bool {
 	return errors.Is(err, segment.ErrAborted) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, fs.ErrNotExist)
 }
 
@@ -139,13 +140,13 @@ func abortedIn(
 }
 
 // checkAborted makes sure that s lists the transactions that its markers have aborted, and no others.
-// The first call for a segment with an index file reads the segment's batches. With doubtAbsence, so does
+// The first call for a segment with an index file reads the segment's batches. With checkAbsence, so does
 // the first call for a segment that was loaded without one and has not been compacted to its end.
-func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
+func (l *Log) checkAborted(s *segment.Segment, checkAbsence bool) error {
 	if l.trimmedCorruptionEnd(s) > 0 {
 		return nil // the index knows more than a replay would, unless confirmAborted finds it wrong
 	}
-	return l.deriveAborted(s, doubtAbsence)
+	return l.deriveAborted(s, checkAbsence)
 }
 
 // trimmedCorruptionEnd returns the end of the last corrupt range of s that lies below the local start, or 0. The
@@ -160,9 +161,9 @@ func (l *Log) trimmedCorruptionEnd(s *segment.Segment) (end protocol.Offset) {
 }
 
 // deriveAborted is checkAborted, also for a segment with corrupt records that were trimmed.
-func (l *Log) deriveAborted(s *segment.Segment, doubtAbsence bool) error {
-	doubtAbsence = doubtAbsence && !l.whollyCleaned(s)
-	right, differs, err := s.CheckAborted(doubtAbsence, func() ([]segment.Aborted, error) {
+func (l *Log) deriveAborted(s *segment.Segment, checkAbsence bool) error {
+	checkAbsence = checkAbsence && !l.whollyCleaned(s)
+	right, differs, err := s.CheckAborted(checkAbsence, func() ([]segment.Aborted, error) {
 		l.lockIO()
 		replay, err := l.prepareAbortedReplay(s)
 		l.unlockIO() // flushes go on while the batches are read
@@ -212,7 +213,7 @@ func (l *Log) relearnAborted(s *segment.Segment) error {
 	return l.corruption.corruptIn(l.corruption.segmentOf(err), err)
 }
 
-// rebuildAborted is relearnAborted for a caller that holds turn, and handles a segment.DamageError.
+// rebuildAborted is relearnAborted for a caller that holds Log.ioLock, and handles a segment.CorruptionError.
 func (l *Log) rebuildAborted(s *segment.Segment) error {
 	l.warnOfAbortedIndex(s)
 	replay, err := l.prepareAbortedReplay(s)
@@ -226,7 +227,7 @@ func (l *Log) rebuildAborted(s *segment.Segment) error {
 	return err
 }
 
-// prepareAbortedReplay loads the last producer snapshot before s, for which the caller holds turn. It
+// prepareAbortedReplay loads the last producer snapshot before s, for which the caller holds Log.ioLock. It
 // returns a function that derives the transaction index of s from the batches since.
 func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborted, error), error) {
 	l.mu.Lock()

@@ -106,13 +106,13 @@ func (l *Log) confirmBelowCorruption(segs []*segment.Segment, span offsetSpan, l
 		}
 		scan := markerScan{span: span, limit: span.to}
 		err := l.headers(segs, span.from, scan.visit)
-		_, metCorruption := errors.AsType[*segment.DamageError](err)
+		_, metCorruption := errors.AsType[*segment.CorruptionError](err)
 		if err != nil && !metCorruption {
 			return err
 		}
 		if metCorruption || scan.awaited > 0 || scan.reached > bad.From || !scan.agrees(listed) {
 			return fmt.Errorf("%w: the corrupt records at offset %d hide which transactions before them were aborted",
-				ErrDamaged, bad.From)
+				ErrCorrupt, bad.From)
 		}
 		break // the ranges ascend
 	}
@@ -133,7 +133,7 @@ func (l *Log) onlyRolledSince(segs []*segment.Segment) bool {
 // reportFailedScan has the scrubber check the batch at offset, which a scan could not read.
 func (l *Log) reportFailedScan(offset protocol.Offset) {
 	if _, known := l.corruption.ranges().limit(offset, offset+1); known == nil {
-		l.Doubt(offset)
+		l.MarkSuspect(offset)
 	}
 }
 

@@ -177,7 +177,7 @@ func TestAnUnreadableMarkerLeavesAConsumerWithTheIndex(t *testing.T) {
 		t.Errorf("got %v, want %v", got, committed[:n])
 	}
 	l.dir().store.scrubber.checkSuspects(t.Context())
-	if l.Damage() == nil {
+	if l.Corruption() == nil {
 		t.Error("the unreadable segment is not reported")
 	}
 }
@@ -233,7 +233,7 @@ func rollAtEnd(t *testing.T, l *Log) {
 
 func TestASuspectOffsetIsCheckedRightAfterARoll(t *testing.T) {
 	mem, l := justRolled(t)
-	l.Doubt(0)
+	l.MarkSuspect(0)
 	l.dir().store.scrubber.checkSuspects(t.Context())
 	wantAbortedProducers(t, mem, l, 0, 1, 2, 3)
 }
@@ -414,7 +414,7 @@ func TestTransactionsBelowCorruptTieredRecordsAreListedCorrectlyOrNotAtAll(t *te
 				want, err := reference.AbortedBetween(0, to)
 				noError(t, err)
 				got, err := l.AbortedBetween(0, to)
-				if errors.Is(err, ErrDamaged) {
+				if errors.Is(err, ErrCorrupt) {
 					refused++
 					continue
 				}

@@ -202,7 +202,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 			info.setDuplicate(original)
 			return nil
 		}
-		if err := l.admitProducer(h, o.Floods, now); err != nil {
+		if err := l.admitProducer(h, o.StrictProducerLimit, now); err != nil {
 			return err
 		}
 		l.producers.Resume(h)
@@ -239,7 +239,9 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 }
 
 func (o *AppendOptions) proof() producer.Proof {
-	return producer.Proof{Needed: !o.Unverified, Guard: uint64(o.Guard), Bumps: o.Bumps, RestartsAt: o.RestartsAt}
+	return producer.Proof{
+		Needed: !o.Unverified, Guard: uint64(o.Guard), TransactionV2: o.TransactionV2, RestartsAt: o.RestartsAt,
+	}
 }
 
 // setDuplicate answers a retried batch with the offsets of its first attempt.
@@ -296,7 +298,7 @@ func (l *Log) checkWritable(epoch protocol.LeaderEpoch) error {
 // directory goes offline.
 func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions, now int64) error {
 	c := l.config.Load() // SetConfig may have changed it since Append loaded it
-	mayWait := o.Awaited && c.Durable
+	mayWait := o.AckAfterFlush && c.Durable
 	var err error
 	switch {
 	case !mayWait:
@@ -378,9 +380,9 @@ func (l *Log) RequestFlush() {
 	}
 }
 
-// WantFlush is like RequestFlush, but does not wake the flusher. The caller promises to call Store.RunFlush when it has
-// nothing more to append.
-func (l *Log) WantFlush() {
+// RequestInlineFlush is like RequestFlush, but does not wake the flusher. The caller promises to call Store.RunFlush
+// when it has nothing more to append.
+func (l *Log) RequestInlineFlush() {
 	if l.status.loaded.Load() && l.durable.Load() < l.end.Load() {
 		l.dir().flusher.scheduleInline(l)
 	}

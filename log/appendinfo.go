@@ -26,9 +26,9 @@ const (
 type AppendOptions struct {
 	Epoch  protocol.LeaderEpoch // is written into the batch, unless the origin is Replica
 	Origin Origin
-	// Awaited says that a durable topic acknowledges the batch only after its flush. Until then the batch may wait in
-	// memory, where a process crash loses it.
-	Awaited bool
+	// AckAfterFlush says that a durable topic acknowledges the batch only after its flush. Until then the batch may
+	// wait in memory, where a process crash loses it.
+	AckAfterFlush bool
 	// CallerFlushes says that the caller will call Store.RunFlush, and so runs the flush itself.
 	CallerFlushes bool
 
@@ -41,19 +41,20 @@ type AppendOptions struct {
 	Checker batch.Checker
 	// SameEpoch refuses a Pointer whose header has an earlier leader epoch than Epoch: NOT_LEADER_OR_FOLLOWER.
 	SameEpoch bool
-	// Floods says that the writer has lately brought many producer ids; see producer.State.AdmitFlooding.
-	Floods bool
+	// StrictProducerLimit applies a lower limit to new producer ids, because the client has lately brought many. See
+	// producer.State.AdmitStrictly.
+	StrictProducerLimit bool
 	// FollowsRefused says that an earlier batch of the producer was refused, and may still come again.
 	FollowsRefused bool
 	// RestartsAt lets a producer go on at any sequence in a restored topic; see producer.Proof.
 	RestartsAt protocol.Offset
 
 	// For a transactional batch (KIP-890):
-	Guard      Guard // what Log.Enlisted returned before the coordinator was asked
+	Guard      Guard // what Log.StartVerification returned before the coordinator was asked
 	Unverified bool  // transaction.partition.verification.enable is off, so no Guard is needed
-	// Bumps says that the producer raises its epoch with each transaction (transaction.version 2). If the log does
-	// not know the producer, its sequence must then begin at 0.
-	Bumps bool
+	// TransactionV2 says that the producer raises its epoch with each transaction (transaction.version 2). If the log
+	// does not know the producer, its sequence must then begin at 0.
+	TransactionV2 bool
 
 	marker *TransactionEnd // set if the batch is a coordinator's transaction marker
 	role   mirrorRole

@@ -16,11 +16,11 @@ import (
 func awaited(t *testing.T, s *Store, l *Log, value string) {
 	t.Helper()
 	var info AppendInfo
-	if err := l.Append(records(nowMs(), value), AppendOptions{Awaited: true}, &info); err != nil {
+	if err := l.Append(records(nowMs(), value), AppendOptions{AckAfterFlush: true}, &info); err != nil {
 		t.Fatal(err)
 	}
 	l.RequestFlush()
-	s.Pass()
+	s.FlushDue()
 	if l.DurableEndOffset() != l.LogEndOffset() {
 		t.Fatalf("durable up to %d of %d", l.DurableEndOffset(), l.LogEndOffset())
 	}

@@ -27,7 +27,7 @@ func BenchmarkFlushThousandPartitions(b *testing.B) {
 	flush := func() {
 		for _, l := range logs {
 			mustAppend(b, l, records(1, "value"), 0)
-			l.WantFlush()
+			l.RequestInlineFlush()
 		}
 		d.flusher.commitLock.acquire()
 		d.flusher.groupCommit()

@@ -185,8 +185,9 @@ func (d *directory) suspected(tp protocol.TopicPartition) bool {
 	return suspect
 }
 
-// acquit takes a partition off the suspects: what it has now was read and checked, and what was cut is durably gone.
-func (d *directory) acquit(tp protocol.TopicPartition) {
+// markRecovered takes a partition off the suspects: what it has now was read and checked, and what was cut is durably
+// gone.
+func (d *directory) markRecovered(tp protocol.TopicPartition) {
 	d.mu.Lock()
 	_, suspect := d.boot.suspects[tp]
 	if suspect {

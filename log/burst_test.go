@@ -79,7 +79,7 @@ func (r *burstRig) appendToAll() {
 
 func (r *burstRig) writeToAll() {
 	r.appendToAll()
-	r.store.Pass()
+	r.store.FlushDue()
 }
 
 // count counts operations from now on.
@@ -161,7 +161,7 @@ func burstIsRetried(t *testing.T) {
 					t.Fatalf("operation %d on %s, %v: only the first log should wait", op, file, err)
 				}
 				r.Set()
-				r.store.Pass()
+				r.store.FlushDue()
 				r.survives()
 			}
 		}
@@ -226,7 +226,7 @@ func TestLogsChangeWhileAGenerationEnds(t *testing.T) {
 				}
 				r.appendToAll()
 				w.endRetire(d)
-				r.store.Pass()
+				r.store.FlushDue()
 				r.survives()
 				r.store.Retire()
 				r.survives()
@@ -312,7 +312,7 @@ func TestRedoLogAcknowledgesBeforeOtherLogsAreSynced(t *testing.T) {
 	r := newBurstRig(t, 2)
 	old := r.logs[1]
 	mustAppend(t, old, records(nowMs(), "a"), 0)
-	r.store.Pass()
+	r.store.FlushDue()
 	var durable protocol.Offset
 	r.Set(vfs.Rule{Ops: vfs.OpSync, Glob: "t-0/*.log", Before: func() { durable = old.DurableEndOffset() }})
 	r.writeToAll()
@@ -329,7 +329,7 @@ func TestNewPartitionsOwnCheckpointEntryIsNotRewritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	writes := r.count(vfs.OpCreate, "offset-checkpoint")
-	r.store.Pass()
+	r.store.FlushDue()
 	if writes.Load() != 0 {
 		t.Errorf("%d checkpoint files were written", writes.Load())
 	}
@@ -380,7 +380,7 @@ func TestSettleFlushesDirectoriesSideBySide(t *testing.T) {
 		disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: "a/t-", Before: func() { <-release }})
 		r.appendToAll()
 		for _, l := range r.logs {
-			l.WantFlush()
+			l.RequestInlineFlush()
 		}
 		go s.RunFlush()
 		synctest.Wait()

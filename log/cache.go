@@ -80,7 +80,7 @@ func (l *Log) bypassesCache(c *Config, size int, now int64) bool {
 		s.readMs = now
 	}
 	read := c.Compact || c.Tiering.Enabled && !s.standby.Load() || within(s.neededMs.Load(), now, readerMs)
-	if read || l.dir().disk.frugal.Load() || !within(s.busyMs, now, busyWindowMs) {
+	if read || l.dir().disk.constrained.Load() || !within(s.busyMs, now, busyWindowMs) {
 		return false
 	}
 	select {
@@ -142,7 +142,7 @@ func (l *Log) uncache(s *segment.Segment, size int64) {
 	switch {
 	case Lag(l.flushing.lag.Load()) != Current:
 		s.Uncache(size)
-	case l.cache.standby.Load() && !l.dir().disk.frugal.Load():
+	case l.cache.standby.Load() && !l.dir().disk.constrained.Load():
 		s.Uncache(size - cachedTail)
 	}
 }

@@ -38,7 +38,7 @@ func appendAwaited(t *testing.T, l *Log, size int, standby bool) []byte {
 	t.Helper()
 	end := l.LogEndOffset()
 	raw := records(nowMs(), strings.Repeat(string(rune('a'+end%26)), size))
-	o := AppendOptions{Awaited: true}
+	o := AppendOptions{AckAfterFlush: true}
 	if standby {
 		batch.Place(raw, end, 0)
 		o.Origin, o.Standby = Replica, true
@@ -52,7 +52,7 @@ func appendAwaited(t *testing.T, l *Log, size int, standby bool) []byte {
 func commit(t *testing.T, l *Log) {
 	t.Helper()
 	l.RequestFlush()
-	l.dir().store.Pass()
+	l.dir().store.FlushDue()
 	if l.DurableEndOffset() != l.LogEndOffset() {
 		t.Fatalf("durable up to %d of %d", l.DurableEndOffset(), l.LogEndOffset())
 	}

@@ -10,7 +10,7 @@ const (
 	Urgent               // producers write nearly as fast as it fetches, or an administrator has set its rate
 )
 
-// deferFlush takes a log that is catching up out of a flush pass, so that producers do not wait for its records.
+// deferFlush takes a log that is catching up out of a group commit, so that producers do not wait for its records.
 func (s *scheduler) deferFlush(l *Log) bool {
 	lag, queue := Lag(l.flushing.lag.Load()), &s.catchUp
 	if lag == Moving {

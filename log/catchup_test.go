@@ -94,7 +94,7 @@ func TestWhatIsDurableIsNotSyncedAgain(t *testing.T) {
 	syncs := 0
 	disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/", Before: func() { syncs++ }})
 	l.dir().flusher.schedule(l, urgent)
-	s.Pass()
+	s.FlushDue()
 	if syncs > 0 {
 		t.Errorf("%d syncs of the log's own files", syncs)
 	}

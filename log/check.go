@@ -15,12 +15,12 @@ import (
 // checkBuffers are for ranges that are checked.
 var checkBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// Check reads a range that Read has found from offset from on, as who copies it cannot tell all damage: base offset and leader epoch of a batch lie outside its CRC. What is bad the log does not serve any more, or not for long.
-//
-// stands tells whether the log was not cut since it was read: else what does not fit is no damage.
+// Check verifies a range that Read has found from offset from on. A follower cannot do that itself, because a batch's
+// base offset and leader epoch lie outside its CRC. A corrupt batch is reported to the scrubber and the log's owner,
+// unless isCurrent returns false because the log may have been truncated since the read.
 //
 // Errors: KAFKA_STORAGE_ERROR.
-func (l *Log) Check(from protocol.Offset, r *Range, stands func() bool) error {
+func (l *Log) Check(from protocol.Offset, r *Range, isCurrent func() bool) error {
 	buf := checkBuffers.Get().(*[]byte)
 	defer checkBuffers.Put(buf)
 	b := slices.Grow((*buf)[:0], r.Size)[:r.Size]
@@ -43,13 +43,13 @@ func (l *Log) Check(from protocol.Offset, r *Range, stands func() bool) error {
 	if err == nil {
 		return nil
 	}
-	if !stands() {
+	if !isCurrent() {
 		return storageError(err)
 	}
-	l.Doubt(at)
-	err = fmt.Errorf("%w: offset %d: %w", ErrDamaged, at, err)
+	l.MarkSuspect(at)
+	err = fmt.Errorf("%w: offset %d: %w", ErrCorrupt, at, err)
 	l.corruption.unreadable(err)
-	return fmt.Errorf("%w: %s", storageError(ErrDamaged), err) // why the bytes are no batch would be an answer to a producer
+	return fmt.Errorf("%w: %s", storageError(ErrCorrupt), err) // why the bytes are no batch would be an answer to a producer
 }
 
 // checkEpoch holds a batch against the history of leader epochs. Where compaction has been, batches may begin before their records do.

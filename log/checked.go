@@ -94,7 +94,7 @@ func (q *logReader) checkStart(r *Range, contiguous bool) error {
 
 func (q *logReader) misplaced(at protocol.Offset) error {
 	q.log.recent.drop()
-	q.log.Doubt(at)
+	q.log.MarkSuspect(at)
 	return storageError(fmt.Errorf("offset %d: %w", at, errMisplaced))
 }
 
@@ -141,7 +141,7 @@ func walkUntil(
 	}
 	if limits.Contiguous && at.Offset < limits.End {
 		missing := fmt.Errorf("records up to offset %d are missing", limits.End)
-		return at, 0, &segment.DamageError{Name: s.Name(), Position: at.Position, Offset: at.Offset, Err: missing}
+		return at, 0, &segment.CorruptionError{Name: s.Name(), Position: at.Position, Offset: at.Offset, Err: missing}
 	}
 	return at, protocol.NoOffset, nil
 }
@@ -205,7 +205,7 @@ func (b *Batches) ArrivedMs() int64 {
 
 // Next moves to the following batch, and returns false after the last one.
 //
-// Errors: KAFKA_STORAGE_ERROR. If it wraps ErrDamaged, the repair of the replica has been started.
+// Errors: KAFKA_STORAGE_ERROR. If it wraps ErrCorrupt, the repair of the replica has been started.
 func (b *Batches) Next() (bool, error) {
 	c := b.cursor
 	if c == nil {
@@ -221,7 +221,7 @@ func (b *Batches) Next() (bool, error) {
 	}
 	l := b.start.log
 	switch err = l.corruption.corruptIn(b.start.segment, err); {
-	case errors.Is(err, ErrDamaged):
+	case errors.Is(err, ErrCorrupt):
 		return false, err
 	case !gone(err):
 		l.corruption.unreadable(err)
@@ -260,7 +260,7 @@ func (b *Batches) checkEpoch() error {
 	history := l.epochs.entries
 	if err := l.checkEpoch(history, h); err != nil {
 		name := b.start.segment.Name()
-		return &segment.DamageError{Name: name, Position: b.cursor.Position, Offset: h.BaseOffset, Err: err}
+		return &segment.CorruptionError{Name: name, Position: b.cursor.Position, Offset: h.BaseOffset, Err: err}
 	}
 	b.epoch, b.epochEnd = h.LeaderEpoch, b.start.limits.End
 	if next := slices.IndexFunc(history, func(e checkpoint.Epoch) bool { return e.Start > h.BaseOffset }); next >= 0 {

@@ -189,7 +189,7 @@ func TestConsumerReadsAnIntactLogFromAnyOffsetThatWasLookedUp(t *testing.T) {
 			_, err := l.BytesBetween(from, end) // as after a trim, which may end inside a batch
 			f.must(err)
 			got, err := readAsConsumer(l, from, end, mib)
-			if err != nil || len(got) == 0 || got[len(got)-1].NextOffset() != end || l.Damage() != nil {
+			if err != nil || len(got) == 0 || got[len(got)-1].NextOffset() != end || l.Corruption() != nil {
 				t.Fatalf("%s: a read from %d returns %v, %v", layout, from, got, err)
 			}
 		}
@@ -221,7 +221,7 @@ func readFlippedLogs(t *testing.T, read reading) {
 					t.Fatalf("%s: %s: %v", layout, name, err)
 				}
 			}
-			if failed && l.Damage() == nil && l.corruption.suspect.Load() == 0 {
+			if failed && l.Corruption() == nil && l.corruption.suspect.Load() == 0 {
 				t.Fatalf("%s: %s: reads fail, and no repair has started", layout, name)
 			}
 		})
@@ -237,7 +237,7 @@ func TestCheckedReadOfAnIntactLogWithACorruptIndex(t *testing.T) {
 			for _, b := range slices.Backward(f.batches) {
 				for _, read := range []reading{readAsConsumer, readChecked} {
 					got, err := read(l, b.header.LastOffset(), end, 200)
-					if err != nil || len(got) == 0 || got[0] != b.header || l.Damage() != nil {
+					if err != nil || len(got) == 0 || got[0] != b.header || l.Corruption() != nil {
 						t.Fatalf("%s: bit %d: a read from %d returns %v, %v", layout, at, b.header.LastOffset(), got, err)
 					}
 				}
@@ -253,7 +253,7 @@ func TestSearchByTimeNeverAnswersFromACorruptBatch(t *testing.T) {
 			for _, b := range f.batches {
 				want := b.header.LastOffset()
 				got, ok, err := l.OffsetForTimestamp(flipEpoch+int64(want), end)
-				if err == nil && (!ok || got.Offset != want) || err != nil && l.Damage() == nil {
+				if err == nil && (!ok || got.Offset != want) || err != nil && l.Corruption() == nil {
 					t.Fatalf("%s: %s: the search for offset %d returns %+v, %v", layout, name, want, got, err)
 				}
 			}
@@ -390,8 +390,8 @@ func TestCorruptLeaderEpochDoesNotReplaceTheEpochHistory(t *testing.T) {
 	})
 	const leaderEpochLowByte = 15
 	l := f.flipped(segmentZero, f.batches[3].position+leaderEpochLowByte, 1, false)
-	if epoch, end := l.EpochEnd(2); epoch != 2 || end != 2 || !errors.Is(l.Damage(), ErrDamaged) {
-		t.Errorf("epoch %d ends at %d, and the log reports %v", epoch, end, l.Damage())
+	if epoch, end := l.EpochEnd(2); epoch != 2 || end != 2 || !errors.Is(l.Corruption(), ErrCorrupt) {
+		t.Errorf("epoch %d ends at %d, and the log reports %v", epoch, end, l.Corruption())
 	}
 }
 
@@ -404,7 +404,7 @@ func TestCheckedReadFindsACorruptLeaderEpoch(t *testing.T) {
 	const leaderEpochLowByte = 15
 	for i, b := range f.batches { // 2 becomes 3 and 3 becomes 2, so the order alone does not always tell
 		l := f.flipped(b.file, b.position+leaderEpochLowByte, 0, true)
-		if got, err := readChecked(l, 0, 4, mib); len(got) != i || !errors.Is(err, ErrDamaged) || l.Damage() == nil {
+		if got, err := readChecked(l, 0, 4, mib); len(got) != i || !errors.Is(err, ErrCorrupt) || l.Corruption() == nil {
 			t.Errorf("batch %d: the read returns %d batches, %v", i, len(got), err)
 		}
 	}
@@ -435,7 +435,7 @@ func TestSearchByTimeWorksAfterCorruptRecordsAreDeleted(t *testing.T) {
 			f.must((logScrub{l, unpaced}).run(t.Context()))
 			start := l.corruption.ranges()[0].To
 			f.must(l.AdvanceLogStart(start))
-			if got, ok, err := l.OffsetForTimestamp(0, end); !ok || got.Offset != start || l.Damage() != nil {
+			if got, ok, err := l.OffsetForTimestamp(0, end); !ok || got.Offset != start || l.Corruption() != nil {
 				t.Errorf("batch %d, byte %d: the search returns %+v, %v", b.header.BaseOffset, at, got, err)
 			}
 		}

@@ -12,8 +12,8 @@ import (
 	"ottla/protocol"
 )
 
-// errReshaped says that segments were cut, dropped or deleted while they were being cleaned: nothing is wrong, and nothing was changed.
-var errReshaped = errors.New("segments changed during compaction")
+// errCleaningOvertaken says that segments were truncated or deleted during their cleaning, which then changes nothing.
+var errCleaningOvertaken = errors.New("segments changed during compaction")
 
 // cleanStats is what one cleaning has done.
 type cleanStats struct {
@@ -59,7 +59,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	check := func(s *segment.Segment) error { return l.checkAborted(s, true) }
 	for from := d.from; from < d.end || stats.passes == 0; { // a pass without new records removes tombstones
 		var bad *segment.Segment
-		if o.Aborted, bad, err = abortedIn(*l.segments.Load(), segs[0].Base(), d.end, check); damagedIndex(err) {
+		if o.Aborted, bad, err = abortedIn(*l.segments.Load(), segs[0].Base(), d.end, check); isCorruptIndex(err) {
 			err = errors.Join(err, l.relearnAborted(bad)) // for the next attempt
 		}
 		if err != nil {
@@ -102,7 +102,7 @@ func (s *cleanStats) add(p *compact.Stats) {
 // cleanFailed tells a segment that went away from one that cannot be read.
 func (l *Log) cleanFailed(err error) error {
 	if gone(err) || errors.Is(err, ErrClosed) {
-		return fmt.Errorf("%w: %w", errReshaped, err)
+		return fmt.Errorf("%w: %w", errCleaningOvertaken, err)
 	}
 	return err
 }
@@ -145,18 +145,18 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 		err = l.corruption.ranges().among(group) // the scrub may have found them meanwhile
 	}
 	if err == nil && l.config.Load().Tiering.Enabled {
-		err = errReshaped // its records may be on their way to the bucket
+		err = errCleaningOvertaken // its records may be on their way to the bucket
 	}
 	if err == nil && end > l.HeldFrom() {
-		err = errReshaped // the hold has begun during the cleaning
+		err = errCleaningOvertaken // the hold has begun during the cleaning
 	}
 	switch {
 	case l.Err() != nil:
-		draft.Abandon() // the folder may be another's
-		return nil, errReshaped
+		draft.Abandon() // the directory may be another's
+		return nil, errCleaningOvertaken
 	case err != nil, !changed, !l.holds(group):
 		if err == nil && changed {
-			err = errReshaped
+			err = errCleaningOvertaken
 		}
 		discarded := draft.Discard()
 		l.cleanBroke(errors.Join(draft.Err(), discarded))
@@ -191,7 +191,7 @@ func (l *Log) draft(group []*segment.Segment, c *Config) (*segment.Draft, error)
 	l.lockIO()
 	defer l.unlockIO()
 	if l.Err() != nil || !l.holds(group) || l.config.Load().Tiering.Enabled {
-		return nil, errReshaped
+		return nil, errCleaningOvertaken
 	}
 	d, err := segment.NewDraft(l.dir().files, l.path(), group[0].Base(), c.IndexIntervalBytes)
 	if err != nil {
@@ -225,7 +225,7 @@ func (l *Log) noteCleaned(segs []*segment.Segment, covered protocol.Offset) erro
 	l.lockIO()
 	defer l.unlockIO()
 	if l.Err() != nil || !l.holds(segs) {
-		return errReshaped
+		return errCleaningOvertaken
 	}
 	l.cleaning.offset.Store(int64(covered))
 	l.dir().checkpoints.markDirty()

@@ -31,7 +31,7 @@ func BenchmarkCompaction(b *testing.B) {
 				peak := make(chan uint64)
 				go func() { peak <- highest(stop) }()
 				b.StartTimer()
-				if c := cleanNow(b, s); len(c.aside) > 0 {
+				if c := cleanNow(b, s); len(c.quarantined) > 0 {
 					b.Fatal(l.cleaning.failure.Load().Err)
 				}
 				b.StopTimer()

@@ -62,8 +62,8 @@ func TestCleaningBelievesNoOffsetThatJumps(t *testing.T) {
 	size := l.Size()
 	cleaner := cleanNow(t, s)
 	fsys.before = nil
-	if cleaner.aside[l].failures != 1 || l.Size() != size {
-		t.Errorf("%+v, %d bytes of %d", cleaner.aside[l], l.Size(), size)
+	if cleaner.quarantined[l].failures != 1 || l.Size() != size {
+		t.Errorf("%+v, %d bytes of %d", cleaner.quarantined[l], l.Size(), size)
 	}
 }
 
@@ -88,8 +88,8 @@ func TestCleaningLeavesBombsAsTheyAre(t *testing.T) {
 			fill(t, l, 20, 2)
 			peak := peakHeap(t, func() {
 				for range 3 {
-					if cleaner := cleanNow(t, s); len(cleaner.aside) > 0 {
-						t.Errorf("set aside: %v", cleaner.aside[l])
+					if cleaner := cleanNow(t, s); len(cleaner.quarantined) > 0 {
+						t.Errorf("set aside: %v", cleaner.quarantined[l])
 					}
 					fill(t, l, 4, 2)
 				}
@@ -186,7 +186,7 @@ func TestCleaningLeavesBadRangesAlone(t *testing.T) {
 	first := (*l.segments.Load())[0]
 	l.lockIO()
 	err := l.corruption.setRanges(first, []segment.Extent{{From: 1, To: 2, Position: 72, End: 144,
-		Damage: &segment.DamageError{Err: fmt.Errorf("epoch")}}})
+		Corruption: &segment.CorruptionError{Err: fmt.Errorf("epoch")}}})
 	l.unlockIO()
 	if err != nil {
 		t.Fatal(err)
@@ -252,7 +252,7 @@ func TestCleaningStopsAtABatchThatOnlyMoreMemoryCanHold(t *testing.T) {
 	defer mem.SetLimit(0)
 	for _, limit := range []int64{64 << 20, 0} {
 		mem.SetLimit(limit)
-		aside, stopped := cleanNow(t, s).aside[l]
+		aside, stopped := cleanNow(t, s).quarantined[l]
 		if stopped != (limit > 0) || len(l.corruption.ranges()) > 0 {
 			t.Fatalf("with a limit of %d: set aside: %v; corrupt: %v", limit, aside, l.corruption.ranges())
 		}

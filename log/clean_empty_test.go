@@ -34,7 +34,7 @@ func gappedLog(t *testing.T, fsys vfs.FS) (*Store, *Log) {
 		t.Fatal(err)
 	}
 	fill(t, l, 30, 1)
-	if c := cleanNow(t, s); len(c.aside) > 0 {
+	if c := cleanNow(t, s); len(c.quarantined) > 0 {
 		t.Fatal(l.cleaning.failure.Load().Err)
 	}
 	return s, l

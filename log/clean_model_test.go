@@ -147,7 +147,7 @@ func (k *keeper) append(producer protocol.ProducerID, transactional bool) {
 	)
 	err := batch.ParseHeader(raw, &h)
 	if err == nil && transactional {
-		o.Guard, err = k.l.Enlisted(&h)
+		o.Guard, err = k.l.StartVerification(&h)
 	}
 	if err == nil {
 		err = k.l.Append(raw, o, &info)
@@ -212,7 +212,7 @@ func (k *keeper) clean() {
 	c := newCleaner(k.s)
 	c.cleanAll(context.Background())
 	k.fs.before = nil
-	if len(c.aside) > 0 {
+	if len(c.quarantined) > 0 {
 		k.fatalf("cleaning failed")
 	}
 	k.covered(k.l, began)

@@ -83,7 +83,7 @@ func (k *keeper) fetch(at, limit protocol.Offset) (offsets []protocol.Offset, ne
 		_, err = r.Source.ReadAt(b, r.Position)
 		r.Source.Release()
 	}
-	if err := errors.Join(err, k.l.Damage()); err != nil {
+	if err := errors.Join(err, k.l.Corruption()); err != nil {
 		k.fatalf("read committed %d: %v", at, err)
 	}
 	for _, span := range slices.Backward(out.Omitted) {

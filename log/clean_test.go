@@ -189,30 +189,30 @@ func TestDamageSetsALogAside(t *testing.T) {
 		if shown := s.Describe()[0].Logs[0].Uncompacted; shown == nil || !shown.Next.After(time.Now()) || shown.Err == nil {
 			t.Fatalf("shown is %+v", shown)
 		}
-		if q := c.aside[l]; q.failures != 1 || l.Err() != nil || s.dirs[0].err() != nil || l.Size() != size {
+		if q := c.quarantined[l]; q.failures != 1 || l.Err() != nil || s.dirs[0].err() != nil || l.Size() != size {
 			t.Fatalf("%+v, %v, %v", q, l.Err(), s.dirs[0].err())
 		}
 		if after := readAll(t, l, 10, 20, 100); strings.Join(before, ",") != strings.Join(after, ",") {
 			t.Fatalf("%v became %v", before, after)
 		}
 		time.Sleep(firstPause)
-		if c.cleanAll(context.Background()); c.aside[l].failures != 2 {
+		if c.cleanAll(context.Background()); c.quarantined[l].failures != 2 {
 			t.Fatal("it was not tried again")
 		}
 		plain := compacted()
 		plain.Compact = false
 		l.SetConfig(plain)
-		if c.cleanAll(context.Background()); len(c.aside) != 0 || s.Describe()[0].Logs[0].Uncompacted != nil {
+		if c.cleanAll(context.Background()); len(c.quarantined) != 0 || s.Describe()[0].Logs[0].Uncompacted != nil {
 			t.Fatal("a log that is not to be compacted is still set aside")
 		}
 		l.SetConfig(compacted())
-		if c.cleanAll(context.Background()); c.aside[l].failures != 1 {
+		if c.cleanAll(context.Background()); c.quarantined[l].failures != 1 {
 			t.Fatal("it was not tried again")
 		}
 		if err := s.Delete(l); err != nil {
 			t.Fatal(err)
 		}
-		if c.cleanAll(context.Background()); len(c.aside) != 0 {
+		if c.cleanAll(context.Background()); len(c.quarantined) != 0 {
 			t.Fatal("a deleted log is remembered")
 		}
 	})
@@ -228,8 +228,8 @@ func TestCleaningMeetsTheDisk(t *testing.T) {
 		size := l.Size()
 		faulty.Set(vfs.Rule{Ops: vfs.OpWrite | vfs.OpSync, Path: ".cleaned", Err: err})
 		c := cleanNow(t, s)
-		if offline := s.dirs[0].err() != nil; len(c.aside) != 1 || offline != (err == syscall.EIO) {
-			t.Fatalf("%v: %+v, offline %v", err, c.aside, offline)
+		if offline := s.dirs[0].err() != nil; len(c.quarantined) != 1 || offline != (err == syscall.EIO) {
+			t.Fatalf("%v: %+v, offline %v", err, c.quarantined, offline)
 		}
 		if err == syscall.EIO {
 			continue
@@ -298,7 +298,7 @@ func TestCleanerLeavesCleanLogsAlone(t *testing.T) {
 	s = openStore(t, faulty)
 	l = openLog(t, s, compacted(), NopObserver{})
 	faulty.Set(vfs.Rule{Ops: ^vfs.Op(0), Err: syscall.EIO})
-	if c := cleanNow(t, s); l.status.loaded.Load() || len(c.aside) > 0 {
+	if c := cleanNow(t, s); l.status.loaded.Load() || len(c.quarantined) > 0 {
 		t.Fatal("the cleaner has loaded a log")
 	}
 	faulty.Set()
@@ -307,7 +307,7 @@ func TestCleanerLeavesCleanLogsAlone(t *testing.T) {
 	}
 	cleanNow(t, s) // looks for tombstones once after a start
 	faulty.Set(vfs.Rule{Ops: ^vfs.Op(0), Err: syscall.EIO})
-	if c := cleanNow(t, s); len(c.aside) > 0 || l.Err() != nil {
+	if c := cleanNow(t, s); len(c.quarantined) > 0 || l.Err() != nil {
 		t.Fatal("the cleaner has looked at a clean log")
 	}
 }
@@ -396,7 +396,7 @@ func TestCleaningBesideEverythingElse(t *testing.T) {
 				default:
 				}
 				readAll(t, l, l.LogStartOffset(), l.LogEndOffset(), 500)
-				if _, err := readChecked(l, l.LogStartOffset(), l.LogEndOffset(), 500); errors.Is(err, ErrDamaged) {
+				if _, err := readChecked(l, l.LogStartOffset(), l.LogEndOffset(), 500); errors.Is(err, ErrCorrupt) {
 					t.Error(err)
 				}
 			}

@@ -62,18 +62,18 @@ func (c *checkpoints) writeCleaned() error {
 	return nil
 }
 
-// loadCleaned takes over what the table says of a log that has been loaded. What it says of a folder that nothing vouches for is of a deleted topic of the same name; what it says of
-// records that the log has lost is of no use.
+// loadCleaned takes over what the table says of a log that has been loaded. What it says of a directory that nothing
+// vouches for is of a deleted topic of the same name; what it says of records that the log has lost is of no use.
 func (l *Log) loadCleaned() {
 	d := l.dir()
 	d.mu.Lock()
 	o, ok := d.checkpoints.cleanerOffsets[l.tp]
-	_, vouched := d.manifest.listed[l.tp]
+	_, listed := d.manifest.listed[l.tp]
 	d.mu.Unlock()
 	switch {
-	case !ok || !vouched && l.active() == nil:
+	case !ok || !listed && l.active() == nil:
 		o = neverCleaned
-	case !vouched:
+	case !listed:
 		o = 0 // there may be gaps: recovery has gone by that
 	case int64(o) > l.end.Load():
 		o = 0
@@ -86,7 +86,7 @@ func (l *Log) noteCleaning() error {
 	l.lockIO()
 	defer l.unlockIO()
 	if l.Err() != nil {
-		return errReshaped
+		return errCleaningOvertaken
 	}
 	if !l.cleaning.offset.CompareAndSwap(neverCleaned, 0) {
 		return nil
@@ -114,7 +114,7 @@ func (l *Log) allowGaps(end protocol.Offset) error {
 		}
 	}
 	if l.Err() != nil || !checkpointed() {
-		return errReshaped // truncated meanwhile
+		return errCleaningOvertaken // truncated meanwhile
 	}
 	return nil
 }

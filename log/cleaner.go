@@ -34,8 +34,8 @@ func (s *Store) SetCleaner(o CleanerOptions) {
 
 // cleaner compacts the logs of a store, the dirtiest first, one at a time. It belongs to the goroutine of run.
 type cleaner struct {
-	store *Store
-	aside map[*Log]quarantine
+	store       *Store
+	quarantined map[*Log]quarantine
 }
 
 // cleanerState is what the cleaner keeps in each log.
@@ -67,7 +67,7 @@ const (
 )
 
 func newCleaner(s *Store) *cleaner {
-	return &cleaner{store: s, aside: map[*Log]quarantine{}}
+	return &cleaner{store: s, quarantined: map[*Log]quarantine{}}
 }
 
 // run cleans until ctx ends.
@@ -97,13 +97,15 @@ func (c *cleaner) cleanAll(ctx context.Context) {
 	}
 }
 
-func (c *cleaner) isAside(l *Log, now time.Time) bool { return now.Before(c.aside[l].until) }
+func (c *cleaner) isQuarantined(l *Log, now time.Time) bool {
+	return now.Before(c.quarantined[l].until)
+}
 
 // dirtiest is the log with the largest share of new bytes; nil if none is worth a cleaning.
 func (c *cleaner) dirtiest() (best *Log, most dirty) {
 	now := time.Now()
 	for _, l := range c.compacted() {
-		if c.isAside(l, now) {
+		if c.isQuarantined(l, now) {
 			continue
 		}
 		config := l.config.Load()
@@ -132,12 +134,12 @@ func (c *cleaner) compacted() []*Log {
 		}
 	}
 	slices.SortFunc(out, compareLogs) // of equally dirty ones always the same is next
-	for l := range c.aside {
+	for l := range c.quarantined {
 		if s.logs[l.tp] != l || !l.config.Load().cleanedLocally() {
-			c.acquit(l)
+			c.endQuarantine(l)
 		}
 	}
-	s.metrics.setAside(len(c.aside))
+	s.metrics.setAside(len(c.quarantined))
 	return out
 }
 
@@ -151,7 +153,7 @@ func (c *cleaner) clean(ctx context.Context, l *Log, d dirty) (_ cleanStats, ok 
 		}
 		return stats, false
 	}
-	c.acquit(l)
+	c.endQuarantine(l)
 	l.cleaning.nextSearchMs = compact.Horizon(nowMs(), l.config.Load().DeleteRetentionMs)
 	level := slog.LevelInfo
 	if stats.Keyless > 0 {
@@ -163,24 +165,24 @@ func (c *cleaner) clean(ctx context.Context, l *Log, d dirty) (_ cleanStats, ok 
 	return stats, true
 }
 
-func (c *cleaner) acquit(l *Log) {
-	delete(c.aside, l)
+func (c *cleaner) endQuarantine(l *Log) {
+	delete(c.quarantined, l)
 	l.cleaning.failure.Store(nil)
 }
 
 // failed sets a log aside for a while. Segments that went away are no failure.
 func (c *cleaner) failed(l *Log, err error) {
-	q := c.aside[l]
-	if errors.Is(err, errReshaped) {
+	q := c.quarantined[l]
+	if errors.Is(err, errCleaningOvertaken) {
 		q.until = time.Now().Add(c.backoff())
-		c.aside[l] = q
+		c.quarantined[l] = q
 		return
 	}
 	l.corruption.suspectIn(err)
 	pause := min(lastPause, firstPause<<min(q.failures, 10))
 	now := time.Now()
 	q.failures, q.until = q.failures+1, now.Add(pause)
-	c.aside[l] = q
+	c.quarantined[l] = q
 	shown := &Uncompacted{Since: now, Next: q.until, Err: err}
 	if before := l.cleaning.failure.Load(); before != nil {
 		shown.Since = before.Since

@@ -183,10 +183,10 @@ func TestShutdownOfManyLogsSyncsRecordsAndEpochsOfTheRedoLog(t *testing.T) {
 	c.produce(0, nowMs())
 	for _, l := range c.logs {
 		var info AppendInfo
-		c.must(l.Append(sequenced(1, nowMs()+10), AppendOptions{Epoch: 1, Awaited: true}, &info))
+		c.must(l.Append(sequenced(1, nowMs()+10), AppendOptions{Epoch: 1, AckAfterFlush: true}, &info))
 		l.RequestFlush()
 	}
-	c.store.Pass()
+	c.store.FlushDue()
 	if !c.logs[0].pending.deferredEpochs {
 		t.Fatal("the flush did not use the redo log")
 	}

@@ -62,7 +62,7 @@ func TestReadersBesideWriters(t *testing.T) {
 	}
 	done.Store(true)
 	readers.Wait()
-	if err := l.Damage(); err != nil {
+	if err := l.Corruption(); err != nil {
 		t.Error(err)
 	}
 	stop()

@@ -38,18 +38,18 @@ func (c *corruption) ranges() ranges {
 // them again.
 func (c *corruption) load() {
 	l := c.log
-	all, err := checkpoint.ReadDamage(l.dir().fs, l.path())
+	all, err := checkpoint.ReadCorruptRanges(l.dir().fs, l.path())
 	if err != nil {
 		l.dir().logger().Warn("cannot read the list of corrupt ranges; the scrubber will find them again",
 			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
-	all = slices.DeleteFunc(all, func(d checkpoint.Damage) bool {
+	all = slices.DeleteFunc(all, func(d checkpoint.CorruptRange) bool {
 		return d.From >= protocol.Offset(l.end.Load()) || d.From >= d.To
 	})
-	slices.SortFunc(all, func(a, b checkpoint.Damage) int { return int(min(1, max(-1, a.From-b.From))) })
+	slices.SortFunc(all, func(a, b checkpoint.CorruptRange) int { return int(min(1, max(-1, a.From-b.From))) })
 	c.known.Store((*ranges)(&all))
 	if len(all) > 0 || c.producerStateError() != nil {
-		c.log.observer.Damaged(c.log)
+		c.log.observer.Corrupted(c.log)
 	}
 }
 
@@ -76,16 +76,16 @@ func (c *corruption) checkFirstSegment(logStart, start protocol.Offset) error {
 		return nil
 	}
 	if len(all) > 0 && all[0].From == start {
-		c.log.observer.Damaged(c.log) // load took it for deleted
+		c.log.observer.Corrupted(c.log) // load took it for deleted
 		return nil
 	}
 	l.dir().metrics().foundBadRange()
 	l.dir().logger().Error("records are missing: the first segments of the log were removed from disk",
 		slog.String("partition", l.tp.String()), slog.Int64("from", int64(start)), slog.Int64("to", int64(base)))
-	all = slices.Insert(slices.Clone(all), 0, checkpoint.Damage{Base: start, From: start, To: base})
+	all = slices.Insert(slices.Clone(all), 0, checkpoint.CorruptRange{Base: start, From: start, To: base})
 	c.known.Store(&all)
-	c.log.observer.Damaged(c.log)
-	return checkpoint.WriteDamage(l.dir().fs, l.path(), all)
+	c.log.observer.Corrupted(c.log)
+	return checkpoint.WriteCorruptRanges(l.dir().fs, l.path(), all)
 }
 
 // unreadable notes that records could not be read when they were to be sent. Others are served as
@@ -94,7 +94,7 @@ func (c *corruption) unreadable(err error) {
 	if c.readError.CompareAndSwap(nil, &err) {
 		c.log.dir().logger().Error("cannot read records from disk", slog.String("partition", c.log.tp.String()),
 			slog.Any("error", err))
-		c.log.observer.Damaged(c.log)
+		c.log.observer.Corrupted(c.log)
 	}
 }
 
@@ -102,24 +102,26 @@ func (c *corruption) unreadable(err error) {
 func (c *corruption) setRanges(s *segment.Segment, found []segment.Extent) error {
 	l := c.log
 	before := c.ranges()
-	all := slices.DeleteFunc(slices.Clone(before), func(d checkpoint.Damage) bool { return d.Base == s.Base() })
+	all := slices.DeleteFunc(slices.Clone(before), func(d checkpoint.CorruptRange) bool { return d.Base == s.Base() })
 	for _, e := range found {
 		if e.To <= e.From {
 			continue // nothing but bytes
 		}
-		all = append(all, checkpoint.Damage{Base: s.Base(), From: e.From, To: e.To, Position: e.Position, End: e.End})
-		known := slices.ContainsFunc(before, func(d checkpoint.Damage) bool {
+		all = append(all, checkpoint.CorruptRange{
+			Base: s.Base(), From: e.From, To: e.To, Position: e.Position, End: e.End,
+		})
+		known := slices.ContainsFunc(before, func(d checkpoint.CorruptRange) bool {
 			return d.Base == s.Base() && d.From <= e.From && e.From < d.To
 		})
 		if !known {
 			l.dir().metrics().foundBadRange()
 			l.dir().logger().Error("found corrupt records; fetches of these offsets will fail",
 				append([]any{slog.String("partition", l.tp.String()), slog.Int64("from", int64(e.From)),
-					slog.Int64("to", int64(e.To)), slog.Int64("bytes", e.End-e.Position)}, corruptionAttrs(e.Damage)...)...)
+					slog.Int64("to", int64(e.To)), slog.Int64("bytes", e.End-e.Position)}, corruptionAttrs(e.Corruption)...)...)
 		}
 	}
-	slices.SortFunc(all, func(a, b checkpoint.Damage) int { return int(min(1, max(-1, a.From-b.From))) })
-	if unread := c.readError.Load(); unread != nil && len(found) > 0 && len(all) > 0 && errors.Is(*unread, ErrDamaged) {
+	slices.SortFunc(all, func(a, b checkpoint.CorruptRange) int { return int(min(1, max(-1, a.From-b.From))) })
+	if unread := c.readError.Load(); unread != nil && len(found) > 0 && len(all) > 0 && errors.Is(*unread, ErrCorrupt) {
 		// The ranges take the place of a reader's report: they end when their records are deleted.
 		defer c.readError.CompareAndSwap(unread, nil)
 	}
@@ -129,38 +131,38 @@ func (c *corruption) setRanges(s *segment.Segment, found []segment.Extent) error
 	c.known.Store(&all)
 	l.recent.drop()
 	if len(all) > 0 {
-		c.log.observer.Damaged(c.log)
+		c.log.observer.Corrupted(c.log)
 	}
-	return checkpoint.WriteDamage(l.dir().fs, l.path(), all)
+	return checkpoint.WriteCorruptRanges(l.dir().fs, l.path(), all)
 }
 
 // keepRanges forgets the ranges outside [start, end), whose records are gone. The caller holds
 // Log.ioLock.
 func (c *corruption) keepRanges(start, end protocol.Offset) error {
 	before := c.ranges()
-	all := slices.DeleteFunc(slices.Clone(before), func(d checkpoint.Damage) bool {
+	all := slices.DeleteFunc(slices.Clone(before), func(d checkpoint.CorruptRange) bool {
 		return d.To <= start || d.From >= end
 	})
 	if len(all) == len(before) {
 		return nil
 	}
 	c.known.Store(&all)
-	return checkpoint.WriteDamage(c.log.dir().fs, c.log.path(), all)
+	return checkpoint.WriteCorruptRanges(c.log.dir().fs, c.log.path(), all)
 }
 
 // readFailed turns the error of a read into one for clients. A file that cannot be read any more takes
 // the log offline. A lack of descriptors and corruption in one place do not.
 func (c *corruption) readFailed(err error) error {
 	var (
-		wire   *kerr.Error
-		damage *segment.DamageError
+		wire    *kerr.Error
+		corrupt *segment.CorruptionError
 	)
 	switch {
-	case errors.As(err, &damage): // first: why the bytes are no batch would be an answer to a producer
+	case errors.As(err, &corrupt): // first: why the bytes are no batch would be an answer to a producer
 		if fatal := c.fatal(err); fatal != nil {
 			c.log.fail(fatal)
 		}
-		return storageError(fmt.Errorf("%w: %s", ErrDamaged, damage))
+		return storageError(fmt.Errorf("%w: %s", ErrCorrupt, corrupt))
 	case errors.As(err, &wire):
 		return err
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
@@ -173,7 +175,7 @@ func (c *corruption) readFailed(err error) error {
 // fatal returns the error that takes the log offline if err is corruption in the active segment, or a
 // file that has shrunk. In another segment it has the scrubber find the corrupt range, and returns nil.
 func (c *corruption) fatal(err error) error {
-	var d *segment.DamageError
+	var d *segment.CorruptionError
 	if !errors.As(err, &d) {
 		return err
 	}
@@ -183,9 +185,9 @@ func (c *corruption) fatal(err error) error {
 		return nil // the log has dropped the segment since it was looked at
 	}
 	if d.Short() || i == len(segs)-1 {
-		return damaged(err)
+		return asCorrupt(err)
 	}
-	c.log.Doubt(segs[i].Base())
+	c.log.MarkSuspect(segs[i].Base())
 	return nil
 }
 
@@ -194,8 +196,8 @@ func (c *corruption) fatal(err error) error {
 // errors are returned as they are. s is nil if it has left the log.
 func (c *corruption) corruptIn(s *segment.Segment, err error) error {
 	l := c.log
-	var damage *segment.DamageError
-	if !errors.As(err, &damage) {
+	var corrupt *segment.CorruptionError
+	if !errors.As(err, &corrupt) {
 		return err
 	}
 	l.mu.Lock()
@@ -209,25 +211,25 @@ func (c *corruption) corruptIn(s *segment.Segment, err error) error {
 		return segment.ErrGone
 	}
 	l.recent.drop() // it may have a boundary from the corrupt header
-	// damage is not wrapped, because its cause may be an error code that is meant for producers.
-	err = fmt.Errorf("%w: %s", ErrDamaged, damage)
-	if !slices.ContainsFunc(c.ranges(), func(bad checkpoint.Damage) bool {
-		return bad.Base == s.Base() && bad.Position <= damage.Position && damage.Position <= bad.End
+	// corruption is not wrapped, because its cause may be an error code that is meant for producers.
+	err = fmt.Errorf("%w: %s", ErrCorrupt, corrupt)
+	if !slices.ContainsFunc(c.ranges(), func(bad checkpoint.CorruptRange) bool {
+		return bad.Base == s.Base() && bad.Position <= corrupt.Position && corrupt.Position <= bad.End
 	}) {
 		c.unreadable(err)
-		l.Doubt(s.Base())
+		l.MarkSuspect(s.Base())
 	}
 	return storageError(err)
 }
 
 // segmentOf returns the segment in which err is corruption, or nil.
 func (c *corruption) segmentOf(err error) *segment.Segment {
-	var damage *segment.DamageError
-	if !errors.As(err, &damage) {
+	var corrupt *segment.CorruptionError
+	if !errors.As(err, &corrupt) {
 		return nil
 	}
 	for _, s := range *c.log.segments.Load() {
-		if s.Name() == damage.Name {
+		if s.Name() == corrupt.Name {
 			return s
 		}
 	}
@@ -238,6 +240,6 @@ func (c *corruption) segmentOf(err error) *segment.Segment {
 // decides: a batch that is intact and cannot be decoded is the same on every replica.
 func (c *corruption) suspectIn(err error) {
 	if s := c.segmentOf(err); s != nil {
-		c.log.Doubt(s.Base())
+		c.log.MarkSuspect(s.Base())
 	}
 }

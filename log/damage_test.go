@@ -329,7 +329,7 @@ func TestHighWatermarkIsAFloor(t *testing.T) {
 			c.Durable = durable
 			l := openLog(t, openStore(t, crashed), c, NopObserver{})
 			end := l.LogEndOffset()
-			if offline := high > 80 && durable; offline != errors.Is(l.Err(), ErrDamaged) || !offline && (end < 70 || end > 85) {
+			if offline := high > 80 && durable; offline != errors.Is(l.Err(), ErrCorrupt) || !offline && (end < 70 || end > 85) {
 				t.Errorf("high watermark %d, durable %v: ends at %d of %d, %v", high, durable, end, len(want), l.Err())
 			}
 			if l.Err() != nil && !slices.Equal(bytesOf(t, crashed, segmentZero), bad) {
@@ -387,7 +387,7 @@ func TestDamageInADroppedSegment(t *testing.T) {
 	s := openStore(t, vfs.NewMem())
 	l := openLog(t, s, compacted(), NopObserver{})
 	fill(t, l, 20, 2)
-	_ = l.corruption.readFailed(&segment.DamageError{Name: l.path() + "/" + segment.Name(7777, segment.LogSuffix), Err: fmt.Errorf("bad")})
+	_ = l.corruption.readFailed(&segment.CorruptionError{Name: l.path() + "/" + segment.Name(7777, segment.LogSuffix), Err: fmt.Errorf("bad")})
 	if l.Err() != nil {
 		t.Error(l.Err())
 	}
@@ -404,7 +404,7 @@ func TestRetentionForgetsBadRanges(t *testing.T) {
 	segs := *l.segments.Load()
 	l.lockIO()
 	err := l.corruption.setRanges(segs[0], []segment.Extent{{From: 1, To: 2, Position: 72, End: 144,
-		Damage: &segment.DamageError{Err: fmt.Errorf("x")}}})
+		Corruption: &segment.CorruptionError{Err: fmt.Errorf("x")}}})
 	l.unlockIO()
 	if err != nil {
 		t.Fatal(err)
@@ -413,7 +413,7 @@ func TestRetentionForgetsBadRanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.retain()
-	got, err := checkpoint.ReadDamage(mem, l.path())
+	got, err := checkpoint.ReadCorruptRanges(mem, l.path())
 	if len(l.corruption.ranges()) != 0 || err != nil || len(got) != 0 {
 		t.Errorf("%v, %v, %v", l.corruption.ranges(), got, err)
 	}

@@ -22,8 +22,8 @@ func comparePartitions(a, b protocol.TopicPartition) int {
 	return int(a.Partition) - int(b.Partition)
 }
 
-// Delete takes a log out of the store, whatever state it is in, and removes its folder in the background: it is renamed before Delete returns, and durably so. The partition
-// may then be opened anew. The observer is not called.
+// Delete takes a log out of the store, whatever state it is in, and removes its directory in the background: it is
+// renamed before Delete returns, and durably so. The partition may then be opened anew. The observer is not called.
 func (s *Store) Delete(l *Log) error { return s.delete([]*Log{l}, false) }
 
 // DeleteAll is Delete for several distinct logs, which share its syncs.
@@ -69,7 +69,7 @@ func (d *directory) deleteLogs(logs []*Log, setAside bool) (first error) {
 	if err != nil {
 		return cmp.Or(first, d.deletionFailed(err))
 	}
-	return cmp.Or(first, d.deleteFolder(partitions...))
+	return cmp.Or(first, d.deletePartitionDirs(partitions...))
 }
 
 func (d *directory) closeForDeletion(l *Log, setAside bool) error {
@@ -140,15 +140,15 @@ func (d *directory) disownListed(partitions []protocol.TopicPartition) error {
 	return d.manifest.remove(partitions...)
 }
 
-// deleteFolder takes each partition out of the manifest, and then renames its directory away.
-func (d *directory) deleteFolder(partitions ...protocol.TopicPartition) (first error) {
+// deletePartitionDirs takes each partition out of the manifest, and then renames its directory away.
+func (d *directory) deletePartitionDirs(partitions ...protocol.TopicPartition) (first error) {
 	if err := d.disownListed(partitions); err != nil {
 		return d.deletionFailed(err)
 	}
 	var deleted []protocol.TopicPartition
 	var renamed []string
 	for _, tp := range partitions {
-		to := d.join(deletedFolder(tp, protocol.NewID()))
+		to := d.join(deletedDirName(tp, protocol.NewID()))
 		err := d.renameOwned(tp, to)
 		if gone(err) { // never written to, or set aside
 			deleted = append(deleted, tp)
@@ -190,7 +190,7 @@ func (d *directory) renameOwned(tp protocol.TopicPartition, to string) error {
 // of the names, the oldest segment goes first, so that a load after a crash drops the rest (Log.dropHeadless). The
 // topic id goes last, so that no later topic of the same name takes the rest for its own.
 func (d *directory) removeInPlace(dir string) error {
-	return d.removeFolder(dir, func(file string) error {
+	return d.removePartitionDir(dir, func(file string) error {
 		err := d.fs.RemoveAll(file)
 		if err == nil && strings.HasSuffix(file, segment.LogSuffix) {
 			err = d.syncIfSpace(dir)

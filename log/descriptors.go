@@ -119,7 +119,7 @@ func (s *Store) flushPinned(ctx context.Context) {
 			return
 		case <-s.descriptors.crowded:
 		}
-		// Queued only after the search, so that one flush pass gets all of them.
+		// Queued only after the search, so that one group commit gets all of them.
 		pinning := slices.DeleteFunc(s.logsWithPins(), func(l *Log) bool { return !l.status.loaded.Load() || !l.pinsFile() })
 		for _, l := range pinning {
 			l.dir().flusher.schedule(l, urgent)
@@ -133,7 +133,7 @@ func (s *Store) flushPinned(ctx context.Context) {
 // logsWithPins returns the log of each pinned segment. Its cost grows with the open files, not with the logs.
 func (s *Store) logsWithPins() (logs []*Log) {
 	for _, name := range s.files.PinnedLogFiles() {
-		tp, ok := parseFolder(path.Base(path.Dir(name)))
+		tp, ok := parsePartitionDir(path.Base(path.Dir(name)))
 		s.mu.Lock()
 		l := s.logs[tp]
 		s.mu.Unlock()

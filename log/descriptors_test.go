@@ -103,7 +103,7 @@ func TestMorePartitionsThanDescriptors(t *testing.T) {
 			for _, l := range logs {
 				mustAppend(t, l, records(nowMs(), l.tp.String()), 0)
 			}
-			s.Pass()
+			s.FlushDue()
 		}
 		if end := logs[partitions-1].DurableEndOffset(); durable && end != rounds {
 			t.Errorf("durable up to offset %d", end)
@@ -129,7 +129,7 @@ func TestMoreViewsThanDescriptors(t *testing.T) {
 	var views []View
 	for _, l := range openLogs(t, s, 5*fewFiles, DefaultConfig()) {
 		mustAppend(t, l, records(nowMs(), "a"), 0)
-		s.Pass()
+		s.FlushDue()
 		v := l.View()
 		if _, err := v.Pin(0, 1<<20); err != nil {
 			t.Fatal(err)
@@ -311,7 +311,7 @@ func TestALoadThatRunsOutOfDescriptorsLeavesNothingToFlush(t *testing.T) {
 			return
 		}
 		disk.Set()
-		s.Pass()
+		s.FlushDue()
 		if durable := l.durable.Load(); durable != 0 {
 			t.Errorf("open %d: a log that is not loaded is durable up to %d", nth, durable)
 		}

@@ -59,7 +59,7 @@ func TestDirectWritesLeaveExactlyTheBatchesInTheFile(t *testing.T) {
 func TestAFailedDirectWriteAcknowledgesNothing(t *testing.T) {
 	flushes := map[string]func(*Log){
 		"flush": func(l *Log) { _ = l.Flush() }, // the durable end tells the result
-		"pass":  func(l *Log) { l.RequestFlush(); l.dir().store.Pass() },
+		"pass":  func(l *Log) { l.RequestFlush(); l.dir().store.FlushDue() },
 	}
 	for name, c := range map[string]struct {
 		rule             vfs.Rule

@@ -151,7 +151,7 @@ func (d *directory) read() (err error) {
 	return d.readNames()
 }
 
-// readNames lists the partitions' folders; their topic ids follow.
+// readNames lists the partitions' directories; their topic ids follow.
 func (d *directory) readNames() error {
 	entries, err := d.fs.ReadDir(d.path)
 	if err != nil {
@@ -160,7 +160,7 @@ func (d *directory) readNames() error {
 	d.leaveSharedMount(entries)
 	d.contents.partitions = map[protocol.TopicPartition]protocol.TopicID{}
 	for _, e := range entries {
-		if tp, ok := parseFolder(e.Name()); ok && e.IsDir() {
+		if tp, ok := parsePartitionDir(e.Name()); ok && e.IsDir() {
 			d.contents.partitions[tp] = protocol.TopicID{}
 		} else if tp, ok := parseFuture(e.Name()); ok && e.IsDir() {
 			d.contents.futures = append(d.contents.futures, tp)
@@ -171,8 +171,8 @@ func (d *directory) readNames() error {
 	return nil
 }
 
-// identifyFolders learns the topic ids, and which directories are the node's. All manifests are open.
-func (d *directory) identifyFolders() error {
+// identifyPartitionDirs learns the topic ids, and which directories are the node's. All manifests are open.
+func (d *directory) identifyPartitionDirs() error {
 	for tp := range d.contents.partitions {
 		if id := d.manifest.listed[tp]; !id.IsZero() {
 			d.contents.partitions[tp] = id
@@ -235,27 +235,27 @@ func (d *directory) syncParents() error {
 	return nil
 }
 
-// removeDeleted has the folders removed that an earlier run has renamed, and copies that it has not finished.
+// removeDeleted has the directories removed that an earlier run has renamed, and copies that it has not finished.
 func (d *directory) removeDeleted() error {
 	entries, err := d.fs.ReadDir(d.path)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if _, future := parseFuture(e.Name()); (future || isDeletedFolder(e.Name())) && e.IsDir() {
+		if _, future := parseFuture(e.Name()); (future || isDeletedDirName(e.Name())) && e.IsDir() {
 			d.removeLater(0, d.join(e.Name()))
 		}
 	}
 	return nil
 }
 
-// knows tells whether the partition has a folder here, or should have one.
+// knows tells whether the partition has a directory here, or should have one.
 func (d *directory) knows(tp protocol.TopicPartition) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, found := d.contents.partitions[tp]
-	_, vouched := d.manifest.listed[tp]
-	return found || vouched
+	_, listed := d.manifest.listed[tp]
+	return found || listed
 }
 
 // checkpoint writes the checkpoints, unless StoreOptions.Staging leaves that to Close.

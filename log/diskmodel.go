@@ -44,7 +44,7 @@ const (
 	longestSpacing = 10 * time.Millisecond
 )
 
-// flushSample describes one flush pass.
+// flushSample describes one group commit.
 type flushSample struct {
 	took    time.Duration
 	trips   int   // requests that had to follow each other
@@ -62,7 +62,7 @@ type diskModel struct {
 	rate      float64          // bytes a second that are read and written, a moving average
 	bandwidth float64          // the highest rate so far
 	limit     float64          // a bandwidth that the disk is not expected to reach; 0: unknown
-	passBytes int64            // records of a flush pass, a moving average
+	passBytes int64            // records of a group commit, a moving average
 	lastFlush time.Duration    // when a pass last ended; 0: never
 	sample    loadSample
 	requests  requestLimit
@@ -153,7 +153,7 @@ func (m *diskModel) spacing(bytes int64, now time.Duration) time.Duration {
 	return min(time.Duration(float64(bytes)/max(2*m.rate, 1)*float64(time.Second)), longestSpacing)
 }
 
-// flushed records a flush pass that has just ended.
+// flushed records a group commit that has just ended.
 func (m *diskModel) flushed(f flushSample, now time.Duration) {
 	m.lastFlush = now
 	m.passBytes += (f.records - m.passBytes) / 8

@@ -8,7 +8,7 @@
 //
 //  1. Log.Append (append.go) validates the batch. Under Log.mu it assigns the offsets, writes the batch to the active
 //     segment (roll.go) and advances the log end offset. The record is now readable. It also survives a process
-//     crash, unless AppendOptions.Awaited lets it wait in memory.
+//     crash, unless AppendOptions.AckAfterFlush lets it wait in memory.
 //  2. The log enters the queue of its log directory's flusher (flusher.go). The flusher may wait briefly for more
 //     appends (groupcommit.go, gather.go), and then takes all logs that are due into one group commit.
 //  3. The group commit copies small appends into the directory's redo log, and syncs that one file (redo.go).

@@ -13,7 +13,7 @@ import (
 	"ottla/protocol"
 )
 
-// loadEpochs reads the history of leader epochs. Recovery mends what it lacks, as far as it reads.
+// loadEpochs reads the history of leader epochs. Recovery repairs what it lacks, as far as it reads.
 func (l *Log) loadEpochs() {
 	entries, err := checkpoint.ReadEpochs(l.dir().fs, l.path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -23,7 +23,7 @@ func (l *Log) loadEpochs() {
 	l.epochs.entries = entries
 }
 
-// saveEpochs writes the leader epoch checkpoint and syncs the partition's directory. The caller holds turn.
+// saveEpochs writes the leader epoch checkpoint and syncs the partition's directory. The caller holds Log.ioLock.
 func (l *Log) saveEpochs() error {
 	entries := l.epochsToSave()
 	if err := checkpoint.WriteEpochs(l.dir().fs, l.path(), entries); err != nil {
@@ -41,7 +41,7 @@ func (l *Log) epochsToSave() []checkpoint.Epoch {
 	return slices.Clone(l.epochs.entries)
 }
 
-// savedEpochs notes that a checkpoint is durable. The caller has held turn since epochsToSave.
+// savedEpochs notes that a checkpoint is durable. The caller has held Log.ioLock since epochsToSave.
 func (l *Log) savedEpochs(entries []checkpoint.Epoch) {
 	l.mu.Lock()
 	l.epochs.changed = !slices.Equal(entries, l.epochs.entries)
@@ -60,15 +60,15 @@ const epochsToCheck = 8
 // whole; completeEpochs learns it anew.
 func (l *Log) checkEpochs(c *Config) error {
 	agree, err := l.epochsAgree(l.contiguous(c))
-	var damage *segment.DamageError
-	if errors.As(err, &damage) {
+	var corrupt *segment.CorruptionError
+	if errors.As(err, &corrupt) {
 		return nil // there is nothing to compare with
 	}
 	if err != nil || agree {
 		return err
 	}
 	// If the batches contradict each other, one of them is corrupt and the checkpoint is right.
-	if err := l.corruptEpoch(); errors.As(err, &damage) {
+	if err := l.corruptEpoch(); errors.As(err, &corrupt) {
 		_ = l.corruption.corruptIn(l.corruption.segmentOf(err), err) // the report is what counts: the load goes on
 		return nil
 	} else if err != nil {
@@ -80,7 +80,7 @@ func (l *Log) checkEpochs(c *Config) error {
 	return nil
 }
 
-// corruptEpoch returns a *segment.DamageError if leader epochs decrease from one batch to a later one.
+// corruptEpoch returns a *segment.CorruptionError if leader epochs decrease from one batch to a later one.
 func (l *Log) corruptEpoch() error {
 	newest := protocol.NoLeaderEpoch
 	return l.headers(*l.segments.Load(), l.start.local(), func(c *segment.Cursor) (bool, error) {
@@ -144,8 +144,8 @@ func (l *Log) batchAt(offset protocol.Offset) (h batch.Header, ok bool, err erro
 	return h, ok, err
 }
 
-// completeEpochs learns from the batches what the checkpoint of epochs does not know: all, if it was missing or damaged; or the oldest, if it was cut for a log start offset that
-// a crash has taken back.
+// completeEpochs learns from the batches what the checkpoint of epochs does not know: all, if it was missing or
+// corrupt; or the oldest, if it was cut for a log start offset that a crash has taken back.
 func (l *Log) completeEpochs() error {
 	start, known := l.start.local(), protocol.Offset(l.end.Load())
 	if len(l.epochs.entries) > 0 {

@@ -49,16 +49,16 @@ func (e *epochs) newerThan(epoch protocol.LeaderEpoch) protocol.Offset {
 	return protocol.NoOffset
 }
 
-// cutEnd forgets the epochs that begin at end or later.
-func (e *epochs) cutEnd(end protocol.Offset) {
+// truncateFromEnd removes the epochs that begin at end or later.
+func (e *epochs) truncateFromEnd(end protocol.Offset) {
 	for n := len(e.entries); n > 0 && e.entries[n-1].Start >= end; n-- {
 		e.entries = e.entries[:n-1]
 		e.changed = true
 	}
 }
 
-// cutStart forgets the epochs that end at start or before; the one that holds start now begins there.
-func (e *epochs) cutStart(start protocol.Offset) {
+// truncateFromStart removes the epochs that end at start or before. The one that holds start then begins there.
+func (e *epochs) truncateFromStart(start protocol.Offset) {
 	n := 0 // entries that begin at start or before
 	for n < len(e.entries) && e.entries[n].Start <= start {
 		n++

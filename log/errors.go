@@ -12,10 +12,10 @@ import (
 )
 
 var (
-	// ErrLost says that a folder which this node has made durable is missing: what it held is gone.
+	// ErrLost says that a partition's directory is missing, although this node had made it durable.
 	ErrLost = errors.New("partition directory is missing")
-	// ErrDamaged says that records below the recovery point, which were durable, cannot be read any more.
-	ErrDamaged = errors.New("durable records are corrupt")
+	// ErrCorrupt says that records that were durable cannot be read any more.
+	ErrCorrupt = errors.New("durable records are corrupt")
 	// ErrMismatch says that log directories do not belong together, or not to this node or cluster.
 	ErrMismatch = errors.New("log directory mismatch; check --data and log.dirs")
 	// ErrOffline says that no log directory is left that can be written to.
@@ -37,11 +37,11 @@ func orStorageError(err error) error {
 	return storageError(err)
 }
 
-// damaged makes what the files of a segment say of themselves ErrDamaged, unless it is that already.
-func damaged(err error) error {
-	var d *segment.DamageError
-	if errors.As(err, &d) && !errors.Is(err, ErrDamaged) {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
+// asCorrupt adds ErrCorrupt to a segment.CorruptionError, and returns other errors as they are.
+func asCorrupt(err error) error {
+	var d *segment.CorruptionError
+	if errors.As(err, &d) && !errors.Is(err, ErrCorrupt) {
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return err
 }

@@ -17,9 +17,9 @@ var (
 
 // What follows lets the histories (package log_test, which also needs the metadata log) take more of the steps of the store's goroutines: see steps.go.
 
-// ShortLaps scales the write path down to small batches: generations of the redo log end soon, few logs
+// ShortGenerations scales the write path down to small batches: generations of the redo log end soon, few logs
 // are written behind, in small pieces, and appends of a few hundred bytes are direct.
-func (s *Store) ShortLaps(bytes int64, logs int) {
+func (s *Store) ShortGenerations(bytes int64, logs int) {
 	behind := vfs.NewBehind(5, 800, 1600)
 	behind.AllowDirect(vfs.DirectWrites{
 		Buffers: 2, BufferBytes: 2048, LeastBytes: 200, Block: 64, Files: 3, TailBytes: 900,
@@ -38,7 +38,7 @@ func (s *Store) PinDisk(remote, scarce bool) {
 		d.disk.mu.Lock()
 		d.disk.pinned = true
 		d.disk.scarce.Store(scarce)
-		d.disk.frugal.Store(remote || scarce)
+		d.disk.constrained.Store(remote || scarce)
 		d.disk.mu.Unlock()
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // Fetch is Read for a consumer, whose limit is the high watermark or, with o.Isolation 1, the last
 // stable offset. It sets out.Range, Aborted, Omitted, Available and Partial. It checks no epoch. The range
-// ends before a corrupt batch, and a read that begins at one fails with ErrDamaged.
+// ends before a corrupt batch, and a read that begins at one fails with ErrCorrupt.
 //
 // With o.OmitEmpty the consumer gets no batch without records, because several clients cannot get
 // past one: the range starts at the first batch that holds a record, in whichever segment, and
@@ -27,7 +27,7 @@ func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) error
 	}
 	for try := 1; ; try++ {
 		err := q.fetch(&o, out)
-		if err == nil || try == lookAgain || !gone(err) || q.segment == nil || l.has(q.segment) {
+		if err == nil || try == maxReadAttempts || !gone(err) || q.segment == nil || l.has(q.segment) {
 			return err
 		}
 	}

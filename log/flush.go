@@ -164,20 +164,20 @@ func (d *directory) syncAndFinish(work []flush) {
 // syncAll syncs each log's own files, several logs at a time.
 func (d *directory) syncAll(work []flush) {
 	f := d.flusher
-	if len(work) == 1 || !anyNeedsSync(work) || (len(work) <= f.parallel && !d.disk.frugal.Load()) {
+	if len(work) == 1 || !anyNeedsSync(work) || (len(work) <= f.parallel && !d.disk.constrained.Load()) {
 		f.forEach(work, (*flush).writeAndSync)
 		return
 	}
 	// In stages, so that the disk gets all records at once.
 	f.forEach(work, (*flush).write)
-	if !d.syncBurst(work) && f.mount != nil && !d.disk.frugal.Load() { // syncfs writes all metadata in place too
+	if !d.syncBurst(work) && f.mount != nil && !d.disk.constrained.Load() { // syncfs writes all metadata in place too
 		d.syncMany(work)
 	}
 	began := time.Now() // the kernel may already hold up the start of a write while the disk is busy
 	if f.parallel > 1 {
 		f.onCores(len(work), func(i int) { work[i].startSync() })
 	}
-	if d.disk.frugal.Load() {
+	if d.disk.constrained.Load() {
 		d.awaitRecords(work, began)
 	}
 	f.forEach(work, (*flush).sync)

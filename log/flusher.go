@@ -49,7 +49,7 @@ type flushState struct {
 	rolled   atomic.Bool   // a new segment needs a flush, even in a topic that is not durable
 	skipped  atomic.Bool   // a group commit found Log.ioLock taken
 	records  int64         // appended since the last flush began; guarded by Log.mu
-	seenEnd  int64         // the log end at the housekeeper's last visit: see Log.rest
+	seenEnd  int64         // the log end at the housekeeper's last visit: see Log.releaseIfIdle
 	// generation is the newest generation of the redo log with records of this log, or 0.
 	// Guarded by redoLog.writeLock.
 	generation uint64

@@ -105,7 +105,7 @@ func TestADiskThatIsFullForAWhileTakesNoLogOffline(t *testing.T) {
 		"roll": {DefaultConfig(), func(_ *testing.T, s *Store, l *Log) {
 			if l.Append(records(nowMs(), strings.Repeat("v", 300)), AppendOptions{}, new(AppendInfo)) == nil {
 				l.RequestFlush()
-				s.Pass()
+				s.FlushDue()
 			}
 		}, 12},
 	} {

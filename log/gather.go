@@ -37,7 +37,7 @@ func (s *sharedAmount) swap(a amount) amount {
 // gives up when appends pause for as long as a flush takes. The commitWindow does the same for small appends on a
 // quick disk, where timers are too coarse. Times are on the flusher's clock.
 type gatherer struct {
-	unflushed sharedAmount  // appended since the last pass began
+	unflushed sharedAmount  // appended since the last group commit began
 	arrived   sharedAmount  // the same, just before the last acknowledgements
 	target    sharedAmount  // either half ends the wait; zero: flushes do not gather
 	complete  chan struct{} // signals that the target is reached
@@ -57,7 +57,7 @@ func (g *gatherer) isComplete() bool {
 	return g.unflushed.bytes.Load() >= g.target.bytes.Load() || g.unflushed.batches.Load() >= g.target.batches.Load()
 }
 
-// appended counts a batch that waits for a flush pass.
+// appended counts a batch that waits for a group commit.
 func (g *gatherer) appended(bytes int) {
 	g.unflushed.batches.Add(1)
 	g.unflushed.bytes.Add(int64(bytes))
@@ -105,7 +105,7 @@ func (g *gatherer) wait(now time.Duration) time.Duration {
 	return min(max(end-now, 0), max(g.flushTime/4, timerSlack))
 }
 
-// awaitGathered returns when the gatherer lets the next pass begin. The caller holds flusher.commitLock.
+// awaitGathered returns when the gatherer lets the next group commit begin. The caller holds flusher.commitLock.
 func (f *flusher) awaitGathered() {
 	for {
 		wait := f.gather.wait(time.Since(f.origin))
@@ -119,9 +119,9 @@ func (f *flusher) awaitGathered() {
 	}
 }
 
-// Gathers reports whether the log's flushes are so costly that each should take as many records as it can. A follower
-// then fetches more before it has flushed the last ones.
-func (l *Log) Gathers() bool {
+// FlushesAreCostly reports whether each flush should take as many records as it can. A follower then fetches more
+// before it has flushed the last ones.
+func (l *Log) FlushesAreCostly() bool {
 	d := l.dir()
 	g := &d.flusher.gather
 	return (g.isOn() || d.disk.scarce.Load()) && g.unflushed.bytes.Load() < maxUnflushed

@@ -99,7 +99,7 @@ func TestAnUrgentAppendThatIsQueuedLateOverridesTheNextWindow(t *testing.T) {
 		f.window.flushed(maxWindow, f.after(0))
 		f.enqueue(l, urgent) // the second half of a want whose first half came before that flush
 		mustAppend(t, l, records(0, "a"), 0)
-		l.WantFlush()
+		l.RequestInlineFlush()
 		if s.RunFlush(); l.DurableEndOffset() != 1 {
 			t.Error("the append waits, and no alarm is set")
 		}
@@ -115,7 +115,7 @@ func TestATimerClosesACommitWindowThatNoAppendCloses(t *testing.T) {
 		f := l.dir().flusher
 		f.window.flushed(maxWindow, f.after(0))
 		mustAppend(t, l, records(0, "a"), 0)
-		l.WantFlush()
+		l.RequestInlineFlush()
 		s.RunFlush()
 		if synctest.Wait(); l.DurableEndOffset() != 0 {
 			t.Fatal("the flush has not waited")
@@ -136,7 +136,7 @@ func TestAWaitingConsumerLeavesACommitWindowOpen(t *testing.T) {
 		f := l.dir().flusher
 		f.window.flushed(maxWindow, f.after(0))
 		mustAppend(t, l, records(0, "a"), 0)
-		l.WantFlush()
+		l.RequestInlineFlush()
 		mustAppend(t, other, records(0, "b"), 0)
 		other.RequestFlush()
 		synctest.Wait()

@@ -41,7 +41,7 @@ func (h *history) burst() {
 	}
 	h.say("pass")
 	time.Sleep(10 * time.Millisecond)
-	h.store.Pass()
+	h.store.FlushDue()
 	if h.rng.IntN(2) == 0 {
 		h.say("a generation of the redo log ends")
 		h.store.Retire()

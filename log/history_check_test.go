@@ -108,8 +108,8 @@ func (r *restarted) has(tp protocol.TopicPartition) bool {
 
 // folders checks that what was vouched for is there, and that what was deleted is not.
 func (r *restarted) folders() error {
-	found := map[protocol.TopicPartition]log.Folder{}
-	for _, f := range r.store.Folders() {
+	found := map[protocol.TopicPartition]log.PartitionDir{}
+	for _, f := range r.store.PartitionDirs() {
 		tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 		found[tp] = f
 		p := r.h.parts[tp]
@@ -210,7 +210,7 @@ func (h *history) compare(p *part, l *log.Log) error {
 	h.checks++
 	p = p.outcome(l)
 	start, end := l.LocalStartOffset(), l.LogEndOffset()
-	if err := errors.Join(l.Err(), l.Damage()); err != nil {
+	if err := errors.Join(l.Err(), l.Corruption()); err != nil {
 		return fmt.Errorf("it is offline or damaged: %w", err)
 	}
 	if err := compareTiering(p, l); err != nil {
@@ -323,14 +323,14 @@ func readBytesChecked(l *log.Log, from, limit protocol.Offset) (out []byte, err 
 		var found log.ReadResult
 		o := log.ReadOptions{From: from, MaxBytes: 2000, AtLeastOne: true, Isolation: 1, Checked: true}
 		if err := l.Fetch(o, limit, &found); err != nil || found.Range.Source == nil {
-			return out, errors.Join(err, l.Damage())
+			return out, errors.Join(err, l.Corruption())
 		}
 		if out, err = found.AppendBatches(out); err != nil {
 			return nil, err
 		}
 		from = found.Range.Next
 	}
-	return out, l.Damage()
+	return out, l.Corruption()
 }
 
 func (h *history) compareTimes(l *log.Log, all []written, start, end protocol.Offset, gaps bool) error {

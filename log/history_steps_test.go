@@ -77,7 +77,7 @@ func (h *history) step() {
 		case 1, 2:
 			h.say("pass")
 			time.Sleep(10 * time.Millisecond)
-			h.store.Pass()
+			h.store.FlushDue()
 			if h.rng.IntN(2) == 0 {
 				h.say("pieces are written directly")
 				h.store.WritePieces()
@@ -86,7 +86,7 @@ func (h *history) step() {
 	case k < 54:
 		h.say("pass")
 		time.Sleep(10 * time.Millisecond)
-		h.store.Pass()
+		h.store.FlushDue()
 		if h.rng.IntN(4) == 0 {
 			h.say("a lap of the redo log ends")
 			h.store.Retire()
@@ -142,7 +142,7 @@ func (h *history) append(p *part) {
 	l := h.logs[p.tp]
 	w, raw := h.batch(p)
 	var info log.AppendInfo
-	o := log.AppendOptions{Epoch: p.epoch, Origin: log.Client, Awaited: h.rng.IntN(4) > 0}
+	o := log.AppendOptions{Epoch: p.epoch, Origin: log.Client, AckAfterFlush: h.rng.IntN(4) > 0}
 	if p.config.Diskless.Pointers && h.rng.IntN(3) > 0 {
 		raw, o.Origin = h.pointerTo(&w, raw), log.Pointer
 	}

@@ -299,7 +299,7 @@ func (h *history) open() {
 		return
 	}
 	store.Serial()
-	store.ShortLaps(1000, 5)
+	store.ShortGenerations(1000, 5)
 	if h.bursts {
 		store.SmallBursts()
 	}

@@ -32,7 +32,7 @@ func (h *history) enlisted(l *log.Log, raw []byte) log.Guard {
 	err := batch.ParseHeader(raw, &head)
 	if err == nil {
 		var g log.Guard
-		if g, err = l.Enlisted(&head); err == nil {
+		if g, err = l.StartVerification(&head); err == nil {
 			return g
 		}
 	}

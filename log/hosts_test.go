@@ -25,7 +25,7 @@ func TestForeignDirectoriesAreLeftAlone(t *testing.T) {
 	mem := vfs.NewMem()
 	stays := map[string]bool{
 		"lost+found": true, ".snapshot": true, "to-delete": true, "old.copy-delete": true,
-		deletedFolder(tp0, protocol.NewID()): false,
+		deletedDirName(tp0, protocol.NewID()): false,
 	}
 	for name := range stays {
 		if err := mem.MkdirAll("d/" + name); err != nil {
@@ -40,7 +40,7 @@ func TestForeignDirectoriesAreLeftAlone(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if found := s.Folders(); len(found) > 0 {
+	if found := s.PartitionDirs(); len(found) > 0 {
 		t.Errorf("taken for partitions: %v", found)
 	}
 }
@@ -99,9 +99,9 @@ func TestRemountCountsAsAPowerCut(t *testing.T) {
 		previous      protocol.BrokerEpoch
 	}{
 		"unsynced records are lost":    {"first", "second", unsynced, nil, -1},
-		"synced records are corrupt":   {"first", "second", 0, ErrDamaged, -1},
-		"the same mount loses nothing": {"first", "first", unsynced, ErrDamaged, 7},
-		"no mount file from before":    {"", "second", unsynced, ErrDamaged, 7},
+		"synced records are corrupt":   {"first", "second", 0, ErrCorrupt, -1},
+		"the same mount loses nothing": {"first", "first", unsynced, ErrCorrupt, 7},
+		"no mount file from before":    {"", "second", unsynced, ErrCorrupt, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem, config := killedWithUnsyncedRecords(t, c.before)

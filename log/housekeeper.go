@@ -20,11 +20,12 @@ func (s *Store) wakeHousekeeper() {
 	}
 }
 
-// retentionWhenFull is how often retention is applied while a disk is full: deletions are what makes room.
+// retentionWhenFull is how often retention is applied while a disk is full: deletions are what makes space.
 const retentionWhenFull = 2 * time.Second
 
-// keepHouse does what no caller waits for: retention at fixed intervals, and checkpoints some time after offsets have moved. Between those there is one timer, for the earliest.
-func (s *Store) keepHouse(ctx context.Context) {
+// runHousekeeper applies retention and expires producers at fixed intervals, and writes the checkpoints some time after
+// offsets have moved.
+func (s *Store) runHousekeeper(ctx context.Context) {
 	retention := time.Now().Add(cmp.Or(s.options.RetentionDelay, s.options.RetentionCheck))
 	producerCheck := cmp.Or(s.options.ProducerCheck, s.options.RetentionCheck)
 	producers := time.Now().Add(producerCheck)
@@ -42,7 +43,7 @@ func (s *Store) keepHouse(ctx context.Context) {
 			retention = now.Add(s.options.RetentionCheck)
 			if full {
 				retention = now.Add(retentionWhenFull)
-				s.removals.stir() // what waits to be removed goes now
+				s.removals.wakeUp() // what waits to be removed goes now
 			}
 		}
 		if due := s.localChecks.take(now); len(due) > 0 {
@@ -111,7 +112,7 @@ func (s *Store) retain() {
 	logs := s.all()
 	for _, l := range logs {
 		if l.Err() == nil {
-			l.rest()
+			l.releaseIfIdle()
 		}
 	}
 	s.applyRetention(logs)
@@ -131,7 +132,7 @@ func saveArrivals(logs []*Log, isDue func(*Log) bool) {
 
 // applyRetention advances the logs' start offsets, makes them durable with one checkpoint, and then drops
 // the segments, so that a crash leaves no hole. Only a full disk does not wait for the checkpoint, because
-// the deletions make the room for it. The next check finds the segments that stay.
+// the deletions make the space for it. The next check finds the segments that stay.
 func (s *Store) applyRetention(logs []*Log) {
 	type outdated struct {
 		l    *Log
@@ -163,8 +164,9 @@ func (s *Store) applyRetention(logs []*Log) {
 	}
 }
 
-// rest lets go of what a log holds that nothing was appended to since the last call. Bytes that no durability asks for are synced, so that the file may be closed.
-func (l *Log) rest() {
+// releaseIfIdle frees the memory of a log without appends since the last call. It also flushes the log, so that its
+// file can be closed.
+func (l *Log) releaseIfIdle() {
 	end := l.end.Load()
 	if end != l.flushing.seenEnd {
 		l.flushing.seenEnd = end

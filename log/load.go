@@ -15,8 +15,8 @@ import (
 	"ottla/protocol"
 )
 
-// loadOnce loads the log unless that was done, or the log is done for: a deleted one must not touch the folder, which may be another's by now. The error is one that passes;
-// the next use tries again.
+// loadOnce loads the log unless that was done, or the log is done for: a deleted one must not touch the directory,
+// which may be another's by now. The error is one that passes; the next use tries again.
 func (l *Log) loadOnce() error {
 	l.lockIO()
 	defer l.unlockIO()
@@ -26,7 +26,7 @@ func (l *Log) loadOnce() error {
 	l.dir().start()
 	err := l.dir().err()
 	if err == nil {
-		err = damaged(l.load())
+		err = asCorrupt(l.load())
 	}
 	if err != nil && isTransient(err) && !l.status.loaded.Load() {
 		l.abandonLoad()
@@ -35,7 +35,7 @@ func (l *Log) loadOnce() error {
 	if err != nil {
 		l.fail(err)
 	} else {
-		l.dir().acquit(l.tp)
+		l.dir().markRecovered(l.tp)
 	}
 	l.status.loaded.Store(true)
 	l.followTiering() // the configuration may have changed during the load
@@ -43,7 +43,7 @@ func (l *Log) loadOnce() error {
 }
 
 // abandonLoad forgets what a load has found before it failed. Its segments are closed, so the flusher must not see
-// them: it would take their errors for those of the disk. The caller holds turn.
+// them: it would take their errors for those of the disk. The caller holds Log.ioLock.
 func (l *Log) abandonLoad() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,7 +63,7 @@ func (l *Log) load() error {
 		return err
 	}
 	l.loadCleaned()
-	l.decide()
+	l.endCompactedTransactions()
 	if !c.Durable && l.dir().suspected(l.tp) {
 		l.dir().logger().Warn(
 			"power loss detected: this partition has ottla.durability=memory and may have lost its newest records",
@@ -119,7 +119,7 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	}
 	if len(found) == 0 {
 		if point > 0 {
-			return fmt.Errorf("%s: no segments, but records up to offset %d were durable: %w", l.path(), point, ErrDamaged)
+			return fmt.Errorf("%s: no segments, but records up to offset %d were durable: %w", l.path(), point, ErrCorrupt)
 		}
 		return l.loadEmpty(start)
 	}
@@ -140,8 +140,8 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	switch {
 	case clean:
 	case unsavedEpochs:
-		l.epochs.cutStart(l.start.log())
-		l.epochs.cutEnd(end) // an empty log has no batch to confirm the epoch that is left
+		l.epochs.truncateFromStart(l.start.log())
+		l.epochs.truncateFromEnd(end) // an empty log has no batch to confirm the epoch that is left
 	case point == 0:
 		l.durable.Store(int64(found[0].Base())) // with a lower recovery point, the next load would drop the epochs
 	}
@@ -224,11 +224,11 @@ func leftover(name string) bool {
 		strings.HasSuffix(name, segment.SnapshotSuffix+".tmp") || strings.HasSuffix(name, segment.TxnIndexSuffix+".tmp")
 }
 
-// swapFailed tells damage, which is of records that were durable, from a disk that fails.
+// swapFailed tells corruption, which is of records that were durable, from a disk that fails.
 func swapFailed(err error) error {
-	var damage *segment.DamageError
-	if errors.As(err, &damage) {
-		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	var corrupt *segment.CorruptionError
+	if errors.As(err, &corrupt) {
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return err
 }
@@ -291,7 +291,7 @@ func (l *Log) dropHeadless(found []*segment.Segment, start protocol.Offset, unwr
 	return nil, l.dir().fs.SyncDir(l.path())
 }
 
-// loadEmpty is a folder whose first segment never became durable: nothing was ever vouched for.
+// loadEmpty is a directory whose first segment never became durable: nothing was ever vouched for.
 func (l *Log) loadEmpty(start protocol.Offset) error {
 	// A reset that was cut short may have left snapshots of what is gone.
 	if err := errors.Join(l.dropAllSnapshots(), l.removeStartNote()); err != nil {
@@ -313,8 +313,8 @@ func (l *Log) loadClean(found []*segment.Segment, point protocol.Offset, known b
 		return 0, false, nil
 	}
 	end, err = found[len(found)-1].NextOffset()
-	var damage *segment.DamageError
-	if errors.As(err, &damage) {
+	var corrupt *segment.CorruptionError
+	if errors.As(err, &corrupt) {
 		return 0, false, nil
 	}
 	return end, err == nil && (!known || point == 0 || end == point), err
@@ -348,7 +348,7 @@ func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Off
 	start = max(start, found[0].Base())
 	l.start.set(min(logStart, end), min(start, end))
 	l.pending.newDirectory = !l.dir().manifest.has(l.tp)
-	l.epochs.cutEnd(end)
+	l.epochs.truncateFromEnd(end)
 	l.trimEpochs()
 	if start > end {
 		// Records were deleted up to a point that a crash has taken from the log: what is left is deleted as well.

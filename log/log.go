@@ -217,7 +217,7 @@ func (l *Log) fail(err error) {
 		slog.String("partition", l.tp.String()), slog.String("directory", l.dir().path), slog.Any("error", err),
 	}
 	l.dir().logger().Log(context.Background(), level, "log is offline", append(attrs, corruptionAttrs(err)...)...)
-	if errors.Is(err, ErrDamaged) {
+	if errors.Is(err, ErrCorrupt) {
 		l.dir().metrics().foundCorruptLog()
 	}
 	l.observer.Offline(l, err)

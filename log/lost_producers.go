@@ -15,7 +15,7 @@ import (
 	"ottla/protocol"
 )
 
-// ErrProducerStateLost begins the Damage of a tiered log whose records are intact, but which has lost the only
+// ErrProducerStateLost begins the Log.Corruption of a tiered log whose records are intact, but which has lost the only
 // producer snapshot of those in tiered storage.
 var ErrProducerStateLost = errors.New("a producer snapshot is lost, so a retried write may be stored twice")
 
@@ -33,7 +33,7 @@ func (l *Log) lacksTieredProducers(segs []*segment.Segment, snapshots []protocol
 }
 
 // missingTieredProducers takes the absent snapshot at the base of first, the oldest local segment, for lost. The
-// caller holds turn.
+// caller holds Log.ioLock.
 func (l *Log) missingTieredProducers(first *segment.Segment) {
 	// Those producers last wrote before the segment began.
 	expired := nowMs()-first.ModifiedMs() > l.dir().store.producerExpirationMs(l)
@@ -71,7 +71,7 @@ func (c *corruption) lostProducers(offset protocol.Offset, cause error) error {
 	l.dir().logger().Error("cannot restore producer state", slog.String("partition", l.tp.String()),
 		slog.Int64("snapshot_offset", int64(offset)), slog.Any("error", cause))
 	c.lostProducersMs.Store(nowMs())
-	c.log.observer.Damaged(c.log)
+	c.log.observer.Corrupted(c.log)
 	if err := vfs.WriteFile(l.dir().fs, path.Join(l.path(), lostProducersName), nil); err != nil {
 		return err
 	}

@@ -23,8 +23,8 @@ func TestACorruptProducerSnapshotIsReportedIfItCannotBeRebuilt(t *testing.T) {
 		noError(t, l.Truncate(offset))
 		wantOffsets(t, l, 0, 10, offset)
 		noError(t, logScrub{l, unpaced}.run(t.Context())) // intact records do not bring the state back
-		if errors.Is(l.Damage(), ErrProducerStateLost) != want || m.told.Load() > 0 != want {
-			t.Errorf("snapshot %d: the owner was told %d times, damage: %v", offset, m.told.Load(), l.Damage())
+		if errors.Is(l.Corruption(), ErrProducerStateLost) != want || m.told.Load() > 0 != want {
+			t.Errorf("snapshot %d: the owner was told %d times, damage: %v", offset, m.told.Load(), l.Corruption())
 		}
 	}
 }
@@ -58,8 +58,8 @@ func wantLostProducers(t *testing.T, mem *vfs.Mem, c Config, want bool) {
 	c.SegmentBytes = mib
 	l := openLog(t, s, c, NopObserver{})
 	mustAppend(t, l, records(nowMs(), "v"), 20)
-	if errors.Is(l.Damage(), ErrProducerStateLost) != want {
-		t.Errorf("damage: %v, want lost producer state: %t", l.Damage(), want)
+	if errors.Is(l.Corruption(), ErrProducerStateLost) != want {
+		t.Errorf("damage: %v, want lost producer state: %t", l.Corruption(), want)
 	}
 	noError(t, s.Close())
 }
@@ -117,7 +117,7 @@ func TestLocalRetentionRebuildsTheSnapshotOfTheRecordsThatItDeletes(t *testing.T
 			s.retain()
 
 			l = openLog(t, openStore(t, mem.CrashClone(nil, 1)), c, NopObserver{})
-			noError(t, errors.Join(l.Truncate(2), l.Damage()))
+			noError(t, errors.Join(l.Truncate(2), l.Corruption()))
 			mustAppend(t, l, idempotent(1), 0) // a retry
 			wantOffsets(t, l, 0, 2, 2)
 			if first := l.Bases()[0]; first != 2 {
@@ -133,9 +133,9 @@ func TestARemovedProducerSnapshotIsReportedOnceATruncationNeedsIt(t *testing.T) 
 	l, c := partlyTiered(t, s)
 	noError(t, errors.Join(s.Close(), mem.Remove(l.snapshotName(10))))
 	l = openLog(t, openStore(t, mem), c, NopObserver{})
-	noError(t, errors.Join(l.ensureLoaded(), l.Damage(), l.Truncate(10)))
-	if !errors.Is(l.Damage(), ErrProducerStateLost) {
-		t.Errorf("damage: %v", l.Damage())
+	noError(t, errors.Join(l.ensureLoaded(), l.Corruption(), l.Truncate(10)))
+	if !errors.Is(l.Corruption(), ErrProducerStateLost) {
+		t.Errorf("damage: %v", l.Corruption())
 	}
 }
 
@@ -152,8 +152,8 @@ func TestLostProducerStateIsReportedUntilItWouldHaveExpired(t *testing.T) {
 			mem, owner := mem.CrashClone(nil, 0), &mender{}
 			l := openLog(t, openStore(t, mem), c, owner)
 			noError(t, l.ensureLoaded())
-			if errors.Is(l.Damage(), ErrProducerStateLost) != wantReport || (owner.told.Load() > 0) != wantReport {
-				t.Errorf("the owner was told %d times, damage: %v", owner.told.Load(), l.Damage())
+			if errors.Is(l.Corruption(), ErrProducerStateLost) != wantReport || (owner.told.Load() > 0) != wantReport {
+				t.Errorf("the owner was told %d times, damage: %v", owner.told.Load(), l.Corruption())
 			}
 			return mem, l
 		}
@@ -161,11 +161,11 @@ func TestLostProducerStateIsReportedUntilItWouldHaveExpired(t *testing.T) {
 		time.Sleep(23 * time.Hour)
 		clone, replaced := restart(mem, true)
 		noError(t, replaced.RestartAt(Restart{Offset: 20}))
-		noError(t, replaced.Damage())
+		noError(t, replaced.Corruption())
 		restart(clone, false)
 
 		time.Sleep(2 * time.Hour)
-		noError(t, l.Damage())
+		noError(t, l.Corruption())
 		restart(mem, false)
 	})
 }

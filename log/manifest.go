@@ -26,7 +26,7 @@ func (m *manifest) open() (err error) {
 		return fmt.Errorf("log directory %s: %w", m.dir.path, err)
 	}
 	if m.file != nil {
-		for _, f := range m.file.Folders() {
+		for _, f := range m.file.PartitionDirs() {
 			m.listed[f.Partition] = f.ID
 		}
 	}
@@ -36,10 +36,10 @@ func (m *manifest) open() (err error) {
 // complete adds the partitions that identify has found, and creates the file if there is none. Such partitions come
 // from Apache Kafka, or an operator has moved them here.
 func (m *manifest) complete() (err error) {
-	var found []checkpoint.Folder
+	var found []checkpoint.PartitionDir
 	m.dir.mu.Lock()
 	for tp, id := range m.listed {
-		found = append(found, checkpoint.Folder{Partition: tp, ID: id})
+		found = append(found, checkpoint.PartitionDir{Partition: tp, ID: id})
 	}
 	m.dir.mu.Unlock()
 	if m.file != nil {
@@ -72,29 +72,29 @@ func (m *manifest) addNew(added []*flush) error {
 	if err := m.dir.checkpoints.dropHighWatermarks(added); err != nil {
 		return err
 	}
-	folders := make([]checkpoint.Folder, len(added))
+	dirs := make([]checkpoint.PartitionDir, len(added))
 	for i, w := range added {
-		folders[i] = checkpoint.Folder{Partition: w.log.tp, ID: w.log.id}
+		dirs[i] = checkpoint.PartitionDir{Partition: w.log.tp, ID: w.log.id}
 	}
-	if err := m.add(folders); err != nil {
+	if err := m.add(dirs); err != nil {
 		return err
 	}
-	for _, f := range folders {
+	for _, f := range dirs {
 		_ = m.dir.unmark(f.Partition) // one that stays is still true, and goes with the directory
 	}
 	return nil
 }
 
 // add lists partitions, durably.
-func (m *manifest) add(folders []checkpoint.Folder) error {
+func (m *manifest) add(dirs []checkpoint.PartitionDir) error {
 	m.lock.acquire()
 	defer m.lock.release()
-	if err := m.file.Add(folders...); err != nil {
+	if err := m.file.Add(dirs...); err != nil {
 		return err
 	}
 	m.dir.mu.Lock()
 	defer m.dir.mu.Unlock()
-	for _, f := range folders {
+	for _, f := range dirs {
 		m.listed[f.Partition], m.dir.contents.partitions[f.Partition] = f.ID, f.ID
 	}
 	return nil

@@ -20,8 +20,8 @@ type mender struct {
 	told atomic.Int32
 }
 
-func (m *mender) Damaged(l *Log) {
-	if l.Damage() != nil {
+func (m *mender) Corrupted(l *Log) {
+	if l.Corruption() != nil {
 		m.told.Add(1)
 	}
 }
@@ -32,8 +32,8 @@ func TestScrubReadsTheActiveSegment(t *testing.T) {
 		mem, want := filled(t, 50, indexed(), 50)
 		s, m := scrubStore(t, mem), &mender{}
 		l := openLog(t, s, indexed(), m)
-		if l.LogEndOffset() != 50 || l.Damage() != nil {
-			t.Fatal(l.Damage())
+		if l.LogEndOffset() != 50 || l.Corruption() != nil {
+			t.Fatal(l.Corruption())
 		}
 		b := bytesOf(t, mem, segmentZero)
 		b[len(b)/2] ^= 1
@@ -49,8 +49,8 @@ func TestScrubReadsTheActiveSegment(t *testing.T) {
 		synctest.Wait()
 		defer stop()
 		bad := l.corruption.ranges()
-		if len(bad) != 1 || l.Err() != nil || !errors.Is(l.Damage(), ErrDamaged) || m.told.Load() == 0 {
-			t.Fatalf("%+v, %v, %v, told %d times", bad, l.Err(), l.Damage(), m.told.Load())
+		if len(bad) != 1 || l.Err() != nil || !errors.Is(l.Corruption(), ErrCorrupt) || m.told.Load() == 0 {
+			t.Fatalf("%+v, %v, %v, told %d times", bad, l.Err(), l.Corruption(), m.told.Load())
 		}
 		checkAround(t, "damaged", l, bad[0], want)
 		if mustAppend(t, l, records(1, "goes on"), 9).BaseOffset != 50 {
@@ -86,8 +86,8 @@ func TestScrubMissesFiles(t *testing.T) {
 			}
 			time.Sleep(2 * time.Minute)
 			synctest.Wait()
-			if !errors.Is(l.Damage(), ErrDamaged) && !errors.Is(l.Damage(), ErrLost) || len(m.offline) != 1 {
-				t.Errorf("%s: %v, offline %v", name, l.Damage(), m.offline)
+			if !errors.Is(l.Corruption(), ErrCorrupt) && !errors.Is(l.Corruption(), ErrLost) || len(m.offline) != 1 {
+				t.Errorf("%s: %v, offline %v", name, l.Corruption(), m.offline)
 			}
 		})
 	}
@@ -104,30 +104,30 @@ func TestMissingBeginning(t *testing.T) {
 	for run := range 3 {
 		s, m := openStore(t, mem), &mender{}
 		l := openLog(t, s, c, m)
-		if l.LogEndOffset() != 200 || l.Err() != nil || !errors.Is(l.Damage(), ErrDamaged) || len(l.corruption.ranges()) != 1 || m.told.Load() == 0 {
-			t.Fatalf("run %d: %v, %v, told %d times", run, l.Damage(), l.corruption.ranges(), m.told.Load())
+		if l.LogEndOffset() != 200 || l.Err() != nil || !errors.Is(l.Corruption(), ErrCorrupt) || len(l.corruption.ranges()) != 1 || m.told.Load() == 0 {
+			t.Fatalf("run %d: %v, %v, told %d times", run, l.Corruption(), l.corruption.ranges(), m.told.Load())
 		}
 		if l.LogStartOffset() != 0 {
 			t.Errorf("run %d: it starts at %d: followers would delete what lies below", run, l.LogStartOffset())
 		}
 		checkAround(t, "missing", l, l.corruption.ranges()[0], want)
 		if run == 2 {
-			if err := l.AdvanceLogStart(l.Bases()[0]); err != nil || l.Damage() != nil {
-				t.Errorf("%v; what is missing was deleted: %v", err, l.Damage())
+			if err := l.AdvanceLogStart(l.Bases()[0]); err != nil || l.Corruption() != nil {
+				t.Errorf("%v; what is missing was deleted: %v", err, l.Corruption())
 			}
 			if err := l.AdvanceLogStart(l.Bases()[1]); err != nil {
 				t.Fatal(err)
 			}
-			if s.retain(); l.Damage() != nil {
-				t.Errorf("retention has deleted all around it: %v", l.Damage())
+			if s.retain(); l.Corruption() != nil {
+				t.Errorf("retention has deleted all around it: %v", l.Corruption())
 			}
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if l := openLog(t, openStore(t, mem), c, NopObserver{}); l.LogEndOffset() != 200 || l.Damage() != nil {
-		t.Error(l.Damage())
+	if l := openLog(t, openStore(t, mem), c, NopObserver{}); l.LogEndOffset() != 200 || l.Corruption() != nil {
+		t.Error(l.Corruption())
 	}
 }
 
@@ -177,8 +177,8 @@ func TestWhatCannotBeSentIsTold(t *testing.T) {
 	r.Source.Release()
 	faulty.Set()
 	err := l.Read(0, 50, 1<<20, true, &r)
-	if !errors.Is(err, kerr.KafkaStorageError) || l.Err() != nil || !errors.Is(l.Damage(), syscall.EIO) || m.told.Load() != 1 {
-		t.Errorf("%v, %v, %v, told %d times", err, l.Err(), l.Damage(), m.told.Load())
+	if !errors.Is(err, kerr.KafkaStorageError) || l.Err() != nil || !errors.Is(l.Corruption(), syscall.EIO) || m.told.Load() != 1 {
+		t.Errorf("%v, %v, %v, told %d times", err, l.Err(), l.Corruption(), m.told.Load())
 	}
 }
 
@@ -211,8 +211,8 @@ func TestCheckFindsWhatNoCRCCovers(t *testing.T) {
 			err = l.Check(0, &r, func() bool { return true })
 			r.Source.Release()
 		}
-		if damaged := errors.Is(err, kerr.KafkaStorageError); damaged != (at >= 0) || damaged && l.Damage() == nil {
-			t.Errorf("byte %d of the second batch: %v, %v", at, err, l.Damage())
+		if damaged := errors.Is(err, kerr.KafkaStorageError); damaged != (at >= 0) || damaged && l.Corruption() == nil {
+			t.Errorf("byte %d of the second batch: %v, %v", at, err, l.Corruption())
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (c logScrub) missing(segs []*segment.Segment) error {
 	l := c.log
 	sizes := make([]int64, len(segs))
 	for i, s := range segs {
-		sizes[i] = s.Written() // before the look at the folder: files grow
+		sizes[i] = s.Written() // before the look at the directory: files grow
 	}
 	entries, err := l.dir().fs.ReadDir(l.path())
 	if errors.Is(err, fs.ErrNotExist) && len(segs) > 0 {
@@ -49,11 +49,11 @@ func (c logScrub) missing(segs []*segment.Segment) error {
 		if there && size >= sizes[i] || !l.has(s) { // retention may have taken it
 			continue
 		}
-		bad := &segment.DamageError{Name: s.Name(), Position: size, Offset: protocol.NoOffset, Err: io.ErrUnexpectedEOF}
+		bad := &segment.CorruptionError{Name: s.Name(), Position: size, Offset: protocol.NoOffset, Err: io.ErrUnexpectedEOF}
 		if !there {
 			bad.Err = errMissing
 		}
-		return damaged(bad)
+		return asCorrupt(bad)
 	}
 	return nil
 }

@@ -18,9 +18,9 @@ const manyFiles = 32
 // isOwnEntry tells whether a Store writes exactly this name in a log directory. IsStoreEntry lets commands delete by
 // it, so it must not match a name that a person may choose, such as ottla.properties.
 func isOwnEntry(name string) bool {
-	_, partition := parseFolder(name)
+	_, partition := parsePartitionDir(name)
 	_, future := parseFuture(name)
-	return partition || future || isDeletedFolder(name) || slices.Contains([]string{
+	return partition || future || isDeletedDirName(name) || slices.Contains([]string{
 		lockName, ballastName, localStartsName, redo.Names[0], redo.Names[1],
 		checkpoint.BootName, checkpoint.MountName, checkpoint.ManifestName, checkpoint.MetaName,
 		checkpoint.CleanShutdownName, checkpoint.SecretName, checkpoint.OldKeysName, checkpoint.JoiningName,

@@ -87,7 +87,7 @@ func TestManyFilesAreSyncedAtOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 			mustAppend(t, l, records(0, "a", "b"), 0)
-			l.WantFlush()
+			l.RequestInlineFlush()
 			logs = append(logs, l)
 		}
 		s.RunFlush()
@@ -128,7 +128,7 @@ func TestASyncOfManyFilesHidesNoFailureOfTheRedoLog(t *testing.T) {
 		mustAppend(t, l, records(nowMs(), "a"), 0)
 	}
 	fsys.redoErr = syscall.EIO
-	s.Pass()
+	s.FlushDue()
 	if fsys.calls != 1 || small.DurableEndOffset() != durable || !errors.Is(small.Err(), syscall.EIO) {
 		t.Errorf("%d syncs of all; durable up to %d, was %d; %v", fsys.calls, small.DurableEndOffset(), durable, small.Err())
 	}
@@ -171,7 +171,7 @@ func TestErrorOfAnotherProgramsFileDoesNotFailTheDirectory(t *testing.T) {
 					t.Fatal(err)
 				}
 				mustAppend(t, l, records(0, "a", "b"), 0)
-				l.WantFlush()
+				l.RequestInlineFlush()
 				last = l
 			}
 			if c.foreignLater {

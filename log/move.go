@@ -51,7 +51,7 @@ type move struct {
 	hurried  bool // see catchUp
 	l        *Log
 	from, to *directory
-	path     string // the folder of the copy, until it gets the partition's name
+	path     string // the directory of the copy, until it gets the partition's name
 	MoveOptions
 
 	copies  []*copied    // in the order of the log's segments
@@ -70,7 +70,7 @@ func (s *Store) beginMove(l *Log, to protocol.DirectoryID, o MoveOptions) (*move
 		return nil, storageError(fmt.Errorf("log directory %s is not online", to))
 	}
 	m := &move{l: l, from: l.dir(), to: s.dirs[at], MoveOptions: o}
-	m.path = m.to.join(futureFolder(l.tp, protocol.NewID()))
+	m.path = m.to.join(futureDirName(l.tp, protocol.NewID()))
 	if m.from == m.to {
 		return nil, nil
 	}
@@ -136,12 +136,12 @@ const maxTail = 256 << 10
 func (m *move) finish(refusing bool) (done bool, err error) {
 	l := m.l
 	if refusing {
-		l.refuse(true) // a truncation under way may end that
+		l.pauseAppends(true) // a truncation under way may end that
 	}
 	err = l.Flush()
 	l.lockIO()
 	defer l.unlockIO()
-	defer l.refuse(false)
+	defer l.pauseAppends(false)
 	if err != nil {
 		return false, err
 	}
@@ -151,7 +151,7 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 	if _, err := m.follow(context.Background(), false); err != nil {
 		return false, err
 	}
-	if l.halfSealed() {
+	if l.hasUnsyncedSegments() {
 		return false, nil // its indexes are not written yet
 	}
 	if err := l.syncAborted(); err != nil { // after the last look at the records: their markers are among what is copied now
@@ -191,15 +191,15 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 	return true, nil
 }
 
-// refuse has appends refused, or taken again: that only by who has Log.ioLock, or it would end the refusals of another one.
-func (l *Log) refuse(is bool) {
+// pauseAppends makes the log refuse appends, or take them again. Only the holder of Log.ioLock may end a pause.
+func (l *Log) pauseAppends(is bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.appending.paused = is
 }
 
-// halfSealed tells whether a segment was sealed and not synced yet.
-func (l *Log) halfSealed() bool {
+// hasUnsyncedSegments tells whether a segment was sealed and not synced yet.
+func (l *Log) hasUnsyncedSegments() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.pending.sealed) > 0
@@ -271,7 +271,8 @@ func (m *move) copyTail(next *segment.Segment, c *copied) (done bool, err error)
 	return true, nil
 }
 
-// toFailed is the error of a move whose new directory does not take it. What is more than want of room is that directory's end; the log goes on where it is.
+// toFailed is the error of a move whose new directory does not take it. What is more than lack of space is that
+// directory's end; the log goes on where it is.
 func (m *move) toFailed(err error) error {
 	if err == nil {
 		return nil

@@ -101,7 +101,7 @@ func TestALogMovesWhileItIsUsed(t *testing.T) {
 	if got := readAll(t, l, 0, end, mib); len(got) != int(end) {
 		t.Errorf("%d of %d batches", len(got), end)
 	}
-	if f := s.Folders(); len(f) != 1 || f[0].Directory != "first" {
+	if f := s.PartitionDirs(); len(f) != 1 || f[0].Directory != "first" {
 		t.Errorf("folders %+v", f)
 	}
 	stop()
@@ -158,7 +158,7 @@ func TestAMoveSurvivesEveryCrash(t *testing.T) {
 		}
 		in[l.Directory()]++
 		again.removeStale()
-		if f := again.Folders(); len(f) != 1 {
+		if f := again.PartitionDirs(); len(f) != 1 {
 			t.Fatalf("moment %d: %+v", i, f)
 		}
 		if err := again.Close(); err != nil {

@@ -210,7 +210,8 @@ func (m *move) complete() ([]*segment.Segment, error) {
 	return next, fsys.SyncDir(m.path)
 }
 
-// beside copies the small files: indexes that are complete, producer snapshots, known damage. It tells which segments have aborted transactions. Indexes that are missing are made anew when they are needed.
+// beside copies the small files: indexes that are complete, producer snapshots, known corruption. It tells which
+// segments have aborted transactions. Indexes that are missing are made anew when they are needed.
 func (m *move) beside() (aborted map[protocol.Offset]bool, err error) {
 	aborted = map[protocol.Offset]bool{}
 	names, err := m.from.fs.ReadDir(m.l.path())
@@ -221,7 +222,7 @@ func (m *move) beside() (aborted map[protocol.Offset]bool, err error) {
 		base, suffix, ok := segment.ParseName(e.Name())
 		at := slices.IndexFunc(m.copies, func(c *copied) bool { return c.source.Base() == base })
 		switch {
-		case e.Name() == checkpoint.DamageName, ok && suffix == segment.SnapshotSuffix:
+		case e.Name() == checkpoint.CorruptRangesName, ok && suffix == segment.SnapshotSuffix:
 		case e.Name() == lostProducersName && m.l.corruption.producerStateError() != nil:
 		case !ok || at < 0:
 			continue
@@ -250,15 +251,17 @@ func copySmall(from vfs.FS, name string, to vfs.FS, target string) error {
 	return vfs.WriteFile(to, target, b)
 }
 
-// adopt vouches for a log that is about to come: a crash from now on may find it here, and what is known of it has to be as well. While its folder is missing here and there is one elsewhere, that one counts (home.go). The caller holds Log.ioLock.
+// adopt vouches for a log that is about to come: a crash from now on may find it here, and what is known of it has to
+// be as well. While its directory is missing here and there is one elsewhere, that one counts (home.go). The caller
+// holds Log.ioLock.
 func (d *directory) adopt(l *Log) error {
 	d.manifest.lock.acquire()
-	err := d.manifest.file.Add(checkpoint.Folder{Partition: l.tp, ID: l.id})
+	err := d.manifest.file.Add(checkpoint.PartitionDir{Partition: l.tp, ID: l.id})
 	d.manifest.lock.release()
 	if err != nil {
 		return err
 	}
-	committed, cleaned := l.Committed(), protocol.Offset(l.cleaning.offset.Load())
+	committed, cleaned := l.CheckpointedHighWatermark(), protocol.Offset(l.cleaning.offset.Load())
 	_, previous, _ := l.dir().checkpoints.startOffsetsOf(l.tp, l.config.Load())
 	point, start, local := l.checkpointOffsets(previous)
 	d.checkpoints.lock.acquire()
@@ -298,7 +301,8 @@ func with(table offsetTable, tp protocol.TopicPartition, o protocol.Offset) offs
 	return table
 }
 
-// release lets go of a log that has moved away, and removes its folder, unless there may be no other one: then the next start finds it.
+// release lets go of a log that has moved away, and removes its directory, unless there may be no other one: then the
+// next start finds it.
 func (d *directory) release(l *Log, moved bool) {
 	d.mu.Lock()
 	delete(d.logs, l.tp)
@@ -309,6 +313,6 @@ func (d *directory) release(l *Log, moved bool) {
 	if err := d.redo.invalidate(l); err != nil || d.err() != nil {
 		return
 	}
-	_ = d.deleteFolder(l.tp) // a directory that fails is reported; the folder is stale at the next start
+	_ = d.deletePartitionDirs(l.tp) // a directory that fails is reported; the directory is stale at the next start
 	d.reportFailure()
 }

@@ -6,14 +6,16 @@ import (
 	"ottla/protocol"
 )
 
-// dropNewer cuts the log where recovery has found an epoch that is newer than the one that begins. Nobody can have led in it: the epoch lies outside a batch's CRC, and a torn or damaged
-// tail has passed for sound. If it stayed, the next recovery would find that older epochs follow a newer one, and cut off what the leader appends from now on. What was durable when
-// the log was loaded is left alone, and so is everything once an epoch has begun: a call for a leadership that is over must not cut into the next.
+// dropNewer cuts the log where recovery has found an epoch that is newer than the one that begins. Nobody can have led
+// in it: the epoch lies outside a batch's CRC, and a torn or corrupt tail has passed for sound. If it stayed, the next
+// recovery would find that older epochs follow a newer one, and cut off what the leader appends from now on. What was
+// durable when the log was loaded is left alone, and so is everything once an epoch has begun: a call for a leadership
+// that is over must not cut into the next.
 func (l *Log) dropNewer(epoch protocol.LeaderEpoch) error {
 	if _, found := l.newer(epoch); !found {
 		return nil
 	}
-	return l.reshape(func() error {
+	return l.withAppendsPaused(func() error {
 		start, found := l.newer(epoch)
 		if !found {
 			return nil // another call was faster

@@ -23,9 +23,9 @@ type Events interface {
 	Durable(l *Log, end protocol.Offset)
 	// Offline says, once, that every call that can fail now returns KAFKA_STORAGE_ERROR.
 	Offline(l *Log, err error)
-	// Damaged says that some records are corrupt or unreadable, and Log.Damage which. The log still serves the others.
-	// The caller holds Log.ioLock, so the owner must not use the log.
-	Damaged(l *Log)
+	// Corrupted says that some records are corrupt or unreadable, and Log.Corruption which. The log still serves the
+	// others. The caller holds Log.ioLock, so the owner must not use the log.
+	Corrupted(l *Log)
 }
 
 // Replication tells the log how far the other replicas are.
@@ -53,7 +53,7 @@ type NopObserver struct{}
 
 func (NopObserver) Durable(*Log, protocol.Offset)                           {}
 func (NopObserver) Offline(*Log, error)                                     {}
-func (NopObserver) Damaged(*Log)                                            {}
+func (NopObserver) Corrupted(*Log)                                          {}
 func (NopObserver) LastStable() protocol.Offset                             { return math.MaxInt64 }
 func (NopObserver) HighWatermark() protocol.Offset                          { return math.MaxInt64 }
 func (NopObserver) UnderReplicated() bool                                   { return false }

@@ -112,7 +112,7 @@ func TestStalledDiskHoldsUpOnlyItsSyncs(t *testing.T) {
 			t.Errorf("after 8 s: %q", why)
 		}
 		mustAppend(t, a, records(0, "b"), 0)
-		a.WantFlush()
+		a.RequestInlineFlush()
 		s.RunFlush()
 		if got := readAll(t, a, 0, 2, mib); len(got) != 2 {
 			t.Errorf("read %v", got)

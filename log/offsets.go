@@ -5,26 +5,28 @@ import (
 	"ottla/protocol"
 )
 
-// Offsets is where a partition stands, at one moment. LogStart <= LastStable <= HighWatermark <= LogEnd. Who leads a partition knows the two in the middle; a Log does not.
+// Offsets is a partition's state at one moment: LogStart <= LastStable <= HighWatermark <= LogEnd. The two in the
+// middle come from the partition's leader, not from a Log.
 type Offsets struct {
 	LogStart, HighWatermark, LastStable, LogEnd protocol.Offset
 	Epoch                                       protocol.LeaderEpoch
-	// Since is the first of the epochs that this broker has led in up to Epoch with nobody in between: as long as it stays, what was appended is where it was.
-	Since protocol.LeaderEpoch
+	// FirstEpoch is the leader epoch since which this broker has led without a break. While it stays the same, no
+	// append of this broker has been truncated.
+	FirstEpoch protocol.LeaderEpoch
 	// EpochStart is the log end when the leader epoch began. A high watermark below it is not known yet (KIP-207).
 	EpochStart protocol.Offset
 	// LocalStart is the local start offset. The records from LogStart up to it are in tiered storage only.
 	LocalStart protocol.Offset
 }
 
-// TimestampOffset is the answer to "which record by time": the record's timestamp (milliseconds since 1970), offset and the leader epoch it was written in.
+// TimestampOffset is the record that a search by time has found: its Unix time in ms, its offset and its leader epoch.
 type TimestampOffset struct {
 	Timestamp   int64
 	Offset      protocol.Offset
 	LeaderEpoch protocol.LeaderEpoch
 }
 
-// Range is whole batches in a file. Source is pinned for the holder, who calls Source.Release once; nil when there is nothing (Size 0).
+// Range is whole batches in a file. Source is pinned, and the caller calls Source.Release once. It is nil if Size is 0.
 type Range struct {
 	Source   *segment.Handle
 	Position int64           // byte of the first batch
@@ -55,7 +57,7 @@ type ReadOptions struct {
 	Background bool
 }
 
-// ReadResult is the answer to ReadOptions. Range is empty when nothing is visible yet, or when the fetcher's log diverges.
+// ReadResult is the answer to ReadOptions. Range is empty if nothing is visible yet, or if the fetcher's log diverges.
 type ReadResult struct {
 	Range     Range
 	Offsets   Offsets
@@ -91,7 +93,8 @@ func (r *ReadResult) Size() int {
 	return size
 }
 
-// Diverging tells a fetcher that its log is not a prefix of the leader's: it truncates to EndOffset of Epoch (KIP-595). Found is false in the usual case.
+// Diverging tells a fetcher that its log is no prefix of the leader's, and that it must truncate to EndOffset of Epoch
+// (KIP-595). Found is usually false.
 type Diverging struct {
 	Found     bool
 	Epoch     protocol.LeaderEpoch

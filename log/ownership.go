@@ -60,7 +60,7 @@ func isPartitionFile(e fs.DirEntry) bool {
 	_, isNote := parseStartNote(name)
 	return e.Type().IsRegular() && (segment.IsFile(name) || isNote || strings.HasPrefix(name, markerPrefix) ||
 		slices.Contains([]string{
-			checkpoint.PartitionName, checkpoint.EpochsName, checkpoint.DamageName, lostProducersName, restartName,
+			checkpoint.PartitionName, checkpoint.EpochsName, checkpoint.CorruptRangesName, lostProducersName, restartName,
 			checkpoint.ArrivalsName,
 		}, name))
 }
@@ -71,7 +71,7 @@ func IsStoreEntry(fsys vfs.FS, dir string, e fs.DirEntry) (bool, error) {
 	if !isOwnEntry(e.Name()) {
 		return false, nil
 	}
-	if _, isPartition := parseFolder(e.Name()); !isPartition {
+	if _, isPartition := parsePartitionDir(e.Name()); !isPartition {
 		return e.Type().IsRegular(), nil
 	}
 	if !e.IsDir() {
@@ -257,10 +257,10 @@ func (d *directory) leaveAlone(tp protocol.TopicPartition) {
 }
 
 // ResolveUnproven keeps each unproven directory that is open or is an assigned replica, and leaves the others alone
-// from then on. The store's owner calls it before it deletes or renames anything that Folders has listed.
-func (s *Store) ResolveUnproven(assigned func(Folder) bool) {
+// from then on. The store's owner calls it before it deletes or renames anything that PartitionDirs has listed.
+func (s *Store) ResolveUnproven(assigned func(PartitionDir) bool) {
 	for _, d := range s.dirs {
-		var kept []checkpoint.Folder
+		var kept []checkpoint.PartitionDir
 		var foreign []protocol.TopicPartition
 		d.mu.Lock()
 		for tp := range d.contents.unproven {
@@ -268,11 +268,11 @@ func (s *Store) ResolveUnproven(assigned func(Folder) bool) {
 			_, listed := d.manifest.listed[tp]
 			switch {
 			case !found:
-			case d.logs[tp] == nil && !assigned(Folder{Topic: tp.Topic, Partition: tp.Partition, ID: id}):
+			case d.logs[tp] == nil && !assigned(PartitionDir{Topic: tp.Topic, Partition: tp.Partition, ID: id}):
 				d.leaveAlone(tp)
 				foreign = append(foreign, tp)
 			case listed:
-				kept = append(kept, checkpoint.Folder{Partition: tp, ID: id})
+				kept = append(kept, checkpoint.PartitionDir{Partition: tp, ID: id})
 			}
 		}
 		clear(d.contents.unproven)
@@ -297,11 +297,11 @@ func (d *directory) removeOwned(name string, pause vfs.Pause) error {
 	if info, err := d.fs.Stat(name); err != nil || !info.IsDir() {
 		return vfs.RemoveGently(d.store.fs, name, pause)
 	}
-	return d.removeFolder(name, func(file string) error { return vfs.RemoveGently(d.store.fs, file, pause) })
+	return d.removePartitionDir(name, func(file string) error { return vfs.RemoveGently(d.store.fs, file, pause) })
 }
 
-// removeFolder calls remove for the log's files in the order of their names, and then removes the directory.
-func (d *directory) removeFolder(dir string, remove func(file string) error) error {
+// removePartitionDir calls remove for the log's files in the order of their names, and then removes the directory.
+func (d *directory) removePartitionDir(dir string, remove func(file string) error) error {
 	entries, err := d.fs.ReadDir(dir)
 	if err != nil {
 		return err

@@ -53,8 +53,8 @@ func wantPresent(t *testing.T, disk vfs.FS, names ...string) {
 func deleteStrays(t *testing.T, s *Store) (deleted []string) {
 	t.Helper()
 	s.Begin()
-	s.ResolveUnproven(func(Folder) bool { return false })
-	for _, f := range s.Folders() {
+	s.ResolveUnproven(func(PartitionDir) bool { return false })
+	for _, f := range s.PartitionDirs() {
 		tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 		l, err := s.Open(tp, f.ID, DefaultConfig(), NopObserver{})
 		noErrors(t, err)
@@ -83,7 +83,7 @@ func TestOnlyTheNodesOwnDirectoriesAreStrays(t *testing.T) {
 			disk = disk.CrashClone(nil, 1)
 			foreign := []string{
 				"d/backup-2026-10-12/db.sql", "d/saved-1/" + path.Base(firstSegment), "d/odd-1/partition.metadata",
-				"d/" + deletedFolder(tp0, protocol.NewID()) + "/notes.txt",
+				"d/" + deletedDirName(tp0, protocol.NewID()) + "/notes.txt",
 			}
 			plant(t, disk, foreign...)
 			for _, name := range []string{"t-1", "t-copy-0", "t-0.bak", "t-0.to-delete", "t-0.for-future", "t-0.a-stray"} {
@@ -155,7 +155,7 @@ func TestUnmarkedLeftoverOfAnAssignedReplicaIsKept(t *testing.T) {
 	mustAppend(t, openLog(t, s, DefaultConfig(), NopObserver{}), records(1, "a"), 0)
 	noErrors(t, disk.Remove(s.dirs[0].marker(tp0))) // earlier releases write none
 	s = openStore(t, disk.CrashClone(nil, 1))
-	s.ResolveUnproven(func(Folder) bool { return true })
+	s.ResolveUnproven(func(PartitionDir) bool { return true })
 	if end := openLog(t, s, DefaultConfig(), NopObserver{}).LogEndOffset(); end != 1 {
 		t.Errorf("the log ends at %d", end)
 	}
@@ -179,7 +179,7 @@ func TestForeignFilesOutliveTheirPartition(t *testing.T) {
 	entries, err := disk.ReadDir("d")
 	noErrors(t, err)
 	for _, e := range entries {
-		if isDeletedFolder(e.Name()) {
+		if isDeletedDirName(e.Name()) {
 			files, err := disk.ReadDir("d/" + e.Name())
 			noErrors(t, err)
 			for _, f := range files {
@@ -266,7 +266,7 @@ func TestPartitionThatAnOperatorHasMovedKeepsItsRecords(t *testing.T) {
 		copyFolder(t, disk, "d/t-0", dirs[len(dirs)-1]+"/t-0")
 		noErrors(t, disk.RemoveAll("d/t-0"))
 		s = openStore(t, disk, dirs...)
-		s.ResolveUnproven(func(Folder) bool { return true })
+		s.ResolveUnproven(func(PartitionDir) bool { return true })
 		if got := readAll(t, openLog(t, s, DefaultConfig(), NopObserver{}), 5, 6, 1<<20); len(got) != 1 {
 			t.Errorf("%v: read %v", dirs, got)
 		}

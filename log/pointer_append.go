@@ -38,9 +38,9 @@ func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, in
 	return prepared, batch.ParseHeader(prepared, h) // an append time has changed the CRC
 }
 
-// AdmitFlooding returns the refusal, if any, that AppendOptions.Floods would bring a batch. The broker that receives
-// a diskless batch asks its own replica, because the leader does not know the client.
-func (l *Log) AdmitFlooding(h *batch.Header) error {
+// AdmitStrictly returns the refusal, if any, that AppendOptions.StrictProducerLimit would bring a batch. The broker
+// that receives a diskless batch asks its own replica, because the leader does not know the client.
+func (l *Log) AdmitStrictly(h *batch.Header) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
 	}

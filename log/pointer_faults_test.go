@@ -32,7 +32,7 @@ func TestAConsumerGetsTheRightBatchOrAnErrorAtACorruptPointer(t *testing.T) {
 			b[int(bad)*batch.PointerSize+int(flip.at)] ^= flip.bits
 			replaceBytes(t, d.disk, file, b)
 
-			if out, got, err := d.fetch(read); !errors.Is(err, ErrDamaged) && !bytes.Equal(got, want) {
+			if out, got, err := d.fetch(read); !errors.Is(err, ErrCorrupt) && !bytes.Equal(got, want) {
 				t.Errorf("%s of pointer %d: %d wrong bytes up to offset %d, %v", name, bad, out.Size(), out.Range.Next, err)
 			}
 		}
@@ -70,8 +70,8 @@ func TestUnreadablePointersAreReportedAndDoNotStopRetention(t *testing.T) {
 	disk := d.reopenFaulty()
 	d.fill("ppo")
 	disk.Set(vfs.Rule{Ops: vfs.OpRead, Glob: "*1.log", Err: syscall.EIO})
-	if err := d.fetchError(1); !errors.Is(err, kerr.KafkaStorageError) || d.Damage() == nil {
-		t.Errorf("the read: %v; the damage that starts a repair: %v", err, d.Damage())
+	if err := d.fetchError(1); !errors.Is(err, kerr.KafkaStorageError) || d.Corruption() == nil {
+		t.Errorf("the read: %v; the damage that starts a repair: %v", err, d.Corruption())
 	}
 	d.configure(func(c *Config) { c.RetentionBytes = 1 })
 	d.store.retain()

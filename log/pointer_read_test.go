@@ -115,7 +115,7 @@ func TestACorruptPointerIsNeitherFollowedNorOverlooked(t *testing.T) {
 			b[int(bad)*batch.PointerSize+at] ^= 0x40
 			replaceBytes(t, d.disk, name, b)
 
-			if _, err := d.OldestPointer(); !errors.Is(err, ErrDamaged) || !errors.Is(d.fetchError(bad), ErrDamaged) {
+			if _, err := d.OldestPointer(); !errors.Is(err, ErrCorrupt) || !errors.Is(d.fetchError(bad), ErrCorrupt) {
 				t.Errorf("byte %d of pointer %d: oldest pointer: %v; read: %v", at, bad, err, d.fetchError(bad))
 			}
 			noError(t, d.SetTierState(TierState{End: 3}))

@@ -76,7 +76,7 @@ func (l *Log) PointerEnd() (protocol.Offset, error) {
 		if err == nil {
 			return end, nil
 		}
-		if try == lookAgain || !gone(err) {
+		if try == maxReadAttempts || !gone(err) {
 			return 0, storageError(err)
 		}
 	}
@@ -116,7 +116,7 @@ func (l *Log) OldestPointer() (batch.StorageEpoch, error) {
 	}
 	for _, bad := range l.corruption.ranges() {
 		if bad.To > from {
-			return 0, storageError(fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrDamaged))
+			return 0, storageError(fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrCorrupt))
 		}
 	}
 	oldest := NoPointer

@@ -96,10 +96,10 @@ func (s *Store) RefusingProducers() []protocol.TopicPartition {
 
 // admitProducer refuses a new producer id for which the partition has no space. It logs that at most once a
 // minute for the store: the client retries, and may report no more than a timeout. The caller holds mu.
-func (l *Log) admitProducer(h *batch.Header, floods bool, nowMs int64) error {
+func (l *Log) admitProducer(h *batch.Header, strictly bool, nowMs int64) error {
 	var err error
-	if floods { // a call through a func value would move h to the heap
-		err = l.producers.AdmitFlooding(h, nowMs)
+	if strictly { // a call through a func value would move h to the heap
+		err = l.producers.AdmitStrictly(h, nowMs)
 	} else {
 		err = l.producers.Admit(h, nowMs)
 	}

@@ -52,7 +52,7 @@ func (l *Log) rollForCleaning(c *Config, now int64) error {
 func (c *cleaner) removeTombstones(ctx context.Context, l *Log) (worked bool) {
 	now, config := nowMs(), l.config.Load()
 	cleaned := protocol.Offset(l.cleaning.offset.Load())
-	if now < l.cleaning.nextSearchMs || !l.status.loaded.Load() || cleaned <= 0 || c.isAside(l, time.Now()) {
+	if now < l.cleaning.nextSearchMs || !l.status.loaded.Load() || cleaned <= 0 || c.isQuarantined(l, time.Now()) {
 		return false
 	}
 	if config.Copied() || l.observer.UnderReplicated() { // a mirror's source may keep them for longer
@@ -80,7 +80,7 @@ func (c *cleaner) removeTombstones(ctx context.Context, l *Log) (worked bool) {
 		return false
 	}
 	if horizon > now {
-		c.acquit(l)
+		c.endQuarantine(l)
 		l.cleaning.nextSearchMs = horizon
 		return false
 	}

@@ -9,13 +9,13 @@ import (
 	"ottla/protocol"
 )
 
-// Read finds whole batches from the one that holds offset from, up to limit (a batch boundary, or the log's end), at most maxBytes of one segment; atLeastOne takes one batch
-// even if it is larger. A range ends on a batch boundary, so a fetch inside a batch returns the batch from its start and the next fetch hits a boundary. out is pinned: the
-// caller calls out.Source.Release once if Source is not nil. It is empty when there is nothing between from and limit. Nothing is allocated.
-// Pointer batches are returned as they are stored, so a client gets its records from Fetch.
+// Read finds whole batches of one segment, from the one that holds offset from up to limit, which is a batch boundary
+// or the log end. It takes at most maxBytes, but with atLeastOne a first batch of any size. out is empty if there are
+// none. Otherwise the caller calls out.Source.Release once. Read allocates nothing. It returns pointer batches as they
+// are stored, so a client gets its records from Fetch.
 //
-// Errors: OFFSET_OUT_OF_RANGE outside [log start, log end], OFFSET_MOVED_TO_TIERED_STORAGE in
-// [log start, local start), KAFKA_STORAGE_ERROR.
+// Errors: OFFSET_OUT_OF_RANGE outside [log start, log end], OFFSET_MOVED_TO_TIERED_STORAGE in [log start, local start),
+// KAFKA_STORAGE_ERROR.
 func (l *Log) Read(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) error {
 	q := logReader{log: l, from: from, limit: limit, maxBytes: maxBytes, atLeastOne: atLeastOne}
 	return q.run(out)
@@ -63,14 +63,14 @@ func (q *logReader) run(out *Range) error {
 			return nil
 		}
 		// The segment was removed before its file was opened, and the list has changed.
-		if try < lookAgain && gone(err) {
+		if try < maxReadAttempts && gone(err) {
 			continue
 		}
 		return q.log.corruption.readFailed(err)
 	}
 }
 
-// Remaining is how many bytes the log has behind a range that Read has found. It is an estimate if the log was cut or compacted since.
+// Remaining returns the bytes after a range that Read has found. After a truncation or compaction that is an estimate.
 func (l *Log) Remaining(r *Range) int64 {
 	segs := *l.segments.Load()
 	n := -r.Position - int64(r.Size)
@@ -80,8 +80,8 @@ func (l *Log) Remaining(r *Range) int64 {
 	return max(0, n)
 }
 
-// lookAgain bounds how often a reader follows a list of segments that changes under it.
-const lookAgain = 5
+// maxReadAttempts bounds how often a reader begins again because the list of segments has changed.
+const maxReadAttempts = 5
 
 func gone(err error) bool { return errors.Is(err, segment.ErrGone) || errors.Is(err, fs.ErrNotExist) }
 
@@ -131,7 +131,7 @@ func (q *logReader) read(out *Range) error {
 		}
 		if !last && l.gapFree() {
 			missing := fmt.Errorf("records from offset %d on are missing: the next segment begins at %d", from, until)
-			return &segment.DamageError{Name: segs[i].Name(), Position: segs[i].Size(), Err: missing}
+			return &segment.CorruptionError{Name: segs[i].Name(), Position: segs[i].Size(), Err: missing}
 		}
 	}
 	if q.skipped == protocol.NoOffset {
@@ -179,7 +179,7 @@ func (q *logReader) readSegment(s *segment.Segment, until protocol.Offset, last 
 	q.available, q.partial = span.Size(), !last
 	size, next := span.Size(), until
 	if size > int64(q.maxBytes) {
-		if size, next, err = q.cut(s, h, span); err != nil || size == 0 {
+		if size, next, err = q.fitMaxBytes(s, h, span); err != nil || size == 0 {
 			return err == nil, err
 		}
 	}
@@ -228,10 +228,9 @@ func (q *logReader) position(s *segment.Segment, h *segment.Handle, o protocol.O
 	return at, err
 }
 
-// cut shortens span to at most maxBytes, on a batch boundary: one that the index knows if
-// there is one in reach, else the last that a walk over the headers meets. It remembers the boundary,
-// because the same consumer comes back for it.
-func (q *logReader) cut(
+// fitMaxBytes shortens span to at most maxBytes, on a batch boundary. It takes the boundary from the index if it can,
+// and otherwise reads the headers. It remembers the boundary, because the consumer's next fetch begins there.
+func (q *logReader) fitMaxBytes(
 	s *segment.Segment, h *segment.Handle, span segment.Span,
 ) (size int64, next protocol.Offset, err error) {
 	position, end, maxBytes := span.From, span.To, int64(q.maxBytes)

@@ -232,7 +232,7 @@ func TestAnInterruptedDeletionLeavesNoGapInACompactedLog(t *testing.T) {
 		"after retention": retain,
 		"offline after retention": func(t *testing.T, s *Store, l *Log) {
 			retain(t, s, l)
-			l.status.offline.Store(new(error(ErrDamaged)))
+			l.status.offline.Store(new(error(ErrCorrupt)))
 		},
 		"after rolls without a flush": func(t *testing.T, s *Store, l *Log) {
 			for range 3 {
@@ -333,7 +333,7 @@ func TestALogWhoseDirectoryCannotBeOpenedIsDeleted(t *testing.T) {
 func TestTheDeletionOfAnOfflineLogStopsAtAFailedSync(t *testing.T) {
 	disk := vfs.NewFaulty(vfs.NewMem())
 	s, l := gappedLog(t, disk)
-	l.status.offline.Store(new(error(ErrDamaged)))
+	l.status.offline.Store(new(error(ErrCorrupt)))
 	disk.Set(vfs.Rule{Ops: vfs.OpSyncDir, Glob: "t-0", Err: syscall.EIO})
 	if err := s.Delete(l); err == nil || !l.dir().manifest.has(l.tp) {
 		t.Errorf("the manifest has forgotten the log, or the deletion succeeded: %v", err)

@@ -12,15 +12,16 @@ import (
 	"ottla/protocol"
 )
 
-// demand is what the owner of a log knows about it from elsewhere.
+// demand is what LoadStrictly requires of recovery.
 type demand struct {
-	floor protocol.Offset // what lies below is decided
-	whole bool            // nothing that a killed process cannot have left is cut
+	floor protocol.Offset // the records below it were durable
+	whole bool            // after a process crash, truncate only an incomplete last batch
 }
 
-// Demand loads a log that was not used before under stricter rules: records below floor were durable, whatever the checkpoints say; and if only the process died, so that every
-// byte that was written is there, nothing but an end that is cut short is a torn tail. Damage is then an error, and the files stay as they are: the log is offline.
-func (l *Log) Demand(floor protocol.Offset) error {
+// LoadStrictly loads a log that has not been used yet. Records below floor count as durable, whatever the checkpoints
+// say. After a process crash every written byte is still there, so only an incomplete last batch counts as a torn tail.
+// Any other invalid batch takes the log offline, and its files stay as they are.
+func (l *Log) LoadStrictly(floor protocol.Offset) error {
 	l.lockIO()
 	if !l.status.loaded.Load() {
 		l.status.demand = demand{floor: floor, whole: true}
@@ -37,7 +38,7 @@ type recovery struct {
 	l     *Log
 	c     *Config
 	point protocol.Offset      // everything below was durable, and the indexes of segments that lie below as a whole
-	floor protocol.Offset      // a bad batch below is damage
+	floor protocol.Offset      // a bad batch below is corruption
 	whole bool                 // the files are as the process has left them
 	epoch protocol.LeaderEpoch // the newest that the checkpoint knows, NoLeaderEpoch if there is none
 	rules segment.Rules
@@ -49,8 +50,9 @@ type recovery struct {
 }
 
 // recover reads what lies past the recovery point, and more where the indexes have to be built anew: see recovery.segment. What lies below was durable: if it is not there, the log
-// is damaged and stays as it is. The same holds for a bad batch that the high watermark had passed. Above, the log is cut at the first batch that is torn, damaged or out of place,
-// even if valid ones follow: the kernel writes pages back in any order.
+// is corrupt and stays as it is. The same holds for a bad batch that the high watermark had passed. Above, the log is
+// cut at the first batch that is torn, corrupt or out of place, even if valid ones follow: the kernel writes pages back
+// in any order.
 func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config) ([]*segment.Segment, protocol.Offset, error) {
 	began := time.Now()
 	r := recovery{l: l, c: c, point: point, whole: l.dir().wholeCache(l.tp), epoch: l.epochs.latest(), gapless: l.gapless()}
@@ -59,26 +61,26 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 	first := max(0, segmentAt(found, point-1))
 	r.rules = segment.Rules{Next: found[first].Base(), Epoch: protocol.NoLeaderEpoch, Contiguous: l.contiguous(c)}
 	for i := first; i < len(found); i++ {
-		damage, err := r.segment(found[i])
+		corrupt, err := r.segment(found[i])
 		if err != nil {
 			return nil, 0, err
 		}
-		if damage == nil {
+		if corrupt == nil {
 			if err := r.keepPointAboveGap(found[i:]); err != nil {
 				return nil, 0, err
 			}
 			continue
 		}
-		if err := r.judge(found[i], damage); err != nil {
+		if err := r.judge(found[i], corrupt); err != nil {
 			return nil, 0, err
 		}
-		if found, err = r.cutTail(found, i, damage); err != nil {
+		if found, err = r.cutTail(found, i, corrupt); err != nil {
 			return nil, 0, err
 		}
 		break
 	}
 	if bound := max(point, l.status.demand.floor); r.rules.Next < bound {
-		return nil, 0, fmt.Errorf("%w: records were durable up to offset %d, but the log ends at %d", ErrDamaged, bound,
+		return nil, 0, fmt.Errorf("%w: records were durable up to offset %d, but the log ends at %d", ErrCorrupt, bound,
 			r.rules.Next)
 	}
 	if err := r.checkPoint(found); err != nil {
@@ -132,14 +134,15 @@ func (r *recovery) keepPointAboveGap(rest []*segment.Segment) error {
 func (r *recovery) setFloor() {
 	r.floor = max(r.point, r.l.status.demand.floor)
 	if r.c.Durable || r.whole {
-		r.floor = max(r.floor, r.l.Committed())
+		r.floor = max(r.floor, r.l.CheckpointedHighWatermark())
 	}
 }
 
-// segment recovers the next one. The error is one of the file system's; damage tells where good batches end, if that is not the file's end.
-func (r *recovery) segment(s *segment.Segment) (*segment.DamageError, error) {
-	if damage := r.misplaced(s); damage != nil {
-		return damage, nil
+// segment recovers the next one. The error is one of the file system's; corruption tells where good batches end, if
+// that is not the file's end.
+func (r *recovery) segment(s *segment.Segment) (*segment.CorruptionError, error) {
+	if corrupt := r.misplaced(s); corrupt != nil {
+		return corrupt, nil
 	}
 	r.rules.Next = max(r.rules.Next, s.Base()) // with gaps, an empty segment may begin behind the last record, and takes nothing below its base
 	rec, err := r.check(s)
@@ -158,7 +161,7 @@ func (r *recovery) segment(s *segment.Segment) (*segment.DamageError, error) {
 	}
 	r.rules.Next, r.rules.Epoch = rec.Next, rec.Epoch
 	r.l.pending.sealed = append(r.l.pending.sealed, s)
-	return rec.Damage, nil
+	return rec.Corruption, nil
 }
 
 // check reads the segment from the recovery point on if the indexes lead there and can be relied on, else as a whole. After a power cut they cannot: they were not synced.
@@ -177,7 +180,7 @@ func (r *recovery) check(s *segment.Segment) (segment.Recovery, error) {
 			return segment.Recovery{}, err
 		}
 		if ok {
-			l.epochs.cutEnd(max(a.Offset, s.Base()))
+			l.epochs.truncateFromEnd(max(a.Offset, s.Base()))
 			rec, ok, err := s.Resume(a, segment.Rules{Next: a.Offset, Epoch: max(r.rules.Epoch, l.epochs.latest()), Contiguous: r.rules.Contiguous}, r.c.IndexIntervalBytes, learn)
 			r.bytes += rec.Bytes
 			if err != nil || ok {
@@ -186,46 +189,46 @@ func (r *recovery) check(s *segment.Segment) (segment.Recovery, error) {
 		}
 	}
 	r.past = 0
-	l.epochs.cutEnd(r.rules.Next)
+	l.epochs.truncateFromEnd(r.rules.Next)
 	rec, err := s.Recover(r.rules, r.c.IndexIntervalBytes, learn)
 	r.bytes += rec.Bytes
 	return rec, err
 }
 
 // misplaced tells why s cannot follow what was recovered so far.
-func (r *recovery) misplaced(s *segment.Segment) *segment.DamageError {
+func (r *recovery) misplaced(s *segment.Segment) *segment.CorruptionError {
 	if s.Base() < r.rules.Next || s.Base() > r.rules.Next && (r.rules.Contiguous || r.rules.Next >= r.gapless) {
-		return &segment.DamageError{Name: s.Name(), Offset: r.rules.Next, Err: fmt.Errorf("segment begins at offset %d, expected %d", s.Base(), r.rules.Next)}
+		return &segment.CorruptionError{Name: s.Name(), Offset: r.rules.Next, Err: fmt.Errorf("segment begins at offset %d, expected %d", s.Base(), r.rules.Next)}
 	}
 	return nil
 }
 
 // judge tells whether a bad batch is more than a torn tail: then it is an error, and nothing is cut.
-func (r *recovery) judge(s *segment.Segment, damage *segment.DamageError) error {
+func (r *recovery) judge(s *segment.Segment, corrupt *segment.CorruptionError) error {
 	// Where leader epochs fall the batch before may be the bad one, unless the checkpoint of epochs has come to its epoch. That may be late: then nobody can tell, and nothing is cut.
-	before := r.rules.Next == r.floor && damage.MaybeBefore() && r.epoch >= 0 && r.rules.Epoch > r.epoch
+	before := r.rules.Next == r.floor && corrupt.MaybeBefore() && r.epoch >= 0 && r.rules.Epoch > r.epoch
 	if r.rules.Next < r.floor || before {
-		return fmt.Errorf("%w (durable up to offset %d): %w", ErrDamaged, r.floor, damage)
+		return fmt.Errorf("%w (durable up to offset %d): %w", ErrCorrupt, r.floor, corrupt)
 	}
 	if !r.l.status.demand.whole || !r.whole {
 		return nil
 	}
-	torn := damage.Short()
+	torn := corrupt.Short()
 	if torn {
-		behind, err := s.SoundBehind(damage.Position)
+		behind, err := s.SoundBehind(corrupt.Position)
 		if err != nil {
 			return err
 		}
 		torn = !behind
 	}
 	if !torn {
-		return fmt.Errorf("%w: a process crash cannot explain this invalid batch: %w", ErrDamaged, damage)
+		return fmt.Errorf("%w: a process crash cannot explain this invalid batch: %w", ErrCorrupt, corrupt)
 	}
 	return nil
 }
 
-// cutTail ends the log in the segment at i, where the damage is, and deletes those behind; it returns what is left.
-func (r *recovery) cutTail(found []*segment.Segment, i int, damage *segment.DamageError) ([]*segment.Segment, error) {
+// cutTail ends the log in the segment at i, where the corruption is, and deletes those behind; it returns what is left.
+func (r *recovery) cutTail(found []*segment.Segment, i int, corrupt *segment.CorruptionError) ([]*segment.Segment, error) {
 	l := r.l
 	partly := slices.Contains(l.pending.sealed, found[i]) // else not even its beginning fits
 	drop := i
@@ -242,7 +245,7 @@ func (r *recovery) cutTail(found []*segment.Segment, i int, damage *segment.Dama
 	}
 	l.dir().logger().Warn("truncating log at the first invalid batch past the recovery point",
 		append([]any{slog.String("partition", l.tp.String()), slog.Int64("bytes_cut", r.cut),
-			slog.Int("segments_dropped", len(found)-drop)}, corruptionAttrs(damage)...)...)
+			slog.Int("segments_dropped", len(found)-drop)}, corruptionAttrs(corrupt)...)...)
 	l.dir().metrics().cutTail(r.cut)
 	// Durable, all of it, before the log goes on: a second crash could bring back what follows, and it would fit.
 	if err := l.discard(found[drop:]); err != nil {
@@ -259,9 +262,9 @@ func (r *recovery) cutTail(found []*segment.Segment, i int, damage *segment.Dama
 	return found[:drop], nil
 }
 
-// corruptionAttrs is the attributes of a log line that name the place of a damage.
+// corruptionAttrs is the attributes of a log line that name the place of the corruption.
 func corruptionAttrs(err error) []any {
-	var d *segment.DamageError
+	var d *segment.CorruptionError
 	if !errors.As(err, &d) {
 		return nil
 	}

@@ -242,8 +242,8 @@ func TestCrashInTheFirstCheckpoint(t *testing.T) {
 		if point, _ := crashed.dir().checkpoints.recoveryPoint(crashed.tp); point == 0 {
 			return
 		}
-		if looked = true; crashed.LogStartOffset() != 0 || crashed.Damage() == nil {
-			t.Errorf("without its first segment the log starts at %d: %v", crashed.LogStartOffset(), crashed.Damage())
+		if looked = true; crashed.LogStartOffset() != 0 || crashed.Corruption() == nil {
+			t.Errorf("without its first segment the log starts at %d: %v", crashed.LogStartOffset(), crashed.Corruption())
 		}
 	}
 	s.checkpoint()

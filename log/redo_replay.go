@@ -20,10 +20,10 @@ func (d *directory) replay() error {
 	files := map[string]struct{}{}
 	var bytes int64
 	err := redo.Replay(d.fs, d.path, func(e redo.Entry) error {
-		if _, ok := parseFolder(e.Folder); !ok {
-			return fmt.Errorf("redo log of %s: %q is not a partition directory", d.path, e.Folder)
+		if _, ok := parsePartitionDir(e.Dir); !ok {
+			return fmt.Errorf("redo log of %s: %q is not a partition directory", d.path, e.Dir)
 		}
-		name := path.Join(d.path, e.Folder, segment.Name(e.Base, segment.LogSuffix))
+		name := path.Join(d.path, e.Dir, segment.Name(e.Base, segment.LogSuffix))
 		files[name] = struct{}{}
 		bytes += int64(len(e.Bytes))
 		return d.change(name, func(f vfs.File) error {

@@ -29,10 +29,10 @@ func (r *redoLog) retire() {
 		return // the redo log may have what the files' own syncs have lost
 	}
 	r.writeLock.acquire()
-	if !r.retiring && (len(r.current) > 0 || r.file.HasRemains()) {
+	if !r.retiring && (len(r.current) > 0 || r.file.NeedsErasing()) {
 		r.nextGeneration()
 	}
-	retiring, past, forget := r.retiring, r.previous, r.file.Forgetting()
+	retiring, past, invalidatePrevious := r.retiring, r.previous, r.file.PreviousInvalidator()
 	r.writeLock.release()
 	if !retiring {
 		return
@@ -44,7 +44,7 @@ func (r *redoLog) retire() {
 		r.retireTimer.Reset(generationTime) // until then group commits may have to bypass the redo log
 		return
 	}
-	if err := forget(); err != nil {
+	if err := invalidatePrevious(); err != nil {
 		if isTransient(err) {
 			r.retireTimer.Reset(generationTime) // until then group commits may have to bypass the redo log
 			return
@@ -55,7 +55,7 @@ func (r *redoLog) retire() {
 	r.writeLock.acquire()
 	defer r.writeLock.release()
 	r.previous, r.retiring = nil, false
-	if len(r.current) > 0 || r.file.HasRemains() {
+	if len(r.current) > 0 || r.file.NeedsErasing() {
 		r.retireTimer.Reset(generationTime)
 	}
 }
@@ -66,7 +66,7 @@ func (r *redoLog) syncLogs(logs []*Log) bool {
 	disk, began, triedBarrier := r.dir.disk, time.Now(), false
 	for left := logs; len(left) > 0; {
 		isLate := time.Since(began) > generationTime/2 || r.isOverdue(len(logs), len(left))
-		hurries := isLate || !disk.hasProducers() || !disk.frugal.Load()
+		hurries := isLate || !disk.hasProducers() || !disk.constrained.Load()
 		if hurries && !triedBarrier {
 			triedBarrier = true
 			if barrier := r.dir.flusher.barriers.open(len(left)); barrier != nil {
@@ -145,7 +145,7 @@ func (r *redoLog) syncGroup(logs []*Log, b vfs.Barrier) bool {
 			for i := range group {
 				group[i].log.startSync()
 			}
-			if len(group) > 1 && r.dir.disk.frugal.Load() {
+			if len(group) > 1 && r.dir.disk.constrained.Load() {
 				for i := range group {
 					group[i].syncUnlocked(r.dir.awaitFile)
 				}
@@ -346,7 +346,7 @@ func (r *redoLog) invalidate(logs ...*Log) (err error) {
 	added := false
 	for _, l := range logs {
 		if err == nil && r.holds(l.flushing.generation) && r.dir.err() == nil && !sabotage.On(sabotage.KeepRedo) {
-			err = r.file.Void(path.Base(l.path()))
+			err = r.file.Invalidate(path.Base(l.path()))
 			added = true
 		}
 	}

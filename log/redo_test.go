@@ -21,7 +21,7 @@ func recorded(t *testing.T, s *Store, l *Log, values ...string) {
 	t.Helper()
 	mustAppend(t, l, records(nowMs(), values...), 0)
 	l.RequestFlush()
-	s.Pass()
+	s.FlushDue()
 	if l.DurableEndOffset() != l.LogEndOffset() {
 		t.Fatalf("durable up to %d of %d", l.DurableEndOffset(), l.LogEndOffset())
 	}
@@ -50,8 +50,9 @@ func restarted(t *testing.T, disk vfs.FS) protocol.Offset {
 	return end
 }
 
-// TestALapThatIsOverPutsNothingBack: its file is there until it is overwritten, which may be much later, and nobody voids what it has.
-func TestALapThatIsOverPutsNothingBack(t *testing.T) {
+// TestAGenerationThatIsOverPutsNothingBack: its file is there until it is overwritten, which may be much later, and
+// nobody voids what it has.
+func TestAGenerationThatIsOverPutsNothingBack(t *testing.T) {
 	mem := vfs.NewMem()
 	s := openStore(t, mem)
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
@@ -109,7 +110,7 @@ func TestTheRedoLogKeepsNoRecordsOfEndedGenerations(t *testing.T) {
 			if hasSecret() {
 				t.Error("the redo log still has the record")
 			}
-			if c.afterward == 0 && l.dir().redo.file.HasRemains() {
+			if c.afterward == 0 && l.dir().redo.file.NeedsErasing() {
 				t.Error("an idle directory goes on erasing")
 			}
 			recorded(t, s, l, "last")
@@ -120,8 +121,9 @@ func TestTheRedoLogKeepsNoRecordsOfEndedGenerations(t *testing.T) {
 	}
 }
 
-// TestNewEpochsWaitForTheLap: their records are durable without a sync of the checkpoint, and no crash loses where they began.
-func TestNewEpochsWaitForTheLap(t *testing.T) {
+// TestNewEpochsWaitForTheGeneration: their records are durable without a sync of the checkpoint, and no crash loses
+// where they began.
+func TestNewEpochsWaitForTheGeneration(t *testing.T) {
 	mem := vfs.NewMem()
 	setBoot(t, mem, "A")
 	disk := vfs.NewFaulty(mem)
@@ -136,7 +138,7 @@ func TestNewEpochsWaitForTheLap(t *testing.T) {
 	for e := range protocol.LeaderEpoch(epochs) {
 		mustAppend(t, l, records(nowMs(), strings.Repeat("x", 5000)), e+1) // each has an index entry, from which recovery could go on
 		l.RequestFlush()
-		s.Pass()
+		s.FlushDue()
 	}
 	check := func(when string, wantWritten int, wantPoint protocol.Offset) {
 		t.Helper()
@@ -184,10 +186,10 @@ func TestAFullDiskAtASyncIsAFailure(t *testing.T) {
 			}
 		}
 		l.RequestFlush()
-		s.Pass()
+		s.FlushDue()
 		broken.Set()
 		l.RequestFlush()
-		s.Pass()
+		s.FlushDue()
 		if l.dir().err() == nil || l.durable.Load() == 3 {
 			t.Errorf("%s: %v, durable up to %d", where, l.dir().err(), l.durable.Load())
 		}
@@ -213,7 +215,7 @@ func TestAPassThatMeetsAFullDisk(t *testing.T) {
 		l.RequestFlush()
 	}
 	broken.Set(vfs.Rule{Ops: vfs.OpWrite, Path: "ottla.redo", Nth: 2, Since: true, Err: syscall.ENOSPC})
-	s.Pass()
+	s.FlushDue()
 	broken.Set()
 	if l.DurableEndOffset() != 2 {
 		t.Fatalf("durable up to %d, %v", l.DurableEndOffset(), l.Err())
@@ -335,13 +337,13 @@ func TestAnOfflineLogIsSynced(t *testing.T) {
 	mustAppend(t, l, records(0, "a"), 0)
 	mustFlush(t, l)
 	mustAppend(t, l, records(0, "b"), 0)
-	s.Pass()
+	s.FlushDue()
 	if !l.dir().redo.has(l) || l.durable.Load() != 2 {
 		t.Fatal("the redo log has nothing")
 	}
 	l.fail(syscall.EIO)
 	l.dir().flusher.schedule(l, urgent)
-	s.Pass()
+	s.FlushDue()
 	s.Retire()
 	s.Retire()
 	if end := openLog(t, openStore(t, mem.CrashClone(nil, 0)), DefaultConfig(), NopObserver{}).LogEndOffset(); end != 2 {
@@ -358,8 +360,8 @@ func TestAFailedSyncOfAnOfflineLogIsAFailure(t *testing.T) {
 	mustFlush(t, l)
 	mustAppend(t, l, records(nowMs(), "b"), 0)
 	l.RequestFlush()
-	broken.Set(vfs.Rule{Ops: vfs.OpSync, Path: "ottla.redo", Before: func() { l.fail(ErrDamaged) }, Err: syscall.EIO})
-	s.Pass()
+	broken.Set(vfs.Rule{Ops: vfs.OpSync, Path: "ottla.redo", Before: func() { l.fail(ErrCorrupt) }, Err: syscall.EIO})
+	s.FlushDue()
 	if l.dir().err() == nil {
 		t.Error("the directory is online")
 	}
@@ -389,7 +391,7 @@ func TestAGenerationOfManyLogsIsLongerWhileTheDiskHasSpace(t *testing.T) {
 				mustAppend(t, l, records(nowMs(), strings.Repeat("v", generationBytesPerLog/5)), 0)
 				d.space.left.Store(c.spare)
 				l.RequestFlush()
-				s.Pass()
+				s.FlushDue()
 			}
 			if got := d.redo.file.Generation() - first; got != c.generations {
 				t.Errorf("%d generations have ended, want %d", got, c.generations)
@@ -421,7 +423,7 @@ func TestALargePassSyncsOnlyTheRedoLogWhileTheDiskHasSpace(t *testing.T) {
 		disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: ".log", Before: func() { syncs.Add(1) }})
 		last.dir().space.left.Store(spare)
 		last.RequestFlush()
-		s.Pass()
+		s.FlushDue()
 		if syncs.Load() != ownSyncs {
 			t.Errorf("with %d spare bytes, %d logs have synced their own file, want %d", spare, syncs.Load(), ownSyncs)
 		}

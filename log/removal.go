@@ -29,7 +29,7 @@ type removal struct {
 	path string
 }
 
-func (r *removals) stir() {
+func (r *removals) wakeUp() {
 	select {
 	case r.wake <- struct{}{}:
 	default:
@@ -64,7 +64,7 @@ func (d *directory) removeLater(delayMs int64, paths ...string) {
 	}
 	slices.SortStableFunc(r.queue, func(a, b removal) int { return a.due.Compare(b.due) })
 	r.mu.Unlock()
-	r.stir()
+	r.wakeUp()
 }
 
 // runRemovals works until ctx ends. What it leaves goes at the next start.

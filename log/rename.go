@@ -59,7 +59,7 @@ func (s *Store) closeForRename(names map[protocol.TopicID]string) error {
 	for _, l := range s.logsWhere(func(l *Log) bool { return names[l.id] != "" && names[l.id] != l.tp.Topic }) {
 		l.lockIO()
 		defer l.ioLock.release()
-		l.refuse(true)
+		l.pauseAppends(true)
 		d := l.dir()
 		byDirectory[d] = append(byDirectory[d], l)
 		if d.err() != nil {
@@ -288,10 +288,10 @@ func (d *directory) replaceTable(name string, current *offsetTable, next offsetT
 }
 
 func (d *directory) listNewNames(plan []renaming) error {
-	var added []checkpoint.Folder
+	var added []checkpoint.PartitionDir
 	for _, r := range plan {
 		if r.listed {
-			added = append(added, checkpoint.Folder{Partition: r.to, ID: r.id})
+			added = append(added, checkpoint.PartitionDir{Partition: r.to, ID: r.id})
 		}
 	}
 	d.manifest.lock.acquire()

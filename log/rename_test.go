@@ -21,7 +21,7 @@ func logToRename(t *testing.T, disk vfs.FS) (s *Store, content []string) {
 	l := openLog(t, s, smallSegments(), NopObserver{})
 	for n := range renamedRecords {
 		mustAppend(t, l, records(0, fmt.Sprint("record ", n)), protocol.LeaderEpoch(n/29))
-		l.WantFlush()
+		l.RequestInlineFlush()
 		s.RunFlush()
 	}
 	if err := errors.Join(l.AdvanceLogStart(3), s.CheckpointHighWatermarks([]HighWatermark{{l, 50}})); err != nil {
@@ -40,16 +40,16 @@ func expectRenamed(t *testing.T, s *Store, name string, content []string) {
 	if err := s.Rename(map[protocol.TopicID]string{id: name}); err != nil {
 		t.Fatal(err)
 	}
-	if f := s.Folders(); len(f) != 1 || f[0].Topic != name || f[0].Missing {
+	if f := s.PartitionDirs(); len(f) != 1 || f[0].Topic != name || f[0].Missing {
 		t.Fatalf("directories %+v", f)
 	}
 	l, err := s.Open(protocol.TopicPartition{Topic: name}, id, smallSegments(), NopObserver{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l.LogStartOffset() != 3 || l.Committed() != 50 || l.LatestEpoch() != 2 ||
+	if l.LogStartOffset() != 3 || l.CheckpointedHighWatermark() != 50 || l.LatestEpoch() != 2 ||
 		!slices.Equal(readAll(t, l, 3, renamedRecords, 1<<20), content) {
-		t.Fatalf("%d to %d, committed %d, epoch %d", l.LogStartOffset(), l.LogEndOffset(), l.Committed(), l.LatestEpoch())
+		t.Fatalf("%d to %d, committed %d, epoch %d", l.LogStartOffset(), l.LogEndOffset(), l.CheckpointedHighWatermark(), l.LatestEpoch())
 	}
 	mustAppend(t, l, records(0, "next"), 3)
 	if err := s.Close(); err != nil {

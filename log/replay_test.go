@@ -91,8 +91,8 @@ func (s *smallLog) corrupt(position int64, value byte) []byte {
 func (s *smallLog) checkRefused(content []byte) {
 	s.t.Helper()
 	var r Range
-	if _, err := openSmallLog(s.t, s.mem).ReadCommitted(0, 1, mib, true, &r); !errors.Is(err, ErrDamaged) {
-		s.t.Errorf("a read returns %v, want ErrDamaged", err)
+	if _, err := openSmallLog(s.t, s.mem).ReadCommitted(0, 1, mib, true, &r); !errors.Is(err, ErrCorrupt) {
+		s.t.Errorf("a read returns %v, want ErrCorrupt", err)
 	}
 	if after, err := vfs.ReadFile(s.mem, smallLogSegment, mib); err != nil || !bytes.Equal(after, content) {
 		s.t.Errorf("the segment has changed: %d bytes, were %d; %v", len(after), len(content), err)

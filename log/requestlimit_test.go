@@ -113,7 +113,7 @@ func TestABatchInSeveralRedoEntriesSurvivesWholeOrNotAtAll(t *testing.T) {
 	torn := l.size()
 	appendAwaited(t, l, 300_000, false)
 	l.RequestFlush()
-	l.dir().store.Pass()
+	l.dir().store.FlushDue()
 	crashed, last := mem.CrashClone(nil, 1), int64(0)
 	err := redo.Replay(crashed, l.dir().path, func(e redo.Entry) error {
 		last = e.Position

@@ -32,10 +32,10 @@ func (l *Log) ResetTo(start protocol.Offset) error {
 	if start < 0 {
 		return protocol.Errorf(kerr.OffsetOutOfRange, "cannot reset %s to the negative offset %d", l.tp, start)
 	}
-	return l.reshape(func() error { return l.resetTo(start) })
+	return l.withAppendsPaused(func() error { return l.resetTo(start) })
 }
 
-// resetTo is ResetTo inside reshape.
+// resetTo is ResetTo inside withAppendsPaused.
 func (l *Log) resetTo(start protocol.Offset) error {
 	r := restarter{log: l, Restart: Restart{LogStart: start, Offset: start}}
 	if !l.config.Load().Tiering.Enabled {
@@ -71,7 +71,7 @@ func (l *Log) RestartAt(at Restart) error {
 	if err := r.parseProducers(); err != nil {
 		return protocol.Errorf(kerr.CorruptMessage, "cannot restart %s at offset %d: %v", l.tp, at.Offset, err)
 	}
-	return l.reshape(r.run)
+	return l.withAppendsPaused(r.run)
 }
 
 // restarter replaces the contents of one log. Its caller holds Log.ioLock and keeps appends out.
@@ -169,7 +169,7 @@ func (r *restarter) replaceFiles(old []*segment.Segment) error {
 // that completes a restart has not read them.
 func (r *restarter) forgetOldState() error {
 	l := r.log
-	return errors.Join(l.corruption.keepRanges(0, 0), checkpoint.WriteDamage(l.dir().fs, l.path(), nil),
+	return errors.Join(l.corruption.keepRanges(0, 0), checkpoint.WriteCorruptRanges(l.dir().fs, l.path(), nil),
 		l.corruption.forgetLostProducers(), l.removeStartNote())
 }
 
@@ -259,7 +259,7 @@ func resumeRestart(l *Log, found []*segment.Segment) error {
 	r := restarter{log: l}
 	id, err := r.parseIntent(b)
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w", ErrDamaged, name, err)
+		return fmt.Errorf("%w: %s: %w", ErrCorrupt, name, err)
 	}
 	if id != l.id {
 		return d.fs.Remove(name)
@@ -269,8 +269,8 @@ func resumeRestart(l *Log, found []*segment.Segment) error {
 		return err
 	}
 	defer d.store.mustOpen()()
-	l.refuse(true)
-	defer l.refuse(false)
+	l.pauseAppends(true)
+	defer l.pauseAppends(false)
 	r.publish()
 	l.status.loaded.Store(true) // the checkpoints take their offsets only from loaded logs
 	return r.complete(found, r.Offset)

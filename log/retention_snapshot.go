@@ -89,7 +89,7 @@ func (l *Log) queueSnapshotAfter(old []*segment.Segment) error {
 	return nil
 }
 
-// pendingSnapshot returns the snapshot at offset that the next flush writes, or nil. The caller holds turn.
+// pendingSnapshot returns the snapshot at offset that the next flush writes, or nil. The caller holds Log.ioLock.
 func (l *Log) pendingSnapshot(offset protocol.Offset) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,7 +101,7 @@ func (l *Log) pendingSnapshot(offset protocol.Offset) []byte {
 }
 
 // refusedSnapshot returns the snapshot at the first segment's base if a full disk has kept it pending, and if no newer
-// one lets a replay begin later, at from. Otherwise it returns nil. The caller holds turn.
+// one lets a replay begin later, at from. Otherwise it returns nil. The caller holds Log.ioLock.
 func (l *Log) refusedSnapshot(segs []*segment.Segment, from protocol.Offset) []byte {
 	if len(segs) == 0 || from > segs[0].Base() {
 		return nil
@@ -119,7 +119,7 @@ func (l *Log) hasPendingSnapshots() bool {
 }
 
 // saveProducers flushes the pending snapshots, and reports whether the expired segments may be deleted. On a full disk
-// they must be, to make room for the snapshot, which the flusher then retries.
+// they must be, to make space for the snapshot, which the flusher then retries.
 func (r retention) saveProducers() bool {
 	l := r.log
 	if !l.hasPendingSnapshots() {

@@ -45,7 +45,7 @@ func TestRetentionOfRecordsInTheRedoLog(t *testing.T) {
 	mustFlush(t, l)
 	mustAppend(t, l, records(old, "b"), 0)
 	l.RequestFlush()
-	s.Pass()
+	s.FlushDue()
 	s.Checkpoint()
 	backdate(l)
 	if segs, err := (retention{l}).advance(); err != nil || len(segs) != 1 {
@@ -75,8 +75,8 @@ func TestRetentionWaitsForTheCheckpoint(t *testing.T) {
 		broken.Set(vfs.Rule{Ops: vfs.OpCreate, Path: "checkpoint", Err: errno})
 		s.Retain()
 		broken.Set()
-		if again := openLog(t, openStore(t, mem.CrashClone(nil, 1)), c, NopObserver{}); again.LogEndOffset() != 20 || again.Damage() != nil {
-			t.Errorf("%v: the log ends at %d, %v", errno, again.LogEndOffset(), again.Damage())
+		if again := openLog(t, openStore(t, mem.CrashClone(nil, 1)), c, NopObserver{}); again.LogEndOffset() != 20 || again.Corruption() != nil {
+			t.Errorf("%v: the log ends at %d, %v", errno, again.LogEndOffset(), again.Corruption())
 		}
 		if s.Retain(); errno == syscall.EMFILE && l.Bases()[0] != l.LogStartOffset() {
 			t.Errorf("the log starts at %d, its files at %d", l.LogStartOffset(), l.Bases()[0])

@@ -16,7 +16,7 @@ func (l *Log) DurableLogStart() protocol.Offset {
 	start, d := l.LogStartOffset(), l.dir()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if _, vouched := d.manifest.listed[l.tp]; !vouched { // a load ignores the checkpoints then
+	if _, listed := d.manifest.listed[l.tp]; !listed { // a load ignores the checkpoints then
 		return 0
 	}
 	return min(start, d.checkpoints.startOffsets.log[l.tp])

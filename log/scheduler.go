@@ -90,7 +90,7 @@ type scheduler struct {
 	// Copies of the model's decisions, for the path of appends.
 	remoteTrip  atomic.Int64 // diskModel.roundTrip, or 0 for a local disk
 	scarce      atomic.Bool  // see diskModel.scarce
-	frugal      atomic.Bool  // the disk is remote or scarce, so that its time is worth more than CPU time
+	constrained atomic.Bool  // the disk is remote or scarce, so that its time is worth more than CPU time
 	fewRequests atomic.Bool  // see requestLimit
 
 	classes [workClasses]chan struct{} // semaphores: the first waiter of each class
@@ -165,7 +165,7 @@ func (s *scheduler) publish() {
 		s.remoteTrip.Store(int64(s.model.roundTrip()))
 	}
 	s.scarce.Store(s.model.scarce)
-	s.frugal.Store(s.model.scarce || !s.model.isLocal())
+	s.constrained.Store(s.model.scarce || !s.model.isLocal())
 	s.fewRequests.Store(s.model.lacksRequests(s.now()))
 }
 
@@ -176,14 +176,14 @@ func (s *scheduler) wrote(w writeSample) {
 	s.publish()
 }
 
-// setFlushing says whether producers are waiting for a flush pass.
+// setFlushing says whether producers are waiting for a group commit.
 func (s *scheduler) setFlushing(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.model.isFlushing = on
 }
 
-// flushed records a flush pass, and reports whether its syncs were so slow that the next should gather records.
+// flushed records a group commit, and reports whether its syncs were so slow that the next should gather records.
 func (s *scheduler) flushed(f flushSample, now time.Duration) (isSlow bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,10 +193,10 @@ func (s *scheduler) flushed(f flushSample, now time.Duration) (isSlow bool) {
 		async.Signal(s.loaded)
 	}
 	mostlySynced := f.synced > max(redoBytes, f.records-f.records/8)
-	return s.pacing && (s.scarce.Load() || (s.frugal.Load() && mostlySynced))
+	return s.pacing && (s.scarce.Load() || (s.constrained.Load() && mostlySynced))
 }
 
-// redoLimit is the most new bytes of one log that a flush pass puts into the redo log.
+// redoLimit is the most new bytes of one log that a group commit puts into the redo log.
 func (s *scheduler) redoLimit() int64 {
 	if s.scarce.Load() {
 		return s.leastRedo

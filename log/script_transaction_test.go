@@ -14,7 +14,7 @@ func (s *scriptRun) enlist(a *arguments) error {
 	if err := batch.ParseHeader(s.build(a, 0), &h); err != nil {
 		return err
 	}
-	g, err := s.log.Enlisted(&h)
+	g, err := s.log.StartVerification(&h)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 
 // Scrub is how the CRCs of old data are checked again.
 type Scrub struct {
-	BytesPerSecond int64         // ottla.scrub.bytes.per.second, of all directories together; 0: only where damage was met
+	BytesPerSecond int64         // ottla.scrub.bytes.per.second, of all directories together; 0: only where corruption was met
 	Period         time.Duration // ottla.scrub.period.ms: each log once; 0: a week
 }
 
@@ -27,7 +27,7 @@ const (
 	// A round rests for scrubRest after every scrubBatch logs, because even an empty log costs system calls.
 	scrubBatch = 50
 	scrubRest  = time.Second
-	// suspectRate is the least rate at which a segment is read where damage was met: somebody waits.
+	// suspectRate is the least rate at which a segment is read where corruption was met: somebody waits.
 	suspectRate = 64 << 20
 	unpaced     = 0
 )
@@ -170,7 +170,7 @@ func (c logScrub) checkSuspect(ctx context.Context, at protocol.Offset) error {
 
 // checkAt checks the segment that holds an offset, and any that replaces it meanwhile.
 func (c logScrub) checkAt(ctx context.Context, at protocol.Offset) error {
-	for range lookAgain {
+	for range maxReadAttempts {
 		segs := *c.log.segments.Load()
 		if len(segs) == 0 {
 			return nil
@@ -274,7 +274,7 @@ func (c logScrub) findCorrupt(
 		if err := l.checkEpoch(epochs, h); err != nil {
 			found = append(found, segment.Extent{
 				From: h.BaseOffset, To: h.NextOffset(), Position: position, End: position + int64(h.Size()),
-				Damage: &segment.DamageError{Name: s.Name(), Position: position, Offset: h.BaseOffset, Err: err},
+				Corruption: &segment.CorruptionError{Name: s.Name(), Position: position, Offset: h.BaseOffset, Err: err},
 			})
 		}
 		return nil
@@ -293,7 +293,7 @@ func (c logScrub) findCorrupt(
 		missing := fmt.Errorf("records up to offset %d are missing", next)
 		found = append(found, segment.Extent{
 			From: reached, To: next, Position: size, End: size,
-			Damage: &segment.DamageError{Name: s.Name(), Position: size, Offset: reached, Err: missing},
+			Corruption: &segment.CorruptionError{Name: s.Name(), Position: size, Offset: reached, Err: missing},
 		})
 	}
 	if err == nil && len(found) == 0 {

@@ -47,7 +47,7 @@ func (c logScrub) checkAbortedIndex(s *segment.Segment, next protocol.Offset, ma
 	if err != nil || indexed != markers {
 		err = l.checkAborted(s, true)
 	}
-	if errors.Is(err, ErrDamaged) && len(l.corruption.ranges()) > 0 {
+	if errors.Is(err, ErrCorrupt) && len(l.corruption.ranges()) > 0 {
 		return nil // the log is reported as corrupt, and another replay would get no further
 	}
 	if gone(err) || errors.Is(err, kerr.KafkaStorageError) {

@@ -128,7 +128,7 @@ func TestATransactionIndexThatCannotBeRebuiltFailsOnlyItsLog(t *testing.T) {
 	if _, err := f.WriteAt([]byte{0xff}, batch.HeaderSize+1); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.Truncate(6); err == nil || !errors.Is(l.Err(), ErrDamaged) || l.dir().err() != nil {
+	if err := l.Truncate(6); err == nil || !errors.Is(l.Err(), ErrCorrupt) || l.dir().err() != nil {
 		t.Errorf("the truncation's error is %v, the log's %v and the directory's %v", err, l.Err(), l.dir().err())
 	}
 }
@@ -160,12 +160,12 @@ func TestTheScrubberReportsATransactionIndexUntilItCanBeRebuilt(t *testing.T) {
 	thenBadDisk.Before = func() { disk.Set(vfs.Rule{Ops: vfs.OpRead, Err: syscall.EIO}) }
 	disk.Set(thenBadDisk)
 	err := logScrub{l, unpaced}.run(t.Context())
-	if !errors.Is(err, syscall.EIO) || !errors.Is(l.Damage(), syscall.EIO) {
-		t.Errorf("the scrub's error is %v, and the log reports %v", err, l.Damage())
+	if !errors.Is(err, syscall.EIO) || !errors.Is(l.Corruption(), syscall.EIO) {
+		t.Errorf("the scrub's error is %v, and the log reports %v", err, l.Corruption())
 	}
 	disk.Set(badIndex)
 	noError(t, logScrub{l, unpaced}.run(t.Context()))
-	noError(t, l.Damage())
+	noError(t, l.Corruption())
 	wantAbortedProducers(t, mem, l, 0, 1, 2, 3)
 }
 
@@ -181,8 +181,8 @@ func TestASegmentThatCannotBeReadDoesNotKeepTheScrubberFromTheOthers(t *testing.
 
 	disk.Set(vfs.Rule{Ops: vfs.OpRead, Glob: segment.Name(0, segment.LogSuffix), Err: syscall.EIO})
 	err := logScrub{l, unpaced}.run(t.Context())
-	if !errors.Is(err, syscall.EIO) || l.Damage() == nil || l.corruption.scrubbedMs.Load() != 0 {
-		t.Errorf("the scrub's error is %v, the log reports %v, and it must stay due", err, l.Damage())
+	if !errors.Is(err, syscall.EIO) || l.Corruption() == nil || l.corruption.scrubbedMs.Load() != 0 {
+		t.Errorf("the scrub's error is %v, the log reports %v, and it must stay due", err, l.Corruption())
 	}
 	if !slices.Equal(bytesOf(t, mem, last), want) {
 		t.Error("the last index was not repaired")

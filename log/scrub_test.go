@@ -88,13 +88,13 @@ func scrubStore(t *testing.T, fsys vfs.FS) *Store {
 }
 
 // checkAround reads the log from every offset: the bad ones are errors, all others are what they were.
-func checkAround(t *testing.T, name string, l *Log, bad checkpoint.Damage, want []string) {
+func checkAround(t *testing.T, name string, l *Log, bad checkpoint.CorruptRange, want []string) {
 	t.Helper()
 	for o := range protocol.Offset(len(want)) {
 		var r Range
 		err := l.Read(o, protocol.Offset(len(want)), 1000, true, &r)
 		if o >= bad.From && o < bad.To {
-			if !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, ErrDamaged) {
+			if !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("%s: read %d: %v", name, o, err)
 			}
 			continue
@@ -194,7 +194,7 @@ func TestScrubDoesNotHoldUpACut(t *testing.T) {
 		go func() { scrubbed <- (logScrub{l, 10}).run(t.Context()) }()
 		synctest.Wait()
 		disk.Set(vfs.Rule{Ops: vfs.OpCreate, Path: ".cleaned", Err: errors.New("the segment is copied")})
-		if err := errors.Join(l.Truncate(99), <-scrubbed, l.Damage()); err != nil {
+		if err := errors.Join(l.Truncate(99), <-scrubbed, l.Corruption()); err != nil {
 			t.Error(err)
 		}
 	})

@@ -24,11 +24,11 @@ func BenchmarkSerialFlush(b *testing.B) {
 			for b.Loop() {
 				for _, l := range logs {
 					clear(batch[:8]) // the base offset of the last append
-					if err := l.Append(batch, AppendOptions{Awaited: true}, new(AppendInfo)); err != nil {
+					if err := l.Append(batch, AppendOptions{AckAfterFlush: true}, new(AppendInfo)); err != nil {
 						b.Fatal(err)
 					}
 				}
-				passes += threadTime(b, s.Pass)
+				passes += threadTime(b, s.FlushDue)
 				s.WritePieces()
 				if len(redo.previous) > 0 {
 					generations += threadTime(b, s.Retire)
@@ -61,7 +61,7 @@ func openBenchLogs(b *testing.B, count int) (s *Store, logs []*Log) {
 		mustAppend(b, l, records(nowMs(), "first"), 0)
 		logs = append(logs, l)
 	}
-	s.Pass()
+	s.FlushDue()
 	return s, logs
 }
 

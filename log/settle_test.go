@@ -17,7 +17,7 @@ func TestSettleFlushesWithoutTheFlusher(t *testing.T) {
 		t.Error("unsettled before anything was wanted")
 	}
 	mustAppend(t, l, records(0, "a", "b"), 0)
-	l.WantFlush()
+	l.RequestInlineFlush()
 	if !s.FlushIsDue() {
 		t.Error("settled before RunFlush")
 	}
@@ -36,7 +36,7 @@ func TestWhoDoesNotSettleIsServedByTheAlarm(t *testing.T) {
 		w := newDurableSignal()
 		l := openLog(t, s, DefaultConfig(), w)
 		mustAppend(t, l, records(0, "a"), 0)
-		l.WantFlush()
+		l.RequestInlineFlush()
 		<-w.reached
 	})
 }
@@ -53,7 +53,7 @@ func TestSettlingBesideTheFlusherLosesNoWish(t *testing.T) {
 		if i%3 == 0 {
 			l.RequestFlush()
 		} else {
-			l.WantFlush()
+			l.RequestInlineFlush()
 			s.RunFlush()
 		}
 		for int(l.DurableEndOffset()) <= i {

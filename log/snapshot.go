@@ -46,7 +46,7 @@ const (
 )
 
 // countSnapshotBytes counts appended bytes toward the next snapshot. That costs several syncs, so the write-back takes it outside
-// the flush passes, unless it is far behind. The caller holds mu.
+// the group commits, unless it is far behind. The caller holds mu.
 func (l *Log) countSnapshotBytes(bytes int, c *Config) {
 	l.snapshots.bytesSince += int64(bytes)
 	if !c.Durable || l.snapshots.bytesSince < l.snapshotInterval() {
@@ -85,8 +85,8 @@ func (l *Log) captureSnapshot() {
 	l.pending.snapshots = append(l.pending.snapshots, snapshot{offset: end, bytes: l.producers.AppendSnapshot(nil)})
 }
 
-// writeSnapshots makes the files durable, but not their names: the caller, who has Log.ioLock, syncs the folder. The newest takes the place of the one before, unless that stands
-// at a segment's base.
+// writeSnapshots makes the files durable, but not their names: the caller, who has Log.ioLock, syncs the directory. The
+// newest takes the place of the one before, unless that stands at a segment's base.
 func (l *Log) writeSnapshots(all []snapshot) error {
 	if len(all) > 0 {
 		if err := l.syncAborted(); err != nil {
@@ -258,7 +258,8 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 	return nil
 }
 
-// readyAborted readies the transaction indexes for a replay of what follows from, where state stands. If one is damaged the replay has to begin before its segment: it returns where, with the state there.
+// readyAborted readies the transaction indexes for a replay of what follows from, where state stands. If one is corrupt
+// the replay has to begin before its segment: it returns where, with the state there.
 func (l *Log) readyAborted(segs []*segment.Segment, snapshots []protocol.Offset, from, end protocol.Offset, state *producer.State) (protocol.Offset, error) {
 	if l.status.loaded.Load() {
 		// After a truncation what the indexes say of the rest is right, and readers go by it meanwhile.

@@ -25,8 +25,8 @@ type unstable struct {
 	until protocol.Offset // the high watermark has to pass it: the marker, or the largest offset of all while there is none
 }
 
-// LastStable is how far consumers with isolation.level=read_committed may read where high is the high watermark: before the first transaction that is open, or whose marker is not committed. A log without
-// transactions takes no lock.
+// LastStable returns the last stable offset for the high watermark high: the start of the first transaction that is
+// open, or whose marker is not committed. A log without transactions takes no lock.
 func (l *Log) LastStable(high protocol.Offset) protocol.Offset {
 	for {
 		u := l.transactions.unstable.Load()
@@ -93,8 +93,9 @@ func apply(state *producer.State, s abortions, h *batch.Header, b []byte, now in
 	}
 }
 
-// decide ends the transactions that a producer snapshot has open and whose markers compaction has removed: it goes no further than the first open one.
-func (l *Log) decide() {
+// endCompactedTransactions ends the transactions that a producer snapshot shows as open below the cleaned offset.
+// Compaction never passes an open transaction, so it has removed their markers.
+func (l *Log) endCompactedTransactions() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.producers.Decided(protocol.Offset(l.cleaning.offset.Load()))
@@ -120,11 +121,12 @@ func (l *Log) syncAborted() error {
 	return nil
 }
 
-// cutAborted has the segments' indexes forget the transactions whose markers are at offset or behind it. Of one that is damaged everything has to be learnt again: it returns where the segment begins, else offset.
+// cutAborted has the segments' indexes forget the transactions whose markers are at offset or behind it. Of one that is
+// corrupt everything has to be learnt again: it returns where the segment begins, else offset.
 func (l *Log) cutAborted(segs []*segment.Segment, offset protocol.Offset) (from protocol.Offset, err error) {
 	for i := max(0, segmentAt(segs, offset)); i < len(segs); i++ {
 		err := segs[i].CutAborted(offset)
-		if damagedIndex(err) {
+		if isCorruptIndex(err) {
 			l.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
 				slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(segs[i].Base())),
 				slog.Any("error", err))

@@ -62,7 +62,7 @@ func (d *fullDisk) wantAfterCrashes(t *testing.T, logStart, localStart protocol.
 		}
 		l := openLog(t, openStore(t, mem), d.config, NopObserver{})
 		wantOffsets(t, l, logStart, localStart, 15)
-		noError(t, errors.Join(l.Damage(), mem.SyncDir(l.path())))
+		noError(t, errors.Join(l.Corruption(), mem.SyncDir(l.path())))
 	}
 }
 
@@ -119,8 +119,8 @@ func TestTheStartNoteDoesNotHideLaterSegmentsThatAreMissing(t *testing.T) {
 	noError(t, mem.Remove(path.Join(d.log.path(), segment.Name(4, segment.LogSuffix))))
 	l := openLog(t, openStore(t, mem), d.config, NopObserver{})
 	wantOffsets(t, l, 4, 4, 15)
-	if !errors.Is(l.Damage(), ErrDamaged) {
-		t.Errorf("the loss of offset 4 is reported as %v", l.Damage())
+	if !errors.Is(l.Corruption(), ErrCorrupt) {
+		t.Errorf("the loss of offset 4 is reported as %v", l.Corruption())
 	}
 }
 
@@ -140,7 +140,7 @@ func (d *fullDisk) wantWholeLog(t *testing.T, mem *vfs.Mem) {
 	t.Helper()
 	l := openLog(t, openStore(t, mem), d.config, NopObserver{})
 	start, end := l.LogStartOffset(), l.LogEndOffset()
-	noError(t, errors.Join(l.Err(), l.Damage()))
+	noError(t, errors.Join(l.Err(), l.Corruption()))
 	if bases := l.Bases(); start < end && (bases[0] != start || len(bases) != int(end-start)) {
 		t.Errorf("the log has offsets %d to %d in the segments %v", start, end, bases)
 	}

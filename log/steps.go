@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// Who has everything on one goroutine (the histories, the simulator of the cluster) takes the steps of Store.Run one at a time.
+// The crash histories and the cluster simulator have one goroutine, and take the steps of Store.Run one at a time.
 
-// Serial makes passes sync one log after the other, on the caller's goroutine: the same calls then come in the same order.
+// Serial makes group commits sync one log after the other on the caller's goroutine, so that the order of calls
+// repeats.
 func (s *Store) Serial() {
 	for _, d := range s.dirs {
 		d.flusher.parallel = 1
@@ -21,8 +22,8 @@ func (s *Store) Begin() {
 	}
 }
 
-// Pass flushes all that is due.
-func (s *Store) Pass() {
+// FlushDue runs one group commit in each log directory.
+func (s *Store) FlushDue() {
 	for _, d := range s.dirs {
 		d.flusher.commitLock.acquire()
 		d.flusher.groupCommit()
@@ -30,8 +31,8 @@ func (s *Store) Pass() {
 	}
 }
 
-// NextPass is when the next flush is due; false if nothing is to be flushed.
-func (s *Store) NextPass() (at time.Time, any bool) {
+// NextFlush returns when the next group commit is due, or false if no log waits for one.
+func (s *Store) NextFlush() (at time.Time, any bool) {
 	for _, d := range s.dirs {
 		if due, ok := d.flusher.nextDeadline(); ok && (!any || due.Before(at)) {
 			at, any = due, true
@@ -40,7 +41,7 @@ func (s *Store) NextPass() (at time.Time, any bool) {
 	return at, any
 }
 
-// Retire ends a lap of the redo log.
+// Retire ends a generation of the redo log.
 func (s *Store) Retire() {
 	for _, d := range s.dirs {
 		d.redo.retire()
@@ -56,7 +57,7 @@ func (s *Store) RemoveDue()  { s.remove(context.Background(), time.Now()) }
 func (s *Store) CleanAll() (failed int) {
 	c := newCleaner(s)
 	c.cleanAll(context.Background())
-	return len(c.aside)
+	return len(c.quarantined)
 }
 
 // Scrub reads all logs that are in use once, without a pause.

@@ -35,7 +35,7 @@ type StoreOptions struct {
 	WriteBehindBytes   int           // records that may wait in memory for the page cache; 0: 16 MiB
 	DirectBytes        int           // memory for direct writes and their readers (see cache.go); 0: WriteBehindBytes
 	Scrub              Scrub
-	Room               RoomOptions
+	DiskSpace          DiskSpaceOptions
 	Failed             func()                // told when a directory has gone offline; nil: nobody is
 	Cordoned           func(dir string) bool // tells whether a directory is to get no new partitions; nil: none is
 
@@ -121,7 +121,7 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	o.setDefaults()
 	watch := vfs.NewWatch(o.FS)
 	opener := &vfs.Opener{FS: watch}
-	reserve := vfs.NewReserve(opener, bulk)
+	reserve := vfs.NewReserve(opener, isClientSegment)
 	s := &Store{
 		fs: reserve, watch: watch, files: segment.NewFiles(reserve, o.OpenFiles), logger: o.Logger, metrics: o.Metrics, options: o,
 		wake: make(chan struct{}, 1), removals: removals{wake: make(chan struct{}, 1)}, dead: make(chan struct{}),
@@ -152,7 +152,7 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	}
 	for _, d := range s.dirs {
 		if err == nil && d.err() == nil {
-			err = d.identifyFolders()
+			err = d.identifyPartitionDirs()
 		}
 	}
 	if err != nil {
@@ -167,8 +167,9 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	return s, nil
 }
 
-// FS is the disk as everybody is to use it who writes into the log directories: it is watched, and what must not fail for want of room does not.
-// With StoreOptions.MaxOpenFiles it also waits for a descriptor: the quorum cannot retry its writes.
+// FS returns the file system for all writers in the log directories. It reports stalls, and gives ballast to the writes
+// that must not fail. With StoreOptions.MaxOpenFiles it also waits for a descriptor, because the quorum cannot retry
+// its writes.
 func (s *Store) FS() vfs.FS {
 	if s.options.MaxOpenFiles <= 0 {
 		return s.fs
@@ -211,24 +212,27 @@ func (s *Store) unlock() {
 	}
 }
 
-// Folders lists the partitions that were on disk when the store was opened or were made since, by name, and those that should be there (Missing).
-func (s *Store) Folders() []Folder {
-	var out []Folder
+// PartitionDirs lists the partitions' directories by topic and partition, including those that should exist and are
+// missing.
+func (s *Store) PartitionDirs() []PartitionDir {
+	var out []PartitionDir
 	for _, d := range s.dirs {
 		d.mu.Lock()
 		for tp, id := range d.contents.partitions {
-			out = append(out, Folder{
+			out = append(out, PartitionDir{
 				Topic: tp.Topic, Partition: tp.Partition, ID: id, Directory: d.path, Unproven: d.contents.unproven[tp],
 			})
 		}
 		for tp, id := range d.manifest.listed {
 			if _, ok := d.contents.partitions[tp]; !ok {
-				out = append(out, Folder{Topic: tp.Topic, Partition: tp.Partition, ID: id, Directory: d.path, Missing: true})
+				out = append(out, PartitionDir{
+					Topic: tp.Topic, Partition: tp.Partition, ID: id, Directory: d.path, Missing: true,
+				})
 			}
 		}
 		d.mu.Unlock()
 	}
-	slices.SortFunc(out, func(a, b Folder) int {
+	slices.SortFunc(out, func(a, b PartitionDir) int {
 		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
 			return c
 		}
@@ -246,8 +250,11 @@ func (s *Store) HasDirectory(tp protocol.TopicPartition) (exists, checkpointed b
 	return exists, checkpointed
 }
 
-// Open returns the log of a partition, which is not open yet. It is loaded on first use; a new one has no folder before its first append.
-// Errors: INCONSISTENT_TOPIC_ID if the folder on disk is that of another topic of the name, KAFKA_STORAGE_ERROR if no directory is online.
+// Open returns the log of a partition that is not open yet. The log is loaded on first use. A new one has no directory
+// before its first append.
+//
+// Errors: INCONSISTENT_TOPIC_ID if the directory on disk belongs to another topic of the name, KAFKA_STORAGE_ERROR if
+// no log directory is online.
 func (s *Store) Open(tp protocol.TopicPartition, id protocol.TopicID, c Config, o Observer) (*Log, error) {
 	return s.OpenIn(protocol.DirectoryID{}, tp, id, c, o)
 }
@@ -295,9 +302,9 @@ func (s *Store) FlushIsDue() bool {
 	return false
 }
 
-// RunFlush runs the group commit that Log.WantFlush has asked for, on the caller's goroutine if the disks are quick and
-// idle. Otherwise, and while the flush waits for more appends (see commitWindow), it leaves that to a later call or to
-// Run.
+// RunFlush runs the group commit that Log.RequestInlineFlush has asked for, on the caller's goroutine if the disks are
+// quick and idle. Otherwise, and while the flush waits for more appends (see commitWindow), it leaves that to a later
+// call or to Run.
 func (s *Store) RunFlush() {
 	// The caller takes the first directory. The flushers of the others start meanwhile.
 	first := true
@@ -334,7 +341,7 @@ func (s *Store) Run(ctx context.Context) error {
 	for _, d := range s.dirs {
 		wg.Go(func() { d.redo.run(ctx) })
 	}
-	wg.Go(func() { s.keepHouse(ctx) })
+	wg.Go(func() { s.runHousekeeper(ctx) })
 	wg.Go(func() { s.runRemovals(ctx) })
 	wg.Go(func() { s.flushPinned(ctx) })
 	wg.Go(func() { s.releaseTails(ctx) })

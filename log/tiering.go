@@ -127,7 +127,7 @@ func (l *Log) trimEpochs() {
 	if l.config.Load().Tiering.Enabled {
 		from = min(from, l.start.tierState().End-1)
 	}
-	l.epochs.cutStart(from)
+	l.epochs.truncateFromStart(from)
 }
 
 // LeaderEpochs returns a copy of the leader epoch history, which reaches down to the log start offset. That

@@ -113,7 +113,7 @@ func withUnsavedEpochs(t *testing.T, s *Store, c Config) *Log {
 	for epoch := range protocol.LeaderEpoch(3) {
 		mustAppend(t, l, records(old, "a", "b"), epoch)
 		l.RequestFlush()
-		s.Pass()
+		s.FlushDue()
 	}
 	backdate(l)
 	noError(t, l.SetTierState(TierState{End: 2}))
@@ -271,13 +271,13 @@ func TestLostLocalFilesNeverRaiseTheLogStart(t *testing.T) {
 			c.Tiering.LocalRetentionBytes = -1
 			l := openLog(t, s, c, NopObserver{})
 			wantOffsets(t, l, 0, localStart, 15)
-			if missing := errors.Is(l.Damage(), ErrDamaged); missing != (name != checkpoint.LogStarts) {
-				t.Errorf("damage: %v", l.Damage())
+			if missing := errors.Is(l.Corruption(), ErrCorrupt); missing != (name != checkpoint.LogStarts) {
+				t.Errorf("damage: %v", l.Corruption())
 			}
 			// The bucket has the missing records, so the log is whole again.
 			noError(t, l.SetTierState(TierState{End: 11}))
 			s.retain()
-			noError(t, l.Damage())
+			noError(t, l.Corruption())
 			wantOffsets(t, l, 0, l.Bases()[0], 15)
 		})
 	}
@@ -316,8 +316,8 @@ func TestATieredLogMovesToAnotherDirectory(t *testing.T) {
 	mustMove(t, s, l, ids[1-slices.Index(ids, l.DirectoryID())])
 	l = openLog(t, openStore(t, mem.CrashClone(nil, 0), "first", "second"), c, NopObserver{})
 	wantOffsets(t, l, 0, 10, 15)
-	if epochs := l.LeaderEpochs(); len(epochs) != 15 || l.Damage() != nil {
-		t.Errorf("the epochs are %v, damage: %v", epochs, l.Damage())
+	if epochs := l.LeaderEpochs(); len(epochs) != 15 || l.Corruption() != nil {
+		t.Errorf("the epochs are %v, damage: %v", epochs, l.Corruption())
 	}
 }
 
@@ -445,7 +445,7 @@ func TestTheLocalCleanerPausesWhileALogIsTiered(t *testing.T) {
 	d, err := l.cleanable(&c, nowMs())
 	noError(t, err)
 	l.SetConfig(tiered(c, -1)) // after the cleaner has chosen the log
-	if _, err := l.clean(t.Context(), d, mib, s.pace); !errors.Is(err, errReshaped) || l.Size() != size {
+	if _, err := l.clean(t.Context(), d, mib, s.pace); !errors.Is(err, errCleaningOvertaken) || l.Size() != size {
 		t.Fatalf("a tiered log was compacted from %d to %d bytes: %v", size, l.Size(), err)
 	}
 

@@ -83,7 +83,7 @@ func (t timestampSearch) run(
 		}
 		found, ok, err := search(segs, start)
 		if err != nil {
-			if try < lookAgain && gone(err) && !errors.Is(err, kerr.KafkaStorageError) { // not a missing object
+			if try < maxReadAttempts && gone(err) && !errors.Is(err, kerr.KafkaStorageError) { // not a missing object
 				continue
 			}
 			return none, false, l.corruption.readFailed(err)
@@ -185,7 +185,7 @@ func (t timestampSearch) check(s *segment.Segment, found segment.Stamp, err erro
 	at, next, err := walkTo(s, l.corruption.ranges(), found.Offset, v.limits(i, l.gapFree()))
 	if err == nil && next == protocol.NoOffset {
 		beyond := fmt.Errorf("a record claims offset %d, which is beyond the segment", found.Offset)
-		err = &segment.DamageError{Name: s.Name(), Position: at.Position, Offset: at.Offset, Err: beyond}
+		err = &segment.CorruptionError{Name: s.Name(), Position: at.Position, Offset: at.Offset, Err: beyond}
 	}
 	return l.corruption.corruptIn(s, err)
 }

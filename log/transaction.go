@@ -13,17 +13,19 @@ type TransactionEnd struct {
 	ProducerEpoch    protocol.ProducerEpoch
 	CoordinatorEpoch int32
 	Commit           bool
-	Version          int16 // of transactions: 2 has the coordinator raise the epoch with every transaction, so that the marker's is above the producer's
+	// Version is the transaction.version. With 2, the marker's epoch is above that of the transaction's records.
+	Version int16
 }
 
-// Guard is the proof that a check began before a transaction ended (KIP-890); 0: none is needed.
+// Guard is Kafka's verification guard (KIP-890). It proves that no marker has come since StartVerification. 0 is none.
 type Guard uint64
 
-// Enlisted begins the check of a transactional batch: 0 if the producer's transaction is under way here; else the coordinator has to be asked, and AppendOptions.Guard is what this returns. A marker that comes meanwhile makes
-// it void.
+// StartVerification begins to verify that a transactional batch belongs to an open transaction (KIP-890). It returns 0
+// if the partition knows that already. Otherwise the caller asks the transaction coordinator, and passes the guard to
+// Append, which fails with INVALID_TXN_STATE if a marker has come meanwhile.
 //
 // Errors: POLICY_VIOLATION while the topic is mirrored, KAFKA_STORAGE_ERROR.
-func (l *Log) Enlisted(h *batch.Header) (Guard, error) {
+func (l *Log) StartVerification(h *batch.Header) (Guard, error) {
 	if err := l.ensureLoaded(); err != nil {
 		return 0, err
 	}
@@ -32,10 +34,11 @@ func (l *Log) Enlisted(h *batch.Header) (Guard, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return Guard(l.producers.Enlist(h, nowMs())), nil
+	return Guard(l.producers.StartVerification(h, nowMs())), nil
 }
 
-// EndTransaction appends the marker of a transaction, in a leader epoch. Where the producer has none open it does no harm: that is how a coordinator tells everybody of a producer's new epoch.
+// EndTransaction appends a transaction's marker in a leader epoch. The producer need not have an open transaction here:
+// a coordinator also sends markers to announce a producer's new epoch.
 //
 // Errors: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH; those of Append.
 func (l *Log) EndTransaction(e TransactionEnd, epoch protocol.LeaderEpoch, info *AppendInfo) error {

@@ -21,7 +21,7 @@ func TestChecksEndWithTheLeadership(t *testing.T) {
 	if err := batch.ParseHeader(records, &h); err != nil {
 		t.Fatal(err)
 	}
-	guard, err := l.Enlisted(&h)
+	guard, err := l.StartVerification(&h)
 	if err != nil {
 		t.Fatal(err)
 	}

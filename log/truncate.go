@@ -10,11 +10,12 @@ import (
 	"ottla/protocol"
 )
 
-// Truncate removes all records at to and after; inside a batch, that batch goes as well. It is durable when it returns. Appends meanwhile are refused; readers keep the bytes
-// that they have pinned: a cut inside a segment waits for them, and if they take too long it copies what is kept into a file of its own.
+// Truncate durably removes the records from offset to on, with the whole batch that holds it. Appends are refused
+// meanwhile. Readers keep the bytes that they have pinned. A truncation inside a segment waits for them, and copies the
+// kept part to a new file if they are slow.
 //
-// Below the local start offset the producer state is not known, so the log becomes empty at its log start
-// offset, or at to if that is lower.
+// Below the local start offset the producer state is not known, so the log becomes empty at its log start offset, or at
+// to if that is lower.
 func (l *Log) Truncate(to protocol.Offset) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
@@ -25,7 +26,7 @@ func (l *Log) Truncate(to protocol.Offset) error {
 	if to < 0 {
 		return l.ResetTo(to) // which refuses it
 	}
-	return l.reshape(func() error {
+	return l.withAppendsPaused(func() error {
 		if to < l.start.local() { // retention cannot raise it any more
 			return l.resetTo(min(to, l.start.log()))
 		}
@@ -33,8 +34,8 @@ func (l *Log) Truncate(to protocol.Offset) error {
 	})
 }
 
-// Follow makes the log ready for the records of a broker that leads in epoch: what this one still wants to append as an earlier leader is refused from now on, and an epoch that began here without a record has never
-// been.
+// Follow prepares the log for the records of another broker, which leads in epoch. From then on the log refuses appends
+// of earlier epochs. It forgets an epoch that began here and has no record.
 func (l *Log) Follow(epoch protocol.LeaderEpoch) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
@@ -47,14 +48,15 @@ func (l *Log) Follow(epoch protocol.LeaderEpoch) error {
 	if !l.appending.beginEpoch(epoch) {
 		return l.supersededError(epoch)
 	}
-	l.producers.DropChecks() // the new leader's markers end transactions, and do not say which checks
-	l.epochs.cutEnd(protocol.Offset(l.end.Load()))
+	l.producers.DropVerifications() // the new leader's markers end transactions, and do not say which checks
+	l.epochs.truncateFromEnd(protocol.Offset(l.end.Load()))
 	return nil
 }
 
-// reshape runs change with Log.ioLock and without appends, so that it may be slow. If it fails nobody knows what is on disk: the directory is done, or,
-// for want of room or descriptors, this log: its files are as a crash on the way would have left them.
-func (l *Log) reshape(change func() error) error {
+// withAppendsPaused runs change under Log.ioLock, and refuses appends meanwhile, so change may be slow. After a failure
+// the files are as a crash would have left them. A lack of space or descriptors then takes the log offline, and any
+// other error its log directory.
+func (l *Log) withAppendsPaused(change func() error) error {
 	l.lockIO()
 	l.mu.Lock()
 	l.appending.paused = true
@@ -67,11 +69,11 @@ func (l *Log) reshape(change func() error) error {
 		done := l.dir().store.mustOpen()
 		err = change()
 		done()
-		var damage *segment.DamageError
+		var corrupt *segment.CorruptionError
 		switch {
 		case errors.Is(err, errWentOffline): // its files are as a crash would have left them
-		case errors.As(err, &damage):
-			l.fail(damaged(err)) // it was met before a file was touched, or in a file of the log's own
+		case errors.As(err, &corrupt):
+			l.fail(asCorrupt(err)) // it was met before a file was touched, or in a file of the log's own
 		case err != nil && isTransient(err):
 			l.fail(err)
 		case err != nil:
@@ -144,7 +146,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	if err := vfs.AwaitSpace(func() error { return l.restoreProducers(end) }); err != nil {
 		return err
 	}
-	l.decide()
+	l.endCompactedTransactions()
 	if err := l.corruption.keepRanges(0, end); err != nil {
 		return err
 	}
@@ -159,7 +161,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 // shorten is Segment.Shorten, but rebuilds a transaction index that cannot be read.
 func (l *Log) shorten(s *segment.Segment, size, nowMs int64) (*segment.Segment, error) {
 	err := s.EachAborted(s.Base(), func(segment.Aborted) bool { return true })
-	if damagedIndex(err) {
+	if isCorruptIndex(err) {
 		err = l.rebuildAborted(s)
 	}
 	if err != nil && l.status.offline.Load() != nil {
@@ -208,19 +210,19 @@ func (l *Log) truncationPoint(segs []*segment.Segment, to protocol.Offset) (int,
 
 // cutAt is where the batch that holds to begins, and where the one before it ends: in a gap that compaction has left the log then ends before to, at an offset that its files bear out.
 func (l *Log) cutAt(s *segment.Segment, to protocol.Offset) (int64, protocol.Offset, error) {
-	damaged := false
+	hasCorruption := false
 	for _, bad := range l.corruption.ranges() {
 		if bad.Base == s.Base() && bad.From <= to && to < bad.To {
 			return bad.Position, bad.From, nil
 		}
-		damaged = damaged || bad.Base == s.Base()
+		hasCorruption = hasCorruption || bad.Base == s.Base()
 	}
 	position, end := s.Size(), to
 	_, err := walkSegment(s, to, l.corruption.ranges().past(s, to), func(c *segment.Cursor) (bool, error) {
 		position, end = c.Position, min(to, c.Header.BaseOffset)
 		return false, nil
 	})
-	if err != nil || damaged { // what is damaged cannot be walked
+	if err != nil || hasCorruption { // what is corrupt cannot be walked
 		return position, end, err
 	}
 	end, err = s.NextBefore(position)
@@ -234,7 +236,7 @@ func (l *Log) shrink(end protocol.Offset) {
 	l.start.truncate(end)
 	l.cleaning.offset.Store(min(l.cleaning.offset.Load(), int64(end)))
 	l.transactions.highWatermark.Store(min(l.transactions.highWatermark.Load(), int64(end)))
-	l.epochs.cutEnd(end)
+	l.epochs.truncateFromEnd(end)
 	l.arrivals.truncate(end)
 	l.appending.unchanged = false
 	active := l.active()

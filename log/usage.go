@@ -5,12 +5,12 @@ import "time"
 // LoadedSize is Size without loading the log: 0 until it has been used or checked for retention.
 func (l *Log) LoadedSize() int64 { return l.size() }
 
-// DiskUsage is the state of a log directory's file system at the store's last look, which is at most
+// DiskUsage is the state of a log directory's file system at the store's last check, which is at most
 // ten seconds old while the disk responds.
 type DiskUsage struct {
 	Path        string
 	Total, Free int64 // bytes; both 0 if unknown
-	FreeMin     int64 // RoomOptions.FreeMin as it applies to this file system
+	FreeMin     int64 // DiskSpaceOptions.FreeMin as it applies to this file system
 	Full        bool  // appends of clients are refused
 	Stalled     time.Duration
 	Err         error // why the directory is offline

@@ -24,7 +24,7 @@ type Finding struct {
 	Problem  string          `json:"problem"`
 }
 
-// PartitionVerification is what Verify has found in one partition's folder.
+// PartitionVerification is what Verify has found in one partition's directory.
 type PartitionVerification struct {
 	Partition string          `json:"partition"`
 	Segments  int             `json:"segments"`
@@ -67,7 +67,7 @@ func (v *Verification) All() []Finding {
 	return all
 }
 
-// Damaged counts the findings that are damage.
+// Damaged counts the findings that are corruption.
 func (v *Verification) Damaged() (n int) {
 	for _, f := range v.All() {
 		if f.Severity == Damage {

@@ -16,9 +16,11 @@ import (
 	"ottla/protocol"
 )
 
-// Verify checks everything that a start would believe, in a log directory or in one partition's folder of it, and changes nothing: batches (header, CRC, order of offsets and epochs),
-// indexes, epochs, producer snapshots, the manifest and the checkpoints. It does not know topics' configurations: of one with ottla.durability=memory it may call damage what a start after a
-// power cut would cut. dir is an absolute path or one whose last part is a name; a folder that is named like a partition's is one unless it has a meta.properties.
+// Verify checks everything that a start would believe, in a log directory or in one partition's directory of it, and
+// changes nothing: batches (header, CRC, order of offsets and epochs), indexes, epochs, producer snapshots, the
+// manifest and the checkpoints. It does not know topics' configurations: of one with ottla.durability=memory it may
+// call corruption what a start after a power cut would cut. dir is an absolute path or one whose last part is a name; a
+// directory that is named like a partition's is one unless it has a meta.properties.
 //
 // Errors: vfs.ErrLocked while a process has the directory; those of the file system.
 func Verify(fsys vfs.FS, dir string) (*Verification, error) {
@@ -66,16 +68,17 @@ type verifier struct {
 	dir    string
 	report *Verification
 
-	partitions    []protocol.TopicPartition // with a folder
+	partitions    []protocol.TopicPartition // with a directory
 	ids           map[protocol.TopicPartition]protocol.TopicID
 	points, highs offsetTable
 	starts        startTables
-	redone        map[string]protocol.Offset // by folder: from where on the next start puts back what is missing
+	redone        map[string]protocol.Offset // by directory: from where on the next start puts back what is missing
 }
 
-// lone tells whether the folder is that of one partition: it has the name of one (as a data folder may have, data-7), and is not a log directory.
+// lone tells whether the directory is that of one partition: it has the name of one (as a data directory may have,
+// data-7), and is not a log directory.
 func (v *verifier) lone() (tp protocol.TopicPartition, alone bool, err error) {
-	if tp, alone = parseFolder(path.Base(v.dir)); !alone {
+	if tp, alone = parsePartitionDir(path.Base(v.dir)); !alone {
 		return tp, false, nil
 	}
 	_, err = v.fs.Stat(path.Join(v.dir, checkpoint.MetaName))
@@ -102,7 +105,8 @@ func (v *verifier) found(s Severity, file, format string, args ...any) {
 	v.report.Findings = append(v.report.Findings, Finding{s, path.Join(v.dir, file), -1, protocol.NoOffset, fmt.Sprintf(format, args...)})
 }
 
-// directory reads the small files of the log directory. Those that are missing have never been written, or the folder was copied without them.
+// directory reads the small files of the log directory. Those that are missing have never been written, or the
+// directory was copied without them.
 func (v *verifier) directory(alone bool) (err error) {
 	if _, err := v.fs.ReadDir(v.dir); err != nil {
 		return err
@@ -131,7 +135,7 @@ func (v *verifier) directory(alone bool) (err error) {
 	if err := v.redo(); err != nil {
 		return err
 	}
-	return v.folders(alone)
+	return v.partitionDirs(alone)
 }
 
 // redo notes which records the redo log has, too.
@@ -140,8 +144,8 @@ func (v *verifier) redo() error {
 	bytes := 0
 	err := redo.Replay(v.fs, v.dir, func(e redo.Entry) error {
 		var h batch.Header
-		if _, ok := v.redone[e.Folder]; !ok && batch.ParseHeader(e.Bytes, &h) == nil {
-			v.redone[e.Folder] = h.BaseOffset
+		if _, ok := v.redone[e.Dir]; !ok && batch.ParseHeader(e.Bytes, &h) == nil {
+			v.redone[e.Dir] = h.BaseOffset
 		}
 		bytes += len(e.Bytes)
 		return nil
@@ -153,14 +157,14 @@ func (v *verifier) redo() error {
 	return err
 }
 
-// folders compares what is there with the manifest.
-func (v *verifier) folders(alone bool) error {
+// partitionDirs compares what is there with the manifest.
+func (v *verifier) partitionDirs(alone bool) error {
 	entries, err := v.fs.ReadDir(v.dir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if tp, ok := parseFolder(e.Name()); ok && e.IsDir() {
+		if tp, ok := parsePartitionDir(e.Name()); ok && e.IsDir() {
 			v.partitions = append(v.partitions, tp)
 		}
 	}
@@ -186,12 +190,12 @@ func (v *verifier) folders(alone bool) error {
 	return nil
 }
 
-// partition checks one folder.
+// partition checks one directory.
 func (v *verifier) partition(tp protocol.TopicPartition) error {
-	p := partitionVerifier{v: v, tp: tp, folder: path.Join(v.dir, tp.String()), next: protocol.NoOffset}
+	p := partitionVerifier{v: v, tp: tp, dir: path.Join(v.dir, tp.String()), next: protocol.NoOffset}
 	p.report.Partition, p.report.Findings = tp.String(), []Finding{}
-	_, p.vouched = v.ids[tp]
-	if p.vouched {
+	_, p.listed = v.ids[tp]
+	if p.listed {
 		p.point, p.floor = v.points[tp], max(v.points[tp], v.highs[tp])
 		if from, ok := v.redone[tp.String()]; ok {
 			p.point, p.floor = min(p.point, from), min(p.floor, from)
@@ -202,9 +206,9 @@ func (v *verifier) partition(tp protocol.TopicPartition) error {
 	return err
 }
 
-// segments lists the segments of a folder, ascending.
+// segments lists the segments of a directory, ascending.
 func (p *partitionVerifier) segments() ([]*segment.Segment, error) {
-	entries, err := p.v.fs.ReadDir(p.folder)
+	entries, err := p.v.fs.ReadDir(p.dir)
 	if err != nil {
 		return nil, err
 	}
@@ -223,7 +227,7 @@ func (p *partitionVerifier) segments() ([]*segment.Segment, error) {
 			if err != nil {
 				return nil, err
 			}
-			found = append(found, segment.Found(p.v.files, p.folder, base, info.Size(), info.ModTime().UnixMilli()))
+			found = append(found, segment.Found(p.v.files, p.dir, base, info.Size(), info.ModTime().UnixMilli()))
 		case ok && suffix == segment.SnapshotSuffix:
 			p.snapshots = append(p.snapshots, base)
 		case strings.HasSuffix(e.Name(), ".tmp"):

@@ -33,7 +33,7 @@ func newAbortedVerifier(p *partitionVerifier, s *segment.Segment) *abortedVerifi
 	if n := len(p.snapshots); n > 0 {
 		v.upTo = p.snapshots[n-1]
 	}
-	b, err := vfs.ReadFile(p.v.fs, path.Join(p.folder, v.name), maxIndexBytes)
+	b, err := vfs.ReadFile(p.v.fs, path.Join(p.dir, v.name), maxIndexBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		v.found(Damage, "%v", err)
 	}

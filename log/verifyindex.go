@@ -41,7 +41,7 @@ func newIndexVerifier(p *partitionVerifier, s *segment.Segment) *indexVerifier {
 // read is the whole file. One that is missing is empty: a small segment needs none.
 func (v *indexVerifier) read(suffix string, width int) indexWalk {
 	w := indexWalk{name: segment.Name(v.base, suffix), width: width}
-	b, err := vfs.ReadFile(v.p.v.fs, path.Join(v.p.folder, w.name), maxIndexBytes)
+	b, err := vfs.ReadFile(v.p.v.fs, path.Join(v.p.dir, w.name), maxIndexBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
@@ -82,7 +82,7 @@ func (v *indexVerifier) batch(position int64, h *batch.Header) {
 	}
 }
 
-// stop is for damaged batches: what the entries say of them, and of what follows, cannot be compared.
+// stop is for corrupt batches: what the entries say of them, and of what follows, cannot be compared.
 func (v *indexVerifier) stop() { v.offsets.rest, v.times.rest = nil, nil }
 
 // end reports. Entries that are left over point behind the last batch.

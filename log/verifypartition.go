@@ -16,14 +16,14 @@ import (
 	"ottla/protocol"
 )
 
-// partitionVerifier is the state of Verify in one folder.
+// partitionVerifier is the state of Verify in one directory.
 type partitionVerifier struct {
 	v         *verifier
 	tp        protocol.TopicPartition
-	folder    string
-	vouched   bool                 // the manifest has the folder, so that the checkpoints speak of it
+	dir       string
+	listed    bool                 // the manifest has the directory, so that the checkpoints speak of it
 	point     protocol.Offset      // recovery point
-	floor     protocol.Offset      // a bad batch below is damage
+	floor     protocol.Offset      // a bad batch below is corruption
 	known     protocol.LeaderEpoch // the newest in the checkpoint of epochs, NoLeaderEpoch if there is none
 	snapshots []protocol.Offset
 	open      map[protocol.ProducerID]protocol.Offset // see abortedVerifier
@@ -36,7 +36,7 @@ type partitionVerifier struct {
 }
 
 func (p *partitionVerifier) found(s Severity, file string, position int64, offset protocol.Offset, format string, args ...any) {
-	p.report.Findings = append(p.report.Findings, Finding{s, path.Join(p.folder, file), position, offset, fmt.Sprintf(format, args...)})
+	p.report.Findings = append(p.report.Findings, Finding{s, path.Join(p.dir, file), position, offset, fmt.Sprintf(format, args...)})
 }
 
 func (p *partitionVerifier) verify() error {
@@ -47,7 +47,7 @@ func (p *partitionVerifier) verify() error {
 	if err != nil {
 		return err
 	}
-	note, _, err := readStartNote(p.v.fs, p.folder)
+	note, _, err := readStartNote(p.v.fs, p.dir)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (p *partitionVerifier) verify() error {
 			logStart, start-1)
 	}
 	p.known = protocol.NoLeaderEpoch
-	if entries, err := checkpoint.ReadEpochs(p.v.fs, p.folder); err == nil {
+	if entries, err := checkpoint.ReadEpochs(p.v.fs, p.dir); err == nil {
 		p.known = (&epochs{entries: entries}).latest()
 	}
 	for len(segs) > 1 && segs[1].Base() <= start {
@@ -96,7 +96,7 @@ func (p *partitionVerifier) verify() error {
 
 // checkRestart looks for the intent file of a restart, which makes the other files irrelevant.
 func (p *partitionVerifier) checkRestart() (restarting bool, err error) {
-	b, err := vfs.ReadFile(p.v.fs, path.Join(p.folder, restartName), math.MaxInt32)
+	b, err := vfs.ReadFile(p.v.fs, path.Join(p.dir, restartName), math.MaxInt32)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -123,7 +123,9 @@ func (p *partitionVerifier) segment(s *segment.Segment, last bool, segs []*segme
 	}
 	if p.next >= 0 && s.Base() != p.next {
 		if s.Base() < p.next {
-			p.bad(segment.Extent{From: p.next, Damage: &segment.DamageError{Name: s.Name(), Offset: p.next, Err: fmt.Errorf("segment begins at offset %d, expected %d", s.Base(), p.next)}}, s)
+			err := fmt.Errorf("segment begins at offset %d, expected %d", s.Base(), p.next)
+			corrupt := &segment.CorruptionError{Name: s.Name(), Offset: p.next, Err: err}
+			p.bad(segment.Extent{From: p.next, Corruption: corrupt}, s)
 			return nil
 		}
 		p.gaps++
@@ -184,20 +186,20 @@ func (p *partitionVerifier) visit(position int64, h *batch.Header, indexes *inde
 
 // bad classifies what is no sound batch, as recovery would.
 func (p *partitionVerifier) bad(e segment.Extent, s *segment.Segment) {
-	name := path.Base(e.Damage.Name)
-	before := e.From == p.floor && e.Damage.MaybeBefore() && p.known >= 0 && p.epochs.latest() > p.known
+	name := path.Base(e.Corruption.Name)
+	before := e.From == p.floor && e.Corruption.MaybeBefore() && p.known >= 0 && p.epochs.latest() > p.known
 	if p.v.report.Clean || e.From < p.floor || before {
-		p.found(Damage, name, e.Position, e.From, "%v", e.Damage.Err)
+		p.found(Damage, name, e.Position, e.From, "%v", e.Corruption.Err)
 		return
 	}
 	p.cut = true
 	p.found(Tail, name, e.Position, e.From, "unflushed tail: the next start truncates %d bytes: %v",
-		s.Size()-e.Position, e.Damage.Err)
+		s.Size()-e.Position, e.Corruption.Err)
 }
 
 // checkEpochs compares the checkpoint of leader epochs with the batches.
 func (p *partitionVerifier) checkEpochs() error {
-	entries, err := checkpoint.ReadEpochs(p.v.fs, p.folder)
+	entries, err := checkpoint.ReadEpochs(p.v.fs, p.dir)
 	if errors.Is(err, checkpoint.ErrMalformed) || errors.Is(err, fs.ErrNotExist) {
 		if len(p.epochs.entries) > 0 {
 			p.found(Rebuilt, checkpoint.EpochsName, -1, protocol.NoOffset, "%v", err)
@@ -208,10 +210,10 @@ func (p *partitionVerifier) checkEpochs() error {
 		return err
 	}
 	in := epochs{entries: entries}
-	in.cutEnd(p.report.End)
-	in.cutStart(p.report.Start)
+	in.truncateFromEnd(p.report.End)
+	in.truncateFromStart(p.report.Start)
 	have := p.epochs
-	have.cutStart(p.report.Start)
+	have.truncateFromStart(p.report.Start)
 	if !slices.Equal(in.entries, have.entries) {
 		p.found(Rebuilt, checkpoint.EpochsName, -1, protocol.NoOffset, "lists the epochs %v, but the log has %v",
 			in.entries, have.entries)
@@ -222,7 +224,7 @@ func (p *partitionVerifier) checkEpochs() error {
 func (p *partitionVerifier) checkSnapshots() error {
 	for _, offset := range p.snapshots {
 		name := segment.Name(offset, segment.SnapshotSuffix)
-		b, err := vfs.ReadFile(p.v.fs, path.Join(p.folder, name), maxSnapshotBytes)
+		b, err := vfs.ReadFile(p.v.fs, path.Join(p.dir, name), maxSnapshotBytes)
 		if err != nil {
 			return err
 		}
@@ -236,9 +238,9 @@ func (p *partitionVerifier) checkSnapshots() error {
 	return nil
 }
 
-// checkIdentity compares the topic id in the folder with the one in the manifest.
+// checkIdentity compares the topic id in the directory with the one in the manifest.
 func (p *partitionVerifier) checkIdentity() error {
-	id, err := checkpoint.ReadPartition(p.v.fs, p.folder)
+	id, err := checkpoint.ReadPartition(p.v.fs, p.dir)
 	switch {
 	case errors.Is(err, checkpoint.ErrMalformed):
 		p.found(Damage, checkpoint.PartitionName, -1, protocol.NoOffset, "%v", err)
@@ -250,15 +252,15 @@ func (p *partitionVerifier) checkIdentity() error {
 	return nil
 }
 
-// checkKnown tells of damage that an earlier run has found.
+// checkKnown tells of corruption that an earlier run has found.
 func (p *partitionVerifier) checkKnown() error {
-	known, err := checkpoint.ReadDamage(p.v.fs, p.folder)
+	known, err := checkpoint.ReadCorruptRanges(p.v.fs, p.dir)
 	if errors.Is(err, checkpoint.ErrMalformed) {
-		p.found(Rebuilt, checkpoint.DamageName, -1, protocol.NoOffset, "%v", err)
+		p.found(Rebuilt, checkpoint.CorruptRangesName, -1, protocol.NoOffset, "%v", err)
 		return nil
 	}
 	for _, d := range known {
-		p.found(Note, checkpoint.DamageName, d.Position, d.From,
+		p.found(Note, checkpoint.CorruptRangesName, d.Position, d.From,
 			"offsets %d to %d are known to be corrupt and are not served", d.From, d.To-1)
 	}
 	return err

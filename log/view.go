@@ -122,7 +122,7 @@ func (v *View) scanSegment(p pinnedSegment, visit func(*batch.Header, []byte) er
 		more, err := c.Next()
 		if err == nil && !more && v.contiguous {
 			missing := fmt.Errorf("records up to offset %d are missing", p.limits.End)
-			err = &segment.DamageError{Name: p.segment.Name(), Position: p.size, Offset: next, Err: missing}
+			err = &segment.CorruptionError{Name: p.segment.Name(), Position: p.size, Offset: next, Err: missing}
 		}
 		if err != nil {
 			return v.failure(p.segment, err)

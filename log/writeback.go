@@ -20,9 +20,9 @@ func (s *scheduler) offerWriteBack(w *flush) {
 }
 
 // startNextWriteBack starts to write one of the logs, in rotation, and does not wait. Logs too slow to fill a piece
-// would otherwise all be written at the end of a generation. A frugal disk saves these small requests.
+// would otherwise all be written at the end of a generation. A constrained disk saves these small requests.
 func (s *scheduler) startNextWriteBack(logs []*Log) {
-	if len(logs) > 0 && !s.frugal.Load() {
+	if len(logs) > 0 && !s.constrained.Load() {
 		logs[s.rotation.Add(1)%uint64(len(logs))].startSync()
 	}
 }

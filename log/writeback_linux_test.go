@@ -19,7 +19,7 @@ func TestAFailedWriteBackIsAFailedSync(t *testing.T) {
 		"in a flush pass": func(s *Store, a, b *Log) {
 			appendAwaited(t, a, 2*redoBytes, false)
 			appendAwaited(t, b, 2*redoBytes, false)
-			s.Pass()
+			s.FlushDue()
 		},
 	} {
 		disk := &mountFS{Mem: vfs.NewMem(), files: map[uintptr]vfs.File{}}

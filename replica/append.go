@@ -49,7 +49,7 @@ func (p *Partition) appendIn(
 	if acks == acksAll && p.flags.has(belowMinISR) {
 		return p.errNotEnoughReplicas()
 	}
-	o.Epoch, o.Awaited = epoch, acks == acksAll && p.durable.Load()
+	o.Epoch, o.AckAfterFlush = epoch, acks == acksAll && p.durable.Load()
 	if err := p.log.Append(records, o, info); err != nil {
 		if now := p.currentEpoch(); now != epoch && p.leadsSince(epoch, now) {
 			return p.appendIn(now, records, acks, o, info)

@@ -69,8 +69,8 @@ func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettin
 	return s
 }
 
-// Apply makes the partitions here those of img, which is d further than the image before. The first call, with the whole of what is known, also finds the folders
-// that nobody knows any more. It runs on the controller's goroutine.
+// Apply makes the partitions here those of img, which is d further than the image before. The first call, with the
+// whole of what is known, also finds the directories that nobody knows any more. It runs on the controller's goroutine.
 func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 	m.applying <- struct{}{}
 	defer func() { <-m.applying }()
@@ -88,9 +88,9 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 		m.o.Store.SetSlow(nil)
 	}
 	if first {
-		m.o.Store.ResolveUnproven(func(f log.Folder) bool { return m.belongs(img, f) })
+		m.o.Store.ResolveUnproven(func(f log.PartitionDir) bool { return m.belongs(img, f) })
 		m.findRenames(img)
-		m.removeStrays(img, func(f log.Folder) bool { return m.renames.pending[f.ID] == nil })
+		m.removeStrays(img, func(f log.PartitionDir) bool { return m.renames.pending[f.ID] == nil })
 	}
 	for i := range d.Topics {
 		if c := &d.Topics[i]; c.New == nil {
@@ -266,7 +266,7 @@ func (m *Manager) deleteTopic(t *image.Topic) {
 func (m *Manager) delete(p *Partition) {
 	p.resign()
 	m.count--
-	m.checkpoint.moved()
+	m.checkpoint.markDirty()
 	m.discard(p)
 }
 

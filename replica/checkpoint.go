@@ -10,9 +10,10 @@ import (
 	"ottla/protocol"
 )
 
-// checkpointer tells when the high watermarks are to be written down: lower bounds, at which a new leader begins, and below which a log can only be damaged, not torn.
+// checkpointer decides when the high watermarks are checkpointed. A new leader begins at the checkpointed one, and
+// recovery takes an invalid batch below it for corruption, not for a torn tail.
 type checkpointer struct {
-	// dirty is set by the first move since the last write, which also fills wake. Nothing runs while nothing moves.
+	// dirty is set by the first change since the last write, which also signals wake.
 	dirty atomic.Bool
 	wake  chan struct{}
 	// delay is how long a change may wait: replica.high.watermark.checkpoint.interval.ms.
@@ -20,22 +21,22 @@ type checkpointer struct {
 	due   time.Time // of the next write, or zero; only Step uses it
 }
 
-// moved says that a high watermark is not what is written down.
-func (c *checkpointer) moved() {
+// markDirty says that a high watermark has changed.
+func (c *checkpointer) markDirty() {
 	if c.dirty.Load() || !c.dirty.CompareAndSwap(false, true) {
 		return
 	}
 	async.Signal(c.wake)
 }
 
-// writeCheckpoints has the store write them. An error costs only the bound: it is logged, and the next move tries again.
+// writeCheckpoints only logs an error, because an older checkpoint is still a lower bound. The next change tries again.
 func (m *Manager) writeCheckpoints() {
 	m.checkpoint.dirty.Store(false)
 	var all []log.HighWatermark
 	for p := range m.table.all() {
 		at := protocol.Offset(p.highWatermark.Load())
 		if !p.begun.Load() {
-			at = max(at, p.log.Committed())
+			at = max(at, p.log.CheckpointedHighWatermark())
 		}
 		if p.log.Err() == nil {
 			all = append(all, log.HighWatermark{Log: p.log, Offset: at})
@@ -46,7 +47,8 @@ func (m *Manager) writeCheckpoints() {
 	}
 }
 
-// floor is where the high watermark of a new leadership is at least: never beyond the log, whose end may have been lost.
-func floor(l *log.Log, high protocol.Offset) protocol.Offset {
-	return min(max(high, l.Committed(), l.LocalStartOffset()), l.LogEndOffset())
+// leastHighWatermark returns the high watermark at which a new leader begins. It never passes the log end offset, which
+// a crash may have lowered.
+func leastHighWatermark(l *log.Log, high protocol.Offset) protocol.Offset {
+	return min(max(high, l.CheckpointedHighWatermark(), l.LocalStartOffset()), l.LogEndOffset())
 }

@@ -36,7 +36,7 @@ func (c *Copier) currentEpoch() (protocol.LeaderEpoch, error) {
 func (c *Copier) Offsets() log.Offsets {
 	offsets := c.partition.Offsets()
 	if _, err := c.currentEpoch(); err != nil {
-		offsets.Epoch, offsets.Since = protocol.NoLeaderEpoch, protocol.NoLeaderEpoch
+		offsets.Epoch, offsets.FirstEpoch = protocol.NoLeaderEpoch, protocol.NoLeaderEpoch
 	}
 	return offsets
 }
@@ -58,7 +58,7 @@ func (c *Copier) AppendPointers(batches []byte, arrival log.Arrival, catchingUp 
 
 func (c *Copier) append(batches []byte, origin log.Origin, arrival log.Arrival, catchingUp bool) error {
 	p := c.partition
-	o := log.AppendOptions{Origin: origin, Awaited: p.durable.Load(), Arrival: arrival}
+	o := log.AppendOptions{Origin: origin, AckAfterFlush: p.durable.Load(), Arrival: arrival}
 	if catchingUp && len(batches) > smallFlushBytes {
 		o.Lag = log.Moving
 	}

@@ -31,7 +31,7 @@ func TestLeadershipReadOfACorruptBatchGivesUpTheReplica(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, err := l.Read(0, nil); !errors.Is(err, log.ErrDamaged) {
+			if got, err := l.Read(0, nil); !errors.Is(err, log.ErrCorrupt) {
 				t.Fatalf("byte %d: the read returns %d bytes, %v", at, len(got), err)
 			}
 			b.wants(t, "after the read", image.Lost)

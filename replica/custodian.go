@@ -87,7 +87,7 @@ func (m *Manager) takeBack(t *image.Topic, partition int32, settings topicSettin
 }
 
 // discardStray has a directory deleted that the metadata does not assign to this broker.
-func (m *Manager) discardStray(img *image.Image, f log.Folder) (err error) {
+func (m *Manager) discardStray(img *image.Image, f log.PartitionDir) (err error) {
 	tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 	t := m.leftTiered(img, f.ID, f.Partition)
 	if t == nil {

@@ -199,10 +199,10 @@ func (m *Manager) deleteLog(l *log.Log) error {
 	return err
 }
 
-// removeStrays has the folders deleted that the cluster does not know, or not here: their topic went while this broker was down. img must hold all that was ever
-// committed.
-func (m *Manager) removeStrays(img *image.Image, among func(log.Folder) bool) {
-	for _, f := range m.o.Store.Folders() {
+// removeStrays has the directories deleted that the cluster does not know, or not here: their topic went while this
+// broker was down. img must hold all that was ever committed.
+func (m *Manager) removeStrays(img *image.Image, among func(log.PartitionDir) bool) {
+	for _, f := range m.o.Store.PartitionDirs() {
 		tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 		if f.Topic == protocol.MetadataTopic || !among(f) || m.belongs(img, f) {
 			continue
@@ -217,8 +217,9 @@ func (m *Manager) removeStrays(img *image.Image, among func(log.Folder) bool) {
 	}
 }
 
-// belongs tells whether a folder is that of a partition that img wants here. A folder without a topic id goes by its name, as one that is missing does.
-func (m *Manager) belongs(img *image.Image, f log.Folder) bool {
+// belongs tells whether a directory is that of a partition that img wants here. A directory without a topic id goes by
+// its name, as one that is missing does.
+func (m *Manager) belongs(img *image.Image, f log.PartitionDir) bool {
 	t := img.Topic(f.Topic)
 	if t == nil || int(f.Partition) >= len(t.Partitions) || !f.ID.IsZero() && f.ID != t.ID {
 		return false

@@ -36,11 +36,11 @@ func (q *places) check(p *Partition, state *image.Partition) {
 	first := len(q.untold) == 1 && !q.flying
 	q.mu.Unlock()
 	if first {
-		q.stir()
+		q.wakeUp()
 	}
 }
 
-func (q *places) stir() { async.Signal(q.wake) }
+func (q *places) wakeUp() { async.Signal(q.wake) }
 
 // tellPlaces tells what is to be told, unless an answer is awaited; next is when it has to be called again, zero for never.
 func (m *Manager) tellPlaces(now time.Time) (next time.Time) {
@@ -87,7 +87,7 @@ func (m *Manager) tellPlaces(now time.Time) (next time.Time) {
 func (m *Manager) withoutUnlocated(img *image.Image, partitions []*Partition) []*Partition {
 	onDisk := sync.OnceValue(func() map[protocol.TopicPartition]bool {
 		found := map[protocol.TopicPartition]bool{}
-		for _, f := range m.o.Store.Folders() {
+		for _, f := range m.o.Store.PartitionDirs() {
 			found[protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}] = !f.Missing
 		}
 		return found
@@ -120,7 +120,7 @@ func (m *Manager) toldPlaces(sent []*Partition, each []error, err error) {
 		m.o.Logger.Debug("cannot report the replicas' log directories to the controller", slog.Any("error", err))
 	}
 	if len(q.untold) > 0 {
-		q.stir()
+		q.wakeUp()
 	}
 }
 

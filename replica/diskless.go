@@ -27,8 +27,8 @@ func (p *Partition) Prepare(records []byte, h *batch.Header, c batch.Checker, in
 	return p.log.Prepare(records, h, c, info)
 }
 
-// AdmitFlooding is log.Log.AdmitFlooding.
-func (p *Partition) AdmitFlooding(h *batch.Header) error { return p.log.AdmitFlooding(h) }
+// AdmitStrictly is log.Log.AdmitStrictly.
+func (p *Partition) AdmitStrictly(h *batch.Header) error { return p.log.AdmitStrictly(h) }
 
 // KnowsProducer is log.Log.KnowsProducer.
 func (p *Partition) KnowsProducer(id protocol.ProducerID) bool { return p.log.KnowsProducer(id) }

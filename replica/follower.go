@@ -103,7 +103,7 @@ func (f *follower) begin() error {
 	}
 	f.begun.Store(true)
 	if sabotage.On(sabotage.CutToHighWatermark) {
-		return p.log.Truncate(floor(p.log, protocol.Offset(p.highWatermark.Load())))
+		return p.log.Truncate(leastHighWatermark(p.log, protocol.Offset(p.highWatermark.Load())))
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (f *follower) corruption() error {
 	if f.partition.flags.has(inISR) {
 		return nil
 	}
-	return f.partition.log.Damage()
+	return f.partition.log.Corruption()
 }
 
 func (f *follower) fill(r *peer.PartitionRequest, kind peer.RequestKind, offset protocol.Offset) {
@@ -218,7 +218,7 @@ func (f *follower) applyOffsets(resp *peer.PartitionResponse) error {
 		p.log.LastStable(to) // lets the log forget the transactions that are committed
 		// The high watermark may arrive later than the records, so their size says nothing about it.
 		p.wake(to, max(1, p.bytesFor(&p.waiters, from, to)))
-		p.manager.checkpoint.moved()
+		p.manager.checkpoint.markDirty()
 	}
 	if start := min(resp.LogStart, end); start > p.log.LogStartOffset() {
 		return p.log.AdvanceLogStart(start)
@@ -270,8 +270,8 @@ func (f *follower) append(resp *peer.PartitionResponse) error {
 	}
 	var info log.AppendInfo
 	o := log.AppendOptions{
-		Origin: log.Replica, Awaited: f.partition.durable.Load(), Lag: f.lag(resp), Standby: !f.hasConsumers.Load(),
-		Arrival: log.ArrivalFromAge(resp.Age),
+		Origin: log.Replica, AckAfterFlush: f.partition.durable.Load(), Lag: f.lag(resp),
+		Standby: !f.hasConsumers.Load(), Arrival: log.ArrivalFromAge(resp.Age),
 	}
 	err := l.Append(resp.Records, o, &info)
 	if errors.Is(err, kerr.OffsetOutOfRange) && l.LogStartOffset() == l.LogEndOffset() {
@@ -288,9 +288,9 @@ func (f *follower) append(resp *peer.PartitionResponse) error {
 	if errors.Is(err, kerr.NotEnoughReplicas) {
 		f.unexpectedPointers = err
 	}
-	f.link.hasMemoryRecords = f.link.hasMemoryRecords || !o.Awaited
+	f.link.hasMemoryRecords = f.link.hasMemoryRecords || !o.AckAfterFlush
 	if err == nil && f.partition.durable.Load() {
-		l.WantFlush()
+		l.RequestInlineFlush()
 		if o.Lag == log.Current {
 			f.link.awaitedLog = l
 		}

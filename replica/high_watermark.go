@@ -23,7 +23,7 @@ func (p *Partition) requestFlush(callerFlushes bool) {
 	switch {
 	case !p.durable.Load():
 	case callerFlushes:
-		p.log.WantFlush()
+		p.log.RequestInlineFlush()
 	default:
 		p.log.RequestFlush()
 	}
@@ -74,7 +74,7 @@ func (p *Partition) unlockAndCommit(appendedEnd protocol.Offset) {
 	}
 	p.wake(to, bytes)
 	if from < to {
-		p.manager.checkpoint.moved()
+		p.manager.checkpoint.markDirty()
 		p.announceOffsets()
 	}
 	if p.firstEpoch.Load() != firstEpoch {

@@ -34,8 +34,8 @@ func (m *Manager) Leadership(id protocol.TopicID, partition int32, epoch protoco
 	return &Leadership{partition: p, epoch: epoch}, nil
 }
 
-// Since returns the leadership's first epoch, or l's own if the leadership is over.
-func (l *Leadership) Since() protocol.LeaderEpoch {
+// FirstEpoch returns the leadership's first epoch, or l's own if the leadership is over.
+func (l *Leadership) FirstEpoch() protocol.LeaderEpoch {
 	p := l.partition
 	if now := p.currentEpoch(); p.leadsSince(l.epoch, now) {
 		return min(l.epoch, protocol.LeaderEpoch(p.firstEpoch.Load()))
@@ -69,13 +69,13 @@ func (l *Leadership) Append(records []byte, guard log.Guard) (base protocol.Offs
 	return info.BaseOffset, nil
 }
 
-// Enlisted begins the check of a transaction's records; see Partition.Enlisted.
-func (l *Leadership) Enlisted(id protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error) {
+// StartVerification is Partition.StartVerification for a coordinator's records.
+func (l *Leadership) StartVerification(id protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error) {
 	if _, err := l.now(); err != nil {
 		return 0, err
 	}
 	h := batch.Header{ProducerID: id, ProducerEpoch: epoch, BaseSequence: protocol.NoSequence}
-	return l.partition.log.Enlisted(&h)
+	return l.partition.log.StartVerification(&h)
 }
 
 // EndTransaction is Append for a marker. It also has the errors of Partition.EndTransaction.

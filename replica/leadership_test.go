@@ -95,7 +95,7 @@ func TestALeadershipGoesOnInTheNextEpoch(t *testing.T) {
 		b := launch(t, vfs.NewMem(), topicOn("t", 1, []int32{int32(me), 2}, []int32{int32(me), 2}, int32(me))...)
 		defer b.stop(t)
 		l, p := b.leadership(t, "t", 0), b.leader(t, "t", 0)
-		since := p.Offsets().Since
+		since := p.Offsets().FirstEpoch
 		if _, err := l.Append(records(2), 0); err != nil {
 			t.Fatal(err)
 		}
@@ -105,14 +105,14 @@ func TestALeadershipGoesOnInTheNextEpoch(t *testing.T) {
 		synctest.Wait()
 		id, leader := topicID("t"), int32(me)
 		b.apply(record.Of(&record.PartitionChange{TopicId: id[:], Leader: &leader, Replicas: &record.BrokerList{Ids: []int32{leader}}, Directories: make([]byte, 16), Isr: &record.BrokerList{Ids: []int32{leader}}}))
-		if o := p.Offsets(); o.Epoch != 1 || o.Since != since || o.HighWatermark != 2 {
+		if o := p.Offsets(); o.Epoch != 1 || o.FirstEpoch != since || o.HighWatermark != 2 {
 			t.Errorf("%+v", o)
 		}
 		if outcome := w.Outcome(0); outcome != purgatory.Reached || !woken {
 			t.Errorf("outcome %v of a write, a coordinator was woken: %v", outcome, woken)
 		}
-		if base, err := l.Append(records(1), 0); base != 2 || err != nil || l.Since() != 0 {
-			t.Errorf("appended at %d since epoch %d: %v", base, l.Since(), err)
+		if base, err := l.Append(records(1), 0); base != 2 || err != nil || l.FirstEpoch() != 0 {
+			t.Errorf("appended at %d since epoch %d: %v", base, l.FirstEpoch(), err)
 		}
 	})
 }

@@ -125,7 +125,7 @@ func (f *fleet) expectSoundAfterPowerLoss(want []byte) {
 		}
 		f.must(f.part(id).log.Flush())
 		f.brokers[id].store.Scrub()
-		f.must(f.part(id).log.Damage())
+		f.must(f.part(id).log.Corruption())
 		f.brokers[id].store.Checkpoint()
 		v, err := log.Verify(disk.CrashClone(nil, 1), "data")
 		f.must(err)

@@ -120,7 +120,7 @@ func (m *MirroredLeader) CopiedEnd() (end protocol.Offset, aborted int32, err er
 	l := m.partition.log
 	for end = l.LogEndOffset(); end > l.LocalStartOffset(); end, aborted = end-1, aborted+1 {
 		last, err := m.storedBatch(end - 1)
-		if errors.Is(err, log.ErrDamaged) {
+		if errors.Is(err, log.ErrCorrupt) {
 			break // the log reports it, and the topic must still become writable
 		}
 		if err != nil || !l.IsForcedAbort(last) {

@@ -65,12 +65,12 @@ func (m *Manager) MoveTo(tp protocol.TopicPartition, to protocol.DirectoryID) er
 	}
 	if p.log.DirectoryID() != to {
 		q.queue = append(q.queue, &moving{part: p, to: to})
-		q.stir()
+		q.wakeUp()
 	}
 	return nil
 }
 
-func (q *moves) stir() { async.Signal(q.wake) }
+func (q *moves) wakeUp() { async.Signal(q.wake) }
 
 // named is the replica here of a partition, nil if there is none.
 func (m *Manager) named(tp protocol.TopicPartition) *Partition {

@@ -23,11 +23,11 @@ func (o *observer) Offline(l *log.Log, _ error) {
 	p.manager.o.Metrics.offline.Inc()
 	p.failWaiters()
 	p.detachOffline()
-	o.Damaged(l)
+	o.Corrupted(l)
 }
 
-// Damaged has the replica copied again, if another broker has one.
-func (o *observer) Damaged(l *log.Log) { (*Partition)(o).manager.repairs.found(l) }
+// Corrupted has the replica copied again, if another broker has one.
+func (o *observer) Corrupted(l *log.Log) { (*Partition)(o).manager.repairs.found(l) }
 
 // LastStable bounds compaction.
 func (o *observer) LastStable() protocol.Offset { return o.offsets().LastStable }
@@ -36,7 +36,9 @@ func (o *observer) LastStable() protocol.Offset { return o.offsets().LastStable 
 func (o *observer) UnderReplicated() bool { return !o.flags.has(fullISR) }
 
 // HighWatermark bounds retention.
-func (o *observer) HighWatermark() protocol.Offset { return floor(o.log, o.offsets().HighWatermark) }
+func (o *observer) HighWatermark() protocol.Offset {
+	return leastHighWatermark(o.log, o.offsets().HighWatermark)
+}
 
 // offsets first begins a leadership that no client has used yet.
 func (o *observer) offsets() log.Offsets {

@@ -211,7 +211,7 @@ func (p *Partition) begin() error {
 			return err
 		}
 	}
-	committed := floor(p.log, protocol.Offset(p.highWatermark.Load()))
+	committed := leastHighWatermark(p.log, protocol.Offset(p.highWatermark.Load()))
 	inheritedBytes := p.bytesBetween(committed, end)
 
 	p.mu.Lock()

@@ -131,7 +131,7 @@ func (p *Partition) Offsets() log.Offsets {
 	return log.Offsets{
 		LogStart: start, LocalStart: local, HighWatermark: high,
 		LastStable: max(p.log.LastStable(high), start), LogEnd: max(p.log.LogEndOffset(), high),
-		Epoch: p.currentEpoch(), Since: protocol.LeaderEpoch(p.firstEpoch.Load()),
+		Epoch: p.currentEpoch(), FirstEpoch: protocol.LeaderEpoch(p.firstEpoch.Load()),
 		EpochStart: protocol.Offset(p.epochStart.Load()),
 	}
 }
@@ -154,7 +154,7 @@ func (p *Partition) Promised() protocol.Offset {
 }
 
 // Corruption returns why some records of this replica cannot be read, or nil if none is known to be corrupt.
-func (p *Partition) Corruption() error { return p.log.Damage() }
+func (p *Partition) Corruption() error { return p.log.Corruption() }
 
 // Waiters is advanced with the high watermark, and fails when the leadership ends or the log goes offline.
 func (p *Partition) Waiters() *purgatory.List { return &p.waiters }

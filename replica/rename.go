@@ -29,14 +29,14 @@ type renames struct {
 }
 
 type rename struct {
-	names []string                  // that the directories may have
-	highs map[int32]protocol.Offset // the high watermarks of the closed replicas
+	names          []string                  // that the directories may have
+	highWatermarks map[int32]protocol.Offset // the high watermarks of the closed replicas
 }
 
 func (m *Manager) addRename(id protocol.TopicID, from string) *rename {
 	r := m.renames.pending[id]
 	if r == nil {
-		r = &rename{highs: map[int32]protocol.Offset{}}
+		r = &rename{highWatermarks: map[int32]protocol.Offset{}}
 		m.renames.pending[id] = r
 	}
 	if !slices.Contains(r.names, from) {
@@ -62,7 +62,7 @@ func (r *renames) blocks(t *image.Topic) bool {
 
 // findRenames notes the topics that were renamed while this broker was down.
 func (m *Manager) findRenames(img *image.Image) {
-	for _, f := range m.o.Store.Folders() {
+	for _, f := range m.o.Store.PartitionDirs() {
 		if t := img.TopicByID(f.ID); t != nil && t.Name != f.Topic {
 			m.addRename(f.ID, f.Topic)
 		}
@@ -76,7 +76,7 @@ func (m *Manager) beginRename(t *image.Topic) {
 		if p != nil {
 			p.resign()
 			m.count--
-			r.highs[int32(n)] = max(protocol.Offset(p.highWatermark.Load()), p.log.Committed())
+			r.highWatermarks[int32(n)] = max(protocol.Offset(p.highWatermark.Load()), p.log.CheckpointedHighWatermark())
 		}
 	}
 	for n := range t.Partitions { // a former replica that the custodian holds is found again under its new name
@@ -95,7 +95,7 @@ func (m *Manager) abandonRename(img *image.Image, id protocol.TopicID) {
 	m.renames.working <- struct{}{}
 	defer func() { <-m.renames.working }()
 	open := m.o.Store.LogsOf(id)
-	m.removeStrays(img, func(f log.Folder) bool {
+	m.removeStrays(img, func(f log.PartitionDir) bool {
 		tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 		return f.ID == id && !slices.ContainsFunc(open, func(l *log.Log) bool { return l.TopicPartition() == tp })
 	})
@@ -197,17 +197,17 @@ func sortedIDs(names map[protocol.TopicID]string) []protocol.TopicID {
 
 // reopen ends the renames of topics whose directories have the names in img.
 func (m *Manager) reopen(img *image.Image, renamed map[protocol.TopicID]string) {
-	m.removeStrays(img, func(f log.Folder) bool { return renamed[f.ID] != "" })
+	m.removeStrays(img, func(f log.PartitionDir) bool { return renamed[f.ID] != "" })
 	ended := maps.Clone(m.renames.pending)
 	maps.DeleteFunc(m.renames.pending, func(id protocol.TopicID, _ *rename) bool { return renamed[id] != "" })
 	ids := sortedIDs(renamed)
 	for _, id := range ids {
-		m.updateTopic(img, nil, img.TopicByID(id), ended[id].highs)
+		m.updateTopic(img, nil, img.TopicByID(id), ended[id].highWatermarks)
 	}
 	for _, id := range ids {
 		m.openFormerNames(img, ended[id])
 	}
-	m.checkpoint.moved()
+	m.checkpoint.markDirty()
 	m.o.Metrics.partitions.Set(float64(m.count))
 }
 

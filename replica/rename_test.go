@@ -68,8 +68,8 @@ func TestAFailedRenameServesNoEmptyLogAndCanBePurged(t *testing.T) {
 		disk.Set()
 		time.Sleep(2 * renameRetryPause)
 		b.expectRenamed(t, "a", "b", 1)
-		if got := folders(t, disk); !slices.Equal(got, []string{"b-0"}) || len(b.store.Folders()) != 1 {
-			t.Errorf("directories %v, of which the store knows %v", got, b.store.Folders())
+		if got := folders(t, disk); !slices.Equal(got, []string{"b-0"}) || len(b.store.PartitionDirs()) != 1 {
+			t.Errorf("directories %v, of which the store knows %v", got, b.store.PartitionDirs())
 		}
 	})
 }

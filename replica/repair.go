@@ -60,7 +60,7 @@ const (
 
 // found notes that a log is corrupt. Any goroutine may call it.
 func (q *repairs) found(l *log.Log) {
-	if l.Damage() == nil {
+	if l.Corruption() == nil {
 		return // all of its directory is offline
 	}
 	id := protocol.TopicIDPartition{ID: l.TopicID(), Partition: l.TopicPartition().Partition}
@@ -171,13 +171,13 @@ func (q *repairs) due(now time.Time) (to protocol.DirectoryID, due []*repair) {
 		case e.state == discarded && !q.manager.deletions.pending(e.name):
 			begun = append(begun, e)
 		case e.state == discarded:
-		case p == nil, e.alone && p.log.Damage() == nil: // the replica or its corruption is gone
+		case p == nil, e.alone && p.log.Corruption() == nil: // the replica or its corruption is gone
 			delete(q.all, e.id)
 		case q.replaceable(p):
 			given = append(given, e)
 		default:
 			e.at = now.Add(repairRecheck)
-			q.logIrreparable(e, p.log.Damage())
+			q.logIrreparable(e, p.log.Corruption())
 		}
 	}
 	if due = given; len(given) > 0 {
@@ -240,7 +240,7 @@ func (m *Manager) Repairs() (all []Repair) {
 	for _, e := range q.all {
 		r := Repair{Partition: e.name, Alone: e.alone && e.state == corrupt}
 		if p := m.table.partition(e.id.ID, e.id.Partition); p != nil && e.state == corrupt {
-			if why := p.log.Damage(); why != nil {
+			if why := p.log.Corruption(); why != nil {
 				// The request that asks may itself have loaded the log, so e.alone may not be set yet.
 				r.Why, r.Offline, r.Alone = why.Error(), p.log.Err() != nil, r.Alone || !q.replaceable(p)
 				r.RecordsIntact = errors.Is(why, log.ErrProducerStateLost)

@@ -273,7 +273,7 @@ func TestATruncationIsNoDamage(t *testing.T) {
 		if !deposed || l.LatestEpoch() != 1 {
 			t.Fatalf("the log was not cut: %v, epoch %d", deposed, l.LatestEpoch())
 		}
-		if err := l.Damage(); err != nil {
+		if err := l.Corruption(); err != nil {
 			t.Errorf("a sound replica is to be replaced: %v", err)
 		}
 	})

@@ -17,8 +17,8 @@ const maxRequestBytes = peer.MaxReplicateFrame - 512
 // Session is the follower's end of one connection to a leader. It builds requests and applies responses, but does no
 // network I/O, so the simulator can run it. It belongs to one goroutine.
 type Session struct {
-	// FetchesAhead decides whether a log gets more records before it has flushed the last ones. It is log.Log.Gathers,
-	// unless a simulation replaces it.
+	// FetchesAhead decides whether a log gets more records before it has flushed the last ones. It is
+	// log.Log.FlushesAreCostly, unless a simulation replaces it.
 	FetchesAhead func(*log.Log) bool
 
 	link    *leaderLink
@@ -38,7 +38,7 @@ func (m *Manager) Follow(leader protocol.BrokerID) *Session {
 func (l *leaderLink) session(version int16) *Session {
 	l.restart()
 	l.awaitedLog, l.hasMemoryRecords = nil, false
-	return &Session{FetchesAhead: (*log.Log).Gathers, link: l, version: version, id: rand.Uint64()}
+	return &Session{FetchesAhead: (*log.Log).FlushesAreCostly, link: l, version: version, id: rand.Uint64()}
 }
 
 // NextRequest returns the body of a request with the queued partitions, which is valid until the next call. Without

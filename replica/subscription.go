@@ -165,7 +165,7 @@ func (sub *subscriber) handle(r *peer.PartitionRequest) {
 	}
 	s.queueRecords(sub)
 	if p != nil && suspectsCorruption {
-		p.log.Doubt(r.Offset)
+		p.log.MarkSuspect(r.Offset)
 	}
 }
 

@@ -49,7 +49,7 @@ func TestScanHidesAbortedBatchesWhereverItStarts(t *testing.T) {
 				b := batch.NewBuilder()
 				b.ProducerID, b.ProducerEpoch, b.Transactional = id, 0, true
 				b.Add(1, nil, nil)
-				guard, err := p.log.Enlisted(&batch.Header{ProducerID: id, BaseSequence: protocol.NoSequence})
+				guard, err := p.log.StartVerification(&batch.Header{ProducerID: id, BaseSequence: protocol.NoSequence})
 				f.must(err)
 				f.must(p.Append(b.Build(nil), 1, log.AppendOptions{Origin: log.Internal, Guard: guard}, info))
 			}
@@ -104,8 +104,8 @@ func TestScanStopsAtACorruptBatch(t *testing.T) {
 			f := onThree(t)
 			b := f.brokers[1]
 			b.flip(t, b.segments(t)[1], at)
-			f.expectScan(0, 10, "0 1 2", log.ErrDamaged)
-			f.expectScan(3, 10, "", log.ErrDamaged)
+			f.expectScan(0, 10, "0 1 2", log.ErrCorrupt)
+			f.expectScan(3, 10, "", log.ErrCorrupt)
 		})
 	}
 }

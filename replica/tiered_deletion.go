@@ -1,6 +1,6 @@
 package replica
 
-// This file lets an operator end a hold that a damaged object causes, by deleting the object's records.
+// This file lets an operator end a hold that a corrupt object causes, by deleting the object's records.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -163,7 +163,7 @@ func (f *fleet) catchUp(leader protocol.BrokerID, followers ...protocol.BrokerID
 func (f *fleet) retry(follower, leader protocol.BrokerID, after time.Duration) {
 	f.t.Helper()
 	time.Sleep(after)
-	f.brokers[follower].store.Pass()       // a log that was replaced waits for the flusher
+	f.brokers[follower].store.FlushDue()   // a log that was replaced waits for the flusher
 	f.brokers[follower].store.Checkpoint() // a follower reports only a durable log start offset
 	if s := f.brokers[follower].sessions[leader]; s != nil {
 		s.Resume(time.Now())

@@ -88,7 +88,7 @@ func (at *subscriber) answerWithRestart(from protocol.Offset, p *peer.PartitionR
 		return err == nil
 	}
 	needed := from < at.partition.log.LocalStartOffset()
-	if !needed && (from >= p.Tier.End || !at.isEmpty() && at.partition.log.Damage() == nil) {
+	if !needed && (from >= p.Tier.End || !at.isEmpty() && at.partition.log.Corruption() == nil) {
 		return false
 	}
 	restart, err := t.restartFor(from)

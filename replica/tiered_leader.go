@@ -82,8 +82,9 @@ func (t *TieredLeader) Offsets() (log.Offsets, error) {
 	}
 	// Tiered storage follows a log start offset at the high watermark only as far as that is checkpointed.
 	// A leadership can begin above the checkpoint, and an idle partition would never write another.
-	if offsets.HighWatermark == offsets.LogStart && protocol.Offset(p.highWatermark.Load()) > p.log.Committed() {
-		p.manager.checkpoint.moved()
+	if offsets.HighWatermark == offsets.LogStart &&
+		protocol.Offset(p.highWatermark.Load()) > p.log.CheckpointedHighWatermark() {
+		p.manager.checkpoint.markDirty()
 	}
 	return offsets, nil
 }

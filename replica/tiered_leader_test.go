@@ -218,7 +218,7 @@ func TestConfirmAppendsMarkersBelowTheMinimumISR(t *testing.T) {
 		b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = 7, 0, 0, true
 		b.Add(10, nil, []byte("open"))
 		open := b.Build(nil)
-		guard, err := f.part(1).Enlisted(header(open))
+		guard, err := f.part(1).StartVerification(header(open))
 		f.must(err)
 		f.must(f.part(1).Append(open, 1, log.AppendOptions{Origin: log.Client, Guard: guard}, &log.AppendInfo{}))
 		f.catchUp(1, 2, 3)

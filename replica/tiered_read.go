@@ -35,7 +35,7 @@ func (p *Partition) fetch(o log.ReadOptions, limit protocol.Offset, out *log.Rea
 
 // isTiered reports whether tiered storage has the offset at which a local read has failed with err.
 func (p *Partition) isTiered(from protocol.Offset, err error) bool {
-	if errors.Is(err, log.ErrDamaged) {
+	if errors.Is(err, log.ErrCorrupt) {
 		return (p.tiered.Load() != nil || p.followerReadsBucket()) && from < p.log.TierState().End
 	}
 	return errors.Is(err, kerr.OffsetMovedToTieredStorage)

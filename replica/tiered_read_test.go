@@ -63,7 +63,7 @@ func TestTieredStorageStandsInForCorruptLocalRecords(t *testing.T) {
 		f.upload(1, 3)
 		b := f.brokers[1]
 		b.flip(t, b.segments(t)[0], int64(len(f.bucket.batches[0]))+payloadByte)
-		f.part(1).log.Doubt(1)
+		f.part(1).log.MarkSuspect(1)
 		b.store.Scrub()
 		if f.part(1).Corruption() == nil {
 			t.Fatal("the corruption is not found")

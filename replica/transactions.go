@@ -6,15 +6,14 @@ import (
 	"ottla/protocol"
 )
 
-// Enlisted begins the check of a transactional batch (KIP-890): 0 if the partition knows that the producer's transaction is under way; else the coordinator has to be asked, and what is returned goes to Append as
-// AppendOptions.Guard, which refuses the batch with INVALID_TXN_STATE if a marker came since.
+// StartVerification is log.Log.StartVerification on the leader.
 //
-// Errors: those of leadership.
-func (p *Partition) Enlisted(h *batch.Header) (log.Guard, error) {
+// Errors: NOT_LEADER_OR_FOLLOWER, and those of the log.
+func (p *Partition) StartVerification(h *batch.Header) (log.Guard, error) {
 	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil {
 		return 0, err
 	}
-	return p.log.Enlisted(h)
+	return p.log.StartVerification(h)
 }
 
 // EndTransaction is Append with acks=all for a transaction's marker.

@@ -30,7 +30,7 @@ func TestTruncationsOfOneResponseShareCheckpoints(t *testing.T) {
 			}
 			p.mustAppend(t, 1, 1)
 		}
-		f.brokers[1].store.Pass()
+		f.brokers[1].store.FlushDue()
 		f.apply(changes...)
 
 		var checkpoints atomic.Int32

@@ -9,5 +9,5 @@ func (l *Leadership) Unused() (committed protocol.Offset, unused bool) {
 	if p.begun.Load() {
 		return 0, false
 	}
-	return max(protocol.Offset(p.highWatermark.Load()), p.log.Committed()), true
+	return max(protocol.Offset(p.highWatermark.Load()), p.log.CheckpointedHighWatermark()), true
 }

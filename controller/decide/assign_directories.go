@@ -66,7 +66,7 @@ func (d *decision) assignDirectory(b *image.Broker, dir protocol.DirectoryID, to
 	next := new(*p)
 	next.Directories = slices.Clone(p.Directories)
 	next.Directories[at] = dir
-	s := standing{decision: d, broker: b.ID, leads: b.Active(), online: b.Dirs}
+	s := brokerChange{decision: d, broker: b.ID, leads: b.Active(), online: b.Dirs}
 	if !s.has(dir) {
 		next.ISR, next.ELR = s.leave(t, p, true)
 	}

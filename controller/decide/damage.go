@@ -65,7 +65,7 @@ func (d *decision) giveUp(t *image.Topic, n int32, b *image.Broker, at int) erro
 	next.Directories[at] = image.Lost
 	next.ISR = without(p.ISR, b.ID)
 	next.ELR = without(d.eligible(t, p, &next), b.ID)
-	(&standing{decision: d, broker: protocol.NoBroker}).elect(t, p, &next)
+	(&brokerChange{decision: d, broker: protocol.NoBroker}).elect(t, p, &next)
 	if next.Leader == protocol.NoBroker {
 		return kerr.EligibleLeadersNotAvailable
 	}

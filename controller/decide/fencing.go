@@ -21,18 +21,18 @@ func Fence(env Env, v *image.Image, id protocol.BrokerID, epoch protocol.BrokerE
 // broker comes last, and the next controller repeats the decision for the partitions that are left.
 
 func (d *decision) fence(b *image.Broker) {
-	(&standing{decision: d, broker: b.ID, online: b.Dirs}).settle()
+	(&brokerChange{decision: d, broker: b.ID, online: b.Dirs}).updatePartitions()
 	d.records = append(d.records, record.Of(&record.BrokerFencing{Id: int32(b.ID), Epoch: int64(b.Epoch), Fenced: true}))
 }
 
 func (d *decision) unfence(b *image.Broker) {
-	(&standing{decision: d, broker: b.ID, leads: true, online: b.Dirs}).settle()
+	(&brokerChange{decision: d, broker: b.ID, leads: true, online: b.Dirs}).updatePartitions()
 	d.records = append(d.records, record.Of(&record.BrokerFencing{Id: int32(b.ID), Epoch: int64(b.Epoch)}))
 }
 
 // shutDown begins a controlled shutdown, or moves what has come to the broker since it began.
 func (d *decision) shutDown(b *image.Broker) {
-	(&standing{decision: d, broker: b.ID, online: b.Dirs}).settle()
+	(&brokerChange{decision: d, broker: b.ID, online: b.Dirs}).updatePartitions()
 	if !b.InControlledShutdown {
 		d.records = append(d.records, record.Of(&record.BrokerFencing{Id: int32(b.ID), Epoch: int64(b.Epoch), InControlledShutdown: true}))
 	}

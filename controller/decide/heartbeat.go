@@ -102,7 +102,7 @@ func (d *decision) loseDirectories(b *image.Broker, offline [][16]byte) {
 	for _, id := range left {
 		k.Directories = append(k.Directories, id[:]...)
 	}
-	(&standing{decision: d, broker: b.ID, leads: b.Active(), online: left, lostDirectory: true}).settle()
+	(&brokerChange{decision: d, broker: b.ID, leads: b.Active(), online: left, lostDirectory: true}).updatePartitions()
 	d.records = append(d.records, record.Of(k))
 }
 

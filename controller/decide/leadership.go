@@ -10,7 +10,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// standing is a broker's new state, from which the ISR, ELR and leader of each of its partitions follow:
+// brokerChange is a broker's new state, from which the ISR, ELR and leader of each of its partitions follow:
 //
 //   - A broker that may not lead leaves the ISR. Its leaderships go to the first in-sync replica that may lead, if any.
 //   - While the ISR is below min.insync.replicas, a replica that leaves it joins the ELR. It has all committed records,
@@ -18,7 +18,7 @@ import (
 //   - A broker that may lead takes the leaderless partitions that it is in sync with.
 //   - A replica that may have lost acknowledged records leaves the ELR too, unless it is the last member of the ISR and
 //     the ELR. Then it stays, and leads once it can be read, because no better replica will come.
-type standing struct {
+type brokerChange struct {
 	*decision
 	broker protocol.BrokerID
 	leads  bool // it may lead
@@ -36,8 +36,8 @@ type standing struct {
 	outdated bool
 }
 
-// settle adds the changes of all partitions.
-func (s *standing) settle() {
+// updatePartitions adds a record for each partition whose ISR, ELR or leader changes.
+func (s *brokerChange) updatePartitions() {
 	for t := range s.view.Topics() {
 		for n := range t.Partitions {
 			if s.mayLeadIncomplete(t, &t.Partitions[n]) {
@@ -51,13 +51,13 @@ func (s *standing) settle() {
 }
 
 // mayLeadIncomplete tells whether the broker may have lost committed records, and may lead all the same.
-func (s *standing) mayLeadIncomplete(t *image.Topic, p *image.Partition) bool {
+func (s *brokerChange) mayLeadIncomplete(t *image.Topic, p *image.Partition) bool {
 	return (s.outdated || s.lostPageCache) && isEligible(p, s.broker) && !s.otherReplicaIsUp(p) &&
 		(s.outdated || s.inMemory(t))
 }
 
 // change is what becomes of one partition; nil if nothing does.
-func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
+func (s *brokerChange) change(t *image.Topic, n int) *record.PartitionChange {
 	p := &t.Partitions[n]
 	at := slices.Index(p.Replicas, s.broker)
 	if at < 0 {
@@ -85,7 +85,7 @@ func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
 }
 
 // otherReplicaIsUp reports whether another member of the ISR or the ELR is known to be up.
-func (s *standing) otherReplicaIsUp(p *image.Partition) bool {
+func (s *brokerChange) otherReplicaIsUp(p *image.Partition) bool {
 	up := func(id protocol.BrokerID) bool {
 		return id != s.broker && s.serves(p, id) && s.sessions().Alive(s.now, id)
 	}
@@ -101,7 +101,7 @@ func onlyOf(directories []protocol.DirectoryID) (only protocol.DirectoryID) {
 }
 
 // has tells whether the broker's replicas in that directory can be read.
-func (s *standing) has(d protocol.DirectoryID) bool {
+func (s *brokerChange) has(d protocol.DirectoryID) bool {
 	return unknown(d) || slices.Contains(s.online, d)
 }
 
@@ -109,12 +109,12 @@ func (s *standing) has(d protocol.DirectoryID) bool {
 func unknown(d protocol.DirectoryID) bool { return d.IsZero() || d == image.Copying }
 
 // lost reports whether a replica of the broker may lack records that it has acknowledged.
-func (s *standing) lost(t *image.Topic, d protocol.DirectoryID) bool {
+func (s *brokerChange) lost(t *image.Topic, d protocol.DirectoryID) bool {
 	return !s.has(d) || s.lostDirectory && unknown(d) || s.lostPageCache && s.inMemory(t)
 }
 
 // leave is the ISR and the ELR without the broker, or with it in the ELR.
-func (s *standing) leave(t *image.Topic, p *image.Partition, lost bool) (isr, elr []protocol.BrokerID) {
+func (s *brokerChange) leave(t *image.Topic, p *image.Partition, lost bool) (isr, elr []protocol.BrokerID) {
 	isr = without(p.ISR, s.broker)
 	next := *p
 	next.ISR = isr
@@ -141,7 +141,7 @@ func (d *decision) eligible(t *image.Topic, p, next *image.Partition) []protocol
 }
 
 // inMemory reports whether the broker's replicas of a topic acknowledge records that are only in the page cache.
-func (s *standing) inMemory(t *image.Topic) bool {
+func (s *brokerChange) inMemory(t *image.Topic) bool {
 	v := s.settings(t)
 	v.DynamicBroker, v.Static = s.view.Config(config.Broker, strconv.Itoa(int(s.broker))), nil // not those of the node that decides
 	if s.staticMemory {
@@ -161,7 +161,7 @@ func (d *decision) settings(t *image.Topic) config.Values {
 
 // elect sets the leader of next, which p becomes: the current one, or else the first replica that may lead. A restarted
 // broker comes last.
-func (s *standing) elect(t *image.Topic, p, next *image.Partition) {
+func (s *brokerChange) elect(t *image.Topic, p, next *image.Partition) {
 	can := func(id protocol.BrokerID) bool {
 		vouches := slices.Contains(next.ISR, id) || len(next.ISR) == 0 && slices.Contains(next.ELR, id)
 		return vouches && s.mayLead(next, id)
@@ -200,7 +200,7 @@ func (d *decision) lead(t *image.Topic, next *image.Partition) {
 }
 
 // mayLead tells whether a replica is in service once the broker stands as it does now.
-func (s *standing) mayLead(p *image.Partition, id protocol.BrokerID) bool {
+func (s *brokerChange) mayLead(p *image.Partition, id protocol.BrokerID) bool {
 	if id == s.broker {
 		return s.leads && s.has(p.Directories[slices.Index(p.Replicas, id)])
 	}

@@ -30,7 +30,7 @@ func setDirectory(p *image.Partition, at int, directory protocol.DirectoryID) {
 
 // markUnlocated covers a registering broker that has lost a directory and had not reported where a
 // replica is. If no other replica is eligible, the broker must not create this one anew and lead.
-func (s *standing) markUnlocated(next *image.Partition, at int) {
+func (s *brokerChange) markUnlocated(next *image.Partition, at int) {
 	was := s.view.Broker(s.broker)
 	if was != nil && s.lostDirectory && next.Directories[at].IsZero() && isEligible(next, s.broker) {
 		setDirectory(next, at, image.Unlocated)
@@ -38,7 +38,7 @@ func (s *standing) markUnlocated(next *image.Partition, at int) {
 }
 
 // replaceDirectory lets a registering broker start a replica again whose directory is gone.
-func (s *standing) replaceDirectory(next *image.Partition, at int) {
+func (s *brokerChange) replaceDirectory(next *image.Partition, at int) {
 	if s.has(next.Directories[at]) || next.Directories[at] == image.Lost {
 		return
 	}
@@ -55,7 +55,7 @@ func (s *standing) replaceDirectory(next *image.Partition, at int) {
 }
 
 // registering is the broker whose directories the image does not show yet, or NoBroker.
-func (s *standing) registering() protocol.BrokerID {
+func (s *brokerChange) registering() protocol.BrokerID {
 	if s.restarted {
 		return s.broker
 	}

@@ -52,7 +52,7 @@ func (d *decision) conclude(t *image.Topic, p, next *image.Partition) {
 		hold(next, filter(next.Replicas, stays))
 	}
 	next.ELR = d.eligible(t, p, next)
-	(&standing{decision: d, broker: protocol.NoBroker}).elect(t, p, next)
+	(&brokerChange{decision: d, broker: protocol.NoBroker}).elect(t, p, next)
 }
 
 // complete tells whether a reassignment may end: with all who were added in sync, and enough of those who stay.

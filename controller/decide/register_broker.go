@@ -55,13 +55,13 @@ func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome,
 	}
 	// Who amends its registration before it is in service may do so because only a part of the first one is known to be committed.
 	fresh := !amends || was.Fenced
-	(&standing{
+	(&brokerChange{
 		decision: d, broker: id, leads: !k.Fenced && !k.InControlledShutdown, online: online,
 		lostDirectory: was == nil || !containsAll(online, was.Dirs),
 		restarted:     fresh, lostPageCache: fresh && req.PreviousBrokerEpoch < 0,
 		staticMemory: req.PreviousBrokerEpoch == CacheLostInMemory,
 		outdated:     was != nil && !amends && 0 <= req.PreviousBrokerEpoch && req.PreviousBrokerEpoch < int64(was.Epoch),
-	}).settle()
+	}).updatePartitions()
 	if fresh && !k.Fenced && len(d.records) > 1 { // in service with the last record: of an entry that is cut only the first part may be committed
 		k.Fenced = true
 		d.records = append(d.records, record.Of(&record.BrokerFencing{Id: req.BrokerID, Epoch: resp.BrokerEpoch}))

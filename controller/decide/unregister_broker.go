@@ -19,7 +19,7 @@ func (d *decision) unregisterBroker(req *kmsg.UnregisterBrokerRequest) (Outcome,
 		return d.outcome(resp, false)
 	}
 	resp.ErrorMessage = new(string) // empty and not null, as Kafka sends it
-	(&standing{decision: d, broker: b.ID, online: b.Dirs}).settle()
+	(&brokerChange{decision: d, broker: b.ID, online: b.Dirs}).updatePartitions()
 	if len(b.Dirs) > 0 {
 		d.retire(b.ID, b.Dirs[0])
 	}

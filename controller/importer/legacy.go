@@ -33,7 +33,7 @@ const (
 type onConverted func(h *batch.Header, converted []byte) error
 
 // walkMessages converts the messages from position on, and returns where they end. If a message cannot be
-// converted, the error is a *segment.DamageError. Its CRC tells a message from a batch with a corrupt magic byte.
+// converted, the error is a *segment.CorruptionError. Its CRC tells a message from a batch with a corrupt magic byte.
 func walkMessages(ctx context.Context, f *os.File, position, size int64, visit onConverted) (int64, error) {
 	in := bufio.NewReaderSize(io.NewSectionReader(f, position, size-position), 64<<10)
 	var message []byte
@@ -58,7 +58,7 @@ func walkMessages(ctx context.Context, f *os.File, position, size int64, visit o
 			err = batch.ParseHeader(converted, &h)
 		}
 		if err != nil {
-			return position, &segment.DamageError{Name: f.Name(), Position: position, Offset: protocol.NoOffset, Err: err}
+			return position, &segment.CorruptionError{Name: f.Name(), Position: position, Offset: protocol.NoOffset, Err: err}
 		}
 		if err := visit(&h, converted); err != nil {
 			return position, err

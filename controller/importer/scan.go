@@ -155,12 +155,12 @@ func (l *logScan) scanSegment(ctx context.Context, dir string, f segmentFile) er
 }
 
 func isCorruption(err error) bool {
-	var damage *segment.DamageError
+	var damage *segment.CorruptionError
 	return errors.As(err, &damage)
 }
 
 // walkSegment calls onBatch for each batch of a segment, and onLegacy for each message of format v0
-// or v1. It returns a *segment.DamageError where the file holds neither.
+// or v1. It returns a *segment.CorruptionError where the file holds neither.
 func walkSegment(ctx context.Context, path string, onBatch func(*segment.Cursor) error,
 	onLegacy onConverted) error {
 	f, err := os.Open(path)
@@ -181,7 +181,7 @@ func walkSegment(ctx context.Context, path string, onBatch func(*segment.Cursor)
 	defer h.Release()
 	for position := int64(0); ; {
 		stopped := walkBatches(ctx, h, position, info.Size(), onBatch)
-		var damage *segment.DamageError
+		var damage *segment.CorruptionError
 		if !errors.As(stopped, &damage) {
 			return stopped
 		}

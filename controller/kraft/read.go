@@ -24,7 +24,7 @@ var errFrame = errors.New("not a metadata record")
 // Read reads the newest snapshot and the log behind it in dir, a metadata folder of a node that has stopped. Nothing is written.
 //
 // A node that was one of several controllers may have records at the end of its log that were never committed; they are taken as they are.
-// Errors: fs.ErrNotExist if there is no such folder; *segment.DamageError; what is wrong with a record.
+// Errors: fs.ErrNotExist if there is no such folder; *segment.CorruptionError; what is wrong with a record.
 func Read(fsys vfs.FS, dir string) (*State, error) {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {

@@ -275,7 +275,7 @@ func TestDamage(t *testing.T) {
 			if err == nil {
 				err = d.ReadSnapshot(func([]byte) error { return nil })
 			}
-			if !errors.Is(err, ErrDamaged) && !errors.Is(err, log.ErrDamaged) {
+			if !errors.Is(err, ErrDamaged) && !errors.Is(err, log.ErrCorrupt) {
 				t.Errorf("got %v, want ErrDamaged", err)
 			}
 		})

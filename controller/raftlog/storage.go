@@ -72,7 +72,7 @@ func Open(o Options) (*Storage, error) {
 
 // advised adds what to do to an error that only people can mend.
 func advised(err error) error {
-	if errors.Is(err, log.ErrDamaged) && !errors.Is(err, ErrDamaged) {
+	if errors.Is(err, log.ErrCorrupt) && !errors.Is(err, ErrDamaged) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if errors.Is(err, ErrDamaged) {
@@ -99,7 +99,7 @@ func (s *Storage) open() (err error) {
 	}
 	if s.state, s.id, s.hard, err = openState(s.fs, s.dir); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return errors.Join(s.log.Demand(0), s.checkFresh())
+			return errors.Join(s.log.LoadStrictly(0), s.checkFresh())
 		}
 		return err
 	}
@@ -108,7 +108,7 @@ func (s *Storage) open() (err error) {
 	if s.hard.commit > s.snapshot.GetIndex() {
 		floor = protocol.Offset(s.hard.commit + 1)
 	}
-	if err := s.log.Demand(floor); err != nil {
+	if err := s.log.LoadStrictly(floor); err != nil {
 		return err
 	}
 	if err := s.checkSkipped(); err != nil {

@@ -14,12 +14,14 @@ import (
 // raw is a log that says of its bytes what it likes.
 type raw []byte
 
-func (r raw) Append([]byte, log.Guard) (protocol.Offset, error)                       { return 0, nil }
-func (r raw) Read(protocol.Offset, []byte) ([]byte, error)                            { return r, nil }
-func (r raw) Offsets() (log.Offsets, error)                                           { return log.Offsets{LogEnd: 8}, nil }
-func (r raw) Await(protocol.Offset, func())                                           {}
-func (r raw) Enlisted(protocol.ProducerID, protocol.ProducerEpoch) (log.Guard, error) { return 0, nil }
-func (r raw) EndTransaction(log.TransactionEnd) (protocol.Offset, error)              { return 0, nil }
+func (r raw) Append([]byte, log.Guard) (protocol.Offset, error) { return 0, nil }
+func (r raw) Read(protocol.Offset, []byte) ([]byte, error)      { return r, nil }
+func (r raw) Offsets() (log.Offsets, error)                     { return log.Offsets{LogEnd: 8}, nil }
+func (r raw) Await(protocol.Offset, func())                     {}
+func (r raw) StartVerification(protocol.ProducerID, protocol.ProducerEpoch) (log.Guard, error) {
+	return 0, nil
+}
+func (r raw) EndTransaction(log.TransactionEnd) (protocol.Offset, error) { return 0, nil }
 
 // FuzzLoad: whatever the bytes are, a load ends, and what it hands over stands at the log's end.
 func FuzzLoad(f *testing.F) {

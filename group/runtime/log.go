@@ -30,9 +30,10 @@ type PartitionLog interface {
 // TransactionLog is what transactions ask of a partition besides. Its errors are also those of a producer that has a successor (INVALID_PRODUCER_EPOCH), of a transaction that has ended
 // (INVALID_TXN_STATE) and of a coordinator that has (TRANSACTION_COORDINATOR_FENCED).
 type TransactionLog interface {
-	// Enlisted begins to check whether a producer may write in its transaction (KIP-890). 0: it may. Else the transaction's coordinator has to be asked, and the guard goes to Append,
-	// which refuses the batch if the transaction has ended since.
-	Enlisted(id protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error)
+	// StartVerification begins to verify that a transactional batch belongs to an open transaction (KIP-890). It
+	// returns 0 if the partition knows that already. Otherwise the caller asks the transaction coordinator, and passes
+	// the guard to Append, which fails with INVALID_TXN_STATE if a marker has come meanwhile.
+	StartVerification(id protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error)
 	// EndTransaction appends a marker, of one record, as Append does its records.
 	EndTransaction(e log.TransactionEnd) (base protocol.Offset, err error)
 }

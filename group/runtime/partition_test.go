@@ -68,7 +68,7 @@ func (p term) Append(records []byte, guard log.Guard) (protocol.Offset, error) {
 	return base, nil
 }
 
-func (p term) Enlisted(id protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error) {
+func (p term) StartVerification(id protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return log.Guard(id)*100 + log.Guard(epoch), p.over()

@@ -11,11 +11,13 @@ import (
 type Transaction struct {
 	ProducerID    protocol.ProducerID
 	ProducerEpoch protocol.ProducerEpoch
-	Guard         log.Guard // what Enlisted gave
+	Guard         log.Guard // what StartVerification gave
 }
 
-// Enlisted begins to check whether a producer's transaction may write to a shard; see TransactionLog. Errors: those of Write, and of the log.
-func (r *Runtime[M]) Enlisted(id int32, of protocol.ProducerID, epoch protocol.ProducerEpoch) (log.Guard, error) {
+// StartVerification is TransactionLog.StartVerification for a shard. Errors: those of Write, and of the log.
+func (r *Runtime[M]) StartVerification(
+	id int32, of protocol.ProducerID, epoch protocol.ProducerEpoch,
+) (log.Guard, error) {
 	s := r.shard(id)
 	if s == nil {
 		return 0, notCoordinator(r.Topic, id)
@@ -24,7 +26,7 @@ func (r *Runtime[M]) Enlisted(id int32, of protocol.ProducerID, epoch protocol.P
 	if err != nil {
 		return 0, err
 	}
-	guard, err := l.log.Enlisted(of, epoch)
+	guard, err := l.log.StartVerification(of, epoch)
 	if err != nil {
 		return 0, appendError(err)
 	}

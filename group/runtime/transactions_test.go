@@ -187,19 +187,19 @@ func TestLoadKnowsTransactions(t *testing.T) {
 
 func TestEnlistedAsksTheLeadersLog(t *testing.T) {
 	inBubble(t, Options[*toy]{}, func(t *testing.T, g *rig, p *partition) {
-		if guard, err := g.Enlisted(0, 7, 3); guard != 703 || err != nil {
+		if guard, err := g.StartVerification(0, 7, 3); guard != 703 || err != nil {
 			t.Errorf("guard %d, %v", guard, err)
 		}
-		if _, err := g.Enlisted(1, 7, 3); codeOf(err) != "NOT_COORDINATOR" {
+		if _, err := g.StartVerification(1, 7, 3); codeOf(err) != "NOT_COORDINATOR" {
 			t.Errorf("of a shard that is not led: %v", err)
 		}
 		p.moves(9, everything) // and nobody has said so yet
-		if _, err := g.Enlisted(0, 7, 3); codeOf(err) != "NOT_COORDINATOR" {
+		if _, err := g.StartVerification(0, 7, 3); codeOf(err) != "NOT_COORDINATOR" {
 			t.Errorf("of a leadership that is over: %v", err)
 		}
 		g.Resign(0, 9)
 		synctest.Wait()
-		if _, err := g.Enlisted(0, 7, 3); codeOf(err) != "NOT_COORDINATOR" {
+		if _, err := g.StartVerification(0, 7, 3); codeOf(err) != "NOT_COORDINATOR" {
 			t.Errorf("after resigning: %v", err)
 		}
 	})

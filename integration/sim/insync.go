@@ -136,7 +136,7 @@ func (n *node) putBack(b []byte, folder string, base protocol.Offset) ([]byte, e
 		}
 	}
 	err := redo.Replay(left, ".", func(e redo.Entry) error {
-		if e.Folder == folder && e.Base == base {
+		if e.Dir == folder && e.Base == base {
 			b = append(b, make([]byte, max(0, int(e.Position)+len(e.Bytes)-len(b)))...)
 			copy(b[e.Position:], e.Bytes)
 		}

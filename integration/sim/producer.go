@@ -321,7 +321,7 @@ func (q *produce) append(to *node, again func()) (waits bool) {
 	if q.marker {
 		err = part.EndTransaction(q.txn.end, &info)
 	} else {
-		o := log.AppendOptions{Origin: log.Client, CallerFlushes: true, Guard: q.guard, Bumps: true}
+		o := log.AppendOptions{Origin: log.Client, CallerFlushes: true, Guard: q.guard, TransactionV2: true}
 		err = part.Append(q.records, q.acks, o, &info)
 	}
 	if err != nil {

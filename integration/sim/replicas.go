@@ -136,7 +136,7 @@ func (r *replicas) work() {
 // planFlush has the disk do what is due; it takes its time.
 func (r *replicas) planFlush() {
 	s := r.n.s
-	due, any := r.store.NextPass()
+	due, any := r.store.NextFlush()
 	if !any {
 		return
 	}
@@ -170,7 +170,7 @@ func (r *replicas) flush(at time.Duration) {
 	}
 	r.do(func() {
 		r.flushAt = 0
-		r.store.Pass()
+		r.store.FlushDue()
 	})
 }
 

@@ -63,7 +63,7 @@ func (q *produce) enlist(to *node, h *batch.Header, again func()) (asked bool) {
 	if err != nil {
 		return false // the append meets it
 	}
-	if q.guard, err = part.Enlisted(h); err != nil || q.guard == 0 {
+	if q.guard, err = part.StartVerification(h); err != nil || q.guard == 0 {
 		return false
 	}
 	if q.txn.over {

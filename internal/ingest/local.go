@@ -75,7 +75,7 @@ func (l *Local) Write(ctx context.Context, id protocol.TopicIDPartition, records
 	if err != nil {
 		return err
 	}
-	since := p.leader.Offsets().Since
+	since := p.leader.Offsets().FirstEpoch
 	base, err := p.Append(ctx, pointer, build)
 	if err != nil {
 		return err
@@ -136,7 +136,8 @@ func (p *Partition) Append(ctx context.Context, pointer []byte, build func() []b
 	return info.BaseOffset, err
 }
 
-// Await returns nil when the record at an offset may be acknowledged. since is Offsets.Since from before its append.
+// Await returns nil when the record at an offset may be acknowledged. since is Offsets.FirstEpoch from before its
+// append.
 func (p *Partition) Await(ctx context.Context, since protocol.LeaderEpoch, offset protocol.Offset) error {
 	if err := AwaitCommit(ctx, p.local.Waits, p.leader, since, offset); err != nil {
 		return err
@@ -169,7 +170,7 @@ func AwaitCommit(
 	waits.Start(&waiter, woken, time.Time{})
 	waiter.Offset(l.Waiters(), offset+1)
 	// In another leadership the offset may be another record's. A change from here on fails the waiter.
-	if since == protocol.NoLeaderEpoch || l.Offsets().Since != since {
+	if since == protocol.NoLeaderEpoch || l.Offsets().FirstEpoch != since {
 		waiter.Finish()
 		return errLeaderChanged
 	}

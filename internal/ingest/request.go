@@ -61,8 +61,8 @@ type Batch struct {
 	Options log.AppendOptions
 
 	// Write sets these. After an error, Info has the refused records, and the log start offset if that was read.
-	Info  log.AppendInfo
-	Since protocol.LeaderEpoch // the leadership before the append
+	Info       log.AppendInfo
+	FirstEpoch protocol.LeaderEpoch // the leadership before the append
 }
 
 // Reset turns to the next batch of b.Topic, and parses its header for all later steps.
@@ -97,7 +97,7 @@ func (r *Request) writeHere(b *Batch) (pending *Pending, err error) {
 		}
 	}
 	before := b.Replica.Offsets()
-	b.Since, b.Info.LogStartOffset = before.Since, before.LogStart
+	b.FirstEpoch, b.Info.LogStartOffset = before.FirstEpoch, before.LogStart
 	if b.Topic.route == toStore {
 		pending, err = r.store(b)
 	} else {

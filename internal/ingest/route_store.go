@@ -12,7 +12,7 @@ import (
 
 // Preparer is the part of a Replica that checks a batch for the object store. log.Log documents the methods.
 type Preparer interface {
-	AdmitFlooding(*batch.Header) error
+	AdmitStrictly(*batch.Header) error
 	Prepare(records []byte, h *batch.Header, c batch.Checker, info *log.AppendInfo) ([]byte, error)
 	KnowsProducer(protocol.ProducerID) bool
 	HasBatch(batch.Identity) bool
@@ -29,8 +29,8 @@ func (r *Request) describe(b *Batch) intake.Batch {
 
 // store validates a batch and hands it to the uploader. With acks=0 there is nothing to wait for.
 func (r *Request) store(b *Batch) (pending *Pending, err error) {
-	if b.Options.Floods {
-		if err := b.Replica.AdmitFlooding(&b.Header); err != nil {
+	if b.Options.StrictProducerLimit {
+		if err := b.Replica.AdmitStrictly(&b.Header); err != nil {
 			return nil, err
 		}
 	}

@@ -25,8 +25,8 @@ func (n *Node) warnAboutClusterID() {
 // partitions as strays, so the guard fails the node before any subscriber sees such metadata.
 type sameIDGuard struct {
 	feature.Metadata
-	folders []log.Folder // the partitions at the start
-	failure *task.Failure
+	partitionDirs []log.PartitionDir // the partitions at the start
+	failure       *task.Failure
 
 	// Only the goroutine that calls the subscribers uses these.
 	checked, tripped bool
@@ -36,7 +36,7 @@ func (g *sameIDGuard) Subscribe(subscriber func(*image.Image, *image.Delta)) {
 	g.Metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		if !g.checked {
 			g.checked = true
-			if g.tripped = !knowsAny(img, g.folders); g.tripped {
+			if g.tripped = !knowsAny(img, g.partitionDirs); g.tripped {
 				g.failure.Report(fmt.Errorf("cluster %s knows none of this broker's topics, so its controllers may "+
 					"have been bootstrapped again with the same CLUSTER_ID: restore their disks or, to have the "+
 					"partitions deleted, start once without CLUSTER_ID; nothing was deleted", img.ClusterID()))
@@ -48,10 +48,10 @@ func (g *sameIDGuard) Subscribe(subscriber func(*image.Image, *image.Delta)) {
 	})
 }
 
-// knowsAny reports whether img has the topic of any folder, or there are no folders.
-func knowsAny(img *image.Image, folders []log.Folder) bool {
+// knowsAny reports whether img has the topic of any of dirs, or dirs is empty.
+func knowsAny(img *image.Image, dirs []log.PartitionDir) bool {
 	none := true
-	for _, f := range folders {
+	for _, f := range dirs {
 		if img.TopicByID(f.ID) != nil {
 			return true
 		}

@@ -45,7 +45,8 @@ func (n *Node) openGroups() {
 	shards := &feature.ShardFollower{
 		Host: n.host, Topic: group.Topic, Resign: groups.Resign,
 		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
-			groups.Lead(shard, l.Since(), compressedWith(codec, l)) // a new epoch of the same leadership changes nothing
+			// A new epoch of the same leadership changes nothing.
+			groups.Lead(shard, l.FirstEpoch(), compressedWith(codec, l))
 		},
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {

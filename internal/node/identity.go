@@ -207,7 +207,7 @@ func (n *Node) checkRoles() error {
 // and may gain the controller role: it joins the quorum that it has been following.
 func (n *Node) checkPartitions() error {
 	hasCluster := n.hasQuorum || n.formatted && n.discovery.MustJoin()
-	for _, f := range n.store.Folders() {
+	for _, f := range n.store.PartitionDirs() {
 		var problem string
 		switch {
 		case f.Topic == protocol.MetadataTopic || (f.Unproven && hasCluster):

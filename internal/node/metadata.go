@@ -28,7 +28,7 @@ func (n *Node) openMetadata() error {
 	})
 	n.metadata = o
 	if n.Properties[clusterIDKey] == n.clusterID {
-		n.metadata = &sameIDGuard{Metadata: o, folders: n.store.Folders(), failure: n.host.Failure}
+		n.metadata = &sameIDGuard{Metadata: o, partitionDirs: n.store.PartitionDirs(), failure: n.host.Failure}
 	}
 	n.member.AttachObserver(o)
 	return nil

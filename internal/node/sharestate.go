@@ -44,7 +44,7 @@ func (n *Node) openShareState() {
 	shards := &feature.ShardFollower{
 		Host: n.host, Topic: state.Topic, Resign: coordinator.Resign,
 		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
-			coordinator.Lead(shard, l.Since(), compressedWith(codec, l))
+			coordinator.Lead(shard, l.FirstEpoch(), compressedWith(codec, l))
 		},
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {

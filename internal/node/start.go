@@ -161,7 +161,7 @@ func (n *Node) openStore(context.Context) error {
 		Scrub: log.Scrub{
 			BytesPerSecond: v.Int("ottla.scrub.bytes.per.second"), Period: v.Millis("ottla.scrub.period.ms"),
 		},
-		Room: log.RoomOptions{
+		DiskSpace: log.DiskSpaceOptions{
 			FreeMin: n.configs.minFree.Load, Changed: n.self.Wake, Ballast: v.Int("ottla.ballast.bytes"),
 		},
 	})

@@ -44,7 +44,7 @@ func (n *Node) openTransactions(router *txn.Router) {
 	shards := &feature.ShardFollower{
 		Host: n.host, Topic: txn.Topic, Resign: coordinator.Resign,
 		Lead: func(shard int32, now protocol.LeaderEpoch, l *replica.Leadership) {
-			coordinator.Lead(shard, l.Since(), now, l)
+			coordinator.Lead(shard, l.FirstEpoch(), now, l)
 		},
 	}
 	n.metadata.Subscribe(shards.Apply)

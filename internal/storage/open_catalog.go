@@ -61,7 +61,7 @@ func (s *Parts) openCatalog(j *journal.Journal) objectCatalog {
 	shards := &feature.ShardFollower{
 		Host: s.Host, Topic: catalog.Topic, Resign: c.coordinator.Resign,
 		Lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
-			c.coordinator.Lead(shard, l.Since(), l)
+			c.coordinator.Lead(shard, l.FirstEpoch(), l)
 			start.Do(func() { running.Go(func() { c.collector.Run(lifetime) }) })
 		},
 	}

@@ -25,8 +25,9 @@ type Boot struct {
 	Suspects []protocol.TopicPartition
 }
 
-// ReadBoot reads the file in a log directory; fs.ErrNotExist if there is none, ErrMalformed if it is damaged. The first line is the checksum of what follows (CRC-32C,
-// hexadecimal), then come the id, with the broker epoch if there is one, and a line per suspect:
+// ReadBoot reads the file in a log directory; fs.ErrNotExist if there is none, ErrMalformed if it is corrupt. The first
+// line is the checksum of what follows (CRC-32C, hexadecimal), then come the id, with the broker epoch if there is one,
+// and a line per suspect:
 //
 //	7a4abab0
 //	8f8a5cd8-3c0f-4a51-8ca1-6e4c2b0b2a6e 17
@@ -59,7 +60,7 @@ func parseBoot(data []byte) (Boot, error) {
 		b.Broker = protocol.BrokerEpoch(n)
 	}
 	for _, name := range names[1:] {
-		tp, err := parseFolderName(name)
+		tp, err := parsePartitionDir(name)
 		if err != nil {
 			return Boot{}, err
 		}

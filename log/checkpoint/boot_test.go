@@ -39,11 +39,11 @@ func TestDamage(t *testing.T) {
 	if err := mem.SyncDir("."); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range [][]Damage{nil, {{0, 3, 5, 100, 200}, {10, 12, 13, 0, 7}}, nil} {
-		if err := WriteDamage(mem, "d", want); err != nil {
+	for _, want := range [][]CorruptRange{nil, {{0, 3, 5, 100, 200}, {10, 12, 13, 0, 7}}, nil} {
+		if err := WriteCorruptRanges(mem, "d", want); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := ReadDamage(mem.CrashClone(nil, 0), "d"); len(want) > 0 && (err != nil || !reflect.DeepEqual(got, want)) || len(got) != len(want) {
+		if got, err := ReadCorruptRanges(mem.CrashClone(nil, 0), "d"); len(want) > 0 && (err != nil || !reflect.DeepEqual(got, want)) || len(got) != len(want) {
 			t.Fatalf("%v: %v, %v", want, got, err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"ottla/protocol"
 )
 
-// EpochsName is the file of a partition's folder that says where its leader epochs began.
+// EpochsName is the file of a partition's directory that says where its leader epochs began.
 const EpochsName = "leader-epoch-checkpoint"
 
 // Epoch is the offset of the first record that a leader epoch wrote.
@@ -20,7 +20,7 @@ type Epoch struct {
 	Start protocol.Offset
 }
 
-// ReadEpochs reads the leader epochs in a partition's folder. Epochs rise from line to line, and starts do not fall.
+// ReadEpochs reads the leader epochs in a partition's directory. Epochs rise from line to line, and starts do not fall.
 func ReadEpochs(fsys vfs.FS, dir string) ([]Epoch, error) {
 	data, err := read(fsys, dir, EpochsName, maxTable)
 	if err != nil {
@@ -58,7 +58,7 @@ func parseEpochs(data []byte) ([]Epoch, error) {
 	return epochs, nil
 }
 
-// WriteEpochs replaces the leader epochs in a partition's folder.
+// WriteEpochs replaces the leader epochs in a partition's directory.
 func WriteEpochs(fsys vfs.FS, dir string, epochs []Epoch) error {
 	return replace(fsys, dir, EpochsName, appendEpochs(nil, epochs))
 }

@@ -14,8 +14,9 @@ import (
 	"ottla/protocol"
 )
 
-// ManifestName is the file of a log directory that lists the folders of its partitions. A folder that stands there but is not on disk has been lost: its replica
-// must not vouch for anything. A partition that was never written has neither.
+// ManifestName is the file of a log directory that lists the directories of its partitions. A directory that stands
+// there but is not on disk has been lost: its replica must not vouch for anything. A partition that was never written
+// has neither.
 const ManifestName = "ottla.folders"
 
 // The manifest is text. After the first line each line is one append: a checksum (CRC-32C of what follows the space, in hexadecimal) and its changes.
@@ -25,21 +26,22 @@ const ManifestName = "ottla.folders"
 //	b372dac5 -orders-0
 //
 // An append is fsynced before the next one begins, so only the last line can be torn, and what it said was never promised: it is cut away. A bad line with a good
-// one behind it is damage. When dead lines outweigh the living, the file is replaced by a short one.
+// one behind it is corruption. When dead lines outweigh the living, the file is replaced by a short one.
 const manifestHead = "ottla.folders 1\n"
 
-// slack is how many changes more than there are folders the file may hold.
+// slack is how many changes more than there are directories the file may hold.
 const slack = 1024
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Folder is a partition's folder that has been made.
-type Folder struct {
+// PartitionDir is a partition whose directory is durable.
+type PartitionDir struct {
 	Partition protocol.TopicPartition
 	ID        protocol.TopicID
 }
 
-// Manifest is the open list of folders. It is not safe for concurrent use: its methods wait for the disk, and its owner calls them one at a time.
+// Manifest is the open list of directories. It is not safe for concurrent use: its methods wait for the disk, and its
+// owner calls them one at a time.
 type Manifest struct {
 	fs      vfs.FS
 	dir     string
@@ -47,16 +49,16 @@ type Manifest struct {
 	size    int64 // bytes of whole lines
 	last    int64 // where the last line begins that was read
 	changes int   // in the file
-	folders map[protocol.TopicPartition]protocol.TopicID
+	dirs    map[protocol.TopicPartition]protocol.TopicID
 	stale   bool  // a rewrite ran out of descriptors, perhaps after its rename: file may not be the manifest
-	failed  error // after a write that failed, other than for want of room, nothing is tried again: what is on disk is not known
+	failed  error // after a write that failed, other than for lack of space, nothing is tried again: what is on disk is not known
 }
 
-// CreateManifest replaces the manifest in dir by one that lists the given folders, durably, and opens it.
-func CreateManifest(fsys vfs.FS, dir string, folders []Folder) (*Manifest, error) {
-	m := &Manifest{fs: fsys, dir: dir, folders: map[protocol.TopicPartition]protocol.TopicID{}}
-	for _, f := range folders {
-		m.folders[f.Partition] = f.ID
+// CreateManifest replaces the manifest in dir by one that lists the given directories, durably, and opens it.
+func CreateManifest(fsys vfs.FS, dir string, dirs []PartitionDir) (*Manifest, error) {
+	m := &Manifest{fs: fsys, dir: dir, dirs: map[protocol.TopicPartition]protocol.TopicID{}}
+	for _, f := range dirs {
+		m.dirs[f.Partition] = f.ID
 	}
 	if err := m.rewrite(); err != nil {
 		return nil, err
@@ -64,13 +66,14 @@ func CreateManifest(fsys vfs.FS, dir string, folders []Folder) (*Manifest, error
 	return m, nil
 }
 
-// OpenManifest opens the manifest in dir; fs.ErrNotExist if there is none, ErrMalformed if it is damaged. A torn tail is cut away.
+// OpenManifest opens the manifest in dir; fs.ErrNotExist if there is none, ErrMalformed if it is corrupt. A torn tail
+// is cut away.
 func OpenManifest(fsys vfs.FS, dir string) (*Manifest, error) {
 	data, err := read(fsys, dir, ManifestName, maxTable)
 	if err != nil {
 		return nil, err
 	}
-	m := &Manifest{fs: fsys, dir: dir, folders: map[protocol.TopicPartition]protocol.TopicID{}}
+	m := &Manifest{fs: fsys, dir: dir, dirs: map[protocol.TopicPartition]protocol.TopicID{}}
 	if err := m.parse(data); err != nil {
 		return nil, fmt.Errorf("read %s: %w", m.name(), err)
 	}
@@ -87,16 +90,16 @@ func OpenManifest(fsys vfs.FS, dir string) (*Manifest, error) {
 }
 
 // ReadManifest reads the manifest in dir and changes nothing; torn tells whether there is a torn tail, which OpenManifest would cut away. Errors are those of OpenManifest.
-func ReadManifest(fsys vfs.FS, dir string) (folders []Folder, torn bool, err error) {
+func ReadManifest(fsys vfs.FS, dir string) (dirs []PartitionDir, torn bool, err error) {
 	data, err := read(fsys, dir, ManifestName, maxTable)
 	if err != nil {
 		return nil, false, err
 	}
-	m := &Manifest{dir: dir, folders: map[protocol.TopicPartition]protocol.TopicID{}}
+	m := &Manifest{dir: dir, dirs: map[protocol.TopicPartition]protocol.TopicID{}}
 	if err := m.parse(data); err != nil {
 		return nil, false, fmt.Errorf("read %s: %w", m.name(), err)
 	}
-	return m.Folders(), m.size < int64(len(data)), nil
+	return m.PartitionDirs(), m.size < int64(len(data)), nil
 }
 
 func (m *Manifest) name() string { return path.Join(m.dir, ManifestName) }
@@ -160,17 +163,17 @@ func (m *Manifest) replay(changes string) error {
 	for change := range strings.SplitSeq(changes, " ") {
 		m.changes++
 		name, id, hasID := strings.Cut(change[min(1, len(change)):], "/")
-		tp, err := parseFolderName(name)
+		tp, err := parsePartitionDir(name)
 		if err != nil {
 			return err
 		}
 		switch {
 		case change[0] == '+' && hasID:
-			if m.folders[tp], err = parseID(id); err != nil {
+			if m.dirs[tp], err = parseID(id); err != nil {
 				return err
 			}
 		case change[0] == '-' && !hasID:
-			delete(m.folders, tp)
+			delete(m.dirs, tp)
 		default:
 			return malformed("change %q", change)
 		}
@@ -178,8 +181,8 @@ func (m *Manifest) replay(changes string) error {
 	return nil
 }
 
-// parseFolderName reads topic-partition; the topic may hold dashes.
-func parseFolderName(name string) (protocol.TopicPartition, error) {
+// parsePartitionDir reads topic-partition; the topic may hold dashes.
+func parsePartitionDir(name string) (protocol.TopicPartition, error) {
 	dash := strings.LastIndexByte(name, '-')
 	if dash < 0 {
 		return protocol.TopicPartition{}, malformed("partition directory name %q", name)
@@ -192,24 +195,25 @@ func parseFolderName(name string) (protocol.TopicPartition, error) {
 	return tp, nil
 }
 
-// Folders lists the folders by topic and partition.
-func (m *Manifest) Folders() []Folder {
-	out := make([]Folder, 0, len(m.folders))
-	for tp, id := range m.folders {
-		out = append(out, Folder{tp, id})
+// PartitionDirs lists the entries by topic and partition.
+func (m *Manifest) PartitionDirs() []PartitionDir {
+	out := make([]PartitionDir, 0, len(m.dirs))
+	for tp, id := range m.dirs {
+		out = append(out, PartitionDir{tp, id})
 	}
-	slices.SortFunc(out, func(a, b Folder) int {
+	slices.SortFunc(out, func(a, b PartitionDir) int {
 		return cmp.Or(cmp.Compare(a.Partition.Topic, b.Partition.Topic), cmp.Compare(a.Partition.Partition, b.Partition.Partition))
 	})
 	return out
 }
 
-// Add lists folders, durably; those that are listed with the same id cost nothing. The folders themselves are durable before.
-func (m *Manifest) Add(folders ...Folder) error {
+// Add lists directories, durably; those that are listed with the same id cost nothing. The directories themselves are
+// durable before.
+func (m *Manifest) Add(dirs ...PartitionDir) error {
 	var line []byte
 	added := 0
-	for _, f := range folders {
-		if id, listed := m.folders[f.Partition]; listed && id == f.ID {
+	for _, f := range dirs {
+		if id, listed := m.dirs[f.Partition]; listed && id == f.ID {
 			continue
 		}
 		line = fmt.Appendf(line, "+%s/%s ", f.Partition, f.ID)
@@ -218,18 +222,18 @@ func (m *Manifest) Add(folders ...Folder) error {
 	if err := m.append(line, added); err != nil {
 		return err
 	}
-	for _, f := range folders {
-		m.folders[f.Partition] = f.ID
+	for _, f := range dirs {
+		m.dirs[f.Partition] = f.ID
 	}
 	return m.compact()
 }
 
-// Remove takes folders off the list, durably. It comes before the folders go from the disk.
+// Remove takes directories off the list, durably. It comes before the directories go from the disk.
 func (m *Manifest) Remove(partitions ...protocol.TopicPartition) error {
 	var line []byte
 	removed := 0
 	for _, tp := range partitions {
-		if _, listed := m.folders[tp]; listed {
+		if _, listed := m.dirs[tp]; listed {
 			line = fmt.Appendf(line, "-%s ", tp)
 			removed++
 		}
@@ -238,7 +242,7 @@ func (m *Manifest) Remove(partitions ...protocol.TopicPartition) error {
 		return err
 	}
 	for _, tp := range partitions {
-		delete(m.folders, tp)
+		delete(m.dirs, tp)
 	}
 	return m.compact()
 }
@@ -281,7 +285,7 @@ func appendLine(b, changes []byte) []byte {
 
 // compact replaces the file when most of it is history. Without the room for another file it stays as it is.
 func (m *Manifest) compact() error {
-	if m.changes <= 2*len(m.folders)+slack {
+	if m.changes <= 2*len(m.dirs)+slack {
 		return nil
 	}
 	err := m.rewrite()
@@ -298,10 +302,10 @@ func (m *Manifest) compact() error {
 	return err
 }
 
-// rewrite replaces the file by one that lists the folders, a line each, and opens that.
+// rewrite replaces the file by one that lists the directories, a line each, and opens that.
 func (m *Manifest) rewrite() error {
 	data := []byte(manifestHead)
-	for _, f := range m.Folders() {
+	for _, f := range m.PartitionDirs() {
 		data = appendLine(data, fmt.Appendf(nil, "+%s/%s", f.Partition, f.ID))
 	}
 	err := replace(m.fs, m.dir, ManifestName, data)
@@ -313,7 +317,7 @@ func (m *Manifest) rewrite() error {
 		return fmt.Errorf("rewrite %s: %w", m.name(), err)
 	}
 	old := m.file
-	m.file, m.size, m.changes, m.stale = file, int64(len(data)), len(m.folders), false
+	m.file, m.size, m.changes, m.stale = file, int64(len(data)), len(m.dirs), false
 	if old == nil {
 		return nil
 	}

@@ -15,16 +15,16 @@ import (
 	"ottla/protocol"
 )
 
-func folder(t testing.TB, topic string, partition int32) Folder {
+func folder(t testing.TB, topic string, partition int32) PartitionDir {
 	t.Helper()
-	return Folder{protocol.TopicPartition{Topic: topic, Partition: partition}, id(t, someID)}
+	return PartitionDir{protocol.TopicPartition{Topic: topic, Partition: partition}, id(t, someID)}
 }
 
-func wantFolders(t *testing.T, fsys vfs.FS, want ...Folder) {
+func wantFolders(t *testing.T, fsys vfs.FS, want ...PartitionDir) {
 	t.Helper()
 	m, err := OpenManifest(fsys, dir)
 	must(t, err)
-	if got := m.Folders(); !slices.Equal(got, want) {
+	if got := m.PartitionDirs(); !slices.Equal(got, want) {
 		t.Errorf("folders %v, want %v", got, want)
 	}
 	must(t, m.Close())
@@ -36,7 +36,7 @@ func TestManifestLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	a, b, c := folder(t, "a", 0), folder(t, "b-1", 10), folder(t, "b-1", 9)
-	m, err := CreateManifest(d, dir, []Folder{b})
+	m, err := CreateManifest(d, dir, []PartitionDir{b})
 	must(t, err)
 	wantFolders(t, d.CrashClone(nil, 0), b)
 	must(t, m.Add(c, a, b))
@@ -169,7 +169,7 @@ func TestManifestNeverRetries(t *testing.T) {
 		if err := m.Remove(a.Partition); !errors.Is(err, rule.Err) {
 			t.Errorf("tried again: %v", err)
 		}
-		if len(m.Folders()) != 0 {
+		if len(m.PartitionDirs()) != 0 {
 			t.Error("lists what is not known to be durable")
 		}
 		must(t, m.Close())
@@ -184,7 +184,7 @@ func TestManifestSurvivesPowerCuts(t *testing.T) {
 		d := disk(t)
 		m, err := CreateManifest(d, dir, nil)
 		must(t, err)
-		model := map[string]Folder{}
+		model := map[string]PartitionDir{}
 		for range 100 {
 			f := folder(t, "t", rng.Int32N(10))
 			name := path.Base(f.Partition.String())
@@ -203,10 +203,10 @@ func TestManifestSurvivesPowerCuts(t *testing.T) {
 				m, err = OpenManifest(d, dir)
 				must(t, err)
 			}
-			if got := len(m.Folders()); got != len(model) {
+			if got := len(m.PartitionDirs()); got != len(model) {
 				t.Fatalf("%d folders, want %d", got, len(model))
 			}
-			for _, f := range m.Folders() {
+			for _, f := range m.PartitionDirs() {
 				if model[f.Partition.String()] != f {
 					t.Fatalf("folder %v is listed", f)
 				}
@@ -219,19 +219,19 @@ func FuzzManifest(f *testing.F) {
 	f.Add([]byte(manifestHead + "f6a65704 +orders-0/WYmdPIVgRpqd4cJ4y4VOMQ +orders-1/WYmdPIVgRpqd4cJ4y4VOMQ\nb372dac5 -orders-0\n"))
 	f.Add([]byte(manifestHead + string(appendLine(nil, []byte("-")))))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		m := &Manifest{folders: map[protocol.TopicPartition]protocol.TopicID{}}
+		m := &Manifest{dirs: map[protocol.TopicPartition]protocol.TopicID{}}
 		if err := m.parse(data); err != nil {
 			return
 		}
 		if m.size > int64(len(data)) {
 			t.Fatalf("%d bytes of %d", m.size, len(data))
 		}
-		again := &Manifest{folders: map[protocol.TopicPartition]protocol.TopicID{}}
+		again := &Manifest{dirs: map[protocol.TopicPartition]protocol.TopicID{}}
 		text := []byte(manifestHead)
-		for _, folder := range m.Folders() {
+		for _, folder := range m.PartitionDirs() {
 			text = appendLine(text, fmt.Appendf(nil, "+%s/%s", folder.Partition, folder.ID))
 		}
-		if err := again.parse(text); err != nil || !slices.Equal(again.Folders(), m.Folders()) {
+		if err := again.parse(text); err != nil || !slices.Equal(again.PartitionDirs(), m.PartitionDirs()) {
 			t.Fatal(err, strings.Count(string(text), "\n"))
 		}
 	})

@@ -18,7 +18,7 @@ const MetaName = "meta.properties"
 type Meta struct {
 	ClusterID   string
 	NodeID      protocol.BrokerID
-	DirectoryID protocol.DirectoryID // zero in a folder of a Kafka older than 3.7
+	DirectoryID protocol.DirectoryID // zero in a directory of a Kafka older than 3.7
 }
 
 // ReadMeta reads a log directory's meta.properties, version 1:

@@ -9,7 +9,8 @@ import (
 	"ottla/protocol"
 )
 
-// PartitionName is the file of a partition's folder that says which topic, among all that had its name, the folder belongs to.
+// PartitionName is the file of a partition's directory that says which topic, among all that had its name, the
+// directory belongs to.
 const PartitionName = "partition.metadata"
 
 // The file is two lines, the second without an end:
@@ -18,7 +19,7 @@ const PartitionName = "partition.metadata"
 //	topic_id: WYmdPIVgRpqd4cJ4y4VOMQ
 const partitionHead = "version: 0\ntopic_id: "
 
-// ReadPartition reads the topic id in a partition's folder.
+// ReadPartition reads the topic id in a partition's directory.
 func ReadPartition(fsys vfs.FS, dir string) (protocol.TopicID, error) {
 	data, err := read(fsys, dir, PartitionName, maxSmall)
 	if err != nil {
@@ -58,7 +59,7 @@ func parseID(text string) (protocol.ID, error) {
 	return id, nil
 }
 
-// WritePartition replaces the topic id in a partition's folder.
+// WritePartition replaces the topic id in a partition's directory.
 func WritePartition(fsys vfs.FS, dir string, id protocol.TopicID) error {
 	return replace(fsys, dir, PartitionName, []byte(partitionHead+id.String()))
 }

@@ -82,7 +82,7 @@ func (c *scanner) batches(ctx context.Context, s *segment.Segment, from, end pro
 		}
 		h := &c.cursor.Header
 		if h.BaseOffset < next || h.NextOffset() > end {
-			return c.damage(fmt.Errorf("batch has offsets %d to %d, outside the expected range [%d, %d)", h.BaseOffset,
+			return c.corrupt(fmt.Errorf("batch has offsets %d to %d, outside the expected range [%d, %d)", h.BaseOffset,
 				h.LastOffset(), next, end))
 		}
 		if next = h.NextOffset(); next <= from {
@@ -107,7 +107,7 @@ func (c *scanner) read(ctx context.Context) (err error) {
 		return err
 	}
 	if !batch.CheckCRC(c.buf) {
-		return c.damage(errCRC)
+		return c.corrupt(errCRC)
 	}
 	return nil
 }
@@ -118,11 +118,11 @@ func (c *scanner) load(position int64, size int) {
 	}
 }
 
-func (c *scanner) damage(err error) error {
+func (c *scanner) corrupt(err error) error {
 	if errors.Is(err, mem.ErrTooLarge) { // the bytes are sound
 		return err
 	}
-	return &segment.DamageError{Name: c.s.Name(), Position: c.cursor.Position, Err: err}
+	return &segment.CorruptionError{Name: c.s.Name(), Position: c.cursor.Position, Err: err}
 }
 
 // endOf is the offset before which segs[i] ends, where the last of them ends before end.
@@ -134,7 +134,9 @@ func endOf(segs []*segment.Segment, i int, end protocol.Offset) protocol.Offset 
 }
 
 // Build puts the keys of the records of neighbouring segments, the last of which ends before end, from offset from on into m, until all are in or m is full, and returns the offset that follows the last record that is covered: all
-// before it, from from on, are in m; and whether it was for m that this is not the end. Errors: *segment.DamageError for bytes that are no sound batch, segment.ErrGone if a segment is dropped meanwhile, those of the file and of ctx.
+// before it, from from on, are in m; and whether it was for m that this is not the end. Errors:
+// *segment.CorruptionError for bytes that are no sound batch, segment.ErrGone if a segment is dropped meanwhile, those
+// of the file and of ctx.
 func Build(ctx context.Context, m *OffsetMap, segs []*segment.Segment, from, end protocol.Offset, o Options) (covered protocol.Offset, full bool, err error) {
 	c := scanner{o: o, txns: newOutcomes(o.Aborted)}
 	covered = from
@@ -154,7 +156,7 @@ func Build(ctx context.Context, m *OffsetMap, segs []*segment.Segment, from, end
 func (c *scanner) put(m *OffsetMap, h *batch.Header, b []byte, from protocol.Offset, covered *protocol.Offset) (full bool, err error) {
 	counts, err := c.counts(h, b)
 	if err != nil {
-		return false, c.damage(err)
+		return false, c.corrupt(err)
 	}
 	if counts {
 		err = batch.Visit(b, c.o.inflatable(h), func(r *batch.Record) bool {
@@ -169,7 +171,7 @@ func (c *scanner) put(m *OffsetMap, h *batch.Header, b []byte, from protocol.Off
 		})
 	}
 	if err != nil && !tooLarge(err) {
-		return false, c.damage(err)
+		return false, c.corrupt(err)
 	}
 	if !full {
 		*covered = h.NextOffset()

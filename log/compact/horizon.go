@@ -32,7 +32,7 @@ func NextHorizon(ctx context.Context, segs []*segment.Segment, o Options) (int64
 			return next != h.BaseTimestamp
 		})
 		if err != nil && !tooLarge(err) {
-			return false, scan.damage(err)
+			return false, scan.corrupt(err)
 		}
 		return next > o.Now, nil
 	}

@@ -49,7 +49,7 @@ func (p *Pass) Clean(ctx context.Context, group []*segment.Segment, end protocol
 			keepEmpty := last && p.scan.cursor.Position+int64(len(b)) == s.Size() || p.lastOfProducer(h)
 			out, differs, err := p.filter(h, b, keepEmpty)
 			if err != nil {
-				return false, p.scan.damage(err)
+				return false, p.scan.corrupt(err)
 			}
 			changed = changed || differs
 			p.Stats.BytesRead += int64(len(b))

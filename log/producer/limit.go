@@ -86,9 +86,9 @@ func (s *State) Admit(h *batch.Header, nowMs int64) error {
 		len(s.producers), s.fullUntilMs-nowMs)
 }
 
-// floodLimit is the number of recent producer ids from which a partition takes none from a flooding client.
+// strictLimit is the number of recent producer ids from which a partition takes none from a flooding client.
 // The rest of maxProducers is kept for the other clients.
-const floodLimit = maxProducers * 3 / 4
+const strictLimit = maxProducers * 3 / 4
 
 // census is an estimate of the producers that have written within RetryWindowMs. Counting them is expensive,
 // so it happens at most once a second.
@@ -97,10 +97,10 @@ type census struct {
 	recent  int // at takenMs, plus the ids of flooding clients since
 }
 
-// AdmitFlooding is Admit for a client that has lately brought many producer ids. It refuses earlier, so that
+// AdmitStrictly is Admit for a client that has lately brought many producer ids. It refuses earlier, so that
 // the limit stops the client that has used it up.
-func (s *State) AdmitFlooding(h *batch.Header, nowMs int64) error {
-	if len(s.producers) < floodLimit || h.BaseSequence < 0 || s.producers[h.ProducerID] != nil {
+func (s *State) AdmitStrictly(h *batch.Header, nowMs int64) error {
+	if len(s.producers) < strictLimit || h.BaseSequence < 0 || s.producers[h.ProducerID] != nil {
 		return nil
 	}
 	c := &s.census
@@ -113,7 +113,7 @@ func (s *State) AdmitFlooding(h *batch.Header, nowMs int64) error {
 			}
 		}
 	}
-	if c.recent >= floodLimit {
+	if c.recent >= strictLimit {
 		return protocol.Errorf(kerr.ThrottlingQuotaExceeded, "the partition has %d recent producer ids, and this client "+
 			"keeps bringing new ones: reuse producers, or set enable.idempotence=false for short-lived ones", c.recent)
 	}
@@ -124,15 +124,17 @@ func (s *State) AdmitFlooding(h *batch.Header, nowMs int64) error {
 	return nil
 }
 
-// evictChecks makes space for a new verification. One that the coordinator has refused is never finished.
-func (s *State) evictChecks() {
-	if len(s.checks) < maxProducers {
+// evictVerifications makes space for a new verification. One that the coordinator has refused is never finished.
+func (s *State) evictVerifications() {
+	if len(s.verifications) < maxProducers {
 		return
 	}
-	given := make([]uint64, 0, len(s.checks))
-	for _, c := range s.checks {
+	given := make([]uint64, 0, len(s.verifications))
+	for _, c := range s.verifications {
 		given = append(given, c.guard)
 	}
 	slices.Sort(given)
-	maps.DeleteFunc(s.checks, func(_ protocol.ProducerID, c check) bool { return c.guard < given[evictedAtOnce] })
+	maps.DeleteFunc(s.verifications, func(_ protocol.ProducerID, v verification) bool {
+		return v.guard < given[evictedAtOnce]
+	})
 }

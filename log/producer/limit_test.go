@@ -21,10 +21,10 @@ func TestThePartitionForgetsItsOldestProducersButNoOpenTransaction(t *testing.T)
 	s.Applied(in(transactional, of(0)), 0)
 	for id := 1; id <= last; id++ {
 		s.Applied(of(id), 0)
-		s.Enlist(in(transactional, of(last+id)), 0)
+		s.StartVerification(in(transactional, of(last+id)), 0)
 	}
-	if s.Len() > maxProducers || len(s.checks) > maxProducers {
-		t.Fatalf("%d producers and %d verifications", s.Len(), len(s.checks))
+	if s.Len() > maxProducers || len(s.verifications) > maxProducers {
+		t.Fatalf("%d producers and %d verifications", s.Len(), len(s.verifications))
 	}
 	for id, want := range map[int]Verdict{0: Duplicate, 1: Append, last - maxProducers + evictedAtOnce + 2: Duplicate} {
 		if got, _, err := s.Check(of(id), Proof{}); got != want || err != nil {
@@ -77,7 +77,7 @@ func TestAFloodLeavesSpaceForOtherClients(t *testing.T) {
 	for nowMs := int64(RetryWindowMs); nowMs < 4*RetryWindowMs; nowMs += 10_000 {
 		for range 10_000 {
 			id++
-			if err := s.AdmitFlooding(of(id), nowMs); errors.Is(err, kerr.ThrottlingQuotaExceeded) {
+			if err := s.AdmitStrictly(of(id), nowMs); errors.Is(err, kerr.ThrottlingQuotaExceeded) {
 				break
 			} else if err != nil {
 				t.Fatal(err)
@@ -89,11 +89,11 @@ func TestAFloodLeavesSpaceForOtherClients(t *testing.T) {
 			t.Fatalf("another client at %d ms, beside %d ids: %v", nowMs, s.Len(), err)
 		}
 		s.Applied(of(id), nowMs)
-		if err := s.AdmitFlooding(of(id), nowMs); err != nil {
+		if err := s.AdmitStrictly(of(id), nowMs); err != nil {
 			t.Fatalf("a producer that the partition knows: %v", err)
 		}
 	}
-	if id < 2*floodLimit || id > 4*floodLimit {
-		t.Errorf("%d ids were tried in three windows, want about %d for each", id, floodLimit)
+	if id < 2*strictLimit || id > 4*strictLimit {
+		t.Errorf("%d ids were tried in three windows, want about %d for each", id, strictLimit)
 	}
 }

@@ -23,7 +23,7 @@ func TestAMarkerEndsTheChecksOfItsTransaction(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var s State
 			h := in(transactional, data(c.epoch, 0, 1))
-			guard := s.Enlist(h, 0)
+			guard := s.StartVerification(h, 0)
 			marker := in(control|transactional, data(c.epoch, -1, 1))
 			s.AppliedMarker(marker, batch.Marker{}, 0)
 			s.MarkerWritten(marker.ProducerID, marker.ProducerEpoch, c.version)

@@ -48,7 +48,8 @@ var (
 	be         = binary.BigEndian
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-	// ErrSnapshot says that a producer snapshot is damaged or of another version: the state is then rebuilt from an older one, or from the log.
+	// ErrSnapshot says that a producer snapshot is corrupt or of another version: the state is then rebuilt from an
+	// older one, or from the log.
 	ErrSnapshot = errors.New("producer snapshot is corrupt")
 )
 

@@ -52,10 +52,10 @@ func (e Entry) FirstSequence() protocol.Sequence {
 
 // State is the producers of one partition. The zero value is empty and ready. The caller's lock guards it.
 type State struct {
-	producers map[protocol.ProducerID]*producer
-	unstable  unstable
-	checks    map[protocol.ProducerID]check
-	postponed map[protocol.ProducerID]postponed
+	producers     map[protocol.ProducerID]*producer
+	unstable      unstable
+	verifications map[protocol.ProducerID]verification
+	postponed     map[protocol.ProducerID]postponed
 
 	fullUntilMs int64 // see Admit
 	census      census
@@ -176,7 +176,7 @@ func (s *State) Applied(h *batch.Header, nowMs int64) {
 	if !h.Attributes.Transactional() {
 		return
 	}
-	s.dropCheck(h.ProducerID, h.ProducerEpoch)
+	s.dropVerification(h.ProducerID, h.ProducerEpoch)
 	if p.txnFirst < 0 {
 		p.txnFirst = h.BaseOffset
 		s.unstable.begin(p.txnFirst)
@@ -273,9 +273,9 @@ func (s *State) Expire(nowMs, afterMs int64) (expired int) {
 			expired++
 		}
 	}
-	for id, c := range s.checks {
+	for id, c := range s.verifications {
 		if nowMs-c.seenMs >= afterMs {
-			delete(s.checks, id)
+			delete(s.verifications, id)
 		}
 	}
 	return expired

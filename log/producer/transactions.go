@@ -31,12 +31,12 @@ const open protocol.Offset = math.MaxInt64
 
 // unstable are the transactions that are open, and those whose marker may not be committed yet, by first offset.
 type unstable struct {
-	all  []transaction
-	room int // how many there may be before it is worth looking for those that are over
+	all     []transaction
+	sweepAt int // with more transactions than this, those that are over are worth removing
 }
 
-// leastRoom is below what a sweep saves nothing.
-const leastRoom = 64
+// leastSweep is the fewest transactions for which a sweep saves memory.
+const leastSweep = 64
 
 func (u *unstable) begin(first protocol.Offset) {
 	u.all = append(u.all, transaction{first, open})
@@ -59,7 +59,7 @@ func (u *unstable) end(first, marker protocol.Offset) (next protocol.Offset) {
 // commit forgets the transactions whose markers lie below the high watermark.
 func (u *unstable) commit(high protocol.Offset) {
 	u.all = slices.DeleteFunc(u.all, func(t transaction) bool { return t.marker < high })
-	u.room = max(leastRoom, 2*len(u.all))
+	u.sweepAt = max(leastSweep, 2*len(u.all))
 }
 
 // FirstUnstable is the oldest transaction that holds the last stable offset back: where it begins, and the offset that the high watermark has to pass before it does not any more (the largest there is while
@@ -76,7 +76,7 @@ func (s *State) FirstUnstable() (first, until protocol.Offset, ok bool) {
 func (s *State) Committed(high protocol.Offset) { s.unstable.commit(high) }
 
 // Crowded tells whether transactions that are over may take up memory, as one stays open before them.
-func (s *State) Crowded() bool { return len(s.unstable.all) > max(s.unstable.room, leastRoom) }
+func (s *State) Crowded() bool { return len(s.unstable.all) > max(s.unstable.sweepAt, leastSweep) }
 
 // Decided ends the open transactions that begin before offset, without a marker: compaction has removed that, with all that it stood for.
 func (s *State) Decided(before protocol.Offset) {
@@ -99,18 +99,20 @@ func (s *State) restoreUnstable() {
 	slices.SortFunc(s.unstable.all, func(a, b transaction) int { return int(max(-1, min(1, a.first-b.first))) })
 }
 
-// Proof is what a leader knows of a transactional batch besides the batch (KIP-890). The zero value demands nothing.
+// Proof is what a leader knows of a transactional batch besides the batch (KIP-890). The zero value requires nothing.
 type Proof struct {
-	Needed bool   // a batch that begins a transaction here is refused without the guard of a check
-	Guard  uint64 // what Enlist gave before the check; 0: it gave none
-	// Bumps says that the producer raises its epoch with every transaction: then its first batch has sequence 0, also where nothing is remembered of it.
-	Bumps bool
+	Needed bool   // a batch that begins a transaction here is refused without a valid guard
+	Guard  uint64 // what StartVerification returned
+	// TransactionV2 says that the producer raises its epoch with every transaction. Its first batch then has sequence
+	// 0, even if the log has no state for it.
+	TransactionV2 bool
 	// RestartsAt lets a batch have any sequence, if the producer's last batch ends there.
 	RestartsAt protocol.Offset
 }
 
-// check is a question to the coordinator that is under way, or was answered and not used yet: whether a producer's transaction has this partition.
-type check struct {
+// verification is a pending question to the coordinator, or an answer that no batch has used yet: whether a producer's
+// transaction includes this partition.
+type verification struct {
 	guard  uint64
 	epoch  protocol.ProducerEpoch
 	lowest protocol.Sequence // seen in that epoch: later batches may not overtake it
@@ -120,25 +122,26 @@ type check struct {
 // guards is the last one that was given out: none is given twice, also not after a state was loaded again.
 var guards atomic.Uint64
 
-// Enlist begins the check of a transactional batch: 0 if the producer's transaction is known to be under way, else a guard that a marker makes void (Kafka's VerificationGuard).
-func (s *State) Enlist(h *batch.Header, nowMs int64) (guard uint64) {
+// StartVerification returns 0 if the batch's producer has an open transaction here. Otherwise it returns a guard, which
+// the next marker invalidates (Kafka's VerificationGuard).
+func (s *State) StartVerification(h *batch.Header, nowMs int64) (guard uint64) {
 	if s.inTransaction(h) {
 		return 0
 	}
-	c, ok := s.checks[h.ProducerID]
+	c, ok := s.verifications[h.ProducerID]
 	switch {
 	case !ok:
-		s.evictChecks()
-		c = check{guard: guards.Add(1), epoch: h.ProducerEpoch, lowest: h.BaseSequence, seenMs: nowMs}
+		s.evictVerifications()
+		c = verification{guard: guards.Add(1), epoch: h.ProducerEpoch, lowest: h.BaseSequence, seenMs: nowMs}
 	case h.ProducerEpoch > c.epoch:
 		c.epoch, c.lowest = h.ProducerEpoch, h.BaseSequence
 	case h.ProducerEpoch == c.epoch:
 		c.lowest = min(c.lowest, h.BaseSequence)
 	}
-	if s.checks == nil {
-		s.checks = map[protocol.ProducerID]check{}
+	if s.verifications == nil {
+		s.verifications = map[protocol.ProducerID]verification{}
 	}
-	s.checks[h.ProducerID] = c
+	s.verifications[h.ProducerID] = c
 	return c.guard
 }
 
@@ -153,7 +156,7 @@ func (s *State) checkProof(h *batch.Header, proof Proof) error {
 	if s.inTransaction(h) {
 		return nil
 	}
-	c, ok := s.checks[h.ProducerID]
+	c, ok := s.verifications[h.ProducerID]
 	if proof.Needed && (!ok || c.guard != proof.Guard) {
 		return protocol.Errorf(kerr.InvalidTxnState, "a batch of producer %d was not part of an ongoing transaction", h.ProducerID)
 	}
@@ -162,7 +165,7 @@ func (s *State) checkProof(h *batch.Header, proof Proof) error {
 	}
 	p := s.producers[h.ProducerID]
 	switch {
-	case proof.Bumps && h.BaseSequence != 0 && (p == nil || len(p.window) == 0):
+	case proof.TransactionV2 && h.BaseSequence != 0 && (p == nil || len(p.window) == 0):
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber,
 			"producer %d starts with sequence number %d: expected 0, because the partition has no state for it",
 			h.ProducerID, h.BaseSequence)
@@ -172,24 +175,25 @@ func (s *State) checkProof(h *batch.Header, proof Proof) error {
 	return nil
 }
 
-// MarkerWritten makes void what was checked before a transaction ended: a late batch is none of the next one. If the epoch was raised by the transaction's end, a check in that epoch is about the next one, and
-// stays: its coordinator answers when this marker is written.
+// MarkerWritten invalidates a verification that began before the transaction ended, so that a late batch does not join
+// the next one. If the marker has raised the producer's epoch, a verification in that epoch belongs to the next
+// transaction and stays: its coordinator answers once this marker is written.
 func (s *State) MarkerWritten(id protocol.ProducerID, epoch protocol.ProducerEpoch, version int16) {
 	if version >= bumpedEpochs {
 		epoch--
 	}
-	s.dropCheck(id, epoch)
+	s.dropVerification(id, epoch)
 }
 
-// dropCheck ends the check of a producer, up to an epoch: its transaction is known here now, or has ended.
-func (s *State) dropCheck(id protocol.ProducerID, epoch protocol.ProducerEpoch) {
-	if c, ok := s.checks[id]; ok && c.epoch <= epoch {
-		delete(s.checks, id)
+// dropVerification ends a producer's verification up to an epoch, because its transaction has begun here or has ended.
+func (s *State) dropVerification(id protocol.ProducerID, epoch protocol.ProducerEpoch) {
+	if c, ok := s.verifications[id]; ok && c.epoch <= epoch {
+		delete(s.verifications, id)
 	}
 }
 
-// DropChecks makes void all that was checked: another broker leads.
-func (s *State) DropChecks() { s.checks, s.postponed = nil, nil }
+// DropVerifications invalidates all guards, because another broker leads.
+func (s *State) DropVerifications() { s.verifications, s.postponed = nil, nil }
 
 // bumpedEpochs is the transaction.version from which on the coordinator raises a producer's epoch with every transaction, before it writes the markers.
 const bumpedEpochs = 2

@@ -30,7 +30,7 @@ func TestCommittedTransactionsAreForgotten(t *testing.T) {
 		}
 		most = max(most, len(s.unstable.all))
 	}
-	if first, until, ok := s.FirstUnstable(); !ok || first != 5 || until != open || most > 2*leastRoom {
+	if first, until, ok := s.FirstUnstable(); !ok || first != 5 || until != open || most > 2*leastSweep {
 		t.Fatalf("first unstable %d until %d, %v; up to %d remembered", first, until, ok, most)
 	}
 	s.Decided(5)
@@ -48,12 +48,12 @@ func TestCommittedTransactionsAreForgotten(t *testing.T) {
 func TestChecksEnd(t *testing.T) {
 	var s State
 	h := in(transactional, data(0, 0, 1))
-	first := s.Enlist(h, 0)
-	if again := s.Enlist(h, 0); first == 0 || again != first {
+	first := s.StartVerification(h, 0)
+	if again := s.StartVerification(h, 0); first == 0 || again != first {
 		t.Fatalf("guards %d and %d", first, again)
 	}
 	s.Expire(10, 10)
-	second := s.Enlist(h, 10)
+	second := s.StartVerification(h, 10)
 	if second == first {
 		t.Fatal("an old check counts")
 	}
@@ -68,10 +68,10 @@ func TestChecksEnd(t *testing.T) {
 		t.Fatal("a later batch overtook an earlier one")
 	}
 	s.Applied(h, 10)
-	if s.Enlist(h, 10) != 0 {
+	if s.StartVerification(h, 10) != 0 {
 		t.Fatal("a transaction that is under way needs no check")
 	}
-	if s.Enlist(in(transactional, data(1, 0, 1)), 10) == 0 {
+	if s.StartVerification(in(transactional, data(1, 0, 1)), 10) == 0 {
 		t.Fatal("the next epoch's transaction needs one")
 	}
 }

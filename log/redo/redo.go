@@ -1,30 +1,35 @@
-// Package redo is a log directory's redo log: what many partitions have appended, once more in one file, so that one sync makes all of it durable. Their own files are synced later,
-// a few for megabytes; after a power cut they get back from here what they have lost.
+// Package redo is the format of a log directory's write-ahead log, the redo log. It holds a second copy of many
+// partitions' small appends, so that one sync makes all of them durable. The segments are synced later. After a power
+// loss, Replay restores the bytes that they have lost.
 //
-// Nothing here knows logs: an entry is bytes at a position of a file in a partition's folder. The redo log is two files that are written in turn, lap after lap. Who writes decides when a lap begins: what the lap
-// before the last one held must be durable in its own files by then, and forgotten (see Log.Forgetting), because it is overwritten. Overwriting is the point: a file that keeps its size and its blocks is synced without a commit of the file system's journal,
-// which costs two thirds of what a sync of an appended file does.
+// The package knows nothing of records: an entry is bytes at a position of a segment file. The log is two files that
+// are overwritten in alternation, and one use of a file is a generation. Overwriting keeps a file's size and blocks, so
+// its sync needs no commit of the file system's journal, which is two thirds of the cost. The caller begins each
+// generation, after it has synced the segments of the one that is overwritten and invalidated that one.
 //
-// Nobody reads it but after a crash, so it is written past the page cache where that can be (vfs.Direct), in whole blocks: with what the first one had before, and zeros to the end of the last.
+// The files are read only after a crash, so they are written with direct I/O where possible (vfs.Direct). Such a write
+// covers whole blocks: it repeats the start of its first block, and fills its last one with zeros.
 //
-// There are no goroutines; callers order all calls. What is durable when: all entries before a Sync that returned nil. Start reading at Log.Sync, then Replay.
+// The package has no goroutines, and the caller orders all calls. An entry is durable once a later Sync has returned
+// nil. Start reading at Log.Sync, then Replay.
 //
-// A file is a row of frames, each written at once:
+// A file is a sequence of frames, each of which is written at once:
 //
-//	lap       8 bytes  the same in all frames of a file that count
-//	number    4 bytes  0, 1, 2 … in its lap
-//	length    4 bytes  of what follows the header
-//	checksum  4 bytes  CRC-32C of the rest of the frame
+//	generation  8 bytes  the same in all valid frames of a file
+//	number      4 bytes  0, 1, 2 … within the generation
+//	length      4 bytes  of what follows the header
+//	checksum    4 bytes  CRC-32C of the rest of the frame
 //	entries
 //
-// and an entry is
+// An entry is:
 //
-//	folder    2 bytes of length, and the name
-//	base      8 bytes  the offset that the segment is named for; -1: what was said of the folder before is void
-//	position  8 bytes  of the bytes in the segment's .log file
-//	bytes     4 bytes of length, and the bytes
+//	directory   2 bytes of length, and the name of the partition's directory
+//	base        8 bytes  the segment's base offset; -1 invalidates the directory's earlier entries
+//	position    8 bytes  of the bytes in the segment's .log file
+//	bytes       4 bytes of length, and the bytes
 //
-// Integers are big-endian. The first frame that is torn, of another lap or out of turn ends a file: what lies behind is of an earlier lap.
+// Integers are big-endian. A file ends at the first frame that is torn, of another generation or out of sequence. The
+// bytes after it are from an earlier generation.
 package redo
 
 import (
@@ -47,75 +52,79 @@ var Names = [2]string{"ottla.redo-0", "ottla.redo-1"}
 const (
 	frameHeader = 20
 	entryHeader = 2 + 8 + 8 + 4
-	// maxFrame bounds a frame and so the memory of who writes or reads; an entry has to fit into one.
+	// maxFrame bounds a frame, and so the memory of the writer and the reader. An entry must fit into one frame.
 	maxFrame = 256 << 10
-	// MaxBytes is what one entry takes at most.
+	// MaxBytes is the most segment bytes in one entry.
 	MaxBytes = 128 << 10
 	// eraseBytes is the most that is overwritten with zeros at the end of a generation.
 	eraseBytes = 1 << 20
 
-	void protocol.Offset = -1
+	// invalidation is the base offset of an entry that invalidates its directory's earlier entries.
+	invalidation protocol.Offset = -1
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Log writes. The zero value does not work: see New.
+// Log writes the redo log. Create one with New.
 type Log struct {
-	fs    vfs.FS
-	dir   string
-	room  [2]int64    // bytes that are allocated for each file
-	files [2]vfs.File // nil until the first lap in it
-	block int64       // writes begin and end on multiples of it: 1, or vfs.DirectBlock
+	fs        vfs.FS
+	dir       string
+	allocated [2]int64    // bytes of each file
+	files     [2]vfs.File // nil before the first write
+	block     int64       // writes begin and end on multiples of it: 1, or vfs.DirectBlock
 
-	remains  [2]int64 // each file has only zeros from here on
+	nonzero  [2]int64 // each file has only zeros after so many bytes
 	previous int64    // the size of the generation before this one
 
-	lap    uint64
-	number uint32  // of the next frame
-	at     int64   // where it goes
-	blocks []byte  // the file from the beginning of that block on
-	huge   *[]byte // owns blocks once a sync has needed several frames
-	ended  int64   // bytes of the frames in blocks that are complete, and not written yet
-	frames uint32  // their number
-	frame  []byte  // under way, in blocks; its header is written last
+	generation uint64
+	number     uint32  // of the next frame
+	at         int64   // where it goes
+	blocks     []byte  // the file from the beginning of that block on
+	huge       *[]byte // owns blocks once a sync has needed several frames
+	ended      int64   // bytes of the frames in blocks that are complete, and not written yet
+	frames     uint32  // their number
+	frame      []byte  // the current one, in blocks; its header is written last
 }
 
-// New is the redo log of a directory that has none: Replay and Remove come before. For each of its files room bytes are allocated before it is used, so that a full disk does not keep a lap from
-// being ended.
+// New returns the redo log of a directory that has none, so Replay and Remove come first. Each file gets size bytes
+// before it is used, so that a full disk cannot keep a generation from ending.
 //
-// Nobody can guess the number of its first lap: records are clients' bytes, and what an earlier lap has left of them behind the newest frame must not pass for the next one.
-func New(fsys vfs.FS, dir string, room int64) *Log {
-	return &Log{fs: fsys, dir: dir, room: [2]int64{room, room}, block: 1, lap: rand.Uint64()>>1 | 1}
+// The first generation's number is random. Records are clients' bytes, and those that an earlier generation has left
+// after the newest frame must not pass for the next frame.
+func New(fsys vfs.FS, dir string, size int64) *Log {
+	return &Log{fs: fsys, dir: dir, allocated: [2]int64{size, size}, block: 1, generation: rand.Uint64()>>1 | 1}
 }
 
 // Generation is the number of the current generation, never 0.
-func (l *Log) Generation() uint64 { return l.lap }
+func (l *Log) Generation() uint64 { return l.generation }
 
-// Size is how many bytes this lap has so far.
+// Size returns the bytes of the current generation.
 func (l *Log) Size() int64 { return l.at }
 
 // IsOpen reports whether the files exist.
 func (l *Log) IsOpen() bool { return l.files[0] != nil }
 
-// Grow extends the space of the current generation's file to room bytes. It fails before the first write.
-func (l *Log) Grow(room int64) error {
+// Grow extends the space of the current generation's file to size bytes. It fails before the first write.
+func (l *Log) Grow(size int64) error {
 	if l.files[0] == nil {
 		return fs.ErrClosed
 	}
-	i := l.lap % 2
-	if room <= l.room[i] {
+	i := l.generation % 2
+	if size <= l.allocated[i] {
 		return nil
 	}
-	if err := l.files[i].Allocate(l.room[i], room-l.room[i]); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	err := l.files[i].Allocate(l.allocated[i], size-l.allocated[i])
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
-	l.room[i] = room
+	l.allocated[i] = size
 	return nil
 }
 
-// Add notes n bytes (at most MaxBytes) that lie in the segment named for base of a partition's folder, from position on; read fills in the bytes. They count after Sync.
-func (l *Log) Add(folder string, base protocol.Offset, position int64, n int, read func([]byte) error) error {
-	if len(l.frame)+entryHeader+len(folder)+n > maxFrame {
+// Add appends an entry for n bytes, at most MaxBytes, at a position of the segment base in the partition's directory
+// dir. read fills in the bytes. The entry is durable after Sync.
+func (l *Log) Add(dir string, base protocol.Offset, position int64, n int, read func([]byte) error) error {
+	if len(l.frame)+entryHeader+len(dir)+n > maxFrame {
 		l.endFrame()
 		l.useHugePage()
 		if vfs.DirectBlock+l.ended+maxFrame > int64(len(l.blocks)) {
@@ -126,8 +135,8 @@ func (l *Log) Add(folder string, base protocol.Offset, position int64, n int, re
 	}
 	l.begin()
 	before := len(l.frame)
-	l.frame = binary.BigEndian.AppendUint16(l.frame, uint16(len(folder)))
-	l.frame = append(l.frame, folder...)
+	l.frame = binary.BigEndian.AppendUint16(l.frame, uint16(len(dir)))
+	l.frame = append(l.frame, dir...)
 	l.frame = binary.BigEndian.AppendUint64(l.frame, uint64(base))
 	l.frame = binary.BigEndian.AppendUint64(l.frame, uint64(position))
 	l.frame = binary.BigEndian.AppendUint32(l.frame, uint32(n))
@@ -140,9 +149,10 @@ func (l *Log) Add(folder string, base protocol.Offset, position int64, n int, re
 	return nil
 }
 
-// Void says that nothing that was noted of the folder so far is to be done again: its files are about to be replaced or removed. It counts after Sync.
-func (l *Log) Void(folder string) error {
-	return l.Add(folder, void, 0, 0, func([]byte) error { return nil })
+// Invalidate keeps a replay from restoring the earlier entries of a partition's directory, whose files are about to be
+// replaced or removed. It takes effect with Sync.
+func (l *Log) Invalidate(dir string) error {
+	return l.Add(dir, invalidation, 0, 0, func([]byte) error { return nil })
 }
 
 // useHugePage lets one write take several frames, so that they cost one round trip.
@@ -170,15 +180,15 @@ func (l *Log) Sync() error {
 	if err := l.write(); err != nil {
 		return err
 	}
-	f := l.files[l.lap%2]
+	f := l.files[l.generation%2]
 	if f == nil {
 		return nil // nothing was ever added
 	}
-	return final(f.SyncData())
+	return asPermanent(f.SyncData())
 }
 
-// final is the error of a sync as one that nobody takes for a full disk that gets room again: what was written before may be gone.
-func final(err error) error {
+// asPermanent hides a full disk in the error of a sync. No caller may retry that, because earlier writes may be lost.
+func asPermanent(err error) error {
 	if vfs.DiskFull(err) {
 		return errors.New(err.Error())
 	}
@@ -188,13 +198,13 @@ func final(err error) error {
 // Drop forgets what was added since the last Sync.
 func (l *Log) Drop() { l.frame, l.ended, l.frames = l.frame[:0], 0, 0 }
 
-// endFrame gives the frame under way its header.
+// endFrame writes the header of the current frame.
 func (l *Log) endFrame() {
 	b := l.frame
 	if len(b) == 0 {
 		return
 	}
-	binary.BigEndian.PutUint64(b, l.lap)
+	binary.BigEndian.PutUint64(b, l.generation)
 	binary.BigEndian.PutUint32(b[8:], l.number+l.frames)
 	binary.BigEndian.PutUint32(b[12:], uint32(len(b)-frameHeader))
 	binary.BigEndian.PutUint32(b[16:], checksum(b))
@@ -214,10 +224,10 @@ func (l *Log) write() error {
 	end := before + l.ended
 	whole := l.blocks[:l.roundUp(end)]
 	clear(whole[end:])
-	if _, err := l.files[l.lap%2].WriteAt(whole, l.at-before); err != nil {
+	if _, err := l.files[l.generation%2].WriteAt(whole, l.at-before); err != nil {
 		return err
 	}
-	l.remains[l.lap%2] = max(l.remains[l.lap%2], l.at-before+int64(len(whole)))
+	l.nonzero[l.generation%2] = max(l.nonzero[l.generation%2], l.at-before+int64(len(whole)))
 	copy(l.blocks, whole[end-end%l.block:end])
 	l.number += l.frames
 	l.at += l.ended
@@ -233,7 +243,8 @@ func checksum(frame []byte) uint32 {
 	return crc32.Update(crc32.Checksum(frame[:16], castagnoli), castagnoli, frame[frameHeader:])
 }
 
-// open makes both files, if there are none. They have their room and durable names before anything in them counts: who has entries here can void them on a full disk.
+// open creates both files on first use. Their space and names are durable before any entry is, so that entries can be
+// invalidated on a full disk.
 func (l *Log) open() error {
 	if l.files[0] != nil {
 		return nil
@@ -244,7 +255,7 @@ func (l *Log) open() error {
 		if files[i], err = l.fs.Create(path.Join(l.dir, name)); err != nil {
 			break
 		}
-		if err = files[i].Allocate(0, l.room[i]); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		if err = files[i].Allocate(0, l.allocated[i]); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			break
 		}
 		err = nil
@@ -267,13 +278,14 @@ func (l *Log) open() error {
 	return err
 }
 
-// Forgetting is the call that makes the lap before this one void, durably: all that it stands for is durable in its own files. It may run beside the other calls, but NextGeneration waits for it. Without it the old lap
-// would count until the new one has overwritten it, and in part if a power cut has torn that: with entries that were void, perhaps.
+// PreviousInvalidator returns a function that durably invalidates the previous generation, whose segments must be
+// synced by then. The function may run beside other calls, except NextGeneration. Without it, a power loss during the
+// overwrite could leave a part of the old generation valid, with entries that later ones had invalidated.
 //
-// The call then erases some of the file, so that deleted records do not stay in it. It spares a large generation,
+// The function then erases some of the file, so that deleted records do not stay in it. It spares a large generation,
 // which is as likely to be overwritten by the next, and which a busy disk has no time to write again.
-func (l *Log) Forgetting() func() error {
-	i := (l.lap + 1) % 2
+func (l *Log) PreviousInvalidator() func() error {
+	i := (l.generation + 1) % 2
 	f, size, spared := l.files[i], l.roundUp(frameHeader), int64(0)
 	if l.previous > eraseBytes {
 		spared = l.roundUp(l.previous)
@@ -286,32 +298,33 @@ func (l *Log) Forgetting() func() error {
 			return err
 		}
 		if err := f.SyncData(); err != nil {
-			return final(err)
+			return asPermanent(err)
 		}
 		return l.erase(i, spared)
 	}
 }
 
-// erase overwrites up to eraseBytes at the end of what file i has from position from on. The file must be void
-// durably: a power loss could otherwise leave an entry without the later one that voids it.
+// erase zeroes up to eraseBytes at the end of what file i has after position from. The file must be durably invalid. A
+// power loss could otherwise leave an entry without the later one that invalidates it.
 func (l *Log) erase(i uint64, from int64) error {
-	from = max(from, l.remains[i]-eraseBytes)
-	if from >= l.remains[i] {
+	from = max(from, l.nonzero[i]-eraseBytes)
+	if from >= l.nonzero[i] {
 		return nil
 	}
-	if _, err := l.files[i].WriteAt(vfs.Aligned(int(l.remains[i]-from)), from); err != nil {
+	if _, err := l.files[i].WriteAt(vfs.Aligned(int(l.nonzero[i]-from)), from); err != nil {
 		return err
 	}
-	l.remains[i] = from
-	return final(l.files[i].SyncData())
+	l.nonzero[i] = from
+	return asPermanent(l.files[i].SyncData())
 }
 
-// HasRemains reports whether a file has bytes that are not erased. It must not run beside Forgetting's call.
-func (l *Log) HasRemains() bool { return l.IsOpen() && l.remains != [2]int64{} }
+// NeedsErasing reports whether a file has bytes that are not erased. It must not run beside the function of
+// PreviousInvalidator.
+func (l *Log) NeedsErasing() bool { return l.IsOpen() && l.nonzero != [2]int64{} }
 
 // NextGeneration begins the next generation, which overwrites the previous one's file. All entries must be synced or
 // dropped.
-func (l *Log) NextGeneration() { l.lap, l.number, l.at, l.previous = l.lap+1, 0, 0, l.at }
+func (l *Log) NextGeneration() { l.generation, l.number, l.at, l.previous = l.generation+1, 0, 0, l.at }
 
 // Close closes the files and leaves them.
 func (l *Log) Close() error {
@@ -325,58 +338,58 @@ func (l *Log) Close() error {
 	return errors.Join(errs...)
 }
 
-// Remove deletes a directory's redo log, durably. All that it stands for is durable in its own files.
+// Remove durably deletes a directory's redo log. The segments that it covers must be synced.
 func Remove(fsys vfs.FS, dir string) error {
-	laps, err := openLaps(fsys, dir)
+	files, err := openFiles(fsys, dir)
 	if err != nil {
 		return err
 	}
-	// The older one goes first, durably: the newer may say what is void in it.
-	for _, l := range laps {
+	// The older one goes first, durably: the newer one may invalidate its entries.
+	for _, l := range files {
 		if err := errors.Join(l.file.Close(), fsys.Remove(l.name), fsys.SyncDir(dir)); err != nil {
 			return err
 		}
 	}
-	if len(laps) == 0 {
-		return fsys.SyncDir(dir) // who removed them may have been killed before this
+	if len(files) == 0 {
+		return fsys.SyncDir(dir) // the process that removed them may have been killed before this sync
 	}
 	return nil
 }
 
-// Entry is bytes that a file had when they were noted.
+// Entry is a copy of some bytes of a segment.
 type Entry struct {
-	Folder   string
+	Dir      string          // the name of the partition's directory
 	Base     protocol.Offset // the segment's
 	Position int64           // in its .log file
 	Bytes    []byte          // valid until the next entry
 }
 
-// Replay gives do all entries of a directory's redo log that are not void, in the order in which they were noted. Without one there are none.
+// Replay calls do for each valid entry of a directory's redo log, oldest first. A missing redo log has no entries.
 func Replay(fsys vfs.FS, dir string, do func(Entry) error) error {
-	laps, err := openLaps(fsys, dir)
+	files, err := openFiles(fsys, dir)
 	if err != nil {
 		return err
 	}
-	for _, l := range laps {
+	for _, l := range files {
 		defer l.file.Close()
 	}
-	voided := map[string]int{} // folder → how many entries of all are before its last void one
+	invalidated := map[string]int{} // for each directory, the number of its last invalidation among all entries
 	n := 0
 	count := func(e Entry) error {
-		if n++; e.Base == void {
-			voided[e.Folder] = n
+		if n++; e.Base == invalidation {
+			invalidated[e.Dir] = n
 		}
 		return nil
 	}
-	for _, l := range laps {
+	for _, l := range files {
 		if err := l.each(count); err != nil {
 			return err
 		}
 	}
 	n = 0
-	for _, l := range laps {
+	for _, l := range files {
 		err := l.each(func(e Entry) error {
-			if n++; n <= voided[e.Folder] {
+			if n++; n <= invalidated[e.Dir] {
 				return nil
 			}
 			return do(e)
@@ -388,42 +401,42 @@ func Replay(fsys vfs.FS, dir string, do func(Entry) error) error {
 	return nil
 }
 
-// openLaps opens what there is, the older lap first.
-func openLaps(fsys vfs.FS, dir string) ([]*lap, error) {
-	var laps []*lap
+// openFiles opens the files that exist, the older generation first.
+func openFiles(fsys vfs.FS, dir string) ([]*replayFile, error) {
+	var files []*replayFile
 	for _, name := range Names {
-		l, err := openLap(fsys, path.Join(dir, name))
+		l, err := openFile(fsys, path.Join(dir, name))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
-			for _, l := range laps {
+			for _, l := range files {
 				err = errors.Join(err, l.file.Close())
 			}
 			return nil, err
 		}
-		laps = append(laps, l)
+		files = append(files, l)
 	}
-	if len(laps) == 2 && laps[0].number > laps[1].number {
-		laps[0], laps[1] = laps[1], laps[0]
+	if len(files) == 2 && files[0].number > files[1].number {
+		files[0], files[1] = files[1], files[0]
 	}
-	return laps, nil
+	return files, nil
 }
 
-// lap is a file that is read.
-type lap struct {
+// replayFile is one file of a redo log, open for reading.
+type replayFile struct {
 	name   string
 	file   vfs.File
 	size   int64
-	number uint64 // 0: nothing in it counts
+	number uint64 // of the generation; 0 if the file is invalid
 }
 
-func openLap(fsys vfs.FS, name string) (*lap, error) {
+func openFile(fsys vfs.FS, name string) (*replayFile, error) {
 	f, err := fsys.OpenReadOnly(name)
 	if err != nil {
 		return nil, err
 	}
-	l := &lap{name: name, file: f}
+	l := &replayFile{name: name, file: f}
 	if l.size, err = f.Size(); err == nil {
 		var head [8]byte
 		if _, err = f.ReadAt(head[:], 0); err == nil {
@@ -438,8 +451,8 @@ func openLap(fsys vfs.FS, name string) (*lap, error) {
 	return l, nil
 }
 
-// each gives do the entries of all frames that count.
-func (l *lap) each(do func(Entry) error) error {
+// each calls do for the entries of all valid frames.
+func (l *replayFile) each(do func(Entry) error) error {
 	if l.number == 0 {
 		return nil
 	}
@@ -451,7 +464,8 @@ func (l *lap) each(do func(Entry) error) error {
 			return err
 		}
 		n := int64(binary.BigEndian.Uint32(head[12:]))
-		if binary.BigEndian.Uint64(head[:]) != l.number || binary.BigEndian.Uint32(head[8:]) != number || n > maxFrame || at+frameHeader+n > l.size {
+		isNext := binary.BigEndian.Uint64(head[:]) == l.number && binary.BigEndian.Uint32(head[8:]) == number
+		if !isNext || n > maxFrame || at+frameHeader+n > l.size {
 			return nil
 		}
 		frame = slices.Grow(frame, int(frameHeader+n))
@@ -482,7 +496,7 @@ func entries(b []byte, do func(Entry) error) error {
 		if len(b) < entryHeader+n {
 			return errMalformed
 		}
-		e.Folder, b = string(b[2:2+n]), b[2+n:]
+		e.Dir, b = string(b[2:2+n]), b[2+n:]
 		e.Base, e.Position = protocol.Offset(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))
 		size := int(binary.BigEndian.Uint32(b[16:]))
 		if b = b[20:]; len(b) < size || e.Position < 0 {

@@ -37,7 +37,7 @@ func replayed(t testing.TB, fsys vfs.FS) []string {
 	t.Helper()
 	var out []string
 	must(t, Replay(fsys, "d", func(e Entry) error {
-		out = append(out, fmt.Sprintf("%s/%d@%d %s", e.Folder, e.Base, e.Position, e.Bytes))
+		out = append(out, fmt.Sprintf("%s/%d@%d %s", e.Dir, e.Base, e.Position, e.Bytes))
 		return nil
 	}))
 	return out
@@ -75,7 +75,7 @@ func TestWhatWasNotedComesBackInOrder(t *testing.T) {
 	must(t, l.Sync())
 	expect(t, disk, "t-0/0@0 a", "t-1/7@100 b", "t-0/0@1 c", "t-0/0@2 d")
 
-	l.NextGeneration() // overwrites the first lap, of which a second frame is left behind the new one
+	l.NextGeneration() // overwrites the first generation, of which a second frame is left behind the new one
 	add(t, l, "t-1", 7, 101, "e")
 	must(t, l.Sync())
 	expect(t, disk, "t-0/0@2 d", "t-1/7@101 e")
@@ -96,7 +96,7 @@ func TestWholeBlocksKeepTheFramesBefore(t *testing.T) {
 	for i := range int64(200) {
 		if i%50 == 49 {
 			l.NextGeneration()
-			must(t, l.Forgetting()())
+			must(t, l.PreviousInvalidator()())
 			want = nil
 		}
 		add(t, l, "t-0", 0, i, "dropped")
@@ -132,7 +132,7 @@ func TestOnTheMachinesDisk(t *testing.T) {
 			expect(t, disk, want...)
 		}
 		l.NextGeneration()
-		must(t, l.Forgetting()())
+		must(t, l.PreviousInvalidator()())
 	}
 	must(t, l.Close())
 }
@@ -144,7 +144,7 @@ func TestWhatIsVoidStaysAway(t *testing.T) {
 	add(t, l, "t-1", 0, 0, "b")
 	must(t, l.Sync())
 	l.NextGeneration()
-	must(t, l.Void("t-0"))
+	must(t, l.Invalidate("t-0"))
 	must(t, l.Sync())
 	expect(t, disk, "t-1/0@0 b")
 	add(t, l, "t-0", 0, 0, "anew")
@@ -165,8 +165,8 @@ func TestLargeEntriesGetFramesOfTheirOwn(t *testing.T) {
 	expect(t, disk, want...)
 }
 
-// A frame that was cut or changed anywhere ends its lap, and what was synced before it counts.
-func TestATornFrameEndsALap(t *testing.T) {
+// A frame that was cut or changed anywhere ends its generation, and what was synced before it counts.
+func TestATornFrameEndsAGeneration(t *testing.T) {
 	disk := newDisk(t)
 	l := New(disk, "d", 1<<20)
 	add(t, l, "t-0", 0, 0, "a")
@@ -215,7 +215,7 @@ func FuzzReplay(f *testing.F) {
 	disk := newDisk(f)
 	l := New(disk, "d", 1<<20)
 	add(f, l, "t-0", 0, 0, "a")
-	must(f, l.Void("t-1"))
+	must(f, l.Invalidate("t-1"))
 	must(f, l.Sync())
 	file, err := disk.Open(path.Join("d", Names[1]))
 	must(f, err)
@@ -242,16 +242,16 @@ func FuzzReplay(f *testing.F) {
 
 // TestACutWhileTheFilesAreRemoved: what is left may not say less of what is void than of what is to be put back.
 func TestACutWhileTheFilesAreRemoved(t *testing.T) {
-	for lap := range 2 { // either file may be the older one
+	for generation := range 2 { // either file may be the older one
 		disk := newDisk(t)
 		l := New(disk, "d", 1<<20)
-		for range lap {
+		for range generation {
 			l.NextGeneration()
 		}
 		add(t, l, "t-0", 0, 0, "a")
 		must(t, l.Sync())
 		l.NextGeneration()
-		must(t, l.Void("t-0"))
+		must(t, l.Invalidate("t-0"))
 		must(t, l.Sync())
 		faulty := vfs.NewFaulty(disk)
 		look := func() {
@@ -264,25 +264,26 @@ func TestACutWhileTheFilesAreRemoved(t *testing.T) {
 	}
 }
 
-// TestACutWhileALapIsOverwritten: what was void in the old lap stays so, however much of the new one's first frame is on the disk.
-func TestACutWhileALapIsOverwritten(t *testing.T) {
+// TestACutWhileAGenerationIsOverwritten: what was void in the old generation stays so, however much of the new one's
+// first frame is on the disk.
+func TestACutWhileAGenerationIsOverwritten(t *testing.T) {
 	disk := newDisk(t)
 	l := New(disk, "d", 1<<20)
 	add(t, l, "t-0", 0, 0, "a")
 	must(t, l.Sync())
 	add(t, l, "t-1", 0, 0, string(make([]byte, 2000)))
 	must(t, l.Sync())
-	must(t, l.Void("t-0"))
+	must(t, l.Invalidate("t-0"))
 	must(t, l.Sync())
 	l.NextGeneration()
-	must(t, l.Forgetting()())
+	must(t, l.PreviousInvalidator()())
 	l.NextGeneration()
 	add(t, l, "t-2", 0, 0, string(make([]byte, 10000)))
 	must(t, l.write())
 	for seed := range uint64(100) {
 		must(t, Replay(disk.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.5), "d", func(e Entry) error {
-			if e.Folder != "t-2" {
-				t.Fatalf("seed %d: %s is put back", seed, e.Folder)
+			if e.Dir != "t-2" {
+				t.Fatalf("seed %d: %s is put back", seed, e.Dir)
 			}
 			return nil
 		}))

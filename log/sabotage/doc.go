@@ -12,7 +12,7 @@ const (
 	SkipFsync Bug = "skip-fsync"
 	// AckEarly: the durable end moves on, and is told, before the flush.
 	AckEarly Bug = "ack-early"
-	// SkipDirSync: a flush does not sync the folders whose names are new.
+	// SkipDirSync: a flush does not sync the directories whose names are new.
 	SkipDirSync Bug = "skip-dir-sync"
 	// SkipContentBarrier: a burst renames its files, and acknowledges its records, without having synced them.
 	SkipContentBarrier Bug = "skip-content-barrier"
@@ -26,7 +26,7 @@ const (
 	AcceptTorn Bug = "accept-torn"
 	// KeepRedo: the redo log is not told that files are replaced, and puts back what was cut.
 	KeepRedo Bug = "keep-redo"
-	// EndLapEarly: a lap of the redo log is overwritten before its records are durable in their own files.
+	// EndLapEarly: a generation of the redo log is overwritten before its records are durable in their own files.
 	EndLapEarly Bug = "end-lap-early"
 	// ForgetProducers: a log is loaded without its duplicate window.
 	ForgetProducers Bug = "forget-producers"

@@ -358,7 +358,7 @@ func (s *Segment) CutAborted(offset protocol.Offset) error {
 	return s.aborted.cut(offset)
 }
 
-// ReplaceAborted puts what was learnt from the batches in the place of a damaged index. What was added since stays.
+// ReplaceAborted puts what was learnt from the batches in the place of a corrupt index. What was added since stays.
 func (s *Segment) ReplaceAborted(all []Aborted) {
 	x := &s.aborted
 	x.writing.Lock() // an append may be writing the old entries

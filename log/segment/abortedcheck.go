@@ -21,15 +21,15 @@ type checkedAborted struct {
 // CheckAborted makes EachAborted independent of the index file. Unless an earlier call has done so,
 // it calls derive, which returns the entries of all markers that were in the segment at the time of
 // the call. It returns the right entries if the file has others, and otherwise nil and false. A segment
-// that was found without the file is taken to need none, unless doubtAbsence is set.
+// that was found without the file is taken to need none, unless checkAbsence is set.
 func (s *Segment) CheckAborted(
-	doubtAbsence bool, derive func() ([]Aborted, error),
+	checkAbsence bool, derive func() ([]Aborted, error),
 ) (right []Aborted, differs bool, err error) {
 	x := &s.aborted
 	x.mu.Lock()
 	if x.checked == nil {
 		inMemory := x.known && x.filed == 0 && !x.copied
-		if inMemory && x.absent && !doubtAbsence {
+		if inMemory && x.absent && !checkAbsence {
 			x.mu.Unlock()
 			return nil, false, nil
 		}

@@ -54,7 +54,7 @@ func (c *CheckedCursor) Close() {
 	c.cursor.h, c.segment = nil, nil
 }
 
-// Next moves to the following batch, and returns false at the end. Corruption is a *DamageError whose
+// Next moves to the following batch, and returns false at the end. Corruption is a *CorruptionError whose
 // Offset is the first offset that cannot be trusted. Any other error comes from the file.
 func (c *CheckedCursor) Next() (bool, error) {
 	c.readAhead()
@@ -62,8 +62,8 @@ func (c *CheckedCursor) Next() (bool, error) {
 	if more {
 		err = c.check()
 	}
-	if damage, ok := err.(*DamageError); ok {
-		damage.Offset = c.next
+	if corrupt, ok := err.(*CorruptionError); ok {
+		corrupt.Offset = c.next
 	}
 	if err != nil || !more {
 		return false, err

@@ -9,15 +9,15 @@ import (
 	"ottla/protocol"
 )
 
-// DamageError says where the bytes of a segment stop being batches, and why.
-type DamageError struct {
+// CorruptionError says where the bytes of a segment stop being batches, and why.
+type CorruptionError struct {
 	Name     string
 	Position int64
 	Offset   protocol.Offset // that should come there; NoOffset if that is not known
 	Err      error
 }
 
-func (e *DamageError) Error() string {
+func (e *CorruptionError) Error() string {
 	if e.Offset < 0 {
 		return fmt.Sprintf("%s: position %d: %v", e.Name, e.Position, e.Err)
 	}
@@ -25,17 +25,18 @@ func (e *DamageError) Error() string {
 }
 
 // Short tells whether the file merely ends too early: what a process leaves that died while it wrote.
-func (e *DamageError) Short() bool { return errors.Is(e.Err, io.ErrUnexpectedEOF) }
+func (e *CorruptionError) Short() bool { return errors.Is(e.Err, io.ErrUnexpectedEOF) }
 
-func (e *DamageError) Unwrap() error { return e.Err }
+func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// MaybeBefore tells whether it may be the batch before that is damaged.
-func (e *DamageError) MaybeBefore() bool {
+// MaybeBefore tells whether it may be the batch before that is corrupt.
+func (e *CorruptionError) MaybeBefore() bool {
 	var epoch *epochError
 	return errors.As(e.Err, &epoch)
 }
 
-// Cursor walks the headers of the batches in a range of a file. It allocates nothing until it meets damage. Close it.
+// Cursor walks the headers of the batches in a range of a file. It allocates nothing until it meets corruption. Close
+// it.
 type Cursor struct {
 	Header   batch.Header // of the batch that Next moved to
 	Position int64        // where that batch begins
@@ -61,7 +62,8 @@ func (c *Cursor) Close() {
 	}
 }
 
-// Next moves to the following batch; false at the end. What is not a whole batch is a *DamageError; another error comes from the file.
+// Next moves to the following batch; false at the end. What is not a whole batch is a *CorruptionError; another error
+// comes from the file.
 func (c *Cursor) Next() (bool, error) {
 	if c.next >= c.end {
 		return false, nil
@@ -71,10 +73,10 @@ func (c *Cursor) Next() (bool, error) {
 		return false, err
 	}
 	if err := batch.ParseHeader(head, &c.Header); err != nil {
-		return false, c.damage(err)
+		return false, c.corruption(err)
 	}
 	if int64(c.Header.Size()) > c.end-c.next {
-		return false, c.damage(io.ErrUnexpectedEOF)
+		return false, c.corruption(io.ErrUnexpectedEOF)
 	}
 	c.Position = c.next
 	c.next += int64(c.Header.Size())
@@ -84,7 +86,7 @@ func (c *Cursor) Next() (bool, error) {
 // bytes is the header's bytes of the batch at next.
 func (c *Cursor) bytes() ([]byte, error) {
 	if c.end-c.next < batch.HeaderSize {
-		return nil, c.damage(io.ErrUnexpectedEOF)
+		return nil, c.corruption(io.ErrUnexpectedEOF)
 	}
 	if c.hasNextHeader() {
 		return c.data()[c.next-c.from:], nil
@@ -93,7 +95,7 @@ func (c *Cursor) bytes() ([]byte, error) {
 	n := int(min(bufferSize, c.end-c.next))
 	if err := readFull(c.h, c.buf[:n], c.next); err != nil {
 		if err == io.ErrUnexpectedEOF {
-			err = c.damage(err)
+			err = c.corruption(err)
 		}
 		return nil, err
 	}
@@ -142,11 +144,11 @@ func (c *Cursor) Batch(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Corrupt returns a *DamageError for the batch that Next moved to.
+// Corrupt returns a *CorruptionError for the batch that Next moved to.
 func (c *Cursor) Corrupt(reason error) error {
-	return &DamageError{Name: c.h.slot.name, Position: c.Position, Offset: protocol.NoOffset, Err: reason}
+	return &CorruptionError{Name: c.h.slot.name, Position: c.Position, Offset: protocol.NoOffset, Err: reason}
 }
 
-func (c *Cursor) damage(err error) error {
-	return &DamageError{Name: c.h.slot.name, Position: c.next, Offset: protocol.NoOffset, Err: err}
+func (c *Cursor) corruption(err error) error {
+	return &CorruptionError{Name: c.h.slot.name, Position: c.next, Offset: protocol.NoOffset, Err: err}
 }

@@ -92,7 +92,7 @@ func (d *Draft) Sync() error {
 // Err is the error of the file that Add or Sync has met: it says more of the disk than of the records.
 func (d *Draft) Err() error { return d.err }
 
-// Discard removes the file. One that does not exist any more is no error: its folder may have been deleted.
+// Discard removes the file. One that does not exist any more is no error: its directory may have been deleted.
 func (d *Draft) Discard() error {
 	d.close()
 	if err := d.s.log.files.fs.Remove(d.s.log.name); err != nil && !notExist(err) {
@@ -101,7 +101,7 @@ func (d *Draft) Discard() error {
 	return nil
 }
 
-// Abandon gives the file up and leaves its name alone: the folder may be gone, or another of the same name.
+// Abandon gives the file up and leaves its name alone: the directory may be gone, or another of the same name.
 func (d *Draft) Abandon() { d.close() }
 
 func (d *Draft) close() {

@@ -60,7 +60,7 @@ type index struct {
 // tailSize is the bytes of entries that may wait in memory: one page of file.
 const tailSize = bufferSize
 
-var errIndexDamaged = errors.New("index does not match its segment")
+var errCorruptIndex = errors.New("index does not match its segment")
 
 // load finds out how many entries the file has, once.
 func (x *index) load() error {
@@ -80,7 +80,7 @@ func (x *index) load() error {
 		return err
 	}
 	if size%int64(x.width) != 0 {
-		return fmt.Errorf("%s: %d bytes: %w", x.path(), size, errIndexDamaged)
+		return fmt.Errorf("%s: %d bytes: %w", x.path(), size, errCorruptIndex)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -28,7 +28,7 @@ func (s *Segment) ready() error {
 		s.checked.Store(true)
 		return nil
 	}
-	if !notExist(err) && !errors.Is(err, errIndexDamaged) {
+	if !notExist(err) && !errors.Is(err, errCorruptIndex) {
 		return err
 	}
 	return s.rebuild()
@@ -44,7 +44,7 @@ func (s *Segment) plausible() error {
 	at := int64(0)
 	if indexed {
 		if at = byPosition.key(e[:]); byOffset.key(e[:]) < 0 || at < 0 || at >= s.Size() {
-			return errIndexDamaged
+			return errCorruptIndex
 		}
 	}
 	timed, err := s.times.last(&e)
@@ -52,7 +52,7 @@ func (s *Segment) plausible() error {
 		return err
 	}
 	if timed && int32(binary.BigEndian.Uint32(e[8:])) < 0 {
-		return errIndexDamaged
+		return errCorruptIndex
 	}
 	newest := protocol.NoTimestamp
 	if timed {
@@ -78,17 +78,17 @@ func (s *Segment) complete(at, newest int64) error {
 	for n := 0; ; n++ {
 		ok, err := c.Next()
 		if err != nil {
-			return notDamage(err) // it tells nothing about the index
+			return notCorruption(err) // it tells nothing about the index
 		}
 		if !ok {
 			break
 		}
 		if n > 1 && c.Position-at > maxUnindexed {
-			return errIndexDamaged
+			return errCorruptIndex
 		}
 	}
 	if c.Header.MaxTimestamp > newest {
-		return errIndexDamaged
+		return errCorruptIndex
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (s *Segment) lookup(f field, key int64) (Boundary, error) {
 			return first, nil
 		}
 		if err := s.rebuild(); err != nil {
-			return first, notDamage(err) // then the batch is corrupt and not the index, and the caller's walk meets it
+			return first, notCorruption(err) // then the batch is corrupt and not the index, and the caller's walk meets it
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"ottla/protocol"
 )
 
-// Suffixes of the files of a partition's folder. All but the last are preceded by the base offset in twenty digits.
+// Suffixes of the files of a partition's directory. All but the last are preceded by the base offset in twenty digits.
 const (
 	LogSuffix       = ".log"
 	IndexSuffix     = ".index"

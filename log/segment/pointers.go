@@ -62,7 +62,7 @@ func (s *Segment) noteFirst(h *batch.Header) {
 
 // Unreadable reports whether err is corruption or a bad sector, which may leave the other batches readable.
 func Unreadable(err error) bool {
-	_, corrupt := errors.AsType[*DamageError](err)
+	_, corrupt := errors.AsType[*CorruptionError](err)
 	return corrupt || errors.Is(err, syscall.EIO)
 }
 

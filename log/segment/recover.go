@@ -14,10 +14,10 @@ import (
 
 // Recovery is what Recover or Resume found.
 type Recovery struct {
-	Next   protocol.Offset      // one past the last good record
-	Epoch  protocol.LeaderEpoch // of the last good batch
-	Bytes  int64                // that were read and checked
-	Damage *DamageError         // why the rest of the file, if any, is no continuation; nil if the file is good to its end
+	Next       protocol.Offset      // one past the last good record
+	Epoch      protocol.LeaderEpoch // of the last good batch
+	Bytes      int64                // that were read and checked
+	Corruption *CorruptionError     // why the rest of the file, if any, is no continuation; nil if the file is good to its end
 }
 
 // Rules are what Recover demands of a batch beyond a good header and CRC, because base offset and leader epoch lie outside the CRC.
@@ -27,9 +27,9 @@ type Rules struct {
 	Contiguous bool                 // offsets have no gaps: nothing was ever compacted away
 }
 
-// Recover reads every batch of the file and builds both indexes anew. It stops at the first batch that is torn, damaged or out of place and makes the segment end there;
-// the file is as it was until Cut. The segment counts as
-// unsynced afterwards. visit sees every good batch and its bytes. An error is one of the file system's.
+// Recover reads every batch of the file and builds both indexes anew. It stops at the first batch that is torn, corrupt
+// or out of place and makes the segment end there; the file is as it was until Cut. The segment counts as unsynced
+// afterwards. visit sees every good batch and its bytes. An error is one of the file system's.
 func (s *Segment) Recover(r Rules, interval int64, visit func(h *batch.Header, b []byte)) (Recovery, error) {
 	h, err := s.writer()
 	if err != nil {
@@ -56,8 +56,8 @@ func (s *Segment) check(h *Handle, from, size int64, r Rules, interval int64, vi
 	var buf []byte
 	for {
 		ok, err := c.Next()
-		if errors.As(err, &rec.Damage) {
-			rec.Damage.Offset = rec.Next
+		if errors.As(err, &rec.Corruption) {
+			rec.Corruption.Offset = rec.Next
 			return rec, nil
 		}
 		if err != nil || !ok {
@@ -72,7 +72,7 @@ func (s *Segment) check(h *Handle, from, size int64, r Rules, interval int64, vi
 			err = errCRC
 		}
 		if err != nil {
-			rec.Damage = &DamageError{Name: s.log.name, Position: c.Position, Offset: rec.Next, Err: err}
+			rec.Corruption = &CorruptionError{Name: s.log.name, Position: c.Position, Offset: rec.Next, Err: err}
 			return rec, nil
 		}
 		s.Added(&c.Header, interval)
@@ -130,8 +130,8 @@ func (x *index) reset() {
 	x.ready, x.filed, x.tail = true, 0, nil
 }
 
-// Cut makes the file end where the segment does, after Recover has found damage. It is durable when it returns: otherwise a second crash could bring the old tail back behind
-// what was appended since.
+// Cut makes the file end where the segment does, after Recover has found corruption. It is durable when it returns:
+// otherwise a second crash could bring the old tail back behind what was appended since.
 func (s *Segment) Cut() error {
 	h, err := s.writer()
 	if err != nil {
@@ -145,7 +145,7 @@ func (s *Segment) Cut() error {
 
 // rebuild makes the entries of both indexes from the batches, in memory, and replaces what the segment
 // had. Readers may do so for a segment that is no longer written to; the files follow when the log
-// closes. After a *DamageError the indexes are as they were.
+// closes. After a *CorruptionError the indexes are as they were.
 func (s *Segment) rebuild() error {
 	h, err := s.Acquire()
 	if err != nil {
@@ -226,8 +226,9 @@ func (x *index) adopt(y *index) {
 	x.ready, x.filed, x.tail = true, 0, y.tail
 }
 
-// Prefix copies the first size bytes into a file of its own and puts that in the place of the segment's. The result is durable (content, and name once the folder is synced)
-// and ready for Write. Readers find the old bytes through s until it is closed, which the caller does when it has published the new one.
+// Prefix copies the first size bytes into a file of its own and puts that in the place of the segment's. The result is
+// durable (content, and name once the directory is synced) and ready for Write. Readers find the old bytes through s
+// until it is closed, which the caller does when it has published the new one.
 func (s *Segment) Prefix(size, interval, nowMs int64) (*Segment, error) {
 	from, err := s.Acquire()
 	if err != nil {
@@ -293,7 +294,8 @@ func copyBytes(to, from *Handle, at, end int64) error {
 	return nil
 }
 
-// Leftover tells whether a file of a partition's folder is what an interrupted operation has left, and may be removed when the log is loaded.
+// Leftover tells whether a file of a partition's directory is what an interrupted operation has left, and may be
+// removed when the log is loaded.
 func Leftover(name string) bool {
 	switch path.Ext(name) {
 	case DeletedSuffix, swapSuffix, cleanedSuffix:

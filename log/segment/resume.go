@@ -55,14 +55,14 @@ func (s *Segment) anchorTime(a *Anchor) (ok bool, err error) {
 	} else {
 		a.max, a.maxAt = byTimestamp.key(last[:]), s.timeOffset(&last)
 		if ok, err := s.bearsOut(a.max, a.maxAt); err != nil || !ok {
-			return false, notDamage(err)
+			return false, notCorruption(err)
 		}
 		if err := a.lower(s, a.maxAt); err != nil {
 			return false, err
 		}
 	}
 	a.first, err = s.firstMax()
-	return err == nil, notDamage(err)
+	return err == nil, notCorruption(err)
 }
 
 // lower moves the anchor down to the floor of offset, or to the segment's beginning if the index does not know better.
@@ -86,10 +86,10 @@ func (a *Anchor) lower(s *Segment, offset protocol.Offset) error {
 	return nil
 }
 
-// notDamage drops what is no error of the file system's.
-func notDamage(err error) error {
-	var damage *DamageError
-	if errors.As(err, &damage) || errors.Is(err, errIndexDamaged) {
+// notCorruption drops what is no error of the file system's.
+func notCorruption(err error) error {
+	var corrupt *CorruptionError
+	if errors.As(err, &corrupt) || errors.Is(err, errCorruptIndex) {
 		return nil
 	}
 	return err
@@ -111,7 +111,7 @@ func (s *Segment) indexedBatch(e *entry) (Boundary, bool, error) {
 	c.Start(h, at.Position, s.Size())
 	defer c.Close()
 	if ok, err := c.Next(); err != nil || !ok {
-		return at, false, notDamage(err)
+		return at, false, notCorruption(err)
 	}
 	b, err := c.Batch(nil)
 	return at, err == nil && batch.CheckCRC(b), err
@@ -150,7 +150,7 @@ func (s *Segment) ascending() (bool, error) {
 // inOrder reads the entries and tells whether each fits the one before. A file that is missing or ends within an entry is not in order.
 func (x *index) inOrder(fits func(before, e []byte) bool) (bool, error) {
 	if err := x.load(); err != nil {
-		if notExist(err) || errors.Is(err, errIndexDamaged) {
+		if notExist(err) || errors.Is(err, errCorruptIndex) {
 			return false, nil
 		}
 		return false, err
@@ -208,7 +208,8 @@ func eachIn(entries []byte, width int, visit func(e []byte) (bool, error)) (bool
 }
 
 // Resume is Recover for a segment whose bytes are as a killed process has left them: it checks the batches from a on, and believes the indexes for what lies before. r.Next and
-// r.Epoch are what is expected at a. false: the indexes know of batches behind the damage, and are not to be believed; the segment has to be recovered from its beginning.
+// r.Epoch are what is expected at a. false: the indexes know of batches behind the corruption, and are not to be
+// believed; the segment has to be recovered from its beginning.
 func (s *Segment) Resume(a Anchor, r Rules, interval int64, visit func(h *batch.Header, b []byte)) (rec Recovery, ok bool, err error) {
 	h, err := s.writer()
 	if err != nil {
@@ -224,5 +225,5 @@ func (s *Segment) Resume(a Anchor, r Rules, interval int64, visit func(h *batch.
 	s.indexed, s.noted = a.indexed, a.max
 	s.size.Store(a.Position)
 	rec, err = s.check(h, a.Position, size, r, interval, visit)
-	return rec, err == nil && (rec.Damage == nil || rec.Damage.Position > a.indexed), err
+	return rec, err == nil && (rec.Corruption == nil || rec.Corruption.Position > a.indexed), err
 }

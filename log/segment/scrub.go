@@ -12,7 +12,7 @@ import (
 type Extent struct {
 	From, To      protocol.Offset
 	Position, End int64
-	Damage        *DamageError
+	Corruption    *CorruptionError
 }
 
 // scrubChunk is how many bytes are read at once; a batch that is larger is read alone.
@@ -24,16 +24,18 @@ type ScrubOptions struct {
 	Next  protocol.Offset                             // the offset that begins there; 0 if that is not known
 	Read  func(b []byte, at int64) (int, error)       // replaces Handle.ReadAside, unless it is nil
 	Pace  func(bytes int) error                       // called before each read; an error ends the walk
-	Bad   func(Extent)                                // what is damaged, in order
+	Bad   func(Extent)                                // what is corrupt, in order
 	Visit func(position int64, h *batch.Header) error // every sound batch; an error ends the walk
 	Again func()                                      // the walk begins anew: what the others were told is void
 	// Control gets the bytes of every intact control batch. They are valid only during the call.
 	Control func(h *batch.Header, b []byte)
 }
 
-// Scrub reads the batches and checks all that can be checked. Behind damage it goes on at the next batch that is sound: the following one if only the CRC is wrong, else the next one
-// that the index knows. Gaps between offsets are taken for what compaction has left, which it may have done long ago; but where a batch goes back behind its predecessor, one before may
-// have jumped ahead: then a second walk takes every gap for damage. The page cache holds the same as before.
+// Scrub reads the batches and checks all that can be checked. Behind corruption it goes on at the next batch that is
+// sound: the following one if only the CRC is wrong, else the next one that the index knows. Gaps between offsets are
+// taken for what compaction has left, which it may have done long ago; but where a batch goes back behind its
+// predecessor, one before may have jumped ahead: then a second walk takes every gap for corruption. The page cache
+// holds the same as before.
 //
 // The file is pinned for one read at a time, as a cut waits for who has it: ErrGone if the segment was cut or deleted meanwhile.
 func (s *Segment) Scrub(o ScrubOptions) error {
@@ -57,13 +59,13 @@ func (w *scrubber) walk() (disorder bool, err error) {
 		from, offset := w.at, w.rec.Next
 		err := w.next()
 		var (
-			damage *DamageError
-			order  *orderError
+			corrupt *CorruptionError
+			order   *orderError
 		)
 		if err == nil {
 			continue
 		}
-		if !errors.As(err, &damage) {
+		if !errors.As(err, &corrupt) {
 			return false, err
 		}
 		if disorder = disorder || errors.As(err, &order); disorder && !w.contiguous {
@@ -76,7 +78,7 @@ func (w *scrubber) walk() (disorder bool, err error) {
 			}
 			w.at, w.rec.Next, w.rec.Epoch = to.Position, to.Offset, protocol.NoLeaderEpoch
 		}
-		w.o.Bad(Extent{From: offset, To: w.rec.Next, Position: from, End: w.at, Damage: damage})
+		w.o.Bad(Extent{From: offset, To: w.rec.Next, Position: from, End: w.at, Corruption: corrupt})
 	}
 	return disorder, nil
 }
@@ -100,19 +102,19 @@ func (w *scrubber) next() error {
 	}
 	var head batch.Header
 	if err := batch.ParseHeader(b, &head); err != nil {
-		return w.damage(err)
+		return w.corruption(err)
 	}
 	if err := w.s.inPlace(&head, &w.rec, w.contiguous); err != nil {
-		return w.damage(err)
+		return w.corruption(err)
 	}
 	if w.o.Next > 0 && head.NextOffset() > w.o.Next {
-		return w.damage(&orderError{head.BaseOffset, w.rec.Next})
+		return w.corruption(&orderError{head.BaseOffset, w.rec.Next})
 	}
 	if b, err = w.bytes(int64(head.Size())); err != nil {
 		return err
 	}
 	if !batch.CheckCRC(b) {
-		err = w.damage(errCRC)
+		err = w.corruption(errCRC)
 		if !w.followed(&head) {
 			return err
 		}
@@ -148,14 +150,14 @@ func (w *scrubber) followed(head *batch.Header) bool {
 	return w.s.inPlace(&following, &rec, w.contiguous) == nil
 }
 
-func (w *scrubber) damage(err error) error {
-	return &DamageError{Name: w.s.log.name, Position: w.at, Offset: w.rec.Next, Err: err}
+func (w *scrubber) corruption(err error) error {
+	return &CorruptionError{Name: w.s.log.name, Position: w.at, Offset: w.rec.Next, Err: err}
 }
 
 // bytes is at least n bytes from at on.
 func (w *scrubber) bytes(n int64) ([]byte, error) {
 	if n > w.o.End-w.at {
-		return nil, w.damage(io.ErrUnexpectedEOF)
+		return nil, w.corruption(io.ErrUnexpectedEOF)
 	}
 	if have := w.from + int64(len(w.buf)) - w.at; len(w.buf) > 0 && have >= n {
 		return w.buf[w.at-w.from:], nil
@@ -176,7 +178,7 @@ func (w *scrubber) bytes(n int64) ([]byte, error) {
 		if int64(got) >= n {
 			return w.buf, nil
 		}
-		err = w.damage(io.ErrUnexpectedEOF)
+		err = w.corruption(io.ErrUnexpectedEOF)
 	} else if got == size {
 		err = nil
 	}
@@ -198,7 +200,7 @@ func (w *scrubber) read(b []byte, at int64) (int, error) {
 // soundAfter is the first batch behind position that the index knows and that is what the index says; end if there is none.
 func (s *Segment) soundAfter(position int64, end Boundary) (Boundary, error) {
 	if err := s.offsets.load(); err != nil {
-		return end, notDamageOrMissing(err)
+		return end, notCorruptionOrMissing(err)
 	}
 	found := end
 	err := s.offsets.each(func(e []byte) (bool, error) {
@@ -216,11 +218,11 @@ func (s *Segment) soundAfter(position int64, end Boundary) (Boundary, error) {
 	return found, err
 }
 
-func notDamageOrMissing(err error) error {
+func notCorruptionOrMissing(err error) error {
 	if notExist(err) {
 		return nil
 	}
-	return notDamage(err)
+	return notCorruption(err)
 }
 
 // Where every batch says that it is one.

@@ -365,7 +365,7 @@ func (s *Segment) SyncIndexes() error {
 // Unsaved tells whether an index has entries that are not in its file: a reader had to rebuild it.
 func (s *Segment) Unsaved() bool { return s.offsets.unsaved() || s.times.unsaved() }
 
-// Renamed says that the folder has another name now. Nobody else knows the segment yet.
+// Renamed says that the directory has another name now. Nobody else knows the segment yet.
 func (s *Segment) Renamed(dir string) {
 	s.log.files.mu.Lock() // for PinnedLogFiles
 	defer s.log.files.mu.Unlock()

@@ -192,8 +192,9 @@ func installSwap(fsys vfs.FS, dir string, base protocol.Offset) error {
 	return fsys.Rename(name+swapSuffix, name)
 }
 
-// FinishSwaps finishes the swaps that a crash has interrupted in a partition's folder, whose entries are given; it tells whether there were any. A swap file is durable when it has its
-// name: one that is not whole is a *DamageError, and nothing is changed for it.
+// FinishSwaps finishes the swaps that a crash has interrupted in a partition's directory, whose entries are given; it
+// tells whether there were any. A swap file is durable when it has its name: one that is not whole is a
+// *CorruptionError, and nothing is changed for it.
 func FinishSwaps(files *Files, dir string, entries []fs.DirEntry) (found bool, err error) {
 	for _, e := range entries {
 		base, suffix, ok := ParseName(e.Name())
@@ -251,10 +252,10 @@ func swapEnd(files *Files, dir string, base protocol.Offset) (next protocol.Offs
 			return 0, err
 		}
 		if c.Header.BaseOffset < next {
-			return 0, &DamageError{Name: s.log.name, Position: c.Position, Err: fmt.Errorf("base offset is %d, expected %d or more", c.Header.BaseOffset, next)}
+			return 0, &CorruptionError{Name: s.log.name, Position: c.Position, Err: fmt.Errorf("base offset is %d, expected %d or more", c.Header.BaseOffset, next)}
 		}
 		if !batch.CheckCRC(buf) {
-			return 0, &DamageError{Name: s.log.name, Position: c.Position, Err: errCRC}
+			return 0, &CorruptionError{Name: s.log.name, Position: c.Position, Err: errCRC}
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (p *produceCall) awaitHighWatermark(part Partition, at int) {
 		partition: p.batch.ID(), at: at,
 		base: info.BaseOffset, logStart: info.LogStartOffset, logAppendTime: info.LogAppendTime,
 		// Checked after the registration. Under another leadership, that offset may be a different record's.
-		leadershipLost: part.Offsets().Since != p.batch.Since,
+		leadershipLost: part.Offsets().FirstEpoch != p.batch.FirstEpoch,
 	})
 }
 

@@ -38,7 +38,8 @@ func (p *produceCall) appendBatch(w wire.ProduceWriter, b []byte, topicErr error
 	p.batch.Replica = part
 	p.batch.Options = log.AppendOptions{
 		Origin: log.Client, CallerFlushes: true, Guard: verified.guard, Unverified: p.verifications.disabled,
-		Bumps: p.request.Transactional && p.request.AddsPartitions, Floods: p.floods(), FollowsRefused: followsRefused,
+		TransactionV2:       p.request.Transactional && p.request.AddsPartitions,
+		StrictProducerLimit: p.floods(), FollowsRefused: followsRefused,
 	}
 	p.batch.Info.StoredBytes, p.batch.Info.Duplicate = 0, false // only an append sets them
 	pending, err := p.request.Write(&p.batch)

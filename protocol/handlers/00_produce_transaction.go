@@ -146,7 +146,7 @@ func (p *produceCall) beginVerification(b *ingest.Batch) (log.Guard, error) {
 	if err != nil {
 		return 0, err
 	}
-	return part.Enlisted(&b.Header)
+	return part.StartVerification(&b.Header)
 }
 
 // producersError translates a coordinator's error for a producer, as Kafka does. Transient errors become

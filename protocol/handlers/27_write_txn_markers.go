@@ -146,7 +146,7 @@ func (h *Handlers) writeMarker(w *markerWait, topic *image.Topic, out *kmsg.Writ
 		// The topic has refused this producer's records, and copied state of the same id could fence the marker.
 	default:
 		var info log.AppendInfo
-		since := p.Offsets().Since
+		since := p.Offsets().FirstEpoch
 		if err = p.EndTransaction(end, &info); err == nil {
 			w.await(p, since, info.NextOffset, out)
 			return
@@ -227,7 +227,7 @@ type groupsMarker struct {
 // await waits for the marker at the end of p, which was appended when its leader epoch was, or had been, epoch.
 func (w *markerWait) await(p Partition, since protocol.LeaderEpoch, at protocol.Offset, out *kmsg.WriteTxnMarkersResponseMarkerTopicPartition) {
 	w.waiter.Offset(p.Waiters(), at)
-	w.awaits = append(w.awaits, markerAwait{out: out, leadershipLostMeanwhile: p.Offsets().Since != since})
+	w.awaits = append(w.awaits, markerAwait{out: out, leadershipLostMeanwhile: p.Offsets().FirstEpoch != since})
 }
 
 // awaitAnswer returns what to call with the answer.

@@ -61,8 +61,10 @@ type Partition interface {
 	// AwaitDeleted calls done once, from any goroutine and possibly before it returns, when the
 	// deletion of the records before an offset is durable on the replicas, or with NOT_LEADER_OR_FOLLOWER.
 	AwaitDeleted(before protocol.Offset, done func(error))
-	// Enlisted begins the check of a transactional batch (KIP-890): 0 if the partition knows that the producer's transaction is under way; else the coordinator has to be asked, and the guard goes to Append, which refuses the batch with INVALID_TXN_STATE if a marker came since.
-	Enlisted(h *batch.Header) (log.Guard, error)
+	// StartVerification begins to verify that a transactional batch belongs to an open transaction (KIP-890). It
+	// returns 0 if the partition knows that already. Otherwise the caller asks the transaction coordinator, and passes
+	// the guard to Append, which fails with INVALID_TXN_STATE if a marker has come meanwhile.
+	StartVerification(h *batch.Header) (log.Guard, error)
 	// EndTransaction appends a marker; it is committed when Waiters pass info.NextOffset. TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH, and the errors of Append.
 	EndTransaction(e log.TransactionEnd, info *log.AppendInfo) error
 }

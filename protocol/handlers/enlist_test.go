@@ -68,7 +68,7 @@ func TestProduceEnlists(t *testing.T) {
 		if got := resp.Topics[0].Partitions[0].ErrorCode; got != first || b.p0.state().appends != 0 {
 			t.Errorf("v%d: code %d, want %d", v, got, first)
 		}
-		if got := resp.Topics[1].Partitions[0].ErrorCode; got != 0 || b.p1.state().appends != 1 || b.p1.state().proof != (log.AppendOptions{CallerFlushes: true, Guard: 8, Bumps: v >= 12}) {
+		if got := resp.Topics[1].Partitions[0].ErrorCode; got != 0 || b.p1.state().appends != 1 || b.p1.state().proof != (log.AppendOptions{CallerFlushes: true, Guard: 8, TransactionV2: v >= 12}) {
 			t.Errorf("v%d: code %d, appended with %+v", v, got, b.p1.state().proof)
 		}
 		if got := resp.Topics[2].Partitions[0].ErrorCode; got == 0 {

@@ -300,7 +300,7 @@ func (p *fakePartition) DeleteRecordsWith(before protocol.Offset, _ protocol.Del
 
 func (p *fakePartition) AwaitDeleted(_ protocol.Offset, done func(error)) { done(nil) }
 
-func (p *fakePartition) Enlisted(h *batch.Header) (log.Guard, error) {
+func (p *fakePartition) StartVerification(h *batch.Header) (log.Guard, error) {
 	fakes.Lock()
 	defer fakes.Unlock()
 	return p.guard, p.err

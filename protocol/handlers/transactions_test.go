@@ -144,7 +144,7 @@ func (ps movedPartitions) Leader(id protocol.TopicID, partition int32) (Partitio
 
 func (p movedPartition) EndTransaction(e log.TransactionEnd, info *log.AppendInfo) error {
 	err := p.fakePartition.EndTransaction(e, info)
-	with(func() { p.offsets.Epoch++; p.offsets.Since++ })
+	with(func() { p.offsets.Epoch++; p.offsets.FirstEpoch++ })
 	return err
 }
 

@@ -24,7 +24,7 @@ type partition struct {
 	m       *Manager
 	key     state.Key
 	log     Log
-	since   protocol.LeaderEpoch // log.Offsets.Since of the leadership
+	since   protocol.LeaderEpoch // log.Offsets.FirstEpoch of the leadership
 	configs configCache
 	ctx     context.Context // ends when the partition is dropped
 	cancel  context.CancelFunc
@@ -57,7 +57,7 @@ type partition struct {
 }
 
 func newPartition(m *Manager, key state.Key, l Log) *partition {
-	p := &partition{m: m, key: key, log: l, since: l.Offsets().Since, usedAt: time.Now()}
+	p := &partition{m: m, key: key, log: l, since: l.Offsets().FirstEpoch, usedAt: time.Now()}
 	p.configs.topic = key.TopicID
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
 	return p
@@ -147,7 +147,7 @@ func (p *partition) refresh(now time.Time) bool {
 	case offsets.Epoch == protocol.NoLeaderEpoch:
 		p.drop(kerr.NotLeaderForPartition)
 		return false
-	case offsets.Since != p.since: // another broker may have led in between
+	case offsets.FirstEpoch != p.since: // another broker may have led in between
 		p.drop(errUnloaded)
 		return false
 	}

@@ -130,7 +130,7 @@ func (p *partition) continuesChain() bool {
 
 // outgrown reports whether a chain has too many records that compaction has removed, or has had them for too long.
 func (p *partition) outgrown(order copyOrder) bool {
-	if p.entry != nil || !p.log.MayHaveGaps() || p.log.Damage() != nil { // the chain may have what the log has lost
+	if p.entry != nil || !p.log.MayHaveGaps() || p.log.Corruption() != nil { // the chain may have what the log has lost
 		return false
 	}
 	if p.Stored.Chain < order.Oldest {

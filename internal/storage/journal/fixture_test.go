@@ -177,7 +177,7 @@ func (l *memoryLog) commit(keys ...string) {
 func (l *memoryLog) Offsets() (log.Offsets, error) {
 	l.unused = false
 	return log.Offsets{
-		LogStart: l.start, HighWatermark: l.high, LogEnd: l.end, Since: l.since, EpochStart: l.epochStart,
+		LogStart: l.start, HighWatermark: l.high, LogEnd: l.end, FirstEpoch: l.since, EpochStart: l.epochStart,
 	}, nil
 }
 

@@ -219,7 +219,7 @@ func (j *Journal) continues(p protocol.TopicIDPartition, c chain) bool {
 		return false
 	}
 	_, o, err := j.lead(p, state)
-	return err == nil && o.Since == c.epoch
+	return err == nil && o.FirstEpoch == c.epoch
 }
 
 func (j *Journal) lead(p protocol.TopicIDPartition, state *image.Partition) (Log, log.Offsets, error) {

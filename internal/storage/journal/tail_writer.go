@@ -88,7 +88,7 @@ func (t *tail) resume(old mark, o log.Offsets) {
 	t.from = max(t.tiered, o.LocalStart, o.LogStart)
 	t.to = t.from
 	was := old.tail
-	if was == nil || was.lost || old.epoch != o.Since || t.tiered < was.tiered {
+	if was == nil || was.lost || old.epoch != o.FirstEpoch || t.tiered < was.tiered {
 		return
 	}
 	if keptUp := was.to >= max(old.end, o.LocalStart, o.LogStart); keptUp || was.to >= t.from {
@@ -127,7 +127,7 @@ func (w *writer) copyTail(ctx context.Context, p protocol.TopicIDPartition, l Lo
 					break
 				}
 			}
-			r := run{partition: p, since: o.Since, epoch: h.LeaderEpoch, from: t.to, next: h.NextOffset()}
+			r := run{partition: p, since: o.FirstEpoch, epoch: h.LeaderEpoch, from: t.to, next: h.NextOffset()}
 			w.tails.add(r, b[:h.Size()])
 			t.to = r.next
 		}

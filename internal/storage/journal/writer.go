@@ -180,7 +180,7 @@ func (w *writer) follow(ctx context.Context, t *image.Topic, n int32) error {
 	}
 	c, exists := w.manifest.chains[p]
 	at := w.cursors[p]
-	fresh := !exists || at.lost || c.epoch != o.Since || c.end < o.LogStart || c.end > o.HighWatermark ||
+	fresh := !exists || at.lost || c.epoch != o.FirstEpoch || c.end < o.LogStart || c.end > o.HighWatermark ||
 		at.grown && began.Sub(at.copied) >= copyInterval
 	if !fresh && c.end == o.HighWatermark {
 		at.seen = began
@@ -191,7 +191,7 @@ func (w *writer) follow(ctx context.Context, t *image.Topic, n int32) error {
 	// as it does for the cleaner.
 	if fresh = fresh || began.Round(0).Sub(at.seen) >= retention/2; fresh {
 		w.lastChain++
-		c = chain{id: w.lastChain, epoch: o.Since, first: w.sequence, start: o.LogStart, end: o.LogStart}
+		c = chain{id: w.lastChain, epoch: o.FirstEpoch, first: w.sequence, start: o.LogStart, end: o.LogStart}
 		at = cursor{copied: began}
 	}
 	if err := w.copy(ctx, l, o, &c, &at); err != nil {
@@ -317,7 +317,7 @@ func (w *writer) readMark(p protocol.TopicIDPartition, epoch protocol.LeaderEpoc
 }
 
 func exactMark(o log.Offsets) mark {
-	return mark{epoch: o.Since, start: o.LogStart, end: max(o.HighWatermark, o.EpochStart)}
+	return mark{epoch: o.FirstEpoch, start: o.LogStart, end: max(o.HighWatermark, o.EpochStart)}
 }
 
 func (w *writer) freeze(p protocol.TopicIDPartition) {

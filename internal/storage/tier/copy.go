@@ -57,7 +57,7 @@ func (u *upload) resolve(ctx context.Context, h *batch.Header, b []byte, first b
 		return original, nil
 	}
 	original, err = r.Fetch(ctx, b, pointer)
-	switch _, lost := errors.AsType[*spool.DamageError](err); {
+	switch _, lost := errors.AsType[*spool.CorruptionError](err); {
 	case !lost:
 		return original, failed(WaitStore, object.WithKey("read", shared.Key(pointer.Object), err))
 	case !first:

@@ -185,7 +185,7 @@ func (c *pointerCheck) checkBatch(ctx context.Context, reader *spool.Reader, h *
 	}
 	if err = c.shared.outcomes[p.Object]; err != nil && !errors.Is(err, bucket.ErrNotFound) {
 		_, err = reader.Fetch(ctx, b, p)
-		if _, lost := errors.AsType[*spool.DamageError](err); err != nil && !lost {
+		if _, lost := errors.AsType[*spool.CorruptionError](err); err != nil && !lost {
 			return failed(WaitStore, err)
 		}
 	}

@@ -47,7 +47,7 @@ func (l *fakeLog) change(f func()) {
 // elect starts another leadership, with the first records of the log.
 func (l *fakeLog) elect(records int) {
 	l.change(func() {
-		l.offsets.Since++
+		l.offsets.FirstEpoch++
 		l.batches, l.timestamps, l.arrivals = l.batches[:records], l.timestamps[:records], l.arrivals[:records]
 		l.waiters.Fail()
 	})

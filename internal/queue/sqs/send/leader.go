@@ -63,7 +63,7 @@ func (s *Sender) write(ctx context.Context, r *request) {
 		fail(r.messages, err)
 		return
 	}
-	since := l.Offsets().Since
+	since := l.Offsets().FirstEpoch
 	switch {
 	case since == protocol.NoLeaderEpoch:
 		err = kerr.NotLeaderForPartition

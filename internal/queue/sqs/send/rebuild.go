@@ -33,7 +33,7 @@ type rebuild struct {
 // complete makes the window valid for a leadership.
 func (w *window) complete(ctx context.Context, l Log, since protocol.LeaderEpoch) error {
 	offsets := l.Offsets()
-	if offsets.Since != since {
+	if offsets.FirstEpoch != since {
 		return kerr.NotLeaderForPartition
 	}
 	if w.since != since {

@@ -15,11 +15,11 @@ import (
 // readAhead is how much a Reader asks the store for, since a partition's next batches often follow.
 const readAhead = 1 << 20
 
-// DamageError says that the store works, and lacks a batch or has a corrupt one.
-type DamageError struct{ Err error }
+// CorruptionError says that the store works, and lacks a batch or has a corrupt one.
+type CorruptionError struct{ Err error }
 
-func (e *DamageError) Error() string { return e.Err.Error() }
-func (e *DamageError) Unwrap() error { return e.Err }
+func (e *CorruptionError) Error() string { return e.Err.Error() }
+func (e *CorruptionError) Unwrap() error { return e.Err }
 
 // Reader resolves the pointer batches of one partition, for one job. Each method takes a pointer batch and the result
 // of parsing it, and returns the checked original, which is valid until the next call.
@@ -119,7 +119,7 @@ func (r *Reader) blameScratch(in *run, err error) {
 	}
 }
 
-// Fetch gets a batch from the store. Its error is a *DamageError, or the store's.
+// Fetch gets a batch from the store. Its error is a *CorruptionError, or the store's.
 func (r *Reader) Fetch(ctx context.Context, pointer []byte, p batch.Pointer) ([]byte, error) {
 	if r.object != p.Object || p.Position < r.position || int(p.Position-r.position+p.Size) > len(r.fetched) {
 		err := r.get(ctx, p, min(max(p.Size, readAhead), p.ObjectSize-p.Position))
@@ -127,7 +127,7 @@ func (r *Reader) Fetch(ctx context.Context, pointer []byte, p batch.Pointer) ([]
 			err = r.get(ctx, p, p.Size)
 		}
 		if absent(err) {
-			return nil, &DamageError{err}
+			return nil, &CorruptionError{err}
 		}
 		if err != nil {
 			return nil, err
@@ -136,7 +136,7 @@ func (r *Reader) Fetch(ctx context.Context, pointer []byte, p batch.Pointer) ([]
 	b := r.buffer(p)
 	copy(b, r.fetched[p.Position-r.position:])
 	if err := batch.Resolve(b, pointer); err != nil {
-		return nil, &DamageError{err}
+		return nil, &CorruptionError{err}
 	}
 	if r.suspect != nil {
 		r.blameScratch(r.suspect, errors.New("a batch is corrupt"))

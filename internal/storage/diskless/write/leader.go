@@ -24,7 +24,7 @@ const commitTimeout = 30 * time.Second
 
 // Partition is a partition that this broker leads; see replica.Partition.
 type Partition interface {
-	Enlisted(*batch.Header) (log.Guard, error)
+	StartVerification(*batch.Header) (log.Guard, error)
 	Append(records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo) error
 	KnowsProducer(protocol.ProducerID) bool
 	Offsets() log.Offsets
@@ -89,7 +89,9 @@ func (w *Writer) lead(m message) error {
 	unverified := map[transaction][]*commit{}
 	for _, r := range m.runs {
 		c := &commit{run: r, w: w, from: m.from}
-		c.options = log.AppendOptions{Origin: log.Pointer, Unverified: !verify, Bumps: r.transaction.addsPartition}
+		c.options = log.AppendOptions{
+			Origin: log.Pointer, Unverified: !verify, TransactionV2: r.transaction.addsPartition,
+		}
 		if err := c.begin(img); err != nil || c.options.Guard == 0 {
 			c.append(err)
 			continue
@@ -129,7 +131,7 @@ func (c *commit) begin(img *image.Image) (err error) {
 	}
 	first, err := c.check(&c.batches[0], img)
 	if err == nil {
-		c.options.Guard, err = c.part.Enlisted(&first)
+		c.options.Guard, err = c.part.StartVerification(&first)
 	}
 	return err
 }
@@ -199,7 +201,7 @@ func (c *commit) append(refusal error) {
 // stillLeads reports whether no other broker has led since the run was sent. One that has may have appended the
 // lane's later runs.
 func (c *commit) stillLeads() bool {
-	since := c.part.Offsets().Since
+	since := c.part.Offsets().FirstEpoch
 	return since != protocol.NoLeaderEpoch && since <= c.leaderEpoch
 }
 

@@ -56,9 +56,9 @@ type partition struct {
 	waiters   purgatory.List
 }
 
-func (p *partition) Enlisted(*batch.Header) (log.Guard, error) { return 1, nil }
-func (p *partition) Offsets() log.Offsets                      { return log.Offsets{Since: p.since} }
-func (p *partition) Waiters() *purgatory.List                  { return &p.waiters }
+func (p *partition) StartVerification(*batch.Header) (log.Guard, error) { return 1, nil }
+func (p *partition) Offsets() log.Offsets                               { return log.Offsets{FirstEpoch: p.since} }
+func (p *partition) Waiters() *purgatory.List                           { return &p.waiters }
 
 func (p *partition) KnowsProducer(protocol.ProducerID) bool {
 	return !p.forgetful || len(p.pointers) > 0

@@ -63,7 +63,7 @@ func TestAPartitionIsWhereItIsKnownToBe(t *testing.T) {
 		t.Errorf("the log ends at %d", l.LogEndOffset())
 	}
 	s.removeStale()
-	if f := s.Folders(); len(f) != 1 || f[0].Directory != "first" {
+	if f := s.PartitionDirs(); len(f) != 1 || f[0].Directory != "first" {
 		t.Errorf("left are %+v", f)
 	}
 	if err := s.Close(); err != nil {

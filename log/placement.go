@@ -12,7 +12,8 @@ import (
 	"ottla/protocol"
 )
 
-// stale is a partition's folder that another directory has the newer one of. Both are there when a directory comes back that was replaced while it was gone, or when a crash has met a partition on its way from one to the other.
+// stale is a partition's outdated copy in one log directory. It is left when a replaced disk comes back, or by a crash
+// during a move between log directories.
 type stale struct {
 	dir *directory
 	tp  protocol.TopicPartition
@@ -29,8 +30,8 @@ type placement struct {
 	stale     []stale                                          // copies that are to be removed
 }
 
-// choose is the directory that has the partition. Of several it is the one that the cluster knows it to be in; the others have what is stale. If none has it, it is the known one, else the one with the fewest. The caller
-// holds mu.
+// choose returns the log directory that has the partition. If several do, it is the one that the cluster names in
+// known. If none does, it is known, or else the one with the fewest partitions. The caller holds mu.
 func (p *placement) choose(known protocol.DirectoryID, tp protocol.TopicPartition, id protocol.TopicID) (*directory, error) {
 	var found, lost []*directory
 	var best *directory
@@ -38,20 +39,20 @@ func (p *placement) choose(known protocol.DirectoryID, tp protocol.TopicPartitio
 	for _, d := range p.store.dirs {
 		d.mu.Lock()
 		onDisk, ok := d.contents.partitions[tp]
-		_, vouched := d.manifest.listed[tp]
+		_, listed := d.manifest.listed[tp]
 		n := int64(max(len(d.contents.partitions), len(d.logs))) // few are in one of them alone
 		if d.logs[metadataLog] != nil {
 			n-- // as Apache Kafka counts
 		}
 		d.mu.Unlock()
-		n += p.reluctance(d) * math.MaxInt32
+		n += p.penalty(d) * math.MaxInt32
 		switch {
 		case ok && !onDisk.IsZero() && onDisk != id:
 			return nil, protocol.Errorf(kerr.InconsistentTopicID,
 				"partition directory %s belongs to topic id %s, not %s", d.join(tp.String()), onDisk, id)
 		case ok:
 			found = append(found, d)
-		case vouched:
+		case listed:
 			lost = append(lost, d)
 		case d.err() == nil && (known.IsZero() || known == d.meta.DirectoryID) && (best == nil || n < fewest):
 			best, fewest = d, n
@@ -70,9 +71,9 @@ func (p *placement) choose(known protocol.DirectoryID, tp protocol.TopicPartitio
 	return nil, storageError(errors.New("no log directory is online"))
 }
 
-// reluctance ranks the directories for a new replica. One with a higher rank gets it only if no other is online. The
+// penalty ranks the directories for a new replica. One with a higher rank gets it only if no other is online. The
 // caller holds mu.
-func (p *placement) reluctance(d *directory) int64 {
+func (p *placement) penalty(d *directory) int64 {
 	switch {
 	case len(p.store.dirs) == 1:
 	case p.store.options.Cordoned != nil && p.store.options.Cordoned(d.path):
@@ -92,29 +93,29 @@ func (s *Store) SetSlow(dirs []protocol.DirectoryID) {
 	s.placement.slow = dirs
 }
 
-// newest is the directory whose folder counts, of those that have one. What the others have or miss goes.
+// newest returns the log directory with the current copy, and has the other copies and manifest entries removed.
 func (p *placement) newest(known protocol.DirectoryID, tp protocol.TopicPartition, found, lost []*directory) (*directory, error) {
-	home := found[0]
+	current := found[0]
 	for _, d := range found {
 		if d.meta.DirectoryID == known {
-			home = d
+			current = d
 		}
 	}
-	if len(found) > 1 && home.meta.DirectoryID != known {
+	if len(found) > 1 && current.meta.DirectoryID != known {
 		return nil, storageError(fmt.Errorf(
 			"the partition is in both %s and %s, and the cluster metadata names neither: %w", found[0].path,
 			found[1].path, ErrMismatch))
 	}
 	for _, d := range append(found, lost...) {
-		if d != home {
+		if d != current {
 			p.stale = append(p.stale, stale{d, tp})
 			p.store.wakeHousekeeper()
 		}
 	}
-	return home, nil
+	return current, nil
 }
 
-// removeStale removes the folders that home has found.
+// removeStale removes the copies that newest has found.
 func (s *Store) removeStale() {
 	s.mu.Lock()
 	list := s.placement.stale
@@ -127,7 +128,7 @@ func (s *Store) removeStale() {
 		f.dir.start()
 		s.logger.Info("removing stale replica: another log directory has the current copy",
 			slog.String("partition", f.tp.String()), slog.String("directory", f.dir.path))
-		if err := f.dir.deleteFolder(f.tp); err != nil {
+		if err := f.dir.deletePartitionDirs(f.tp); err != nil {
 			s.logger.Error("cannot remove stale replica", slog.String("partition", f.tp.String()),
 				slog.String("directory", f.dir.path), slog.Any("error", err))
 		}

@@ -10,16 +10,17 @@ import (
 	"ottla/protocol"
 )
 
-// The high watermarks are the replicas' to know. Their file, replication-offset-checkpoint, is the directory's to write: it knows partitions by name, and what it says of a deleted topic
-// may not be believed of the next one of the name. A bound that is too high would make damage of an ordinary torn tail.
+// Package replica knows the high watermarks, and each log directory writes them to replication-offset-checkpoint. That
+// file knows a partition by name, so a deleted topic's entry must not count for the next topic of the name. A high
+// watermark that is too high would make an ordinary torn tail look like corruption.
 
-// HighWatermark is what of a log was committed, at least.
+// HighWatermark is a lower bound of a log's high watermark.
 type HighWatermark struct {
 	Log    *Log
 	Offset protocol.Offset
 }
 
-// CheckpointHighWatermarks writes down what is given, durably, and nothing else: a file for each log directory that is online. Logs that were deleted meanwhile are left out.
+// CheckpointHighWatermarks durably replaces the file in each online log directory. It leaves out deleted logs.
 func (s *Store) CheckpointHighWatermarks(all []HighWatermark) error {
 	var errs []error
 	for _, d := range s.dirs {
@@ -33,13 +34,15 @@ func (s *Store) CheckpointHighWatermarks(all []HighWatermark) error {
 	return errors.Join(errs...)
 }
 
-// Committed is a lower bound of the log's high watermark: the one that was written down last, 0 if there is none.
-func (l *Log) Committed() protocol.Offset { return l.dir().checkpoints.highWatermark(l) }
+// CheckpointedHighWatermark returns the log's entry in the last checkpoint, or 0. It is a lower bound.
+func (l *Log) CheckpointedHighWatermark() protocol.Offset {
+	return l.dir().checkpoints.highWatermark(l)
+}
 
 func (c *checkpoints) highWatermark(l *Log) protocol.Offset {
 	c.dir.mu.Lock()
 	defer c.dir.mu.Unlock()
-	if id, vouched := c.dir.manifest.listed[l.tp]; !vouched || id != l.id {
+	if id, listed := c.dir.manifest.listed[l.tp]; !listed || id != l.id {
 		return 0
 	}
 	o := c.highWatermarks[l.tp]
@@ -65,7 +68,7 @@ func (c *checkpoints) lowerHighWatermark(l *Log) bool {
 	return high > end
 }
 
-// writeLowered writes down what lowerHighWatermark has found. The caller holds checkpoints.lock.
+// writeLowered checkpoints what lowerHighWatermark has found. The caller holds checkpoints.lock.
 func (c *checkpoints) writeLowered() error {
 	c.dir.mu.Lock()
 	if len(c.lowered) == 0 {
@@ -77,7 +80,7 @@ func (c *checkpoints) writeLowered() error {
 	return c.replaceHighWatermarks(table)
 }
 
-// readHighWatermarks reads the file. Without it only the recovery points tell damage from a torn end.
+// readHighWatermarks reads the file. Without it, only the recovery points tell corruption from a torn tail.
 func (c *checkpoints) readHighWatermarks() (err error) {
 	c.highWatermarks, err = checkpoint.ReadOffsets(c.dir.fs, c.dir.path, checkpoint.HighWatermarks)
 	switch {
@@ -90,7 +93,7 @@ func (c *checkpoints) readHighWatermarks() (err error) {
 	return err
 }
 
-// bound is the offset, unless a truncation has overtaken it.
+// bound returns the offset, or a lower one if the log has been truncated since.
 func (h HighWatermark) bound() protocol.Offset {
 	switch l := h.Log; {
 	case !l.status.loaded.Load():
@@ -118,7 +121,7 @@ func (c *checkpoints) writeHighWatermarks(all []HighWatermark) error {
 	return c.replaceHighWatermarks(table)
 }
 
-// dropHighWatermarks has the file know nothing of partitions that begin.
+// dropHighWatermarks removes the entries that deleted topics have left under the names of new partitions.
 func (c *checkpoints) dropHighWatermarks(added []*flush) error {
 	c.lock.acquire()
 	defer c.lock.release()
@@ -137,7 +140,8 @@ func (c *checkpoints) dropHighWatermarks(added []*flush) error {
 	return c.replaceHighWatermarks(table)
 }
 
-// replaceHighWatermarks writes the file, with table, which it takes over, no higher than the logs allow. The caller holds checkpoints.lock.
+// replaceHighWatermarks lowers the entries of truncated logs in table, writes it and keeps it. The caller holds
+// checkpoints.lock.
 func (c *checkpoints) replaceHighWatermarks(table offsetTable) error {
 	c.dir.mu.Lock()
 	lowered := maps.Clone(c.lowered)

@@ -21,7 +21,7 @@ const mib = 1 << 20
 func smallDisk(t testing.TB, mem *vfs.Mem) *Store {
 	t.Helper()
 	mem.SetCapacity(16 * mib)
-	s, err := OpenStore(StoreOptions{FS: mem, Dirs: []string{"d"}, Logger: quiet, Room: RoomOptions{FreeMin: func() int64 { return 2 * mib }, Ballast: mib}})
+	s, err := OpenStore(StoreOptions{FS: mem, Dirs: []string{"d"}, Logger: quiet, DiskSpace: DiskSpaceOptions{FreeMin: func() int64 { return 2 * mib }, Ballast: mib}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -253,7 +253,7 @@ func TestCompactionKeepsSegmentsSmallOnASmallDisk(t *testing.T) {
 	mem := vfs.NewMem()
 	s := smallDisk(t, mem)
 	mem.SetCapacity(64 * mib)
-	s.dirs[0].space.look()
+	s.dirs[0].space.check()
 	c := compacted()
 	c.SegmentBytes = 1 << 30
 	l := openLog(t, s, c, NopObserver{})
@@ -283,7 +283,7 @@ func TestTheRedoLogIsCreatedOnlyWhenTheDiskCanSpareTheSpace(t *testing.T) {
 		d.space.left.Store(left)
 		mustAppend(t, l, records(nowMs(), "b"), 0)
 		l.RequestFlush()
-		s.Pass()
+		s.FlushDue()
 		if used := d.redo.has(l); used != (left == 1<<30) || l.DurableEndOffset() != l.LogEndOffset() {
 			t.Errorf("with %d bytes left: redo log used %t, durable up to %d", left, used, l.DurableEndOffset())
 		}

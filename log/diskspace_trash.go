@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// expendableFactor gives the free space that expendable topics must leave above RoomOptions.FreeMin, as a
+	// expendableFactor gives the free space that expendable topics must leave above DiskSpaceOptions.FreeMin, as a
 	// multiple of that setting's default. It has to last until their files are gone.
 	expendableFactor = 2
 	// spareShare is the part of the space that is left for writes which small topics may keep even so. A disk that is
@@ -30,7 +30,7 @@ func (s *Store) Surplus(expendable []protocol.TopicID) []protocol.TopicID {
 		}
 		s.removals.hurryUntilMs.Store(nowMs() + hurryFor.Milliseconds())
 		if s.removals.unfinished.Load() > 0 {
-			s.removals.stir()
+			s.removals.wakeUp()
 			return nil
 		}
 		if surplus := d.surplus(expendable, lacking, writable); len(surplus) > 0 {
@@ -109,9 +109,9 @@ func (r *diskSpace) shortage(comingBytes int64) (lacking, writable int64) {
 	if r.dir.err() != nil || total == 0 || r.free.Load() >= wanted {
 		return 0, 0
 	}
-	space, err := r.dir.fs.Space(r.dir.path) // the last look may be older than the last removal
+	space, err := r.dir.fs.Space(r.dir.path) // the last check may be older than the last removal
 	if err != nil {
-		return 0, 0 // the next look reports it
+		return 0, 0 // the next check reports it
 	}
 	if r.refusal.Load() == nil {
 		writable = max(0, space.Free-floor)

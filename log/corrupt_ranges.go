@@ -10,14 +10,15 @@ import (
 	"ottla/protocol"
 )
 
-// ranges are the log's damaged records, ascending and apart from each other; immutable. A read that meets one fails, reads before and behind go on.
-type ranges []checkpoint.Damage
+// ranges are a log's corrupt records. The list ascends without overlaps, and is immutable. A read inside a range fails,
+// and reads before and after it go on.
+type ranges []checkpoint.CorruptRange
 
-// limit shortens a read of [from, limit) so that it ends before the first bad range. A read that begins in one is an error.
+// limit shortens a read of [from, limit) to end before the first corrupt range. A read that begins inside one fails.
 func (r ranges) limit(from, limit protocol.Offset) (protocol.Offset, error) {
 	for _, bad := range r {
 		if from >= bad.From && from < bad.To {
-			return 0, storageError(fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrDamaged))
+			return 0, storageError(fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrCorrupt))
 		}
 		if bad.From >= from {
 			return min(limit, bad.From), nil
@@ -26,7 +27,7 @@ func (r ranges) limit(from, limit protocol.Offset) (protocol.Offset, error) {
 	return limit, nil
 }
 
-// position is where the bad range that begins with o lies in the segment.
+// position returns where in s the corrupt range lies that begins at offset o.
 func (r ranges) position(s *segment.Segment, o protocol.Offset) (int64, bool) {
 	for _, bad := range r {
 		if bad.From == o && bad.Base == s.Base() {
@@ -36,7 +37,7 @@ func (r ranges) position(s *segment.Segment, o protocol.Offset) (int64, bool) {
 	return 0, false
 }
 
-// past is the end of the last bad range in the segment that lies before offset o: a walk towards o may not begin earlier.
+// past returns the end of the last corrupt range of s before offset o. A search for o must not begin earlier.
 func (r ranges) past(s *segment.Segment, o protocol.Offset) (position int64) {
 	for _, bad := range r {
 		if bad.Base == s.Base() && bad.To <= o {
@@ -46,18 +47,20 @@ func (r ranges) past(s *segment.Segment, o protocol.Offset) (position int64) {
 	return position
 }
 
-// among is why segs must not be rewritten: a bad range lies in one of them, at bytes of the file as it is. nil if there is none.
+// among returns an error if one of segs has a corrupt range. It must not be rewritten, because ranges name file
+// positions.
 func (r ranges) among(segs []*segment.Segment) error {
 	for _, bad := range r {
 		if slices.ContainsFunc(segs, func(s *segment.Segment) bool { return s.Base() == bad.Base }) {
-			return fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrDamaged)
+			return fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrCorrupt)
 		}
 	}
 	return nil
 }
 
-// Damage is why the log is not as it was written: it is offline, or some of its records are not served. Nil if it is whole, if nobody knows better, and if all of its directory is offline: there nothing can be mended.
-func (l *Log) Damage() error {
+// Corruption returns why the replica needs a repair: the log is offline, or does not serve some of its records. It
+// returns nil if no corruption is known, and also if the log directory is offline, where nothing can be repaired.
+func (l *Log) Corruption() error {
 	if l.dir().err() != nil {
 		return nil
 	}
@@ -69,7 +72,7 @@ func (l *Log) Damage() error {
 	}
 	for _, bad := range l.corruption.ranges() {
 		if bad.To > l.start.local() { // else it was deleted
-			return fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrDamaged)
+			return fmt.Errorf("offsets %d to %d: %w", bad.From, bad.To-1, ErrCorrupt)
 		}
 	}
 	if p := l.corruption.readError.Load(); p != nil {
@@ -78,8 +81,8 @@ func (l *Log) Damage() error {
 	return l.corruption.producerStateError()
 }
 
-// Doubt has the scrub look at once at the records around an offset: somebody could not use them.
-func (l *Log) Doubt(at protocol.Offset) {
+// MarkSuspect has the scrubber check the records around an offset at once, because a reader could not use them.
+func (l *Log) MarkSuspect(at protocol.Offset) {
 	l.corruption.suspect.Store(int64(at) + 1)
 	l.dir().store.scrubber.wakeUp()
 }

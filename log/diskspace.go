@@ -15,13 +15,14 @@ import (
 	"ottla/protocol"
 )
 
-// RoomOptions is how much of a disk is kept free. Sizes are in bytes.
-type RoomOptions struct {
-	// FreeMin is ottla.disk.free.min.bytes: with less left, appends of clients are refused; -1 is the smaller of 1 GiB and 5 % of the file system. It is asked at every look; nil: -1.
+// DiskSpaceOptions says how much of a disk is kept free. Sizes are in bytes.
+type DiskSpaceOptions struct {
+	// FreeMin returns ottla.disk.free.min.bytes. With less free space, clients' appends are refused. Each check calls
+	// it. If it is nil or returns -1, the limit is the smaller of 1 GiB and 5 % of the file system.
 	FreeMin func() int64
-	// Changed is told when appends of clients are refused from now on, and when they are taken again (Store.Full); nil: nobody is.
+	// Changed is called when Store.Full may have changed. It may be nil.
 	Changed func()
-	// Ballast is ottla.ballast.bytes, in each directory; -1 is the smaller of 64 MiB and 1 % of the file system, 0 none.
+	// Ballast is ottla.ballast.bytes, for each directory. -1 is the smaller of 64 MiB and 1 % of the file system.
 	Ballast int64
 }
 
@@ -35,46 +36,49 @@ const (
 	// reservedLogs logs, because more may be created at any moment.
 	largeReservation, reservedPart, reservedLogs = 2 << 20, 16, 128
 
-	// lookHurry is how soon it is looked at when clients have used up what was left.
-	lookHurry = 10 * time.Millisecond
-	// lookEvery is how often a directory's room is looked at while something is appended, or there is none; lookAtRest otherwise, for the figures' sake.
-	lookEvery, lookAtRest = time.Second, 10 * time.Second
+	// urgentCheckDelay is how soon the free space is checked after clients have used up their budget.
+	urgentCheckDelay = 10 * time.Millisecond
+	// The free space is checked every busyCheckInterval while records are appended or refused, and otherwise every
+	// idleCheckInterval, for the metrics.
+	busyCheckInterval, idleCheckInterval = time.Second, 10 * time.Second
 )
 
-// diskSpace is what is left on the file system of one directory. Appends of clients are refused before it is used up, so that what must not fail has enough: reads, deletions and
-// configuration changes go on, and the deletions bring the appends back. One goroutine looks; nobody else asks the disk.
+// diskSpace tracks the free space of one log directory. It refuses clients' appends before the disk is full, so that
+// reads, deletions and configuration changes go on. One goroutine checks the file system, and appends count down the
+// budget that it has found.
 type diskSpace struct {
 	dir     *directory
 	ballast *vfs.Ballast
 
-	refusal atomic.Pointer[error] // what clients' appends get; nil: there is room
-	left    atomic.Int64          // bytes that clients may append until the next look
-	free    atomic.Int64          // bytes at the last look
-	total   atomic.Int64          // bytes of the file system at the last look
-	busy    atomic.Bool           // something was appended since the last look
-	wake    chan struct{}         // one token: it is the first since a rest
-	hurry   chan struct{}         // one token: nothing is left
+	refusal   atomic.Pointer[error] // the error for clients' appends; nil if the disk has space
+	left      atomic.Int64          // bytes that clients may append until the next check
+	free      atomic.Int64          // bytes at the last check
+	total     atomic.Int64          // bytes of the file system at the last check
+	busy      atomic.Bool           // something was appended since the last check
+	wake      chan struct{}         // signals the first append after an idle time
+	exhausted chan struct{}         // signals that left is used up
 
 	reserve        atomic.Int64 // the part of left that mirrors may not use
 	mirrorPausedMs atomic.Int64 // when a mirror last found only that
 
 	ample atomic.Bool // there is space for a largeReservation of each log, many times over
 
-	// The looker's:
-	failing bool // the last look failed
-	hurried bool // this one was hurried: an append is being refused
+	// Only the goroutine of run uses these.
+	failing bool // the last check failed
+	urgent  bool // this check follows a signal of exhausted
 }
 
-// bulk tells the files that take what clients send. All others are small and must be written even on a full disk: metadata, internal topics, checkpoints, indexes, snapshots.
-func bulk(name string) bool {
+// isClientSegment reports whether a file takes the records of clients. All other files are small, and must be written
+// even on a full disk: metadata, internal topics, checkpoints, indexes and snapshots.
+func isClientSegment(name string) bool {
 	if !strings.HasSuffix(name, segment.LogSuffix) {
 		return false
 	}
-	tp, ok := parseFolder(path.Base(path.Dir(name)))
+	tp, ok := parsePartitionDir(path.Base(path.Dir(name)))
 	return !ok || tp.Topic != protocol.MetadataTopic && !protocol.IsInternal(tp.Topic)
 }
 
-// appended says that the disk is being filled.
+// appended has the free space checked every busyCheckInterval.
 func (r *diskSpace) appended() {
 	if r.busy.Load() || r.busy.Swap(true) {
 		return
@@ -86,13 +90,13 @@ func (r *diskSpace) appended() {
 }
 
 func newDiskSpace(d *directory) *diskSpace {
-	r := &diskSpace{dir: d, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1)}
+	r := &diskSpace{dir: d, wake: make(chan struct{}, 1), exhausted: make(chan struct{}, 1)}
 	r.left.Store(math.MaxInt64)
 	return r
 }
 
-// checkAppend is why a client's append of size bytes is not taken, nil if it is. One that comes when all is used up that was left at the last look is refused too: the
-// next look is a moment away, and may find more.
+// checkAppend takes size bytes from the clients' budget, or returns the error for their append. It also refuses one
+// that exceeds the budget of the last check. The next check then follows at once, and may find more space.
 func (r *diskSpace) checkAppend(size int) error {
 	p := r.refusal.Load()
 	if p == nil && r.left.Add(-int64(size)) >= 0 {
@@ -103,10 +107,10 @@ func (r *diskSpace) checkAppend(size int) error {
 		return *p
 	}
 	select {
-	case r.hurry <- struct{}{}:
+	case r.exhausted <- struct{}{}:
 	default:
 	}
-	return r.noRoom()
+	return r.errFull()
 }
 
 // takeSpare takes space for a file that only adds speed, unless the records are about to need it. It leaves them
@@ -122,38 +126,38 @@ func (r *diskSpace) takeSpare(size int64) bool {
 // leastReservation is how much disk space a segment of a size reserves at a time. Small reservations scatter a young
 // segment over the disk, and each fragment costs a volume a request.
 func (r *diskSpace) leastReservation(size int64) int64 {
-	if size < behindChunk || !r.dir.disk.frugal.Load() || !r.ample.Load() {
+	if size < behindChunk || !r.dir.disk.constrained.Load() || !r.ample.Load() {
 		return 0
 	}
 	return min(16*size, largeReservation)
 }
 
-func (r *diskSpace) noRoom() error {
+func (r *diskSpace) errFull() error {
 	return storageError(fmt.Errorf("the disk of %s is nearly full: free space is below ottla.disk.free.min.bytes",
 		r.dir.path))
 }
 
-// run looks until ctx ends.
+// run checks the free space until ctx ends.
 func (r *diskSpace) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for r.dir.err() == nil {
-		rest, looked := lookAtRest, time.Now()
+		interval, checked := idleCheckInterval, time.Now()
 		busy := r.busy.Swap(false)
-		r.look()
+		r.check()
 		if busy || r.refusal.Load() != nil {
-			rest = lookEvery
+			interval = busyCheckInterval
 		}
-		timer.Reset(rest)
+		timer.Reset(interval)
 		select {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
 			continue
-		case <-r.hurry:
-			r.hurried = true
-			timer.Reset(lookHurry)
-			select { // near the limit every append may hurry
+		case <-r.exhausted:
+			r.urgent = true
+			timer.Reset(urgentCheckDelay)
+			select { // near the limit every append may signal exhausted
 			case <-ctx.Done():
 				return
 			case <-timer.C:
@@ -161,20 +165,20 @@ func (r *diskSpace) run(ctx context.Context) {
 			continue
 		case <-r.wake:
 		}
-		// Appends that come one by one do not make it look more often.
-		timer.Reset(lookEvery - time.Since(looked))
+		// Appends that come one by one do not cause more frequent checks.
+		timer.Reset(busyCheckInterval - time.Since(checked))
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.hurry:
-			r.hurried = true
+		case <-r.exhausted:
+			r.urgent = true
 		case <-timer.C:
 		}
 	}
 }
 
-// look asks the file system, decides whether clients may append, and makes the ballast whole when there is room for it.
-func (r *diskSpace) look() {
+// check asks the file system for its free space, decides whether clients may append, and refills the ballast if it can.
+func (r *diskSpace) check() {
 	space, err := r.dir.fs.Space(r.dir.path)
 	if err != nil {
 		if !r.failing {
@@ -189,9 +193,9 @@ func (r *diskSpace) look() {
 	r.total.Store(space.Total)
 	r.setReserve(space.Total)
 	ballast := r.ballastSize(space)
-	// What was given up belongs to those who must not fail: clients get no part of it.
+	// Released ballast is for the writes that must not fail, so clients get no part of it.
 	limit := r.freeMin(space.Total) + r.ballast.GivenUp(ballast)
-	r.decide(space.Free, limit)
+	r.updateRefusal(space.Free, limit)
 	r.dir.mu.Lock()
 	r.ample.Store((space.Free-limit)/reservedPart > largeReservation*int64(max(len(r.dir.logs), reservedLogs)))
 	r.dir.mu.Unlock()
@@ -200,12 +204,12 @@ func (r *diskSpace) look() {
 	}
 	missing := ballast - r.ballast.Size()
 	if missing > 0 && space.Free-missing >= r.freeMin(space.Total) {
-		r.fill(ballast)
+		r.fillBallast(ballast)
 	}
 }
 
 func (r *diskSpace) freeMin(total int64) int64 {
-	if f := r.dir.store.options.Room.FreeMin; f != nil {
+	if f := r.dir.store.options.DiskSpace.FreeMin; f != nil {
 		if n := f(); n >= 0 {
 			return n
 		}
@@ -223,28 +227,29 @@ func (r *diskSpace) segmentBytes(configured int64) int64 {
 }
 
 func (r *diskSpace) ballastSize(s vfs.Space) int64 {
-	if n := r.dir.store.options.Room.Ballast; n >= 0 {
+	if n := r.dir.store.options.DiskSpace.Ballast; n >= 0 {
 		return n
 	}
 	return min(defaultBallast, s.Total/ballastShare)
 }
 
-// roomMargin is the least that must be free above the limit for refusals to end, in bytes: some batches.
-const roomMargin = 2 << 20
+// resumeMargin is how many bytes at least must be free above the limit for refusals to end.
+const resumeMargin = 2 << 20
 
-// decide ends or begins the refusals. They end a little above the limit, and begin there if an append wants more than is left: so one does not follow the other.
-func (r *diskSpace) decide(free, limit int64) {
+// updateRefusal begins or ends the refusal of clients' appends. It ends a margin above the limit, and also begins
+// within that margin if an append has exceeded the budget. So the state does not flap.
+func (r *diskSpace) updateRefusal(free, limit int64) {
 	d, refusing := r.dir, r.refusal.Load() != nil
-	margin := max(limit/16, roomMargin)
-	hurried := r.hurried && limit > 0
-	r.hurried = false
+	margin := max(limit/16, resumeMargin)
+	isUrgent := r.urgent && limit > 0
+	r.urgent = false
 	switch {
-	case !refusing && (free < limit || hurried && free < limit+margin):
-		err := r.noRoom()
+	case !refusing && (free < limit || isUrgent && free < limit+margin):
+		err := r.errFull()
 		r.refusal.Store(&err)
 		d.logger().Error("disk is nearly full: rejecting produce requests; free up space or lower retention",
 			slog.String("directory", d.path), slog.Int64("free", free), slog.Int64("limit", limit))
-		d.store.wakeHousekeeper() // what may go is to go now
+		d.store.wakeHousekeeper() // retention is to free space now
 		r.changed()
 	case refusing && free >= limit+margin:
 		r.refusal.Store(nil)
@@ -255,13 +260,14 @@ func (r *diskSpace) decide(free, limit int64) {
 }
 
 func (r *diskSpace) changed() {
-	if f := r.dir.store.options.Room.Changed; f != nil {
+	if f := r.dir.store.options.DiskSpace.Changed; f != nil {
 		f()
 	}
 }
 
-// fill has the ballast made. Its failing is no harm: there is room, and the next look tries again.
-func (r *diskSpace) fill(size int64) {
+// fillBallast allocates the ballast file. A failure does no harm, because the disk has space and the next check tries
+// again.
+func (r *diskSpace) fillBallast(size int64) {
 	was := r.ballast.Size()
 	if err := r.ballast.Fill(size); err != nil {
 		r.dir.logger().Debug("cannot allocate the ballast file", slog.String("directory", r.dir.path),
@@ -272,7 +278,7 @@ func (r *diskSpace) fill(size int64) {
 		slog.Int64("before", was))
 }
 
-// Full tells whether a directory's disk is, as far as clients are concerned: their appends are refused.
+// Full reports whether an online log directory refuses clients' appends for lack of space.
 func (s *Store) Full() bool {
 	for _, d := range s.dirs {
 		if d.space.refusal.Load() != nil && d.err() == nil {
@@ -282,7 +288,7 @@ func (s *Store) Full() bool {
 	return false
 }
 
-// Free is how many bytes the disk had left, when last looked at, that has most; 0 if none was looked at.
+// Free returns the free bytes of the emptiest disk at its last check, or 0 before the first.
 func (s *Store) Free() (most int64) {
 	for _, d := range s.dirs {
 		if d.err() == nil {

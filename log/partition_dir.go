@@ -8,21 +8,22 @@ import (
 	"ottla/protocol"
 )
 
-// Folder is a partition's folder on disk.
-type Folder struct {
+// PartitionDir is a partition's directory on disk.
+type PartitionDir struct {
 	Topic     string
 	Partition int32
-	ID        protocol.TopicID // zero if the folder does not say
+	ID        protocol.TopicID // zero if the directory does not say
 	Directory string           // path of the log directory
-	Missing   bool             // the folder was made durable once, and is gone
+	Missing   bool             // the directory was made durable once, and is gone
 	Unproven  bool             // it looks like a partition's, but may not be the node's; see Store.ResolveUnproven
 }
 
-// deletedSuffix ends the name of a folder that is to be removed.
+// deletedSuffix ends the name of a directory that is to be removed.
 const deletedSuffix = "-delete"
 
-// parseFolder reads topic-partition. Topics may contain '-', partitions are decimal without a sign or leading zeros.
-func parseFolder(name string) (protocol.TopicPartition, bool) {
+// parsePartitionDir reads topic-partition. Topics may contain '-', partitions are decimal without a sign or leading
+// zeros.
+func parsePartitionDir(name string) (protocol.TopicPartition, bool) {
 	at := strings.LastIndexByte(name, '-')
 	if at < 0 {
 		return protocol.TopicPartition{}, false
@@ -35,26 +36,26 @@ func parseFolder(name string) (protocol.TopicPartition, bool) {
 	return tp, true
 }
 
-// deletedFolder is Kafka's name for a folder that is going away: topic-partition.unique-delete, within 255 bytes.
-func deletedFolder(tp protocol.TopicPartition, unique protocol.ID) string {
+// deletedDirName is Kafka's name for a directory that is going away: topic-partition.unique-delete, within 255 bytes.
+func deletedDirName(tp protocol.TopicPartition, unique protocol.ID) string {
 	suffix := fmt.Sprintf("-%d.%x%s", tp.Partition, unique[:], deletedSuffix)
 	topic := tp.Topic[:min(len(tp.Topic), 255-len(suffix))]
 	return topic + suffix
 }
 
-// futureSuffix ends the name of a folder that a partition is copied to from another log directory.
+// futureSuffix ends the name of a directory that a partition is copied to from another log directory.
 const futureSuffix = "-future"
 
-// futureFolder is Kafka's name for it: topic-partition.unique-future. There is none for the longest topic names.
-func futureFolder(tp protocol.TopicPartition, unique protocol.ID) string {
+// futureDirName is Kafka's name for it: topic-partition.unique-future. There is none for the longest topic names.
+func futureDirName(tp protocol.TopicPartition, unique protocol.ID) string {
 	return fmt.Sprintf("%s.%x%s", tp, unique[:], futureSuffix)
 }
 
 // parseFuture reads that name.
 func parseFuture(name string) (protocol.TopicPartition, bool) { return parseUnique(name, futureSuffix) }
 
-// isDeletedFolder recognizes the name that deletedFolder returns.
-func isDeletedFolder(name string) bool {
+// isDeletedDirName recognizes the name that deletedDirName returns.
+func isDeletedDirName(name string) bool {
 	_, ok := parseUnique(name, deletedSuffix)
 	return ok
 }
@@ -68,5 +69,5 @@ func parseUnique(name, suffix string) (protocol.TopicPartition, bool) {
 	if !ok || at < 0 || len(unique) != 2*len(protocol.ID{}) || strings.Trim(unique, "0123456789abcdef") != "" {
 		return protocol.TopicPartition{}, false
 	}
-	return parseFolder(name[:at])
+	return parsePartitionDir(name[:at])
 }

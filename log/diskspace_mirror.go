@@ -28,7 +28,7 @@ func (mirrorPaused) Error() string {
 }
 func (mirrorPaused) Unwrap() error { return syscall.ENOSPC }
 
-// setReserve is called at each look.
+// setReserve is called at each check.
 func (r *diskSpace) setReserve(total int64) {
 	r.reserve.Store(reserveFactor * min(r.freeMin(total), DefaultFreeMin(total)))
 }
@@ -42,7 +42,7 @@ func (r *diskSpace) pausesMirrors() bool {
 	if r.mirrorPausedMs.Store(nowMs()); !waited {
 		r.dir.store.wakeHousekeeper()
 	}
-	r.appended() // the next look comes within a second
+	r.appended() // the next check comes within a second
 	return true
 }
 

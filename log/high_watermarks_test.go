@@ -85,7 +85,7 @@ func TestACheckpointInTheMiddleOfAResetLowersTheHighWatermark(t *testing.T) {
 		t.Fatal(err)
 	}
 	var crashed *vfs.Mem
-	err := l.reshape(func() error {
+	err := l.withAppendsPaused(func() error {
 		r := restarter{log: l, Restart: Restart{LogStart: 1, Offset: 1}}
 		old := r.publish()
 		l.dir().checkpoints.markDirty()
@@ -115,7 +115,7 @@ func TestATruncationLowersAHighWatermarkThatIsBeingWritten(t *testing.T) {
 		if err := errors.Join(s.CheckpointHighWatermarks([]HighWatermark{{l, 30}}), <-truncated); err != nil {
 			t.Fatal(err)
 		}
-		if got := l.Committed(); got != 10 {
+		if got := l.CheckpointedHighWatermark(); got != 10 {
 			t.Errorf("the checkpointed high watermark is %d, want 10", got)
 		}
 	})
@@ -132,7 +132,7 @@ func TestAMoveInTheMiddleOfAnotherLogsResetLowersTheHighWatermarkFirst(t *testin
 	arriving.tp.Topic = "arriving"
 	var crashes []*vfs.Mem
 	disk.Set(vfs.Rule{Ops: vfs.OpRename, Before: func() { crashes = append(crashes, mem.CrashClone(nil, 1)) }})
-	err := l.reshape(func() error {
+	err := l.withAppendsPaused(func() error {
 		r := restarter{log: l, Restart: Restart{LogStart: 1, Offset: 1}}
 		old := r.publish()
 		return errors.Join(l.dir().adopt(arriving), r.replaceFiles(old))
@@ -186,7 +186,7 @@ func TestALogThatGoesOfflineDuringItsTruncationKeepsItsFiles(t *testing.T) {
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
 	fill(t, l, 30, 30)
 	s.checkpoint()
-	err := l.reshape(func() error {
+	err := l.withAppendsPaused(func() error {
 		l.fail(errors.New("a reader has failed"))
 		return l.truncate(10)
 	})
