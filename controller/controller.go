@@ -17,9 +17,6 @@ import (
 	"ottla/protocol"
 )
 
-// ErrOtherCluster says that the folder holds the metadata of another cluster. Nothing was touched.
-var ErrOtherCluster = quorum.ErrOtherCluster
-
 // Subscriber is told of every change, on the driver's goroutine and in order. It must not block.
 type Subscriber = func(*image.Image, *image.Delta)
 
@@ -47,7 +44,7 @@ type Controller struct {
 
 // Open restores what the folder and the log hold. In an empty one it founds a cluster, or begins to join one (Options.Join). Run has to follow: it closes what Open opened.
 //
-// Errors: ErrOtherCluster; raftlog.ErrDamaged.
+// Errors: quorum.ErrOtherCluster; raftlog.ErrDamaged.
 func Open(o Options) (*Controller, error) {
 	o.setDefaults()
 	c := &Controller{o: o, queue: queue{filled: make(chan struct{}, 1), limit: o.MaxQueued}, written: make(chan *quorum.SnapshotWork, 1)}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/quorum"
 	"ottla/controller/raftlog"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -36,7 +37,7 @@ func TestFounding(t *testing.T) {
 			t.Errorf("after the restart: cluster %q, offset %d after %d", img.ClusterID(), img.Offset(), offset)
 		}
 		n.stop(t)
-		if _, err := open(fs, Options{ClusterID: "another"}); !errors.Is(err, ErrOtherCluster) {
+		if _, err := open(fs, Options{ClusterID: "another"}); !errors.Is(err, quorum.ErrOtherCluster) {
 			t.Errorf("opened as another cluster: %v", err)
 		}
 	})

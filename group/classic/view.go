@@ -26,9 +26,8 @@ type View struct {
 
 // MemberView is a member as an operator wants to see it.
 type MemberView struct {
-	ID, Instance                     string // Instance is empty of a dynamic member
-	Client                           protocol.Client
-	SessionTimeout, RebalanceTimeout time.Duration
+	ID, Instance string // Instance is empty of a dynamic member
+	Client       protocol.Client
 	// Joined is when it came into the group, Heard when it was heard of last; zero if that was before the coordinator was loaded.
 	Joined, Heard time.Time
 	// Joining is since when it waits for the generation to begin; zero if it does not.
@@ -72,7 +71,7 @@ func (s *Groups) View(committed protocol.Offset, id string) (v View, ok bool) {
 }
 
 func (m *member) view(g *group) MemberView {
-	v := MemberView{ID: m.id, Client: m.client, SessionTimeout: m.sessionTimeout, RebalanceTimeout: m.rebalanceTimeout, Joined: m.came, Heard: m.heard, Assignment: m.assignment}
+	v := MemberView{ID: m.id, Client: m.client, Joined: m.came, Heard: m.heard, Assignment: m.assignment}
 	if m.static() {
 		v.Instance = *m.instance
 	}

@@ -24,6 +24,7 @@ var actionLinks = links{
 	remedy.EndDrain:       "on [its page](node?id={node})",
 	remedy.SetConfig:      "{name}={1} in [the broker configs](configs?q={name}&edit={name})",
 	remedy.SetTopicConfig: "{1}={2} in [the configs of topic {name}](topic/config?name={name}&edit={1})",
+	remedy.AlterTopic:     "[set {1}](topic/config?name={name}&edit={1}) to {2}",
 	remedy.SetGroupConfig: "set {1} to {2} under [Configs](queue/configs?name={name})",
 	remedy.Trim:           "[Delete records](topic/trim?name={name}&partitions={1})",
 	remedy.ExplainRecord:  "[look up offset {3}]" + recordTarget,

@@ -11,7 +11,7 @@ import (
 // replicationPreview is what a change of the replication factor would do.
 type replicationPreview struct {
 	listing[clusteradmin.Reassignment]
-	Warnings []string
+	*clusteradmin.ReplicationChange
 }
 
 // planReplication plans for the parameter "factor".
@@ -33,7 +33,7 @@ func showReplication(r *request, t *topicLayout) error {
 		change, _, err := r.planReplication(t)
 		if r.problem = r.problemOf(err); err == nil {
 			rows := paged(r, sorted(r, change.Reassignments(), reassignmentColumns()))
-			preview = &replicationPreview{rows, change.Warnings}
+			preview = &replicationPreview{rows, change}
 		}
 	}
 	return r.render(topicFormPage(t, "topic_replication", "Change replication factor",

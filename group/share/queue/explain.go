@@ -104,9 +104,6 @@ func (s *scheduler) explain(x *Explanation, sp *span, e *Entry) {
 			spilled = k == nil && s.keys.spilled.mayHaveSeveral(e.Key)
 		}
 	}
-	if r.expiry != Never {
-		x.ExpiresAtMs = r.expiry
-	}
 	switch {
 	case r.expiry <= m.latest:
 		x.Reason = ReasonExpired

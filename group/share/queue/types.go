@@ -164,6 +164,5 @@ type Explanation struct {
 	Member        string
 	Leased        bool // Member is the holder of a lease, or empty if an earlier leader granted it
 	UntilMs       int64
-	ExpiresAtMs   int64
 	BlockedBy     protocol.Offset // NoOffset also while the earlier record is still being looked for
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/internal/base/remedy"
 	"ottla/internal/base/retry"
 	"ottla/protocol"
 )
@@ -24,7 +25,8 @@ import (
 // ReplicationChange is a plan that gives every partition of some topics the same number of replicas.
 type ReplicationChange struct {
 	Topics   []string
-	Warnings []string // about min.insync.replicas
+	Warnings []string        // about min.insync.replicas
+	Remedies []remedy.Remedy // that the warnings show
 
 	factor int
 	before *replicaMap
@@ -51,7 +53,7 @@ func PlanReplicationChange(ctx context.Context, cl *kgo.Client, topics []string,
 	if c.plan, err = planReplication(before, topics, factor); err != nil {
 		return nil, fmt.Errorf("cannot change the replication factor to %d: %v", factor, err)
 	}
-	c.Warnings, err = minISRWarnings(ctx, kadm.NewClient(cl), topics, factor)
+	err = c.warnOfMinISR(ctx, kadm.NewClient(cl), topics)
 	return c, err
 }
 
@@ -89,17 +91,16 @@ func (m *replicaMap) topics() (names []string) {
 	return slices.Compact(names)
 }
 
-// minISRWarnings warns about topics whose min.insync.replicas does not suit the new replication factor.
-func minISRWarnings(ctx context.Context, adm *kadm.Client, topics []string, factor int) (warnings []string, _ error) {
+// warnOfMinISR warns about topics whose min.insync.replicas does not suit the new replication factor.
+func (c *ReplicationChange) warnOfMinISR(ctx context.Context, adm *kadm.Client, topics []string) error {
 	described, err := adm.DescribeTopicConfigs(ctx, topics...)
 	if err != nil {
-		return nil, admin.ToDescribeConfigs.Cannot("read min.insync.replicas", err, "")
+		return admin.ToDescribeConfigs.Cannot("read min.insync.replicas", err, "")
 	}
 	admin.Sort(described, func(a, b kadm.ResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	for _, r := range described {
 		if r.Err != nil {
-			return nil, admin.ToDescribeConfigs.Topic(r.Name).Cannot("read min.insync.replicas of topic", r.Err,
-				r.ErrMessage)
+			return admin.ToDescribeConfigs.Topic(r.Name).Cannot("read min.insync.replicas of topic", r.Err, r.ErrMessage)
 		}
 		at := slices.IndexFunc(r.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
 		if at < 0 || r.Configs[at].Source == kmsg.ConfigSourceDefaultConfig { // the default follows the factor
@@ -107,13 +108,14 @@ func minISRWarnings(ctx context.Context, adm *kadm.Client, topics []string, fact
 		}
 		minISR, err := strconv.Atoi(strings.TrimSpace(r.Configs[at].MaybeValue()))
 		if err != nil {
-			return nil, admin.ToDescribeConfigs.Topic(r.Name).Cannot("read min.insync.replicas of topic", err, "")
+			return admin.ToDescribeConfigs.Topic(r.Name).Cannot("read min.insync.replicas of topic", err, "")
 		}
-		if text := minISRWarning(r.Name, minISR, factor); text != "" {
-			warnings = append(warnings, text)
+		if text := minISRWarning(r.Name, minISR, c.factor); text != "" {
+			c.Warnings = append(c.Warnings, text)
+			c.Remedies = append(c.Remedies, lowerMinISR(r.Name, c.factor))
 		}
 	}
-	return warnings, nil
+	return nil
 }
 
 // minISRWarning is empty if min.insync.replicas can be met with one replica to spare, or is 1.
@@ -129,9 +131,11 @@ func minISRWarning(topic string, minISR, factor int) string {
 	default:
 		text += fmt.Sprintf("with %d replicas, ", factor)
 	}
-	return text + fmt.Sprintf("acks=all writes fail while any replica is down; "+
-		`to allow them, run "ottla topic alter %s"`,
-		admin.ShellName(topic, fmt.Sprint("--set min.insync.replicas=", factor-1)))
+	return text + "acks=all writes fail while any replica is down; to allow them, " + lowerMinISR(topic, factor).String()
+}
+
+func lowerMinISR(topic string, factor int) remedy.Remedy {
+	return remedy.AlterTopic.On(topic, "min.insync.replicas", factor-1)
 }
 
 // Start begins the reassignments, which the cluster then completes by itself.

@@ -23,6 +23,7 @@ const (
 	EndDrain       Action = "with `ottla cluster drain --end {node}`"
 	SetConfig      Action = "`ottla config set cluster {name}={1}`"
 	SetTopicConfig Action = "`ottla config set topic/{name} {1}={2}`"
+	AlterTopic     Action = `run "ottla topic alter {name} --set {1}={2}"`
 	SetGroupConfig Action = `run "ottla config set group/{name} {1}={2}"`
 	Trim           Action = "`ottla topic trim {name} --partition {1} --before-offset OFFSET`"
 	ExplainQueue   Action = "`ottla queue explain {name}`"

@@ -11,7 +11,6 @@ type Code int
 // The codes on which clients branch.
 const (
 	BadRequest            Code = 400
-	Unauthenticated       Code = 401
 	Forbidden             Code = 40301
 	NoRoute               Code = 404
 	SubjectNotFound       Code = 40401

@@ -60,8 +60,8 @@ type PartitionStatus struct {
 	Bytes      int64 // of the objects
 
 	// The log, as of about a second ago. These are zero while the partition is held.
-	LogStart, LocalStart, LastStable, HighWatermark protocol.Offset
-	// LagBytes and LagAge describe the records from End up to LastStable.
+	LogStart, LocalStart, HighWatermark protocol.Offset
+	// LagBytes and LagAge describe the records from End up to the last stable offset.
 	LagBytes int64
 	LagAge   time.Duration
 	// Overdue says that an upload is due and has been failing for 30 seconds, or that the lag has
@@ -110,8 +110,8 @@ func (p *Partition) status(damaged []Finding, now time.Time) PartitionStatus {
 	s := PartitionStatus{
 		Name: p.name, Partition: p.lead.Partition, Held: p.held, Lost: p.salvage.lost,
 		LogStart: b.offsets.LogStart, LocalStart: b.offsets.LocalStart,
-		LastStable: b.offsets.LastStable, HighWatermark: b.offsets.HighWatermark,
-		LagBytes: b.stableBytes, LagAge: b.age(now), Overdue: b.overdue(f, now), Wait: p.plannedWait(now),
+		HighWatermark: b.offsets.HighWatermark,
+		LagBytes:      b.stableBytes, LagAge: b.age(now), Overdue: b.overdue(f, now), Wait: p.plannedWait(now),
 	}
 	if f = cmp.Or(f, p.jobs[rewriteJob].failure); f != nil {
 		s.Wait, s.Err, s.FailingSince = f.cause, f.err, f.since
