@@ -30,7 +30,7 @@ type Feature struct {
 	// describe, and returns when ctx ends. A finding about the whole cluster that needs other brokers is raised only
 	// if forAll is set, which it is on one broker.
 	Findings func(ctx context.Context, forAll bool, mayDescribe DescribeCheck) []finding.Raised
-	// Report adds the feature's state to the node's report. It names only what the caller may describe.
+	// Report adds state that tools wait for, or add up across brokers. It names only what the caller may describe.
 	Report func(to *report.Node, img *image.Image, mayDescribe DescribeCheck)
 	// Drain finishes the work in flight, while the broker still leads its partitions.
 	Drain func(context.Context) error

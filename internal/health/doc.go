@@ -6,8 +6,9 @@
 // A new kind needs no code here. Its feature raises it directly; see feature.Feature.Findings.
 //
 //	cluster*.go  brokers, partitions, the quorum and planned work, by the metadata
-//	node*.go     one broker's report
+//	node.go      one broker's disks and coordinators
 //	logs.go      its corrupt and uncompacted replicas
 //	storage*.go  its use of the object store, the backup and tables
+//	queues.go    why a queue holds or keeps records, in words that `ottla queue explain` shares
 //	mirrors.go   a mirror's status
 package health

@@ -3,8 +3,6 @@ package health
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"ottla/internal/base/phrase"
@@ -12,17 +10,8 @@ import (
 	"ottla/internal/meta/report"
 )
 
-// OfNode raises the findings in a broker's report. Every broker has those that come from the metadata.
-func OfNode(r *report.Node) []finding.Raised {
-	found := failingDisks(r)
-	if r.Fitness.Stale {
-		return found // only its disks are up to date
-	}
-	return slices.Concat(found, unreadableSecrets(r), FailedCoordinators(r.ID, r.LoadFailures), fullCoordinators(r),
-		queueFindings(r), pausedWork(r), risks(r), recoveryNotices(r), trashFindings(r))
-}
-
-func failingDisks(r *report.Node) (found []finding.Raised) {
+// FailingDisks raises the findings that a node's report shows even if the node is stale, or gives no other answer.
+func FailingDisks(r *report.Node) (found []finding.Raised) {
 	for _, d := range r.Disks {
 		if f, fails := FailingDisk(r.ID, fmt.Sprintf("%s on node %d", d.Path, r.ID), d); fails {
 			found = append(found, f)
@@ -54,18 +43,6 @@ func FailingDisk(node int32, where string, d report.Disk) (_ finding.Raised, fai
 	return finding.Raised{}, false
 }
 
-func unreadableSecrets(r *report.Node) []finding.Raised {
-	if r.UnreadableSecretCount == 0 {
-		return nil
-	}
-	names := strings.Join(r.UnreadableSecrets, ", ")
-	if more := r.UnreadableSecretCount - len(r.UnreadableSecrets); more > 0 {
-		names += fmt.Sprintf(", and %d more", more)
-	}
-	return []finding.Raised{finding.SecretsUnreadable.At(r.ID,
-		"node %d cannot use what was encrypted with another cluster secret: %s", r.ID, names)}
-}
-
 // coordinated says what is unavailable while a partition of an internal topic is not loaded.
 var coordinated = map[string]string{
 	"__consumer_offsets":  "its groups cannot rebalance or commit offsets",
@@ -81,46 +58,6 @@ func FailedCoordinators(node int32, failures []report.LoadFailure) (found []find
 		name := phrase.PartitionName(f.Topic, f.Partition)
 		found = append(found, finding.CoordinatorFailed.At(node, "the coordinator on node %d cannot load %s, so %s: %s",
 			node, name, coordinated[f.Topic], f.Cause).On(name))
-	}
-	return found
-}
-
-func fullCoordinators(r *report.Node) (found []finding.Raised) {
-	for _, m := range r.MemoryLimits {
-		// Refusals begin near three quarters. Below half, memory has been freed or the limit raised since.
-		if m.Refusals > 0 && m.UsedBytes >= m.LimitBytes/2 {
-			found = append(found, finding.CoordinatorFull.At(r.ID, "node %d uses %s of the %s that %s allows, and has "+
-				"refused %s for it since its start. Its log names refused ids",
-				r.ID, phrase.RoundedSize(m.UsedBytes), phrase.RoundedSize(m.LimitBytes), m.Setting,
-				phrase.Quantity(int(m.Refusals), "request")).Past(r.ID, m.Setting, m.Refusals))
-		}
-	}
-	return found
-}
-
-func risks(r *report.Node) (found []finding.Raised) {
-	for _, risk := range r.Risks {
-		found = append(found, worded(finding.Kind(risk.Kind), r.ID, fmt.Sprintf("node %d %s", r.ID, risk.Message)))
-	}
-	return found
-}
-
-func recoveryNotices(r *report.Node) (found []finding.Raised) {
-	for _, n := range r.RecoveryNotices {
-		found = append(found, finding.RecoveryIncomplete.At(finding.NoNode, "%s", n.Message).MildIf(!n.Access))
-	}
-	return found
-}
-
-func trashFindings(r *report.Node) (found []finding.Raised) {
-	if topic := r.Trash.Awaited; topic != "" {
-		found = append(found, finding.TrashBlocking.At(r.ID, "a transaction cannot end, and blocks its producer, "+
-			"because the deleted topic %s has an unavailable partition", topic))
-	}
-	if last := r.Trash.EarlyPurge; last != "" {
-		f := finding.TrashPurged.At(finding.NoNode, "deleted topics were purged from the trash before their time")
-		f.Detail = "last " + last
-		found = append(found, f.Past(last))
 	}
 	return found
 }

@@ -98,7 +98,7 @@ func (n *Node) openVitals() {
 	}})
 }
 
-// addFeature must run before the metadata does. openHandlers calls Serve, and the reporter calls Report.
+// addFeature must run before the metadata does. openHandlers calls Serve, and the reporter Findings and Report.
 func (n *Node) addFeature(f feature.Feature) {
 	n.features = append(n.features, f)
 	if f.Follow != nil {

@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -33,19 +35,29 @@ const findingsTimeout = 3 * time.Second
 func (r *reporter) answerFindings(_ struct{}, mayDescribe feature.DescribeCheck) (finding.Answer, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), findingsTimeout)
 	defer cancel()
-	own, err := r.describe(mayDescribe)
-	if err != nil {
-		return finding.Answer{}, err
-	}
-	return r.raise(ctx, own, mayDescribe), nil
+	return r.raise(ctx, r.describe(mayDescribe), mayDescribe)
 }
 
 // raise returns the findings of the node and its features.
-func (r *reporter) raise(ctx context.Context, own *report.Node, mayDescribe feature.DescribeCheck) finding.Answer {
-	answer := finding.Answer{Findings: health.OfNode(own)}
-	if r.host.Replicas == nil || own.Fitness.Stale {
-		return answer
+func (r *reporter) raise(
+	ctx context.Context, own *report.Node, mayDescribe feature.DescribeCheck,
+) (finding.Answer, error) {
+	answer := finding.Answer{Findings: health.FailingDisks(own)}
+	if own.Fitness.Stale {
+		return answer, nil // only its disks are up to date
 	}
+	answer.Findings = slices.Concat(answer.Findings, r.stop.findings(own.ID), r.risks.findings(own.ID))
+	if r.host.Replicas == nil {
+		return answer, nil
+	}
+	limits, err := r.memoryLimits()
+	if err != nil {
+		return answer, err
+	}
+	hasFullDisk := slices.ContainsFunc(own.Disks, func(d report.Disk) bool { return d.Full })
+	answer.Findings = slices.Concat(answer.Findings, health.FailedCoordinators(own.ID, own.LoadFailures),
+		fullCoordinators(own.ID, limits), r.pauses.findings(r.host.Image(), hasFullDisk),
+		metadataFindings(own.ID, r.host.Image(), mayDescribe))
 	answer.ForAll = r.host.Image().FirstUnfenced() == r.host.ID
 	if time.Since(r.server.LastFull()) < time.Minute {
 		answer.Findings = append(answer.Findings,
@@ -66,7 +78,30 @@ func (r *reporter) raise(ctx context.Context, own *report.Node, mayDescribe feat
 		return f.Findings(ctx, answer.ForAll, mayDescribe)
 	})
 	answer.Findings = append(answer.Findings, slices.Concat(ofFeatures...)...)
-	return answer
+	return answer, nil
+}
+
+// maxNamedSecrets bounds the names in a finding about unreadable secrets.
+const maxNamedSecrets = 50
+
+// metadataFindings raises what recoveries have undone or could not check, and the secrets that the node cannot decrypt.
+func metadataFindings(id int32, img *image.Image, mayDescribe feature.DescribeCheck) (found []finding.Raised) {
+	for _, notice := range img.RecoveryNotices() {
+		f := finding.RecoveryIncomplete.At(finding.NoNode, "%s", notice.Message(mayDescribe))
+		found = append(found, f.MildIf(!notice.Access))
+	}
+	secrets := img.UnreadableSecrets(func(group string) bool {
+		return mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: group})
+	})
+	if len(secrets) == 0 {
+		return found
+	}
+	names := strings.Join(secrets[:min(len(secrets), maxNamedSecrets)], ", ")
+	if more := len(secrets) - maxNamedSecrets; more > 0 {
+		names += fmt.Sprintf(", and %d more", more)
+	}
+	return append(found, finding.SecretsUnreadable.At(id,
+		"node %d cannot use what was encrypted with another cluster secret: %s", id, names))
 }
 
 func (r *reporter) logFindings(mayDescribe feature.DescribeCheck) []finding.Raised {
@@ -213,15 +248,15 @@ func (r *reporter) allFindings() ([]finding.Finding, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), findingsTimeout)
 	defer cancel()
 	everything := func(protocol.Resource) bool { return true }
-	own, err := r.describe(everything)
-	if err != nil {
-		return nil, err
-	}
+	own := r.describe(everything)
 	var ofCluster []finding.Raised
 	var asking sync.WaitGroup
 	asking.Go(func() { ofCluster = r.clusterFindings(ctx, own) })
-	raised := r.raise(ctx, own, everything).Findings
+	answer, err := r.raise(ctx, own, everything)
 	asking.Wait()
+	if err != nil {
+		return nil, err
+	}
 	dismissed := r.host.Image().Config(config.Broker, "")[marker.Dismissed]
-	return finding.WithoutSetUp(finding.List(append(ofCluster, raised...), dismissed)), nil
+	return finding.WithoutSetUp(finding.List(append(ofCluster, answer.Findings...), dismissed)), nil
 }

@@ -33,7 +33,7 @@ type reporter struct {
 	// These three are unset on a controller-only node too.
 	fitness      fitnessReporter
 	features     []feature.Feature
-	memoryLimits func() ([]report.MemoryLimit, error)
+	memoryLimits func() ([]memoryLimit, error)
 	pauses       pauseFinder
 	risks        riskFinder
 	stop         *stopStatus
@@ -126,16 +126,13 @@ func (r *reporter) totals() report.Totals {
 }
 
 func (r *reporter) encode(history bool, mayDescribe feature.DescribeCheck) ([]byte, error) {
-	n, err := r.describe(mayDescribe)
-	if err != nil {
-		return nil, err
-	}
+	n := r.describe(mayDescribe)
 	r.addHistory(n, history)
 	return json.Marshal(n)
 }
 
 // describe returns the report without the last hour.
-func (r *reporter) describe(mayDescribe feature.DescribeCheck) (*report.Node, error) {
+func (r *reporter) describe(mayDescribe feature.DescribeCheck) *report.Node {
 	n := report.Node{
 		ID: int32(r.host.ID), Roles: r.roles.String(), Version: report.Version,
 		Descriptors: report.Descriptors{
@@ -143,7 +140,7 @@ func (r *reporter) describe(mayDescribe feature.DescribeCheck) (*report.Node, er
 			Connections: r.metrics.connections(), MaxConnections: r.host.Budgets.Descriptors.Connections,
 		},
 		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.host.Budgets.Memory.Limit},
-		Disks:  r.disks(), Certificates: r.certificates(), Risks: append(r.stop.risks(), r.risks.find()...),
+		Disks:  r.disks(), Certificates: r.certificates(),
 	}
 	if r.host.Replicas != nil {
 		feature.ReportLoadFailures(&n, r.metrics.groups.LoadFailures())
@@ -155,23 +152,9 @@ func (r *reporter) describe(mayDescribe feature.DescribeCheck) (*report.Node, er
 			}
 		}
 		r.fitness.addTo(&n, r.host.Image().Live())
-		for _, notice := range r.host.Image().RecoveryNotices() {
-			n.RecoveryNotices = append(n.RecoveryNotices,
-				report.RecoveryNotice{Message: notice.Message(mayDescribe), Access: notice.Access})
-		}
-		unreadable := r.host.Image().UnreadableSecrets(func(id string) bool {
-			return mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: id})
-		})
-		n.UnreadableSecrets = unreadable[:min(len(unreadable), report.MaxUnreadableSecrets)]
-		n.UnreadableSecretCount = len(unreadable)
-		n.Paused = r.pauses.find(r.host.Image())
 		reportShortISRs(&n, r.host.LiveImage(), mayDescribe)
-		var err error
-		if n.MemoryLimits, err = r.memoryLimits(); err != nil {
-			return nil, err
-		}
 	}
-	return &n, nil
+	return &n
 }
 
 // addHistory adds the latencies of the last hour, and with history its samples.

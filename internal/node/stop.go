@@ -8,7 +8,7 @@ import (
 
 	"ottla/internal/base/retry"
 	"ottla/internal/feature"
-	"ottla/internal/meta/report"
+	"ottla/internal/meta/finding"
 	"ottla/internal/node/safestop"
 	"ottla/internal/node/vitals"
 	"ottla/protocol/handlers"
@@ -25,13 +25,13 @@ type stopStatus struct {
 	obstacle                atomic.Pointer[string] // nil unless the node has to wait
 }
 
-func (s *stopStatus) risks() []report.Risk {
+func (s *stopStatus) findings(id int32) []finding.Raised {
 	why := s.obstacle.Load()
 	if why == nil {
 		return nil
 	}
-	message := "was asked to stop, and waits: " + *why + ". Bring the other nodes back, or " + stopOverride
-	return []report.Risk{{Kind: "stop_waiting", Message: message}}
+	f := finding.StopWaiting.At(id, "node %d was asked to stop, and waits: %s", id, *why)
+	return []finding.Raised{f.Advise("%s, or %s", f.Advice, stopOverride)}
 }
 
 // stopInquiry answers stopStateTag.

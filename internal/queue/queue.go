@@ -63,7 +63,7 @@ func (q *Queues) Open() feature.Feature {
 	q.openSQSQueues()
 	q.openPush()
 	return feature.Feature{
-		Follow: q.follow, Serve: q.serve, Start: q.admitSQSClients, Report: q.report,
+		Follow: q.follow, Serve: q.serve, Start: q.admitSQSClients, Findings: q.findings,
 		Drain: q.drain, Stop: q.Pusher.Close,
 	}
 }

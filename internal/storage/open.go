@@ -186,6 +186,11 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 				return nil
 			}
 			found := s.Service.findings(ctx, forAll)
+			if s.Image().CutOff(broker) {
+				found = append(found, finding.CutOff.At(int32(broker), "node %d cannot use the object store, or has "+
+					"only just recovered, while other nodes can. So in-sync replicas on those lead its tiered and "+
+					"diskless partitions, and serve its zone's clients", broker))
+			}
 			if s.Drill {
 				found = append(found, finding.Drill.At(int32(broker), "this is a drill: node %d writes nothing to the "+
 					"original cluster's store, has no backup, and neither pushes nor mirrors", broker))
@@ -193,7 +198,7 @@ func (s *Parts) Open(tables *iceberg.Parts, transactions *txn.Router) (_ feature
 			return found
 		},
 		Report: func(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
-			to.HasStore, to.CutOff = hasStore(img), img.CutOff(broker)
+			to.HasStore = hasStore(img)
 			feature.ReportLoadFailures(to, objects.metrics.LoadFailures())
 		},
 	}, nil

@@ -41,7 +41,7 @@ func (l *layout) askBrokers(ctx context.Context, cl *kgo.Client) (found []findin
 		case b.report.Err != nil:
 			errs[i] = b.report.Err
 		case isStale(b.report): // it answers nothing else
-			answers[i].Findings = health.OfNode(b.report.Report)
+			answers[i].Findings = health.FailingDisks(b.report.Report)
 		default:
 			answers[i], errs[i] = findingsCall.Send(ctx, cl.Broker(int(b.id)), struct{}{})
 		}
@@ -59,7 +59,7 @@ func (l *layout) askBrokers(ctx context.Context, cl *kgo.Client) (found []findin
 			found = append(found, finding.Unreachable.At(b.id, "node %d does not report its findings: %v", b.id, err))
 		}
 		if err != nil && b.report.Report != nil { // these need no further answer
-			found = append(found, health.OfNode(b.report.Report)...)
+			found = append(found, health.FailingDisks(b.report.Report)...)
 		}
 	}
 	if slices.ContainsFunc(answers, func(a finding.Answer) bool { return a.ForAll }) {

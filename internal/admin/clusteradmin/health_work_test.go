@@ -61,7 +61,7 @@ func TestADiskThatTakesNoWritesIsAProblem(t *testing.T) {
 		"is offline: I/O error":        {Offline: "I/O error"},
 	} {
 		low := report.Disk{TotalBytes: 100, FreeBytes: 3, MinFreeBytes: 2}
-		got := finding.List(health.OfNode(&report.Node{ID: 2, Disks: []report.Disk{low, disk}}), "")
+		got := finding.List(health.FailingDisks(&report.Node{ID: 2, Disks: []report.Disk{low, disk}}), "")
 		if len(got) != 1 || finding.Problems(got) != 1 || got[0].Node != 2 || !strings.Contains(got[0].Message, want) {
 			t.Errorf("want %q, got %+v", want, got)
 		} else if all := diagnoseHealth(got, nil, []examined{{NodeReport: probed(2, 1)}}); len(all) != 1 || all[0].Status != StatusOK {

@@ -21,10 +21,7 @@ var Version = "embedded"
 // MaxOneCopyTopics bounds Node.OneCopy and Node.BelowMinISR.
 const MaxOneCopyTopics = 100
 
-// MaxUnreadableSecrets bounds Node.UnreadableSecrets.
-const MaxUnreadableSecrets = 50
-
-// Node is one node's report.
+// Node is one node's report. It has state for tools to show or to add up; what is wrong travels as findings.
 type Node struct {
 	ID       int32     `json:"id"`
 	Roles    string    `json:"roles"` // in the syntax of process.roles
@@ -41,42 +38,20 @@ type Node struct {
 	RecentFsync Latency `json:"recent_fsync,omitzero"`
 	Fitness     Fitness `json:"fitness,omitzero"`
 
-	LoadFailures       []LoadFailure       `json:"load_failures,omitempty"`
-	DeadLetterFailures []DeadLetterFailure `json:"dead_letter_failures,omitempty"`
-	// PushHeld is why the broker pushes the records of no queue, or empty.
-	PushHeld string `json:"push_held,omitempty"`
-	// QueueProblems are the first MaxQueueProblems of each kind.
-	QueueProblems []QueueProblem `json:"queue_problems,omitempty"`
-	HeldQueues    []HeldQueue    `json:"held_queues,omitempty"`
-	// NarrowedQueues are the first MaxQueueProblems FIFO queues that are set to find duplicates in the whole queue, but
-	// whose topic has several partitions. A name that the caller may not describe is empty.
-	NarrowedQueues []string `json:"narrowed_queues,omitempty"`
-	// MemoryLimits are those of the broker's coordinators.
-	MemoryLimits []MemoryLimit `json:"memory_limits,omitempty"`
+	// LoadFailures lets a command that waits say why, without the cost of all findings.
+	LoadFailures []LoadFailure `json:"load_failures,omitempty"`
 	// HasStore says that the cluster uses an object store, or that the broker's settings name one.
 	HasStore bool `json:"has_store,omitempty"`
 	// HasMirrors says that the cluster has a mirror.
 	HasMirrors bool `json:"has_mirrors,omitempty"`
-	// CutOff says that the broker cannot use the object store although others can, so that those lead in its place.
-	CutOff bool `json:"cut_off,omitempty"`
 	// TopicRestores are the topics that are being restored from the backup. Every broker lists them all.
 	TopicRestores []TopicRestore `json:"topic_restores,omitempty"`
-	// Paused is the work that does not go on until an operator acts.
-	Paused []Pause `json:"paused,omitempty"`
 	// OneCopy names up to MaxOneCopyTopics topics in which this leader acknowledges acks=all by itself, although the
 	// partition has other replicas.
 	OneCopy []string `json:"one_copy,omitempty"`
 	// BelowMinISR likewise names topics in which this leader refuses acks=all, because too few replicas are in sync.
 	BelowMinISR []string `json:"below_min_isr,omitempty"`
-	// RecoveryNotices say what recoveries have undone or could not check, until an operator dismisses them.
-	RecoveryNotices []RecoveryNotice `json:"recovery_notices,omitempty"`
-	// UnreadableSecrets names the first MaxUnreadableSecrets of the stored secrets that the broker cannot decrypt.
-	// UnreadableSecretCount counts them all.
-	UnreadableSecrets     []string `json:"unreadable_secrets,omitempty"`
-	UnreadableSecretCount int      `json:"unreadable_secret_count,omitempty"`
-	Trash                 Trash    `json:"trash,omitzero"`
-	// Risks are properties of the node's set-up that weaken a guarantee.
-	Risks []Risk `json:"risks,omitempty"`
+	Trash       Trash    `json:"trash,omitzero"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`
@@ -123,28 +98,11 @@ type Certificate struct {
 	Authority string `json:"authority,omitempty"`
 }
 
-// MemoryLimit is a setting that bounds the state of a coordinator, and how much of it is used.
-type MemoryLimit struct {
-	Setting    string `json:"setting"`
-	UsedBytes  int64  `json:"used_bytes"`
-	LimitBytes int64  `json:"limit_bytes"`
-	Refusals   int64  `json:"refusals"` // requests, since the node's start
-}
-
 // LoadFailure is a partition of an internal topic that the node leads and its coordinator cannot load.
 type LoadFailure struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Cause     string `json:"cause"`
-}
-
-// DeadLetterFailure lists the partitions of a topic for which the node cannot write a share group's
-// dead letters. Cause is that of the first of them.
-type DeadLetterFailure struct {
-	Group      string  `json:"group"`
-	Topic      string  `json:"topic"`
-	Partitions []int32 `json:"partitions"`
-	Cause      string  `json:"cause"`
 }
 
 // TopicRestore is a broker's part of a restore, as in topicrestore.Progress.
@@ -155,20 +113,6 @@ type TopicRestore struct {
 	Copied  int64     `json:"copied"`
 	Total   int64     `json:"total"`
 	Problem string    `json:"problem,omitempty"`
-}
-
-// MaxQueueProblems bounds Node.QueueProblems.
-const MaxQueueProblems = 20
-
-// QueueProblem is a share group that waits for an operator because of a user's rights. It has either Cause, or Topic
-// and Kept. A name that the caller may not describe is empty.
-type QueueProblem struct {
-	Group string `json:"group"`
-	// Cause says which deleted user owns the group's configs. Every broker reports it.
-	Cause string `json:"cause,omitempty"`
-	// Kept is why the group keeps all records of Topic, as in sharestatus.Retention.
-	Topic string `json:"topic,omitempty"`
-	Kept  string `json:"kept,omitempty"`
 }
 
 // Latency summarizes a Histogram. The quantiles are estimates, and 0 if Count is 0.
@@ -201,25 +145,8 @@ type Sample struct {
 // UnknownLag is the value of a lag that could not be measured.
 const UnknownLag = -1
 
-// RecoveryNotice names only what the caller may describe.
-type RecoveryNotice struct {
-	Message string `json:"message"`
-	// Access says that the recovery has undone changes of ACLs or credentials.
-	Access bool `json:"access,omitempty"`
-}
-
-// Risk becomes a notice in the cluster's health. Message continues a sentence that begins with "node N".
-type Risk struct {
-	Kind    string `json:"kind"`
-	Message string `json:"message"`
-}
-
 // Trash is what a broker reports about deleted topics.
 type Trash struct {
-	// EarlyPurge says when and why a topic was last purged before its time, if that was within a day.
-	EarlyPurge string `json:"early_purge,omitempty"`
-	// Awaited is the former name of a topic that keeps a transaction of this coordinator from ending.
-	Awaited string `json:"awaited,omitempty"`
 	// LastCopies counts the partitions that are in sync on this broker, and on none that is to stay. Until the
 	// broker has learned of its decommission, it counts all that are in sync on it.
 	LastCopies int `json:"last_copies,omitempty"`

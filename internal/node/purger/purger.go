@@ -14,6 +14,7 @@ import (
 	"ottla/internal/base/retry"
 	"ottla/internal/feature"
 	"ottla/internal/meta/drain"
+	"ottla/internal/meta/finding"
 	"ottla/internal/meta/report"
 	"ottla/internal/meta/trash"
 	"ottla/log"
@@ -45,7 +46,8 @@ func Open(h *feature.Host, awaited func() string) feature.Feature {
 	p := &purger{host: h, awaited: awaited, metrics: newMetrics(h.Metrics)}
 	h.RunOnceUsed("trash", p.run, func(img *image.Image, _ *image.Delta) bool { return len(img.Trash()) > 0 })
 	return feature.Feature{
-		Follow: p.follow, Report: p.report, Serve: func(o *handlers.Options) { o.ForeseeTrash = p.foresee },
+		Follow: p.follow, Findings: p.findings, Report: p.reportLastCopies,
+		Serve: func(o *handlers.Options) { o.ForeseeTrash = p.foresee },
 	}
 }
 
@@ -207,15 +209,24 @@ func (p *purger) purgeEarly(ctx context.Context, ids []protocol.TopicID, reason 
 	return nil
 }
 
-func (p *purger) report(to *report.Node, img *image.Image, mayDescribe feature.DescribeCheck) {
-	to.Trash.Awaited = p.awaited()
-	awaited := protocol.Resource{Type: protocol.ResourceTopic, Name: to.Trash.Awaited}
-	if awaited.Name != "" && !mayDescribe(awaited) {
-		to.Trash.Awaited = "(hidden)"
+func (p *purger) findings(_ context.Context, _ bool, mayDescribe feature.DescribeCheck) (found []finding.Raised) {
+	if topic := p.awaited(); topic != "" {
+		if !mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: topic}) {
+			topic = "(hidden)"
+		}
+		found = append(found, finding.TrashBlocking.At(int32(p.host.ID), "a transaction cannot end, and blocks its "+
+			"producer, because the deleted topic %s has an unavailable partition", topic))
 	}
-	if at, reason := img.LastEarlyPurge(); reason != "" && time.Since(at) < noticeTime {
-		to.Trash.EarlyPurge = fmt.Sprintf("at %s, because %s", at.UTC().Format(time.RFC3339), reason)
+	if at, reason := p.host.LiveImage().LastEarlyPurge(); reason != "" && time.Since(at) < noticeTime {
+		last := fmt.Sprintf("at %s, because %s", at.UTC().Format(time.RFC3339), reason)
+		f := finding.TrashPurged.At(finding.NoNode, "deleted topics were purged from the trash before their time")
+		f.Detail = "last " + last
+		found = append(found, f.Past(last))
 	}
+	return found
+}
+
+func (p *purger) reportLastCopies(to *report.Node, img *image.Image, _ feature.DescribeCheck) {
 	leaving := drain.Decommissioned(p.host.SettingsIn(img))
 	stays := func(id protocol.BrokerID) bool { return !slices.Contains(leaving, id) }
 	marked := !stays(p.host.ID)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"ottla/internal/admin/groupadmin"
-	"ottla/internal/meta/report"
+	"ottla/internal/meta/finding"
 	"ottla/internal/queue/push"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -26,16 +26,16 @@ func TestARiskIsReportedOnceTheClusterUsesWhatItAffects(t *testing.T) {
 		expect := func(f riskFinder, origin *push.Origin, want ...string) {
 			d.Helper()
 			f.image = d.node.metadata.Image
-			found := report.Node{Risks: f.find()}
+			found := f.findings(1)
 			d.node.queues.Origin = origin
 			for _, feature := range d.node.features {
-				if feature.Report != nil {
-					feature.Report(&found, f.image(), func(protocol.Resource) bool { return true })
+				if feature.Findings != nil {
+					found = append(found, feature.Findings(d.deadline(), false, func(protocol.Resource) bool { return true })...)
 				}
 			}
 			var kinds []string
-			for _, risk := range found.Risks {
-				kinds = append(kinds, risk.Kind)
+			for _, risk := range found {
+				kinds = append(kinds, string(risk.Kind))
 			}
 			if !slices.Equal(kinds, want) {
 				d.Errorf("found %q, want %q", kinds, want)
@@ -87,9 +87,9 @@ func TestKerberosIsReportedIfItIsOffOrHasNoTLS(t *testing.T) {
 		}
 		write(c.later)
 		f := riskFinder{sealsSecrets: true, listeners: []listener.Listener{{Route: c.route}}, logins: sasl.Servers{logins}}
-		risks := f.find()
+		risks := finding.List(f.findings(1), "")
 		if (risks == nil) != (c.want == "") || (risks != nil && !strings.Contains(risks[0].Message, c.want)) {
-			t.Errorf("case %d: found %q, want %q", i, risks, c.want)
+			t.Errorf("case %d: found %+v, want %q", i, risks, c.want)
 		}
 		logins.Close()
 	}

@@ -1,79 +1,40 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
 	"ottla/internal/base/phrase"
 	"ottla/internal/base/remedy"
-	"ottla/internal/meta/finding"
-	"ottla/internal/meta/report"
 	"ottla/protocol"
 	"ottla/protocol/sharestatus"
 )
 
-const undescribable = "(which you may not describe)"
+// The causes for which a share group's records wait because of other records. The first three are the values of
+// sharestatus.Partition.HeldBy.
+const (
+	HeldByRetries = "retries" // the limit of records that have failed and are not finished
+	HeldByLeases  = "leases"  // the limit of records that SQS workers and push hold
+	HeldByOldest  = "window"  // Kafka's limit on the distance from the oldest unfinished record
+	HeldByPush    = "push"    // push has slowed down after failures
+)
 
-func queueFindings(r *report.Node) (found []finding.Raised) {
-	for _, f := range r.DeadLetterFailures {
-		names := partitionNames(f.Topic, f.Partitions)
-		found = append(found, finding.DeadLettersFailing.At(r.ID, "node %d cannot write the dead letters of share "+
-			"group %q for %s, and keeps the records until it can: %s",
-			r.ID, f.Group, phrase.Abbreviate(names), strings.TrimSuffix(f.Cause, ".")).On(names...).About(f.Group))
-	}
-	for _, held := range r.HeldQueues {
-		names := partitionNames(held.Topic, held.Partitions)
-		fact, advice := ExplainHold(held.Group, held.Cause, names)
-		found = append(found, finding.QueueHeld.At(r.ID, "%s", fact).On(names...).About(held.Group).Advise("%s", advice))
-	}
-	if r.PushHeld != "" {
-		found = append(found, finding.PushHeld.At(r.ID, "node %d pushes no records, because %s", r.ID, r.PushHeld))
-	}
-	for _, name := range r.NarrowedQueues {
-		found = append(found, finding.QueueNarrowed.At(finding.NoNode, "FIFO queue %s finds duplicates only within a "+
-			"message group, because its topic has several partitions", cmp.Or(protocol.Printable(name), undescribable)))
-	}
-	for _, p := range r.QueueProblems {
-		found = append(found, describeQueueProblem(p))
-	}
-	return found
-}
-
-func partitionNames(topic string, partitions []int32) (names []string) {
-	for _, partition := range partitions {
-		names = append(names, phrase.PartitionName(topic, partition))
-	}
-	return names
-}
-
-func describeQueueProblem(p report.QueueProblem) finding.Raised {
-	group := protocol.Printable(p.Group)
-	if p.Cause != "" {
-		return finding.QueueOrphaned.At(finding.NoNode, "records of queue %s wait, because %s",
-			cmp.Or(group, undescribable), p.Cause)
-	}
-	why, advice := ExplainRetention(p.Kept, p.Group, "")
-	return finding.RetentionBlocked.At(finding.NoNode, "topic %s deletes no finished records %s",
-		cmp.Or(p.Topic, undescribable), why).About(p.Group).Advise("%s", strings.TrimSuffix(advice, "."))
-}
-
-// ExplainHold explains a report.HeldQueue.Cause.
+// ExplainHold explains one of those causes.
 func ExplainHold(group, cause string, partitions []string) (fact, advice string) {
 	why, advice := "its leader has reached a limit", "Upgrade this program to see which."
 	switch name, explain := phrase.ShellName(group), remedy.ExplainQueue.On(group); cause {
-	case report.HeldByRetries:
+	case HeldByRetries:
 		why = "too many records have failed and are not finished"
 		advice = fmt.Sprintf(`Repair the consumer, or let failing records go sooner: lower --max-deliveries (in SQS, `+
 			`maxReceiveCount) or --backoff with "ottla queue create %s", or use --on-failure continue.`, name)
-	case report.HeldByLeases:
+	case HeldByLeases:
 		why = "SQS workers or push hold as many records as the leader allows"
 		advice = "Let the workers delete or release their messages, shorten the visibility timeout, or add partitions."
-	case report.HeldByOldest:
+	case HeldByOldest:
 		why = "the oldest unfinished record is share.partition.max.record.locks offsets behind"
 		advice = fmt.Sprintf(`Use %s to see its consumer. Any queue feature lifts this limit, `+
 			`as in "ottla config set %s ottla.share.delay.enable=true".`, explain, phrase.ShellQuote("group/"+group))
-	case report.HeldByPush:
+	case HeldByPush:
 		why = "push has slowed down after many failures in a row"
 		advice = fmt.Sprintf(`Use %s to see the last one. Repair the endpoint, or let it `+
 			`answer 422 to a bad record, which does not slow the queue.`, explain)
