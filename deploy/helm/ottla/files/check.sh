@@ -46,10 +46,6 @@ check_settings() {
     echo "the settings cannot be checked yet: $missing" # a parent chart or cert-manager may create it afterwards
     return 0
   fi
-  if [[ $(ottla serve --help) != *--check* ]]; then
-    echo "this image is too old to check the settings"
-    return 0
-  fi
   printf '%s\n' "$CHART_PROPERTIES" > /etc/ottla/server.properties
   printf '%s\n' "$CHART_EXTERNAL_ADDRESSES" > /etc/ottla/external.properties
   ottla-entrypoint "$@" --check || refuse "the settings have the fault above"
@@ -107,7 +103,6 @@ check_serving_cluster() {
       refuse "replicas=$MEMBER_COUNT leaves out these nodes of the cluster: ${leaving% }." \
         "Raise replicas to keep them, or set scaleDownTo=$MEMBER_COUNT to move their data away first."
   done
-  [[ $(ottla cluster decommission --help) == *--no-wait-for-stop* ]] || refuse "upgrade the image before you scale down"
   ottla cluster decommission --no-wait-for-stop $leaving || refuse "the nodes cannot leave, for the reason above"
 }
 

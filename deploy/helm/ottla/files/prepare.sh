@@ -11,7 +11,7 @@ fi
 [[ ! -s /etc/ottla/server.properties ]] || exit 0
 
 zone=
-if [[ $CHART_ZONE_LABEL ]] && command -v ottla-zone > /dev/null; then # an earlier image lacks it
+if [[ $CHART_ZONE_LABEL ]]; then
   zone=$(ottla-zone "$CHART_KUBERNETES_NODE" "$CHART_ZONE_LABEL")
 fi
 cat /etc/ottla-members/external.properties > /etc/ottla/external.properties

@@ -88,7 +88,7 @@ spec:
           {{- include "ottla.container" . | nindent 10 }}
           args: {{- include "ottla.serveArgs" . | nindent 12 }}
           env:
-            - {name: CHART_STOP_WHEN_SAFE, value: "true"} # an earlier image would refuse the flag
+            - {name: CHART_STOP_WHEN_SAFE, value: "true"} # the entry point adds --stop-when-safe
             {{- include "ottla.nodeEnv" . | nindent 12 }}
           # The services drop the pod first, and a node that has only just started gets ready for the signal.
           lifecycle: {preStop: {exec: {command: [sleep, "2"]}}}
