@@ -23,8 +23,6 @@ type Options struct {
 	Failure Failure
 	// Settings returns the broker configs in force.
 	Settings func() config.Values
-	// Given are the node's properties before config.Reconcile added derived values.
-	Given config.Values
 	// CheckStore returns nil if this broker sees the object store with the given id. Without it, the
 	// broker cannot register while a topic is tiered.
 	CheckStore func(ctx context.Context, id string) error
@@ -76,7 +74,7 @@ func NewMember(d *Discovery, o Options) *Member {
 	}
 	m.split = m.Peers.split
 	m.epoch.Store(-1)
-	m.timing.configure(o.Given, o.Settings())
+	m.timing.configure(o.Settings())
 	connection := m.self.Connection()
 	connection.ClientID = "ottla-heartbeat"
 	m.heartbeats = client.NewPeer(client.PeerOptions{

@@ -190,9 +190,7 @@ func (m *Member) listsSuccessor(s successor) bool {
 	return slices.ContainsFunc(m.listedSuccessors(), s.is)
 }
 
-// recordSuccessor adds s to config.SecondClusters or removes it. Success shows that the quorum works. It
-// sets the whole list, because a controller of the first release cannot append to a config that it does
-// not know.
+// recordSuccessor adds s to config.SecondClusters or removes it. Success shows that the quorum works.
 func (m *Member) recordSuccessor(ctx context.Context, s successor, running bool) bool {
 	list := slices.DeleteFunc(m.listedSuccessors(), s.is)
 	if running {

@@ -13,19 +13,12 @@ import (
 type heartbeatTiming struct {
 	configured time.Duration // broker.heartbeat.interval.ms
 	own        time.Duration // this node's broker.session.timeout.ms, which may be derived
-	// assumed is the timeout of a controller that has not stated one. Releases that never state it do
-	// not derive it from the heartbeat interval either.
-	assumed time.Duration
-	stated  atomic.Int64 // a time.Duration; zero until a controller has stated it
+	stated     atomic.Int64  // a time.Duration; zero until a controller has stated it
 }
 
-// configure takes the node's properties as they were given, and as config.Reconcile left them.
-func (h *heartbeatTiming) configure(given, reconciled config.Values) {
-	h.configured = reconciled.Millis("broker.heartbeat.interval.ms")
-	h.own = reconciled.Millis("broker.session.timeout.ms")
-	if h.assumed = given.Millis("broker.session.timeout.ms"); h.assumed <= 0 {
-		h.assumed = config.Values{}.Millis("broker.session.timeout.ms")
-	}
+func (h *heartbeatTiming) configure(v config.Values) {
+	h.configured = v.Millis("broker.heartbeat.interval.ms")
+	h.own = v.Millis("broker.session.timeout.ms")
 }
 
 // session is the timeout that the broker plans with. It is never longer than the node's own, because
@@ -34,7 +27,7 @@ func (h *heartbeatTiming) session() time.Duration {
 	if stated := time.Duration(h.stated.Load()); stated > 0 {
 		return min(stated, h.own)
 	}
-	return h.assumed
+	return h.own
 }
 
 // interval is the time between two heartbeats.

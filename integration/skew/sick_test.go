@@ -37,7 +37,7 @@ func TestASickNodeStepsAsideOnceTheUpgradeIsFinalized(t *testing.T) {
 	c.start(old)
 	awaitHealth := func() { b.awaitHealth(now) }
 	awaitHealth()
-	b.ottla(now, 1, "node 1 runs a release before 1.0", "cluster", "health", "--check")
+	b.ottla(now, 1, "node 1 does not report its findings: it runs a release before 1.0", "cluster", "health", "--check")
 	switchTo([]*node{a, b, c}, old, now, func(*node) { awaitHealth() })
 	l := startLoad(t, []*node{a, b, c})
 	hasSteppedAside := func() bool { return strings.Contains(b.Said()+c.Said(), "broker has stepped aside") }

@@ -82,7 +82,7 @@ func (a *BrokerAnswer[T]) read(ctx context.Context, broker kmsg.Requestor, tag u
 func BrokerAbsence(id int32, err error) string {
 	switch {
 	case errors.Is(err, ErrNoReport):
-		return fmt.Sprintf("Node %d runs an older release", id)
+		return fmt.Sprintf("Node %d is another product or an older ottla", id)
 	case errors.Is(err, ErrFenced):
 		return fmt.Sprintf("Node %d is down", id)
 	case Unavailable(err):

@@ -12,7 +12,7 @@ import (
 func TestChartsSayWhatTheyLack(t *testing.T) {
 	first := time.Unix(10_000, 0)
 	for want, answer := range map[string]seriesAnswer{
-		"older release":          {Err: admin.ErrNoReport},
+		"another product":        {Err: admin.ErrNoReport},
 		"is down":                {Err: admin.ErrFenced},
 		"was not kept":           {Answer: report.SeriesAnswer{Omitted: true}},
 		"no figures from before": {Received: first.Add(time.Hour)},

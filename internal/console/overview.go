@@ -114,7 +114,7 @@ func (n *overviewNode) Down() bool { return errors.Is(n.Err, admin.ErrFenced) }
 
 // Silent reports whether the node counts as live, but has not answered.
 func (n *overviewNode) Silent() bool {
-	return n.Err != nil && !n.Down() && !denied(n.Err) && !errors.Is(n.Err, admin.ErrNoReport)
+	return n.Err != nil && !n.Down() && !denied(n.Err)
 }
 
 type overviewDisk struct {

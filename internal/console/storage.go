@@ -131,12 +131,8 @@ func (r *request) confirmDeletion(t *topicLayout, c confirmation) error {
 	if err != nil {
 		return err
 	}
-	if len(modes) == 0 {
-		return r.confirm(c)
+	if len(modes) > 0 {
+		c.Text += " The topic’s Iceberg table first gets the records that it lacks. This deletion removes none of its rows."
 	}
-	if err := storageadmin.CheckBrokersSaveTables(r.ctx, r.client); err != nil {
-		return badInput("Nothing was deleted: %v.", err)
-	}
-	c.Text += " The topic’s Iceberg table first gets the records that it lacks. This deletion removes none of its rows."
 	return r.confirm(c)
 }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"errors"
 	"slices"
 	"sync"
 
@@ -52,9 +51,8 @@ func listTopics(r *request) error {
 // byteRates are a topic's bytes per second, or -1 if they are not known.
 type byteRates struct{ In, Out int64 }
 
-// readRates sets Rates of the topics whose leaders all tell theirs. It returns what the page should
-// say about the others, beyond the notice of an outage.
-func (r *request) readRates(topics []*topicLayout) (notes []string) {
+// readRates sets Rates of the topics whose leaders all tell theirs. It returns a note if it cannot ask them.
+func (r *request) readRates(topics []*topicLayout) []string {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -70,9 +68,7 @@ func (r *request) readRates(topics []*topicLayout) (notes []string) {
 	}
 	answered := map[int32]bool{}
 	for _, b := range answers {
-		if answered[b.Broker] = b.Err == nil; errors.Is(b.Err, admin.ErrNoReport) {
-			notes = append(notes, admin.BrokerAbsence(b.Broker, b.Err)+", so the rates of its topics are not known.")
-		}
+		answered[b.Broker] = b.Err == nil
 	}
 	for _, t := range topics {
 		if slices.ContainsFunc(t.Partitions, func(p *partitionLayout) bool { return !answered[p.Leader] }) {
@@ -84,5 +80,5 @@ func (r *request) readRates(topics []*topicLayout) (notes []string) {
 		}
 		t.Rates = byteRates{int64(sum[report.BytesIn]), int64(sum[report.BytesOut])}
 	}
-	return notes
+	return nil
 }

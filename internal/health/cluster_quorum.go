@@ -26,7 +26,7 @@ import (
 const voterSilence = 2 * time.Second
 
 // Quorum is what the active controller says about the metadata quorum and its own work. All but Leader and Voters
-// are empty for Apache Kafka, and for a release that does not report them.
+// are empty for Apache Kafka.
 type Quorum struct {
 	Leader    int32
 	Voters    []Voter

@@ -5,7 +5,6 @@ package iceberg
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -30,11 +29,8 @@ func (s *Service) Save(ctx context.Context, id protocol.TopicID) (held bool, err
 		}
 		to := committerOf(img, id)
 		resp, err := s.call(ctx, to, export.Request{TopicID: id, Save: true})
-		if err == nil && resp.Saved {
-			return resp.Held, nil
-		}
 		if err == nil {
-			err = fmt.Errorf("broker %d commits the table, and has not been upgraded", to)
+			return resp.Held, nil
 		}
 		if !retry.Sleep(ctx, shortestBackoff) {
 			return false, err

@@ -61,7 +61,6 @@ type settings struct {
 	nodeID     *protocol.BrokerID // nil: the data directory's, or an assigned one
 	roles      protocol.Roles
 	addresses  listener.Plan
-	given      config.Values // the properties before any were derived
 	references config.Resolved
 	// kafkaQuorum says that Kafka's settings name the controllers and their listener.
 	kafkaQuorum bool
@@ -117,8 +116,7 @@ func (s *settings) resolveProperties() error {
 	if err := errors.Join(listener.CheckPlugins(s.Properties), config.ValidateProperties(s.Properties)); err != nil {
 		return err
 	}
-	s.given = s.static()
-	s.Secret = cmp.Or(s.Secret, s.given.String(secretKey))
+	s.Secret = cmp.Or(s.Secret, s.static().String(secretKey))
 	s.resolveRoles()
 	for _, step := range []func() error{s.resolveDirs, s.resolveNodeID, s.resolveAddresses, s.checkSecurityNames} {
 		if err := step(); err != nil {

@@ -189,7 +189,7 @@ func (n *Node) openStore(context.Context) error {
 // openComponents opens the metadata and everything that follows it, and runs them.
 func (n *Node) openComponents(context.Context) error {
 	n.member = membership.NewMember(n.discovery, membership.Options{
-		Disks: n.store, Epochs: n.store, Failure: n.host.Failure, Settings: n.configs.values, Given: n.given,
+		Disks: n.store, Epochs: n.store, Failure: n.host.Failure, Settings: n.configs.values,
 		CheckStore: n.storage.CheckStore, Inherit: n.storage.InheritAfterRecovery,
 	})
 	n.metrics.controller.Node = n.self

@@ -121,7 +121,7 @@ type Partition struct {
 	// Explanation answers Query.Offset or Query.Key.
 	Explanation *Explanation `json:"explanation,omitempty"`
 	// Finished has the first ranges of finished offsets after StartOffset, for the group of a redrive. It is
-	// nil without a start offset, and from a leader whose release ignores Query.Finish.
+	// nil without a start offset.
 	Finished *[]Range `json:"finished,omitempty"`
 	// Lane answers Query.Finish, and is for protocol.RedriveProducer. It changes when the finished offsets are reset.
 	Lane uint32 `json:"lane,omitempty"`

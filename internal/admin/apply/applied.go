@@ -70,18 +70,13 @@ func isApplied(file, last digest, applied []string) bool {
 	return age >= 0 && (lastAge < 0 || age <= lastAge)
 }
 
-// readApplied asks the seeds in turn, because an earlier release does not describe the config.
 func (c *cluster) readApplied(ctx context.Context) ([]string, error) {
-	for _, seed := range c.client.SeedBrokers() {
-		live, err := admin.ReadLiveConfigs(ctx, seed, config.Broker, "")
-		if err != nil {
-			return nil, err
-		}
-		if listed := live[""].Layers.DynamicDefault[marker.AppliedFiles]; listed != "" {
-			return strings.Split(listed, ","), nil
-		}
+	live, err := admin.ReadLiveConfigs(ctx, c.client.SeedBrokers()[0], config.Broker, "")
+	if err != nil {
+		return nil, err
 	}
-	return nil, nil
+	listed := live[""].Layers.DynamicDefault[marker.AppliedFiles]
+	return strings.FieldsFunc(listed, func(r rune) bool { return r == ',' }), nil
 }
 
 func (c *cluster) recordApplied(ctx context.Context, file digest, earlier []string) error {

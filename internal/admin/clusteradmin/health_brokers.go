@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/controller/record"
 	"ottla/internal/admin"
 	"ottla/internal/admin/usageadmin"
 	"ottla/internal/base/async"
@@ -21,7 +20,8 @@ import (
 
 // findingsCall allows for the three seconds that a broker may wait for others.
 var findingsCall = admin.TaggedCall[finding.Answer]{
-	Tag: private.FindingsTag, Timeout: 2 * admin.ReportTimeout, Ignored: admin.ErrNoReport,
+	Tag: private.FindingsTag, Timeout: 2 * admin.ReportTimeout,
+	Ignored: errors.New("it runs a release before 1.0, so use that release's `ottla cluster health`"),
 }
 
 // askBrokers follows readLogDirs, and gets the reports and findings of the brokers that have answered that. A broker
@@ -53,8 +53,7 @@ func (l *layout) askBrokers(ctx context.Context, cl *kgo.Client) (found []findin
 		case b.logDirsErr != nil:
 			found = append(found, finding.Unreachable.At(b.id,
 				"node %d is registered as live but does not answer at %s: %v", b.id, b.address, b.logDirsErr))
-		case errors.Is(err, admin.ErrNoReport):
-			found = append(found, refuseOldRelease(ctx, cl, b.id)...)
+		case errors.Is(err, admin.ErrNoReport): // Apache Kafka has no findings
 		case err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed):
 			found = append(found, finding.Unreachable.At(b.id, "node %d does not report its findings: %v", b.id, err))
 		}
@@ -66,21 +65,6 @@ func (l *layout) askBrokers(ctx context.Context, cl *kgo.Client) (found []findin
 		return found
 	}
 	return append(found, l.deriveSharedFindings(ctx, cl)...)
-}
-
-// refuseOldRelease keeps a broker that has ignored the request for its findings from passing as healthy, unless it is
-// Apache Kafka, which has none.
-func refuseOldRelease(ctx context.Context, cl *kgo.Client, id int32) []finding.Raised {
-	ctx, cancel := context.WithTimeout(ctx, admin.ReportTimeout)
-	defer cancel()
-	switch isOld, err := admin.PredatesLevel(ctx, cl.Broker(int(id)), record.LevelOfFitness); {
-	case err != nil:
-		return []finding.Raised{finding.Unreachable.At(id, "node %d does not report its findings: %v", id, err)}
-	case isOld:
-		return []finding.Raised{finding.Unreachable.At(id, "node %d runs a release before 1.0, whose logs and store "+
-			"this program cannot check", id).Advise("Until it is upgraded, use that release's `ottla cluster health`")}
-	}
-	return nil
 }
 
 // reports returns those of the live brokers whose metadata is up to date.

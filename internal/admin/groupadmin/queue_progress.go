@@ -172,13 +172,8 @@ func (s *letterSpan) markHandled(ctx context.Context, cl *kgo.Client, r sharesta
 	if r.From == s.consumed.To { // so that the marks have no gap
 		r.From = s.consumed.From
 	}
-	switch status, err := s.change(ctx, cl, sharestatus.Query{Finish: &r}); {
-	case err != nil || status.Finished != nil:
-		return err
-	case r.From > s.start:
-		return fmt.Errorf("the leader of %s runs a release that handles dead letters only oldest first", s.name())
-	}
-	return s.reset(ctx, cl, r.To)
+	_, err := s.change(ctx, cl, sharestatus.Query{Finish: &r})
+	return err
 }
 
 // change sends a query that marks or claims letters, and takes the marks from the answer.
@@ -188,7 +183,7 @@ func (s *letterSpan) change(ctx context.Context, cl *kgo.Client, q sharestatus.Q
 	}
 	q.Finish, q.ListFinished = cmp.Or(q.Finish, &s.consumed), true
 	status, err := s.ask(ctx, cl, q)
-	if err == nil && status.Finished != nil {
+	if err == nil {
 		s.marked = true
 		s.update(status)
 	}
@@ -209,16 +204,12 @@ func (s *letterSpan) initialize(ctx context.Context, cl *kgo.Client) error {
 	if _, s.stored = progress[s.partition]; s.stored || err != nil {
 		return err
 	}
-	return s.reset(ctx, cl, s.start) // the stored position is beyond the end
-}
-
-// reset stores a start offset, and forgets the marks after it.
-func (s *letterSpan) reset(ctx context.Context, cl *kgo.Client, start int64) error {
-	position := kadm.OffsetsList{{Topic: s.queue.DeadLetterTopic, Partition: s.partition, At: start}}
+	// The stored position is beyond the end. Replacing it also forgets the marks after it.
+	position := kadm.OffsetsList{{Topic: topic, Partition: s.partition, At: s.start}}
 	if err := setShareOffsets(ctx, cl, s.group(), position.Offsets()); err != nil {
 		return err
 	}
-	s.start, s.stored = start, true
+	s.stored = true
 	return nil
 }
 

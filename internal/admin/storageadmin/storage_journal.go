@@ -2,7 +2,6 @@ package storageadmin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,15 +17,9 @@ import (
 func verifyJournal(ctx context.Context, cl *kgo.Client, brokers []int32, rangeObjects bool) (
 	warnings, problems []string,
 ) {
-	var repaired, skipped, failed admin.Causes[int32]
-	var able []int32
+	var repaired, failed admin.Causes[int32]
 	for _, a := range AskBrokers(ctx, cl, brokers, status.Request{Op: status.VerifyJournal}) {
-		switch {
-		case a.err == nil:
-			able = append(able, a.node)
-		case errors.Is(a.err, ErrNoTiering):
-			skipped.Add("the journal was not checked, because this version cannot; upgrade it", a.node)
-		default:
+		if a.err != nil {
 			failed.Add("cannot check the journal: "+health.WithoutObjectKeys(a.err.Error()), a.node)
 		}
 		if a.Repaired != "" {
@@ -34,11 +27,11 @@ func verifyJournal(ctx context.Context, cl *kgo.Client, brokers []int32, rangeOb
 				finding.JournalDamaged.Row().Advice, a.node)
 		}
 	}
-	warnings, problems = append(repaired.Lines(admin.NodeList), skipped.Lines(admin.NodeList)...), failed.Lines(admin.NodeList)
-	if len(problems) > 0 || len(able) == 0 {
+	warnings, problems = repaired.Lines(admin.NodeList), failed.Lines(admin.NodeList)
+	if len(problems) > 0 || len(brokers) == 0 {
 		return warnings, problems
 	}
-	a := AskBrokers(ctx, cl, able[:1], status.Request{Op: status.Inspect, Deep: rangeObjects})[0]
+	a := AskBrokers(ctx, cl, brokers[:1], status.Request{Op: status.Inspect, Deep: rangeObjects})[0]
 	if a.err != nil {
 		return warnings, []string{fmt.Sprintf("node %d cannot read the store as a restore would: %v", a.node, a.err)}
 	}

@@ -73,7 +73,7 @@ func (v tableVerification) results(incomplete string) (tables []status.VerifiedT
 	return tables, failed.Lines(phrase.TableList)
 }
 
-// brokersWithTables leaves out the brokers of releases that have no tables.
+// brokersWithTables returns the brokers that have answered, if the cluster has a table.
 func brokersWithTables(answers []storageAnswer) (ids []int32) {
 	for _, a := range answers {
 		if a.Broker != nil && a.Broker.ClusterTables > 0 {

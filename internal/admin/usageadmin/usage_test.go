@@ -140,7 +140,8 @@ func TestBrokersAreSummedAndAbsentOnesNamed(t *testing.T) {
 		t.Errorf("%+v", rows)
 	}
 	if !slices.Equal(u.Gaps, []string{
-		"Node 3 runs an older release, so its load is not counted.", "Node 4 is down, so its load is not counted.",
+		"Node 3 is another product or an older ottla, so its load is not counted.",
+		"Node 4 is down, so its load is not counted.",
 	}) {
 		t.Errorf("%q", u.Gaps)
 	}

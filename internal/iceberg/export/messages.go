@@ -35,7 +35,7 @@ type Request struct {
 
 	// SampleKeys, with TopicID and Partitions alone, asks whether the latest records have keys.
 	SampleKeys bool `json:"sample_keys,omitempty"`
-	// Save, with TopicID alone, asks the table's committer to catch up. An earlier release does nothing.
+	// Save, with TopicID alone, asks the table's committer to catch up.
 	Save bool `json:"save,omitempty"`
 }
 
@@ -96,7 +96,8 @@ type Response struct {
 	// These answer Request.SampleKeys.
 	SawRecord bool `json:"saw_record,omitempty"`
 	SawKey    bool `json:"saw_key,omitempty"`
-	// Saved answers Request.Save. Held says that an open transaction has kept records from the table.
+	// Saved answers Request.Save for release 1.0, which waits for it.
+	// Held says that an open transaction has kept records from the table.
 	Saved bool `json:"saved,omitempty"`
 	Held  bool `json:"held,omitempty"`
 }
