@@ -132,7 +132,8 @@ func (r *request) confirmDeletion(t *topicLayout, c confirmation) error {
 		return err
 	}
 	if len(modes) > 0 {
-		c.Text += " The topic’s Iceberg table first gets the records that it lacks. This deletion removes none of its rows."
+		c.Text += " The topic’s Iceberg table first gets the records that it lacks. " +
+			"This deletion removes none of its rows."
 	}
 	return r.confirm(c)
 }

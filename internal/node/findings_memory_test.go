@@ -13,7 +13,8 @@ func TestRefusalsAtAMemoryLimitAreANoticeUntilThereIsRoom(t *testing.T) {
 		{setting: "raised", usedBytes: 74, limitBytes: 200, refusals: 3},
 		{setting: "near", usedBytes: 74, limitBytes: 100},
 	}), "")
-	if len(got) != 1 || !got[0].Notice || !strings.Contains(got[0].Message, "reached allows, and has refused 3 requests") {
+	const want = "reached allows, and has refused 3 requests"
+	if len(got) != 1 || !got[0].Notice || !strings.Contains(got[0].Message, want) {
 		t.Errorf("%+v", got)
 	}
 }

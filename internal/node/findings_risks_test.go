@@ -22,6 +22,7 @@ func TestARiskIsReportedOnceTheClusterUsesWhatItAffects(t *testing.T) {
 	originOn := func(volume string) *push.Origin {
 		return push.NewOrigin(dir, slog.New(slog.DiscardHandler), func(string) string { return volume })
 	}
+	everything := func(protocol.Resource) bool { return true }
 	withDirectory(t, 1, func(d directoryTest) {
 		expect := func(f riskFinder, origin *push.Origin, want ...string) {
 			d.Helper()
@@ -30,7 +31,7 @@ func TestARiskIsReportedOnceTheClusterUsesWhatItAffects(t *testing.T) {
 			d.node.queues.Origin = origin
 			for _, feature := range d.node.features {
 				if feature.Findings != nil {
-					found = append(found, feature.Findings(d.deadline(), false, func(protocol.Resource) bool { return true })...)
+					found = append(found, feature.Findings(d.deadline(), false, everything)...)
 				}
 			}
 			var kinds []string

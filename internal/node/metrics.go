@@ -86,6 +86,32 @@ func (m *metrics) handler() http.Handler {
 // Metrics serves what /metrics does, also on a node without an HTTP address.
 func (n *Node) Metrics() http.Handler { return n.metrics.handler() }
 
+// memoryLimitsOf returns a function that reads the memory limits of the coordinators from their metrics.
+func memoryLimitsOf(groups *group.Coordinator, transactions *txn.Coordinator) func() ([]memoryLimit, error) {
+	own := prometheus.NewRegistry() // gathering the node's registry would measure the lag of all groups
+	groups.RegisterMemoryMetrics(own)
+	transactions.RegisterMemoryMetrics(own)
+	return func() (limits []memoryLimit, _ error) {
+		families, err := own.Gather()
+		for _, family := range families {
+			for i, m := range family.GetMetric() { // each family has every setting, in the same order
+				if i == len(limits) {
+					limits = append(limits, memoryLimit{setting: m.GetLabel()[0].GetValue()})
+				}
+				switch family.GetName() {
+				case "ottla_coordinator_memory_bytes":
+					limits[i].usedBytes = int64(m.GetGauge().GetValue())
+				case "ottla_coordinator_memory_limit_bytes":
+					limits[i].limitBytes = int64(min(m.GetGauge().GetValue(), 1<<62))
+				case "ottla_coordinator_memory_refusals_total":
+					limits[i].refusals = int64(m.GetCounter().GetValue())
+				}
+			}
+		}
+		return limits, err
+	}
+}
+
 // showClientMetrics adds what clients push to the returned manager.
 func (m *metrics) showClientMetrics(v config.Values) *telemetry.Manager {
 	manager := telemetry.NewManager(telemetry.Limits{

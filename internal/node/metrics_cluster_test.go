@@ -98,7 +98,7 @@ func TestADecommissionIsUnfinishedAfterItsLastReplicaHasMoved(t *testing.T) {
 	})
 }
 
-func TestTheReportPairsEachMemoryLimitWithItsUse(t *testing.T) {
+func TestEachMemoryLimitIsPairedWithItsUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var used int64
 		for _, n := range startLagCluster(t).nodes {
@@ -107,11 +107,11 @@ func TestTheReportPairsEachMemoryLimitWithItsUse(t *testing.T) {
 				t.Fatal(limits, err)
 			}
 			for _, l := range limits {
-				if l.LimitBytes != n.configs.values().Int(l.Setting) || l.Refusals != 0 {
+				if l.limitBytes != n.configs.values().Int(l.setting) || l.refusals != 0 {
 					t.Errorf("%+v", l)
 				}
-				if l.Setting == "ottla.groups.max.bytes" {
-					used += l.UsedBytes
+				if l.setting == "ottla.groups.max.bytes" {
+					used += l.usedBytes
 				}
 			}
 		}

@@ -46,7 +46,8 @@ func (v viewer) shown(of protocol.ResourceType, name string) string {
 func (q *Queues) findings(_ context.Context, _ bool, mayDescribe feature.DescribeCheck) []finding.Raised {
 	id, img, v := int32(q.ID), q.LiveImage(), viewer(mayDescribe)
 	return slices.Concat(deadLetterFailures(id, q.DeadLetters.AllStalled(), img, v), q.held(img, v),
-		q.pushProblems(img), q.narrowed.findings(v), deniedQueues(img, q.Trimmer.Blockages(), v), q.retentionWaits(img, v))
+		q.pushProblems(img), q.narrowed.findings(v), deniedQueues(img, q.Trimmer.Blockages(), v),
+		q.retentionWaits(img, v))
 }
 
 func (q *Queues) pushProblems(img *image.Image) []finding.Raised {
